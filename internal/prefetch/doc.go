@@ -5,3 +5,7 @@
 // Invariant: nothing but time depends on a call. Any address is allowed, and where the processor has no
 // such instruction nothing is done.
 package prefetch
+
+// Burst is how many lines are best asked for at once, with some work before the next ones. Processors drop requests
+// for which they have no room: of 64 in a row, most.
+const Burst = 8

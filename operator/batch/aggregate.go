@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/weirflow/weir/flow"
@@ -54,8 +53,6 @@ type combiner[K comparable, In, A, Out any] struct {
 	base[In, operator.KeyValue[K, A]]
 	m       mergeable[K, In, A, Out]
 	partial *Partial[K, A]
-	holder  *holder // nil where records are not held
-	memory  int
 }
 
 func newCombiner[K comparable, In, A, Out any](m mergeable[K, In, A, Out]) *combiner[K, In, A, Out] {
@@ -66,17 +63,8 @@ func (c *combiner[K, In, A, Out]) Inlet(flow.Port) any { return c }
 
 // Open makes the table.
 func (c *combiner[K, In, A, Out]) Open(ctx *operator.Context) (err error) {
-	c.open(ctx, func() error {
-		if err := c.release(); err != nil {
-			return err
-		}
-		return c.partial.Flush()
-	})
-	c.memory = cmp.Or(ctx.Batch.Memory, DefaultMemory)
-	c.partial, err = NewPartial(PartialOptions[K, A]{New: c.m.make, Emit: c.send, Memory: c.memory / 2})
-	if t, e := shuffle.TypeOf[In](); e == nil {
-		c.holder = newHolder(ctx.Task.Context(), t, c.m.hash, c.memory)
-	}
+	c.open(ctx, func() error { return c.partial.Flush() })
+	c.partial, err = NewPartial(PartialOptions[K, A]{New: c.m.make, Emit: c.send, Memory: ctx.Batch.Memory})
 	return err
 }
 
@@ -88,51 +76,32 @@ func (c *combiner[K, In, A, Out]) send(b *flow.Batch[operator.KeyValue[K, A]]) e
 	return err
 }
 
-// Receive adds the records to the table, at once or with many others.
+// Receive adds the records to the table.
 func (c *combiner[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 	c.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	h := c.holder
-	if h == nil || h.bytes == 0 && !c.partial.wide() {
-		// The hashes that a batch brings are of another key.
-		c.hashes = c.m.hash(flow.RowsOf(b), c.hashes[:0])
-		return c.combine(b, c.hashes)
-	}
-	if err := h.take(flow.RowsOf(b)); err != nil {
+	p, t := c.partial, &c.partial.table
+	if err := p.count(len(b.Values)); err != nil {
 		return err
 	}
-	// As much as the table has: then each group that is loaded serves some records.
-	if table := c.partial.table.size(); h.bytes > min(table, c.memory/16*15-table) {
-		return c.release()
-	}
-	return nil
-}
-
-func (c *combiner[K, In, A, Out]) release() error {
-	if c.holder == nil {
-		return nil
-	}
-	return c.holder.release(func(r *flow.Rows) error { return c.combine(flow.BatchOf[In](r), r.Hashes) })
-}
-
-func (c *combiner[K, In, A, Out]) combine(b *flow.Batch[In], hashes []flow.Hash) error {
+	c.hashes = c.m.hash(flow.RowsOf(b), c.hashes[:0]) // Those that a batch brings are of another key.
 	operator.Enter(&c.cursor, b)
-	for first := 0; first < len(b.Values); first += touchKeys {
-		vals := b.Values[first:min(first+touchKeys, len(b.Values))]
-		near := c.partial.locate(hashes[first : first+len(vals)])
-		for i := range vals {
-			c.cursor.I = first + i
-			key := c.m.of(vals[i], b.Time(first+i))
-			if g := near[i]; g != nil && g.Key == key {
-				c.partial.round++
-				c.m.add(&g.Value, &vals[i], b.Time(first+i))
-				continue
-			}
-			acc, err := c.partial.upsert(hashes[first+i], key)
-			if err != nil {
-				return err
-			}
-			c.m.add(acc, &vals[i], b.Time(first+i))
+	for i, h := range c.hashes {
+		if i%fetchKeys == 0 && i+fetchAhead < len(c.hashes) && p.pass == 0 {
+			t.fetch(c.hashes[i+fetchAhead:])
 		}
+		c.cursor.I = i
+		v, at := &b.Values[i], b.Time(i)
+		key, mark := c.m.of(*v, at), markOf(h)
+		if s := &t.slots[t.home(mark)]; s.mark == mark && s.key == key && mark != 0 { // While records go by, the table is empty.
+			p.round++
+			c.m.add(&s.acc, v, at)
+			continue
+		}
+		acc, err := p.upsert(h, key)
+		if err != nil {
+			return err
+		}
+		c.m.add(acc, v, at)
 	}
 	c.cursor.Leave()
 	return nil

@@ -48,8 +48,7 @@
 //
 //   - A Partial grows beyond 4 MB only where it makes less of the records, or will once it has all keys. How many there are
 //     is estimated from how often one comes again.
-//   - From some 100,000 keys on, records without pointers are held back, divided by key group, and added group by group:
-//     what one needs fits a cache. Others have their places loaded ahead, 128 at a time.
+//   - Its groups lie in the slots of its table, which are loaded ahead by the hashes of the next records.
 //   - A task with one input from disk reads it in 32 steps. Sorting then mostly needs no runs.
 //   - A Grouper has 32 partitions. When memory is full the one worth most is written to disk, and goes on collecting there.
 //     One group must fit.

@@ -87,7 +87,7 @@ func NewFolder[K comparable, In, A any](opt FolderOptions[K, In, A]) (*Folder[K,
 	}
 	f := &Folder[K, In, A]{opt: opt, limit: opt.Memory / 2, check: minCheck}
 	f.mem = newChunks(keys, accs, opt.Memory)
-	f.table = newTable(f.mem, false)
+	f.table = table[K, A]{mem: f.mem}
 	return f, nil
 }
 
@@ -122,7 +122,7 @@ func (f *Folder[K, In, A]) add(ctx context.Context, h flow.Hash, v *In, t flow.T
 
 // place finds the group of a key, or makes it while there is room.
 func (f *Folder[K, In, A]) place(h flow.Hash, key K) (g *group[K, A], fresh bool) {
-	if !f.full && f.mem.size()+f.table.besides()+f.table.growth(h)+f.mem.bytes > f.limit {
+	if !f.full && f.mem.size()+f.table.besides()+f.table.growth()+f.mem.bytes > f.limit {
 		f.full = true
 	}
 	if f.full {
@@ -309,7 +309,7 @@ func (f *Folder[K, In, A]) Close() error {
 	if f.err == nil {
 		f.err = errors.New("operator/batch: the folder is closed")
 	}
-	f.table = newTable(f.mem, false)
+	f.table = table[K, A]{mem: f.mem}
 	f.mem.made = 0
 	f.mem.trim()
 	if f.sorter == nil {

@@ -132,7 +132,7 @@ func newGrouper[K comparable, A any](opt GrouperOptions[A], s *scratch, depth in
 	g := &Grouper[K, A]{opt: opt, codec: c, scratch: s, depth: depth, limit: opt.Memory / 8 * 7, mem: newChunks(keys, accs, opt.Memory), check: minCheck}
 	g.stats.Depth = depth
 	for p := range g.parts {
-		g.parts[p] = newTable(g.mem, false)
+		g.parts[p] = table[K, A]{mem: g.mem}
 	}
 	return g, nil
 }
@@ -194,7 +194,7 @@ func (g *Grouper[K, A]) locate(hashes []flow.Hash) []*group[K, A] {
 	if large {
 		var homes [touchKeys]unsafe.Pointer
 		for i, h := range hashes {
-			homes[i] = g.parts[g.part(h)].at(h).home(h)
+			homes[i] = g.parts[g.part(h)].index.home(h)
 		}
 		prefetch.Lines(&homes[0], len(hashes))
 	}
@@ -212,7 +212,7 @@ func (g *Grouper[K, A]) find(ctx context.Context, h flow.Hash, key K) (*group[K,
 		return nil, false, g.err
 	}
 	t := &g.parts[g.part(h)]
-	need := t.growth(h)
+	need := t.growth()
 	// Before the group is made, as what is written must be whole.
 	if g.mem.size()+g.besides+need+g.mem.bytes > g.limit {
 		if g.err = g.makeRoom(ctx, need); g.err != nil {
@@ -353,7 +353,7 @@ func (g *Grouper[K, A]) Close() error {
 // release gives memory and the file of this depth back.
 func (g *Grouper[K, A]) release() {
 	for p := range g.parts {
-		g.parts[p] = newTable(g.mem, false)
+		g.parts[p] = table[K, A]{mem: g.mem}
 	}
 	g.mem.made, g.besides = 0, 0
 	g.mem.trim()

@@ -4,7 +4,6 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/prefetch"
 )
 
 // index says where groups are: 8 bytes a slot, with half of the mixed hash and the number
@@ -40,18 +39,6 @@ func (x *index) home(h flow.Hash) unsafe.Pointer {
 	return unsafe.Add(unsafe.Pointer(unsafe.SliceData(x.slots)), 8*(mixed(h)>>32&uint64(len(x.slots)-1)))
 }
 
-// fetchHomes has the homes of hashes fetched, in an index that is divided by key groups.
-func fetchHomes(parts []index, hashes []flow.Hash) {
-	var homes [touchKeys]unsafe.Pointer
-	for i, h := range hashes {
-		homes[i] = partOf(parts, h).home(h)
-	}
-	prefetch.Lines(&homes[0], len(hashes))
-}
-
-// partOf is the one of the parts, a power of two, that a hash is in.
-func partOf(parts []index, h flow.Hash) *index { return &parts[int(h>>32)&(len(parts)-1)] }
-
 func (x *index) full() bool { return 4*(x.n+1) > 3*len(x.slots) }
 
 // enter puts a group into an index that does not have it and is not full.
@@ -67,8 +54,8 @@ func (x *index) put(s uint64) {
 	x.slots[at&uint64(len(x.slots)-1)] = s
 }
 
-// grow doubles the index, and returns by how many slots.
-func (x *index) grow() int {
+// grow doubles the index.
+func (x *index) grow() {
 	old := x.slots
 	x.slots = make([]uint64, max(16, 2*len(old)))
 	for _, s := range old {
@@ -76,5 +63,4 @@ func (x *index) grow() int {
 			x.put(s)
 		}
 	}
-	return len(x.slots) - len(old)
 }

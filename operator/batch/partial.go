@@ -3,6 +3,7 @@ package batch
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
@@ -38,34 +39,34 @@ type PartialStats struct {
 // as it took to find out, then twice as many, up to 64 times.
 type Partial[K comparable, A any] struct {
 	opt   PartialOptions[K, A]
-	mem   *chunks[K, A]
-	table table[K, A]
-	out   flow.Batch[operator.KeyValue[K, A]] // what passes by
+	table flat[K, A]
+	out   flow.Batch[operator.KeyValue[K, A]] // what passes by, or leaves the table
 	limit int                                 // at which it is decided how to go on
 	// round is what went into the table since it was empty, pass how many records are
 	// still to go by it, factor how many rounds go by it next time.
 	round, pass, factor int64
 	check               int
-	next                ahead[K, A]
-	none                [touchKeys]*group[K, A]
 	stats               PartialStats
 }
 
 // firstLimit is the size at which a table has to show that it is worth more.
 const firstLimit = 4 << 20
 
-// worth reports whether a table in which n groups of size bytes were made of in records
-// is worth more memory, of which there is most. It is where many records have gone away, and
-// also where all keys will fit. How many there are is told by the records that found their key
-// in the table: were all keys equally frequent, they would be one for each pair of records
-// and key.
-func worth(in, n, size, most int64, gain float64) bool {
-	again := in - n
-	if float64(again) >= gain*float64(in) {
-		return true
+// firstSlots is how many a new table has.
+const firstSlots = 8
+
+// keysOf estimates how many keys there are, where so many records have had n different ones: were all keys equally
+// frequent, k of them would give k(1 - exp(-in/k)). Where some are more frequent than others it is too little.
+func keysOf(in, n int64) float64 {
+	low, high := float64(n), float64(in)*float64(in)
+	for high > 1.01*low {
+		if k := math.Sqrt(low * high); -k*math.Expm1(-float64(in)/k) < float64(n) {
+			low = k
+		} else {
+			high = k
+		}
 	}
-	keys := float64(in) * float64(in) / 2 / float64(max(again, 1))
-	return keys*float64(size)/float64(n) < 0.8*float64(most)
+	return low
 }
 
 // NewPartial makes a Partial. The error names the part of K or A that has no size.
@@ -91,61 +92,47 @@ func NewPartial[K comparable, A any](opt PartialOptions[K, A]) (*Partial[K, A], 
 	if err != nil {
 		return nil, fmt.Errorf("operator/batch: groups: %w", err)
 	}
-	p := &Partial[K, A]{opt: opt, mem: newChunks(keys, accs, opt.Memory), limit: min(opt.Memory, firstLimit), factor: 1, check: minCheck}
-	p.table = newTable(p.mem, true)
+	p := &Partial[K, A]{opt: opt, limit: min(opt.Memory, firstLimit), factor: 1, check: minCheck}
+	p.table = flat[K, A]{slots: make([]slot[K, A], firstSlots), keys: keys, accs: accs, floats: floatKeys[K]()}
 	return p, nil
 }
 
 // Upsert finds the accumulator of a key, whose hash is h, or makes it. It is to be
 // changed before the next call.
 func (p *Partial[K, A]) Upsert(h flow.Hash, key K) (*A, error) {
-	p.count(1)
+	if err := p.count(1); err != nil {
+		return nil, err
+	}
 	return p.upsert(h, key)
 }
 
-// count counts records that come.
-func (p *Partial[K, A]) count(n int) {
+// count counts records that come, and now and then the memory that accumulators have grown to.
+func (p *Partial[K, A]) count(n int) error {
 	p.stats.Records += int64(n)
-	if p.check -= n; p.check <= 0 {
-		p.table.measure()
-		if p.check = max(minCheck, p.table.n/4); p.mem.fixedAcc {
-			p.check = 1 << 30
-		}
+	if p.check -= n; p.check > 0 || p.table.accs.Pointerless() {
+		return nil
 	}
-}
-
-// locate finds the groups where the next keys, of which these are the hashes, most likely are. They are
-// good until the table is emptied, and then nil.
-func (p *Partial[K, A]) locate(hashes []flow.Hash) []*group[K, A] {
-	p.count(len(hashes))
-	g := p.next.groups[:0]
+	p.check = max(minCheck, len(p.table.slots)/8)
 	if p.pass > 0 {
-		g = append(g, p.none[:len(hashes)]...)
-		p.next.groups = g
-		return g
+		return nil
 	}
-	large := 8*p.table.slots >= touchFrom
-	if large {
-		fetchHomes(p.table.index, hashes)
+	if p.table.measure(); p.table.size() <= p.opt.Memory {
+		return nil
 	}
-	for _, h := range hashes {
-		g = append(g, p.table.near(h))
-	}
-	if p.next.groups = g; large {
-		p.next.touch()
-	}
-	return g
+	return p.Flush()
 }
 
 func (p *Partial[K, A]) upsert(h flow.Hash, key K) (*A, error) {
-	if p.pass > 0 {
+	t, mark := &p.table, markOf(h)
+	if p.pass > 0 || mark == 0 {
 		return p.passBy(h, key)
 	}
 	p.round++
-	if e := p.table.look(h, key); e != nil {
-		return &e.Value, nil
+	s := t.find(mark, key)
+	if s.mark != 0 {
+		return &s.acc, nil
 	}
-	if p.table.size()+p.table.growth(h)+p.room() > p.limit && p.table.n > 0 {
+	if t.n > 0 && (t.full() || t.size() > p.limit) {
 		if err := p.full(); err != nil {
 			return nil, err
 		}
@@ -153,35 +140,27 @@ func (p *Partial[K, A]) upsert(h flow.Hash, key K) (*A, error) {
 			// This one too: in the table it would leave behind records of its key that came later.
 			return p.passBy(h, key)
 		}
+		s = t.find(mark, key)
 	}
-	e, _ := p.table.find(h, key)
-	e.Value = p.opt.New()
-	return &e.Value, nil
+	t.take(s, mark, key)
+	s.acc = p.opt.New()
+	return &s.acc, nil
 }
-
-// room is what the next group needs in chunks.
-func (p *Partial[K, A]) room() int {
-	if p.table.n&(1<<p.mem.shift-1) == 0 {
-		return p.mem.bytes
-	}
-	return 0
-}
-
-// wide reports whether the table is so large that most groups are found in no cache.
-func (p *Partial[K, A]) wide() bool { return p.pass == 0 && 8*p.table.slots >= wideFrom }
-
-// wideFrom is the size in bytes of such a table's index.
-const wideFrom = 4 << 20
 
 func (p *Partial[K, A]) passBy(h flow.Hash, key K) (*A, error) {
+	p.pass = max(p.pass-1, 0)
+	p.stats.Passed++
+	return p.put(h, key, p.opt.New())
+}
+
+// put adds a group to those that are emitted next.
+func (p *Partial[K, A]) put(h flow.Hash, key K, acc A) (*A, error) {
 	if len(p.out.Values) >= emitBatch {
 		if err := p.flush(); err != nil {
 			return nil, err
 		}
 	}
-	p.pass--
-	p.stats.Passed++
-	p.out.Values = append(p.out.Values, operator.KeyValue[K, A]{Key: key, Value: p.opt.New()})
+	p.out.Values = append(p.out.Values, operator.KeyValue[K, A]{Key: key, Value: acc})
 	p.out.Hashes = append(p.out.Hashes, h)
 	return &p.out.Values[len(p.out.Values)-1].Value, nil
 }
@@ -189,15 +168,15 @@ func (p *Partial[K, A]) passBy(h flow.Hash, key K) (*A, error) {
 // full gives the table more memory, or empties it and decides whether the next records go by it.
 func (p *Partial[K, A]) full() error {
 	in, groups := p.round-1, int64(p.table.n)
-	if p.limit < p.opt.Memory && worth(in, groups, int64(p.table.size()), int64(p.opt.Memory), p.opt.Gain) {
-		p.limit = min(2*p.limit, p.opt.Memory)
+	gains := float64(in-groups) >= p.opt.Gain*float64(in)
+	if p.grow(keysOf(in, groups), gains) {
 		return nil
 	}
 	if err := p.empty(); err != nil {
 		return err
 	}
 	p.round = 1
-	if float64(in-groups) < p.opt.Gain*float64(in) {
+	if !gains {
 		p.pass, p.round = in*p.factor, 0
 		p.factor = min(2*p.factor, 64)
 	} else {
@@ -206,35 +185,56 @@ func (p *Partial[K, A]) full() error {
 	return nil
 }
 
-// empty emits the groups of the table, and empties it.
-func (p *Partial[K, A]) empty() error {
-	if err := p.flush(); err != nil {
-		return err
+// grow makes room for one more of about so many keys, and reports whether it did. Beyond its limit a table grows where many records have gone
+// away, and where all keys will fit: then at once to that size, as moving groups and fresh memory cost more than all else.
+func (p *Partial[K, A]) grow(keys float64, gains bool) bool {
+	t := &p.table
+	slots, more := len(t.slots), 0
+	if t.full() {
+		more = 2 * slots
 	}
-	err := p.table.emit(p.emit)
-	keep := p.limit <= firstLimit
-	p.limit = min(p.opt.Memory, firstLimit)
-	p.table.reset(keep)
-	clear(p.next.groups)
-	if !keep {
-		p.mem.trim()
+	if t.size()+(more-min(more, slots))*t.slotBytes() > p.limit {
+		beside := float64(t.beside+t.besideAccs) / float64(t.n)
+		all := keys*(2*float64(t.slotBytes())+beside) < 0.8*float64(p.opt.Memory-t.size())
+		if all && t.full() {
+			more = max(slots*3/2, int(2*keys))
+		}
+		need := t.size() + more*t.slotBytes() // The old slots are still there.
+		if !gains && !all || need >= p.opt.Memory {
+			return false
+		}
+		p.limit = min(max(2*p.limit, need), p.opt.Memory)
 	}
-	return err
+	if more > 0 {
+		t.resize(more)
+	}
+	return true
 }
 
-// flush emits what has passed by.
+// empty emits the groups of the table, and empties it.
+func (p *Partial[K, A]) empty() error {
+	t := &p.table
+	for i := range t.slots {
+		if s := &t.slots[i]; s.mark != 0 {
+			if _, err := p.put(flow.Hash(s.mark^homeless), s.key, s.acc); err != nil {
+				return err
+			}
+		}
+	}
+	p.limit = min(p.opt.Memory, firstLimit)
+	t.reset(max(firstSlots, p.limit/2/t.slotBytes()))
+	return p.flush()
+}
+
+// flush emits the groups that wait.
 func (p *Partial[K, A]) flush() error {
 	if len(p.out.Values) == 0 {
 		return nil
 	}
-	err := p.emit(&p.out)
+	p.stats.Groups += int64(len(p.out.Values))
+	err := p.opt.Emit(&p.out)
 	p.out.Reset()
 	return err
-}
-
-func (p *Partial[K, A]) emit(b *flow.Batch[operator.KeyValue[K, A]]) error {
-	p.stats.Groups += int64(len(b.Values))
-	return p.opt.Emit(b)
 }
 
 // Flush emits all groups: at the end of the input, and when there is nothing else to do.

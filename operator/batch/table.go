@@ -89,51 +89,31 @@ func (c *chunks[K, A]) size() int { return (c.made + len(c.free)) * c.bytes }
 
 // table maps keys to accumulators: an index with open addressing over groups in chunks, which
 // never move.
-//
-// The index may be divided by key groups. Records that come one key group after the other, as
-// [holder] gives them, then find what they need in the processor's caches.
 type table[K comparable, A any] struct {
 	mem    *chunks[K, A]
-	index  []index // one, or one for each of 1<<groupBits key groups
-	slots  int     // of all indexes
+	index  index
 	chunks []chunk[K, A]
 	n      int
 	// beside is the memory of keys and, as measured last, of accumulators.
 	beside, besideAccs int
 }
 
-// groupBits are those of a hash that choose the key group, where there are as many as there mostly are.
-const groupBits = 7
-
-// newTable makes a table, whose index may be divided.
-func newTable[K comparable, A any](mem *chunks[K, A], divided bool) table[K, A] {
-	n := 1
-	if divided {
-		n = 1 << groupBits
-	}
-	return table[K, A]{mem: mem, index: make([]index, n)}
-}
-
-// at is the index for a hash.
-func (t *table[K, A]) at(h flow.Hash) *index { return partOf(t.index, h) }
-
 // find finds or makes the group of a key. h is the key's hash.
 func (t *table[K, A]) find(h flow.Hash, key K) (g *group[K, A], isNew bool) {
 	if g := t.look(h, key); g != nil {
 		return g, false
 	}
-	x := t.at(h)
-	if x.full() {
-		t.slots += x.grow()
+	if t.index.full() {
+		t.index.grow()
 	}
 	t.n++
-	x.enter(h, t.n)
+	t.index.enter(h, t.n)
 	return t.add(h, key), true
 }
 
 // look finds the group of a key, or nil.
 func (t *table[K, A]) look(h flow.Hash, key K) *group[K, A] {
-	slots := t.at(h).slots
+	slots := t.index.slots
 	if len(slots) == 0 {
 		return nil
 	}
@@ -163,7 +143,7 @@ func (t *table[K, A]) is(g *group[K, A], key K) bool {
 
 // near is the group that a hash leads to first, mostly that of its key; nil if there is none.
 func (t *table[K, A]) near(h flow.Hash) *group[K, A] {
-	if n := t.at(h).first(h); n != 0 {
+	if n := t.index.first(h); n != 0 {
 		return t.group(n)
 	}
 	return nil
@@ -220,9 +200,9 @@ func (t *table[K, A]) emit(f func(b *flow.Batch[group[K, A]]) error) error {
 
 // growth is the memory that the next call of find needs for its index, the old one and
 // the new one at once.
-func (t *table[K, A]) growth(h flow.Hash) int {
-	if x := t.at(h); x.full() {
-		return 16*len(x.slots) + 128
+func (t *table[K, A]) growth() int {
+	if t.index.full() {
+		return 16*len(t.index.slots) + 128
 	}
 	return 0
 }
@@ -242,11 +222,11 @@ func (t *table[K, A]) measure() {
 
 // size is the memory that reset gives back.
 func (t *table[K, A]) size() int {
-	return len(t.chunks)*t.mem.bytes + 8*t.slots + t.beside + t.besideAccs
+	return len(t.chunks)*t.mem.bytes + 8*len(t.index.slots) + t.beside + t.besideAccs
 }
 
 // besides is size without chunks.
-func (t *table[K, A]) besides() int { return 8*t.slots + t.beside + t.besideAccs }
+func (t *table[K, A]) besides() int { return 8*len(t.index.slots) + t.beside + t.besideAccs }
 
 // reset empties the table. keep keeps its index, for a table that fills again at once.
 func (t *table[K, A]) reset(keep bool) {
@@ -255,15 +235,10 @@ func (t *table[K, A]) reset(keep bool) {
 	}
 	clear(t.chunks)
 	t.chunks = t.chunks[:0]
-	for i := range t.index {
-		if t.index[i].n = 0; keep {
-			clear(t.index[i].slots)
-		} else {
-			t.index[i].slots = nil
-		}
-	}
-	if !keep {
-		t.slots = 0
+	if t.index.n = 0; keep {
+		clear(t.index.slots)
+	} else {
+		t.index.slots = nil
 	}
 	t.n, t.beside, t.besideAccs = 0, 0, 0
 }

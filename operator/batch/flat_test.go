@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -8,7 +9,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// TestManyKeys: with so many keys that records are held, each of them is added once, in the order of its key.
+// TestManyKeys: the table in front of an exchange grows to what its keys need, and each key's records are added in their order.
 func TestManyKeys(t *testing.T) {
 	type event struct{ Key, Nth int64 }
 	type last struct{ Count, Sum, Nth int64 }
@@ -53,7 +54,10 @@ func TestManyKeys(t *testing.T) {
 			in.Reset()
 		}
 	}
-	h := c.(*combiner[int64, event, Part[last], operator.KeyValue[int64, last]]).holder.bytes
+	p := c.(*combiner[int64, event, Part[last], operator.KeyValue[int64, last]]).partial
+	if st := p.Stats(); st.Groups > 0 || p.table.size() > 3*keys*p.table.slotBytes() {
+		t.Errorf("the table has %d bytes, and has done this: %+v", p.table.size(), st)
+	}
 	for _, o := range []operator.Operator{c, op} {
 		if _, err := o.Watermark(flow.MaxTime); err != nil {
 			t.Fatal(err)
@@ -61,9 +65,6 @@ func TestManyKeys(t *testing.T) {
 		if err := o.Close(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if h == 0 {
-		t.Error("no record was held: the test does not test much")
 	}
 	for _, r := range got.got {
 		if w := want[r.V.Key]; r.V.Value != w || r.Time != flow.Time(w.Nth%5) {
@@ -75,5 +76,29 @@ func TestManyKeys(t *testing.T) {
 		if w.Count > 0 {
 			t.Fatalf("key %d is missing", k)
 		}
+	}
+}
+
+// TestHomeless: the key whose hash looks like a free slot is counted as any other.
+func TestHomeless(t *testing.T) {
+	got := map[int]int{}
+	p, err := NewPartial(PartialOptions[int, int]{Emit: func(b *flow.Batch[operator.KeyValue[int, int]]) error {
+		for _, kv := range b.Values {
+			got[kv.Key] += kv.Value
+		}
+		return nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 3000 {
+		n, err := p.Upsert([]flow.Hash{homeless, 0, 1}[i%3], i%3)
+		if err != nil {
+			t.Fatal(err)
+		}
+		*n++
+	}
+	if err := p.Flush(); err != nil || !maps.Equal(got, map[int]int{0: 1000, 1: 1000, 2: 1000}) {
+		t.Error(got, err)
 	}
 }

@@ -1,0 +1,123 @@
+package batch
+
+import (
+	"math/bits"
+	"unsafe"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/flow/keyhash"
+	"github.com/weirflow/weir/internal/prefetch"
+)
+
+// flat is a table whose groups lie in its slots: a hash alone says which memory a record needs, so one wait serves it, and
+// can begin early. It has any number of slots, and who fills it says when it grows.
+type flat[K comparable, A any] struct {
+	slots []slot[K, A]
+	n     int
+	keys  *codec.Codec[K]
+	accs  *codec.Codec[A]
+	// floats compares keys that hold floats; nil for others.
+	floats *keyhash.Type
+	// beside is the memory of keys and, as measured last, of accumulators.
+	beside, besideAccs int
+}
+
+// slot is free where its mark is 0.
+type slot[K comparable, A any] struct {
+	mark uint64
+	key  K
+	acc  A
+}
+
+// homeless is the hash whose mark is 0. Its keys have no place in the table.
+const homeless = 0x8f1bbcdcbfa53e0b
+
+func markOf(h flow.Hash) uint64 { return uint64(h) ^ homeless }
+
+// home is the slot at which the search for a mark begins. Marks keep their order in a table of another size, which is
+// therefore filled from its beginning to its end.
+func (t *flat[K, A]) home(mark uint64) int {
+	at, _ := bits.Mul64(mark*0xd6e8feb86659fd93, uint64(len(t.slots)))
+	return int(at)
+}
+
+// find is the slot of a key, or the free one that it would get.
+func (t *flat[K, A]) find(mark uint64, key K) *slot[K, A] {
+	for at := t.home(mark); ; at++ {
+		if at == len(t.slots) {
+			at = 0
+		}
+		if s := &t.slots[at]; s.mark == 0 || s.mark == mark && (s.key == key || t.floats != nil && sameKey(t.floats, s.key, key)) {
+			return s
+		}
+	}
+}
+
+// take gives a free slot to a key.
+func (t *flat[K, A]) take(s *slot[K, A], mark uint64, key K) {
+	s.mark, s.key = mark, key
+	if t.n++; !t.keys.Pointerless() {
+		t.beside += t.keys.MemSize(unsafe.Slice(&s.key, 1)) - int(unsafe.Sizeof(key))
+	}
+}
+
+// fetchKeys is for how many keys memory is asked for at a time, and fetchAhead how many records before they are needed.
+const (
+	fetchKeys  = prefetch.Burst / 2
+	fetchAhead = 4 * fetchKeys
+)
+
+// fetch starts to load the slots of the first fetchKeys hashes. A slot may end in the next line, and a key be in the next slot.
+func (t *flat[K, A]) fetch(hashes []flow.Hash) {
+	if len(t.slots)*t.slotBytes() < touchFrom {
+		return
+	}
+	var at [2 * fetchKeys]unsafe.Pointer
+	hashes = hashes[:min(len(hashes), fetchKeys)]
+	for i, h := range hashes {
+		home := t.home(markOf(h))
+		at[2*i], at[2*i+1] = unsafe.Pointer(&t.slots[home]), unsafe.Pointer(&t.slots[min(home+1, len(t.slots)-1)].acc)
+	}
+	prefetch.Lines(&at[0], 2*len(hashes))
+}
+
+func (t *flat[K, A]) slotBytes() int { return int(unsafe.Sizeof(slot[K, A]{})) }
+
+// full reports whether one more key would make searches long.
+func (t *flat[K, A]) full() bool { return 8*(t.n+1) > 5*len(t.slots) }
+
+// size is all that the table holds.
+func (t *flat[K, A]) size() int { return len(t.slots)*t.slotBytes() + t.beside + t.besideAccs }
+
+// resize moves the groups into so many slots.
+func (t *flat[K, A]) resize(slots int) {
+	old := t.slots
+	t.slots = make([]slot[K, A], slots)
+	clear(t.slots) // The system would map each fresh page twice: to be read, and to be written.
+	for i := range old {
+		if s := &old[i]; s.mark != 0 {
+			*t.find(s.mark, s.key) = *s
+		}
+	}
+}
+
+// measure looks at all accumulators.
+func (t *flat[K, A]) measure() {
+	t.besideAccs = 0
+	for i := range t.slots {
+		if s := &t.slots[i]; s.mark != 0 {
+			t.besideAccs += t.accs.MemSize(unsafe.Slice(&s.acc, 1)) - int(unsafe.Sizeof(s.acc))
+		}
+	}
+}
+
+// reset empties the table, and leaves it so many slots at most.
+func (t *flat[K, A]) reset(slots int) {
+	if len(t.slots) > slots {
+		t.slots = make([]slot[K, A], slots)
+	} else {
+		clear(t.slots)
+	}
+	t.n, t.beside, t.besideAccs = 0, 0, 0
+}

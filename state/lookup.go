@@ -130,10 +130,10 @@ func remove[K, N comparable, V any](t *table, h flow.Hash, k K, n N) bool {
 
 // next is ref for record i of a batch, of which [table] look finds some at a time.
 func next[K, N comparable, V any](t *table, i int, hashes []flow.Hash, k K, n N) (v *V, fresh bool) {
-	if i%AtOnce == 0 {
-		t.group(i, hashes, unsafe.Pointer(&n))
+	if i%burst == 0 {
+		t.step(i, hashes, unsafe.Pointer(&n))
 	}
-	if e := (*slot[K, N, V])(t.sight.slots[uint(i)%(2*AtOnce)]); e != nil && e.k == k && e.n == n {
+	if e := (*slot[K, N, V])(t.sight.slots[uint(i)%seen]); e != nil && e.k == k && e.n == n {
 		return &e.v, false
 	}
 	return ref[K, N, V](t, hashes[i], k, n)

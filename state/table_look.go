@@ -23,57 +23,68 @@ const (
 // fits, or nil. It is mostly the right one; the key decides, and so it may be of other hashes. All calls that move
 // entries, or after which one has to be marked before it changes, forget it.
 type sight struct {
-	slots [2 * AtOnce]unsafe.Pointer // of two groups of records that follow each other
-	ahead *flow.Hash                 // where the hashes of the second one begin
+	slots [seen]unsafe.Pointer // that of record i at i%seen
 	any   bool
 }
 
 // nothing is what a table has found that has not looked yet.
 var nothing sight
 
-// group looks for the records that begin with record i, if that was not done already, and for those behind them: what
-// these need comes while the others are in work.
-func (t *table) group(i int, hashes []flow.Hash, n unsafe.Pointer) {
-	if i == 0 || t.sight.ahead != &hashes[i] {
-		t.look(i, hashes[i:], n)
+const (
+	// burst is for how many records memory is asked for at a time, and lead how many records before it is read.
+	burst = prefetch.Burst
+	lead  = 2 * burst
+	seen  = 2 * lead
+)
+
+// step keeps ahead of record i. In a table that is larger than the caches a lookup waits for memory twice: for
+// the tags, and for the entry that these name. So at each burst of records the tags of later ones are fetched,
+// and the entries of those whose tags have come.
+func (t *table) step(i int, hashes []flow.Hash, n unsafe.Pointer) {
+	mixed := t.place(0, n)
+	if i == 0 {
+		for at := 0; at < lead; at += burst {
+			t.fetchTags(at+lead, hashes, mixed)
+			t.look(at, hashes, mixed)
+		}
 	}
-	if i += AtOnce; i < len(hashes) {
-		t.look(i, hashes[i:], n)
-		t.sight.ahead = &hashes[i]
-	}
+	t.fetchTags(i+2*lead, hashes, mixed)
+	t.look(i+lead, hashes, mixed)
 }
 
-// look finds the slots of entries by their hashes, AtOnce of them at most, all in step: first it has
-// their tags fetched, then, since these tell the slots, the entries. One after the other, lookups in a
-// table that is larger than the caches wait for memory each in turn. The first hash is that of record i.
-func (t *table) look(i int, hashes []flow.Hash, n unsafe.Pointer) {
+// fetchTags starts to load the tags of a burst of records from i on, where there are too many for the caches.
+func (t *table) fetchTags(i int, hashes []flow.Hash, mixed uint64) {
+	if i >= len(hashes) || t.bytes < int64(t.Size)*tagsFrom {
+		return
+	}
+	var at [2 * burst]unsafe.Pointer
+	n := 0
+	for _, h := range hashes[i:min(i+burst, len(hashes))] {
+		p := uint64(h) ^ mixed
+		s := t.dir[p>>1>>(t.shift&63)]
+		at[n] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(s.tags)), p&s.mask)
+		if n++; t.pages != nil {
+			at[n] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(s.marks)), p&s.mask)
+			n++
+		}
+	}
+	prefetch.Lines(&at[0], n)
+}
+
+// look finds the slots of a burst of records from i on by their tags, and starts to load them.
+func (t *table) look(i int, hashes []flow.Hash, mixed uint64) {
+	if i >= len(hashes) {
+		return
+	}
 	if t.sight == &nothing {
 		t.sight = &sight{}
 	}
-	slots := (*[AtOnce]unsafe.Pointer)(t.sight.slots[i&AtOnce:])
-	hashes = hashes[:min(len(hashes), AtOnce)]
-	mixed, large := t.place(0, n), t.bytes >= prefetchFrom
-	tags := large && t.bytes >= int64(t.Size)*tagsFrom
-	var segments [AtOnce]*segment
-	var at [AtOnce]unsafe.Pointer
+	slots := (*[burst]unsafe.Pointer)(t.sight.slots[i&(seen-burst):])
+	hashes = hashes[i:min(i+burst, len(hashes))]
+	var at [burst]unsafe.Pointer
 	for j, h := range hashes {
 		p := uint64(h) ^ mixed
 		s := t.dir[p>>1>>(t.shift&63)]
-		segments[j%AtOnce] = s
-		at[j%AtOnce] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(s.tags)), p&s.mask)
-	}
-	if tags {
-		prefetch.Lines(&at[0], len(hashes))
-		if t.pages != nil {
-			for j, h := range hashes {
-				s := segments[j%AtOnce]
-				at[j%AtOnce] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(s.marks)), (uint64(h)^mixed)&s.mask)
-			}
-			prefetch.Lines(&at[0], len(hashes))
-		}
-	}
-	for j, h := range hashes {
-		s, p := segments[j%AtOnce], uint64(h)^mixed
 		i, found := p&s.mask, true
 		if m := same(s.group(i), tagOf(p)); m != 0 { // mostly
 			i = (i + uint64(bits.TrailingZeros64(m))>>3) & s.mask
@@ -81,14 +92,14 @@ func (t *table) look(i int, hashes []flow.Hash, n unsafe.Pointer) {
 			i, found = s.candidate(p)
 		}
 		e := s.at(i)
-		at[j%AtOnce] = e
+		at[j%burst] = e
 		if !found || t.pages != nil && !t.pages.changed(s.marks[i]) {
 			e = nil
 		}
-		slots[j%AtOnce] = e
+		slots[j%burst] = e
 	}
 	t.sight.any = true
-	if large {
+	if t.bytes >= prefetchFrom {
 		prefetch.Lines(&at[0], len(hashes))
 	}
 }
@@ -119,9 +130,12 @@ func (t *table) ahead(hashes []flow.Hash, n unsafe.Pointer) {
 	if t.bytes < prefetchFrom {
 		return
 	}
-	for len(hashes) > 0 {
-		t.look(0, hashes, n)
-		hashes = hashes[min(len(hashes), AtOnce):]
+	mixed := t.place(0, n)
+	for i := 0; i < len(hashes); i += burst {
+		t.fetchTags(i, hashes, mixed)
+	}
+	for i := 0; i < len(hashes); i += burst {
+		t.look(i, hashes, mixed)
 	}
 	t.forget()
 }

@@ -42,6 +42,18 @@ func (t *flat[K, A]) home(mark uint64) int {
 	return int(at)
 }
 
+// near is the first slot with a mark, mostly that of its key, or a free one.
+func (t *flat[K, A]) near(mark uint64) *slot[K, A] {
+	for at := t.home(mark); ; at++ {
+		if at == len(t.slots) {
+			at = 0
+		}
+		if s := &t.slots[at]; s.mark == mark || s.mark == 0 {
+			return s
+		}
+	}
+}
+
 // find is the slot of a key, or the free one that it would get.
 func (t *flat[K, A]) find(mark uint64, key K) *slot[K, A] {
 	for at := t.home(mark); ; at++ {

@@ -23,6 +23,7 @@ type Table struct {
 	format string
 	schema table.Schema
 	size   int64
+	rows   int64
 	set    settings
 }
 
@@ -70,6 +71,18 @@ func OpenTable(ctx context.Context, path string) (*Table, error) {
 	if t.schema, err = find(set, files); err != nil {
 		return nil, err
 	}
+	t.rows = t.size / usualRow
+	if t.format == "parquet" {
+		footer, err := footerOf(set, files[0])
+		if err != nil {
+			return nil, err
+		}
+		t.rows = 0
+		for _, g := range footer.Groups {
+			t.rows += g.Rows
+		}
+		t.rows = int64(float64(t.rows) * float64(t.size) / float64(files[0].size))
+	}
 	if err := t.schema.Validate(); err != nil {
 		return nil, fmt.Errorf("file: the columns of %s: %w", files[0].path, err)
 	}
@@ -81,6 +94,12 @@ func (t *Table) Schema() table.Schema { return t.schema }
 
 // Size is how many bytes the files had when they were found.
 func (t *Table) Size() int64 { return t.size }
+
+// usualRow is how many bytes a record of CSV or JSON Lines is taken to have.
+const usualRow = 100
+
+// Rows is about how many the files had, by their size.
+func (t *Table) Rows() int64 { return t.rows }
 
 // As is the table with other types of some columns: text for values as they are written, such as 00501, or a decimal for all of their digits.
 // Parquet files have types of their own, which stay.
@@ -99,10 +118,19 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 }
 
 // Scan reads some columns, named as the schema has them, into chunks.
-func (t *Table) Scan(columns []string) operator.Source[table.Chunk] {
+func (t *Table) Scan(columns []string) operator.Source[table.Chunk] { return t.Sift(columns, nil, nil) }
+
+// Sifts reports whether the files are of Parquet, for which there is Sift.
+func (t *Table) Sifts() bool { return t.format == "parquet" }
+
+// Sift is Scan of the rows that pass some sieves, which are made for each split. Of the columns only those that are wanted have values; nil: all.
+func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] {
 	s := newSource[table.Chunk](t.format, t.path, t.set)
 	if len(columns) > 0 { // where only rows are counted, all are shown
 		s.set.selected = columns
+	}
+	if sieves != nil && !t.Sifts() {
+		s.err = fmt.Errorf("file: the rows of %s cannot be sifted, as it is no Parquet: use Scan", t.path)
 	}
 	var of []table.Column
 	for _, name := range columns {
@@ -127,7 +155,14 @@ func (t *Table) Scan(columns []string) operator.Source[table.Chunk] {
 	case "parquet":
 		s.plan = planRowGroups
 		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			return openParquetTable(in, d, env, of)
+			c, err := openParquetTable(in, d, env, of)
+			if err != nil {
+				return nil, err
+			}
+			if c.gives = wanted; sieves != nil {
+				c.sifting = siftingBy(sieves())
+			}
+			return c, nil
 		}
 	}
 	return s

@@ -14,7 +14,9 @@ import (
 // parquetChunks reads columns of Parquet files into chunks: page by page, without a row in between.
 type parquetChunks struct {
 	parquetRows // its place in the file; it has no record type, and of columns only those by which rows are deleted
-	of          []*vectorColumn
+	sifting
+	of    []*vectorColumn
+	gives []bool // which of them chunks have; nil: all
 }
 
 // vectorColumn is a column of a file that fills a vector.
@@ -26,6 +28,8 @@ type vectorColumn struct {
 	fixed   *table.Vector   // the value that all rows have of one that the file lacks, if they have one
 	entries *parquet.Slices // the dictionary that own is made of
 	own     []string
+	taken   *parquet.Values // the rows in hand
+	some    parquet.Values  // those of them that are left
 }
 
 func openParquetTable(in *input, d splitData, env *environment, columns []table.Column) (*parquetChunks, error) {
@@ -165,33 +169,22 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 		}
 		n = min(n, left) // a chunk has the rows up to the end of a page
 	}
-	chunk := table.Chunk{Rows: n, Columns: make([]table.Vector, len(c.of))}
-	for i, v := range c.of {
-		to := &chunk.Columns[i]
-		if v.fixed != nil {
-			*to = v.fixed.Pick(firstRow[:n])
-			continue
-		}
-		if v.schema == nil {
-			*to = table.NewVector(v.is.Type.Kind.Store(), n)
-			for row := range n {
-				to.SetNull(row, n)
-			}
-			continue
-		}
-		values, err := v.Take(n)
-		if err != nil {
-			return false, c.failed(err)
-		}
-		if row, reason := v.fill(to, values, n); reason != "" {
-			// Rows of a chunk can't be left out one by one before there are conditions on them: this one is the file's mistake.
-			return false, refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(row)+1, v.is.Name, reason)
-		}
-	}
-	if err := c.undeleted(&chunk); err != nil {
+	if err := c.take(n); err != nil {
 		return false, c.failed(err)
 	}
-	if chunk.Rows > 0 {
+	if err := c.sift(n); err != nil {
+		return false, err
+	}
+	if len(c.rows) > 0 {
+		chunk := table.Chunk{Rows: len(c.rows), Columns: make([]table.Vector, len(c.of))}
+		for i, v := range c.of {
+			if c.gives != nil && !c.gives[i] {
+				continue
+			}
+			if err := c.vector(&chunk.Columns[i], v, n); err != nil {
+				return false, err
+			}
+		}
 		into.Values = append(into.Values, chunk)
 	}
 	c.row += int64(n)
@@ -199,25 +192,53 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 	return c.row >= c.total, nil
 }
 
-// firstRow picks one value for all rows of a chunk.
-var firstRow [rowsPerChunk]int32
-
-// undeleted takes the rows out of a chunk that the file's table has deleted.
-func (c *parquetChunks) undeleted(chunk *table.Chunk) error {
+// take decodes the next n rows, and leaves out those that the file's table has deleted.
+func (c *parquetChunks) take(n int) (err error) {
+	for _, v := range c.of {
+		if v.schema == nil {
+			continue
+		}
+		if v.taken, err = v.Take(n); err != nil {
+			return err
+		}
+	}
 	if !c.tested {
+		c.rows = append(c.rows[:0], everyRow[:n]...)
 		return nil
 	}
-	if err := c.choose(chunk.Rows); err != nil || len(c.chosen) == chunk.Rows {
-		return err
+	err = c.choose(n)
+	c.rows = append(c.rows[:0], c.chosen...)
+	return err
+}
+
+// firstRow picks one value for all rows of a chunk, and everyRow each one's own.
+var firstRow, everyRow = func() (first [rowsPerChunk]int32, every [rowsPerChunk]uint32) {
+	for i := range every {
+		every[i] = uint32(i)
 	}
-	rows := make([]int32, len(c.chosen))
-	for i, row := range c.chosen {
-		rows[i] = int32(row)
+	return first, every
+}()
+
+// vector has the values of a column in the rows that are left of n. It uses the memory that it has.
+func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
+	left, values := len(c.rows), v.taken
+	switch {
+	case v.fixed != nil:
+		*to = v.fixed.Pick(firstRow[:left])
+		return nil
+	case v.schema == nil:
+		*to = table.NewVector(v.is.Type.Kind.Store(), left)
+		for row := range left {
+			to.SetNull(row, left)
+		}
+		return nil
+	case left < n:
+		values.Only(c.rows, &v.some)
+		values = &v.some
 	}
-	for i := range chunk.Columns {
-		chunk.Columns[i] = chunk.Columns[i].Pick(rows)
+	if row, reason := v.fill(to, values, left); reason != "" {
+		return refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(c.rows[row])+1, v.is.Name, reason)
 	}
-	chunk.Rows = len(rows)
 	return nil
 }
 
@@ -308,7 +329,7 @@ func findParquet(set *settings, files []found) (s table.Schema, err error) {
 	return s, nil
 }
 
-func parquetColumns(set *settings, f found) (all []table.Column, err error) {
+func footerOf(set *settings, f found) (*parquet.Footer, error) {
 	in, err := set.fs.Open(f.path)
 	if err != nil {
 		return nil, external(true, fmt.Errorf("file: opening %s to see its columns: %w", f.path, err))
@@ -317,6 +338,14 @@ func parquetColumns(set *settings, f found) (all []table.Column, err error) {
 	footer, err := parquet.ReadFooter(in, f.size)
 	if err != nil {
 		return nil, fmt.Errorf("file: the footer of %s cannot be read: %w", f.path, err)
+	}
+	return footer, nil
+}
+
+func parquetColumns(set *settings, f found) (all []table.Column, err error) {
+	footer, err := footerOf(set, f)
+	if err != nil {
+		return nil, err
 	}
 	for i := range footer.Columns {
 		c := &footer.Columns[i]
@@ -329,18 +358,18 @@ func parquetColumns(set *settings, f found) (all []table.Column, err error) {
 
 // fill makes a vector of n values. It tells the first one that cannot be read, and why.
 func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
-	if v.Nulls != nil {
-		to.Nulls = append([]bool(nil), v.Nulls[:n]...)
+	if to.Nulls = nil; v.Nulls != nil {
+		to.Nulls = append(to.Nulls, v.Nulls[:n]...)
 	}
 	s := c.schema
 	switch c.is.Type.Kind {
 	case table.Bool:
-		to.Bools = gather(v, v.Bools, n, func(b bool) bool { return b })
+		to.Bools = gather(to.Bools, v, v.Bools, n, func(b bool) bool { return b })
 	case table.Float32, table.Float64:
 		if s.Physical == parquet.Float {
-			to.Floats = gather(v, v.Floats, n, func(f float32) float64 { return float64(f) })
+			to.Floats = gather(to.Floats, v, v.Floats, n, func(f float32) float64 { return float64(f) })
 		} else {
-			to.Floats = gather(v, v.Doubles, n, func(f float64) float64 { return f })
+			to.Floats = gather(to.Floats, v, v.Doubles, n, func(f float64) float64 { return f })
 		}
 	case table.Decimal:
 		return c.decimals(to, v, n)
@@ -353,39 +382,40 @@ func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int
 	case table.Timestamp, table.Instant, table.TimeOfDay:
 		switch unit := s.Unit; {
 		case s.Physical == parquet.Int96:
-			to.Integers = gather(v, v.Moments, n, func(m parquet.Moment) int64 { return int64(m.Day)*24*int64(time.Hour/time.Microsecond) + m.Nanos/1000 })
+			to.Integers = gather(to.Integers, v, v.Moments, n, func(m parquet.Moment) int64 { return int64(m.Day)*24*int64(time.Hour/time.Microsecond) + m.Nanos/1000 })
 		case s.Physical == parquet.Int32:
-			to.Integers = gather(v, v.Int32s, n, func(x int32) int64 { return int64(x) * 1000 })
+			to.Integers = gather(to.Integers, v, v.Int32s, n, func(x int32) int64 { return int64(x) * 1000 })
 		case unit == parquet.Millis:
-			to.Integers = gather(v, v.Int64s, n, func(x int64) int64 { return x * 1000 })
+			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return x * 1000 })
 		case unit == parquet.Nanos:
-			to.Integers = gather(v, v.Int64s, n, func(x int64) int64 { return (x - (x%1000+1000)%1000) / 1000 })
+			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return (x - (x%1000+1000)%1000) / 1000 })
 		default:
-			to.Integers = gather(v, v.Int64s, n, func(x int64) int64 { return x })
+			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return x })
 		}
 	default:
 		switch {
 		case s.Physical == parquet.Int64:
-			to.Integers = gather(v, v.Int64s, n, func(x int64) int64 { return x })
+			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return x })
 		case s.Meaning == parquet.Unsigned:
-			to.Integers = gather(v, v.Int32s, n, func(x int32) int64 { return int64(uint32(x)) })
+			to.Integers = gather(to.Integers, v, v.Int32s, n, func(x int32) int64 { return int64(uint32(x)) })
 		default:
-			to.Integers = gather(v, v.Int32s, n, func(x int32) int64 { return int64(x) })
+			to.Integers = gather(to.Integers, v, v.Int32s, n, func(x int32) int64 { return int64(x) })
 		}
 	}
 	return 0, ""
 }
 
-// gather copies n values, which may lie in a dictionary.
-func gather[From, To any](v *parquet.Values, from []From, n int, as func(From) To) []To {
-	to := make([]To, n)
-	if v.At == nil {
-		for i, x := range from[:n] {
-			to[i] = as(x)
-		}
-		return to
+// gather copies n values, which may lie in a dictionary, into the memory of to if that is enough. It is small enough for the compiler to put it, with as, where it is called.
+func gather[From, To any](to []To, v *parquet.Values, from []From, n int, as func(From) To) []To {
+	if cap(to) < n {
+		to = make([]To, n)
 	}
-	for i, at := range v.At[:n] {
+	to = to[:n]
+	for i := range to {
+		at := i
+		if v.At != nil {
+			at = int(v.At[i])
+		}
 		to[i] = as(from[at])
 	}
 	return to
@@ -395,16 +425,18 @@ func gather[From, To any](v *parquet.Values, from []From, n int, as func(From) T
 func (c *vectorColumn) texts(to *table.Vector, v *parquet.Values, n int) {
 	if v.Entries != nil {
 		if c.entries != v.Entries {
-			c.entries, c.own = v.Entries, inOnePiece(v.Texts)
+			c.entries, c.own = v.Entries, append(c.own[:0], v.Texts...)
+			inOnePiece(c.own)
 		}
-		to.Texts = gather(v, c.own, n, func(s string) string { return s })
+		to.Texts = gather(to.Texts, v, c.own, n, func(s string) string { return s })
 		return
 	}
-	to.Texts = inOnePiece(gather(v, v.Texts, n, func(s string) string { return s }))
+	to.Texts = gather(to.Texts, v, v.Texts, n, func(s string) string { return s })
+	inOnePiece(to.Texts)
 }
 
-// inOnePiece copies texts to memory of their own.
-func inOnePiece(texts []string) []string {
+// inOnePiece gives texts memory of their own.
+func inOnePiece(texts []string) {
 	size := 0
 	for _, s := range texts {
 		size += len(s)
@@ -414,30 +446,25 @@ func inOnePiece(texts []string) []string {
 	for _, s := range texts {
 		b.WriteString(s)
 	}
-	all, own := b.String(), make([]string, len(texts))
+	all := b.String()
 	for i, s := range texts {
-		own[i], all = all[:len(s)], all[len(s):]
+		texts[i], all = all[:len(s)], all[len(s):]
 	}
-	return own
 }
 
 func (c *vectorColumn) decimals(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
 	scale := int32(c.schema.Scale)
-	of := func(x int64) table.Number {
-		d := table.NumberOf(x)
-		d.Scale = scale
-		return d
-	}
+	of := func(x int64) table.Number { return table.Number{High: x >> 63, Low: uint64(x), Scale: scale} }
 	switch {
 	case c.schema.Meaning == parquet.Unsigned:
-		to.Numbers = gather(v, v.Int64s, n, func(x int64) table.Number { return table.Number{Low: uint64(x)} })
+		to.Numbers = gather(to.Numbers, v, v.Int64s, n, func(x int64) table.Number { return table.Number{Low: uint64(x)} })
 	case c.schema.Physical == parquet.Int32:
-		to.Numbers = gather(v, v.Int32s, n, func(x int32) table.Number { return of(int64(x)) })
+		to.Numbers = gather(to.Numbers, v, v.Int32s, n, func(x int32) table.Number { return of(int64(x)) })
 	case c.schema.Physical == parquet.Int64:
-		to.Numbers = gather(v, v.Int64s, n, of)
+		to.Numbers = gather(to.Numbers, v, v.Int64s, n, of)
 	default:
 		at, wrong := 0, -1
-		to.Numbers = gather(v, v.Texts, n, func(s string) table.Number {
+		to.Numbers = gather(to.Numbers, v, v.Texts, n, func(s string) table.Number {
 			small, large := unscaled(s)
 			d := of(small)
 			if large != nil {

@@ -52,6 +52,10 @@ func loopOf(e *plan.Call) loopFunc {
 		return nil
 	}
 	switch {
+	case store == table.InNumbers && (op == "+" || op == "-" || op == "*"):
+		return func(a []*table.Vector, to *table.Vector, n int) bool {
+			return numberLoop(op, a[0].Numbers, a[1].Numbers, to.Numbers[:n])
+		}
 	case store == table.InFloats && e.Of.Kind == table.Float64 && (op == "+" || op == "-" || op == "*"):
 		return func(a []*table.Vector, to *table.Vector, n int) bool {
 			return floatLoop(op, a[0].Floats, a[1].Floats, to.Floats[:n])
@@ -86,6 +90,33 @@ func floatLoop(op string, a, b, to []float64) bool {
 		}
 	}
 	return sum == 0
+}
+
+// numberLoop reports whether all numbers and results have had 64 bits at most.
+func numberLoop(op string, a, b, to []table.Number) bool {
+	a, b = a[:len(to)], b[:len(to)]
+	if op == "*" {
+		for i := range to {
+			x, y := a[i].Low, b[i].Low
+			high, low := bits.Mul64(x, y)
+			high -= uint64(a[i].High)&y + uint64(b[i].High)&x // as signed numbers
+			if a[i].High != int64(x)>>63 || b[i].High != int64(y)>>63 || int64(high) != int64(low)>>63 {
+				return false
+			}
+			to[i] = table.Number{High: int64(high), Low: low, Scale: a[i].Scale + b[i].Scale}
+		}
+		return true
+	}
+	sign := int64(1 - 2*bit(op == "-"))
+	for i := range to {
+		x, y, ok := aligned(&a[i], &b[i])
+		if !ok {
+			return false
+		}
+		x += sign * y
+		to[i] = table.Number{High: x >> 63, Low: uint64(x), Scale: max(a[i].Scale, b[i].Scale)}
+	}
+	return true
 }
 
 // integerLoop reports whether no result was out of range.

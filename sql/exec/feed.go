@@ -150,7 +150,7 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 
 // Chunks adds a plan to a graph, and returns the operator whose records are its chunks.
 func Chunks(g *graph.Graph, n plan.Node, streams *plan.Streams) (last *graph.Operator, err error) {
-	err = newBuild(g, streams, false).into(n, func(_ *build, rows []graph.Edge) error {
+	err = newBuild(g, streams).into(n, func(_ *build, rows []graph.Edge) error {
 		last = g.Operator(rows[0].From)
 		return nil
 	})
@@ -175,6 +175,6 @@ func Into[T any](g *graph.Graph, n plan.Node, streams *plan.Streams, s *table.Sc
 		}
 		to = Keyed(n.Columns(), key, to)
 	}
-	err = newBuild(g, streams, false).into(n, to)
+	err = newBuild(g, streams).into(n, to)
 	return last, err
 }

@@ -39,8 +39,8 @@ func Build(name string, n plan.Node, to Target) (*graph.Graph, error) {
 	return BuildStreams(name, n, s, to)
 }
 
-// BuildBrief is Build for a job that keeps nothing beyond its end, and whose groups and joins fit into memory.
-func BuildBrief(name string, n plan.Node, to Target) (*graph.Graph, error) {
+// BuildBrief is Build for a job that ends, and keeps nothing beyond that. small says that its groups fit into memory.
+func BuildBrief(name string, n plan.Node, small bool, to Target) (*graph.Graph, error) {
 	if s, ok := n.(*plan.Sort); ok {
 		n = s.Input
 	}
@@ -48,16 +48,18 @@ func BuildBrief(name string, n plan.Node, to Target) (*graph.Graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newBuild(&graph.Graph{Name: name}, s, true).all(n, to)
+	b := newBuild(&graph.Graph{Name: name}, s)
+	b.brief, b.small = true, small
+	return b.all(n, to)
 }
 
 // BuildStreams is Build for a plan whose streams are known.
 func BuildStreams(name string, n plan.Node, s *plan.Streams, to Target) (*graph.Graph, error) {
-	return newBuild(&graph.Graph{Name: name}, s, false).all(n, to)
+	return newBuild(&graph.Graph{Name: name}, s).all(n, to)
 }
 
-func newBuild(g *graph.Graph, s *plan.Streams, brief bool) *build {
-	return &build{g: g, streams: s, times: map[*plan.Scan]*timing{}, brief: brief}
+func newBuild(g *graph.Graph, s *plan.Streams) *build {
+	return &build{g: g, streams: s, times: map[*plan.Scan]*timing{}}
 }
 
 func (b *build) all(n plan.Node, to Target) (*graph.Graph, error) {
@@ -80,7 +82,8 @@ type build struct {
 	g       *graph.Graph
 	streams *plan.Streams
 	times   map[*plan.Scan]*timing
-	brief   bool // see BuildBrief
+	// See BuildBrief.
+	brief, small bool
 	// whole says that there is a stream. Where such a job is stopped the streams end, and tables are read on to their ends: what was read of the streams is joined with
 	// all of them. A job over tables alone ends where it is.
 	whole bool
@@ -159,6 +162,9 @@ func (b *build) node(n plan.Node) (out []graph.Edge, err error) {
 	case *plan.Values:
 		return b.source(&given{n}, nil, b.streams.Name(n), b.whole), nil
 	case *plan.Filter:
+		if b.sifter(n) != nil {
+			return b.sift(n, nil)
+		}
 		in, err := b.node(n.Input)
 		if err != nil {
 			return nil, err
@@ -166,7 +172,7 @@ func (b *build) node(n plan.Node) (out []graph.Edge, err error) {
 		out, _, err = inChain(b, "filter", n.If.String(), in, func() (*filter, error) { return newFilter(n) })
 		return out, err
 	case *plan.Project:
-		in, err := b.node(n.Input)
+		in, err := b.below(n)
 		if err != nil {
 			return nil, err
 		}
@@ -225,11 +231,18 @@ func (b *build) scan(n *plan.Scan) ([]graph.Edge, error) {
 	if !ok {
 		return nil, parse.Errorf(n.Place, n.Name, "is a table that cannot be read")
 	}
-	var columns []string
+	return b.read(n, t.Scan(namesOf(n)))
+}
+
+func namesOf(n plan.Node) (names []string) {
 	for _, c := range n.Columns() {
-		columns = append(columns, c.Name)
+		names = append(names, c.Name)
 	}
-	src := t.Scan(columns)
+	return names
+}
+
+// read adds the source of a table.
+func (b *build) read(n *plan.Scan, src operator.Source[table.Chunk]) ([]graph.Edge, error) {
 	if v, ok := src.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
 			return nil, &parse.Error{Place: n.Place, Word: n.Name, Reason: "cannot be read: " + err.Error()}
@@ -292,6 +305,14 @@ func byGroup(o *graph.Operator, combined []graph.Edge) {
 }
 
 func (b *build) join(n *plan.Join) ([]graph.Edge, error) {
+	if heldBy(n) != nil {
+		in, err := b.node(n.Left)
+		if err != nil {
+			return nil, err
+		}
+		out, _, err := inChain(b, "lookup", "", in, func() (*lookup, error) { return newLookup(n) })
+		return out, err
+	}
 	o := &graph.Operator{Name: "join", Kind: "join", Attrs: []graph.Attr{{Key: "kind", Value: n.Kind.String()}},
 		States: []graph.State{{Name: "left", Kind: "value", Key: "string", Value: "[]string"}, {Name: "right", Kind: "value", Key: "string", Value: "[]string"}},
 		Impl:   &operator.Impl{New: func() operator.Operator { return newJoiner(n) }}}
@@ -303,8 +324,6 @@ func (b *build) join(n *plan.Join) ([]graph.Edge, error) {
 	switch {
 	case b.streams.Of(n).Endless:
 		b.meeting(n, o)
-	case b.brief:
-		o.States, o.Impl = nil, &operator.Impl{New: func() operator.Operator { return newHashJoiner(n) }}
 	case n.If != nil:
 		o.Impl = &operator.Impl{New: func() operator.Operator { return newMatcher(n) }}
 	}

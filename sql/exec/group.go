@@ -118,9 +118,9 @@ func (c *combiner) add(chunk *table.Chunk) error {
 				c.held += len(v.Texts[row])
 			}
 		}
-		c.at = c.at[:0]
-		for _, id := range ids {
-			c.at = append(c.at, &c.groups[id].Parts[j])
+		c.at = sized(c.at, len(ids))
+		for i, id := range ids {
+			c.at[i] = &c.groups[id].Parts[j]
 		}
 		if err := a.addAll(c.at, v, rows); err != nil {
 			return err
@@ -132,15 +132,13 @@ func (c *combiner) add(chunk *table.Chunk) error {
 // find gives a chunk's rows, and for each of them the number of its group.
 func (c *combiner) find(chunk *table.Chunk) (rows, ids []int32, err error) {
 	c.count(chunk)
-	if rows = chunk.Chosen; rows == nil {
-		rows = all(chunk.Rows)
-	}
+	rows = meant(chunk)
 	keys, err := computed(c.keys, chunk)
 	if err != nil {
 		return nil, nil, err
 	}
 	c.ids = c.index.find(keys, rows, c.ids[:0])
-	c.begin(keys, rows, c.ids)
+	c.begin()
 	return rows, c.ids, nil
 }
 
@@ -166,19 +164,16 @@ func (c *combiner) argument(j int, chunk *table.Chunk, rows, ids []int32) (v *ta
 }
 
 // begin makes the groups that the index has found for the first time.
-func (c *combiner) begin(keys []*table.Vector, rows, ids []int32) {
+func (c *combiner) begin() {
 	n := len(c.aggregates)
-	for i, id := range ids {
-		if int(id) < len(c.groups) {
-			continue
-		}
+	for _, key := range c.index.keys[len(c.groups):] {
 		if len(c.parts) < n {
 			c.parts = make([]Partial, 128*n)
 		}
-		g := Grouped{Key: c.index.keys[id], Parts: c.parts[:n:n]}
+		g := Grouped{Key: key, Parts: c.parts[:n:n]}
 		c.parts = c.parts[n:]
 		if c.shown {
-			g.Shown = string(appendRow(nil, c.types, keys, int(rows[i])))
+			g.Shown = string(appendRow(nil, c.types, c.index.values, len(c.groups)))
 		}
 		c.groups = append(c.groups, g)
 	}

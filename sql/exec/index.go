@@ -1,129 +1,153 @@
 package exec
 
 import (
-	"math/bits"
-	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/table"
 )
 
-// index numbers groups by their keys. A key that is one text, or integers, is looked up as it is.
+// index numbers groups by their keys. A key that is one integer is looked up as it is, and others by their hashes.
 type index struct {
-	types    []table.Type
+	*hasher
 	integers integers
-	tuples   []int64 // of each group whose key is several integers; zeros for one that is looked up by its bytes
-	texts    map[string]int32
-	null     int32 // the group of NULL where the key is one value, -1: there is none yet
+	values   []*table.Vector  // the keys of the groups, where they are found by hashes
+	others   map[string]int32 // by their bytes: NULL among integers, and keys whose hash another one has
 	keys     []string
-	buf      []byte
+	hashes   []uint64
+	memory   strings.Builder // of keys, some at a time
 }
 
 func newIndex(types []table.Type) *index {
-	return &index{types: types, texts: map[string]int32{}, null: -1}
+	x := &index{hasher: newHasher(types), others: map[string]int32{}, integers: integers{slots: make([]integerSlot, 16)}}
+	for range types {
+		x.values = append(x.values, &table.Vector{})
+	}
+	return x
 }
 
 // forget begins anew, with the memory that there is.
 func (x *index) forget() {
 	clear(x.integers.slots)
-	clear(x.texts)
+	clear(x.others)
 	clear(x.keys)
-	x.integers.used, x.keys, x.tuples, x.null = 0, x.keys[:0], x.tuples[:0], -1
+	for _, v := range x.values {
+		clear(v.Texts)
+		empty(v)
+	}
+	x.integers.used, x.keys = 0, x.keys[:0]
 }
 
-// find appends the groups of some rows to ids.
+// find gives the groups of some rows, in the memory of ids.
 func (x *index) find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
-	if len(keys) == 1 && !variable(x.types[0]) {
-		switch v := keys[0]; x.types[0].Kind.Store() {
-		case table.InIntegers:
-			for _, i := range rows {
-				if v.Null(int(i)) {
-					ids = append(ids, x.nothing(keys, i))
-					continue
-				}
-				slot := x.integers.slot(v.Integers[i])
-				if slot.id == 0 {
-					slot.key, slot.id = v.Integers[i], x.add(keys, i)+1
-				}
-				ids = append(ids, slot.id-1)
-			}
-			return ids
-		case table.InTexts:
-			for _, i := range rows {
-				if v.Null(int(i)) {
-					ids = append(ids, x.nothing(keys, i))
-					continue
-				}
-				id, known := x.texts[v.Texts[i]]
-				if !known {
-					id = x.add(keys, i)
-					x.texts[strings.Clone(v.Texts[i])] = id // it may be a part of a file's block
-				}
-				ids = append(ids, id)
-			}
-			return ids
+	ids = sized(ids, len(rows))
+	switch {
+	case len(keys) == 0:
+		if clear(ids); len(x.keys) == 0 && len(rows) > 0 {
+			x.add(keys, 0)
 		}
-	}
-	if !slices.ContainsFunc(x.types, func(t table.Type) bool { return t.Kind.Store() != table.InIntegers }) {
-		for _, i := range rows {
-			ids = append(ids, x.tuple(keys, i))
+	case len(keys) == 1 && x.types[0].Kind.Store() == table.InIntegers:
+		v := keys[0]
+		for n, i := range rows {
+			if v.Null(int(i)) {
+				ids[n] = x.other(keys, i)
+				continue
+			}
+			slot := x.integers.slot(v.Integers[i])
+			if slot.id == 0 {
+				slot.key, slot.id = v.Integers[i], x.add(keys, i)+1
+			}
+			ids[n] = slot.id - 1
 		}
-		return ids
-	}
-	for _, i := range rows {
-		ids = append(ids, x.packed(keys, i))
+	default:
+		x.hashes = x.hash(keys, rows, x.hashes)
+		for n, i := range rows {
+			slot := x.integers.slot(int64(x.hashes[n]))
+			if slot.id == 0 {
+				slot.key, slot.id = int64(x.hashes[n]), x.add(keys, i)+1
+				x.keep(keys, int(i))
+			}
+			ids[n] = slot.id - 1
+		}
+		x.check(keys, rows, ids)
 	}
 	return ids
 }
 
-func (x *index) packed(keys []*table.Vector, i int32) int32 {
+// check compares the keys of rows with those of the groups that their hashes have led to, column by column.
+func (x *index) check(keys []*table.Vector, rows, ids []int32) {
+	same := true
+	for j, v := range keys {
+		switch own := x.values[j]; {
+		case v.Nulls == nil && own.Nulls == nil && x.types[j].Kind.Store() == table.InIntegers:
+			same = same && sameValues(v.Integers, own.Integers, rows, ids)
+		case v.Nulls == nil && own.Nulls == nil && x.types[j].Kind == table.Text:
+			same = same && sameValues(v.Texts, own.Texts, rows, ids)
+		default:
+			same = false
+		}
+	}
+	if same {
+		return
+	}
+	for n, i := range rows {
+		if x.equal(keys, int(i), x.values, int(ids[n])) {
+			continue
+		}
+		known := len(x.keys)
+		if ids[n] = x.other(keys, i); len(x.keys) > known {
+			x.keep(keys, int(i))
+		}
+	}
+}
+
+func sameValues[V comparable](values, groups []V, rows, ids []int32) bool {
+	for n, i := range rows {
+		if values[i] != groups[ids[n]] {
+			return false
+		}
+	}
+	return true
+}
+
+func (x *index) other(keys []*table.Vector, i int32) int32 {
 	x.buf = x.pack(x.buf[:0], keys, int(i))
-	id, known := x.texts[string(x.buf)]
+	id, known := x.others[string(x.buf)]
 	if !known {
 		id = x.add(keys, i)
-		x.texts[x.keys[id]] = id
+		x.others[x.keys[id]] = id
 	}
 	return id
 }
 
-// tuple finds a key of integers by a hash of them. One with a NULL, or whose hash another has got, is looked up by its bytes.
-func (x *index) tuple(keys []*table.Vector, i int32) int32 {
-	hash := uint64(0)
-	for _, v := range keys {
-		if v.Null(int(i)) {
-			return x.packed(keys, i)
-		}
-		hash = (bits.RotateLeft64(hash, 29) ^ uint64(v.Integers[i])) * 0xff51afd7ed558ccd
-	}
-	slot := x.integers.slot(int64(hash))
-	if slot.id == 0 {
-		id := x.add(keys, i)
-		x.tuples = append(x.tuples, make([]int64, int(id)*len(keys)-len(x.tuples))...)
-		for _, v := range keys {
-			x.tuples = append(x.tuples, v.Integers[i])
-		}
-		slot.key, slot.id = int64(hash), id+1
-		return id
-	}
-	for j, v := range keys {
-		if x.tuples[int(slot.id-1)*len(keys)+j] != v.Integers[i] {
-			return x.packed(keys, i)
-		}
-	}
-	return slot.id - 1
-}
-
-func (x *index) nothing(keys []*table.Vector, i int32) int32 {
-	if x.null < 0 {
-		x.null = x.add(keys, i)
-	}
-	return x.null
-}
+// keysAtOnce is how much memory is taken for keys. One that is kept keeps as much.
+const keysAtOnce = 512
 
 func (x *index) add(keys []*table.Vector, i int32) int32 {
 	x.buf = x.pack(x.buf[:0], keys, int(i))
-	x.keys = append(x.keys, string(x.buf))
+	if x.memory.Cap()-x.memory.Len() < len(x.buf) {
+		x.memory.Reset()
+		x.memory.Grow(max(keysAtOnce, len(x.buf)))
+	}
+	x.memory.Write(x.buf)
+	x.keys = append(x.keys, x.memory.String()[x.memory.Len()-len(x.buf):])
 	return int32(len(x.keys) - 1)
+}
+
+// keep adds the values of the newest group's key.
+func (x *index) keep(keys []*table.Vector, i int) {
+	for j, v := range keys {
+		own, store := x.values[j], x.types[j].Kind.Store()
+		at := own.Grow(store)
+		switch {
+		case v.Null(i):
+			own.SetNull(at, at+1)
+		case store == table.InTexts:
+			own.Texts[at] = strings.Clone(v.Texts[i]) // it may be a part of a file's block
+		default:
+			put(store, own, at, v, i)
+		}
+		own.Settle(at + 1)
+	}
 }
 
 // pack makes the key by which the rows of a group meet.
@@ -151,14 +175,13 @@ type integerSlot struct {
 
 // slot is that of a key, or the free one which it gets.
 func (t *integers) slot(key int64) *integerSlot {
-	if 2*t.used >= len(t.slots) {
+	if s := t.at(key); s.id != 0 {
+		return s
+	}
+	if t.used++; 2*t.used >= len(t.slots) {
 		t.grow()
 	}
-	s := t.at(key)
-	if s.id == 0 {
-		t.used++
-	}
-	return s
+	return t.at(key)
 }
 
 func (t *integers) at(key int64) *integerSlot {
@@ -173,7 +196,7 @@ func (t *integers) at(key int64) *integerSlot {
 
 func (t *integers) grow() {
 	old := t.slots
-	t.slots = make([]integerSlot, max(1024, 2*len(old)))
+	t.slots = make([]integerSlot, 2*len(old))
 	for _, s := range old {
 		if s.id != 0 {
 			*t.at(s.key) = s

@@ -83,6 +83,13 @@ func (a *aggregate) addAll(at []*Partial, v *table.Vector, rows []int32) error {
 			p.Rows++
 		}
 		return nil
+	case sum && a.store == table.InNumbers:
+		for i, p := range at {
+			if err := p.addNumber(&v.Numbers[rows[i]]); err != nil {
+				return err
+			}
+		}
+		return nil
 	case sum && a.store == table.InIntegers:
 		for i, p := range at {
 			p.Rows++
@@ -100,7 +107,18 @@ func (a *aggregate) addAll(at []*Partial, v *table.Vector, rows []int32) error {
 	return nil
 }
 
-// addInteger adds to a number without digits behind the point. 2⁶³ integers can't make it too large.
+// addNumber adds to a sum. One below 2¹²⁰ has room for a number of 64 bits within its 38 digits.
+func (p *Partial) addNumber(x *table.Number) (err error) {
+	p.Rows++
+	if n := &p.Number; n.Scale == x.Scale && x.High == int64(x.Low)>>63 && uint64(n.High+1<<56) < 1<<57 {
+		addInteger(n, int64(x.Low))
+		return nil
+	}
+	p.Number, err = p.Number.Add(*x)
+	return err
+}
+
+// addInteger adds to the units of a number. 2⁶³ integers can't make it too large.
 func addInteger(n *table.Number, x int64) {
 	low, carry := bits.Add64(n.Low, uint64(x), 0)
 	n.Low = low

@@ -3,6 +3,7 @@ package exec
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -42,6 +43,12 @@ func like(e *plan.Call) (rowFunc, error) {
 		if err != nil {
 			return nil, parse.Errorf(e.At(), "", "%v", err)
 		}
+	}
+	if texts := plainParts(known); texts != nil && !fold {
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			to.Bools[i] = matchesPlain(a[0].Texts[i], texts)
+			return nil
+		}, nil
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		if p := a[1].Texts[i]; known == nil || p != last {
@@ -89,6 +96,29 @@ func parts(pattern string, escape rune, fold bool) ([][]rune, error) {
 		return nil, fmt.Errorf("the pattern %q ends in its escape character", pattern)
 	}
 	return all, nil
+}
+
+// plainParts are the parts of a pattern as texts; nil unless it has a %, and no _.
+func plainParts(parts [][]rune) (texts []string) {
+	for _, p := range parts {
+		if len(parts) == 1 || slices.Contains(p, anyOne) || slices.Contains(p, utf8.RuneError) {
+			return nil
+		}
+		texts = append(texts, string(p))
+	}
+	return texts
+}
+
+// matchesPlain is matches for these.
+func matchesPlain(s string, parts []string) bool {
+	s, ok := strings.CutPrefix(s, parts[0])
+	for _, p := range parts[1 : len(parts)-1] {
+		if !ok {
+			break
+		}
+		_, s, ok = strings.Cut(s, p)
+	}
+	return ok && strings.HasSuffix(s, parts[len(parts)-1])
 }
 
 // matches finds the parts one after the other, each as early as it is: where a later place would do an earlier one does.

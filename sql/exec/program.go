@@ -273,9 +273,7 @@ func cases(e *plan.Case, sent bool) (program, error) {
 	out := result{store: store, sent: sent}
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		to := out.of(c.Rows)
-		if rows == nil {
-			rows = all(c.Rows)
-		}
+		rows = orAll(rows, c.Rows)
 		for i := range branches {
 			take := rows
 			if ifs[i] != nil {

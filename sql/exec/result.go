@@ -99,10 +99,7 @@ func (r *Result) give(c *table.Chunk, rows []int32) error {
 func (r *Result) add(c *table.Chunk) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	rows := c.Chosen
-	if rows == nil {
-		rows = all(c.Rows)
-	}
+	rows := meant(c)
 	if r.sort != nil && len(r.sort.Keys) > 0 {
 		return r.keep(c, rows)
 	}

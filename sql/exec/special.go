@@ -13,7 +13,7 @@ var special = map[string]func(*plan.Call, bool) (program, error){}
 
 func init() {
 	for name, f := range map[string]func(*plan.Call, bool) (program, error){
-		"and": both, "or": both, "is null": isNull, "is distinct from": distinct, "is not distinct from": distinct, "in": in,
+		"among": among, "and": both, "or": both, "is null": isNull, "is distinct from": distinct, "is not distinct from": distinct, "in": in,
 		"coalesce": coalesce, "greatest": extreme, "least": extreme, "nullif": nullif, "concat": concat, "single": single,
 	} {
 		special[name] = f
@@ -28,15 +28,13 @@ func both(e *plan.Call, sent bool) (program, error) {
 	}
 	decides := e.Name == "or" // the value that needs no other
 	out := result{store: table.InBools, sent: sent}
+	var open []int32
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		l, err := args[0](c, rows)
 		if err != nil {
 			return nil, err
 		}
-		if rows == nil {
-			rows = all(c.Rows)
-		}
-		open := make([]int32, 0, len(rows))
+		rows, open = orAll(rows, c.Rows), open[:0]
 		for _, i := range rows {
 			if l.Null(int(i)) || l.Bools[i] != decides {
 				open = append(open, i)
@@ -192,9 +190,7 @@ func coalesce(e *plan.Call, sent bool) (program, error) {
 	out := result{store: store, sent: sent}
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		to := out.of(c.Rows)
-		if rows == nil {
-			rows = all(c.Rows)
-		}
+		rows = orAll(rows, c.Rows)
 		for _, a := range args {
 			v, err := a(c, rows)
 			if err != nil {

@@ -109,11 +109,11 @@ func (u *union) Receive(b *flow.Batch[table.Chunk]) error {
 // filter names the rows for which a condition is true.
 type filter struct {
 	step[table.Chunk]
-	is program
+	is choice
 }
 
 func newFilter(n *plan.Filter) (*filter, error) {
-	p, err := compile(n.If, false)
+	p, err := compileChoice(n.If)
 	return &filter{is: p}, err
 }
 
@@ -123,12 +123,12 @@ func (f *filter) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := b.Values[i]
 		f.count(&c)
-		v, err := f.is(&c, c.Chosen)
+		rows, err := f.is(&c, meant(&c))
 		if err != nil {
 			return err
 		}
-		if c.Chosen = chosen(v, c.Chosen, c.Rows, make([]int32, 0, c.Len())); len(c.Chosen) == c.Rows {
-			c.Chosen = nil
+		if len(rows) < c.Len() {
+			c.Chosen = append([]int32{}, rows...)
 		}
 		if err := f.send(c); err != nil {
 			return err

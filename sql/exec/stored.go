@@ -18,6 +18,14 @@ type Stored struct {
 // Schema has its columns.
 func (s *Stored) Schema() table.Schema { return s.Of }
 
+// Rows is how many it has.
+func (s *Stored) Rows() (n int64) {
+	for i := range s.Chunks {
+		n += int64(s.Chunks[i].Len())
+	}
+	return n
+}
+
 // Scan reads it.
 func (s *Stored) Scan(columns []string) operator.Source[table.Chunk] {
 	r := &storedSource{of: s}

@@ -23,7 +23,7 @@ func (b *build) tallies(n *plan.Group) bool {
 			return false
 		}
 	}
-	return b.brief && len(n.Keys) > 0
+	return b.small && len(n.Keys) > 0
 }
 
 func (b *build) tally(n *plan.Group, in []graph.Edge, keys string) ([]graph.Edge, error) {

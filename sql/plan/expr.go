@@ -42,6 +42,8 @@ type Call struct {
 	Of   table.Type
 	// user is set where it is a function of the program.
 	user *Function
+	// among is set where it looks for a key.
+	among Held
 }
 
 // Case is the result behind the first condition that is true, or else Else.
@@ -173,7 +175,7 @@ func mayBeNull(e Expr) bool {
 		return e.Null()
 	case *Call:
 		switch e.Name {
-		case "is null", "is distinct from", "is not distinct from", "concat", "pack", "array", "format", "jsonb_build_object", "jsonb_build_array":
+		case "among", "is null", "is distinct from", "is not distinct from", "concat", "pack", "array", "format", "jsonb_build_object", "jsonb_build_array":
 			return false
 		case "coalesce":
 			return mayBeNull(e.Args[len(e.Args)-1])
@@ -191,4 +193,33 @@ func mayBeNull(e Expr) bool {
 		return false
 	}
 	return true
+}
+
+// Used are the places of the columns of some expressions, sorted. An expression may be nil.
+func Used(all ...Expr) (columns []int) {
+	for _, e := range all {
+		if e != nil {
+			columns = union(columns, used(e))
+		}
+	}
+	return columns
+}
+
+// Condition is an expression over the columns that it needs, and no others.
+type Condition struct {
+	Expr
+	// Columns are their places in the node.
+	Columns []int
+}
+
+// Conditions are the parts of one between which there is AND, in their order.
+func Conditions(e Expr) (all []Condition) {
+	for _, c := range conjuncts(e) {
+		columns, at := used(c), map[int]int{}
+		for i, place := range columns {
+			at[place] = i
+		}
+		all = append(all, Condition{moved(c, at), columns})
+	}
+	return all
 }

@@ -4,18 +4,7 @@ import "slices"
 
 // Improve applies the rules: conditions go down to where their columns come from, and columns that nobody wants are not read. n is the plan of a whole
 // query, and stays as it is.
-func Improve(n Node) Node {
-	n = push(n, nil)
-	all := make([]int, len(width(n)))
-	for i := range all {
-		all[i] = i
-	}
-	n, _ = prune(n, all)
-	return n
-}
-
-// width are the columns that stand in a node's rows.
-func width(n Node) []struct{} { return make([]struct{}, len(n.Columns())) }
+func Improve(n Node) Node { return pruned(push(n, nil)) }
 
 // ruled is a node that knows itself how the rules go on below it.
 type ruled interface {

@@ -24,10 +24,7 @@ const usual = 1 << 30
 // budget says where what a query keeps is, and what of it may be in memory: all where its input has an end and is small beside that, and otherwise on disk, with a
 // cache before it. That costs up to a third more time.
 func (n *Session) budget(steps plan.Node) (s node.State, restore func()) {
-	process := n.Memory
-	if process == 0 {
-		process = machineMemory() / 2
-	}
+	process := n.processMemory()
 	restore = node.LimitMemory(process) // which also has garbage collected less often while there is room
 	s.Memory, s.Backend = node.StateMemory(process), node.Memory
 	if files := plan.Sum(steps, func(t plan.Table) int64 {
@@ -42,6 +39,14 @@ func (n *Session) budget(steps plan.Node) (s node.State, restore func()) {
 		s.Backend = node.LSM
 	}
 	return s, restore
+}
+
+// processMemory is what the process may take.
+func (n *Session) processMemory() int64 {
+	if n.Memory > 0 {
+		return n.Memory
+	}
+	return machineMemory() / 2
 }
 
 // run runs a job. One that keeps more in memory than there is room for is ended with a message: else the system would end the process. That may be what is computed

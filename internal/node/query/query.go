@@ -66,6 +66,7 @@ type Session struct {
 		live    bool // and tables of connectors
 		node    node.Options
 		room    int64 // for what is kept in memory, in bytes
+		held    int64 // for the sides of joins that are run ahead
 	}
 }
 
@@ -242,16 +243,27 @@ func (n *Session) rows(ctx context.Context, steps plan.Node, to Output) error {
 	} else if stream.Changes {
 		to = changed{to}
 	}
+	if !stream.Endless && !n.testing.plain && !n.testing.disk {
+		if steps, err = n.staged(ctx, steps); err != nil {
+			return err
+		}
+	}
+	return n.runPlan(ctx, steps, stream.Endless, to)
+}
+
+// runPlan runs a plan as it is, in one job.
+func (n *Session) runPlan(ctx context.Context, steps plan.Node, endless bool, to Output) (err error) {
 	result := exec.ResultOf(steps, to.Rows)
 	o := node.Options{Job: node.NewRun("sql")}
 	var restore func()
 	o.State, restore = n.budget(steps)
 	defer restore()
-	build := exec.Build
-	if o.State.Backend == node.Memory && !stream.Endless {
-		build = exec.BuildBrief
+	var g *graph.Graph
+	if endless {
+		g, err = exec.Build("sql", steps, result.Target())
+	} else {
+		g, err = exec.BuildBrief("sql", steps, o.State.Backend == node.Memory, result.Target())
 	}
-	g, err := build("sql", steps, result.Target())
 	if err != nil {
 		return err
 	}

@@ -60,6 +60,7 @@ type Agent struct {
 	artifacts *artifact.Store
 	executors *executor.Manager
 	trials    trials
+	queries   queries
 	outputs   *outputs
 	gossip    atomic.Pointer[gossip.Gossip] // nil until it is open
 	raft      *raft.Node                    // nil: no server
@@ -234,6 +235,8 @@ func (a *Agent) openExecutors() (err error) {
 		Start:     a.o.Host.Start,
 		Configure: a.configure,
 	}
+	o.Dir = a.dir("queries")
+	a.queries.open(o)
 	o.Dir = a.dir("trials")
 	a.trials.open(o)
 	a.onClose(a.trials.close)

@@ -47,7 +47,7 @@ func (a *Agent) openHTTP() error {
 func (a *Agent) serveHTTP(ctx context.Context) error {
 	c := &a.o.Config
 	o := web.Options{TLS: a.serverTLS(certs.Client, certs.Server, certs.Agent), Log: a.log, Audit: a.requestLog(),
-		Observer: observer{a}, Answered: a.scrapes.answered,
+		Observer: observer{a}, SQL: &a.queries, Answered: a.scrapes.answered,
 		MaxArtifact: int64(c.Limits.Artifact), Rate: float64(c.Limits.RequestsPerSecond), Keys: float64(c.Limits.KeysPerSecond), Locations: c.Locations}
 	if c.TokenFile != "" {
 		set, err := token.Open(c.TokenFile, nil, func(err error) {

@@ -519,6 +519,20 @@ paths:
           description: The leader is at the Location
         default:
           $ref: "#/components/responses/Error"
+  /v1/sql:
+    post:
+      operationId: runSQL
+      summary: "Run a text of SQL on this server while the request lasts, and show its result"
+      description: "Takes a token with the role submit."
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/SQLRequest"}}}
+      responses:
+        "200":
+          description: "A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line"
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/SQLView"}}}
+        default:
+          $ref: "#/components/responses/Error"
   /v1/artifacts/{hash}:
     get:
       operationId: getArtifact
@@ -1710,6 +1724,93 @@ components:
         dry_run:
           description: "DryRun only says what would happen."
           type: boolean
+    SQLColumn:
+      description: "SQLColumn is one of a table or of a result."
+      type: object
+      properties:
+        name:
+          type: string
+        type:
+          type: string
+      required: [name, type]
+    SQLMistake:
+      description: "SQLMistake is what is wrong with a text, or has gone wrong with its query."
+      type: object
+      properties:
+        message:
+          type: string
+        line:
+          description: "Line and Column count from 1, the second one in characters. They are 0 where no place is to blame."
+          type: integer
+        column:
+          type: integer
+      required: [message]
+    SQLRequest:
+      description: "SQLRequest is a text of SQL for a server to run: statements that define tables and views, and at most one more behind them. Nothing is written: of an INSERT the rows are shown."
+      type: object
+      properties:
+        text:
+          type: string
+        job:
+          description: "Job asks for the job that the last statement makes, in place of its rows."
+          type: boolean
+        into:
+          description: "Into is the table that this job writes to, where the last statement is a query."
+          type: string
+      required: [text]
+    SQLTable:
+      description: "SQLTable is a table, a view or some files."
+      type: object
+      properties:
+        name:
+          description: "Name is as a query writes it."
+          type: string
+        columns:
+          description: "Columns are empty where they cannot be found."
+          type: array
+          items: {$ref: "#/components/schemas/SQLColumn"}
+        writable:
+          description: "Writable says that it has a connector, and columns to write."
+          type: boolean
+      required: [name, columns]
+    SQLView:
+      description: "SQLView is what there is of a text's result so far. Each one replaces the one before."
+      type: object
+      properties:
+        tables:
+          description: "Tables are those that the text defines, and the files that it names."
+          type: array
+          items: {$ref: "#/components/schemas/SQLTable"}
+        columns:
+          type: array
+          items: {$ref: "#/components/schemas/SQLColumn"}
+        rows:
+          description: "Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest."
+          type: array
+          items: {type: array, items: {type: string}}
+        count:
+          description: "Count is how many rows the result has."
+          type: integer
+        live:
+          description: "Live says that the input has no end."
+          type: boolean
+        inserts:
+          description: "Inserts says that the last statement is an INSERT."
+          type: boolean
+        notes:
+          description: "Notes are what people should know beside the rows."
+          type: array
+          items: {type: string}
+        job:
+          description: "Job is the one that was asked for, to be submitted once it has a place for its state."
+          $ref: "#/components/schemas/JobSpec"
+        mistake:
+          description: "Mistake says why there is no result, or no more of it."
+          $ref: "#/components/schemas/SQLMistake"
+        done:
+          description: "Done says that this view is the last one."
+          type: boolean
+      required: [tables, columns, rows, count]
     Sample:
       description: "Sample is some of the records that passed an edge of a job's graph while somebody looked."
       type: object

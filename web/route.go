@@ -177,6 +177,9 @@ var routes = []route{
 	{method: "POST", path: "/v1/jobs/{job}/rescale", id: "rescaleJob", summary: "Give a job another parallelism", role: token.Submit,
 		request: api.RescaleRequest{}, response: api.Done{}, handle: (*Server).rescale},
 
+	{method: "POST", path: "/v1/sql", id: "runSQL", summary: "Run a text of SQL on this server while the request lasts, and show its result", role: token.Submit,
+		local: true, stream: true, request: api.SQLRequest{}, response: api.SQLView{}, handle: (*Server).sql},
+
 	{method: "GET", path: "/v1/artifacts/{hash}", id: "getArtifact", summary: "Whether a program is there", role: token.Read,
 		response: api.ArtifactInfo{}, handle: (*Server).artifact},
 	{method: "PUT", path: "/v1/artifacts/{hash}", id: "putArtifact", summary: "Upload a program; its hash is that of the body", role: token.Submit,

@@ -52,6 +52,8 @@ type Options struct {
 	Timeout time.Duration
 	// Observer shows what goes on in the agent; without one it is not shown.
 	Observer Observer
+	// SQL runs the texts of the page; without it they are refused.
+	SQL SQL
 	// Answered is told of each request that was answered: of its route, the code, and how
 	// long that took. Default: nobody.
 	Answered func(route string, code int, took time.Duration)

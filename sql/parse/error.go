@@ -11,6 +11,20 @@ type Place struct{ Line, Column int }
 // At is the place, for what embeds it.
 func (p Place) At() Place { return p }
 
+// In is the byte at which the place is in its text.
+func (p Place) In(text string) int {
+	at := Place{1, 1}
+	for i, r := range text {
+		if at == p {
+			return i
+		}
+		if at.Column++; r == '\n' {
+			at = Place{at.Line + 1, 1}
+		}
+	}
+	return len(text)
+}
+
 // String is "line 2, column 5".
 func (p Place) String() string { return fmt.Sprintf("line %d, column %d", p.Line, p.Column) }
 

@@ -21,6 +21,21 @@ func Parse(text string) ([]Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	return p.statements()
+}
+
+// Paths are those of the files that a text names as tables, each once, as far as it can be read.
+func Paths(text string) []string {
+	p, err := newParser(text)
+	if err != nil {
+		return nil
+	}
+	_, _ = p.statements() // Who parses it is told what is wrong.
+	slices.Sort(p.paths)
+	return slices.Compact(p.paths)
+}
+
+func (p *parser) statements() ([]Statement, error) {
 	var all []Statement
 	for {
 		for p.take(";") {
@@ -62,6 +77,7 @@ type parser struct {
 	depth  int
 	terms  int // operators so far
 	failed *Error
+	paths  []string // of files that stand for tables
 }
 
 func newParser(text string) (*parser, error) {

@@ -296,6 +296,7 @@ func (p *parser) relation() From {
 		if t.Path == "" {
 			p.refuse(p.tok, "write the path of a file, or a pattern such as 'clicks/*.jsonl'", "is an empty path")
 		}
+		p.paths = append(p.paths, t.Path)
 		p.advance()
 		t.Alias = p.alias()
 		return t
@@ -383,7 +384,7 @@ func (p *parser) function() *Function {
 				a.Table = &Derived{Place: at, Query: p.query()}
 				p.expect(")")
 			case p.tok.kind == text:
-				a.Table = &Table{Place: at, Path: p.tok.value}
+				a.Table, p.paths = &Table{Place: at, Path: p.tok.value}, append(p.paths, p.tok.value)
 				p.advance()
 			default:
 				a.Table = &Table{Place: at, Name: p.path("the name of a table")}

@@ -53,8 +53,8 @@ func (n *Session) processMemory() int64 {
 // of small files, or of none.
 func (n *Session) run(ctx context.Context, e *node.Embedded) error {
 	room := max(n.Memory, machineMemory()/4*3)
-	if n.testing.room > 0 {
-		room = n.testing.room
+	if n.room > 0 {
+		room = n.room
 	}
 	full := fmt.Errorf("what is kept in memory takes more than %d MB, for which there is no room: leave out rows before they are grouped, joined or sorted, or read them from files, "+
 		"as what is kept of large ones goes to disk", room>>20)

@@ -45,6 +45,9 @@ func ExecutorMain(protocol string, drivers []connector.Driver) int {
 
 func execute(ctx context.Context, x *execution.Execution, drivers []connector.Driver, events io.WriteCloser) error {
 	job := &x.Config.Job
+	if len(job.Args) == 4 && (job.Args[1] == forRows || job.Args[1] == forJob) {
+		return (&Session{Options: Options{Drivers: drivers}}).serveView(ctx, x, events)
+	}
 	if len(job.Args) != 2 {
 		return fmt.Errorf("job %q has %d arguments, and SQL has its text behind %q", job.Name, len(job.Args), Program)
 	}

@@ -110,7 +110,7 @@ const (
 
 func (p *tablePrinter) Rows(c *table.Chunk) error {
 	for i := range c.Rows {
-		row := p.cells(c, i)
+		row := cells(p.columns, c, i)
 		if p.widths != nil {
 			p.row(row)
 			continue
@@ -125,12 +125,13 @@ func (p *tablePrinter) Rows(c *table.Chunk) error {
 	return p.w.Flush()
 }
 
-func (p *tablePrinter) cells(c *table.Chunk, i int) []string {
+// cells are the values of a row, for people.
+func cells(columns []table.Column, c *table.Chunk, i int) []string {
 	row := make([]string, len(c.Columns))
 	for j := range c.Columns {
 		row[j] = "NULL"
 		if v := &c.Columns[j]; !v.Null(i) {
-			row[j] = visible(v.Text(p.columns[j].Type, i))
+			row[j] = visible(v.Text(columns[j].Type, i))
 		}
 	}
 	return row

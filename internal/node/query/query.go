@@ -58,6 +58,8 @@ type Session struct {
 	memory map[string]*kept // that have no connector
 	// secrets are the variables that options name, where a text is for another host: see Job. Otherwise it is nil.
 	secrets map[string]string
+	// room is how many bytes what is kept in memory may take; 0: most of the machine's.
+	room int64
 
 	testing struct {
 		plain   bool // run plans as they are written
@@ -65,7 +67,6 @@ type Session struct {
 		endless bool // take all files for such as may always get more rows
 		live    bool // and tables of connectors
 		node    node.Options
-		room    int64 // for what is kept in memory, in bytes
 		held    int64 // for the sides of joins that are run ahead
 	}
 }
@@ -238,7 +239,7 @@ func (n *Session) rows(ctx context.Context, steps plan.Node, to Output) error {
 	if l, ok := to.(interface{ Live() }); ok && stream.Endless {
 		l.Live()
 	}
-	if s, ok := to.(*screen); ok && stream.Changes {
+	if s, ok := to.(changer); ok && stream.Changes {
 		defer s.Changing(order)()
 	} else if stream.Changes {
 		to = changed{to}

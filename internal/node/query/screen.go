@@ -3,12 +3,8 @@ package query
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,30 +18,23 @@ func Screen(w io.Writer, size func() (width, height int)) Output {
 	return &screen{tablePrinter: tablePrinter{printer: printer{w: bufio.NewWriter(w)}}, size: size}
 }
 
-const (
-	// redraw is the time between two pictures, and maxShown how many bytes the rows may have that a picture is made of.
-	redraw   = 100 * time.Millisecond
-	maxShown = 64 << 20
-	// between stands between the cells of a row, none of which has it.
-	between = "\x00"
-)
+// redraw is the time between two pictures.
+const redraw = 100 * time.Millisecond
 
 type screen struct {
 	tablePrinter
-	size  func() (width, height int)
-	order []plan.SortKey
-	mu    struct {
+	size func() (width, height int)
+	mu   struct {
 		sync.Mutex
-		times map[string]int // how often there is each row; nil unless they change
-		bytes int
+		now   *current    // nil unless rows change
 		lines int         // of the last picture
 		next  *time.Timer // nil where that is up to date
 	}
 }
 
-// Changing says that rows will be taken back, and by what they are sorted first. end draws the last picture.
+// Changing ends with the last picture.
 func (s *screen) Changing(order []plan.SortKey) (end func()) {
-	s.order, s.mu.times = order, map[string]int{}
+	s.mu.now = newCurrent(order)
 	return s.draw
 }
 
@@ -53,24 +42,11 @@ func (s *screen) Rows(c *table.Chunk) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := &s.mu
-	if m.times == nil {
+	if m.now == nil {
 		return s.tablePrinter.Rows(c)
 	}
-	for i := range c.Rows {
-		row, by := strings.Join(s.cells(c, i), between), 1
-		if c.Back(i) {
-			by = -1
-		}
-		if m.times[row] == 0 {
-			m.bytes += len(row)
-		}
-		if m.times[row] += by; m.times[row] == 0 {
-			m.bytes -= len(row)
-			delete(m.times, row)
-		}
-	}
-	if m.bytes > maxShown {
-		return fmt.Errorf("the result has more than %d MB, which is too much to keep up to date on a terminal: write ORDER BY with LIMIT, or have its changes printed by -o csv", maxShown>>20)
+	if err := m.now.add(s.columns, c); err != nil {
+		return err
 	}
 	if m.next == nil {
 		m.next = time.AfterFunc(redraw, s.draw)
@@ -79,7 +55,7 @@ func (s *screen) Rows(c *table.Chunk) error {
 }
 
 func (s *screen) End() error {
-	if s.mu.times == nil {
+	if s.mu.now == nil {
 		return s.tablePrinter.End()
 	}
 	return nil
@@ -98,14 +74,8 @@ func (s *screen) draw() {
 	width, height := s.size()
 	var picture bytes.Buffer
 	p := tablePrinter{printer: printer{w: bufio.NewWriter(&picture), columns: s.columns}}
-	room, all := max(height-4, 1), 0 // beside the header, the last line and the cursor's
-	for _, row := range slices.SortedFunc(maps.Keys(m.times), s.compare) {
-		n := max(m.times[row], 0) // What takes a row back may come before it.
-		for range min(n, room-len(p.held)) {
-			p.held = append(p.held, strings.Split(row, between))
-		}
-		all += n
-	}
+	var all int
+	p.held, all = m.now.first(max(height-4, 1)) // beside the header, the last line and the cursor's
 	more := all - len(p.held)
 	_ = p.End() // to memory
 	if more > 0 {
@@ -121,48 +91,4 @@ func (s *screen) draw() {
 		m.lines++
 	}
 	_ = s.w.Flush() // A terminal that is gone ends the process.
-}
-
-// compare orders rows as the query has them, and then by all their columns.
-func (s *screen) compare(x, y string) int {
-	for _, k := range s.order {
-		if k.Column >= len(s.columns) { // nobody sees it
-			break
-		}
-		if n := s.compareAt(x, y, k); n != 0 {
-			return n
-		}
-	}
-	for i := range s.columns {
-		if n := s.compareAt(x, y, plan.SortKey{Column: i}); n != 0 {
-			return n
-		}
-	}
-	return 0
-}
-
-func (s *screen) compareAt(x, y string, k plan.SortKey) int {
-	cell := func(row string) (at string) {
-		for range k.Column + 1 {
-			at, row, _ = strings.Cut(row, between)
-		}
-		return at
-	}
-	x, y = cell(x), cell(y)
-	if (x == "NULL") != (y == "NULL") {
-		if (x == "NULL") == k.NullsFirst {
-			return -1
-		}
-		return 1
-	}
-	n := cmp.Compare(x, y)
-	if isNumber(s.columns[k.Column]) {
-		a, _ := strconv.ParseFloat(x, 64) // 0 of NULL
-		b, _ := strconv.ParseFloat(y, 64)
-		n = cmp.Or(cmp.Compare(a, b), n)
-	}
-	if k.Descending {
-		return -n
-	}
-	return n
 }

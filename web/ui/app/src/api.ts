@@ -79,8 +79,8 @@ export async function exactly<T>(path: string, query: Query): Promise<T> {
 export const get = <T>(path: string, query?: Query, signal?: AbortSignal) => ask<T>("GET", path, { query, signal });
 
 /** follow calls each with the values of a stream, until it ends or the signal comes. */
-export async function follow<T>(path: string, query: Query, signal: AbortSignal, each: (values: T[]) => void): Promise<void> {
-  const response = await send("GET", path, { query, signal });
+export async function follow<T>(method: "GET" | "POST", path: string, r: Request, each: (values: T[]) => void): Promise<void> {
+  const response = await send(method, path, r);
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (;;) {

@@ -14,7 +14,7 @@ export function Around({ job, alloc, time }: { job: string; alloc?: string; time
   useEffect(() => {
     const stop = new AbortController();
     const all: LogLine[] = [];
-    follow<LogLine>(path(job, "/logs"), { alloc, tail: 2000 }, stop.signal, (more) => void all.push(...more))
+    follow<LogLine>("GET", path(job, "/logs"), { query: { alloc, tail: 2000 }, signal: stop.signal }, (more) => void all.push(...more))
       .then(() => {
         all.sort((a, b) => (a.time ?? 0) - (b.time ?? 0));
         const at = all.findIndex((l) => (l.time ?? 0) > time);

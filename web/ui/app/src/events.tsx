@@ -17,7 +17,7 @@ function useEvents(name: string): { events?: Event[]; error?: Refused } {
     let last = 0;
     let timer: number | undefined;
     const read = () =>
-      follow<Event>(path(name, "/events/stream"), { cursor: last || undefined }, stop.signal, (more) => {
+      follow<Event>("GET", path(name, "/events/stream"), { query: { cursor: last || undefined }, signal: stop.signal }, (more) => {
         last = more.at(-1)!.seq;
         fail(undefined);
         set((before) => [...more.reverse(), ...(before ?? [])].slice(0, most));

@@ -17,7 +17,7 @@ export function Logs({ job }: { job: Job }) {
     const stop = new AbortController();
     set([]);
     fail(undefined);
-    follow<LogLine>(path(name, "/logs"), { alloc, stream, tail: 500, follow: true }, stop.signal, (more) =>
+    follow<LogLine>("GET", path(name, "/logs"), { query: { alloc, stream, tail: 500, follow: true }, signal: stop.signal }, (more) =>
       set((before) => [...before, ...more].slice(-most)),
     ).catch((err) => !stop.signal.aborted && fail(err instanceof Refused ? err : new Refused("unreachable", "The log has broken off.", "Load the page again.")));
     return () => stop.abort();

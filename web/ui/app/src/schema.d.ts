@@ -603,6 +603,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/sql": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run a text of SQL on this server while the request lasts, and show its result
+         * @description Takes a token with the role submit.
+         */
+        post: operations["runSQL"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/artifacts/{hash}": {
         parameters: {
             query?: never;
@@ -1444,6 +1464,57 @@ export interface components {
             version?: number;
             /** @description DryRun only says what would happen. */
             dry_run?: boolean;
+        };
+        /** @description SQLColumn is one of a table or of a result. */
+        SQLColumn: {
+            name: string;
+            type: string;
+        };
+        /** @description SQLMistake is what is wrong with a text, or has gone wrong with its query. */
+        SQLMistake: {
+            message: string;
+            /** @description Line and Column count from 1, the second one in characters. They are 0 where no place is to blame. */
+            line?: number;
+            column?: number;
+        };
+        /** @description SQLRequest is a text of SQL for a server to run: statements that define tables and views, and at most one more behind them. Nothing is written: of an INSERT the rows are shown. */
+        SQLRequest: {
+            text: string;
+            /** @description Job asks for the job that the last statement makes, in place of its rows. */
+            job?: boolean;
+            /** @description Into is the table that this job writes to, where the last statement is a query. */
+            into?: string;
+        };
+        /** @description SQLTable is a table, a view or some files. */
+        SQLTable: {
+            /** @description Name is as a query writes it. */
+            name: string;
+            /** @description Columns are empty where they cannot be found. */
+            columns: components["schemas"]["SQLColumn"][];
+            /** @description Writable says that it has a connector, and columns to write. */
+            writable?: boolean;
+        };
+        /** @description SQLView is what there is of a text's result so far. Each one replaces the one before. */
+        SQLView: {
+            /** @description Tables are those that the text defines, and the files that it names. */
+            tables: components["schemas"]["SQLTable"][];
+            columns: components["schemas"]["SQLColumn"][];
+            /** @description Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest. */
+            rows: string[][];
+            /** @description Count is how many rows the result has. */
+            count: number;
+            /** @description Live says that the input has no end. */
+            live?: boolean;
+            /** @description Inserts says that the last statement is an INSERT. */
+            inserts?: boolean;
+            /** @description Notes are what people should know beside the rows. */
+            notes?: string[];
+            /** @description Job is the one that was asked for, to be submitted once it has a place for its state. */
+            job?: components["schemas"]["JobSpec"];
+            /** @description Mistake says why there is no result, or no more of it. */
+            mistake?: components["schemas"]["SQLMistake"];
+            /** @description Done says that this view is the last one. */
+            done?: boolean;
         };
         /** @description Sample is some of the records that passed an edge of a job's graph while somebody looked. */
         Sample: {
@@ -2580,6 +2651,31 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    runSQL: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SQLRequest"];
+            };
+        };
+        responses: {
+            /** @description A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": components["schemas"]["SQLView"];
+                };
             };
             default: components["responses"]["Error"];
         };

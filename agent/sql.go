@@ -1,0 +1,117 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/node/query"
+	"github.com/weirflow/weir/runtime/executor"
+)
+
+// queries runs the SQL of the page. Each text is an executor that no leader knows of, for as long as its request lasts: it may do what a job may,
+// and a server does not die of it.
+type queries struct {
+	options executor.Options
+	free    chan int // the numbers of their directories
+}
+
+const (
+	// maxQueries is how many run at a time, and queryMemory what each may take.
+	maxQueries  = 4
+	queryMemory = 1 << 30
+	// A query is asked for its result soon, and then less and less often.
+	firstView, viewEvery = 20 * time.Millisecond, 250 * time.Millisecond
+)
+
+func (qs *queries) open(o executor.Options) {
+	o.Memory, o.Configure = 0, nil // They take no slots, and speak to nobody.
+	qs.options, qs.free = o, make(chan int, maxQueries)
+	for i := range maxQueries {
+		qs.free <- i
+	}
+}
+
+// RunSQL is of web.SQL.
+func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api.SQLView) error) (err error) {
+	o := qs.options
+	select {
+	case i := <-qs.free:
+		defer func() { qs.free <- i }()
+		o.Dir = filepath.Join(o.Dir, strconv.Itoa(i))
+	default:
+		return api.Errorf(api.CodeTooMany, "%d queries run on this server already", maxQueries).WithHint("stop one, or make a job of it")
+	}
+	q := &running{answers: make(chan api.Answer, 1), ended: make(chan api.AllocStatus, 1)}
+	o.Answer = func(a api.Answer) { offer(q.answers, a) }
+	o.Report = func(s api.AllocStatus) {
+		if s.State.Ended() {
+			offer(q.ended, s)
+		}
+	}
+	if q.runs, err = executor.New(o); err != nil {
+		return fmt.Errorf("a place for a query: %w", err)
+	}
+	defer func() { err = errors.Join(err, q.runs.Close(), os.RemoveAll(o.Dir)) }()
+	job := query.Viewing(r)
+	job.Memory = queryMemory
+	q.id = api.AllocID(job.Name + "." + randomText())
+	if err := q.runs.Apply([]api.Assignment{{Alloc: api.Alloc{ID: q.id, Job: job.Name, Slots: 1}, Job: job, Wish: api.WishRun}}); err != nil {
+		return err
+	}
+	return q.follow(ctx, show)
+}
+
+// offer leaves a value where there is room for it.
+func offer[T any](to chan T, v T) {
+	select {
+	case to <- v:
+	default:
+	}
+}
+
+// running is the executor of a query. It has one question at a time.
+type running struct {
+	runs    *executor.Manager
+	id      api.AllocID
+	answers chan api.Answer
+	ended   chan api.AllocStatus
+}
+
+// follow shows each view that is not the one before.
+func (q *running) follow(ctx context.Context, show func(*api.SQLView) error) error {
+	next := time.NewTimer(0)
+	defer next.Stop()
+	last, asked, pause := "", uint64(0), firstView
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case s := <-q.ended:
+			return api.Errorf(api.CodeInvalid, "the process of the query has ended: %s", refused(&s, true).Refused)
+		case <-next.C:
+			asked++
+			q.runs.Ask(api.Request{ID: asked, Alloc: q.id, Ask: api.AskView})
+		case a := <-q.answers:
+			next.Reset(pause)
+			pause = min(2*pause, viewEvery)
+			if a.Error != "" || a.Answer == last { // Why it has ended comes next.
+				continue
+			}
+			last = a.Answer
+			var v api.SQLView
+			if err := json.Unmarshal([]byte(last), &v); err != nil {
+				return fmt.Errorf("the result of a query: %w", err)
+			}
+			if err := show(&v); err != nil || v.Done {
+				return err
+			}
+		}
+	}
+}

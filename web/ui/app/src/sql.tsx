@@ -1,0 +1,212 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { ask, follow, Refused, type Schemas } from "./api";
+import { count } from "./format";
+import { Notice } from "./parts";
+import { go, to } from "./place";
+
+type View = Schemas["SQLView"];
+
+const example = `CREATE TABLE clicks (page integer) WITH (connector = 'datagen', 'rows-per-second' = '1000');
+
+SELECT abs(page % 5) AS page, count(*) FROM clicks GROUP BY 1;
+`;
+
+/** useKept is a text that outlives a reload. It is not in the address, which gets into histories and logs. */
+function useKept(name: string, first: string): [string, (text: string) => void] {
+  const [text, set] = useState(() => sessionStorage.getItem(name) ?? first);
+  return [text, (now) => (sessionStorage.setItem(name, now), set(now))];
+}
+
+const refusal = (err: unknown) => (err instanceof Refused ? err : new Refused("internal", String(err)));
+
+/** offset is where a place is in a text. A column counts characters, of which JavaScript takes some for two. */
+function offset(text: string, line: number, column: number): number {
+  const lines = text.split("\n");
+  const before = lines.slice(0, line - 1).reduce((n, l) => n + l.length + 1, 0);
+  return before + [...(lines[line - 1] ?? "")].slice(0, column - 1).join("").length;
+}
+
+const written = (name: string) => (/^[a-z_][a-z0-9_]*$/i.test(name) ? name : `"${name.replaceAll('"', '""')}"`);
+
+export function SQL() {
+  const [text, write] = useKept("sql", example);
+  const [view, show] = useState<View>();
+  const [tables, know] = useState<View["tables"]>([]);
+  const [error, fail] = useState<Refused>();
+  const [running, setRunning] = useState<AbortController>();
+  const editor = useRef<HTMLTextAreaElement>(null);
+  useEffect(() => () => running?.abort(), [running]);
+
+  const blame = (m: Schemas["SQLMistake"]) => {
+    fail(new Refused("invalid", m.message));
+    if (!m.line || !editor.current) return;
+    const at = offset(text, m.line, m.column ?? 1);
+    editor.current.focus();
+    editor.current.setSelectionRange(at, at + (/^[\p{L}\d_]+|^./u.exec(text.slice(at))?.[0].length ?? 0));
+  };
+  const run = async () => {
+    const mine = new AbortController();
+    setRunning(mine);
+    show(undefined);
+    fail(undefined);
+    try {
+      await follow<View>("POST", "/v1/sql", { body: { text }, signal: mine.signal }, (views) => {
+        const v = views[views.length - 1]!;
+        show(v);
+        if (v.tables.length || (v.done && !v.mistake)) know(v.tables); // A slip of the pen does not empty the side.
+        if (v.mistake) blame(v.mistake);
+      });
+    } catch (err) {
+      if (!mine.signal.aborted) fail(refusal(err));
+    }
+    setRunning((now) => (now === mine ? undefined : now));
+  };
+  const insert = (word: string) => {
+    const e = editor.current!;
+    e.setRangeText(word, e.selectionStart, e.selectionEnd, "end");
+    write(e.value);
+    e.focus();
+  };
+  return (
+    <div class="sql">
+      <aside aria-label="Tables">
+        <h2>Tables</h2>
+        {!tables.length && <p class="reason">Those that the text defines or names are here once it has run.</p>}
+        {tables.map((t) => (
+          <details key={t.name} open>
+            <summary>{t.name}</summary>
+            {t.columns.map((c) => (
+              <button key={c.name} type="button" onClick={() => insert(written(c.name))}>
+                {c.name} <small>{c.type}</small>
+              </button>
+            ))}
+          </details>
+        ))}
+      </aside>
+      <div>
+        <h1>SQL</h1>
+        <textarea
+          ref={editor}
+          aria-label="Text"
+          rows={10}
+          spellcheck={false}
+          value={text}
+          onInput={(e) => write(e.currentTarget.value)}
+          onKeyDown={(e) => e.key === "Enter" && (e.ctrlKey || e.metaKey) && (e.preventDefault(), run())}
+        />
+        <p class="buttons">
+          <button class="main" onClick={run} title="Ctrl-Enter">
+            Run
+          </button>
+          <button onClick={() => setRunning(undefined)} disabled={!running}>
+            Stop
+          </button>
+          <span class="reason">{view?.columns.length ? said(view, !!running) : running && "Running …"}</span>
+        </p>
+        {error && <Notice error={error} />}
+        {view?.notes?.map((n) => (
+          <p key={n} class="reason">
+            {n}
+          </p>
+        ))}
+        {!!view?.columns.length && <Result of={view} />}
+        {!!view?.columns.length && <MakeJob text={text} inserts={!!view.inserts} tables={tables.filter((t) => t.writable).map((t) => t.name)} blame={blame} fail={fail} />}
+      </div>
+    </div>
+  );
+}
+
+function said(v: View, running: boolean): string {
+  const some = v.rows.length < v.count ? `, of which ${count(v.rows.length)} are shown` : "";
+  const how = running ? (v.live ? "; following the stream" : " so far") : v.done ? "" : " when it was stopped";
+  return `${count(v.count)} ${v.count === 1 ? "row" : "rows"}${some}${how}`;
+}
+
+function Result({ of }: { of: View }) {
+  const kinds = of.columns.map((c) => (/^(smallint|integer|bigint|real|double precision|numeric)[^[]*$/.test(c.type) ? "number" : undefined));
+  return (
+    <div class="wide tall" tabIndex={0} role="region" aria-label="Result">
+      <table>
+        <thead>
+          <tr>
+            {of.columns.map((c, i) => (
+              <th key={i} class={kinds[i]} title={c.type}>
+                {c.name}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {of.rows.map((row, i) => (
+            <tr key={i}>
+              {row.map((cell, j) => (
+                <td key={j} class={kinds[j]}>
+                  {cell}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+interface Making {
+  text: string;
+  inserts: boolean;
+  /** Those that can be written. */
+  tables: string[];
+  blame: (m: Schemas["SQLMistake"]) => void;
+  fail: (error?: Refused) => void;
+}
+
+/** MakeJob submits the text, with its rows going to a table. */
+function MakeJob({ text, inserts, tables, blame, fail }: Making) {
+  const [state, place] = useKept("sql-state", "");
+  const [busy, work] = useState(false);
+  if (!inserts && !tables.length) {
+    return (
+      <p class="reason">
+        For a job that writes these rows, define a table for them: <code>CREATE TABLE name (…) WITH (connector = …)</code>.
+      </p>
+    );
+  }
+  const make = async (e: SubmitEvent) => {
+    e.preventDefault();
+    const into = new FormData(e.target as HTMLFormElement).get("into") ?? undefined;
+    work(true);
+    fail(undefined);
+    try {
+      let last: View | undefined;
+      await follow<View>("POST", "/v1/sql", { body: { text, job: true, into } }, (views) => (last = views[views.length - 1]));
+      if (last?.mistake) blame(last.mistake);
+      if (last?.job) {
+        await ask("POST", "/v1/jobs", { query: { request: crypto.randomUUID() }, body: { ...last.job, state: state.trim() || undefined } });
+        go(to("jobs", last.job.name));
+      }
+    } catch (err) {
+      fail(refusal(err));
+    }
+    work(false);
+  };
+  return (
+    <form class="card" onSubmit={make}>
+      {!inserts && (
+        <label>
+          Write the rows to
+          <select name="into" required>
+            <option value="" />
+            {tables.map((t) => (
+              <option key={t}>{t}</option>
+            ))}
+          </select>
+        </label>
+      )}
+      <label>
+        Where its state goes <input value={state} onInput={(e) => place(e.currentTarget.value)} placeholder="s3://bucket/weir" />
+      </label>
+      <button disabled={busy}>{busy ? "Submitting …" : "Make a job"}</button>
+    </form>
+  );
+}

@@ -1,0 +1,74 @@
+// SQL in the page, in Chromium: see internal/testkit/browser, which starts the cluster.
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { accessible, enter, launch } from "./chromium.js";
+
+const { ANALYST, VISITOR, STATE } = process.env;
+
+let browser, page;
+const wrong = [];
+
+before(async () => {
+  browser = await launch();
+  page = await enter(browser, ANALYST, wrong);
+  await page.getByRole("link", { name: "SQL" }).click();
+});
+after(() => browser?.close());
+
+async function run(text) {
+  await page.getByLabel("Text").fill(text);
+  await page.getByRole("button", { name: "Run" }).click();
+}
+
+const cells = () => page.getByLabel("Result").getByRole("cell").allTextContents();
+
+test("the first text follows its stream", async () => {
+  await page.getByRole("button", { name: "Run" }).click();
+  await page.getByText("5 rows; following the stream").waitFor();
+  const first = await page.getByLabel("Result").textContent();
+  await page.waitForFunction((first) => document.querySelector('[aria-label="Result"]').textContent !== first, first);
+  await accessible(page, "a result");
+  await page.getByRole("button", { name: "Stop" }).click();
+  await page.getByText("5 rows when it was stopped").waitFor();
+});
+
+test("files have their columns at the side, and their text stays text", async () => {
+  mkdirSync(STATE, { recursive: true });
+  writeFileSync(`${STATE}/pages.csv`, "page,Seen By\n<img src=x>,2\n/a,1\n");
+  await run(`SELECT * FROM '${STATE}/pages.csv' ORDER BY `);
+  await page.getByRole("alert").waitFor();
+  await run(`SELECT * FROM '${STATE}/pages.csv' ORDER BY 2`);
+  await page.getByText("2 rows", { exact: true }).waitFor();
+  assert.deepEqual(await cells(), ["/a", "1", "<img src=x>", "2"]);
+  await page.getByLabel("Text").fill("SELECT ");
+  await page.getByLabel("Tables").getByRole("button", { name: "Seen By bigint" }).click();
+  assert.equal(await page.getByLabel("Text").inputValue(), 'SELECT "Seen By"');
+});
+
+test("a mistake is chosen in the text", async () => {
+  await run("SELECT 1,\n  '𝄞', pgae FROM (VALUES (1)) t (page)");
+  await page.getByRole("alert").getByText("line 2, column 8").waitFor();
+  assert.equal(await page.getByLabel("Text").evaluate((e) => e.value.slice(e.selectionStart, e.selectionEnd)), "pgae");
+});
+
+test("a query becomes a job", async () => {
+  await run(`CREATE TABLE ticks (n integer) WITH (connector = 'datagen', 'rows-per-second' = '10');
+    CREATE TABLE nowhere (n integer) WITH (connector = 'blackhole');
+    SELECT n FROM ticks`);
+  await page.getByLabel("Write the rows to").selectOption("nowhere");
+  await page.getByLabel("Where its state goes").fill(STATE);
+  await accessible(page, "making a job");
+  await page.getByRole("button", { name: "Make a job" }).click();
+  await page.getByRole("heading", { name: "insert-into-nowhere" }).waitFor();
+  await page.locator(".status.running").first().waitFor();
+  assert.deepEqual(wrong.filter((w) => !w.includes("503")), []); // while a job starts, it can't say what it does
+});
+
+test("who may not submit may not run SQL", async () => {
+  const visitor = await enter(browser, VISITOR, []);
+  await visitor.getByRole("link", { name: "Agents" }).waitFor();
+  assert.equal(await visitor.getByRole("link", { name: "SQL" }).count(), 0);
+  const ask = () => fetch("/v1/sql", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"text":"SELECT 1"}' }).then((r) => r.status);
+  assert.equal(await visitor.evaluate(ask), 403);
+});

@@ -327,10 +327,18 @@ func (b *build) join(n *plan.Join) ([]graph.Edge, error) {
 	case n.If != nil:
 		o.Impl = &operator.Impl{New: func() operator.Operator { return newMatcher(n) }}
 	}
+	if err := b.sides(n, o); err != nil {
+		return nil, err
+	}
+	return b.add(b.named(o, b.streams.Name(n)), chunks), nil
+}
+
+// sides builds the inputs of a join's operator.
+func (b *build) sides(n *plan.Join, o *graph.Operator) error {
 	for side, from := range []plan.Node{n.Left, n.Right} {
 		in, err := b.node(from)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		keys, name, lonely := n.LeftKeys, "left", byte(0)
 		if side == 1 {
@@ -341,11 +349,11 @@ func (b *build) join(n *plan.Join) ([]graph.Edge, error) {
 		}
 		packed, err := b.pack(in, func() (*packer, error) { return newPacker(from.Columns(), keys, lonely) })
 		if err != nil {
-			return nil, err
+			return err
 		}
 		o.Inputs = append(o.Inputs, graph.Input{Name: name, Type: packedType, Edges: packed})
 	}
-	return b.add(b.named(o, b.streams.Name(n)), chunks), nil
+	return nil
 }
 
 // pack makes records of rows, which go to the task of their key.

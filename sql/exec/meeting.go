@@ -12,7 +12,7 @@ import (
 
 // meeting joins inputs of which one at least has no end. There are three ways, and [near] is the fourth:
 //
-//   - One side has an end: the rows of the other wait for it, and are sent with their partners from then on. Only the first is kept.
+//   - One side has an end: the rows of the other wait for it, and are sent with their partners from then on. Only the first is kept. A look-up in a table that changes does not wait.
 //   - Event time tells when a key is complete: pairs are sent as they come, rows without a partner then, and the key is forgotten.
 //   - Both are kept for good. What is sent of a row without a partner is taken back when one comes.
 type meeting struct {
@@ -35,7 +35,7 @@ type meeting struct {
 
 func newMeeting(j *plan.Join, way plan.Meeting) *meeting {
 	m := &meeting{kind: j.Kind, way: way, hash: packedHash, widths: [2]int{len(j.Left.Columns()), len(j.Right.Columns())},
-		build: newChanges(typesOf(j.Columns())), eventTime: eventTime{now: flow.MinTime}}
+		build: newChanges(typesOf(j.Columns())), ended: way.Now, eventTime: eventTime{now: flow.MinTime}}
 	for _, k := range j.LeftKeys {
 		m.keys = append(m.keys, k.Type())
 	}

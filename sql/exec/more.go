@@ -32,6 +32,8 @@ func (b *build) more(n plan.Node) (out []graph.Edge, err error) {
 		}
 		out, _, err = inChain(b, "each", "", in, func() (*eacher, error) { return newEacher(n) })
 		return out, err
+	case *plan.Temporal:
+		return b.temporal(n)
 	case *plan.Over:
 		return b.over(n)
 	}

@@ -18,43 +18,22 @@ func (p *planner) join(f *parse.Join) (Node, *scope, error) {
 	if lateral(f.Right) {
 		return p.joinLateral(f, left, ls)
 	}
-	of := f.Right
-	t, ok := of.(*parse.Table)
-	if ok && t.AsOf != nil {
-		if of, err = p.open(ls).asOf(t); err != nil {
-			return nil, nil, err
-		}
+	if t, ok := f.Right.(*parse.Table); ok && t.AsOf != nil {
+		return p.joinAsOf(f, t, left, ls)
 	}
-	right, rs, err := p.relation(of)
+	right, rs, err := p.relation(f.Right)
 	if err != nil {
 		return nil, nil, err
 	}
-	if ok && t.AsOf != nil && lasts(right) {
-		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "is a time of a table that changes, which is not supported yet").Instead("join without FOR SYSTEM_TIME AS OF")
-	}
-	return p.joined(f, left, right, ls, rs)
+	return p.joined(f, left, right, ls, rs, false)
 }
 
-// asOf is a table as it was at a time, for each row before it. One with an end has the rows at all times that it is read with.
-func (s *scope) asOf(t *parse.Table) (parse.From, error) {
-	at, err := s.bind(t.AsOf)
-	if err != nil {
-		return nil, err
-	}
-	if !isTime(at.Type()) {
-		return nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "is a %s, and no time", name(at.Type())).Instead("write a column with a timestamp, or one that is PROCTIME()")
-	}
-	always := *t
-	always.AsOf = nil
-	return &always, nil
-}
-
-// joined joins two tables whose names are known.
-func (p *planner) joined(f *parse.Join, left, right Node, ls, rs *scope) (Node, *scope, error) {
+// joined joins two tables whose names are known. For now see [Join].
+func (p *planner) joined(f *parse.Join, left, right Node, ls, rs *scope, now bool) (Node, *scope, error) {
 	if err := twice(f.Right, ls, rs); err != nil {
 		return nil, nil, err
 	}
-	j := &Join{Place: f.Place, Kind: joinKinds[f.Kind], Left: left, Right: right}
+	j := &Join{Place: f.Place, Kind: joinKinds[f.Kind], Left: left, Right: right, Now: now}
 	width := len(ls.names)
 	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), refusing: "ON"})
 	using, err := p.using(f, j, ls, rs)

@@ -70,6 +70,8 @@ type Join struct {
 	LeftKeys, RightKeys []Expr
 	// If is what partners must meet besides, over the columns of both sides; nil: nothing. Of an inner join it is a filter behind it, but for what [Near] is found in.
 	If Expr
+	// Now says that a left row is joined with the right ones that are there when it comes, and never again.
+	Now bool
 }
 
 // JoinKind says what becomes of rows without a partner.
@@ -236,6 +238,9 @@ func (n *Join) describe() string {
 	s := n.Kind.String() + " join on " + strings.Join(on, ", ")
 	if n.If != nil {
 		s += " if " + n.If.String()
+	}
+	if n.Now {
+		s += " as of now"
 	}
 	return s
 }

@@ -184,6 +184,8 @@ func (s *Streams) through(n Node, in []Stream) (out Stream, err error) {
 		return out, nil
 	case *Join:
 		return s.join(n, in)
+	case *Temporal:
+		return temporal(n, in)
 	case *Each:
 		return out, nil
 	case *Sets:
@@ -288,6 +290,8 @@ func (s *Streams) Partitions(of Node, partition []int) (all []Closing) {
 type Meeting struct {
 	// Awaited is the side with an end that the other one's rows wait for, -1: none is. These need not be kept then.
 	Awaited int
+	// Now says that they don't wait, and that it has no end.
+	Now bool
 	// Closings are the keys by which the rows of both sides are complete.
 	Closings []Closing
 	// Near, where it is set, says when a row of either side has no partner to come.
@@ -299,6 +303,8 @@ func (s *Streams) Meeting(n *Join) (m Meeting) {
 	left, right := s.of[n.Left], s.of[n.Right]
 	m.Awaited = -1
 	switch {
+	case n.Now:
+		m.Awaited, m.Now = 1, true
 	case !right.Endless && (n.Kind == Inner || n.Kind == Left || n.Kind == Semi || n.Kind == Anti):
 		m.Awaited = 1
 	case !left.Endless && (n.Kind == Inner || n.Kind == Right):
@@ -332,6 +338,15 @@ func (s *Streams) join(n *Join, in []Stream) (out Stream, err error) {
 	if n.If != nil && m.Awaited < 0 {
 		return out, parse.Errorf(n.Place, "join", "has a condition besides its equalities, for which one of its inputs must have an end, or the condition bound event time").
 			Instead("write it behind WHERE, or add one such as a.at BETWEEN b.at - INTERVAL '5' MINUTE AND b.at, with the columns of WATERMARK FOR")
+	}
+	if m.Now {
+		if in[0].Changes {
+			return out, parse.Errorf(n.Place, "join", "looks rows up as they come, and these may be taken back when they have other partners").Instead("join without FOR SYSTEM_TIME AS OF")
+		}
+		if s.grows(n, "the rows of its table"); len(in[1].done) > 0 { // Without event time there, there is none behind it.
+			out.done = in[0].done
+		}
+		return out, nil
 	}
 	out.done = map[int]int64{}
 	out.Changes = in[0].Changes || in[1].Changes

@@ -279,3 +279,11 @@ func (c changed) Rows(rows *table.Chunk) error {
 	with.Columns = append([]table.Vector{signs}, rows.Columns...)
 	return c.Output.Rows(&with)
 }
+
+// Key is that of a table, where the table has one.
+func (n *Session) Key(v *parse.CreateView) []string {
+	if t := n.tables[strings.Join(v.Name, ".")]; t != nil {
+		return t.Key
+	}
+	return nil
+}

@@ -45,7 +45,7 @@ func NewHeld(columns []table.Column, room int64) *Held {
 	return &Held{Stored: Stored{Of: table.Schema{Columns: columns}}, Room: room, types: typesOf(columns)}
 }
 
-// Add keeps a chunk, of which all rows are meant.
+// Add takes over a chunk, of which all rows are meant.
 func (h *Held) Add(c *table.Chunk) error {
 	size := 16 * c.Rows // for the index
 	for i := range c.Columns {

@@ -23,10 +23,12 @@ type Driver struct {
 	// Name is what connector = '…' says.
 	Name string
 	// Open may get a definition without columns, and then finds them.
-	Open  func(ctx context.Context, d *Definition) (Table, error)
-	Into  func(d *Definition) (operator.Sink[flow.Change[Row]], error)
-	Read  func(d *Definition) (operator.Source[Message], error)
-	Write func(d *Definition) (operator.Sink[Message], error)
+	Open func(ctx context.Context, d *Definition) (Table, error)
+	Into func(d *Definition) (operator.Sink[flow.Change[Row]], error)
+	// Append is Into for a table without a key, and for a connector that takes new rows only.
+	Append func(d *Definition) (operator.Sink[Row], error)
+	Read   func(d *Definition) (operator.Source[Message], error)
+	Write  func(d *Definition) (operator.Sink[Message], error)
 	// Takes are the changes that can be written. A table that takes others than new rows finds them by its key, if it has one.
 	Takes flow.Changes
 	// ByKey says that a table without a key takes new rows only.

@@ -10,9 +10,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/table"
 )
 
 // looking is how many files are looked at side by side.
@@ -81,6 +83,12 @@ const longest = 64
 // extremes are the least and the greatest value as the log has them, nil where they stand for nothing there.
 func extremes(c *parquet.Schema, v *parquet.Slices) (least, greatest any) {
 	switch {
+	case v.Int32s != nil && c.Meaning == parquet.Decimal:
+		return decimal(int64(v.Int32s[0]), c.Scale), decimal(int64(v.Int32s[1]), c.Scale)
+	case v.Int64s != nil && c.Meaning == parquet.Decimal:
+		return decimal(v.Int64s[0], c.Scale), decimal(v.Int64s[1], c.Scale)
+	case v.Int32s != nil && c.Meaning == parquet.Date:
+		return rowValue(table.Date, &connector.Value{Integer: int64(v.Int32s[0])}), rowValue(table.Date, &connector.Value{Integer: int64(v.Int32s[1])})
 	case v.Int32s != nil:
 		return v.Int32s[0], v.Int32s[1]
 	case v.Int64s != nil && c.Meaning == parquet.Timestamp:
@@ -91,6 +99,12 @@ func extremes(c *parquet.Schema, v *parquet.Slices) (least, greatest any) {
 		return v.Texts[0], v.Texts[1]
 	}
 	return nil, nil
+}
+
+func decimal(units int64, scale int) json.Number {
+	n := table.NumberOf(units)
+	n.Scale = int32(scale)
+	return json.Number(n.String())
 }
 
 // moments is a time in microseconds as the log has it: in milliseconds, rounded down.

@@ -7,17 +7,20 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers tables to SQL as connector = 'delta'. They are read as by [Source], with the columns that they have but for lists, maps and structs.
+// Driver offers tables to SQL as connector = 'delta'. They are read as by [Source], with the columns that they have but for lists, maps and structs, and
+// written as by [Sink].
 func Driver() connector.Driver {
-	return connector.Driver{Name: "delta", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		location, err := d.Need("path")
 		if err != nil {
 			return nil, err
 		}
+		d.Option("partition-by") // The same definition may be written.
 		m, err := lake.Choose(d, "version")
 		if err != nil {
 			return nil, err

@@ -30,7 +30,9 @@ type writing struct {
 	partitions []string
 	files      []file.SinkOption
 	columns    table.Schema
-	fields     [][]int // of the partitions
+	// Of the partitions: their columns, and the fields of a struct.
+	places []int
+	fields [][]int
 }
 
 // PartitionBy puts the rows into a folder for each value of the columns. A table that is there has to be partitioned by the same ones.
@@ -56,7 +58,9 @@ func Sink[T any](location string, opts ...SinkOption) operator.Sink[T] {
 	s := &sink[T]{w: w, err: cmp.Or(lake.Writable("delta", location), w.learn(reflect.TypeFor[T]()))}
 	files := file.ParquetSink[T](location, w.files...)
 	if len(w.partitions) > 0 && s.err == nil {
-		files = files.PartitionBy(func(v T) string { return w.folder(reflect.ValueOf(v)) })
+		files = files.PartitionBy(func(v T) string {
+			return w.folder(func(i int) string { return valueOf(reflect.ValueOf(v).FieldByIndex(w.fields[i])) })
+		})
 	}
 	s.Sink = files
 	return s
@@ -99,29 +103,27 @@ func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 
 // types are those of Delta for the kinds of columns.
 var types = map[table.Kind]string{table.Bool: "boolean", table.Int16: "short", table.Int32: "integer", table.Int64: "long", table.Float32: "float",
-	table.Float64: "double", table.Text: "string", table.Bytes: "binary", table.Instant: "timestamp"}
+	table.Float64: "double", table.Text: "string", table.Bytes: "binary", table.Instant: "timestamp", table.Date: "date"}
+
+// typeName is Delta's for the type of a column, "" where it has none.
+func typeName(t table.Type) string { return lake.TypeName(t, types) }
 
 func (w *writing) learn(t reflect.Type) (err error) {
 	if w.columns, err = file.ParquetSchema(t); err != nil {
 		return err
 	}
 	for _, c := range w.columns.Columns {
-		if types[c.Type.Kind] == "" {
+		if typeName(c.Type) == "" {
 			return fmt.Errorf("delta: the column %q of %s has a type that Delta Lake lacks; use a signed number, bool, string, []byte or time.Time", c.Name, t)
 		}
 	}
-	for i, name := range w.partitions {
-		at := w.columns.Find(name)
-		if at < 0 {
-			return fmt.Errorf("delta: PartitionBy names the column %q, which %s has no field for; there are %q", name, t, w.columns.Names())
-		}
-		if k := w.columns.Columns[at].Type.Kind; k == table.Bytes || k == table.Float32 || k == table.Float64 {
-			return fmt.Errorf("delta: the table can't be partitioned by %q, which is a %s", name, k)
-		}
-		w.partitions[i] = w.columns.Columns[at].Name
+	if err := w.findPartitions(); err != nil {
+		return err
+	}
+	for _, name := range w.partitions {
 		for _, f := range reflect.VisibleFields(t) {
 			tag, _, _ := strings.Cut(f.Tag.Get("parquet"), ",")
-			if f.IsExported() && !f.Anonymous && cmp.Or(tag, f.Name) == w.partitions[i] {
+			if f.IsExported() && !f.Anonymous && cmp.Or(tag, f.Name) == name {
 				w.fields = append(w.fields, f.Index)
 				break
 			}
@@ -130,17 +132,36 @@ func (w *writing) learn(t reflect.Type) (err error) {
 	return nil
 }
 
-// noValue is the folder of rows without a value, as Hive names it.
-const noValue = "__HIVE_DEFAULT_PARTITION__"
+// findPartitions finds their columns.
+func (w *writing) findPartitions() error {
+	for i, name := range w.partitions {
+		at := w.columns.Find(name)
+		if at < 0 {
+			return fmt.Errorf("delta: PartitionBy names the column %q, which the rows have no field for; there are %q", name, w.columns.Names())
+		}
+		if k := w.columns.Columns[at].Type.Kind; k == table.Bytes || k == table.Float32 || k == table.Float64 {
+			return fmt.Errorf("delta: the table can't be partitioned by %q, which is a %s", name, k)
+		}
+		w.partitions[i], w.places = w.columns.Columns[at].Name, append(w.places, at)
+	}
+	return nil
+}
 
-// folder is that of a record: column=value/...
-func (w *writing) folder(v reflect.Value) string {
+const (
+	// noValue is the folder of rows without a value, as Hive names it.
+	noValue = "__HIVE_DEFAULT_PARTITION__"
+	// partitionTime is how a time stands in a partition.
+	partitionTime = "2006-01-02 15:04:05.000000"
+)
+
+// folder is that of a record, which has a value for each partition: column=value/...
+func (w *writing) folder(value func(partition int) string) string {
 	var b strings.Builder
-	for i, index := range w.fields {
+	for i, name := range w.partitions {
 		if i > 0 {
 			b.WriteByte('/')
 		}
-		b.WriteString(escape(w.partitions[i] + "=" + valueOf(v.FieldByIndex(index))))
+		b.WriteString(escape(name + "=" + value(i)))
 	}
 	return b.String()
 }
@@ -155,7 +176,7 @@ func valueOf(v reflect.Value) string {
 	}
 	switch {
 	case v.Type() == reflect.TypeFor[time.Time]():
-		return v.Interface().(time.Time).UTC().Format("2006-01-02 15:04:05.000000")
+		return v.Interface().(time.Time).UTC().Format(partitionTime)
 	case v.CanInt():
 		return strconv.FormatInt(v.Int(), 10)
 	case v.Kind() == reflect.Bool:
@@ -231,7 +252,7 @@ func (c *committer) look(ctx context.Context) error {
 func (c *committer) begin() []action {
 	s := schema{Type: "struct"}
 	for _, col := range c.w.columns.Columns {
-		s.Fields = append(s.Fields, column{Name: col.Name, Type: json.RawMessage(strconv.Quote(types[col.Type.Kind])), Nullable: true, Metadata: json.RawMessage("{}")})
+		s.Fields = append(s.Fields, column{Name: col.Name, Type: json.RawMessage(strconv.Quote(typeName(col.Type))), Nullable: true, Metadata: json.RawMessage("{}")})
 	}
 	text, _ := json.Marshal(s) // It has texts alone.
 	now := time.Now().UnixMilli()
@@ -257,7 +278,7 @@ func (c *committer) fits(s *state) error {
 	}
 	for _, col := range c.w.columns.Columns {
 		f := there.find(col.Name)
-		switch want := types[col.Type.Kind]; {
+		switch want := typeName(col.Type); {
 		case f == nil:
 			return user("has no column %q, it has %q; add the column, or leave the field out with the tag `parquet:\"-\"`", col.Name, there.names())
 		case f.Name != col.Name:

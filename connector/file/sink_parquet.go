@@ -34,18 +34,23 @@ func ParquetSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 	for _, f := range fields {
 		column, add := adderOf(f)
 		column.Name, column.Optional = f.name, f.pointer
-		if set.ids != nil {
-			if column.ID = set.ids.of[f.name]; column.ID == 0 {
-				continue
-			}
-			if column.Meaning == parquet.Signed { // as Iceberg wants it, whose numbers have 32 or 64 bits
-				column.Meaning, column.Bits = parquet.Plain, 0
-			}
+		if set.ids.number(&column) {
+			columns, adders = append(columns, column), append(adders, add)
 		}
-		columns, adders = append(columns, column), append(adders, add)
 	}
 	s.encoder = func(w io.Writer) (encoder[T], error) { return beginParquet[T](w, &s.set, columns, adders) }
 	return s
+}
+
+// number gives a column its id, if columns have any, and reports whether it is written.
+func (ids *columnIDs) number(column *parquet.Schema) bool {
+	if ids == nil {
+		return true
+	}
+	if column.ID = ids.of[column.Name]; column.Meaning == parquet.Signed { // as Iceberg wants it, whose numbers have 32 or 64 bits
+		column.Meaning, column.Bits = parquet.Plain, 0
+	}
+	return column.ID != 0
 }
 
 var errKeptOpen = errors.New("file: KeepOpen is not for Parquet, whose files can be read only when they are finished; a longer time between epochs (--epoch 1m) makes fewer files")

@@ -102,19 +102,22 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column) error {
 	if s.set.keepOpen {
 		return errKeptOpen
 	}
-	schemas := make([]parquet.Schema, len(columns))
+	var schemas []parquet.Schema
+	var written []int
 	for i, c := range columns {
 		if c.Type.Kind == table.Decimal && c.Type.Digits == 0 {
 			return fmt.Errorf("file: the column %q is a numeric with any number of digits, and Parquet wants to know how many: write numeric(18,2), say", c.Name)
 		}
-		schemas[i] = schemaOf(c.Type)
-		schemas[i].Name, schemas[i].Optional = c.Name, true
+		schema := schemaOf(c.Type)
+		if schema.Name, schema.Optional = c.Name, true; s.set.ids.number(&schema) {
+			schemas, written = append(schemas, schema), append(written, i)
+		}
 	}
 	s.encoder = func(w io.Writer) (encoder[connector.Row], error) {
-		adders := make([]columnAdder, len(columns))
-		for i := range columns {
+		adders := make([]columnAdder, len(written))
+		for at, i := range written {
 			add := valueAdder(&columns[i])
-			adders[i] = func(c *parquet.ColumnWriter, p unsafe.Pointer, n int, _ uintptr) (err error) {
+			adders[at] = func(c *parquet.ColumnWriter, p unsafe.Pointer, n int, _ uintptr) (err error) {
 				rows := unsafe.Slice((*connector.Row)(p), n)
 				for j := 0; j < n && err == nil; j++ {
 					if v := &rows[j][i]; v.Null {
@@ -131,8 +134,11 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column) error {
 	return nil
 }
 
-// inInt64 is how many digits a decimal may have that is written in 64 bits.
-const inInt64 = 18
+// So many digits a decimal may have that is written in 32 and in 64 bits. Iceberg wants the shortest form.
+const inInt32, inInt64 = 9, 18
+
+// bytesFor is how many a decimal takes that has more, with its sign.
+func bytesFor(digits int) int { return int(math.Ceil((float64(digits)*math.Log2(10) + 1) / 8)) }
 
 // schemaOf is how Parquet has a type (parquet-format's LogicalTypes.md).
 func schemaOf(t table.Type) parquet.Schema {
@@ -150,10 +156,13 @@ func schemaOf(t table.Type) parquet.Schema {
 	case table.Float64:
 		return parquet.Schema{Physical: parquet.Double}
 	case table.Decimal:
+		if t.Digits <= inInt32 {
+			return parquet.Schema{Physical: parquet.Int32, Meaning: parquet.Decimal, Digits: t.Digits, Scale: t.Scale}
+		}
 		if t.Digits <= inInt64 {
 			return parquet.Schema{Physical: parquet.Int64, Meaning: parquet.Decimal, Digits: t.Digits, Scale: t.Scale}
 		}
-		return parquet.Schema{Physical: parquet.Fixed, Length: 16, Meaning: parquet.Decimal, Digits: t.Digits, Scale: t.Scale}
+		return parquet.Schema{Physical: parquet.Fixed, Length: bytesFor(t.Digits), Meaning: parquet.Decimal, Digits: t.Digits, Scale: t.Scale}
 	case table.Bytes:
 		return parquet.Schema{Physical: parquet.Bytes}
 	case table.UUID:
@@ -209,12 +218,14 @@ func parsedAdder(of *table.Column) func(*parquet.ColumnWriter, *connector.Value)
 			return c.Text(one.Texts[0])
 		case t.Kind == table.TimeOfDay:
 			return c.Int64(one.Integers[0])
+		case t.Digits <= inInt32:
+			return c.Int32(int32(one.Numbers[0].Low))
 		case t.Digits <= inInt64:
 			return c.Int64(int64(one.Numbers[0].Low))
 		}
 		var units [16]byte
 		binary.BigEndian.PutUint64(units[:], uint64(one.Numbers[0].High))
 		binary.BigEndian.PutUint64(units[8:], one.Numbers[0].Low)
-		return c.Text(string(units[:]))
+		return c.Text(string(units[len(units)-bytesFor(t.Digits):]))
 	}
 }

@@ -97,7 +97,7 @@ func (f *newFile) look(ctx context.Context, t *lakeTable) error {
 		if nulls >= 0 {
 			d.Nulls = append(d.Nulls, count{c.ID, nulls})
 		}
-		if ends.Len() != 2 || ends.Floats != nil || ends.Doubles != nil { // of these some may be NaN, which has to be told
+		if ends.Len() != 2 || ends.Floats != nil || ends.Doubles != nil || c.Meaning == parquet.Decimal { // Of floats some may be NaN, which has to be told; decimals have another form.
 			continue
 		}
 		least, greatest := valueIn(&ends, 0), valueIn(&ends, 1)

@@ -69,8 +69,7 @@ func newNewest(w *writing) *newest {
 	n := &newest{row: w.row, at: map[string]int{}}
 	n.codec, _ = codec.Of(w.row)
 	for _, k := range w.keys {
-		f, _ := fieldOf(w.row, k) // learn has found it
-		n.keys = append(n.keys, f)
+		n.keys = append(n.keys, w.field(k))
 	}
 	return n
 }

@@ -9,17 +9,21 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
 
 // Driver offers tables to SQL as connector = 'iceberg', by their path or by their name in a REST catalog. They are read as by [Source], with the columns that they have
-// but for lists, maps and structs.
+// but for lists, maps and structs. They are written as by [Sink], and with a key as by [ChangeSink].
 func Driver() connector.Driver {
-	return connector.Driver{Name: "iceberg", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		name, in, err := nameOf(d)
 		if err != nil {
 			return nil, err
+		}
+		for _, writers := range []string{"partition-by", "expire-after", "merge-files"} {
+			d.Option(writers)
 		}
 		m, err := lake.Choose(d, "snapshot")
 		if err != nil {

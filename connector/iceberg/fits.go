@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -15,7 +16,7 @@ func (w *writing) begin() *metadata {
 	for i, c := range w.columns.Columns {
 		id := int32(i + 1)
 		key := slices.Contains(w.keys, c.Name)
-		s.Fields = append(s.Fields, column{ID: id, Name: c.Name, Type: quoted(types[c.Type.Kind]), Required: key})
+		s.Fields = append(s.Fields, column{ID: id, Name: c.Name, Type: quoted(typeName(c.Type)), Required: key})
 		if key {
 			s.Identifiers = append(s.Identifiers, id)
 		}
@@ -40,7 +41,7 @@ func (w *writing) widened(m *metadata) *schema {
 	for _, c := range w.columns.Columns {
 		if s.find(c.Name) == nil && !slices.Contains(w.keys, c.Name) {
 			last++
-			s.Fields = append(s.Fields, column{ID: last, Name: c.Name, Type: quoted(types[c.Type.Kind])})
+			s.Fields = append(s.Fields, column{ID: last, Name: c.Name, Type: quoted(typeName(c.Type))})
 		}
 	}
 	if last == m.LastColumn {
@@ -63,14 +64,14 @@ func (w *writing) fits(t *lakeTable) error {
 	there := t.schema()
 	for _, col := range w.columns.Columns {
 		c := there.find(col.Name)
-		switch want := types[col.Type.Kind]; {
+		switch want := typeName(col.Type); {
 		case c == nil && slices.Contains(w.keys, col.Name):
 			return refuse("has no column %q, which the Key names, it has %q; name the column in a tag `parquet:\"...\"`", col.Name, there.names())
 		case c == nil:
 			return refuse("has no column %q, it has %q; start the job anew, which adds the column", col.Name, there.names())
 		case c.Name != col.Name:
 			return refuse("has the column %q, and not %q; name it in a tag `parquet:%q`", c.Name, col.Name, c.Name)
-		case c.simple() != want:
+		case strings.ReplaceAll(c.simple(), " ", "") != want:
 			return refuse("has the column %q of type %s, and its field is a %s", col.Name, c.Type, want)
 		case c.Required && col.Optional:
 			return refuse("wants a value of the column %q in each row; its field may not be a pointer", col.Name)
@@ -96,7 +97,7 @@ func (w *writing) fits(t *lakeTable) error {
 		if c == nil || w.columns.Find(c.Name) < 0 {
 			return refuse("is partitioned by a column that there is no field for: %s", describe(there, []partition{f}))
 		}
-		if _, err := f.Transform.of(c.simple(), zeros[c.simple()]); err != nil || avroTypes[f.Transform.result(c.simple())] == "" {
+		if _, err := f.Transform.of(c.simple(), zeros[c.simple()]); err != nil || avroTypes[f.Transform.result(c.simple())] == "" || !w.findsBy(c.Name) {
 			return refuse("is partitioned by %s, which can't be written", describe(there, []partition{f}))
 		}
 		if w.changes && !slices.Contains(w.keys, c.Name) {

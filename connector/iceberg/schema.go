@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/table"
 )
 
@@ -79,7 +80,11 @@ func (s *schema) last() (id int32) {
 
 // types are Iceberg's for the kinds of columns.
 var types = map[table.Kind]string{table.Bool: "boolean", table.Int16: "int", table.Int32: "int", table.Int64: "long", table.Float32: "float",
-	table.Float64: "double", table.Text: "string", table.Bytes: "binary", table.UUID: "uuid", table.Instant: "timestamptz"}
+	table.Float64: "double", table.Text: "string", table.Bytes: "binary", table.UUID: "uuid", table.Instant: "timestamptz",
+	table.Date: "date", table.TimeOfDay: "time", table.Timestamp: "timestamp"}
+
+// typeName is Iceberg's for the type of a column, "" where it has none.
+func typeName(t table.Type) string { return lake.TypeName(t, types) }
 
 // quoted is a type's text in JSON.
 func quoted(typ string) json.RawMessage { return json.RawMessage(`"` + typ + `"`) }
@@ -89,6 +94,9 @@ type rowField struct {
 	offset  uintptr
 	typ     reflect.Type // without the pointer, if it is one
 	pointer bool
+	// Of a connector.Row, which has no fields:
+	column int
+	kind   table.Kind
 }
 
 // fieldOf finds the field of a column, as package file names it.
@@ -109,7 +117,7 @@ func fieldOf(t reflect.Type, name string) (rowField, bool) {
 		if !f.IsExported() || tag != name {
 			continue
 		}
-		r := rowField{f.Offset, f.Type, f.Type.Kind() == reflect.Pointer}
+		r := rowField{offset: f.Offset, typ: f.Type, pointer: f.Type.Kind() == reflect.Pointer}
 		if r.pointer {
 			r.typ = f.Type.Elem()
 		}

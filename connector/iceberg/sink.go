@@ -137,17 +137,19 @@ func (w *writing) learn() (err error) {
 			return err
 		}
 	}
-	if w.columns, err = file.ParquetSchema(w.row); err != nil {
-		return err
+	if w.row != rowType {
+		if w.columns, err = file.ParquetSchema(w.row); err != nil {
+			return err
+		}
 	}
 	for _, c := range w.columns.Columns {
-		if types[c.Type.Kind] == "" {
+		if typeName(c.Type) == "" {
 			return fmt.Errorf("iceberg: the column %q of %s has a type that Iceberg lacks; use a signed number, bool, string, []byte, [16]byte or time.Time", c.Name, w.row)
 		}
 	}
 	typeOf := func(name string) string {
 		if at := w.columns.Find(name); at >= 0 && w.columns.Columns[at].Name == name {
-			return types[w.columns.Columns[at].Type.Kind]
+			return typeName(w.columns.Columns[at].Type)
 		}
 		return ""
 	}
@@ -156,7 +158,7 @@ func (w *writing) learn() (err error) {
 		if typ == "" {
 			return fmt.Errorf("iceberg: PartitionBy names the column %q, which %s has no field for; there are %q", p.column, w.row, w.columns.Names())
 		}
-		if _, err := p.by.of(typ, zeros[typ]); err != nil || typ == "float" || typ == "double" {
+		if _, err := p.by.of(typ, zeros[typ]); err != nil || !w.findsBy(p.column) {
 			return fmt.Errorf("iceberg: a table can't be partitioned by %s of %q, which is a %s", p.by, p.column, typ)
 		}
 		if w.changes && !slices.Contains(w.keys, p.column) {
@@ -167,7 +169,7 @@ func (w *writing) learn() (err error) {
 		}
 	}
 	for _, k := range w.keys {
-		if typ := typeOf(k); typ == "" || typ == "float" || typ == "double" || w.columns.Columns[w.columns.Find(k)].Optional {
+		if typ := typeOf(k); typ == "" || !w.findsBy(k) || w.columns.Columns[w.columns.Find(k)].Optional {
 			return fmt.Errorf("iceberg: the Key %q is no column of %s that always has a value, and is no number with a point", k, w.row)
 		}
 	}
@@ -253,7 +255,13 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 
 // files writes rows to a folder: the columns with an id. generation is a part of the epoch, see changeWriter.
 func files[T any](w *writing, at *place, ctx *operator.WriterContext, folder string, ids map[string]int32, generation *int) (operator.Writer[T], error) {
-	s := file.ParquetSink[T](folder, append(slices.Clip(w.files), file.ColumnIDs(ids))...)
+	opts := append(slices.Clip(w.files), file.ColumnIDs(ids))
+	var s *file.Sink[T]
+	if w.row == rowType {
+		s = any(file.RowSink(folder, "parquet", w.columns.Columns, opts...)).(*file.Sink[T])
+	} else {
+		s = file.ParquetSink[T](folder, opts...)
+	}
 	if len(at.parts) > 0 || generation != nil {
 		names := &namer{parts: at.parts, generation: generation, known: map[string]string{}}
 		s = s.PartitionBy(func(v T) string { return names.name(unsafe.Pointer(&v)) })
@@ -293,8 +301,7 @@ func (w *writing) place(ctx context.Context) (*place, error) {
 	}
 	sp := t.spec(t.DefaultSpec)
 	for _, f := range sp.Fields {
-		name := t.schema().column(f.Source).Name
-		field, _ := fieldOf(w.row, name) // fits has found it
+		field := w.field(t.schema().column(f.Source).Name)
 		p.parts = append(p.parts, part{rowField: field, typ: t.typeOf(f.Source), by: f.Transform, name: f.Name})
 	}
 	return p, c.Close()

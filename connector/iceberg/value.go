@@ -12,6 +12,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/internal/parquet"
 )
 
@@ -66,6 +67,9 @@ func valueIn(v *parquet.Slices, i int) string {
 
 // appendTo appends the value of a record's field. It reports false where there is none.
 func (f *rowField) appendTo(b []byte, row unsafe.Pointer) ([]byte, bool) {
+	if f.typ == nil {
+		return appendValue(b, f.kind, &(*(*connector.Row)(row))[f.column])
+	}
 	p := unsafe.Add(row, f.offset)
 	if f.pointer {
 		if p = *(*unsafe.Pointer)(p); p == nil {

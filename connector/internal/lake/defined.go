@@ -73,3 +73,11 @@ func Choose(d *connector.Definition, number string) (m Chosen, err error) {
 	m.Follow, err = d.Duration("follow")
 	return m, err
 }
+
+// TypeName is that of a column's type among the names of kinds, or of a decimal that says how many digits it has; "" where there is none.
+func TypeName(t table.Type, names map[table.Kind]string) string {
+	if t.Kind == table.Decimal && t.Digits > 0 {
+		return fmt.Sprintf("decimal(%d,%d)", t.Digits, t.Scale)
+	}
+	return names[t.Kind]
+}

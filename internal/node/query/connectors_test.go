@@ -84,9 +84,33 @@ func TestLakes(t *testing.T) {
 			gives(t, "CREATE TABLE t "+with+", at = '2001-01-01'); TABLE t", "error: 2001-01-01")
 			gives(t, "CREATE TABLE t "+with+", at = 'noon'); TABLE t", "error: must be a time")
 			gives(t, "CREATE TABLE t "+with+", folow = '1 s'); TABLE t", "error: is no option")
-			gives(t, "CREATE TABLE t (id int) "+with+"); INSERT INTO t VALUES (1)", "error: can only be read")
 		})
 	}
+}
+
+// TestLakesWritten has Weir and others read tables that INSERT has made, and appended to.
+func TestLakesWritten(t *testing.T) {
+	dir := t.TempDir()
+	for name, by := range map[string]string{"iceberg": "city, day( at ),bucket(id, 4)", "delta": "city, at"} {
+		with := fmt.Sprintf(" WITH (connector = '%s', path = '%s/%[1]s', 'partition-by' = '%[3]s'); ", name, dir, by)
+		table := "CREATE TABLE t (id bigint, small smallint, city text, day date, at timestamptz, little numeric(5,2), price numeric(12,2), wide numeric(27,4))" + with
+		gives(t, table+"INSERT INTO t VALUES (1, -3, 'a/b', '1969-07-20', '2026-05-06 05:00+00', -1.25, 1234567890.12, -12345678901234567890123.4567)")
+		gives(t, table+"INSERT INTO t VALUES (2, 4, 'c', '2026-01-01', '2026-05-07 05:00+00', 1, 2, 3); INSERT INTO t (id) VALUES (3); SELECT * FROM t ORDER BY id",
+			"1|-3|a/b|1969-07-20|2026-05-06 05:00:00+00|-1.25|1234567890.12|-12345678901234567890123.4567",
+			"2|4|c|2026-01-01|2026-05-07 05:00:00+00|1.00|2.00|3.0000", "3|NULL|NULL|NULL|NULL|NULL|NULL|NULL")
+		gives(t, "CREATE TABLE t (id bigint, city text, at timestamptz, wide numeric)"+with+"INSERT INTO t (id) VALUES (1)", "error: numeric(18,2)")
+		gives(t, "CREATE TABLE t (id int, city text, at timestamptz)"+with+"INSERT INTO t (id) VALUES (1)", `error: has the column "id" of type`)
+	}
+	python(t, "testdata/lakes_written.py", dir)
+
+	counts := fmt.Sprintf(`CREATE TABLE t (day date PRIMARY KEY, n bigint) WITH (connector = 'iceberg', path = '%s/counts', 'partition-by' = 'month(day)'); `, dir)
+	gives(t, counts+"INSERT INTO t VALUES ('2026-01-01', 1), ('2026-02-01', 2); INSERT INTO t VALUES ('2026-02-01', 3); SELECT * FROM t ORDER BY 1", "2026-01-01|1", "2026-02-01|3")
+	s := withServers()
+	s.testing.endless = true
+	if _, err := ask(t, counts+"INSERT INTO t SELECT DATE '2026-01-01', count(*) FROM 'testdata/people.csv'", s); err != nil {
+		t.Fatal(err)
+	}
+	gives(t, counts+"SELECT n = (SELECT count(*) FROM 'testdata/people.csv') FROM t WHERE day = '2026-01-01'", "true")
 }
 
 // TestWrittenForDuckDB has another reader find the values that were written, also by what the files say of their least and greatest ones.

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/plan"
@@ -155,6 +156,13 @@ func (n *Session) target(s *parse.Insert, t *parse.CreateTable, steps plan.Node,
 		}
 		key, keys = append(key, i), append(keys, columns[i])
 	}
+	if driver.Append != nil && (driver.Into == nil || len(key) == 0) {
+		sink, err := driver.Append(d)
+		if err == nil {
+			err = d.Unknown()
+		}
+		return appended(sink, columns), placed(t, err)
+	}
 	if driver.Into != nil {
 		to, err := byColumns(driver, d, columns)
 		if err == nil && changes {
@@ -222,9 +230,14 @@ func toFiles(s *parse.Insert, path, format string, columns []table.Column) (exec
 		o := objectsOf(columns)
 		return exec.Records(file.JSONLinesSink[json.RawMessage](path), func(c *table.Chunk, row int) (json.RawMessage, error) { return o.append(nil, c, row) }), nil
 	case "csv", "parquet":
-		return exec.Records(file.RowSink(path, format, columns), func(c *table.Chunk, row int) (connector.Row, error) { return connector.RowOf(columns, c, row), nil }), nil
+		return appended(file.RowSink(path, format, columns), columns), nil
 	}
 	return nil, parse.Errorf(s.Place, name, "does not say in which format its files are written").Instead("write format = 'parquet', 'csv' or 'json' for the table")
+}
+
+// appended is the target of a sink that takes new rows.
+func appended(to operator.Sink[connector.Row], columns []table.Column) exec.Target {
+	return exec.Records(to, func(c *table.Chunk, row int) (connector.Row, error) { return connector.RowOf(columns, c, row), nil })
 }
 
 // byColumns is the target of a connector that knows the columns of its rows.

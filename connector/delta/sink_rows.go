@@ -1,0 +1,62 @@
+package delta
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+// appendRows is [Sink] for the rows of a definition.
+func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
+	location, err := d.Need("path")
+	if err != nil {
+		return nil, err
+	}
+	d.Option("follow") // The same definition may be read.
+	for _, c := range d.Schema.Columns {
+		if typeName(c.Type) == "" {
+			return nil, fmt.Errorf("delta: the column %q is a %s, which is not written to Delta Lake: write text, timestamptz, or numeric(18,2), say", c.Name, c.Type)
+		}
+	}
+	w := &writing{location: location, columns: d.Schema}
+	if list := d.Option("partition-by"); list != "" {
+		for name := range strings.SplitSeq(list, ",") {
+			w.partitions = append(w.partitions, strings.TrimSpace(name))
+		}
+	}
+	if err := cmp.Or(lake.Writable("delta", location), w.findPartitions()); err != nil {
+		return nil, err
+	}
+	s := &sink[connector.Row]{w: w, Sink: file.RowSink(location, "parquet", d.Schema.Columns)}
+	if len(w.partitions) > 0 {
+		s.Sink = s.PartitionBy(func(row connector.Row) string {
+			return w.folder(func(i int) string { return rowValue(w.columns.Columns[w.places[i]].Type.Kind, &row[w.places[i]]) })
+		})
+	}
+	return s, nil
+}
+
+// rowValue is valueOf for a value of a row.
+func rowValue(k table.Kind, v *connector.Value) string {
+	switch {
+	case v.Null:
+		return noValue
+	case k == table.Bool:
+		return strconv.FormatBool(v.Integer != 0)
+	case k == table.Date:
+		return time.Unix(v.Integer*24*60*60, 0).UTC().Format(time.DateOnly)
+	case k == table.Instant:
+		return time.UnixMicro(v.Integer).UTC().Format(partitionTime)
+	case k.Store() == table.InIntegers:
+		return strconv.FormatInt(v.Integer, 10)
+	}
+	return cmp.Or(v.Text, noValue)
+}

@@ -1,0 +1,108 @@
+package iceberg
+
+import (
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+var rowType = reflect.TypeFor[connector.Row]()
+
+func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
+	w, err := writingOf(d, false)
+	return &sink[connector.Row]{written{w: w}}, err
+}
+
+func changeRows(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], error) {
+	w, err := writingOf(d, true)
+	return &changeSink[connector.Row]{written{w: w}}, err
+}
+
+// writingOf is how the rows of a definition are written.
+func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
+	w = &writing{row: rowType, columns: d.Schema, keys: d.Schema.Key, changes: changes}
+	if w.name, w.catalog, err = nameOf(d); err != nil {
+		return nil, err
+	}
+	if w.partitions, err = partitionsOf(d); err != nil {
+		return nil, err
+	}
+	if w.expire, err = d.Duration("expire-after"); err != nil {
+		return nil, err
+	}
+	if text := d.Option("merge-files"); text != "" {
+		if w.merge, err = strconv.Atoi(text); err != nil || w.merge < 2 {
+			return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, and must be a number from 2 on", text)}
+		}
+	}
+	d.Option("follow") // The same definition may be read.
+	for _, c := range d.Schema.Columns {
+		if typeName(c.Type) == "" {
+			return nil, fmt.Errorf("iceberg: the column %q is a %s, which Iceberg lacks: write text, or numeric(18,2), say", c.Name, c.Type)
+		}
+	}
+	return w, w.learn()
+}
+
+// partitionForm is one of those in a list: city, day(at), bucket(id, 16).
+var partitionForm = regexp.MustCompile(`^\s*(?:(year|month|day|hour)\(\s*([^(),]+?)\s*\)|(bucket|truncate)\(\s*([^(),]+?)\s*,\s*(\d{1,9})\s*\)|([^(),]+?))\s*(?:,|$)`)
+
+func partitionsOf(d *connector.Definition) (all []Partition, err error) {
+	for rest := d.Option("partition-by"); strings.TrimSpace(rest) != ""; {
+		m := partitionForm.FindStringSubmatch(rest)
+		if m == nil {
+			return nil, &connector.OptionError{Option: "partition-by", Reason: fmt.Sprintf("has %q: write columns such as 'city, day(at), bucket(id, 16)'", rest)}
+		}
+		width, _ := strconv.Atoi(m[5]) // of the forms that have one
+		switch rest = rest[len(m[0]):]; {
+		case m[1] != "":
+			all = append(all, Partition{m[2], transform(m[1]), m[2] + "_" + m[1]})
+		case m[3] == "bucket":
+			all = append(all, Bucket(m[4], width))
+		case m[3] != "":
+			all = append(all, Truncate(m[4], width))
+		default:
+			all = append(all, Identity(m[6]))
+		}
+	}
+	return all, nil
+}
+
+// appendValue is [rowField.appendTo] for a value of a row. There is no such form of those that it has as text: see [writing.findsBy].
+func appendValue(b []byte, k table.Kind, v *connector.Value) ([]byte, bool) {
+	switch {
+	case v.Null:
+		return b, false
+	case k == table.Bool:
+		return append(b, byte(v.Integer)), true
+	case k == table.Int16 || k == table.Int32 || k == table.Date:
+		return binary.LittleEndian.AppendUint32(b, uint32(v.Integer)), true
+	case k.Store() == table.InIntegers:
+		return binary.LittleEndian.AppendUint64(b, uint64(v.Integer)), true
+	}
+	return append(b, v.Text...), true
+}
+
+// findsBy reports whether a column can be a part of the key or of the partitions.
+func (w *writing) findsBy(name string) bool {
+	k := w.columns.Columns[w.columns.Find(name)].Type.Kind
+	return k.Store() != table.InFloats && (w.row != rowType || k != table.Decimal && k != table.UUID && k != table.TimeOfDay)
+}
+
+// field finds the value of a column in a record.
+func (w *writing) field(name string) rowField {
+	if w.row == rowType {
+		at := w.columns.Find(name)
+		return rowField{column: at, kind: w.columns.Columns[at].Type.Kind}
+	}
+	f, _ := fieldOf(w.row, name) // learn or fits has found it
+	return f
+}

@@ -162,13 +162,8 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 			return bad()
 		}
 	case Bytes:
-		v.Texts[i] = s
-		if digits, ok := strings.CutPrefix(s, `\x`); ok {
-			b, err := hex.DecodeString(digits)
-			if v.Texts[i] = string(b); err != nil {
-				return bad()
-			}
-		} else if strings.Contains(s, `\`) {
+		var ok bool
+		if v.Texts[i], ok = bytesIn(s); !ok {
 			return bad()
 		}
 	case UUID:
@@ -262,10 +257,43 @@ func clockIn(s string) (int64, bool) {
 		total += int64(n) * [3]int64{3_600_000_000, 60_000_000, 1_000_000}[i]
 		if pointed {
 			digits, _ := strconv.Atoi((fraction + "000000")[:6])
+			if rest := strings.TrimRight(fraction[min(len(fraction), 6):], "0"); rest > "5" || rest == "5" && digits%2 == 1 { // to the nearest, or the even one
+				digits++
+			}
 			total += int64(digits)
 		}
 	}
 	return total, true
+}
+
+// bytesIn reads bytes in either of PostgreSQL's forms: \x and pairs of digits, or as they are, with \\ and \ooo in octal.
+func bytesIn(s string) (string, bool) {
+	if digits, ok := strings.CutPrefix(s, `\x`); ok {
+		var all []byte
+		for pairs := range strings.FieldsSeq(digits) {
+			var err error
+			if all, err = hex.AppendDecode(all, []byte(pairs)); err != nil {
+				return "", false
+			}
+		}
+		return string(all), true
+	}
+	var all []byte
+	for {
+		plain, rest, more := strings.Cut(s, `\`)
+		if all = append(all, plain...); !more {
+			return string(all), true
+		}
+		if strings.HasPrefix(rest, `\`) {
+			all, s = append(all, '\\'), rest[1:]
+			continue
+		}
+		n, err := strconv.ParseUint(rest[:min(len(rest), 3)], 8, 8)
+		if err != nil || len(rest) < 3 {
+			return "", false
+		}
+		all, s = append(all, byte(n)), rest[3:]
+	}
 }
 
 // ParseSpan reads an interval: 1 day 2 hours, 10:20:30, or numbers alone, which are of the unit.

@@ -96,29 +96,7 @@ func toChar(e *plan.Call) (rowFunc, error) {
 			return err
 		}, nil
 	case table.Interval:
-		forms := formsOf(pattern)
-		return func(a []*table.Vector, to *table.Vector, i int) error {
-			s := a[0].Intervals[i]
-			hours := s.Micros / (3600 * second)
-			at := time.UnixMicro(s.Micros % (3600 * second)).UTC()
-			var b strings.Builder
-			for _, f := range forms {
-				switch f.word {
-				case "HH24", "HH12", "HH":
-					b.WriteString(f.number(hours, 2))
-				case "DD", "DDD":
-					b.WriteString(f.number(int64(s.Days), len(f.word)))
-				case "MM":
-					b.WriteString(f.number(int64(s.Months%12), 2))
-				case "YYYY", "YYY", "YY", "Y":
-					b.WriteString(f.number(int64(s.Months/12), len(f.word)))
-				default:
-					b.WriteString(f.write(at))
-				}
-			}
-			to.Texts[i] = b.String()
-			return nil
-		}, nil
+		return spanToChar(e.Args[1].(*plan.Const))
 	}
 	forms := formsOf(pattern)
 	return func(a []*table.Vector, to *table.Vector, i int) error {

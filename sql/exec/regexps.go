@@ -214,6 +214,8 @@ func similar(e *plan.Call) (rowFunc, error) {
 		taken, within := false, false
 		for _, r := range a[1].Texts[i] {
 			switch {
+			case taken && r == '"' && !within: // It marks what substring would give.
+				taken = false
 			case taken:
 				b.WriteString(regexp.QuoteMeta(string(r)))
 				taken = false

@@ -158,10 +158,6 @@ func arithmetic(at parse.Place, op string, x, y Expr) (Expr, error) {
 	switch {
 	case op == "^":
 		x, y, err := both(x, y, table.Float64.Of())
-		floats := numeric[a.Kind] > 4 || numeric[b.Kind] > 4
-		if !floats && (a.Kind == table.Decimal || b.Kind == table.Decimal) {
-			return nil, parse.Errorf(at, op, "is not supported for numeric").Instead("cast one of them to double precision")
-		}
 		if isNumber(a) && isNumber(b) {
 			return call(table.Float64, x, y, err)
 		}

@@ -70,6 +70,12 @@ func temporal(n *Temporal, in []Stream) (out Stream, err error) {
 	return Stream{done: map[int]int64{n.Times[0]: wait}}, nil
 }
 
+// Versioned is a catalog whose views may have a primary key beside an event time.
+type Versioned interface {
+	Timed
+	Key(v *parse.CreateView) []string
+}
+
 // versions are the columns that tell the rows of a table, and the versions of each, apart.
 type versions struct {
 	key  []int
@@ -79,7 +85,7 @@ type versions struct {
 // versionsOf are those of a table with a key and an event time; nil for others.
 func (p *planner) versionsOf(t *parse.Table, n Node) *versions {
 	var s table.Schema
-	c, timed := p.catalog.(Timed)
+	c, timed := p.catalog.(Versioned)
 	if v := p.catalog.View(t.Name); v != nil && timed && c.Watermark(v) != nil {
 		s.Key, s.Time = c.Key(v), c.Watermark(v).Column
 	}

@@ -21,8 +21,6 @@ type Watermark struct {
 type Timed interface {
 	// Watermark is that of a view, nil where it has none.
 	Watermark(v *parse.CreateView) *parse.Watermark
-	// Key are the columns of its primary key.
-	Key(v *parse.CreateView) []string
 }
 
 // Columns are those of the input.

@@ -408,3 +408,15 @@ line 1, column 8: "generate_series" depends on a function with OVER, or on one t
 select (select sum(n) from (values (1)) w (m)) from (values (1), (2)) v (n)
 ----
 line 1, column 16: "sum" has only what is of the query around this one; write the aggregate there, or name a column of this query
+
+select to_char(interval '-23:22:57.124562', 'HH12 MI SS MS US AM'), to_char(interval '1 year 1 month 1 day 13 hours', 'YYYY YY MM DD HH12 HH24 pm')
+----
+-11 -22 -57 -124 -124562 AM|0001 01 01 01 01 13 pm
+
+select '12:34:56.1234566'::interval, '12:34:56.1234565'::interval, '12:34:56.1234555'::time
+----
+12:34:56.123457|12:34:56.123456|12:34:56.123456
+
+select 'foobar' similar to '%#"o_b#"%' escape '#', encode('a\000\\\377'::bytea, 'hex'), encode('\x De Ad '::bytea, 'hex')
+----
+true|61005cff|dead

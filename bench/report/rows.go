@@ -59,7 +59,7 @@ func sections(z sizes) []page.Section {
 		queries = append(queries, r)
 	}
 	keyed, few, sorted := z.scaled(50_000_000), z.scaled(10_000_000), z.scaled(10_000_000)
-	return slices.Concat(besideFastest(), besideClients(), []page.Section{
+	return slices.Concat(besideFastest(), besideClients(), ofSQL(events), []page.Section{
 		{Name: "nexmark", Title: "Nexmark", Metrics: []page.Metric{rate, perCPU, memory}, Rows: queries,
 			Text: `The queries of [Nexmark](https://github.com/nexmark/nexmark) over the events of an auction house, with state on disk
 and an exactly-once epoch every 10 s, at parallelism 2. Weir may take 512 MB of memory, Flink's TaskManager 4 GB. Making the events is

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strconv"
 	"time"
+	"unsafe"
 )
 
 // Binding moves values between a type of Go and the vectors of a column. A nil pointer is NULL, and NULL is zero in a type that is no pointer.
@@ -44,6 +45,32 @@ func (b *Binding) Put(to *Vector, i, n int, record reflect.Value) {
 		v = v.Elem()
 	}
 	b.put(to, i, v)
+}
+
+// PutAll is Put of all rows. Fields that hold a value as a vector does are copied by their addresses.
+func PutAll[R any](b *Binding, to *Vector, records []*R) {
+	t, offset := reflect.TypeFor[R](), uintptr(0)
+	for _, i := range b.index {
+		t, offset = t.Field(i).Type, offset+t.Field(i).Offset
+	}
+	switch {
+	case b.Type.Kind == Int64 && t.Kind() == reflect.Int64:
+		copyField(to.Integers, records, offset)
+	case b.Type.Kind == Float64 && t.Kind() == reflect.Float64:
+		copyField(to.Floats, records, offset)
+	case b.Type.Kind == Text && t.Kind() == reflect.String:
+		copyField(to.Texts, records, offset)
+	default:
+		for i, r := range records {
+			b.Put(to, i, len(records), reflect.ValueOf(r).Elem())
+		}
+	}
+}
+
+func copyField[V, R any](to []V, records []*R, offset uintptr) {
+	for i, r := range records {
+		to[i] = *(*V)(unsafe.Add(unsafe.Pointer(r), offset))
+	}
 }
 
 // Get sets the column's value in a record to that of row i. It refuses one that the type does not hold.

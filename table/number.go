@@ -141,6 +141,9 @@ func (a Number) Divide(b Number) (Number, error) {
 		return Number{}, ErrZero
 	}
 	scale := quotientScale(a, b)
+	if by := scale + b.Scale - a.Scale; a.small() && b.small() && by >= 0 && int(by) < len(tens) {
+		return smallQuotient(a, b, uint64(tens[by]), scale), nil
+	}
 	n, d := a.units(), b.units()
 	if by := scale + b.Scale - a.Scale; by >= 0 {
 		n.Mul(n, power(by))
@@ -148,6 +151,26 @@ func (a Number) Divide(b Number) (Number, error) {
 		d.Mul(d, power(-by))
 	}
 	return numberOf(quotient(n, d), scale)
+}
+
+// magnitude is that of the units of a small number.
+func (a Number) magnitude() uint64 { return (a.Low ^ uint64(a.High)) - uint64(a.High) }
+
+// smallQuotient is that of small numbers, the first of which is multiplied by 10¹⁸ at most: it has 37 digits at most.
+func smallQuotient(a, b Number, times uint64, scale int32) Number {
+	high, low := bits.Mul64(a.magnitude(), times)
+	d := b.magnitude()
+	low, rest := bits.Div64(high%d, low, d)
+	q := Number{High: int64(high / d), Low: low, Scale: scale}
+	if rest >= d-rest {
+		if q.Low++; q.Low == 0 {
+			q.High++
+		}
+	}
+	if a.High != b.High {
+		return q.Negative()
+	}
+	return q
 }
 
 // quotient is n/d, rounded half away from zero.
@@ -162,15 +185,20 @@ func quotient(n, d *big.Int) *big.Int {
 // quotientScale is select_div_scale of PostgreSQL's numeric.c, which counts in digits of four decimal ones.
 func quotientScale(a, b Number) int32 {
 	weight := func(n Number) (weight int32, first int) {
-		s := n.units()
-		digits := s.Abs(s).String()
-		if digits == "0" {
+		digits := strconv.AppendUint(make([]byte, 0, MaxDigits+4), n.magnitude(), 10)
+		if !n.small() {
+			s := n.units()
+			digits = []byte(s.Abs(s).String())
+		}
+		if n.Sign() == 0 {
 			return 0, 0
 		}
 		before := int32(len(digits)) - n.Scale // digits before the point
 		weight = (before+3)>>2 - 1
 		lead := int(before - 4*weight) // decimal ones in the first
-		first, _ = strconv.Atoi((digits + "0000")[:lead])
+		for _, digit := range append(digits, "0000"...)[:lead] {
+			first = 10*first + int(digit-'0')
+		}
 		return weight, first
 	}
 	wa, fa := weight(a)

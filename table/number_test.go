@@ -1,6 +1,7 @@
 package table
 
 import (
+	"math"
 	"math/big"
 	"math/rand/v2"
 	"testing"
@@ -95,6 +96,22 @@ func TestNumberQuick(t *testing.T) {
 		}
 		if again, err := ParseNumber(a.String()); err == nil && again != a {
 			t.Fatalf("%s is read as %s", a, again)
+		}
+	}
+}
+
+// TestSmallQuotients compares divisions in 128 bits with those of package big.
+func TestSmallQuotients(t *testing.T) {
+	units := []int64{0, 1, -1, 2, 3, -7, 999_999, 10_000, 1<<32 + 1, math.MaxInt64, math.MinInt64}
+	for _, x := range units {
+		for _, y := range units[1:] {
+			for by := range tens {
+				a, b := NumberOf(x), NumberOf(y)
+				want, err := numberOf(quotient(a.scaled(int32(by)), b.units()), 0)
+				if got := smallQuotient(a, b, uint64(tens[by]), 0); err != nil || got != want {
+					t.Fatalf("%d·10^%d / %d is %v, and not %v (%v)", x, by, y, got, want, err)
+				}
+			}
 		}
 	}
 }

@@ -78,6 +78,7 @@ func (f *Feed) scan(b *build, n *plan.Scan) []graph.Edge {
 type feeder[T, R any] struct {
 	step[table.Chunk]
 	row     func(*T) (*R, bool)
+	records []*R // of the batch in hand
 	columns []table.Binding
 	time    int   // the column with the event time, -1: none
 	of      []int // the columns that are read
@@ -125,6 +126,7 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 		}
 		c.Columns[j] = table.NewVector(store, n)
 	}
+	f.records = sized(f.records, n)
 	for i := range b.Values {
 		r, gone := f.row(&b.Values[i])
 		if gone {
@@ -133,18 +135,21 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 			}
 			c.Gone[i] = true
 		}
-		record := reflect.ValueOf(r).Elem()
-		for j, at := range f.of {
-			switch to := &c.Columns[j]; {
-			case at != f.time:
-				f.columns[at].Put(to, i, n, record)
-			case b.Time(i) == flow.MinTime:
+		f.records[i] = r
+	}
+	for j, at := range f.of {
+		to := &c.Columns[j]
+		if at != f.time {
+			table.PutAll(&f.columns[at], to, f.records)
+			continue
+		}
+		for i := range n {
+			if to.Integers[i] = int64(b.Time(i)); b.Time(i) == flow.MinTime {
 				to.SetNull(i, n)
-			default:
-				to.Integers[i] = int64(b.Time(i))
 			}
 		}
 	}
+	clear(f.records)
 	return f.send(c)
 }
 

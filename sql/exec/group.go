@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"encoding/binary"
 	"reflect"
 	"unsafe"
 
@@ -38,16 +37,19 @@ type combiner struct {
 	types      []table.Type
 	shown      bool
 
-	index  *index
-	groups []Grouped
-	parts  []Partial // of groups that have come since it was made anew
-	once   map[string]bool
-	held   int // bytes of texts that have come to aggregates with steps of their own
-	batch  flow.Batch[Grouped]
+	index     *index
+	groups    []Grouped
+	parts     []Partial // of groups that have come since it was made anew
+	once      []*index  // of each aggregate whose values count once: of these with their groups
+	values    int       // in all of them
+	forgotten int       // how often it has begun anew
+	held      int       // bytes of texts that have come to aggregates with steps of their own
+	batch     flow.Batch[Grouped]
 
 	// Of the chunk in hand: the groups of its rows, what an aggregate's filter leaves of both, and the partials of these.
-	ids, someRows, someIDs []int32
-	at                     []*Partial
+	ids, someRows, someIDs, onceIDs []int32
+	ofRows                          table.Vector // the group of each row
+	at                              []*Partial
 }
 
 func newCombiner(g *plan.Group) (*combiner, error) {
@@ -76,7 +78,7 @@ func newCombiner(g *plan.Group) (*combiner, error) {
 		}
 		c.args, c.filters, c.aggregates = append(c.args, arg), append(c.filters, filter), append(c.aggregates, aggregateOf(a))
 	}
-	c.index = newIndex(c.types)
+	c.index, c.once = newIndex(c.types), make([]*index, len(c.aggregates))
 	return c, nil
 }
 
@@ -87,7 +89,7 @@ func (c *combiner) Receive(b *flow.Batch[table.Chunk]) error {
 		if err := c.add(&b.Values[i]); err != nil {
 			return err
 		}
-		if len(c.groups) >= maxGroups || len(c.once) >= maxGroups || c.held >= maxHeld {
+		if len(c.groups) >= maxGroups || c.values >= maxGroups || c.held >= maxHeld {
 			if err := c.flush(); err != nil {
 				return err
 			}
@@ -110,7 +112,7 @@ func (c *combiner) add(chunk *table.Chunk) error {
 			continue
 		}
 		if a.Distinct {
-			c.addOnce(j, v, rows, ids)
+			c.addOnce(j, chunk, v, rows, ids)
 			continue
 		}
 		if a.own != nil && a.store == table.InTexts {
@@ -180,24 +182,29 @@ func (c *combiner) begin() {
 }
 
 // addOnce keeps each value of a group once.
-func (c *combiner) addOnce(j int, v *table.Vector, rows, ids []int32) {
-	if c.once == nil {
-		c.once = map[string]bool{}
-	}
+func (c *combiner) addOnce(j int, chunk *table.Chunk, v *table.Vector, rows, ids []int32) {
 	t := c.aggregates[j].arg
-	var b []byte
+	if c.once[j] == nil {
+		c.once[j] = newIndex([]table.Type{table.Int32.Of(), t})
+	}
+	x := c.once[j]
+	c.ofRows.Integers = sized(c.ofRows.Integers, chunk.Rows)
 	for i, row := range rows {
-		if v.Null(int(row)) {
+		c.ofRows.Integers[row] = int64(ids[i])
+	}
+	known := len(x.keys)
+	c.onceIDs = x.find([]*table.Vector{&c.ofRows, v}, rows, c.onceIDs)
+	c.values += len(x.keys) - known
+	for id := known; id < len(x.keys); id++ {
+		if x.values[1].Null(id) {
 			continue
 		}
-		b = append(binary.LittleEndian.AppendUint32(b[:0], uint32(ids[i])), byte(j), byte(j>>8))
-		if b = appendKey(b, t, v, int(row)); c.once[string(b)] {
-			continue
+		p := &c.groups[x.values[0].Integers[id]].Parts[j]
+		value := skipValue(x.keys[id][1:], table.InIntegers)[1:] // behind the group and the marks
+		if variable(t) {
+			value = string(appendValue(nil, t, x.values[1], id))
 		}
-		c.once[string(b)] = true
-		p := &c.groups[ids[i]].Parts[j]
-		b = appendValue(b[:0], t, v, int(row))
-		p.Values = append(p.Values, string(b))
+		p.Values = append(p.Values, value)
 	}
 }
 
@@ -219,7 +226,13 @@ func (c *combiner) flush() error {
 func (c *combiner) forget() {
 	clear(c.groups) // who has them now may forget them
 	c.index.forget()
-	c.groups, c.once, c.held = c.groups[:0], nil, 0
+	for _, x := range c.once {
+		if x != nil && len(x.keys) > 0 {
+			x.forget()
+		}
+	}
+	c.groups, c.values, c.held = c.groups[:0], 0, 0
+	c.forgotten++
 }
 
 func (c *combiner) Barrier(flow.Barrier) ([]byte, error) { return nil, c.flush() }

@@ -27,7 +27,11 @@ func newIndex(types []table.Type) *index {
 
 // forget begins anew, with the memory that there is.
 func (x *index) forget() {
-	clear(x.integers.slots)
+	if t := &x.integers; 16*t.used < len(t.slots) { // To clear it would cost more than its groups did.
+		t.slots = make([]integerSlot, max(len(t.slots)/4, 16))
+	} else {
+		clear(t.slots)
+	}
 	clear(x.others)
 	clear(x.keys)
 	for _, v := range x.values {

@@ -3,6 +3,7 @@ package exec
 import (
 	"encoding/binary"
 	"math"
+	"unsafe"
 
 	"github.com/weirflow/weir/table"
 )
@@ -122,6 +123,9 @@ func skipValue(row string, s table.Store) string {
 	}
 	return row
 }
+
+// lent is bytes as a text, for as long as they stay. Maps of the state copy a key that they keep.
+func lent(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // builder makes chunks of rows that come one by one.
 type builder struct {

@@ -1,8 +1,6 @@
 package exec
 
 import (
-	"strings"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/plan"
@@ -29,6 +27,7 @@ type meeting struct {
 	rows    [2]*state.Maps[string, string, int64] // how often there is a row, by key and row
 	waiting lists                                 // for the side with an end
 	hashes  []flow.Hash
+	buf     []byte
 	ended   bool // the side that has an end
 	eventTime
 }
@@ -137,9 +136,6 @@ func (m *meeting) put(side int, h flow.Hash, key, row string, n int64) {
 	if before+n == 0 {
 		m.rows[side].Delete(h, key, row)
 		return
-	}
-	if before == 0 {
-		row = strings.Clone(row) // it is a part of many
 	}
 	m.rows[side].Put(h, key, row, before+n)
 }

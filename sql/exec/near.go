@@ -69,6 +69,12 @@ func (n *near) over(side int, at flow.Time) flow.Time {
 // once reports whether a left row comes once or not at all, however many partners it has.
 func (n *near) once() bool { return n.kind == plan.Semi || n.kind == plan.Anti }
 
+// timed is a row behind its time, lent until the next call.
+func (m *meeting) timed(at flow.Time, row string) string {
+	m.buf = append(binary.BigEndian.AppendUint64(m.buf[:0], uint64(at)), row...)
+	return lent(m.buf)
+}
+
 // timeOf is what stands before a row that is kept.
 func timeOf(kept string) flow.Time { return flow.Time(binary.BigEndian.Uint64([]byte(kept[:8]))) }
 
@@ -95,7 +101,7 @@ func (n *near) take(side int, h flow.Hash, key, row string) error {
 	case over <= n.now:
 		return n.lone(side, row, 1)
 	}
-	kept := string(binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(row)), uint64(at))) + row
+	kept := n.timed(at, row)
 	times, _ := n.rows[side].Get(h, key, kept)
 	if times = max(times, -times) + 1; found && n.alone(side) {
 		times = -times
@@ -205,7 +211,7 @@ func (n *near) forget(side int, h flow.Hash, key string) (err error) {
 		if n.over(side, timeOf(kept)) > n.now {
 			return true
 		}
-		n.met = append(n.met, strings.Clone(kept))
+		n.met = append(n.met, kept)
 		if times > 0 {
 			err = n.lone(side, kept[8:], times)
 		}

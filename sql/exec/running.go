@@ -48,11 +48,15 @@ type runningCombiner struct {
 	*combiner
 	of   *running
 	kept int // values since groups were sent because of them
+	// Of the first so many groups, first is when the first one is complete.
+	looked int
+	first  flow.Time
+	sent   int // how often groups had been sent then
 }
 
 func newRunningCombiner(r *running) (*runningCombiner, error) {
 	c, err := newCombiner(r.Group)
-	return &runningCombiner{combiner: c, of: r}, err
+	return &runningCombiner{combiner: c, of: r, first: flow.MaxTime}, err
 }
 
 func (c *runningCombiner) Inlet(flow.Port) any { return c }
@@ -123,8 +127,22 @@ func (c *runningCombiner) Idle() error {
 	return c.flush()
 }
 
-// Watermark sends them before it.
-func (c *runningCombiner) Watermark(t flow.Time) (flow.Time, error) { return t, c.Idle() }
+// Watermark sends them before it. Those that are sent once wait until one of them is complete.
+func (c *runningCombiner) Watermark(t flow.Time) (flow.Time, error) {
+	if len(c.of.closings) == 0 {
+		return t, c.Idle()
+	}
+	if c.sent != c.forgotten {
+		c.sent, c.looked, c.first = c.forgotten, 0, flow.MaxTime
+	}
+	for i := range c.groups[c.looked:] {
+		c.first = min(c.first, closed(c.groups[c.looked+i].Key, c.types, c.of.closings))
+	}
+	if c.looked = len(c.groups); t < c.first {
+		return t, nil
+	}
+	return t, c.Idle()
+}
 
 // runningGroup is a group in state.
 type runningGroup struct {
@@ -247,7 +265,7 @@ func (o *runningGrouper) keep(h flow.Hash, key string, j int, values []string, p
 		} else {
 			o.buf = append(o.buf, packed...)
 		}
-		name := string(o.buf)
+		name := lent(o.buf)
 		before, _ := o.values.Get(h, key, name)
 		switch now := before + n; {
 		case now == 0:

@@ -23,6 +23,9 @@ type standing struct {
 	// Of the batch in hand: the rows of each partition, in the order in which the partitions come.
 	at    map[string]int
 	parts []together
+	// Of the partition in hand.
+	all     []string
+	was, is []place
 }
 
 // together is what a batch has of a partition.
@@ -64,7 +67,8 @@ func (r *standing) Receive(b *flow.Batch[Packed]) error {
 		at, known := r.at[p.Key]
 		if !known {
 			at = len(r.parts)
-			r.at[p.Key], r.parts = at, append(r.parts, together{key: p.Key, hash: hashes[i]})
+			r.at[p.Key], r.parts = at, slices.Grow(r.parts, 1)[:at+1]
+			r.parts[at] = together{key: p.Key, hash: hashes[i], rows: r.parts[at].rows[:0]}
 		}
 		r.parts[at].rows = append(r.parts[at].rows, p.Row)
 	}
@@ -86,6 +90,9 @@ func (r *standing) add(p *together) error {
 		r.timers.Add(p.hash, p.key, struct{}{}, at)
 	}
 	before := r.rows.Get(p.hash, p.key)
+	if r.firstOnly() {
+		return r.enter(p, before)
+	}
 	after := slices.Clone(before)
 	for _, marked := range p.rows {
 		row, n := signed(marked)
@@ -116,6 +123,37 @@ func (r *standing) add(p *together) error {
 	if r.timers != nil {
 		return nil
 	}
+	return r.differ(was, is)
+}
+
+// firstOnly reports whether a partition has its first rows so far and no others, in their order, and no two with one number.
+func (r *standing) firstOnly() bool {
+	return r.timers == nil && !r.changes && r.of.Most > 0 && r.of.Name == "row_number"
+}
+
+// enter is add for such a partition. Most rows come behind all that it has, and are not copied.
+func (r *standing) enter(p *together, before []string) error {
+	r.all = append(append(r.all[:0], before...), p.rows...)
+	at := firstRows[:1]
+	if len(r.all) > 1 {
+		at, _ = r.ranked(r.all)
+	}
+	if !slices.ContainsFunc(at, func(i int32) bool { return int(i) >= len(before) }) {
+		return nil
+	}
+	number := func(i int) int64 { return int64((i + 1) * bit(!r.of.Unnumbered)) }
+	was, is, after := r.was[:0], r.is[:0], make([]string, len(at))
+	for i, row := range before {
+		was = append(was, place{row, number(i)})
+	}
+	for i, from := range at {
+		if after[i] = r.all[from]; int(from) >= len(before) {
+			after[i] = strings.Clone(after[i]) // it is a part of many
+		}
+		is = append(is, place{after[i], number(i)})
+	}
+	r.was, r.is = was, is
+	r.rows.Set(p.hash, p.key, after)
 	return r.differ(was, is)
 }
 

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"encoding/binary"
 	"slices"
 	"sort"
 	"strings"
@@ -80,7 +79,7 @@ func (in *temporalInlet) Receive(b *flow.Batch[Packed]) error {
 		case in.side == 0 && flow.Time(at).Plus(t.late) <= t.now:
 			t.Metrics.Late.Add(1)
 		default:
-			t.put(in.side, h, key, string(binary.BigEndian.AppendUint64(nil, uint64(at)))+row, 1)
+			t.put(in.side, h, key, t.timed(flow.Time(at), row), 1)
 			t.timers.Add(h, key, struct{}{}, flow.Time(at).Plus(t.wait))
 		}
 	}

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"math/bits"
+	"slices"
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
@@ -106,7 +107,10 @@ func (t *flat[K, A]) size() int { return len(t.slots)*t.slotBytes() + t.beside +
 func (t *flat[K, A]) resize(slots int) {
 	old := t.slots
 	t.slots = make([]slot[K, A], slots)
-	clear(t.slots) // The system would map each fresh page twice: to be read, and to be written.
+	// The system would map each fresh page twice, to be read and to be written. In pieces, as the garbage collector waits for each.
+	for piece := range slices.Chunk(t.slots, 1024) {
+		clear(piece)
+	}
 	for i := range old {
 		if s := &old[i]; s.mark != 0 {
 			*t.find(s.mark, s.key) = *s

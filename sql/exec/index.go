@@ -56,6 +56,10 @@ func (x *index) find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
 				ids[n] = x.other(keys, i)
 				continue
 			}
+			if n > 0 && v.Integers[i] == v.Integers[rows[n-1]] && v.Nulls == nil { // as in files that are sorted by it
+				ids[n] = ids[n-1]
+				continue
+			}
 			slot := x.integers.slot(v.Integers[i])
 			if slot.id == 0 {
 				slot.key, slot.id = v.Integers[i], x.add(keys, i)+1

@@ -71,6 +71,7 @@ func (b *build) all(n plan.Node, to Target) (*graph.Graph, error) {
 
 func (b *build) into(n plan.Node, to Target) error {
 	b.whole = b.streams.Of(n).Endless
+	b.shared, b.sources = plan.Shared(n), map[string][]graph.Edge{}
 	rows, err := b.node(n)
 	if err != nil {
 		return err
@@ -82,6 +83,9 @@ type build struct {
 	g       *graph.Graph
 	streams *plan.Streams
 	times   map[*plan.Scan]*timing
+	// Of tables that are read once for several steps: the columns, and the source.
+	shared  map[string][]string
+	sources map[string][]graph.Edge
 	// See BuildBrief.
 	brief, small bool
 	// whole says that there is a stream. Where such a job is stopped the streams end, and tables are read on to their ends: what was read of the streams is joined with
@@ -231,7 +235,22 @@ func (b *build) scan(n *plan.Scan) ([]graph.Edge, error) {
 	if !ok {
 		return nil, parse.Errorf(n.Place, n.Name, "is a table that cannot be read")
 	}
-	return b.read(n, t.Scan(namesOf(n)))
+	all, shared := b.shared[n.Name]
+	if !shared {
+		return b.read(n, t.Scan(namesOf(n)))
+	}
+	if b.sources[n.Name] == nil {
+		var err error
+		if b.sources[n.Name], err = b.read(n, t.Scan(all)); err != nil {
+			return nil, err
+		}
+	}
+	own := &plan.Project{}
+	for _, c := range n.Columns() {
+		own.Items = append(own.Items, plan.Item{Expr: &plan.Column{Index: slices.Index(all, c.Name), Name: c.Name, Of: c.Type}, Name: c.Name})
+	}
+	out, _, err := inChain(b, "select", "", slices.Clone(b.sources[n.Name]), func() (*project, error) { return newProject(own) })
+	return out, err
 }
 
 func namesOf(n plan.Node) (names []string) {

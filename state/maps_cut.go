@@ -116,7 +116,7 @@ func (p *mapPages) evict(n int64) int64 {
 // thin lets go of those entries of a map that were not used since the last time.
 func (p *mapPages) thin(s *pagedMap) {
 	if p.complete() {
-		p.left = departed{} // all that had left is here again
+		p.left, p.thinned = departed{}, departed{} // all that had left is here again
 	}
 	for i := s.entries.Len - 1; i >= 0; i-- {
 		switch m := s.marks[i]; {
@@ -128,6 +128,7 @@ func (p *mapPages) thin(s *pagedMap) {
 			if m&gone == 0 {
 				u, _ := p.entry(s, i)
 				p.left.add(p.place(s.h, u), p.total-p.here)
+				p.thinned.add(uint64(s.h), p.total-p.here)
 			}
 			p.drop(s, i)
 		}

@@ -37,6 +37,7 @@ type mapPages struct {
 	lending int       // calls under way that give entries from the disk to the user
 	hand    walk
 	left    departed // which entries may be on disk and not here
+	thinned departed // which maps may have such entries
 	behind  float64
 	sampled float64
 	sized   bool // entries point to memory
@@ -62,7 +63,7 @@ func newMapPages(m *submaps, to Mount) *mapPages {
 	p := &mapPages{Mount: to, f: &m.f, pairs: m.pairs, cuts: cuts{cur: dirtyA}, counts: counted(to),
 		value: make([]byte, 0, 64), scratch: m.pairs.value.Make(1)}
 	p.t.init(m.paged, false)
-	p.left.blind = to.Entries > 0
+	p.left.blind, p.thinned.blind = to.Entries > 0, to.Entries > 0
 	p.sized = !p.f.ns.Pointerless() || !p.f.value.Pointerless()
 	for _, refs := range []*entryRefs{&p.dirtied, &p.leaving, &p.gone, &p.bury} {
 		refs.key = m.pairs.key.Layout()
@@ -71,6 +72,9 @@ func newMapPages(m *submaps, to Mount) *mapPages {
 }
 
 func (p *mapPages) complete() bool { return p.here == p.total }
+
+// allHere reports whether the map of a key is known to have nothing on disk that is not here. A new key's has not.
+func (p *mapPages) allHere(h flow.Hash) bool { return p.complete() || !p.thinned.has(uint64(h)) }
 
 func (p *mapPages) group(h flow.Hash) flow.KeyGroup {
 	return flow.KeyGroupOf(h, p.MaxParallelism)
@@ -90,7 +94,7 @@ func (p *mapPages) open(h flow.Hash, k unsafe.Pointer) *pagedMap {
 	s := (**pagedMap)(at)
 	if fresh {
 		own := p.t.keep(p.t.keyBeside(at)) // k is the caller's, and so may be its strings
-		*s = &pagedMap{owner: owner{h, own}, whole: p.complete()}
+		*s = &pagedMap{owner: owner{h, own}, whole: p.allHere(h)}
 		p.bytes += int64(unsafe.Sizeof(**s))
 	}
 	return *s
@@ -296,7 +300,7 @@ func (p *mapPages) strike(s *pagedMap, i int) {
 // memory is what the maps take, with about what their entries point to.
 func (p *mapPages) memory() int64 {
 	refs := p.dirtied.bytes() + p.leaving.bytes() + p.gone.bytes() + p.bury.bytes()
-	return p.t.bytes + p.bytes + p.left.bytes() + refs + int64(p.behind*float64(p.slots))
+	return p.t.bytes + p.bytes + p.left.bytes() + p.thinned.bytes() + refs + int64(p.behind*float64(p.slots))
 }
 
 // sample learns how much memory entries point to.

@@ -16,7 +16,7 @@ type found struct {
 // fill brings all entries of k's map here. Where there is no room for them it
 // brings none, and reports false.
 func (p *mapPages) fill(h flow.Hash, k unsafe.Pointer) (s *pagedMap, ok bool) {
-	if s = p.of(h, k); s != nil && s.whole || p.complete() {
+	if s = p.of(h, k); s != nil && s.whole || p.allHere(h) {
 		return s, true
 	}
 	if p.lending > 0 {

@@ -29,10 +29,12 @@ func (z sizes) scaled(n int64) string {
 var (
 	rate   = page.Metric{Name: "events/s", Of: func(r bench.Result) float64 { return r.EventsPerS }, Plot: "Events per second"}
 	perCPU = page.Metric{Name: "events per CPU second", Of: eventsPerCPU, Plot: "Events per second of processor time"}
-	memory = page.Metric{Name: "peak MB", Of: func(r bench.Result) float64 { return r.PeakRSSMB }, Less: true}
-	p50    = page.Metric{Name: "p50, ms", Of: func(r bench.Result) float64 { return r.P50MS }, Less: true}
-	p99    = page.Metric{Name: "p99, ms", Of: func(r bench.Result) float64 { return r.P99MS }, Less: true}
-	p999   = page.Metric{Name: "p99.9, ms", Of: func(r bench.Result) float64 { return r.P999MS }, Less: true}
+	// Where both sides keep all cores busy it is about half the rate.
+	perBusyCPU = page.Metric{Name: perCPU.Name, Of: perCPU.Of, Plot: perCPU.Plot, PlotOnly: true}
+	memory     = page.Metric{Name: "peak MB", Of: func(r bench.Result) float64 { return r.PeakRSSMB }, Less: true}
+	p50        = page.Metric{Name: "p50, ms", Of: func(r bench.Result) float64 { return r.P50MS }, Less: true}
+	p99        = page.Metric{Name: "p99, ms", Of: func(r bench.Result) float64 { return r.P99MS }, Less: true}
+	p999       = page.Metric{Name: "p99.9, ms", Of: func(r bench.Result) float64 { return r.P999MS }, Less: true}
 )
 
 func eventsPerCPU(r bench.Result) float64 {
@@ -60,7 +62,7 @@ func sections(z sizes) []page.Section {
 	}
 	keyed, few, sorted := z.scaled(50_000_000), z.scaled(10_000_000), z.scaled(10_000_000)
 	return slices.Concat(besideFastest(), besideClients(), ofSQL(events), []page.Section{
-		{Name: "nexmark", Title: "Nexmark", Metrics: []page.Metric{rate, perCPU, memory}, Rows: queries,
+		{Name: "nexmark", Title: "Nexmark", Metrics: []page.Metric{rate, perBusyCPU, memory}, Rows: queries,
 			Text: `The queries of [Nexmark](https://github.com/nexmark/nexmark) over the events of an auction house, with state on disk
 and an exactly-once epoch every 10 s, at parallelism 2. Weir may take 512 MB of memory, Flink's TaskManager 4 GB. Making the events is
 a part of the work; both sides make the same ones. Processor time and memory are those of all processes of the engine.
@@ -72,7 +74,7 @@ q9 and q20 keep less state than Flink's joins, and q4 and q9 give a winner once,
 These rows compare what one gets, not the engines alone.
 
 q19 keeps ten rows of strings for each auction, and takes a third of its time to encode and write them.`},
-		{Name: "cases", Title: "Pipelines", Metrics: []page.Metric{rate, perCPU, memory}, Text: "The cases of `weir bench`, at parallelism 2. Flink runs the same as a program of its DataStream API, and `wordcount` in SQL.",
+		{Name: "cases", Title: "Pipelines", Metrics: []page.Metric{rate, perBusyCPU, memory}, Text: "The cases of `weir bench`, at parallelism 2. Flink runs the same as a program of its DataStream API, and `wordcount` in SQL.",
 			Rows: []page.Row{
 				row("wordcount", "100 MB of text", weir("wordcount", "--no-floor", "--input", inputs+"text"), flink("wordcount", "0", "input="+inputs+"text")),
 				row("keyed", "running sums of 100,000 keys, in memory", weir("keyed", "--no-floor", "--events", keyed), flink("keyed", keyed)),

@@ -24,12 +24,9 @@ func newSQLCmd() *cobra.Command {
 		Use:   "sql [FILE]",
 		Short: "Run SQL over files and streams",
 		Long: `SQL runs queries over files of CSV, JSON Lines and Parquet: where a table is named, the path of a
-file, a folder or a pattern stands between single quotes. Columns and their types are found in the
-files. The language is PostgreSQL's; docs/reference/sql.md says what there is of it.
+file, a folder or a pattern stands between single quotes. docs/reference/sql.md has the language, and streams.
 
-The text comes from -e, from a file, or from the standard input. There may be several statements, with
-a semicolon between them: SELECT, CREATE VIEW, CREATE TABLE, INSERT INTO, DROP, EXPLAIN SELECT, DESCRIBE
-and SHOW TABLES. On a terminal, weir sql without a text asks for statements: \? shows what else there is.`,
+Statements come from -e, from a file, or from the standard input. On a terminal, weir sql without a text asks for them.`,
 		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
   weir sql -e "DESCRIBE 'orders.parquet'"
   weir sql report.sql -o csv > report.csv`,

@@ -32,7 +32,8 @@ def table(sdk, suites, prism, notes):
             [f'**{len(tests)} tests, passed:**', *(f'**{n}**' for n in passed), '']]
     for t in tests:
         note = next((n for pattern, n in notes if re.search(pattern, t)), '')
-        if note or any(c.get(t, 'PASS') != 'PASS' for c in columns):
+        verdicts = {c[t] for c in columns if t in c}
+        if note or verdicts not in ({'PASS'}, {'SKIP'}):
             rows.append([t, *(MARKS.get(c.get(t), '') for c in columns), note])
     return f'### {SDKS[sdk]}\n\n' + ''.join('| ' + ' | '.join(r) + ' |\n' for r in rows)
 

@@ -76,6 +76,9 @@ func (r *standing) Receive(b *flow.Batch[Packed]) error {
 		if err := r.add(&r.parts[i]); err != nil {
 			return err
 		}
+		// Each is a part of a whole batch, which it would keep in memory.
+		clear(r.parts[i].rows)
+		r.parts[i].key = ""
 	}
 	return r.send(r.out.take())
 }
@@ -134,6 +137,7 @@ func (r *standing) firstOnly() bool {
 // enter is add for such a partition. Most rows come behind all that it has, and are not copied.
 func (r *standing) enter(p *together, before []string) error {
 	r.all = append(append(r.all[:0], before...), p.rows...)
+	defer clear(r.all)
 	at := firstRows[:1]
 	if len(r.all) > 1 {
 		at, _ = r.ranked(r.all)

@@ -82,8 +82,8 @@ func measured(s Section, m Machine, runs []Run) string {
 
 // table has a line for each row: its metrics for all sides, and how often Weir's is the best peer's.
 func table(b *strings.Builder, s Section, runs []Run) {
-	head := []string{""}
-	for _, m := range s.Metrics {
+	head, metrics := []string{""}, slices.DeleteFunc(slices.Clone(s.Metrics), func(m Metric) bool { return m.PlotOnly })
+	for _, m := range metrics {
 		for i, one := range s.Rows[0].Sides {
 			if i == 0 {
 				head = append(head, m.Name+": "+one.Name)
@@ -97,7 +97,7 @@ func table(b *strings.Builder, s Section, runs []Run) {
 	for _, r := range s.Rows {
 		sides := all(runs, s, r)
 		cells := []string{title(r)}
-		for _, m := range s.Metrics {
+		for _, m := range metrics {
 			for _, one := range sides {
 				cells = append(cells, written(one.median(m.Of), number))
 			}

@@ -31,6 +31,8 @@ type Metric struct {
 	Of   func(bench.Result) float64
 	Plot string // title of the plot; empty: none
 	Less bool   // is better
+	// PlotOnly leaves it out of the table.
+	PlotOnly bool
 }
 
 // Row is what all sides do.

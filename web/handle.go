@@ -377,7 +377,7 @@ func (c *call) page() (Page, error) {
 	case given:
 		p.Limit = int(n)
 	}
-	if !cursorForm.MatchString(p.Cursor) {
+	if !cursorForm().MatchString(p.Cursor) {
 		return p, invalid("cursor %q is none that a list gave", p.Cursor)
 	}
 	return p, nil

@@ -5,6 +5,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/weirflow/weir/api"
 )
@@ -12,10 +13,10 @@ import (
 // The forms of what comes in paths and specs. None is a path: no slash, and no dot at the
 // beginning.
 var (
-	nameForm   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
-	hashForm   = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
-	envForm    = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
-	cursorForm = regexp.MustCompile(`^[A-Za-z0-9._:@/ -]{0,256}$`)
+	nameForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`) })
+	hashForm   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^sha256:[0-9a-f]{64}$`) })
+	envForm    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`) })
+	cursorForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9._:@/ -]{0,256}$`) })
 )
 
 // Bounds of a spec. Args and Env go to a process, and through raft.
@@ -35,14 +36,14 @@ func invalid(format string, args ...any) *api.Error {
 }
 
 func checkName(what, s string) error {
-	if !nameForm.MatchString(s) {
+	if !nameForm().MatchString(s) {
 		return invalid("%s %q: it must be of 1 to 128 letters, digits, dashes, dots and underscores, and begin with a letter or digit", what, s)
 	}
 	return nil
 }
 
 func checkHash(s string) error {
-	if !hashForm.MatchString(s) {
+	if !hashForm().MatchString(s) {
 		return invalid("artifact %q: it must be sha256: and 64 lower-case hex digits", s)
 	}
 	return nil
@@ -148,7 +149,7 @@ func checkProcess(s *api.JobSpec) error {
 		if _, twice := s.Env[k]; twice {
 			return invalid("job %q: the variable %s is in env and in secrets", s.Name, k)
 		}
-		if !nameForm.MatchString(name) {
+		if !nameForm().MatchString(name) {
 			return invalid("job %q: the secret for %s must be a name by which agents hold it, of letters, digits, dashes, dots and underscores", s.Name, k).
 				WithHint("a secret's value never goes into a job: put it into a file of that name in secrets_dir on the agents")
 		}
@@ -160,7 +161,7 @@ func checkProcess(s *api.JobSpec) error {
 }
 
 func checkVariable(job, name string) error {
-	if !envForm.MatchString(name) {
+	if !envForm().MatchString(name) {
 		return invalid("job %q: %q is no name of a variable", job, name)
 	}
 	if name == api.ExecutorEnv {
@@ -207,7 +208,7 @@ func checkPath(what, s string) error {
 				return invalid("%s %q: a location can't go up by ..", what, s)
 			}
 		}
-		if !envForm.MatchString(scheme) || rest == "" {
+		if !envForm().MatchString(scheme) || rest == "" {
 			return invalid("%s %q is no URL", what, s)
 		}
 		if strings.Contains(rest, "@") {

@@ -26,6 +26,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/weirflow/weir/cluster/certs"
@@ -128,7 +129,7 @@ type Limits struct {
 // Default is what holds where nothing is given.
 func Default() Config {
 	name, err := os.Hostname()
-	if err != nil || !nameForm.MatchString(name) {
+	if err != nil || !nameForm().MatchString(name) {
 		name = "agent"
 	}
 	return Config{
@@ -146,16 +147,16 @@ func Default() Config {
 
 // Names go into the cluster's state, and to the HTTP API's paths. An agent's number is longer by some
 // letters.
-var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,79}$`)
+var nameForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,79}$`) })
 
 // Check says all that is wrong, one line each; each names the key.
 func (c *Config) Check() error {
 	var all []error
 	wrong := func(key, format string, args ...any) { all = append(all, fmt.Errorf(key+": "+format, args...)) }
-	if !nameForm.MatchString(c.Name) {
+	if !nameForm().MatchString(c.Name) {
 		wrong("name", "%q must be of 1 to 80 letters, digits, dashes, dots and underscores, and begin with a letter or digit", c.Name)
 	}
-	if c.Zone != "" && !nameForm.MatchString(c.Zone) {
+	if c.Zone != "" && !nameForm().MatchString(c.Zone) {
 		wrong("zone", "%q must be of letters, digits, dashes, dots and underscores", c.Zone)
 	}
 	if c.DataDir == "" {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/weirflow/weir/api"
 )
@@ -33,13 +34,13 @@ var inherited = []string{"PATH", "HOME", "TZ", "LANG"}
 const heapShare = 0.9
 
 var (
-	nameForm     = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$`)
-	variableForm = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
+	nameForm     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$`) })
+	variableForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`) })
 )
 
 // checkName refuses what must not be part of a path.
 func checkName(what, name string) error {
-	if !nameForm.MatchString(name) {
+	if !nameForm().MatchString(name) {
 		return fmt.Errorf("executor: %.80q is no %s name: want at most 128 letters, digits, dashes, dots and underscores, and no dot in front", name, what)
 	}
 	return nil
@@ -95,7 +96,7 @@ func environment(job api.JobSpec, dir string, agent func(string) (string, bool),
 
 func checkVariable(name string) error {
 	switch {
-	case !variableForm.MatchString(name):
+	case !variableForm().MatchString(name):
 		return fmt.Errorf("executor: %.80q is no name of a variable: want letters, digits and underscores", name)
 	case strings.HasPrefix(name, api.ExecutorEnv):
 		return fmt.Errorf("executor: the variable %s is the agent's own; choose another name", name)

@@ -82,7 +82,7 @@ const (
 	maxBytes  = 4 << 20
 )
 
-var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
+var nameForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`) })
 
 type content struct {
 	Tokens []Entry `json:"tokens"`
@@ -91,7 +91,7 @@ type content struct {
 // Create makes a token and adds it to the file, which is made if there is none. It is good until ends; for ever with the zero
 // time. It returns the token.
 func Create(file, name string, role Role, now, ends time.Time) (string, error) {
-	if !nameForm.MatchString(name) {
+	if !nameForm().MatchString(name) {
 		return "", fmt.Errorf("token: the name %q must be of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
 	}
 	if _, err := ParseRole(string(role)); err != nil {
@@ -215,7 +215,7 @@ func parse(data []byte) (c content, err error) {
 		_, roleErr := ParseRole(string(e.Role))
 		sum, sumErr := hex.DecodeString(e.SHA256)
 		switch {
-		case !nameForm.MatchString(e.Name) || seen[e.Name]:
+		case !nameForm().MatchString(e.Name) || seen[e.Name]:
 			return content{}, fmt.Errorf("token %d has a bad or repeated name %q", i+1, e.Name)
 		case roleErr != nil:
 			return content{}, roleErr

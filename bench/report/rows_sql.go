@@ -21,6 +21,7 @@ func ofSQL(events string) []page.Section {
 			Text: "[All queries in turn](../bench/peers/sql/run), over Parquet at scale 1.",
 			Rows: []page.Row{suite("tpch", "22 queries"), suite("ssb", "13 queries")}},
 		{Name: "sql-streams", Title: "SQL over streams", Metrics: []page.Metric{{Name: rate.Name, Of: rate.Of}},
-			Text: "Flink's texts of [Nexmark](#nexmark) on both sides: the plainest one, and those on which Weir is slowest.", Rows: streams},
+			Text: "Flink's texts of [Nexmark](#nexmark) on both sides: the plainest one, and those that keep most, over " + events + " events.\n" +
+				"Once its state outgrows memory, q9 takes several times as long for each.", Rows: streams},
 	}
 }

@@ -48,7 +48,7 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 	default:
 		return api.Errorf(api.CodeTooMany, "%d queries run on this server already", maxQueries).WithHint("stop one, or make a job of it")
 	}
-	q := &running{answers: make(chan api.Answer, 1), ended: make(chan api.AllocStatus, 1)}
+	q := &viewed{answers: make(chan api.Answer, 1), ended: make(chan api.AllocStatus, 1)}
 	o.Answer = func(a api.Answer) { offer(q.answers, a) }
 	o.Report = func(s api.AllocStatus) {
 		if s.State.Ended() {
@@ -76,8 +76,8 @@ func offer[T any](to chan T, v T) {
 	}
 }
 
-// running is the executor of a query. It has one question at a time.
-type running struct {
+// viewed is the executor of a query. It has one question at a time.
+type viewed struct {
 	runs    *executor.Manager
 	id      api.AllocID
 	answers chan api.Answer
@@ -85,7 +85,7 @@ type running struct {
 }
 
 // follow shows each view that is not the one before.
-func (q *running) follow(ctx context.Context, show func(*api.SQLView) error) error {
+func (q *viewed) follow(ctx context.Context, show func(*api.SQLView) error) error {
 	next := time.NewTimer(0)
 	defer next.Stop()
 	last, asked, pause := "", uint64(0), firstView

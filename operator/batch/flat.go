@@ -38,14 +38,14 @@ func markOf(h flow.Hash) uint64 { return uint64(h) ^ homeless }
 
 // home is the slot at which the search for a mark begins. Marks keep their order in a table of another size, which is
 // therefore filled from its beginning to its end.
-func (t *flat[K, A]) home(mark uint64) int {
-	at, _ := bits.Mul64(mark*0xd6e8feb86659fd93, uint64(len(t.slots)))
+func home(mark uint64, slots int) int {
+	at, _ := bits.Mul64(mark*0xd6e8feb86659fd93, uint64(slots))
 	return int(at)
 }
 
 // near is the first slot with a mark, mostly that of its key, or a free one.
 func (t *flat[K, A]) near(mark uint64) *slot[K, A] {
-	for at := t.home(mark); ; at++ {
+	for at := home(mark, len(t.slots)); ; at++ {
 		if at == len(t.slots) {
 			at = 0
 		}
@@ -57,7 +57,7 @@ func (t *flat[K, A]) near(mark uint64) *slot[K, A] {
 
 // find is the slot of a key, or the free one that it would get.
 func (t *flat[K, A]) find(mark uint64, key K) *slot[K, A] {
-	for at := t.home(mark); ; at++ {
+	for at := home(mark, len(t.slots)); ; at++ {
 		if at == len(t.slots) {
 			at = 0
 		}
@@ -83,14 +83,19 @@ const (
 
 // fetch starts to load the slots of the first fetchKeys hashes. A slot may end in the next line, and a key be in the next slot.
 func (t *flat[K, A]) fetch(hashes []flow.Hash) {
-	if len(t.slots)*t.slotBytes() < touchFrom {
+	fetchSlots(unsafe.Pointer(unsafe.SliceData(t.slots)), len(t.slots), t.slotBytes(), unsafe.Offsetof(t.slots[0].acc), hashes)
+}
+
+func fetchSlots(first unsafe.Pointer, slots, size int, acc uintptr, hashes []flow.Hash) {
+	if slots*size < touchFrom {
 		return
 	}
 	var at [2 * fetchKeys]unsafe.Pointer
 	hashes = hashes[:min(len(hashes), fetchKeys)]
 	for i, h := range hashes {
-		home := t.home(markOf(h))
-		at[2*i], at[2*i+1] = unsafe.Pointer(&t.slots[home]), unsafe.Pointer(&t.slots[min(home+1, len(t.slots)-1)].acc)
+		n := home(markOf(h), slots)
+		// An accumulator of no size may lie behind its slot.
+		at[2*i], at[2*i+1] = unsafe.Add(first, n*size), unsafe.Add(first, min(n+1, slots-1)*size+min(int(acc), size-1))
 	}
 	prefetch.Lines(&at[0], 2*len(hashes))
 }

@@ -38,15 +38,64 @@ type PartialStats struct {
 // lets records pass, each as a group of its own, and tries again later: after as many
 // as it took to find out, then twice as many, up to 64 times.
 type Partial[K comparable, A any] struct {
+	pace
 	opt   PartialOptions[K, A]
 	table flat[K, A]
 	out   flow.Batch[operator.KeyValue[K, A]] // what passes by, or leaves the table
-	limit int                                 // at which it is decided how to go on
+	check int
+	stats PartialStats
+}
+
+// pace decides how large the table of a Partial gets, and which records go by it.
+type pace struct {
+	memory int
+	gain   float64
+	limit  int // at which it is decided how to go on
 	// round is what went into the table since it was empty, pass how many records are
 	// still to go by it, factor how many rounds go by it next time.
 	round, pass, factor int64
-	check               int
-	stats               PartialStats
+}
+
+// filling is how a table is that has no room for one more key.
+type filling struct {
+	groups, slots, slotBytes, size int
+	full                           bool // its slots are
+}
+
+func (p *pace) gains(groups int) bool {
+	in := float64(p.round - 1)
+	return in-float64(groups) >= p.gain*in
+}
+
+// grow reports whether the table gets room, and how many slots if it needs others. Beyond its limit it grows where many records have gone
+// away, and where all keys will fit: then at once to that size, as moving groups and fresh memory cost more than all else.
+func (p *pace) grow(t filling) (slots int, ok bool) {
+	if t.full {
+		slots = 2 * t.slots
+	}
+	if t.size+max(slots-t.slots, 0)*t.slotBytes <= p.limit {
+		return slots, true
+	}
+	keys, beside := keysOf(p.round-1, int64(t.groups)), float64(t.size-t.slots*t.slotBytes)/float64(t.groups)
+	all := keys*(2*float64(t.slotBytes)+beside) < 0.8*float64(p.memory-t.size)
+	if all && t.full {
+		slots = max(t.slots*3/2, int(2*keys))
+	}
+	need := t.size + slots*t.slotBytes // The old slots are still there.
+	if !p.gains(t.groups) && !all || need >= p.memory {
+		return 0, false
+	}
+	p.limit = min(max(2*p.limit, need), p.memory)
+	return slots, true
+}
+
+// next begins a round behind one that has made so many groups.
+func (p *pace) next(groups int) {
+	if p.gains(groups) {
+		p.round, p.factor = 1, 1
+		return
+	}
+	p.pass, p.round, p.factor = (p.round-1)*p.factor, 0, min(2*p.factor, 64)
 }
 
 // firstLimit is the size at which a table has to show that it is worth more.
@@ -92,7 +141,7 @@ func NewPartial[K comparable, A any](opt PartialOptions[K, A]) (*Partial[K, A], 
 	if err != nil {
 		return nil, fmt.Errorf("operator/batch: groups: %w", err)
 	}
-	p := &Partial[K, A]{opt: opt, limit: min(opt.Memory, firstLimit), factor: 1, check: minCheck}
+	p := &Partial[K, A]{opt: opt, pace: pace{memory: opt.Memory, gain: opt.Gain, limit: min(opt.Memory, firstLimit), factor: 1}, check: minCheck}
 	p.table = flat[K, A]{slots: make([]slot[K, A], firstSlots), keys: keys, accs: accs, floats: floatKeys[K]()}
 	return p, nil
 }
@@ -167,48 +216,16 @@ func (p *Partial[K, A]) put(h flow.Hash, key K, acc A) (*A, error) {
 
 // full gives the table more memory, or empties it and decides whether the next records go by it.
 func (p *Partial[K, A]) full() error {
-	in, groups := p.round-1, int64(p.table.n)
-	gains := float64(in-groups) >= p.opt.Gain*float64(in)
-	if p.grow(keysOf(in, groups), gains) {
-		return nil
+	t := &p.table
+	slots, ok := p.grow(filling{t.n, len(t.slots), t.slotBytes(), t.size(), t.full()})
+	if !ok {
+		p.next(t.n)
+		return p.empty()
 	}
-	if err := p.empty(); err != nil {
-		return err
-	}
-	p.round = 1
-	if !gains {
-		p.pass, p.round = in*p.factor, 0
-		p.factor = min(2*p.factor, 64)
-	} else {
-		p.factor = 1
+	if slots > 0 {
+		t.resize(slots)
 	}
 	return nil
-}
-
-// grow makes room for one more of about so many keys, and reports whether it did. Beyond its limit a table grows where many records have gone
-// away, and where all keys will fit: then at once to that size, as moving groups and fresh memory cost more than all else.
-func (p *Partial[K, A]) grow(keys float64, gains bool) bool {
-	t := &p.table
-	slots, more := len(t.slots), 0
-	if t.full() {
-		more = 2 * slots
-	}
-	if t.size()+(more-min(more, slots))*t.slotBytes() > p.limit {
-		beside := float64(t.beside+t.besideAccs) / float64(t.n)
-		all := keys*(2*float64(t.slotBytes())+beside) < 0.8*float64(p.opt.Memory-t.size())
-		if all && t.full() {
-			more = max(slots*3/2, int(2*keys))
-		}
-		need := t.size() + more*t.slotBytes() // The old slots are still there.
-		if !gains && !all || need >= p.opt.Memory {
-			return false
-		}
-		p.limit = min(max(2*p.limit, need), p.opt.Memory)
-	}
-	if more > 0 {
-		t.resize(more)
-	}
-	return true
 }
 
 // empty emits the groups of the table, and empties it.

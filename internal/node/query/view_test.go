@@ -87,11 +87,13 @@ func TestViewFollows(t *testing.T) {
 		(&Session{Options: Options{Drivers: []connector.Driver{datagen.Driver()}}}).show(ctx, &api.SQLRequest{Text: `
 			CREATE TABLE t (n integer) WITH (connector = 'datagen', 'rows-per-second' = '1000'); SELECT n % 2 = 0, count(*) >= 100 FROM t GROUP BY 1`}, v)
 	}()
+	tick := time.NewTicker(10 * time.Millisecond) // as a server asks
+	defer tick.Stop()
 	for got := seen(t, v); !reflect.DeepEqual(got.Rows, [][]string{{"false", "true"}, {"true", "true"}}) || !got.Live; got = seen(t, v) {
 		if got.Done {
 			t.Fatalf("%+v: %+v", got, got.Mistake)
 		}
-		time.Sleep(10 * time.Millisecond)
+		<-tick.C
 	}
 }
 

@@ -1,6 +1,9 @@
 package table
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Chunk is some rows of a table, column by column: what flows where the types of rows are known at run time only. Whoever made a
 // chunk may not change its columns once it was handed on; others share them.
@@ -153,6 +156,23 @@ func pick[V any](from []V, rows []int32) []V {
 		to[i] = from[row]
 	}
 	return to
+}
+
+// Own gives texts memory of their own, one piece for all. They may be parts of a file's block, which would stay as a whole.
+func Own(all []string) {
+	size := 0
+	for _, s := range all {
+		size += len(s)
+	}
+	var b strings.Builder
+	b.Grow(size)
+	for _, s := range all {
+		b.WriteString(s)
+	}
+	memory := b.String()
+	for i, s := range all {
+		all[i], memory = memory[:len(s)], memory[len(s):]
+	}
 }
 
 // First is a vector of the first n rows, which shares their memory.

@@ -67,21 +67,19 @@ func OpenTable(ctx context.Context, path string) (*Table, error) {
 	if t.format, err = formatAt(set.fs, files[0].path); err != nil {
 		return nil, err
 	}
-	find := map[string]func(*settings, []found) (table.Schema, error){"csv": findCSV, "json": findJSON, "parquet": findParquet}[t.format]
-	if t.schema, err = find(set, files); err != nil {
-		return nil, err
-	}
 	t.rows = t.size / usualRow
-	if t.format == "parquet" {
-		footer, err := footerOf(set, files[0])
-		if err != nil {
-			return nil, err
-		}
-		t.rows = 0
-		for _, g := range footer.Groups {
-			t.rows += g.Rows
-		}
-		t.rows = int64(float64(t.rows) * float64(t.size) / float64(files[0].size))
+	switch t.format {
+	case "csv":
+		t.schema, err = findCSV(set, files)
+	case "json":
+		t.schema, err = findJSON(set, files)
+	case "parquet":
+		var rowsOfFirst int64
+		t.schema, rowsOfFirst, err = findParquet(set, files)
+		t.rows = int64(float64(rowsOfFirst) * float64(t.size) / float64(files[0].size))
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err := t.schema.Validate(); err != nil {
 		return nil, fmt.Errorf("file: the columns of %s: %w", files[0].path, err)

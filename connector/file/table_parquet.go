@@ -3,7 +3,6 @@ package file
 import (
 	"fmt"
 	"math/big"
-	"strings"
 	"time"
 
 	"github.com/weirflow/weir/internal/parquet"
@@ -304,14 +303,18 @@ func parquetType(s *parquet.Schema) (table.Type, bool) {
 
 // findParquet finds the columns of the first file. Those that no vector holds are left out. Some writers say of each file whether a column of it has
 // gaps: a column that has none in the first may have some in others.
-func findParquet(set *settings, files []found) (s table.Schema, err error) {
+func findParquet(set *settings, files []found) (s table.Schema, rowsOfFirst int64, err error) {
 	for i, f := range files[:min(len(files), sampledFiles)] {
-		columns, err := parquetColumns(set, f)
+		footer, err := footerOf(set, f)
 		if err != nil {
-			return s, err
+			return s, 0, err
 		}
+		columns := parquetColumns(footer)
 		if i == 0 {
 			s.Columns = columns
+			for _, g := range footer.Groups {
+				rowsOfFirst += g.Rows
+			}
 			continue
 		}
 		other := table.Schema{Columns: columns}
@@ -326,7 +329,7 @@ func findParquet(set *settings, files []found) (s table.Schema, err error) {
 	for i := range s.Columns {
 		s.Columns[i].Optional = s.Columns[i].Optional || len(files) > sampledFiles
 	}
-	return s, nil
+	return s, rowsOfFirst, nil
 }
 
 func footerOf(set *settings, f found) (*parquet.Footer, error) {
@@ -342,18 +345,14 @@ func footerOf(set *settings, f found) (*parquet.Footer, error) {
 	return footer, nil
 }
 
-func parquetColumns(set *settings, f found) (all []table.Column, err error) {
-	footer, err := footerOf(set, f)
-	if err != nil {
-		return nil, err
-	}
+func parquetColumns(footer *parquet.Footer) (all []table.Column) {
 	for i := range footer.Columns {
 		c := &footer.Columns[i]
 		if t, ok := parquetType(c); ok && c.Flat {
 			all = append(all, table.Column{Name: c.Name, Type: t, Optional: c.Optional || c.Meaning == parquet.Null})
 		}
 	}
-	return all, nil
+	return all
 }
 
 // fill makes a vector of n values. It tells the first one that cannot be read, and why.
@@ -426,30 +425,13 @@ func (c *vectorColumn) texts(to *table.Vector, v *parquet.Values, n int) {
 	if v.Entries != nil {
 		if c.entries != v.Entries {
 			c.entries, c.own = v.Entries, append(c.own[:0], v.Texts...)
-			inOnePiece(c.own)
+			table.Own(c.own)
 		}
 		to.Texts = gather(to.Texts, v, c.own, n, func(s string) string { return s })
 		return
 	}
 	to.Texts = gather(to.Texts, v, v.Texts, n, func(s string) string { return s })
-	inOnePiece(to.Texts)
-}
-
-// inOnePiece gives texts memory of their own.
-func inOnePiece(texts []string) {
-	size := 0
-	for _, s := range texts {
-		size += len(s)
-	}
-	var b strings.Builder
-	b.Grow(size)
-	for _, s := range texts {
-		b.WriteString(s)
-	}
-	all := b.String()
-	for i, s := range texts {
-		texts[i], all = all[:len(s)], all[len(s):]
-	}
+	table.Own(to.Texts)
 }
 
 func (c *vectorColumn) decimals(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {

@@ -54,7 +54,7 @@ func (h *Held) Add(c *table.Chunk) error {
 		for _, s := range v.Texts {
 			size += len(s)
 		}
-		Own(v.Texts)
+		table.Own(v.Texts)
 	}
 	h.Chunks, h.rows = append(h.Chunks, *c), h.rows+c.Rows
 	if h.Room -= int64(size); h.Room < 0 || h.rows >= math.MaxInt32 {

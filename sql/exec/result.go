@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/weirflow/weir/flow"
@@ -143,7 +142,7 @@ func (r *Result) keep(c *table.Chunk, rows []int32) error {
 				r.mu.size += int64(len(from.Texts[i]))
 			}
 		}
-		Own(to.Texts[before:])
+		table.Own(to.Texts[before:])
 		r.mu.size += int64(len(rows)) * 16
 	}
 	b.rows += len(rows)
@@ -157,23 +156,6 @@ func (r *Result) keep(c *table.Chunk, rows []int32) error {
 		return fmt.Errorf("the rows that ORDER BY sorts take more than %d MB: write LIMIT, or leave the order out", r.Memory>>20)
 	}
 	return nil
-}
-
-// Own gives texts memory of their own, one piece for all. They may be parts of a file's block, which would stay as a whole.
-func Own(all []string) {
-	size := 0
-	for _, s := range all {
-		size += len(s)
-	}
-	var b strings.Builder
-	b.Grow(size)
-	for _, s := range all {
-		b.WriteString(s)
-	}
-	memory := b.String()
-	for i, s := range all {
-		all[i], memory = memory[:len(s)], memory[len(s):]
-	}
 }
 
 // sorted are the rows that are wanted of a chunk, in their order.

@@ -184,7 +184,7 @@ func (r *rowsOf) Rows(c *table.Chunk) error {
 		return fmt.Errorf("the query has more than %d rows, and a table without a connector has no more: write CREATE TABLE … WITH (connector = 'file', …)", maxKept)
 	}
 	for i := range c.Columns {
-		exec.Own(c.Columns[i].Texts)
+		table.Own(c.Columns[i].Texts)
 	}
 	r.to.Chunks = append(r.to.Chunks, *c)
 	return nil

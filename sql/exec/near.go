@@ -180,29 +180,35 @@ func (n *near) lone(side int, row string, times int64) error {
 // tidyUp is how many keys are remembered to have been looked at. What is looked at twice costs time alone.
 const tidyUp = 1 << 14
 
+// settleDue settles the keys that have timers up to a time, and sends what comes of it. Those in tidy were looked at for this time: a key may have many timers.
+func (m *meeting) settleDue(t flow.Time, tidy map[string]struct{}, settle func(h flow.Hash, key string) error) error {
+	clear(tidy)
+	for {
+		h, key, _, _, due := m.timers.Pop(t)
+		if !due {
+			return m.send(m.build.take())
+		}
+		if _, is := tidy[key]; is {
+			continue
+		}
+		if len(tidy) < tidyUp {
+			tidy[strings.Clone(key)] = struct{}{}
+		}
+		if err := settle(h, key); err != nil {
+			return err
+		}
+	}
+}
+
 // Watermark forgets the rows of which no partner can come any more.
 func (n *near) Watermark(t flow.Time) (flow.Time, error) {
 	n.now = max(n.now, t)
-	if len(n.tidy) > 0 {
-		clear(n.tidy)
-	}
-	for {
-		h, key, _, _, due := n.timers.Pop(t)
-		if !due {
-			return t, n.send(n.build.take())
+	return t, n.settleDue(t, n.tidy, func(h flow.Hash, key string) error {
+		if err := n.forget(0, h, key); err != nil {
+			return err
 		}
-		if _, is := n.tidy[key]; is {
-			continue
-		}
-		if len(n.tidy) < tidyUp {
-			n.tidy[strings.Clone(key)] = struct{}{}
-		}
-		for side := range n.rows {
-			if err := n.forget(side, h, key); err != nil {
-				return t, err
-			}
-		}
-	}
+		return n.forget(1, h, key)
+	})
 }
 
 func (n *near) forget(side int, h flow.Hash, key string) (err error) {

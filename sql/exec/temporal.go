@@ -92,22 +92,7 @@ func (t *temporal) Watermark(now flow.Time) (flow.Time, error) {
 		return now, nil
 	}
 	t.now = max(t.now, now)
-	clear(t.tidy)
-	for {
-		h, key, _, _, due := t.timers.Pop(now)
-		if !due {
-			return now, t.send(t.build.take())
-		}
-		if _, is := t.tidy[key]; is {
-			continue
-		}
-		if len(t.tidy) < tidyUp {
-			t.tidy[strings.Clone(key)] = struct{}{}
-		}
-		if err := t.settle(h, key); err != nil {
-			return now, err
-		}
-	}
+	return now, t.settleDue(now, t.tidy, t.settle)
 }
 
 // settle sends the rows of a key that are due, and forgets them and the versions that no row can have any more.

@@ -208,18 +208,11 @@ func prune(n Node, wanted []int) (Node, map[int]int) {
 		return u, at
 	case *Sort:
 		s := *n
-		all := make([]int, len(n.Input.Columns()))
-		for i := range all {
-			all[i] = i
-		}
+		all := places(n.Input)
 		s.Input, _ = prune(n.Input, all)
 		return &s, all2(all)
 	}
-	all := make([]int, len(n.Columns()))
-	for i := range all {
-		all[i] = i
-	}
-	return n, all2(all)
+	return n, all2(places(n))
 }
 
 // all2 says that each column is where it was.

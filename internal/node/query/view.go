@@ -120,7 +120,7 @@ func (n *Session) prepares(s parse.Statement) bool {
 	return false
 }
 
-// showJob makes the job of a text. A query gets INSERT INTO before it, in its own line: what the job's messages say of lines holds for the text.
+// showJob makes the job of a text. A query gets INSERT INTO before it, in the same line: what the job's messages say of lines holds for the text.
 func (n *Session) showJob(ctx context.Context, r *api.SQLRequest, last parse.Statement, v *viewer) error {
 	text := r.Text
 	if _, ok := last.(*parse.Query); ok {

@@ -25,10 +25,11 @@ BENCH_CASES      ?= wordcount keyed passthrough window latency
 # a second one for the race detector alone. Without the paths of this folder in it, other clones and
 # worktrees share it too. The first tag leaves out Google Cloud Storage over gRPC, which nothing here
 # speaks: 150 packages, and 20 MB of cmd/weir. The second leaves out a page of gRPC with templates, for which
-# each program would keep all methods of all types: 9 MB.
+# each program would keep all methods of all types: 9 MB. What only debuggers read takes a part of the compiler's
+# time, and is left out; profiles and the traces of panics don't need it.
 tags := disable_grpc_modules,grpcnotrace
 export CGO_ENABLED := 0
-export GOFLAGS := $(strip $(GOFLAGS) -trimpath -tags=$(tags))
+export GOFLAGS := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$(tags))
 
 # stage NAME,COMMAND says what runs and how long it took.
 stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$(1)' $$((SECONDS - s))
@@ -38,10 +39,13 @@ stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$
 engine = $$(go list ./checkpoint ./checkpoint/store ./checkpoint/store/local ./cluster/... ./connector ./flow/... ./internal/node ./internal/node/execution \
 	./internal/testkit/metamorphic ./obs ./operator/... ./runtime/... ./scheduler/... ./sdk/run ./serve ./shuffle/... ./state/... ./beam/fnapi ./beam/stage)
 
-# What runs whole jobs and clusters, and the programs of the examples: it takes as long as all else together. Some tests of
+# What runs whole jobs and clusters, over tables and brokers too, and the programs of the examples: it takes as long as all else together. Some tests of
 # the command do so too, or compile the engine for a project of its own.
-system   := /(bench|examples|internal/testkit/[a-z]+)(/|$$)
+system   := /(bench|examples|connector/(iceberg|delta|kafka)|internal/testkit/[a-z]+)(/|$$)
 commands := ^(TestAgentScripts|TestSecureScripts)$$|TestScripts/^new$$
+
+# Compiler and linker collect their garbage less often.
+gotest := go test -toolexec 'env GOGC=400' -vet=off
 
 # Folders with tests behind the tag "integration".
 tagged = $$(grep -rlE --include='*_test.go' '^//go:build .*integration' . | xargs -r -n1 dirname | sort -u || true)
@@ -57,7 +61,7 @@ race_note := $(if $(race), and the race detector, (no C compiler: without the ra
 help: ## list the targets
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
-# Without inlining and what debuggers read it compiles in 60 % of the time, and runs slower: measure nothing with it.
+# Without inlining it compiles sooner, and runs slower: measure nothing with it.
 .PHONY: demo
 demo: ## run the clickstream example on the data that comes with it
 	@scripts/compile -o bin/demo -gcflags='all=-l -dwarf=false' -ldflags=-w ./examples/clickstream
@@ -69,19 +73,19 @@ build: ## build bin/weir
 
 # Programs are left out of what is compiled first, since go build would link them too.
 .PHONY: test
-test: ## the tests of the engine, the SDK, the connectors and the command
+test: ## the tests of the engine, the SDK, most connectors and the command
 	@printf '==> compile\n'
 	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' ./... | grep -vE "$(system)")
-	$(call stage,tests,go test -vet=off -timeout 10m -skip '$(commands)' $$(go list ./... | grep -vE "$(system)"))
+	$(call stage,tests,$(gotest) -timeout 10m -skip '$(commands)' $$(go list ./... | grep -vE "$(system)"))
 
 .PHONY: system
-system: ## tests of whole jobs and clusters, which are killed and restored, of the examples and of the benchmarks
-	$(call stage,tests of jobs and clusters,go test -vet=off -timeout 10m $$(go list ./... | grep -E "$(system)"))
-	$(call stage,commands,go test -vet=off -timeout 10m -run '$(commands)' ./cmd/weir)
+system: ## tests of whole jobs and clusters, which are killed and restored, of lakes and Kafka, of the examples and of the benchmarks
+	$(call stage,tests of jobs and clusters,$(gotest) -timeout 10m $$(go list ./... | grep -E "$(system)"))
+	$(call stage,commands,$(gotest) -timeout 10m -run '$(commands)' ./cmd/weir)
 
 .PHONY: race
 race: ## the engine's tests once more, with invariants and the race detector
-	$(call stage,tests of the engine with invariants$(race_note),$(race_cgo) go test -vet=off -timeout 8m $(race) -tags invariants$(comma)$(tags) $(engine))
+	$(call stage,tests of the engine with invariants$(race_note),$(race_cgo) $(gotest) -timeout 8m $(race) -tags invariants$(comma)$(tags) $(engine))
 
 # Loopback only, in a temporary directory; Ctrl-C ends it.
 .PHONY: cluster

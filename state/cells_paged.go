@@ -16,8 +16,11 @@ func (c *cells) Entries() int64 { return int64(c.t.len()) }
 // Counts is Entries by key group; nil if only the sum is known.
 func (c *cells) Counts() []int64 { return c.t.pages.by }
 
-// Changed is how many values have changed since the last Cut, about.
-func (c *cells) Changed() int { return c.t.pages.dirtied }
+// Changed is how many values have changed since the last Cut, about. It is asked at each step, and so also the time to look at their sizes.
+func (c *cells) Changed() int {
+	c.t.probe()
+	return c.t.pages.dirtied
+}
 
 // Cut freezes what has changed since the last Cut.
 func (c *cells) Cut(put Put, join bool) { c.t.cut(put, join) }

@@ -63,6 +63,7 @@ type pages struct {
 
 	behind  float64 // bytes that an entry points to, on average
 	sampled float64 // entries behind has been learned from, up to a bound
+	probes  uint    // calls of probe
 	key     []byte
 	value   []byte
 	scratch unsafe.Pointer // a value that was loaded
@@ -206,6 +207,20 @@ func (p *pages) sample(k, n, v unsafe.Pointer) {
 	}
 	p.sampled = min(p.sampled+1, 1024)
 	p.behind += (float64(p.form.behind(k, n, v)) - p.behind) / p.sampled
+}
+
+// probe learns it before any entry has gone to the disk, which takes many of them if each counts as nothing. It looks ever more seldom, as a
+// value may have grown with each record.
+func (t *table) probe() {
+	pg := t.pages
+	if pg.cut > 0 || t.n == 0 || pg.form.pointerless() {
+		return
+	}
+	if pg.probes++; pg.probes&(pg.probes-1) != 0 {
+		return
+	}
+	pg.sampled = 0
+	(&walk{}).some(t, 256, func(_ flow.Hash, e unsafe.Pointer) { pg.sample(e, t.nameOf(e), t.valueOf(e)) })
 }
 
 // strike is remove, for the entry found in slot i of s if s is not nil.

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/flow/keyhash"
 	"github.com/weirflow/weir/internal/invariants"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/statetest"
@@ -82,4 +83,32 @@ func TestStore(t *testing.T) {
 	})
 	t.Run("allocations", func(t *testing.T) { statetest.Allocations(t, opener(t, 256<<20, vfs.NewMem())) })
 	t.Run("tiny", func(t *testing.T) { statetest.Run(t, opener(t, 4<<10, vfs.NewMem())) })
+}
+
+// TestLargeValuesCount has few entries with much behind them, before any epoch has ended: they count for what they hold.
+func TestLargeValuesCount(t *testing.T) {
+	const entries, size = 200, 10_000
+	hash, err := keyhash.For[uint64]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range []string{"cells", "maps"} {
+		s := opener(t, 256<<20, vfs.NewMem())(t, 128, flow.KeyGroupRange{End: 128})
+		cells, err := state.NewCells[uint64, struct{}, []byte](s, state.Descriptor{Operator: "o", Name: "cells"})
+		maps, also := state.NewMaps[uint64, int, []byte](s, state.Descriptor{Operator: "o", Name: "maps"})
+		if err != nil || also != nil {
+			t.Fatal(err, also)
+		}
+		for k := range uint64(entries) {
+			if kind == "cells" {
+				cells.Put(hash(k), k, struct{}{}, make([]byte, size))
+			} else {
+				maps.Put(hash(k), k, 0, make([]byte, size))
+			}
+			s.Step()
+		}
+		if got := cells.Resident().Bytes() + maps.Resident().Bytes(); got < entries*size || got > 2*entries*size {
+			t.Errorf("%s: %d bytes, want about %d", kind, got, entries*size)
+		}
+	}
 }

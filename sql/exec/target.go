@@ -24,6 +24,36 @@ func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T
 	}
 }
 
+// Routed has rows that are not taken back come to the task of a target which has all with the same values in some columns. Two tasks that write a key in one epoch
+// would each keep their row, or wait for each other.
+func Routed(columns []table.Column, key []int, to Target) Target {
+	return func(b *build, rows []graph.Edge) error {
+		packed, err := b.packBy(rows, columns, key)
+		if err != nil {
+			return err
+		}
+		return to(b, b.add(&graph.Operator{Name: "unpack", Kind: "unpack", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: packed}},
+			Impl: &operator.Impl{New: func() operator.Operator { return &unpacker{build: newBuilder(typesOf(columns))} }}}, chunks))
+	}
+}
+
+// unpacker makes a chunk of each batch of rows.
+type unpacker struct {
+	step[table.Chunk]
+	build *builder
+}
+
+func (u *unpacker) Inlet(flow.Port) any { return u }
+
+func (u *unpacker) Receive(b *flow.Batch[Packed]) error {
+	u.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	for _, p := range b.Values {
+		u.build.read(p.Row, 0, len(u.build.types))
+		u.build.rows++
+	}
+	return u.send(u.build.take())
+}
+
 // records adds the operator that fills a record for each row. Its event time is in a column, unless that is -1.
 func records[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) ([]graph.Edge, *graph.Operator) {
 	made, o, _ := inChain(b, "records", "", rows, func() (*recorder[T], error) { return &recorder[T]{fill: fill, time: time}, nil }) // which can't fail

@@ -106,6 +106,12 @@ func TestLakesWritten(t *testing.T) {
 	counts := fmt.Sprintf(`CREATE TABLE t (day date PRIMARY KEY, n bigint) WITH (connector = 'iceberg', path = '%s/counts', 'partition-by' = 'month(day)'); `, dir)
 	gives(t, counts+"INSERT INTO t VALUES ('2026-01-01', 1), ('2026-02-01', 2); INSERT INTO t VALUES ('2026-02-01', 3); SELECT * FROM t ORDER BY 1", "2026-01-01|1", "2026-02-01|3")
 	s := withServers()
+	s.Parallelism = 2 // Both read rows of the same key.
+	if _, err := ask(t, counts+"CREATE TABLE few (n int); "+strings.Repeat("INSERT INTO few VALUES (1); ", 8)+"INSERT INTO t SELECT DATE '2026-03-01', n FROM few", s); err != nil {
+		t.Fatal(err)
+	}
+	gives(t, counts+"SELECT n FROM t WHERE day = '2026-03-01'", "1")
+	s = withServers()
 	s.testing.endless = true
 	if _, err := ask(t, counts+"INSERT INTO t SELECT DATE '2026-01-01', count(*) FROM 'testdata/people.csv'", s); err != nil {
 		t.Fatal(err)

@@ -165,8 +165,11 @@ func (n *Session) target(s *parse.Insert, t *parse.CreateTable, steps plan.Node,
 	}
 	if driver.Into != nil {
 		to, err := byColumns(driver, d, columns)
-		if err == nil && changes {
+		switch {
+		case changes:
 			to = exec.Keyed(columns, key, to)
+		case key != nil:
+			to = exec.Routed(columns, key, to)
 		}
 		return to, placed(t, err)
 	}

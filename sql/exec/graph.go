@@ -59,7 +59,7 @@ func BuildStreams(name string, n plan.Node, s *plan.Streams, to Target) (*graph.
 }
 
 func newBuild(g *graph.Graph, s *plan.Streams) *build {
-	return &build{g: g, streams: s, times: map[*plan.Scan]*timing{}}
+	return &build{g: g, streams: s, times: map[*plan.Scan]*timing{}, groups: map[alike][]graph.Edge{}}
 }
 
 func (b *build) all(n plan.Node, to Target) (*graph.Graph, error) {
@@ -86,6 +86,8 @@ type build struct {
 	// Of tables that are read once for several steps: the columns, and the source.
 	shared  map[string][]string
 	sources map[string][]graph.Edge
+	// groups are those of streams, which are made once where a query of WITH or a view is named twice.
+	groups map[alike][]graph.Edge
 	// See BuildBrief.
 	brief, small bool
 	// whole says that there is a stream. Where such a job is stopped the streams end, and tables are read on to their ends: what was read of the streams is joined with
@@ -285,7 +287,17 @@ func (b *build) source(src operator.Source[table.Chunk], t *timing, name string,
 		}}, name), chunks)
 }
 
+// alike is what steps have in common that are made of one piece of text, and do the same.
+type alike struct {
+	at   parse.Place
+	name string
+}
+
 func (b *build) group(n *plan.Group) ([]graph.Edge, error) {
+	same := alike{n.Place, b.streams.Name(n)}
+	if made := b.groups[same]; made != nil {
+		return slices.Clone(made), nil
+	}
 	in, err := b.node(n.Input)
 	if err != nil {
 		return nil, err
@@ -298,7 +310,9 @@ func (b *build) group(n *plan.Group) ([]graph.Edge, error) {
 		keys += k.Expr.String()
 	}
 	if b.streams.Of(n.Input).Endless {
-		return b.running(n, in, keys)
+		made, err := b.running(n, in, keys)
+		b.groups[same] = slices.Clone(made)
+		return made, err
 	}
 	if b.tallies(n) {
 		return b.tally(n, in, keys)
@@ -307,20 +321,15 @@ func (b *build) group(n *plan.Group) ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	byGroup(o, combined)
+	o.Outputs[0] = graph.Output{Type: groupedType, Impl: operator.EdgeOf[Grouped]()}
+	combined[0].Exchange = graph.Exchange{Kind: graph.Hash, Key: "string", Impl: hashOf(func(g *Grouped) string { return g.Key })}
 	g := &graph.Operator{Name: "group", Kind: "group", Inputs: []graph.Input{{Name: "in", Type: groupedType, Edges: combined}},
-		States: []graph.State{{Name: "groups", Kind: "value", Key: "string", Value: "exec.group"}, {Name: "once", Kind: "value", Key: "string", Value: "bool"}},
+		States: []graph.State{{Name: "groups", Kind: "value", Key: "string", Value: "exec.group"}, {Name: "once", Kind: "value", Key: "string", Value: "uint64"}},
 		Impl:   &operator.Impl{New: func() operator.Operator { return newGrouper(n) }}}
 	if len(n.Keys) == 0 {
 		g.Parallelism = 1 // there is one group
 	}
 	return b.add(b.named(g, b.streams.Name(n)), chunks), nil
-}
-
-// byGroup sends what a combiner makes to the tasks of its groups.
-func byGroup(o *graph.Operator, combined []graph.Edge) {
-	o.Outputs[0] = graph.Output{Type: groupedType, Impl: operator.EdgeOf[Grouped]()}
-	combined[0].Exchange = graph.Exchange{Kind: graph.Hash, Key: "string", Impl: hashOf(func(g *Grouped) string { return g.Key })}
 }
 
 func (b *build) join(n *plan.Join) ([]graph.Edge, error) {

@@ -77,17 +77,49 @@ func appendValue(b []byte, t table.Type, v *table.Vector, i int) []byte {
 		s := v.Intervals[i]
 		return binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, int64(s.Months)), int64(s.Days)), s.Micros)
 	}
-	return append(binary.AppendUvarint(b, uint64(len(v.Texts[i]))), v.Texts[i]...)
+	return appendText(b, v.Texts[i])
+}
+
+// appendText appends a text behind its length.
+func appendText(b []byte, s string) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// cutText reads what appendText has written, and what is left behind it.
+func cutText(s string) (text, rest string) {
+	n := uvarint(&s)
+	return s[:n], s[n:]
+}
+
+func varint(s *string) int64 {
+	u := uvarint(s)
+	return int64(u>>1) ^ -int64(u&1)
+}
+
+// cutFloat reads the 8 bytes of a float.
+func cutFloat(s string) (f float64, rest string) {
+	return math.Float64frombits(binary.LittleEndian.Uint64([]byte(s[:8]))), s[8:]
+}
+
+// cutNumber reads what appendNumber has written.
+func cutNumber(s string) (n table.Number, rest string) {
+	n = table.Number{High: varint(&s), Low: uint64(varint(&s)), Scale: int32(uvarint(&s))}
+	return n, s
 }
 
 // appendRow appends the values of a row: a mark for each, which tells NULL, and the value.
 func appendRow(b []byte, types []table.Type, columns []*table.Vector, i int) []byte {
 	for j, v := range columns {
-		if v.Null(i) {
+		switch s := types[j].Kind.Store(); {
+		case v.Null(i):
 			b = append(b, 0)
-			continue
+		case s == table.InIntegers:
+			b = binary.AppendVarint(append(b, 1), v.Integers[i])
+		case s == table.InTexts:
+			b = appendText(append(b, 1), v.Texts[i])
+		default:
+			b = appendValue(append(b, 1), types[j], v, i)
 		}
-		b = appendValue(append(b, 1), types[j], v, i)
 	}
 	return b
 }
@@ -191,14 +223,19 @@ func (b *builder) read(packed string, at, columns int) (rest string) {
 			*v = table.NewVector(s, b.expect)
 			empty(v)
 		}
-		i := v.Grow(s)
 		null := packed[0] == 0
-		packed = packed[1:]
-		if null {
+		switch packed = packed[1:]; {
+		case null:
+			i := v.Grow(s)
 			v.SetNull(i, i+1)
-			continue
+		case s == table.InIntegers:
+			v.Integers = append(v.Integers, varint(&packed))
+		case s == table.InTexts:
+			n := uvarint(&packed)
+			v.Texts, packed = append(v.Texts, packed[:n]), packed[n:]
+		default:
+			packed = readValue(packed, s, v, v.Grow(s))
 		}
-		packed = readValue(packed, s, v, i)
 	}
 	return packed
 }
@@ -212,28 +249,19 @@ func (b *builder) nulls(at, columns int) {
 }
 
 func readValue(packed string, s table.Store, v *table.Vector, i int) string {
-	varint := func() int64 {
-		u := uvarint(&packed)
-		return int64(u>>1) ^ -int64(u&1)
-	}
 	switch s {
 	case table.InBools:
 		v.Bools[i], packed = packed[0] == 1, packed[1:]
 	case table.InIntegers:
-		v.Integers[i] = varint()
+		v.Integers[i] = varint(&packed)
 	case table.InFloats:
-		bits := uint64(0)
-		for k := range 8 {
-			bits |= uint64(packed[k]) << (8 * k)
-		}
-		v.Floats[i], packed = math.Float64frombits(bits), packed[8:]
+		v.Floats[i], packed = cutFloat(packed)
 	case table.InNumbers:
-		v.Numbers[i] = table.Number{High: varint(), Low: uint64(varint()), Scale: int32(uvarint(&packed))}
+		v.Numbers[i], packed = cutNumber(packed)
 	case table.InIntervals:
-		v.Intervals[i] = table.Span{Months: int32(varint()), Days: int32(varint()), Micros: varint()}
+		v.Intervals[i] = table.Span{Months: int32(varint(&packed)), Days: int32(varint(&packed)), Micros: varint(&packed)}
 	default:
-		n := uvarint(&packed)
-		v.Texts[i], packed = packed[:n], packed[n:]
+		v.Texts[i], packed = cutText(packed)
 	}
 	return packed
 }

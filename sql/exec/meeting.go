@@ -4,7 +4,6 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/plan"
-	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/table"
 )
 
@@ -24,8 +23,9 @@ type meeting struct {
 	is     program  // what partners must meet besides, nil: nothing. There is a side with an end then
 	tried  *builder // pairs
 
-	rows    [2]*state.Maps[string, string, int64] // how often there is a row, by key and row
-	waiting lists                                 // for the side with an end
+	listed  [2]bool // see sideRows
+	rows    [2]sideRows
+	waiting lists // for the side with an end
 	hashes  []flow.Hash
 	buf     []byte
 	ended   bool // the side that has an end
@@ -53,12 +53,11 @@ func (m *meeting) Open(ctx *operator.Context) (err error) {
 	if err := m.step.Open(ctx); err != nil {
 		return err
 	}
-	at := func(name string) state.Descriptor { return state.Descriptor{Operator: ctx.Operator, Name: name} }
-	for side, name := range []string{"left rows", "right rows"} {
+	for side := range m.rows {
 		if m.way.Awaited == 1-side {
 			continue
 		}
-		if m.rows[side], err = state.NewMaps[string, string, int64](ctx.State, at(name)); err != nil {
+		if err := m.rows[side].open(ctx, side, m.listed[side]); err != nil {
 			return err
 		}
 	}
@@ -95,7 +94,7 @@ func (m *meeting) take(side int, h flow.Hash, key, marked string) error {
 	row, n := signed(marked)
 	switch {
 	case m.way.Awaited == side:
-		m.put(side, h, key, row, n)
+		m.rows[side].put(h, key, row, n)
 		return nil
 	case m.way.Awaited >= 0 && !m.ended:
 		m.waiting.Append(h, key, marked)
@@ -111,12 +110,12 @@ func (m *meeting) take(side int, h flow.Hash, key, marked string) error {
 		m.timers.Add(h, key, struct{}{}, at)
 	}
 	if m.kind == plan.Inner { // Nothing depends on whether there is a partner at all.
-		m.put(side, h, key, row, n)
+		m.rows[side].put(h, key, row, n)
 		return m.pairs(side, h, key, row, n)
 	}
-	before := m.has(side, h, key)
-	m.put(side, h, key, row, n)
-	after := m.has(side, h, key)
+	before := m.rows[side].has(h, key)
+	m.rows[side].put(h, key, row, n)
+	after := m.rows[side].has(h, key)
 	if !before && after { // the other side has a partner
 		if err := m.met(1-side, h, key, true); err != nil {
 			return err
@@ -131,20 +130,6 @@ func (m *meeting) take(side int, h flow.Hash, key, marked string) error {
 	return nil
 }
 
-func (m *meeting) put(side int, h flow.Hash, key, row string, n int64) {
-	before, _ := m.rows[side].Get(h, key, row)
-	if before+n == 0 {
-		m.rows[side].Delete(h, key, row)
-		return
-	}
-	m.rows[side].Put(h, key, row, before+n)
-}
-
-func (m *meeting) has(side int, h flow.Hash, key string) (some bool) {
-	m.rows[side].Each(h, key, func(string, int64) bool { some = true; return false })
-	return some
-}
-
 // alone reports whether a row of a side is part of the result where it has no partner.
 func (m *meeting) alone(side int) bool { return comesAlone(m.kind, side, false) }
 
@@ -155,7 +140,7 @@ func (m *meeting) pairs(side int, h flow.Hash, key, row string, n int64) (err er
 		return nil // only the first partner and the last one matter
 	}
 	found := false
-	m.rows[1-side].Each(h, key, func(other string, times int64) bool {
+	m.rows[1-side].each(h, key, func(other string, times int64) bool {
 		if m.is != nil {
 			var is bool
 			if is, err = m.meets(side, row, other); err != nil || !is {
@@ -210,7 +195,7 @@ func (m *meeting) met(side int, h flow.Hash, key string, is bool) error {
 
 // each sends the rows of a side without partners.
 func (m *meeting) each(side int, h flow.Hash, key string, sign int64) (err error) {
-	m.rows[side].Each(h, key, func(row string, times int64) bool {
+	m.rows[side].each(h, key, func(row string, times int64) bool {
 		pair := [2]string{}
 		pair[side] = row
 		err = m.pair(pair, sign*times)
@@ -259,14 +244,14 @@ func (m *meeting) Watermark(t flow.Time) (flow.Time, error) {
 			return t, m.send(m.build.take())
 		}
 		for side := range m.rows {
-			if m.alone(side) && !m.has(1-side, h, key) {
+			if m.alone(side) && !m.rows[1-side].has(h, key) {
 				if err := m.each(side, h, key, 1); err != nil {
 					return t, err
 				}
 			}
 		}
-		m.rows[0].Clear(h, key)
-		m.rows[1].Clear(h, key)
+		m.rows[0].forget(h, key)
+		m.rows[1].forget(h, key)
 	}
 }
 

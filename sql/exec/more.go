@@ -32,6 +32,13 @@ func (b *build) more(n plan.Node) (out []graph.Edge, err error) {
 		}
 		out, _, err = inChain(b, "each", "", in, func() (*eacher, error) { return newEacher(n) })
 		return out, err
+	case *plan.Leaders:
+		in, err := b.node(n.Input)
+		if err != nil {
+			return nil, err
+		}
+		out, _, err = inChain(b, "leaders", n.Value.String(), in, func() (*leaders, error) { return newLeaders(n) })
+		return out, err
 	case *plan.Temporal:
 		return b.temporal(n)
 	case *plan.Over:

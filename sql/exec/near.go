@@ -102,11 +102,11 @@ func (n *near) take(side int, h flow.Hash, key, row string) error {
 		return n.lone(side, row, 1)
 	}
 	kept := n.timed(at, row)
-	times, _ := n.rows[side].Get(h, key, kept)
+	times, _ := n.rows[side].counted.Get(h, key, kept)
 	if times = max(times, -times) + 1; found && n.alone(side) {
 		times = -times
 	}
-	n.rows[side].Put(h, key, kept, times)
+	n.rows[side].counted.Put(h, key, kept, times)
 	if !n.alone(side) && n.grain > 0 && over < flow.MaxTime-n.grain {
 		over += n.grain - 1 - (over%n.grain+n.grain-1)%n.grain
 	}
@@ -118,7 +118,7 @@ func (n *near) take(side int, h flow.Hash, key, row string) error {
 func (n *near) partners(side int, h flow.Hash, key, row string, at flow.Time) (found bool, err error) {
 	other := 1 - side
 	n.met, n.times = n.met[:0], n.times[:0]
-	n.rows[other].Each(h, key, func(kept string, times int64) bool {
+	n.rows[other].counted.Each(h, key, func(kept string, times int64) bool {
 		behind := int64(at - timeOf(kept))
 		if side == 1 {
 			behind = -behind
@@ -154,10 +154,10 @@ func (n *near) partners(side int, h flow.Hash, key, row string, at flow.Time) (f
 	}
 	for i, kept := range n.met {
 		if !n.once() {
-			n.rows[other].Put(h, key, kept, -n.times[i])
+			n.rows[other].counted.Put(h, key, kept, -n.times[i])
 			continue
 		}
-		n.rows[other].Delete(h, key, kept)
+		n.rows[other].counted.Delete(h, key, kept)
 		if n.kind == plan.Semi {
 			if err := n.pair([2]string{kept[8:], ""}, n.times[i]); err != nil {
 				return found, err
@@ -213,7 +213,7 @@ func (n *near) Watermark(t flow.Time) (flow.Time, error) {
 
 func (n *near) forget(side int, h flow.Hash, key string) (err error) {
 	n.met = n.met[:0]
-	n.rows[side].Each(h, key, func(kept string, times int64) bool {
+	n.rows[side].counted.Each(h, key, func(kept string, times int64) bool {
 		if n.over(side, timeOf(kept)) > n.now {
 			return true
 		}
@@ -224,7 +224,7 @@ func (n *near) forget(side int, h flow.Hash, key string) (err error) {
 		return err == nil
 	})
 	for _, kept := range n.met {
-		n.rows[side].Delete(h, key, kept)
+		n.rows[side].counted.Delete(h, key, kept)
 	}
 	return err
 }

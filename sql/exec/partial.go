@@ -2,6 +2,7 @@ package exec
 
 import (
 	"cmp"
+	"encoding/binary"
 	"math"
 	"math/bits"
 	"strings"
@@ -20,6 +21,63 @@ type Partial struct {
 	Text   string
 	// Values are those that count once, packed, and were not counted yet.
 	Values []string
+}
+
+// The bits that tell which fields of a packed partial are not zero. Its rows are counted above them.
+const (
+	hasNumber = 1 << iota
+	hasFloat
+	hasText
+	hasValues
+	fieldBits = iota
+)
+
+// append packs a partial.
+func (p *Partial) append(b []byte) []byte {
+	float := math.Float64bits(p.Float)
+	has := hasNumber*bit(p.Number != table.Number{}) | hasFloat*bit(float != 0) | hasText*bit(p.Text != "") | hasValues*bit(len(p.Values) > 0)
+	if b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has)); has&hasNumber != 0 {
+		b = appendNumber(b, p.Number)
+	}
+	if has&hasFloat != 0 {
+		b = binary.LittleEndian.AppendUint64(b, float)
+	}
+	if has&hasText != 0 {
+		b = appendText(b, p.Text)
+	}
+	if has&hasValues != 0 {
+		b = binary.AppendUvarint(b, uint64(len(p.Values)))
+		for _, v := range p.Values {
+			b = appendText(b, v)
+		}
+	}
+	return b
+}
+
+// read reads what append has written, and returns what is left behind it. Texts are parts of s, and the memory of Values is used again.
+func (p *Partial) read(s string) string {
+	has := varint(&s)
+	p.Rows, p.Number, p.Float = has>>fieldBits, table.Number{}, 0
+	if p.Text != "" || len(p.Values) > 0 {
+		clear(p.Values)
+		p.Text, p.Values = "", p.Values[:0]
+	}
+	if has&hasNumber != 0 {
+		p.Number, s = cutNumber(s)
+	}
+	if has&hasFloat != 0 {
+		p.Float, s = cutFloat(s)
+	}
+	if has&hasText != 0 {
+		p.Text, s = cutText(s)
+	}
+	if has&hasValues != 0 {
+		p.Values = sized(p.Values, int(uvarint(&s)))
+		for i := range p.Values {
+			p.Values[i], s = cutText(s)
+		}
+	}
+	return s
 }
 
 // aggregate adds rows to partials.

@@ -49,7 +49,7 @@ func TestLateAfterRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		row := func() {
-			b := &flow.Batch[Grouped]{Values: []Grouped{{Key: string(binary.AppendVarint([]byte{1}, 100)), Parts: []Partial{{Rows: 1}}}}}
+			b := &flow.Batch[Packed]{Values: []Packed{{Key: string(binary.AppendVarint([]byte{1}, 100)), Row: string((&Partial{Rows: 1}).append(appendText(nil, "")))}}}
 			if err := o.Receive(b); err != nil {
 				t.Fatal(err)
 			}
@@ -146,7 +146,7 @@ func TestNearForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := func(side int) (rows int) {
-		n.rows[side].EachKey(func(h flow.Hash, k string) bool { rows += n.rows[side].Len(h, k); return true })
+		n.rows[side].counted.EachKey(func(h flow.Hash, k string) bool { rows += n.rows[side].counted.Len(h, k); return true })
 		return rows
 	}
 	for i := range int64(10_000) {

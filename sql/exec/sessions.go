@@ -1,8 +1,6 @@
 package exec
 
 import (
-	"strings"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -27,8 +25,8 @@ type sessions struct {
 
 // session is some rows of a partition.
 type session struct {
-	First, Last int64 // times of rows
-	Rows        []string
+	First, Last int64  // times of rows
+	Rows        []byte // packed, one behind the other
 }
 
 func (b *build) sessions(n *plan.Sessions) ([]graph.Edge, error) {
@@ -59,27 +57,24 @@ func (s *sessions) Inlet(flow.Port) any { return s }
 func (s *sessions) Receive(b *flow.Batch[Packed]) error {
 	s.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	s.hashes = s.hashes[:0]
-	all := newBuilder(s.types)
-	for _, p := range b.Values {
-		all.read(p.Row, 0, len(s.types)) // none is taken back: the plan refuses that
-		all.rows++
-	}
-	c := all.take()
-	times := &c.Columns[s.of.Column]
 	for i, h := range operator.HashesOf(b, s.hash, s.hashes) {
-		if times.Null(i) {
+		p := &b.Values[i] // None is taken back: the plan refuses that.
+		at, ok := integerIn(p.Row, s.types, s.of.Column)
+		if !ok {
 			return parse.Errorf(s.of.Place, "", "the time of a row is NULL, which is in no session").Instead("leave such rows out: TABLE (SELECT … WHERE … IS NOT NULL)")
 		}
-		s.add(h, b.Values[i].Key, b.Values[i].Row, times.Integers[i])
+		s.add(h, p.Key, p.Row, at)
 	}
-	return s.send(s.build.take())
+	return nil
 }
 
-// add puts a row into its session, which may join two that there were.
+// ends is the last moment of a session.
+func (s *sessions) ends(one *session) flow.Time { return flow.Time(one.Last + s.of.Gap - 1) }
+
+// add puts a row into its session, which may join two that there were. Each session has a timer at its end or before it.
 func (s *sessions) add(h flow.Hash, key, row string, at int64) {
 	open, _ := s.open.Ref(h, key, struct{}{})
-	one := session{First: at, Last: at, Rows: []string{strings.Clone(row)}}
-	rest := (*open)[:0]
+	one, rest := session{First: at, Last: at}, (*open)[:0]
 	for _, other := range *open {
 		if at-s.of.Gap >= other.Last || at+s.of.Gap <= other.First {
 			rest = append(rest, other)
@@ -90,23 +85,24 @@ func (s *sessions) add(h flow.Hash, key, row string, at int64) {
 		}
 		one.First, one.Last, one.Rows = min(one.First, other.First), max(one.Last, other.Last), append(one.Rows, other.Rows...)
 	}
-	ends := flow.Time(one.Last + s.of.Gap - 1)
-	if ends <= s.now {
-		s.Metrics.Late.Add(1)
-		if *open = rest; len(rest) == 0 {
-			s.open.Delete(h, key, struct{}{})
+	if one.Rows == nil {
+		if s.ends(&one) <= s.now {
+			if s.Metrics.Late.Add(1); len(rest) == 0 {
+				s.open.Delete(h, key, struct{}{})
+			}
+			return
 		}
-		return
+		s.timers.Add(h, key, struct{}{}, s.ends(&one))
 	}
+	one.Rows = append(one.Rows, row...)
 	*open = append(rest, one)
-	s.timers.Add(h, key, struct{}{}, ends)
 }
 
 // Watermark sends the sessions that have ended.
 func (s *sessions) Watermark(t flow.Time) (flow.Time, error) {
 	s.now = max(s.now, t)
 	for {
-		h, key, _, at, due := s.timers.Pop(t)
+		h, key, _, _, due := s.timers.Pop(t)
 		if !due {
 			return t, s.send(s.build.take())
 		}
@@ -116,7 +112,7 @@ func (s *sessions) Watermark(t flow.Time) (flow.Time, error) {
 		}
 		var rest []session
 		for _, one := range *open {
-			if flow.Time(one.Last+s.of.Gap-1) > at {
+			if s.ends(&one) > t {
 				rest = append(rest, one)
 			} else if err := s.end(&one); err != nil {
 				return t, err
@@ -124,17 +120,20 @@ func (s *sessions) Watermark(t flow.Time) (flow.Time, error) {
 		}
 		if len(rest) == 0 {
 			s.open.Delete(h, key, struct{}{})
-		} else {
-			s.open.Put(h, key, struct{}{}, rest)
+			continue
+		}
+		s.open.Put(h, key, struct{}{}, rest)
+		for i := range rest {
+			s.timers.Add(h, key, struct{}{}, s.ends(&rest[i]))
 		}
 	}
 }
 
 func (s *sessions) end(one *session) error {
 	width := len(s.types)
-	for _, row := range one.Rows {
-		s.build.read(row, 0, width)
-		for i, at := range []int64{one.First, one.Last + s.of.Gap, one.Last + s.of.Gap - 1000} {
+	for rows := string(one.Rows); rows != ""; {
+		rows = s.build.read(rows, 0, width)
+		for i, at := range [...]int64{one.First, one.Last + s.of.Gap, one.Last + s.of.Gap - 1000} {
 			v := &s.build.columns[width+i]
 			v.Integers = append(v.Integers, at)
 		}

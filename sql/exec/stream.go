@@ -77,9 +77,9 @@ func (b *build) running(n *plan.Group, in []graph.Edge, keys string) ([]graph.Ed
 	if err != nil {
 		return nil, err
 	}
-	byGroup(o, combined)
+	byPacked(o, combined)
 	columns := n.Columns()
-	g := &graph.Operator{Name: "group", Kind: "group", Inputs: []graph.Input{{Name: "in", Type: groupedType, Edges: combined}},
+	g := &graph.Operator{Name: "group", Kind: "group", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: combined}},
 		States: []graph.State{{Name: "running", Kind: "value", Key: "string", Value: "exec.runningGroup"}},
 		Impl:   &operator.Impl{New: func() operator.Operator { return newRunningGrouper(r, columns) }}}
 	if slices.Contains(r.kept, true) {
@@ -111,9 +111,10 @@ func (b *build) meeting(n *plan.Join, o *graph.Operator) {
 		o.Impl = &operator.Impl{New: func() operator.Operator { return newNear(n, way) }}
 		return
 	}
-	for side, name := range []string{"left rows", "right rows"} {
+	listed := [2]bool{b.listed(n.Left, way), n.Kind != plan.Semi && n.Kind != plan.Anti && b.listed(n.Right, way)}
+	for side := range listed {
 		if way.Awaited != 1-side {
-			o.States = append(o.States, counted(name))
+			o.States = append(o.States, sideStates(side, listed[side])...)
 		}
 	}
 	if way.Awaited >= 0 {
@@ -121,5 +122,16 @@ func (b *build) meeting(n *plan.Join, o *graph.Operator) {
 	} else if len(way.Closings) > 0 {
 		o.States = append(o.States, ends)
 	}
-	o.Impl = &operator.Impl{New: func() operator.Operator { return newMeeting(n, way) }}
+	o.Impl = &operator.Impl{New: func() operator.Operator {
+		m := newMeeting(n, way)
+		m.listed = listed
+		return m
+	}}
+}
+
+// listed reports whether the rows of a side are kept without looking for equal ones: where none is taken back, and they end, are forgotten, or differ by a time.
+func (b *build) listed(side plan.Node, way plan.Meeting) bool {
+	timed := slices.ContainsFunc(side.Columns(), func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant })
+	s := b.streams.Of(side)
+	return !s.Changes && (!s.Endless || len(way.Closings) > 0 || timed)
 }

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"encoding/binary"
-	"math"
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
@@ -29,7 +28,7 @@ func (b *build) tallies(n *plan.Group) bool {
 func (b *build) tally(n *plan.Group, in []graph.Edge, keys string) ([]graph.Edge, error) {
 	packed, o, err := inChain(b, "combine", keys, in, func() (*tallier, error) {
 		c, err := newCombiner(n)
-		return &tallier{combiner: c}, err
+		return &tallier{packing: packing{combiner: c}}, err
 	})
 	if err != nil {
 		return nil, err
@@ -41,23 +40,14 @@ func (b *build) tally(n *plan.Group, in []graph.Edge, keys string) ([]graph.Edge
 
 // tallier makes less of rows before they are sent to the task of their group, as long as that pays.
 type tallier struct {
-	step[Packed]
-	combiner *combiner
-	rows     int // since groups were sent
-	alone    int // how many rows are sent without being combined
-	batch    flow.Batch[Packed]
-	buf      []byte
-	ends     []int
-	one      Partial // of the row in hand
+	packing
+	rows  int     // since groups were sent
+	alone int     // how many rows are sent without being combined
+	one   Partial // of the row in hand
 }
 
 // aloneFor is how many rows are sent one by one before it is tried again whether they make groups.
 const aloneFor = 1 << 22
-
-func (t *tallier) Open(ctx *operator.Context) error {
-	t.combiner.Context = ctx
-	return t.step.Open(ctx)
-}
 
 func (t *tallier) Inlet(flow.Port) any { return t }
 
@@ -88,31 +78,11 @@ func (t *tallier) Barrier(flow.Barrier) ([]byte, error) { return nil, t.flush() 
 
 // flush sends what is known of all groups.
 func (t *tallier) flush() error {
-	groups, c := t.combiner.groups, t.combiner
-	if len(groups) > t.rows/2 {
+	if len(t.combiner.groups) > t.rows/2 {
 		t.alone = aloneFor
 	}
 	t.rows = 0
-	defer c.forget()
-	for i := range groups {
-		g := &groups[i]
-		t.key(g.Key, g.Shown)
-		for j, a := range c.aggregates {
-			t.buf = a.appendPartial(t.buf, &g.Parts[j])
-		}
-		if t.ends = append(t.ends, len(t.buf)); len(t.ends) >= 2*rowsPerChunk {
-			if err := t.send(); err != nil {
-				return err
-			}
-		}
-	}
-	return t.send()
-}
-
-func (t *tallier) key(key, shown string) {
-	t.buf = append(t.buf, key...)
-	t.ends = append(t.ends, len(t.buf))
-	t.buf = append(binary.AppendUvarint(t.buf, uint64(len(shown))), shown...)
+	return t.packing.flush()
 }
 
 // each sends each row as a group of its own.
@@ -170,7 +140,7 @@ func (t *tallier) each(chunk *table.Chunk) error {
 					}
 				}
 			}
-			t.buf = a.appendPartial(t.buf, p)
+			t.buf = p.append(t.buf)
 		}
 		t.ends = append(t.ends, len(t.buf))
 		return nil
@@ -179,59 +149,6 @@ func (t *tallier) each(chunk *table.Chunk) error {
 		return err
 	}
 	return t.send()
-}
-
-// send sends what is packed. All records share one piece of memory.
-func (t *tallier) send() error {
-	memory, from := string(t.buf), 0
-	t.batch.Values = t.batch.Values[:0]
-	for i := 0; i < len(t.ends); i += 2 {
-		t.batch.Values = append(t.batch.Values, Packed{Key: memory[from:t.ends[i]], Row: memory[t.ends[i]:t.ends[i+1]]})
-		from = t.ends[i+1]
-	}
-	t.buf, t.ends = t.buf[:0], t.ends[:0]
-	if len(t.batch.Values) == 0 {
-		return nil
-	}
-	return t.out.Send(&t.batch)
-}
-
-// appendPartial packs what is known of a group.
-func (a *aggregate) appendPartial(b []byte, p *Partial) []byte {
-	b = binary.AppendUvarint(b, uint64(p.Rows))
-	switch {
-	case p.Rows == 0 || a.Name == "count":
-	case a.store == table.InFloats:
-		b = binary.LittleEndian.AppendUint64(b, math.Float64bits(p.Float))
-	case a.store == table.InTexts:
-		b = append(binary.AppendUvarint(b, uint64(len(p.Text))), p.Text...)
-	default:
-		b = appendNumber(b, p.Number)
-	}
-	return b
-}
-
-// readPartial reads what appendPartial has written, and what is left behind it.
-func (a *aggregate) readPartial(s string, p *Partial) string {
-	*p = Partial{Rows: int64(uvarint(&s))}
-	if p.Rows == 0 || a.Name == "count" {
-		return s
-	}
-	switch a.store {
-	case table.InFloats:
-		bits := uint64(0)
-		for k := range 8 {
-			bits |= uint64(s[k]) << (8 * k)
-		}
-		p.Float, s = math.Float64frombits(bits), s[8:]
-	case table.InTexts:
-		n := uvarint(&s)
-		p.Text, s = s[:n], s[n:]
-	default:
-		high, low := uvarint(&s), uvarint(&s)
-		p.Number = table.Number{High: int64(high>>1) ^ -int64(high&1), Low: uint64(int64(low>>1) ^ -int64(low&1)), Scale: int32(uvarint(&s))}
-	}
-	return s
 }
 
 // flat is a Partial without pointers.
@@ -283,14 +200,12 @@ func (t *tally) Receive(b *flow.Batch[Packed]) error {
 			t.fetch(hashes[i:min(i+ahead, len(hashes))])
 		}
 		in := &b.Values[i]
-		row := in.Row
-		size := uvarint(&row)
-		shown, row := row[:size], row[size:]
+		shown, row := cutText(in.Row)
 		id := t.find(mixed(h), in.Key, shown)
 		at := int(id%groupsPerBlock) * n
 		for j, a := range t.aggregates {
 			p, more := &t.sum, &t.more
-			if row = a.readPartial(row, more); more.Rows == 0 {
+			if row = more.read(row); more.Rows == 0 {
 				continue
 			}
 			f := &t.parts[id/groupsPerBlock][at+j]
@@ -402,8 +317,7 @@ func (t *tally) add(key, shown string) {
 	}
 	b := &t.blocks[len(t.blocks)-1]
 	t.places = append(t.places, uint64(len(t.blocks)-1)<<32|uint64(len(*b)))
-	*b = append(binary.AppendUvarint(*b, uint64(len(key))), key...)
-	*b = append(binary.AppendUvarint(*b, uint64(len(shown))), shown...)
+	*b = appendText(appendText(*b, key), shown)
 	if (len(t.places)-1)%groupsPerBlock == 0 {
 		n := groupsPerBlock * len(t.aggregates)
 		t.parts = append(t.parts, make([]flat, n))
@@ -418,12 +332,9 @@ func (t *tally) add(key, shown string) {
 // key is that of a group, and how it is shown. What was written to a block does not change any more.
 func (t *tally) key(id int) (key, shown string) {
 	place := t.places[id]
-	b := t.blocks[place>>32][uint32(place):]
-	s := unsafe.String(unsafe.SliceData(b), len(b))
-	n := uvarint(&s)
-	key, s = s[:n], s[n:]
-	n = uvarint(&s)
-	return key, s[:n]
+	key, rest := cutText(lent(t.blocks[place>>32][uint32(place):]))
+	shown, _ = cutText(rest)
+	return key, shown
 }
 
 // EndInput sends the groups: each is complete.

@@ -79,7 +79,7 @@ func (in *temporalInlet) Receive(b *flow.Batch[Packed]) error {
 		case in.side == 0 && flow.Time(at).Plus(t.late) <= t.now:
 			t.Metrics.Late.Add(1)
 		default:
-			t.put(in.side, h, key, t.timed(flow.Time(at), row), 1)
+			t.rows[in.side].put(h, key, t.timed(flow.Time(at), row), 1)
 			t.timers.Add(h, key, struct{}{}, flow.Time(at).Plus(t.wait))
 		}
 	}
@@ -100,7 +100,7 @@ func (t *temporal) settle(h flow.Hash, key string) error {
 	rows, versions := t.passed(0, h, key), t.passed(1, h, key)
 	for _, r := range rows {
 		pair := [2]string{r.kept[8:], ""}
-		t.rows[0].Delete(h, key, r.kept)
+		t.rows[0].counted.Delete(h, key, r.kept)
 		if n := sort.Search(len(versions), func(i int) bool { return versions[i].at > r.at }); n > 0 {
 			pair[1] = versions[n-1].kept[8:]
 		} else if !t.alone(0) {
@@ -111,7 +111,7 @@ func (t *temporal) settle(h flow.Hash, key string) error {
 		}
 	}
 	for _, v := range versions[:max(len(versions)-1, 0)] {
-		t.rows[1].Delete(h, key, v.kept)
+		t.rows[1].counted.Delete(h, key, v.kept)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (t *temporal) settle(h flow.Hash, key string) error {
 // passed are the rows of a side that are due, oldest first. Those of one time have the order of their bytes, whenever they have come.
 func (t *temporal) passed(side int, h flow.Hash, key string) []timedRow {
 	all := t.kept[side][:0]
-	t.rows[side].Each(h, key, func(kept string, times int64) bool {
+	t.rows[side].counted.Each(h, key, func(kept string, times int64) bool {
 		if at := timeOf(kept); at.Plus(t.wait) <= t.now {
 			all = append(all, timedRow{at, kept, times})
 		}

@@ -18,7 +18,8 @@ const (
 	day    = 24 * 60 * 60 * second
 )
 
-func floorDiv(n, by int64) int64 { return (n - (n%by+by)%by) / by }
+// floorDiv divides by a positive number, and rounds down.
+func floorDiv(n, by int64) int64 { return n/by + (n%by)>>63 }
 
 var errTime = errors.New("a time is out of range")
 

@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"slices"
+
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/plan"
@@ -11,6 +13,8 @@ import (
 type windows struct {
 	step[table.Chunk]
 	of *plan.Windows
+	// Of the chunk in hand: when the step of each row begins, and for Cumulate its windows.
+	steps, firsts []int64
 }
 
 func (w *windows) Inlet(flow.Port) any { return w }
@@ -19,14 +23,17 @@ func (w *windows) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
 		w.count(c)
-		times := &c.Columns[w.of.Column]
-		for nth := range w.of.Size / w.of.Step {
-			if err := w.nth(c, times, nth); err != nil {
-				return err
-			}
+		times, rows := &c.Columns[w.of.Column], meant(c)
+		if times.Nulls != nil && slices.ContainsFunc(rows, func(row int32) bool { return times.Nulls[row] }) {
+			return parse.Errorf(w.of.Place, "", "the time of a row is NULL, which is in no window").Instead("leave such rows out: TABLE (SELECT … WHERE … IS NOT NULL)")
 		}
-		if w.of.Size%w.of.Step != 0 { // some rows are in one more
-			if err := w.nth(c, times, w.of.Size/w.of.Step); err != nil {
+		w.steps = sized(w.steps, c.Rows)
+		if starts(times.Integers, rows, w.of.Step, w.steps); w.of.Kind == plan.Cumulate {
+			w.firsts = sized(w.firsts, c.Rows)
+			starts(times.Integers, rows, w.of.Size, w.firsts)
+		}
+		for by := int64(0); by < w.of.Size; by += w.of.Step {
+			if err := w.send(w.with(c, by)); err != nil {
 				return err
 			}
 		}
@@ -34,33 +41,40 @@ func (w *windows) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// nth sends the rows with the window that begins as the nth before their time, or for Cumulate ends as the nth behind it.
-func (w *windows) nth(c *table.Chunk, times *table.Vector, nth int64) error {
-	from, to, last := table.NewVector(table.InIntegers, c.Rows), table.NewVector(table.InIntegers, c.Rows), table.NewVector(table.InIntegers, c.Rows)
-	rows := make([]int32, 0, c.Len())
-	err := eachRow(c.Chosen, c.Rows, func(i int) error {
-		if times.Null(i) {
-			return parse.Errorf(w.of.Place, "", "the time of a row is NULL, which is in no window").Instead("leave such rows out: TABLE (SELECT … WHERE … IS NOT NULL)")
+// starts finds for the times of some rows the multiples of a length that are last before them, or equal. As a rule that is the one of the row before.
+func starts(times []int64, rows []int32, length int64, to []int64) {
+	start := int64(0)
+	for _, row := range rows {
+		if at := times[row]; at < start || uint64(at-start) >= uint64(length) {
+			start = floorDiv(at, length) * length
 		}
-		at := times.Integers[i]
-		start := floorDiv(at, w.of.Step)*w.of.Step - nth*w.of.Step
-		end := start + w.of.Size
-		if w.of.Kind == plan.Cumulate {
-			start = floorDiv(at, w.of.Size) * w.of.Size
-			end = floorDiv(at, w.of.Step)*w.of.Step + (nth+1)*w.of.Step
-			if end > start+w.of.Size {
-				return nil
-			}
-		} else if at >= end {
-			return nil
-		}
-		from.Integers[i], to.Integers[i], last.Integers[i] = start, end, end-1000
-		rows = append(rows, int32(i))
-		return nil
-	})
-	if err != nil {
-		return err
+		to[row] = start
 	}
-	columns := make([]table.Vector, 0, len(c.Columns)+3)
-	return w.send(table.Chunk{Rows: c.Rows, Chosen: rows, Gone: c.Gone, Columns: append(append(columns, c.Columns...), from, to, last)})
+}
+
+// with has the rows with the window that begins so long before their step, or for Cumulate ends so long behind it.
+func (w *windows) with(c *table.Chunk, by int64) table.Chunk {
+	n, rows, size := c.Rows, meant(c), w.of.Size
+	all := make([]int64, 3*n)
+	from, to, last := all[:n:n], all[n:2*n:2*n], all[2*n:]
+	out := table.Chunk{Rows: n, Chosen: c.Chosen, Gone: c.Gone,
+		Columns: slices.Concat(c.Columns, []table.Vector{{Integers: from}, {Integers: to}, {Integers: last}})}
+	if w.of.Kind == plan.Cumulate {
+		out.Chosen = make([]int32, 0, len(rows))
+		for _, i := range rows {
+			if end := w.steps[i] + by + w.of.Step; end <= w.firsts[i]+size {
+				from[i], to[i], last[i], out.Chosen = w.firsts[i], end, end-1000, append(out.Chosen, i)
+			}
+		}
+		return out
+	}
+	for _, i := range rows {
+		start := w.steps[i] - by
+		from[i], to[i], last[i] = start, start+size, start+size-1000
+	}
+	if by+w.of.Step > size { // only some rows are in one more
+		times := c.Columns[w.of.Column].Integers
+		out.Chosen = slices.DeleteFunc(append([]int32{}, rows...), func(i int32) bool { return times[i] >= to[i] })
+	}
+	return out
 }

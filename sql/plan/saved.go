@@ -20,7 +20,7 @@ type Saved struct {
 func init() {
 	for name, v := range map[string]any{"scan": &Scan{}, "values": &Values{}, "filter": &Filter{}, "project": &Project{}, "group": &Group{}, "join": &Join{}, "union": &Union{},
 		"sort": &Sort{}, "rank": &Rank{}, "windows": &Windows{}, "sessions": &Sessions{}, "over": &Over{}, "sets": &Sets{}, "each": &Each{}, "temporal": &Temporal{},
-		"watermark": &Watermark{}, "column": &Column{}, "const": &Const{}, "call": &Call{}, "case": &Case{}} {
+		"watermark": &Watermark{}, "leaders": &Leaders{}, "column": &Column{}, "const": &Const{}, "call": &Call{}, "case": &Case{}} {
 		gob.RegisterName("weir."+name, v)
 	}
 }

@@ -99,6 +99,9 @@ func (s *Streams) add(n Node) (Stream, error) {
 }
 
 func (s *Streams) print(n Node) string {
+	if l, ok := n.(*Leaders); ok { // What is kept behind it is as good without it.
+		return s.prints[l.Input]
+	}
 	h := sha256.New()
 	h.Write([]byte(n.describe()))
 	if scan, ok := n.(*Scan); ok {
@@ -137,7 +140,7 @@ func (s *Streams) through(n Node, in []Stream) (out Stream, err error) {
 		}
 		out.done[n.Column] = 0
 		return out, nil
-	case *Filter:
+	case *Filter, *Leaders:
 		return out, nil
 	case *Project:
 		done := map[int]int64{}
@@ -373,9 +376,10 @@ func (s *Streams) join(n *Join, in []Stream) (out Stream, err error) {
 }
 
 // Lasting makes a query over a stream without end one that can be answered: its first rows in an order are those so far, and are taken back when
-// others come before them. Joins of streams forget what event time allows: see [Near]. Without another time that is the clock on the wall, where the query asks for it. Other plans stay as they are.
+// others come before them. Joins of streams forget what event time allows: see [Near] and [Leaders]. Without another time that is the clock on the wall, where the query asks for it. Other plans stay as they are.
 func Lasting(n Node) Node {
 	n = nearby(clocked(n))
+	led(n, nil)
 	s, ok := n.(*Sort)
 	if !ok || len(s.Keys) == 0 || s.Limit < 0 || !lasts(s.Input) {
 		return n

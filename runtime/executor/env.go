@@ -56,6 +56,7 @@ func environment(job api.JobSpec, dir string, agent func(string) (string, bool),
 	}
 	if job.Memory > 0 {
 		vars["GOMEMLIMIT"] = strconv.FormatInt(int64(float64(job.Memory)*heapShare), 10)
+		vars["GOGC"] = "300" // as a job with a limit sets it, but before its packages start: so they don't wait for garbage to be collected
 	}
 	if job.CPUs > 0 {
 		vars["GOMAXPROCS"] = strconv.Itoa(job.CPUs)

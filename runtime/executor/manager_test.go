@@ -492,7 +492,7 @@ func TestEnvironment(t *testing.T) {
 			names = append(names, strings.TrimSpace(v))
 		}
 	}
-	for _, want := range []string{"PASSWORD=hunter2", "GOMEMLIMIT=966367641", "GOMAXPROCS=2", "TZ=UTC", "WEIR_EXECUTOR=1",
+	for _, want := range []string{"PASSWORD=hunter2", "GOMEMLIMIT=966367641", "GOGC=300", "GOMAXPROCS=2", "TZ=UTC", "WEIR_EXECUTOR=1",
 		"PATH=" + os.Getenv("PATH"), "TMPDIR=" + filepath.Join(r.localDir(a.Alloc), "tmp"), DirEnv + "=" + r.localDir(a.Alloc)} {
 		if !slices.Contains(names, want) {
 			t.Errorf("%s is missing in %q", want, names)
@@ -500,7 +500,7 @@ func TestEnvironment(t *testing.T) {
 	}
 	for _, v := range names {
 		k, _, _ := strings.Cut(v, "=")
-		if !slices.Contains([]string{"PASSWORD", "GOMEMLIMIT", "GOMAXPROCS", "TZ", "PATH", "HOME", "LANG", "TMPDIR", api.ExecutorEnv, DirEnv, modeEnv, "GORACE"}, k) {
+		if !slices.Contains([]string{"PASSWORD", "GOMEMLIMIT", "GOGC", "GOMAXPROCS", "TZ", "PATH", "HOME", "LANG", "TMPDIR", api.ExecutorEnv, DirEnv, modeEnv, "GORACE"}, k) {
 			t.Errorf("%s has no business there", v)
 		}
 	}

@@ -39,8 +39,8 @@ func Build(name string, n plan.Node, to Target) (*graph.Graph, error) {
 	return BuildStreams(name, n, s, to)
 }
 
-// BuildBrief is Build for a job that ends, and keeps nothing beyond that. small says that its groups fit into memory.
-func BuildBrief(name string, n plan.Node, small bool, to Target) (*graph.Graph, error) {
+// BuildBrief is Build for a job that ends, and keeps nothing beyond that. room is how many bytes of memory its tasks have together for one step; 0: what it keeps fits.
+func BuildBrief(name string, n plan.Node, room int64, to Target) (*graph.Graph, error) {
 	if s, ok := n.(*plan.Sort); ok {
 		n = s.Input
 	}
@@ -49,7 +49,7 @@ func BuildBrief(name string, n plan.Node, small bool, to Target) (*graph.Graph, 
 		return nil, err
 	}
 	b := newBuild(&graph.Graph{Name: name}, s)
-	b.brief, b.small = true, small
+	b.brief, b.room = true, room
 	return b.all(n, to)
 }
 
@@ -89,7 +89,8 @@ type build struct {
 	// groups are those of streams, which are made once where a query of WITH or a view is named twice.
 	groups map[alike][]graph.Edge
 	// See BuildBrief.
-	brief, small bool
+	brief bool
+	room  int64
 	// whole says that there is a stream. Where such a job is stopped the streams end, and tables are read on to their ends: what was read of the streams is joined with
 	// all of them. A job over tables alone ends where it is.
 	whole bool
@@ -342,18 +343,25 @@ func (b *build) join(n *plan.Join) ([]graph.Edge, error) {
 		return out, err
 	}
 	o := &graph.Operator{Name: "join", Kind: "join", Attrs: []graph.Attr{{Key: "kind", Value: n.Kind.String()}},
-		States: []graph.State{{Name: "left", Kind: "value", Key: "string", Value: "[]string"}, {Name: "right", Kind: "value", Key: "string", Value: "[]string"}},
-		Impl:   &operator.Impl{New: func() operator.Operator { return newJoiner(n) }}}
+		States: []graph.State{{Name: "left", Kind: "value", Key: "string", Value: "[]string"}, {Name: "right", Kind: "value", Key: "string", Value: "[]string"}}}
 	if n.If != nil {
 		if _, err := compile(n.If, false); err != nil {
 			return nil, err
 		}
 	}
+	made := func() pairing {
+		if n.If != nil {
+			return newMatcher(n)
+		}
+		return newJoiner(n)
+	}
 	switch {
 	case b.streams.Of(n).Endless:
 		b.meeting(n, o)
-	case n.If != nil:
-		o.Impl = &operator.Impl{New: func() operator.Operator { return newMatcher(n) }}
+	case b.room > 0:
+		o.States, o.Impl = nil, &operator.Impl{New: func() operator.Operator { return &parted{pairing: made(), room: b.room} }}
+	default:
+		o.Impl = &operator.Impl{New: func() operator.Operator { return made() }}
 	}
 	if err := b.sides(n, o); err != nil {
 		return nil, err

@@ -141,23 +141,26 @@ type joinInlet struct {
 }
 
 func (in *joinInlet) Receive(b *flow.Batch[Packed]) error {
-	j := in.joiner
-	j.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	in.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	return in.take(in.side, b)
+}
+
+func (j *joiner) take(side int, b *flow.Batch[Packed]) error {
 	j.hashes = j.hashes[:0]
 	hashes := operator.HashesOf(b, j.hash, j.hashes)
-	own, others := j.rows[in.side], j.rows[1-in.side]
+	own, others := j.rows[side], j.rows[1-side]
 	for i := range b.Values {
 		r, h := &b.Values[i], hashes[i]
 		partners := others.Get(h, r.Key)
 		if j.kind == plan.Semi || j.kind == plan.Anti {
-			if err := j.semi(in.side, h, r, partners); err != nil {
+			if err := j.semi(side, h, r, partners); err != nil {
 				return err
 			}
 			continue
 		}
 		for _, other := range partners {
 			pair := [2]string{other, other}
-			pair[in.side] = r.Row
+			pair[side] = r.Row
 			if err := j.pair(pair[0], pair[1]); err != nil {
 				return err
 			}
@@ -220,6 +223,10 @@ func (j *joiner) EndInput(flow.Port) error {
 	if j.ended++; j.ended < 2 || j.stopped {
 		return nil
 	}
+	return j.finish()
+}
+
+func (j *joiner) finish() error {
 	first := 0
 	if j.kind == plan.Right {
 		first = 1

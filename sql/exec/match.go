@@ -29,11 +29,14 @@ type matchInlet struct {
 }
 
 func (in *matchInlet) Receive(b *flow.Batch[Packed]) error {
-	m := in.matcher
-	m.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	in.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	return in.take(in.side, b)
+}
+
+func (m *matcher) take(side int, b *flow.Batch[Packed]) error {
 	m.hashes = m.hashes[:0]
 	for i, h := range operator.HashesOf(b, m.hash, m.hashes) {
-		m.rows[in.side].Append(h, b.Values[i].Key, b.Values[i].Row)
+		m.rows[side].Append(h, b.Values[i].Key, b.Values[i].Row)
 	}
 	return nil
 }
@@ -43,6 +46,10 @@ func (m *matcher) EndInput(flow.Port) error {
 	if m.ended++; m.ended < 2 || m.stopped {
 		return nil
 	}
+	return m.finish()
+}
+
+func (m *matcher) finish() error {
 	err := m.rows[0].Take(func(h flow.Hash, key string, left []string) error {
 		right := slices.Clone(m.rows[1].Get(h, key))
 		m.rows[1].Delete(h, key)

@@ -12,8 +12,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Groups of a query that keeps nothing beyond its end, and whose input is not larger than memory, need no state of the engine. They lie in a table of their own, in
+// Groups of a query that keeps nothing beyond its end need no state of the engine. They lie in a table of their own, in
 // which no group has a pointer: millions of them would keep the garbage collector busy. What is known of a group on its way there is packed into bytes.
+// When the table is full, what comes for other groups is written to a [division], each part of which has the table later.
 
 // tallies reports whether groups can be kept so.
 func (b *build) tallies(n *plan.Group) bool {
@@ -22,7 +23,7 @@ func (b *build) tallies(n *plan.Group) bool {
 			return false
 		}
 	}
-	return b.small && len(n.Keys) > 0
+	return b.brief && len(n.Keys) > 0
 }
 
 func (b *build) tally(n *plan.Group, in []graph.Edge, keys string) ([]graph.Edge, error) {
@@ -35,7 +36,7 @@ func (b *build) tally(n *plan.Group, in []graph.Edge, keys string) ([]graph.Edge
 	}
 	byPacked(o, packed)
 	return b.add(b.named(&graph.Operator{Name: "group", Kind: "group", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: packed}},
-		Impl: &operator.Impl{New: func() operator.Operator { return newTally(n) }}}, b.streams.Name(n)), chunks), nil
+		Impl: &operator.Impl{New: func() operator.Operator { return newTally(n, b.room) }}}, b.streams.Name(n)), chunks), nil
 }
 
 // tallier makes less of rows before they are sent to the task of their group, as long as that pays.
@@ -171,6 +172,14 @@ type tally struct {
 	hashes     []flow.Hash
 	sum, more  Partial // what is known of a group, and what has come
 
+	room int64 // for all tasks; 0: there is enough
+	rest *division
+	tallied
+}
+
+// tallied are the groups in memory.
+type tallied struct {
+	bytes  int64       // about
 	slots  []tallySlot // of a hash table with open addresses
 	places []uint64    // of a group's key: the block, and where it begins there
 	blocks [][]byte    // with keys: how long one is, it, and how it is shown with its length
@@ -180,8 +189,8 @@ type tally struct {
 
 type tallySlot struct{ hash, id uint32 } // from 1 on
 
-func newTally(g *plan.Group) *tally {
-	t := &tally{hash: packedHash, keys: len(g.Keys), build: newBuilder(typesOf(g.Columns())), slots: make([]tallySlot, 1024)}
+func newTally(g *plan.Group, room int64) *tally {
+	t := &tally{hash: packedHash, keys: len(g.Keys), build: newBuilder(typesOf(g.Columns())), room: room, rest: &division{}}
 	for _, a := range g.Aggregates {
 		t.aggregates = append(t.aggregates, aggregateOf(a))
 	}
@@ -192,6 +201,14 @@ func (t *tally) Inlet(flow.Port) any { return t }
 
 func (t *tally) Receive(b *flow.Batch[Packed]) error {
 	t.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	return t.take(b)
+}
+
+func (t *tally) take(b *flow.Batch[Packed]) error {
+	if t.slots == nil {
+		t.slots = make([]tallySlot, 1024)
+	}
+	full := t.room > 0 && t.bytes > t.room/2/int64(t.Parallelism) && t.rest.depth < maxDepth
 	t.hashes = t.hashes[:0]
 	n := len(t.aggregates)
 	hashes := operator.HashesOf(b, t.hash, t.hashes)
@@ -201,7 +218,13 @@ func (t *tally) Receive(b *flow.Batch[Packed]) error {
 		}
 		in := &b.Values[i]
 		shown, row := cutText(in.Row)
-		id := t.find(mixed(h), in.Key, shown)
+		id, found := t.find(mixed(h), in.Key, shown, full)
+		if !found {
+			if err := t.rest.add(h, in); err != nil {
+				return err
+			}
+			continue
+		}
 		at := int(id%groupsPerBlock) * n
 		for j, a := range t.aggregates {
 			p, more := &t.sum, &t.more
@@ -219,7 +242,8 @@ func (t *tally) Receive(b *flow.Batch[Packed]) error {
 			}
 			*f = flat{p.Rows, p.Number, p.Float}
 			if a.store == table.InTexts {
-				t.texts[id/groupsPerBlock][at+j] = p.Text
+				text := &t.texts[id/groupsPerBlock][at+j]
+				t.bytes, *text = t.bytes+int64(max(len(p.Text)-len(*text), 0)), p.Text
 			}
 		}
 	}
@@ -272,22 +296,25 @@ func (t *tally) partial(f *flat, id, j int) Partial {
 	return p
 }
 
-// find is the group of a key, which may be a new one.
-func (t *tally) find(hash uint32, key, shown string) uint32 {
+// find is the group of a key, which may be a new one unless the table is full.
+func (t *tally) find(hash uint32, key, shown string, full bool) (id uint32, found bool) {
 	mask := uint32(len(t.slots) - 1)
 	for i := hash & mask; ; i = (i + 1) & mask {
 		s := &t.slots[i]
 		if s.id == 0 {
+			if full {
+				return 0, false
+			}
 			t.add(key, shown)
 			s.hash, s.id = hash, uint32(len(t.places))
 			if 2*len(t.places) > len(t.slots) {
 				t.grow()
 			}
-			return uint32(len(t.places) - 1)
+			return uint32(len(t.places) - 1), true
 		}
 		if s.hash == hash {
 			if known, _ := t.key(int(s.id - 1)); known == key {
-				return s.id - 1
+				return s.id - 1, true
 			}
 		}
 	}
@@ -315,6 +342,7 @@ func (t *tally) add(key, shown string) {
 	if last := len(t.blocks) - 1; last < 0 || cap(t.blocks[last])-len(t.blocks[last]) < need {
 		t.blocks = append(t.blocks, make([]byte, 0, max(1<<18, need)))
 	}
+	t.bytes += int64(need + 48*(1+len(t.aggregates)))
 	b := &t.blocks[len(t.blocks)-1]
 	t.places = append(t.places, uint64(len(t.blocks)-1)<<32|uint64(len(*b)))
 	*b = appendText(appendText(*b, key), shown)
@@ -339,6 +367,29 @@ func (t *tally) key(id int) (key, shown string) {
 
 // EndInput sends the groups: each is complete.
 func (t *tally) EndInput(flow.Port) error {
+	rest := t.rest
+	defer rest.close()
+	err := t.sendAll()
+	for part := 0; part < fan && err == nil; part++ {
+		if rest.of[part].bytes == 0 {
+			continue
+		}
+		t.rest = &division{depth: rest.depth + 1}
+		if err = rest.give(t.Task, part, t.take); err == nil {
+			err = t.EndInput(0)
+		}
+	}
+	return err
+}
+
+func (t *tally) Close() error {
+	t.rest.close()
+	return nil
+}
+
+// sendAll sends the groups in memory, and forgets them.
+func (t *tally) sendAll() error {
+	defer func() { t.tallied = tallied{} }()
 	t.slots = nil
 	b := t.build
 	for id := range t.places {

@@ -18,7 +18,7 @@ type Held interface {
 	Unique() bool
 }
 
-// Hold runs a plan, and keeps its rows by some of their columns.
+// Hold runs a plan, and keeps its rows by some of their columns. It returns nil where there is no room for them: they are a side of an ordinary join then.
 type Hold func(n Node, key []int) (Held, error)
 
 // Among is what a call named "among" looks its arguments up in. It is true where a row has them for its key, and never NULL.
@@ -106,17 +106,20 @@ func (s stages) outer(n *Join, wanted []int) (Node, error) {
 	}
 	left = union(left, Used(j.LeftKeys...))
 	if rowsOf(j.Left) < rowsOf(j.Right) && len(Used(j.LeftKeys...)) > 0 { // Most right rows may be nobody's partner.
-		few, err := s.held(j.Left, left, j.LeftKeys)
+		few, err := s.held(pruned(j.Left), left, j.LeftKeys) // of a copy, which is lost if it is too large
 		if err != nil {
 			return nil, err
 		}
-		j.Left, j.Right = few.spread(j.Left.Columns()), push(j.Right, []Expr{few.has(j.RightKeys)})
+		if few.rows != nil {
+			j.Left, j.Right = few.spread(j.Left.Columns()), push(j.Right, []Expr{few.has(j.RightKeys)})
+		}
 	}
 	other, err := s.held(j.Right, right, j.RightKeys)
 	if err != nil {
 		return nil, err
 	}
 	switch has := other.has(j.LeftKeys); {
+	case other.rows == nil:
 	case j.Kind == Semi && j.If == nil:
 		return s.of(push(j.Left, []Expr{has}), wanted)
 	case j.Kind == Anti && j.If == nil:
@@ -170,11 +173,16 @@ func nullOf(t table.Type) Expr {
 	return c
 }
 
-// ahead is a part of a plan that has been run.
+// ahead is a part of a plan that has been run, or was too large for that.
 type ahead struct {
-	rows Held
+	rows Held  // nil if it was
 	of   []int // which columns of the part its first ones are
+	plan Node
+	key  []int
 }
+
+// unique reports whether it is known that no two rows have one key.
+func (a ahead) unique() bool { return a.rows != nil && a.rows.Unique() }
 
 // held runs a node in stages, and keeps some of its columns.
 func (s stages) held(n Node, wanted []int, keys []Expr) (ahead, error) {
@@ -203,7 +211,7 @@ func (s stages) run(n Node, wanted []int, keys []Expr) (ahead, error) {
 		p.Items[i].Name = strconv.Itoa(i) // A table's columns are read by their names.
 	}
 	rows, err := s.hold(pruned(p), key)
-	return ahead{rows, wanted}, err
+	return ahead{rows, wanted, p, key}, err
 }
 
 func (a ahead) scan() *Scan {
@@ -231,6 +239,13 @@ func (a ahead) has(key []Expr) Expr {
 // joined looks the rows of a node up.
 func (a ahead) joined(kind JoinKind, left Node, key []Expr) *Join {
 	j := &Join{Kind: kind, Left: left, Right: a.scan(), LeftKeys: key}
+	if a.rows == nil {
+		j.Right = a.plan
+		for _, c := range a.key {
+			j.RightKeys = append(j.RightKeys, itself(a.plan.Columns())[c].Expr)
+		}
+		return j
+	}
 	for _, k := range key {
 		j.RightKeys = append(j.RightKeys, nullOf(k.Type())) // The table has its keys: nobody reads them.
 	}

@@ -189,7 +189,12 @@ func (w *web) hang(in, parent *input) bool {
 }
 
 // left is the share of an input's rows that are held.
-func (in *input) left() float64 { return float64(in.ahead.rows.Rows()) / max(in.rows, 1) }
+func (in *input) left() float64 {
+	if in.ahead.rows == nil {
+		return 1
+	}
+	return float64(in.ahead.rows.Rows()) / max(in.rows, 1)
+}
 
 // inner is for a node that is innerBelow.
 func (s stages) inner(n Node, wanted []int) (Node, error) {
@@ -200,7 +205,7 @@ func (s stages) inner(n Node, wanted []int) (Node, error) {
 		w.needs = union(w.needs, used(columns[c].Expr))
 	}
 	w.needs = union(w.needs, Used(w.rest...))
-	// Rows with several partners are joined last, at the root: what is held stays as small as its input.
+	// Rows with several partners, and inputs that are too large, are joined last, at the root: what is held stays as small as its input.
 	var last []*input
 	for _, in := range slices.Backward(order[1:]) {
 		j, err := s.below(w, in, order)
@@ -216,7 +221,7 @@ func (s stages) inner(n Node, wanted []int) (Node, error) {
 		if in.ahead, err = s.run(j.Node, held, j.moved(in.own)); err != nil {
 			return nil, err
 		}
-		if !in.ahead.rows.Unique() || len(Used(in.own...)) == 0 {
+		if !in.ahead.unique() || len(Used(in.own...)) == 0 {
 			last, w.needs = append(last, in), union(w.needs, Used(in.parents...))
 		}
 	}
@@ -245,7 +250,7 @@ func (s stages) below(w *web, in *input, order []*input) (*joins, error) {
 	var have []Expr
 	needs := union(w.needs, Used(in.own...))
 	for _, c := range children {
-		if needs = union(needs, Used(c.parents...)); c.left() < 0.7 || len(c.of) == 0 {
+		if needs = union(needs, Used(c.parents...)); c.left() < 0.7 || len(c.of) == 0 && c.ahead.rows != nil {
 			have = append(have, c.ahead.has(j.moved(c.parents)))
 		}
 	}
@@ -261,7 +266,7 @@ func (s stages) below(w *web, in *input, order []*input) (*joins, error) {
 	}
 	j.filter(w)
 	for _, c := range children {
-		if c.ahead.rows.Unique() && len(c.of) > 0 { // Without columns its condition is all.
+		if c.ahead.unique() && len(c.of) > 0 { // Without columns its condition is all.
 			j.join(w, c)
 		}
 	}

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,14 @@ func (n *Session) budget(steps plan.Node) (s node.State, restore func()) {
 		s.Backend = node.LSM
 	}
 	return s, restore
+}
+
+// roomIn is the memory of a step that divides its rows itself, in place of keeping them as state on disk; 0 where all is in memory.
+func (n *Session) roomIn(s node.State) int64 {
+	if s.Backend == node.Memory {
+		return 0
+	}
+	return cmp.Or(n.testing.parts, s.Memory)
 }
 
 // processMemory is what the process may take.

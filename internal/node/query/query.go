@@ -68,6 +68,7 @@ type Session struct {
 		live    bool // and tables of connectors
 		node    node.Options
 		held    int64 // for the sides of joins that are run ahead
+		parts   int64 // the room of steps that divide their rows
 	}
 }
 
@@ -263,7 +264,7 @@ func (n *Session) runPlan(ctx context.Context, steps plan.Node, endless bool, to
 	if endless {
 		g, err = exec.Build("sql", steps, result.Target())
 	} else {
-		g, err = exec.BuildBrief("sql", steps, o.State.Backend == node.Memory, result.Target())
+		g, err = exec.BuildBrief("sql", steps, n.roomIn(o.State), result.Target())
 	}
 	if err != nil {
 		return err

@@ -225,24 +225,43 @@ func (g *generator) query() string {
 	return fmt.Sprintf("SELECT %s%s, %s FROM %s%s", distinct, pick().name, g.value(f.columns, randomKinds[g.IntN(len(randomKinds))], 2), f.text, where)
 }
 
-// TestGroupsInMemory compares groups that are kept in a table of their own with those in the engine's state: so many that rows are sent without being combined.
+// TestGroupsInMemory compares groups that are kept in a table of their own, with room for all and for few, with those in the engine's state, which an aggregate with DISTINCT
+// needs: so many that rows are sent without being combined.
 func TestGroupsInMemory(t *testing.T) {
 	const query = `SELECT (n * 7919 % 90001)::numeric(9,2) / 4 AS k, CASE WHEN n % 4 > 0 THEN (n % 3)::text END AS t, count(*), sum(n), sum(nullif(n % 5, 0)), min(n::text), max(n / 4.0),
 		avg(n::double precision) FILTER (WHERE n % 3 = 0), bool_and(n % 2 = 0), min(100 / (n % 10)) FILTER (WHERE n % 10 > 0) FROM generate_series(1, 120000) g (n) GROUP BY 1, 2`
-	disk := &Session{Options: Options{Parallelism: 1}}
-	disk.testing.disk = true
-	got, err := ask(t, query, Session{Options: Options{Parallelism: 2}})
-	if err != nil {
-		t.Fatal(err)
+	disk := Session{Options: Options{Parallelism: 1}}
+	disk.testing.disk, disk.testing.parts = true, 200_000
+	want, err := ask(t, strings.Replace(query, "sum(n)", "sum(DISTINCT n)", 1), disk)
+	if slices.Sort(want); err != nil || len(want) < 100_000 {
+		t.Fatal(len(want), err)
 	}
-	want, err := disk.ask(t, query)
-	if err != nil {
-		t.Fatal(err)
+	for _, s := range []Session{{Options: Options{Parallelism: 2}}, disk} {
+		got, err := ask(t, query, s)
+		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%d groups, %d wanted: %v %s", len(got), len(want), err, difference(got, want))
+		}
 	}
-	slices.Sort(got)
-	slices.Sort(want)
-	if len(got) < 100_000 || !slices.Equal(got, want) {
-		t.Errorf("%d groups, %d wanted: %s", len(got), len(want), difference(got, want))
+}
+
+// TestJoinsInParts joins more rows than there is room for, of which many have one key, and wants what it gives in memory.
+func TestJoinsInParts(t *testing.T) {
+	const tables = `WITH a AS (SELECT CASE WHEN n % 5 = 0 THEN 7 ELSE nullif(n, 11) END AS k, repeat('x', n % 90) AS pad FROM generate_series(1, 60000) g (n)),
+		b AS (SELECT 3 * n - 2 AS k, n FROM generate_series(1, 30000) g (n)) `
+	for _, query := range []string{
+		"SELECT count(*), count(a.k), sum(n), sum(length(pad)) FROM a FULL JOIN b ON a.k = b.k",
+		"SELECT count(*), sum(n), sum(length(pad)) FROM a LEFT JOIN b ON a.k = b.k AND length(pad) > n % 70",
+		"SELECT count(*), sum(n) FROM b WHERE NOT EXISTS (SELECT 1 FROM a WHERE a.k = b.k)",
+	} {
+		want, err := ask(t, tables+query, Session{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := Session{Options: Options{Parallelism: 1}}
+		s.testing.disk, s.testing.held, s.testing.parts = true, 1, 100_000
+		if got, err := ask(t, tables+query, s); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: %v %v, want %v", query, got, err, want)
+		}
 	}
 }
 
@@ -254,7 +273,7 @@ func TestRandom(t *testing.T) {
 		plain := Session{Options: Options{Parallelism: 2}}
 		plain.testing.plain = true
 		disk := Session{Options: Options{Parallelism: 1}}
-		disk.testing.disk = true
+		disk.testing.disk, disk.testing.held = true, []int64{0, 1, 300, 900}[n%4]
 		sessions := []*Session{{Options: Options{Parallelism: 1}}, {Options: Options{Parallelism: 2}}, &plain, &disk}
 		setup := strings.Join(g.setup(), "; ")
 		for _, s := range sessions {

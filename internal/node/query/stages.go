@@ -9,26 +9,24 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// staged runs the smaller sides of a plan's joins, each as a job of its own, and returns what is left to do. Where they don't fit into memory together that is all of
-// it, and its joins keep their rows as state, which may be on disk.
+// staged runs the smaller sides of a plan's joins, each as a job of its own, and returns what is left to do. The sides for which there is no room
+// are part of that.
 func (n *Session) staged(ctx context.Context, steps plan.Node) (plan.Node, error) {
 	room := n.processMemory() / 4
 	if n.testing.held > 0 {
 		room = n.testing.held
 	}
-	left, err := plan.Staged(steps, func(part plan.Node, key []int) (plan.Held, error) {
+	return plan.Staged(steps, func(part plan.Node, key []int) (plan.Held, error) {
 		h := exec.NewHeld(part.Columns(), room)
-		if err := n.runPlan(ctx, part, false, holding{h}); err != nil {
+		if err := n.runPlan(ctx, part, false, holding{h}); errors.Is(err, exec.ErrTooLarge) {
+			return nil, nil
+		} else if err != nil {
 			return nil, err
 		}
 		h.Index(key)
 		room = h.Room
 		return h, nil
 	})
-	if errors.Is(err, exec.ErrTooLarge) {
-		return steps, nil
-	}
-	return left, err
 }
 
 // holding is the output that keeps rows for a join.

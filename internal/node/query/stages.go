@@ -3,6 +3,8 @@ package query
 import (
 	"context"
 	"errors"
+	"runtime"
+	"weak"
 
 	"github.com/weirflow/weir/sql/exec"
 	"github.com/weirflow/weir/sql/plan"
@@ -16,17 +18,39 @@ func (n *Session) staged(ctx context.Context, steps plan.Node) (plan.Node, error
 	if n.testing.held > 0 {
 		room = n.testing.held
 	}
+	held := taken{}
 	return plan.Staged(steps, func(part plan.Node, key []int) (plan.Held, error) {
-		h := exec.NewHeld(part.Columns(), room)
+		left := held.left(room)
+		h := exec.NewHeld(part.Columns(), left)
 		if err := n.runPlan(ctx, part, false, holding{h}); errors.Is(err, exec.ErrTooLarge) {
 			return nil, nil
 		} else if err != nil {
 			return nil, err
 		}
 		h.Index(key)
-		room = h.Room
+		held[weak.Make(h)] = left - h.Room
 		return h, nil
 	})
+}
+
+// taken has the bytes of the sides that were run. One that only an earlier stage has read is garbage, and its room free again.
+type taken map[weak.Pointer[exec.Held]]int64
+
+// left is how much there is of some room. Where less than half seems to be, it is worth the time to find out.
+func (t taken) left(room int64) int64 {
+	free := func() int64 {
+		free := room
+		for h, bytes := range t {
+			if h.Value() != nil {
+				free -= bytes
+			}
+		}
+		return free
+	}
+	if free() < room/2 {
+		runtime.GC()
+	}
+	return free()
 }
 
 // holding is the output that keeps rows for a join.

@@ -92,10 +92,12 @@ func (c *combiner[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 		c.cursor.I = i
 		v, at := &b.Values[i], b.Time(i)
 		key, mark := c.m.of(*v, at), markOf(h)
-		if s := t.near(mark); s.mark != 0 && s.key == key && mark != 0 { // While records go by, the table is empty.
-			p.round++
-			c.m.add(&s.acc, v, at)
-			continue
+		if p.pass == 0 {
+			if s := t.near(mark); s.mark != 0 && s.key == key && mark != 0 {
+				p.round++
+				c.m.add(&s.acc, v, at)
+				continue
+			}
 		}
 		acc, err := p.upsert(h, key)
 		if err != nil {

@@ -88,8 +88,8 @@ type Grouper[K comparable, A any] struct {
 	host    *files
 	senders []shuffle.Sender
 	batch   flow.Batch[operator.KeyValue[K, A]]
-	check   int // calls until accumulators are measured
-	next    ahead[K, A]
+	check   int            // calls until accumulators are measured
+	next    []*group[K, A] // where the next keys most likely are
 	stats   GrouperStats
 	err     error
 }
@@ -187,23 +187,30 @@ func (g *Grouper[K, A]) count(n int) {
 }
 
 // locate finds the groups where the next keys, of which these are the hashes, most likely are. They are
-// good until a part is written to disk, and then nil.
+// good until a part is written to disk, and then nil. Memory is asked for a burst at a time, some bursts before it is read.
 func (g *Grouper[K, A]) locate(hashes []flow.Hash) []*group[K, A] {
 	g.count(len(hashes))
-	to, large := g.next.groups[:0], g.besides >= touchFrom
-	if large {
-		var homes [touchKeys]unsafe.Pointer
-		for i, h := range hashes {
-			homes[i] = g.parts[g.part(h)].index.home(h)
+	to, large := g.next[:0], g.besides >= touchFrom
+	const burst, lead = prefetch.Burst, 3 * prefetch.Burst
+	var homes [burst]unsafe.Pointer
+	for i := -lead; i < len(hashes); i += burst {
+		if ahead := hashes[min(i+lead, len(hashes)):min(i+lead+burst, len(hashes))]; large {
+			for j, h := range ahead {
+				homes[j] = g.parts[g.part(h)].index.home(h)
+			}
+			prefetch.Lines(&homes[0], len(ahead))
 		}
-		prefetch.Lines(&homes[0], len(hashes))
+		if i < 0 {
+			continue
+		}
+		for _, h := range hashes[i:min(i+burst, len(hashes))] {
+			to = append(to, g.parts[g.part(h)].near(h))
+		}
+		if large {
+			prefetch.Lines((*unsafe.Pointer)(unsafe.Pointer(&to[i])), len(to)-i)
+		}
 	}
-	for _, h := range hashes {
-		to = append(to, g.parts[g.part(h)].near(h))
-	}
-	if g.next.groups = to; large {
-		g.next.touch()
-	}
+	g.next = to
 	return to
 }
 
@@ -328,7 +335,7 @@ func (g *Grouper[K, A]) evict(ctx context.Context, p int) error {
 	g.stats.Spilled += int64(t.n)
 	g.besides -= t.besides()
 	t.reset(false)
-	clear(g.next.groups)
+	clear(g.next)
 	return nil
 }
 

@@ -53,7 +53,7 @@ func (g *Grouper[K, A]) emitStep(ctx context.Context, emit func(b *flow.Batch[op
 			return g.err
 		}
 	}
-	clear(g.next.groups)
+	clear(g.next)
 	return nil
 }
 

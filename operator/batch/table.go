@@ -7,7 +7,6 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/flow/keyhash"
-	"github.com/weirflow/weir/internal/prefetch"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -147,17 +146,6 @@ func (t *table[K, A]) near(h flow.Hash) *group[K, A] {
 		return t.group(n)
 	}
 	return nil
-}
-
-// ahead has the groups where the next keys most likely are. Looked for one after the other, each would
-// be waited for.
-type ahead[K comparable, A any] struct {
-	groups []*group[K, A]
-}
-
-// touch starts to load the groups.
-func (a *ahead[K, A]) touch() {
-	prefetch.Lines((*unsafe.Pointer)(unsafe.Pointer(unsafe.SliceData(a.groups))), len(a.groups))
 }
 
 const (

@@ -200,13 +200,10 @@ func (g *Grouper[K, A]) locate(hashes []flow.Hash) []*group[K, A] {
 			}
 			prefetch.Lines(&homes[0], len(ahead))
 		}
-		if i < 0 {
-			continue
-		}
-		for _, h := range hashes[i:min(i+burst, len(hashes))] {
+		for _, h := range hashes[max(i, 0):min(max(i+burst, 0), len(hashes))] {
 			to = append(to, g.parts[g.part(h)].near(h))
 		}
-		if large {
+		if large && i >= 0 {
 			prefetch.Lines((*unsafe.Pointer)(unsafe.Pointer(&to[i])), len(to)-i)
 		}
 	}

@@ -4,6 +4,7 @@ package query
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -16,6 +17,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/plan"
 )
 
 // python runs a script of testdata over the libraries that scripts/lake/python has installed.
@@ -85,7 +89,7 @@ func equalRows(a, b string) bool {
 	})
 }
 
-// TestRandomInDuckDB wants random queries to give DuckDB's rows. WEIR_SEED chooses other ones.
+// TestRandomInDuckDB wants random queries to give DuckDB's rows: over tables, and over streams of the same rows unless they are refused there. WEIR_SEED chooses other ones.
 func TestRandomInDuckDB(t *testing.T) {
 	seed := uint64(1)
 	if s := os.Getenv("WEIR_SEED"); s != "" {
@@ -119,11 +123,15 @@ func TestRandomInDuckDB(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ran, failures := 0, 0
+	ran, streamed, failures := 0, 0, 0
 	for n, r := range rounds {
 		s := &Session{Options: Options{Parallelism: 1 + n%2}}
 		if _, err := s.ask(t, strings.Join(r.Setup, "; ")); err != nil {
 			t.Fatal(err)
+		}
+		streams := Session{Options: Options{Parallelism: s.Parallelism, Given: map[string]plan.Table{}}}
+		for name, k := range s.memory {
+			streams.Given[name] = &connected{schema: k.Schema(), scan: k.Scan, endless: true}
 		}
 		for i, query := range r.Queries {
 			if r.Rows[i] == nil {
@@ -131,7 +139,14 @@ func TestRandomInDuckDB(t *testing.T) {
 			}
 			got, err := s.ask(t, query)
 			got, want := sortedRows(got), sortedRows(cellsOf(r.Rows[i]))
-			ran++
+			if ran++; err == nil && slices.Equal(got, want) {
+				got, err = addedLive(t, query, streams)
+				if _, refused := errors.AsType[*parse.Error](err); refused {
+					continue
+				}
+				got, query = sortedRows(got), "over streams: "+query
+				streamed++
+			}
 			if err == nil && slices.Equal(got, want) {
 				continue
 			}
@@ -143,8 +158,8 @@ func TestRandomInDuckDB(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d queries, %d differ", ran, failures); ran < 600 {
-		t.Errorf("DuckDB has run %d queries of %d", ran, 60*20)
+	if t.Logf("%d queries, %d of them over streams too, %d differ", ran, streamed, failures); ran < 600 || streamed < ran/3 {
+		t.Errorf("too few of %d queries were compared", 60*20)
 	}
 }
 

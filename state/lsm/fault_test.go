@@ -146,3 +146,53 @@ func TestFaults(t *testing.T) {
 		t.Errorf("only %d errors of the file system were seen", surfaced)
 	}
 }
+
+// TestFaultsAtBorders has each read fail in turn while a task takes its part of a snapshot, whose tables are cut at both
+// ends. Restore says so, or the state is whole.
+func TestFaultsAtBorders(t *testing.T) {
+	e := testEnv(t, 64<<10)
+	s, err := e.Open(Options{Dir: "all", FS: vfs.NewMem(), MaxParallelism: groups})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := newModel()
+	declare(t, s).change(rand.New(rand.NewPCG(3, 4)), m, 1500)
+	saved, err := statetest.Save(s, state.FormLSM)
+	if err := errors.Join(err, s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	middle, refused := flow.RangeOf(groups, 3, 1), 0
+	for at := int64(1); ; at++ {
+		var reads atomic.Int64
+		on := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileReadAt && reads.Add(1) == at {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		s, err := e.Open(Options{Dir: "middle", FS: on, MaxParallelism: groups, KeyGroups: middle})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = s.Restore(t.Context(), []state.Saved{saved})
+		reached := reads.Add(at) >= 2*at // and no later read fails
+		if err == nil {
+			var p *program
+			if p, err = tryDeclare(s); err == nil {
+				err = p.same(s, m.of(middle))
+			}
+		}
+		_ = s.Close() // it has the same to say
+		if errors.Is(err, syscall.EIO) {
+			refused++
+		} else if err != nil {
+			t.Errorf("read %d has failed: %v", at, err)
+		}
+		if !reached {
+			break
+		}
+	}
+	if refused == 0 {
+		t.Error("no error of the file system was seen")
+	}
+}

@@ -40,7 +40,7 @@ func (s *Store) Restore(ctx context.Context, from []state.Saved) error {
 		}
 		return s.fail(s.wrap("restore", err))
 	}
-	return nil
+	return s.Err() // what Pebble has not passed on
 }
 
 // source is one of the snapshots that a store is restored from.

@@ -73,6 +73,7 @@ type Agent struct {
 	http      net.Listener // nil: an agent that is no server found its address taken
 	audit     *auditLog    // nil where http is
 	asked     asked
+	callers   callers
 	states    keyedStates
 	scrapes   *scrapes
 	beam      *beamEndpoint  // nil: no server, or it takes none of Beam's jobs
@@ -90,6 +91,7 @@ func Open(o Options) (_ *Agent, err error) {
 	a := &Agent{o: o, log: o.Log}
 	a.scrapes = newScrapes(a)
 	a.states.a = a
+	a.callers.dial = a.dialNode
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, a.Close())

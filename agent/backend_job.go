@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/checkpoint"
@@ -115,7 +117,10 @@ func (b *backend) Graph(ctx context.Context, name string) (g api.JobGraph, err e
 	return g, unreachable(err)
 }
 
-// Stats asks all of the job's executors.
+// asksAtOnce bounds the executors of a job that are asked at one time.
+const asksAtOnce = 16
+
+// Stats asks all of the job's executors, up to one that does not answer.
 func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) {
 	v := b.view()
 	all, err := live(v, name)
@@ -123,20 +128,21 @@ func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) 
 		return api.JobStats{}, err
 	}
 	parts := make([]api.JobStats, len(all))
-	errs := make(chan error, len(all))
+	g, asking := errgroup.WithContext(ctx)
+	g.SetLimit(asksAtOnce)
 	for i, a := range all {
-		go func() {
-			text, err := b.a.askAt(ctx, v, a, "stats", 0)
-			if err == nil {
-				err = json.Unmarshal([]byte(text), &parts[i])
+		g.Go(func() error {
+			if asking.Err() != nil {
+				return context.Cause(asking)
 			}
-			errs <- err
-		}()
+			text, err := b.a.askAt(asking, v, a, api.AskStats, 0)
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal([]byte(text), &parts[i])
+		})
 	}
-	for range all {
-		err = errors.Join(err, <-errs)
-	}
-	if err != nil {
+	if err := g.Wait(); err != nil {
 		return api.JobStats{}, unreachable(err)
 	}
 	s := api.MergeStats(parts)

@@ -210,7 +210,7 @@ func (a *Agent) openNode(ctx context.Context, id api.NodeID, addr string, q *rpc
 	if id == a.node.ID {
 		return a.read(ctx, q)
 	}
-	c, err := rpc.NewNodeClient(addr, a.clientTLS(certs.Server, certs.Agent), rpc.Options{Dial: a.o.Host.Dial})
+	c, err := a.dialNode(addr)
 	if err != nil {
 		return nil, err
 	}
@@ -221,6 +221,10 @@ func (a *Agent) openNode(ctx context.Context, id api.NodeID, addr string, q *rpc
 	return &fetched{r, c}, nil
 }
 
+func (a *Agent) dialNode(addr string) (*rpc.NodeClient, error) {
+	return rpc.NewNodeClient(addr, a.clientTLS(certs.Server, certs.Agent), rpc.Options{Dial: a.o.Host.Dial})
+}
+
 // askTimeout is how long an executor may take to answer.
 const askTimeout = 5 * time.Second
 
@@ -228,13 +232,15 @@ const askTimeout = 5 * time.Second
 func (a *Agent) askAt(ctx context.Context, v *registry.View, x *registry.Alloc, what string, over time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, over+askTimeout)
 	defer cancel()
-	r, err := a.openAt(ctx, v, x, &rpc.Read{Ask: what, Of: x.Alloc.ID})
+	q := &rpc.Read{Ask: what, Of: x.Alloc.ID}
+	if n := v.Node(x.Alloc.Node); n != nil && n.Info.ID != a.node.ID {
+		return a.callers.ask(ctx, n.Info.RPC, q)
+	}
+	r, err := a.openAt(ctx, v, x, q)
 	if err != nil {
 		return "", err
 	}
-	defer r.Close()
-	text, err := io.ReadAll(io.LimitReader(r, 1<<20))
-	return string(text), err
+	return readAnswer(r)
 }
 
 // asked are questions of this agent that wait for an answer. Their numbers have the highest

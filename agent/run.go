@@ -59,6 +59,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.rpc.Close()
 	a.outputs.close()
 	a.states.close()
+	a.callers.close()
 	a.side.Wait()
 	return errors.Join(err, a.Close())
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"hash/fnv"
 	"reflect"
+	"slices"
 
 	"github.com/weirflow/weir/api"
 )
@@ -14,20 +15,31 @@ func same(a, b *api.Node) bool { return reflect.DeepEqual(a, b) }
 // sameStatus reports that nothing is new in a status. Epochs come by the second, and nobody
 // decides anything by them.
 func sameStatus(a, b *api.AllocStatus) bool {
-	x, y := *a, *b
-	if x.Job != nil && y.Job != nil {
-		j := *x.Job
-		j.Epoch = y.Job.Epoch
-		x.Job = &j
+	return a.Alloc == b.Alloc && a.State == b.State && a.PID == b.PID && a.Data == b.Data && a.Control == b.Control &&
+		a.Exit == b.Exit && a.ExitCode == b.ExitCode && slices.Equal(a.Lines, b.Lines) && sameReport(a.Job, b.Job)
+}
+
+func sameReport(a, b *api.JobReport) bool {
+	if a == nil || b == nil {
+		return a == b
 	}
-	return reflect.DeepEqual(&x, &y)
+	x := *a
+	x.Epoch = b.Epoch
+	return x == *b
+}
+
+// epochOf is the epoch that a status tells of, 0 for none.
+func epochOf(s *api.AllocStatus) uint64 {
+	if s.Job == nil {
+		return 0
+	}
+	return s.Job.Epoch
 }
 
 // sum tells orders from others. It is not 0.
-func sum(o *api.Orders) uint64 {
-	c := *o
-	c.Seq, c.Leader, c.Lease, c.Index, c.Sum = 0, "", 0, 0, 0
-	b, err := json.Marshal(&c)
+func sum(o api.Orders) uint64 {
+	o.Seq, o.Leader, o.Lease, o.Index, o.Sum = 0, "", 0, 0, 0
+	b, err := json.Marshal(&o)
 	if err != nil {
 		panic("agent: orders are no plain data: " + err.Error())
 	}

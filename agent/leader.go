@@ -208,16 +208,16 @@ func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error)
 	if err := l.take(ctx, r); err != nil {
 		return nil, err
 	}
-	o := l.orders(r)
-	if o.Sum == r.Have && r.Wait > 0 {
-		o = l.next(ctx, r)
-	}
+	o := l.next(ctx, r)
 	// Whoever leads no longer gives no lease.
 	if now, ok := l.raft.Leading(); !ok || now != term {
 		return nil, errLeadsNoMore
 	}
 	o.Seq, o.Lease = r.Seq, l.lease.Microseconds()
-	return o, nil
+	if r.Brief && o.Sum == r.Have {
+		o.Allocs, o.Requests = nil, nil
+	}
+	return &o, nil
 }
 
 // take notes that an agent was heard, and decides what it tells that is new.
@@ -284,14 +284,19 @@ func (l *leader) answers(ctx context.Context, r *api.Report) error {
 }
 
 // next waits for other orders than the agent has, as long as it lets.
-func (l *leader) next(ctx context.Context, r *api.Report) *api.Orders {
-	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(r.Wait)*time.Microsecond, l.lease/3))
-	defer cancel()
+func (l *leader) next(ctx context.Context, r *api.Report) api.Orders {
 	o := l.orders(r)
+	if o.Sum != r.Have || r.Wait <= 0 {
+		return o
+	}
+	timer := time.NewTimer(min(time.Duration(r.Wait)*time.Microsecond, l.lease/3))
+	defer timer.Stop()
 	for o.Sum == r.Have {
 		select {
 		case <-l.raft.Registry().Watch(o.Index):
 			o = l.orders(r)
+		case <-timer.C:
+			return o
 		case <-ctx.Done():
 			return o
 		}
@@ -301,7 +306,7 @@ func (l *leader) next(ctx context.Context, r *api.Report) *api.Orders {
 
 // orders are what the agent is to have, as it is decided. All agents ask after each change, of
 // which most concern few: what was made is kept for as long as it holds.
-func (l *leader) orders(r *api.Report) *api.Orders {
+func (l *leader) orders(r *api.Report) api.Orders {
 	v := l.raft.Registry().View()
 	l.mu.Lock()
 	c := l.mu.heard[r.Node.ID]
@@ -334,9 +339,9 @@ func (l *leader) orders(r *api.Report) *api.Orders {
 		}
 	}
 	if len(o.Known) > 0 || len(o.Clear) > 0 {
-		o.Sum = sum(&o)
+		o.Sum = sum(o)
 	}
-	return &o
+	return o
 }
 
 // cachedOrders are orders without Known and Clear, for as long as the mark holds. They are not changed.
@@ -369,7 +374,7 @@ func makeOrders(v *registry.View, id api.NodeID) *cachedOrders {
 			}
 		}
 	}
-	o.Sum = sum(o)
+	o.Sum = sum(*o)
 	return m
 }
 

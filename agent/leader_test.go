@@ -101,3 +101,46 @@ func TestSlowDisk(t *testing.T) {
 		}
 	})
 }
+
+// TestBrief: orders that an agent has are left out if it asks for that, and only then.
+func TestBrief(t *testing.T) {
+	r := &slowDisk{led: led{term: 1, ok: true}, registry: registry.New()}
+	node := api.Node{ID: "a", Name: "a", Slots: 2, RPC: "a:1"}
+	index := uint64(0)
+	put := func(c registry.Command) {
+		t.Helper()
+		index++
+		entry, err := registry.Encode(c, int64(index), "")
+		if err == nil {
+			result := r.registry.Apply(index, entry)
+			err = result.Err()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(&registry.RegisterNode{Node: node, Life: 1})
+	put(&registry.SubmitJob{Spec: api.JobSpec{Name: "j", Parallelism: 1, SlotsPerExecutor: 1, Submitted: 1}})
+	v := r.registry.View()
+	d := control.Decide(control.From(v, map[api.NodeID]control.Heard{"a": {At: 2}}, 2, ""), control.Options{})
+	for _, c := range d.Commands(v.Index(), true) {
+		put(c)
+	}
+	l := newLeader(r, control.Options{})
+	l.mu.term = 1
+	defer l.looks(t.Context())()
+	sum := l.orders(&api.Report{Node: node}).Sum
+	for _, c := range []struct {
+		brief bool
+		have  uint64
+		want  int
+	}{{true, 0, 1}, {true, sum, 0}, {false, sum, 1}, {true, sum + 1, 1}} {
+		o, err := l.Report(t.Context(), &api.Report{Seq: 2, Life: 1, Node: node, Have: c.have, Brief: c.brief})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(o.Allocs) != c.want || o.Sum != sum || o.Lease == 0 {
+			t.Errorf("%+v: the orders are %+v", c, o)
+		}
+	}
+}

@@ -81,6 +81,7 @@ type link struct {
 // reportResult is what came of one report.
 type reportResult struct {
 	seq    uint64
+	had    uint64 // the report's Have
 	told   []api.Answer
 	left   bool // the report has said so
 	orders *api.Orders
@@ -224,7 +225,7 @@ func (l *link) report(ctx context.Context) {
 	l.mu.Unlock()
 	l.seq++
 	r := &api.Report{Seq: l.seq, Life: l.opt.Life, Node: l.opt.Node, Leaving: leaving, Allocs: l.opt.Runs.Statuses(), Answers: answers, Outputs: l.opt.Outputs(),
-		Have: l.have, Wait: l.opt.Lease.Every.Microseconds()}
+		Have: l.have, Wait: l.opt.Lease.Every.Microseconds(), Brief: true}
 	l.lease.Sent(l.opt.Clock(), l.seq)
 	client, from := l.client, l.addr
 	l.underWay++
@@ -235,7 +236,7 @@ func (l *link) report(ctx context.Context) {
 		sent := time.Now()
 		o, err := client.Report(ctx, r)
 		l.opt.Reported(time.Since(sent), err)
-		l.results <- reportResult{r.Seq, answers, leaving, o, from, err}
+		l.results <- reportResult{r.Seq, r.Have, answers, leaving, o, from, err}
 	})
 }
 
@@ -295,6 +296,10 @@ func (l *link) take(a reportResult) {
 	}
 	l.opt.Runs.Known(a.orders.Known)
 	if l.deaf || a.orders.Index < l.index || a.orders.Sum == l.have || l.lease.State(now) != lease.Held {
+		return
+	}
+	if a.orders.Sum == a.had {
+		l.news() // They are left out, and this agent has them no longer.
 		return
 	}
 	if err := l.opt.Runs.Apply(a.orders.Allocs); err != nil {

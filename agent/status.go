@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 	"time"
 
@@ -29,8 +28,10 @@ var errLeadsNoMore = errors.New("this server leads no longer")
 
 // knows reports whether the registry has these statuses, but for what can wait.
 func (c *contact) knows(all []api.AllocStatus, now time.Time) bool {
-	return slices.EqualFunc(c.registered, all, func(a, b api.AllocStatus) bool { return sameStatus(&a, &b) }) &&
-		(now.Sub(c.decided) < epochsEvery || reflect.DeepEqual(c.registered, all))
+	lately := now.Sub(c.decided) < epochsEvery
+	return slices.EqualFunc(c.registered, all, func(a, b api.AllocStatus) bool {
+		return sameStatus(&a, &b) && (lately || epochOf(&a) == epochOf(&b))
+	})
 }
 
 // recordStatus puts an agent's newest statuses into the log, one after the other, and waits for

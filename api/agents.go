@@ -31,6 +31,8 @@ type Report struct {
 	// with its answer, for Wait microseconds at most.
 	Have uint64
 	Wait int64
+	// Brief lets the leader leave Allocs and Requests out of orders whose Sum is Have.
+	Brief bool `json:",omitempty" msgpack:",omitempty"`
 }
 
 // Orders is what the leader tells an agent: all that it is to have. What is not in

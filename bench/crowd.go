@@ -73,7 +73,7 @@ func (c *crowd) agent(ctx context.Context, n api.Node, slots int, leader string)
 	}
 	defer cl.Close()
 	has := map[api.AllocID]api.AllocStatus{}
-	r := &api.Report{Node: n, Wait: heartbeat.Microseconds()}
+	r := &api.Report{Node: n, Wait: heartbeat.Microseconds(), Brief: true}
 	for ctx.Err() == nil {
 		sent := time.Now()
 		r.Seq++

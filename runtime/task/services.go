@@ -185,13 +185,17 @@ func (t *Task) park(stepped bool) {
 	t.beginSleep()
 	defer t.endSleep()
 	// Times far away do not fit into a Duration; it may well wake up in between.
-	timer := time.NewTimer(time.Duration(min(left, flow.Span(longestSleep))) * time.Microsecond)
+	if sleep := time.Duration(min(left, flow.Span(longestSleep))) * time.Microsecond; t.alarm == nil {
+		t.alarm = time.NewTimer(sleep)
+	} else {
+		t.alarm.Reset(sleep)
+	}
 	t.lend()
 	defer t.recall()
 	select {
 	case <-t.wake:
-		timer.Stop()
-	case <-timer.C:
+		t.alarm.Stop()
+	case <-t.alarm.C:
 		t.parked.Store(false)
 	}
 }

@@ -84,6 +84,7 @@ type Task struct {
 	stopped   atomic.Bool // the context has ended
 	parked    atomic.Bool
 	wake      chan struct{}
+	alarm     *time.Timer // of park; nil until it has waited for a time
 }
 
 // node is one operator of the chain with what hangs on it.

@@ -9,11 +9,11 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/segmentio/asm/ascii"
+	"github.com/weirflow/weir/internal/octets"
 )
 
-// validText reports whether a text is in UTF-8. Most are ASCII, which vector instructions tell.
-func validText(s string) bool { return ascii.ValidString(s) || utf8.ValidString(s) }
+// validText reports whether a text is in UTF-8. Most are ASCII, which is told sooner.
+func validText(s string) bool { return octets.ASCII(s) || utf8.ValidString(s) }
 
 // texts finds what is not in UTF-8 in records of one type. A Go string may hold any bytes; those of CSV, JSON, Avro
 // and Parquet are UTF-8, and whoever reads a file with another one refuses all of it, or shows something else

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/segmentio/asm/ascii"
+	"github.com/weirflow/weir/internal/octets"
 )
 
 // pageHeader is what stands before a page.
@@ -182,7 +182,7 @@ func (c *Column) begin() error {
 		return err
 	}
 	// Lengths between plain texts are no letters, but look like some where no text has 128 bytes.
-	c.ascii = c.schema.Meaning == Text && !h.indexed() && h.encoding != encDeltaBytes && ascii.Valid(body)
+	c.ascii = c.schema.Meaning == Text && !h.indexed() && h.encoding != encDeltaBytes && octets.ASCII(text(body))
 	if h.indexed() {
 		c.decode, c.places = nil, hybrid{}
 		if len(body) > 0 { // else no row has a value

@@ -2,7 +2,6 @@ package batch
 
 import (
 	"math/bits"
-	"slices"
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
@@ -111,11 +110,7 @@ func (t *flat[K, A]) size() int { return len(t.slots)*t.slotBytes() + t.beside +
 // resize moves the groups into so many slots.
 func (t *flat[K, A]) resize(slots int) {
 	old := t.slots
-	t.slots = make([]slot[K, A], slots)
-	// The system would map each fresh page twice, to be read and to be written. In pieces, as the garbage collector waits for each.
-	for piece := range slices.Chunk(t.slots, 1024) {
-		clear(piece)
-	}
+	t.slots = prefetch.Table[slot[K, A]](slots)
 	for i := range old {
 		if s := &old[i]; s.mark != 0 {
 			*t.find(s.mark, s.key) = *s

@@ -4,6 +4,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/prefetch"
 )
 
 // index says where groups are: 8 bytes a slot, with half of the mixed hash and the number
@@ -57,7 +58,7 @@ func (x *index) put(s uint64) {
 // grow doubles the index.
 func (x *index) grow() {
 	old := x.slots
-	x.slots = make([]uint64, max(16, 2*len(old)))
+	x.slots = prefetch.Table[uint64](max(16, 2*len(old)))
 	for _, s := range old {
 		if s != 0 {
 			x.put(s)

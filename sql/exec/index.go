@@ -3,6 +3,7 @@ package exec
 import (
 	"strings"
 
+	"github.com/weirflow/weir/internal/prefetch"
 	"github.com/weirflow/weir/table"
 )
 
@@ -204,7 +205,7 @@ func (t *integers) at(key int64) *integerSlot {
 
 func (t *integers) grow() {
 	old := t.slots
-	t.slots = make([]integerSlot, 2*len(old))
+	t.slots = prefetch.Table[integerSlot](2 * len(old))
 	for _, s := range old {
 		if s.id != 0 {
 			*t.at(s.key) = s

@@ -322,7 +322,7 @@ func (t *tally) find(hash uint32, key, shown string, full bool) (id uint32, foun
 
 func (t *tally) grow() {
 	old := t.slots
-	t.slots = make([]tallySlot, 2*len(old))
+	t.slots = prefetch.Table[tallySlot](2 * len(old))
 	mask := uint32(len(t.slots) - 1)
 	for _, s := range old {
 		if s.id == 0 {

@@ -35,17 +35,20 @@ const homeless = 0x8f1bbcdcbfa53e0b
 
 func markOf(h flow.Hash) uint64 { return uint64(h) ^ homeless }
 
+const scatter = 0xd6e8feb86659fd93
+
 // home is the slot at which the search for a mark begins. Marks keep their order in a table of another size, which is
 // therefore filled from its beginning to its end.
 func home(mark uint64, slots int) int {
-	at, _ := bits.Mul64(mark*0xd6e8feb86659fd93, uint64(slots))
+	at, _ := bits.Mul64(mark*scatter, uint64(slots))
 	return int(at)
 }
 
 // near is the first slot with a mark, mostly that of its key, or a free one.
 func (t *flat[K, A]) near(mark uint64) *slot[K, A] {
-	for at := home(mark, len(t.slots)); ; at++ {
-		if at == len(t.slots) {
+	// This is home, which the compiler would call from generic code.
+	for at, _ := bits.Mul64(mark*scatter, uint64(len(t.slots))); ; at++ {
+		if at >= uint64(len(t.slots)) {
 			at = 0
 		}
 		if s := &t.slots[at]; s.mark == mark || s.mark == 0 {
@@ -80,23 +83,31 @@ const (
 	fetchAhead = 4 * fetchKeys
 )
 
-// fetch starts to load the slots of the first fetchKeys hashes. A slot may end in the next line, and a key be in the next slot.
+// fetch starts to load the slots of the first fetchKeys hashes.
 func (t *flat[K, A]) fetch(hashes []flow.Hash) {
-	fetchSlots(unsafe.Pointer(unsafe.SliceData(t.slots)), len(t.slots), t.slotBytes(), unsafe.Offsetof(t.slots[0].acc), hashes)
+	fetchSlots(unsafe.Pointer(unsafe.SliceData(t.slots)), len(t.slots), t.slotBytes(), hashes)
 }
 
-func fetchSlots(first unsafe.Pointer, slots, size int, acc uintptr, hashes []flow.Hash) {
-	if slots*size < touchFrom {
+// farFrom is the size in bytes from which on a table is unlikely to be in any cache.
+const farFrom = 16 << 20
+
+// fetchSlots asks for two lines for each hash, as a slot may end in the next one, and a key be in the next slot. Where a
+// line that is missing is waited for longest it asks for a third.
+func fetchSlots(first unsafe.Pointer, slots, size int, hashes []flow.Hash) {
+	lines, last := 2, slots*size-1
+	if last < touchFrom {
 		return
 	}
-	var at [2 * fetchKeys]unsafe.Pointer
+	if last >= farFrom {
+		lines = 3
+	}
+	var at [3 * fetchKeys]unsafe.Pointer
 	hashes = hashes[:min(len(hashes), fetchKeys)]
 	for i, h := range hashes {
-		n := home(markOf(h), slots)
-		// An accumulator of no size may lie behind its slot.
-		at[2*i], at[2*i+1] = unsafe.Add(first, n*size), unsafe.Add(first, min(n+1, slots-1)*size+min(int(acc), size-1))
+		from := home(markOf(h), slots) * size
+		*(*[3]unsafe.Pointer)(at[i*lines:]) = [3]unsafe.Pointer{unsafe.Add(first, from), unsafe.Add(first, min(from+64, last)), unsafe.Add(first, min(from+128, last))}
 	}
-	prefetch.Lines(&at[0], 2*len(hashes))
+	prefetch.Lines(&at[0], lines*len(hashes))
 }
 
 func (t *flat[K, A]) slotBytes() int { return int(unsafe.Sizeof(slot[K, A]{})) }

@@ -11,8 +11,8 @@ import (
 // folder belongs to the longest member that it is in: sdk/run to sdk/run, sdk/x
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
-	{"flow", "table", "api", "internal/frames", "internal/invariants", "obs", "internal/lint", "internal/octets", "internal/parquet", "internal/prefetch"},
-	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client"},
+	{"flow", "table", "api", "internal/frames", "internal/invariants", "obs", "internal/lint", "internal/octets", "internal/prefetch"},
+	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet"},
 	{"operator", "serve"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
 	{"internal/node"},

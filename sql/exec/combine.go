@@ -238,11 +238,8 @@ func (c *combiner) EndInput(flow.Port) error             { return c.flush() }
 
 // packing sends the groups of a combiner as bytes, and so has their memory for the next ones. A record's row is how its key is shown, behind its length, and the partials.
 type packing struct {
-	step[Packed]
+	packedOut
 	combiner *combiner
-	batch    flow.Batch[Packed]
-	buf      []byte
-	ends     []int // of each key and each row in it
 }
 
 func (t *packing) Open(ctx *operator.Context) error {
@@ -269,19 +266,4 @@ func (t *packing) flush() error {
 		}
 	}
 	return t.send()
-}
-
-// send sends what is packed. All records share one piece of memory.
-func (t *packing) send() error {
-	memory, from := string(t.buf), 0
-	t.batch.Values = t.batch.Values[:0]
-	for i := 0; i < len(t.ends); i += 2 {
-		t.batch.Values = append(t.batch.Values, Packed{Key: memory[from:t.ends[i]], Row: memory[t.ends[i]:t.ends[i+1]]})
-		from = t.ends[i+1]
-	}
-	t.buf, t.ends = t.buf[:0], t.ends[:0]
-	if len(t.batch.Values) == 0 {
-		return nil
-	}
-	return t.out.Send(&t.batch)
 }

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"fmt"
+	"hash/crc32"
 	"os"
 
 	"github.com/weirflow/weir/flow"
@@ -27,10 +28,16 @@ type division struct {
 	file  *os.File
 	size  int64
 	of    [fan]struct {
-		pieces [][2]int64 // where they begin in the file, and their lengths
+		pieces []writtenPiece
 		rest   []byte
 		bytes  int64
 	}
+}
+
+// writtenPiece is some rows in the file.
+type writtenPiece struct {
+	at, size int64
+	sum      uint32
 }
 
 func (p *division) add(h flow.Hash, r *Packed) error {
@@ -41,7 +48,7 @@ func (p *division) add(h flow.Hash, r *Packed) error {
 		return nil
 	}
 	err := p.write(to.rest)
-	to.pieces = append(to.pieces, [2]int64{p.size, int64(len(to.rest))})
+	to.pieces = append(to.pieces, writtenPiece{p.size, int64(len(to.rest)), crc32.ChecksumIEEE(to.rest)})
 	p.size, to.rest = p.size+int64(len(to.rest)), to.rest[:0]
 	return err
 }
@@ -62,6 +69,17 @@ func (p *division) write(b []byte) (err error) {
 	return nil
 }
 
+func (p *division) read(w writtenPiece) ([]byte, error) {
+	b := make([]byte, w.size)
+	if _, err := p.file.ReadAt(b, w.at); err != nil {
+		return nil, err
+	}
+	if crc32.ChecksumIEEE(b) != w.sum {
+		return nil, fmt.Errorf("%s has other bytes than were written; name a folder on another disk in TMPDIR", p.file.Name())
+	}
+	return b, nil
+}
+
 // give hands over the rows of a part in lent batches. Their texts stay.
 func (p *division) give(task operator.Task, part int, to func(*flow.Batch[Packed]) error) error {
 	var b flow.Batch[Packed]
@@ -69,8 +87,8 @@ func (p *division) give(task operator.Task, part int, to func(*flow.Batch[Packed
 	for i := range len(of.pieces) + 1 {
 		piece := of.rest
 		if i < len(of.pieces) {
-			piece = make([]byte, of.pieces[i][1])
-			if _, err := p.file.ReadAt(piece, of.pieces[i][0]); err != nil {
+			var err error
+			if piece, err = p.read(of.pieces[i]); err != nil {
 				return fmt.Errorf("reading rows for which there was no room in memory: %w", err)
 			}
 		}

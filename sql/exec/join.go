@@ -10,17 +10,37 @@ import (
 // Packed is a row on its way to those with the same key.
 type Packed struct{ Key, Row string }
 
+// packedOut collects keys and rows, one behind the other, and sends them.
+type packedOut struct {
+	step[Packed]
+	batch flow.Batch[Packed]
+	buf   []byte
+	ends  []int // of each key and each row in it
+}
+
+// send sends what is packed. All records share one piece of memory.
+func (o *packedOut) send() error {
+	memory, from := string(o.buf), 0
+	o.batch.Values = o.batch.Values[:0]
+	for i := 0; i < len(o.ends); i += 2 {
+		o.batch.Values = append(o.batch.Values, Packed{Key: memory[from:o.ends[i]], Row: memory[o.ends[i]:o.ends[i+1]]})
+		from = o.ends[i+1]
+	}
+	o.buf, o.ends = o.buf[:0], o.ends[:0]
+	if len(o.batch.Values) == 0 {
+		return nil
+	}
+	return o.out.Send(&o.batch)
+}
+
 // packer makes records of rows, for a side of a join.
 type packer struct {
-	step[Packed]
+	packedOut
 	keys  []program
 	index *index // only for its packing
 	types []table.Type
 	// lonely is what the key of a row begins with that has a NULL in it: it meets nobody. Where it is 0 such a row is left out.
 	lonely byte
-	batch  flow.Batch[Packed]
-	buf    []byte
-	ends   []int
 }
 
 func newPacker(columns []table.Column, keys []plan.Expr, lonely byte) (*packer, error) {
@@ -56,8 +76,7 @@ func (p *packer) pack(c *table.Chunk) error {
 	for i := range columns {
 		columns[i] = &c.Columns[i]
 	}
-	// All rows of a chunk lie in one piece of memory.
-	b, ends := p.buf[:0], p.ends[:0]
+	b, ends := p.buf, p.ends
 	_ = eachRow(c.Chosen, c.Rows, func(i int) error {
 		mark := byte(1)
 		for _, k := range keys {
@@ -78,17 +97,8 @@ func (p *packer) pack(c *table.Chunk) error {
 		ends = append(ends, len(b))
 		return nil
 	})
-	memory, from := string(b), 0
 	p.buf, p.ends = b, ends
-	p.batch.Values = p.batch.Values[:0]
-	for i := 0; i < len(ends); i += 2 {
-		p.batch.Values = append(p.batch.Values, Packed{Key: memory[from:ends[i]], Row: memory[ends[i]:ends[i+1]]})
-		from = ends[i+1]
-	}
-	if len(p.batch.Values) == 0 {
-		return nil
-	}
-	return p.out.Send(&p.batch)
+	return p.send()
 }
 
 // comesAlone reports whether a row of a side is by itself a part of a join's result, where it has met a partner or none.

@@ -21,8 +21,12 @@ import (
 // TestMain has rapid make fewer checks: each opens some ten stores.
 func TestMain(m *testing.M) {
 	flag.Parse()
+	checks := "20"
+	if invariants.Race { // with which Pebble notes the stack of each lookup
+		checks = "6"
+	}
 	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
-		if err := f.Value.Set("20"); err != nil {
+		if err := f.Value.Set(checks); err != nil {
 			panic("lsm: " + err.Error())
 		}
 	}

@@ -35,9 +35,9 @@ export GOFLAGS := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$
 stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$(1)' $$((SECONDS - s))
 
 # The engine: where goroutines share records and state, and what runs whole jobs in one process. The race detector
-# compiles all anew, so libraries for clouds and databases are left out with those who use them.
-engine = $$(go list ./checkpoint ./checkpoint/store ./checkpoint/store/local ./cluster/... ./connector ./flow/... ./internal/node ./internal/node/execution \
-	./internal/testkit/metamorphic ./obs ./operator/... ./runtime/... ./scheduler/... ./sdk/run ./serve ./shuffle/... ./state/... ./beam/fnapi ./beam/stage)
+# compiles all anew, so libraries for clouds and databases are left out with those who use them. What takes longest comes first.
+engine = $$(go list ./state/... ./checkpoint ./checkpoint/store ./checkpoint/store/local ./cluster/... ./connector ./flow/... ./internal/node ./internal/node/execution \
+	./internal/testkit/metamorphic ./obs ./operator/... ./runtime/... ./scheduler/... ./sdk/run ./serve ./shuffle/... ./beam/fnapi ./beam/stage)
 
 # What runs whole jobs and clusters, over tables and brokers too, and the programs of the examples: it takes as long as all else together. Some tests of
 # the command do so too, or compile the engine for a project of its own.
@@ -46,9 +46,6 @@ commands := ^(TestAgentScripts|TestSecureScripts)$$|TestScripts/^new$$
 
 # Compiler and linker collect their garbage less often.
 gotest := go test -toolexec 'env GOGC=400' -vet=off
-
-# Folders with tests behind the tag "integration".
-tagged = $$(grep -rlE --include='*_test.go' '^//go:build .*integration' . | xargs -r -n1 dirname | sort -u || true)
 
 comma := ,
 
@@ -201,15 +198,13 @@ integration: ## tests against real neighbours: Kafka, PostgreSQL, MariaDB and My
 	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR); scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR); scripts/redis/server clear $(REDIS_DIR); scripts/opensearch/server clear $(OPENSEARCH_DIR); scripts/stores/servers clear $(STORES_DIR); scripts/lake/catalog clear $(LAKE_DIR)/catalog' EXIT; \
 	printf '==> integration tests\n'; \
-	dirs="$(tagged)"; \
-	if [[ -z $$dirs ]]; then echo '    no test has the tag "integration"'; exit 1; fi; \
 	WEIR_KAFKA=127.0.0.1:19092 WEIR_KAFKA_RESTART="$(CURDIR)/scripts/kafka/broker restart $(KAFKA_DIR)" \
 	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_POSTGRES_RESTART="$(CURDIR)/scripts/postgres/server restart $(POSTGRES_DIR)" \
 	WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" WEIR_MYSQL_RESTART="$(CURDIR)/scripts/mysql/server restart $(MYSQL_DIR)" \
 	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \
 	WEIR_OPENSEARCH=http://127.0.0.1:19650 \
 	WEIR_STORES="127.0.0.1:19600 127.0.0.1:19601 127.0.0.1:19602 127.0.0.1:19603" WEIR_BEAM=$(BEAM_DIR) WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 \
-		go test -count=1 -p 1 -timeout 10m -tags integration,$(tags) $$dirs
+		scripts/tagged integration $(gotest) -count=1 -timeout 10m -tags integration,$(tags)
 
 # BEAM_SUITES names a directory with harnesses for Go's and Python's tests (see scripts/beam/suites),
 # which run more of them; BEAM_ENDPOINT a runner that is there already, such as a cluster.

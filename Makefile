@@ -95,11 +95,13 @@ planted: ## plant bugs in the engine and in the cluster, one by one, and see tha
 	@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/metamorphic
 	@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/sim
 
-# In process a job dies where a seed says; a real process dies when SIGKILL comes.
+# In process a job dies where a seed says; a real process dies when SIGKILL comes. The seeds of a lake share
+# a table that is read after each of them, so their time grows with the square of their number.
 .PHONY: chaos
-chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink, 20 of real processes, an example, and Kafka to Kafka
+chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for lakes), 20 of real processes, an example, and Kafka to Kafka
 	$(call stage,kills in process,WEIR_CHAOS_SEEDS=200 go test -count=1 -v -timeout 15m -run '^TestSurvives$$' ./internal/testkit/metamorphic)
-	$(call stage,kills of sources and sinks,WEIR_CHAOS_SEEDS=50 go test -count=1 -timeout 15m -run 'Surviv|Kill' ./connector/...)
+	$(call stage,kills of sources and sinks,WEIR_CHAOS_SEEDS=50 go test -count=1 -timeout 15m -run 'Surviv|Kill' $$(go list ./connector/... | grep -vE '/(iceberg|delta)$$'))
+	$(call stage,kills of the sinks of lakes,WEIR_CHAOS_SEEDS=10 go test -count=1 -timeout 15m -run 'Surviv|Kill' ./connector/iceberg ./connector/delta)
 	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
 	printf '==> kills of processes\n'; \

@@ -88,7 +88,7 @@ func (k *callers) give(addr string, c *caller, keep bool) {
 	}
 }
 
-// drop keeps a connection no longer.
+// drop forgets a connection, and ends it if it has no users.
 func (k *callers) drop(addr string, c *caller) {
 	if k.to[addr] == c {
 		delete(k.to, addr)

@@ -299,7 +299,7 @@ func (l *link) take(a reportResult) {
 		return
 	}
 	if a.orders.Sum == a.had {
-		l.news() // They are left out, and this agent has them no longer.
+		l.news() // The answer leaves out orders that this agent lacks; the next report asks for them.
 		return
 	}
 	if err := l.opt.Runs.Apply(a.orders.Allocs); err != nil {

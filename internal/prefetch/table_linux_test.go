@@ -10,17 +10,21 @@ import (
 	"unsafe"
 )
 
-// TestTable: tables of any size are empty, and the kernel knows of a large one that it wants large pages.
+// TestTable: tables of any size are empty.
 func TestTable(t *testing.T) {
-	var large []*int
 	for _, n := range []int{0, 1, hugePage/4 - 1, hugePage / 4, hugePage + 3} {
-		if large = Table[*int](n); len(large) != n || slices.ContainsFunc(large, func(p *int) bool { return p != nil }) {
-			t.Errorf("a table of %d has %d, or is not empty", n, len(large))
+		if got := Table[*int](n); len(got) != n || slices.ContainsFunc(got, func(p *int) bool { return p != nil }) {
+			t.Errorf("a table of %d has %d, or is not empty", n, len(got))
 		}
 	}
+}
+
+// TestLargePages: the kernel knows of a large table that it wants large pages.
+func TestLargePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		t.Skip("this kernel has no large pages")
 	}
+	large := Table[*int](hugePage + 3)
 	maps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
 		t.Fatal(err)

@@ -120,7 +120,6 @@ func TestTimersInvariants(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		tm := &typed.t
 		for range rapid.IntRange(0, 200).Draw(rt, "calls") {
 			k := rapid.Uint64Range(0, 3).Draw(rt, "k")
 			at := flow.Time(rapid.Int64Range(0, 300).Draw(rt, "at"))
@@ -140,25 +139,49 @@ func TestTimersInvariants(t *testing.T) {
 			default:
 				typed.Add(flow.Hash(k), k, struct{}{}, at)
 			}
-			empty, used := 0, 0
-			for i, d := range tm.heap {
-				if i > 0 && tm.heap[(i-1)/4].at >= d.at {
-					rt.Fatalf("the heap is out of order at %d", i)
-				}
-				if tm.lists[d.list].head == none {
-					empty++
-				}
-				for j := tm.lists[d.list].head; j != none; j = tm.timer(j).next {
-					used++
-				}
-			}
-			if empty != tm.empty || used != typed.Len() || tm.times.n != len(tm.heap) {
-				rt.Fatalf("%d empty lists, said to be %d; %d timers, want %d; %d times for %d lists",
-					empty, tm.empty, used, typed.Len(), tm.times.n, len(tm.heap))
-			}
-			if empty > 64 && empty > len(tm.heap)/2+1 {
-				rt.Fatalf("%d of %d lists are empty", empty, len(tm.heap))
-			}
+			checkTimers(rt, &typed.t)
 		}
 	})
+}
+
+// Empty lists become the greater part of the heap also when the others fire.
+func TestTimersSweepAsTheyFire(t *testing.T) {
+	typed, err := NewTimers[uint64, struct{}](registry{}, Descriptor{Name: "t"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for at := range flow.Time(200) {
+		typed.Add(0, 0, struct{}{}, at)
+	}
+	for at := range flow.Time(100) {
+		typed.Delete(0, 0, struct{}{}, 100+at)
+	}
+	for want := range flow.Time(100) {
+		if _, _, _, at, ok := typed.Pop(flow.MaxTime); !ok || at != want {
+			t.Fatalf("Pop = %d, %t, want %d", at, ok, want)
+		}
+		checkTimers(t, &typed.t)
+	}
+}
+
+func checkTimers(t fataler, tm *timers) {
+	empty, used := 0, int64(0)
+	for i, d := range tm.heap {
+		if i > 0 && tm.heap[(i-1)/4].at >= d.at {
+			t.Fatalf("the heap is out of order at %d", i)
+		}
+		if tm.lists[d.list].head == none {
+			empty++
+		}
+		for j := tm.lists[d.list].head; j != none; j = tm.timer(j).next {
+			used++
+		}
+	}
+	if empty != tm.empty || used != tm.Entries() || tm.times.n != len(tm.heap) {
+		t.Fatalf("%d empty lists, said to be %d; %d timers, want %d; %d times for %d lists",
+			empty, tm.empty, used, tm.Entries(), tm.times.n, len(tm.heap))
+	}
+	if empty > 64 && empty > len(tm.heap)/2 {
+		t.Fatalf("%d of %d lists are empty", empty, len(tm.heap))
+	}
 }

@@ -267,9 +267,7 @@ func (t *timers) delete(h flow.Hash, k, n unsafe.Pointer, at flow.Time) bool {
 		t.empty++
 	}
 	t.release(i)
-	if t.empty > 64 && t.empty > len(t.heap)/2 {
-		t.sweep()
-	}
+	t.sweepIfSparse()
 	return true
 }
 
@@ -359,6 +357,7 @@ func (t *timers) take(upTo flow.Time) (i uint32, at flow.Time) {
 	t.unlink(i)
 	if t.lists[l].head == none {
 		t.dropTop()
+		t.sweepIfSparse()
 	}
 	return i, at
 }

@@ -52,6 +52,14 @@ func (t *timers) down(i int) {
 	h[i] = d
 }
 
+// sweepIfSparse sweeps if most lists are empty. That comes about as a list becomes empty, and as
+// one that was not leaves the heap.
+func (t *timers) sweepIfSparse() {
+	if t.empty > 64 && t.empty > len(t.heap)/2 {
+		t.sweep()
+	}
+}
+
 // sweep removes all empty lists from the heap.
 func (t *timers) sweep() {
 	kept := t.heap[:0]

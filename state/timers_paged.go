@@ -293,9 +293,7 @@ func (t *timers) takeBack(h flow.Hash, k, n unsafe.Pointer, at flow.Time, p *uin
 		t.known.remove(h, k, t.idOf(n, at))
 		t.release(i)
 	}
-	if t.empty > 64 && t.empty > len(t.heap)/2 {
-		t.sweep()
-	}
+	t.sweepIfSparse()
 	return true
 }
 

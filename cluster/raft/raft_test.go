@@ -513,7 +513,7 @@ func TestOptions(t *testing.T) {
 
 // TestLoad logs what one decision costs on disk.
 func TestLoad(t *testing.T) {
-	c := newServers(t, nil)
+	c := newServers(t, func(o *Options) { o.Heartbeat = time.Second }) // a busy disk is not to cost the leader its office
 	leader := c.start("a", "b", "c")
 	began := time.Now()
 	const count = 100

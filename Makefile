@@ -31,6 +31,9 @@ tags := disable_grpc_modules,grpcnotrace
 export CGO_ENABLED := 0
 export GOFLAGS := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=$(tags))
 
+# Property tests try the same cases in each run, so that a change fails for what it changed. make properties tries others.
+export RAPID_SEED ?= 1
+
 # stage NAME,COMMAND says what runs and how long it took.
 stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$(1)' $$((SECONDS - s))
 
@@ -83,6 +86,14 @@ system: ## tests of whole jobs and clusters, which are killed and restored, of l
 .PHONY: race
 race: ## the engine's tests once more, with invariants and the race detector
 	$(call stage,tests of the engine with invariants$(race_note),$(race_cgo) $(gotest) -timeout 8m $(race) -tags invariants$(comma)$(tags) $(engine))
+
+# Packages that set their own number of cases keep it. A failure prints its seed.
+CASES ?= 1000
+
+.PHONY: properties
+properties: ## the packages with property tests, with new seeds and CASES cases of each property
+	$(call stage,properties,RAPID_SEED=0 RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
+		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }'))
 
 # Loopback only, in a temporary directory; Ctrl-C ends it.
 .PHONY: cluster

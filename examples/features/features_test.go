@@ -14,7 +14,7 @@ import (
 
 // TestHour compares an hour with a loop over all payments.
 func TestHour(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	const seed = 1
 	r := rand.New(rand.NewPCG(seed, 0))
 	var h Hour
 	var all []Payment

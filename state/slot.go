@@ -69,7 +69,7 @@ func shapeOf(k, n, v reflect.Type) (*shape, error) {
 	}
 	s.flat = s.keys == byWord && (s.names == byWord || s.names == always)
 	s.floats = s.key.Floats() || s.name.Floats()
-	stringsIn(k, 0, &s.strings)
+	s.strings = layout.Strings(k)
 	return s, nil
 }
 

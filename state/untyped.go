@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/flow/layout"
 )
 
 // Untyped is [Cells] for whoever does not know the types: it takes and gives the addresses of
@@ -100,7 +101,6 @@ func (t *UntypedTimers) Len() int { return int(t.t.Entries()) }
 
 // OwnAt gives the value of type t at p strings of its own. See [Own].
 func OwnAt(t reflect.Type) func(p unsafe.Pointer) {
-	var offsets []uintptr
-	stringsIn(t, 0, &offsets)
+	offsets := layout.Strings(t)
 	return func(p unsafe.Pointer) { ownStrings(p, offsets) }
 }

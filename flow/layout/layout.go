@@ -90,6 +90,25 @@ func (l *Type) mark(t reflect.Type, at uintptr) {
 	}
 }
 
+// Strings are the offsets of the strings in a value of type t; not of those behind pointers.
+func Strings(t reflect.Type) []uintptr { return appendStrings(nil, t, 0) }
+
+func appendStrings(offsets []uintptr, t reflect.Type, at uintptr) []uintptr {
+	switch t.Kind() {
+	case reflect.String:
+		return append(offsets, at)
+	case reflect.Array:
+		for i := range t.Len() {
+			offsets = appendStrings(offsets, t.Elem(), at+uintptr(i)*t.Elem().Size())
+		}
+	case reflect.Struct:
+		for i := range t.NumField() {
+			offsets = appendStrings(offsets, t.Field(i).Type, at+t.Field(i).Offset)
+		}
+	}
+	return offsets
+}
+
 // At is value i of those at p. It is always computed from the first: an address behind the
 // last could be one of memory that is free, which the garbage collector does not forgive.
 func (l *Type) At(p unsafe.Pointer, i int) unsafe.Pointer { return unsafe.Add(p, uintptr(i)*l.Size) }

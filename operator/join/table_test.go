@@ -3,6 +3,7 @@ package join
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,26 @@ func TestTableOfManyKeys(t *testing.T) {
 		if got, err := joinTable(t, table, 3*keys+100); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%d keys: %d results and not %d, %v", keys, len(got), len(want), err)
 		}
+	}
+}
+
+// TestTableInAnyOrder: the rows of a key lie apart, in several reads, and have texts that are moved and texts that are not.
+func TestTableInAnyOrder(t *testing.T) {
+	const keys = 700
+	r := rand.New(rand.NewPCG(1, 2))
+	table := &rowsOf{}
+	for i := range 3000 {
+		text := strings.Repeat(fmt.Sprintf("%04d", i), []int{0, 1, 20, longText/4 - 1, longText / 4}[r.IntN(5)])
+		table.rows = append(table.rows, row{r.IntN(keys), text})
+	}
+	sorted := slices.Clone(table.rows)
+	slices.SortStableFunc(sorted, func(a, b row) int { return a.Key - b.Key })
+	var want []string
+	for _, v := range sorted {
+		want = append(want, fmt.Sprint(v.Key, v))
+	}
+	if got, err := joinTable(t, table, keys); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%d results of %d, or others: %v", len(got), len(want), err)
 	}
 }
 

@@ -281,6 +281,40 @@ func TestParquetCategories(t *testing.T) {
 	}
 }
 
+// TestParquetDictionaryInPieces: texts of a dictionary are made with their neighbours, whichever row comes first; those that
+// are not in UTF-8 stay bad in each row that has them.
+func TestParquetDictionaryInPieces(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	records := make([]click, 3000)
+	for i := range records {
+		entry := r.IntN(200)
+		records[i] = click{N: r.Int64N(10), User: strings.Repeat(fmt.Sprintf("%03d", entry), []int{0, 1, 9, 60, pieceBytes}[entry%5])}
+		if entry%31 == 0 {
+			records[i].User += "\xff"
+		}
+	}
+	path := filepath.Join(t.TempDir(), "x.parquet")
+	ok(t, os.WriteFile(path, parquetFile(t, records, 1000, compress.Codecs.Snappy), 0o666))
+	for _, least := range []int64{0, 9} {
+		var want []click
+		bad := 0
+		for _, v := range records {
+			switch {
+			case v.N < least:
+			case strings.HasSuffix(v.User, "\xff"):
+				bad++
+			default:
+				want = append(want, v)
+			}
+		}
+		read := sourcetest.Start(t, Parquet[click](path, Where(table.AtLeast("n", least))), sourcetest.Options{Max: 100}, nil)
+		read.ReadAll()
+		if got := read.Values(); !slices.Equal(got, want) || len(read.Bad) != bad {
+			t.Errorf("from %d on: %d records and %d bad ones, want %d and %d; or they are others", least, len(got), len(read.Bad), len(want), bad)
+		}
+	}
+}
+
 // TestParquetOfLargeRecords: as many rows are read at once as memory has room for.
 func TestParquetOfLargeRecords(t *testing.T) {
 	records := make([]click, 4000)

@@ -21,22 +21,38 @@ func (c *parquetColumn) share(v *parquet.Values, n int, p unsafe.Pointer, stride
 	if c.entries != v.Entries {
 		c.entries, c.shared = v.Entries, make([]string, len(v.Texts))
 	}
+	shared, nulls, f := c.shared, v.Nulls, &c.field
 	for i, at := range v.At[:n] {
-		if v.Nulls != nil && v.Nulls[i] {
+		if nulls != nil && nulls[i] {
 			continue
 		}
-		text := c.shared[at]
-		if unsafe.StringData(text) == nil {
-			if text = empty; v.Texts[at] != "" {
-				text = strings.Clone(v.Texts[at])
+		if unsafe.StringData(shared[at]) == nil {
+			if text := v.Texts[at]; c.utf8 && !validText(text) { // it is never made, so each row that has it tells
+				c.tell(i, f, strings.Clone(text))
+				continue
 			}
-			c.shared[at] = text
-			if c.utf8 && !validText(text) {
-				c.shared[at] = "" // each row that has it tells
-				c.tell(i, &c.field, text)
-			}
+			c.makePiece(v.Texts[at:], shared[at:])
 		}
-		c.field.setText(c.field.at(p, i, stride), text)
+		f.setText(f.at(p, i, stride), shared[at])
+	}
+}
+
+// makePiece copies the first of a dictionary's texts, and as many behind it as share a piece of memory. Writers
+// add texts to a dictionary as they meet them, so those are wanted next.
+func (c *parquetColumn) makePiece(texts, made []string) {
+	size, n := len(texts[0]), 1
+	for n < len(texts) && unsafe.StringData(made[n]) == nil && size+len(texts[n]) <= pieceBytes && (!c.utf8 || validText(texts[n])) {
+		size += len(texts[n])
+		n++
+	}
+	var piece strings.Builder
+	piece.Grow(size)
+	for i, text := range texts[:n] {
+		from := piece.Len()
+		piece.WriteString(text)
+		if made[i] = empty; text != "" {
+			made[i] = piece.String()[from:]
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package parquet
 import (
 	"fmt"
 	"io"
-	"slices"
 )
 
 const (
@@ -200,13 +199,12 @@ func (c *Column) take(n int) error {
 // find sets the places of n rows in the dictionary, of which some have a value.
 func (c *Column) find(v *Values, n, some int) error {
 	c.numbers = sized(c.numbers, n)
-	if err := c.places.read(c.numbers[:some]); err != nil {
+	most, err := c.places.read(c.numbers[:some])
+	if err != nil {
 		return err
 	}
-	if some > 0 {
-		if most := slices.Max(c.numbers[:some]); most >= uint32(c.entries) {
-			return fmt.Errorf("%w: value %d of a dictionary that has %d", ErrDamaged, most, c.entries)
-		}
+	if some > 0 && most >= uint32(c.entries) {
+		return fmt.Errorf("%w: value %d of a dictionary that has %d", ErrDamaged, most, c.entries)
 	}
 	if some < n {
 		spread(c.numbers, v.Nulls, some, uint32(c.entries))

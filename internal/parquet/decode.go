@@ -175,7 +175,7 @@ type truths struct {
 func (t *truths) decode(v *Slices, n int) error {
 	c := t.column
 	c.numbers = sized(c.numbers, n)
-	if err := t.numbers.read(c.numbers); err != nil {
+	if _, err := t.numbers.read(c.numbers); err != nil {
 		return err
 	}
 	for i, x := range c.numbers {

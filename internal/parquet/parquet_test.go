@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -327,8 +328,9 @@ func TestHybrid(t *testing.T) {
 		for len(got) < len(want) {
 			n := min(1+r.IntN(40), len(want)-len(got))
 			got = got[:len(got)+n]
-			if err := h.read(got[len(got)-n:]); err != nil {
-				t.Fatal(err)
+			part := got[len(got)-n:]
+			if most, err := h.read(part); err != nil || most != slices.Max(part) {
+				t.Fatalf("%d is the greatest of %v: %v", most, part, err)
 			}
 		}
 		if !reflect.DeepEqual(got, want) {

@@ -64,12 +64,12 @@ func (h *hybrid) same(n int, v uint32) bool {
 	return true
 }
 
-// read fills dst.
-func (h *hybrid) read(dst []uint32) error {
+// read fills dst, and tells the greatest of its numbers.
+func (h *hybrid) read(dst []uint32) (most uint32, err error) {
 	for len(dst) > 0 {
 		if h.left == 0 {
 			if err := h.run(); err != nil {
-				return err
+				return 0, err
 			}
 			continue
 		}
@@ -77,15 +77,37 @@ func (h *hybrid) read(dst []uint32) error {
 		if h.packed {
 			unpackBits(dst[:n], h.b, h.bit, h.width)
 			h.bit += n * int(h.width)
+			most = max(most, greatest(dst[:n]))
 		} else {
-			for i := range dst[:n] {
-				dst[i] = h.value
-			}
+			repeat(dst[:n], h.value)
+			most = max(most, h.value)
 		}
 		h.left -= n
 		dst = dst[n:]
 	}
-	return nil
+	return most, nil
+}
+
+// repeat sets all numbers to v. The compiler stores four at once.
+func repeat(dst []uint32, v uint32) {
+	for four := [4]uint32{v, v, v, v}; len(dst) >= 4; dst = dst[4:] {
+		*(*[4]uint32)(dst) = four
+	}
+	for i := range dst {
+		dst[i] = v
+	}
+}
+
+// greatest is slices.Max in two chains, neither of which waits for the other.
+func greatest(s []uint32) uint32 {
+	var a, b uint32
+	for ; len(s) >= 4; s = s[4:] {
+		a, b = max(a, max(s[0], s[1])), max(b, max(s[2], s[3]))
+	}
+	for _, v := range s {
+		a = max(a, v)
+	}
+	return max(a, b)
 }
 
 // zeros tells which of the next numbers, of one bit each, are 0, and how many are not.

@@ -85,6 +85,8 @@ func TestTableJoinFails(t *testing.T) {
 		{file.CSV[station](bad), stationID, flow.DomainUser, bad + ":2"},
 		{file.CSV[station](bad + ".gone"), stationID, flow.DomainExternal, "bad.csv.gone"},
 		{slice.Of(station{Name: "zero"}), func(station) int { panic("no key") }, flow.DomainUser, "a row of the table: {ID:0 Name:zero}"},
+		{slice.Of(station{ID: 1}, station{ID: 2}, station{ID: 1}, station{Name: "zero"}), func(s station) int { return 10 / s.ID }, flow.DomainUser,
+			"a row of the table: {ID:0 Name:zero}"},
 	} {
 		p, _ := joinStations(c.table, sdk.InnerJoin, c.key)
 		err := run.Run(t.Context(), p, run.Options{Parallelism: 2})

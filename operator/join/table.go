@@ -6,7 +6,6 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/keyhash"
-	"github.com/weirflow/weir/flow/layout"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -30,10 +29,10 @@ func NewTable[K comparable, L, R, Out any](cfg Table[K, L, R], out func(Pair[L, 
 	case cfg.Key == nil || cfg.RowKey == nil:
 		return nil, errors.New("join: no key; records and rows need one, of the same type")
 	}
-	r := &rows[K, R]{key: cfg.RowKey, size: sizeOf(reflect.TypeFor[R]()), texts: layout.Strings(reflect.TypeFor[R]())}
+	r := &rows[K, R]{key: cfg.RowKey}
 	r.hash, _ = keyhash.For[K]() // not all keys have one
 	t, err := newTable(cfg.Kind, cfg.Source.Info(), cfg.Source.Enumerator, func(ctx *operator.ReaderContext) (_ rowReader, err error) {
-		r.at, r.all, r.keys, r.hashes = map[K]int32{}, nil, nil, nil
+		r.at, r.rowList = map[K]int32{}, newRowList(reflect.TypeFor[R]())
 		r.Reader, err = cfg.Source.Reader(ctx)
 		return r, err
 	})
@@ -70,14 +69,11 @@ func (o *tabled[K, L, R, Out]) Receive(b *flow.Batch[L]) error {
 	for i := range b.Values {
 		o.cursor.I = i
 		of := o.rows.with(o.cfg.Key(b.Values[i]))
-		if len(of) == 0 && !o.cfg.Kind.keepsLeft() {
-			continue
-		}
 		o.out.At(b.Time(i))
 		for j := range of {
-			o.out.Emit(o.make(Pair[L, R]{Left: b.Values[i], Right: of[j], HasLeft: true, HasRight: true}))
+			o.out.Emit(o.make(both(b.Values[i], of[j])))
 		}
-		if len(of) == 0 {
+		if len(of) == 0 && o.cfg.Kind.keepsLeft() {
 			o.out.Emit(o.make(onlyLeft[L, R](b.Values[i])))
 		}
 	}

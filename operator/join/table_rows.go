@@ -9,45 +9,26 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/flow/layout"
 	"github.com/weirflow/weir/operator"
 )
 
 // rows are those of a table by their keys, and their reader.
-//
-// They stay for as long as the job runs, and the garbage collector goes through them each time it comes round. So they
-// lie in one slice, and their texts in large pieces: it then has few objects to find.
 type rows[K comparable, R any] struct {
 	operator.Reader[R]
-	key   func(R) K
-	size  func(rows unsafe.Pointer, n int, read int64) int64
-	texts []uintptr // where a row has strings
-
-	at   map[K]int32 // numbers the keys from 0: a map of numbers is small, and most of a join is to look into it
-	all  []R         // by the numbers of their keys, once the table was read
-	from []int32     // where the rows of each key begin in all, and where those of the last end
-
-	// filter tells of most keys that have no row; nil where there are few, or where keys have no hash.
-	filter filter
-	hash   func(K) flow.Hash
-
-	// While the table is read:
-	keys   []int32     // the number of each row's key
-	hashes []flow.Hash // of the keys
+	rowList
+	key  func(R) K
+	hash func(K) flow.Hash // nil where keys have none
+	at   map[K]int32       // numbers the keys from 0: a map of numbers is small, and most of a join is to look into it
 }
 
 func (r *rows[K, R]) next(at *operator.Cursor) (progress, error) {
 	var into operator.Records[R]
 	st, err := r.Read(&into, 1024)
-	first := len(r.all)
-	r.all = append(r.all, into.Values...)
-	added := r.all[first:]
-	p := unsafe.Pointer(unsafe.SliceData(added))
-	packTexts(p, len(added), unsafe.Sizeof(*new(R)), r.texts)
-	var row *R
-	at.EnterNote(func() string { return "a row of the table: " + operator.Excerpt(fmt.Sprintf("%+v", *row), 200) })
-	for i := range added {
-		row = &added[i]
-		k := r.key(*row)
+	bytes := r.add(unsafe.Pointer(unsafe.SliceData(into.Values)), len(into.Values), into.Bytes)
+	at.EnterNote(r.describe)
+	for _, row := range unsafe.Slice((*R)(r.all.Data), r.all.Len)[len(r.keys):] {
+		k := r.key(row)
 		number, ok := r.at[k]
 		if !ok {
 			number = int32(len(r.at))
@@ -59,40 +40,88 @@ func (r *rows[K, R]) next(at *operator.Cursor) (progress, error) {
 		r.keys = append(r.keys, number)
 	}
 	at.LeaveNote()
-	return progress{Status: st, done: into.Done, bytes: r.size(p, len(added), into.Bytes)}, err
+	return progress{Status: st, done: into.Done, bytes: bytes}, err
 }
 
-// Close ends the reading, and puts the rows of each key together, in the order in which they came.
+// Close ends the reading.
 func (r *rows[K, R]) Close() error {
-	r.from = make([]int32, len(r.at)+1)
-	for _, number := range r.keys {
-		r.from[number+1]++
-	}
-	for i := range len(r.at) {
-		r.from[i+1] += r.from[i]
-	}
-	if !slices.IsSorted(r.keys) {
-		sorted, next := make([]R, len(r.keys)), slices.Clone(r.from)
-		for i, number := range r.keys {
-			sorted[next[number]] = r.all[i]
-			next[number]++
-		}
-		r.all = sorted
-	}
-	r.filter, r.keys, r.hashes = filterOf(r.hashes), nil, nil
+	r.sort(len(r.at))
 	return r.Reader.Close()
 }
 
 // with are the rows that have a key.
 func (r *rows[K, R]) with(k K) []R {
-	if r.filter != nil && !r.filter.may(r.hash(k)) {
-		return nil
+	if r.filter == nil || r.filter.may(r.hash(k)) {
+		if number, ok := r.at[k]; ok {
+			return unsafe.Slice((*R)(r.all.Data), r.all.Len)[r.from[number]:r.from[number+1]]
+		}
 	}
-	number, ok := r.at[k]
-	if !ok {
-		return nil
+	return nil
+}
+
+// rowList holds rows, whatever their type.
+//
+// They stay for as long as the job runs, and the garbage collector goes through them each time it comes round. So they
+// lie in one slice, and their texts in large pieces: it then has few objects to find.
+type rowList struct {
+	typ   reflect.Type
+	row   *layout.Type
+	texts []uintptr // where a row has strings
+	size  func(rows unsafe.Pointer, n int, read int64) int64
+
+	all  layout.Slice
+	from []int32 // after sort: where the rows of each key begin in all, and where those of the last end
+	// filter tells of most keys that have no row; nil where there are few, or where keys have no hash.
+	filter filter
+
+	// Until sort:
+	keys   []int32     // the number of each row's key
+	hashes []flow.Hash // of the keys
+}
+
+func newRowList(t reflect.Type) rowList {
+	return rowList{typ: t, row: layout.Of(t), texts: layout.Strings(t), size: sizeOf(t)}
+}
+
+// add copies n rows, which were made of so many bytes read, and tells what they take in memory.
+func (l *rowList) add(rows unsafe.Pointer, n int, read int64) int64 {
+	if n > 0 {
+		l.row.Grow(&l.all, n)
+		to := l.row.At(l.all.Data, l.all.Len)
+		l.row.Copy(to, rows, n)
+		l.all.Len += n
+		packTexts(to, n, l.row.Size, l.texts)
 	}
-	return r.all[r.from[number]:r.from[number+1]]
+	return l.size(rows, n, read)
+}
+
+// describe shows the first row whose key is not known.
+func (l *rowList) describe() string {
+	row := reflect.NewAt(l.typ, l.row.At(l.all.Data, len(l.keys))).Elem().Interface()
+	return "a row of the table: " + operator.Excerpt(fmt.Sprintf("%+v", row), 200)
+}
+
+// sort puts the rows of each of so many keys together, in the order in which they came.
+func (l *rowList) sort(keys int) {
+	if len(l.keys) < l.all.Len { // The function for keys has panicked, and describe is yet to show the row.
+		return
+	}
+	l.from = make([]int32, keys+1)
+	for _, number := range l.keys {
+		l.from[number+1]++
+	}
+	for i := range keys {
+		l.from[i+1] += l.from[i]
+	}
+	if !slices.IsSorted(l.keys) {
+		sorted, next := l.row.Make(l.all.Len), slices.Clone(l.from)
+		for i, number := range l.keys {
+			l.row.Set(l.row.At(sorted, int(next[number])), l.row.At(l.all.Data, i))
+			next[number]++
+		}
+		l.all.Data, l.all.Cap = sorted, l.all.Len
+	}
+	l.filter, l.keys, l.hashes = filterOf(l.hashes), nil, nil
 }
 
 // longText is the length from which on a text is left where it is.

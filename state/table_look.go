@@ -12,12 +12,16 @@ import (
 // that what they bring stays in the first caches until it is used.
 const AtOnce = 64
 
-// prefetchFrom is the size in bytes from which on a table's entries are prefetched, and tagsFrom that of the tags
-// alone: smaller ones are in the processor's caches.
+// prefetchFrom is the size in bytes from which on a table's entries are prefetched, endsFrom that from which on their
+// ends are too, and tagsFrom that of the tags alone: smaller ones are in the processor's caches.
 const (
 	prefetchFrom = 128 << 10
+	endsFrom     = 1 << 20
 	tagsFrom     = 256 << 10
 )
+
+// line is the bytes of a line of the cache.
+const line = 64
 
 // sight is what a table has found of the hashes that it looked for last: the slot of the entry whose tag
 // fits, or nil. It is mostly the right one; the key decides, and so it may be of other hashes. All calls that move
@@ -99,7 +103,15 @@ func (t *table) look(i int, hashes []flow.Hash, mixed uint64) {
 		slots[j%burst] = e
 	}
 	t.sight.any = true
-	if t.bytes >= prefetchFrom {
+	if t.bytes < prefetchFrom {
+		return
+	}
+	prefetch.Lines(&at[0], len(hashes))
+	// Entries whose size is no power of two may end in the next line of the cache, and larger ones than a line do.
+	if size := t.Size; t.bytes >= endsFrom && (size&(size-1) != 0 || size > line) {
+		for j := range hashes {
+			at[j%burst] = unsafe.Add(at[j%burst], min(size-1, line))
+		}
 		prefetch.Lines(&at[0], len(hashes))
 	}
 }

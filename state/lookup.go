@@ -41,7 +41,7 @@ func slotAt[K, N comparable, V any](s *segment, i uint64) *slot[K, N, V] {
 func find[K, N comparable, V any](t *table, h flow.Hash, k K, n N) (*segment, uint64, *slot[K, N, V]) {
 	p := placeOf(t, h, n)
 	s := t.dir[p>>1>>(t.shift&63)]
-	s.touched = *(*byte)(unsafe.Pointer(slotAt[K, N, V](s, p&s.mask))) // see touch
+	t.touch(s, p)
 	tag := tagOf(p)
 	for i := p & s.mask; ; i = (i + 8) & s.mask {
 		g := s.group(i)
@@ -91,7 +91,7 @@ func get[K, N comparable, V any](t *table, h flow.Hash, k K, n N) *V {
 func ref[K, N comparable, V any](t *table, h flow.Hash, k K, n N) (v *V, fresh bool) {
 	p := placeOf(t, h, n)
 	s := t.dir[p>>1>>(t.shift&63)]
-	s.touched = *(*byte)(unsafe.Pointer(slotAt[K, N, V](s, p&s.mask))) // see touch
+	t.touch(s, p)
 	tag := tagOf(p)
 	for i := p & s.mask; ; i = (i + 8) & s.mask {
 		g := s.group(i)

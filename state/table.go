@@ -152,12 +152,19 @@ func (s *segment) group(i uint64) uint64 {
 // load reads the byte at the lowest address into the lowest bits.
 func load(b *[8]byte) uint64 { return binary.LittleEndian.Uint64(b[:]) }
 
-// touch starts to load slot i while the tags are being loaded. Without it the
+// touch starts to load the home of place p while the tags are being loaded. Without it the
 // slot's address would be known only when the tags have come, and in a table that
 // is larger than the caches a lookup would wait for memory twice; the entry is
 // mostly in the cache line of its home. It is the prefetch that Go does not have:
 // a load into a field that nobody reads.
-func (s *segment) touch(i uint64) { s.touched = *(*byte)(s.at(i)) }
+//
+// Tables whose users look ahead do without: the entry has been fetched, and its home may
+// lie in another line, which would be waited for in vain.
+func (t *table) touch(s *segment, p uint64) {
+	if t.sight == &nothing {
+		s.touched = *(*byte)(s.at(p & s.mask))
+	}
+}
 
 // find returns the entry's segment and slot, or a nil segment.
 func (t *table) find(h flow.Hash, k, n unsafe.Pointer) (*segment, uint64) {
@@ -166,7 +173,7 @@ func (t *table) find(h flow.Hash, k, n unsafe.Pointer) (*segment, uint64) {
 	}
 	p := t.place(h, n)
 	s := t.dir[p>>1>>(t.shift&63)]
-	s.touch(p & s.mask)
+	t.touch(s, p)
 	tag := tagOf(p)
 	for i := p & s.mask; ; i = (i + 8) & s.mask {
 		g := s.group(i)
@@ -191,7 +198,7 @@ func (t *table) findFlat(h flow.Hash, k uint64, n unsafe.Pointer) (*segment, uin
 		p ^= mum(name^mix1, mix2)
 	}
 	s := t.dir[p>>1>>(t.shift&63)]
-	s.touch(p & s.mask)
+	t.touch(s, p)
 	tag := tagOf(p)
 	for i := p & s.mask; ; i = (i + 8) & s.mask {
 		g := s.group(i)

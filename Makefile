@@ -87,13 +87,14 @@ system: ## tests of whole jobs and clusters, which are killed and restored, of l
 race: ## the engine's tests once more, with invariants and the race detector
 	$(call stage,tests of the engine with invariants$(race_note),$(race_cgo) $(gotest) -timeout 8m $(race) -tags invariants$(comma)$(tags) $(engine))
 
-# Packages that set their own number of cases keep it. A failure prints its seed.
+# Packages that set their own number of cases keep it; those that set their own seed yield to the flag alone.
+# A failure prints its seed.
 CASES ?= 1000
 
 .PHONY: properties
 properties: ## the packages with property tests, with new seeds and CASES cases of each property
-	$(call stage,properties,RAPID_SEED=0 RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
-		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }'))
+	$(call stage,properties,RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
+		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }') -rapid.seed=0)
 
 # Loopback only, in a temporary directory; Ctrl-C ends it.
 .PHONY: cluster

@@ -161,11 +161,13 @@ FUZZ_TIME ?= 60s
 fuzz-ports: ## send garbage to every port of a cluster with TLS and tokens, for FUZZ_TIME
 	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/testkit/rig
 
-# Each test that compares with the release writes down what there is instead.
+# The tests that compare with the releases record a new one instead. Only tests and docs may differ from COMMIT.
+COMMIT ?= $(shell git rev-parse --short=8 HEAD)
+
 .PHONY: released
-released: ## for a release: keep its API, names and stored jobs, by which later versions are tested
-	@git rev-parse HEAD >internal/testkit/upgrade/testdata/commit.txt
-	@WEIR_RELEASED=1 go test -count=1 -run '^Test(API|Released|Stored)$$' ./internal/testkit/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
+released: ## record COMMIT as a release: its API, names and stored jobs, against which later versions are tested
+	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/testkit' || { echo 'the source differs from $(COMMIT)'; exit 1; }
+	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored|StoredSQL)$$' ./internal/testkit/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
 
 # The first run for a platform compiles everything for it.
 VERSION   ?=

@@ -1,8 +1,7 @@
-// Package released keeps what a release has promised: lists of names that users have written
-// into scripts, files and programs, such as flags, routes and configuration keys. A list is made
-// when a release is (make released) and stays as it is until the next.
+// Package released checks lists of names that users have written into scripts, files and programs, such as flags,
+// routes and configuration keys. A list holds the names of all releases: make released adds those of a new one.
 //
-// Invariant: what is in a list is there for good. Additions are fine and not in it.
+// Invariant: a name in a list is never removed. Names added since the last release are not in it yet.
 package released
 
 import (
@@ -12,23 +11,31 @@ import (
 	"testing"
 )
 
-// Update reports whether lists are to be written, because a release is made.
-func Update() bool { return os.Getenv("WEIR_RELEASED") != "" }
+// Commit returns the abbreviated commit that make released is recording, or "" in an ordinary test run.
+func Commit() string { return os.Getenv("WEIR_RELEASED") }
 
-// Keep fails for each line of the list in file that is not among what is there now.
+// Update reports whether a release is being recorded.
+func Update() bool { return Commit() != "" }
+
+// Keep fails for each line of file that is not in now. When a release is recorded, it then adds the new names to file.
 func Keep(t testing.TB, file string, now []string) {
 	t.Helper()
 	now = slices.Compact(slices.Sorted(slices.Values(now)))
-	if Update() {
+	data, err := os.ReadFile(file)
+	if err == nil {
+		check(t, file, data, now)
+	} else if !Update() || !os.IsNotExist(err) {
+		t.Fatal(err)
+	}
+	if Update() && !t.Failed() {
 		if err := os.WriteFile(file, []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		return
 	}
-	data, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+}
+
+func check(t testing.TB, file string, data []byte, now []string) {
+	t.Helper()
 	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
 	if len(lines) < 2 {
 		t.Fatalf("%s: %d lines: the list of the release is gone", file, len(lines))

@@ -19,8 +19,10 @@ import (
 
 	// What a test links decides whether its result may come from the cache.
 	_ "github.com/weirflow/weir/api/client"
+	_ "github.com/weirflow/weir/beam/statecache"
 	_ "github.com/weirflow/weir/checkpoint/store/cloud"
 	_ "github.com/weirflow/weir/checkpoint/store/local"
+	_ "github.com/weirflow/weir/checkpoint/store/object"
 	_ "github.com/weirflow/weir/checkpoint/store/s3"
 	_ "github.com/weirflow/weir/checkpoint/store/storetest"
 	_ "github.com/weirflow/weir/connector/blackhole"
@@ -29,46 +31,61 @@ import (
 	_ "github.com/weirflow/weir/connector/collect/sourcetest"
 	_ "github.com/weirflow/weir/connector/console"
 	_ "github.com/weirflow/weir/connector/datagen"
+	_ "github.com/weirflow/weir/connector/delta"
 	_ "github.com/weirflow/weir/connector/file"
+	_ "github.com/weirflow/weir/connector/file/hdfs"
 	_ "github.com/weirflow/weir/connector/hybrid"
+	_ "github.com/weirflow/weir/connector/iceberg"
 	_ "github.com/weirflow/weir/connector/kafka"
+	_ "github.com/weirflow/weir/connector/mysql"
+	_ "github.com/weirflow/weir/connector/opensearch"
 	_ "github.com/weirflow/weir/connector/postgres"
+	_ "github.com/weirflow/weir/connector/redis"
 	_ "github.com/weirflow/weir/connector/slice"
+	_ "github.com/weirflow/weir/flow/codec"
+	_ "github.com/weirflow/weir/obs"
 	_ "github.com/weirflow/weir/operator/async"
 	_ "github.com/weirflow/weir/operator/batch"
 	_ "github.com/weirflow/weir/operator/join"
 	_ "github.com/weirflow/weir/operator/window"
 	_ "github.com/weirflow/weir/sdk/run"
 	_ "github.com/weirflow/weir/sdk/sdktest"
+	_ "github.com/weirflow/weir/sdk/sql"
+	_ "github.com/weirflow/weir/table"
 )
 
 const (
 	module = "github.com/weirflow/weir"
 	root   = "../../.."
 
-	// releasedAPI holds the declarations of the release, a file for each package.
-	releasedAPI = "testdata/api.txtar"
+	// releasedAPI holds the declarations of a release, a file for each package.
+	releasedAPI = "api.txtar"
 )
 
 // promised are the packages that users import.
 var promised = []string{
-	"sdk", "sdk/run", "sdk/sdktest", "operator/...", "state", "flow", "connector/...", "checkpoint/store/...", "api", "api/client",
+	"sdk/...", "operator/...", "state", "flow", "flow/codec", "table", "obs", "connector/...", "checkpoint/store/...",
+	"api", "api/client", "beam/statecache",
 }
 
 // accepted are changes that apidiff calls incompatible and that break no program, as TestAPI
 // prints them, each with why: a new method of an interface that users only call, for example.
 var accepted = map[string]string{
-	"operator: CommitterContext: old is comparable, new is not": "sinks are given a pointer to it, and have nothing to compare it with",
+	"22a0842 operator: CommitterContext: old is comparable, new is not": "sinks are given a pointer to it, and have nothing to compare it with",
 }
 
-// TestAPI compares the packages that users import with those of the release.
+// TestAPI compares the packages that users import with those of each release.
 func TestAPI(t *testing.T) {
 	now := compile(t)
 	if released.Update() {
 		write(t, now)
 		return
 	}
-	archive, err := txtar.ParseFile(releasedAPI)
+	eachRelease(t, func(t *testing.T, r release) { compatible(t, now, r) })
+}
+
+func compatible(t *testing.T, now *compiled.Packages, r release) {
+	archive, err := txtar.ParseFile(r.file(releasedAPI))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,8 +98,8 @@ func TestAPI(t *testing.T) {
 			t.Error(err)
 		}
 		for _, c := range changes {
-			if accepted[f.Name+": "+c] == "" {
-				t.Errorf("%s: %s\n\tWhat compiles with the release must go on to compile: keep what was, deprecated if need be, and add the new beside it.", f.Name, c)
+			if accepted[string(r)+" "+f.Name+": "+c] == "" {
+				t.Errorf("%s: %s\n\tPrograms that compile with the release must still compile: keep the old declaration, deprecated if necessary, and add a new one.", f.Name, c)
 			}
 		}
 	}
@@ -156,12 +173,15 @@ func compare(c *compiled.Packages, name string, declarations []byte) (changes []
 	return changes, nil
 }
 
-// write writes down what there is now.
+// write records the current declarations as those of a new release.
 func write(t *testing.T, now *compiled.Packages) {
 	t.Helper()
-	archive := &txtar.Archive{Comment: []byte("What users import, as the release declares it. A release makes it anew: make released.\n")}
+	archive := &txtar.Archive{Comment: []byte("The exported declarations of the release, written by make released.\n")}
 	for _, path := range now.Asked {
 		name := strings.TrimPrefix(path, module+"/")
+		if strings.Contains(name, "/internal/") {
+			continue
+		}
 		p, err := now.Import(path)
 		if err != nil {
 			t.Fatal(err)
@@ -172,7 +192,7 @@ func write(t *testing.T, now *compiled.Packages) {
 		}
 		archive.Files = append(archive.Files, txtar.File{Name: name, Data: source})
 	}
-	if err := os.WriteFile(releasedAPI, txtar.Format(archive), 0o644); err != nil {
+	if err := os.WriteFile(recording(t).file(releasedAPI), txtar.Format(archive), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/weirflow/weir/connector/datagen"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
@@ -83,4 +84,22 @@ func (f fuse) Commit(_ context.Context, epoch flow.Epoch, _ [][]byte) error {
 		return err
 	}
 	select {} // nothing is published any more
+}
+
+// unbounded is a bounded source that declares itself unbounded, so that SQL over it gets a streaming plan.
+type unbounded struct{ operator.Source[Event] }
+
+func (s unbounded) Info() operator.SourceInfo {
+	info := s.Source.Info()
+	info.Unbounded = true
+	return info
+}
+
+// Events adds a source of c.Events events to p, with the sink that kills the process as c.Fuse says. Call it before
+// any other sink is added, so that none of them has published the checkpoint in which the process dies.
+func Events(p *sdk.Pipeline, c Config) *sdk.Stream[Event] {
+	j := &job{Config: c}
+	events := read(j, p, "events", unbounded{datagen.New(func(i int64) Event { return Make(1, i) }, datagen.Count(c.Events), datagen.Splits(2))})
+	sdk.Write(events, fuse{j}, sdk.ID("fuse"), sdk.Parallelism(1))
+	return events
 }

@@ -1,13 +1,12 @@
-// Package upgrade holds what a new version has promised to users of the released one: their
-// programs still compile, and their jobs go on.
+// Package upgrade tests what a new version promises to the users of every release: their programs still compile, and
+// their jobs resume.
 //
-// Its words: the release is the version that users have. testdata holds what it has declared and
-// what jobs of it have left when they were ended in the middle, each with the folders that were
-// there. Who makes a release makes both anew, by make released; the old archives may then stay
-// under other names, as long as jobs of that version are to go on.
+// testdata has a folder for each release, named by its commit and written by make released. It holds the release's
+// exported declarations, and archives of jobs that the release was killed in, each with its input, state and output.
+// The integration tests also build each release from the git history, and run it beside today's version.
 //
 // Invariants:
 //
-//  1. [Build] calls only what the release has: job is built from its source too.
-//  2. The results of the job depend on [Config.Events] alone, not on how records interleave.
+//  1. This package and command job call only what the first release has, because they are built with every release.
+//  2. The results of [Build] depend on [Config.Events] alone, not on how records interleave.
 package upgrade

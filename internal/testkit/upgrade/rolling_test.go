@@ -41,14 +41,10 @@ func buildNow(t *testing.T) version {
 
 // buildRelease builds the release from the history of this repository, with the pipeline as it is
 // now: that it compiles there says that it calls nothing new.
-func buildRelease(t *testing.T) version {
+func buildRelease(t *testing.T, r release) version {
 	t.Helper()
-	commit, err := os.ReadFile("testdata/commit.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
-	archive := exec.CommandContext(t.Context(), "git", "archive", strings.TrimSpace(string(commit)))
+	archive := exec.CommandContext(t.Context(), "git", "archive", string(r))
 	archive.Dir = root
 	var said bytes.Buffer
 	archive.Stderr = &said
@@ -81,7 +77,7 @@ func buildRelease(t *testing.T) version {
 			}
 		}
 	}
-	v := version{"the release", filepath.Join(dir, "bin/weir"), filepath.Join(dir, "bin/job")}
+	v := version{"release " + string(r), filepath.Join(dir, "bin/weir"), filepath.Join(dir, "bin/job")}
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", "bin/", "./cmd/weir", "./internal/testkit/upgrade/job")
 	build.Dir = dir
 	if text, err := build.CombinedOutput(); err != nil {
@@ -90,11 +86,17 @@ func buildRelease(t *testing.T) version {
 	return v
 }
 
-// TestVersions has both versions work side by side, and after one another.
+// TestVersions runs each release beside today's version, and after it.
 func TestVersions(t *testing.T) {
-	release, now := buildRelease(t), buildNow(t)
-	t.Run("back", func(t *testing.T) { back(t, release, now) })
-	t.Run("rolling", func(t *testing.T) { roll(t, release, now) })
+	now := buildNow(t)
+	eachRelease(t, func(t *testing.T, r release) {
+		old := buildRelease(t, r)
+		t.Run("back", func(t *testing.T) { back(t, old, now) })
+		t.Run("rolling", func(t *testing.T) { roll(t, old, now) })
+		if r != first {
+			t.Run("cdc", func(t *testing.T) { resumeCDC(t, old, now) })
+		}
+	})
 }
 
 // back has the release go on with what today's version has left: whoever takes an upgrade back

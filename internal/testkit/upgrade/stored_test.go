@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -59,7 +58,7 @@ var stored = []left{
 // storedEvents is how many each source has in them.
 const storedEvents = 500
 
-// TestStored goes on with jobs of the release, and wants what one gives that was never disturbed.
+// TestStored resumes the jobs of each release, and expects the results of an uninterrupted run.
 func TestStored(t *testing.T) {
 	if released.Update() {
 		writeStored(t)
@@ -72,11 +71,17 @@ func TestStored(t *testing.T) {
 			t.Fatal(err)
 		}
 		undisturbed[mode] = carryOut(t, dir, storedEvents, run.Options{Parallelism: 2, Mode: mode})
-		want, err := os.ReadFile(filepath.Join("testdata", string(mode)+".txt"))
+	}
+	eachRelease(t, func(t *testing.T, r release) { resumeStored(t, r, undisturbed) })
+}
+
+func resumeStored(t *testing.T, r release, undisturbed map[run.Mode]Results) {
+	for mode, results := range undisturbed {
+		want, err := os.ReadFile(r.file(string(mode) + ".txt"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := undisturbed[mode].String(); got != string(want) {
+		if got := results.String(); got != string(want) {
 			t.Errorf("without any disturbance the job gives other results than with the release:\n%s\nwith it:\n%s", got, want)
 		}
 	}
@@ -84,7 +89,7 @@ func TestStored(t *testing.T) {
 		for how, o := range s.goOn {
 			t.Run(s.name+"/"+how, func(t *testing.T) {
 				dir := t.TempDir()
-				if err := Unpack(filepath.Join("testdata", s.name+".tar.zst"), dir); err != nil {
+				if err := Unpack(r.file(s.name+".tar.zst"), dir); err != nil {
 					t.Fatal(err)
 				}
 				o.State, o.Mode = "state", s.mode
@@ -138,7 +143,7 @@ func writeStored(t *testing.T) {
 			r, err = Read(dir)
 		}
 		if err == nil {
-			err = os.WriteFile(filepath.Join("testdata", string(mode)+".txt"), []byte(r.String()), 0o644)
+			err = os.WriteFile(recording(t).file(string(mode)+".txt"), []byte(r.String()), 0o644)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -151,7 +156,7 @@ func writeStored(t *testing.T) {
 		if strings.Contains(strings.Join(s.args, " "), "-savepoint") {
 			folders = []string{"input", "results", "savepoint"}
 		}
-		if err := Pack(filepath.Join("testdata", s.name+".tar.zst"), dir, folders...); err != nil {
+		if err := Pack(recording(t).file(s.name+".tar.zst"), dir, folders...); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -62,7 +62,7 @@ func families(t *testing.T) (all []family) {
 // TestGuide compares the guide's list with what there is.
 func TestGuide(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("\n\n| family | labels | what |\n| --- | --- | --- |\n")
+	b.WriteString("\n\n| metric | labels | description |\n| --- | --- | --- |\n")
 	for _, f := range families(t) {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", f.name, strings.Join(f.labels, ", "), f.help)
 	}

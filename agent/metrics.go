@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/obs/metrics"
 )
 
-// agentMetrics are counted as things happen; the rest is read when it is asked for, see Collect.
+// agentMetrics are the metrics that are updated by events. All others are read at each scrape; see Collect.
 type agentMetrics struct {
 	ended    *prometheus.CounterVec
 	reports  *prometheus.CounterVec
@@ -19,7 +19,7 @@ type agentMetrics struct {
 	requests *prometheus.HistogramVec
 }
 
-// Fine from a tenth of a millisecond to ten seconds: what messages and requests take.
+// latencies are the histogram buckets for messages and requests, from 0.1 ms to 10 s.
 var latencies = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 
 func newScrapes(a *Agent) *scrapes {
@@ -32,13 +32,13 @@ func newScrapes(a *Agent) *scrapes {
 func newAgentMetrics() agentMetrics {
 	return agentMetrics{
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "weir_agent_executors_ended_total",
-			Help: "Executors of this agent that have ended, by how: ended is in order, failed any other way, lost what never ran here."}, []string{"state"}),
+			Help: "Executors of this agent that have exited, by state: ended (normally), failed (in any other way) or lost (never ran here)."}, []string{"state"}),
 		reports: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "weir_agent_reports_total",
-			Help: "Heartbeats to the leader, by what came of them: ok or failed."}, []string{"result"}),
+			Help: "Heartbeats sent to the leader, by result (ok or failed)."}, []string{"result"}),
 		report: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "weir_agent_report_duration_seconds", Buckets: latencies,
-			Help: "How long a heartbeat took until its answer; the leader may wait with that for one interval, while there is nothing new."}),
+			Help: "Round-trip time of a heartbeat. The leader may delay its response by one heartbeat interval when nothing has changed."}),
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "weir_http_request_duration_seconds", Buckets: latencies,
-			Help: "HTTP requests by route and status; those that wait for a change, and streams, take as long as they wait."}, []string{"route", "code"}),
+			Help: "Duration of HTTP requests by route and status code. Long polls and streams include the time that they wait."}, []string{"route", "code"}),
 	}
 }
 
@@ -68,33 +68,36 @@ func agentDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("weir_"+name, help, labels, nil)
 }
 
-// Families that are read when they are asked for.
+// Metrics that are read at each scrape.
 var (
-	agentInfo      = agentDesc("agent_info", "1, with what the agent is.", "id", "agent", "zone", "version", "server")
-	agentSlots     = agentDesc("agent_slots", "Tasks of each chain that may run on this agent.")
-	agentExecutors = agentDesc("agent_executors", "Executors of this agent by state; those that have ended until the leader knows.", "state")
-	agentLease     = agentDesc("agent_lease", "1 while the agent has a lease, and may run executors.")
-	agentPrograms  = agentDesc("agent_programs_bytes", "Programs that this agent keeps.")
-	agentOutputs   = agentDesc("agent_outputs_bytes", "Partitions of blocking exchanges on this agent's disk.")
-	gossipMembers  = agentDesc("gossip_members", "Agents that gossip knows, by how it sees them.", "status")
-	raftLeader     = agentDesc("raft_leader", "1 on the server that leads, 0 on the others.")
-	raftTerm       = agentDesc("raft_term", "The term of the newest election that this server knows of.")
-	raftLast       = agentDesc("raft_last_index", "The newest entry in this server's log.")
-	raftCommit     = agentDesc("raft_commit_index", "The newest entry that is decided, as far as this server knows.")
-	raftApplied    = agentDesc("raft_applied_index", "The newest entry that is in this server's registry.")
-	raftDisk       = agentDesc("raft_disk_bytes", "Log and snapshots of this server, on its disk.")
-	raftContact    = agentDesc("raft_contact_seconds", "How long ago this server has heard the leader; 0 on the leader.")
-	clusterNodes   = agentDesc("cluster_nodes", "Agents by status. Only the leader shows it.", "status")
-	clusterJobs    = agentDesc("cluster_jobs", "Jobs by status. Only the leader shows it.", "status")
-	clusterSlots   = agentDesc("cluster_slots", "Slots of usable agents, by what they are: used or free. Only the leader shows it.", "state")
-	jobExecutors   = agentDesc("cluster_job_terms", "How many coordinators the job has had. Only the leader shows it.", "job_name")
+	agentInfo      = agentDesc("agent_info", "Always 1. The labels describe the agent.", "id", "agent", "zone", "version", "server")
+	agentSlots     = agentDesc("agent_slots", "Slots of this agent. A slot runs one subtask of each operator chain of a job.")
+	agentExecutors = agentDesc("agent_executors", "Executors of this agent by state. An executor that has exited is counted until the leader has been informed.", "state")
+	agentLease     = agentDesc("agent_lease", "1 while the agent holds a lease, which it needs to run executors; otherwise 0.")
+	agentPrograms  = agentDesc("agent_programs_bytes", "Size of the job programs stored on this agent.")
+	agentOutputs   = agentDesc("agent_outputs_bytes", "Size of the blocking-exchange partitions of batch jobs on this agent's disk.")
+	gossipMembers  = agentDesc("gossip_members", "Agents known to the gossip protocol, by status.", "status")
+	raftLeader     = agentDesc("raft_leader", "1 on the leader, and 0 on the other servers.")
+	raftTerm       = agentDesc("raft_term", "Latest Raft term known to this server.")
+	raftLast       = agentDesc("raft_last_index", "Index of the last entry in this server's Raft log.")
+	raftCommit     = agentDesc("raft_commit_index", "Index of the last Raft entry that this server knows to be committed.")
+	raftApplied    = agentDesc("raft_applied_index", "Index of the last Raft entry that this server has applied.")
+	raftDisk       = agentDesc("raft_disk_bytes", "Disk space used by this server's Raft log and snapshots.")
+	raftContact    = agentDesc("raft_contact_seconds", "Time since this server last heard from the leader; 0 on the leader.")
+	clusterNodes   = agentDesc("cluster_nodes", "Agents by status. Only the leader exports it.", "status")
+	clusterJobs    = agentDesc("cluster_jobs", "Jobs by status. Only the leader exports it.", "status")
+	clusterSlots   = agentDesc("cluster_slots", "Slots of schedulable agents, by state (used or free). Only the leader exports it.", "state")
+	jobExecutors   = agentDesc("cluster_job_terms", "Number of coordinators that the job has had. Only the leader exports it.", "job_name")
+	jobStatus      = agentDesc("cluster_job_status", "1, with the job's current status as a label. Failed and ended jobs are included for as long as the cluster lists them. Only the leader exports it.", "job_name", "status")
+	jobRestarts    = agentDesc("cluster_job_restarts_total", "Restarts of the job's current version after a failure, across all coordinators. Only the leader exports it.", "job_name")
+	jobFinding     = agentDesc("cluster_job_finding", "1 for each warning that the web UI shows for a running job. The operator label is the id of the operator that causes it, if known. Only the leader exports it.", "job_name", "kind", "operator")
+	nodeStatus     = agentDesc("cluster_node_status", "1, with the agent's current status as a label. Only the leader exports it.", "id", "agent", "status")
 )
 
 var agentFamilies = []*prometheus.Desc{agentInfo, agentSlots, agentExecutors, agentLease, agentPrograms, agentOutputs, gossipMembers, raftLeader, raftTerm, raftLast,
-	raftCommit, raftApplied, raftDisk, raftContact, clusterNodes, clusterJobs, clusterSlots, jobExecutors}
+	raftCommit, raftApplied, raftDisk, raftContact, clusterNodes, clusterJobs, clusterSlots, jobExecutors, jobStatus, jobRestarts, jobFinding, nodeStatus}
 
-// agentCollector reads the agent's figures. Their number does not depend on how much there is of
-// anything but jobs.
+// agentCollector reads the agent's metrics. The number of series grows only with the numbers of jobs and agents.
 type agentCollector struct{ a *Agent }
 
 // Describe lists the families.
@@ -104,7 +107,7 @@ func (agentCollector) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect reads the figures.
+// Collect reads the metrics.
 func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 	a := c.a
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
@@ -159,15 +162,17 @@ func (c agentCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(raftContact, contact)
 	if leads {
 		c.cluster(gauge)
+		c.jobs(to)
 	}
 }
 
-// cluster is what the leader knows of all.
+// cluster reports the leader's view of all agents, slots and jobs.
 func (c agentCollector) cluster(gauge func(d *prometheus.Desc, v float64, labels ...string)) {
 	v := c.a.raft.Registry().View()
 	nodes, used, free := map[api.NodeStatus]int{api.NodeReady: 0, api.NodeLost: 0}, 0, 0
 	for _, n := range v.Nodes() {
 		nodes[n.Status]++
+		gauge(nodeStatus, 1, string(n.Info.ID), n.Info.Name, string(n.Status))
 		if n.Usable() {
 			u := v.Used(n.Info.ID)
 			used, free = used+u, free+max(0, n.Info.Slots-u)
@@ -187,5 +192,23 @@ func (c agentCollector) cluster(gauge func(d *prometheus.Desc, v float64, labels
 	}
 	for s, n := range jobs {
 		gauge(clusterJobs, float64(n), string(s))
+	}
+}
+
+// jobs reports each job by name. The metrics come from the registry and not from executors, so that they remain when a
+// job has failed and has no executors.
+func (c agentCollector) jobs(to chan<- prometheus.Metric) {
+	v := c.a.raft.Registry().View()
+	for _, j := range v.Jobs() {
+		to <- prometheus.MustNewConstMetric(jobStatus, prometheus.GaugeValue, 1, j.Name, string(j.Status))
+		to <- prometheus.MustNewConstMetric(jobRestarts, prometheus.CounterValue, float64(j.Restarts(c.a.leader.reported(v, j))), j.Name)
+		_, findings := c.a.history.newest(j)
+		seen := map[[2]string]bool{}
+		for _, f := range findings {
+			if key := [2]string{f.Kind, f.Operator}; !seen[key] {
+				seen[key] = true
+				to <- prometheus.MustNewConstMetric(jobFinding, prometheus.GaugeValue, 1, j.Name, f.Kind, f.Operator)
+			}
+		}
 	}
 }

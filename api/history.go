@@ -28,6 +28,14 @@ type JobPoint struct {
 	Busiest       float64 `json:"busiest"`
 	Backpressured float64 `json:"backpressured"`
 	StateBytes    int64   `json:"state_bytes"`
+	// LateRecords is the number of late records of all operators since the attempt began.
+	LateRecords int64 `json:"late_records,omitempty"`
+	// BadRecords is the number of bad records of all operators since the attempt began.
+	BadRecords int64 `json:"bad_records,omitempty"`
+	// BacklogRecords is the total backlog of the sources that measure it in records. It is absent if none does.
+	BacklogRecords *int64 `json:"backlog_records,omitempty"`
+	// BacklogBytes is the total backlog of the sources that measure it in bytes. It is absent if none does.
+	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
 }
 
 // endOfTime is the watermark at the end of all input.
@@ -62,6 +70,10 @@ func PointOf(g *JobGraph, s, before *JobStats) JobPoint {
 		o := &s.Operators[i]
 		p.Busiest, p.Backpressured = max(p.Busiest, o.Busiest), max(p.Backpressured, o.Backpressured)
 		p.StateBytes += o.StateBytes
+		p.LateRecords += o.LateRecords
+		p.BadRecords += o.BadRecords
+		p.BacklogRecords = sumKnown(p.BacklogRecords, o.BacklogRecords)
+		p.BacklogBytes = sumKnown(p.BacklogBytes, o.BacklogBytes)
 		if !fed[o.ID] {
 			p.RateIn += rate(o, func(o *OperatorStats) int64 { return o.RecordsOut }, o.RateOut)
 		}

@@ -276,52 +276,6 @@ type Done struct {
 	Index uint64 `json:"index"`
 }
 
-// JobStats is what a job does just now.
-type JobStats struct {
-	Job string `json:"job"`
-	// Time is when it was measured, in microseconds since 1970.
-	Time      int64           `json:"time"`
-	Attempt   uint64          `json:"attempt"`
-	Epoch     uint64          `json:"epoch"`
-	Operators []OperatorStats `json:"operators"`
-}
-
-// OperatorStats is what one operator does, over all its subtasks.
-type OperatorStats struct {
-	ID          string `json:"id"`
-	Name        string `json:"name"`
-	Parallelism int    `json:"parallelism"`
-	// RecordsIn and RecordsOut count since the attempt began.
-	RecordsIn  int64 `json:"records_in"`
-	RecordsOut int64 `json:"records_out"`
-	// RateIn and RateOut are records a second since the figures were asked for last, the
-	// first time since the attempt began.
-	RateIn  float64 `json:"rate_in"`
-	RateOut float64 `json:"rate_out"`
-	// Busy, Idle and Backpressured are shares of the same time, from 0 to 1: of work, of
-	// waiting for something to do, and of waiting for consumers to take what was made.
-	// Operators of one chain have the same, those of their tasks.
-	Busy          float64 `json:"busy"`
-	Idle          float64 `json:"idle"`
-	Backpressured float64 `json:"backpressured"`
-	// Busiest is what Busy is of the subtask where it is most.
-	Busiest float64 `json:"busiest"`
-	// Watermark is the least of all subtasks, in microseconds since 1970; nothing while that
-	// of a subtask is not known, and 9223372036854775807 at the end of all input.
-	Watermark *int64 `json:"watermark,omitempty"`
-	// StateBytes is what the operator's keyed state took at the last barrier, of memory and
-	// local disk; what is in both counts twice.
-	StateBytes int64 `json:"state_bytes"`
-	// Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it.
-	Kind  string `json:"kind,omitempty"`
-	Chain string `json:"chain,omitempty"`
-	// Bottleneck says that operators before its task wait for it, and that it waits for none itself.
-	Bottleneck bool `json:"bottleneck,omitempty"`
-	// HeldBy is the id of the source whose watermark is the least of those that this operator's
-	// comes from; where a job has one source, it is not said.
-	HeldBy string `json:"held_by,omitempty"`
-}
-
 // NodeInfo is an agent as the leader sees it.
 type NodeInfo struct {
 	Node   Node       `json:"node"`

@@ -1,6 +1,68 @@
 package api
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
+
+// JobStats is what a job does just now.
+type JobStats struct {
+	Job string `json:"job"`
+	// Time is when it was measured, in microseconds since 1970.
+	Time      int64           `json:"time"`
+	Attempt   uint64          `json:"attempt"`
+	Epoch     uint64          `json:"epoch"`
+	Operators []OperatorStats `json:"operators"`
+	// Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts
+	// from its start.
+	Counters map[string]uint64 `json:"counters,omitempty"`
+}
+
+// OperatorStats is what one operator does, over all its subtasks.
+type OperatorStats struct {
+	ID          string `json:"id"`
+	Name        string `json:"name"`
+	Parallelism int    `json:"parallelism"`
+	// RecordsIn and RecordsOut count since the attempt began.
+	RecordsIn  int64 `json:"records_in"`
+	RecordsOut int64 `json:"records_out"`
+	// RateIn and RateOut are records a second since the figures were asked for last, the
+	// first time since the attempt began.
+	RateIn  float64 `json:"rate_in"`
+	RateOut float64 `json:"rate_out"`
+	// Busy, Idle and Backpressured are shares of the same time, from 0 to 1: of work, of
+	// waiting for something to do, and of waiting for consumers to take what was made.
+	// Operators of one chain have the same, those of their tasks.
+	Busy          float64 `json:"busy"`
+	Idle          float64 `json:"idle"`
+	Backpressured float64 `json:"backpressured"`
+	// Busiest is what Busy is of the subtask where it is most.
+	Busiest float64 `json:"busiest"`
+	// Watermark is the least of all subtasks, in microseconds since 1970; nothing while that
+	// of a subtask is not known, and 9223372036854775807 at the end of all input.
+	Watermark *int64 `json:"watermark,omitempty"`
+	// StateBytes is what the operator's keyed state took at the last barrier, of memory and
+	// local disk; what is in both counts twice.
+	StateBytes int64 `json:"state_bytes"`
+	// LateRecords counts the records that arrived after the watermark and any allowed lateness, since the attempt began.
+	LateRecords int64 `json:"late_records,omitempty"`
+	// BadRecords counts the records that were skipped or sent to the dead-letter output, since the attempt began.
+	BadRecords int64 `json:"bad_records,omitempty"`
+	// BacklogRecords is the number of records that a source has not processed yet, such as Kafka's consumer lag. It is
+	// absent if the source does not measure its backlog in records.
+	BacklogRecords *int64 `json:"backlog_records,omitempty"`
+	// BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot
+	// lag. It is absent if the source does not measure its backlog in bytes.
+	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
+	// Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it.
+	Kind  string `json:"kind,omitempty"`
+	Chain string `json:"chain,omitempty"`
+	// Bottleneck says that operators before its task wait for it, and that it waits for none itself.
+	Bottleneck bool `json:"bottleneck,omitempty"`
+	// HeldBy is the id of the source whose watermark is the least of those that this operator's
+	// comes from; where a job has one source, it is not said.
+	HeldBy string `json:"held_by,omitempty"`
+}
 
 // MergeStats makes one JobStats of what a job's executors have answered, in any order.
 // Counts, rates, parallelism and sizes are sums, shares are weighted by parallelism, of
@@ -24,6 +86,12 @@ func MergeStats(of []JobStats) JobStats {
 	at := map[string]int{}
 	for _, s := range newest {
 		m.Job, m.Time, m.Epoch = s.Job, max(m.Time, s.Time), max(m.Epoch, s.Epoch)
+		for name, n := range s.Counters {
+			if m.Counters == nil {
+				m.Counters = map[string]uint64{}
+			}
+			m.Counters[name] += n
+		}
 		for i := range s.Operators {
 			o := &s.Operators[i]
 			k, known := at[o.ID]
@@ -64,4 +132,16 @@ func (s *OperatorStats) add(o *OperatorStats) {
 	s.RateIn += o.RateIn
 	s.RateOut += o.RateOut
 	s.StateBytes += o.StateBytes
+	s.LateRecords += o.LateRecords
+	s.BadRecords += o.BadRecords
+	s.BacklogRecords = sumKnown(s.BacklogRecords, o.BacklogRecords)
+	s.BacklogBytes = sumKnown(s.BacklogBytes, o.BacklogBytes)
+}
+
+// sumKnown returns the sum of those values that are not nil, or nil if both are nil. It changes neither.
+func sumKnown(a, b *int64) *int64 {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	return new(*a + *b)
 }

@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"context"
 	"time"
 
 	"github.com/weirflow/weir/flow"
@@ -97,4 +98,12 @@ func (r readerOf) Place(int) string {
 		return inner.Place(-1)
 	}
 	return r.Where()
+}
+
+// Backlog returns the backlog of the underlying reader, or an unknown backlog if that reader cannot measure it.
+func (r readerOf) Backlog(ctx context.Context) (operator.Backlog, error) {
+	if inner, ok := r.anyReader.(operator.BacklogReader); ok {
+		return inner.Backlog(ctx)
+	}
+	return operator.Backlog{}, nil
 }

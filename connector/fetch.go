@@ -105,6 +105,8 @@ type split struct {
 	reading bool      // by Read, which queues it again
 	empty   time.Time // when it was last known to have nothing more; zero: it may have
 	asking  time.Time // since when a stream waits for its next page
+	// published is the position for Source.Backlog, as of the last Read.
+	published []byte
 }
 
 // add begins to fetch a split.

@@ -23,6 +23,8 @@ type reader struct {
 	before position
 	tell   func(context.Context, []operator.Split) error // nil if nobody wants to know
 	told   *newest
+	// publishes is true if the source has a Backlog function, which needs split.published.
+	publishes bool
 }
 
 func newReader(s *settings, ctx *operator.ReaderContext, record reflect.Type, open func(context.Context, string, []byte) (connection, error)) *reader {
@@ -44,7 +46,7 @@ func (r *reader) Add(s operator.Split) error {
 	if err != nil {
 		return err
 	}
-	r.add(&split{id: s.ID, at: at, size: s.Size, permit: make(chan struct{}, 1)})
+	r.add(&split{id: s.ID, at: at, published: at.At, size: s.Size, permit: make(chan struct{}, 1)})
 	return nil
 }
 
@@ -174,9 +176,13 @@ func (r *reader) nextPage(s *split, used *page) bool {
 
 // put has a split wait for its next turn, or forgets it.
 func (r *reader) put(s *split, done bool) {
+	var at []byte
+	if r.publishes {
+		at = s.position().At // It may call Page.After, so not under the lock.
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.reading = false
+	s.reading, s.published = false, at
 	if done {
 		delete(r.mu.splits, s.id)
 		return

@@ -40,6 +40,10 @@ type Source[T, P any] struct {
 	// Committed is told how far the splits were read in the newest epoch that is committed, for an outside that wants to
 	// know: a group's offsets, what may be deleted. It may be nil. An error is logged, and ends nothing.
 	Committed func(ctx context.Context, splits []Split[P]) error
+	// Backlog returns how much input follows the given positions (the consumer lag), for metrics. It receives the splits
+	// of one subtask, each with the position after the last record that entered the job, or at the start of that
+	// record's page if the page has no [Page.After]. It may be nil. See [operator.BacklogReader] for when it is called.
+	Backlog func(ctx context.Context, splits []Split[P]) (operator.Backlog, error)
 
 	// Endless says that splits have no end, as partitions have none. All of them are read side by side then.
 	Endless bool
@@ -181,6 +185,10 @@ func (s Source[T, P]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], e
 	r := newReader(s.settings(), ctx, reflect.TypeFor[T](), s.open)
 	if s.Committed != nil {
 		r.tell = func(ctx context.Context, splits []operator.Split) error { return tell(ctx, s.Committed, splits) }
+	}
+	if s.Backlog != nil {
+		r.publishes = true
+		return measuredReader[T, P]{&typedReader[T]{r}, s.Backlog}, nil
 	}
 	return &typedReader[T]{r}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/obs"
 )
 
 // The two kinds of operator that have a meaning to this package. All other kinds
@@ -27,6 +28,9 @@ type Graph struct {
 	// Operators are in the order in which they were added. Nothing but what
 	// people see depends on the order.
 	Operators []*Operator `msgpack:"operators,omitempty"`
+	// Counters are the user-defined counters that the operators' functions increment, or nil. Like the operators'
+	// implementations, they are not serialised.
+	Counters *obs.Counters `msgpack:"-"`
 }
 
 // Operator is one step of a job.

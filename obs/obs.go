@@ -47,10 +47,14 @@ type Operator struct {
 	StateDisk   atomic.Int64
 	// Remarks are of the operator as a whole.
 	Remarks *Remarks
+
+	backlog backlogGauge
 }
 
 // Registry lists the operators of a process.
 type Registry struct {
+	counters atomic.Pointer[Counters]
+
 	mu struct {
 		sync.Mutex
 		operators []*Operator

@@ -36,7 +36,7 @@
 // Connectors have others:
 //
 //   - readers, when an epoch is committed: [EpochReader]; when a split is silent: [QueueReader],
-//     [FetchReader]; when a function has failed on a record: [PlaceReader]
+//     [FetchReader]; when a function has failed on a record: [PlaceReader]; when metrics are read: [BacklogReader]
 //   - enumerators, after Restore: [Chooser]
 //   - writers, when the input has ended: [Flusher]
 //   - committers, when an attempt begins: [Recoverer]; before each commit: [Auditor]; at each epoch

@@ -47,6 +47,8 @@ type source struct {
 	bad        badOutput
 	reader     untypedReader
 
+	stopBacklog func() // nil unless the reader is a BacklogReader
+
 	splits map[string]*sourceSplit
 	last   *sourceSplit // of the last read
 	cursor Cursor
@@ -110,6 +112,7 @@ func (s *source) Open(ctx *Context) error {
 		return external(err)
 	}
 	s.reader = r
+	s.watchBacklog()
 	return nil
 }
 
@@ -415,6 +418,9 @@ func (s *source) report(at flow.Time) {
 func (s *source) Close() error {
 	if s.reader == nil {
 		return nil
+	}
+	if s.stopBacklog != nil {
+		s.stopBacklog()
 	}
 	return external(s.reader.Close())
 }

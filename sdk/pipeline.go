@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/batch"
 )
@@ -16,6 +17,8 @@ import (
 type Pipeline struct {
 	g    graph.Graph
 	errs []error
+
+	counters obs.Counters
 }
 
 // New starts an empty pipeline. The name is for people.
@@ -35,6 +38,10 @@ func (p *Pipeline) Graph() (*graph.Graph, error) {
 	if len(p.errs) > 0 {
 		return nil, fmt.Errorf("pipeline %q: %w", p.g.Name, errors.Join(p.errs...))
 	}
+	if err := p.counters.Err(); err != nil {
+		return nil, fmt.Errorf("pipeline %q: %w", p.g.Name, err)
+	}
+	p.g.Counters = &p.counters
 	if err := p.g.AssignIDs(); err != nil {
 		return nil, fmt.Errorf("pipeline %q: %w", p.g.Name, err)
 	}

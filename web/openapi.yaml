@@ -1405,6 +1405,18 @@ components:
           type: number
         state_bytes:
           type: integer
+        late_records:
+          description: "LateRecords is the number of late records of all operators since the attempt began."
+          type: integer
+        bad_records:
+          description: "BadRecords is the number of bad records of all operators since the attempt began."
+          type: integer
+        backlog_records:
+          description: "BacklogRecords is the total backlog of the sources that measure it in records. It is absent if none does."
+          type: integer
+        backlog_bytes:
+          description: "BacklogBytes is the total backlog of the sources that measure it in bytes. It is absent if none does."
+          type: integer
       required: [time, attempt, epoch, rate_in, rate_out, busiest, backpressured, state_bytes]
     JobReport:
       description: "JobReport is what a coordinator knows of its job."
@@ -1512,6 +1524,10 @@ components:
         operators:
           type: array
           items: {$ref: "#/components/schemas/OperatorStats"}
+        counters:
+          description: "Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts from its start."
+          type: object
+          additionalProperties: {type: integer}
       required: [job, time, attempt, epoch, operators]
     JobVersion:
       description: "JobVersion is a job as it was handed in at some time."
@@ -1691,6 +1707,18 @@ components:
           type: integer
         state_bytes:
           description: "StateBytes is what the operator's keyed state took at the last barrier, of memory and local disk; what is in both counts twice."
+          type: integer
+        late_records:
+          description: "LateRecords counts the records that arrived after the watermark and any allowed lateness, since the attempt began."
+          type: integer
+        bad_records:
+          description: "BadRecords counts the records that were skipped or sent to the dead-letter output, since the attempt began."
+          type: integer
+        backlog_records:
+          description: "BacklogRecords is the number of records that a source has not processed yet, such as Kafka's consumer lag. It is absent if the source does not measure its backlog in records."
+          type: integer
+        backlog_bytes:
+          description: "BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot lag. It is absent if the source does not measure its backlog in bytes."
           type: integer
         kind:
           description: "Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it."

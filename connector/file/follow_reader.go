@@ -23,6 +23,7 @@ type followReader[T any] struct {
 	files []*growing[T]
 	last  *growing[T] // of the last Read
 	chunk []byte      // in which line ends are looked for
+	tails tails
 }
 
 // growing is a file that is followed. Its data has the Size and ModTime of the last look. Once it is opened it
@@ -56,6 +57,7 @@ func (r *followReader[T]) Add(s operator.Split) error {
 			"give the source another id (sdk.ID), or start anew (--fresh)", d.Path)}
 	}
 	r.files = append(r.files, &growing[T]{held: held[T]{id: s.ID, data: d}, looked: flow.MinTime, gone: flow.MinTime})
+	r.tails.publish(s.ID, &d)
 	return nil
 }
 
@@ -73,6 +75,7 @@ func (r *followReader[T]) Read(into *operator.Records[T], max int) (operator.Sta
 			if err := r.look(g, now); err != nil {
 				return operator.More, err
 			}
+			r.tails.publish(g.id, &g.data)
 		}
 		if !g.unread() && !g.last {
 			next = min(next, g.looked.Add(r.env.set.follow))
@@ -81,6 +84,7 @@ func (r *followReader[T]) Read(into *operator.Records[T], max int) (operator.Sta
 		r.last = g
 		into.Split = g.id
 		done, err := r.step(g, into, max)
+		r.tails.publish(g.id, &g.data)
 		if done && err == nil {
 			into.Done = true
 			err = r.drop(g)
@@ -338,6 +342,7 @@ func (r *followReader[T]) lost(g *growing[T]) error {
 // drop ends a file.
 func (r *followReader[T]) drop(g *growing[T]) error {
 	r.files = slices.DeleteFunc(r.files, func(f *growing[T]) bool { return f == g })
+	r.tails.remove(g.id)
 	return g.close()
 }
 

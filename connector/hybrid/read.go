@@ -18,6 +18,8 @@ type reader[T any] struct {
 	ctx    *operator.ReaderContext
 	phases map[int]*phase[T]
 	now    *phase[T] // the one that was read last
+
+	measured measured
 }
 
 // phase is a phase in reading.
@@ -48,6 +50,7 @@ func (r *reader[T]) Add(s operator.Split) error {
 
 // enter makes the reader of a phase, and closes those of phases before it.
 func (r *reader[T]) enter(number int) (*phase[T], error) {
+	r.measured.set(nil)
 	for n, p := range r.phases {
 		if n >= number || len(p.held)+len(p.waiting) > 0 {
 			continue
@@ -73,6 +76,7 @@ func (r *reader[T]) enter(number int) (*phase[T], error) {
 		held: map[string]string{}, paused: map[string]bool{},
 	}
 	r.phases[number] = p
+	r.measured.set(inner)
 	return p, nil
 }
 

@@ -31,6 +31,8 @@ type reader[T any] struct {
 	last    Record // topic, partition and offset of the last record
 	first   int64  // offset of the first good one of the last Read
 	good    int    // how many there were
+
+	consumed consumed
 }
 
 // open is a partition in reading.
@@ -72,9 +74,11 @@ func (r *reader[T]) Add(s operator.Split) error {
 	at := map[string]map[int32]kgo.Offset{p.Topic: {p.Partition: offset}}
 	if r.client != nil {
 		r.client.AddConsumePartitions(at)
-		return nil
+	} else if err := r.connect(at); err != nil {
+		return err
 	}
-	return r.connect(at)
+	r.consumed.publish(r.client, o)
+	return nil
 }
 
 // connect makes the client and starts the poller.
@@ -144,6 +148,7 @@ func (r *reader[T]) Read(into *operator.Records[T], limit int) (operator.Status,
 			}
 		}
 		err := r.read(o, into, limit)
+		r.consumed.publish(r.client, o)
 		return operator.More, err
 	}
 	return operator.WaitForWake, r.in.failure()

@@ -71,30 +71,30 @@ func NewJob(r *obs.Registry, states []string) *Job {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "weir_" + name, Help: help})
 	}
-	j.restarts = counter("job_restarts_total", "Attempts of the job that followed a failed one, in this coordinator.")
-	j.restore = histogram("job_start_duration_seconds", "From the beginning of an attempt until all tasks run: finding the newest checkpoint, waiting for slots, restoring.")
-	j.recovery = histogram("job_recovery_duration_seconds", "From a failure until all tasks of the next attempt run.")
+	j.restarts = counter("job_restarts_total", "Restarts of the job after a failure, counted by the current coordinator.")
+	j.restore = histogram("job_start_duration_seconds", "Time from the start of an attempt until all tasks are running, including finding the latest checkpoint, waiting for slots and restoring state.")
+	j.recovery = histogram("job_recovery_duration_seconds", "Time from a failure until all tasks of the next attempt are running.")
 	j.finished = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "weir_checkpoints_total",
-		Help: "Epochs by their kind and by what came of them: committed or aborted."}, []string{"kind", "result"})
-	j.unaligned = counter("checkpoints_unaligned_total", "Committed epochs that have overtaken records under way.")
-	j.added = counter("checkpoint_added_bytes_total", "Bytes that checkpoints added to storage.")
+		Help: "Checkpoints by kind and by result (committed or aborted)."}, []string{"kind", "result"})
+	j.unaligned = counter("checkpoints_unaligned_total", "Completed unaligned checkpoints, which include in-flight records.")
+	j.added = counter("checkpoint_added_bytes_total", "Bytes that checkpoints added to storage (the incremental size).")
 	j.read = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "weir_restored_bytes_total",
-		Help: "Bytes of files that state was restored from: local are those that the tasks' own host has kept, storage those of the state location."}, []string{"from"})
+		Help: "Bytes of state files read during restores, from the task's own host (local) or from the checkpoint location (storage)."}, []string{"from"})
 	j.phase = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "weir_checkpoint_duration_seconds",
-		Help:    "Phases of committed epochs: tasks is from the barrier until all tasks have acknowledged, commit from then until sinks have published, whole is both.",
+		Help:    "Duration of completed checkpoints by phase: tasks lasts from the trigger until all tasks have acknowledged, commit from then until sinks have committed, and whole is the end-to-end duration.",
 		Buckets: seconds}, []string{"phase"})
-	j.taskPause = histogram("checkpoint_task_pause_seconds", "For how long a task stood still for a barrier.")
-	j.taskTook = histogram("checkpoint_task_duration_seconds", "From the barrier at a task to its acknowledgement.")
-	j.epoch = gauge("checkpoint_last_epoch", "The newest epoch that is committed.")
-	j.at = gauge("checkpoint_last_timestamp_seconds", "When the newest epoch was committed, in seconds since 1970.")
-	j.size = gauge("checkpoint_last_size_bytes", "What the files of the newest checkpoint come to.")
-	j.overtaken = gauge("checkpoint_last_overtaken_bytes", "Records under way in the newest checkpoint.")
+	j.taskPause = histogram("checkpoint_task_pause_seconds", "Time for which a task stopped processing records for a checkpoint barrier.")
+	j.taskTook = histogram("checkpoint_task_duration_seconds", "Time from the arrival of the checkpoint barrier at a task until the task's acknowledgement.")
+	j.epoch = gauge("checkpoint_last_epoch", "Number of the latest completed checkpoint.")
+	j.at = gauge("checkpoint_last_timestamp_seconds", "Completion time of the latest checkpoint, in Unix seconds. It is 0 until the current coordinator has completed one.")
+	j.size = gauge("checkpoint_last_size_bytes", "Total size of the files of the latest checkpoint.")
+	j.overtaken = gauge("checkpoint_last_overtaken_bytes", "Size of the in-flight records in the latest checkpoint.")
 	return j
 }
 
 var (
-	jobState   = prometheus.NewDesc("weir_job_state", "1 for the state that the job is in, 0 for all others.", []string{"state"}, nil)
-	jobAttempt = prometheus.NewDesc("weir_job_attempt", "The number of the job's attempt.", nil, nil)
+	jobState   = prometheus.NewDesc("weir_job_state", "1 for the job's current state, and 0 for all other states.", []string{"state"}, nil)
+	jobAttempt = prometheus.NewDesc("weir_job_attempt", "Number of the job's current attempt.", nil, nil)
 )
 
 // own are the families that are filled by what the job is told.
@@ -117,9 +117,13 @@ func (j *Job) Describe(to chan<- *prometheus.Desc) {
 
 // Collect reads all counters.
 func (j *Job) Collect(to chan<- prometheus.Metric) {
+	j.registry.MeasureBacklogs()
 	now := j.now()
 	for _, f := range operators(j.registry, now) {
 		f.collect(to, now)
+	}
+	for name, n := range j.registry.Counters() {
+		to <- prometheus.MustNewConstMetric(userCounter, prometheus.CounterValue, float64(n), name)
 	}
 	j.mu.Lock()
 	told, state, attempt := j.mu.told, j.mu.state, j.mu.attempt

@@ -18,32 +18,36 @@ func operatorDesc(name, help string, more ...string) *prometheus.Desc {
 	return prometheus.NewDesc("weir_"+name, help, append(slices.Clone(operatorLabels), more...), nil)
 }
 
-// Families of operators. Counters are of the attempt: they begin anew when the job is
-// restarted, which Prometheus knows how to take.
+// Metrics of operators. Counters belong to an attempt: they reset when the job restarts, which PromQL's rate handles.
 var (
-	subtasks   = operatorDesc("operator_subtasks", "Subtasks of the operator that run in this executor.")
-	recordsIn  = operatorDesc("operator_records_in_total", "Records that the operator took in; of a source, those it read.")
-	recordsOut = operatorDesc("operator_records_out_total", "Records that the operator sent on.")
-	bytesIn    = operatorDesc("operator_bytes_in_total", "Bytes that a source read from the outside.")
-	bytesOut   = operatorDesc("operator_bytes_out_total", "Bytes that a sink wrote to the outside.")
-	late       = operatorDesc("operator_late_records_total", "Records that came after their window was closed for good.")
-	bad        = operatorDesc("operator_bad_records_total", "Records that could not be read or handled and were skipped, or sent to the dead-letter output.")
-	retries    = operatorDesc("operator_retries_total", "Repeated calls to the outside.")
+	subtasks   = operatorDesc("operator_subtasks", "Number of the operator's subtasks that run in this executor.")
+	recordsIn  = operatorDesc("operator_records_in_total", "Records that the operator received; for a source, records that it read.")
+	recordsOut = operatorDesc("operator_records_out_total", "Records that the operator emitted.")
+	bytesIn    = operatorDesc("operator_bytes_in_total", "Bytes that a source read from the external system.")
+	bytesOut   = operatorDesc("operator_bytes_out_total", "Bytes that a sink wrote to the external system.")
+	late       = operatorDesc("operator_late_records_total", "Records that arrived too late in event time, and were dropped or sent to the late output.")
+	bad        = operatorDesc("operator_bad_records_total", "Records that could not be read or processed, and were skipped or sent to the dead-letter output.")
+	retries    = operatorDesc("operator_retries_total", "Retried calls to external systems.")
 	spent      = operatorDesc("operator_time_seconds_total",
-		"What the time of the operator's tasks went into: busy, idle, or backpressured, which is waiting for consumers. Divided by operator_subtasks, a rate of it is a share.", "state")
-	watermark    = operatorDesc("operator_watermark_seconds", "The least event time of the operator's subtasks, in seconds since 1970; absent while it is not known, and at the end of input.")
-	watermarkLag = operatorDesc("operator_watermark_lag_seconds", "How far the operator's event time is behind the clock; absent as its watermark is.")
-	holderLag    = operatorDesc("source_slowest_lag_seconds", "How far the source's subtask that holds event time back is behind the clock; the label says which one it is.", "subtask")
-	progress     = operatorDesc("source_progress_ratio", "How much of the splits that a source's subtasks were given is read; absent where they have no end.")
-	stateMemory  = operatorDesc("operator_state_memory_bytes", "Memory that the operator's keyed state took at the last barrier.")
-	stateDisk    = operatorDesc("operator_state_disk_bytes", "Local disk that the operator's keyed state took at the last barrier.")
-	queued       = operatorDesc("exchange_queued_bytes", "Bytes that wait in an exchange for the operator.", "edge")
-	received     = operatorDesc("exchange_bytes_total", "Bytes that came through an exchange to the operator, as they are counted for credit.", "edge")
-	credit       = operatorDesc("exchange_credit_bytes", "Bytes that may wait in an exchange for the operator, of all its producers: when as many are queued, producers wait.", "edge")
+		"Time that the operator's tasks spent busy, idle or backpressured. Divide its rate by weir_operator_subtasks to get a fraction.", "state")
+	watermark      = operatorDesc("operator_watermark_seconds", "Lowest watermark of the operator's subtasks, in Unix seconds. Absent before the first watermark and after the end of input.")
+	watermarkLag   = operatorDesc("operator_watermark_lag_seconds", "Event-time lag: wall-clock time minus the operator's watermark. Absent when the watermark is absent.")
+	holderLag      = operatorDesc("source_slowest_lag_seconds", "Event-time lag of the source subtask with the lowest watermark. The subtask label identifies it.", "subtask")
+	progress       = operatorDesc("source_progress_ratio", "Fraction of the source's assigned splits that has been read. Absent for unbounded splits.")
+	backlogRecords = operatorDesc("source_backlog_records", "Records in the external system that the source has not processed yet. For Kafka, this is the consumer lag.")
+	backlogBytes   = operatorDesc("source_backlog_bytes", "Bytes in the external system that the source has not processed yet: the replication slot lag for PostgreSQL, and the unread bytes of followed files.")
+	stateMemory    = operatorDesc("operator_state_memory_bytes", "Memory used by the operator's keyed state at the last checkpoint barrier.")
+	stateDisk      = operatorDesc("operator_state_disk_bytes", "Local disk space used by the operator's keyed state at the last checkpoint barrier.")
+	queued         = operatorDesc("exchange_queued_bytes", "Bytes queued for the operator in an exchange.", "edge")
+	received       = operatorDesc("exchange_bytes_total", "Bytes that the operator received through an exchange, as counted by credit-based flow control.", "edge")
+	credit         = operatorDesc("exchange_credit_bytes", "Capacity of an exchange's queues, summed over all producers. Producers are backpressured when the queued bytes reach it.", "edge")
 )
 
+// userCounter belongs to the job, because any of its functions may increment a counter.
+var userCounter = prometheus.NewDesc("weir_user_counter_total", "User-defined counters (sdk.NewCounter), counted since the executor started.", []string{"counter"}, nil)
+
 var operatorFamilies = []*prometheus.Desc{subtasks, recordsIn, recordsOut, bytesIn, bytesOut, late, bad, retries, spent, watermark, watermarkLag,
-	holderLag, progress, stateMemory, stateDisk, queued, received, credit}
+	holderLag, progress, backlogRecords, backlogBytes, stateMemory, stateDisk, queued, received, credit, userCounter}
 
 // figures are those of an operator, over the subtasks in this process.
 type figures struct {
@@ -56,6 +60,7 @@ type figures struct {
 	slowest                                         int   // whose it is
 	edges                                           []obs.Input
 	queued, received                                []int64
+	backlog                                         map[obs.BacklogUnit]int64
 }
 
 func (f *figures) add(o *obs.Operator, now time.Time) {
@@ -70,6 +75,8 @@ func (f *figures) add(o *obs.Operator, now time.Time) {
 	f.dsk += o.StateDisk.Load()
 	f.done += o.Done.Load()
 	f.total += o.Total.Load()
+	b := o.Backlog()
+	f.backlog[b.Unit] += b.Amount
 	t := o.Task.Times(now)
 	f.times.Busy += t.Busy
 	f.times.Idle += t.Idle
@@ -100,7 +107,7 @@ func operators(r *obs.Registry, now time.Time) (all []*figures) {
 	for _, o := range newest {
 		f := of[o.ID]
 		if f == nil {
-			f = &figures{id: label(o.ID), name: label(o.Name), kind: o.Kind}
+			f = &figures{id: label(o.ID), name: label(o.Name), kind: o.Kind, backlog: map[obs.BacklogUnit]int64{}}
 			of[o.ID] = f
 			all = append(all, f)
 		}
@@ -142,6 +149,12 @@ func (f *figures) collect(to chan<- prometheus.Metric, now time.Time) {
 	gauge(stateDisk, float64(f.dsk))
 	if f.total > 0 {
 		gauge(progress, min(1, float64(f.done)/float64(f.total)))
+	}
+	if n, ok := f.backlog[obs.BacklogRecords]; ok {
+		gauge(backlogRecords, float64(n))
+	}
+	if n, ok := f.backlog[obs.BacklogBytes]; ok {
+		gauge(backlogBytes, float64(n))
 	}
 	if f.watermark != math.MinInt64 && f.watermark != math.MaxInt64 {
 		at := float64(f.watermark) / 1e6

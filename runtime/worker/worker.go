@@ -102,6 +102,9 @@ type Storage interface {
 
 // New makes a worker. Tasks end when ctx does.
 func New(ctx context.Context, opt Options) *Worker {
+	if opt.Registry != nil && opt.Plan != nil {
+		opt.Registry.SetCounters(opt.Plan.Graph.Counters)
+	}
 	return &Worker{opt: opt, ctx: ctx}
 }
 

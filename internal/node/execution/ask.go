@@ -93,6 +93,7 @@ func (a *askable) stats(now time.Time) *api.JobStats {
 	if r := a.report.Load(); r != nil {
 		s.Attempt, s.Epoch = r.Attempt, r.Epoch
 	}
+	s.Counters = a.figures.registry.Counters()
 	var of map[string]*api.OperatorStats
 	of, s.Attempt = a.figures.take(now, s.Attempt)
 	plan := a.plan.Load()
@@ -159,6 +160,10 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 			*s.Watermark = w
 		}
 	}
+	f.registry.MeasureBacklogs() // It may wait, so it follows the reads from which rates are computed.
+	for _, o := range all {
+		addRecordCounts(of[o.ID], o)
+	}
 	for _, s := range of {
 		n := float64(s.Parallelism)
 		s.Busy, s.Idle, s.Backpressured = s.Busy/n, s.Idle/n, s.Backpressured/n
@@ -170,4 +175,22 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 		f.at, f.was = now, is
 	}
 	return of, least
+}
+
+// addRecordCounts adds a subtask's late records, bad records and backlog to the statistics of its operator.
+func addRecordCounts(s *api.OperatorStats, o *obs.Operator) {
+	s.LateRecords += o.Late.Load()
+	s.BadRecords += o.Bad.Load()
+	b := o.Backlog()
+	sum := &s.BacklogRecords
+	switch b.Unit {
+	case obs.BacklogUnknown:
+		return
+	case obs.BacklogBytes:
+		sum = &s.BacklogBytes
+	}
+	if *sum == nil {
+		*sum = new(int64)
+	}
+	**sum += b.Amount
 }

@@ -1,0 +1,54 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// changeReader is a reader of changes with all the optional interfaces that package hybrid implements.
+type changeReader[T any] interface {
+	operator.Reader[flow.Change[T]]
+	operator.EpochReader
+	operator.QueueReader
+	operator.FetchReader
+	operator.PlaceReader
+}
+
+// Reader returns the reader of one subtask. The slot belongs to the source as a whole, and retains WAL during the
+// initial snapshot too, so subtask 0 reports its lag whichever subtask reads the replication stream.
+func (c *changes[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
+	r, err := c.Source.Reader(ctx)
+	if err != nil || ctx.Subtask != 0 {
+		return r, err
+	}
+	return slotReader[T]{r.(changeReader[T]), c.source}, nil
+}
+
+// slotReader is a reader that also reports the lag of the replication slot.
+type slotReader[T any] struct {
+	changeReader[T]
+	source *source
+}
+
+// Backlog returns the replication slot lag: the bytes of WAL between the slot's confirmed_flush_lsn and
+// pg_current_wal_lsn(). It implements [operator.BacklogReader].
+//
+// It uses a connection of its own, because the replication stream delivers no keepalive messages while the job is
+// backpressured.
+func (r slotReader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
+	conn, err := r.source.connect(ctx, "source")
+	if err != nil {
+		return operator.Backlog{}, err
+	}
+	defer hangUp(conn)
+	found, err := r.source.lookSlot(ctx, conn)
+	if err != nil {
+		return operator.Backlog{}, r.source.failure("querying the replication slot", err)
+	}
+	if found.Confirmed == 0 { // The slot has not been created yet.
+		return operator.Backlog{}, nil
+	}
+	return operator.BacklogBytes(int64(found.Now) - int64(found.Confirmed)), nil
+}

@@ -85,12 +85,22 @@ var options = []option{
 			}
 			return err
 		}},
-	{own + "epoch_interval", jobpb.PipelineOptionType_STRING, "", "the time between epochs, such as 1s; 0 is the runner's own",
-		func(o *Options, v *structpb.Value) (err error) { o.EpochInterval, err = duration(v); return err }},
+	{own + "epoch_interval", jobpb.PipelineOptionType_STRING, "", "alias of " + own + "checkpoint_interval", setInterval},
+	{own + "checkpoint_interval", jobpb.PipelineOptionType_STRING, "", "the time between checkpoints, such as 1s; 0 uses the runner's default", setInterval},
 	{own + "state", jobpb.PipelineOptionType_STRING, "", "where epochs are kept: a directory or a bucket's URL",
 		func(o *Options, v *structpb.Value) (err error) { o.State, err = text(v); return err }},
 	{own + "savepoint", jobpb.PipelineOptionType_STRING, "", "the savepoint with which the job begins",
 		func(o *Options, v *structpb.Value) (err error) { o.Savepoint, err = text(v); return err }},
+}
+
+// setInterval sets the checkpoint interval. An empty value changes nothing, because clients send the default of the
+// name that the user did not set.
+func setInterval(o *Options, v *structpb.Value) error {
+	d, err := duration(v)
+	if d != 0 {
+		o.EpochInterval = d
+	}
+	return err
 }
 
 // ParseOptions reads what is ours from a pipeline's options. A name may stand for itself or

@@ -138,6 +138,8 @@ func TestOptions(t *testing.T) {
 		{`{"experiments": "a,b", "parallelism": "", "streaming": "", "job_name": null}`, Options{Experiments: []string{"a", "b"}}, ""},
 		{`{"weir_mode": "batch", "weir_epoch_interval": "250ms", "weir_state": "s3://b/k", "weir_savepoint": "p"}`,
 			Options{Mode: ModeBatch, EpochInterval: 250 * time.Millisecond, State: "s3://b/k", Savepoint: "p"}, ""},
+		{`{"weir_checkpoint_interval": "2s", "weir_epoch_interval": ""}`, Options{EpochInterval: 2 * time.Second}, ""},
+		{`{"weir_checkpoint_interval": "", "weir_epoch_interval": "3s"}`, Options{EpochInterval: 3 * time.Second}, ""},
 		{`{"weir_epoch_interval": 500}`, Options{EpochInterval: 500 * time.Millisecond}, ""},
 		{`{"beam:option:go_options:v1": {"options": {"weir_mode": "streaming", "parallelism": "lots"}}}`, Options{Mode: ModeStreaming}, ""},
 		{`{"beam:option:go_options:v1": {"options": {"weir_mod": "streaming"}}}`, Options{}, `no pipeline option "weir_mod"`},

@@ -51,7 +51,8 @@ you trust all who reach it.`,
 	f.StringVar(&o.State, "state", "", "`DIR` or URL where jobs keep their epochs (default: they keep nothing)")
 	f.StringVar(&o.Data, "data", "", "`DIR` for artifacts and working files, which are gone at the end (default: that for temporary files)")
 	f.IntVar(&o.Parallelism, "parallelism", 0, "number of subtasks of each operator, for jobs that do not say (default: CPUs)")
-	f.DurationVar(&o.Epoch, "epoch", 0, "time between epochs, for jobs that do not say (default 1s)")
+	f.DurationVar(&o.Epoch, intervalFlag, 0, "checkpoint interval of jobs that do not set one (default 1s; alias --epoch)")
+	addAlias(f, intervalFlag, olderIntervalFlag)
 	f.StringVar(&level, "log-level", "info", "least level of what is logged: debug, info, warn or error")
 	f.StringVarP(&format, "format", "o", "text", "text or json: how it says that it is ready, and logs")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -11,6 +11,17 @@ import (
 	"github.com/weirflow/weir/sdk/run"
 )
 
+// The flag for the checkpoint interval, and its older name, which is the only one that older programs know.
+const (
+	intervalFlag      = "checkpoint-interval"
+	olderIntervalFlag = "epoch"
+)
+
+// addAlias makes alias a second name of the flag name. Help does not list it.
+func addAlias(fs *pflag.FlagSet, name, alias string) {
+	fs.AddFlag(&pflag.Flag{Name: alias, Value: fs.Lookup(name).Value, Hidden: true})
+}
+
 // engineFlag is a flag that the program understands too: it is checked here and
 // handed over in the environment.
 type engineFlag struct {
@@ -42,6 +53,9 @@ func addEngineFlags(cmd *cobra.Command, names ...string) *run.Flags {
 		if f.Name == "o" {
 			added.Name, added.Shorthand = "format", "o"
 		}
+		if f.Name == olderIntervalFlag {
+			added.Hidden, value.env = true, run.EnvName(intervalFlag)
+		}
 		if value.Type() == "bool" {
 			added.NoOptDefVal = "true"
 		}
@@ -67,5 +81,8 @@ func exportEngineFlags(cmd *cobra.Command) error {
 			err = os.Setenv(e.env, e.String())
 		}
 	})
+	if v := os.Getenv(run.EnvName(intervalFlag)); v != "" && err == nil {
+		err = os.Setenv(run.EnvName(olderIntervalFlag), v)
+	}
 	return err
 }

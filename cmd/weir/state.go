@@ -62,7 +62,8 @@ type stateFlags struct {
 func addStateFlags(cmd *cobra.Command) *stateFlags {
 	f := &stateFlags{location: addStateFlag(cmd)}
 	cmd.Flags().StringVar(&f.savepoint, "savepoint", "", "read the savepoint at this `DIR` or URL")
-	cmd.Flags().Uint64Var(&f.epoch, "epoch", 0, "read the checkpoint of epoch `N` (default the newest)")
+	cmd.Flags().Uint64Var(&f.epoch, "checkpoint", 0, "read checkpoint `N` (default the latest; alias --epoch)")
+	addAlias(cmd.Flags(), "checkpoint", "epoch")
 	cmd.Flags().StringVar(&f.operator, "operator", "", "only state of this operator, by `ID` or name")
 	cmd.Flags().StringVar(&f.name, "name", "", "only the state of this `NAME`")
 	return f
@@ -72,7 +73,7 @@ func addStateFlags(cmd *cobra.Command) *stateFlags {
 func (f *stateFlags) open(ctx context.Context, args []string) (*stateSource, error) {
 	if f.savepoint != "" {
 		if len(args) > 0 || f.epoch != 0 {
-			return nil, misuse("a savepoint is of one job and epoch: --savepoint goes without a job and --epoch")
+			return nil, misuse("--savepoint cannot be combined with a job name or --checkpoint: a savepoint holds one checkpoint of one job")
 		}
 		m, st, err := loadSavepoint(ctx, f.savepoint)
 		if err != nil {
@@ -169,7 +170,7 @@ shows it; what is no JSON is taken as text.`,
 	}
 	flags, live := addStateFlags(cmd), addLiveFlags(cmd)
 	cmd.Flags().StringVar(&key, "key", "", "the `KEY`, in JSON or as text")
-	cmd.Flags().StringVar(&live.at, "at", "", "of a running job, `WHEN`: now or epoch (default now)")
+	cmd.Flags().StringVar(&live.at, "at", "", "for a running job, `WHEN` to read: now, or checkpoint for the latest completed one (default now)")
 	cmd.Flags().StringVar(&live.mapKey, "map-key", "", "of a running job's map, only the value of this `KEY`")
 	cmd.Flags().StringVar(&live.namespace, "namespace", "", "of a running job's state with several values for each key, only the one of this `NAMESPACE`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

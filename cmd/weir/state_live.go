@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -28,7 +29,7 @@ func addLiveFlags(cmd *cobra.Command) *liveFlags { return &liveFlags{cluster: ad
 
 // stored reports whether a checkpoint or savepoint is meant.
 func stored(cmd *cobra.Command) bool {
-	return cmd.Flags().Changed("state") || cmd.Flags().Changed("savepoint") || cmd.Flags().Changed("epoch")
+	return slices.ContainsFunc([]string{"state", "savepoint", "checkpoint", "epoch"}, cmd.Flags().Changed)
 }
 
 // liveLine is an entry of a job that runs. It has the fields that stored ones have, and what it is of.
@@ -67,6 +68,9 @@ func printLive(w io.Writer, a *api.StateAnswer, limit int64) (n int64, err error
 // get prints what a job has for a key.
 func (l *liveFlags) get(cmd *cobra.Command, args []string) error {
 	return l.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
+		if l.at == "checkpoint" {
+			l.at = api.AtEpoch
+		}
 		a, err := cl.GetState(ctx, args[0], client.KeyQuery{State: args[1], Key: args[2], MapKey: l.mapKey, Namespace: l.namespace, At: l.at})
 		if err != nil {
 			return err

@@ -71,6 +71,8 @@ With --autoscale 1..8 the cluster measures the job and gives it the parallelism 
 	fs.IntVar(&s.spec.Parallelism, "parallelism", 1, "`N` tasks for each chain")
 	fs.StringVar(&s.autoscale, "autoscale", "", "let the cluster choose the parallelism: "+strings.Replace(autoscaleForm, "MIN..MAX", "`MIN..MAX`", 1))
 	fs.StringVar(&s.spec.State, "state", "", "`DIR` or URL for checkpoints, the same on all agents")
+	fs.Func(intervalFlag, "commit sink output and, with --state, take a checkpoint every `DURATION` (default 1s)", s.setInterval)
+	addAlias(fs, intervalFlag, olderIntervalFlag)
 	fs.StringVar(&s.spec.From, "from", "", "start from the savepoint at `DIR` or URL, if the job has no checkpoint of its own")
 	fs.BoolVar(&s.spec.Fresh, "fresh", false, "begin anew, and give up what the job has kept")
 	fs.IntVar(&s.spec.SlotsPerExecutor, "slots-per-executor", 0, "`N` slots at most of one executor; 0 is as many as there are")

@@ -36,6 +36,7 @@ type Flags struct {
 // setting is one flag of the engine. It is the flag.Value of itself.
 type setting struct {
 	name   string
+	alias  string // an older name, which works too, as a flag and in the environment
 	usage  string // with the value's name in back quotes
 	def    string // the default, for people
 	toggle bool
@@ -70,7 +71,27 @@ func (s *setting) describe() string {
 	if def != "" {
 		def = "default " + def + "; "
 	}
+	if s.alias != "" {
+		def += "alias " + dashed(s.alias) + "; "
+	}
 	return fmt.Sprintf("%s (%s%s)", s.usage, def, EnvName(s.name))
+}
+
+// fromEnv sets s from its environment variable or, if that is empty, from the variable of its alias.
+func (s *setting) fromEnv(lookup func(string) (string, bool)) error {
+	name := EnvName(s.name)
+	v, ok := lookup(name)
+	if (!ok || v == "") && s.alias != "" {
+		name = EnvName(s.alias)
+		v, ok = lookup(name)
+	}
+	if !ok || v == "" {
+		return nil
+	}
+	if err := s.Set(v); err != nil {
+		return fmt.Errorf("environment variable %s=%q: %w", name, v, err)
+	}
+	return nil
 }
 
 // settings are in the order in which they are best read.
@@ -85,7 +106,8 @@ func (f *Flags) settings() []*setting {
 		{name: "mode", usage: "`HOW` tasks run: streaming (beside each other), batch (one after the other, for input that ends: each result once, as it is in the end) or auto (batch if all input ends)",
 			def: "streaming", set: oneOf(&f.Options.Mode, ModeStreaming, ModeBatch, ModeAuto)},
 		{name: "batch-size", usage: "send a batch on after `N` records", def: "1024", set: whole(&f.Options.BatchSize)},
-		{name: "epoch", usage: "let sinks commit every `DURATION`; with --state, take a checkpoint", def: "1s", set: duration(&f.Options.Epoch)},
+		{name: "checkpoint-interval", alias: "epoch", usage: "commit sink output and, with --state, take a checkpoint every `DURATION`",
+			def: "1s", set: duration(&f.Options.Epoch)},
 		{name: "state", usage: "keep checkpoints in `DIR` or at a URL: the job restarts after failures, and started again it goes on where it was",
 			set: text(&f.Options.State)},
 		{name: "job", usage: "`NAME` of the job in --state", def: "the pipeline's name", set: text(&f.Options.Job)},
@@ -128,18 +150,27 @@ func EnvName(name string) string {
 func (f *Flags) Register(fs *flag.FlagSet, lookup func(string) (string, bool)) error {
 	var errs []error
 	for _, s := range f.settings() {
+		if s.alias != "" {
+			// A program may define a flag with the newer name itself; the engine then uses only the older one.
+			if fs.Lookup(s.name) != nil {
+				s.name, s.alias = s.alias, ""
+			} else if fs.Lookup(s.alias) != nil {
+				s.alias = ""
+			}
+		}
 		if fs.Lookup(s.name) != nil {
 			errs = append(errs, fmt.Errorf("the program's flag %s has the name of a flag of the engine: give it another", dashed(s.name)))
 			continue
 		}
 		if lookup != nil {
-			if v, ok := lookup(EnvName(s.name)); ok && v != "" {
-				if err := s.Set(v); err != nil {
-					errs = append(errs, fmt.Errorf("environment variable %s=%q: %w", EnvName(s.name), v, err))
-				}
+			if err := s.fromEnv(lookup); err != nil {
+				errs = append(errs, err)
 			}
 		}
 		fs.Var(s, s.name, s.describe())
+		if s.alias != "" {
+			fs.Var(s, s.alias, "alias of "+dashed(s.name))
+		}
 	}
 	return errors.Join(errs...)
 }

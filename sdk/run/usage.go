@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -13,14 +14,15 @@ func usage(w io.Writer, program, job string, fs *flag.FlagSet) {
 	var own, engine []*flag.Flag
 	byName := map[string]*flag.Flag{}
 	fs.VisitAll(func(f *flag.Flag) {
-		byName[f.Name] = f
-		if _, ok := f.Value.(*setting); !ok {
+		if _, ok := f.Value.(*setting); ok {
+			byName[f.Name] = f
+		} else {
 			own = append(own, f)
 		}
 	})
 	// The engine's flags keep the order in which they are best read.
 	for _, s := range new(Flags).settings() {
-		engine = append(engine, byName[s.name])
+		engine = append(engine, cmp.Or(byName[s.name], byName[s.alias]))
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s runs the pipeline %q in this process, to the end of its input or until Ctrl-C.\n\n", program, job)
@@ -35,7 +37,7 @@ func usage(w io.Writer, program, job string, fs *flag.FlagSet) {
 examples:
   %[1]s --parallelism 1            all in order, for a look at what happens
   %[1]s --quiet -o json            for scripts: one JSON object at the end
-  WEIR_EPOCH=10s %[1]s             commit less often
+  %[1]s --checkpoint-interval 10s  commit less often
   %[1]s --state ./state            go on after failures, and when it is started again
   weir graph %[1]s                 show what would run
 

@@ -54,7 +54,7 @@ func runClusterStartup(ctx context.Context, o Options) (r Result, err error) {
 			}
 			f := milliseconds("a job, from its submission to its first result", d, 300).beside(flink+", REST, a jar that is there", 450)
 			if i == 0 {
-				f = milliseconds("the same, the first time", d, 300).beside(flink+", CLI", 2700)
+				f = milliseconds("the first job, from its submission to its first result", d, 300).beside(flink+", CLI", 2700)
 			}
 			r.Figures = append(r.Figures, f)
 		}

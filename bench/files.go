@@ -14,7 +14,7 @@ import (
 
 var files = Case{
 	Name:     "files",
-	What:     "queries over files: grouping, windows, sorting and copying",
+	What:     "queries over files: grouping, windows and copying",
 	run:      runFiles,
 	variants: filesQueries,
 }

@@ -43,7 +43,7 @@ func windowFiles(p *sdk.Pipeline, o Options, _ string) sums {
 	})
 }
 
-// sortFiles brings records together by key.
+// sortFiles groups records by key with an external sort by hash. It does not produce a total order.
 func sortFiles(p *sdk.Pipeline, o Options, _ string) sums {
 	byKey := sdk.KeyBy(sdk.Read(p, file.Parquet[recordRow](o.Input)), func(r recordRow) string { return r.Key })
 	return AddUp(sdk.Process(byKey, func(*sdk.Setup[string]) sdk.Processor[string, recordRow, recordRow] {

@@ -10,12 +10,12 @@ import (
 
 var joining = Case{
 	Name: "join",
-	What: "a stream of events joined with one that has a record for each key, all kept",
+	What: "a stream of events joined with one that has a record for each key; both are stored",
 	run:  runJoin,
 }
 
 // runJoin joins records of each key, whose values are below 1,024, with events, whose values are
-// 1 to 8. Both sides are kept for whatever may come on the other.
+// 1 to 8. The join stores every record of both inputs, as the peers do.
 func runJoin(ctx context.Context, o Options) (Result, error) {
 	n, keys := o.Events, o.Keys
 	if n == 0 {
@@ -33,7 +33,10 @@ func runJoin(ctx context.Context, o Options) (Result, error) {
 	}, datagen.Count(keys), datagen.Splits(o.Parallelism)))
 	type pair struct{ Left, Right int64 }
 	key := func(e floor.Event) uint64 { return e.Key }
-	pairs := sdk.Join(sdk.KeyBy(each, key), sdk.KeyBy(events(p, n, keys, o.Parallelism), key), sdk.InnerJoin,
+	all := events(p, n, keys, o.Parallelism)
+	// A join stops storing one input once the other has ended. This union keeps the short input open to the last event.
+	each = sdk.Union(each, sdk.Filter(all, func(floor.Event) bool { return false }))
+	pairs := sdk.Join(sdk.KeyBy(each, key), sdk.KeyBy(all, key), sdk.InnerJoin,
 		func(both sdk.Pair[floor.Event, floor.Event]) pair { return pair{both.Left.Value, both.Right.Value} })
 	of := AddUp(pairs, func(v *pair) int64 { return v.Left * v.Right })
 	r, err := measureJob(ctx, "join", p, o, func() int64 { return n + keys })

@@ -146,9 +146,7 @@ func tell(all []page.Section, z sizes, results, output string) error {
 		err = errors.Join(err, os.WriteFile(filepath.Join(folder, name), []byte(svg), 0o644))
 	}
 	err = errors.Join(err, os.WriteFile(output, []byte(markdown), 0o644))
-	if table := page.Headlines(whole, runs, cpu, memory); table != "" {
-		err = errors.Join(err, writePart("README.md", table))
-	}
+	err = errors.Join(err, writePart("README.md", func(old string) string { return page.Headlines(whole, runs, memory, old) }))
 	if err != nil {
 		return fmt.Errorf("writing the page: %w", err)
 	}
@@ -158,17 +156,17 @@ func tell(all []page.Section, z sizes, results, output string) error {
 // What is between these lines of the README is written by this program.
 const begin, end = "<!-- made by make bench-report -->\n", "<!-- end of what make bench-report makes -->"
 
-func writePart(file, part string) error {
+func writePart(file string, part func(old string) string) error {
 	page, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	head, rest, ok := strings.Cut(string(page), begin)
-	_, tail, also := strings.Cut(rest, end)
+	old, tail, also := strings.Cut(rest, end)
 	if !ok || !also {
 		return fmt.Errorf("%s has no place between %q and %q", file, begin, end)
 	}
-	return os.WriteFile(file, []byte(head+begin+part+end+tail), 0o644)
+	return os.WriteFile(file, []byte(head+begin+part(old)+end+tail), 0o644)
 }
 
 func read(results string) (m page.Machine, runs []page.Run, err error) {

@@ -28,7 +28,7 @@ func (z sizes) scaled(n int64) string {
 // Numbers that results have.
 var (
 	rate   = page.Metric{Name: "events/s", Of: func(r bench.Result) float64 { return r.EventsPerS }, Plot: "Events per second"}
-	perCPU = page.Metric{Name: "events per CPU second", Of: eventsPerCPU, Plot: "Events per second of processor time"}
+	perCPU = page.Metric{Name: "events per CPU second", Of: eventsPerCPU, Plot: "Events per CPU second"}
 	// Where both sides keep all cores busy it is about half the rate.
 	perBusyCPU = page.Metric{Name: perCPU.Name, Of: perCPU.Of, Plot: perCPU.Plot, PlotOnly: true}
 	memory     = page.Metric{Name: "peak MB", Of: func(r bench.Result) float64 { return r.PeakRSSMB }, Less: true}
@@ -44,67 +44,57 @@ func eventsPerCPU(r bench.Result) float64 {
 	return float64(r.Events) / r.CPUS
 }
 
-// stateful are the queries of Nexmark whose time goes to state.
-var stateful = []string{"q4", "q5", "q7", "q9", "q11", "q15", "q16", "q18", "q19", "q20"}
-
 // sections are all that can be measured.
 func sections(z sizes) []page.Section {
 	events := fmt.Sprint(z.events)
 	var queries []page.Row
 	for _, q := range nexmark.Queries() {
-		r := row(q.Name, q.What,
-			weir("nexmark", "--query", q.Name, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q.Name, events))
-		r.Goals = []page.Goal{{Metric: rate, Times: 5}, {Metric: memory, Times: 0.25}}
-		if slices.Contains(stateful, q.Name) {
-			r.Goals[0].Times = 10
-		}
-		queries = append(queries, r)
+		queries = append(queries, row(q.Name, q.What,
+			weir("nexmark", "--query", q.Name, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q.Name, events)))
 	}
 	keyed, few, sorted := z.scaled(50_000_000), z.scaled(10_000_000), z.scaled(10_000_000)
-	return slices.Concat(besideFastest(), besideClients(), ofSQL(events), []page.Section{
-		{Name: "nexmark", Title: "Nexmark", Metrics: []page.Metric{rate, perBusyCPU, memory}, Rows: queries,
-			Text: `The queries of [Nexmark](https://github.com/nexmark/nexmark) over the events of an auction house, with state on disk
-and an exactly-once epoch every 10 s, at parallelism 2. Weir may take 512 MB of memory, Flink's TaskManager 4 GB. Making the events is
-a part of the work; both sides make the same ones. Processor time and memory are those of all processes of the engine.
+	return slices.Concat(ofSQL(events), besideFastest(), besideClients(), []page.Section{
+		{Name: "nexmark", Title: "Nexmark: Go programs against Flink SQL", Metrics: []page.Metric{rate, perBusyCPU, memory}, Rows: queries,
+			Text: `**This table compares [hand-written Go programs](../bench/nexmark) with Flink SQL, so it does not compare equal work.** For SQL against SQL, see
+[the first table](#streams-sql-against-flink-sql), whose events and settings also apply here. A program can use facts that the SQL does not declare: an
+auction's id is unique, and a bid after the auction's end does not count. So q3, q4, q9 and q20 store less state than Flink's joins,
+and q4 and q9 emit each winner once, where Flink emits an update for every leading bid. Weir runs in one process.
 
-In Flink the queries are [SQL](../bench/peers/flink/sql), with RocksDB, the settings that Nexmark recommends, and object reuse,
-which makes Flink faster, on a cluster that has worked on the query for 20 s of processor time before. In Weir they are [programs in Go](../bench/nexmark), in one process. A
-program can use what SQL cannot know: that an auction's id comes once, or that a bid after its end does not count. So q3, q4,
-q9 and q20 keep less state than Flink's joins, and q4 and q9 give a winner once, where Flink gives each bid that leads.
-These rows compare what one gets, not the engines alone.
-
-q19 keeps ten rows of strings for each auction, and takes a third of its time to encode and write them.`},
-		{Name: "cases", Title: "Pipelines", Metrics: []page.Metric{rate, perBusyCPU, memory}, Text: "The cases of `weir bench`, at parallelism 2. Flink runs the same as a program of its DataStream API, and `wordcount` in SQL.",
+q19 stores ten rows of strings for each auction, and spends a third of its time encoding and writing them.`},
+		{Name: "cases", Title: "Pipelines: Go programs against Flink DataStream", Metrics: []page.Metric{rate, perBusyCPU, memory},
+			Text: "These are cases of `weir bench`, at parallelism 2. Flink runs the same pipelines in its DataStream API, except `wordcount`, where a Go\n" +
+				"program is compared with Flink SQL. State is in memory only, except in `keyed-durable`. In `group-batch`, both engines bring the\n" +
+				"records of each key together, and neither produces a total order.",
 			Rows: []page.Row{
 				row("wordcount", "100 MB of text", weir("wordcount", "--no-floor", "--input", inputs+"text"), flink("wordcount", "0", "input="+inputs+"text")),
 				row("keyed", "running sums of 100,000 keys, in memory", weir("keyed", "--no-floor", "--events", keyed), flink("keyed", keyed)),
-				row("keyed-durable", "the same on disk, with epochs each second",
+				row("keyed-durable", "the same on disk, with a checkpoint every second",
 					weir("keyed", "--no-floor", "--events", few, "--checkpoint", "1s"), flink("keyed", few, "state=rocksdb", "epoch=1")),
 				row("window", "sums in windows of 10 s, in memory", weir("window", "--no-floor", "--events", keyed), flink("window", keyed)),
-				row("sort", "records of 100 bytes by key, in batch mode", weir("sort", "--events", sorted), flink("sort", sorted)),
+				row("group-batch", "records of 100 bytes, grouped by key in batch mode", weir("sort", "--events", sorted), flink("sort", sorted)),
 				row("shuffle", "frames between two processes", weir("shuffle"),
 					page.Side{Missing: "Flink cannot run its exchange alone; Weir's is compared with a bare TCP stream by `weir bench shuffle`"}),
 			}},
-		{Name: "latency", Title: "Latency", Metrics: []page.Metric{p50, p99, p999}, Text: "From when a record is made to its sink, through one exchange by key, at 10,000 records a second. Flink sends each\nrecord at once (`execution.buffer-timeout.interval` is 0).",
+		{Name: "latency", Title: "Latency", Metrics: []page.Metric{p50, p99, p999}, Text: "This is the time from generating a record to its arrival at the sink, through one exchange by key, at 10,000 records a second, without\ncheckpoints. Flink sends each record immediately (`execution.buffer-timeout.interval` is 0).",
 			Rows: []page.Row{row("latency", "", weir("latency", "--events", "100000"), flink("latency", "100000"))}},
-		{Name: "cluster", Title: "Clusters", Figures: true, Text: `How long no result comes while something is killed or changed, in a job with a million keys, 100,000 records a second
-and an epoch each second; and how fast things start. An executor is compared with a TaskManager, which is killed twice: with heartbeats each
-0.5 s and restarts at once, and with Flink's own settings. Its JobManager survives only with ZooKeeper or Kubernetes, and is not killed.
-Flink changes the parallelism by its adaptive scheduler, told to wait for nothing.`,
+		{Name: "cluster", Title: "Clusters", Figures: true, Text: `The first two groups show the longest gap in a job's output when a process is killed or the job is rescaled. The job has a million keys,
+100,000 records a second and a checkpoint every second. The third group shows start-up times. An executor is compared with a TaskManager,
+which is killed twice: once with heartbeats every 0.5 s and immediate restarts, and once with Flink's default settings. The JobManager is not
+killed, because it needs ZooKeeper or Kubernetes for high availability. Flink rescales with its adaptive scheduler, configured without delays.`,
 			Rows: []page.Row{
 				row("cluster-recovery", "a process is killed", weir("cluster-recovery"), flink("cluster-recovery", "0")),
-				row("cluster-rescale", "another parallelism", weir("cluster-rescale"), flink("cluster-rescale", "0")),
+				row("cluster-rescale", "the job is rescaled", weir("cluster-rescale"), flink("cluster-rescale", "0")),
 				row("cluster-startup", "", weir("cluster-startup"), flink("cluster-startup", "0")),
 			}},
-		{Name: "beam", Title: "Beam's pipelines", Metrics: []page.Metric{rate, perCPU, memory},
-			Text: "Pipelines of Beam's Go SDK on `weir beam --dev` and on Prism, Beam's own runner. Processor time and memory are the runner's;\nthe workers, which are the same for both, take time of their own. They add values up before they send them, so `combine` waits\nfor the worker under both runners.",
+		{Name: "beam", Title: "Beam pipelines against Prism", Metrics: []page.Metric{rate, perCPU, memory},
+			Text: "Pipelines of Beam's Go SDK run on `weir beam --dev` and on Prism, Beam's own runner. CPU time and memory are those of the runner, and\nexclude the SDK workers, which are the same for both. The workers pre-aggregate values, so in `combine` the worker is the bottleneck\nunder both runners.",
 			Rows: []page.Row{
-				beam("wordcount", "words, counted", z.scaled(4_000_000), 3),
-				beam("group", "values of 10,000 keys, grouped", z.scaled(1_000_000), 3),
-				beam("combine", "the same, added up", z.scaled(1_000_000), 3),
-				beam("pass", "elements through four functions", z.scaled(2_000_000), 1.2),
-				beam("shuffle", "the same with three reshuffles", z.scaled(1_000_000), 3),
-				beam("state", "a value for each of 10,000 keys", z.scaled(100_000), 3),
+				beam("wordcount", "words, counted", z.scaled(4_000_000)),
+				beam("group", "values of 10,000 keys, grouped", z.scaled(1_000_000)),
+				beam("combine", "the same, added up", z.scaled(1_000_000)),
+				beam("pass", "elements through four functions", z.scaled(2_000_000)),
+				beam("shuffle", "the same with three reshuffles", z.scaled(1_000_000)),
+				beam("state", "a value for each of 10,000 keys", z.scaled(100_000)),
 			}},
 	})
 }
@@ -122,10 +112,10 @@ func flink(args ...string) page.Side {
 	return page.Side{Command: append([]string{"bench/peers/flink/run"}, args...)}
 }
 
-// beam is a row whose rate is to be so many times Prism's.
-func beam(name, what, elements string, times float64) page.Row {
+// beam is a pipeline that runs on Weir and on Prism.
+func beam(name, what, elements string) page.Row {
 	command := func(on string) []string { return []string{"bench/peers/prism/run", name, elements, on} }
-	return page.Row{Name: name, What: what, Goals: []page.Goal{{Metric: rate, Times: times}}, Sides: []page.Side{
+	return page.Row{Name: name, What: what, Sides: []page.Side{
 		{Name: "Weir", Command: command("weir")}, {Name: "Prism", Command: command("prism")},
 	}}
 }

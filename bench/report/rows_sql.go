@@ -17,11 +17,18 @@ func ofSQL(events string) []page.Section {
 		streams = append(streams, row(q+"-sql", "", weir("nexmark", "--sql", "--query", q, "--events", events, "--checkpoint", "10s", "--memory", "512MB"), flink(q, events)))
 	}
 	return []page.Section{
-		{Name: "sql", Title: "SQL over files", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
-			Text: "[All queries in turn](../bench/peers/sql/run), over Parquet at scale 1.",
+		{Name: "sql-streams", Title: "Streams: SQL against Flink SQL", Metrics: []page.Metric{{Name: rate.Name, Of: rate.Of}, memory}, Rows: streams,
+			Headline: page.Headline{Workload: "SQL over streams, state on disk", Peers: "Flink SQL with RocksDB", Speed: "throughput"},
+			Text: `Both engines run [the same SQL](../bench/peers/flink/sql) over the same ` + events + ` events of [Nexmark](https://github.com/nexmark/nexmark), an auction
+benchmark. The rows are six of its 22 queries: the simplest one, q0, and five with large state. Both engines run at parallelism 2, keep
+state on disk and take an exactly-once checkpoint every 10 s. Weir may use 512 MB of memory, Flink's TaskManager 4 GB; Flink's peak
+memory follows from that setting, and is not the least that it could run in. Flink uses RocksDB, the settings that Nexmark recommends,
+and object reuse, which makes it faster. Its JVMs are warmed up on the query for 20 CPU seconds first. Generating the events is part
+of the measured work. Memory is that of all processes of an engine. The results are discarded, not compared.`},
+		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
+			Headline: page.Headline{Workload: "SQL over files: TPC-H and SSB", Peers: "DuckDB", Speed: "CPU time"},
+			Text: "Each engine [runs all queries](../bench/peers/sql/run) of TPC-H and of the Star Schema Benchmark in turn, over Parquet at scale factor 1, with two\n" +
+				"threads. The queries are local `SELECT` statements; an `INSERT INTO` job uses a slower plan. The number of rows of each result is checked.",
 			Rows: []page.Row{suite("tpch", "22 queries"), suite("ssb", "13 queries")}},
-		{Name: "sql-streams", Title: "SQL over streams", Metrics: []page.Metric{{Name: rate.Name, Of: rate.Of}},
-			Text: "Flink's texts of [Nexmark](#nexmark) on both sides: the plainest one, and those that keep most, over " + events + " events.\n" +
-				"Once its state outgrows memory, q9 takes several times as long for each.", Rows: streams},
 	}
 }

@@ -14,27 +14,28 @@ var wall = page.Metric{Name: "s", Of: func(r bench.Result) float64 { return r.Wa
 
 // besideClients are the sections where connectors are compared with the usual clients of their tables.
 func besideClients() []page.Section {
-	commit := lake("iceberg-commit", "ten commits behind 1,000 snapshots", "commit", "snapshots")
-	commit.Sides[2] = page.Side{Name: "DuckDB", Missing: "it writes by a catalog's service only"}
+	commit := lake("iceberg-commit", "ten commits to a table with 1,000 snapshots", "commit", "snapshots")
+	commit.Sides[2] = page.Side{Name: "DuckDB", Missing: "it writes only through a REST catalog"}
 	return []page.Section{
-		{Name: "lake", Title: "Iceberg, beside pyiceberg and DuckDB", Metrics: []page.Metric{wall, memory}, Text: lakeText, Rows: []page.Row{
+		{Name: "lake", Title: "Iceberg against pyiceberg and DuckDB", Metrics: []page.Metric{wall, memory}, Text: lakeText, Rows: []page.Row{
 			lake("iceberg-1M", "a million rows", "scan", "trips-1M"),
 			lake("iceberg-10M", "ten million", "scan", "trips-10M"),
-			lake("parquet-10M", "the same as plain files, by Arrow alone", "scan-files", "trips-10M"),
+			lake("parquet-10M", "the same data as plain Parquet files; pyiceberg is Arrow alone here", "scan-files", "trips-10M"),
 			commit,
 		}},
-		{Name: "postgres", Title: "PostgreSQL, beside its own clients", Metrics: []page.Metric{{Name: "rows/s", Of: rate.Of}, memory}, Text: postgresText, Rows: []page.Row{
+		{Name: "postgres", Title: "PostgreSQL against its own clients", Metrics: []page.Metric{{Name: "rows/s", Of: rate.Of}, memory}, Text: postgresText, Rows: []page.Row{
 			database("postgres-1M", "a table of a million rows", "snapshot", "copy", "1000000"),
 			database("postgres-10M", "of ten million", "snapshot", "copy", "10000000"),
-			database("postgres-log", "the log of 500,000 updates", "log", "recvlogical", "500000"),
+			database("postgres-log", "the WAL of 500,000 updates", "log", "recvlogical", "500000"),
 		}},
 	}
 }
 
-const lakeText = `All five columns of a table on the local disk are read and added up, with two threads, by [Weir](../bench/tables/iceberg.go) and [the others](../bench/peers/lake/on_lake.py).
-Times are by the clock, without the start of the program.`
+const lakeText = `[A Go program](../bench/tables/iceberg.go) and [the other engines](../bench/peers/lake/on_lake.py) read and sum all five columns of a table on the local disk, with
+two threads. Times are wall-clock times without process start-up. pyiceberg loads the whole table before it sums, which explains its memory.
+In the commit row the catalogs differ: Weir commits to the table's folder, and pyiceberg to a SQLite catalog.`
 
-const postgresText = "[Weir](../bench/tables/postgres.go) makes structs of the rows; `psql` (`COPY … TO STDOUT`) and `pg_recvlogical` only write bytes to `/dev/null`. The server runs on the same cores."
+const postgresText = "[Weir](../bench/tables/postgres.go) decodes the rows into structs, at parallelism 2. `psql` (`COPY … TO STDOUT`) and `pg_recvlogical` use one connection,\nand only write bytes to `/dev/null`. The server runs on the same two cores."
 
 func lake(name, what, how, input string) page.Row {
 	peer := func(name, engine string) page.Side {

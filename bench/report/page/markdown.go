@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,31 +17,38 @@ const Plots = "img"
 
 const intro = `# Benchmarks
 
-Weir beside other engines, on one machine, in turn, over the same input. A figure is the median of all runs, and a ratio is
-Weir's figure divided by that of the best of the others.
+Weir and other engines run in turn on one machine, over the same input. One run of every engine is a round.
 
-` + "`make bench-report` measures a section anew, such as `QUERIES=files`, and writes it here. `make bench-peers CASE=q5` runs a row\n" +
-	"alone, by its name, and says what each side's command was.\n"
+* A figure is the median of all rounds, rounded to two digits.
+* A ratio is Weir's figure divided by that of the best other engine in the same column group: the fastest for speed, the
+  smallest for memory. For time and memory, below 1 is better for Weir; for throughput, above 1.
+* The range in parentheses is the lowest and the highest ratio within one round. A table without ranges has a single round,
+  or only its medians were recorded.
 
-// Render writes the page, and its plots by the names of their files. Sections without a run stay
-// as they are in old, the page so far.
+` + "`make bench-report QUERIES=files` measures a section again and writes it here. `make bench-peers CASE=q5` runs one row, and\n" +
+	"prints each engine's command.\n"
+
+// results finds where a section's text ends, and its plots or its table begin.
+var results = regexp.MustCompile(`\n(!\[|\|)`)
+
+// Render returns the page, and its plots by file name. A section without runs keeps its results from old, the page so far.
 func Render(sections []Section, m Machine, runs []Run, old string) (markdown string, plots map[string]string) {
 	var b strings.Builder
 	plots = map[string]string{}
 	b.WriteString(intro)
 	for _, s := range sections {
 		heading := fmt.Sprintf("\n## %s\n", s.Title)
-		b.WriteString(heading)
-		if !slices.ContainsFunc(runs, func(r Run) bool { return r.Section == s.Name }) {
-			if _, kept, ok := strings.Cut(old, heading); ok {
-				kept, _, _ = strings.Cut(kept, "\n## ")
-				b.WriteString(kept)
+		fmt.Fprintf(&b, "%s\n%s\n", heading, s.Text)
+		if !s.measured(runs) {
+			_, kept, _ := strings.Cut(old, heading)
+			kept, _, _ = strings.Cut(kept, "\n## ")
+			if at := results.FindStringIndex(kept); at != nil {
+				b.WriteString(kept[at[0]:])
 			} else {
-				fmt.Fprintf(&b, "\n%s\n\nNot measured yet.\n", s.Text)
+				b.WriteString("\nNot measured yet.\n")
 			}
 			continue
 		}
-		fmt.Fprintf(&b, "\n%s\n", s.Text)
 		for _, metric := range s.Metrics {
 			if svg, ok := plot(s, metric, runs); ok {
 				name := "bench-" + s.Name + "-" + strings.ReplaceAll(strings.ReplaceAll(metric.Name, "/", "-"), " ", "-") + ".svg"
@@ -76,7 +84,7 @@ func measured(s Section, m Machine, runs []Run) string {
 	for _, n := range slices.Sorted(maps.Keys(versions)) {
 		names = append(names, n+" "+versions[n])
 	}
-	return fmt.Sprintf("Measured on %s (rounds: %d) on %s with %d cores, %.0f GB and %s: %s; other programs took up to %.2f cores meanwhile",
+	return fmt.Sprintf("Measured on %s (rounds: %d) on %s with %d cores, %.0f GB and %s: %s; other processes used up to %.2f cores",
 		m.Began.UTC().Format("2 January 2006"), most, m.CPU, m.Cores, float64(m.Memory)/1e9, m.System, strings.Join(names, ", "), others)
 }
 
@@ -101,11 +109,19 @@ func table(b *strings.Builder, s Section, runs []Run) {
 			for _, one := range sides {
 				cells = append(cells, written(one.median(m.Of), number))
 			}
-			_, times := best(sides, m)
-			cells = append(cells, written(times, digits))
+			cells = append(cells, ratioOf(sides, m).String())
 		}
 		line(b, cells)
 	}
+	if s.Headline.Workload == "" {
+		return
+	}
+	means := []string{"geometric mean"}
+	for _, m := range metrics {
+		means = append(means, make([]string, len(s.Rows[0].Sides))...)
+		means = append(means, geometricMean(s.ratios(runs, m)).String())
+	}
+	line(b, means)
 }
 
 func title(r Row) string { return strings.TrimSuffix(fmt.Sprintf("**%s** %s", r.Name, r.What), " ") }
@@ -117,12 +133,8 @@ func figures(b *strings.Builder, s Section, runs []Run) {
 		sides := all(runs, s, r)
 		line(b, []string{title(r), "", "", ""})
 		for _, f := range distinct(sides...) {
-			ours, theirs := sides[0].figure(f.What), sides[1].figure(f.What)
-			ratio := 0.0
-			if theirs > 0 {
-				ratio = ours / theirs
-			}
-			line(b, []string{f.What + ", " + f.Unit, written(ours, digits), written(theirs, digits), written(ratio, digits)})
+			m := figure(f.What)
+			line(b, []string{f.What + ", " + f.Unit, written(sides[0].median(m.Of), digits), written(sides[1].median(m.Of), digits), ratioOf(sides, m).String()})
 		}
 	}
 }
@@ -141,17 +153,17 @@ func distinct(sides ...side) (all []bench.Figure) {
 	return all
 }
 
-// figure is the median of all figures with this text.
-func (s side) figure(what string) float64 {
-	var values []float64
-	for _, r := range s.results {
+// figure is the metric whose value is the median of a result's figures with this text.
+func figure(what string) Metric {
+	return Metric{Less: true, Of: func(r bench.Result) float64 {
+		var values []float64
 		for _, f := range r.Figures {
 			if f.What == what {
 				values = append(values, f.Value)
 			}
 		}
-	}
-	return median(values)
+		return median(values)
+	}}
 }
 
 func header(b *strings.Builder, cells []string) {
@@ -174,23 +186,23 @@ func written(v float64, write func(float64) string) string {
 	return write(v)
 }
 
-// number is a value in three digits, with M or k behind it.
+// number is a value in two digits, followed by M or k.
 func number(v float64) string {
 	switch {
-	case v >= 999_500:
+	case v >= 995_000:
 		return digits(v/1e6) + " M"
-	case v >= 9_995:
+	case v >= 9_950:
 		return digits(v/1e3) + " k"
 	}
 	return digits(v)
 }
 
-// digits rounds to three digits that count, and writes whole numbers whole.
+// digits rounds to two significant digits.
 func digits(v float64) string {
-	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'e', 2, 64), 64) // it reads what it wrote
+	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 64) // it reads what it wrote
 	if v == 0 {
 		return "0"
 	}
-	places := 2 - int(math.Floor(math.Log10(math.Abs(v))))
+	places := 1 - int(math.Floor(math.Log10(math.Abs(v))))
 	return strconv.FormatFloat(v, 'f', max(places, 0), 64)
 }

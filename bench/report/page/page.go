@@ -1,7 +1,6 @@
-// Package page writes what was measured of Weir and of its peers as a page of Markdown with
-// plots.
+// Package page renders the measurements of Weir and its peers as a Markdown page with plots.
 //
-// Its words: a [Section] has one [Row] for each thing that is measured, a row has sides, Weir
+// Terms: a [Section] has one [Row] for each thing that is measured, a row has sides, Weir
 // and its peers, and a [Run] is one run of a side. A table shows the median of a side's runs.
 //
 // Nothing here reads a clock or a file: the same runs give the same page.
@@ -21,8 +20,9 @@ type Section struct {
 	Text    string // paragraphs in Markdown: what is compared, and how
 	Metrics []Metric
 	// Figures has a line for each of the results' [bench.Figure]s in place of one for each row.
-	Figures bool
-	Rows    []Row // all have the same sides
+	Figures  bool
+	Rows     []Row // all have the same sides
+	Headline Headline
 }
 
 // Metric is a number that results have; 0 if they don't.
@@ -40,23 +40,6 @@ type Row struct {
 	Name  string
 	What  string
 	Sides []Side // Weir first
-	Goals []Goal
-	// Headline is what the README calls it; empty: it is not there.
-	Headline string
-}
-
-// Goal is how often Weir's figure is to be the peer's: at least so often, or at most if less is
-// better. A row that misses it gets a remark.
-type Goal struct {
-	Metric Metric
-	Times  float64
-}
-
-func (g Goal) reached(times float64) bool {
-	if g.Metric.Less {
-		return times <= g.Times
-	}
-	return times >= g.Times
 }
 
 // Side is one of the programs that are compared.

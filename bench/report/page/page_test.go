@@ -44,13 +44,13 @@ func TestRender(t *testing.T) {
 	three := append(both("group"), Side{Name: "Polars", Command: []string{"run", "polars"}})
 	sections := []Section{
 		{Name: "speed", Title: "Speed", Text: "The same events.", Metrics: speed, Rows: []Row{
-			{Name: "q0", What: "as they are", Sides: both("q0"), Goals: []Goal{{speed[0], 10}, {speed[0], 12}, {speed[1], 0.25}, {speed[1], 0.05}}},
-			{Name: "q1", What: "a|b", Sides: both("q1"), Goals: []Goal{{speed[0], 10}}},
+			{Name: "q0", What: "as they are", Sides: both("q0")},
+			{Name: "q1", What: "a|b", Sides: both("q1")},
 			{Name: "q2", Sides: both("q2")}, {Name: "alone", Sides: alone},
 		}},
 		{Name: "cluster", Title: "Clusters", Text: "What is killed.", Figures: true, Rows: []Row{{Name: "recovery", What: "how long", Sides: both("recovery")}}},
-		{Name: "files", Title: "Files", Text: "Three engines.", Metrics: speed[1:], Rows: []Row{
-			{Name: "group", Sides: three, Headline: "grouping"}, {Name: "sort", Sides: three},
+		{Name: "files", Title: "Files", Text: "Three engines.", Metrics: speed[1:], Headline: Headline{Workload: "files"}, Rows: []Row{
+			{Name: "group", Sides: three}, {Name: "sort", Sides: three},
 		}},
 		{Name: "left-out", Title: "Left out", Text: "Nobody ran it.", Metrics: speed, Rows: []Row{{Name: "q0", Sides: both("q0")}}},
 		{Name: "kept", Title: "Kept", Text: "Nobody ran it today.", Metrics: speed, Rows: []Row{{Name: "q0", Sides: both("q0")}}},
@@ -89,7 +89,7 @@ func TestRender(t *testing.T) {
 		started("sort", "Weir", 100, 0.02), started("sort", "Flink", 50, 1.5),
 	}
 	m := Machine{CPU: "A processor", Cores: 2, Memory: 24e9, System: "linux/amd64", Go: "go1.26", Weir: "abc", Began: time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)}
-	text, plots := Render(sections, m, runs, "# Benchmarks\n\n## Files\n\nOld.\n\n## Kept\n\nMeasured before.\n\n## Gone\n\nNo such section.\n")
+	text, plots := Render(sections, m, runs, "# Benchmarks\n\n## Files\n\nOld.\n\n## Kept\n\nOld text.\n\n| measured before |\n\n## Gone\n\nNo such section.\n")
 	golden(t, "page.md", text)
 	if len(plots) != 1 {
 		t.Fatalf("%d plots, want that of events/s alone", len(plots))
@@ -104,25 +104,36 @@ func TestRender(t *testing.T) {
 
 func TestHeadlines(t *testing.T) {
 	sides := []Side{{Name: "Weir"}, {Name: "DuckDB"}, {Name: "Polars"}}
-	sections := []Section{{Name: "files", Rows: []Row{{Name: "group", Sides: sides, Headline: "grouping"}, {Name: "sort", Sides: sides}}}}
 	cpu := Metric{Of: func(r bench.Result) float64 { return r.CPUS }, Less: true}
-	run := func(side string, cpu, mb float64) Run {
-		return Run{Section: "files", Row: "group", Side: side, Result: bench.Result{CPUS: cpu, PeakRSSMB: mb}}
+	sections := []Section{{Name: "files", Title: "Files: Go", Metrics: []Metric{cpu}, Headline: Headline{"files", "both", "CPU time"},
+		Rows: []Row{{Name: "group", Sides: sides}, {Name: "copy", Sides: sides}}}}
+	run := func(row, side string, cpu, mb float64) Run {
+		return Run{Section: "files", Row: row, Side: side, Result: bench.Result{CPUS: cpu, PeakRSSMB: mb}}
 	}
-	runs := []Run{run("Weir", 3, 50), run("DuckDB", 2, 200), run("Polars", 4, 10)}
-	got := Headlines(sections, runs, cpu, speed[1])
-	if want := "| grouping | DuckDB | 1.50 | 0.250 | `make bench-peers CASE=group` |\n"; !strings.HasSuffix(got, "| --- |\n"+want) {
+	// Memory is compared with the smallest peer, which here is the slower one.
+	runs := []Run{
+		run("group", "Weir", 1, 40), run("group", "DuckDB", 2, 200), run("group", "Polars", 4, 10),
+		run("group", "Weir", 1, 40), run("group", "DuckDB", 2, 200), run("group", "Polars", 4, 10),
+		run("copy", "Weir", 2, 10), run("copy", "Polars", 1, 10), run("copy", "Weir", 14, 10), run("copy", "Polars", 1, 10),
+	}
+	const rule = "| --- |\n"
+	const want = "| [files](docs/benchmarks.md#files-go) | both | CPU time 2.0 (1.0–2.6), 2 rows | copy: 8.0 (2.0–14) | 2.0 (2.0–2.0) |\n"
+	got := Headlines(sections, runs, speed[1], "")
+	if !strings.HasSuffix(got, rule+want) {
 		t.Errorf("%s, want the line %s", got, want)
 	}
-	if got := Headlines(sections, runs[:1], cpu, speed[1]); got != "" {
-		t.Errorf("without a peer there is %s", got)
+	if kept := Headlines(sections, nil, speed[1], got); kept != got {
+		t.Errorf("a section without runs became %s", kept)
+	}
+	if partial := Headlines(sections, runs[:6], speed[1], got); !strings.HasSuffix(partial, rule) {
+		t.Errorf("a section with a missing row has a line: %s", partial)
 	}
 }
 
 func TestNumber(t *testing.T) {
 	for v, want := range map[float64]string{
-		0: "0", 0.001234: "0.00123", 0.5: "0.500", 9.999: "10.0", 123.4: "123", 9_994: "9990",
-		10_000: "10.0 k", 999_400: "999 k", 999_600: "1.00 M", 12_345_678: "12.3 M",
+		0: "0", 0.001234: "0.0012", 0.5: "0.50", 9.999: "10", 123.4: "120", 9_940: "9900",
+		10_000: "10 k", 994_000: "990 k", 996_000: "1.0 M", 12_345_678: "12 M",
 	} {
 		if got := number(v); got != want {
 			t.Errorf("number(%v) = %s, want %s", v, got, want)

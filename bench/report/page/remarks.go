@@ -27,28 +27,8 @@ func remarks(s Section, runs []Run) (notes []string) {
 			}
 		}
 	}
-	notes = append(notes, missed(s, runs)...)
 	notes = append(notes, starts(s, runs)...)
 	return append(notes, settings(s, runs)...)
-}
-
-// missed are the goals that were not reached.
-func missed(s Section, runs []Run) (notes []string) {
-	for _, r := range s.Rows {
-		for _, g := range r.Goals {
-			peer, times := best(all(runs, s, r), g.Metric)
-			if peer == 0 || g.reached(times) {
-				continue
-			}
-			least := "at least"
-			if g.Metric.Less {
-				least = "at most"
-			}
-			notes = append(notes, fmt.Sprintf("%s, %s: %s times %s's, and %s %g was the goal",
-				r.Name, g.Metric.Name, digits(times), r.Sides[peer].Name, least, g.Times))
-		}
-	}
-	return notes
 }
 
 // starts tells what the start of each side's program takes, where all of them say so.
@@ -67,7 +47,7 @@ func starts(s Section, runs []Run) []string {
 		}
 		each = append(each, fmt.Sprintf("%s %s", one.Name, digits(v)))
 	}
-	return []string{"Left out is the start of a program, which takes processor time too, in seconds: " + strings.Join(each, ", ")}
+	return []string{"Process start-up is excluded; its CPU seconds are: " + strings.Join(each, ", ")}
 }
 
 // settings say how the peers were set, and for which rows.

@@ -116,7 +116,7 @@ final class Hearts {
                 long at = System.currentTimeMillis();
                 JobClient job = h.submit(c, 2, 1000);
                 long first = h.firstAfter(at) - at;
-                h.figures.add(new Figure(i == 0 ? "the same, the first time" : "a job, from its submission to its first result", first, "ms"));
+                h.figures.add(new Figure(i == 0 ? "the first job, from its submission to its first result" : "a job, from its submission to its first result", first, "ms"));
                 job.cancel().get();
                 while (job.getJobStatus().get() != JobStatus.CANCELED) {
                     Thread.sleep(20);

@@ -6,63 +6,63 @@ import { Dialog, Notice } from "./parts";
 interface Action {
   id: string;
   title: string;
-  /** What it does, said before it is done. A server that can try it says more. */
+  /** The description in the confirmation dialog. A dry run on the server adds details. */
   says: (j: Job) => string;
   field?: { name: string; label: string; first: (j: Job) => string; number?: boolean; required?: boolean };
   tries?: boolean;
   danger?: boolean;
   extra?: Record<string, unknown>;
   at?: string;
-  /** Where it is no request about the job alone. */
+  /** Sends the request, for actions that have no route below the job. */
   send?: (j: Job, dry: boolean) => Promise<Done>;
 }
 
-const goesOn = (j: Job) => (j.spec.state ? "from its newest checkpoint" : "from the beginning, for it keeps no checkpoints");
+const resumes = (j: Job) => (j.spec.state ? "from the latest checkpoint" : "from the beginning, because the job has no checkpoint location");
 
 const actions: Action[] = [
   {
     id: "rescale",
     title: "Rescale",
-    says: (j) => `The job stops for a moment and goes on ${goesOn(j)}.`,
+    says: (j) => `The job stops briefly and restarts ${resumes(j)}.`,
     field: { name: "parallelism", label: "Parallelism", first: (j) => String(j.slots), number: true, required: true },
     tries: true,
   },
   {
     id: "save",
     title: "Savepoint",
-    says: () => "The job goes on while its state is copied to a place of its own, from which this or a changed program can start.",
-    field: { name: "location", label: "Where to; empty: beside its checkpoints", first: () => "" },
+    says: () => "The job keeps running while its state is copied to a savepoint. This program or a modified one can be started from the savepoint.",
+    field: { name: "location", label: "Savepoint location (default: next to the checkpoints)", first: () => "" },
   },
-  { id: "restart", title: "Restart", says: (j) => `All its tasks end and start again ${goesOn(j)}.` },
+  { id: "restart", title: "Restart", says: (j) => `All tasks stop and restart ${resumes(j)}.` },
   {
     id: "rollback",
     title: "Roll back",
-    says: (j) => `An earlier version of the program goes on ${goesOn(j)}.`,
-    field: { name: "version", label: "Version; empty: the one before", first: () => "", number: true },
+    says: (j) => `An earlier version of the program replaces the current one and starts ${resumes(j)}.`,
+    field: { name: "version", label: "Version (default: the previous one)", first: () => "", number: true },
     tries: true,
   },
-  { id: "stop", title: "Stop", says: () => "Its sources end, what was read is finished and committed, and then the job ends.", danger: true },
+  { id: "stop", title: "Stop", says: () => "The sources stop reading, all records in flight are processed and committed, and then the job ends.", danger: true },
   {
     id: "drain",
     at: "save",
     title: "Stop with savepoint",
-    says: () => "A savepoint is taken, and the job ends with it: nothing is read after it.",
-    field: { name: "location", label: "Where to; empty: beside its checkpoints", first: () => "" },
+    says: () => "The job takes a savepoint and then ends. No records are read after the savepoint.",
+    field: { name: "location", label: "Savepoint location (default: next to the checkpoints)", first: () => "" },
     extra: { stop: true },
     danger: true,
   },
-  { id: "cancel", title: "Cancel", says: () => "The job ends as it is. What it has not committed is not written.", danger: true },
+  { id: "cancel", title: "Cancel", says: () => "The job ends immediately. Uncommitted output is discarded.", danger: true },
 ];
 
-/** What can be done with a job that has ended. */
+/** The actions for a job that has ended. */
 const after: Action[] = [
   {
     id: "again",
-    title: "Start again",
-    says: (j) => `The same program starts ${goesOn(j)}.`,
+    title: "Resubmit",
+    says: (j) => `The same program starts ${resumes(j)}.`,
     tries: true,
     send: async (j, dry) => {
-      const { version, submitted, by, ...spec } = j.spec; // the server's
+      const { version, submitted, by, ...spec } = j.spec; // The server sets these fields.
       const s = await ask<Schemas["Submitted"]>("POST", "/v1/jobs", { query: dry ? { dry_run: true } : { request: crypto.randomUUID() }, body: spec });
       return { message: (s.notes ?? []).join("; "), index: s.index };
     },
@@ -72,7 +72,7 @@ const after: Action[] = [
 
 const active = ["pending", "starting", "running"];
 
-/** Actions are what can be done with a job; who may only read sees none. */
+/** Actions shows the buttons that change a job. They require the submit role. */
 export function Actions({ job, changed }: { job: Job; changed: () => void }) {
   const may = useMay("submit");
   const [chosen, choose] = useState<Action>();
@@ -141,14 +141,14 @@ function Confirm({ job, action: a, close, done }: { job: Job; action: Action; cl
             />
           </label>
         )}
-        {would && <p role="status">It {would}.</p>}
+        {would && <p role="status">Dry run: {would}.</p>}
         {error && <Notice error={error} />}
         <div class="buttons">
           <button type="button" onClick={close}>
-            Leave it
+            Close
           </button>
           <button class={a.danger ? "main danger" : "main"} disabled={busy}>
-            {busy ? "One moment …" : ready ? a.title : "Say what would happen"}
+            {busy ? "Working …" : ready ? a.title : "Preview"}
           </button>
         </div>
       </form>

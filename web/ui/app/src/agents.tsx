@@ -12,7 +12,7 @@ export function Agents() {
   const [said, say] = useState("");
   const [error, fail] = useState<Refused>();
   const change = async (a: Agent, what: "drain" | "undrain") => {
-    const warning = `${a.node.name} gets nothing new, and what runs there goes to other agents. Jobs stop for a moment.`;
+    const warning = `No new executors are scheduled on ${a.node.name}, and its jobs move to other agents. Each job restarts once.`;
     if (what === "drain" && !confirm(warning)) return;
     try {
       fail(undefined);
@@ -32,13 +32,13 @@ export function Agents() {
           <thead>
             <tr>
               <th>Agent</th>
-              <th>State</th>
+              <th>Status</th>
               <th class="number">Slots in use</th>
               <th class="number">Executors</th>
               <th>Zone</th>
               <th>Version</th>
-              <th>Heard of</th>
-              {may && <th>Do</th>}
+              <th>Last heartbeat</th>
+              {may && <th>Actions</th>}
             </tr>
           </thead>
           <tbody>
@@ -46,7 +46,7 @@ export function Agents() {
               <tr key={a.node.id} class={a.status === "lost" ? "bad" : ""}>
                 <td>
                   {a.node.name}
-                  {a.leader ? <span class="tag">leads</span> : a.node.server && <span class="tag">server</span>}
+                  {a.leader ? <span class="tag">leader</span> : a.node.server && <span class="tag">server</span>}
                   <div class="reason">{a.node.id}</div>
                 </td>
                 <td>
@@ -64,7 +64,7 @@ export function Agents() {
                     {a.status === "ready" ? (
                       <button onClick={() => change(a, "drain")}>Drain</button>
                     ) : (
-                      a.status.startsWith("drain") && <button onClick={() => change(a, "undrain")}>Give it work again</button>
+                      a.status.startsWith("drain") && <button onClick={() => change(a, "undrain")}>Undrain</button>
                     )}
                   </td>
                 )}

@@ -1,6 +1,6 @@
 import type { components } from "./schema";
 
-/** What the HTTP API says. The types come from its description. */
+/** The types of the HTTP API, generated from its OpenAPI description. */
 export type Schemas = components["schemas"];
 export type Job = Schemas["JobInfo"];
 export type Graph = Schemas["JobGraph"];
@@ -18,7 +18,7 @@ export type Frame = Schemas["FlameFrame"];
 export type Finding = Schemas["Finding"];
 export type Sample = Schemas["Sample"];
 
-/** Refused is an answer that is no success, with what to do about it. */
+/** Refused is an error response, with a hint on how to resolve it. */
 export class Refused extends Error {
   constructor(
     readonly code: string,
@@ -56,11 +56,11 @@ async function send(method: string, path: string, r: Request): Promise<Response>
     response = await fetch(url(path, r.query), init);
   } catch (err) {
     if (r.signal?.aborted) throw err;
-    throw new Refused("unreachable", "The server does not answer.", "Is it running? This page goes on when it is back.");
+    throw new Refused("unreachable", "The server is not responding.", "Check that it is running. The web UI reconnects automatically.");
   }
   if (!response.ok) {
     const told = await response.json().catch(() => undefined);
-    throw new Refused(told?.error?.code ?? "internal", told?.error?.message ?? `The server answered ${response.status}.`, told?.error?.hint);
+    throw new Refused(told?.error?.code ?? "internal", told?.error?.message ?? `The server returned HTTP status ${response.status}.`, told?.error?.hint);
   }
   return response;
 }
@@ -69,7 +69,7 @@ export async function ask<T>(method: "GET" | "POST" | "PUT", path: string, r: Re
   return (await send(method, path, r)).json();
 }
 
-/** exactly reads JSON whose numbers may be too long for JavaScript: those come as text. */
+/** exactly reads JSON and returns integers that are too large for JavaScript as strings. */
 export async function exactly<T>(path: string, query: Query): Promise<T> {
   const text = await (await send("GET", path, { query })).text();
   return JSON.parse(text, ((_: string, v: unknown, at?: { source?: string }) =>
@@ -78,7 +78,7 @@ export async function exactly<T>(path: string, query: Query): Promise<T> {
 
 export const get = <T>(path: string, query?: Query, signal?: AbortSignal) => ask<T>("GET", path, { query, signal });
 
-/** follow calls each with the values of a stream, until it ends or the signal comes. */
+/** follow calls each with the values of a stream, until the stream ends or the request is aborted. */
 export async function follow<T>(method: "GET" | "POST", path: string, r: Request, each: (values: T[]) => void): Promise<void> {
   const response = await send(method, path, r);
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
@@ -95,7 +95,7 @@ export async function follow<T>(method: "GET" | "POST", path: string, r: Request
   }
 }
 
-/** all reads the pages of a list, up to a bound that a page can show. */
+/** all reads the pages of a list, up to the number of items that the UI can show. */
 export async function all<T>(path: string, signal?: AbortSignal, most = 5000): Promise<T[]> {
   const items: T[] = [];
   let cursor: string | undefined;
@@ -107,7 +107,7 @@ export async function all<T>(path: string, signal?: AbortSignal, most = 5000): P
   return items;
 }
 
-/** Statuses of jobs that do nothing any more. */
+/** The statuses of jobs that have ended. */
 export const ended: string[] = ["finished", "stopped", "cancelled", "failed"];
 
 export const job = (name: string, rest = "") => `/v1/jobs/${encodeURIComponent(name)}${rest}`;

@@ -7,7 +7,7 @@ import { to } from "./place";
 const before = 12;
 const after = 5;
 
-/** Around is what an executor wrote around a time, in microseconds: what came before a failure mostly says why. */
+/** Around shows an executor's log around a time, in microseconds. The lines before a failure usually explain it. */
 export function Around({ job, alloc, time }: { job: string; alloc?: string; time: number }) {
   const [lines, set] = useState<LogLine[]>();
   const [error, fail] = useState<Refused>();
@@ -33,9 +33,9 @@ export function Around({ job, alloc, time }: { job: string; alloc?: string; time
             {l.text}
           </div>
         ))}
-        {lines && !lines.length && "It wrote nothing."}
+        {lines && !lines.length && "The log is empty."}
       </pre>
-      <a href={`${to("jobs", job)}?tab=logs${alloc ? `&alloc=${encodeURIComponent(alloc)}` : ""}`}>the whole log</a>
+      <a href={`${to("jobs", job)}?tab=logs${alloc ? `&alloc=${encodeURIComponent(alloc)}` : ""}`}>Full log</a>
     </>
   );
 }

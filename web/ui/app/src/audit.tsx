@@ -11,19 +11,19 @@ export function Audit() {
   const entries = [...(log.value ?? [])].sort((a, b) => b.time - a.time);
   return (
     <>
-      <h1>Who did what</h1>
+      <h1>Audit log</h1>
       {log.error && <Notice error={log.error} />}
-      {log.value && !entries.length && <p class="empty">Nobody has changed anything yet.</p>}
+      {log.value && !entries.length && <p class="empty">The audit log is empty.</p>}
       <div class="wide">
         <table>
           <thead>
             <tr>
-              <th>When</th>
-              <th>Who</th>
-              <th>What</th>
-              <th>About</th>
+              <th>Time</th>
+              <th>Token</th>
+              <th>Action</th>
+              <th>Target</th>
               <th>Result</th>
-              <th>From</th>
+              <th>Client address</th>
             </tr>
           </thead>
           <tbody>

@@ -16,28 +16,31 @@ interface What {
 
 const what: What[] = [
   {
-    title: "Records",
+    title: "Throughput",
     lines: [
       ["in", (p) => p.rate_in],
       ["out", (p) => p.rate_out],
     ],
     say: rate,
   },
-  { title: "Behind the clock", lines: [["lag", (p) => p.lag]], say: span },
+  { title: "Event-time lag", lines: [["lag", (p) => p.lag]], say: span },
   {
-    title: "Tasks",
+    title: "Task load",
     lines: [
-      ["busiest", (p) => p.busiest],
-      ["waits", (p) => p.backpressured],
+      ["busy (max)", (p) => p.busiest],
+      ["backpressured (max)", (p) => p.backpressured],
     ],
     say: share,
   },
-  { title: "State", lines: [["state", (p) => p.state_bytes]], say: bytes },
+  { title: "State size", lines: [["state", (p) => p.state_bytes]], say: bytes },
 ];
+
+/** seriesColour returns the CSS variable with the colour of a chart's i-th line. */
+const seriesColour = (i: number) => ["--accent", "--second", "--bad"][i % 3]!;
 
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
 
-/** Charts are the last hour, as the leader has seen it. */
+/** Charts shows the metrics that the leader has recorded over the last hour. */
 export function Charts({ name }: { name: string }) {
   const history = useLive<History>((_, signal) => get(path(name, "/history"), {}, signal), 10_000, [name]);
   const points = history.value?.points ?? [];
@@ -57,7 +60,7 @@ function Chart({ what: w, points }: { what: What; points: Schemas["JobPoint"][] 
   const last = points.at(-1)!;
   const data = [points.map((p) => p.time / 1e6), ...w.lines.map(([, read]) => points.map((p) => read(p) ?? null))] as uPlot.AlignedData;
   useEffect(() => {
-    // A canvas knows no variables: an element tells what they are just now.
+    // A canvas cannot use CSS variables, so an element resolves their current values.
     const colour = (name: string) => {
       at.current!.style.color = `var(${name})`;
       return getComputedStyle(at.current!).color;
@@ -71,7 +74,7 @@ function Chart({ what: w, points }: { what: What; points: Schemas["JobPoint"][] 
         cursor: { y: false },
         scales: { y: { range: (_u, _min, max) => [0, max > 0 ? max * 1.1 : 1] } },
         axes: [{ ...axis, size: 26, space: 60, values: (_u, times) => times.map((t) => (t % 60 ? "" : clock.format(t * 1000))) }, { ...axis, size: 64, values: (_u, values) => values.map(w.say) }],
-        series: [{}, ...w.lines.map((_, i) => ({ stroke: colour(i ? "--second" : "--accent"), width: 2, points: { show: false } }))],
+        series: [{}, ...w.lines.map((_, i) => ({ stroke: colour(seriesColour(i)), width: 2, points: { show: false } }))],
       },
       data,
       at.current!,
@@ -83,16 +86,20 @@ function Chart({ what: w, points }: { what: What; points: Schemas["JobPoint"][] 
     return () => (watch.disconnect(), one.destroy());
   }, []);
   useEffect(() => plot.current?.setData(data), [points]);
-  const now = w.lines.map(([name, read]) => {
-    const v = read(last);
-    return v === undefined ? "" : `${w.lines.length > 1 ? `${name} ` : ""}${w.say(v)}`;
-  });
   return (
     <figure>
-      <figcaption>
-        {w.title} <span>{now.filter(Boolean).join(", ")}</span>
-      </figcaption>
+      <figcaption>{w.title}</figcaption>
       <div ref={at} aria-hidden="true" />
+      <ul class="legend" aria-label={`${w.title}: legend and latest values`}>
+        {w.lines.map(([name, read], i) => {
+          const v = read(last);
+          return (
+            <li key={name} style={{ "--series": `var(${seriesColour(i)})` }}>
+              {name} <strong>{v === undefined ? "no data" : w.say(v)}</strong>
+            </li>
+          );
+        })}
+      </ul>
     </figure>
   );
 }

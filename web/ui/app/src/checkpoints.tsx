@@ -11,7 +11,7 @@ export function Checkpoints({ job }: { job: Job }) {
   const kept = useLive<Checkpoint[]>(
     async (_, signal) => {
       const [c, s] = await Promise.all([all<Checkpoint>(path(name, "/checkpoints"), signal), all<Checkpoint>(path(name, "/savepoints"), signal)]);
-      // A savepoint is in both lists: one has its size, the other its place.
+      // A savepoint is in both lists: one has its size, the other its location.
       const places = new Map(s.map((p) => [p.epoch, p]));
       const both = c.map((p) => (p.kind === "savepoint" ? { ...places.get(p.epoch), ...p, location: places.get(p.epoch)?.location } : p));
       const sized = new Set(both.filter((p) => p.kind === "savepoint").map((p) => p.epoch));
@@ -29,23 +29,23 @@ export function Checkpoints({ job }: { job: Job }) {
       ?.operators.map((o) => o.name)
       .join(" > ") ?? id;
   const names = new Map(graph.value?.chains.flatMap((c) => c.operators.map((o) => [o.id, o.name])));
-  if (!job.spec.state) return <p class="empty">This job keeps no checkpoints: submit it with --state, so that it goes on where it was.</p>;
-  if (!kept.value) return kept.error ? <Notice error={kept.error} /> : <p class="empty">One moment …</p>;
-  if (!kept.value.length) return <p class="empty">There is none yet.</p>;
+  if (!job.spec.state) return <p class="empty">This job has no checkpoint location. Submit it with --state so that it can resume after a failure.</p>;
+  if (!kept.value) return kept.error ? <Notice error={kept.error} /> : <p class="empty">Loading …</p>;
+  if (!kept.value.length) return <p class="empty">No checkpoint has completed yet.</p>;
   return (
     <div class="wide">
       {kept.error && <Notice error={kept.error} />}
       <table>
         <thead>
           <tr>
-            <th class="number">Epoch</th>
+            <th class="number">ID</th>
             <th>Kind</th>
-            <th>Taken</th>
+            <th>Completed</th>
             <th class="number">Size</th>
-            <th class="number">New in it</th>
+            <th class="number">Incremental size</th>
             <th class="number">Took</th>
             <th class="number">Tasks</th>
-            <th>Where</th>
+            <th>Location</th>
           </tr>
         </thead>
         <tbody>
@@ -77,7 +77,7 @@ export function Checkpoints({ job }: { job: Job }) {
                   <td class="number">{bytes(p.bytes)}</td>
                   <td class="number">{bytes(p.added_bytes)}</td>
                   <td class="number">{span(p.took)}</td>
-                  <td colSpan={2}>stood still for {span(p.pause)}</td>
+                  <td colSpan={2}>synchronous part: {span(p.pause)}</td>
                 </tr>
               ))}
             {open === String(c.epoch) && c.parts?.books && (
@@ -102,18 +102,18 @@ const accounts: [keyof Book, string][] = [
   ["read", "read"],
   ["in", "in"],
   ["out", "out"],
-  ["prepared", "ready to be written"],
-  ["committed", "found written"],
+  ["prepared", "pre-committed"],
+  ["committed", "committed"],
 ];
 
-/** Books are the records that each operator has counted since the job began. */
+/** Books shows each operator's record counts since the job started. */
 function Books({ of, names }: { of: Book[]; names: Map<string, string> }) {
   const order = [...names.keys()]; // of the graph
   const sorted = of.toSorted((a, b) => order.indexOf(a.operator) - order.indexOf(b.operator));
   const used = accounts.filter(([id]) => of.some((b) => b[id] !== undefined));
   return (
     <table class="inner">
-      <caption>Records since the job began, as the books have them: nothing was lost on the way, and nothing came twice</caption>
+      <caption>Record counts since the job started, reconciled at this checkpoint: no record was lost or duplicated</caption>
       <thead>
         <tr>
           <th>Operator</th>

@@ -11,16 +11,16 @@ export function Configuration({ job }: { job: Job }) {
   return (
     <>
       <section class="card">
-        <h2>What was handed in</h2>
+        <h2>Job specification</h2>
         <Facts
           of={[
-            ["Program", s.artifact ? <code>{s.artifact}</code> : "part of weir"],
+            ["Program", s.artifact ? <code>{s.artifact}</code> : "built into weir"],
             ["Arguments", s.args?.length ? <code>{s.args.join(" ")}</code> : ""],
             ["Environment", list(s.env)],
             ["Secrets", list(s.secrets)],
             ["Parallelism", s.parallelism],
-            ["Slots of an executor", s.slots_per_executor || ""],
-            ["State", s.state ? <code>{s.state}</code> : "none: it begins anew after a failure"],
+            ["Slots per executor", s.slots_per_executor || ""],
+            ["Checkpoint location", s.state ? <code>{s.state}</code> : "none: the job restarts with empty state after a failure"],
             ["From savepoint", s.from && <code>{s.from}</code>],
             ["Zone", s.zone],
             ["Submitted", s.submitted ? `${date(s.submitted)}${s.by ? ` by ${s.by}` : ""}` : ""],
@@ -36,10 +36,10 @@ export function Configuration({ job }: { job: Job }) {
             <tr>
               <th>Executor</th>
               <th>Agent</th>
-              <th>State</th>
+              <th>Status</th>
               <th class="number">Slots</th>
-              <th>Since</th>
-              <th>How it ended</th>
+              <th>Created</th>
+              <th>Exit reason</th>
             </tr>
           </thead>
           <tbody>
@@ -65,7 +65,7 @@ export function Configuration({ job }: { job: Job }) {
   );
 }
 
-/** Versions are those that are kept, the newest first, with what each has changed. */
+/** Versions lists the retained versions of a job, latest first. */
 function Versions({ of }: { of: NonNullable<Job["versions"]> }) {
   const now = useNow();
   return (

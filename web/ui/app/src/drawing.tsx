@@ -8,9 +8,9 @@ import { rate, share } from "./format";
 const width = 220;
 const row = 40;
 const head = 12;
-const label = { width: 80, height: 30 };
+const label = { width: 96, height: 30 };
 
-/** From this scale on downwards boxes have names only, in letters that can still be read. */
+/** Below this scale, boxes show only names, in a font size that stays readable. */
 const far = 0.7;
 
 interface Box {
@@ -52,7 +52,7 @@ interface Props {
   graph: Graph;
   operators: Map<string, Operator>;
   chosen: string;
-  /** What the names of operators have in them that somebody looks for. */
+  /** The search string, which is matched against operator names. */
   find: string;
   pick: (id: string) => void;
 }
@@ -69,7 +69,7 @@ export function Drawing({ graph, operators, chosen, find, pick }: Props) {
     return () => watch.disconnect();
   }, []);
   const scale = zoomed || Math.min(1, Math.max(0.4, room / plan.width || 1));
-  // What somebody looks for comes into view.
+  // Scroll the first match into view.
   const wanted = find.toLowerCase();
   const fits = (name: string) => !wanted || name.toLowerCase().includes(wanted);
   useEffect(() => {
@@ -77,18 +77,18 @@ export function Drawing({ graph, operators, chosen, find, pick }: Props) {
   }, [wanted, scale]);
   return (
     <div class="drawing">
-      <div class="zoom" role="group" aria-label="Size of the graph">
-        <button aria-label="smaller" onClick={() => zoom(Math.max(0.2, scale / 1.25))}>
+      <div class="zoom" role="group" aria-label="Zoom">
+        <button aria-label="Zoom out" onClick={() => zoom(Math.max(0.2, scale / 1.25))}>
           −
         </button>
         <button aria-pressed={!zoomed} onClick={() => zoom(0)}>
-          fit
+          Fit
         </button>
-        <button aria-label="larger" onClick={() => zoom(Math.min(2, scale * 1.25))}>
+        <button aria-label="Zoom in" onClick={() => zoom(Math.min(2, scale * 1.25))}>
           +
         </button>
       </div>
-      <div class="wide tall" ref={view} tabIndex={0} role="region" aria-label="Graph of the job; the same stands in the table">
+      <div class="wide tall" ref={view} tabIndex={0} role="region" aria-label="Job graph; the table view has the same information">
         <svg
           width={plan.width * scale}
           height={plan.height * scale}
@@ -114,7 +114,7 @@ export function Drawing({ graph, operators, chosen, find, pick }: Props) {
   );
 }
 
-/** Exchange is a line with how many records take it, and how long who sends them waits for room. */
+/** Exchange draws an edge with its record rate and the backpressure on its producer. */
 function Exchange({ line: l, from }: { line: Line; from?: Operator }) {
   const waits = (from?.backpressured ?? 0) >= 0.1;
   return (
@@ -129,14 +129,14 @@ function Exchange({ line: l, from }: { line: Line; from?: Operator }) {
       )}
       {waits && (
         <text x={l.at.x} y={l.at.y - 6} class="small">
-          waits {share(from!.backpressured)}
+          backpressure {share(from!.backpressured)}
         </text>
       )}
     </g>
   );
 }
 
-/** What names end with mostly tells them apart. */
+/** short elides the middle of a name, because names usually differ at the end. */
 function short(name: string, most: number): string {
   const half = (most - 1) >> 1;
   return name.length > most ? `${name.slice(0, most - 1 - half)}…${name.slice(-half)}` : name;
@@ -149,7 +149,7 @@ interface ChainProps {
   chosen: string;
   fits: (name: string) => boolean;
   pick: (id: string) => void;
-  /** How many of a name there is room for where boxes have nothing else; 0: they have. */
+  /** The number of characters that fit when boxes show only names; 0 when they also show metrics. */
   letters: number;
 }
 
@@ -174,7 +174,7 @@ function Chain({ box, chain, operators, chosen, fits, pick, letters }: ChainProp
             transform={`translate(0 ${head + i * row})`}
             class={`operator ${o.id === chosen ? "chosen" : ""} ${fits(o.name) ? "" : "other"}`}
             role="button"
-            tabindex={0} // an attribute of SVG is as it is written
+            tabindex={0} // SVG attribute names are case-sensitive.
             aria-pressed={o.id === chosen}
             aria-description={`${o.name}, ${o.kind}${s ? `, busy ${share(s.busy)}${s.bottleneck ? ", bottleneck" : ""}` : ""}`}
             onClick={choose}

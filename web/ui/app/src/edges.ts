@@ -1,11 +1,11 @@
 import type { Graph } from "./api";
 
-/** Edge is a way that records take from one operator to the next, between chains or within one. */
+/** Edge connects two operators, between chains or within one. */
 export interface Edge {
   id: string;
   from: string;
   to: string;
-  /** How records are dealt out to subtasks; within a chain they are passed on by a call. */
+  /** The partitioning of records among subtasks; "call" within a chain. */
   kind: string;
 }
 

@@ -8,7 +8,7 @@ import { to } from "./place";
 
 const most = 2000;
 
-/** useEvents follows what happens to a job, newest first, and begins again where it was if that breaks off. */
+/** useEvents follows a job's events, latest first, and resumes from the last one if the connection breaks. */
 function useEvents(name: string): { events?: Event[]; error?: Refused } {
   const [events, set] = useState<Event[]>();
   const [error, fail] = useState<Refused>();
@@ -37,7 +37,7 @@ export function Events({ name }: { name: string }) {
   const now = useNow();
   const { events, error } = useEvents(name);
   const [open, show] = useState(0);
-  if (!events) return error ? <Notice error={error} /> : <p class="empty">One moment …</p>;
+  if (!events) return error ? <Notice error={error} /> : <p class="empty">Loading …</p>;
   return (
     <>
       {error && <Notice error={error} />}
@@ -53,10 +53,10 @@ export function Events({ name }: { name: string }) {
                 {e.alloc &&
                   (failed(e) ? (
                     <button class="plain" aria-expanded={open === e.seq} onClick={() => show(open === e.seq ? 0 : e.seq)}>
-                      what it wrote around then
+                      Log at that time
                     </button>
                   ) : (
-                    <a href={`${to("jobs", name)}?tab=logs&alloc=${encodeURIComponent(e.alloc)}`}>log of {e.alloc}</a>
+                    <a href={`${to("jobs", name)}?tab=logs&alloc=${encodeURIComponent(e.alloc)}`}>Log of {e.alloc}</a>
                   ))}
               </small>
               {open === e.seq && <Around job={name} alloc={e.alloc} time={e.time} />}

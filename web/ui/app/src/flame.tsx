@@ -27,7 +27,7 @@ export function FlameGraph({ job, operator }: { job: string; operator: string })
   return (
     <div>
       <button onClick={look} disabled={busy}>
-        {busy ? `Looking for ${seconds} s …` : "Where does its time go?"}
+        {busy ? `Profiling for ${seconds} s …` : "Flame graph"}
       </button>
       {error && <Notice error={error} />}
       {root && !root.cpu && <p class="empty">Its tasks did no work in that time.</p>}
@@ -69,7 +69,7 @@ function Frames({ of, whole, zoom }: { of: Frame[]; whole: number; zoom: (f: Fra
   );
 }
 
-/** Functions of one package have one colour. */
+/** hue gives all functions of a package the same colour. */
 function hue(name: string): number {
   let h = 7;
   for (const c of name.slice(0, name.indexOf(".", name.lastIndexOf("/") + 1))) h = (h * 31 + c.charCodeAt(0)) % 360;

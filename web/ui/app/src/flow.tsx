@@ -11,15 +11,15 @@ import { Facts, Meter, Notice } from "./parts";
 import { choose, usePlace } from "./place";
 import { Records } from "./sample";
 
-/** Flow is the job's graph with what its operators do, as a drawing or as a table. */
+/** Flow shows the job graph with the operators' metrics, as a drawing or as a table. */
 export const Flow = ({ job }: { job: Job }) =>
   ended.includes(job.status) ? (
     <p class="empty">
-      It has ended: its{" "}
+      The job has ended. Its{" "}
       <button class="plain" onClick={() => choose("tab", "events")}>
         events
       </button>{" "}
-      say how.
+      show why.
     </p>
   ) : (
     <Live job={job} />
@@ -36,7 +36,7 @@ function Live({ job }: { job: Job }) {
   const stats = useLive<Stats>((_, signal) => get(path(name, "/stats"), {}, signal), 2000, on);
   const operators = useMemo(() => new Map((stats.value?.operators ?? []).map((o) => [o.id, o])), [stats.value]);
   const edges = useMemo(() => (graph.value ? edgesOf(graph.value) : []), [graph.value]);
-  if (!graph.value) return graph.error ? <Notice error={graph.error} /> : <p class="empty">One moment …</p>;
+  if (!graph.value) return graph.error ? <Notice error={graph.error} /> : <p class="empty">Loading …</p>;
   const all = stats.value?.operators ?? [];
   const slow = all.filter((o) => o.bottleneck);
   const one = operators.get(chosen);
@@ -47,16 +47,16 @@ function Live({ job }: { job: Job }) {
         <p class="finding" role="status">
           {slow.length > 0 && (
             <>
-              The job waits for{" "}
+              Bottleneck:{" "}
               {slow.map((o, i) => (
                 <>
-                  {i > 0 && " + "}
+                  {i > 0 && ", "}
                   <button class="plain" onClick={() => choose("operator", o.id)}>
                     {o.name}
                   </button>
                 </>
               ))}
-              : what is before it could go faster.
+              . It limits the job's throughput.
             </>
           )}
         </p>
@@ -104,11 +104,11 @@ function Details({ job, operator: o, all, edges }: Detailed) {
           ["Records out", `${count(o.records_out)}, ${rate(o.rate_out)}`],
           ["Busy", <Meter of={o.busy} title="busy" />],
           ["Busiest subtask", <Meter of={o.busiest} title="busy" />],
-          ["Waits for others", <Meter of={o.backpressured} title="waits for others" kind="wait" />],
-          ["Event time", mark(o.watermark, now)],
-          ["Held back by", o.held_by && (all.get(o.held_by)?.name ?? o.held_by)],
-          ["State", o.state_bytes ? bytes(o.state_bytes) : ""],
-          ["Id", <code>{o.id}</code>],
+          ["Backpressured", <Meter of={o.backpressured} title="backpressured" kind="wait" />],
+          ["Watermark", mark(o.watermark, now)],
+          ["Watermark held back by", o.held_by && (all.get(o.held_by)?.name ?? o.held_by)],
+          ["State size", o.state_bytes ? bytes(o.state_bytes) : ""],
+          ["ID", <code>{o.id}</code>],
         ]}
       />
       {data && <Edges job={job} operator={o.id} all={all} edges={edges} />}
@@ -117,7 +117,7 @@ function Details({ job, operator: o, all, edges }: Detailed) {
   );
 }
 
-/** Edges lets one look at the records that an operator gets and sends. */
+/** Edges offers samples of an operator's input and output records. */
 function Edges({ job, operator, all, edges }: Omit<Detailed, "operator"> & { operator: string }) {
   const { query } = usePlace();
   const mine = edges.filter((e) => e.from === operator || e.to === operator);
@@ -125,8 +125,8 @@ function Edges({ job, operator, all, edges }: Omit<Detailed, "operator"> & { ope
   const name = (id: string) => all.get(id)?.name ?? id;
   return (
     <div>
-      <div class="edges" role="group" aria-label="Look at records">
-        Look at records{" "}
+      <div class="edges" role="group" aria-label="Sample records">
+        Sample records{" "}
         {mine.map((e) => (
           <button key={e.id} title={e.kind} aria-pressed={e === open} onClick={() => choose("edge", e === open ? "" : e.id)}>
             {e.to === operator ? `from ${name(e.from)}` : `to ${name(e.to)}`}

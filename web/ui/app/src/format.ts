@@ -1,4 +1,4 @@
-// Numbers for people. The API has times in microseconds and shares from 0 to 1.
+// Formatting of numbers. The API has times in microseconds and shares from 0 to 1.
 
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 export const exact = new Intl.NumberFormat("en");
@@ -14,7 +14,7 @@ export function bytes(n: number): string {
   return `${at && n < 100 ? n.toFixed(1) : Math.round(n)} ${units[at]}`;
 }
 
-/** span is a time in microseconds. */
+/** span formats a duration in microseconds. */
 export function span(us: number): string {
   const s = Math.abs(us) / 1e6;
   const sign = us < 0 ? "−" : "";
@@ -35,13 +35,13 @@ export const date = (us: number) => clock.format(us / 1000);
 
 const endOfTime = 9e18;
 
-/** mark is a watermark, beside the clock. */
+/** mark formats a watermark relative to the wall clock. */
 export function mark(us: number | undefined, now: number): string {
-  if (us === undefined) return "not known yet";
+  if (us === undefined) return "no watermark";
   if (us > endOfTime) return "end of input";
-  if (us < -endOfTime) return "nothing yet";
+  if (us < -endOfTime) return "no watermark";
   return us > 0 && Math.abs(now * 1000 - us) < 30 * 86400e6 ? `${span(now * 1000 - us)} behind` : date(us);
 }
 
-/** cause is a failure without the ids of where it was, which its events have. */
+/** cause removes the task and operator IDs from a failure message. The job's events keep them. */
 export const cause = (text: string) => text.replace(/^task \S+: /, "").replace(/^(operator "[^"]*") \([^)]*\)/, "$1");

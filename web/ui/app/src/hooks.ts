@@ -3,7 +3,7 @@ import { Refused } from "./api";
 
 export interface Live<T> {
   value?: T;
-  /** What went wrong last; the value is the one before then. */
+  /** The error of the last request; value is then the last successful result. */
   error?: Refused;
   again: () => void;
 }
@@ -15,8 +15,8 @@ const pause = (ms: number, signal: AbortSignal) =>
   });
 
 /**
- * useLive keeps a value up to date: read is called with the value before, and again after the time that
- * every says. A hidden page asks for nothing.
+ * useLive keeps a value up to date: it calls read with the previous value, waits for the given number of
+ * milliseconds, and repeats. A hidden browser tab sends no requests.
  */
 export function useLive<T>(read: (before: T | undefined, signal: AbortSignal) => Promise<T>, every: number, on: unknown[]): Live<T> {
   const [state, set] = useState<{ value?: T; error?: Refused }>({});
@@ -50,7 +50,7 @@ export function useLive<T>(read: (before: T | undefined, signal: AbortSignal) =>
   return { ...state, again: useCallback(() => next((n) => n + 1), []) };
 }
 
-/** useNow is the time, for what says how long ago something was. */
+/** useNow returns the current time and updates it, for relative times such as "5 s ago". */
 export function useNow(every = 1000): number {
   const [now, set] = useState(Date.now());
   useEffect(() => {

@@ -20,10 +20,10 @@ export function JobPage({ name }: { name: string }) {
   const now = useNow();
   const { query } = usePlace();
   const tab = (query.get("tab") ?? "flow") as Tab;
-  // The answer comes when something has changed, or after five seconds.
+  // This is a long poll: the server responds when the job changes, or after five seconds.
   const job = useLive<Job>((before, signal) => get(path(name), { wait: before?.index, wait_for: before && "5s" }, signal), 200, [name]);
   const j = job.value;
-  if (!j) return job.error ? <Notice error={job.error} /> : <p class="empty">One moment …</p>;
+  if (!j) return job.error ? <Notice error={job.error} /> : <p class="empty">Loading …</p>;
   return (
     <>
       <div class="bar-of-title">
@@ -36,16 +36,16 @@ export function JobPage({ name }: { name: string }) {
       {j.findings && <Findings of={j.findings} />}
       <Facts
         of={[
-          ["Since", ago(j.changed, now)],
+          ["Status changed", ago(j.changed, now)],
           ["Version", count(j.spec.version ?? 1)],
           ["Slots", count(j.slots)],
           ["Attempt", count(j.attempt)],
           ["Restarts", count(j.restarts)],
-          ["Newest checkpoint", j.epoch ? `epoch ${count(j.epoch)}` : "none"],
-          ["Parallelism", j.autoscale?.decision],
+          ["Latest checkpoint", j.epoch ? `#${count(j.epoch)}` : "none"],
+          ["Autoscaler", j.autoscale?.decision],
         ]}
       />
-      <div class="tabs" role="tablist" aria-label="About the job">
+      <div class="tabs" role="tablist" aria-label="Job details">
         {(Object.keys(tabs) as Tab[]).map((t) => (
           <button key={t} role="tab" id={`tab-${t}`} aria-selected={t === tab} aria-controls="panel" onClick={() => choose("tab", t === "flow" ? "" : t)}>
             {tabs[t]}
@@ -68,11 +68,11 @@ export function JobPage({ name }: { name: string }) {
   );
 }
 
-/** Cause says why a job is where it is. After a failure it has what was written before. */
+/** Cause shows the reason for a job's status and, after a failure, the log lines that led to it. */
 function Cause({ job: j }: { job: Job }) {
   const failed = j.allocs?.findLast((a) => a.status.state === "failed");
   return (
-    <section class={`cause ${j.status}`} role="status" aria-label="Why">
+    <section class={`cause ${j.status}`} role="status" aria-label="Reason">
       <pre>{cause(j.reason!)}</pre>
       {j.status === "failed" && <Around job={j.spec.name} alloc={failed?.alloc.id} time={j.changed} />}
     </section>

@@ -8,7 +8,7 @@ import { choose, to, usePlace } from "./place";
 
 const running = ["running", "starting", "stopping", "pending"];
 
-/** Failures come first, then what is in trouble or does not run yet, what works, and what has ended; the newest of each first. */
+/** rank orders jobs: failed, with warnings, not yet running, running, ended. */
 function rank(j: Job): number {
   if (j.status === "failed") return 0;
   if (running.includes(j.status)) return j.findings ? 1 : j.status === "running" ? 3 : 2;
@@ -31,7 +31,7 @@ export function Jobs() {
       <div class="bar-of-title">
         <h1>Jobs</h1>
         <input type="search" placeholder="Find a job" aria-label="Find a job" value={text} onInput={(e) => choose("find", e.currentTarget.value)} />
-        <select aria-label="Which jobs" value={state} onChange={(e) => choose("state", e.currentTarget.value)}>
+        <select aria-label="Filter by status" value={state} onChange={(e) => choose("state", e.currentTarget.value)}>
           <option value="">all</option>
           <option value="active">active</option>
           <option value="failed">failed</option>
@@ -45,7 +45,7 @@ export function Jobs() {
       </div>
       {jobs.error && <Notice error={jobs.error} />}
       {jobs.value && !shown.length && (
-        <p class="empty">{jobs.value.length ? "No job fits." : "There are no jobs yet. The command weir submit hands one in."}</p>
+        <p class="empty">{jobs.value.length ? "No job matches the filter." : "There are no jobs yet. Submit one with weir submit."}</p>
       )}
       {shown.length > 0 && (
         <div class="wide">
@@ -53,13 +53,13 @@ export function Jobs() {
             <thead>
               <tr>
                 <th>Job</th>
-                <th>State</th>
+                <th>Status</th>
                 <th>Since</th>
                 <th class="number rest">Records in</th>
-                <th class="number">Lag</th>
+                <th class="number">Event-time lag</th>
                 <th class="rest">Busiest task</th>
                 <th class="number rest">Restarts</th>
-                <th class="number rest">Checkpoint</th>
+                <th class="number rest">Latest checkpoint</th>
               </tr>
             </thead>
             <tbody>

@@ -18,7 +18,7 @@ export function Login({ done }: { done: () => void }) {
     <main class="login">
       <h1>Weir</h1>
       <p>
-        This cluster wants to know who you are. The command <code>weir ui</code> opens this page logged in; or give a token.
+        This cluster requires authentication. Enter a token, or run <code>weir ui</code>, which opens the web UI already logged in.
       </p>
       {error && <Notice error={error} />}
       <form onSubmit={submit}>

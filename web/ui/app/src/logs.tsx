@@ -19,7 +19,7 @@ export function Logs({ job }: { job: Job }) {
     fail(undefined);
     follow<LogLine>("GET", path(name, "/logs"), { query: { alloc, stream, tail: 500, follow: true }, signal: stop.signal }, (more) =>
       set((before) => [...before, ...more].slice(-most)),
-    ).catch((err) => !stop.signal.aborted && fail(err instanceof Refused ? err : new Refused("unreachable", "The log has broken off.", "Load the page again.")));
+    ).catch((err) => !stop.signal.aborted && fail(err instanceof Refused ? err : new Refused("unreachable", "The log stream was interrupted.", "Reload the page.")));
     return () => stop.abort();
   }, [name, alloc, stream]);
   useEffect(() => {
@@ -43,7 +43,7 @@ export function Logs({ job }: { job: Job }) {
           <option>stdout</option>
           <option>stderr</option>
         </select>
-        <input type="search" placeholder="Lines with" aria-label="Lines with" value={text} onInput={(e) => choose("text", e.currentTarget.value)} />
+        <input type="search" placeholder="Filter lines" aria-label="Filter lines" value={text} onInput={(e) => choose("text", e.currentTarget.value)} />
       </div>
       {error && <Notice error={error} />}
       <div class="log" ref={end} role="log" tabIndex={0} aria-label="Log">
@@ -52,7 +52,7 @@ export function Logs({ job }: { job: Job }) {
             {l.text}
           </div>
         ))}
-        {!shown.length && !error && <p class="empty">Nothing yet.</p>}
+        {!shown.length && !error && <p class="empty">No log lines.</p>}
       </div>
     </>
   );

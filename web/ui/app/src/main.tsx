@@ -13,6 +13,7 @@ import { catchLinks, to, usePlace } from "./place";
 import { SQL } from "./sql";
 import { Submit } from "./submit";
 import "./style.css";
+import "./visible";
 
 function App() {
   const { path } = usePlace();

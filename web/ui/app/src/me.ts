@@ -6,7 +6,7 @@ export const Me = createContext<Caller | undefined>(undefined);
 
 const roles = ["read", "data", "submit", "admin"];
 
-/** useMay says whether who looks may do what takes a role. */
+/** useMay reports whether the current user has at least the given role. */
 export function useMay(role: "data" | "submit" | "admin"): boolean {
   const me = useContext(Me);
   return !!me && roles.indexOf(me.role) >= roles.indexOf(role);

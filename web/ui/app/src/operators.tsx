@@ -8,7 +8,7 @@ interface Column {
   id: string;
   title: string;
   number?: boolean;
-  /** What is sorted by it, the greatest first; nothing: it can't be. */
+  /** The sort key, in descending order; absent if the column is not sortable. */
   by?: (o: Operator) => number;
 }
 
@@ -18,12 +18,12 @@ const columns: Column[] = [
   { id: "in", title: "In", number: true, by: (o) => o.rate_in },
   { id: "out", title: "Out", number: true, by: (o) => o.rate_out },
   { id: "busy", title: "Busy", by: (o) => o.busy },
-  { id: "waits", title: "Waits for others", by: (o) => o.backpressured },
-  { id: "late", title: "Event time", by: (o) => -(o.watermark ?? 0) },
-  { id: "state", title: "State", number: true, by: (o) => o.state_bytes },
+  { id: "waits", title: "Backpressured", by: (o) => o.backpressured },
+  { id: "late", title: "Watermark", by: (o) => -(o.watermark ?? 0) },
+  { id: "state", title: "State size", number: true, by: (o) => o.state_bytes },
 ];
 
-/** Operators are the rows of a table, in the order of the graph or by a column. */
+/** Operators shows the operators as a table, in graph order or sorted by a column. */
 export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: string; find: string; pick: (id: string) => void }) {
   const now = useNow();
   const { query } = usePlace();
@@ -39,7 +39,7 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
           <tr>
             {columns.map((c) => (
               <th key={c.id} class={c.number ? "number" : ""} aria-sort={c === sorted ? (c.by ? "descending" : "none") : undefined}>
-                <button class="sort" onClick={() => choose("sort", c.id)} title={c.by ? "the greatest first" : "in the order of the graph"}>
+                <button class="sort" onClick={() => choose("sort", c.id)} title={c.by ? "Sort in descending order" : "Sort in graph order"}>
                   {c.title}
                   {c === sorted && c.by && " ↓"}
                 </button>
@@ -63,7 +63,7 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
                 <Meter of={o.busy} title="busy" />
               </td>
               <td>
-                <Meter of={o.backpressured} title="waits for others" kind="wait" />
+                <Meter of={o.backpressured} title="backpressured" kind="wait" />
               </td>
               <td>
                 {mark(o.watermark, now)}
@@ -74,7 +74,7 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
           ))}
         </tbody>
       </table>
-      {!shown.length && <p class="empty">No operator fits.</p>}
+      {!shown.length && <p class="empty">No operator matches the filter.</p>}
     </div>
   );
 }

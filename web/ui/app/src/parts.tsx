@@ -13,7 +13,7 @@ export function Notice({ error }: { error: Refused }) {
 
 export const Status = ({ of }: { of: string }) => <span class={`status ${of}`}>{of}</span>;
 
-/** Meter shows a share as a bar, and in words. */
+/** Meter shows a share as a bar and a percentage. */
 export function Meter({ of, title, kind = "" }: { of: number; title: string; kind?: string }) {
   return (
     <span class={`meter ${kind}`} title={`${title}: ${share(of)}`}>
@@ -36,7 +36,7 @@ export function Dialog({ title, close, children }: { title: string; close: () =>
   );
 }
 
-/** Facts are names with values. */
+/** Facts shows labelled values and omits the empty ones. */
 export function Facts({ of }: { of: [string, ComponentChildren][] }) {
   return (
     <dl class="facts">

@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
 
-// Where the user is stands in the address, filters too: a reload or a link shows the same.
+// The URL holds the current view and its filters, so that a reload or a link shows the same view.
 
 const root = "/ui/";
 
 export interface Place {
-  /** The parts of the path behind /ui/. */
+  /** The path segments after /ui/. */
   path: string[];
   query: URLSearchParams;
 }
@@ -39,7 +39,7 @@ export function go(address: string, replace = false) {
   moved.dispatchEvent(new Event("moved"));
 }
 
-/** ask changes a value in the query; an empty one goes. */
+/** choose sets a query parameter, or removes it if the value is empty. */
 export function choose(name: string, value: string) {
   const query = new URLSearchParams(location.search);
   if (value) query.set(name, value);
@@ -47,7 +47,7 @@ export function choose(name: string, value: string) {
   go(location.pathname + (query.size ? `?${query}` : ""), true);
 }
 
-/** Links within the page do not load it again. */
+/** catchLinks makes links within the UI navigate without a reload. */
 export function catchLinks() {
   document.addEventListener("click", (e) => {
     const link = (e.target as Element).closest?.("a");

@@ -3,7 +3,7 @@ import { exactly, job as path, Refused, type Sample } from "./api";
 import { bytes, count, date } from "./format";
 import { Notice } from "./parts";
 
-/** Records shows some of those that pass an edge of the graph. */
+/** Records shows a sample of the records on an edge of the job graph. */
 export function Records({ job, edge }: { job: string; edge: string }) {
   const [sample, set] = useState<Sample>();
   const [error, fail] = useState<Refused>();
@@ -19,20 +19,26 @@ export function Records({ job, edge }: { job: string; edge: string }) {
     work(0);
   };
   useEffect(() => void look(2), [edge]);
+  const [filter, setFilter] = useState("");
   const records = sample?.records ?? [];
+  const matching = records.filter((r) => matches(r, filter));
   return (
     <div class="records" aria-busy={busy > 0}>
       {error && <Notice error={error} />}
-      {sample && !records.length && !busy && <p class="empty">No record came by.</p>}
-      {records.length > 0 && <Table of={records} />}
+      {sample && !records.length && !busy && <p class="empty">No record was sent on this edge during the sampling period.</p>}
+      {records.length > 0 && (
+        <input type="search" placeholder="Filter: text or field=text" aria-label="Filter records" value={filter} onInput={(e) => setFilter(e.currentTarget.value)} />
+      )}
+      {matching.length > 0 && <Table of={matching} />}
+      {records.length > 0 && !matching.length && <p class="empty">No sampled record matches the filter.</p>}
       <p class="buttons">
         <button onClick={() => look(2)} disabled={busy > 0}>
-          {busy ? `Looking for up to ${busy} s …` : "Look again"}
+          {busy ? `Sampling for up to ${busy} s …` : "Sample again"}
         </button>
-        {sample && !records.length && !busy && <button onClick={() => look(30)}>Look for 30 s</button>}
+        {sample && !records.length && !busy && <button onClick={() => look(30)}>Sample for 30 s</button>}
         {sample?.type && (
           <span class="reason">
-            {records.length} of {count(sample.passed)} that came by, of type <code>{sample.type}</code>
+            {filter && `${matching.length} matching; `}{records.length} sampled of {count(sample.passed)} records, of type <code>{sample.type}</code>
           </span>
         )}
       </p>
@@ -44,10 +50,19 @@ type Row = Sample["records"][number];
 
 const isObject = (v: unknown): v is Record<string, unknown> => typeof v === "object" && v !== null && !Array.isArray(v);
 
-/** What is text is shown as it is, the rest as JSON. */
+/** shown returns a string unchanged, and any other value as JSON. */
 const shown = (v: unknown) => (v === undefined ? "" : typeof v === "string" ? v : JSON.stringify(v));
 
-/** Records that are objects have a column for each field; others have one in all. */
+/** matches reports whether a record contains the filter, ignoring case. "name=text" searches only that field, if the record has it. */
+function matches(r: Row, filter: string): boolean {
+  const contains = (v: unknown, text: string) => shown(v).toLowerCase().includes(text.trim().toLowerCase());
+  if (!isObject(r.value)) return contains(r.value === undefined ? r.start : r.value, filter);
+  const [name = "", ...rest] = filter.split("=");
+  const field = rest.length ? Object.entries(r.value).find(([n]) => n.toLowerCase() === name.trim().toLowerCase()) : undefined;
+  return field ? contains(field[1], rest.join("=")) : !filter || Object.values(r.value).some((v) => contains(v, filter));
+}
+
+/** Table shows one column per field if the records are objects, and a single column otherwise. */
 function Table({ of }: { of: Row[] }) {
   const plain = of.some((r) => !isObject(r.value));
   const names = plain ? [] : [...new Set(of.flatMap((r) => Object.keys(r.value as object)))];

@@ -11,7 +11,7 @@ const example = `CREATE TABLE clicks (page integer) WITH (connector = 'datagen',
 SELECT abs(page % 5) AS page, count(*) FROM clicks GROUP BY 1;
 `;
 
-/** useKept is a text that outlives a reload. It is not in the address, which gets into histories and logs. */
+/** useKept stores a string across reloads. It avoids the URL, which ends up in browser histories and logs. */
 function useKept(name: string, first: string): [string, (text: string) => void] {
   const [text, set] = useState(() => sessionStorage.getItem(name) ?? first);
   return [text, (now) => (sessionStorage.setItem(name, now), set(now))];
@@ -19,7 +19,7 @@ function useKept(name: string, first: string): [string, (text: string) => void] 
 
 const refusal = (err: unknown) => (err instanceof Refused ? err : new Refused("internal", String(err)));
 
-/** offset is where a place is in a text. A column counts characters, of which JavaScript takes some for two. */
+/** offset converts a line and column to a string index. Columns count code points; JavaScript counts UTF-16 units. */
 function offset(text: string, line: number, column: number): number {
   const lines = text.split("\n");
   const before = lines.slice(0, line - 1).reduce((n, l) => n + l.length + 1, 0);
@@ -53,7 +53,7 @@ export function SQL() {
       await follow<View>("POST", "/v1/sql", { body: { text }, signal: mine.signal }, (views) => {
         const v = views[views.length - 1]!;
         show(v);
-        if (v.tables.length || (v.done && !v.mistake)) know(v.tables); // A slip of the pen does not empty the side.
+        if (v.tables.length || (v.done && !v.mistake)) know(v.tables); // A typo does not clear the table list.
         if (v.mistake) blame(v.mistake);
       });
     } catch (err) {
@@ -71,7 +71,7 @@ export function SQL() {
     <div class="sql">
       <aside aria-label="Tables">
         <h2>Tables</h2>
-        {!tables.length && <p class="reason">Those that the text defines or names are here once it has run.</p>}
+        {!tables.length && <p class="reason">Run the query to list its tables here.</p>}
         {tables.map((t) => (
           <details key={t.name} open>
             <summary>{t.name}</summary>
@@ -87,7 +87,7 @@ export function SQL() {
         <h1>SQL</h1>
         <textarea
           ref={editor}
-          aria-label="Text"
+          aria-label="Query"
           rows={10}
           spellcheck={false}
           value={text}
@@ -117,8 +117,8 @@ export function SQL() {
 }
 
 function said(v: View, running: boolean): string {
-  const some = v.rows.length < v.count ? `, of which ${count(v.rows.length)} are shown` : "";
-  const how = running ? (v.live ? "; following the stream" : " so far") : v.done ? "" : " when it was stopped";
+  const some = v.rows.length < v.count ? `, ${count(v.rows.length)} shown` : "";
+  const how = running ? (v.live ? "; streaming" : " so far") : v.done ? "" : "; stopped";
   return `${count(v.count)} ${v.count === 1 ? "row" : "rows"}${some}${how}`;
 }
 
@@ -155,20 +155,20 @@ function Result({ of }: { of: View }) {
 interface Making {
   text: string;
   inserts: boolean;
-  /** Those that can be written. */
+  /** The writable tables. */
   tables: string[];
   blame: (m: Schemas["SQLMistake"]) => void;
   fail: (error?: Refused) => void;
 }
 
-/** MakeJob submits the text, with its rows going to a table. */
+/** MakeJob submits the query as a job that inserts its result into a table. */
 function MakeJob({ text, inserts, tables, blame, fail }: Making) {
   const [state, place] = useKept("sql-state", "");
   const [busy, work] = useState(false);
   if (!inserts && !tables.length) {
     return (
       <p class="reason">
-        For a job that writes these rows, define a table for them: <code>CREATE TABLE name (…) WITH (connector = …)</code>.
+        To run this query as a job, define a sink table: <code>CREATE TABLE name (…) WITH (connector = …)</code>.
       </p>
     );
   }
@@ -194,19 +194,19 @@ function MakeJob({ text, inserts, tables, blame, fail }: Making) {
     <form class="card" onSubmit={make}>
       {!inserts && (
         <label>
-          Write the rows to
+          Sink table
           <select name="into" required>
             <option value="" />
             {tables.map((t) => (
-              <option key={t}>{t}</option>
+              <option key={t} value={t}>{t}</option>
             ))}
           </select>
         </label>
       )}
       <label>
-        Where its state goes <input value={state} onInput={(e) => place(e.currentTarget.value)} placeholder="s3://bucket/weir" />
+        Checkpoint location <input value={state} onInput={(e) => place(e.currentTarget.value)} placeholder="s3://bucket/weir" />
       </label>
-      <button disabled={busy}>{busy ? "Submitting …" : "Make a job"}</button>
+      <button disabled={busy}>{busy ? "Submitting …" : "Submit as job"}</button>
     </form>
   );
 }

@@ -10,7 +10,7 @@ async function hashOf(program: File): Promise<string> {
   return "sha256:" + Array.from(sum, (b) => b.toString(16).padStart(2, "0")).join("");
 }
 
-/** words cuts arguments at spaces, but not within quotes. */
+/** words splits arguments at spaces outside quotes. */
 const words = (text: string) => (text.match(/"[^"]*"|'[^']*'|\S+/g) ?? []).map((w) => w.replace(/^(["'])(.*)\1$/, "$2"));
 
 export function Submit() {
@@ -33,7 +33,7 @@ export function Submit() {
     const form = new FormData(e.target as HTMLFormElement);
     const text = (name: string) => String(form.get(name) ?? "").trim();
     const program = form.get("program") as File;
-    guarded("Sending the program …", async () => {
+    guarded("Uploading the program …", async () => {
       const hash = await hashOf(program);
       const have = await get(`/v1/artifacts/${hash}`).catch((err) => (err.code === "not_found" ? undefined : Promise.reject(err)));
       if (!have) await ask("PUT", `/v1/artifacts/${hash}`, { body: program });
@@ -51,14 +51,14 @@ export function Submit() {
     <>
       <h1>Submit a program</h1>
       <p>
-        A program built for the agents’ system, as <code>CGO_ENABLED=0 GOOS=linux go build</code> makes it. The command <code>weir submit</code> does the same.
+        Upload a binary built for the agents’ platform, for example with <code>CGO_ENABLED=0 GOOS=linux go build</code>. The command <code>weir submit</code> is equivalent.
       </p>
       <form class="card" onSubmit={ready} onInput={() => say(undefined)}>
         <label>
           Program <input name="program" type="file" required />
         </label>
         <label>
-          Name of the job <input name="name" required pattern="[A-Za-z0-9][A-Za-z0-9._\-]*" title="letters, digits, dots, dashes and underscores" />
+          Job name <input name="name" required pattern="[A-Za-z0-9][A-Za-z0-9._\-]*" title="letters, digits, dots, dashes and underscores" />
         </label>
         <label>
           Arguments <input name="args" placeholder="--input /data/clicks" />
@@ -67,12 +67,12 @@ export function Submit() {
           Parallelism <input name="parallelism" type="number" min="1" value="2" required />
         </label>
         <label>
-          Where its state goes <input name="state" placeholder="s3://bucket/weir" />
+          Checkpoint location <input name="state" placeholder="s3://bucket/weir" />
         </label>
         {error && <Notice error={error} />}
         {notes ? (
           <>
-            <p role="status">This would be version {notes.version}:</p>
+            <p role="status">Submitting creates version {notes.version}:</p>
             <ul>{(notes.notes ?? []).map((n) => <li key={n}>{n}</li>)}</ul>
             <button type="button" class="main" disabled={!!doing} onClick={submit}>
               {doing || "Submit"}
@@ -80,7 +80,7 @@ export function Submit() {
           </>
         ) : (
           <button class="main" disabled={!!doing}>
-            {doing || "Say what would happen"}
+            {doing || "Preview"}
           </button>
         )}
       </form>

@@ -1,4 +1,4 @@
-// What people do with the page, in Chromium: see internal/testkit/browser, which starts the cluster.
+// Tests of the web UI in Chromium. See internal/testkit/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { accessible, cost, enter, launch, shot } from "./chromium.js";
@@ -41,12 +41,12 @@ async function submit(name, args) {
   await admin.getByRole("link", { name: "Jobs", exact: true }).click();
   await admin.getByRole("link", { name: "Submit a program" }).click();
   await admin.getByLabel("Program").setInputFiles(SHOP);
-  await admin.getByLabel("Name of the job").fill(name);
+  await admin.getByLabel("Job name").fill(name);
   await admin.getByLabel("Arguments").fill(args);
   await admin.getByLabel("Parallelism").fill("1");
-  await admin.getByLabel("Where its state goes").fill(STATE);
-  await admin.getByRole("button", { name: "Say what would happen" }).click();
-  await admin.getByText("This would be version").waitFor();
+  await admin.getByLabel("Checkpoint location").fill(STATE);
+  await admin.getByRole("button", { name: "Preview" }).click();
+  await admin.getByText("Submitting creates version").waitFor();
 }
 
 test("a job that can't go on comes first, and says why", async () => {
@@ -57,10 +57,10 @@ test("a job that can't go on comes first, and says why", async () => {
   await admin.getByText("there is no such card").first().waitFor();
   await admin.getByLabel("Log around the failure").getByText("there is no such card").first().waitFor();
   await accessible(admin, "failure");
-  await admin.getByRole("button", { name: "Start again" }).click();
-  await admin.getByRole("button", { name: "Say what would happen" }).click();
+  await admin.getByRole("button", { name: "Resubmit" }).click();
+  await admin.getByRole("button", { name: "Preview" }).click();
   await admin.getByText(/replaces version 1, which is failed/).waitFor();
-  await admin.getByRole("button", { name: "Leave it" }).click();
+  await admin.getByRole("button", { name: "Close" }).click();
 });
 
 test("submit a program", async () => {
@@ -70,7 +70,7 @@ test("submit a program", async () => {
 });
 
 test("see which operator the others wait for", async () => {
-  await admin.getByText(/^The job waits for check/).waitFor();
+  await admin.getByText(/^Bottleneck: check\./).waitFor();
   await admin.locator(".chain.slow").getByRole("button", { name: "check" }).press("Enter");
   await admin.getByRole("heading", { name: "check" }).waitFor();
   await admin.getByRole("region", { name: "The last hour" }).waitFor();
@@ -117,20 +117,20 @@ test("a reader sees what it does, no records, and can change nothing", async () 
   await reader.getByRole("link", { name: "shop" }).click();
   await reader.getByRole("button", { name: /^check/ }).first().click();
   await reader.getByRole("heading", { name: "check" }).waitFor();
-  for (const name of ["Cancel", "to paid orders", "Where does its time go?"]) assert.equal(await reader.getByRole("button", { name }).count(), 0, name);
+  for (const name of ["Cancel", "to paid orders", "Flame graph"]) assert.equal(await reader.getByRole("button", { name }).count(), 0, name);
   assert.equal(await asked(reader, "POST", "/v1/jobs/shop/cancel"), 403);
   assert.equal(await asked(reader, "GET", "/v1/jobs/shop/sample?edge=x"), 403);
   wrong.length = 0;
 });
 
 test("a process is killed, and the job goes on", async () => {
-  await admin.getByText(/epoch [2-9]/).waitFor();
+  await admin.getByText(/^#([2-9]|\d\d+)$/).waitFor();
   const job = await admin.evaluate(() => fetch("/v1/jobs/shop").then((r) => r.json()));
   const worker = job.allocs.findLast((a) => a.status.state === "running");
   process.kill(worker.status.pid, "SIGKILL");
   await admin.getByRole("tab", { name: "Events" }).click();
   await admin.getByText(/killed by SIGKILL/).first().waitFor();
-  await admin.getByRole("button", { name: "what it wrote around then" }).first().click();
+  await admin.getByRole("button", { name: "Log at that time" }).first().click();
   await admin.getByLabel("Log around the failure").getByText(/level=/).first().waitFor();
   await accessible(admin, "events");
   await admin.getByRole("tab", { name: "Dataflow" }).click();
@@ -141,7 +141,7 @@ test("a process is killed, and the job goes on", async () => {
 test("rescale, save and stop", async () => {
   await admin.getByRole("button", { name: "Rescale" }).click();
   await admin.getByLabel("Parallelism").fill("2");
-  await admin.getByRole("button", { name: "Say what would happen" }).click();
+  await admin.getByRole("button", { name: "Preview" }).click();
   await admin.getByText("from 1 to 2 slots").waitFor();
   await accessible(admin, "a question");
   await admin.getByRole("dialog").getByRole("button", { name: "Rescale" }).click();
@@ -153,7 +153,7 @@ test("rescale, save and stop", async () => {
   await admin.getByRole("tab", { name: "Checkpoints" }).click();
   await admin.getByRole("cell", { name: "savepoint", exact: true }).waitFor();
   await admin.locator("button[aria-expanded]").first().click();
-  await admin.getByText(/as the books have them/).waitFor();
+  await admin.getByText(/reconciled at this checkpoint/).waitFor();
   await accessible(admin, "checkpoints");
   await admin.getByRole("button", { name: "Stop", exact: true }).click();
   await admin.getByRole("dialog").getByRole("button", { name: "Stop" }).click();

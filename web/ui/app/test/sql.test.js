@@ -1,4 +1,4 @@
-// SQL in the page, in Chromium: see internal/testkit/browser, which starts the cluster.
+// Tests of the web UI's SQL editor in Chromium. See internal/testkit/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
@@ -17,7 +17,7 @@ before(async () => {
 after(() => browser?.close());
 
 async function run(text) {
-  await page.getByLabel("Text").fill(text);
+  await page.getByLabel("Query").fill(text);
   await page.getByRole("button", { name: "Run" }).click();
 }
 
@@ -25,12 +25,12 @@ const cells = () => page.getByLabel("Result").getByRole("cell").allTextContents(
 
 test("the first text follows its stream", async () => {
   await page.getByRole("button", { name: "Run" }).click();
-  await page.getByText("5 rows; following the stream").waitFor();
+  await page.getByText("5 rows; streaming").waitFor();
   const first = await page.getByLabel("Result").textContent();
   await page.waitForFunction((first) => document.querySelector('[aria-label="Result"]').textContent !== first, first);
   await accessible(page, "a result");
   await page.getByRole("button", { name: "Stop" }).click();
-  await page.getByText("5 rows when it was stopped").waitFor();
+  await page.getByText("5 rows; stopped").waitFor();
 });
 
 test("files have their columns at the side, and their text stays text", async () => {
@@ -41,25 +41,25 @@ test("files have their columns at the side, and their text stays text", async ()
   await run(`SELECT * FROM '${STATE}/pages.csv' ORDER BY 2`);
   await page.getByText("2 rows", { exact: true }).waitFor();
   assert.deepEqual(await cells(), ["/a", "1", "<img src=x>", "2"]);
-  await page.getByLabel("Text").fill("SELECT ");
+  await page.getByLabel("Query").fill("SELECT ");
   await page.getByLabel("Tables").getByRole("button", { name: "Seen By bigint" }).click();
-  assert.equal(await page.getByLabel("Text").inputValue(), 'SELECT "Seen By"');
+  assert.equal(await page.getByLabel("Query").inputValue(), 'SELECT "Seen By"');
 });
 
 test("a mistake is chosen in the text", async () => {
   await run("SELECT 1,\n  '𝄞', pgae FROM (VALUES (1)) t (page)");
   await page.getByRole("alert").getByText("line 2, column 8").waitFor();
-  assert.equal(await page.getByLabel("Text").evaluate((e) => e.value.slice(e.selectionStart, e.selectionEnd)), "pgae");
+  assert.equal(await page.getByLabel("Query").evaluate((e) => e.value.slice(e.selectionStart, e.selectionEnd)), "pgae");
 });
 
 test("a query becomes a job", async () => {
   await run(`CREATE TABLE ticks (n integer) WITH (connector = 'datagen', 'rows-per-second' = '10');
     CREATE TABLE nowhere (n integer) WITH (connector = 'blackhole');
     SELECT n FROM ticks`);
-  await page.getByLabel("Write the rows to").selectOption("nowhere");
-  await page.getByLabel("Where its state goes").fill(STATE);
+  await page.getByLabel("Sink table").selectOption("nowhere");
+  await page.getByLabel("Checkpoint location").fill(STATE);
   await accessible(page, "making a job");
-  await page.getByRole("button", { name: "Make a job" }).click();
+  await page.getByRole("button", { name: "Submit as job" }).click();
   await page.getByRole("heading", { name: "insert-into-nowhere" }).waitFor();
   await page.locator(".status.running").first().waitFor();
   assert.deepEqual(wrong.filter((w) => !w.includes("503")), []); // while a job starts, it can't say what it does

@@ -1,4 +1,4 @@
-# Three servers and two workers. docs/guide/cluster.md says which secrets they need.
+# Three servers and two workers. docs/guide/cluster.md lists the secrets that they require.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: weir}
@@ -19,7 +19,7 @@ data:
     secrets_dir: /etc/weir/jobs
     locations: [s3://bucket/weir]
 ---
-# The name by which agents find the servers, also before those are ready.
+# The DNS name through which agents discover the servers, including servers that are not yet ready.
 apiVersion: v1
 kind: Service
 metadata: {name: weir}
@@ -40,7 +40,7 @@ metadata: {name: weir-server}
 spec:
   serviceName: weir
   replicas: 3
-  podManagementPolicy: Parallel # the first servers wait for each other
+  podManagementPolicy: Parallel # the servers wait for each other to bootstrap the cluster
   minReadySeconds: 10
   selector:
     matchLabels: {app: weir, part: server}

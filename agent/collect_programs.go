@@ -60,6 +60,9 @@ func surplusPrograms(v *registry.View, now time.Time, budget int64) (todo []regi
 			ended = append(ended, j)
 		}
 	}
+	for _, s := range v.Schedules() {
+		users[s.Spec.Job.Artifact]++
+	}
 	for hash, p := range programs {
 		if users[hash] == 0 && p.Time < old {
 			free = append(free, p)

@@ -62,6 +62,18 @@ func (l *leader) recordStatus(ctx context.Context, id api.NodeID, c *contact) er
 	}
 }
 
+// updateAllocs writes statuses to the log. It splits them if their summaries and results exceed the size of one entry.
+func (l *leader) updateAllocs(ctx context.Context, id api.NodeID, all []api.AllocStatus) error {
+	_, err := l.raft.Apply(ctx, &registry.UpdateAllocs{Node: id, Statuses: all}, string(id))
+	if !errors.Is(err, registry.ErrLimit) || len(all) < 2 {
+		return err
+	}
+	if err := l.updateAllocs(ctx, id, all[:len(all)/2]); err != nil {
+		return err
+	}
+	return l.updateAllocs(ctx, id, all[len(all)/2:])
+}
+
 // recordStatuses goes on until the registry has the newest that was reported.
 func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, t *pendingStatus) {
 	defer close(t.done)
@@ -75,7 +87,7 @@ func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, 
 			return
 		}
 		l.mu.Unlock()
-		_, err := l.raft.Apply(ctx, &registry.UpdateAllocs{Node: id, Statuses: all}, string(id))
+		err := l.updateAllocs(ctx, id, all)
 		l.mu.Lock()
 		if t.err = err; err == nil {
 			c.registered, c.decided = all, now

@@ -180,6 +180,8 @@ type AllocStatus struct {
 	Lines    []string `json:"lines,omitempty"`
 	// Job is what a coordinator tells of its job, nil where nothing has changed.
 	Job *JobReport `json:"job_report,omitempty"`
+	// Summary is the ended executor's part of the job's JobSummary, as JSON. Only agents send it; responses never contain it.
+	Summary string `json:"summary,omitempty" msgpack:",omitempty"`
 }
 
 // JobReport is what a coordinator knows of its job.
@@ -283,6 +285,8 @@ type ExecutorEvent struct {
 	// Ready: it listens.
 	Ready *ExecutorReady `json:"ready,omitempty"`
 	Job   *JobReport     `json:"job,omitempty"`
+	// Summary is the executor's part of the job's JobSummary, as JSON. It is the last event.
+	Summary string `json:"summary,omitempty"`
 	// Answer to the command with that number.
 	Request uint64 `json:"request,omitempty"`
 	Answer  string `json:"answer,omitempty"`

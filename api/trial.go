@@ -33,6 +33,8 @@ type Trial struct {
 	Finished bool `json:"finished,omitempty"`
 	// Others says that nothing was kept under the job's name, but under the pipeline's.
 	Others bool `json:"others,omitempty"`
+	// StoredVersion is the highest version of the job in its checkpoint storage. Older programs omit it.
+	StoredVersion uint64 `json:"stored_version,omitempty"`
 }
 
 // FreshEnv is the variable that tells a program from which version on what a job has kept counts: a

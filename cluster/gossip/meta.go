@@ -28,6 +28,8 @@ type Meta struct {
 	Raft    string `json:"raft,omitempty"`
 	Expect  int    `json:"expect,omitempty"`
 	Started bool   `json:"started,omitempty"`
+	// Level is the highest level of registry commands that a server supports. Releases that support only level 1 omit it.
+	Level int `json:"level,omitempty"`
 	// Instance is another number each time the agent starts. Open sets it.
 	Instance uint32 `json:"instance,omitempty"`
 }
@@ -48,6 +50,7 @@ type wireMeta struct {
 	Started bool   `msgpack:"b,omitempty"`
 	// Instance is drawn anew at each start.
 	Instance uint32 `msgpack:"i,omitempty"`
+	Level    int    `msgpack:"c,omitempty"`
 }
 
 func (m *Meta) encode() ([]byte, error) {
@@ -56,7 +59,7 @@ func (m *Meta) encode() ([]byte, error) {
 		tags.Set(k, v)
 	}
 	n := &m.Node
-	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance}
+	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level}
 	data, err := msgpack.Marshal(&w)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMeta, err)
@@ -99,7 +102,7 @@ func decodeMeta(id string, data []byte) (m Meta, err error) {
 	}
 	m = Meta{
 		Node: api.Node{ID: api.NodeID(id), Name: w.Name, Zone: w.Zone, Server: w.Server, Slots: w.Slots, RPC: w.RPC, HTTP: w.HTTP, Version: w.Version},
-		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance,
+		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level,
 	}
 	for k, v := range tags {
 		if m.Node.Tags == nil {

@@ -149,12 +149,16 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 		if c.lostCoordinator(j) {
 			j.Restarted++
 		}
+		j.Summary = nil // it may also number attempts from 1
+	}
+	if len(cmd.Place) > 0 && j.Started == 0 {
+		j.Started = c.time
 	}
 	j.Term, j.Index = term, c.index
 	for i := range cmd.Place {
 		a := cmd.Place[i]
 		c.s.allocs[a.ID] = &Alloc{
-			Alloc: a, Status: api.AllocStatus{Alloc: a.ID, State: api.AllocPending}, Made: c.index, Since: c.time,
+			Alloc: a, Status: api.AllocStatus{Alloc: a.ID, State: api.AllocPending}, Made: c.index, Placed: c.time, Since: c.time,
 		}
 		n := c.s.nodes[a.Node].clone()
 		at, _ := slices.BinarySearch(n.Allocs, a.ID)
@@ -170,6 +174,8 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 	}
 	if status {
 		c.setJobStatus(cmd.Job, cmd.Status, reason)
+	} else {
+		c.followRun(cmd.Job) // the reason may have changed
 	}
 	return true
 }
@@ -237,7 +243,8 @@ func (cmd *UpdateAllocs) apply(c *change) error {
 
 // updateAlloc takes over what is told of a live allocation, and reports whether it is news.
 func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
-	status.Job = nil
+	summary := status.Summary
+	status.Job, status.Summary = nil, ""
 	status.Exit = api.Shorten(status.Exit, MaxText)
 	status.Data, status.Control = api.Shorten(status.Data, MaxText), api.Shorten(status.Control, MaxText)
 	if n := len(status.Lines); n > MaxLines {
@@ -276,7 +283,9 @@ func (c *change) updateAlloc(was *Alloc, status api.AllocStatus) bool {
 	}
 	j := c.s.jobs[a.Alloc.Job].clone()
 	j.Index = c.index
+	summarise(j, was, summary)
 	c.s.jobs[j.Name] = j
+	c.followRun(j.Name)
 	text := fmt.Sprintf("executor %s on %s has %s", status.Alloc, a.Alloc.Node, status.State)
 	if status.State == api.AllocLost {
 		text = fmt.Sprintf("executor %s on %s is lost", status.Alloc, a.Alloc.Node)

@@ -11,6 +11,15 @@ import (
 )
 
 func (cmd *SubmitJob) apply(c *change) error {
+	if err := cmd.submit(c, 1); err != nil || c.result.Repeat {
+		return err
+	}
+	c.followRun(cmd.Spec.Name)
+	return nil
+}
+
+// submit adds the new version, whose number is at least minVersion.
+func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 	spec := cmd.Spec
 	spec.Version = 0
 	if err := checkSpec(&spec); err != nil {
@@ -44,7 +53,7 @@ func (cmd *SubmitJob) apply(c *change) error {
 	case spec.Artifact != "" && c.s.artifacts[spec.Artifact] == nil:
 		return fmt.Errorf("%w: program %s: upload it first", ErrNotFound, spec.Artifact)
 	}
-	spec.Version = version + 1
+	spec.Version = max(version+1, minVersion)
 	if spec.Submitted == 0 {
 		spec.Submitted = c.time
 	}
@@ -84,6 +93,7 @@ func (cmd *SubmitJob) apply(c *change) error {
 		j.Scale.Parallelism = 0 // whoever submits another parallelism means it
 	}
 	j.Restarted, j.Report.Restarts = 0, 0
+	j.Started, j.Summary = 0, nil
 	j.Wish, j.Index = api.WishRun, c.index
 	j.Status, j.Since, j.Reason, j.Save = api.JobPending, c.time, "", Save{}
 	c.s.jobs[j.Name] = j
@@ -181,6 +191,9 @@ func (cmd *SetWish) apply(c *change) error {
 	}
 	j := was.clone()
 	j.Wish, j.Index = cmd.Wish, c.index
+	if ended {
+		j.Started, j.Summary = 0, nil
+	}
 	text := string(cmd.Wish)
 	if save {
 		j.Save = Save{Request: c.index, Where: cmd.Where}
@@ -314,6 +327,7 @@ func (c *change) told(j *Job) bool {
 
 // setJobStatus brings a job to a status. One that ends tells its executors so.
 func (c *change) setJobStatus(name string, status api.JobStatus, reason string) {
+	defer c.followRun(name)
 	was := c.s.jobs[name]
 	j := was.clone()
 	j.Reason = reason

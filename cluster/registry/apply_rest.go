@@ -95,6 +95,11 @@ func (cmd *DeleteArtifact) apply(c *change) error {
 	if job, used := c.s.usedBy(cmd.Hash); used {
 		return fmt.Errorf("%w: job %s has a version of program %s", ErrRefused, job, cmd.Hash)
 	}
+	for _, s := range byKey(c.s.schedules) {
+		if s.Spec.Job.Artifact == cmd.Hash {
+			return fmt.Errorf("%w: schedule %s runs program %s", ErrRefused, s.Name(), cmd.Hash)
+		}
+	}
 	delete(c.s.artifacts, cmd.Hash)
 	c.note(Event{Kind: EventArtifact, Text: "program " + cmd.Hash + " was deleted"})
 	return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Level is that of the commands this release knows. It rises with a new command, and with a
-// new meaning of an old one; a leader sends nothing above the level of the oldest server.
-const Level = 1
+// Level is the highest level of commands that this release supports. It rises with a new command, and with a new
+// meaning of an old one. A leader must not send a command above the level of the oldest server.
+const Level = ScheduleLevel
 
 // Command is something to be decided. Commands are the types of this package that say so.
 type Command interface {
@@ -180,6 +180,14 @@ func newCommand(kind string) Command {
 		return new(ForgetJob)
 	case "add_event":
 		return new(AddEvent)
+	case "put_schedule":
+		return new(PutSchedule)
+	case "pause_schedule":
+		return new(PauseSchedule)
+	case "delete_schedule":
+		return new(DeleteSchedule)
+	case "run_schedule":
+		return new(RunSchedule)
 	}
 	return nil
 }
@@ -201,7 +209,7 @@ func Encode(c Command, time int64, by string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("registry: encode %s: %w", c.kind(), err)
 	}
-	data, err := marshal(&entry{Level: Level, Kind: c.kind(), Time: time, By: api.Shorten(by, MaxName), Body: body})
+	data, err := marshal(&entry{Level: levelOf(c), Kind: c.kind(), Time: time, By: api.Shorten(by, MaxName), Body: body})
 	if err != nil {
 		return nil, fmt.Errorf("registry: encode %s: %w", c.kind(), err)
 	}

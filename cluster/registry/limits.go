@@ -18,6 +18,9 @@ const (
 	MaxSpecs = 64 << 20
 	// MaxNode is the size of one encoded node.
 	MaxNode = 4 << 10
+	// MaxSchedules is the number of schedules, and MaxRuns the length of each run history.
+	MaxSchedules = 500
+	MaxRuns      = 100
 	// MaxArtifacts counts programs.
 	MaxArtifacts = 1000
 	// MaxVersions counts the versions kept of one job.

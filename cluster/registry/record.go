@@ -96,6 +96,11 @@ type Job struct {
 	Term uint64 `json:"term"`
 	// Since is when it came to its status.
 	Since int64 `json:"since"`
+	// Started is when the first executor of the newest version was placed, or 0. Older releases omit it, as they do Summary.
+	Started int64 `json:"started,omitempty"`
+	// Summary is the sum of what the executors reported when they exited; see [Job.Final]. It is shared between copies of
+	// the record and must not be modified.
+	Summary *api.JobSummary `json:"summary,omitempty"`
 	// Index is that of the last change that matters to placement.
 	Index      uint64      `json:"index"`
 	Savepoints []Savepoint `json:"savepoints,omitempty"`
@@ -119,6 +124,8 @@ type Alloc struct {
 	Status api.AllocStatus `json:"status"`
 	// Made is the index at which it was decided.
 	Made uint64 `json:"made"`
+	// Placed is the time of that decision. Older releases omit it.
+	Placed int64 `json:"placed,omitempty"`
 	// Since is when it came to its state.
 	Since int64 `json:"since"`
 }
@@ -159,6 +166,7 @@ const (
 	EventSavepoint  = "savepoint"  // one is there, or could not be made
 	EventTask       = "task"       // of a job in batch mode: it runs, failed, runs again; of others: they were restored
 	EventScale      = "scale"      // another parallelism is wanted
+	EventSchedule   = "schedule"   // a schedule started a run
 	EventArtifact   = "artifact"   // a program came or went
 	EventJobRemoved = "jobremoved" // a job was forgotten
 )

@@ -22,6 +22,7 @@ type state struct {
 	jobs           map[string]*Job
 	allocs         map[api.AllocID]*Alloc
 	artifacts      map[string]*Artifact
+	schedules      map[string]*Schedule
 	events         []Event // of the cluster, oldest first
 
 	specs int // bytes of all versions of all jobs
@@ -31,7 +32,7 @@ type state struct {
 func newState() *state {
 	return &state{
 		nodes: map[api.NodeID]*Node{}, jobs: map[string]*Job{},
-		allocs: map[api.AllocID]*Alloc{}, artifacts: map[string]*Artifact{},
+		allocs: map[api.AllocID]*Alloc{}, artifacts: map[string]*Artifact{}, schedules: map[string]*Schedule{},
 	}
 }
 
@@ -48,6 +49,8 @@ type Registry struct {
 		view *View
 		// behind is the first thing of a newer release that was met.
 		behind error
+		// newer is the index of the last applied entry above baseLevel.
+		newer uint64
 	}
 }
 
@@ -77,6 +80,9 @@ func (r *Registry) Apply(index uint64, data []byte) Result {
 		r.mu.behind = fmt.Errorf("entry %d: %w", index, err)
 	}
 	if err == nil {
+		if e.Level > baseLevel {
+			r.mu.newer = index
+		}
 		ch := &change{s: s, index: index, time: e.Time, by: e.By, result: &result}
 		if err = c.apply(ch); err == nil && !result.Repeat {
 			s.index = index
@@ -186,6 +192,7 @@ func (s *state) clone() *state {
 	c.jobs = maps.Clone(s.jobs)
 	c.allocs = maps.Clone(s.allocs)
 	c.artifacts = maps.Clone(s.artifacts)
+	c.schedules = maps.Clone(s.schedules)
 	c.events = slices.Clone(s.events)
 	return &c
 }

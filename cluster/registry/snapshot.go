@@ -28,6 +28,7 @@ type piece struct {
 	Artifact *Artifact     `json:"artifact,omitempty"`
 	Job      *Job          `json:"job,omitempty"`
 	Alloc    *Alloc        `json:"alloc,omitempty"`
+	Schedule *Schedule     `json:"schedule,omitempty"`
 	Events   []Event       `json:"events,omitempty"`
 }
 
@@ -59,7 +60,7 @@ func (s *state) at(applied uint64) *state {
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := frameWriter{w: bufio.NewWriterSize(w, 64<<10)}
 	out.write([]byte(snapshotMagic))
-	out.piece(&piece{Head: &snapshotHead{Level: Level, Applied: s.s.applied, Index: s.s.index}})
+	out.piece(&piece{Head: &snapshotHead{Level: s.s.level(), Applied: s.s.applied, Index: s.s.index}})
 	for _, n := range byKey(s.s.nodes) {
 		out.piece(&piece{Node: n})
 	}
@@ -71,6 +72,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	for _, a := range byKey(s.s.allocs) {
 		out.piece(&piece{Alloc: a})
+	}
+	for _, x := range byKey(s.s.schedules) {
+		out.piece(&piece{Schedule: x})
 	}
 	if len(s.s.events) > 0 {
 		out.piece(&piece{Events: s.s.events})
@@ -255,6 +259,8 @@ func (s *state) add(p *piece, first bool) error {
 		return s.addJob(p.Job)
 	case p.Alloc != nil:
 		return s.addAlloc(p.Alloc)
+	case p.Schedule != nil:
+		return s.addSchedule(p.Schedule)
 	case len(p.Events) > MaxEvents:
 		return fmt.Errorf("%w: %d events", ErrForm, len(p.Events))
 	case len(p.Events) > 0:

@@ -29,6 +29,9 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	j := store.OpenJob(st, opt.Job, store.JobOptions{Log: opt.Log})
+	if t.StoredVersion, err = j.HighestVersion(ctx); err != nil {
+		return t, err
+	}
 	fresh := o.Fresh
 	if o.Since > 0 && !fresh {
 		begun, err := j.Begun(ctx, o.Since)

@@ -181,7 +181,8 @@ func (d *durable) openJob(ctx context.Context, as part) error {
 	if err != nil {
 		return err
 	}
-	d.job = store.OpenJob(st, d.opt.Job, store.JobOptions{Retain: o.Retain, Local: files, Log: d.opt.Log, Version: o.Version})
+	// Since exceeds Version if the storage holds checkpoints of a deleted job with the same name.
+	d.job = store.OpenJob(st, d.opt.Job, store.JobOptions{Retain: o.Retain, Local: files, Log: d.opt.Log, Version: max(o.Version, o.Since)})
 	d.closers = append(d.closers, d.job.Close)
 	d.staging = worker.Staged(d.job)
 	if as == executes {

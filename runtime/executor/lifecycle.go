@@ -47,6 +47,8 @@ type limits struct {
 // lifecycle decides what to do about one executor, from its start to its end. It is told what has
 // happened; what is to be done is taken from it afterwards.
 type lifecycle struct {
+	summary string // reported with the final status
+
 	o     limits
 	a     api.Assignment // as it was wanted last
 	now   time.Duration
@@ -402,6 +404,9 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 			l.status.Job, l.dirty = &j, true
 		}
 	}
+	if e.Summary != "" && len(e.Summary) <= api.MaxSummary {
+		l.summary = e.Summary
+	}
 	if i := number(l.waiting, e.Request); e.Request != 0 && i >= 0 {
 		a := api.Answer{ID: e.Request, Answer: e.Answer, Error: clip(e.Error)}
 		switch {
@@ -487,6 +492,7 @@ func (l *lifecycle) exited(now time.Duration, e exit) {
 func (l *lifecycle) over(state api.AllocState, code int, how string, lines []string) {
 	l.phase, l.due = ended, 0
 	l.status.State, l.status.ExitCode, l.status.Exit, l.status.Lines = state, code, clip(how), lines
+	l.status.Summary = l.summary
 	l.do(action{verb: doNote, note: "ended: " + clip(how)})
 	for _, r := range append(l.waiting, l.pending...) {
 		l.answer(api.Answer{ID: r.ID, Error: "the executor has ended: " + clip(how)})

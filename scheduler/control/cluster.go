@@ -80,6 +80,7 @@ type Alloc struct {
 	api.Alloc
 	Status api.AllocStatus
 	Since  int64 // when it came to its state
+	Placed int64 // when it was placed, or 0 if that is not known
 }
 
 // live reports whether the process is or may be there.

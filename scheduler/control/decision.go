@@ -187,5 +187,5 @@ func (c *Cluster) applyJob(ch *JobChange) {
 
 // fresh is an allocation that was just made.
 func fresh(a api.Alloc, now int64) *Alloc {
-	return &Alloc{Alloc: a, Status: api.AllocStatus{Alloc: a.ID, State: api.AllocPending}, Since: now}
+	return &Alloc{Alloc: a, Status: api.AllocStatus{Alloc: a.ID, State: api.AllocPending}, Since: now, Placed: now}
 }

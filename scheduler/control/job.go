@@ -167,7 +167,7 @@ func (r *round) repair(j *Job, ch *JobChange, f *failures) bool {
 			return r.repair(j, ch, f)
 		}
 		reason := ""
-		if f.tries > 0 {
+		if f.tries > 0 && !f.replaced {
 			reason = f.again()
 			ch.Events = append(ch.Events, reason)
 		}
@@ -259,8 +259,11 @@ type failures struct {
 	tries int           // how many in a row
 	last  *Alloc        // the newest
 	wait  time.Duration // from then on
-	was   []place.Executor
-	avoid []api.NodeID
+	// replaced is true if an executor was placed after that failure. The failure still counts towards the limit of
+	// tries, but is not the cause of later placements.
+	replaced bool
+	was      []place.Executor
+	avoid    []api.NodeID
 }
 
 func (r *round) failures(j *Job, all []*Alloc) *failures {
@@ -298,6 +301,9 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 		f.tries, f.last, f.avoid = 0, nil, nil
 	}
 	if f.last != nil {
+		f.replaced = slices.ContainsFunc(all, func(a *Alloc) bool {
+			return a.number() > f.last.number() && a.Try >= f.tries && a.Placed >= f.last.Since
+		})
 		f.wait = r.o.delay(f.tries)
 		if f.last.Status.State == api.AllocEnded {
 			f.wait = max(f.wait, r.o.Linger)

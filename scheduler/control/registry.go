@@ -41,7 +41,7 @@ func From(v *registry.View, heard map[api.NodeID]Heard, now int64, version strin
 		c.Jobs = append(c.Jobs, job)
 	}
 	for _, a := range v.Allocs() {
-		c.Allocs = append(c.Allocs, &Alloc{Alloc: a.Alloc, Status: a.Status, Since: a.Since})
+		c.Allocs = append(c.Allocs, &Alloc{Alloc: a.Alloc, Status: a.Status, Since: a.Since, Placed: a.Placed})
 	}
 	return c
 }

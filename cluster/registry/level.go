@@ -1,0 +1,36 @@
+package registry
+
+// Levels of commands and snapshots. Each is written with the lowest level that can express it, so that a cluster that
+// uses no newer feature stays readable for older servers.
+const (
+	baseLevel = 1
+	// ScheduleLevel is the level of schedules. Every server must support it before the first schedule is created.
+	ScheduleLevel = 2
+)
+
+func levelOf(c Command) int {
+	switch c.(type) {
+	case *PutSchedule, *PauseSchedule, *DeleteSchedule, *RunSchedule:
+		return ScheduleLevel
+	}
+	return baseLevel
+}
+
+func (s *state) level() int {
+	if len(s.schedules) > 0 {
+		return ScheduleLevel
+	}
+	return baseLevel
+}
+
+// Lowered returns the index of the entry that deleted the last schedule, or 0 if there are schedules or there were none.
+// A server that takes a snapshot after that entry can be downgraded again, because an older release then neither
+// restores nor replays anything above its level.
+func (r *Registry) Lowered() uint64 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if r.mu.s.level() > baseLevel {
+		return 0
+	}
+	return r.mu.newer
+}

@@ -352,6 +352,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	side.Go(func() { a.scaler.run(ctx) })
 	side.Go(func() { a.history.run(ctx) })
 	side.Go(func() { a.collectPrograms(ctx) })
+	side.Go(func() { a.runSchedules(ctx) })
 	a.leader.lead(ctx, term)
 }
 
@@ -376,6 +377,7 @@ func (a *Agent) openGossip() (err error) {
 	o := gossip.Options{Meta: gossip.Meta{Node: a.node}, Listen: c.Listen.Gossip, Seeds: c.Join, Transport: a.o.Host.Gossip, Logger: a.log}
 	if a.raft != nil {
 		o.Meta.Raft, o.Meta.Expect, o.Meta.Started = a.raft.Addr(), c.Server.BootstrapExpect, a.raft.Started()
+		o.Meta.Level = registry.Level
 	}
 	if c.Advertise != "" {
 		if _, port, err := net.SplitHostPort(c.Listen.Gossip); err == nil {

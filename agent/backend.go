@@ -150,8 +150,20 @@ func (b *backend) setNode(ctx context.Context, id api.NodeID, to api.NodeStatus,
 	if n == nil {
 		return api.Done{}, noNode(id)
 	}
-	r, err := b.decide(ctx, &registry.SetNodeStatus{Node: n.Info.ID, Status: to, DrainBy: by, Reason: cmp.Or(web.Caller(ctx), "somebody") + " has asked for it"})
+	r, err := b.decide(ctx, &registry.SetNodeStatus{Node: n.Info.ID, Status: to, DrainBy: by, Reason: requestedBy(ctx)})
 	return api.Done{Message: message, Index: r.Index}, err
+}
+
+// requestedBy names the caller of a request, for events.
+func requestedBy(ctx context.Context) string {
+	switch name := web.Caller(ctx); name {
+	case "":
+		return "requested through the REST API"
+	case byAutoscaler:
+		return "requested by the autoscaler"
+	default:
+		return fmt.Sprintf("requested by token %q", name)
+	}
 }
 
 // decide puts a command into the log, and turns what is refused into what a caller can be

@@ -49,7 +49,7 @@ func (b *backend) info(v *registry.View, j *registry.Job) api.JobInfo {
 
 func info(j *registry.Job) api.JobInfo {
 	i := api.JobInfo{Spec: *j.Spec(), Status: j.Status, Wish: j.Wish, Reason: j.Reason, Attempt: j.Report.Attempt, Epoch: j.Report.Epoch,
-		Slots: cmp.Or(j.Scale.Parallelism, j.Report.Slots, j.Spec().Parallelism), Changed: j.Since, Index: j.Index}
+		Slots: cmp.Or(j.Scale.Parallelism, j.Report.Slots, j.Spec().Parallelism), Started: j.Started, Changed: j.Since, Index: j.Index}
 	i.Restarts = j.Restarts(j.Report)
 	return i
 }
@@ -69,6 +69,9 @@ func (b *backend) Job(_ context.Context, name string) (api.JobInfo, error) {
 	for _, a := range v.AllocsOf(name) {
 		i.Allocs = append(i.Allocs, api.AllocInfo{Alloc: a.Alloc, Status: a.Status, NodeName: nodeName(v, a), Created: a.Since})
 		i.Index = max(i.Index, a.Made)
+	}
+	if !slices.ContainsFunc(i.Allocs, func(a api.AllocInfo) bool { return !a.Status.State.Ended() }) {
+		i.Summary = j.Final() // it is complete only when every executor has exited
 	}
 	return i, nil
 }
@@ -102,8 +105,13 @@ func live(v *registry.View, name string) (all []*registry.Alloc, err error) {
 	return all, nil
 }
 
-// Graph asks the job's coordinator.
+// Graph asks the job's coordinator, or returns the stored graph of an ended job.
 func (b *backend) Graph(ctx context.Context, name string) (g api.JobGraph, err error) {
+	if _, s, err := b.final(ctx, name); err != nil {
+		return g, err
+	} else if s != nil {
+		return *s.Graph, nil
+	}
 	v := b.view()
 	all, err := live(v, name)
 	if err != nil {
@@ -122,6 +130,11 @@ const asksAtOnce = 16
 
 // Stats asks all of the job's executors, up to one that does not answer.
 func (b *backend) Stats(ctx context.Context, name string) (api.JobStats, error) {
+	if j, s, err := b.final(ctx, name); err != nil {
+		return api.JobStats{}, err
+	} else if s != nil {
+		return finalStats(j, s), nil
+	}
 	v := b.view()
 	all, err := live(v, name)
 	if err != nil {
@@ -269,7 +282,7 @@ func (b *backend) Rescale(ctx context.Context, name string, r api.RescaleRequest
 		return api.Done{Message: "would go " + message, Index: b.Index()}, nil
 	}
 	began := time.Now()
-	set := &registry.SetScale{Job: name, Scale: j.Scale, Reason: "somebody has asked for it"}
+	set := &registry.SetScale{Job: name, Scale: j.Scale, Reason: requestedBy(ctx)}
 	set.Scale.Parallelism = r.Parallelism
 	done, err := b.decide(ctx, set)
 	if err == nil {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,12 +26,14 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	set.Submitted, set.By = time.Now().UnixMicro(), web.Caller(ctx)
 	s = api.Submitted{Job: set.Name, Version: 1, DryRun: dry, Index: v.Index()}
 	old, again := v.Job(set.Name), false
+	var fresh uint64 // of the first try of a repeated request
 	if old != nil {
 		s.Version = old.Spec().Version + 1
 		s.Notes = append(s.Notes, fmt.Sprintf("replaces version %d, which is %s", old.Spec().Version, old.Status))
 		for _, o := range old.Versions {
 			if again = request != "" && o.Request == request; again {
 				s.Version = o.Spec.Version
+				fresh = cmp.Or(o.Spec.FreshSince(), s.Version)
 				break
 			}
 		}
@@ -43,11 +44,7 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	}
 	set.Fresh, set.Unchecked = false, false // they are about the submission
 	if spec.Fresh {
-		set.Env = maps.Clone(set.Env)
-		if set.Env == nil {
-			set.Env = map[string]string{}
-		}
-		set.Env[api.FreshEnv] = strconv.FormatUint(s.Version, 10)
+		set = withEnv(set, api.FreshEnv, strconv.FormatUint(cmp.Or(fresh, s.Version), 10))
 	}
 	here := set.Artifact == "" || v.Artifact(set.Artifact) != nil
 	switch {
@@ -58,10 +55,15 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	case !again && !spec.Unchecked:
 		tried := set
 		tried.Version = s.Version
-		notes, err := b.try(ctx, v, &tried, old)
+		try := b.try
+		if spec.Fresh {
+			try = b.tryFresh
+		}
+		notes, err := try(ctx, v, &tried, old)
 		if err != nil {
 			return s, err
 		}
+		set.Env = tried.Env
 		s.Notes = append(s.Notes, notes...)
 	}
 	if dry {
@@ -85,6 +87,11 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 // found. old is the job as it is, nil if there is none.
 func (b *backend) try(ctx context.Context, v *registry.View, spec *api.JobSpec, old *registry.Job) (notes []string, err error) {
 	t, err := b.tryAnywhere(ctx, v, spec)
+	return judge(ctx, spec, old, t, err)
+}
+
+// judge turns the result of a trial, or the error that prevented it, into notes or a rejection.
+func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Trial, err error) ([]string, error) {
 	if ctx.Err() != nil {
 		return nil, api.Errorf(api.CodeTimeout, "the program of job %q was not tried to its end, and nothing was changed", spec.Name)
 	}

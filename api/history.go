@@ -17,6 +17,8 @@ type JobPoint struct {
 	Time    int64  `json:"time"`
 	Attempt uint64 `json:"attempt"`
 	Epoch   uint64 `json:"epoch"`
+	// Restarts counts the restarts of the job's current version after failures. Upgrades and rescales are not included.
+	Restarts int `json:"restarts,omitempty"`
 	// RateIn is how many records a second its sources gave, RateOut how many went into its sinks.
 	RateIn  float64 `json:"rate_in"`
 	RateOut float64 `json:"rate_out"`

@@ -39,6 +39,11 @@ type JobInfo struct {
 	Newest *JobPoint `json:"newest,omitempty"`
 	// Findings are what is wrong with it though it runs, as the leader sees it.
 	Findings []Finding `json:"findings,omitempty"`
+	// Started is when the first executor of this version was placed, in microseconds since 1970. The duration of an ended
+	// job is Changed minus Started.
+	Started int64 `json:"started,omitempty"`
+	// Summary is the graph and the record counts of an ended job, in the response about one job only.
+	Summary *JobSummary `json:"summary,omitempty"`
 	// Changed is when its status changed, in microseconds since 1970.
 	Changed int64 `json:"changed"`
 	// Index is that of the job's last change: ask with wait=index for a newer one.

@@ -13,6 +13,8 @@ type JobStats struct {
 	Attempt   uint64          `json:"attempt"`
 	Epoch     uint64          `json:"epoch"`
 	Operators []OperatorStats `json:"operators"`
+	// Final is true for an ended job. Only the record counts are set then, and Time is when the job ended.
+	Final bool `json:"final,omitempty"`
 	// Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts
 	// from its start.
 	Counters map[string]uint64 `json:"counters,omitempty"`

@@ -14,6 +14,7 @@ import (
 type Backend interface {
 	Cluster
 	Jobs
+	Schedules
 	Artifacts
 	Nodes
 	Admin
@@ -77,6 +78,8 @@ type Jobs interface {
 	Rollback(ctx context.Context, name string, r api.RollbackRequest) (api.Done, error)
 	// Rescale gives the job another parallelism.
 	Rescale(ctx context.Context, name string, r api.RescaleRequest) (api.Done, error)
+	// DeleteJob removes an ended job.
+	DeleteJob(ctx context.Context, name string) (api.Done, error)
 }
 
 // Artifacts are programs, by the hash of their content.

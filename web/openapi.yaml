@@ -148,6 +148,20 @@ paths:
           description: The leader is at the Location
         default:
           $ref: "#/components/responses/Error"
+    delete:
+      operationId: deleteJob
+      summary: "Delete an ended job; its checkpoints and savepoints remain"
+      description: "Takes a token with the role submit."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
   /v1/jobs/{job}/graph:
     get:
       operationId: getGraph
@@ -519,6 +533,120 @@ paths:
           description: The leader is at the Location
         default:
           $ref: "#/components/responses/Error"
+  /v1/schedules:
+    get:
+      operationId: listSchedules
+      summary: "List the cron schedules, each with its latest run"
+      description: "Takes a token with the role read."
+      parameters:
+        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
+        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleList"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+    post:
+      operationId: setSchedule
+      summary: "Create or replace the cron schedule of a job"
+      description: "Takes a token with the role submit."
+      parameters:
+        - {name: dry_run, in: query, description: "validate the request without changing anything", schema: {type: boolean}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleSpec"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Scheduled"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/schedules/{job}:
+    get:
+      operationId: getSchedule
+      summary: "Get a schedule and its run history"
+      description: "Takes a token with the role read."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+        - {name: wait, in: query, description: "answer when the index is above this one, or after the time of wait_for", schema: {type: integer}}
+        - {name: wait_for, in: query, description: "how long to wait, such as 10s; 30s if it is not given, at most 60s", schema: {type: string}}
+        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleInfo"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: deleteSchedule
+      summary: "Delete a schedule and its run history"
+      description: "Takes a token with the role submit."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/schedules/{job}/pause:
+    post:
+      operationId: pauseSchedule
+      summary: "Pause a schedule"
+      description: "Takes a token with the role submit."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/schedules/{job}/resume:
+    post:
+      operationId: resumeSchedule
+      summary: "Resume a paused schedule"
+      description: "Takes a token with the role submit."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/schedules/{job}/run:
+    post:
+      operationId: runSchedule
+      summary: "Start a run of a schedule now"
+      description: "Takes a token with the role submit."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/RunRequest"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
   /v1/sql:
     post:
       operationId: runSQL
@@ -835,6 +963,9 @@ components:
         job_report:
           description: "Job is what a coordinator tells of its job, nil where nothing has changed."
           $ref: "#/components/schemas/JobReport"
+        summary:
+          description: "Summary is the ended executor's part of the job's JobSummary, as JSON. Only agents send it; responses never contain it."
+          type: string
       required: [alloc, state]
     ArtifactInfo:
       description: "ArtifactInfo is a program that the cluster has."
@@ -1358,6 +1489,12 @@ components:
           description: "Findings are what is wrong with it though it runs, as the leader sees it."
           type: array
           items: {$ref: "#/components/schemas/Finding"}
+        started:
+          description: "Started is when the first executor of this version was placed, in microseconds since 1970. The duration of an ended job is Changed minus Started."
+          type: integer
+        summary:
+          description: "Summary is the graph and the record counts of an ended job, in the response about one job only."
+          $ref: "#/components/schemas/JobSummary"
         changed:
           description: "Changed is when its status changed, in microseconds since 1970."
           type: integer
@@ -1389,6 +1526,9 @@ components:
         attempt:
           type: integer
         epoch:
+          type: integer
+        restarts:
+          description: "Restarts counts the restarts of the job's current version after failures. Upgrades and rescales are not included."
           type: integer
         rate_in:
           description: "RateIn is how many records a second its sources gave, RateOut how many went into its sinks."
@@ -1524,11 +1664,30 @@ components:
         operators:
           type: array
           items: {$ref: "#/components/schemas/OperatorStats"}
+        final:
+          description: "Final is true for an ended job. Only the record counts are set then, and Time is when the job ended."
+          type: boolean
         counters:
           description: "Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts from its start."
           type: object
           additionalProperties: {type: integer}
       required: [job, time, attempt, epoch, operators]
+    JobSummary:
+      description: "JobSummary is the graph and the record counts of a job's last attempt. Each executor reports its part when it exits, and the servers store the sum."
+      type: object
+      properties:
+        attempt:
+          type: integer
+        graph:
+          description: "Graph is reported by the coordinator. It is absent if the coordinator was killed."
+          $ref: "#/components/schemas/JobGraph"
+        operators:
+          type: array
+          items: {$ref: "#/components/schemas/OperatorCounts"}
+        partial:
+          description: "Partial is true if the counts are too low because an executor was lost before it reported its part."
+          type: boolean
+      required: [attempt, operators]
     JobVersion:
       description: "JobVersion is a job as it was handed in at some time."
       type: object
@@ -1672,6 +1831,22 @@ components:
         index:
           type: integer
       required: [items, index]
+    OperatorCounts:
+      description: "OperatorCounts is the number of records that the subtasks of an operator processed."
+      type: object
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        subtasks:
+          description: "Subtasks is the number of subtasks that are included in the counts."
+          type: integer
+        records_in:
+          type: integer
+        records_out:
+          type: integer
+      required: [id, name, subtasks, records_in, records_out]
     OperatorStats:
       description: "OperatorStats is what one operator does, over all its subtasks."
       type: object
@@ -1752,6 +1927,13 @@ components:
         dry_run:
           description: "DryRun only says what would happen."
           type: boolean
+    RunRequest:
+      description: "RunRequest starts a run of a schedule immediately."
+      type: object
+      properties:
+        time:
+          description: "Time is the scheduled time that the job is given, in microseconds since 1970. Set it to backfill a past run. The default is the current time."
+          type: integer
     SQLColumn:
       description: "SQLColumn is one of a table or of a result."
       type: object
@@ -1890,6 +2072,111 @@ components:
         stop:
           description: "Stop ends the job with it."
           type: boolean
+    ScheduleInfo:
+      description: "ScheduleInfo is a schedule and its run history."
+      type: object
+      properties:
+        spec:
+          $ref: "#/components/schemas/ScheduleSpec"
+        paused:
+          type: boolean
+        next:
+          description: "Next is the next scheduled time, in microseconds since 1970. It is absent while the schedule is paused."
+          type: integer
+        runs:
+          description: "Runs is the run history, oldest first. A list of schedules contains only the latest run that was started."
+          type: array
+          items: {$ref: "#/components/schemas/ScheduledRun"}
+        index:
+          description: "Index is the index of the schedule's last change."
+          type: integer
+      required: [spec, paused, runs, index]
+    ScheduleList:
+      description: "ScheduleList is a page of schedules, ordered by name."
+      type: object
+      properties:
+        items:
+          type: array
+          items: {$ref: "#/components/schemas/ScheduleInfo"}
+        next:
+          description: "Next is the cursor of the next page. It is absent on the last page."
+          type: string
+      required: [items]
+    ScheduleSpec:
+      description: "ScheduleSpec is a job that the cluster runs on a cron schedule. The schedule has the name of the job, and each run is a new version of that job."
+      type: object
+      properties:
+        cron:
+          description: "Cron is a cron expression with five fields, such as \"30 2 * * *\", or a descriptor such as \"@daily\" or \"@every 10m\"."
+          type: string
+        time_zone:
+          description: "TimeZone is the IANA name of the time zone in which Cron is evaluated. The default is UTC."
+          type: string
+        job:
+          description: "Job is submitted for each run. A run never resumes from the checkpoints of an earlier run."
+          $ref: "#/components/schemas/JobSpec"
+      required: [cron, job]
+    Scheduled:
+      description: "Scheduled is the response to creating or replacing a schedule."
+      type: object
+      properties:
+        schedule:
+          type: string
+        dry_run:
+          description: "DryRun is true if nothing was changed."
+          type: boolean
+        next:
+          description: "Next holds the next scheduled times, in microseconds since 1970."
+          type: array
+          items: {type: integer}
+        notes:
+          description: "Notes are messages for the user."
+          type: array
+          items: {type: string}
+        index:
+          type: integer
+      required: [schedule, dry_run, next, index]
+    ScheduledRun:
+      description: "ScheduledRun is an entry in the run history of a schedule. Times are in microseconds since 1970."
+      type: object
+      properties:
+        time:
+          description: "Time is the scheduled time."
+          type: integer
+        status:
+          description: "Status is the status of the job, or \"skipped\" or \"missed\" if no run was started."
+          type: string
+        reason:
+          description: "Reason explains the status, for example with the cause of a failure."
+          type: string
+        count:
+          description: "Count is the number of consecutive scheduled times that a skipped or missed entry stands for."
+          type: integer
+        until:
+          description: "Until is the last of these scheduled times."
+          type: integer
+        version:
+          description: "Version is the version of the job that executes the run."
+          type: integer
+        manual:
+          description: "Manual is true if a user started the run."
+          type: boolean
+        by:
+          description: "By is the name of the token that started a manual run."
+          type: string
+        started:
+          description: "Started is when the run was submitted."
+          type: integer
+        ended:
+          description: "Ended is when the run ended."
+          type: integer
+        records_in:
+          description: "RecordsIn is the number of records that the sources of an ended run read."
+          type: integer
+        records_out:
+          description: "RecordsOut is the number of records that the sinks of an ended run received."
+          type: integer
+      required: [time, status]
     StateAnswer:
       description: "StateAnswer is entries of states, and what they are of."
       type: object

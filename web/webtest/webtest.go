@@ -30,6 +30,8 @@ type State struct {
 	Jobs    map[string]*Job
 	Nodes   map[api.NodeID]*api.NodeInfo
 	Members []api.Member
+	// Schedules are by the names of their jobs.
+	Schedules map[string]api.ScheduleInfo
 	// Artifacts are programs by hash.
 	Artifacts map[string][]byte
 	// Audit is the audit log.

@@ -114,6 +114,7 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 	n.Traces = t.Job(traces.Version{Job: spec.Name, Number: spec.Version, Submitted: spec.Submitted})
 	x.asked = newAskable(spec.Name, plan, n.Registry, alloc.Coordinator)
 	x.asked.metrics = metrics.Of(n.Metrics)
+	defer func() { x.events.tell(api.ExecutorEvent{Summary: x.asked.summary()}) }()
 	defer x.side.Wait()
 	member, err := x.member()
 	if err != nil {

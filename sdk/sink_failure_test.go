@@ -17,7 +17,7 @@ func TestSinkNamesRecord(t *testing.T) {
 	p := sdk.New("places")
 	sdk.Write(sdk.Read(p, slice.Of(place{"Bern"}, place{"Basel"}, place{"Z\xfcrich"}, place{"Chur"})), file.CSVSink[place](t.TempDir()))
 	err := run.Run(t.Context(), p, run.Options{Parallelism: 1})
-	for _, want := range []string{"record 3 of this subtask's input: {City:Z\uFFFDrich}", "cannot be written as csv", "is not in UTF-8"} {
+	for _, want := range []string{"record 3 of this subtask's input: {City:Z\uFFFDrich}", "cannot be written as csv", "is not valid UTF-8"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is missing: %v", want, err)
 		}

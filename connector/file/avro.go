@@ -11,16 +11,14 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Avro reads Avro object container files into T, which is usually a struct: fields
-// are matched by name or by the tag `avro:"name"`. The schema is the file's; fields
-// of it that T lacks are passed over, and fields of T that it lacks stay zero: of those that are no pointers the
-// log and the summary tell. A field of type any takes a union of several types.
-// Codecs: null, deflate, snappy, bzip2, zstandard.
+// Avro reads Avro object container files into T, which is usually a struct. Fields are matched by name or by the tag
+// `avro:"name"`. The file's own schema is used. Fields of the schema that T lacks are skipped. Fields of T that the
+// schema lacks keep their zero value; unless they are pointers, the log and the run summary report them. A field of
+// type any accepts a union of several types. The supported codecs are null, deflate, snappy, bzip2 and zstandard.
 //
-// Large files are cut at any byte: a part begins with the first block whose sync
-// marker lies in it. A record that cannot be decoded is bad, and takes the rest of
-// its block with it, since nobody knows where the next one begins. If no record of a part
-// can be decoded, the source fails.
+// Large files are split at arbitrary byte offsets: a split begins with the first block whose sync marker lies within
+// it. A record that cannot be decoded is a bad record, and the rest of its block is lost with it, because the start of
+// the next record is unknown. If no record of a split can be decoded, the source fails.
 func Avro[T any](path string, opts ...AvroOption) operator.Source[T] {
 	var set settings
 	for _, o := range opts {
@@ -143,7 +141,7 @@ func (c *avroCursor[T]) readOn(into *operator.Records[T], max int) (bool, error)
 			into.Values[n] = zero
 			into.Values = into.Values[:n]
 			c.damage(err)
-			err = c.env.bad(c.where(), c.block, fmt.Sprintf("%v; the %d records of the block from this one on are not read", err, c.count-c.row))
+			err = c.env.bad(c.where(), c.block, fmt.Sprintf("%v; the remaining %d records of the block, including this one, are skipped", err, c.count-c.row))
 			c.row, c.block = c.count, nil
 			if err != nil {
 				return false, err
@@ -159,7 +157,7 @@ func (c *avroCursor[T]) readOn(into *operator.Records[T], max int) (bool, error)
 	}
 	if rest := c.block; len(rest) > 0 {
 		c.block = nil
-		if err := c.env.bad(c.where(), rest, fmt.Sprintf("the block goes on for %d bytes after its last record", len(rest))); err != nil {
+		if err := c.env.bad(c.where(), rest, fmt.Sprintf("the block has %d extra bytes after its last record", len(rest))); err != nil {
 			return false, err
 		}
 	}
@@ -196,12 +194,12 @@ func (c *avroCursor[T]) load() (done bool, err error) {
 	case size > maxAvroBlock:
 		return false, fmt.Errorf("%w: the Avro block at byte %d has %d bytes, more than %d", errCorrupt, at, size, maxAvroBlock)
 	case size == 0 && count > 1<<20:
-		return false, fmt.Errorf("%w: the Avro block at byte %d has %d records in no bytes", errCorrupt, at, count)
+		return false, fmt.Errorf("%w: the Avro block at byte %d has %d records but no data", errCorrupt, at, count)
 	}
 	body := at + int64(n+m)
 	c.next = body + size
 	if c.next+int64(len(c.sync)) > c.d.Size {
-		return false, fmt.Errorf("%w: the Avro block at byte %d is cut off: it should end at byte %d, and the file has %d; was the file copied completely?",
+		return false, fmt.Errorf("%w: the Avro block at byte %d is truncated: it should end at byte %d, but the file size is %d; was the file copied completely?",
 			errCorrupt, at, c.next+int64(len(c.sync)), c.d.Size)
 	}
 	block := make([]byte, size+int64(len(c.sync)))
@@ -214,7 +212,7 @@ func (c *avroCursor[T]) load() (done bool, err error) {
 	c.block = block[:size:size]
 	if c.codec != nil {
 		if c.block, err = c.codec.DecompressBounded(c.block, maxAvroBlock); err != nil {
-			return false, fmt.Errorf("%w: the Avro block at byte %d cannot be unpacked (%s): %w", errCorrupt, at, c.codec.Name(), err)
+			return false, fmt.Errorf("%w: the Avro block at byte %d cannot be decompressed (%s): %w", errCorrupt, at, c.codec.Name(), err)
 		}
 	}
 	c.count, c.loaded = count, true
@@ -241,7 +239,7 @@ func (c *avroCursor[T]) tolerate(err error) error {
 	}
 	c.damage(err)
 	raw, _ := c.in.peek(c.mark+int64(len(c.sync)), operator.MaxBadRaw)
-	if err := c.env.bad(c.where(), raw, err.Error()+"; reading goes on at the next block that can be found"); err != nil {
+	if err := c.env.bad(c.where(), raw, err.Error()+"; reading continues at the next block that can be found"); err != nil {
 		return err
 	}
 	c.mark, c.row, c.loaded, c.lost = c.mark+1, 0, false, true
@@ -280,7 +278,7 @@ func (c *avroCursor[T]) where() string {
 	if c.d.Start == 0 {
 		return fmt.Sprintf("%s: record %d (block at byte %d)", c.d.Path, c.record, c.mark+int64(len(c.sync)))
 	}
-	return fmt.Sprintf("%s: block at byte %d, record %d of the part that begins at byte %d", c.d.Path, c.mark+int64(len(c.sync)), c.record, c.d.Start)
+	return fmt.Sprintf("%s: block at byte %d, record %d of the split that begins at byte %d", c.d.Path, c.mark+int64(len(c.sync)), c.record, c.d.Start)
 }
 
 func (c *avroCursor[T]) position() position {

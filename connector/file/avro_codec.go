@@ -34,7 +34,7 @@ func unpackingOf(name, path string) (unpacking, error) {
 	case "zstandard":
 		z, err := ocf.ZstdCodec(nil, nil)
 		if err != nil {
-			return nil, fmt.Errorf("file: making a zstd decoder: %w", err)
+			return nil, fmt.Errorf("file: creating a zstd decoder: %w", err)
 		}
 		return z.(unpacking), nil
 	}

@@ -42,7 +42,7 @@ func addAvroFields(fields []wanted, t reflect.Type, around []reflect.Type) ([]wa
 			fields, err = addAvroFields(fields, typ, around)
 		case !f.IsExported():
 		case !decodable(typ):
-			err = fmt.Errorf("file: field %s of %s is a %s, which Avro cannot hold; leave it out with the tag `avro:\"-\"`", f.Name, t, f.Type)
+			err = fmt.Errorf("file: field %s of %s has type %s, which Avro does not support; exclude it with the tag `avro:\"-\"`", f.Name, t, f.Type)
 		default:
 			fields = append(fields, wanted{Name: cmp.Or(name, f.Name), Optional: pointer || typ.Kind() == reflect.Interface})
 		}
@@ -80,7 +80,7 @@ func matchFields(w *avro.Schema, fields []wanted, path string) ([]wanted, error)
 		any = any || found[i].Had
 	}
 	if !any {
-		return nil, refused(path, "has the fields %q, and the record type has none of them; name them in tags `avro:\"...\"`", all)
+		return nil, refused(path, "has the fields %q, but the record type has none of them; map them with `avro:\"...\"` tags", all)
 	}
 	return found, nil
 }

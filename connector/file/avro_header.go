@@ -33,7 +33,7 @@ func (c *avroCursor[T]) header() (schema []byte, codec string, after int64, err 
 			return append([]byte(nil), h.schema...), string(h.codec), int64(h.at), nil
 		}
 		if size >= c.d.Size || size >= maxAvroHeader {
-			return nil, "", 0, fmt.Errorf("%w: the Avro header is not complete in %d bytes", errCorrupt, len(buf))
+			return nil, "", 0, fmt.Errorf("%w: the Avro header is incomplete after %d bytes", errCorrupt, len(buf))
 		}
 		size *= 8
 	}
@@ -51,7 +51,7 @@ type avroHeader struct {
 
 var (
 	errNoAvro   = errors.New(`it does not begin with "Obj" and a 1`)
-	errNoSchema = errors.New("it holds no avro.schema")
+	errNoSchema = errors.New("it contains no avro.schema")
 	errBadMap   = errors.New("its metadata cannot be read")
 )
 

@@ -97,9 +97,9 @@ func TestAvroBad(t *testing.T) {
 		want []click
 		bad  string
 	}{
-		{"cut off", good[:len(good)-20], want[:6], "is cut off"},
+		{"cut off", good[:len(good)-20], want[:6], "is truncated"},
 		{"bad size", func() []byte { b := bytes.Clone(good); b[second-2] = 0x7f; return b }(), append(clicks(3), want[6:]...), "no Avro block begins at byte"},
-		{"bad record", func() []byte { b := bytes.Clone(good); b[second-1] = 0x7f; return b }(), append(clicks(3), want[6:]...), "records of the block from this one on are not read"},
+		{"bad record", func() []byte { b := bytes.Clone(good); b[second-1] = 0x7f; return b }(), append(clicks(3), want[6:]...), "records of the block, including this one, are skipped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := write(t, "in.avro", c.data)
@@ -127,7 +127,7 @@ func TestAvroUnreadable(t *testing.T) {
 		why  string
 	}{
 		{"not avro", []byte("hello"), "not an Avro container file"},
-		{"short header", block[:30], "header is not complete"},
+		{"short header", block[:30], "header is incomplete"},
 		{"unknown codec", bytes.Replace(avroFile(t, clicks(9), 3, ocf.SnappyCodec()), []byte("snappy"), []byte("snoopy"), 1), `codec "snoopy", which is not supported`},
 		{"its only block", func() []byte { b := bytes.Clone(block); b[user-1] = 0x7f; return b }(), "no record can be read"},
 	} {
@@ -176,7 +176,7 @@ func TestAvroTypes(t *testing.T) {
 	got := readAll(t, Avro[taken](write(t, "in.avro", avroFile(t, clicks(1), 1, nil))))
 	want(t, []any{got[0].N, got[0].User}, any(int64(0)), "user 0")
 	type refused struct{ Done chan int }
-	if _, err := avroFields[refused](); err == nil || !strings.Contains(err.Error(), "leave it out with the tag `avro:\"-\"`") {
+	if _, err := avroFields[refused](); err == nil || !strings.Contains(err.Error(), "exclude it with the tag `avro:\"-\"`") {
 		t.Errorf("got %v", err)
 	}
 }

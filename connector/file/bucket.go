@@ -40,7 +40,7 @@ func (b *bucket) told(path string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, object.ErrChanged):
-		err = fmt.Errorf("%w: %s was written again after it was found; write what is new under new names, or set file.IgnoreChanged() to read on where the size is the same", ErrChanged, path)
+		err = fmt.Errorf("%w: %s was overwritten after it was discovered; write new data under new names, or set file.IgnoreChanged() to continue reading if the size is unchanged", ErrChanged, path)
 	case errors.Is(err, store.ErrNotFound):
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
 	case errors.Is(err, store.ErrExists):
@@ -110,7 +110,7 @@ func (f *bucketFile) told(err error) error {
 		return err
 	}
 	if errors.Is(err, store.ErrNotFound) {
-		return external(false, fmt.Errorf("%w: %s was there when it was listed, and is gone now: %w; keep objects in place until the job has read them", ErrVanished, f.path, err))
+		return external(false, fmt.Errorf("%w: %s was listed but no longer exists: %w; keep objects in place until the job has read them", ErrVanished, f.path, err))
 	}
 	return f.b.told(f.path, err)
 }

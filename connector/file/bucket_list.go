@@ -72,7 +72,7 @@ func (l *bucketLister) match(dir string, elems []string) error {
 		return l.match(dir, rest)
 	}
 	if _, err := path.Match(elem, ""); err != nil {
-		return fmt.Errorf("the pattern %q cannot be read at %q: %w", l.path, elem, err)
+		return fmt.Errorf("the pattern %q is invalid at %q: %w", l.path, elem, err)
 	}
 	if !hasGlob(elem) && len(rest) > 0 {
 		return l.match(dir+elem+"/", rest)

@@ -15,8 +15,8 @@ type signature struct {
 }
 
 const (
-	unpack     = "unpack it, or pack it with gzip, zstd or bzip2"
-	unpackTar  = "unpack it"
+	unpack     = "decompress it, or compress it with gzip, zstd or bzip2"
+	unpackTar  = "extract it"
 	saveAsCSV  = "save the sheet as CSV, in UTF-8"
 	exportRows = "export its rows as CSV, JSON Lines or Parquet"
 )
@@ -28,14 +28,14 @@ var signatures = []signature{
 	{begins: "Obj\x01", what: "an Avro file", advice: "read it with file.Avro"},
 	{begins: "ORC", binary: true, what: "an ORC file", advice: "write it as Parquet"},
 	{begins: "ARROW1\x00\x00", what: "an Arrow (Feather) file", advice: "write it as Parquet"},
-	{begins: "\xfd7zXZ\x00", what: "packed with xz", advice: unpack},
-	{begins: "\x04\x22\x4d\x18", what: "packed with lz4", advice: unpack},
-	{begins: "\xff\x06\x00\x00sNaPpY", what: "packed with snappy", advice: unpack},
-	{begins: "\x1f\x9d", what: "packed with compress (.Z)", advice: unpack},
+	{begins: "\xfd7zXZ\x00", what: "compressed with xz", advice: unpack},
+	{begins: "\x04\x22\x4d\x18", what: "compressed with lz4", advice: unpack},
+	{begins: "\xff\x06\x00\x00sNaPpY", what: "compressed with snappy", advice: unpack},
+	{begins: "\x1f\x9d", what: "compressed with compress (.Z)", advice: unpack},
 	{begins: "7z\xbc\xaf\x27\x1c", what: "a 7z archive", advice: unpack},
 	{begins: "Rar!\x1a\x07", what: "a RAR archive", advice: unpack},
 	{begins: "PK\x03\x04", what: "a zip archive", advice: unpack},
-	{begins: "PK\x05\x06", what: "an empty zip archive", advice: "look at how it was made"},
+	{begins: "PK\x05\x06", what: "an empty zip archive", advice: "check how it was created"},
 	{begins: "ustar", at: 257, what: "a tar archive", advice: unpackTar},
 	{begins: "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", what: "an old Excel or Office file", advice: saveAsCSV},
 	{begins: "SQLite format 3\x00", what: "an SQLite database", advice: exportRows},

@@ -14,25 +14,23 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// CSV reads comma-separated values into structs. The first line of each file names
-// the columns, or [Columns] does. A column goes to the field with the tag
-// `csv:"name"` or of that name, in any case of letters; other columns are passed
-// over, and a field without a column is an error unless it is a pointer. If no
-// column has a field, that is an error too.
+// CSV reads comma-separated values into structs. The header row of each file names the columns, unless [Columns] is
+// set. A column is mapped to the field with the tag `csv:"name"` or with the same name, compared case-insensitively.
+// Other columns are ignored. A field without a column is an error unless it is a pointer. It is also an error if no
+// column matches a field.
 //
-// Fields may be integers, floats, bool, string, []byte and time.Time, and pointers to
-// them, which are nil where the column is empty. Empty quotes are an empty text, unless the
-// first row shows that the writer quotes everything. A time is spelled as in RFC 3339 or as programs, databases and spreadsheets do:
-// "2006-01-02", "2006-01-02 15:04", "2006-01-02T15:04:05.123", "2006-01-02 15:04:05+02". Without
-// a zone it is in UTC. Others need a tag: `csv:"when,layout=02.01.2006"`.
+// Fields may be integers, floats, bool, string, []byte and time.Time, or pointers to these, which are nil if the value
+// is empty. An empty quoted value is an empty string, unless the first row shows that the writer quotes every value.
+// Times may be in RFC 3339 or in the formats that programs, databases and spreadsheets commonly write: "2006-01-02",
+// "2006-01-02 15:04", "2006-01-02T15:04:05.123", "2006-01-02 15:04:05+02". A time without a zone is in UTC. Other
+// formats need a tag: `csv:"when,layout=02.01.2006"`.
 //
-// Quoting is that of RFC 4180, unless [NoQuotes] or [Escape] say otherwise. Where [Comma] is not
-// given and no column between commas has a field, semicolons, tabs and '|' are tried; a first line
-// such as "sep=;" is followed. Titles above the header are passed over, and so are rows that
-// hold nothing but separators. Those may also be left at the end of rows.
+// Quoting follows RFC 4180, unless [NoQuotes] or [Escape] is set. If [Comma] is not set and no comma-delimited column
+// matches a field, the semicolon, the tab and '|' are tried as delimiters; a first line such as "sep=;" is honoured.
+// Title lines above the header row are skipped, and so are rows that contain only delimiters. Trailing delimiters at
+// the end of a row are allowed.
 //
-// A record that cannot be read is bad, and reading goes on with the line that follows
-// the first line of it.
+// A record that cannot be parsed is a bad record, and reading continues at the line after the record's first line.
 func CSV[T any](path string, opts ...CSVOption) operator.Source[T] {
 	var set settings
 	for _, o := range opts {
@@ -127,7 +125,7 @@ func (c *csvCursor[T]) begin(d splitData) error {
 	}
 	c.table.values.doubt = h.comma == ';' && f.decimal == 0
 	if h.titles > 0 && d.Start == 0 && !d.At.Started {
-		c.env.ctx.Log.Info("lines above the header are passed over", "file", d.Path, "lines", h.titles)
+		c.env.ctx.Log.Info("skipping lines above the header row", "file", d.Path, "lines", h.titles)
 	}
 	if fresh && !f.long {
 		if len(f.text) == 1 && h.rows.Offset == f.at[0].Offset {
@@ -169,7 +167,7 @@ func unfit(err error) error { return &flow.Failure{Domain: flow.DomainUser, Caus
 
 func (c *csvCursor[T]) rewind() error {
 	if _, err := c.in.Seek(0, io.SeekStart); err != nil {
-		return external(true, fmt.Errorf("going to the beginning of %s: %w", c.in.path, err))
+		return external(true, fmt.Errorf("seeking to the beginning of %s: %w", c.in.path, err))
 	}
 	return nil
 }
@@ -283,7 +281,7 @@ func (c *csvCursor[T]) doubts() {
 	if n.either == "" || n.certain {
 		return
 	}
-	text := fmt.Sprintf("%s has numbers such as %s between semicolons, and is read as if the point were a decimal one: set Decimal(',') if it is between thousands, or Decimal('.')", c.lines.d.Path, n.either)
+	text := fmt.Sprintf("%s is semicolon-delimited and has numbers such as %s, whose point is read as a decimal point: set Decimal(',') if it is a thousands separator, or Decimal('.') otherwise", c.lines.d.Path, n.either)
 	if c.env.ctx.Metrics.Remark("decimal", text) {
 		c.env.ctx.Log.Warn(text)
 	}
@@ -337,7 +335,7 @@ func (c *csvCursor[T]) record() (rec []byte, more, done bool, err error) {
 // endMark is Ctrl-Z, by which old programs end a file.
 const endMark = 0x1a
 
-const quotesAdvice = "set NoQuotes if the quotes of the file are text"
+const quotesAdvice = "set NoQuotes if quotes in this file are literal characters"
 
 // check tells what is wrong with a record of several lines, so that only its first
 // line is given up. What is wrong with its values is not looked at.
@@ -357,7 +355,7 @@ func (c *csvCursor[T]) check(rec []byte) string {
 		}
 		lines++
 	}
-	return fmt.Sprintf("a quote is closed only %d lines below, and each of them is a row of its own; %s", lines-1, quotesAdvice)
+	return fmt.Sprintf("a quote is closed only %d lines later, and each of those lines is a complete row; %s", lines-1, quotesAdvice)
 }
 
 // unclosed gives up the first line of a record that begins at block[from].
@@ -383,7 +381,7 @@ func (c *csvCursor[T]) parse(rec []byte, p unsafe.Pointer) string {
 	if c.quotes {
 		if reason := c.cut(rec, &c.cells); reason != "" {
 			if c.single && strings.HasSuffix(reason, notClosed) {
-				reason += " in its line, which SingleLine and Follow want; " + quotesAdvice
+				reason += " on the same line, as SingleLine and Follow require; " + quotesAdvice
 			}
 			return reason
 		}

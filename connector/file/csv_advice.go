@@ -17,11 +17,11 @@ func (c *values) advice(f *field, v string) string {
 	null := slices.Contains(nullSpellings, strings.ToLower(v))
 	switch {
 	case (v == "" || c.null(v)) && !f.pointer:
-		return "make the field a pointer if there may be no value"
+		return "make the field a pointer if the value may be missing"
 	case null && f.pointer:
-		return fmt.Sprintf("set NullValues(%q) if that is no value", v)
+		return fmt.Sprintf("set NullValues(%q) if it means null", v)
 	case null:
-		return fmt.Sprintf("set NullValues(%q) and make the field a pointer if that is no value", v)
+		return fmt.Sprintf("set NullValues(%q) and make the field a pointer if it means null", v)
 	case f.typ == timeType && f.layout() == "":
 		return layoutAdvice(f.name, v)
 	case f.typ == timeType || f.typ.Kind() == reflect.Bool || c.decimal != 0:
@@ -43,7 +43,7 @@ var timeLayouts = []string{
 // layoutAdvice names the layouts by which v is a time.
 func layoutAdvice(column, v string) string {
 	if _, err := strconv.ParseFloat(v, 64); err == nil && len(v) != len("20060102") {
-		return "it is a number, perhaps the days since 1899-12-30 of a spreadsheet, whose cells want the format of a date, or seconds since 1970: read it into a number, and make a time of that"
+		return "it is a number, perhaps a spreadsheet's days since 1899-12-30 (format the cells as dates) or seconds since 1970: read it into a numeric field and convert that to a time"
 	}
 	var fit []string
 	for _, l := range timeLayouts {
@@ -59,12 +59,12 @@ func layoutAdvice(column, v string) string {
 		return long != l && slices.Contains(fit, long)
 	})
 	if len(fit) == 0 {
-		return fmt.Sprintf("say how it is spelled by the field's tag, in the words of Go's package time, such as `csv:\"%s,layout=02.01.2006 15:04\"`", column)
+		return fmt.Sprintf("specify the format in the field's tag as a layout of Go's time package, such as `csv:\"%s,layout=02.01.2006 15:04\"`", column)
 	}
 	for i, l := range fit {
 		fit[i] = fmt.Sprintf("`csv:\"%s,layout=%s\"`", column, l)
 	}
-	return "say so by the field's tag: " + strings.Join(fit[:min(len(fit), 2)], " or ")
+	return "specify the format in the field's tag: " + strings.Join(fit[:min(len(fit), 2)], " or ")
 }
 
 // parseTime reads a time of the layout in a tag, or without one.

@@ -41,7 +41,7 @@ type finder struct {
 }
 
 // errLong ends the search for a header at a line that is too long to hold, and may have no end.
-var errLong = errors.New("line above MaxRecord")
+var errLong = errors.New("line exceeds MaxRecord")
 
 // A header is looked for among so many rows. headBytes bounds what is held of them.
 const (
@@ -77,11 +77,11 @@ func (f *finder) look(l *lines) (*head, error) {
 	case f.long && f.columns != nil:
 		return &head{comma: f.commas[0], names: f.columns, rows: f.at[0]}, nil
 	case f.long:
-		return nil, refused(f.path, "has a line of more than %d bytes, the limit of MaxRecord, before a header: is it CSV?", l.env.set.maxRecord)
+		return nil, refused(f.path, "has a line of more than %d bytes, the limit of MaxRecord, before any header row: is it a CSV file?", l.env.set.maxRecord)
 	case !f.ended:
 		return nil, unfit(fmt.Errorf("file: %s has no row in its first %d lines", f.path, l.line))
 	case !l.in.follows && l.line > 0 && l.line <= int64(f.skipRows) && f.rows == 0:
-		return nil, unfit(fmt.Errorf("file: %s ends with line %d, and SkipRows passes over %d lines", f.path, l.line, f.skipRows))
+		return nil, unfit(fmt.Errorf("file: %s ends at line %d, but SkipRows skips %d lines", f.path, l.line, f.skipRows))
 	}
 	return nil, nil
 }
@@ -197,7 +197,7 @@ func (f *finder) find(all bool) (*head, error) {
 // misread is the error of a header in another encoding.
 func (f *finder) misread(i int) error {
 	if f.wrong[i] != "" {
-		return refused(f.path, "has a header that cannot be read: %s", f.wrong[i])
+		return refused(f.path, "has a header row that cannot be parsed: %s", f.wrong[i])
 	}
 	return nil
 }
@@ -286,12 +286,12 @@ func (f *finder) none(i int, names []string) error {
 	}
 	if names == nil {
 		d, c := f.dialect(f.commas[0]), cells{}
-		return fmt.Errorf("file: the header at %s cannot be read: %s; it begins %q", place, d.cut([]byte(f.text[i]), &c), operator.Excerpt(f.text[i], 120))
+		return fmt.Errorf("file: the header row at %s cannot be parsed: %s; it begins with %q", place, d.cut([]byte(f.text[i]), &c), operator.Excerpt(f.text[i], 120))
 	}
 	if len(f.commas) == 1 {
 		for _, comma := range []byte(separators) {
 			if other, _ := f.row(i, comma); f.fit(other) > 0 {
-				return fmt.Errorf("file: the columns in %s are separated by %q, and not by %q: set Comma(%q), or leave it out", place, comma, f.commas[0], comma)
+				return fmt.Errorf("file: the columns in %s are delimited by %q, not by %q: set Comma(%q), or omit the option", place, comma, f.commas[0], comma)
 			}
 		}
 	}

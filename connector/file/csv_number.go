@@ -126,13 +126,13 @@ func marksAdvice(v string, whole bool) string {
 	}
 	switch comma, point := reads(','), reads('.'); {
 	case comma && point && strings.IndexByte(v, ',') < 0:
-		return "set Decimal('.'), or Decimal(',') if decimals follow a comma, for numbers with marks between thousands"
+		return "for numbers with thousands separators set Decimal('.'), or Decimal(',') if they have a decimal comma"
 	case comma && point:
-		return "set Decimal(',') if it has a decimal comma, or Decimal('.') if the comma is between thousands"
+		return "set Decimal(',') if the comma is a decimal comma, or Decimal('.') if it is a thousands separator"
 	case comma:
 		return "set Decimal(',') for numbers with a decimal comma"
 	case point:
-		return "set Decimal('.') for numbers with marks between thousands"
+		return "set Decimal('.') for numbers with thousands separators"
 	}
 	return ""
 }

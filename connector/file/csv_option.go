@@ -23,77 +23,80 @@ type csvSettings struct {
 func (s *csvSettings) validate() error {
 	switch {
 	case s.comma == '"' || s.comma == '\n' || s.comma == '\r':
-		return fmt.Errorf("file: Comma is %q, which ends or quotes fields itself", s.comma)
+		return fmt.Errorf("file: Comma is %q, which is a line ending or the quote character and cannot be the delimiter", s.comma)
 	case s.skipRows < 0:
-		return fmt.Errorf("file: SkipRows is %d; it cannot be less than 0", s.skipRows)
+		return fmt.Errorf("file: SkipRows is %d; it must not be negative", s.skipRows)
 	case s.escape != 0 && (s.escape == '"' || s.escape == s.comma || s.escape <= ' '):
-		return fmt.Errorf("file: Escape is %q, which has a meaning of its own; a quote in quotes is doubled without this option", s.escape)
+		return fmt.Errorf("file: Escape is %q, which already has a special meaning; doubled quotes inside quoted fields are supported without this option", s.escape)
 	case s.comment != 0 && (s.comment == '"' || s.comment == s.comma || s.comment <= ' '):
-		return fmt.Errorf("file: Comment is %q, with which ordinary rows may begin", s.comment)
+		return fmt.Errorf("file: Comment is %q, but data rows may begin with that character", s.comment)
 	case s.decimal != 0 && s.decimal != '.' && s.decimal != ',':
-		return fmt.Errorf("file: Decimal is %q; it is ',' or '.'", s.decimal)
+		return fmt.Errorf("file: Decimal is %q; it must be ',' or '.'", s.decimal)
 	case s.decimal != 0 && s.decimal == s.comma && s.noQuotes:
-		return errors.New("file: Decimal and Comma are the same byte, and with NoQuotes nothing tells them apart")
+		return errors.New("file: Decimal and Comma are the same character, which is ambiguous with NoQuotes")
 	}
 	return nil
 }
 
-// CSVOnlyOption fits [CSV].
+// CSVOnlyOption is an option that applies only to [CSV].
 type CSVOnlyOption func(*settings)
 
 func (o CSVOnlyOption) csv(s *settings) { o(s) }
 
-// Columns names the columns of files that have no header line, in order. "" names
-// a column that is not read. With [SkipRows](1) the names take the place of a header.
+// Columns names the columns, in order, of files that have no header row. The name "" skips a column. Together with
+// [SkipRows](1), the names replace an existing header row.
 func Columns(names ...string) CSVOnlyOption {
 	return func(s *settings) { s.columns = append([]string{}, names...) }
 }
 
-// SingleLine promises that no quoted field holds a newline, so that large files
-// can be read in several parts. A record that breaks the promise is bad.
+// SingleLine declares that no quoted field contains a newline, so that large files can be read as several splits. A
+// record that does contain one is a bad record.
 func SingleLine() CSVOnlyOption { return func(s *settings) { s.singleLine = true } }
 
-// SkipRows passes over the first n lines of each file, whatever they hold. Titles above a
-// header whose names fit need no option: they are found out.
+// SkipRows skips the first n lines of each file, whatever they contain. It is not needed for title lines above a header
+// row whose names match the fields: those are detected automatically.
 func SkipRows(n int) CSVOnlyOption { return func(s *settings) { s.skipRows = n } }
 
-// Comment passes over lines that begin with c, such as '#'.
+// Comment skips lines that begin with c, such as '#'.
 func Comment(c byte) CSVOnlyOption { return func(s *settings) { s.comment = c } }
 
-// NoQuotes takes quotes as text, as in files whose writer quotes nothing: many with tabs are such, as those of
-// mysql, psql, IMDb and Wikipedia. Large files are read in several parts then.
+// NoQuotes treats quotes as literal characters, for files whose writer never quotes. Many tab-delimited files are of
+// this kind, including those of mysql, psql, IMDb and Wikipedia. With this option large files are read as several
+// splits.
 func NoQuotes() CSVOnlyOption { return func(s *settings) { s.noQuotes = true } }
 
-// Escape says that c, a backslash as a rule, stands before quotes in quoted fields, as Spark and MySQL write
-// them: "5\" pipe". Before a separator, the end of a line and itself c takes that as text, too, and before anything else
-// it is text. A field \N that is not quoted has no value.
+// Escape sets the character, usually a backslash, that escapes quotes inside quoted fields, as Spark and MySQL write
+// them: "5\" pipe". It also escapes the delimiter, a line ending and itself. Before any other character it is literal.
+// An unquoted field \N is null.
 //
-// With [NoQuotes] this is the text format of PostgreSQL's COPY and MySQL's SELECT INTO OUTFILE, where \t is a tab, and \n a newline.
+// With [NoQuotes] this is the text format of PostgreSQL's COPY and MySQL's SELECT INTO OUTFILE, in which \t is a tab
+// and \n is a newline.
 func Escape(c byte) CSVOnlyOption { return func(s *settings) { s.escape = c } }
 
-// NullPadding takes rows that are too short as if their last values were empty.
+// NullPadding accepts rows with too few fields, and treats the missing trailing values as empty.
 func NullPadding() CSVOnlyOption { return func(s *settings) { s.padding = true } }
 
-// NullValues says how it is spelled that there is no value, besides by nothing: "NULL", `\N`, "n/a". Such a value is
-// taken for an empty one, in quotes or not. NullValues("") says it of empty quotes, which are an empty text otherwise.
+// NullValues sets the strings that mean null in addition to the empty field, such as "NULL", `\N` or "n/a". Such a
+// value is treated as empty, whether it is quoted or not. NullValues("") makes an empty quoted value null; otherwise it
+// is an empty string.
 func NullValues(spellings ...string) CSVOnlyOption {
 	return func(s *settings) { s.nulls = append(s.nulls, spellings...) }
 }
 
-// Decimal says which mark comes before the decimals, ',' or '.', and that there may be marks between thousands: the other of
-// the two, blanks or apostrophes. So with Decimal(',') 1.234,50 is a number, and 1.234 is more than a thousand. Without
-// this option numbers have a decimal point and nothing between thousands.
+// Decimal sets the decimal separator, ',' or '.', and allows thousands separators: the other of the two characters,
+// spaces or apostrophes. With Decimal(','), for example, 1.234,50 is a valid number and 1.234 is more than a thousand.
+// Without this option numbers have a decimal point and no thousands separators.
 func Decimal(mark byte) CSVOnlyOption { return func(s *settings) { s.decimal = mark } }
 
-// TrimSpace leaves out blanks around texts without quotes. Around numbers, times and quotes they never count, nor those
-// behind separators if the header has them there, too.
+// TrimSpace removes the spaces around unquoted strings. Spaces around numbers, times and quotes are always ignored, and
+// so are spaces after delimiters if the header row has them too.
 func TrimSpace() CSVOnlyOption { return func(s *settings) { s.trim = true } }
 
-// Comma sets the byte between two fields, of [CSV] and [CSVSink]. By default a sink writes ','. A source finds
-// out which of ',', ';', '|' and the tab gives columns that fit.
+// Comma sets the field delimiter of [CSV] and [CSVSink]. By default a sink writes ',', and a source detects which of
+// ',', ';', '|' and the tab yields columns that match the fields.
 func Comma(c byte) CommaOption { return CommaOption(c) }
 
-// CommaOption fits CSV, read and written.
+// CommaOption is an option of both [CSV] and [CSVSink].
 type CommaOption byte
 
 func (o CommaOption) csv(s *settings) { s.comma = byte(o) }

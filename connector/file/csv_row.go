@@ -160,7 +160,7 @@ func (d *dialect) cut(rec []byte, r *cells) string {
 			return ""
 		}
 		if rec[end] != d.comma {
-			return fmt.Sprintf("column %d goes on after its closing quote", len(r.values))
+			return fmt.Sprintf("column %d has characters after its closing quote", len(r.values))
 		}
 		rec = rec[end+1:]
 	}

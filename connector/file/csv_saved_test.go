@@ -92,7 +92,7 @@ func TestCSVAsSaved(t *testing.T) {
 		{name: "no quoting", in: rows("id\titem\tprice\tday", "1\t\"Lamp\"\t1\t2026-01-02", "2\t\"\t2\t2026-01-03", "3\tend\"\t3\t2026-01-04"), opts: []CSVOption{NoQuotes()},
 			want: []string{`1|"Lamp"|1|2026-01-02`, `2|"|2|2026-01-03`, `3|end"|3|2026-01-04`}},
 		{long: true, name: "no quoting without the option", in: rows("id\titem\tprice\tday", "1\tLamp\t99.5\t2026-01-02", "7\t\"\t2\t2026-01-03", "2\tDesk\t1234\t2026-01-03", "8\t\"\t2\t2026-01-03"),
-			want: lampAndDesk, bad: []string{"a quote is closed only 2 lines below, and each of them is a row of its own; set NoQuotes", "a quote is not closed before the end of the file; set NoQuotes"}},
+			want: lampAndDesk, bad: []string{"a quote is closed only 2 lines later, and each of those lines is a complete row; set NoQuotes", "a quote is not closed before the end of the file; set NoQuotes"}},
 		{long: true, name: "line breaks between tabs", in: rows("id\titem\tprice\tday", "1\t\"La\nmp\"\t99.5\t2026-01-02"), want: []string{"1|La\nmp|99.5|2026-01-02"}},
 		{name: "Spark", in: rows("id,item,price,day,note", `1,"Lamp, \"old\"",99.5,2026-01-02,C:\new`, `2,"C:\\new, \x",2,2026-01-03,""`), opts: []CSVOption{Escape('\\')},
 			want: []string{`1|Lamp, "old"|99.5|2026-01-02|"C:\\new"`, `2|C:\new, \x|2|2026-01-03|""`}},
@@ -113,12 +113,12 @@ func TestCSVAsSaved(t *testing.T) {
 		{name: "decimal comma in quotes", in: rows("id,item,price,day", `1,Lamp,"99,5",2026-01-02`, `2,Desk,"1.234,00",2026-01-03`), opts: []CSVOption{Decimal(',')}},
 		{name: "commas between thousands", in: rows("id,item,price,day", `1,Lamp,99.5,2026-01-02`, `2,Desk,"1,234.00",2026-01-03`), opts: []CSVOption{Decimal('.')}},
 		{name: "decimals without the option", in: rows("id;item;price;day;left", "1;Lamp;99,50;2026-01-02;", "2;Desk;1,234;2026-01-03;", "3;Bed;1.234.567,8;2026-01-03;", "4;Pin;1;2026-01-03;1,234"), want: []string{},
-			bad: []string{"set Decimal(',') for numbers with a decimal comma", "or Decimal('.') if the comma is between thousands", "set Decimal(',')", "set Decimal('.')"}},
+			bad: []string{"set Decimal(',') for numbers with a decimal comma", "or Decimal('.') if it is a thousands separator", "set Decimal(',')", "set Decimal('.')"}},
 		{name: "whole numbers of a column with gaps", in: rows("id,item,price,day,left", "1.0,Lamp,99.5,2026-01-02,", "2.0,Desk,1234.0,2026-01-03,5.0"), want: []string{lampAndDesk[0], lampAndDesk[1] + "|5"}},
 		{name: "times", in: rows("id,item,price,day", "1,Lamp,99.5,2026-01-02T00:00:00", "2,Desk,1234,2026-01-03 07:08:09+00")},
 		{name: "other times", in: rows("id,item,price,day", "1,Lamp,1,02.01.2026", "2,Lamp,1,01/02/2026 15:04", "3,Lamp,1,13/2/2026", "4,Lamp,1,soon", "5,Lamp,1,46024"), want: []string{},
-			bad: []string{`"02.01.2026" is not a time like 2006-01-02 15:04:05 or 2006-01-02T15:04:05Z; say so by the field's tag: ` + "`csv:\"day,layout=02.01.2006\"`",
-				"`csv:\"day,layout=01/02/2006 15:04\"` or `csv:\"day,layout=02/01/2006 15:04\"`", "layout=2/1/2006", "layout=02.01.2006 15:04", "the days since 1899-12-30"}},
+			bad: []string{`"02.01.2026" is not a time like 2006-01-02 15:04:05 or 2006-01-02T15:04:05Z; specify the format in the field's tag: ` + "`csv:\"day,layout=02.01.2006\"`",
+				"`csv:\"day,layout=01/02/2006 15:04\"` or `csv:\"day,layout=02/01/2006 15:04\"`", "layout=2/1/2006", "layout=02.01.2006 15:04", "a spreadsheet's days since 1899-12-30"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.want == nil {
@@ -179,10 +179,10 @@ func TestCSVNoHeader(t *testing.T) {
 		{"bezeichnung;zahl\nLamp;12\n", nil, []string{`no column`, `in.csv:1 names ["bezeichnung" "zahl"]`, "set Columns if the file has no header"}},
 		{"Lamp,12\nDesk,99\n", nil, []string{`in.csv:1 names ["Lamp" "12"]`, "SkipRows"}},
 		{"Report\n\ntitel,n,x\nLamp,12,y\n", []CSVOption{SkipRows(2)}, []string{`in.csv`, `names ["titel" "n" "x"]`}},
-		{"name;n\nLamp;12.5\n", []CSVOption{Comma(',')}, []string{`in.csv:1 are separated by ';', and not by ','`, "set Comma(';'), or leave it out"}},
-		{"name;n\n", []CSVOption{SkipRows(3)}, []string{"ends with line 1, and SkipRows passes over 3"}},
-		{"\"name\" x,n\nLamp,1\n", nil, []string{"the header at", "column 1 goes on after its closing quote"}},
-		{strings.Repeat("x", 300) + "\nname,n\n", []CSVOption{MaxRecord(200), testBlock(64)}, []string{"has a line of more than 200 bytes, the limit of MaxRecord, before a header"}},
+		{"name;n\nLamp;12.5\n", []CSVOption{Comma(',')}, []string{`in.csv:1 are delimited by ';', not by ','`, "set Comma(';'), or omit the option"}},
+		{"name;n\n", []CSVOption{SkipRows(3)}, []string{"ends at line 1, but SkipRows skips 3"}},
+		{"\"name\" x,n\nLamp,1\n", nil, []string{"the header row at", "column 1 has characters after its closing quote"}},
+		{strings.Repeat("x", 300) + "\nname,n\n", []CSVOption{MaxRecord(200), testBlock(64)}, []string{"has a line of more than 200 bytes, the limit of MaxRecord, before any header row"}},
 		{strings.Repeat("\n", 20_000) + "name,n\n", nil, []string{"has no row in its first"}},
 	} {
 		path := write(t, "in.csv", []byte(c.in))
@@ -217,7 +217,7 @@ func TestCSVLongFirstRow(t *testing.T) {
 	}
 }
 
-// TestCSVDoubtfulPoints: 1.234 between semicolons is read as it stands, as ever, and told; another number may show that it is right.
+// TestCSVDoubtfulPoints: is semicolon-delimited and has numbers such as 1.234 is read as it stands, as ever, and told; another number may show that it is right.
 func TestCSVDoubtfulPoints(t *testing.T) {
 	type row struct {
 		Price float64 `csv:"price"`
@@ -249,7 +249,7 @@ func TestCSVDoubtfulPoints(t *testing.T) {
 			t.Errorf("%q: got %v, want %v", c.in, prices, c.prices)
 		}
 		told := metrics.Remarks.All()
-		if (len(told) == 1) != c.told || c.told && !strings.Contains(told[0].Text, "1.234 between semicolons") {
+		if (len(told) == 1) != c.told || c.told && !strings.Contains(told[0].Text, "is semicolon-delimited and has numbers such as 1.234") {
 			t.Errorf("%q: told %v, want %v", c.in, told, c.told)
 		}
 	}

@@ -49,11 +49,11 @@ func newCSVTable(fields []field, names []string, from string, set *csvSettings) 
 			if f.pointer {
 				continue
 			}
-			return nil, fmt.Errorf("file: no column %q for the field %s: %s names %s; name the column in a tag `csv:\"...\"`, make the field a pointer if not all files have it, %s",
+			return nil, fmt.Errorf("file: no column %q for the field %s: %s names %s; map the column with a `csv:\"...\"` tag, make the field a pointer if some files lack the column, %s",
 				f.name, f.goName, from, listed(t.names), otherHeader)
 		}
 		if t.set1[i] != nil {
-			return nil, fmt.Errorf("file: the column %q belongs to two fields, one of them %s", t.names[i], f.goName)
+			return nil, fmt.Errorf("file: the column %q is mapped to two fields, one of which is %s", t.names[i], f.goName)
 		}
 		t.set1[i], t.fields[i] = t.values.setterOf(*f), f
 		if f.pointer && f.text() && !slices.Contains(set.nulls, "") {
@@ -66,7 +66,7 @@ func newCSVTable(fields []field, names []string, from string, set *csvSettings) 
 		for i, f := range fields {
 			names[i] = f.name
 		}
-		return nil, fmt.Errorf("file: no column fits a field: %s names %s, and the fields are %s; name the columns in tags `csv:\"...\"`, %s",
+		return nil, fmt.Errorf("file: no column matches a field: %s names %s, and the fields are %s; map the columns with `csv:\"...\"` tags, %s",
 			from, listed(t.names), listed(names), otherHeader)
 	}
 	for i, n := range t.names {
@@ -80,7 +80,7 @@ func newCSVTable(fields []field, names []string, from string, set *csvSettings) 
 }
 
 // otherHeader is the advice for a header that is none.
-const otherHeader = "set Columns if the file has no header, SkipRows if it comes later, or Comma if another byte than one of , ; | and the tab is between the columns"
+const otherHeader = "set Columns if the file has no header row, SkipRows if the header row comes later, or Comma if the delimiter is not one of , ; | and the tab"
 
 // listed are names for a message, in quotes. There may be thousands.
 func listed(names []string) string {
@@ -122,7 +122,7 @@ func (t *csvTable) pad(n int, p unsafe.Pointer, padding bool) string {
 		return ""
 	}
 	if !padding {
-		return t.count(n, "; set NullPadding if rows may lack their last values")
+		return t.count(n, "; set NullPadding if rows may omit trailing values")
 	}
 	for i := n; i < t.least; i++ {
 		if set := t.set1[i]; set != nil {
@@ -260,7 +260,7 @@ func (c *values) typed(f field) setter {
 	case reflect.Float32:
 		return float[float32](&c.numerals, off, 32)
 	}
-	panic("file: no setter for " + f.typ.String() + ", which flat lets pass")
+	panic("file: no setter for " + f.typ.String() + ", which flat accepts")
 }
 
 func signed[N int8 | int16 | int32 | int64](c *numerals, off uintptr, bits int) setter {

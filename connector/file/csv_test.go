@@ -83,11 +83,11 @@ func TestCSVBad(t *testing.T) {
 	}
 	want := `in.csv:2 "x,1" column "a": "x" is not an integer of 8 bits
 in.csv:3 "300,1" column "a": "300" is out of range for an integer of 8 bits
-in.csv:4 "1" it has 1 field, but there are 2 columns; set NullPadding if rows may lack their last values
+in.csv:4 "1" it has 1 field, but there are 2 columns; set NullPadding if rows may omit trailing values
 in.csv:5 "1,2,3" it has 3 fields, but there are 2 columns
-in.csv:6 "1,\"a\"b" column 2 goes on after its closing quote
-in.csv:8 "1,\"open" column 2 goes on after its closing quote
-in.csv:10 "3,\"never closed" a quote is not closed before the end of the file; set NoQuotes if the quotes of the file are text
+in.csv:6 "1,\"a\"b" column 2 has characters after its closing quote
+in.csv:8 "1,\"open" column 2 has characters after its closing quote
+in.csv:10 "3,\"never closed" a quote is not closed before the end of the file; set NoQuotes if quotes in this file are literal characters
 `
 	if got.String() != want {
 		t.Errorf("bad records:\n%swant\n%s", got.String(), want)
@@ -122,13 +122,13 @@ func TestCSVRefused(t *testing.T) {
 		err  func() error
 		want string
 	}{
-		{func() error { return (&run[chanField]{t: t, src: CSV[chanField](path)}).all() }, "field C of file.chanField is a chan int"},
-		{func() error { return (&run[int]{t: t, src: CSV[int](path)}).all() }, "int is not one"},
+		{func() error { return (&run[chanField]{t: t, src: CSV[chanField](path)}).all() }, "field C of file.chanField has type chan int"},
+		{func() error { return (&run[int]{t: t, src: CSV[int](path)}).all() }, "int is not a struct"},
 		{func() error { return (&run[twice]{t: t, src: CSV[twice](path)}).all() }, `both named "A"`},
 		{func() error { return (&run[missing]{t: t, src: CSV[missing](path)}).all() }, `no column "Z" for the field Z`},
 		{func() error { return (&run[missing]{t: t, src: CSV[missing](path, Columns("a"))}).all() }, `the option Columns names ["a"]`},
 		{func() error { return (&run[pair]{t: t, src: CSV[pair](path, Comma('"'))}).all() }, "Comma is '\"'"},
-		{func() error { return (&run[pair]{t: t, src: CSV[pair]("")}).all() }, "it is empty"},
+		{func() error { return (&run[pair]{t: t, src: CSV[pair]("")}).all() }, "the path is empty"},
 	} {
 		if err := c.err(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)

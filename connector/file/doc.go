@@ -1,47 +1,44 @@
-// Package file reads and writes files: text, CSV, JSON Lines, Avro and Parquet,
-// plain or compressed with gzip, zstd or, to be read, bzip2.
+// Package file reads and writes text, CSV, JSON Lines, Avro and Parquet files, uncompressed or compressed with gzip or
+// zstd. It also reads bzip2.
 //
-// A path may be the URL of a folder in a bucket, as package checkpoint/store/object takes them: s3://bucket/folder. A program
-// knows the schemes whose packages it imports: checkpoint/store/s3, which sdk/run does, checkpoint/store/cloud (gs, azblob) and
-// connector/file/hdfs.
+// A path may be the URL of a directory in a bucket, in the form that package checkpoint/store/object accepts:
+// s3://bucket/folder. A program supports the schemes whose packages it imports: checkpoint/store/s3, which sdk/run
+// imports, checkpoint/store/cloud (gs, azblob) and connector/file/hdfs.
 //
-// A path names a file, a folder or a glob. The enumerator lists it and cuts large
-// files into splits; the readers read splits. With [Watch] the listing is
-// repeated for ever, and files that appear later are read too. With [Follow] files may grow, as
-// logs do.
+// A path names a file, a directory or a glob. The enumerator lists the path and divides large files into splits, and
+// the readers read the splits. With [Watch] the listing is repeated indefinitely, so that files that appear later are
+// read too. With [Follow] the source tails files that grow, such as logs.
 //
-// Words: a split is a part of one file, or all of it. A cursor reads one split of
-// one format. A block is a piece of a file held in memory, from which lines are
-// cut; for text and CSV it is never written again once a line of it was handed out, so
-// that lines are substrings and cost no allocation. A part is a file that a sink is writing.
+// Terms: a split is a range of one file, or the whole file. A cursor reads one split in one format. A block is a piece
+// of a file in memory from which lines are taken. For text and CSV a block is never overwritten once one of its lines
+// has been returned, so lines are substrings and need no allocation. A part is an in-progress file of a sink.
 //
-// Which files are taken: those that the path names, but for names that begin with
-// '.' or '_' or end in .tmp or .inprogress, which are taken to be unfinished. So is
-// what lies in folders of such names, unless the path names them. A folder such as
-// "_year=2025" is a partition, and is read.
-// But for files that are followed, a file is taken as it was when it was found. One that vanished, shrank, grew or
-// was written again before its end was reached is an error that says where, since
-// nobody can tell what was read of it.
+// The source reads all files that the path matches, except for names that begin with '.' or '_' or end in .tmp or
+// .inprogress, which are assumed to be incomplete. It also skips the contents of directories with such names, unless
+// the path names them explicitly. A directory such as "_year=2025" is a partition, and is read.
 //
-// Compression is told by a file's first bytes. A damaged gzip file may bring wrong
-// records before the damage shows: its checksum comes at its end. zstd has one for
-// each frame, too. A compressed file is read as a whole, by one subtask; after a
-// restart it is unpacked again up to the position.
+// Unless it is tailed, a file must stay as it was when it was discovered. If it is deleted, shrinks, grows or is
+// overwritten before it has been read to the end, the source fails with an error that gives the position, because it is
+// then unknown which contents were read.
+//
+// Compression is detected from the first bytes of a file. A corrupt gzip file may yield wrong records before the
+// corruption is detected, because the checksum is at the end of the file. zstd likewise has one checksum per frame. A
+// compressed file is a single split and is read by one subtask; after a restart it is decompressed again up to the
+// saved position.
 //
 // Invariants:
 //
-//  1. However a file is cut into splits, each record is read exactly once; and a
-//     reader made from a snapshot reads exactly what the first had not returned.
-//  2. A record that cannot be read goes to ReaderContext.Bad, with its place and
-//     beginning; none is dropped silently. So does an Avro block behind which reading
-//     goes on, and the end of a packed file that is cut off. What is wrong with a file
-//     as a whole, such as its format or its header, fails the source, whatever the policy
-//     for bad records: all that the file holds would be missing.
-//  3. A sink's data is in its final place only after Commit, and then survives a
-//     power cut. Until then it has a hidden name.
-//  4. Memory is bounded: a line by MaxRecord, open parts by MaxOpen, the files that
-//     a watched source remembers by MaxFiles.
+//  1. However a file is divided into splits, each record is read exactly once, and a reader that is restored from a
+//     snapshot reads exactly the records that the original reader had not returned.
+//  2. A record that cannot be read is passed to ReaderContext.Bad with its position and its first bytes; none is
+//     dropped silently. The same holds for an Avro block that is skipped and for the end of a truncated compressed
+//     file. A problem with a file as a whole, such as its format or its header, fails the source regardless of the
+//     bad-record policy, because all records of the file would be missing.
+//  3. A sink's data is at its final path only after Commit, and from then on survives a power failure. Until then it
+//     has a hidden name.
+//  4. Memory is bounded: a line by MaxRecord, the open parts by MaxOpen, and the files that a watching source tracks by
+//     MaxFiles.
 //
-// Only what reads and writes buckets starts goroutines, and waits for them in Close. Readers and writers belong to their task's
-// goroutine, enumerators and committers to the one that calls them.
+// Only readers and writers of buckets start goroutines, and Close waits for them. Readers and writers belong to their
+// task's goroutine; enumerators and committers belong to the goroutine that calls them.
 package file

@@ -8,8 +8,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Driver offers the lines of files without end as tables: of those that grow (follow = '1 s'), or those that come into a folder ('source.monitor-interval' =
-// '10 s').
+// Driver exposes the lines of files as unbounded tables. It either tails growing files (follow = '1 s') or monitors a
+// directory for new files ('source.monitor-interval' = '10 s').
 func Driver() connector.Driver {
 	return connector.Driver{Name: "file", Read: func(d *connector.Definition) (operator.Source[connector.Message], error) {
 		path, err := d.Need("path")

@@ -15,12 +15,13 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// Encoding says how the files' text is encoded, by a name of the IANA's or a common one: "windows-1252", which is
-// what Excel's plain CSV is on Windows in Western Europe and America, "macintosh", "windows-1251", "shift_jis", "gbk",
-// "utf-16le". The records hold UTF-8. A file that begins with a byte order mark is read by that, so that a folder
-// may hold both kinds. A line that is no text in the encoding is a bad record.
+// Encoding sets the character encoding of the files, by its IANA name or a common alias: "windows-1252" (which Excel
+// uses for plain CSV on Windows in Western Europe and America), "macintosh", "windows-1251", "shift_jis", "gbk",
+// "utf-16le". Records are converted to UTF-8. A byte order mark at the start of a file takes precedence, so a directory
+// may contain both kinds of files. A line that is invalid in the encoding is a bad record.
 //
-// Without it text is UTF-8, or what a file's byte order mark says. Large files are read in several parts, whatever their encoding.
+// Without this option files are read as UTF-8, or in the encoding that their byte order mark indicates. Large files are
+// read as several splits in any encoding.
 func Encoding(name string) LineOption {
 	return func(s *settings) {
 		if s.encoding = name; name == "" {
@@ -85,7 +86,7 @@ func charsetOf(name string) (*charset, error) {
 		}
 	}
 	if enc == nil {
-		return nil, fmt.Errorf("file: Encoding does not know %q; give a name such as windows-1252, macintosh, windows-1251, shift_jis, gbk or utf-16le", name)
+		return nil, fmt.Errorf("file: Encoding does not support %q; use a name such as windows-1252, macintosh, windows-1251, shift_jis, gbk or utf-16le", name)
 	}
 	c := &charset{name: short, decoder: enc.NewDecoder(), unicode: isWide}
 	for _, to := range []struct {
@@ -94,7 +95,7 @@ func charsetOf(name string) (*charset, error) {
 	}{{&c.newline, "\n"}, {&c.cr, "\r"}} {
 		var err error
 		if *to.b, err = enc.NewEncoder().Bytes([]byte(to.s)); err != nil || !isWide && string(*to.b) != to.s {
-			return nil, fmt.Errorf("file: in the encoding %q lines end in another way, which is not read here; convert the files to UTF-8", name)
+			return nil, fmt.Errorf("file: the line endings of the encoding %q are not supported; convert the files to UTF-8", name)
 		}
 	}
 	return c, nil

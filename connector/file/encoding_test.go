@@ -114,7 +114,7 @@ func TestEncodedRecords(t *testing.T) {
 func TestNotUTF8(t *testing.T) {
 	type place struct{ Name string }
 	for _, c := range []struct{ encoding, text, want string }{
-		{"windows-1252", "Zoë Müller\nKöln\nGarçon, “très” bien\n", `its byte 12 is 0xeb; it is probably Windows-1252: read it with the option file.Encoding("windows-1252")`},
+		{"windows-1252", "Zoë Müller\nKöln\nGarçon, “très” bien\n", `byte 12 is 0xeb; it is probably Windows-1252: read it with the option file.Encoding("windows-1252")`},
 		{"macintosh", "Zoë Müller\nKöln\n", `file.Encoding("macintosh")`},
 		{"cp850", "Zürich\nKöln\nMünchen\n", `file.Encoding("cp850")`},
 		{"windows-1250", "Łódź, Kraków, Świętokrzyskie\n", `file.Encoding("windows-1250")`},
@@ -124,7 +124,7 @@ func TestNotUTF8(t *testing.T) {
 		{"gbk", "北京市是中国的首都\n", `file.Encoding("gbk")`},
 		{"big5", "台北市是台灣的城市\n", `file.Encoding("big5")`},
 		{"euc-kr", "서울은 대한민국의 수도이다\n", `file.Encoding("euc-kr")`},
-		{"utf-8", "Zo\xeb, but other lines are: Köln, Zürich\n", "while other text beside it is"},
+		{"utf-8", "Zo\xeb, but other lines are: Köln, Zürich\n", "although the surrounding text is valid UTF-8"},
 	} {
 		text := c.text
 		if c.encoding != "utf-8" {
@@ -152,7 +152,7 @@ func TestNotUTF8(t *testing.T) {
 	}
 	// What is no text in the encoding that was named is told.
 	r = run[string]{t: t, src: Text(latin, Encoding("shift_jis"))}
-	if ok(t, r.all()); len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "no text in the encoding shift_jis") {
+	if ok(t, r.all()); len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "invalid in the encoding shift_jis") {
 		t.Errorf("got %q, bad %v", r.values, r.bad)
 	}
 }
@@ -206,9 +206,9 @@ func TestValidTo(t *testing.T) {
 
 func TestUnknownEncoding(t *testing.T) {
 	for name, want := range map[string]string{
-		"klingon": `does not know "klingon"; give a name such as windows-1252`,
-		"":        "does not know",
-		"ibm037":  "lines end in another way",
+		"klingon": `does not support "klingon"; use a name such as windows-1252`,
+		"":        "does not support",
+		"ibm037":  "the line endings of the encoding",
 	} {
 		if err := Text("x", Encoding(name)).(*source[string]).Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", name, err)
@@ -223,12 +223,12 @@ func TestForeignFiles(t *testing.T) {
 		{"PAR1\x15\x00\x15\x08", "is a Parquet file: read it with file.Parquet"},
 		{"Obj\x01\x02\x16avro.schema", "is an Avro file: read it with file.Avro"},
 		{zip + "[Content_Types].xml", "is an Excel workbook, or another Office file: save the sheet as CSV"},
-		{zip + "data.csv", "is a zip archive: unpack it"},
-		{"\xfd7zXZ\x00\x00\x04", "is packed with xz: unpack it"},
-		{"7z\xbc\xaf\x27\x1c\x00\x04", "is a 7z archive: unpack it"},
+		{zip + "data.csv", "is a zip archive: decompress it"},
+		{"\xfd7zXZ\x00\x00\x04", "is compressed with xz: decompress it"},
+		{"7z\xbc\xaf\x27\x1c\x00\x04", "is a 7z archive: decompress it"},
 		{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\x00", "is an old Excel or Office file"},
-		{string(gz(t, []byte("a.csv"+strings.Repeat("\x00", 252)+"ustar\x0000"))), "is a tar archive: unpack it"},
-		{string(in(t, "utf-16le", "name,city\nZoë,Köln\n")), `is in UTF-16, and has no byte order mark: read it with the option file.Encoding("utf-16le")`},
+		{string(gz(t, []byte("a.csv"+strings.Repeat("\x00", 252)+"ustar\x0000"))), "is a tar archive: extract it"},
+		{string(in(t, "utf-16le", "name,city\nZoë,Köln\n")), `is in UTF-16 without a byte order mark: read it with the option file.Encoding("utf-16le")`},
 		{string(in(t, "utf-16be", "name,city\nZoë,Köln\n")), `file.Encoding("utf-16be")`},
 	} {
 		for _, large := range []bool{false, true} {
@@ -269,7 +269,7 @@ func TestBzip2(t *testing.T) {
 		t.Errorf("got %q", r.values)
 	}
 	r = run[string]{t: t, src: Text(write(t, "in.bz2", []byte(data[:len(data)-5])))}
-	if ok(t, r.all()); len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "the bzip2 stream ends too early") {
+	if ok(t, r.all()); len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, "the bzip2 stream ends unexpectedly") {
 		t.Errorf("cut off: %q, bad %v", r.values, r.bad)
 	}
 }

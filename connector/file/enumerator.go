@@ -87,11 +87,11 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 		return e.watch(ctx, files)
 	}
 	if len(files) == 0 && hasGlob(e.path) {
-		return operator.Discovery{}, external(false, fmt.Errorf("file: no file matches %q; names that begin with '.' or '_' or end in .tmp or .inprogress are left out", e.path))
+		return operator.Discovery{}, external(false, fmt.Errorf("file: no file matches %q; names that begin with '.' or '_' or end in .tmp or .inprogress are skipped", e.path))
 	}
 	if len(files) == 0 && !e.set.recursive {
 		if name := partition(e.set.fs, e.path); name != "" {
-			return operator.Discovery{}, external(false, fmt.Errorf("file: %s holds no files but partitions, such as %s; set Recursive to read them", e.path, name))
+			return operator.Discovery{}, external(false, fmt.Errorf("file: %s contains no files, only partition directories such as %s; set Recursive to read them", e.path, name))
 		}
 	}
 	e.rest = slices.DeleteFunc(files, func(f found) bool {
@@ -176,7 +176,7 @@ func (e *enumerator) watch(ctx context.Context, files []found) (operator.Discove
 			}
 			if (was.size != s.size || was.modTime != s.modTime) && !e.set.ignoreChanged {
 				if !e.same(f, was) {
-					return d, external(false, fmt.Errorf("file: %w: %s had %d bytes when it was found and has %d now, of a later time; a watched file is read once: write what is new under a new name, set IgnoreChanged to leave it out, or read files that grow with Follow in place of Watch",
+					return d, external(false, fmt.Errorf("file: %w: %s had %d bytes when it was discovered and now has %d, with a later modification time; a watched file is read only once: write new data under a new name, set IgnoreChanged to skip it, or use Follow instead of Watch for growing files",
 						ErrChanged, f.path, was.size, f.size))
 				}
 				was.modTime = s.modTime
@@ -330,7 +330,7 @@ func codecOf(fsys fileSystem, file found) (codec, error) {
 	path := file.path
 	f, err := openFound(fsys, file)
 	if err != nil {
-		return plain, external(true, fmt.Errorf("file: opening %s to see how it is compressed: %w", path, err))
+		return plain, external(true, fmt.Errorf("file: opening %s to detect its compression: %w", path, err))
 	}
 	head := make([]byte, glance)
 	n, err := f.ReadAt(head, 0)
@@ -415,7 +415,7 @@ func (e *enumerator) Snapshot() ([]byte, error) {
 	}
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	if err != nil {
-		return nil, fmt.Errorf("file: packing the listing of %q: %w", e.path, err)
+		return nil, fmt.Errorf("file: compressing the listing of %q: %w", e.path, err)
 	}
 	e.packed = z.EncodeAll(b, nil)
 	return e.packed, z.Close()
@@ -429,20 +429,20 @@ const maxListing = 1 << 30
 func (e *enumerator) Restore(data []byte) error {
 	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxListing))
 	if err != nil {
-		return fmt.Errorf("file: unpacking the listing of %q: %w", e.path, err)
+		return fmt.Errorf("file: decompressing the listing of %q: %w", e.path, err)
 	}
 	defer z.Close()
 	b, err := z.DecodeAll(data, nil)
 	if err != nil {
-		return fmt.Errorf("file: the saved listing of %q cannot be unpacked: %w", e.path, err)
+		return fmt.Errorf("file: the saved listing of %q cannot be decompressed: %w", e.path, err)
 	}
 	var l listing
 	if err := msgpack.Unmarshal(b, &l); err != nil {
 		return fmt.Errorf("file: the saved listing of %q cannot be read: %w", e.path, err)
 	}
 	if l.Listed && e.set.watch == 0 && l.Path != "" && filepath.Clean(l.Path) != filepath.Clean(e.path) {
-		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the checkpoint is of a job that reads %q, and has not come to its end; "+
-			"this one reads %q: go on with the old path, or give the job another name (--job)", l.Path, e.path)}
+		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the checkpoint belongs to a job that had not finished reading %q, "+
+			"but this job reads %q: resume with the old path, or give the job another name (--job)", l.Path, e.path)}
 	}
 	for i, f := range l.Rest {
 		r := found{path: f.Path, size: f.Size, modTime: f.ModTime}

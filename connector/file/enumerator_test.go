@@ -82,7 +82,7 @@ func TestList(t *testing.T) {
 		}
 	}
 	parts := folder(t, "dt=2/y", "dt=1/x", "_SUCCESS")
-	if _, err := must[operator.Enumerator](t)(Text(parts).Enumerator()).Discover(t.Context()); err == nil || !strings.Contains(err.Error(), "holds no files but partitions, such as dt=1; set Recursive") {
+	if _, err := must[operator.Enumerator](t)(Text(parts).Enumerator()).Discover(t.Context()); err == nil || !strings.Contains(err.Error(), "contains no files, only partition directories such as dt=1; set Recursive") {
 		t.Errorf("only partitions: %v", err)
 	}
 	// A link that leads back up is followed once.
@@ -130,7 +130,7 @@ func TestBoundedOverRestart(t *testing.T) {
 		t.Error("junk was restored")
 	}
 	ok(t, must[operator.Enumerator](t)(Text(dir+"/").Enumerator()).Restore(saved))
-	if err := must[operator.Enumerator](t)(Text(folder(t, "c")).Enumerator()).Restore(saved); err == nil || !strings.Contains(err.Error(), "go on with the old path") {
+	if err := must[operator.Enumerator](t)(Text(folder(t, "c")).Enumerator()).Restore(saved); err == nil || !strings.Contains(err.Error(), "resume with the old path") {
 		t.Errorf("another path: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func fieldsOf[T any](format, key string) ([]field, error) {
 
 func fieldsOfType(t reflect.Type, format, key string) ([]field, error) {
 	if t.Kind() != reflect.Struct {
-		return nil, fmt.Errorf("file: %s records are structs with a field for each column; %s is not one", format, t)
+		return nil, fmt.Errorf("file: %s records must be structs with a field for each column; %s is not a struct", format, t)
 	}
 	var fields []field
 	if err := addFields(&fields, t, 0, format, key, t.String()); err != nil {
@@ -83,7 +83,7 @@ func addFields(fields *[]field, t reflect.Type, base uintptr, format, key, owner
 			f.pointer, f.typ = true, f.typ.Elem()
 		}
 		if !flat(f.typ) && !(format == "Parquet" && isUUID(f.typ)) {
-			return fmt.Errorf("file: field %s of %s is a %s, which a %s column cannot hold; use a number, bool, string, []byte or time.Time, or leave the field out with the tag `%s:\"-\"`",
+			return fmt.Errorf("file: field %s of %s has type %s, which a %s column cannot hold; use a number, bool, string, []byte or time.Time, or exclude the field with the tag `%s:\"-\"`",
 				sf.Name, owner, sf.Type, format, key)
 		}
 		*fields = append(*fields, f)

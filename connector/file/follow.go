@@ -9,20 +9,21 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Follow reads files that grow, such as logs, and never ends. It looks every d for lines that were added
-// and for new files. A line is read when its end is there.
+// Follow tails growing files, such as logs, and makes the source unbounded. Every d it checks for appended lines and
+// for new files. A line is read once its line ending has been written.
 //
-// A file that is renamed, as logs are when they are rotated, is read on, as long as it stays in its folder;
-// one that is removed is read to its end. A path such as "logs/app.log" also finds files that got names such as app.log.1 and
-// app.log-20260101 while the job did not run, but not those that had them when it began. A file that is truncated is read anew from its beginning. That may lose what
-// was written just before, about which the log has a warning: prefer rotation by renaming (with logrotate, that is not
-// copytruncate). Compressed files are left out: they are taken for rotated ones that were read before.
+// A file that is renamed, as in log rotation, continues to be read as long as it stays in its directory. A file that is
+// deleted is read to its end. A path such as "logs/app.log" also finds files that were renamed to names such as
+// app.log.1 or app.log-20260101 while the job was not running, but not files that already had such names when the job
+// first started. A truncated file is read again from its beginning. Lines written just before the truncation may be
+// lost, and a warning is logged, so prefer rotation by renaming (with logrotate, avoid copytruncate). Compressed files
+// are skipped: they are assumed to be rotated files that have already been read.
 //
-// After a restart reading goes on where it was, also if the file has got another name. If it is gone with
-// lines that were not read, the job fails; with [IgnoreChanged] it goes on without them.
+// After a restart, reading resumes at the saved position, even if the file has been renamed. If a file with unread
+// lines no longer exists, the job fails; with [IgnoreChanged] it continues without those lines.
 //
-// All files are read side by side, and each is kept open; [Watch] is for files that are complete. CSV records
-// may not have line breaks, as with [SingleLine].
+// All files are read concurrently and kept open; use [Watch] for files that are complete. CSV records must not contain
+// line breaks, as with [SingleLine].
 func Follow(d time.Duration) LineOption {
 	return func(s *settings) {
 		s.follow = d

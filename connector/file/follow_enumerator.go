@@ -68,11 +68,11 @@ func (e *followEnumerator) Discover(ctx context.Context) (operator.Discovery, er
 	here := make(map[uint64]found, len(files)+len(rotated))
 	for _, f := range append(files, rotated...) {
 		if f.node == 0 {
-			return d, external(false, fmt.Errorf("file: Follow cannot tell whether %s is renamed: its file system gives files no numbers; use Watch, for files that are complete", f.path))
+			return d, external(false, fmt.Errorf("file: Follow cannot detect whether %s is renamed, because its file system has no inode numbers; use Watch, which reads complete files", f.path))
 		}
 		if other, twice := here[f.node]; twice {
 			if other.device != f.device {
-				return d, external(false, fmt.Errorf("file: Follow cannot tell %s from %s, which have the same number in two file systems; read them by two sources", f.path, other.path))
+				return d, external(false, fmt.Errorf("file: Follow cannot distinguish %s from %s, which have the same inode number on two file systems; read them with separate sources", f.path, other.path))
 			}
 			continue // two names of one file, or it was rotated in between
 		}
@@ -104,7 +104,7 @@ func (e *followEnumerator) split(f found) (operator.Split, error) {
 		return operator.Split{}, nil
 	}
 	if err != nil {
-		return operator.Split{}, external(true, fmt.Errorf("file: opening %s to see how it begins: %w", f.path, err))
+		return operator.Split{}, external(true, fmt.Errorf("file: opening %s to read its first bytes: %w", f.path, err))
 	}
 	head := make([]byte, glance)
 	n, err := file.ReadAt(head, 0)
@@ -116,7 +116,7 @@ func (e *followEnumerator) split(f found) (operator.Split, error) {
 		id, err = identify(file, f.node, f.size)
 	}
 	if err = errors.Join(err, file.Close()); err != nil {
-		return operator.Split{}, external(true, fmt.Errorf("file: looking at %s: %w", f.path, err))
+		return operator.Split{}, external(true, fmt.Errorf("file: reading the metadata of %s: %w", f.path, err))
 	}
 	if _, advice := formatOf(head[:n]); codecIn(head[:n]) != plain || advice == unpack {
 		return operator.Split{}, nil
@@ -165,8 +165,8 @@ func (e *followEnumerator) Snapshot() ([]byte, error) {
 func (e *followEnumerator) Restore(data []byte) error {
 	var f followed
 	if err := msgpack.Unmarshal(data, &f); err != nil || f.Follows == "" {
-		return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: the checkpoint is of a job that read complete files of %q, and not with Follow: "+
-			"give the source another id (sdk.ID), or start anew (--fresh)", e.path)}
+		return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: the checkpoint belongs to a job that read complete files from %q, without Follow: "+
+			"give the source another id (sdk.ID), or start from scratch (--fresh)", e.path)}
 	}
 	e.known, e.begun = f.Files, true
 	if e.known == nil {

@@ -53,8 +53,8 @@ func (r *followReader[T]) Add(s operator.Split) error {
 		return err
 	}
 	if d.File == nil {
-		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the checkpoint is of a job that read %s as a complete file, and not with Follow: "+
-			"give the source another id (sdk.ID), or start anew (--fresh)", d.Path)}
+		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the checkpoint belongs to a job that read %s as a complete file, without Follow: "+
+			"give the source another id (sdk.ID), or start from scratch (--fresh)", d.Path)}
 	}
 	r.files = append(r.files, &growing[T]{held: held[T]{id: s.ID, data: d}, looked: flow.MinTime, gone: flow.MinTime})
 	r.tails.publish(s.ID, &d)
@@ -108,7 +108,7 @@ func (r *followReader[T]) step(g *growing[T], into *operator.Records[T], max int
 	d.Start, d.End, d.Size = 0, g.limit, g.limit
 	if g.cur == nil {
 		if _, err := g.in.Seek(0, io.SeekStart); err != nil {
-			return false, external(true, fmt.Errorf("going to the beginning of %s: %w", g.data.Path, err))
+			return false, external(true, fmt.Errorf("seeking to the beginning of %s: %w", g.data.Path, err))
 		}
 		g.cur, err = r.open(g.in, d, &r.env)
 	} else {
@@ -155,7 +155,7 @@ func (r *followReader[T]) look(g *growing[T], now flow.Time) error {
 	g.looked = now
 	info, err := g.in.Stat()
 	if err != nil {
-		return external(true, fmt.Errorf("looking at %s: %w", g.data.Path, err))
+		return external(true, fmt.Errorf("reading the metadata of %s: %w", g.data.Path, err))
 	}
 	size, written := info.Size(), info.ModTime().UnixNano()
 	if grew := size != g.data.Size || written != g.data.ModTime; grew || g.scanned == 0 {
@@ -195,10 +195,10 @@ func (r *followReader[T]) look(g *growing[T], now flow.Time) error {
 func (r *followReader[T]) truncated(g *growing[T]) error {
 	info, err := g.in.Stat()
 	if err != nil {
-		return external(true, fmt.Errorf("looking at %s: %w", g.data.Path, err))
+		return external(true, fmt.Errorf("reading the metadata of %s: %w", g.data.Path, err))
 	}
 	size := info.Size()
-	r.env.ctx.Log.Warn("a file that is followed was truncated, and is read from its beginning; what was written to it before that and not yet read is lost",
+	r.env.ctx.Log.Warn("a tailed file was truncated and is read again from its beginning; unread data written before the truncation is lost",
 		"source", r.env.ctx.Name, "file", g.data.Path, "read to byte", g.data.At.Offset, "had bytes", g.data.Size)
 	if g.cur != nil {
 		if err := g.cur.close(); err != nil {
@@ -290,7 +290,7 @@ func (r *followReader[T]) named(g *growing[T]) (bool, error) {
 	}
 	for _, name := range names {
 		if path := filepath.Join(dir, name); is(path) {
-			r.env.ctx.Log.Info("a file that is followed has another name now", "source", r.env.ctx.Name, "was", g.data.Path, "is", path)
+			r.env.ctx.Log.Info("a tailed file was renamed", "source", r.env.ctx.Name, "was", g.data.Path, "is", path)
 			g.data.Path = path
 			return true, nil
 		}
@@ -310,7 +310,7 @@ func (r *followReader[T]) find(g *growing[T]) (bool, error) {
 			continue
 		}
 		if err != nil {
-			return false, external(true, fmt.Errorf("opening %s to follow it: %w", g.data.Path, err))
+			return false, external(true, fmt.Errorf("opening %s to tail it: %w", g.data.Path, err))
 		}
 		info, err := f.Stat()
 		if err == nil {
@@ -321,7 +321,7 @@ func (r *followReader[T]) find(g *growing[T]) (bool, error) {
 			}
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
-			return false, external(true, fmt.Errorf("looking at %s: %w", g.data.Path, err))
+			return false, external(true, fmt.Errorf("reading the metadata of %s: %w", g.data.Path, err))
 		}
 	}
 	return false, nil
@@ -331,10 +331,10 @@ func (r *followReader[T]) find(g *growing[T]) (bool, error) {
 func (r *followReader[T]) lost(g *growing[T]) error {
 	d := &g.data
 	if left := d.Size - d.At.Offset; (left > 0 || !d.At.Started) && !r.env.set.ignoreChanged {
-		return external(false, fmt.Errorf("file: %w: %s, which is followed, is not in its folder any more, under any name, and was read only to byte %d; put it back, or set IgnoreChanged to go on without the rest",
+		return external(false, fmt.Errorf("file: %w: the tailed file %s is no longer in its directory under any name, and was read only up to byte %d; restore it, or set IgnoreChanged to continue without the rest",
 			ErrVanished, d.Path, d.At.Offset))
 	}
-	r.env.ctx.Log.Warn("a file that was followed is gone since the job has last run; what was written to it after that is not read",
+	r.env.ctx.Log.Warn("a tailed file was deleted since the job last ran; data written to it in the meantime is not read",
 		"source", r.env.ctx.Name, "file", d.Path, "read to byte", d.At.Offset)
 	return nil
 }

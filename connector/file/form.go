@@ -49,7 +49,7 @@ func (l *lines) learn(head []byte) error {
 	}
 	if _, l.mark = byMark(head); l.mark == 0 && l.env.set.encoding == "" {
 		if name := wide(head); name != "" {
-			return refused(l.d.Path, "is in UTF-16, and has no byte order mark: read it with the option file.Encoding(%q)", name)
+			return refused(l.d.Path, "is in UTF-16 without a byte order mark: read it with the option file.Encoding(%q)", name)
 		}
 	}
 	var err error
@@ -202,7 +202,7 @@ func (l *lines) look(record []byte) string {
 			return notUTF8(record, l.block[l.prev:l.full])
 		}
 	case !l.charset.unicode && bytes.Contains(record, []byte("\uFFFD")):
-		return fmt.Sprintf("it has bytes that are no text in the encoding %s, which was found or named for the file", l.charset.name)
+		return fmt.Sprintf("it has bytes that are invalid in the encoding %s, which was detected or specified for the file", l.charset.name)
 	}
 	return ""
 }

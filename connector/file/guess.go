@@ -34,7 +34,7 @@ func guess(text []byte) (name, label string) {
 	for i, l := range likely {
 		c, err := charsetOf(l.name)
 		if err != nil {
-			panic("file: " + l.name + " is a likely encoding, and not known: " + err.Error())
+			panic("file: " + l.name + " is a candidate encoding but is not supported: " + err.Error())
 		}
 		score, before := 0, rune(0)
 		for _, r := range string(c.decode(nil, text)) {
@@ -68,7 +68,7 @@ func notUTF8(record, text []byte) string {
 	for r, n := rune(0), 0; r != utf8.RuneError || n > 1; r, n = utf8.DecodeRune(record[first:]) {
 		first += n
 	}
-	what := fmt.Sprintf("it is not UTF-8: its byte %d is 0x%x", first+1, record[first:min(first+1, len(record))])
+	what := fmt.Sprintf("it is not UTF-8: byte %d is 0x%x", first+1, record[first:min(first+1, len(record))])
 	good, bad := 0, 0
 	for _, r := range string(text) {
 		switch {
@@ -80,9 +80,9 @@ func notUTF8(record, text []byte) string {
 	}
 	switch {
 	case controls(text):
-		return what + "; it may be no text at all"
+		return what + "; it may be binary data"
 	case good > bad:
-		return what + ", while other text beside it is; mend the line"
+		return what + ", although the surrounding text is valid UTF-8; correct the line"
 	}
 	name, label := guess(text)
 	return fmt.Sprintf("%s; it is probably %s: read it with the option file.Encoding(%q)", what, label, name)

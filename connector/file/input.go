@@ -14,11 +14,11 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// ErrVanished is wrapped by the error of a file that is gone before it was read.
+// ErrVanished is wrapped by the error for a file that was deleted before it was read.
 var ErrVanished = errors.New("file vanished")
 
-// ErrChanged is wrapped by the error of a file that is not, before it has been
-// read to its end, what it was when it was found.
+// ErrChanged is wrapped by the error for a file that was modified after it was discovered and before it was read to the
+// end.
 var ErrChanged = errors.New("file changed")
 
 // errCorrupt marks what is wrong inside a file, as opposed to the disk that it is
@@ -27,7 +27,7 @@ var errCorrupt = errors.New("corrupt")
 
 // errCutOff marks a packed file that ends too early, as the log of a process that was killed. All that is there has been
 // read, so it counts as one bad record, the last one.
-var errCutOff = errors.New("cut off")
+var errCutOff = errors.New("truncated")
 
 // maxWindow bounds the memory of one zstd decoder.
 const maxWindow = 128 << 20
@@ -84,7 +84,7 @@ func openInput(fsys fileSystem, d *splitData) (*input, error) {
 	f, err := openVersion(fsys, d)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, external(false, fmt.Errorf("%w: %s was there when the folder was listed and is gone now, with %d bytes of it not read; keep files in place until the job has read them",
+			return nil, external(false, fmt.Errorf("%w: %s was listed in its directory but no longer exists, and %d of its bytes were not read; keep files in place until the job has read them",
 				ErrVanished, d.Path, d.Size-d.At.Read))
 		}
 		return nil, external(true, fmt.Errorf("opening %s to read it: %w", d.Path, err))
@@ -142,7 +142,7 @@ func (in *input) check(offset int64) error {
 	}
 	info, err := in.Stat()
 	if err != nil {
-		return external(true, fmt.Errorf("looking at %s: %w", in.path, err))
+		return external(true, fmt.Errorf("reading the metadata of %s: %w", in.path, err))
 	}
 	what := "grew"
 	switch written := info.ModTime().UnixNano(); {
@@ -165,17 +165,17 @@ func (in *input) check(offset int64) error {
 			in.modTime = written
 			return nil
 		}
-		return external(false, fmt.Errorf("%w: %s was written again while it was read (byte %d), with the same size; if it holds the same as before, set file.IgnoreChanged() to read on, or else start the job anew",
+		return external(false, fmt.Errorf("%w: %s was overwritten with the same size while it was being read (byte %d); if its contents are unchanged, set file.IgnoreChanged() to continue reading, otherwise restart the job from scratch",
 			ErrChanged, in.path, offset))
 	}
-	return external(false, fmt.Errorf("%w: %s %s while it was read (byte %d): it had %d bytes when it was found and has %d now; write a file under a name that begins with '.' or '_' or ends in .tmp, and rename it when it is complete",
+	return external(false, fmt.Errorf("%w: %s %s while it was being read (byte %d): it had %d bytes when it was discovered and now has %d; write each file under a name that begins with '.' or '_' or ends in .tmp, and rename it when it is complete",
 		ErrChanged, in.path, what, offset, in.size, info.Size()))
 }
 
 func (in *input) sum() (uint64, error) {
 	sum, err := sampleOf(in.inFile, in.size)
 	if err != nil {
-		err = external(true, fmt.Errorf("looking at %s: %w", in.path, err))
+		err = external(true, fmt.Errorf("reading the metadata of %s: %w", in.path, err))
 	}
 	return sum, err
 }
@@ -234,7 +234,7 @@ func corrupt(c codec, err error) error {
 	case errors.As(err, &f):
 		return err
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return fmt.Errorf("%w: the %s stream ends too early; was the file copied completely?", errCutOff, c)
+		return fmt.Errorf("%w: the %s stream ends unexpectedly; was the file copied completely?", errCutOff, c)
 	}
-	return fmt.Errorf("%w: the %s stream is broken: %w", errCorrupt, c, err)
+	return fmt.Errorf("%w: the %s stream is corrupt: %w", errCorrupt, c, err)
 }

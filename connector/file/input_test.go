@@ -32,18 +32,18 @@ func TestChangedFiles(t *testing.T) {
 		is     error
 		want   string
 	}{
-		{"vanished", os.Remove, nil, ErrVanished, "is gone now, with 11000 bytes of it not read"},
-		{"shrank", func(p string) error { return os.Truncate(p, 5000) }, nil, ErrChanged, "shrank while it was read (byte 0): it had 11000 bytes when it was found and has 5000 now"},
+		{"vanished", os.Remove, nil, ErrVanished, "no longer exists, and 11000 of its bytes were not read"},
+		{"shrank", func(p string) error { return os.Truncate(p, 5000) }, nil, ErrChanged, "shrank while it was being read (byte 0): it had 11000 bytes when it was discovered and now has 5000"},
 		{"grew", func(p string) error { return os.Truncate(p, 12000) }, nil, ErrChanged, "grew"},
 		// Nothing was read of it yet, or it holds the same.
 		{"written again", func(p string) error { return os.WriteFile(p, []byte(strings.Repeat("9876543210\n", 1000)), 0o666) }, nil, nil, ""},
 		{"copied back while read", nil, func(p string) error { return os.Chtimes(p, time.Time{}, time.Unix(1, 0)) }, nil, ""},
 		{"written again while read", nil, func(p string) error {
 			return errors.Join(os.WriteFile(p, []byte(strings.Repeat("9876543210\n", 1000)), 0o666), os.Chtimes(p, time.Time{}, time.Unix(1, 0)))
-		}, ErrChanged, "with the same size; if it holds the same as before, set file.IgnoreChanged()"},
-		{"shrinks while read", nil, func(p string) error { return os.Truncate(p, 5000) }, ErrChanged, "shrank while it was read (byte 5000)"},
+		}, ErrChanged, "with the same size while it was being read (byte 11000); if its contents are unchanged, set file.IgnoreChanged()"},
+		{"shrinks while read", nil, func(p string) error { return os.Truncate(p, 5000) }, ErrChanged, "shrank while it was being read (byte 5000)"},
 		{"shrinks behind the reader", nil, func(p string) error { return os.Truncate(p, 0) }, ErrChanged, "shrank"},
-		{"grows while read", nil, func(p string) error { return os.Truncate(p, 20000) }, ErrChanged, "grew while it was read"},
+		{"grows while read", nil, func(p string) error { return os.Truncate(p, 20000) }, ErrChanged, "grew while it was being read"},
 		// What is open can be read to its end.
 		{"vanishes while read", nil, os.Remove, nil, ""},
 	} {
@@ -123,13 +123,13 @@ func TestBrokenStreams(t *testing.T) {
 					t.Errorf("only %d lines were read", len(r.values))
 				}
 				if kind == "damaged" {
-					if err == nil || len(r.bad) > 0 || !strings.Contains(err.Error(), "the "+name+" stream is broken") || !strings.Contains(err.Error(), "the rest of the file cannot be read") {
+					if err == nil || len(r.bad) > 0 || !strings.Contains(err.Error(), "the "+name+" stream is corrupt") || !strings.Contains(err.Error(), "the rest of the file cannot be read") {
 						t.Errorf("%v, and bad records: %+v", err, r.bad)
 					}
 					return
 				}
 				ok(t, err)
-				if len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, name+" stream ends too early") {
+				if len(r.bad) != 1 || !strings.Contains(r.bad[0].Reason, name+" stream ends unexpectedly") {
 					t.Errorf("bad records: %+v", r.bad)
 				}
 				r = run[string]{t: t, src: Text(path), policy: func(b operator.BadRecord) error { return operator.BadPolicy{}.Check(b, 1, 1) }}
@@ -175,7 +175,7 @@ func TestJSONLines(t *testing.T) {
 			t.Fatalf("%d bad records: %v", len(r.bad), r.bad)
 		}
 		if split == 30 {
-			if w := r.bad[4].Where; !strings.Contains(w, "byte ") || !strings.Contains(w, "of the part that begins at byte") {
+			if w := r.bad[4].Where; !strings.Contains(w, "byte ") || !strings.Contains(w, "of the split that begins at byte") {
 				t.Errorf("a bad record is at %q", w)
 			}
 			continue
@@ -209,7 +209,7 @@ func TestJSONRefused(t *testing.T) {
 	type inner struct{ F func() }
 	type outer struct{ In []inner }
 	r := run[outer]{t: t, src: JSONLines[outer]("x")}
-	if err := r.all(); err == nil || !strings.Contains(err.Error(), "file.outer.In.F is a func()") {
+	if err := r.all(); err == nil || !strings.Contains(err.Error(), "file.outer.In.F has type func()") {
 		t.Errorf("got %v", err)
 	}
 }

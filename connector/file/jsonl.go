@@ -16,18 +16,18 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// JSONLines reads files of one JSON value a line (also called ndjson) into T, by
-// the rules of encoding/json. Fields of the type time.Time also take times as Python, pandas and databases write them, such as
-// "2006-01-02 15:04:05", which is in UTC. Lines of white space are passed over; a line that is
-// not one JSON value that fits T is a bad record, and so is one that is not UTF-8 (see [Encoding]). Of a field of T that no record of a file has, the log and the
-// summary tell, unless it is a pointer or its tag says omitempty. The strings of a record share memory of
-// their own: whoever keeps one keeps all of that record, and none of the file.
+// JSONLines reads files with one JSON value per line (also called NDJSON) into T, by the rules of encoding/json. Fields
+// of type time.Time also accept times as Python, pandas and databases write them, such as "2006-01-02 15:04:05", which
+// is read as UTC. Blank lines are skipped. A line is a bad record if it is not a single JSON value that matches T, or
+// if it is not UTF-8 (see [Encoding]). The log and the run summary report a field of T that occurs in no record of a
+// file, unless the field is a pointer or is tagged omitempty. The strings of a record share one allocation: retaining
+// one of them retains all strings of that record, but no other data of the file.
 func JSONLines[T any](path string, opts ...JSONOption) operator.Source[T] {
 	var set settings
 	for _, o := range opts {
 		o.json(&set)
 	}
-	set.orTag = ", or its tag says omitempty"
+	set.orTag = " or is tagged omitempty"
 	s := newSource[T]("json", path, set)
 	s.plan = planBytes
 	if err := jsonable(reflect.TypeFor[T](), reflect.TypeFor[T]().String(), map[reflect.Type]bool{}); s.err == nil {
@@ -53,10 +53,10 @@ func jsonable(t reflect.Type, path string, seen map[reflect.Type]bool) error {
 	}
 	switch t.Kind() {
 	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer:
-		return fmt.Errorf("file: %s is a %s, which JSON cannot hold; leave it out with the tag `json:\"-\"`", path, t)
+		return fmt.Errorf("file: %s has type %s, which JSON does not support; exclude it with the tag `json:\"-\"`", path, t)
 	case reflect.Interface:
 		if t.NumMethod() > 0 {
-			return fmt.Errorf("file: %s is the interface %s, and JSON does not tell its type; use a concrete type", path, t)
+			return fmt.Errorf("file: %s has the interface type %s, whose concrete type cannot be determined from JSON; use a concrete type", path, t)
 		}
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return jsonable(t.Elem(), path, seen)
@@ -99,7 +99,7 @@ func openJSON[T any](in *input, d splitData, env *environment) (cursor[T], error
 		c.nullable = true
 	}
 	if oneArray(l.begins) && objects(t) {
-		return nil, errors.Join(refused(d.Path, "is one JSON array, and JSON Lines has each value in a line of its own: write it so, as jq -c '.[]' does"), l.close())
+		return nil, errors.Join(refused(d.Path, "is a single JSON array, but JSON Lines requires one value per line: convert it, for example with jq -c '.[]'"), l.close())
 	}
 	return c, nil
 }
@@ -123,7 +123,7 @@ func (c *jsonCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 			into.Values[n] = zero
 			into.Values = into.Values[:n]
 			if c.fresh && c.spread() {
-				return false, refused(c.d.Path, "has a JSON value that goes over several lines, and JSON Lines has each in a line of its own: write it so, as jq -c . does")
+				return false, refused(c.d.Path, "has a JSON value that spans several lines, but JSON Lines requires one value per line: convert it, for example with jq -c .")
 			}
 			if err := c.env.bad(c.where(), line, err.Error()); err != nil {
 				return false, err
@@ -159,7 +159,7 @@ func (c *jsonCursor[T]) decode(line []byte, v *T) error {
 	if s, ok := errors.AsType[*json.SyntaxError](err); ok && 0 < s.Offset && int(s.Offset) < len(line) {
 		rest := strings.TrimPrefix(string(line[s.Offset-1:]), "-")
 		if strings.HasPrefix(rest, "NaN") || strings.HasPrefix(rest, "Infinity") {
-			return fmt.Errorf("%w: JSON has neither NaN nor Infinity, which Python writes; write null", err)
+			return fmt.Errorf("%w: JSON does not allow NaN or Infinity, although Python writes them; write null instead", err)
 		}
 		return fmt.Errorf("%w, at %s", err, operator.Excerpt(rest, 20))
 	}

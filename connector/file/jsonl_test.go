@@ -43,12 +43,12 @@ func TestJSONTimes(t *testing.T) {
 // TestJSONNotLines: a file that is one array, or written for people, is refused as a whole, whatever the policy.
 func TestJSONNotLines(t *testing.T) {
 	for text, want := range map[string]string{
-		`[{"user":"a","n":1},{"user":"b","n":2}]`:            "is one JSON array",
-		"\xef\xbb\xbf [\n {\"user\":\"a\",\"n\":1},\n {}\n]": "is one JSON array",
-		"[]\n": "is one JSON array",
-		"\n{\n  \"user\": \"a\",\n  \"n\": 1\n}\n":                  "goes over several lines",
-		"{\"user\": \"a\",\r\n  \"n\": 1}\r\n{\"user\":\r\n \"b\"}": "goes over several lines",
-		"{\n\"user\": \"" + strings.Repeat("x", 100_000) + "\"\n}":  "goes over several lines",
+		`[{"user":"a","n":1},{"user":"b","n":2}]`:            "is a single JSON array",
+		"\xef\xbb\xbf [\n {\"user\":\"a\",\"n\":1},\n {}\n]": "is a single JSON array",
+		"[]\n": "is a single JSON array",
+		"\n{\n  \"user\": \"a\",\n  \"n\": 1\n}\n":                  "spans several lines",
+		"{\"user\": \"a\",\r\n  \"n\": 1}\r\n{\"user\":\r\n \"b\"}": "spans several lines",
+		"{\n\"user\": \"" + strings.Repeat("x", 100_000) + "\"\n}":  "spans several lines",
 	} {
 		r := run[click]{t: t, src: JSONLines[click](write(t, "in", []byte(text)))}
 		if err := r.all(); err == nil || !strings.Contains(err.Error(), want) || len(r.bad) > 0 {
@@ -57,8 +57,8 @@ func TestJSONNotLines(t *testing.T) {
 	}
 	// No part of such a file is read, whichever comes first.
 	for text, want := range map[string]string{
-		"[\n" + strings.Repeat("{\"user\":\"a\",\n\"n\":1},\n", 500) + "{}]": "is one JSON array",
-		strings.Repeat("{\n\"user\":\"a\",\n\"n\":1\n}\n", 500):              "goes over several lines",
+		"[\n" + strings.Repeat("{\"user\":\"a\",\n\"n\":1},\n", 500) + "{}]": "is a single JSON array",
+		strings.Repeat("{\n\"user\":\"a\",\n\"n\":1\n}\n", 500):              "spans several lines",
 	} {
 		r := run[click]{t: t, src: JSONLines[click](write(t, "in", []byte(text)), SplitSize(3000))}
 		splits := must[[]operator.Split](t)(r.discover())
@@ -89,7 +89,7 @@ func TestJSONOfPython(t *testing.T) {
 	r := run[click]{t: t, src: JSONLines[click](write(t, "in", []byte(`{"user":"a","n":NaN}`+"\n"+`{"n":-Infinity}`+"\n")))}
 	ok(t, r.all())
 	for _, b := range r.bad {
-		if !strings.Contains(b.Reason, "JSON has neither NaN nor Infinity, which Python writes; write null") {
+		if !strings.Contains(b.Reason, "JSON does not allow NaN or Infinity, although Python writes them; write null") {
 			t.Error(b.Reason)
 		}
 	}
@@ -113,7 +113,7 @@ func TestNoFieldMatches(t *testing.T) {
 	if all := metrics.Remarks.All(); len(all) != 1 || all[0].Text != want {
 		t.Errorf("remarks: %+v, want %s", all, want)
 	}
-	if !strings.Contains(log.String(), "are the names right?") {
+	if !strings.Contains(log.String(), "are the field names correct?") {
 		t.Errorf("log: %s", log.String())
 	}
 }

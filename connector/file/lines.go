@@ -66,7 +66,7 @@ const skipStep = 1 << 20
 
 // errOpenRecord is returned by next for a record that was extended and is longer
 // than MaxRecord. It begins at block[at].
-var errOpenRecord = errors.New("record above MaxRecord")
+var errOpenRecord = errors.New("record exceeds MaxRecord")
 
 // openLines stands where d.At says.
 func openLines(in *input, d splitData, env *environment) (*lines, error) {
@@ -111,7 +111,7 @@ func (l *lines) seek() error {
 	case l.base == 0:
 	case l.kind == plain:
 		if _, err := l.in.Seek(l.base, io.SeekStart); err != nil {
-			return external(true, fmt.Errorf("going to byte %d of %s: %w", l.base, l.in.path, err))
+			return external(true, fmt.Errorf("seeking to byte %d of %s: %w", l.base, l.in.path, err))
 		}
 	default:
 		l.skip = l.base
@@ -127,7 +127,7 @@ func (l *lines) pass() error {
 	n, err := io.CopyN(io.Discard, l.src, min(l.skip, skipStep))
 	l.skip -= n
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: it ends at byte %d, but had been read to %d", errCorrupt, l.base-l.skip, l.base)
+		return fmt.Errorf("%w: it ends at byte %d, but had been read up to byte %d", errCorrupt, l.base-l.skip, l.base)
 	}
 	return err
 }
@@ -369,7 +369,7 @@ func (l *lines) place(line, offset int64) string {
 	if l.d.Start == 0 {
 		return fmt.Sprintf("%s:%d", l.d.Path, line)
 	}
-	return fmt.Sprintf("%s: byte %d (line %d of the part that begins at byte %d)", l.d.Path, offset, line, l.d.Start)
+	return fmt.Sprintf("%s: byte %d (line %d of the split that begins at byte %d)", l.d.Path, offset, line, l.d.Start)
 }
 
 // where is the place of the last line.

@@ -71,7 +71,7 @@ func (s *settings) validate() error {
 	case s.follow < 0:
 		return fmt.Errorf("file: the interval of Follow is %v; it must be more than 0", s.follow)
 	case s.follow > 0 && s.watch > 0:
-		return errors.New("file: Follow finds new files by itself; leave out Watch")
+		return errors.New("file: Follow already discovers new files; remove Watch")
 	case s.splitSize < 0:
 		return fmt.Errorf("file: SplitSize is %d; it must be more than 0", s.splitSize)
 	case s.maxRecord < 0:
@@ -82,8 +82,7 @@ func (s *settings) validate() error {
 	return s.csvSettings.validate()
 }
 
-// Each format takes the options that mean something to it: the others do not
-// compile.
+// Each format accepts only the options that apply to it: other options do not compile.
 type (
 	// TextOption is an option of [Text].
 	TextOption interface{ text(*settings) }
@@ -97,7 +96,7 @@ type (
 	ParquetOption interface{ parquet(*settings) }
 )
 
-// SourceOption fits all sources.
+// SourceOption is an option that applies to all sources.
 type SourceOption func(*settings)
 
 func (o SourceOption) text(s *settings)    { o(s) }
@@ -106,19 +105,16 @@ func (o SourceOption) json(s *settings)    { o(s) }
 func (o SourceOption) avro(s *settings)    { o(s) }
 func (o SourceOption) parquet(s *settings) { o(s) }
 
-// Watch makes the source unbounded: the path is listed again after each interval,
-// and files that were not there before are read, oldest first.
+// Watch makes the source unbounded: the path is listed again after each interval, and new files are read, oldest first.
 //
-// A file is taken when its size and time have stayed the same from one listing to
-// the next, or are older than the interval; so a file that is slowly copied into
-// the folder is not read too early. To rename complete files into place is safer,
-// and faster. A file is read once, by its path: if it changes later the source
-// fails, rather than leave out what is new (see [IgnoreChanged]). When a file was
-// removed and one of the same name comes, the new one is read. Growing files are
-// not followed.
+// A file is read once its size and modification time are unchanged between two listings, or once its modification time
+// is older than the interval. A file that is being copied slowly into the directory is therefore not read too early.
+// Renaming complete files into place is safer and faster. Each file is read once and is identified by its path: if it
+// changes later, the source fails rather than silently skip the new data (see [IgnoreChanged]). If a file is deleted
+// and another file of the same name appears, the new file is read. Growing files are not tailed.
 //
-// The source remembers the files that are in place: about 110 bytes and the
-// path for each in memory, some 20 to 40 bytes in a checkpoint; see [MaxFiles].
+// The source tracks the files that still exist. Each takes about 110 bytes plus its path in memory, and 20 to 40 bytes
+// in a checkpoint; see [MaxFiles].
 func Watch(interval time.Duration) SourceOption {
 	return func(s *settings) {
 		s.watch = interval
@@ -128,26 +124,25 @@ func Watch(interval time.Duration) SourceOption {
 	}
 }
 
-// Recursive takes the files of the folders below a folder too.
+// Recursive also reads the files in subdirectories.
 func Recursive() SourceOption { return func(s *settings) { s.recursive = true } }
 
-// SplitSize sets the size in bytes from which a file is read in several parts, by
-// several subtasks. The default is 32 MB. Compressed files (gzip, zstd, bzip2) are
-// read as a whole, and so are CSV files without [SingleLine] or [NoQuotes].
+// SplitSize sets the size in bytes above which a file is divided into several splits, which several subtasks can read.
+// The default is 32 MB. Compressed files (gzip, zstd, bzip2) are never split, and neither are CSV files without
+// [SingleLine] or [NoQuotes].
 func SplitSize(bytes int64) SourceOption {
 	return func(s *settings) { s.splitSize = orInvalid(bytes) }
 }
 
-// MaxFiles bounds the number of files that the source finds; with one more it
-// fails. The default is 1,000,000.
+// MaxFiles limits the number of files that the source discovers; the source fails if there are more. The default is
+// 1,000,000.
 func MaxFiles(n int) SourceOption {
 	return func(s *settings) { s.maxFiles = int(orInvalid(int64(n))) }
 }
 
-// IgnoreChanged makes a source go on where files have changed after they were found:
-// of watched files what is new is not read, one that is gone is left out, with a
-// warning, and one of the same size is read on. A file that grows or shrinks while it
-// is read is an error nevertheless.
+// IgnoreChanged lets a source continue when files change after they were discovered. New data in a watched file is not
+// read, a deleted file is skipped with a warning, and a file that was overwritten with the same size continues to be
+// read. A file that grows or shrinks while it is being read is still an error.
 func IgnoreChanged() SourceOption { return func(s *settings) { s.ignoreChanged = true } }
 
 // orInvalid keeps an explicit 0 from being taken for the default.
@@ -158,23 +153,23 @@ func orInvalid(n int64) int64 {
 	return n
 }
 
-// LineOption fits the sources that read lines.
+// LineOption is an option that applies to the line-based sources.
 type LineOption func(*settings)
 
 func (o LineOption) text(s *settings) { o(s) }
 func (o LineOption) csv(s *settings)  { o(s) }
 func (o LineOption) json(s *settings) { o(s) }
 
-// MaxRecord sets the size in bytes above which a record is bad: it is not held in
-// memory. The default is 16 MB.
+// MaxRecord sets the maximum size of a record in bytes. A larger record is a bad record and is not held in memory. The
+// default is 16 MB.
 func MaxRecord(bytes int) LineOption {
 	return func(s *settings) { s.maxRecord = int(orInvalid(int64(bytes))) }
 }
 
-// JSONOnlyOption fits [JSONLines].
+// JSONOnlyOption is an option that applies only to [JSONLines].
 type JSONOnlyOption func(*settings)
 
 func (o JSONOnlyOption) json(s *settings) { o(s) }
 
-// KnownFieldsOnly makes a line with a field that the type lacks a bad record.
+// KnownFieldsOnly treats a line as a bad record if it has a field that the type lacks.
 func KnownFieldsOnly() JSONOnlyOption { return func(s *settings) { s.strict = true } }

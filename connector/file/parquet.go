@@ -10,26 +10,28 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Parquet reads Parquet files into structs. A column goes to the field with the
-// tag `parquet:"name"` or of that name, in any case of letters; only the columns
-// that have a field are read. A field without a column is an error unless it is a
-// pointer. Fields are flat, and pointers to them are nil for null, others zero:
+// Parquet reads Parquet files into structs. A column is mapped to the field with the tag `parquet:"name"` or with the
+// same name, compared case-insensitively. Only columns that have a field are read. A field without a column is an error
+// unless it is a pointer. Fields must not be nested. For null, a pointer field is nil and any other field is zero.
+// Types are mapped as follows:
 //
-//   - Numbers take those of narrower types, and a float64 all integers: so it takes a column that pandas
-//     writes as integers, and as floats in the files where a value is missing.
-//   - A decimal goes to a string with all its digits, to a float64 as its text would in CSV, and to an int64 if
-//     it has none behind the point.
-//   - time.Time is for timestamps and dates, sdk.Time for timestamps, time.Duration and string are for times of day.
-//   - A UUID goes to a string, a [16]byte or a []byte.
-//   - bool, string and []byte.
+//   - A numeric field accepts narrower numeric types, and a float64 accepts all integer types. It can therefore read a
+//     column that pandas writes as integers in some files, and as floats in files with missing values.
+//   - A decimal is read into a string with all its digits, into a float64 as its text would be in CSV, or into an int64
+//     if it has no fractional digits.
+//   - time.Time accepts timestamps and dates, sdk.Time accepts timestamps, and time.Duration and string accept times of
+//     day.
+//   - A UUID is read into a string, a [16]byte or a []byte.
+//   - bool, string and []byte accept the corresponding Parquet types.
 //
-// A record with a value that its field cannot hold is bad: an integer that no float64 has exactly, a text that is not
-// in UTF-8.
+// A record is a bad record if a field cannot hold its value, such as an integer that a float64 cannot represent exactly
+// or a string that is not valid UTF-8.
 //
-// The fewer fields a struct has, the less is read. [Select] and [Where] leave out more, before there are records.
-// Short texts, and values behind pointers, of neighbouring records share up to 512 bytes of memory.
+// The fewer fields a struct has, the less data is read. [Select] and [Where] add projection and predicate pushdown,
+// which apply before records are built. Short strings and pointer targets of neighbouring records share allocations of
+// up to 512 bytes.
 //
-// The parts of a large file are runs of its row groups.
+// A large file is split into ranges of row groups.
 func Parquet[T any](path string, opts ...ParquetOption) operator.Source[T] {
 	var set settings
 	for _, o := range opts {
@@ -71,7 +73,7 @@ func planRowGroups(fsys fileSystem, f found, set *settings) ([]extent, error) {
 	}
 	in, err := openFound(fsys, f)
 	if err != nil {
-		return nil, external(true, fmt.Errorf("file: opening %s to see its row groups: %w", f.path, err))
+		return nil, external(true, fmt.Errorf("file: opening %s to list its row groups: %w", f.path, err))
 	}
 	defer in.Close()
 	footer, err := parquet.ReadFooter(in, f.size)

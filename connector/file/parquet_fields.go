@@ -69,9 +69,9 @@ type unfitValue struct {
 }
 
 func (c *parquetRows) misfit(i int, f *field, value any) {
-	raw, why := fmt.Sprint(value), fmt.Sprintf("a %s cannot hold it exactly", f.typ)
+	raw, why := fmt.Sprint(value), fmt.Sprintf("a %s cannot represent the value exactly", f.typ)
 	if f.typ.Kind() == reflect.String { // LogicalTypes.md, "STRING"
-		why = "its text is not in UTF-8, as Parquet wants it; a field of type []byte takes it as it is"
+		why = "the string is not valid UTF-8, which Parquet requires; use a field of type []byte to read it unchanged"
 	}
 	c.unfit = append(c.unfit, unfitValue{i, strings.Clone(raw[:min(len(raw), operator.MaxBadRaw)]), fmt.Sprintf("column %q: %s", f.name, why)})
 }
@@ -116,15 +116,15 @@ func (c *parquetRows) match(names []string, fields []field) error {
 			if c.fix(field) || field.pointer {
 				continue
 			}
-			return refused(c.d.Path, "has no column %q for the field %s, it has %q; name the column in a tag `parquet:\"...\"`, or make the field a pointer if not all files have it",
+			return refused(c.d.Path, "has no column %q for the field %s; its columns are %q; map the column with a `parquet:\"...\"` tag, or make the field a pointer if some files lack the column",
 				field.name, field.goName, names)
 		}
 		s := &c.footer.Columns[i]
 		switch {
 		case taken[i] != "":
-			return refused(c.d.Path, "has one column %q for the fields %s and %s; name their columns in tags `parquet:\"...\"`", s.Name, taken[i], field.goName)
+			return refused(c.d.Path, "has one column %q that matches both of the fields %s and %s; map their columns with `parquet:\"...\"` tags", s.Name, taken[i], field.goName)
 		case !s.Flat:
-			return refused(c.d.Path, "has lists or groups of values in the column %q, which no field can hold; leave out %s with the tag `parquet:\"-\"`", s.Name, field.goName)
+			return refused(c.d.Path, "has nested values (lists or groups) in the column %q, which are not supported; exclude %s with the tag `parquet:\"-\"`", s.Name, field.goName)
 		}
 		taken[i], some = field.goName, true
 		if s.Meaning == parquet.Null {
@@ -135,7 +135,7 @@ func (c *parquetRows) match(names []string, fields []field) error {
 		}
 	}
 	if !some && !c.d.Named {
-		return refused(c.d.Path, "has the columns %q, and none of them has a field; name them in tags `parquet:\"...\"`", names)
+		return refused(c.d.Path, "has the columns %q, but none of them matches a field; map them with `parquet:\"...\"` tags", names)
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func mismatch(path string, f *field, s *parquet.Schema) error {
 			fit = append(fit, goName(typ))
 		}
 	}
-	advice := "leave it out with the tag `parquet:\"-\"`"
+	advice := "exclude it with the tag `parquet:\"-\"`"
 	if len(fit) > 0 {
 		advice = "make it " + strings.Join(fit, " or ")
 	}

@@ -127,7 +127,7 @@ func TestParquetAdvice(t *testing.T) {
 	}
 	type list struct{ Tags string }
 	l := run[list]{t: t, src: Parquet[list](others + "/types.parquet")}
-	if text := refusal(l.all()); !strings.Contains(text, "leave out Tags with the tag `parquet:\"-\"`") {
+	if text := refusal(l.all()); !strings.Contains(text, "exclude Tags with the tag `parquet:\"-\"`") {
 		t.Error(text)
 	}
 	type two struct {
@@ -135,7 +135,7 @@ func TestParquetAdvice(t *testing.T) {
 		Id string
 	}
 	w := run[two]{t: t, src: Parquet[two](others + "/types.parquet")}
-	if text := refusal(w.all()); !strings.Contains(text, `one column "id" for the fields ID and Id`) {
+	if text := refusal(w.all()); !strings.Contains(text, `one column "id" that matches both of the fields ID and Id`) {
 		t.Error(text)
 	}
 }
@@ -175,8 +175,8 @@ func TestParquetValuesThatDoNotFit(t *testing.T) {
 		got = append(got, v.N, *v.U)
 	}
 	want(t, got, 1, 1<<53, -1<<53, 1, math.MinInt64, 1<<64-2048)
-	if len(r.bad) != 2 || string(r.bad[0].Raw) != "9007199254740993" || r.bad[0].Reason != `column "N": a float64 cannot hold it exactly` ||
-		r.bad[1].Where != path+": row 4 from row group 0 on" {
+	if len(r.bad) != 2 || string(r.bad[0].Raw) != "9007199254740993" || r.bad[0].Reason != `column "N": a float64 cannot represent the value exactly` ||
+		r.bad[1].Where != path+": row 4, counted from row group 0" {
 		t.Errorf("bad records: %+v", r.bad)
 	}
 }
@@ -212,7 +212,7 @@ func TestParquetTextsInOtherEncodings(t *testing.T) {
 	r := run[text]{t: t, src: Parquet[text](path)}
 	ok(t, r.all())
 	want(t, r.values, text{"Köln"}, text{}, text{"Zoë"})
-	if len(r.bad) != 3 || string(r.bad[0].Raw) != "K\xf6ln" || !strings.Contains(r.bad[0].Reason, "not in UTF-8") {
+	if len(r.bad) != 3 || string(r.bad[0].Raw) != "K\xf6ln" || !strings.Contains(r.bad[0].Reason, "not valid UTF-8") {
 		t.Errorf("bad records: %+v", r.bad)
 	}
 	type raw struct{ S []byte }

@@ -146,7 +146,7 @@ func (c *parquetRows) failed(err error) error {
 		return err
 	}
 	if errors.Is(err, parquet.ErrUnsupported) {
-		return refused(c.d.Path, "is a Parquet file that cannot be read: %v; write it in another way, or leave the column out", err)
+		return refused(c.d.Path, "is a Parquet file that cannot be read: %v; rewrite it with other settings, or exclude the column", err)
 	}
 	return fmt.Errorf("%w: the Parquet file cannot be read: %w", errCorrupt, err)
 }
@@ -408,7 +408,7 @@ func (c *parquetRows) make(into *layout.Slice, n, records int) error {
 func (c *parquetRows) where() string { return c.place(c.row) }
 
 func (c *parquetRows) place(row int64) string {
-	return fmt.Sprintf("%s: row %d from row group %d on", c.d.Path, row, c.d.Start)
+	return fmt.Sprintf("%s: row %d, counted from row group %d", c.d.Path, row, c.d.Start)
 }
 
 func (c *parquetRows) position() position {

@@ -10,7 +10,7 @@ import (
 // textFiller stands for texts and bytes that are taken as they are. They are lent parts of pages, which would stay
 // for as long as anybody keeps one: share and keeper give them memory of their own.
 func textFiller(*parquet.Values, int, unsafe.Pointer, uintptr) {
-	panic("file: texts have no filler")
+	panic("file: strings have no filler")
 }
 
 // empty is a text that is not the zero string, though it is equal to it.

@@ -8,13 +8,14 @@ import (
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// ViewedBy is for the connectors of this module whose tables know the columns of files by numbers, or have files of which rows were
-// deleted. view is told the note that the [Finder] has made on a file.
+// ViewedBy is for this module's connectors of table formats that identify columns by field id or that have row-level
+// deletes. view receives the note that the [Finder] attached to the file.
 func ViewedBy(view func(ctx context.Context, note []byte) (*parquet.View, error)) ColumnOption {
 	return func(s *settings) { s.view = view }
 }
 
-// ColumnIDs has [ParquetSink] write the columns that have a number here, and no others. Tables whose columns change their names know them by it.
+// ColumnIDs makes [ParquetSink] write only the given columns, each with its field id. Table formats use field ids to
+// identify columns that are renamed.
 func ColumnIDs(ids map[string]int32) SinkOption {
 	return func(s *sinkSettings) { s.ids = &columnIDs{ids} }
 }
@@ -71,7 +72,7 @@ func (c *parquetRows) keyColumn(id int32) (*parquetColumn, error) {
 	if at < 0 {
 		s := &c.footer.Columns[i]
 		if !s.Flat {
-			return nil, fmt.Errorf("%w: rows are deleted by the column %q, which has lists or groups of values", parquet.ErrUnsupported, s.Name)
+			return nil, fmt.Errorf("%w: equality deletes on the column %q, which has nested values (lists or groups)", parquet.ErrUnsupported, s.Name)
 		}
 		at = len(c.columns)
 		if err := c.add(&parquetColumn{name: s.Name, index: i}); err != nil {

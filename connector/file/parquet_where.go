@@ -109,9 +109,9 @@ func (c *parquetRows) matchConditions(names []string, fields []field) error {
 		case i < 0 && c.d.isFixed(w.Column):
 			continue
 		case i < 0 && !c.d.Named && (f == nil || !f.pointer):
-			return refused(c.d.Path, "has no column %q, which Where asks about; it has %q", w.Column, names)
+			return refused(c.d.Path, "has no column %q, which Where refers to; its columns are %q", w.Column, names)
 		case i >= 0 && !c.footer.Columns[i].Flat:
-			return refused(c.d.Path, "has lists or groups of values in the column %q, which Where cannot compare", w.Column)
+			return refused(c.d.Path, "has nested values (lists or groups) in the column %q, which Where cannot compare", w.Column)
 		case i < 0 || c.footer.Columns[i].Meaning == parquet.Null:
 			// No row has a value. So f is a pointer, or the column has no field.
 			if w.Relation != table.IsNull && (f == nil || f.pointer || !zeroMeets(w, f)) {
@@ -206,7 +206,7 @@ func testOf[V any](w table.Condition, f *field, s *parquet.Schema, constant func
 	for i, v := range w.Values {
 		var ok bool
 		if values[i], ok = constant(v); !ok {
-			return nil, fmt.Errorf("the condition %s compares values of type %s with %v, a %T that is none", w, goName(f.typ), v, v)
+			return nil, fmt.Errorf("the condition %s compares values of type %s with %v, which has the incompatible type %T", w, goName(f.typ), v, v)
 		}
 	}
 	test := table.NewTest(w.Relation, values, order)
@@ -223,7 +223,7 @@ func testOf[V any](w table.Condition, f *field, s *parquet.Schema, constant func
 	}
 	read := readerOf[V](f, s)
 	if read == nil {
-		return nil, fmt.Errorf("no value of type %s, as the condition %s wants, can be made of it", goName(f.typ), w)
+		return nil, fmt.Errorf("it cannot be converted to the type %s, which the condition %s requires", goName(f.typ), w)
 	}
 	t.holds = func(v *parquet.Slices, n int, to []bool) {
 		got, unfit := read(v, n)

@@ -335,14 +335,14 @@ func TestSelect(t *testing.T) {
 func TestWhereRefuses(t *testing.T) {
 	dir := saved(t, ParquetSink[sale], sales(3))
 	for want, opt := range map[string]ColumnOption{
-		`"colour", which no field takes`:  Select("colour"),
-		`no column "colour"`:              Where(table.Equal("colour", "red")),
-		`id = "one" compares values of`:   Where(table.Equal("id", "one")),
-		`id = 1.5 compares values of`:     Where(table.Equal("id", 1.5)),
-		`paid = 1 compares values of`:     Where(table.Equal("paid", 1)),
-		`at < 5 compares values of`:       Where(table.Less("at", 5)),
-		`the condition on "id" has the`:   Where(table.Condition{Column: "id"}),
-		`item = <nil> compares values of`: Where(table.Equal("item", nil)),
+		`"colour", which matches no field`: Select("colour"),
+		`no column "colour"`:               Where(table.Equal("colour", "red")),
+		`id = "one" compares values of`:    Where(table.Equal("id", "one")),
+		`id = 1.5 compares values of`:      Where(table.Equal("id", 1.5)),
+		`paid = 1 compares values of`:      Where(table.Equal("paid", 1)),
+		`at < 5 compares values of`:        Where(table.Less("at", 5)),
+		`the condition on "id" has the`:    Where(table.Condition{Column: "id"}),
+		`item = <nil> compares values of`:  Where(table.Equal("item", nil)),
 	} {
 		r := run[sale]{t: t, src: Parquet[sale](dir, opt)}
 		if err := r.src.(interface{ Validate() error }).Validate(); err == nil {

@@ -184,7 +184,7 @@ func backup(t *testing.T, p place) {
 	err := sinktest.Backup(t, JSONLinesSink[numbered](dir), func(n int) numbered { return numbered{N: n} }, func(n numbered) bool {
 		return slices.Contains(read(t, JSONLines[numbered](dir)), n)
 	})
-	if err == nil || !strings.Contains(err.Error(), "are of epochs after 2") {
+	if err == nil || !strings.Contains(err.Error(), "are newer than checkpoint 2") {
 		t.Errorf("going back: %v", err)
 	}
 }

@@ -107,7 +107,7 @@ func (r *reader[T]) step(h *held[T], into *operator.Records[T], max int) (done b
 		h.data.trusted = r.env.set.ignoreChanged
 		h.in, err = openInput(r.env.set.fs, &h.data)
 		if errors.Is(err, ErrVanished) && h.data.trusted {
-			r.env.ctx.Log.Warn("a file is gone that was there when the folder was listed; the job goes on without it",
+			r.env.ctx.Log.Warn("a file that was listed no longer exists; the job continues without it",
 				"source", r.env.ctx.Name, "file", h.data.Path, "bytes that were not read", h.data.Size-h.data.At.Read)
 			return true, nil
 		}
@@ -218,7 +218,7 @@ func (d *splitData) place(unit string, from int64, got, i int) string {
 	}
 	part := ""
 	if d.Start > 0 {
-		part = fmt.Sprintf(" of the part that begins at %d", d.Start)
+		part = fmt.Sprintf(" of the split that begins at %d", d.Start)
 	}
 	switch {
 	case first < last:

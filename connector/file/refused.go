@@ -19,6 +19,6 @@ func broken(where string, err error) error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return err
 	}
-	return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: %s: %v; the rest of the file cannot be read: mend it and start the job anew, "+
-		"or move it away, and set file.IgnoreChanged() if the job is to go on from a checkpoint without it", where, err)}
+	return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: %s: %v; the rest of the file cannot be read: repair it and restart the job from scratch, "+
+		"or move it away and set file.IgnoreChanged() to resume from a checkpoint without it", where, err)}
 }

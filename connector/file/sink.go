@@ -14,11 +14,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Codec is a compression of what a sink writes.
+// Codec is the compression codec of a sink's files.
 type Codec uint8
 
 const (
-	// None writes plain text files, Avro with the null codec, Parquet with snappy.
+	// None writes uncompressed text files, Avro with the null codec, and Parquet with snappy.
 	None Codec = iota
 	// Gzip writes text files with the suffix .gz, Avro with deflate.
 	Gzip
@@ -26,7 +26,7 @@ const (
 	Zstd
 )
 
-// SinkOption fits all sinks.
+// SinkOption is an option that applies to all sinks.
 type SinkOption func(*sinkSettings)
 
 func (o SinkOption) csvSink(s *sinkSettings) { o(s) }
@@ -36,12 +36,12 @@ type CSVSinkOption interface{ csvSink(*sinkSettings) }
 
 func (o CommaOption) csvSink(s *sinkSettings) { s.comma = byte(o) }
 
-// NoHeaderOption fits [CSVSink].
+// NoHeaderOption is an option of [CSVSink].
 type NoHeaderOption struct{}
 
 func (NoHeaderOption) csvSink(s *sinkSettings) { s.noHeader = true }
 
-// NoHeader leaves out the line that names the columns.
+// NoHeader omits the header row.
 func NoHeader() NoHeaderOption { return NoHeaderOption{} }
 
 const defaultPrefix = "part"
@@ -67,14 +67,14 @@ type sinkSettings struct {
 	}
 }
 
-// RollSize sets the size in bytes at which a file is finished and another begun.
-// The default is 128 MB. Each epoch ends the files too.
+// RollSize sets the size in bytes at which the sink rolls over to a new file. The default is 128 MB. Files also roll at
+// every checkpoint.
 func RollSize(bytes int64) SinkOption {
 	return func(s *sinkSettings) { s.rollSize = orInvalid(bytes) }
 }
 
-// RollEvery finishes a file when it has been open for d. Without it a file is open
-// until it has its size or its epoch ends.
+// RollEvery rolls a file when it has been open for d. Without this option a file stays open until it reaches the roll
+// size or until the next checkpoint.
 func RollEvery(d time.Duration) SinkOption {
 	return func(s *sinkSettings) {
 		s.rollEvery = d
@@ -84,10 +84,10 @@ func RollEvery(d time.Duration) SinkOption {
 	}
 }
 
-// KeepOpen keeps a file open over the ends of epochs, until it has its size or has been open for d.
-// So there are fewer and larger files, and results show up to d later. A failure does not lose any of
-// them: what an open file had in the last epoch becomes a file when the job goes on. It replaces
-// [RollEvery], and is not for Parquet, whose files can be read only when they are finished.
+// KeepOpen keeps a file open across checkpoints, until it reaches the roll size or has been open for d. This produces
+// fewer and larger files, and delays results by up to d. No results are lost in a failure: when the job resumes, the
+// contents of an open file as of the last checkpoint are published as a file. KeepOpen replaces [RollEvery]. It is not
+// supported for Parquet, whose files can be read only when they are finished.
 func KeepOpen(d time.Duration) SinkOption {
 	return func(s *sinkSettings) {
 		RollEvery(d)(s)
@@ -95,15 +95,14 @@ func KeepOpen(d time.Duration) SinkOption {
 	}
 }
 
-// Prefix sets what file names begin with. The default is "part".
+// Prefix sets the prefix of file names. The default is "part".
 func Prefix(prefix string) SinkOption { return func(s *sinkSettings) { s.prefix = prefix } }
 
-// Compression compresses files. The default is [None].
+// Compression sets the compression codec. The default is [None].
 func Compression(c Codec) SinkOption { return func(s *sinkSettings) { s.codec = c } }
 
-// MaxOpen bounds the files that a subtask has open at a time, when records go to
-// many partitions: with one more, the one unused for longest is finished. The
-// default is 64.
+// MaxOpen limits the number of files that a subtask keeps open when records go to many partitions. When the limit is
+// exceeded, the least recently used file is finished. The default is 64.
 func MaxOpen(n int) SinkOption {
 	return func(s *sinkSettings) { s.maxOpen = int(orInvalid(int64(n))) }
 }
@@ -132,7 +131,7 @@ func (s *sinkSettings) ensureDefaults() {
 func (s *sinkSettings) validate(dir string) error {
 	switch {
 	case dir == "":
-		return errors.New("file: a sink needs the path of the folder to write to; it is empty")
+		return errors.New("file: a sink requires the path of an output directory, but the path is empty")
 	case s.rollSize < 0:
 		return fmt.Errorf("file: RollSize is %d; it must be more than 0", s.rollSize)
 	case s.rollEvery < 0:
@@ -144,36 +143,36 @@ func (s *sinkSettings) validate(dir string) error {
 	case s.codec > Zstd:
 		return fmt.Errorf("file: Compression is %d; it must be None, Gzip or Zstd", s.codec)
 	case unfinished(s.prefix) || strings.ContainsAny(s.prefix, `/\`) || len(s.prefix) > 100:
-		return fmt.Errorf("file: Prefix is %q; it may not begin with '.' or '_', which hide files from readers, hold a slash, or be longer than 100 bytes", s.prefix)
+		return fmt.Errorf("file: Prefix is %q; it must not begin with '.' or '_', which hide files from readers, contain a slash, or be longer than 100 bytes", s.prefix)
 	case s.comma == '"' || s.comma == '\n' || s.comma == '\r':
-		return fmt.Errorf("file: Comma is %q, which ends or quotes fields itself", s.comma)
+		return fmt.Errorf("file: Comma is %q, which is a line ending or the quote character and cannot be the delimiter", s.comma)
 	}
 	return nil
 }
 
-// Sink writes records to files of a folder, which is made if need be.
+// Sink writes records to files in a directory, which it creates if necessary.
 //
-// The folder may be one of a bucket: s3://bucket/folder. See the package's comment for the schemes.
+// The directory may be in a bucket: s3://bucket/folder. The package documentation lists the supported schemes.
 //
-// A file's final name is
+// The final name of a file is
 //
-//	<folder>/<partition>/<prefix>-<sink>-<subtask>-<epoch>-<number><suffix>
+//	<directory>/<partition>/<prefix>-<sink>-<subtask>-<checkpoint>-<number><suffix>
 //
-// where sink is a hash of the job's and the operator's id: two jobs, or two sinks of
-// one job, may write to one folder. A file has its final name when the epoch in
-// which it was written is committed; until then its name begins with a '.' and ends
-// in .inprogress, and no file source takes it. No file is ever written over.
+// where sink is a hash of the job id and the operator id, so that two jobs, or two sinks of one job, can write to the
+// same directory. A file gets its final name when the checkpoint that covers it completes. Until then its name begins
+// with '.' and ends in .inprogress, and file sources skip it. No file is ever overwritten.
 //
-// Texts have to be in UTF-8, but for those of [TextSink]: with another one the record fails the job, as one does that the
-// format cannot hold. What a record should become then is for a function before the sink to say.
+// Except in [TextSink], strings must be valid UTF-8. A record with an invalid string fails the job, as does a record
+// that the format cannot represent. To handle such records differently, convert them in a function upstream of the
+// sink.
 //
-// A commit reads each file once more and compares its checksum before it gives any
-// of the epoch's files their names. An object of a bucket is sent while it is written, and appears when the commit completes it:
-// nothing is copied or sent again.
+// A commit reads each file back and verifies its checksum before it renames any file of the checkpoint. An object in a
+// bucket is uploaded while it is being written, and becomes visible when the commit completes the upload; nothing is
+// copied or uploaded twice.
 //
-// What an attempt has left unfinished that died is removed when the next one starts. Of a job that keeps
-// no state, that is the next run of any job into the folder, on the same machine; on another one, or
-// after the machine was started again, files are removed when they are a week old.
+// The in-progress files of a failed attempt are deleted when the next attempt starts. For a job without persistent
+// state, they are deleted by the next run of any job that writes to the directory on the same machine. On another
+// machine, or after a reboot, they are deleted once they are a week old.
 type Sink[T any] struct {
 	format    string
 	dir       string
@@ -208,7 +207,7 @@ func newSink[T any](format, dir, suffix string, set sinkSettings) *Sink[T] {
 	s := &Sink[T]{format: format, suffix: suffix}
 	s.err = set.validate(dir)
 	if s.dir, set.url, s.err = located(dir, s.err); set.url != "" && set.keepOpen && s.err == nil {
-		s.err = errors.New("file: KeepOpen is not for buckets, whose objects can be read only when they are finished; a longer time between epochs (--epoch 1m) makes fewer files")
+		s.err = errors.New("file: KeepOpen is not supported for buckets, whose objects can be read only when they are finished; use a longer checkpoint interval (--checkpoint-interval 1m) to get fewer files")
 	}
 	s.set = set
 	if format != "text" {
@@ -217,20 +216,18 @@ func newSink[T any](format, dir, suffix string, set sinkSettings) *Sink[T] {
 	return s
 }
 
-// PartitionBy puts each record in the folder below the sink's that fn names, such
-// as "dt=2026-01-01" or "dt=2026-01-01/hour=07". fn is called once a record; it
-// must not change it. The characters that are unsafe in a name are replaced by
-// their code as in URLs, and so are elements of dots alone: a record cannot leave
-// the folder. So is what would make readers take an element for unfinished, and pass
-// over it. "" is the folder itself.
+// PartitionBy writes each record to the subdirectory that fn returns, such as "dt=2026-01-01" or
+// "dt=2026-01-01/hour=07". fn is called once per record and must not modify the record. Characters that are unsafe in a
+// file name are percent-encoded, as are path elements that consist only of dots, so that a record cannot escape the
+// sink's directory. Characters that would make readers skip an element as incomplete are encoded too. "" means the
+// sink's directory itself.
 func (s *Sink[T]) PartitionBy(fn func(T) string) *Sink[T] {
 	c := *s
 	c.partition = fn
 	return &c
 }
 
-// Validate says what is wrong with the sink's options or its type, before the job
-// runs. Writer returns the same error.
+// Validate checks the sink's options and record type before the job runs. Writer returns the same error.
 func (s *Sink[T]) Validate() error { return s.err }
 
 // Info describes the sink.
@@ -242,7 +239,7 @@ func (s *Sink[T]) Info() operator.SinkInfo {
 	return operator.SinkInfo{Kind: "file", Attrs: attrs, Guarantee: graph.ExactlyOnce}
 }
 
-// Writer makes the task's side.
+// Writer creates the writer of one subtask.
 func (s *Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error) {
 	if s.err != nil {
 		return nil, s.err
@@ -254,7 +251,7 @@ func (s *Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error
 	return newWriter(s, ctx, fsys), nil
 }
 
-// Committer makes the job's side.
+// Committer creates the job's committer.
 func (s *Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
 	if s.err != nil {
 		return nil, s.err
@@ -299,7 +296,7 @@ func cleanPartition(name string) (string, error) {
 
 // longPartition is the failure of a record whose partition no file system takes.
 func longPartition(name string, bytes, most int) error {
-	return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the partition %q makes a name of %d bytes, more than %d; let PartitionBy shorten it",
+	return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: the partition %q results in a name of %d bytes, more than %d; return a shorter name from PartitionBy",
 		operator.Excerpt(name, 60), bytes, most)}
 }
 

@@ -11,16 +11,15 @@ import (
 	"github.com/twmb/avro/ocf"
 )
 
-// AvroSink writes structs to Avro object container files in the folder dir. The
-// schema is that of the struct: its tags (`avro:"name,timestamp-micros"`) are those
-// of github.com/twmb/avro. A time.Time has milliseconds if its tag does not say
-// otherwise.
+// AvroSink writes structs to Avro object container files in the directory dir. The schema is derived from the struct,
+// whose tags (`avro:"name,timestamp-micros"`) are those of github.com/twmb/avro. A time.Time has millisecond precision
+// unless its tag specifies otherwise.
 func AvroSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 	set := sinkOptions(opts)
 	s := newSink[T]("avro", dir, ".avro", set)
 	schema, err := avro.SchemaFor[T]()
 	if err != nil && s.err == nil {
-		s.err = fmt.Errorf("file: Avro cannot hold %s: %w", reflect.TypeFor[T](), err)
+		s.err = fmt.Errorf("file: Avro does not support the type %s: %w", reflect.TypeFor[T](), err)
 	}
 	s.encoder = func(w io.Writer) (encoder[T], error) {
 		var opts []ocf.WriterOpt
@@ -30,7 +29,7 @@ func AvroSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 		case Zstd:
 			c, err := ocf.ZstdCodec([]zstd.EOption{zstd.WithEncoderLevel(zstd.SpeedFastest)}, nil)
 			if err != nil {
-				return nil, fmt.Errorf("making a zstd encoder: %w", err)
+				return nil, fmt.Errorf("creating a zstd encoder: %w", err)
 			}
 			opts = append(opts, ocf.WithCodec(c))
 		}

@@ -78,7 +78,7 @@ func (c *committer) dropUploads(ctx context.Context, b *bucket) error {
 		}
 		if err != nil {
 			if ctx.Err() == nil && c.ctx.Log != nil {
-				c.ctx.Log.Warn("uploads that were broken off stay in the bucket, until a rule of it removes them", "sink", c.ctx.Name, "folder", c.dir, "err", err)
+				c.ctx.Log.Warn("incomplete uploads remain in the bucket until a lifecycle rule removes them", "sink", c.ctx.Name, "folder", c.dir, "err", err)
 			}
 			return ctx.Err()
 		}
@@ -131,7 +131,7 @@ func young(u *object.Upload) bool { return time.Since(time.Unix(u.Begun, 0)) < s
 func (c *committer) completeAll(ctx context.Context, b *bucket, epoch flow.Epoch, parts []readyPart) error {
 	again, err := c.begins(epoch)
 	if err != nil {
-		return c.failed(epoch, fmt.Errorf("noting that it begins: %w", err))
+		return c.failed(epoch, fmt.Errorf("recording the start of the commit: %w", err))
 	}
 	lost := make([]error, len(parts))
 	group, gctx := errgroup.WithContext(ctx)
@@ -139,13 +139,13 @@ func (c *committer) completeAll(ctx context.Context, b *bucket, epoch flow.Epoch
 	for i, p := range parts {
 		group.Go(func() error {
 			if p.Upload == nil || p.Upload.Name != b.name(c.path(p.Final)) {
-				return fmt.Errorf("%w: what was prepared for %s is no upload of it; the job has written to another folder before", ErrConflict, c.path(p.Final))
+				return fmt.Errorf("%w: the pre-commit data for %s is not an upload of that object; the job previously wrote to another directory", ErrConflict, c.path(p.Final))
 			}
 			err := b.b.Complete(gctx, p.Upload)
 			gone := errors.Is(err, object.ErrNoUpload)
 			switch {
 			case errors.Is(err, store.ErrExists):
-				err = fmt.Errorf("%w %s; move it away, or write to another folder or with another Prefix: %w", ErrConflict, c.path(p.Final), err)
+				err = fmt.Errorf("%w %s; move it away, write to another directory, or use another Prefix: %w", ErrConflict, c.path(p.Final), err)
 				if gone { // It may have been there, and somebody has written it again.
 					lost[i], err = err, nil
 				}
@@ -153,7 +153,7 @@ func (c *committer) completeAll(ctx context.Context, b *bucket, epoch flow.Epoch
 			case gone && again && young(p.Upload):
 				return nil
 			case gone:
-				lost[i] = fmt.Errorf("%w: neither %s nor its upload exists; a rule of the bucket may have removed the upload: go on from a checkpoint before this epoch", ErrLost, c.path(p.Final))
+				lost[i] = fmt.Errorf("%w: neither %s nor its upload exists; a lifecycle rule of the bucket may have removed the upload: resume from an earlier checkpoint", ErrLost, c.path(p.Final))
 				return nil
 			}
 			return b.told(c.path(p.Final), err)
@@ -172,7 +172,7 @@ func (c *committer) completeAll(ctx context.Context, b *bucket, epoch flow.Epoch
 		c.tally.add(parts[i])
 	}
 	if err := c.setMark(epoch); err != nil {
-		return c.failed(epoch, fmt.Errorf("making its mark: %w", err))
+		return c.failed(epoch, fmt.Errorf("creating the commit marker: %w", err))
 	}
 	return nil
 }

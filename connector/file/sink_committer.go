@@ -15,17 +15,16 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// ErrLost is wrapped by the error of a commit whose file is neither under its
-// temporary name nor under its final one.
+// ErrLost is wrapped by a commit error when a file exists under neither its temporary name nor its final name.
 var ErrLost = errors.New("prepared file is lost")
 
-// ErrDamaged is wrapped by the error of a commit whose file has not the bytes that
-// were written. Nothing of the epoch is published then.
-var ErrDamaged = errors.New("prepared file is damaged")
+// ErrDamaged is wrapped by a commit error when a file does not contain the bytes that were written. No file of that
+// checkpoint is published.
+var ErrDamaged = errors.New("prepared file is corrupt")
 
-// ErrConflict is wrapped by the error of a commit whose final name belongs to
-// another file, and of a start where it would.
-var ErrConflict = errors.New("another file has the name")
+// ErrConflict is wrapped by a commit error when another file already has the final name, and by the error at job start
+// when such a conflict would occur later.
+var ErrConflict = errors.New("another file already has the name")
 
 // committer is the job's side of a sink: it renames what the writers prepared.
 //
@@ -111,7 +110,7 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, data [][]byte)
 	for _, d := range data {
 		p, err := c.decode(d)
 		if err != nil {
-			return fmt.Errorf("file: what was prepared in epoch %d: %w", epoch, err)
+			return fmt.Errorf("file: the pre-commit data of checkpoint %d: %w", epoch, err)
 		}
 		for _, part := range p.Parts {
 			delete(c.open, part.Temp)
@@ -128,7 +127,7 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, data [][]byte)
 		return err
 	}
 	if err := c.replace(ctx, parts); err != nil {
-		return external(true, fmt.Errorf("file: committing epoch %d: replacing earlier results in %s: %w", epoch, c.dir, err))
+		return external(true, fmt.Errorf("file: committing checkpoint %d: replacing earlier results in %s: %w", epoch, c.dir, err))
 	}
 	return nil
 }
@@ -160,7 +159,7 @@ func (c *committer) publishAll(ctx context.Context, epoch flow.Epoch, parts []re
 	}
 	if len(folders) > 0 {
 		if err := c.setMark(epoch); err != nil {
-			return c.failed(epoch, fmt.Errorf("making its mark: %w", err))
+			return c.failed(epoch, fmt.Errorf("creating the commit marker: %w", err))
 		}
 	}
 	for _, part := range todo {
@@ -176,7 +175,7 @@ func (c *committer) publishAll(ctx context.Context, epoch flow.Epoch, parts []re
 	// it came to this.
 	for folder := range folders {
 		if err := syncUp(c.fs, folder, c.dir, synced); err != nil {
-			return external(true, fmt.Errorf("file: committing epoch %d: syncing the folder %s: %w", epoch, folder, err))
+			return external(true, fmt.Errorf("file: committing checkpoint %d: syncing the directory %s: %w", epoch, folder, err))
 		}
 	}
 	return nil
@@ -186,7 +185,7 @@ func (c *committer) failed(epoch flow.Epoch, err error) error {
 	// The same files are looked at again after a restart: what is wrong with them
 	// stays wrong until a person sees to it.
 	retry := !errors.Is(err, ErrLost) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrDamaged)
-	return external(retry, fmt.Errorf("file: committing epoch %d: %w", epoch, err))
+	return external(retry, fmt.Errorf("file: committing checkpoint %d: %w", epoch, err))
 }
 
 func (c *committer) decode(data []byte) (prepared, error) {
@@ -195,7 +194,7 @@ func (c *committer) decode(data []byte) (prepared, error) {
 		return p, nil
 	}
 	if err := msgpack.Unmarshal(data, &p); err != nil {
-		return p, fmt.Errorf("it is for %s and cannot be read: %w", c.dir, err)
+		return p, fmt.Errorf("the data for %s cannot be decoded: %w", c.dir, err)
 	}
 	return p, nil
 }
@@ -206,7 +205,7 @@ func (c *committer) Records(data [][]byte) (int64, error) {
 	for _, d := range data {
 		p, err := c.decode(d)
 		if err != nil {
-			return 0, fmt.Errorf("file: counting what was prepared: %w", err)
+			return 0, fmt.Errorf("file: counting the pre-committed records: %w", err)
 		}
 		for _, parts := range [][]readyPart{p.Parts, p.Open} {
 			for _, part := range parts {
@@ -223,7 +222,7 @@ func (c *committer) path(name string) string { return join(c.dir, name) }
 // if its bytes are not those that were written.
 func (c *committer) look(p readyPart) (waits bool, err error) {
 	if !filepath.IsLocal(filepath.FromSlash(p.Temp)) || !filepath.IsLocal(filepath.FromSlash(p.Final)) {
-		return false, fmt.Errorf("%w: %q or %q is not a name within the folder %s", ErrConflict, p.Temp, p.Final, c.dir)
+		return false, fmt.Errorf("%w: %q or %q is not a name within the directory %s", ErrConflict, p.Temp, p.Final, c.dir)
 	}
 	temp, final := c.path(p.Temp), c.path(p.Final)
 	there, err := c.size(final)
@@ -238,7 +237,7 @@ func (c *committer) look(p readyPart) (waits bool, err error) {
 			return false, err
 		}
 		if there != p.Size || sum != p.Sum {
-			return false, fmt.Errorf("%w %s: it has %d bytes with the checksum %016x, what is to be committed has %d and %016x; move it away, or write to another folder or with another Prefix",
+			return false, fmt.Errorf("%w %s: it has %d bytes with the checksum %016x, but the file to be committed has %d bytes with %016x; move it away, write to another directory, or use another Prefix",
 				ErrConflict, final, there, sum, p.Size, p.Sum)
 		}
 		waiting, err := c.size(temp)
@@ -249,14 +248,14 @@ func (c *committer) look(p readyPart) (waits bool, err error) {
 		return false, err
 	}
 	if waiting < 0 {
-		return false, fmt.Errorf("%w: neither %s nor %s exists; if the folder was moved or cleaned, put it back, or go on from a checkpoint before this epoch", ErrLost, temp, final)
+		return false, fmt.Errorf("%w: neither %s nor %s exists; if the directory was moved or cleaned, restore it, or resume from an earlier checkpoint", ErrLost, temp, final)
 	}
 	sum, err := c.sum(temp, waiting, p.Size)
 	if err != nil {
 		return false, err
 	}
 	if waiting != p.Size || sum != p.Sum {
-		return false, fmt.Errorf("%w: %s has %d bytes with the checksum %016x, but %d with %016x were written and synced; nothing of the epoch was published. Check the disk, and go on from the checkpoint before this epoch, which writes its files again",
+		return false, fmt.Errorf("%w: %s has %d bytes with the checksum %016x, but %d bytes with %016x were written and synced; no file of this checkpoint was published. Check the disk, and resume from the previous checkpoint, which writes the files again",
 			ErrDamaged, temp, waiting, sum, p.Size, p.Sum)
 	}
 	return true, nil

@@ -10,10 +10,9 @@ import (
 	"unsafe"
 )
 
-// CSVSink writes structs as comma-separated values, with a header line, to files
-// in the folder dir. Fields are as for [CSV], which reads the files again: a nil
-// pointer is an empty column, an empty text is "", as PostgreSQL, DuckDB and Spark have it, and
-// times are in UTC, in RFC 3339 if their tag has no layout.
+// CSVSink writes structs as comma-separated values, with a header row, to files in the directory dir. Fields are mapped
+// as for [CSV], which can read the files back. A nil pointer is written as an empty field and an empty string as "", as
+// in PostgreSQL, DuckDB and Spark. Times are written in UTC, in RFC 3339 unless their tag has a layout.
 func CSVSink[T any](dir string, opts ...CSVSinkOption) *Sink[T] {
 	var set sinkSettings
 	for _, o := range opts {
@@ -175,7 +174,7 @@ func appenderOf(f field, comma byte) appender {
 			return strconv.AppendFloat(dst, float64(*(*float32)(unsafe.Add(p, off))), 'g', -1, 32)
 		}
 	}
-	panic("file: no appender for " + f.typ.String() + ", which flat lets pass")
+	panic("file: no appender for " + f.typ.String() + ", which flat accepts")
 }
 
 func appendSigned[N int8 | int16 | int32 | int64](off uintptr) appender {

@@ -14,33 +14,32 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Existing says what a sink does about results that are in its folder when a job begins.
+// Existing determines what a sink does with results that already exist in its directory when a job starts.
 type Existing uint8
 
 const (
-	// Append leaves them there, and adds files.
+	// Append keeps the existing results and adds files.
 	Append Existing = iota
-	// Replace removes them as soon as there are new ones.
+	// Replace deletes the existing results as soon as there are new ones.
 	Replace
-	// Refuse fails the job before it has read anything.
+	// Refuse fails the job before it reads any input.
 	Refuse
 )
 
-// ErrExists is wrapped by the error of a job that begins with a folder which has results of earlier
-// runs, against [Refuse].
+// ErrExists is wrapped by the error of a job that starts with [Refuse] when the directory contains results of earlier
+// runs.
 var ErrExists = errors.New("there are results of earlier runs")
 
-// IfExists sets what is done about files that sinks with the same [Prefix] have written to the folder, or to
-// partitions in it, before the job began: those of this job and of any other, also of one
-// that still runs. The default is [Append]; the end of a run says what was there.
-// Other files are never touched.
+// IfExists sets what happens to files that sinks with the same [Prefix] wrote to the directory, or to its partitions,
+// before the job started. This includes the files of this job and of any other job, even one that is still running. The
+// default is [Append]; the run summary reports the files that existed. Other files are never touched.
 //
-// With [Replace] the old files stay until the new run has results to take their place. Where a job can
-// go on after a failure, since it keeps its state, and where its input never ends, that is its first epoch with files. Other jobs
-// show their results when they have come to their end, all at once: one that fails leaves the
-// folder as it was. A job in batch mode always does so.
+// With [Replace] the old files remain until the new run has results to replace them. For a job that can resume after a
+// failure because it has persistent state, and for a job with unbounded input, that is the first checkpoint that has
+// files. Other jobs publish all their results at once when they finish, so a failed run leaves the directory unchanged.
+// A job in batch mode always works this way.
 //
-// A job that goes on from a checkpoint or a savepoint does not begin: all that is there stays.
+// Resuming from a checkpoint or a savepoint does not count as a start: all existing files are kept.
 func IfExists(e Existing) SinkOption { return func(s *sinkSettings) { s.exists = e } }
 
 // earlier is what a sink's folder holds of runs before this one.
@@ -95,7 +94,7 @@ func (e *earlier) describe(fsys fileSystem, own string) string {
 			when = info.ModTime().Format("2006-01-02 15:04:05")
 		}
 		if id == own {
-			id += " (this job, before it was started anew)"
+			id += " (this job, before it was restarted from scratch)"
 		}
 		all = append(all, run{id, when, r.files})
 	}
@@ -141,12 +140,12 @@ func (c *committer) greet(found *earlier) error {
 	case c.exists == Replace:
 		return c.plan(found)
 	case c.exists == Refuse && (found.count("") > own || !c.ctx.Replace):
-		return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("file: %w in %s, which IfExists(Refuse) does not allow: %s; move them away, write to another folder, or take IfExists(Replace)",
+		return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("file: %w in %s, which IfExists(Refuse) does not allow: %s; move them away, write to another directory, or use IfExists(Replace)",
 			ErrExists, c.dir, found.describe(c.fs, c.id))}
 	}
-	advice := "file.IfExists can replace or refuse them"
+	advice := "use file.IfExists to replace them or to fail instead"
 	if own > 0 {
-		advice = "--replace-results beside --fresh removes those of this job, file.IfExists can replace or refuse all"
+		advice = "use --replace-results with --fresh to delete this job's results, or file.IfExists to replace all of them or to fail instead"
 	}
 	if c.ctx.Replace && own > 0 {
 		mine := &earlier{runs: map[string]*earlierRun{c.id: found.runs[c.id]}}
@@ -154,10 +153,10 @@ func (c *committer) greet(found *earlier) error {
 			return err
 		}
 		delete(found.runs, c.id)
-		advice = "file.IfExists can replace or refuse them"
+		advice = "use file.IfExists to replace them or to fail instead"
 	}
 	if found.count("") > 0 {
-		c.tell("%s had results of earlier runs, which stay beside the new ones: %s; %s", c.dir, found.describe(c.fs, c.id), advice)
+		c.tell("%s had results of earlier runs, which remain alongside the new ones: %s; %s", c.dir, found.describe(c.fs, c.id), advice)
 	}
 	return nil
 }
@@ -178,7 +177,7 @@ func (c *committer) plan(found *earlier) error {
 	}
 	data, err := msgpack.Marshal(r)
 	if err != nil {
-		return fmt.Errorf("encoding what is to be replaced: %w", err)
+		return fmt.Errorf("encoding the list of files to replace: %w", err)
 	}
 	if err := writeNote(c.fs, c.path(replaceName(c.id)), data); err != nil {
 		return err

@@ -81,11 +81,11 @@ func (c *committer) cut(p readyPart) (readyPart, error) {
 		return own, fmt.Errorf("copying %s to %s: %w", from, to, err)
 	}
 	if n != p.Size || sum != p.Sum {
-		return own, fmt.Errorf("%w: %s has %d bytes with the checksum %016x, but %d with %016x were written and synced; check the disk, and go on from the checkpoint before this epoch, which writes them again",
+		return own, fmt.Errorf("%w: %s has %d bytes with the checksum %016x, but %d bytes with %016x were written and synced; check the disk, and resume from the previous checkpoint, which writes them again",
 			ErrDamaged, from, n, sum, p.Size, p.Sum)
 	}
 	if err := syncUp(c.fs, filepath.Dir(to), c.dir, map[string]bool{}); err != nil {
-		return own, fmt.Errorf("syncing the folder of %s: %w", to, err)
+		return own, fmt.Errorf("syncing the directory of %s: %w", to, err)
 	}
 	return own, c.remove(from)
 }
@@ -139,9 +139,9 @@ func (c *committer) advise() {
 	if t.files/cmp.Or(len(t.folders), 1) < manyFiles || t.bytes/int64(t.files) >= smallFile {
 		return
 	}
-	way := "a longer time between epochs (--epoch 1m) or file.KeepOpen makes"
+	way := "a longer checkpoint interval (--checkpoint-interval 1m) or file.KeepOpen produces"
 	if c.format == "parquet" {
-		way = "a longer time between epochs (--epoch 1m) makes"
+		way = "a longer checkpoint interval (--checkpoint-interval 1m) produces"
 	}
-	c.tell("%s got %d files of %d bytes on average; %s fewer and larger ones", c.dir, t.files, t.bytes/int64(t.files), way)
+	c.tell("%s received %d files of %d bytes on average; %s fewer and larger files", c.dir, t.files, t.bytes/int64(t.files), way)
 }

@@ -12,10 +12,9 @@ import (
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// ParquetSink writes structs to Parquet files in the folder dir. Fields are as for
-// [Parquet]; pointers are columns with nulls, times are timestamps in microseconds,
-// UTC. Row groups have about 16 MB, which is what each open file holds in memory:
-// with [Sink.PartitionBy], mind [MaxOpen].
+// ParquetSink writes structs to Parquet files in the directory dir. Fields are mapped as for [Parquet]. Pointers become
+// nullable columns, and times become UTC timestamps in microseconds. Row groups are about 16 MB, and each open file
+// buffers one row group in memory, so consider [MaxOpen] when you use [Sink.PartitionBy].
 func ParquetSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 	set := sinkOptions(opts)
 	s := newSink[T]("parquet", dir, ".parquet", set)
@@ -53,13 +52,13 @@ func (ids *columnIDs) number(column *parquet.Schema) bool {
 	return column.ID != 0
 }
 
-var errKeptOpen = errors.New("file: KeepOpen is not for Parquet, whose files can be read only when they are finished; a longer time between epochs (--epoch 1m) makes fewer files")
+var errKeptOpen = errors.New("file: KeepOpen is not supported for Parquet, whose files can be read only when they are finished; use a longer checkpoint interval (--checkpoint-interval 1m) to get fewer files")
 
 func beginParquet[T any](w io.Writer, set *sinkSettings, columns []parquet.Schema, adders []columnAdder) (encoder[T], error) {
 	codec := map[Codec]parquet.Codec{None: parquet.Snappy, Gzip: parquet.Gzip, Zstd: parquet.Zstd}[set.codec]
 	pw, err := parquet.NewWriter(w, columns, codec, createdBy())
 	if err != nil {
-		return nil, fmt.Errorf("beginning a Parquet file: %w", err)
+		return nil, fmt.Errorf("starting a Parquet file: %w", err)
 	}
 	return &parquetEncoder[T]{w: pw, adders: adders, group: set.testing.rowGroup, some: 1}, nil
 }
@@ -171,7 +170,7 @@ func adderOf(f field) (parquet.Schema, columnAdder) {
 	case reflect.Float32:
 		return parquet.Schema{Physical: parquet.Float}, adder(f, func(c *parquet.ColumnWriter, v *float32) error { return c.Float(*v) })
 	}
-	panic("file: no column type for " + f.typ.String() + ", which flat lets pass")
+	panic("file: no column type for " + f.typ.String() + ", which flat accepts")
 }
 
 // integer is for types that are stored in 32 bits.

@@ -29,10 +29,10 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	r := recovery{c: c, restored: restored, mark: restored}
 	c.mark, c.began = 0, publishing{known: true}
 	if err := r.run(ctx, true); err != nil {
-		return external(true, fmt.Errorf("file: removing what older attempts left in %s: %w", c.dir, err))
+		return external(true, fmt.Errorf("file: removing the leftovers of earlier attempts in %s: %w", c.dir, err))
 	}
 	if restored > 0 && r.later > 0 {
-		return external(false, fmt.Errorf("file: %w that is to be written: %d files in %s, such as %s, are of epochs after %d, from which the job goes on; they will be written again, so move them away, or write to another folder or with another Prefix",
+		return external(false, fmt.Errorf("file: %w of a file to be written: %d files in %s, such as %s, are newer than checkpoint %d, from which the job resumes; they will be written again, so move them away, write to another directory, or use another Prefix",
 			ErrConflict, r.later, c.dir, r.example, restored))
 	}
 	if c.ctx.Anew {
@@ -40,7 +40,7 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 			if _, ok := errors.AsType[*flow.Failure](err); ok {
 				return err
 			}
-			return external(true, fmt.Errorf("file: looking at earlier results in %s: %w", c.dir, err))
+			return external(true, fmt.Errorf("file: listing earlier results in %s: %w", c.dir, err))
 		}
 	}
 	c.begin()
@@ -63,7 +63,7 @@ func (c *committer) Clear(ctx context.Context, again bool) error {
 		err = errors.Join(c.remove(c.path(replaceName(c.id))), c.remove(c.path(runName(c.id, c.machine))))
 	}
 	if err != nil {
-		return external(true, fmt.Errorf("file: removing what was not committed in %s: %w", c.dir, err))
+		return external(true, fmt.Errorf("file: removing uncommitted files in %s: %w", c.dir, err))
 	}
 	return nil
 }

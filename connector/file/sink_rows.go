@@ -13,8 +13,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// RowSink writes rows whose columns are known at run time only, as those of SQL are. The format is "csv", as by [CSVSink] with values as PostgreSQL writes them, or
-// "parquet", as by [ParquetSink]. There a decimal must say how many digits it has, and intervals, arrays and JSON are texts.
+// RowSink writes rows whose columns are known only at run time, such as the rows of a SQL query. The format is "csv",
+// written as by [CSVSink] with values in PostgreSQL's text format, or "parquet", written as by [ParquetSink]. In
+// Parquet a decimal must have a declared precision, and intervals, arrays and JSON are written as strings.
 func RowSink(dir, format string, columns []table.Column, opts ...SinkOption) *Sink[connector.Row] {
 	set := sinkOptions(opts)
 	suffix := "." + format
@@ -30,7 +31,7 @@ func RowSink(dir, format string, columns []table.Column, opts ...SinkOption) *Si
 	case "parquet":
 		err = parquetRowSink(s, columns)
 	default:
-		err = fmt.Errorf("file: rows are written as csv or parquet, and not as %q", format)
+		err = fmt.Errorf("file: rows can be written as csv or parquet, but not as %q", format)
 	}
 	if s.err == nil {
 		s.err = err
@@ -40,7 +41,7 @@ func RowSink(dir, format string, columns []table.Column, opts ...SinkOption) *Si
 
 func checkText(c *table.Column, v string) error {
 	if c.Type.Kind != table.Bytes && !validText(v) {
-		return fmt.Errorf("the column %q has the text %.40q, which is not in UTF-8; make it a bytea", c.Name, v)
+		return fmt.Errorf("the column %q has the string %.40q, which is not valid UTF-8; use the type bytea", c.Name, v)
 	}
 	return nil
 }
@@ -106,7 +107,7 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column) error {
 	var written []int
 	for i, c := range columns {
 		if c.Type.Kind == table.Decimal && c.Type.Digits == 0 {
-			return fmt.Errorf("file: the column %q is a numeric with any number of digits, and Parquet wants to know how many: write numeric(18,2), say", c.Name)
+			return fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires: use a type such as numeric(18,2)", c.Name)
 		}
 		schema := schemaOf(c.Type)
 		if schema.Name, schema.Optional = c.Name, true; s.set.ids.number(&schema) {
@@ -185,7 +186,7 @@ func valueAdder(of *table.Column) func(*parquet.ColumnWriter, *connector.Value) 
 	case table.Int16, table.Int32, table.Date:
 		return func(c *parquet.ColumnWriter, v *connector.Value) error {
 			if v.Integer < math.MinInt32 || v.Integer > math.MaxInt32 {
-				return fmt.Errorf("the column %q has the value %d, which is out of the range of %s", of.Name, v.Integer, of.Type)
+				return fmt.Errorf("the column %q has the value %d, which is out of range for %s", of.Name, v.Integer, of.Type)
 			}
 			return c.Int32(int32(v.Integer))
 		}

@@ -8,8 +8,8 @@ import (
 	"reflect"
 )
 
-// TextSink writes each string and a newline to text files in the folder dir. A
-// string that holds newlines makes several lines.
+// TextSink writes each string, followed by a newline, to text files in the directory dir. A string that contains
+// newlines produces several lines.
 func TextSink(dir string, opts ...SinkOption) *Sink[string] {
 	set := sinkOptions(opts)
 	s := newSink[string]("text", dir, ".txt"+packedSuffix(set.codec), set)
@@ -71,8 +71,7 @@ func (e *textEncoder) encode(v *string) error {
 	return e.WriteByte('\n')
 }
 
-// JSONLinesSink writes each record as a line of JSON, by the rules of
-// encoding/json, to files in the folder dir.
+// JSONLinesSink writes each record as one line of JSON, by the rules of encoding/json, to files in the directory dir.
 func JSONLinesSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 	set := sinkOptions(opts)
 	s := newSink[T]("json", dir, ".jsonl"+packedSuffix(set.codec), set)

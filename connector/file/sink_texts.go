@@ -81,9 +81,9 @@ func (x *texts) check(p unsafe.Pointer) error {
 func (f *textField) refuse(text string) error {
 	of := ""
 	if f.name != "" {
-		of = " of its field " + f.name
+		of = " in the field " + f.name
 	}
-	return fmt.Errorf("the text %q%s is not in UTF-8; convert it before the sink, by its encoding or with strings.ToValidUTF8, or make it a []byte",
+	return fmt.Errorf("the string %q%s is not valid UTF-8; convert it upstream of the sink, from its encoding or with strings.ToValidUTF8, or use a []byte",
 		text[:min(len(text), 40)], of)
 }
 

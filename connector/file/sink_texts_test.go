@@ -29,7 +29,7 @@ func TestSinksWantUTF8(t *testing.T) {
 		w := must[operator.Writer[place]](t)(sink.Writer(writerContext(0, 1)))
 		ok(t, w.Write(batch(place{1, "Zürich", "Z\xfcrich"})))
 		err := w.Write(batch(place{2, "Basel", ""}, place{3, "Z\xfcrich", ""}))
-		if err == nil || flow.FailureOf(err).Domain != flow.DomainUser || !strings.Contains(err.Error(), `record 3 of `) || !strings.Contains(err.Error(), `"Z\xfcrich" of its field City is not in UTF-8`) {
+		if err == nil || flow.FailureOf(err).Domain != flow.DomainUser || !strings.Contains(err.Error(), `record 3 of `) || !strings.Contains(err.Error(), `"Z\xfcrich" in the field City is not valid UTF-8`) {
 			t.Errorf("%s: %v", name, err)
 		}
 		ok(t, w.Close())
@@ -81,7 +81,7 @@ func TestTexts(t *testing.T) {
 	} {
 		for tag, field := range map[string]string{"json": c.json, "avro": c.avro} {
 			err := textsOf(reflect.TypeFor[node](), tag).check(unsafe.Pointer(&c.v))
-			if (err != nil) != (field != "") || err != nil && !strings.Contains(err.Error(), " of its field "+field+" is not") {
+			if (err != nil) != (field != "") || err != nil && !strings.Contains(err.Error(), " in the field "+field+" is not") {
 				t.Errorf("%s of %+v: %v, want one of the field %q", tag, c.v, err, field)
 			}
 		}

@@ -226,7 +226,7 @@ func (w *writer[T]) create(key string) (*part[T], error) {
 	folder := join(w.sink.dir, dir)
 	if !w.dirs[folder] {
 		if err := w.fs.MkdirAll(folder); err != nil {
-			return nil, external(true, fmt.Errorf("file: making the folder %s: %w", folder, err))
+			return nil, external(true, fmt.Errorf("file: creating the directory %s: %w", folder, err))
 		}
 		if len(w.dirs) >= maxDirs {
 			clear(w.dirs)
@@ -405,7 +405,7 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 	}
 	data, err := msgpack.Marshal(&pr)
 	if err != nil {
-		return nil, fmt.Errorf("file: encoding what is to be committed to %s: %w", w.sink.dir, err)
+		return nil, fmt.Errorf("file: encoding the pre-commit data for %s: %w", w.sink.dir, err)
 	}
 	w.closed = nil
 	return data, nil
@@ -444,7 +444,7 @@ func (w *writer[T]) syncFolder(temp string) error {
 	}
 	folder := filepath.Dir(temp)
 	if err := syncUp(w.fs, folder, w.sink.dir, w.synced); err != nil {
-		return external(true, fmt.Errorf("file: syncing the folder %s: %w", folder, err))
+		return external(true, fmt.Errorf("file: syncing the directory %s: %w", folder, err))
 	}
 	return nil
 }
@@ -468,7 +468,7 @@ func (w *writer[T]) Close() error {
 	}
 	w.open, w.closed, w.last = nil, nil, nil
 	if err := errors.Join(dropAll(w.fs, drop), leave(w.fs)); err != nil {
-		return external(true, fmt.Errorf("file: removing unfinished files of %s: %w", w.sink.dir, err))
+		return external(true, fmt.Errorf("file: removing the in-progress files of %s: %w", w.sink.dir, err))
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func newSource[T any](format, path string, set settings) *source[T] {
 	set.ensureDefaults()
 	s := &source[T]{format: format}
 	if path == "" {
-		s.err = fmt.Errorf("file: a %s source needs the path of a file, a folder or a glob; it is empty", format)
+		s.err = fmt.Errorf("file: a %s source requires the path of a file, a directory or a glob, but the path is empty", format)
 	} else {
 		_, err := charsetOf(set.encoding)
 		s.err = errors.Join(set.validate(), err)

@@ -80,7 +80,7 @@ func decodeSplit(s operator.Split) (splitData, error) {
 	case d.Path == "":
 		return d, fmt.Errorf("file: the saved position of split %q names no file", s.ID)
 	case d.Start < 0 || d.End < d.Start || d.Size < 0 || d.Work < 0 || d.At.Offset < 0 || d.At.Row < 0 || d.At.Line < 0:
-		return d, fmt.Errorf("file: the saved position of split %q makes no sense: bytes %d to %d of %d, at %+v",
+		return d, fmt.Errorf("file: the saved position of split %q is invalid: bytes %d to %d of %d, at %+v",
 			s.ID, d.Start, d.End, d.Size, d.At)
 	}
 	return d, nil

@@ -66,7 +66,7 @@ func TestFileChangedSinceCheckpoint(t *testing.T) {
 		want   error
 		says   string
 	}{
-		"removed":   {os.Remove, ErrVanished, "is gone now, with"},
+		"removed":   {os.Remove, ErrVanished, "no longer exists, and"},
 		"truncated": {func(p string) error { return os.Truncate(p, 100) }, ErrChanged, "shrank"},
 		"grown": {func(p string) error {
 			return os.WriteFile(p, bytes.Repeat([]byte("line\n"), 200), 0o666)
@@ -74,7 +74,7 @@ func TestFileChangedSinceCheckpoint(t *testing.T) {
 		"written again": {func(p string) error {
 			err := os.WriteFile(p, bytes.Repeat([]byte("enil\n"), 100), 0o666)
 			return errors.Join(err, os.Chtimes(p, time.Time{}, time.Unix(1, 0)))
-		}, ErrChanged, "written again"},
+		}, ErrChanged, "overwritten"},
 	} {
 		for _, watch := range []bool{false, true} {
 			path := write(t, "in.txt", bytes.Repeat([]byte("line\n"), 100))

@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Table is what files of CSV, JSON Lines or Parquet have together: rows whose columns are found in the files themselves. It is for those who
-// don't know them when they write a program, such as SQL; others read into structs.
+// Table is a set of CSV, JSON Lines or Parquet files whose schema is inferred from the files themselves. It is for
+// callers that do not know the columns at compile time, such as SQL; other callers read into structs.
 type Table struct {
 	path   string
 	format string
@@ -27,8 +27,8 @@ type Table struct {
 	set    settings
 }
 
-// ParquetTable is one whose columns are known: for connectors of tables whose log names their files, see [FoundBy]. Older files may lack a column, or have it
-// with a type that holds less.
+// ParquetTable returns a table with a known schema. It is for connectors of table formats whose metadata lists the data
+// files; see [FoundBy]. Older files may lack a column or store it with a narrower type.
 func ParquetTable(path string, schema table.Schema, opts ...ColumnOption) *Table {
 	t := &Table{path: path, format: "parquet", schema: schema}
 	for _, o := range opts {
@@ -37,8 +37,9 @@ func ParquetTable(path string, schema table.Schema, opts ...ColumnOption) *Table
 	return t
 }
 
-// OpenTable finds the columns of the files that a path names, and their types: in the footer of a Parquet file, and by the first records
-// of others. A type is that of the values there: text where they differ too much. A column of CSV or JSON Lines may have no value.
+// OpenTable infers the columns and types of the files that a path matches: from the footer for Parquet, and from the
+// first records for other formats. A column gets the type of the sampled values, or text if they have no common type.
+// Columns of CSV and JSON Lines are nullable.
 func OpenTable(ctx context.Context, path string) (*Table, error) {
 	var own settings
 	own.ensureDefaults()
@@ -87,20 +88,20 @@ func OpenTable(ctx context.Context, path string) (*Table, error) {
 	return t, nil
 }
 
-// Schema says what columns there are.
+// Schema returns the columns of the table.
 func (t *Table) Schema() table.Schema { return t.schema }
 
-// Size is how many bytes the files had when they were found.
+// Size returns the total size of the files in bytes at the time they were discovered.
 func (t *Table) Size() int64 { return t.size }
 
 // usualRow is how many bytes a record of CSV or JSON Lines is taken to have.
 const usualRow = 100
 
-// Rows is about how many the files had, by their size.
+// Rows returns the number of rows, estimated from the size of the files.
 func (t *Table) Rows() int64 { return t.rows }
 
-// As is the table with other types of some columns: text for values as they are written, such as 00501, or a decimal for all of their digits.
-// Parquet files have types of their own, which stay.
+// As returns the table with the types of some columns overridden, for example text to read values such as 00501
+// verbatim, or decimal to keep all digits. The types of Parquet files cannot be overridden.
 func (t *Table) As(kinds map[string]table.Kind) *Table {
 	if t.format == "parquet" {
 		return t
@@ -115,26 +116,27 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 	return &as
 }
 
-// Scan reads some columns, named as the schema has them, into chunks.
+// Scan returns a source that reads the given columns into chunks. The names must be spelled as in the schema.
 func (t *Table) Scan(columns []string) operator.Source[table.Chunk] { return t.Sift(columns, nil, nil) }
 
-// Sifts reports whether the files are of Parquet, for which there is Sift.
+// Sifts reports whether the table supports a filtered scan with Sift, which is the case for Parquet files.
 func (t *Table) Sifts() bool { return t.format == "parquet" }
 
-// Sift is Scan of the rows that pass some sieves, which are made for each split. Of the columns only those that are wanted have values; nil: all.
+// Sift is a filtered scan: it is like Scan, but returns only the rows that pass the row filters, which sieves creates
+// for each split. Only the columns marked in wanted have values; nil means all columns.
 func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] {
 	s := newSource[table.Chunk](t.format, t.path, t.set)
 	if len(columns) > 0 { // where only rows are counted, all are shown
 		s.set.selected = columns
 	}
 	if sieves != nil && !t.Sifts() {
-		s.err = fmt.Errorf("file: the rows of %s cannot be sifted, as it is no Parquet: use Scan", t.path)
+		s.err = fmt.Errorf("file: %s does not support Sift because it is not Parquet: use Scan", t.path)
 	}
 	var of []table.Column
 	for _, name := range columns {
 		i := t.schema.Find(name)
 		if i < 0 {
-			s.err = fmt.Errorf("file: there is no column %q in %s, but %q", name, t.path, t.schema.Names())
+			s.err = fmt.Errorf("file: there is no column %q in %s; its columns are %q", name, t.path, t.schema.Names())
 			return s
 		}
 		of = append(of, t.schema.Columns[i])
@@ -185,7 +187,7 @@ func formatAt(fsys fileSystem, path string) (string, error) {
 	}
 	f, err := fsys.Open(path)
 	if err != nil {
-		return "", external(true, fmt.Errorf("file: opening %s to see its format: %w", path, err))
+		return "", external(true, fmt.Errorf("file: opening %s to detect its format: %w", path, err))
 	}
 	defer f.Close()
 	head := make([]byte, glance)
@@ -199,7 +201,7 @@ func formatAt(fsys fileSystem, path string) (string, error) {
 	case bytes.HasPrefix(head, []byte("{")):
 		return "json", nil
 	}
-	return "", refused(path, "is neither CSV, nor JSON Lines, nor Parquet by its name: name it *.csv, *.jsonl or *.parquet")
+	return "", refused(path, "has a name that does not indicate CSV, JSON Lines or Parquet: name it *.csv, *.jsonl or *.parquet")
 }
 
 // Of CSV and JSON Lines so many records are looked at for the types of columns, of so many files.

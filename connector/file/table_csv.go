@@ -72,7 +72,7 @@ func (c *csvChunks) setter(i int) setter {
 	case table.Int64:
 		set = func(row int, s string) (err error) {
 			if len(s) > 1 && s[0] == '0' {
-				return unlike(s, "an integer without zeros before it", nil)
+				return unlike(s, "an integer without leading zeros", nil)
 			}
 			if n := digits(s); n >= 0 {
 				v.Integers[row] = n
@@ -106,7 +106,7 @@ func (c *csvChunks) setter(i int) setter {
 		set = func(row int, s string) (err error) {
 			ok := false
 			if v.Integers[row], ok = micros(kind, s); !ok {
-				return fmt.Errorf("%q is no %s", operator.Excerpt(s, 40), kind)
+				return fmt.Errorf("%q is not a valid %s", operator.Excerpt(s, 40), kind)
 			}
 			return nil
 		}
@@ -125,7 +125,7 @@ func (c *csvChunks) setter(i int) setter {
 		}
 		err := set(row, s)
 		if err != nil && kind != table.Decimal { // which may have been asked for
-			err = fmt.Errorf("%w; the first records of the files have such in this column, by which its type was found", err)
+			err = fmt.Errorf("%w; the type of this column was inferred from the first records of the files", err)
 		}
 		return err
 	}
@@ -266,12 +266,12 @@ func headerOf(in *input, d splitData, env *environment) ([]string, error) {
 		for j, n := range names {
 			names[j] = strings.Clone(strings.TrimSpace(n))
 			if _, err := strconv.ParseFloat(names[j], 64); err == nil || names[j] == "" {
-				return nil, refused(d.Path, "has %q in its first line, where the names of the columns are expected: write them there", names[j])
+				return nil, refused(d.Path, "has %q in its first line, where column names are expected: add a header row", names[j])
 			}
 		}
 		if err := f.misread(i); err != nil || names != nil {
 			return names, err
 		}
 	}
-	return nil, refused(d.Path, "has no line with the names of its columns")
+	return nil, refused(d.Path, "has no header row")
 }

@@ -27,7 +27,7 @@ func openJSONTable(in *input, d splitData, env *environment, columns []table.Col
 		return nil, err
 	}
 	if oneArray(l.begins) {
-		return nil, errors.Join(refused(d.Path, "is one JSON array, and JSON Lines has each value in a line of its own: write it so, as jq -c '.[]' does"), l.close())
+		return nil, errors.Join(refused(d.Path, "is a single JSON array, but JSON Lines requires one value per line: convert it, for example with jq -c '.[]'"), l.close())
 	}
 	c := &jsonChunks{lines: l, columns: columns, values: make([][]byte, len(columns))}
 	names := make([]string, len(columns))
@@ -72,7 +72,7 @@ func (c *jsonChunks) row(line []byte, vectors []table.Vector, i int) error {
 		return errors.New(reason)
 	}
 	if !c.members.Find(line, c.values) {
-		return errors.New("it is no JSON object")
+		return errors.New("it is not a JSON object")
 	}
 	for j, value := range c.values {
 		v := &vectors[j]
@@ -84,7 +84,7 @@ func (c *jsonChunks) row(line []byte, vectors []table.Vector, i int) error {
 			return fmt.Errorf("column %q: %w", c.columns[j].Name, err)
 		}
 		if err != nil {
-			return fmt.Errorf("column %q: %w; the first records of the files have others in this column, by which its type was found", c.columns[j].Name, err)
+			return fmt.Errorf("column %q: %w; the type of this column was inferred from the first records of the files", c.columns[j].Name, err)
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func setJSON(v *table.Vector, kind table.Kind, i int, value []byte) (err error) 
 			v.Integers[i], ok = micros(kind, s)
 		}
 		if !ok {
-			return fmt.Errorf("%s is no %s", operator.Excerpt(text, 40), kind)
+			return fmt.Errorf("%s is not a valid %s", operator.Excerpt(text, 40), kind)
 		}
 	default:
 		if value[0] != '"' { // where some records have texts, and others numbers
@@ -134,7 +134,7 @@ func setJSON(v *table.Vector, kind table.Kind, i int, value []byte) (err error) 
 		}
 		s, ok := jsonvalue.TextOf(value)
 		if !ok {
-			return errors.New("its text cannot be read")
+			return errors.New("the string cannot be decoded")
 		}
 		v.Texts[i] = s
 	}

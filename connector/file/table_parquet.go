@@ -52,7 +52,7 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 		if v.index >= 0 {
 			v.schema = &c.footer.Columns[v.index]
 			if got, ok := parquetType(v.schema); !ok || !got.Equal(of.Type) && !(c.d.Named && widens(got, of.Type)) {
-				return refused(c.d.Path, "has the column %q of type %s, and other files have it as %s: read them apart, or write them alike", of.Name, v.schema.Type(), of.Type)
+				return refused(c.d.Path, "has the column %q of type %s, but other files have it as %s: read the files separately, or write them with the same schema", of.Name, v.schema.Type(), of.Type)
 			}
 			if v.Column, err = c.footer.Column(c.in, v.index); err != nil {
 				return err
@@ -60,7 +60,7 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 		} else if err := v.fix(&c.d); err != nil {
 			return err
 		} else if v.fixed == nil && !of.Optional {
-			return refused(c.d.Path, "has no column %q, which other files have: it has %q", of.Name, names)
+			return refused(c.d.Path, "has no column %q, which other files have; its columns are %q", of.Name, names)
 		}
 		c.of = append(c.of, v)
 	}
@@ -113,7 +113,7 @@ func (c *vectorColumn) fix(d *splitData) error {
 		if text != nil && column([]string{name}, c.is.Name) >= 0 {
 			v := table.NewVector(c.is.Type.Kind.Store(), 1)
 			if err := v.SetText(c.is.Type, 0, *text); err != nil {
-				return refused(d.Path, "has the value %q in the column %q of all rows: %v", *text, c.is.Name, err)
+				return refused(d.Path, "has the partition value %q in the column %q: %v", *text, c.is.Name, err)
 			}
 			c.fixed = &v
 		}
@@ -335,7 +335,7 @@ func findParquet(set *settings, files []found) (s table.Schema, rowsOfFirst int6
 func footerOf(set *settings, f found) (*parquet.Footer, error) {
 	in, err := set.fs.Open(f.path)
 	if err != nil {
-		return nil, external(true, fmt.Errorf("file: opening %s to see its columns: %w", f.path, err))
+		return nil, external(true, fmt.Errorf("file: opening %s to read its schema: %w", f.path, err))
 	}
 	defer in.Close()
 	footer, err := parquet.ReadFooter(in, f.size)

@@ -6,12 +6,13 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Text reads lines: each line of the files at path is a record, without its "\n"
-// or "\r\n", or "\r" where a file has no other line ends. Empty lines are records. The bytes need not be UTF-8,
-// unless [Encoding] says what they are; a file with the byte order mark of UTF-16 or UTF-32 is read as that. The mark is left out.
+// Text reads lines: each line of the files at path is one record, without its line ending. A line ends with "\n" or
+// "\r\n", or with "\r" if the file has no other line endings. Empty lines are records. The bytes need not be UTF-8,
+// unless [Encoding] is set. A file with a UTF-16 or UTF-32 byte order mark is decoded accordingly. The byte order mark
+// is removed.
 //
-// The strings of one block of 256 KB share its memory. Whoever keeps a few of
-// them for long, in a map of his own, does well to keep strings.Clone of them.
+// The strings from one block of 256 KB share its memory. To retain a few of them for a long time, for example in your
+// own map, copy them with strings.Clone.
 func Text(path string, opts ...TextOption) operator.Source[string] {
 	var set settings
 	for _, o := range opts {

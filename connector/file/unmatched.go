@@ -25,7 +25,7 @@ func (e *environment) unmatched(c wants, d *splitData, records int64) bool {
 		text += fmt.Sprintf("; they have %q", c.keys())
 	}
 	if e.ctx.Metrics.Remark(kind, text) {
-		e.ctx.Log.Warn(text + ": are the names right?")
+		e.ctx.Log.Warn(text + ": are the field names correct?")
 	}
 	return true
 }

@@ -24,7 +24,7 @@ func (e *environment) compare(c wants, d *splitData, records int64, done bool) {
 	}
 	others := ""
 	if s, ok := c.(interface{ spare() []string }); ok && len(s.spare()) > 0 {
-		others = "; no field takes the columns " + listed(s.spare())
+		others = "; no field matches the columns " + listed(s.spare())
 	}
 	for _, f := range c.wanted() {
 		kind := "field " + f.Name
@@ -33,7 +33,7 @@ func (e *environment) compare(c wants, d *splitData, records int64, done bool) {
 			e.ctx.Metrics.Settle(kind)
 		case f.Had:
 		default:
-			text := fmt.Sprintf("the field %q is in %s of %s, and is left empty%s", f.Name, in, d.Path, others)
+			text := fmt.Sprintf("the field %q occurs in %s of %s, and is left empty%s", f.Name, in, d.Path, others)
 			if !e.ctx.Metrics.Remark(kind, text) {
 				continue
 			}
@@ -41,7 +41,7 @@ func (e *environment) compare(c wants, d *splitData, records int64, done bool) {
 				e.ctx.Log.Info(text)
 				continue
 			}
-			e.ctx.Log.Warn(text + ": is its name right? It may be missing if it is a pointer" + e.set.orTag)
+			e.ctx.Log.Warn(text + ": is its name correct? A field may be missing if it is a pointer" + e.set.orTag)
 		}
 	}
 }

@@ -59,16 +59,16 @@ func TestWantedFields(t *testing.T) {
 		logged  int
 	}{
 		{JSONLines[ride](filepath.Join(dir, "[12].json")), []obs.Remark{
-			{Kind: "field duraton", Text: `the field "duraton" is in no record of ` + one + `, and is left empty`, More: 1},
-			{Kind: "field note", Text: `the field "note" is in no record of ` + one + `, and is left empty`, More: 1},
+			{Kind: "field duraton", Text: `the field "duraton" occurs in no record of ` + one + `, and is left empty`, More: 1},
+			{Kind: "field note", Text: `the field "note" occurs in no record of ` + one + `, and is left empty`, More: 1},
 		}, 1},
 		{JSONLines[ride](two, KnownFieldsOnly()), nil, 0},
-		{JSONLines[ride](many), []obs.Remark{{Kind: "field duraton", Text: `the field "duraton" is in none of 10000 records of ` + many + `, and is left empty`}}, 1},
-		{CSV[ride](header), []obs.Remark{{Kind: "field note", Text: `the field "note" is in no record of ` + header + `, and is left empty`}}, 0},
-		{CSV[ride](other), []obs.Remark{{Kind: "field note", Text: `the field "note" is in no record of ` + other + `, and is left empty; no field takes the columns ["nte"]`}}, 0},
+		{JSONLines[ride](many), []obs.Remark{{Kind: "field duraton", Text: `the field "duraton" occurs in none of 10000 records of ` + many + `, and is left empty`}}, 1},
+		{CSV[ride](header), []obs.Remark{{Kind: "field note", Text: `the field "note" occurs in no record of ` + header + `, and is left empty`}}, 0},
+		{CSV[ride](other), []obs.Remark{{Kind: "field note", Text: `the field "note" occurs in no record of ` + other + `, and is left empty; no field matches the columns ["nte"]`}}, 0},
 		{Avro[ride](packed), []obs.Remark{
-			{Kind: "field duraton", Text: `the field "duraton" is in no record of ` + packed + `, and is left empty`},
-			{Kind: "field note", Text: `the field "note" is in no record of ` + packed + `, and is left empty`},
+			{Kind: "field duraton", Text: `the field "duraton" occurs in no record of ` + packed + `, and is left empty`},
+			{Kind: "field note", Text: `the field "note" occurs in no record of ` + packed + `, and is left empty`},
 		}, 1},
 	} {
 		var log bytes.Buffer
@@ -80,7 +80,7 @@ func TestWantedFields(t *testing.T) {
 		if diff := cmp.Diff(c.remarks, metrics.Remarks.All()); diff != "" {
 			t.Error(diff)
 		}
-		if n := strings.Count(log.String(), "is its name right?"); n != c.logged {
+		if n := strings.Count(log.String(), "is its name correct?"); n != c.logged {
 			t.Errorf("%d fields were logged, want %d:\n%s", n, c.logged, log.String())
 		}
 	}

@@ -6,27 +6,27 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// ColumnOption fits the sources that read columns one by one: [Parquet].
+// ColumnOption is an option that applies to columnar sources: [Parquet].
 type ColumnOption func(*settings)
 
 func (o ColumnOption) parquet(s *settings) { o(s) }
 
-// Select reads these columns only. The fields of others stay as they are without a value.
+// Select reads only the given columns (projection pushdown). The fields of other columns keep their zero values.
 func Select(columns ...string) ColumnOption {
 	return func(s *settings) { s.selected = append(s.selected, columns...) }
 }
 
-// Where reads only the records that meet all conditions:
+// Where reads only the records that satisfy all conditions (predicate pushdown):
 //
 //	file.Parquet[Order]("orders/", file.Where(table.Equal("state", "paid"), table.AtLeast("price", 100)))
 //
-// A condition on a column that has a field means what the same comparison of that field means in Go. So a row without a
-// value is nil in a pointer, which meets [table.Null] alone, and zero in other fields. A column without a field
-// can be asked about too, and is like a pointer.
+// A condition on a column that has a field has the same meaning as the comparison of that field in Go. A null is
+// therefore nil in a pointer field, where it satisfies only [table.Null], and zero in any other field. A condition may
+// also refer to a column without a field, which behaves like a pointer.
 //
-// What is left out costs little: values are compared before there are records, and parts of a file whose least and
-// greatest values say that they hold no such record are passed over. So a bad value in a row that is left out is not
-// found.
+// Rows that are filtered out cost little: values are compared before records are built, and parts of a file are skipped
+// if their min/max statistics rule out a match. As a result, an invalid value in a row that is filtered out is not
+// detected.
 func Where(conditions ...table.Condition) ColumnOption {
 	return func(s *settings) { s.where = append(s.where, conditions...) }
 }
@@ -50,7 +50,7 @@ func chooseFields(fields []field, set *settings) ([]field, error) {
 	for _, name := range set.selected {
 		f := fieldOf(fields, name)
 		if f == nil {
-			return nil, fmt.Errorf("file: Select names the column %q, which no field takes; there are fields for %q", name, namesOf(fields))
+			return nil, fmt.Errorf("file: Select names the column %q, which matches no field; there are fields for %q", name, namesOf(fields))
 		}
 		chosen = append(chosen, *f)
 	}

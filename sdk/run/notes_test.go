@@ -49,7 +49,7 @@ func TestOddDataIsTold(t *testing.T) {
 		build func(*sdk.Pipeline) error
 		want  []string
 	}{
-		{misspelt, []string{`in rides: the field "startd" is in no record of ` + input, `in rides: records have the time 0001-01-01T00:00:00Z`}},
+		{misspelt, []string{`in rides: the field "startd" occurs in no record of ` + input, `in rides: records have the time 0001-01-01T00:00:00Z`}},
 		{late, []string{`"counts": more than a tenth of the records come too late`}},
 	} {
 		fs := flag.NewFlagSet("p", flag.ContinueOnError)

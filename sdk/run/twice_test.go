@@ -128,7 +128,7 @@ func TestRunTwice(t *testing.T) {
 				t.Fatal(err)
 			}
 			said, _ = j.run("a b", "--mode", mode)
-			j.says(said, "weir: out copy: out had results of earlier runs, which stay beside the new ones: 1 file of ", "file.IfExists")
+			j.says(said, "weir: out copy: out had results of earlier runs, which remain alongside the new ones: 1 file of ", "file.IfExists")
 			j.want("added", "a", "a", "b", "b", "mine")
 
 			said, code = j.run("a b", "--mode", mode, "--exists", "2")
@@ -159,7 +159,7 @@ func TestFreshResults(t *testing.T) {
 	j.run("x") // another job's
 	j.run("a", "--state", "state")
 	said, _ := j.run("b", "--state", "state", "--fresh")
-	j.says(said, "(this job, before it was started anew)", "--replace-results")
+	j.says(said, "(this job, before it was restarted from scratch)", "--replace-results")
 	j.want("fresh", "a", "b", "x")
 	said, _ = j.run("c", "--state", "state", "--fresh", "--replace-results")
 	j.says(said, "replaced 2 files", "had results of earlier runs")

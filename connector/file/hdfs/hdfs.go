@@ -1,14 +1,14 @@
-// Package hdfs has the sources and sinks of files read and write hdfs:// URLs. Importing it is enough:
+// Package hdfs adds support for hdfs:// URLs to the file sources and sinks. Importing it is enough:
 //
 //	import _ "github.com/weirflow/weir/connector/file/hdfs"
 //
 //	hdfs://namenode:8020/folder
 //
-// Several namenodes are separated by commas. The user is that of HADOOP_USER_NAME or of the process, or the owner of the delegation
-// token in HADOOP_TOKEN_FILE_LOCATION; HADOOP_CONF_DIR has the other settings, as for Hadoop's own programs. Where a cluster wants
-// Kerberos, make such a token with "hdfs fetchdt".
+// Separate several namenodes with commas. The user is taken from HADOOP_USER_NAME or from the process, or is the owner
+// of the delegation token in HADOOP_TOKEN_FILE_LOCATION. Other settings are read from HADOOP_CONF_DIR, as in Hadoop's
+// own programs. If a cluster requires Kerberos, create a delegation token with "hdfs fetchdt".
 //
-// A sink's file has a hidden name until its epoch is committed, and is renamed then.
+// A sink's file has a hidden name until its checkpoint completes, and is then renamed.
 package hdfs
 
 import (
@@ -42,11 +42,11 @@ const patience = time.Minute
 
 func open(_ context.Context, u *url.URL) (object.Bucket, error) {
 	if u.RawQuery != "" {
-		return nil, errors.New("hdfs: the URL has no parameters; settings are those of HADOOP_CONF_DIR")
+		return nil, errors.New("hdfs: the URL must not have parameters; settings are read from HADOOP_CONF_DIR")
 	}
 	conf, err := hadoopconf.LoadFromEnvironment()
 	if err != nil {
-		return nil, fmt.Errorf("hdfs: reading Hadoop's settings: %w", err)
+		return nil, fmt.Errorf("hdfs: reading the Hadoop configuration: %w", err)
 	}
 	o := hdfs.ClientOptionsFromConf(conf)
 	o.Addresses = strings.Split(u.Host, ",")
@@ -54,7 +54,7 @@ func open(_ context.Context, u *url.URL) (object.Bucket, error) {
 	if o.User = os.Getenv("HADOOP_USER_NAME"); o.User == "" {
 		me, err := user.Current()
 		if err != nil {
-			return nil, fmt.Errorf("hdfs: finding out who runs this: %w; set HADOOP_USER_NAME", err)
+			return nil, fmt.Errorf("hdfs: determining the current user: %w; set HADOOP_USER_NAME", err)
 		}
 		o.User = me.Username
 	}
@@ -63,7 +63,7 @@ func open(_ context.Context, u *url.URL) (object.Bucket, error) {
 			return nil, fmt.Errorf("hdfs: reading the token in HADOOP_TOKEN_FILE_LOCATION: %w", err)
 		}
 	} else if o.KerberosClient != nil {
-		return nil, errors.New("hdfs: the cluster wants Kerberos: make a token with \"hdfs fetchdt FILE\", and name the file in HADOOP_TOKEN_FILE_LOCATION")
+		return nil, errors.New("hdfs: the cluster requires Kerberos: create a delegation token with \"hdfs fetchdt FILE\", and set HADOOP_TOKEN_FILE_LOCATION to the file")
 	}
 	c, err := hdfs.NewClient(o)
 	if err != nil {
@@ -155,7 +155,7 @@ func (b *bucket) Stat(ctx context.Context, name string) (object.Info, error) {
 		err = fs.ErrNotExist
 	}
 	if err != nil {
-		return object.Info{}, wrap(ctx, "look at", name, err)
+		return object.Info{}, wrap(ctx, "stat", name, err)
 	}
 	return infoOf(name, f), nil
 }
@@ -177,7 +177,7 @@ func (b *bucket) Read(ctx context.Context, name, version string, p []byte, at in
 		return wrap(ctx, "read", name, err)
 	}
 	if _, err = f.ReadAt(p, at); errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: hdfs: read /%s: it ends too early", store.ErrTemporary, name)
+		return fmt.Errorf("%w: hdfs: read /%s: unexpected end of file", store.ErrTemporary, name)
 	}
 	return wrap(ctx, "read", name, err)
 }
@@ -185,7 +185,7 @@ func (b *bucket) Read(ctx context.Context, name, version string, p []byte, at in
 // Put implements object.Bucket. A condition can't be kept: who reads a new file may see a part of it.
 func (b *bucket) Put(ctx context.Context, name string, data []byte, absent bool) error {
 	if absent {
-		return fmt.Errorf("hdfs: put /%s, if there is none: %w", name, errors.ErrUnsupported)
+		return fmt.Errorf("hdfs: conditional put of /%s: %w", name, errors.ErrUnsupported)
 	}
 	temp := hidden(&object.Upload{Name: name, Mark: strconv.FormatInt(time.Now().UnixNano(), 36)})
 	if err := b.write(ctx, temp, data, 0); err != nil {
@@ -231,7 +231,7 @@ func (b *bucket) write(ctx context.Context, name string, data []byte, at int64) 
 		return fail(err)
 	} else if f.Size() > at {
 		if done, err := b.c.Truncate(place(name), at); err != nil || !done {
-			return fail(cmp.Or(err, errors.New("its end is still being cut off")))
+			return fail(cmp.Or(err, errors.New("the file is still being truncated")))
 		}
 	}
 	begin := b.c.Append
@@ -266,7 +266,7 @@ func (b *bucket) Complete(ctx context.Context, u *object.Upload) error {
 	if _, err := b.c.Stat(place(u.Name)); err == nil {
 		return fmt.Errorf("%w: hdfs: /%s", store.ErrExists, u.Name)
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		return wrap(ctx, "look at", u.Name, err)
+		return wrap(ctx, "stat", u.Name, err)
 	}
 	return wrap(ctx, "rename", u.Name, b.c.Rename(place(hidden(u)), place(u.Name)))
 }

@@ -13,25 +13,24 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Lost says what a source does when the records at its position are not in the log
-// any more; see [IfLost].
+// Lost is the offset reset policy: it determines what a source does when the records at its position are no longer in
+// the log; see [IfLost].
 type Lost uint8
 
 const (
-	// LostFails fails the job. The default.
+	// LostFails fails the job. This is the default.
 	LostFails Lost = iota
-	// LostEarliest goes on with the oldest record that there is.
+	// LostEarliest resumes from the earliest available offset.
 	LostEarliest
-	// LostLatest goes on with what is written from now on.
+	// LostLatest resumes from the latest offset, and reads only records that are written from now on.
 	LostLatest
 )
 
-// IfLost sets what is done when records are gone before they were read: retention has
-// deleted them, or the brokers have lost them. It also holds where the brokers have lost
-// records that were read and gave their offsets to others, which are read then. What is
-// left out is told in the log. With [LostEarliest] and [LostLatest] a job also goes on
-// without a topic that was deleted; to one that got its name since it must be started
-// anew.
+// IfLost sets what happens when records disappear before they are read, because retention deleted them or the brokers
+// lost them. It also applies when the brokers have lost records that were already read and have reassigned their
+// offsets to other records, which are then read. Skipped offsets are logged. With [LostEarliest] and [LostLatest] a job
+// also continues without a topic that was deleted; to read a new topic of the same name, the job must be restarted from
+// scratch.
 func IfLost(l Lost) SourceOption { return sourceOption(func(o *sourceOptions) { o.lost = l }) }
 
 // reset is what the client does with an offset that is out of range.
@@ -102,11 +101,11 @@ func (r *reader[T]) look(ctx context.Context, admin *kadm.Client, topics []strin
 	defer cancel()
 	there, err := admin.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
-		return r.failure("looking for topics", err)
+		return r.failure("looking up topics", err)
 	}
 	for _, p := range ps {
 		if !sure && !p.unknown && absent(there, p.Topic) {
-			return r.failure(fmt.Sprintf("looking for topic %q", p.Topic), kerr.UnknownTopicOrPartition)
+			return r.failure(fmt.Sprintf("looking up topic %q", p.Topic), kerr.UnknownTopicOrPartition)
 		}
 	}
 	starts, err := admin.ListStartOffsets(ctx, topics...)
@@ -125,23 +124,23 @@ func (r *reader[T]) look(ctx context.Context, admin *kadm.Client, topics []strin
 		t := there[p.Topic]
 		if absent(there, p.Topic) {
 			if r.lost != LostFails {
-				r.ctx.Log.Warn("kafka: a topic was deleted, and is not read any more", "partition", p.partition().String())
+				r.ctx.Log.Warn("kafka: a topic was deleted and is no longer read", "partition", p.partition().String())
 				r.in.end(p.partition(), endedGone)
 				continue
 			}
-			return fmt.Errorf("kafka: %s does not exist any more on the brokers %q; was the topic deleted? %w",
+			return fmt.Errorf("kafka: %s no longer exists on the brokers %q; was the topic deleted? %w",
 				p.partition(), r.brokers, &flow.Failure{Domain: flow.DomainExternal, Cause: kerr.UnknownTopicOrPartition})
 		}
 		if t.Err != nil {
-			return r.failure(fmt.Sprintf("looking for topic %q", p.Topic), t.Err)
+			return r.failure(fmt.Sprintf("looking up topic %q", p.Topic), t.Err)
 		}
 		if none := (kadm.TopicID{}); t.ID != none && p.ID != none && t.ID != p.ID {
-			return fmt.Errorf("kafka: topic %q was deleted and created again since the job read it: offset %d of %s is of the old one (id %s, now %s); start the job anew to read the new one: %w",
+			return fmt.Errorf("kafka: topic %q was deleted and recreated since the job read it: offset %d of %s belongs to the old topic (id %s, now %s); restart the job from scratch to read the new topic: %w",
 				p.Topic, p.Next, p.partition(), kadm.TopicID(p.ID), t.ID, &flow.Failure{Domain: flow.DomainExternal, Cause: kerr.InconsistentTopicID})
 		}
 		start, ok := starts.Lookup(p.Topic, p.Partition)
 		if !ok || start.Err != nil {
-			return r.failure(fmt.Sprintf("listing the first offset of %s", p.partition()), errors.Join(start.Err, kerr.LeaderNotAvailable))
+			return r.failure(fmt.Sprintf("listing the earliest offset of %s", p.partition()), errors.Join(start.Err, kerr.LeaderNotAvailable))
 		}
 		if p.Earliest || p.Next >= start.Offset {
 			if p.End >= 0 && start.Offset >= p.End {
@@ -161,13 +160,13 @@ func (r *reader[T]) look(ctx context.Context, admin *kadm.Client, topics []strin
 }
 
 func lostPosition(p Partition, f *flow.Failure) error {
-	return fmt.Errorf("kafka: reading %s: the offset to go on from is not in the log any more (or not yet): "+
+	return fmt.Errorf("kafka: reading %s: the offset to resume from is out of range: "+
 		"records were deleted by retention before they were read, or lost by the brokers; "+
-		"start the job anew with another start, raise the topic's retention, or choose kafka.IfLost to go on without them: %w", p, f)
+		"restart the job from scratch with another start position, increase the topic's retention, or set kafka.IfLost to continue without them: %w", p, f)
 }
 
 // cutOff is the error of a log that has lost what was read of it, and has other records there by now.
 func cutOff(p Partition, cut *kgo.ErrDataLoss, f *flow.Failure) error {
-	return fmt.Errorf("kafka: reading %s: the brokers have lost the records from offset %d on, which the job had read up to %d, as after the loss of a disk or an unclean leader election; "+
-		"other records may have these offsets since. Start the job anew, or choose kafka.IfLost to go on with those from offset %d on: %w", p, cut.ResetTo, cut.ConsumedTo, cut.ResetTo, f)
+	return fmt.Errorf("kafka: reading %s: the brokers have lost the records from offset %d onwards, which the job had read up to offset %d, for example after a disk failure or an unclean leader election; "+
+		"other records may now have these offsets. Restart the job from scratch, or set kafka.IfLost to continue from offset %d: %w", p, cut.ResetTo, cut.ConsumedTo, cut.ResetTo, f)
 }

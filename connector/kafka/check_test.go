@@ -142,7 +142,7 @@ func TestLogCutOff(t *testing.T) {
 	})
 	produce(t, b, "a", 0, numbers(10, 12)...)
 	err := sourcetest.Start(t, source(b, []string{"a"}, kafka.Discover(0)), real(), state).Fail()
-	if !strings.Contains(err.Error(), "have lost the records from offset 4 on") || !strings.Contains(err.Error(), "kafka.IfLost") || flow.FailureOf(err).Retryable {
+	if !strings.Contains(err.Error(), "have lost the records from offset 4 onwards") || !strings.Contains(err.Error(), "kafka.IfLost") || flow.FailureOf(err).Retryable {
 		t.Error(err)
 	}
 	l, o := &log{}, real()
@@ -301,7 +301,7 @@ func TestDeletedTopicIsNotAskedForAllTheTime(t *testing.T) {
 		})
 		_, err := kadm.NewClient(cl).DeleteTopic(t.Context(), "a")
 		must(t, err)
-		if err := j.Fail(); !strings.Contains(err.Error(), "does not exist any more") {
+		if err := j.Fail(); !strings.Contains(err.Error(), "no longer exists") {
 			t.Error(err)
 		}
 		if n := fetches.Load(); n < 10 || n > 1000 {
@@ -336,7 +336,7 @@ func TestTopicDeletedBeforeItIsFetched(t *testing.T) {
 				t.Fatal("nobody notices")
 			}
 		}
-		if !strings.Contains(err.Error(), "does not exist any more") {
+		if !strings.Contains(err.Error(), "no longer exists") {
 			t.Error(err)
 		}
 	})

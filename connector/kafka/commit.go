@@ -16,13 +16,13 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// ErrReplaced is wrapped by the error of a commit when another run of the same job
-// has begun to write to the sink.
+// ErrReplaced is wrapped by a commit error when another run of the same job has started to write to the sink and has
+// fenced this run.
 var ErrReplaced = errors.New("another run of the job has taken over")
 
-// ErrUnknown is wrapped by the error of a commit when nothing tells whether the epoch
-// was written before. See [IfUnknown].
-var ErrUnknown = errors.New("the record of the written epochs is gone")
+// ErrUnknown is wrapped by a commit error when it is unknown whether the records of the checkpoint were already
+// written. See [IfUnknown].
+var ErrUnknown = errors.New("the commit marker is missing")
 
 // committer is the job's side of an exactly-once sink: it writes epochs from their
 // staged files, each in one transaction together with the mark of the epoch.
@@ -93,7 +93,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]b
 	for _, data := range prepared {
 		s, err := decodeStaged(data)
 		if err != nil {
-			return fmt.Errorf("kafka: committing epoch %d: %w", epoch, err)
+			return fmt.Errorf("kafka: committing checkpoint %d: %w", epoch, err)
 		}
 		if s.Records == 0 {
 			continue
@@ -113,7 +113,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]b
 			at.attempt = max(at.attempt, s.Attempt)
 		}
 		if err := c.try(ctx, o, func(ctx context.Context) error { return c.write(ctx, o, at, parts[o]) }); err != nil {
-			return fmt.Errorf("kafka: committing epoch %d of %q: %w", epoch, c.ctx.Name, err)
+			return fmt.Errorf("kafka: committing checkpoint %d of %q: %w", epoch, c.ctx.Name, err)
 		}
 	}
 	return nil
@@ -141,13 +141,13 @@ func (c *committer) try(ctx context.Context, o origin, fn func(context.Context) 
 			slow++
 		}
 		if slow == tries {
-			return fmt.Errorf("to write the epoch takes longer than the %v that the brokers wait for the end of a transaction; set a longer kafka.TransactionTimeout, and start the job again: %w",
+			return fmt.Errorf("writing the records of the checkpoint takes longer than the transaction timeout of %v; set a longer kafka.TransactionTimeout, and restart the job: %w",
 				c.transaction, &flow.Failure{Domain: flow.DomainUser, Cause: err})
 		}
 		if n == tries || ctx.Err() != nil || !again {
 			return c.classify(err)
 		}
-		c.ctx.Log.Warn("kafka: writing an epoch failed, trying again", "sink", c.ctx.Name, "err", err, "try", n)
+		c.ctx.Log.Warn("kafka: writing the records of a checkpoint failed, retrying", "sink", c.ctx.Name, "err", err, "try", n)
 		select {
 		case <-c.wait(n):
 		case <-ctx.Done():
@@ -188,20 +188,20 @@ func (c *committer) classify(err error) error {
 	f := &flow.Failure{Domain: flow.DomainExternal, Retryable: mends(err), Cause: err}
 	switch {
 	case endedEarly(err):
-		return fmt.Errorf("the brokers ended the transaction: either it took longer than the %v of kafka.TransactionTimeout, or something else writes under the transactional id %q: %w",
+		return fmt.Errorf("the brokers aborted the transaction: either it exceeded kafka.TransactionTimeout (%v), or another producer uses the transactional id %q: %w",
 			c.transaction, c.name(c.own), f)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf("a topic that records are staged for does not exist any more on the brokers %q; create it again, and start the job again: %w", c.brokers, f)
+		return fmt.Errorf("a topic for which records are staged no longer exists on the brokers %q; recreate it, and restart the job: %w", c.brokers, f)
 	case errors.Is(err, kerr.InvalidTransactionTimeout):
 		f.Domain = flow.DomainUser
 		return fmt.Errorf("kafka.TransactionTimeout is %v, which is more than the brokers allow (transaction.max.timeout.ms): %w", c.transaction, f)
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed):
-		return fmt.Errorf("the brokers %q refuse it; allow the job's user WRITE on the transactional id %q, READ on the group of the same name, and WRITE, READ and DESCRIBE_CONFIGS on the sink's topics, and start the job again: %w",
+		return fmt.Errorf("the brokers %q denied access; grant the job's user WRITE on the transactional id %q, READ on the consumer group of the same name, and WRITE, READ and DESCRIBE_CONFIGS on the sink's topics, and restart the job: %w",
 			c.brokers, c.name(c.own), f)
 	case refusal(err) != "":
-		return fmt.Errorf("nothing of the epoch was written; it is when that is mended and the job is started again: %w", f)
+		return fmt.Errorf("no records of this checkpoint were written; they will be written when the cause is fixed and the job is restarted: %w", f)
 	case errors.Is(err, errStaged), errors.Is(err, checkpoint.ErrCorrupt):
-		return fmt.Errorf("%w; nothing of the epoch was written. Check the checkpoint storage, and go on from the checkpoint before this epoch: %w", errStaged, f)
+		return fmt.Errorf("%w; no records of this checkpoint were written. Check the checkpoint storage, and resume from the previous checkpoint: %w", errStaged, f)
 	}
 	return f
 }
@@ -212,7 +212,7 @@ func decodeStaged(data []byte) (staged, error) {
 		return s, nil
 	}
 	if err := msgpack.Unmarshal(data, &s); err != nil {
-		return s, fmt.Errorf("what was prepared can't be read: %w", err)
+		return s, fmt.Errorf("cannot decode the pre-commit data: %w", err)
 	}
 	return s, nil
 }
@@ -241,9 +241,9 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	}
 	c.claimed = true
 	if c.ctx.Anew && c.before.epoch > 0 && c.ctx.Tell != nil {
-		text := fmt.Sprintf("topic %q has what this job wrote before it was started anew, and gets the new records behind it; write to another topic, or delete the old ones (kafka-delete-records)", c.before.topic)
+		text := fmt.Sprintf("topic %q contains records that this job wrote before it was restarted from scratch, and the new records are appended after them; write to another topic, or delete the old records (kafka-delete-records)", c.before.topic)
 		if c.ctx.Replace {
-			text += "; --replace-results removes files only"
+			text += "; --replace-results removes only files"
 		}
 		c.ctx.Tell(text)
 	}

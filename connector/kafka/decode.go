@@ -9,16 +9,16 @@ import (
 	"github.com/weirflow/weir/flow/jsonvalue"
 )
 
-// Decoder makes a value of a record. An error makes it a bad record, and the
-// source's policy decides.
+// Decoder deserializes a record into a value. If it returns an error, the record is handled by the source's bad-record
+// policy.
 type Decoder[T any] func(r Record) (T, error)
 
-// Encoder makes a message of a value.
+// Encoder serializes a value into a message.
 type Encoder[T any] func(v T) (Message, error)
 
 var errTombstone = errors.New("the record has no value (a tombstone)")
 
-// JSON decodes the record's value. A tombstone is a bad record.
+// JSON decodes the record's value as JSON. A tombstone is a bad record.
 func JSON[T any]() Decoder[T] {
 	type decoder struct {
 		*jsonvalue.Decoder
@@ -37,17 +37,17 @@ func JSON[T any]() Decoder[T] {
 	}
 }
 
-// String takes the record's value as a string.
+// String returns the record's value as a string.
 func String() Decoder[string] {
 	return func(r Record) (string, error) { return string(r.Value), nil }
 }
 
-// Bytes takes the record's value as it is.
+// Bytes returns the record's value unchanged.
 func Bytes() Decoder[[]byte] {
 	return func(r Record) ([]byte, error) { return r.Value, nil }
 }
 
-// Records takes whole records.
+// Records returns the whole record.
 func Records() Decoder[Record] {
 	return func(r Record) (Record, error) { return r, nil }
 }

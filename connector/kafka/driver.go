@@ -12,12 +12,14 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Driver offers topics as tables. Options have the names that Flink gives them; brokers is another one for properties.bootstrap.servers.
+// Driver exposes topics as tables. The options have the same names as in Flink; brokers is an alias of
+// properties.bootstrap.servers.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "kafka", Takes: flow.Appends, Read: readTable, Write: writeTable}
 }
 
-// UpsertDriver offers topics that have the newest row of each key, and nothing for one that is gone.
+// UpsertDriver exposes topics as upsert tables: a topic holds the latest row of each key, and a tombstone for a deleted
+// key.
 func UpsertDriver() connector.Driver {
 	return connector.Driver{Name: "upsert-kafka", Takes: flow.AllChanges, Write: writeTable}
 }
@@ -48,7 +50,7 @@ func common(d *connector.Definition) (brokers []string, topic string, opts []Opt
 	}
 	words := jaas.FindStringSubmatch(login)
 	if words == nil {
-		return nil, "", nil, &connector.OptionError{Option: "properties.sasl.jaas.config", Reason: `must have username="…" password="…"`}
+		return nil, "", nil, &connector.OptionError{Option: "properties.sasl.jaas.config", Reason: `must contain username="…" password="…"`}
 	}
 	of := map[string]func(user, password string) Option{"": SASLPlain, "PLAIN": SASLPlain, "SCRAM-SHA-256": SASLScram256, "SCRAM-SHA-512": SASLScram512}[mechanism]
 	if of == nil {
@@ -79,7 +81,7 @@ func readTable(d *connector.Definition) (operator.Source[connector.Message], err
 		opts = append(opts, StartLatest())
 	case "group-offsets":
 		if group == "" {
-			return nil, &connector.OptionError{Option: "scan.startup.mode", Reason: "is group-offsets: say which group by 'properties.group.id' = '…'"}
+			return nil, &connector.OptionError{Option: "scan.startup.mode", Reason: "is group-offsets, which requires a consumer group: add 'properties.group.id' = '…'"}
 		}
 		opts = append(opts, StartCommitted(group))
 	case "timestamp":
@@ -121,7 +123,7 @@ func writeTable(d *connector.Definition) (operator.Sink[connector.Message], erro
 	case "at-least-once":
 		opts = append(opts, AtLeastOnce())
 	default:
-		return nil, &connector.OptionError{Option: "sink.delivery-guarantee", Reason: fmt.Sprintf("is %q, and must be exactly-once or at-least-once", g)}
+		return nil, &connector.OptionError{Option: "sink.delivery-guarantee", Reason: fmt.Sprintf("is %q, but must be exactly-once or at-least-once", g)}
 	}
 	d.Options("scan.") // are for reading
 	d.Option("properties.group.id")

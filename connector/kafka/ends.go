@@ -120,7 +120,7 @@ func (w *endWatch) ask(ctx context.Context, ps []position) {
 				w.in.fail(lostPosition(at, &flow.Failure{Domain: flow.DomainExternal, Message: "there were records up to " + where(p.Topic, p.Partition, p.End-1)}))
 				return
 			}
-			w.in.log.Warn("kafka: the brokers have lost records that were not read yet", "partition", at.String(), "from", end.Offset, "to", p.End)
+			w.in.log.Warn("kafka: the brokers have lost records that had not been read yet", "partition", at.String(), "from", end.Offset, "to", p.End)
 			w.in.end(at, endedRest)
 		case end.Offset >= p.End && w.nothing(ctx, p, t):
 			w.in.end(at, endedRest)

@@ -59,7 +59,7 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 	case e.silent.IsZero():
 		e.silent = time.Now()
 	case time.Since(e.silent) > e.outage:
-		return operator.Discovery{}, fmt.Errorf("kafka: looking for partitions for %v: %w", e.outage, err)
+		return operator.Discovery{}, fmt.Errorf("kafka: partition discovery is still failing after %v: %w", e.outage, err)
 	}
 	// The readers go on with what they have; whether they can is for them to say.
 	d.After = min(e.discovery, 5*time.Second)
@@ -86,13 +86,13 @@ func (o *clientOptions) failure(doing string, err error) error {
 		f.Retryable = kerr.IsRetriable(err)
 	}
 	if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) {
-		return fmt.Errorf("kafka: %s: the brokers %q refuse it, check user, password and access rights: %w", doing, o.brokers, f)
+		return fmt.Errorf("kafka: %s: the brokers %q denied access; check the user, the password and the ACLs: %w", doing, o.brokers, f)
 	}
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("kafka: %s: the brokers %q close the connection; do they want TLS or a login, or are user and password wrong? %w", doing, o.brokers, f)
+		return fmt.Errorf("kafka: %s: the brokers %q closed the connection; do they require TLS or SASL authentication, or is the user or the password wrong? %w", doing, o.brokers, f)
 	}
 	if f.Retryable && !answered {
-		return fmt.Errorf("kafka: %s: no answer from the brokers %q, check that they run and can be reached: %w", doing, o.brokers, f)
+		return fmt.Errorf("kafka: %s: no response from the brokers %q; check that they are running and reachable: %w", doing, o.brokers, f)
 	}
 	return fmt.Errorf("kafka: %s: %w", doing, f)
 }
@@ -186,7 +186,7 @@ func (e *enumerator) partitions(ctx context.Context) ([]Partition, error) {
 			continue
 		}
 		if ok && !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-			return nil, e.failure(fmt.Sprintf("looking for topic %q", name), t.Err)
+			return nil, e.failure(fmt.Sprintf("looking up topic %q", name), t.Err)
 		}
 		if !e.first {
 			// It may be unknown for a moment after a broker's restart. If it was
@@ -204,7 +204,7 @@ func (e *enumerator) partitions(ctx context.Context) ([]Partition, error) {
 		}
 		if t.Err != nil {
 			if e.first && !named { // else a source with an end would never read it
-				return nil, e.failure(fmt.Sprintf("looking for topic %q", name), t.Err)
+				return nil, e.failure(fmt.Sprintf("looking up topic %q", name), t.Err)
 			}
 			continue
 		}
@@ -223,7 +223,7 @@ func (e *enumerator) partitions(ctx context.Context) ([]Partition, error) {
 func (e *enumerator) missing(found []Partition) error {
 	for p := range e.end.offsets {
 		if !slices.Contains(found, p) {
-			return fmt.Errorf("kafka: EndOffsets names partition %s, which is none of the %d that the source's topics have on the brokers %q: %w",
+			return fmt.Errorf("kafka: EndOffsets names partition %s, which is not among the %d partitions of the source's topics on the brokers %q: %w",
 				p, len(found), e.brokers, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.UnknownTopicOrPartition})
 		}
 	}
@@ -240,7 +240,7 @@ func (e *enumerator) others(ctx context.Context) string {
 	if len(names) > 10 {
 		names, more = names[:10], ", ..."
 	}
-	return " (there are: " + strings.Join(names, ", ") + more + ")"
+	return " (existing topics: " + strings.Join(names, ", ") + more + ")"
 }
 
 // place is an offset and the epoch of the partition's leader there, -1 where that is not known.

@@ -391,7 +391,7 @@ func TestNoLeader(t *testing.T) {
 		return noOffsets(r.(*kmsg.ListOffsetsRequest), kerr.LeaderNotAvailable), nil, true
 	})
 	err := discover(source(c.ListenAddrs(), []string{"a"}))
-	if err == nil || !flow.FailureOf(err).Retryable || strings.Contains(err.Error(), "no answer") || !strings.Contains(err.Error(), "no leader") {
+	if err == nil || !flow.FailureOf(err).Retryable || strings.Contains(err.Error(), "no response") || !strings.Contains(err.Error(), "no leader") {
 		t.Error(err)
 	}
 }
@@ -544,7 +544,7 @@ func TestDamagedStagedFile(t *testing.T) {
 			must(t, j.Start(t.Context(), sink))
 			must(t, j.Write(numbers(0, 1000)...))
 			j.Staging.Damage = damage
-			if _, err := j.End(t.Context()); err == nil || !strings.Contains(err.Error(), "damaged") || flow.FailureOf(err).Retryable {
+			if _, err := j.End(t.Context()); err == nil || !strings.Contains(err.Error(), "the staged file is corrupt") || flow.FailureOf(err).Retryable {
 				t.Errorf("%s: %v", name, err)
 			}
 			j.Stop()
@@ -749,7 +749,7 @@ func TestStartedAnew(t *testing.T) {
 	j.Epoch, j.Prepared = 0, nil
 	must(t, j.Start(t.Context(), sink))
 	j.Stop()
-	if len(j.Said) != 1 || !strings.Contains(j.Said[0], `topic "anew" has what this job wrote before`) {
+	if len(j.Said) != 1 || !strings.Contains(j.Said[0], `topic "anew" contains records that this job wrote before`) {
 		t.Errorf("it says %q", j.Said)
 	}
 }

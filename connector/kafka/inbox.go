@@ -160,7 +160,7 @@ func (in *inbox) putLocked(f kgo.FetchTopicPartition, c chunk) (lost gap) {
 	}
 	if cut, ok := errors.AsType[*kgo.ErrDataLoss](f.Err); ok && in.losing {
 		q.next = cut.ResetTo // where the client goes on
-		lost = gap{"kafka: the brokers have lost records that were read; what has their offsets by now is read", cut.ResetTo, cut.ConsumedTo}
+		lost = gap{"kafka: the brokers have lost records that were already read; reading the records that now have their offsets", cut.ResetTo, cut.ConsumedTo}
 	} else if f.Err != nil && in.mu.err == nil {
 		in.mu.err = in.troubleLocked(p, q, f.Err)
 	}
@@ -237,9 +237,9 @@ func (in *inbox) troubleLocked(p Partition, q *queue, err error) error {
 			in.mu.fresh, q.since = append(in.mu.fresh, again), time.Time{}
 			return nil
 		}
-		return fmt.Errorf("kafka: %s does not exist any more on the brokers %q; was the topic deleted, or deleted and created again? %w", p, in.brokers, f)
+		return fmt.Errorf("kafka: %s no longer exists on the brokers %q; was the topic deleted, or deleted and recreated? %w", p, in.brokers, f)
 	}
-	return fmt.Errorf("kafka: reading %s from the brokers %q fails for %v: %w", p, in.brokers, in.patient, f)
+	return fmt.Errorf("kafka: reading %s from the brokers %q is still failing after %v: %w", p, in.brokers, in.patient, f)
 }
 
 // unseen takes the partitions that are to be looked at.

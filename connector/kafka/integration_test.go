@@ -342,7 +342,7 @@ func TestRealLogLost(t *testing.T) {
 	broker("start")
 	produce(t, b, topic, 0, numbers(100, 120)...)
 	err = sourcetest.Start(t, source(b, []string{topic}), real(), state).Fail()
-	if !strings.Contains(err.Error(), "have lost the records from offset 0 on") || flow.FailureOf(err).Retryable {
+	if !strings.Contains(err.Error(), "have lost the records from offset 0 onwards") || flow.FailureOf(err).Retryable {
 		t.Error(err)
 	}
 	k := sourcetest.Start(t, source(b, []string{topic}, kafka.IfLost(kafka.LostEarliest)), real(), state)

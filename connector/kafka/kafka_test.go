@@ -244,8 +244,8 @@ func TestRefuses(t *testing.T) {
 		want []string
 	}{
 		{source(b, []string{"click"}), []string{`topic "click" does not exist`, "create it", "clicks"}},
-		{source(nil, []string{"a"}), []string{"no broker is named"}},
-		{source(b, nil), []string{"no topic is named", "kafka.Pattern"}},
+		{source(nil, []string{"a"}), []string{"no broker is specified"}},
+		{source(b, nil), []string{"no topic is specified", "kafka.Pattern"}},
 		{source(b, nil, kafka.Pattern("(")), []string{`Pattern("(")`}},
 		{source(b, []string{"a"}, kafka.Buffer(0)), []string{"Buffer(0)"}},
 		{source(b, []string{"a"}, kafka.StartOffsets(map[kafka.Partition]int64{{Topic: "A"}: 7})), []string{"StartOffsets", `"A"`}},
@@ -376,7 +376,7 @@ func TestTopicCreatedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := sourcetest.Start(t, source(b, []string{"a"}, kafka.Outage(time.Second)), real(), state).Fail()
-	if err == nil || !strings.Contains(err.Error(), "does not exist any more") || flow.FailureOf(err).Retryable {
+	if err == nil || !strings.Contains(err.Error(), "no longer exists") || flow.FailureOf(err).Retryable {
 		t.Fatal(err)
 	}
 	if _, err := adm.CreateTopic(t.Context(), 2, 1, nil, "a"); err != nil {
@@ -384,7 +384,7 @@ func TestTopicCreatedAgain(t *testing.T) {
 	}
 	produce(t, b, "a", 0, numbers(100, 130)...)
 	err = sourcetest.Start(t, source(b, []string{"a"}), real(), state).Fail()
-	if err == nil || !strings.Contains(err.Error(), "deleted and created again") || flow.FailureOf(err).Retryable {
+	if err == nil || !strings.Contains(err.Error(), "deleted and recreated") || flow.FailureOf(err).Retryable {
 		t.Fatal(err)
 	}
 }
@@ -646,7 +646,7 @@ func TestBrokerGoesAwayAndComesBack(t *testing.T) {
 		values := numbers(round*100, round*100+50)
 		if round > 0 {
 			w.set(true)
-			until(t, "the outage to be seen", func() bool { return l.count("no broker answers") == round })
+			until(t, "the outage to be seen", func() bool { return l.count("no broker is responding") == round })
 		}
 		produce(t, b, "a", 0, values...)
 		if round > 0 {
@@ -658,7 +658,7 @@ func TestBrokerGoesAwayAndComesBack(t *testing.T) {
 	if got := j.Values(); !slices.Equal(got, want) {
 		t.Fatal(got)
 	}
-	until(t, "the end of the outage to be told", func() bool { return l.count("answers again") == 2 })
+	until(t, "the end of the outage to be told", func() bool { return l.count("is responding again") == 2 })
 }
 
 func TestLongOutageFails(t *testing.T) {

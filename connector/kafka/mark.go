@@ -91,10 +91,10 @@ func (s *session) putMark(ctx context.Context, m mark) error {
 func (s *session) addMark(ctx context.Context, m mark, id int64, epoch int16) error {
 	nowID, nowEpoch, err := s.client.ProducerID(ctx)
 	if err != nil {
-		return fmt.Errorf("the producer's id: %w", err)
+		return fmt.Errorf("obtaining the producer id: %w", err)
 	}
 	if nowID != id || nowEpoch != epoch {
-		return fmt.Errorf("the producer's id was %d in epoch %d when the transaction began and is %d in %d: %w", id, epoch, nowID, nowEpoch, kerr.TransactionAbortable)
+		return fmt.Errorf("the producer id was %d with producer epoch %d when the transaction began, and is now %d with producer epoch %d: %w", id, epoch, nowID, nowEpoch, kerr.TransactionAbortable)
 	}
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
 	add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = s.group, id, epoch, s.group

@@ -21,26 +21,22 @@ import (
 
 // Defaults.
 const (
-	// DefaultBuffer is the bound in bytes of what a reader has fetched, or a
-	// writer has not yet seen acknowledged.
+	// DefaultBuffer is the limit in bytes of a reader's fetched records, and of a writer's unacknowledged records.
 	DefaultBuffer = 32 << 20
 	// DefaultOutage is how long an outage may last before the task fails.
 	DefaultOutage = 2 * time.Minute
-	// DefaultDiscovery is how often an unbounded source looks for new partitions.
+	// DefaultDiscovery is the partition discovery interval of an unbounded source.
 	DefaultDiscovery = time.Minute
-	// DefaultMaxMessage is the largest batch, and so the largest message, in bytes that a
-	// sink sends to a topic of which it can't find out how large they may be. Kafka's own
-	// default is a little more, 1,048,588.
+	// DefaultMaxMessage is the maximum size in bytes of a batch, and therefore of a message, that a sink sends to a
+	// topic whose limit it cannot read. Kafka's own default is slightly larger, 1,048,588.
 	DefaultMaxMessage = 1_000_012
-	// DefaultTransaction is how long the brokers wait for the end of a transaction.
+	// DefaultTransaction is the default transaction timeout.
 	DefaultTransaction = 5 * time.Minute
-	// DefaultPrefix begins the names of transactions and of the groups that record
-	// epochs.
+	// DefaultPrefix is the prefix of transactional ids and of the consumer groups that store commit markers.
 	DefaultPrefix = "weir-"
 )
 
-// SourceOption is a setting of a source, SinkOption one of a sink, and Option one
-// of both.
+// SourceOption is an option of a source, SinkOption is an option of a sink, and Option applies to both.
 type (
 	SourceOption interface{ applySource(*sourceOptions) }
 	SinkOption   interface{ applySink(*sinkOptions) }
@@ -132,23 +128,23 @@ func (o sinkOption) applySink(opts *sinkOptions)       { o(opts) }
 func (o clientOption) applySource(opts *sourceOptions) { o(&opts.clientOptions) }
 func (o clientOption) applySink(opts *sinkOptions)     { o(&opts.clientOptions) }
 
-// StartEarliest reads from the first record that there is. The default.
+// StartEarliest reads from the earliest available offset. This is the default.
 func StartEarliest() SourceOption { return startAt(bound{}) }
 
-// StartLatest reads what is written after the job's start. Partitions that are
-// found later are read from their first record.
+// StartLatest reads only records that are written after the job starts. Partitions that are discovered later are read
+// from their earliest offset.
 func StartLatest() SourceOption { return startAt(bound{kind: boundLatest}) }
 
-// StartAt reads from the first record on whose timestamp is t or later.
+// StartAt reads from the first record whose timestamp is t or later.
 func StartAt(t time.Time) SourceOption { return startAt(bound{kind: boundTime, time: t}) }
 
-// StartOffsets reads the named partitions from these offsets on, and others from
-// their first record.
+// StartOffsets reads the given partitions from the given offsets, and all other partitions from their earliest offset.
 func StartOffsets(offsets map[Partition]int64) SourceOption {
 	return startAt(bound{kind: boundOffsets, offsets: maps.Clone(offsets)})
 }
 
-// StartAfter reads the topic from where a version of a table ends that was written from it, as by iceberg.After: see hybrid.After.
+// StartAfter reads the topic from the offsets that are recorded in a version of a table that was written from the
+// topic, for example with iceberg.After. See hybrid.After.
 func StartAfter(topic string, read table.Version) SourceOption {
 	return sourceOption(func(o *sourceOptions) {
 		offsets := map[Partition]int64{}
@@ -156,7 +152,7 @@ func StartAfter(topic string, read table.Version) SourceOption {
 			number, err := strconv.ParseInt(part, 10, 32)
 			offset, oerr := strconv.ParseInt(place, 10, 64)
 			if err = errors.Join(err, oerr); err != nil {
-				o.refuse("StartAfter: the version %q says that the topic %s goes on at %q of partition %q: %w", read.ID, topic, place, part, err)
+				o.refuse("StartAfter: version %q records for the topic %s an invalid position (offset %q, partition %q): %w", read.ID, topic, place, part, err)
 			}
 			offsets[Partition{topic, int32(number)}] = offset
 		}
@@ -164,33 +160,33 @@ func StartAfter(topic string, read table.Version) SourceOption {
 	})
 }
 
-// StartCommitted reads from where a consumer group has come to: to take over from
-// another consumer. Partitions that the group has no offset of are read from
-// their first record. The group's offsets are not changed.
+// StartCommitted reads from the committed offsets of a consumer group, in order to take over from another consumer.
+// Partitions for which the group has no offset are read from their earliest offset. The group's offsets are not
+// changed.
 func StartCommitted(group string) SourceOption {
 	return startAt(bound{kind: boundGroup, group: group})
 }
 
 func startAt(b bound) SourceOption { return sourceOption(func(o *sourceOptions) { o.start = b }) }
 
-// EndLatest ends the source at the last record that there was when the job
-// started. What belongs to a transaction that was open then, or is behind one, is not read.
+// EndLatest bounds the source at the last record that existed when the job started. Records in or after a transaction
+// that was open at that time are not read.
 func EndLatest() SourceOption { return endAt(bound{kind: boundLatest}) }
 
-// EndAt ends the source before the first record whose timestamp is t or later, or
-// where there was none when the job started, as EndLatest does.
+// EndAt bounds the source before the first record whose timestamp is t or later. If no such record existed when the job
+// started, it behaves like EndLatest.
 func EndAt(t time.Time) SourceOption { return endAt(bound{kind: boundTime, time: t}) }
 
-// EndOffsets reads the named partitions up to these offsets, without them, and no
-// others. It waits for records that are not there yet.
+// EndOffsets reads only the given partitions, up to but excluding the given offsets. It waits for records that have not
+// been written yet.
 func EndOffsets(offsets map[Partition]int64) SourceOption {
 	return endAt(bound{kind: boundOffsets, offsets: maps.Clone(offsets)})
 }
 
 func endAt(b bound) SourceOption { return sourceOption(func(o *sourceOptions) { o.end = b }) }
 
-// Pattern reads all topics whose whole name matches the regular expression, beside
-// those named. Topics that appear later are read too.
+// Pattern reads all topics whose full name matches the regular expression, in addition to the named topics. Topics that
+// are created later are read too.
 func Pattern(expr string) SourceOption {
 	return sourceOption(func(o *sourceOptions) {
 		re, err := regexp.Compile("^(?:" + expr + ")$")
@@ -201,21 +197,19 @@ func Pattern(expr string) SourceOption {
 	})
 }
 
-// Discover sets how often a source without end looks for new partitions and
-// topics; 0 means never. The default is a minute.
+// Discover sets the interval at which an unbounded source discovers new partitions and topics; 0 disables discovery.
+// The default is one minute.
 func Discover(every time.Duration) SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.discovery = every })
 }
 
-// ReadUncommitted also reads the records of transactions that are open or were
-// aborted.
+// ReadUncommitted also reads the records of open and aborted transactions (isolation.level=read_uncommitted).
 func ReadUncommitted() SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.uncommitted = true })
 }
 
-// Buffer sets how many bytes a reader may have fetched and not yet handed on, or
-// a writer have handed over without acknowledgement. The default is 32 MiB. One
-// record may be larger.
+// Buffer limits the bytes that a reader has fetched but not yet emitted, and the bytes that a writer has sent but the
+// brokers have not acknowledged. The default is 32 MiB. A single record may be larger.
 func Buffer(bytes int) Option {
 	return clientOption(func(o *clientOptions) {
 		if bytes < 1 {
@@ -225,8 +219,8 @@ func Buffer(bytes int) Option {
 	})
 }
 
-// Outage sets how long no broker may answer, or take what a sink has to write, before
-// the task fails; the failure says that a retry may help. The default is two minutes.
+// Outage sets how long the brokers may be unreachable, or may accept none of a sink's records, before the task fails
+// with a retryable error. The default is two minutes.
 func Outage(d time.Duration) Option {
 	return clientOption(func(o *clientOptions) {
 		if d <= 0 {
@@ -236,7 +230,7 @@ func Outage(d time.Duration) Option {
 	})
 }
 
-// TLS encrypts connections; nil means the system's certificates.
+// TLS encrypts connections; a nil config uses the system's root certificates.
 func TLS(config *tls.Config) Option {
 	if config == nil {
 		config = &tls.Config{MinVersion: tls.VersionTLS12}
@@ -244,27 +238,26 @@ func TLS(config *tls.Config) Option {
 	return with(kgo.DialTLSConfig(config))
 }
 
-// Dialer makes connections by dial, through a proxy say. It can't be combined
-// with TLS, which dial then has to do.
+// Dialer opens connections with dial, for example through a proxy. It cannot be combined with TLS: dial must set up TLS
+// itself.
 func Dialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) Option {
 	return with(kgo.Dialer(dial))
 }
 
-// ClientID is the name that brokers see in their logs and quotas. The default is
-// "weir".
+// ClientID sets the client.id that brokers use in their logs and quotas. The default is "weir".
 func ClientID(id string) Option { return with(kgo.ClientID(id)) }
 
-// SASLPlain logs in by the mechanism PLAIN; use it over TLS only.
+// SASLPlain authenticates with the SASL mechanism PLAIN; use it only over TLS.
 func SASLPlain(user, password string) Option {
 	return with(kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
 }
 
-// SASLScram256 logs in by the mechanism SCRAM-SHA-256.
+// SASLScram256 authenticates with the SASL mechanism SCRAM-SHA-256.
 func SASLScram256(user, password string) Option {
 	return with(kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 }
 
-// SASLScram512 logs in by the mechanism SCRAM-SHA-512.
+// SASLScram512 authenticates with the SASL mechanism SCRAM-SHA-512.
 func SASLScram512(user, password string) Option {
 	return with(kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
 }
@@ -278,13 +271,13 @@ func Partitioner(choose func(topic string, key, value []byte, n int) int) SinkOp
 	})
 }
 
-// AtLeastOnce writes records as they come, not when their epoch is committed. They
-// arrive sooner; after a failure those of the last epoch are written again.
+// AtLeastOnce writes records as they arrive instead of when their checkpoint completes. Latency is lower, but after a
+// failure the records since the last checkpoint are written again.
 func AtLeastOnce() SinkOption { return sinkOption(func(o *sinkOptions) { o.atLeastOnce = true }) }
 
-// MaxMessage sets the largest message that is written, in bytes. The default is what the
-// topic takes (max.message.bytes, 1,048,588 unless it was changed), at most what [Buffer]
-// holds. Where the topic's settings may not be read it is [DefaultMaxMessage].
+// MaxMessage sets the maximum size of a message in bytes. The default is the topic's limit (max.message.bytes,
+// 1,048,588 unless it was changed), but no more than [Buffer]. If the sink is not allowed to read the topic's
+// configuration, the default is [DefaultMaxMessage].
 func MaxMessage(bytes int) SinkOption {
 	return sinkOption(func(o *sinkOptions) {
 		if bytes < 512 || bytes > maxMaxMessage {
@@ -298,12 +291,11 @@ func MaxMessage(bytes int) SinkOption {
 // maxMaxMessage is the largest message that may be written at all.
 const maxMaxMessage = 64 << 20
 
-// TransactionTimeout sets how long the brokers wait for the end of an exactly-once
-// sink's transaction before they abort it. All of an epoch is written in one: with
-// large epochs it has to be long enough for that, and it is how long readers are held
-// up at most when the job's host is lost in the middle of one and the job is not
-// started again. The brokers' transaction.max.timeout.ms (15 minutes) bounds it. The
-// default is 5 minutes.
+// TransactionTimeout sets how long the brokers wait for a transaction of an exactly-once sink before they abort it. All
+// records of a checkpoint are written in one transaction, so the timeout must be long enough for the largest
+// checkpoint. It is also the longest time for which consumers are blocked if the job's host fails during a transaction
+// and the job is not restarted. It must not exceed the brokers' transaction.max.timeout.ms (15 minutes). The default is
+// 5 minutes.
 func TransactionTimeout(d time.Duration) SinkOption {
 	return sinkOption(func(o *sinkOptions) {
 		if d < time.Second || d > 24*time.Hour {
@@ -313,30 +305,29 @@ func TransactionTimeout(d time.Duration) SinkOption {
 	})
 }
 
-// TransactionPrefix sets what the names of an exactly-once sink's transactional id
-// and of the group that records its epochs begin with, where access rules ask for
-// it. The job's and the operator's id follow. The default is "weir-". A job that goes
-// on must keep it.
+// TransactionPrefix sets the prefix of an exactly-once sink's transactional id and of the consumer group that stores
+// its commit marker, for clusters whose ACLs require one. The job id and the operator id follow the prefix. The default
+// is "weir-". The prefix must not change when a job resumes.
 func TransactionPrefix(prefix string) SinkOption {
 	return sinkOption(func(o *sinkOptions) { o.prefix = prefix })
 }
 
-// Unknown says what an exactly-once sink does with the epoch that a job goes on from
-// when nothing tells whether it was written; see [IfUnknown].
+// Unknown determines what an exactly-once sink does with the records of the checkpoint that a job resumes from, if it
+// is unknown whether they were written; see [IfUnknown].
 type Unknown uint8
 
 const (
-	// UnknownFails asks a person. The default.
+	// UnknownFails fails the job, so that an operator can decide. This is the default.
 	UnknownFails Unknown = iota
-	// UnknownWrites writes the epoch: what was written before comes twice.
+	// UnknownWrites writes the records: if they were already written, they are duplicated.
 	UnknownWrites
-	// UnknownSkips does not: what was not written is missing.
+	// UnknownSkips skips the records: if they were not written, they are lost.
 	UnknownSkips
 )
 
-// IfUnknown sets what is done when the record of the last written epoch is gone: the
-// topic or the group was deleted, or the job stood still for longer than the brokers
-// keep offsets (offsets.retention.minutes, a week).
+// IfUnknown sets what happens when the commit marker of the last written checkpoint is missing. That is the case if the
+// topic or the consumer group was deleted, or if the job was stopped for longer than the brokers retain offsets
+// (offsets.retention.minutes, one week).
 func IfUnknown(u Unknown) SinkOption {
 	return sinkOption(func(o *sinkOptions) { o.unknown = u })
 }
@@ -365,11 +356,11 @@ func (o *clientOptions) ensureDefaults(brokers []string) {
 	o.brokers = brokers
 	o.outage, o.buffer = DefaultOutage, DefaultBuffer
 	if len(brokers) == 0 {
-		o.refuse(`no broker is named; give one address at least, "host:9092"`)
+		o.refuse(`no broker is specified; give at least one address, such as "host:9092"`)
 	}
 	for _, b := range brokers {
 		if b == "" {
-			o.refuse("one of the brokers' addresses %q is empty", brokers)
+			o.refuse("one of the broker addresses %q is empty", brokers)
 		}
 	}
 }
@@ -397,7 +388,7 @@ func (o *clientOptions) client(more ...kgo.Opt) (*kgo.Client, error) {
 	opts := append([]kgo.Opt{kgo.SeedBrokers(o.brokers...), kgo.ClientID("weir"), kgo.MetadataMinAge(250 * time.Millisecond)}, more...)
 	cl, err := kgo.NewClient(append(opts, o.kgo...)...)
 	if err != nil {
-		return nil, fmt.Errorf("kafka: a client of the brokers %q: %w", o.brokers, err)
+		return nil, fmt.Errorf("kafka: creating a client for the brokers %q: %w", o.brokers, err)
 	}
 	return cl, nil
 }

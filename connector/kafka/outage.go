@@ -91,7 +91,7 @@ func (o *outage) end() {
 	o.mu.timer.Stop()
 	o.mu.Unlock()
 	if told {
-		o.log.Info("kafka: a broker answers again", "brokers", o.brokers, "silent_for", time.Since(since))
+		o.log.Info("kafka: a broker is responding again", "brokers", o.brokers, "silent_for", time.Since(since))
 	}
 }
 
@@ -118,12 +118,12 @@ func (o *outage) check() {
 	if left > 0 {
 		o.mu.timer = time.AfterFunc(left, o.check)
 	} else {
-		o.mu.failed = fmt.Errorf("kafka: no broker of %q has answered for %v, check that they run and can be reached: %w",
+		o.mu.failed = fmt.Errorf("kafka: no broker of %q has responded for %v; check that they are running and reachable: %w",
 			o.brokers, o.limit, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err})
 	}
 	o.mu.Unlock()
 	if tell {
-		o.log.Warn("kafka: no broker answers, trying on", "err", err, "brokers", o.brokers, "fails_after", o.limit)
+		o.log.Warn("kafka: no broker is responding, retrying", "err", err, "brokers", o.brokers, "fails_after", o.limit)
 	}
 	if left <= 0 {
 		o.over()
@@ -176,8 +176,8 @@ func (o *outage) look(client *kgo.Client) {
 	}
 	over := time.Since(o.mu.taken) >= o.limit
 	if over {
-		o.mu.failed = fmt.Errorf("kafka: the brokers %q answer and have taken no record for %v: %w", o.brokers, o.limit, &flow.Failure{
-			Domain: flow.DomainExternal, Retryable: true, Message: "look whether the topic's partitions have leaders and as many replicas in sync as its min.insync.replicas says"})
+		o.mu.failed = fmt.Errorf("kafka: the brokers %q are responding but have accepted no record for %v: %w", o.brokers, o.limit, &flow.Failure{
+			Domain: flow.DomainExternal, Retryable: true, Message: "check that the topic's partitions have leaders and as many in-sync replicas as min.insync.replicas requires"})
 	} else {
 		o.mu.look.Reset(o.limit / 4)
 	}

@@ -11,10 +11,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// CommitTo keeps the offsets of a consumer group up to date with what the job has
-// read and committed, for tools that show how far it lags. The job itself goes by
-// its checkpoints and does not read them. A failure to write them is logged and does
-// not stop the job.
+// CommitTo commits the offsets of each completed checkpoint to a consumer group, for tools that monitor consumer lag.
+// The job itself resumes from its checkpoints and does not read these offsets. A failure to commit them is logged and
+// does not stop the job.
 func CommitTo(group string) SourceOption {
 	return sourceOption(func(o *sourceOptions) { o.group = group })
 }
@@ -116,6 +115,6 @@ func (r *reader[T]) tell(ctx context.Context, offsets kadm.Offsets) {
 	defer cancel()
 	err := kadm.NewClient(r.client).CommitAllOffsets(ctx, r.group, offsets)
 	if err != nil {
-		r.ctx.Log.Warn("kafka: telling the group's offsets failed", "group", r.group, "err", err)
+		r.ctx.Log.Warn("kafka: committing the consumer group's offsets failed", "group", r.group, "err", err)
 	}
 }

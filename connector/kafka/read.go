@@ -58,8 +58,8 @@ func (r *reader[T]) Add(s operator.Split) error {
 	}
 	if !r.reads(p.Topic) {
 		// Sources of sources come here: the others are told before by the enumerator.
-		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("kafka: the job has begun to read topic %q, which the source does not name any more: "+
-			"name it again, or have the source begin anew by another id (sdk.ID) and --allow-dropped-state", p.Topic)}
+		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("kafka: the job has started to read topic %q, which the source no longer names: "+
+			"add the topic back, or reset the source by giving it another id (sdk.ID) and using --allow-dropped-state", p.Topic)}
 	}
 	o := &open{position: p, id: s.ID}
 	r.open = append(r.open, o)

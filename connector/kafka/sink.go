@@ -17,23 +17,21 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Sink writes to a topic, or to those that the messages name if topic is "".
+// Sink writes to a topic. If topic is "", each message must name its own topic.
 //
-// It is exactly-once: an epoch's records are staged beside the job's checkpoint, and
-// written when the epoch is committed, in one short transaction that also records
-// the epoch, as an offset of a consumer group that is named after the job and the
-// sink. A repeat after a failure finds the epoch there and writes nothing. Readers
-// who want committed records only (isolation.level=read_committed) see each record
-// once, an epoch after it was written at the latest; they wait for no transaction
-// longer than it takes to write one epoch.
+// The sink is exactly-once. Records are staged in the job's checkpoint storage and written when their checkpoint
+// completes, in one short transaction. The transaction also stores a commit marker: the checkpoint number, as an offset
+// of a consumer group that is named after the job and the sink. A commit that is repeated after a failure finds the
+// marker and writes nothing. Consumers with isolation.level=read_committed see each record once, at most one checkpoint
+// interval after the job produced it. A transaction blocks them only for as long as it takes to write the records of
+// one checkpoint.
 //
-// A second run over the same input writes all records again, behind those of the first: a topic keeps what it has.
-// Of a job that keeps state and is started anew (--fresh), the end of the run says so. Give such a run a topic of its
-// own, or one that is compacted, where the last record of a key counts.
+// A second run over the same input writes all records again, after those of the first run, because the sink never
+// deletes records. If a job with persistent state is restarted from scratch (--fresh), the run summary reports this.
+// Give such a run its own topic, or use a compacted topic, in which the last record of each key counts.
 //
-// With [AtLeastOnce] records are written as they come. All in-sync replicas have
-// acknowledged them before their epoch ends, and after a failure those of the last
-// epoch are written again.
+// With [AtLeastOnce], records are written as they arrive. All in-sync replicas have acknowledged them before their
+// checkpoint is taken, and after a failure the records since the last checkpoint are written again.
 func Sink[T any](brokers []string, topic string, encode Encoder[T], opts ...SinkOption) operator.Sink[T] {
 	s := &sink[T]{encode: encode}
 	s.ensureDefaults(brokers)
@@ -42,7 +40,7 @@ func Sink[T any](brokers []string, topic string, encode Encoder[T], opts ...Sink
 		o.applySink(&s.sinkOptions)
 	}
 	if encode == nil {
-		s.refuse("the encoder is nil; take kafka.ToJSON, kafka.ToString, or a function")
+		s.refuse("the encoder is nil; use kafka.ToJSON, kafka.ToString, or your own function")
 	}
 	return s
 }
@@ -85,7 +83,7 @@ func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error
 	case s.atLeastOnce:
 		return newDirectWriter(s, ctx)
 	case ctx.Staging == nil:
-		return nil, errors.New("kafka: this run has no place to stage records until their epoch is committed; use kafka.AtLeastOnce to write them at once")
+		return nil, errors.New("kafka: this run has no storage in which to stage records until their checkpoint completes; use kafka.AtLeastOnce to write them immediately")
 	}
 	return newStageWriter(s, ctx), nil
 }
@@ -225,7 +223,7 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 		return nil, failure
 	}
 	if err != nil {
-		return nil, fmt.Errorf("kafka: writing all of %s: %w", b, err)
+		return nil, fmt.Errorf("kafka: flushing the records of %s: %w", b, err)
 	}
 	return nil, nil
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Source reads topics. Records get their Kafka timestamps as event times. It has
-// no end unless one is set by [EndLatest], [EndAt] or [EndOffsets]. Records of
-// transactions are read when they are committed, see [ReadUncommitted].
+// Source reads topics. The Kafka timestamp of each record becomes its event time. The source is unbounded unless
+// [EndLatest], [EndAt] or [EndOffsets] is set. Transactional records are read only after they are committed; see
+// [ReadUncommitted].
 func Source[T any](brokers, topics []string, decode Decoder[T], opts ...SourceOption) operator.Source[T] {
 	s := &source[T]{decode: decode}
 	s.ensureDefaults(brokers)
@@ -23,10 +23,10 @@ func Source[T any](brokers, topics []string, decode Decoder[T], opts ...SourceOp
 		o.applySource(&s.sourceOptions)
 	}
 	if len(topics) == 0 && s.pattern == nil {
-		s.refuse("no topic is named; name one, or choose topics by kafka.Pattern")
+		s.refuse("no topic is specified; name one, or select topics with kafka.Pattern")
 	}
 	if decode == nil {
-		s.refuse("the decoder is nil; take kafka.JSON, kafka.String, kafka.Bytes, or a function")
+		s.refuse("the decoder is nil; use kafka.JSON, kafka.String, kafka.Bytes, or your own function")
 	}
 	s.refuseOthers("StartOffsets", s.start)
 	s.refuseOthers("EndOffsets", s.end)
@@ -37,7 +37,7 @@ func Source[T any](brokers, topics []string, decode Decoder[T], opts ...SourceOp
 func (o *sourceOptions) refuseOthers(option string, b bound) {
 	for p := range b.offsets {
 		if !o.reads(p.Topic) {
-			o.refuse("%s names topic %q, which the source does not read; correct the name, or read it", option, p.Topic)
+			o.refuse("%s names topic %q, which the source does not read; correct the name, or add the topic to the source", option, p.Topic)
 		}
 	}
 }

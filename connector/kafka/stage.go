@@ -28,7 +28,7 @@ const (
 )
 
 // errStaged is wrapped by the error of a staged file that is not what was written.
-var errStaged = errors.New("the staged file is damaged")
+var errStaged = errors.New("the staged file is corrupt")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -145,7 +145,7 @@ func readStaged(r io.Reader, each func(m Message, milli int64, timed bool) error
 		for len(p.b) > 0 {
 			m, milli, timed := p.message()
 			if p.bad {
-				return count, fmt.Errorf("after %d messages: %w: a block ends within a message", count, errStaged)
+				return count, fmt.Errorf("after %d messages: %w: a block ends in the middle of a message", count, errStaged)
 			}
 			if err := each(m, milli, timed); err != nil {
 				return count, err
@@ -165,7 +165,7 @@ func readBlock(in *bufio.Reader) ([]byte, error) {
 	}
 	packed, plain := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
 	if plain > maxStageBlock || int64(packed) > int64(s2.MaxEncodedLen(int(plain))) {
-		return nil, fmt.Errorf("%w: a block claims to have %d bytes, %d of them packed", errStaged, plain, packed)
+		return nil, fmt.Errorf("%w: a block claims to have %d bytes, compressed to %d", errStaged, plain, packed)
 	}
 	// Memory is taken as the bytes come, not as a damaged header claims.
 	data, err := io.ReadAll(io.LimitReader(in, int64(packed)))
@@ -181,7 +181,7 @@ func readBlock(in *bufio.Reader) ([]byte, error) {
 	}
 	block, err := s2.Decode(nil, data)
 	if err != nil || len(block) != int(plain) {
-		return nil, fmt.Errorf("%w: a block of %d bytes does not unpack: %w", errStaged, packed, err)
+		return nil, fmt.Errorf("%w: a block of %d bytes cannot be decompressed: %w", errStaged, packed, err)
 	}
 	return block, nil
 }
@@ -190,7 +190,7 @@ func readBlock(in *bufio.Reader) ([]byte, error) {
 // of reading it.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is cut off", errStaged)
+		return fmt.Errorf("%w: it is truncated", errStaged)
 	}
 	return err
 }

@@ -129,7 +129,7 @@ func batchBytes(m *Message) int64 {
 }
 
 func tooLarge(topic string, n int64, limit int32) error {
-	return fmt.Errorf("kafka: writing to topic %q: a record of %d bytes is too large, the limit is %d; raise the topic's max.message.bytes and kafka.MaxMessage, or write less: %w",
+	return fmt.Errorf("kafka: writing to topic %q: a record of %d bytes is too large, the limit is %d; raise the topic's max.message.bytes and kafka.MaxMessage, or write smaller records: %w",
 		topic, n, limit, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.MessageTooLarge})
 }
 

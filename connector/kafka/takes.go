@@ -89,7 +89,7 @@ func (t takes) stamp(m *Message, event flow.Time, now int64) (milli int64, timed
 	case m.Time == 0:
 		timed = t.surely(milli, now)
 	case !t.unread && !t.time(milli, now):
-		return 0, false, fmt.Errorf("kafka: writing to topic %q: it takes no record of %s, which is too far from now; see its message.timestamp.after.max.ms and message.timestamp.before.max.ms: %w",
+		return 0, false, fmt.Errorf("kafka: writing to topic %q: the topic rejects the timestamp %s, which is too far from the current time; see its message.timestamp.after.max.ms and message.timestamp.before.max.ms: %w",
 			m.Topic, time.UnixMilli(milli).UTC().Format(time.RFC3339), &flow.Failure{Domain: flow.DomainUser, Cause: kerr.InvalidTimestamp})
 	}
 	return milli, timed, nil
@@ -100,7 +100,7 @@ func (t takes) key(m *Message) error {
 	if !t.keyed || m.Key != nil {
 		return nil
 	}
-	return fmt.Errorf("kafka: writing to topic %q: it is compacted, and takes no record without a key; give messages one: %w",
+	return fmt.Errorf("kafka: writing to topic %q: the topic is compacted and rejects records without a key; give the messages a key: %w",
 		m.Topic, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.InvalidRecord})
 }
 
@@ -108,13 +108,13 @@ func (t takes) key(m *Message) error {
 func refusal(err error) string {
 	switch {
 	case errors.Is(err, kerr.MessageTooLarge):
-		return ": it takes nothing that large; raise its max.message.bytes, or write less"
+		return ": the record is too large for the topic; raise its max.message.bytes, or write smaller records"
 	case errors.Is(err, kerr.InvalidTimestamp):
-		return ": it refuses a record's time; raise its message.timestamp.after.max.ms or message.timestamp.before.max.ms, or look whether this host's clock is right"
+		return ": the topic rejects a record's timestamp; raise its message.timestamp.after.max.ms or message.timestamp.before.max.ms, or check this host's clock"
 	case errors.Is(err, kerr.InvalidRecord):
-		return ": it refuses a record, as compacted topics do with those without a key; give messages one, or take compact out of its cleanup.policy"
+		return ": the topic rejects a record, as compacted topics do if it has no key; give the messages a key, or remove compact from its cleanup.policy"
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return ": allow the job's user WRITE on it"
+		return ": grant the job's user WRITE on the topic"
 	}
 	return ""
 }
@@ -184,7 +184,7 @@ func (t *topics) look(topic string) (takes, error) {
 	// An answer is waited for, and then a topic that the brokers do not know yet. After a late
 	// answer there may be too little time to say that there is none: another try tells.
 	ctx, cancel := context.WithTimeoutCause(t.task.Context, 2*t.contact(),
-		t.failure(fmt.Sprintf("looking for topic %q", topic), kerr.UnknownTopicOrPartition))
+		t.failure(fmt.Sprintf("looking up topic %q", topic), kerr.UnknownTopicOrPartition))
 	defer cancel()
 	done := closeWith(ctx, client)
 	defer func() {
@@ -220,7 +220,7 @@ func (o *clientOptions) topicID(ctx context.Context, adm *kadm.Client, topic str
 					topic, o.brokers, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.UnknownTopicOrPartition})
 			}
 		case err != nil || t.Err != nil:
-			return kadm.TopicID{}, o.failure(fmt.Sprintf("looking for topic %q", topic), cmp.Or(err, t.Err))
+			return kadm.TopicID{}, o.failure(fmt.Sprintf("looking up topic %q", topic), cmp.Or(err, t.Err))
 		default:
 			return t.ID, nil
 		}
@@ -242,12 +242,12 @@ func (o *sinkOptions) mayWrite(ctx context.Context, client *kgo.Client, topic st
 	req.Topics = append(req.Topics, asked)
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
-		return o.failure(fmt.Sprintf("asking for the rights on topic %q", topic), err)
+		return o.failure(fmt.Sprintf("checking the permissions on topic %q", topic), err)
 	}
 	for _, t := range resp.Topics {
 		// Older brokers say nothing, which is the lowest number, or 0.
 		if rights := t.AuthorizedOperations; rights > 0 && rights&(1<<kmsg.ACLOperationWrite) == 0 {
-			return fmt.Errorf("kafka: writing to topic %q: the brokers %q do not allow it; allow the job's user WRITE on the topic: %w",
+			return fmt.Errorf("kafka: writing to topic %q: the brokers %q denied access; grant the job's user WRITE on the topic: %w",
 				topic, o.brokers, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.TopicAuthorizationFailed})
 		}
 	}
@@ -269,9 +269,9 @@ func (o *sinkOptions) settings(ctx context.Context, adm *kadm.Client, topic stri
 	case err == nil:
 		return o.takesOf(settings), nil
 	case ctx.Err() != nil || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err):
-		return takes{}, o.failure(fmt.Sprintf("reading the settings of topic %q", topic), err)
+		return takes{}, o.failure(fmt.Sprintf("reading the configuration of topic %q", topic), err)
 	}
-	log.Warn("kafka: a topic's settings may not be read, and Kafka's defaults are assumed: records that are more than an hour ahead get the time of writing; allow the job's user DESCRIBE_CONFIGS on the topic",
+	log.Warn("kafka: not authorised to read a topic's configuration, so Kafka's defaults are assumed: records with a timestamp more than an hour in the future get the time of writing; grant the job's user DESCRIBE_CONFIGS on the topic",
 		"topic", topic, "err", err)
 	return o.assumed(), nil
 }

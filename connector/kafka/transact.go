@@ -33,7 +33,7 @@ func (c *committer) claim(ctx context.Context, restored flow.Epoch) error {
 		return err
 	}
 	if s.mark.attempt > c.ctx.Attempt {
-		c.ctx.Log.Info("kafka: the sink was written by a run of the job with more attempts than this one; was its checkpoint directory left behind?",
+		c.ctx.Log.Info("kafka: the sink was last written by a run of the job with a higher attempt number; was that run's checkpoint directory abandoned?",
 			"sink", c.ctx.Name, "group", s.group, "attempt", c.ctx.Attempt, "was", s.mark.attempt)
 	}
 	if s.mark.nonce != c.nonce { // and not of an earlier try
@@ -111,7 +111,7 @@ func (c *committer) written(s *session, o origin, at mark) (bool, error) {
 	mine := o == c.own && c.claimed
 	if s.mark.topic != "" {
 		if mine && s.mark.nonce != c.nonce {
-			return false, fmt.Errorf("%w: group %q says so (attempt %d, epoch %d; this is attempt %d); a job must run once only, give the other a name of its own",
+			return false, fmt.Errorf("%w: according to consumer group %q (attempt %d, checkpoint %d; this is attempt %d); only one instance of a job may run at a time, so give the other instance a different name",
 				ErrReplaced, s.group, s.mark.attempt, s.mark.epoch, c.ctx.Attempt)
 		}
 		return s.mark.covers(at), nil
@@ -131,12 +131,12 @@ func (c *committer) written(s *session, o origin, at mark) (bool, error) {
 	case UnknownWrites:
 		return false, nil
 	case UnknownSkips:
-		c.ctx.Log.Warn("kafka: an epoch is not written, as it is not known whether it was", "sink", c.ctx.Name, "epoch", at.epoch)
+		c.ctx.Log.Warn("kafka: skipping the records of a checkpoint, because it is unknown whether they were already written", "sink", c.ctx.Name, "epoch", at.epoch)
 		return true, nil
 	}
-	return false, fmt.Errorf("%w: group %q has no offset any more, so nobody knows whether epoch %d was written; "+
-		"was the topic or the group deleted, or did the job stand still for longer than the brokers' offsets.retention.minutes? "+
-		"Look whether the records are there, and start with kafka.IfUnknown(kafka.UnknownSkips) or (kafka.UnknownWrites)", ErrUnknown, s.group, at.epoch)
+	return false, fmt.Errorf("%w: consumer group %q no longer has an offset, so it is unknown whether checkpoint %d was written; "+
+		"was the topic or the group deleted, or was the job stopped for longer than the brokers' offsets.retention.minutes? "+
+		"Check whether the records are in the topic, and start with kafka.IfUnknown(kafka.UnknownSkips) or (kafka.UnknownWrites)", ErrUnknown, s.group, at.epoch)
 }
 
 // transact writes the staged messages and the mark.
@@ -163,7 +163,7 @@ func (c *committer) transact(ctx context.Context, s *session, at mark, parts []s
 	s.inTxn = true
 	id, idEpoch, err := s.client.ProducerID(ctx)
 	if err != nil {
-		return fmt.Errorf("the producer's id: %w", err)
+		return fmt.Errorf("obtaining the producer id: %w", err)
 	}
 	if err := c.step("begun"); err != nil {
 		return s.dead(err)
@@ -193,7 +193,7 @@ func (c *committer) transact(ctx context.Context, s *session, at mark, parts []s
 		return err
 	})
 	if err == nil && !now.covers(at) {
-		err = fmt.Errorf("the transaction was to leave epoch %d in group %q, which has %d: %w", at.epoch, s.group, now.epoch, kerr.TransactionAbortable)
+		err = fmt.Errorf("the transaction should have stored checkpoint %d in consumer group %q, but the group has %d: %w", at.epoch, s.group, now.epoch, kerr.TransactionAbortable)
 	}
 	return err
 }
@@ -274,11 +274,11 @@ func (c *committer) produce(ctx context.Context, s *session, f stagedFile, stamp
 		return ctx.Err()
 	})
 	if untimed > 0 {
-		c.ctx.Log.Warn("kafka: records get the time of writing, since their topic may refuse their own", "sink", c.ctx.Name, "records", untimed)
+		c.ctx.Log.Warn("kafka: records get the time of writing as their timestamp, because the topic may reject their own timestamps", "sink", c.ctx.Name, "records", untimed)
 	}
 	err = errors.Join(err, r.Close())
 	if err == nil && n != f.Records {
-		err = fmt.Errorf("%w: it has %d records, not %d", errStaged, n, f.Records)
+		err = fmt.Errorf("%w: it has %d records, expected %d", errStaged, n, f.Records)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the staged file %q: %w", f.File.Blob, cause(ctx, err))

@@ -147,7 +147,7 @@ func (o *options) describe(ctx context.Context, conn *pgx.Conn, columns []string
 		ORDER BY f.n`, columns, types, quoted(o.table)) // its error is that of rows, too
 	in, err := pgx.CollectRows(rows, pgx.RowToStructByName[catalogued])
 	if err == nil && len(in) != len(columns) {
-		err = errors.New("the catalogue does not know all of its columns")
+		err = errors.New("some of its columns are missing from the system catalog")
 	}
 	return d.Fields, in, err
 }
@@ -161,7 +161,7 @@ func (o *options) castable(ctx context.Context, conn *pgx.Conn, fields []dbrow.F
 		}
 		_, err := conn.PgConn().Prepare(ctx, "", "SELECT CAST($1 AS "+c.sql+")", []uint32{c.staged})
 		if pg, ok := errors.AsType[*pgconn.PgError](err); ok && !mends(err) {
-			return o.unfit(fields[i], fmt.Errorf("%s; give the field another type, such as string, or leave it out by the tag `pg:\"-\"`", pg.Message))
+			return o.unfit(fields[i], fmt.Errorf("%s; give the field another type, such as string, or exclude it with the tag `pg:\"-\"`", pg.Message))
 		}
 		if err != nil {
 			return err

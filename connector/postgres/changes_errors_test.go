@@ -50,16 +50,16 @@ func TestSourceErrors(t *testing.T) {
 	wantRefused(t, postgres.Changes[note](s.url, "nothing_there"), "does not exist")
 	wantRefused(t, postgres.Changes[note](s.url, table), "ALTER TABLE", "REPLICA IDENTITY FULL", "postgres.Maybe")
 	wantRefused(t, postgres.Changes[id](s.url, bare), "has no primary key")
-	wantRefused(t, postgres.Table[note](s.url, bare), `column "text"`, "which can't become a string")
+	wantRefused(t, postgres.Table[note](s.url, bare), `column "text"`, "which cannot be converted to string")
 	wantRefused(t, postgres.Table[struct{ Other int }](s.url, bare), `has no column "other"`)
 	wantRefused(t, postgres.Changes[struct {
 		ID   int64
 		Made int
-	}](s.url, table), "makes the values")
+	}](s.url, table), "is a generated column")
 	limited := strings.Replace(s.url, "weir:weir", "limited:limited", 1)
-	wantRefused(t, postgres.Table[id](limited, table), "the user lacks a right")
+	wantRefused(t, postgres.Table[id](limited, table), "the user lacks a privilege")
 	do(t, conn, "GRANT SELECT ON "+table+" TO limited")
-	wantRefused(t, postgres.Changes[id](limited, table), "let their owner run CREATE PUBLICATION")
+	wantRefused(t, postgres.Changes[id](limited, table), "have their owner run CREATE PUBLICATION")
 	do(t, conn, "CREATE PUBLICATION "+table+" FOR TABLE "+table)
 	defer do(t, conn, "DROP PUBLICATION "+table)
 	wantRefused(t, postgres.Changes[id](limited, table, postgres.Publication(table)), "REPLICATION")
@@ -69,9 +69,9 @@ func TestSourceErrors(t *testing.T) {
 	wantRefused(t, postgres.Changes[struct {
 		ID   int64
 		Text postgres.Maybe[string]
-	}](s.url, table, postgres.Publication("narrow_"+table)), "leaves out columns")
+	}](s.url, table, postgres.Publication("narrow_"+table)), "omits columns")
 	do(t, conn, "ALTER PUBLICATION narrow_"+table+" SET (publish = 'insert, update, delete')")
-	wantRefused(t, postgres.Changes[id](s.url, table, postgres.Publication("narrow_"+table)), "leaves out some changes")
+	wantRefused(t, postgres.Changes[id](s.url, table, postgres.Publication("narrow_"+table)), "omits some changes")
 }
 
 // TestLostSlot: changes that the server does not have any more are an error, and never skipped.
@@ -103,7 +103,7 @@ func TestLostSlot(t *testing.T) {
 	}
 	do(t, conn, "DELETE FROM "+from+" WHERE id = 7")
 	do(t, conn, "SELECT pg_create_logical_replication_slot($1, 'pgoutput')", "weir_"+from)
-	if err := until(nil); err == nil || !strings.Contains(err.Error(), "dropped and made anew") {
+	if err := until(nil); err == nil || !strings.Contains(err.Error(), "dropped and recreated") {
 		t.Errorf("a slot that was made anew: %v", err)
 	}
 }

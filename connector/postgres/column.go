@@ -59,9 +59,9 @@ const (
 )
 
 var (
-	errZero  = errors.New("PostgreSQL's texts cannot hold a character 0; remove it, or take a bytea column")
+	errZero  = errors.New("PostgreSQL text cannot contain the NUL character; remove it, or use a bytea column")
 	errLabel = errors.New("the column's enum has no such label")
-	errNull  = errors.New("it is NULL, and the column is NOT NULL")
+	errNull  = errors.New("the value is NULL, but the column is NOT NULL")
 )
 
 // maxBytes is what a value may have at most: a field holds up to 1 GB (PostgreSQL's docs, "Limits").
@@ -73,7 +73,7 @@ const maxScale = 16383
 // check looks at a value in its binary form. It reports whether the server has to be asked, too.
 func (c *column) check(b []byte) (ask bool, err error) {
 	if len(b) > maxBytes {
-		return false, fmt.Errorf("it has %d bytes, and PostgreSQL takes 1 GB at most", len(b))
+		return false, fmt.Errorf("the value has %d bytes, but PostgreSQL accepts at most 1 GB", len(b))
 	}
 	if c.array {
 		ask, err = c.checkEach(b)
@@ -95,7 +95,7 @@ func (c *column) checkOne(b []byte) (ask bool, err error) {
 		return false, c.checkBits(int(int32(binary.BigEndian.Uint32(b))))
 	case clock:
 		if at := int64(binary.BigEndian.Uint64(b)); at < 0 || at > 24*3600e6 {
-			return false, errors.New("it is no time of a day")
+			return false, errors.New("the value is not a time of day")
 		}
 	case jsonText:
 		return c.checkJSON(b, false)
@@ -110,7 +110,7 @@ func (c *column) checkText(b []byte) (ask bool, err error) {
 	case bytes.IndexByte(b, 0) >= 0:
 		return false, errZero
 	case !utf8.Valid(b):
-		return false, errors.New("it is not in UTF-8; convert it, or take a bytea column")
+		return false, errors.New("the value is not valid UTF-8; convert it, or use a bytea column")
 	case len(c.labels) > 0 && !slices.Contains(c.labels, string(b)):
 		return false, fmt.Errorf("%w: %q", errLabel, operator.Excerpt(string(b), 60))
 	}
@@ -120,7 +120,7 @@ func (c *column) checkText(b []byte) (ask bool, err error) {
 	}
 	// Spaces beyond the end are cut off by the server.
 	if n := utf8.RuneCount(bytes.TrimRight(b, " ")); n > c.longest {
-		return false, fmt.Errorf("it has %d characters, and the column takes %d", n, c.longest)
+		return false, fmt.Errorf("the value has %d characters, but the column allows %d", n, c.longest)
 	}
 	return ask, nil
 }
@@ -158,7 +158,7 @@ func (c *column) checkEach(b []byte) (ask bool, err error) {
 // 10000, the sign, the digits to be shown behind the point; the groups.
 func (c *column) checkNumeric(b []byte) error {
 	if n := binary.BigEndian.Uint16(b[6:]); n > maxScale {
-		return fmt.Errorf("it has %d digits behind the point, and PostgreSQL takes %d", n, maxScale)
+		return fmt.Errorf("the value has %d digits after the decimal point, but PostgreSQL allows %d", n, maxScale)
 	}
 	if c.digits == 0 {
 		return nil
@@ -182,7 +182,7 @@ func (c *column) checkNumeric(b []byte) error {
 		p--
 	}
 	if over || p < -c.scale && digit(p) >= 5 {
-		return fmt.Errorf("it is too large: the column takes %d digits, of which %d are behind the point", c.digits, c.scale)
+		return fmt.Errorf("the value is too large: the column allows %d digits, of which %d are after the decimal point", c.digits, c.scale)
 	}
 	return nil
 }
@@ -191,5 +191,5 @@ func (c *column) checkBits(n int) error {
 	if c.longest == 0 || n == c.longest || n < c.longest && !c.exact {
 		return nil
 	}
-	return fmt.Errorf("it has %d bits, and the column is %s", n, c.sql)
+	return fmt.Errorf("the value has %d bits, but the column is %s", n, c.sql)
 }

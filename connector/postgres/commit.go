@@ -16,12 +16,12 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// ErrReplaced is wrapped by the error of a commit when another run of the same job
-// has begun to write to the sink.
+// ErrReplaced is wrapped by a commit error when another run of the same job has started to write to the sink and has
+// fenced this run.
 var ErrReplaced = claim.ErrReplaced
 
-// ErrUnknown is wrapped by the error of a commit when the mark is gone, so that
-// nothing tells whether the epoch was written.
+// ErrUnknown is wrapped by a commit error when the commit marker is missing, so that it is unknown whether the rows of
+// the checkpoint were written.
 var ErrUnknown = claim.ErrUnknown
 
 // committer is the job's side of a sink. Each of its transactions begins by locking
@@ -62,7 +62,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte)
 	for _, d := range data {
 		p, err := decode(d)
 		if err != nil {
-			return fmt.Errorf("postgres: committing epoch %d: %w", epoch, err)
+			return fmt.Errorf("postgres: committing checkpoint %d: %w", epoch, err)
 		}
 		if len(p.Files) == 0 {
 			continue
@@ -83,7 +83,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte)
 			return c.transact(ctx, func(tx pgx.Tx) error { return c.write(ctx, tx, o, at, parts[o]) })
 		})
 		if err != nil {
-			return c.stuck(o, at, c.failure(fmt.Sprintf("committing epoch %d of %q to table %s", epoch, c.ctx.Name, quoted(c.table)), err))
+			return c.stuck(o, at, c.failure(fmt.Sprintf("committing checkpoint %d of %q to table %s", epoch, c.ctx.Name, quoted(c.table)), err))
 		}
 	}
 	return nil
@@ -142,11 +142,11 @@ func (c *committer) greet(ctx context.Context, own bool) {
 	}
 	whose := ""
 	if own {
-		whose = ", also of this job before it was started anew"
+		whose = ", including rows that this job wrote before it was restarted from scratch"
 	}
-	text := fmt.Sprintf("table %s had rows%s, which stay beside the new ones; delete them before a run that is to replace them, or let postgres.Key update them", quoted(c.table), whose)
+	text := fmt.Sprintf("table %s already had rows%s, which remain alongside the new ones; delete them before a run that should replace them, or use postgres.Key to update them", quoted(c.table), whose)
 	if c.ctx.Replace {
-		text += " (--replace-results removes files only)"
+		text += " (--replace-results removes only files)"
 	}
 	c.ctx.Tell(text)
 }
@@ -162,7 +162,7 @@ func (c *committer) try(ctx context.Context, fn func() error) error {
 		if n == 3 || ctx.Err() != nil || !mends(err) && !mayHaveChanged(err) {
 			return err
 		}
-		c.ctx.Log.Warn("postgres: writing an epoch failed, trying again", "sink", c.ctx.Name, "err", err, "try", n)
+		c.ctx.Log.Warn("postgres: writing the rows of a checkpoint failed, retrying", "sink", c.ctx.Name, "err", err, "try", n)
 		select {
 		case <-c.wait(n):
 		case <-ctx.Done():
@@ -203,7 +203,7 @@ func (c *committer) transact(ctx context.Context, fn func(pgx.Tx) error) error {
 }
 
 // errDone ends a transaction that has nothing to do.
-var errDone = errors.New("written before")
+var errDone = errors.New("already written")
 
 func (c *committer) write(ctx context.Context, tx pgx.Tx, o claim.Origin, at claim.Mark, parts []prepared) error {
 	now, there, err := c.lock(ctx, tx, o)
@@ -215,11 +215,11 @@ func (c *committer) write(ctx context.Context, tx pgx.Tx, o claim.Origin, at cla
 	case done:
 		return errDone
 	case errors.Is(err, ErrReplaced):
-		return fmt.Errorf("%w: table %s says so (attempt %d, epoch %d; this is attempt %d); a job must run once only, give the other a name of its own",
+		return fmt.Errorf("%w: according to table %s (attempt %d, checkpoint %d; this is attempt %d); only one instance of a job may run at a time, so give the other instance a different name",
 			err, quoted(c.epochs), now.Attempt, now.Epoch, c.Attempt)
 	case err != nil:
-		return fmt.Errorf("%w: table %s has no row for job %q and sink %q, which there was when epoch %d was written; look whether its rows are in the table, "+
-			"and insert (job, sink, attempt, epoch, nonce) = ('%[3]s', '%[4]s', %[6]d, %[5]d, '-') if they are, or with epoch %[7]d if not",
+		return fmt.Errorf("%w: table %s has no row for job %q and sink %q, although it had one when checkpoint %d was written; check whether the rows of that checkpoint are in the target table, "+
+			"and insert (job, sink, attempt, epoch, nonce) = ('%[3]s', '%[4]s', %[6]d, %[5]d, '-') if they are, or the same with epoch %[7]d if they are not",
 			err, quoted(c.epochs), o.Job, o.Operator, at.Epoch, at.Attempt, at.Epoch-1)
 	}
 	if err := c.step("locked"); err != nil {

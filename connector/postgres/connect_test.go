@@ -132,7 +132,7 @@ func TestDamagedStagedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = s.failure("committing", c.copy(t.Context(), tx, `"t"`, s.columns(), rowFile{File: file, Rows: 1}))
-	if flow.FailureOf(err).Retryable || !strings.Contains(err.Error(), "another checksum") || !strings.Contains(err.Error(), "checkpoint storage") {
+	if flow.FailureOf(err).Retryable || !strings.Contains(err.Error(), "does not match its checksum") || !strings.Contains(err.Error(), "checkpoint storage") {
 		t.Error(err)
 	}
 	if err := errors.Join(conn.Close(t.Context()), <-served); err != nil {

@@ -32,7 +32,7 @@ func (c *committer) copyAll(ctx context.Context, tx pgx.Tx, parts []prepared) er
 	var files []staged
 	for _, p := range parts {
 		if !slices.Equal(p.Columns, columns) {
-			return fmt.Errorf("subtask %d prepared the columns %q, another one %q", p.Subtask, p.Columns, columns)
+			return fmt.Errorf("subtask %d staged the columns %q, but another subtask staged %q", p.Subtask, p.Columns, columns)
 		}
 		for _, f := range p.Files {
 			files = append(files, staged{f, p.Subtask})
@@ -127,7 +127,7 @@ func (c *committer) makeAside(ctx context.Context, tx pgx.Tx, columns []string, 
 		statement += "; SET LOCAL TimeZone = 'UTC'" // as which the writer has written times without a zone
 	}
 	if _, err := tx.Exec(ctx, statement); err != nil {
-		return "", "", fmt.Errorf("making a temporary table: %w", err)
+		return "", "", fmt.Errorf("creating a temporary table: %w", err)
 	}
 	switch {
 	case changes:
@@ -180,7 +180,7 @@ func typeNames(ctx context.Context, tx pgx.Tx, types []uint32, now []pgconn.Fiel
 		ORDER BY n`, oids, modifiers) // its error is that of rows, too
 	all, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
-		return nil, nil, fmt.Errorf("asking for the names of types: %w", err)
+		return nil, nil, fmt.Errorf("looking up type names: %w", err)
 	}
 	return all[:len(types)], all[len(types):], nil
 }
@@ -233,12 +233,12 @@ func (c *committer) tryInsert(ctx context.Context, tx pgx.Tx) error {
 		}
 		if c.changes {
 			if _, err := tx.Exec(ctx, "EXPLAIN "+remove); err != nil {
-				return fmt.Errorf("looking at table %s: %w", quoted(c.table), err)
+				return fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
 			}
 		}
 	}
 	if _, err := tx.Exec(ctx, "EXPLAIN "+insert); err != nil {
-		return fmt.Errorf("looking at table %s: %w", quoted(c.table), err)
+		return fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func (c *committer) tryInsert(ctx context.Context, tx pgx.Tx) error {
 func (c *committer) look(ctx context.Context, tx pgx.Tx, columns []string) ([]pgconn.FieldDescription, []uint32, error) {
 	d, err := tx.Conn().Prepare(ctx, "", "SELECT "+names(columns)+" FROM "+quoted(c.table))
 	if err != nil {
-		return nil, nil, fmt.Errorf("looking at the columns of table %s: %w", quoted(c.table), err)
+		return nil, nil, fmt.Errorf("inspecting the columns of table %s: %w", quoted(c.table), err)
 	}
 	types := make([]uint32, len(d.Fields))
 	for i, f := range d.Fields {
@@ -275,7 +275,7 @@ func (c *committer) copy(ctx context.Context, tx pgx.Tx, target string, columns 
 		return fmt.Errorf("copying the staged file %q: %w", f.File.Blob, err)
 	}
 	if tag.RowsAffected() != f.Rows {
-		return fmt.Errorf("the staged file %q has %d rows, not the %d that were written", f.File.Blob, tag.RowsAffected(), f.Rows)
+		return fmt.Errorf("the staged file %q has %d rows, but %d were written", f.File.Blob, tag.RowsAffected(), f.Rows)
 	}
 	return nil
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers tables to SQL as connector = 'postgres': they are read as by [Table], and written as by [Sink], or by [ChangeSink] where they have a key. A table that is
-// defined without columns has those of the database.
+// Driver exposes tables to SQL as connector = 'postgres'. They are read as by [Table], and written as by [Sink], or by
+// [ChangeSink] if they have a primary key. A table that is defined without columns gets the columns of the database
+// table.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -23,8 +24,9 @@ func Driver() connector.Driver {
 		}}
 }
 
-// ChangeDriver offers tables to SQL as connector = 'postgres-cdc': they are followed as by [Changes], and need REPLICA IDENTITY FULL. The option slot must be given, since
-// the server keeps its log for the slot when the query is gone.
+// ChangeDriver exposes change data capture to SQL as connector = 'postgres-cdc'. Tables are read as by [Changes] and
+// require REPLICA IDENTITY FULL. The option slot is mandatory, because the server continues to retain WAL for the
+// replication slot after the query has ended.
 func ChangeDriver() connector.Driver {
 	return connector.Driver{Name: "postgres-cdc", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		slot, err := d.Need("slot", "slot.name")
@@ -78,7 +80,7 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 	defer hangUp(conn)
 	c, err := s.tables[0].look(ctx, conn)
 	if err != nil {
-		return nil, s.failure("asking for the columns", err)
+		return nil, s.failure("looking up the columns", err)
 	}
 	all := make([]table.Column, len(c.columns))
 	for i, col := range c.columns {

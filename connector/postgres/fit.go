@@ -136,7 +136,7 @@ func (c *column) cast(from uint32) {
 }
 
 func (c *column) misfit(field reflect.Type) error {
-	return fmt.Errorf("its type is %s, which no %s can become; give the field another type, such as string, or leave it out by the tag `pg:\"-\"`", c.sql, field)
+	return fmt.Errorf("the column has type %s, to which %s cannot be converted; give the field another type, such as string, or exclude it with the tag `pg:\"-\"`", c.sql, field)
 }
 
 // encodes reports whether pgx makes a column's type of a field's. Its plans are kept by type, and
@@ -209,7 +209,7 @@ func parseNumeric(s string) (any, error) {
 func parseBits(s string) (any, error) {
 	var b pgtype.Bits
 	if strings.Trim(s, "01") != "" {
-		return nil, fmt.Errorf("%q is not made of 0 and 1", s)
+		return nil, fmt.Errorf("%q is not a string of 0 and 1", s)
 	}
 	return b, b.Scan(s)
 }
@@ -290,7 +290,7 @@ func tooLarge(f float64) bool { return math.IsInf(float64(float32(f)), 0) && !ma
 func inUTC(t time.Time) (time.Time, error) {
 	t = t.UTC()
 	if y := t.Year(); y < firstYear || y > lastYear {
-		return t, fmt.Errorf("the year %d is beyond PostgreSQL's timestamps", y)
+		return t, fmt.Errorf("the year %d is out of range for PostgreSQL timestamps", y)
 	}
 	return t, nil
 }

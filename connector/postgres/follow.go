@@ -55,17 +55,17 @@ func (s *source) follow(ctx context.Context, from place, c *committed, log *slog
 	defer hangUp(conn)
 	found, err := s.lookSlot(ctx, conn)
 	if err != nil {
-		return nil, s.failure("looking for the replication slot", err)
+		return nil, s.failure("looking up the replication slot", err)
 	}
 	if err := found.goesOn(s.slot, from); err != nil {
 		return nil, err
 	}
 	types, err := typesSent(ctx, conn)
 	if err != nil {
-		return nil, s.failure("asking for the types of columns", err)
+		return nil, s.failure("looking up the column types", err)
 	}
 	if s, err = s.resolve(ctx, conn); err != nil {
-		return nil, s.failure("looking at the tables", err)
+		return nil, s.failure("inspecting the tables", err)
 	}
 	f := &following{source: s, decoder: newDecoder(from, s.tables, types), committed: c, log: log}
 	if f.feed, err = s.dial(ctx, "database"); err != nil {
@@ -74,7 +74,7 @@ func (s *source) follow(ctx context.Context, from place, c *committed, log *slog
 	err = f.start(ctx, fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s', binary 'true')",
 		s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''")))
 	if err != nil {
-		return nil, errors.Join(s.failure("reading the log", err), f.feed.close())
+		return nil, errors.Join(s.failure("reading the WAL", err), f.feed.close())
 	}
 	c.lsn.CompareAndSwap(0, from.LSN)
 	beat, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -157,13 +157,13 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			break
 		}
 		if err != nil {
-			return f.failure("reading the log", err)
+			return f.failure("reading the WAL", err)
 		}
 		f.size += len(b)
 		switch {
 		case len(b) >= 25 && b[0] == pglogrepl.XLogDataByteID:
 			if err := f.message(b[25:], to); err != nil {
-				return f.failure("reading the log behind "+pglogrepl.LSN(f.at.LSN).String(), err)
+				return f.failure("reading the WAL after LSN "+pglogrepl.LSN(f.at.LSN).String(), err)
 			}
 		case len(b) >= 18 && b[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
 			if end := binary.BigEndian.Uint64(b[1:]); !f.open && end > f.at.LSN {
@@ -171,7 +171,7 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			}
 			if b[17] != 0 {
 				if err := f.confirm(false); err != nil {
-					return f.failure("telling the server how far the job has come", err)
+					return f.failure("confirming the job's LSN to the server", err)
 				}
 			}
 		}

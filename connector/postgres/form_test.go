@@ -249,7 +249,7 @@ func TestNotNull(t *testing.T) {
 		t.Error(err)
 	}
 	// A task tells what the failure within an error says.
-	if f, ok := errors.AsType[*flow.Failure](err); !ok || !strings.Contains(f.Text(), `record 1 of this subtask: its field for column "v"`) {
+	if f, ok := errors.AsType[*flow.Failure](err); !ok || !strings.Contains(f.Text(), `record 1 of this subtask: the field for column "v"`) {
 		t.Errorf("the failure says %v", f)
 	}
 }

@@ -367,7 +367,7 @@ func testErrors(t *testing.T, s server) {
 		want string
 	}{
 		{start(postgres.Sink[order](s.url, "nowhere")), "the table does not exist"},
-		{start(postgres.Sink[order](s.url, table, postgres.Key("name"))), "Key needs a primary key"},
+		{start(postgres.Sink[order](s.url, table, postgres.Key("name"))), "Key requires a primary key"},
 		{start(postgres.Sink[order](strings.Replace(s.url, ":weir@", ":wrong@", 1), table)), "password"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) || flow.FailureOf(c.err).Retryable {
@@ -391,7 +391,7 @@ func testErrors(t *testing.T, s server) {
 	w := &sinktest.Job[wide]{Name: "wide", Staging: &sinktest.Staging{}}
 	must(t, w.Start(t.Context(), postgres.Sink[wide](s.url, table)))
 	must(t, w.Write(wide{ID: 1, Small: 7}))
-	if err := w.Write(wide{ID: 2, Small: 1 << 40}); err == nil || !strings.Contains(err.Error(), `record 2 of this subtask: its field for column "small"`) || flow.FailureOf(err).Domain != flow.DomainUser {
+	if err := w.Write(wide{ID: 2, Small: 1 << 40}); err == nil || !strings.Contains(err.Error(), `record 2 of this subtask: the field for column "small"`) || flow.FailureOf(err).Domain != flow.DomainUser {
 		t.Error(err)
 	}
 	w.Stop()
@@ -468,10 +468,10 @@ func testRunTwice(t *testing.T, s server) {
 	if said := run(table, 0); said != "" {
 		t.Error(said)
 	}
-	if said := run(table+"2", 10); !strings.Contains(said, "had rows, which stay") {
+	if said := run(table+"2", 10); !strings.Contains(said, "already had rows, which remain") {
 		t.Error(said)
 	}
-	if said := run(table, 20); !strings.Contains(said, "also of this job before it was started anew") {
+	if said := run(table, 20); !strings.Contains(said, "including rows that this job wrote before it was restarted from scratch") {
 		t.Error(said)
 	}
 	if said := run(table, 0, postgres.Key("id")); said != "" {

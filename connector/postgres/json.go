@@ -17,9 +17,9 @@ const (
 )
 
 var (
-	errHalf = errors.New(`it has one half of a surrogate pair (such as "\ud83d" alone), which jsonb refuses: a text was cut in the middle of a character; ` +
-		"mend it, or take a json column")
-	errNoJSON = errors.New("it is no JSON")
+	errHalf = errors.New(`the value has an unpaired surrogate (such as "\ud83d" alone), which jsonb rejects: a string was cut in the middle of a character; ` +
+		"correct it, or use a json column")
+	errNoJSON = errors.New("the value is not valid JSON")
 )
 
 // checkJSON looks at a JSON text. Type json wants its syntax only; jsonb reads what escapes and

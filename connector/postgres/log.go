@@ -70,11 +70,11 @@ func newDecoder(from place, tables []*sourceTable, types map[uint32]sentType) *d
 	return &decoder{tables: tables, types: types, values: pgtype.NewMap(), at: from, of: map[uint32]*relation{}}
 }
 
-var errShort = errors.New("a message of the log ends too early")
+var errShort = errors.New("a replication message is truncated")
 
 // errTruncated ends a source whose table was emptied in one stroke.
-var errTruncated = errors.New("it was truncated, and the log does not say which rows that were: begin the job anew, so that it reads the tables again, " +
-	"or let postgres.SkipTruncate go on with the rows as they were")
+var errTruncated = errors.New("it was truncated, and the WAL does not identify the deleted rows: restart the job from scratch so that it takes a new snapshot, " +
+	"or set postgres.SkipTruncate to ignore the truncation")
 
 // message handles one message of the log.
 func (d *decoder) message(b []byte, to dbrow.To) (err error) {
@@ -98,7 +98,7 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 	case 'I', 'U', 'D':
 		r, ok := d.of[binary.BigEndian.Uint32(b[1:])]
 		if !ok {
-			return fmt.Errorf("the log has a change of relation %d, and has not said what it is", binary.BigEndian.Uint32(b[1:]))
+			return fmt.Errorf("the replication stream has a change of relation %d, but has not described that relation", binary.BigEndian.Uint32(b[1:]))
 		}
 		if r.sourceTable != nil {
 			return d.change(r, b[0], b[5:], to)
@@ -167,7 +167,7 @@ func (d *decoder) relation(b []byte) error {
 	}
 	for column := range missing {
 		if !r.there[column] { // else it was added later than this place in the log
-			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was dropped; take its field out of %s, and start the job again: it goes on from here",
+			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was dropped; remove its field from %s and restart the job, which resumes from this position",
 				column, quoted(r.name), r.Row)}
 		}
 	}
@@ -175,10 +175,10 @@ func (d *decoder) relation(b []byte) error {
 }
 
 // errAltered is for tables that lack a column, and of which the source knows only how they were before. It looks at them again then.
-var errAltered = errors.New("a table has lost a column since it was looked at")
+var errAltered = errors.New("a table has lost a column since it was inspected")
 
 // errNewType is for types that were made after the source has asked for them.
-var errNewType = errors.New("the log has a type that was not there when it was opened")
+var errNewType = errors.New("the replication stream has a type that did not exist when the stream was opened")
 
 // change handles a row that was inserted, updated or deleted.
 func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err error) {
@@ -199,7 +199,7 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 	}
 	if what != 'D' {
 		if b[0] != 'N' {
-			return fmt.Errorf("a change has a row of the unknown form %q", b[0])
+			return fmt.Errorf("a change has a tuple of the unknown kind %q", b[0])
 		}
 		if d.new, _, err = tuple(d.new, b[1:]); err != nil {
 			return err
@@ -242,7 +242,7 @@ func tuple(into []value, b []byte) ([]value, []byte, error) {
 			size := int(binary.BigEndian.Uint32(b))
 			v.data, b = b[4:4+size:4+size], b[4+size:]
 		default:
-			return nil, nil, fmt.Errorf("a row of the log has a value of the unknown form %q", v.kind)
+			return nil, nil, fmt.Errorf("a tuple in the replication stream has a value of the unknown kind %q", v.kind)
 		}
 		into = append(into, v)
 	}
@@ -281,7 +281,7 @@ func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
 		case 'b':
 			err = read.put(p, v.data, &d.texts)
 		case 't':
-			err = errors.New("its type has no binary form")
+			err = errors.New("its type has no binary format")
 		case 'u':
 			if read.sent == 0 {
 				err = errUnsent
@@ -294,7 +294,7 @@ func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
 	return nil
 }
 
-var errUnsent = errors.New("the log does not say its value, as the update did not touch it; run ALTER TABLE … REPLICA IDENTITY FULL, or make the field a postgres.Maybe")
+var errUnsent = errors.New("the WAL omits the value because it is an unchanged TOAST value; run ALTER TABLE … REPLICA IDENTITY FULL, or make the field a postgres.Maybe")
 
 // refuse hands over a row that can't be read, with its key.
 func (d *decoder) refuse(r *relation, row []value, kind flow.ChangeKind, err error, to dbrow.To) {
@@ -304,6 +304,6 @@ func (d *decoder) refuse(r *relation, row []value, kind flow.ChangeKind, err err
 			raw = fmt.Appendf(raw, "%s=%q ", r.names[i], v.data)
 		}
 	}
-	to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %s in the transaction behind %s", quoted(r.name), kind, pglogrepl.LSN(d.at.LSN)),
+	to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %s in the transaction after LSN %s", quoted(r.name), kind, pglogrepl.LSN(d.at.LSN)),
 		Raw: raw[:min(len(raw), operator.MaxBadRaw)], Reason: err.Error(), Time: d.time})
 }

@@ -183,9 +183,9 @@ func TestSlots(t *testing.T) {
 	for want, change := range map[string]func(*slot){
 		"":                       func(*slot) {},
 		"was dropped":            func(s *slot) { s.There = false },
-		"has removed the log":    func(s *slot) { s.Status = "lost" },
-		"dropped and made anew":  func(s *slot) { s.Confirmed = 501 },
-		"the log of another":     func(s *slot) { s.System = "8" },
+		"has removed the WAL":    func(s *slot) { s.Status = "lost" },
+		"dropped and recreated":  func(s *slot) { s.Confirmed = 501 },
+		"the WAL of another":     func(s *slot) { s.System = "8" },
 		"restored from a backup": func(s *slot) { s.Now = 499 },
 	} {
 		s := good
@@ -201,9 +201,9 @@ func TestSlots(t *testing.T) {
 		want      string
 	}{
 		{slot{Restart: 1, Now: 1 << 29}, 1, ""},
-		{slot{Restart: 1, Now: 3 << 30}, 1, "holds back 3.2 GB of the server's log on its disk: the job has not committed"},
-		{slot{Restart: 1, Now: 3 << 30}, 3 << 30, "a transaction of the server has been open"},
-		{slot{Restart: 1, Now: 1 << 29, Status: "unreserved"}, 1, "is about to remove it"},
+		{slot{Restart: 1, Now: 3 << 30}, 1, "retains 3.2 GB of WAL on the server's disk: the job has not yet committed"},
+		{slot{Restart: 1, Now: 3 << 30}, 3 << 30, "a long-running transaction on the server"},
+		{slot{Restart: 1, Now: 1 << 29, Status: "unreserved"}, 1, "is about to remove this WAL"},
 		{slot{Restart: 100, Now: 50}, 50, ""},
 	} {
 		if got := c.warning("s", c.confirmed); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

@@ -105,7 +105,7 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 	for i, f := range t.Fields {
 		at := slices.IndexFunc(c.columns, func(col sourceColumn) bool { return col.Name == f.Column })
 		if at < 0 {
-			return nil, userFailure("table %s has no column %q for a field of %s; correct the tag `pg:\"column\"`, or leave the field out with `pg:\"-\"`", quoted(t.name), f.Column, t.Row)
+			return nil, userFailure("table %s has no column %q for a field of %s; correct the tag `pg:\"column\"`, or exclude the field with `pg:\"-\"`", quoted(t.name), f.Column, t.Row)
 		}
 		col := c.columns[at]
 		r, err := readingOf(t.Row, f, col, types)
@@ -115,19 +115,19 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 		switch {
 		case !followed:
 		case col.Made:
-			return nil, userFailure("the table makes the values of column %q of %s itself, and its log leaves them out; leave out the field too, with `pg:\"-\"`", f.Column, quoted(t.name))
+			return nil, userFailure("column %q of %s is a generated column, which logical replication omits; exclude the field with `pg:\"-\"`", f.Column, quoted(t.name))
 		case col.Apart && c.Identity != "f" && r.sent == 0:
-			return nil, userFailure("an update of table %s that does not touch column %q need not say its value: run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
-				"or make the field a postgres.Maybe, or leave it out with `pg:\"-\"`", quoted(t.name), f.Column)
+			return nil, userFailure("an update of table %s that does not change column %q may omit its value (TOAST): run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
+				"make the field a postgres.Maybe, or exclude it with `pg:\"-\"`", quoted(t.name), f.Column)
 		}
 		t.reads[i] = &r
 	}
 	switch {
 	case !followed:
 	case c.Kind != "r" && c.Kind != "p":
-		return nil, userFailure("%s is no table, and has no log; postgres.Table reads it as it is", quoted(t.name))
+		return nil, userFailure("%s is not a table, so its changes cannot be captured; use postgres.Table to read its current contents", quoted(t.name))
 	case c.Identity != "f" && !c.Keyed:
-		return nil, userFailure("table %s has no primary key, and so its log does not say which rows are updated or deleted: add one, or run ALTER TABLE %[1]s REPLICA IDENTITY FULL", quoted(t.name))
+		return nil, userFailure("table %s has no primary key, so the WAL does not identify updated or deleted rows: add a primary key, or run ALTER TABLE %[1]s REPLICA IDENTITY FULL", quoted(t.name))
 	}
 	return t, nil
 }
@@ -154,10 +154,10 @@ func typesSent(ctx context.Context, conn *pgx.Conn) (map[uint32]sentType, error)
 func checkServer(version int, level string) error {
 	switch {
 	case version < 140000:
-		return userFailure("the server is PostgreSQL %d, and changes are read from version 14 on; postgres.Table reads tables of any", version/10000)
+		return userFailure("the server is PostgreSQL %d, but change data capture requires version 14 or later; postgres.Table works with any version", version/10000)
 	case level != "logical":
-		return userFailure("the server's wal_level is %s, and its log can be read only where it is logical: run ALTER SYSTEM SET wal_level = logical, and restart the server "+
-			"(managed ones have a setting for it, such as rds.logical_replication)", level)
+		return userFailure("the server's wal_level is %s, but change data capture requires logical: run ALTER SYSTEM SET wal_level = logical, and restart the server "+
+			"(managed services have a setting for this, such as rds.logical_replication)", level)
 	}
 	return nil
 }
@@ -180,12 +180,12 @@ func (s *source) publish(ctx context.Context, conn *pgx.Conn) error {
 		make := "CREATE PUBLICATION " + name + " FOR TABLE " + strings.Join(names, ", ") + " WITH (publish_via_partition_root = true)"
 		_, err := conn.Exec(ctx, make)
 		if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "42501" {
-			return userFailure("the user may not make a publication of the tables: let their owner run %s; and grant the user SELECT on them: %w", make, err)
+			return userFailure("the user is not allowed to create a publication for the tables: have their owner run %s; and grant the user SELECT on them: %w", make, err)
 		}
 		return err
 	}
 	if !whole || partitioned && !root {
-		return userFailure("publication %s leaves out some changes: it needs publish = 'insert, update, delete, truncate' and, for partitioned tables, publish_via_partition_root = true", name)
+		return userFailure("publication %s omits some changes: it needs publish = 'insert, update, delete, truncate' and, for partitioned tables, publish_via_partition_root = true", name)
 	}
 	for i, t := range s.tables {
 		var in, filtered, narrowed bool
@@ -200,13 +200,13 @@ func (s *source) publish(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 		if !in {
-			return userFailure("publication %s has no table %s; run ALTER PUBLICATION %[1]s ADD TABLE %[2]s before the job begins, or name another one by postgres.Publication", name, names[i])
+			return userFailure("publication %s does not include table %s; run ALTER PUBLICATION %[1]s ADD TABLE %[2]s before the job starts, or name another publication with postgres.Publication", name, names[i])
 		}
 		if filtered {
-			return userFailure("publication %s leaves out rows of table %s, which the job would read from the table itself; take its WHERE away", name, names[i])
+			return userFailure("publication %s filters out rows of table %s that the snapshot would include; remove its row filter (WHERE)", name, names[i])
 		}
 		if narrowed {
-			return userFailure("publication %s leaves out columns of table %s that the program has fields for; take its list of columns away, or the fields", name, names[i])
+			return userFailure("publication %s omits columns of table %s for which the program has fields; remove its column list, or remove the fields", name, names[i])
 		}
 	}
 	return nil
@@ -216,17 +216,17 @@ func (s *source) publish(ctx context.Context, conn *pgx.Conn) error {
 func sourceAdvice(pg *pgconn.PgError) string {
 	switch pg.Code {
 	case "42501":
-		return "the user lacks a right: it needs SELECT on the tables and, to follow changes, REPLICATION (ALTER ROLE … REPLICATION)"
+		return "the user lacks a privilege: it needs SELECT on the tables and, to capture changes, REPLICATION (ALTER ROLE … REPLICATION)"
 	case "53400":
-		return "all replication slots of the server are taken: drop those that nobody reads (pg_replication_slots lists them), or raise max_replication_slots"
+		return "all replication slots of the server are in use: drop the inactive ones (see pg_replication_slots), or raise max_replication_slots"
 	case "53300":
-		return "the server has no room for one more connection: raise max_connections, or max_wal_senders"
+		return "the server has reached its connection limit: raise max_connections or max_wal_senders"
 	case "55006":
-		return "the replication slot is in use; a job needs one of its own, see postgres.Slot"
+		return "the replication slot is in use; each job needs its own slot, see postgres.Slot"
 	case "42P01":
 		return "the table does not exist; create it first, or correct the name"
 	case "28000", "28P01":
-		return "the user or the password is wrong, or the server does not let this host in"
+		return "the user or the password is wrong, or the server does not accept connections from this host"
 	}
 	return ""
 }

@@ -76,7 +76,7 @@ func (c *committer) open(ctx context.Context) error {
 	if err := conn.QueryRow(within, `SELECT to_regclass($1) IS NOT NULL,
 		coalesce(row_security_active(to_regclass($2)::oid) OR (SELECT relkind = 'v' FROM pg_class WHERE oid = to_regclass($2)), false)`,
 		quoted(c.epochs), quoted(c.table)).Scan(&there, &c.byInsert); err != nil {
-		return fmt.Errorf("looking for table %s: %w", quoted(c.epochs), err)
+		return fmt.Errorf("looking up table %s: %w", quoted(c.epochs), err)
 	}
 	if len(c.keys) > 0 {
 		// The column is there from PostgreSQL 15 on.
@@ -84,7 +84,7 @@ func (c *committer) open(ctx context.Context) error {
 				WHERE attrelid = i.indrelid AND attnum = ANY (i.indkey::int2[])) AS a
 			WHERE indrelid = to_regclass($1) AND indisunique AND (to_jsonb(i)->>'indnullsnotdistinct')::bool AND names @> $2::text[] AND names <@ $2::text[])`,
 			quoted(c.table), c.keys).Scan(&c.nullsEqual); err != nil {
-			return fmt.Errorf("looking at the indexes of table %s: %w", quoted(c.table), err)
+			return fmt.Errorf("inspecting the indexes of table %s: %w", quoted(c.table), err)
 		}
 	}
 	if there {
@@ -95,7 +95,7 @@ func (c *committer) open(ctx context.Context) error {
 		err = nil // two have made it at the same time
 	}
 	if err != nil {
-		return fmt.Errorf("making the table of epochs; where the user may not, let somebody else run CREATE TABLE %s%s: %w", quoted(c.epochs), epochColumns, err)
+		return fmt.Errorf("creating the commit marker table; if the user lacks the privilege, have an administrator run CREATE TABLE %s%s: %w", quoted(c.epochs), epochColumns, err)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (c *committer) limit(ctx context.Context, tx pgx.Tx) error {
 	_, err := tx.Exec(ctx, fmt.Sprintf(`SELECT set_config('idle_in_transaction_session_timeout', '%d', true), set_config('statement_timeout', '0', true),
 		CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL THEN set_config('transaction_timeout', '0', true) END`, idleLimit.Milliseconds()))
 	if err != nil {
-		return fmt.Errorf("setting the transaction's limits: %w", err)
+		return fmt.Errorf("setting the transaction's timeouts: %w", err)
 	}
 	return nil
 }
@@ -128,10 +128,10 @@ func (c *committer) lock(ctx context.Context, tx pgx.Tx, o claim.Origin) (m clai
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "55P03" {
 		// An attempt that was replaced stands still in the middle of its transaction, or
 		// does not know yet that it was. Ended, it will see.
-		err = fmt.Errorf("waiting for the mark: %w", errors.Join(err, tx.Rollback(ctx), c.endOthers(ctx)))
+		err = fmt.Errorf("waiting for the lock on the commit marker: %w", errors.Join(err, tx.Rollback(ctx), c.endOthers(ctx)))
 	}
 	if err != nil {
-		return m, false, fmt.Errorf("reading the mark in table %s: %w", quoted(c.epochs), err)
+		return m, false, fmt.Errorf("reading the commit marker in table %s: %w", quoted(c.epochs), err)
 	}
 	if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = DEFAULT"); err != nil {
 		return m, false, fmt.Errorf("setting lock_timeout: %w", err)
@@ -149,7 +149,7 @@ func (c *committer) endOthers(ctx context.Context) error {
 			AND EXISTS (SELECT FROM pg_locks l WHERE l.pid = a.pid AND l.relation = to_regclass($2) AND l.granted)`,
 		"weir "+c.role(), quoted(c.epochs)).Scan(&n)
 	if err == nil && n > 0 {
-		c.ctx.Log.Warn("postgres: ended connections of a run of the job that was replaced", "sink", c.ctx.Name, "connections", n)
+		c.ctx.Log.Warn("postgres: terminated the connections of a superseded run of the job", "sink", c.ctx.Name, "connections", n)
 	}
 	return err
 }
@@ -160,7 +160,7 @@ func (c *committer) put(ctx context.Context, tx pgx.Tx, o claim.Origin, m claim.
 		ON CONFLICT (job, sink) DO UPDATE SET attempt = EXCLUDED.attempt, epoch = EXCLUDED.epoch, nonce = EXCLUDED.nonce, written = now()`,
 		o.Job, o.Operator, int64(m.Attempt), int64(m.Epoch), m.Run)
 	if err != nil {
-		return fmt.Errorf("writing the mark to table %s: %w", quoted(c.epochs), err)
+		return fmt.Errorf("writing the commit marker to table %s: %w", quoted(c.epochs), err)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (c *shared) look(ctx context.Context, s *source) (*source, error) {
 	defer hangUp(conn)
 	found, err := s.resolve(ctx, conn)
 	if err != nil {
-		return nil, s.failure("looking at the tables", err)
+		return nil, s.failure("inspecting the tables", err)
 	}
 	c.source = found
 	return found, nil
@@ -105,8 +105,8 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 	}
 	t := s.tables[at.Table]
 	if at.To == 0 && at.Read > 0 {
-		return nil, connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf("the connection broke while %s was read, "+
-			"whose rows need not come in the same order again", at.Of)})
+		return nil, connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf("the connection was lost while %s was being read, "+
+			"and its rows may be returned in a different order next time", at.Of)})
 	}
 	c := &copying{source: s, at: at, table: t, skip: at.Read, first: true, done: func(f *feed) { shared.put(at.Snapshot, f) }}
 	if c.feed = shared.take(at.Snapshot); c.feed == nil {
@@ -119,7 +119,7 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 			set += "SET row_security = off; " // an error, and not less rows than the log has
 		}
 		if _, err := c.do(ctx, set+"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '"+at.Snapshot+"'"); err != nil {
-			err = s.failure("taking up the snapshot", err)
+			err = s.failure("importing the snapshot", err)
 			if pg, ok := errors.AsType[*pgconn.PgError](err); ok && (pg.Code == "22023" || pg.Code == "42704") { // it went with the connection that had it
 				err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err})
 			}
@@ -171,7 +171,7 @@ func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) 
 		n++
 		c.at.Read++
 		if err := c.row(b[2:], to); err != nil {
-			to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %d behind page %d", c.at.Of, c.at.Read, c.at.From), Raw: slices.Clone(b[:min(len(b), operator.MaxBadRaw)]), Reason: err.Error(), Time: c.at.Time})
+			to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %s, row %d after page %d", c.at.Of, c.at.Read, c.at.From), Raw: slices.Clone(b[:min(len(b), operator.MaxBadRaw)]), Reason: err.Error(), Time: c.at.Time})
 			continue
 		}
 		to.Add(flow.Inserted, c.at.Time)

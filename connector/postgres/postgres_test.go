@@ -54,9 +54,9 @@ func TestRefuses(t *testing.T) {
 		err  error
 		want string
 	}{
-		{Sink[int](url, "t").(*sink[int]).err, "int is not one"},
+		{Sink[int](url, "t").(*sink[int]).err, "int is not a struct"},
 		{Sink[struct{}](url, "t").(*sink[struct{}]).err, "no exported field"},
-		{Sink[twice](url, "t").(*sink[twice]).err, `are both the column "a"`},
+		{Sink[twice](url, "t").(*sink[twice]).err, `are both mapped to the column "a"`},
 		{Sink[row](url, "a.b.c").(*sink[row]).err, `"schema.table"`},
 		{Sink[row](url, "").(*sink[row]).err, `"schema.table"`},
 		{Sink[row](url, "t", Key()).(*sink[row]).err, "names no column"},

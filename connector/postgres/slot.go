@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// ErrGap is wrapped by the error of a source whose next changes the server does not have any more.
+// ErrGap is wrapped by the error of a source when the server no longer has the changes after the source's position.
 var ErrGap = errors.New("changes are missing")
 
 // slot is what the server says of a replication slot, and of itself.
@@ -50,20 +50,20 @@ func (s *slot) goesOn(name string, at place) error {
 	why := ""
 	switch {
 	case at.System != "" && s.System != at.System:
-		why = fmt.Sprintf("the job has read the log of another server (%s, this is %s)", at.System, s.System)
+		why = fmt.Sprintf("the job has read the WAL of another server (%s; this server is %s)", at.System, s.System)
 	case s.Now < pglogrepl.LSN(at.LSN):
-		why = fmt.Sprintf("the server's log ends at %s, and the job has read it up to %s: the server was restored from a backup", s.Now, pglogrepl.LSN(at.LSN))
+		why = fmt.Sprintf("the server's WAL ends at %s, but the job has read up to %s: the server was restored from a backup", s.Now, pglogrepl.LSN(at.LSN))
 	case !s.There:
 		why = fmt.Sprintf("the replication slot %q was dropped", name)
 	case s.Status == "lost":
-		why = fmt.Sprintf("the server has removed the log that the replication slot %q held back, as it was more than max_slot_wal_keep_size", name)
+		why = fmt.Sprintf("the server has removed the WAL that the replication slot %q retained, because it exceeded max_slot_wal_keep_size", name)
 	case s.Confirmed > pglogrepl.LSN(at.LSN):
-		why = fmt.Sprintf("the replication slot %q begins at %s, and the job has read up to %s: it was dropped and made anew, read by somebody else, or the job goes back to an old checkpoint",
+		why = fmt.Sprintf("the replication slot %q starts at %s, but the job has read only up to %s: the slot was dropped and recreated, another consumer has read from it, or the job is resuming from an old checkpoint",
 			name, s.Confirmed, pglogrepl.LSN(at.LSN))
 	default:
 		return nil
 	}
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. Begin the job anew: it reads the tables again", ErrGap, why)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. Restart the job from scratch to take a new snapshot of the tables", ErrGap, why)}
 }
 
 // muchLog is how much log a slot may hold back before people are told.
@@ -75,22 +75,22 @@ func (s *slot) warning(name string, confirmed pglogrepl.LSN) string {
 	if s.Now < s.Restart || held < muchLog && s.Status != "unreserved" {
 		return ""
 	}
-	why := "the job has not committed what comes behind it"
+	why := "the job has not yet committed the changes in it"
 	if s.Now-confirmed < muchLog/2 {
-		why = "a transaction of the server has been open for as long"
+		why = "a long-running transaction on the server prevents its removal"
 	}
 	more := ""
 	if s.Status == "unreserved" {
-		more = "; the server is about to remove it, and the job would have to begin anew"
+		more = "; the server is about to remove this WAL, and the job would then have to restart from scratch"
 	}
-	return fmt.Sprintf("the replication slot %q holds back %.1f GB of the server's log on its disk: %s%s", name, float64(held)/1e9, why, more)
+	return fmt.Sprintf("the replication slot %q retains %.1f GB of WAL on the server's disk: %s%s", name, float64(held)/1e9, why, more)
 }
 
 // dropSlot removes the slot of an earlier run, if nobody reads it. The server takes a moment to notice that a process was killed.
 func (s *source) dropSlot(ctx context.Context, conn *pgx.Conn, found slot) (err error) {
 	for since := time.Now(); found.Active && err == nil; found, err = s.lookSlot(ctx, conn) {
 		if time.Since(since) > connectWait {
-			return userFailure("the replication slot %q is in use by another job; give this one a name of its own by postgres.Slot", s.slot)
+			return userFailure("the replication slot %q is in use by another job; give this job its own slot with postgres.Slot", s.slot)
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):

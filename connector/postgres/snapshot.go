@@ -59,7 +59,7 @@ func (e *snapshot) Discover(ctx context.Context) (operator.Discovery, error) {
 		return d, nil
 	}
 	if err := e.end(ctx); err != nil {
-		return d, e.failure("keeping the log behind the snapshot", err)
+		return d, e.failure("retaining the WAL after the snapshot", err)
 	}
 	return operator.Discovery{Done: true}, nil
 }
@@ -170,10 +170,10 @@ func (e *snapshot) holdLog(ctx context.Context, conn *pgx.Conn) (string, error) 
 	e.slept = fmt.Sprintf("%s_%08x", e.slot, rand.Uint32())
 	got, err := e.holder.do(ctx, "CREATE_REPLICATION_SLOT "+e.slept+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
 	if err != nil {
-		return "", fmt.Errorf("making a replication slot: %w", err)
+		return "", fmt.Errorf("creating a replication slot: %w", err)
 	}
 	if len(got) < 3 {
-		return "", fmt.Errorf("the server answers %q when asked for a replication slot", got)
+		return "", fmt.Errorf("the server responded with %q to the request for a replication slot", got)
 	}
 	at, err := pglogrepl.ParseLSN(got[1])
 	e.after = place{LSN: uint64(at), System: found.System}

@@ -19,20 +19,21 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// SourceOption is a setting of a source.
+// SourceOption is an option of a source.
 type SourceOption interface{ source(*source) }
 
 type sourceOption func(*source)
 
 func (o sourceOption) source(s *source) { o(s) }
 
-// Slot names the replication slot by which the server keeps its log for the source. It is the source's own: where a job
-// begins anew, a slot of this name that nobody reads is dropped and made again. So each source needs another name. The default is
-// weir_ and the table's name, or the database's if there are several tables. Names that a slot can't have get a checksum behind them.
+// Slot names the replication slot that retains WAL for the source. The source owns the slot: when a job starts from
+// scratch, an inactive slot of this name is dropped and recreated. Each source therefore needs a different name. The
+// default is weir_ followed by the name of the table, or of the database if there are several tables. A name that is
+// not valid for a slot gets a checksum as a suffix.
 func Slot(name string) SourceOption {
 	return sourceOption(func(s *source) {
 		if !slotName.MatchString(name) {
-			s.refuse("the slot is named %q; PostgreSQL allows small letters, digits and underscores, up to 50 of them here", name)
+			s.refuse("the slot name %q is invalid; it may have up to 50 lower-case letters, digits and underscores", name)
 		}
 		s.slot = name
 	})
@@ -40,13 +41,14 @@ func Slot(name string) SourceOption {
 
 var slotName = regexp.MustCompile(`^[a-z0-9_]{1,50}$`)
 
-// Publication names the publication that has the tables. By default the source makes one with the slot's name, for which its user has to own
-// the tables. It stays when the job is gone.
+// Publication names the publication that contains the tables. By default the source creates one with the name of the
+// slot, which requires its user to own the tables. The publication is not dropped when the job ends.
 func Publication(name string) SourceOption {
 	return sourceOption(func(s *source) { s.publication = name })
 }
 
-// SkipTruncate leaves out that a table was truncated. By default it ends the job: the log does not say which rows are gone.
+// SkipTruncate ignores TRUNCATE. By default a truncation fails the job, because the WAL does not identify the deleted
+// rows.
 func SkipTruncate() SourceOption { return sourceOption(func(s *source) { s.skipTruncate = true }) }
 
 // source is what sources of all types of rows have in common.
@@ -75,8 +77,8 @@ type sourceTable struct {
 
 // notWhole is the error of a table whose log lacks rows as they were.
 func (t *sourceTable) notWhole() error {
-	return userFailure("the log of table %s does not say all of a row that is updated or deleted, which SQL needs to take it back: run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
-		"and start the job anew", quoted(t.name))
+	return userFailure("the WAL of table %s does not contain the whole old row of an update or a deletion, which SQL needs to retract it: run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
+		"and restart the job from scratch", quoted(t.name))
 }
 
 // selected are the columns of the fields, in SQL.
@@ -84,29 +86,32 @@ func (t *sourceTable) selected() string {
 	return names(dbrow.Columns(t.Fields))
 }
 
-// Changes reads a table, and then what happens to it, from the same point on: no row is missing, and none comes twice. T is a
-// struct as for [Sink]: its fields are columns. Fields that are no pointers are zero where the column is NULL.
+// Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the
+// same point, so that no row is lost or duplicated. T is a struct whose fields are mapped to columns as for [Sink]. A
+// field that is not a pointer is zero if the column is NULL.
 //
-// The table is read as it was at one time. Until that is done the job commits no epoch, and if it fails it reads it again. The
-// time of a change is when it was committed.
+// The snapshot is consistent as of one point in time. The job completes no checkpoint until it has read the whole
+// snapshot, and takes a new snapshot if it fails before then. The event time of a change is its commit time.
 //
-// Tables whose REPLICA IDENTITY is FULL tell how rows were before an update, and all of a deleted row. Others tell the key
-// alone, and of an update only what came of it: sdk.Newest adds the rest, but for fields that are a [Maybe]. The guide docs/guide/postgres.md says what the server needs.
+// A table with REPLICA IDENTITY FULL provides the old row of an update and the whole row of a deletion. Other tables
+// provide only the key of a deletion and the new row of an update; sdk.Newest adds the rest, except for fields of type
+// [Maybe]. The guide docs/guide/postgres.md lists the server requirements.
 func Changes[T any](url, table string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	s.addOne(table, reflect.TypeFor[T]())
 	return follow[T](s.with(opts))
 }
 
-// AllChanges is [Changes] of several tables, through one slot and in the order in which they were committed. T has a pointer for each table, to a struct
-// that is its row; in each record one of them is set.
+// AllChanges is like [Changes] for several tables, which it reads through one replication slot and in commit order. T
+// has one pointer field per table, which points to the struct for that table's rows. Exactly one of the fields is set
+// in each record.
 //
 //	type Shop struct {
 //		Orders    *Order    `pg:"orders"`
 //		Customers *Customer `pg:"sales.customers"`
 //	}
 //
-// sdk.MapRows takes the changes of one table out of them.
+// sdk.MapRows extracts the changes of one table.
 func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	names, tables, err := dbrow.Tables(reflect.TypeFor[T](), "pg")
@@ -119,7 +124,7 @@ func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Ch
 	return follow[T](s.with(opts))
 }
 
-// Table reads a table as it is, to its end. See [Changes] for T.
+// Table is a bounded source that reads the current contents of a table. See [Changes] for T.
 func Table[T any](url, table string) operator.Source[T] {
 	s := newSource(url, true)
 	s.addOne(table, reflect.TypeFor[T]())
@@ -131,7 +136,7 @@ func newSource(url string, bounded bool) *source {
 	s.reads = true
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
-		s.refuse("the URL can't be read: %w", err)
+		s.refuse("the URL cannot be parsed: %w", err)
 	}
 	s.url, s.config = url, config
 	return s

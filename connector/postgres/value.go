@@ -18,11 +18,11 @@ import (
 // setter puts a column's value, in its binary form, into a field of a row. What is kept of b is copied.
 type setter func(p unsafe.Pointer, b []byte, texts *dbrow.Texts) error
 
-// Maybe is the type of a field whose column the log may leave out: an update that does not touch a long value does not say it again, if
-// the table's REPLICA IDENTITY is not FULL.
+// Maybe is the type of a field that may be an unchanged TOAST value. Unless the table has REPLICA IDENTITY FULL, the
+// WAL omits a large value that an update does not change.
 type Maybe[V any] struct {
 	Value V
-	// Sent is false where the row has a value, and the log does not say which.
+	// Sent is false if the row has a value that the WAL omits.
 	Sent bool
 }
 
@@ -33,7 +33,7 @@ var maybeType = reflect.TypeFor[interface{ maybe() }]()
 // y2k is the beginning of PostgreSQL's times, in microseconds.
 const y2k = 946_684_800_000_000
 
-var errInfinite = errors.New("it is infinite, for which Go's time has no value")
+var errInfinite = errors.New("the value is infinite, which Go's time.Time cannot represent")
 
 // setterOf makes the setter of a field of type t for a column whose type is sent by a function of the server: what it sends
 // depends on that alone, also for domains and enums. oid is the type's, or that of the domain's base type. It returns nil where the one can't
@@ -204,7 +204,7 @@ func readingOf(of reflect.Type, f dbrow.Field, c sourceColumn, types *pgtype.Map
 		r.Place, t = r.Inner(t, 0)
 	}
 	if r.set = setterOf(c.Send, c.Type, t, types); r.set == nil {
-		return r, fmt.Errorf("its type is %s, which can't become a %s; give the field another type, such as string, or leave it out by the tag `pg:\"-\"`", c.SQL, of.FieldByIndex(f.Index).Type)
+		return r, fmt.Errorf("the column has type %s, which cannot be converted to %s; give the field another type, such as string, or exclude it with the tag `pg:\"-\"`", c.SQL, of.FieldByIndex(f.Index).Type)
 	}
 	return r, nil
 }

@@ -78,7 +78,7 @@ func testValues(t *testing.T, s server) {
 		{store(t, s, "timestamptz", "2026-01-02 03:04"), "2026-01-02 03:04:00+00"},
 		{store(t, s, "date", at), "2026-01-02"},
 		{store(t, s, "date", "2026-02-30"), "record: out of range"},
-		{store(t, s, "date", true), "start: type is date, which no bool can become"},
+		{store(t, s, "date", true), "start: has type date, to which bool cannot be converted"},
 		{store(t, s, "ltree", "Top.Science"), "Top.Science"},
 		{store(t, s, "ltree", "Top..Science"), "record: ltree"},
 		{store(t, s, "hstore", "a=>1"), `"a"=>"1"`},
@@ -195,7 +195,7 @@ func testStuck(t *testing.T, s server) {
 		must(t, j.Write(cell[int64]{v}))
 		do(t, conn, "ALTER TABLE "+table+" ALTER v TYPE date USING NULL")
 		in, err := j.End(t.Context())
-		if !in || err == nil || flow.FailureOf(err).Retryable || !strings.Contains(err.Error(), "give it its old one back") {
+		if !in || err == nil || flow.FailureOf(err).Retryable || !strings.Contains(err.Error(), "restore the old type") {
 			t.Fatal(in, err)
 		}
 		return err
@@ -203,7 +203,7 @@ func testStuck(t *testing.T, s server) {
 	_ = stuck(1)
 	do(t, conn, "ALTER TABLE "+table+" ALTER v TYPE int USING NULL")
 	must(t, j.Start(t.Context(), sink))
-	_, way, _ := strings.Cut(stuck(2).Error(), "without this epoch's rows, run ")
+	_, way, _ := strings.Cut(stuck(2).Error(), "without the rows of this checkpoint, run ")
 	do(t, conn, way)
 	do(t, conn, "ALTER TABLE "+table+" ALTER v TYPE int USING extract(day FROM v)")
 	must(t, j.Start(t.Context(), sink))
@@ -290,7 +290,7 @@ func testRowSecurity(t *testing.T, s server) {
 		must(t, j.Start(t.Context(), sink))
 		epoch(t, j, orders(20, 30)...)
 		must(t, j.Write(orders(95, 105)...))
-		if _, err := j.End(t.Context()); err == nil || !strings.Contains(err.Error(), "a policy of the table refuses a row") || flow.FailureOf(err).Retryable {
+		if _, err := j.End(t.Context()); err == nil || !strings.Contains(err.Error(), "a row-level security policy of the table rejects a row") || flow.FailureOf(err).Retryable {
 			t.Error(err)
 		}
 		j.Stop()
@@ -365,7 +365,7 @@ func testOwnColumns(t *testing.T, s server) {
 			t.Error(got)
 		}
 	}
-	if got := store(t, s, "int GENERATED ALWAYS AS (1 + 1) STORED", 7); !strings.HasPrefix(got, "start: ") || !strings.Contains(got, "leave the field out") {
+	if got := store(t, s, "int GENERATED ALWAYS AS (1 + 1) STORED", 7); !strings.HasPrefix(got, "start: ") || !strings.Contains(got, "exclude the field") {
 		t.Error(got)
 	}
 	table, conn := orderTable(t, s, "")

@@ -80,7 +80,7 @@ func (f *feed) start(ctx context.Context, sql string) error {
 			return pgconn.ErrorResponseToPgError(msg)
 		case *pgproto3.NoticeResponse, *pgproto3.ParameterStatus:
 		default:
-			return fmt.Errorf("the server answers with %T", msg)
+			return fmt.Errorf("the server responded with %T", msg)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (w *writer[T]) look() error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok || err == nil {
 		return err // a field's, which says all
 	}
-	return w.failure("looking at table "+quoted(w.table)+" and its columns", err)
+	return w.failure("inspecting table "+quoted(w.table)+" and its columns", err)
 }
 
 // fit takes what the server says of the columns.
@@ -313,7 +313,7 @@ func (w *writer[T]) flush() error {
 			continue
 		}
 		if err != nil {
-			return w.failure("asking whether table "+quoted(w.table)+" takes a value", err)
+			return w.failure("checking whether table "+quoted(w.table)+" accepts a value", err)
 		}
 		w.asks = w.asks[:0]
 	}
@@ -386,10 +386,10 @@ func decode(data []byte) (prepared, error) {
 		return p, nil
 	}
 	if err := msgpack.Unmarshal(data, &p); err != nil {
-		return p, fmt.Errorf("what was prepared can't be read: %w", err)
+		return p, fmt.Errorf("cannot decode the pre-commit data: %w", err)
 	}
 	if len(p.Columns) == 0 {
-		return p, errors.New("what was prepared names no columns")
+		return p, errors.New("the pre-commit data names no columns")
 	}
 	return p, nil
 }

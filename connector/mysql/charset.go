@@ -34,7 +34,7 @@ var charsets = map[string]*charset{
 	"utf16le": {unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), true}, "utf32": {utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM), true},
 }
 
-var errNotUTF8 = errors.New("it is not in the character set of its column")
+var errNotUTF8 = errors.New("the value is not valid in the character set of its column")
 
 // decode makes UTF-8 of a text.
 func (c *charset) decode(b []byte) ([]byte, error) {

@@ -217,7 +217,7 @@ func (c *column) decode(v *value) (err error) {
 	switch {
 	case c.form == document:
 		if v.buf, err = appendDocument(v.buf[:0], v.data); err != nil {
-			return fmt.Errorf("its JSON can't be read: %w", err)
+			return fmt.Errorf("the JSON value cannot be decoded: %w", err)
 		}
 		v.data = v.buf
 	case c.charset != nil:
@@ -237,7 +237,7 @@ func (c *column) label(v *value) error {
 	v.buf = v.buf[:0]
 	if c.kind == gomysql.MYSQL_TYPE_ENUM {
 		if n > uint64(len(c.labels)) {
-			return fmt.Errorf("its enum has %d labels, and no number %d", len(c.labels), n)
+			return fmt.Errorf("the enum has %d labels, so index %d is out of range", len(c.labels), n)
 		}
 		if n > 0 { // 0 is the empty text of what the server did not take
 			v.buf = append(v.buf, c.labels[n-1]...)
@@ -250,7 +250,7 @@ func (c *column) label(v *value) error {
 			continue
 		}
 		if i >= len(c.labels) {
-			return fmt.Errorf("its set has %d labels, and no number %d", len(c.labels), i+1)
+			return fmt.Errorf("the set has %d labels, so index %d is out of range", len(c.labels), i+1)
 		}
 		if len(v.buf) > 0 {
 			v.buf = append(v.buf, ',')

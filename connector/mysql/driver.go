@@ -14,8 +14,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers tables to SQL as connector = 'mysql': they are read as by [Table], and written as by [Sink], or by [ChangeSink] where they have a key. A table that is
-// defined without columns has those of the database.
+// Driver exposes tables to SQL as connector = 'mysql'. They are read as by [Table], and written as by [Sink], or by
+// [ChangeSink] if they have a primary key. A table that is defined without columns gets the columns of the database
+// table.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -25,7 +26,7 @@ func Driver() connector.Driver {
 		}}
 }
 
-// ChangeDriver offers tables to SQL as connector = 'mysql-cdc': they are followed as by [Changes].
+// ChangeDriver exposes change data capture to SQL as connector = 'mysql-cdc'. Tables are read as by [Changes].
 func ChangeDriver() connector.Driver {
 	return connector.Driver{Name: "mysql-cdc", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		return open(ctx, d, false, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
@@ -76,10 +77,10 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION, NUMERIC_SCALE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = "+
 		textOf(n.database)+" AND TABLE_NAME = "+textOf(n.table)+" ORDER BY ORDINAL_POSITION")
 	if err != nil {
-		return nil, s.failure("asking for the columns", err)
+		return nil, s.failure("looking up the columns", err)
 	}
 	if len(rows) == 0 {
-		return nil, userFailure("table %v does not exist, or the user has no right to it; create it first, correct the name, or GRANT SELECT on it", n)
+		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, correct the name, or GRANT SELECT on it", n)
 	}
 	all := make([]table.Column, len(rows))
 	for i, r := range rows {

@@ -89,9 +89,9 @@ func TestSourceErrors(t *testing.T) {
 		wantRefused(t, mysql.Changes[id](d.url, "nothing_there"), "", "does not exist")
 		wantRefused(t, mysql.Changes[id](d.url, other), "", "has no transactions", "ENGINE = InnoDB")
 		wantRefused(t, mysql.Table[struct{ Other int }](d.url, table), "", "a field has no column")
-		wantRefused(t, mysql.Table[struct{ Text int }](d.url, table), "", `column "text"`, "can't become a int")
-		wantRefused(t, mysql.Table[struct{ Place string }](d.url, table), "", `column "place"`, "bytes, which can't become a string")
-		wantRefused(t, mysql.Changes[struct{ Made int }](d.url, table), "", "makes its values when it is read")
+		wantRefused(t, mysql.Table[struct{ Text int }](d.url, table), "", `column "text"`, "cannot be converted to int")
+		wantRefused(t, mysql.Table[struct{ Place string }](d.url, table), "", `column "place"`, "bytes, which cannot be converted to string")
+		wantRefused(t, mysql.Changes[struct{ Made int }](d.url, table), "", "is a virtual generated column")
 		child := d.table(t, "(id bigint PRIMARY KEY, `of` bigint, FOREIGN KEY (`of`) REFERENCES "+table+" (id) ON DELETE CASCADE)")
 		wantRefused(t, mysql.Changes[id](d.url, child), "", "by its foreign key", "mysql.SkipCascades")
 		d.do(t, "INSERT INTO "+child+" VALUES (1, NULL)")
@@ -108,7 +108,7 @@ func TestSourceErrors(t *testing.T) {
 		}
 		limited := strings.Replace(d.url, "weir:weir", "limited:limited", 1)
 		d.do(t, "GRANT SELECT ON "+table+" TO limited")
-		wantRefused(t, mysql.Changes[id](limited, table), "", "the user lacks a right", "REPLICATION SLAVE")
+		wantRefused(t, mysql.Changes[id](limited, table), "", "the user lacks a privilege", "REPLICATION SLAVE")
 		d.do(t, "GRANT REPLICATION SLAVE ON *.* TO limited")
 		wantRefused(t, mysql.Changes[id](limited, table), "", "LOCK TABLES")
 		d.do(t, "REVOKE REPLICATION SLAVE ON *.* FROM limited", "REVOKE SELECT ON "+table+" FROM limited")
@@ -124,7 +124,7 @@ func TestLogFaults(t *testing.T) {
 			does func(table string)
 			want string
 		}{
-			{func(table string) { other.do(t, "TRUNCATE TABLE "+table) }, "rows were taken away by a statement"},
+			{func(table string) { other.do(t, "TRUNCATE TABLE "+table) }, "a statement removed its rows"},
 			{func(table string) {
 				other.do(t, "SET SESSION binlog_row_image = MINIMAL", "UPDATE "+table+" SET a = 9", "SET SESSION binlog_row_image = FULL")
 			}, "binlog_row_image"},
@@ -136,7 +136,7 @@ func TestLogFaults(t *testing.T) {
 			}, "a field has no column in the table"},
 			{func(table string) {
 				other.do(t, "ALTER TABLE "+table+" DROP PRIMARY KEY, MODIFY id varchar(10)", "UPDATE "+table+" SET a = 9")
-			}, "was changed: it has texts"},
+			}, "was changed: the column holds strings"},
 			{func(table string) {
 				other.do(t, "XA START 'x'", "UPDATE "+table+" SET a = 9", "XA END 'x'", "XA PREPARE 'x'", "XA ROLLBACK 'x'")
 			}, "XA transaction"},
@@ -190,7 +190,7 @@ func TestLostLog(t *testing.T) {
 		}
 		ctx, cancel = context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := job.run(ctx); err == nil || !strings.Contains(err.Error(), mysql.ErrGap.Error()) || !strings.Contains(err.Error(), "Begin the job anew") {
+		if err := job.run(ctx); err == nil || !strings.Contains(err.Error(), mysql.ErrGap.Error()) || !strings.Contains(err.Error(), "Restart the job from scratch") {
 			t.Error(err)
 		}
 	})

@@ -41,7 +41,7 @@ func (s *source) follow(ctx context.Context, from place) (*following, error) {
 		err = f.dump(ctx, &f.log.reached)
 	}
 	if err != nil {
-		return nil, errors.Join(s.failure("reading the log", err), c.Close())
+		return nil, errors.Join(s.failure("reading the binlog", err), c.Close())
 	}
 	return f, nil
 }
@@ -55,11 +55,11 @@ func (a *about) goesOn(from place) error {
 	why := ""
 	switch {
 	case from.File != "" && from.Server != a.server:
-		why = fmt.Sprintf("the job has read the files of another server (%s, this is %s); with gtid_mode = ON it could change servers", from.Server, a.server)
+		why = fmt.Sprintf("the job has read the binlog files of another server (%s; this server is %s); switching servers requires gtid_mode = ON", from.Server, a.server)
 	case !strings.HasPrefix(a.server, kind+" "):
-		why = "the job has read the log of " + kind + ", and this server's is another"
+		why = "the job has read the binlog of " + kind + ", but this server is of a different kind"
 	case from.File == "" && !a.ids:
-		why = "the job knows by the ids of transactions how far it has come, and the server gives none any more (gtid_mode)"
+		why = "the job's position is a GTID set, but the server no longer assigns GTIDs (gtid_mode)"
 	default:
 		return nil
 	}
@@ -67,7 +67,7 @@ func (a *about) goesOn(from place) error {
 }
 
 func gapped(why string) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. Begin the job anew: it reads the tables again", ErrGap, why)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. Restart the job from scratch to take a new snapshot of the tables", ErrGap, why)}
 }
 
 // gather is how long a change may wait for others: the server sends each event by itself, and a page of one would cost more than what is in it.
@@ -81,7 +81,7 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 	for f.log.given < pageRows && f.size < pageMemory {
 		n, err := f.log.inner(to) // of what was received last
 		if f.size += n; err != nil {
-			return f.log.failure(fmt.Sprintf("reading the log behind %v", f.log.now()), err)
+			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
 		}
 		if n > 0 {
 			continue
@@ -97,11 +97,11 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			err = io.ErrUnexpectedEOF // the server stops
 		}
 		if err != nil {
-			return f.log.failure("reading the log", lost(err))
+			return f.log.failure("reading the binlog", lost(err))
 		}
 		f.size += len(b)
 		if err := f.log.event(b[1:], to); err != nil {
-			return f.log.failure(fmt.Sprintf("reading the log behind %v", f.log.now()), err)
+			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
 		}
 	}
 	return context.Cause(ctx)
@@ -110,7 +110,7 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 // lost tells of errors that the log is gone, or was never the job's.
 func lost(err error) error {
 	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1236 && !strings.Contains(my.Message, "same server") {
-		return gapped("the server says: " + my.Message)
+		return gapped("the server reports: " + my.Message)
 	}
 	return err
 }

@@ -29,7 +29,7 @@ const (
 	opaqueValue = 0x0f
 )
 
-var errDocument = errors.New("it has an unknown form")
+var errDocument = errors.New("it has an unknown format")
 
 // appendDocument appends the text of a document, in the very form in which the server writes it as the result of a query: so a row has
 // the same text in the snapshot and in the log. An empty one is null.

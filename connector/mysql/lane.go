@@ -29,7 +29,7 @@ type copying struct {
 // copy has a lane take the snapshot with the others, and begin to read.
 func (s *source) copy(ctx context.Context, at lane) (*copying, error) {
 	if at.Read > 0 {
-		return nil, connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New("the connection that had the snapshot is gone, and it can't be taken again")})
+		return nil, connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New("the connection that held the snapshot was lost, and the same snapshot cannot be taken again")})
 	}
 	c, err := s.connect(ctx)
 	if err != nil {
@@ -43,7 +43,7 @@ func (s *source) copy(ctx context.Context, at lane) (*copying, error) {
 		err = l.next(ctx)
 	}
 	if err != nil {
-		return nil, errors.Join(s.failure("taking up the snapshot", err), c.Close())
+		return nil, errors.Join(s.failure("joining the snapshot", err), c.Close())
 	}
 	return l, nil
 }
@@ -68,7 +68,7 @@ func (c *session) join(ctx context.Context, at *lane, mariadb bool) error {
 		got, err = c.one(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %d)", gate, int(laneWait.Seconds())))
 	}
 	if err == nil && got != "1" {
-		err = errors.New("the other connections have not come about")
+		err = errors.New("the other snapshot connections were not established")
 	}
 	if err == nil {
 		err = c.do(ctx, begin)
@@ -77,7 +77,7 @@ func (c *session) join(ctx context.Context, at *lane, mariadb bool) error {
 		got, err = c.one(ctx, fmt.Sprintf("SELECT IS_USED_LOCK(%s) IS NOT NULL, RELEASE_LOCK(%s), RELEASE_LOCK(%s)", textOf(at.Gate+".held"), gate, mine))
 	}
 	if err == nil && got != "1" { // whoever has locked the tables is gone
-		err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New("the job has begun again meanwhile")})
+		err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New("the job has restarted in the meantime")})
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) 
 		c.size += len(b)
 		if err := c.row(b, to); err != nil {
 			raw := c.raw(b)
-			to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %v, row %d of lane %d", c.table.name, c.at.Read, c.at.Number), Raw: raw[:min(len(raw), operator.MaxBadRaw)],
+			to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %v, row %d of snapshot reader %d", c.table.name, c.at.Read, c.at.Number), Raw: raw[:min(len(raw), operator.MaxBadRaw)],
 				Reason: err.Error(), Time: c.at.Time})
 			continue
 		}

@@ -22,8 +22,8 @@ var (
 	valuerType  = reflect.TypeFor[driver.Valuer]()
 	encoderType = reflect.TypeFor[encoding.TextMarshaler]()
 
-	errNotFinite = errors.New("it is no finite number, for which MySQL has no value")
-	errBadText   = errors.New("it is not in UTF-8; convert it, or take a []byte and a column for bytes")
+	errNotFinite = errors.New("the value is not a finite number, which MySQL cannot represent")
+	errBadText   = errors.New("the value is not valid UTF-8; convert it, or use a []byte field and a binary column")
 )
 
 // appendLiteral appends a value as SQL has it. bytes says that the column takes bytes as they are.
@@ -106,7 +106,7 @@ func appendBytes(dst []byte, v reflect.Value, bytes bool) ([]byte, error) {
 func appendTime(dst []byte, t time.Time) ([]byte, error) {
 	t = t.UTC()
 	if y := t.Year(); y < 0 || y > 9999 {
-		return dst, fmt.Errorf("the year %d is beyond MySQL's times", y)
+		return dst, fmt.Errorf("the year %d is out of range for MySQL", y)
 	}
 	return t.AppendFormat(dst, "'2006-01-02 15:04:05.999999'"), nil
 }

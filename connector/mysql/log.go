@@ -64,14 +64,14 @@ func (d *decoder) forget() {
 }
 
 // errEmptied ends a source whose table was emptied in one stroke.
-var errEmptied = errors.New("its rows were taken away by a statement, and the log does not say which they were: begin the job anew, so that it reads the tables again, " +
-	"or let mysql.SkipTruncate go on with the rows as they were")
+var errEmptied = errors.New("a statement removed its rows, and the binlog does not identify them: restart the job from scratch so that it takes a new snapshot, " +
+	"or set mysql.SkipTruncate to ignore such statements")
 
 // errAltered is for tables that lack a column, and of which the source knows only how they were before. It looks at them again then.
-var errAltered = errors.New("a table has lost a column since it was looked at")
+var errAltered = errors.New("a table has lost a column since it was inspected")
 
 // errDamaged is for events that are not what the server has written.
-var errDamaged = errors.New("an event of the log does not have the checksum that it says: it was damaged on the server's disk, or on its way")
+var errDamaged = errors.New("a binlog event does not match its checksum: it was corrupted on the server's disk or in transit")
 
 // asShort is the error of a read beyond the end. Any other panic is a mistake of ours, for the task to report.
 func asShort(p any) error {
@@ -115,7 +115,7 @@ func (d *decoder) parse(b []byte) (replication.Event, error) {
 		err = errors.New(bad.Err) // its own text has the whole event
 	}
 	if err != nil {
-		return nil, fmt.Errorf("an event of type %v can't be read: %w", replication.EventType(b[4]), err)
+		return nil, fmt.Errorf("an event of type %v cannot be decoded: %w", replication.EventType(b[4]), err)
 	}
 	return e.Event, nil
 }
@@ -130,7 +130,7 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		replication.MARIADB_UPDATE_ROWS_COMPRESSED_EVENT_V1, replication.MARIADB_DELETE_ROWS_COMPRESSED_EVENT_V1:
 		return d.rows(kind, body, to)
 	case replication.INCIDENT_EVENT:
-		return d.gap("the server notes in its log that it may have left out changes")
+		return d.gap("the binlog has an incident event, which means that the server may have omitted changes")
 	case replication.XA_PREPARE_LOG_EVENT:
 		return d.through(d.end)
 	case replication.TRANSACTION_PAYLOAD_EVENT:
@@ -155,7 +155,7 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		if binary.LittleEndian.Uint16(b[17:])&replication.LOG_EVENT_IGNORABLE_F != 0 {
 			return nil
 		}
-		return userFailure("the log has an event of the unknown type %d, which may be changes of rows; use a version of Weir that knows it", kind)
+		return userFailure("the binlog has an event of the unknown type %d, which may contain row changes; use a version of Weir that supports it", kind)
 	}
 	event, err := d.parse(b)
 	if err != nil {
@@ -203,7 +203,7 @@ func (d *decoder) commit() error {
 }
 
 func (d *decoder) gap(why string) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w behind %v: %s. Begin the job anew: it reads the tables again", ErrGap, d.place, why)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w after %v: %s. Restart the job from scratch to take a new snapshot of the tables", ErrGap, d.place, why)}
 }
 
 // query handles a statement. Changes of rows are none: it is the frame of a transaction, or alters tables.
@@ -222,7 +222,7 @@ func (d *decoder) query(database, sql string) error {
 				continue
 			}
 			if effect == written {
-				return userFailure("a session has written to table %v with binlog_format = STATEMENT, so that the log does not have the rows: have all use ROW, and begin the job anew", t.name)
+				return userFailure("a session wrote to table %v with binlog_format = STATEMENT, so the binlog does not contain the rows: make all sessions use ROW, and restart the job from scratch", t.name)
 			}
 			if effect == emptied && !d.skipTruncate {
 				return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("table %v: %w (%s)", t.name, errEmptied, operator.Excerpt(sql, 100))}
@@ -233,7 +233,7 @@ func (d *decoder) query(database, sql string) error {
 	case undone:
 		// Only where a table without transactions was changed in it, too, it is in the log at all.
 		if d.open && d.Read > 0 {
-			return d.gap("a transaction that was rolled back, at least in part, stands in the log")
+			return d.gap("the binlog contains a transaction that was rolled back, at least in part")
 		}
 		if d.open && sql != "ROLLBACK" { // to a savepoint
 			return nil
@@ -297,7 +297,7 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent) (*relatio
 	r := &relation{sourceTable: t, key: e.PrimaryKey}
 	names := e.ColumnNameString()
 	if len(names) != int(e.ColumnCount) {
-		return nil, userFailure("the log does not say the names of table %v's columns any more: run SET GLOBAL binlog_row_metadata = FULL, and begin the job anew", t.name)
+		return nil, userFailure("the binlog no longer contains the column names of table %v: run SET GLOBAL binlog_row_metadata = FULL, and restart the job from scratch", t.name)
 	}
 	missing := map[string]dbrow.Field{}
 	for _, f := range t.Fields {
@@ -325,7 +325,7 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent) (*relatio
 	}
 	for _, f := range missing {
 		if !t.there[strings.ToLower(f.Column)] { // else it was added later than this place in the log
-			return nil, userFailure("column %q of table %v was dropped; take its field out of %s, and start the job again: it goes on from here", f.Column, t.name, t.Row)
+			return nil, userFailure("column %q of table %v was dropped; remove its field from %s and restart the job, which resumes from this position", f.Column, t.name, t.Row)
 		}
 	}
 	return r, nil
@@ -339,7 +339,7 @@ func (d *decoder) rows(kind replication.EventType, b []byte, to dbrow.To) error 
 		return nil
 	}
 	if d.xa {
-		return userFailure("table %v was changed by an XA transaction, whose changes are in the log before it is known whether they hold; such changes can't be followed", r.name)
+		return userFailure("table %v was changed by an XA transaction, whose changes appear in the binlog before it is known whether they commit; such changes cannot be captured", r.name)
 	}
 	b = b[8:]
 	if kind >= replication.WRITE_ROWS_EVENTv2 && kind <= replication.PARTIAL_UPDATE_ROWS_EVENT {
@@ -356,7 +356,7 @@ func (d *decoder) rows(kind replication.EventType, b []byte, to dbrow.To) error 
 		what = flow.Deleted
 	}
 	if int(n) != len(r.columns) {
-		return fmt.Errorf("the log has rows of %d columns for table %v, and has said that it has %d", n, r.name, len(r.columns))
+		return fmt.Errorf("the binlog has rows with %d columns for table %v, but its table map declares %d", n, r.name, len(r.columns))
 	}
 	for range images {
 		if !whole(b, int(n)) {
@@ -399,7 +399,7 @@ func whole(bits []byte, n int) bool {
 }
 
 func partial(of name, variable, value string) error {
-	return userFailure("a session has changed table %v with another %s than the server's, so that the log has parts of its rows: have all use %s, and begin the job anew", of, variable, value)
+	return userFailure("a session changed table %v with a different %s than the server's, so the binlog contains partial rows: make all sessions use %s, and restart the job from scratch", of, variable, value)
 }
 
 // update adds both halves. An old half alone would delete the row, so it goes where the new one can't be read. Where the old one can't, nobody has it.
@@ -467,6 +467,6 @@ func (d *decoder) refuse(r *relation, b []byte, kind flow.ChangeKind, err error,
 			raw = fmt.Appendf(raw, "%s=%q ", c.name, d.value.text())
 		}
 	}
-	to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %v, row %s in the transaction behind %v", r.name, kind, d.place),
+	to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %v, row %s in the transaction after %v", r.name, kind, d.place),
 		Raw: raw[:min(len(raw), operator.MaxBadRaw)], Reason: err.Error(), Time: d.time})
 }

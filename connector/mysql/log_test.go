@@ -230,7 +230,7 @@ func TestStrangeEvents(t *testing.T) {
 		"binlog_format = STATEMENT": made(begin, replication.EXECUTE_LOAD_QUERY_EVENT, 0, head, make([]byte, 13), rest, []byte("LOAD DATA INFILE 'x' INTO TABLE recorded")),
 		"unknown type 250":          made(begin, 250, 0, head),
 		"":                          made(begin, 250, byte(replication.LOG_EVENT_IGNORABLE_F), head),
-		"can't be read":             made(begin, replication.MARIADB_QUERY_COMPRESSED_EVENT, 0, head, rest, []byte("a secret")),
+		"cannot be decoded":         made(begin, replication.MARIADB_QUERY_COMPRESSED_EVENT, 0, head, rest, []byte("a secret")),
 		"checksum":                  damaged,
 	} {
 		if err := until(10).event(b, &listing{}); (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret")) {
@@ -277,7 +277,7 @@ func TestPlaces(t *testing.T) {
 		}
 	}
 	a := about{ids: true, server: "mysql x", settings: map[string]string{"log_bin": "ON", "binlog_format": "ROW", "binlog_row_image": "FULL", "binlog_row_metadata": "FULL"}}
-	for want, p := range map[string]place{"": {GTID: "x", Server: "mysql y"}, "another server": {File: "log.1", Server: "mysql y"}, "the log of mariadb": {GTID: "0-1-7", Server: "mariadb 1"}} {
+	for want, p := range map[string]place{"": {GTID: "x", Server: "mysql y"}, "another server": {File: "log.1", Server: "mysql y"}, "the binlog of mariadb": {GTID: "0-1-7", Server: "mariadb 1"}} {
 		if err := a.goesOn(p); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", p, err, want)
 		}

@@ -66,11 +66,11 @@ func (d *decoder) columnsOf(e *replication.TableMapEvent) ([]column, error) {
 		case gomysql.MYSQL_TYPE_STRING:
 			collation = c.short(meta, collation, ofLabels[i], enums[i], sets[i])
 		case gomysql.MYSQL_TYPE_TIMESTAMP, gomysql.MYSQL_TYPE_DATETIME, gomysql.MYSQL_TYPE_TIME:
-			return nil, userFailure("it has times in the form of very old servers; run ALTER TABLE … FORCE, and begin the job anew")
+			return nil, userFailure("it has temporal columns in the storage format of very old servers; run ALTER TABLE … FORCE, and restart the job from scratch")
 		case compressedBlob, compressedVarchar:
-			return nil, userFailure("it has COMPRESSED columns, which can't be read from the log")
+			return nil, userFailure("it has COMPRESSED columns, which cannot be read from the binlog")
 		default:
-			return nil, fmt.Errorf("the log has a column of the unknown type %d", c.kind)
+			return nil, fmt.Errorf("the binlog has a column of the unknown type %d", c.kind)
 		}
 		if c.form != text {
 			continue
@@ -118,7 +118,7 @@ func (d *decoder) encoded(c *column, collation uint64) (err error) {
 	name := d.about.collations[collation]
 	set, known := charsets[name]
 	if !known {
-		return userFailure("it has texts in the character set %q (collation %d), which can't be read from the log", name, collation)
+		return userFailure("it has strings in the character set %q (collation %d), which cannot be read from the binlog", name, collation)
 	}
 	c.charset = set
 	if c.labels == nil || set == nil {

@@ -83,15 +83,15 @@ func (a *about) check() error {
 		wrong bool
 		says  string
 	}{
-		{set["log_bin"] != "ON", "the server keeps no binary log, and without it no changes can be followed: start it with log_bin, or switch on backups where it is managed"},
-		{set["binlog_row_metadata"] == "", "the server is " + set["version"] + ", and changes are read from MySQL 8.0.1 and MariaDB 10.5 on; mysql.Table reads tables of any"},
-		{set["binlog_format"] != "" && !strings.EqualFold(set["binlog_format"], "ROW"), "the server logs statements, and not rows: run SET GLOBAL binlog_format = ROW, and have its clients connect anew"},
-		{!strings.EqualFold(set["binlog_row_image"], "FULL"), "the server logs parts of rows: run SET GLOBAL binlog_row_image = FULL, and have its clients connect anew"},
-		{!strings.EqualFold(set["binlog_row_metadata"], "FULL"), "the server's log does not say the names of columns, and could not be read for certain once a table is altered: run SET GLOBAL binlog_row_metadata = FULL"},
-		{set["binlog_row_value_options"] != "", "the server logs parts of JSON: run SET GLOBAL binlog_row_value_options = '', and have its clients connect anew"},
+		{set["log_bin"] != "ON", "binary logging is disabled on the server, but change data capture requires it: start the server with log_bin, or enable backups on a managed service"},
+		{set["binlog_row_metadata"] == "", "the server is " + set["version"] + ", but change data capture requires at least MySQL 8.0.1 or MariaDB 10.5; mysql.Table works with any version"},
+		{set["binlog_format"] != "" && !strings.EqualFold(set["binlog_format"], "ROW"), "the server logs statements instead of rows: run SET GLOBAL binlog_format = ROW, and reconnect its clients"},
+		{!strings.EqualFold(set["binlog_row_image"], "FULL"), "the server logs partial rows: run SET GLOBAL binlog_row_image = FULL, and reconnect its clients"},
+		{!strings.EqualFold(set["binlog_row_metadata"], "FULL"), "the binlog does not contain column names, so it could not be read reliably after a table is altered: run SET GLOBAL binlog_row_metadata = FULL"},
+		{set["binlog_row_value_options"] != "", "the server logs partial JSON updates: run SET GLOBAL binlog_row_value_options = '', and reconnect its clients"},
 	} {
 		if c.wrong {
-			return userFailure("%s (and put it into the server's configuration, so that it stays)", c.says)
+			return userFailure("%s (also add the setting to the server's configuration, so that it persists)", c.says)
 		}
 	}
 	return nil
@@ -111,7 +111,7 @@ func (c *session) position(ctx context.Context, a *about) (p place, err error) {
 	}
 	status, err := c.logStatus(ctx)
 	if err != nil {
-		return p, fmt.Errorf("asking for the end of the log: %w", err)
+		return p, fmt.Errorf("querying the current binlog position: %w", err)
 	}
 	p.File = status[0]
 	p.Offset, err = strconv.ParseUint(status[1], 10, 64)
@@ -136,7 +136,7 @@ func (c *session) logStatus(ctx context.Context) ([]string, error) {
 // logs refuses a server whose log lacks changes of the tables: a replica may not log what it is sent, and databases may be left out. Who may not see the latter is not told.
 func (s *source) logs(ctx context.Context, c *session) error {
 	if set := s.about.settings; set["read_only"] != "OFF" && (set["log_slave_updates"] == "OFF" || set["log_replica_updates"] == "OFF") {
-		return userFailure("the server is read_only, and does not log what it is sent as a replica: switch on log_replica_updates (log_slave_updates in MariaDB) and restart it, or read from its primary")
+		return userFailure("the server is read_only and does not log the changes that it receives as a replica: enable log_replica_updates (log_slave_updates in MariaDB) and restart it, or read from its primary")
 	}
 	status, err := c.logStatus(ctx)
 	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1227 {
@@ -147,7 +147,7 @@ func (s *source) logs(ctx context.Context, c *session) error {
 	}
 	for _, t := range s.tables {
 		if hidden(status[2], status[3], func(name string) bool { return s.about.same(name, t.name.database) }) {
-			return userFailure("the server leaves out changes of the database %s from its log; change its settings binlog_do_db and binlog_ignore_db, and restart it", quoted(t.name.database))
+			return userFailure("the server omits changes of the database %s from its binlog; change its settings binlog_do_db and binlog_ignore_db, and restart it", quoted(t.name.database))
 		}
 	}
 	return nil
@@ -196,7 +196,7 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 		return nil, err
 	}
 	if len(rows) == 0 {
-		return nil, userFailure("table %v does not exist, or the user has no right to it; create it first, correct the name, or GRANT SELECT on it", found.name)
+		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, correct the name, or GRANT SELECT on it", found.name)
 	}
 	r := rows[0]
 	found.name, found.kind = name{r[0], r[1]}, r[2]
@@ -204,9 +204,9 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 	switch {
 	case !followed:
 	case found.kind != "BASE TABLE":
-		return nil, userFailure("%v is a %s, which can't be followed; mysql.Table reads it as it is", found.name, strings.ToLower(found.kind))
+		return nil, userFailure("%v is a %s, whose changes cannot be captured; use mysql.Table to read its current contents", found.name, strings.ToLower(found.kind))
 	case r[5] != "YES":
-		return nil, userFailure("table %v has the engine %s, which has no transactions, so it can't be read as it was at one time; run ALTER TABLE %[1]v ENGINE = InnoDB", found.name, r[4])
+		return nil, userFailure("table %v uses the engine %s, which has no transactions, so a consistent snapshot is not possible; run ALTER TABLE %[1]v ENGINE = InnoDB", found.name, r[4])
 	}
 	if rows, err = c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, EXTRA, CHARACTER_SET_NAME FROM information_schema.COLUMNS WHERE "+of); err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 		found.there[strings.ToLower(r[0])] = true
 		wanted := slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, r[0]) })
 		if why := unlogged(r[1], r[2], r[3], r[4]); followed && wanted && why != "" {
-			return nil, userFailure("column %q of table %v can't be read from the log: %s; leave out its field, with `mysql:\"-\"`, or change the column", r[0], found.name, why)
+			return nil, userFailure("column %q of table %v cannot be read from the binlog: %s; exclude its field with `mysql:\"-\"`, or change the column", r[0], found.name, why)
 		}
 	}
 	columns, err := found.try(ctx, c)
@@ -238,8 +238,8 @@ func (t *sourceTable) cascades(ctx context.Context, c *session) error {
 	if err != nil || key == "" {
 		return err
 	}
-	return userFailure("rows of table %v are deleted or changed by its foreign key %s (ON DELETE or ON UPDATE), and the log does not say so: give the key the rule RESTRICT, "+
-		"or let mysql.SkipCascades leave out such changes", t.name, quoted(key))
+	return userFailure("rows of table %v are deleted or updated by its foreign key %s (ON DELETE or ON UPDATE), and the binlog does not record these changes: change the key's action to RESTRICT, "+
+		"or set mysql.SkipCascades to ignore such changes", t.name, quoted(key))
 }
 
 // unlogged says why the log does not have what a query has of a column.
@@ -247,13 +247,13 @@ func unlogged(kind, full, extra, set string) string {
 	_, known := charsets[set]
 	switch {
 	case strings.Contains(extra, "VIRTUAL"):
-		return "the table makes its values when it is read"
+		return "it is a virtual generated column"
 	case kind == "uuid" || kind == "inet4" || kind == "inet6":
-		return "the log has values of the type " + kind + " in a form of the server's own"
+		return "the binlog stores values of the type " + kind + " in an internal format of the server"
 	case strings.Contains(full, "COMPRESSED"):
 		return "it is COMPRESSED"
 	case set != "" && !known:
-		return "it is in the character set " + set
+		return "it uses the character set " + set
 	}
 	return ""
 }

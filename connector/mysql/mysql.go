@@ -1,31 +1,35 @@
-// Package mysql reads tables of MySQL and MariaDB, follows their changes, and writes to them, each exactly once.
+// Package mysql reads tables of MySQL and MariaDB, captures their changes (CDC), and writes to them, each with
+// exactly-once semantics.
 //
 // # Reading
 //
-// Its words: a lane is a connection that reads parts of the tables; all lanes see them as they were at one time, the snapshot's. The
-// log is the server's binary log, from that time on; see [Changes]. A position in it is a set of the ids that the server
-// gives to transactions (GTIDs), or a file and an offset where there are none.
+// A snapshot reader (a lane, in the code) is a connection that reads chunks of the tables. All snapshot readers see the
+// tables as of the same point in time. The source then reads the server's binary log (binlog) from that point on; see
+// [Changes]. A position in the binlog is a GTID set or, if the server assigns no GTIDs, a file name and an offset.
 //
-// MySQL has no snapshot that several connections can take up. So the tables are locked against writing for as long as it takes
-// all lanes to begin their transactions, some milliseconds, and the log's position is read in that time. Windows between low and
-// high marks in the log would need no lock, but the server's order of keys in the client, whatever their collation is. Lanes and the job's
-// side find each other by GET_LOCK, so that tables are locked only once all lanes wait.
+// MySQL cannot share a snapshot between connections. The source therefore locks the tables against writes until all
+// snapshot readers have begun their transactions, which takes a few milliseconds, and reads the binlog position while
+// it holds the lock. Windows between low and high watermarks in the binlog would need no lock, but the client would
+// have to reproduce the server's key order for every collation. The snapshot readers and the enumerator coordinate with
+// GET_LOCK, so that the tables are locked only once all readers are waiting.
 //
 // Invariants:
 //
-//  1. The log begins where the snapshot was taken. No epoch begins before all of the snapshot was read: it can't be taken again.
-//  2. No change is read before the rows of the snapshot have gone through the job.
-//  3. A position is behind a whole transaction, and counts the changes that were read behind it.
-//  4. What the log does not say, or not in a way that can be read for certain, is an error: never a missing row, and never another value.
+//  1. The binlog is read from the position of the snapshot. No checkpoint starts before the whole snapshot has been
+//     read, because the same snapshot cannot be taken again.
+//  2. No change is read before the rows of the snapshot have passed through the job.
+//  3. A position consists of the end of a complete transaction and the number of changes that were read after it.
+//  4. Anything that the binlog omits, or records in a way that cannot be read reliably, is an error: never a missing
+//     row or a wrong value.
 //
 // # Writing
 //
-// The rows of an epoch are written in one transaction, with a mark in the table weir_epochs; package connector keeps them until then, and
-// decides by the mark what is still to be written.
+// The rows of a checkpoint are written in one transaction, together with a commit marker in the table weir_epochs.
+// Package connector stages the rows until then, and uses the marker to decide what remains to be written.
 //
-// The guide docs/guide/mysql.md says what the server needs, which rights the user, and which types fit.
+// The guide docs/guide/mysql.md lists the server requirements, the required privileges and the supported types.
 //
-// Readers and committers belong to those who call them. There are no goroutines but those of package connector.
+// Readers and committers belong to the goroutines that call them. The only goroutines are those of package connector.
 package mysql
 
 import (
@@ -84,4 +88,4 @@ func appendText(dst, text []byte) []byte {
 
 func textOf(text string) string { return string(appendText(nil, []byte(text))) }
 
-var errShort = errors.New("what the server has sent ends too early")
+var errShort = errors.New("the data from the server is truncated")

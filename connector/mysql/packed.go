@@ -26,7 +26,7 @@ func (p *packed) begin(b []byte) (err error) {
 		n, _, head := gomysql.LengthEncodedInt(b[1:])
 		field := b[1+head:][:n]
 		if how, _, _ := gomysql.LengthEncodedInt(field); kind == replication.OTW_PAYLOAD_COMPRESSION_TYPE_FIELD && how != replication.ZSTD {
-			return fmt.Errorf("a transaction in the log is compressed in the unknown way %d", how)
+			return fmt.Errorf("a transaction in the binlog is compressed with the unknown algorithm %d", how)
 		}
 		b = b[1+head+len(field):]
 	}
@@ -54,7 +54,7 @@ func (p *packed) next(sum int) ([]byte, error) {
 		_, err = io.CopyN(&p.event, p.in, int64(binary.LittleEndian.Uint32(p.event.Bytes()[9:]))-n)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("a compressed transaction in the log can't be read: %w", err)
+		return nil, fmt.Errorf("a compressed transaction in the binlog cannot be read: %w", err)
 	}
 	p.event.Write(make([]byte, sum))
 	b := p.event.Bytes()

@@ -68,7 +68,7 @@ func newReached(from place, mariadb bool) (reached, error) {
 	}
 	set, err := gomysql.ParseGTIDSet(flavour, from.GTID)
 	if err != nil {
-		return r, fmt.Errorf("the position %q can't be read: %w", from.GTID, err)
+		return r, fmt.Errorf("the position %q cannot be parsed: %w", from.GTID, err)
 	}
 	r.domains, _ = set.(*gomysql.MariadbGTIDSet)
 	r.set, _ = set.(*gomysql.MysqlGTIDSet)

@@ -17,25 +17,26 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Option is a setting of a sink.
+// Option is an option of a sink.
 type Option interface{ apply(*sink) }
 
 type option func(*sink)
 
 func (o option) apply(s *sink) { o(s) }
 
-// Key makes the sink update the row that has the same values in these columns, if there is one. The table needs a primary key or a unique
-// index of them.
+// Key makes the sink upsert: it updates the row that has the same values in these columns, if one exists. The table
+// must have a primary key or a unique index on the columns.
 func Key(columns ...string) Option {
 	return option(func(s *sink) {
 		if len(columns) == 0 {
-			s.refuse(errors.New("Key() names no column; leave it out to append rows"))
+			s.refuse(errors.New("Key() names no column; omit it to append rows"))
 		}
 		s.keys = slices.Clone(columns)
 	})
 }
 
-// EpochTable sets where the sink keeps its mark: "table" or "database.table". It is made if it is not there. The default is weir_epochs.
+// EpochTable sets the table in which the sink stores its commit marker: "table" or "database.table". The table is
+// created if it does not exist. The default is weir_epochs.
 func EpochTable(table string) Option {
 	return option(func(s *sink) {
 		var err error
@@ -44,20 +45,21 @@ func EpochTable(table string) Option {
 	})
 }
 
-// Sink writes structs to a table. See [Changes] for the URL, the name and the fields. A nil pointer is NULL. The rows of an epoch are
-// written in one transaction once the epoch is committed.
+// Sink writes structs to a table. See [Changes] for the URL, the table name and the mapping of fields. A nil pointer is
+// NULL. The rows of a checkpoint are written in one transaction when the checkpoint completes.
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
 	s := newSink(url, table, reflect.TypeFor[T](), nil, opts)
 	return sinkOf[T](s, nil)
 }
 
-// ChangeSink writes changes to a table: a row that was inserted or updated replaces the one with the same [Key], which must be given, and one that was
-// deleted is deleted there. Of the changes of a key within an epoch the table gets the last one. All else is as with [Sink].
+// ChangeSink writes a changelog stream to a table. An inserted or updated row replaces the row with the same [Key],
+// which is required, and a deleted row is deleted from the table. If a key changes several times between two
+// checkpoints, only the last change is applied. In all other respects it behaves like [Sink].
 func ChangeSink[T any](url, table string, opts ...Option) operator.Sink[flow.Change[T]] {
 	s := newSink(url, table, reflect.TypeFor[T](), []int{0}, opts)
 	s.changes = true
 	if len(s.keys) == 0 {
-		s.refuse(errors.New("ChangeSink needs mysql.Key, to know which row a change is of"))
+		s.refuse(errors.New("ChangeSink requires mysql.Key to identify the row that a change applies to"))
 	}
 	return sinkOf[flow.Change[T]](s, nil)
 }
@@ -96,7 +98,7 @@ func newSink(url, table string, row reflect.Type, at []int, opts []Option) *sink
 	}
 	for _, k := range s.keys {
 		if !slices.ContainsFunc(s.fields, func(f dbrow.Field) bool { return f.Column == k }) {
-			s.refuse(fmt.Errorf("Key names the column %q, which no field of %s has", k, row))
+			s.refuse(fmt.Errorf("Key names the column %q, which matches no field of %s", k, row))
 		}
 	}
 	return s
@@ -142,7 +144,7 @@ type late[T any] struct{ connector.Sink[T] }
 
 func (s late[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
 	if err := ctx.DeadLetters(); err != nil {
-		return nil, fmt.Errorf("mysql: %w; skip them", err)
+		return nil, fmt.Errorf("mysql: %w; skip bad records instead", err)
 	}
 	return s.Sink.Committer(ctx)
 }

@@ -166,7 +166,7 @@ func TestRefusedRows(t *testing.T) {
 			t.Errorf("nobody was told: %q", j.Said)
 		}
 		other := &sinktest.Job[sdk.Change[line]]{Name: "letters", Staging: &sinktest.Staging{}, Policy: operator.BadPolicy{Mode: operator.BadDeadLetter}}
-		if err := other.Start(t.Context(), mysql.ChangeSink[line](d.url, table, mysql.Key("id"))); err == nil || !strings.Contains(err.Error(), "skip them") {
+		if err := other.Start(t.Context(), mysql.ChangeSink[line](d.url, table, mysql.Key("id"))); err == nil || !strings.Contains(err.Error(), "skip bad records") {
 			t.Error(err)
 		}
 		other.Stop()
@@ -182,19 +182,19 @@ func TestSinkErrors(t *testing.T) {
 			return j.Start(t.Context(), sink)
 		}
 		for want, err := range map[string]error{
-			"does not exist":                     start(mysql.Sink[line](d.url, "nowhere")),
-			"has no primary key or unique index": start(mysql.Sink[line](d.url, table, mysql.Key("name"))),
-			"the user or the password is wrong":  start(mysql.Sink[line](strings.Replace(d.url, ":weir@", ":wrong@", 1), table)),
-			"which has no transactions":          start(mysql.Sink[line](d.url, d.table(t, "(id bigint, name varchar(100)) ENGINE = MyISAM"))),
-			"ChangeSink needs mysql.Key":         mysql.ChangeSink[line](d.url, table).(interface{ Validate() error }).Validate(),
-			`which no field of mysql_test.line`:  start(mysql.Sink[line](d.url, table, mysql.Key("other"))),
+			"does not exist":                            start(mysql.Sink[line](d.url, "nowhere")),
+			"has no primary key or unique index":        start(mysql.Sink[line](d.url, table, mysql.Key("name"))),
+			"the user or the password is wrong":         start(mysql.Sink[line](strings.Replace(d.url, ":weir@", ":wrong@", 1), table)),
+			"which has no transactions":                 start(mysql.Sink[line](d.url, d.table(t, "(id bigint, name varchar(100)) ENGINE = MyISAM"))),
+			"ChangeSink requires mysql.Key":             mysql.ChangeSink[line](d.url, table).(interface{ Validate() error }).Validate(),
+			`which matches no field of mysql_test.line`: start(mysql.Sink[line](d.url, table, mysql.Key("other"))),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) || flow.FailureOf(err).Retryable {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
 		d.do(t, "GRANT SELECT ON "+table+" TO limited")
-		if err := start(mysql.Sink[line](strings.Replace(d.url, "weir:weir", "limited:limited", 1), table)); err == nil || !strings.Contains(err.Error(), "the user lacks a right") {
+		if err := start(mysql.Sink[line](strings.Replace(d.url, "weir:weir", "limited:limited", 1), table)); err == nil || !strings.Contains(err.Error(), "the user lacks a privilege") {
 			t.Error(err)
 		}
 		d.do(t, "REVOKE SELECT ON "+table+" FROM limited")

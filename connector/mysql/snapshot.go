@@ -153,7 +153,7 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 	for i, t := range e.tables {
 		of, err := t.parts(ctx, c)
 		if err != nil {
-			return nil, fmt.Errorf("dividing table %v: %w", t.name, err)
+			return nil, fmt.Errorf("splitting table %v into chunks: %w", t.name, err)
 		}
 		for _, where := range of {
 			parts = append(parts, part{i, where})
@@ -168,10 +168,10 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 		e.gate = "weir." + rand.Text()
 		got, err := c.one(ctx, "SELECT GET_LOCK("+textOf(e.gate)+", 0)")
 		if err == nil && got != "1" {
-			err = fmt.Errorf("the answer is %q", got)
+			err = fmt.Errorf("the server responded with %q", got)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("asking for a lock (GET_LOCK): %w", err)
+			return nil, fmt.Errorf("acquiring a lock (GET_LOCK): %w", err)
 		}
 	}
 	now := flow.TimeOf(time.Now())
@@ -212,7 +212,7 @@ func (e *snapshot) open(ctx context.Context) (bool, error) {
 	}
 	if all != "1" {
 		if time.Since(e.begun) > laneWait {
-			return false, fmt.Errorf("not all of %d connections have come about within %v", e.lanes, laneWait)
+			return false, fmt.Errorf("not all of the %d snapshot connections were established within %v", e.lanes, laneWait)
 		}
 		return false, nil
 	}
@@ -229,7 +229,7 @@ func (e *snapshot) open(ctx context.Context) (bool, error) {
 		got, err = c.one(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %d)", laneLock(e.gate, i), lockWait))
 	}
 	if err == nil && got != "1" {
-		err = errors.New("a connection has not begun its transaction in time")
+		err = errors.New("a snapshot connection did not begin its transaction in time")
 	}
 	return err == nil, errors.Join(err, c.do(ctx, "UNLOCK TABLES"))
 }
@@ -248,9 +248,9 @@ func (e *snapshot) lock(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case ok && (my.Code == 1044 || my.Code == 1142):
-			return userFailure("the user lacks a right: it needs LOCK TABLES on the tables' databases, for the moment in which they are read from: %w", err)
+			return userFailure("the user lacks a privilege: it needs LOCK TABLES on the tables' databases, to lock the tables briefly when the snapshot is taken: %w", err)
 		case !ok || my.Code != 1205 || try == lockings:
-			return fmt.Errorf("locking the tables for a moment; a transaction that has written to them is still open: %w", err)
+			return fmt.Errorf("locking the tables briefly for the snapshot; a transaction that has written to them is still open: %w", err)
 		}
 		select {
 		case <-time.After(time.Second): // those who write have their turn

@@ -13,19 +13,19 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// SourceOption is a setting of a source.
+// SourceOption is an option of a source.
 type SourceOption interface{ source(*source) }
 
 type sourceOption func(*source)
 
 func (o sourceOption) source(s *source) { o(s) }
 
-// SkipTruncate leaves out that a table was truncated, dropped, or lost a partition. By default it ends the job: the log does not say which rows
-// are gone.
+// SkipTruncate ignores statements that truncate or drop a table or remove one of its partitions. By default such a
+// statement fails the job, because the binlog does not identify the deleted rows.
 func SkipTruncate() SourceOption { return sourceOption(func(s *source) { s.skipTruncate = true }) }
 
-// SkipCascades leaves out what foreign keys do to a table by ON DELETE or ON UPDATE. By default such a table is refused: the server deletes and changes
-// its rows without a word in the log.
+// SkipCascades ignores the changes that foreign keys make to a table through ON DELETE or ON UPDATE. By default such a
+// table is rejected, because the server does not record these changes in the binlog.
 func SkipCascades() SourceOption { return sourceOption(func(s *source) { s.skipCascades = true }) }
 
 // source is what sources of all types of rows have in common.
@@ -52,28 +52,31 @@ type sourceTable struct {
 	size  int64           // about how many bytes it has
 }
 
-// Changes reads a table, and then what happens to it, from the same point on: no row is missing, and none comes twice. The URL is like
-// "mysql://user:password@host:3306/database", and the table "table" or "database.table". T is a struct: a field is the column that its tag
-// `mysql:"name"` names, or else its own name in lower case with underscores; `mysql:"-"` leaves it out. Fields that are no pointers are zero where
-// the column is NULL.
+// Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the
+// same point, so that no row is lost or duplicated. The URL has the form "mysql://user:password@host:3306/database",
+// and the table is "table" or "database.table". T is a struct. A field is mapped to the column that its tag
+// `mysql:"name"` names, or else to its own name in snake case; `mysql:"-"` excludes it. A field that is not a pointer
+// is zero if the column is NULL.
 //
-// The table is read as it was at one time. Until that is done the job commits no epoch, and if it fails it reads it again. The time of a change
-// is when it was committed. An update tells how the row was before. The guide docs/guide/mysql.md says what the server needs.
+// The snapshot is consistent as of one point in time. The job completes no checkpoint until it has read the whole
+// snapshot, and takes a new snapshot if it fails before then. The event time of a change is its commit time. An update
+// includes the old row. The guide docs/guide/mysql.md lists the server requirements.
 func Changes[T any](url, table string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	s.addOne(table, reflect.TypeFor[T]())
 	return follow[T](s.with(opts))
 }
 
-// AllChanges is [Changes] of several tables, over one connection and in the order in which they were committed. T has a pointer for each table, to a struct
-// that is its row; in each record one of them is set.
+// AllChanges is like [Changes] for several tables, which it reads over one connection and in commit order. T has one
+// pointer field per table, which points to the struct for that table's rows. Exactly one of the fields is set in each
+// record.
 //
 //	type Shop struct {
 //		Orders    *Order    `mysql:"orders"`
 //		Customers *Customer `mysql:"sales.customers"`
 //	}
 //
-// sdk.MapRows takes the changes of one table out of them.
+// sdk.MapRows extracts the changes of one table.
 func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Change[T]] {
 	s := newSource(url, false)
 	names, tables, err := dbrow.Tables(reflect.TypeFor[T](), "mysql")
@@ -84,7 +87,7 @@ func AllChanges[T any](url string, opts ...SourceOption) operator.Source[flow.Ch
 	return follow[T](s.with(opts))
 }
 
-// Table reads a table or a view as it is, to its end. See [Changes] for T.
+// Table is a bounded source that reads the current contents of a table or a view. See [Changes] for T.
 func Table[T any](url, table string) operator.Source[T] {
 	s := newSource(url, true)
 	s.addOne(table, reflect.TypeFor[T]())

@@ -98,7 +98,7 @@ func (v *value) time() (time.Time, error) {
 	c := &v.at
 	t := time.Date(c.year, time.Month(c.month), c.day, c.hour, c.minute, c.second, c.micro*1000, time.UTC)
 	if c.month == 0 || t.Day() != c.day {
-		return t, fmt.Errorf("it is %s, and there is no such day; give the field the type string, or correct the row", v.appendTo(nil))
+		return t, fmt.Errorf("the value %s is not a valid date; give the field the type string, or correct the row", v.appendTo(nil))
 	}
 	return t, nil
 }
@@ -156,7 +156,7 @@ func setterOf(t reflect.Type, f form) setter {
 	if is(text, document) && t.Kind() != reflect.Interface {
 		return func(p unsafe.Pointer, v *value, _ *dbrow.Texts) error {
 			if err := json.Unmarshal(v.data, reflect.NewAt(t, p).Interface()); err != nil {
-				return fmt.Errorf("it can't become a %s: %w", t, err)
+				return fmt.Errorf("the value cannot be converted to %s: %w", t, err)
 			}
 			return nil
 		}
@@ -187,7 +187,7 @@ func timeSetter(t reflect.Type) setter {
 
 func setBool(p unsafe.Pointer, v *value, _ *dbrow.Texts) error {
 	if uint64(v.int) > 1 {
-		return fmt.Errorf("%s is neither false nor true; give the field a type for numbers", v.appendTo(nil))
+		return fmt.Errorf("%s is neither false nor true; give the field a numeric type", v.appendTo(nil))
 	}
 	*(*bool)(p) = v.int == 1
 	return nil
@@ -221,7 +221,7 @@ func floatSetter(t reflect.Type, f form) setter {
 	}
 }
 
-var errFraction = errors.New("it has digits behind the point; give the field the type string or float64")
+var errFraction = errors.New("the value has a fractional part; give the field the type string or float64")
 
 func intSetter(set func(unsafe.Pointer, int64) error, setUnsigned func(unsafe.Pointer, uint64) error, f form) setter {
 	switch f {
@@ -283,7 +283,7 @@ func readingOf(row reflect.Type, f dbrow.Field, c *column) (*reading, error) {
 	place, t := dbrow.PlaceOf(row, f)
 	set := setterOf(t, c.form)
 	if set == nil {
-		return nil, fmt.Errorf("it has %s, which can't become a %s; give the field another type, or leave it out by the tag `mysql:\"-\"`", c.form, row.FieldByIndex(f.Index).Type)
+		return nil, fmt.Errorf("the column holds %s, which cannot be converted to %s; give the field another type, or exclude it with the tag `mysql:\"-\"`", c.form, row.FieldByIndex(f.Index).Type)
 	}
 	return &reading{place, set}, nil
 }
@@ -300,11 +300,11 @@ func (f form) String() string {
 	case octets:
 		return "bytes"
 	case day:
-		return "days"
+		return "dates"
 	case moment:
 		return "times"
 	case span:
-		return "spans of time"
+		return "durations"
 	}
-	return "texts"
+	return "strings"
 }

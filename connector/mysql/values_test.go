@@ -184,7 +184,7 @@ func TestRefusedValues(t *testing.T) {
 		if err := run.Run(ctx, p, run.Options{Parallelism: 1, Epoch: 20 * time.Millisecond, Durable: run.Durable{State: t.TempDir()}}); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
-		for _, want := range []string{"inserted 1", "inserted 6", `column "at": it is 0000-00-00 00:00:00`, `column "small": 300 is too large`, `column "yes": 2 is neither`, `column "whole": it has digits`, "updated to 2"} {
+		for _, want := range []string{"inserted 1", "inserted 6", `column "at": the value 0000-00-00 00:00:00`, `column "small": 300 is too large`, `column "yes": 2 is neither`, `column "whole": the value has a fractional part`, "updated to 2"} {
 			if !strings.Contains(strings.Join(said, "; "), want) {
 				t.Errorf("%q lacks %q", said, want)
 			}

@@ -61,12 +61,12 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		return nil, err
 	}
 	if len(rows) == 0 {
-		return nil, userFailure("table %v does not exist, or the user has no right to it; create it first, or correct the name", found.table)
+		return nil, userFailure("table %v does not exist, or the user has no privileges on it; create it first, or correct the name", found.table)
 	}
 	for i, f := range s.fields {
 		at := slices.IndexFunc(rows, func(r []string) bool { return strings.EqualFold(r[0], f.Column) })
 		if at < 0 {
-			return nil, userFailure("table %v has no column %q; correct the tag `mysql:\"column\"`, leave the field out with `mysql:\"-\"`, or add the column", found.table, f.Column)
+			return nil, userFailure("table %v has no column %q; correct the tag `mysql:\"column\"`, exclude the field with `mysql:\"-\"`, or add the column", found.table, f.Column)
 		}
 		kind := rows[at][1]
 		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
@@ -77,7 +77,7 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		return nil, err
 	}
 	if engine != "" {
-		return nil, userFailure("table %v has the engine %s, which has no transactions, so that rows could be there twice after a failure; run ALTER TABLE %[1]v ENGINE = InnoDB", found.table, engine)
+		return nil, userFailure("table %v uses the engine %s, which has no transactions, so rows could be duplicated after a failure; run ALTER TABLE %[1]v ENGINE = InnoDB", found.table, engine)
 	}
 	if len(s.keys) > 0 {
 		// A prefix of a column is no key, nor is an expression.
@@ -91,7 +91,7 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 			}
 		}
 		if matching == 0 {
-			return nil, userFailure("table %v has no primary key or unique index of exactly the columns that Key names: %s", found.table, strings.Join(s.keys, ", "))
+			return nil, userFailure("table %v has no primary key or unique index on exactly the columns that Key names: %s", found.table, strings.Join(s.keys, ", "))
 		}
 		found.guarded = len(rows) > matching
 	}
@@ -111,7 +111,7 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 	}
 	statement := "CREATE TABLE IF NOT EXISTS " + found.epochs.String() + epochColumns + " ENGINE = InnoDB"
 	if err := c.do(ctx, statement); err != nil {
-		return nil, fmt.Errorf("making the table of epochs; where the user may not, let somebody else run %s: %w", statement, err)
+		return nil, fmt.Errorf("creating the commit marker table; if the user lacks the privilege, have an administrator run %s: %w", statement, err)
 	}
 	return found, nil
 }
@@ -206,12 +206,12 @@ func (t *transaction) Mark(ctx context.Context, name string) (string, error) {
 	if err == nil {
 		err = t.step("locked")
 	}
-	return mark, t.failed("reading the mark in table "+t.shape.epochs.String(), err)
+	return mark, t.failed("reading the commit marker in table "+t.shape.epochs.String(), err)
 }
 
 func (t *transaction) SetMark(ctx context.Context, name, mark string) error {
 	err := t.do(ctx, "INSERT INTO "+t.shape.epochs.String()+" (name, mark) VALUES ("+textOf(name)+", "+textOf(mark)+") ON DUPLICATE KEY UPDATE mark = VALUES(mark)")
-	return t.failed("writing the mark to table "+t.shape.epochs.String(), err)
+	return t.failed("writing the commit marker to table "+t.shape.epochs.String(), err)
 }
 
 func (t *transaction) Commit(ctx context.Context) error {
@@ -231,7 +231,7 @@ func (t *transaction) Commit(ctx context.Context) error {
 // Rollback ends the connection, and with it the transaction.
 func (t *transaction) Rollback() error { return t.Close() }
 
-var errNoKey = errors.New("it has NULL in its key")
+var errNoKey = errors.New("the row has NULL in a key column")
 
 // row is one as SQL has it.
 type row struct {
@@ -319,7 +319,7 @@ func (t *transaction) put(ctx context.Context, head string, rows []row, tail str
 	sql = append(sql, tail...)
 	var err error
 	if len(sql)+1 >= t.shape.packet {
-		err = fmt.Errorf("the row has %d bytes in SQL, and the server takes %d; raise max_allowed_packet", len(sql), t.shape.packet)
+		err = fmt.Errorf("the row takes %d bytes as SQL, but the server accepts only %d; raise max_allowed_packet", len(sql), t.shape.packet)
 	} else if err = t.do(ctx, string(sql)); err == nil || !ofRow(err) {
 		return err
 	}

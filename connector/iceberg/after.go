@@ -10,9 +10,10 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// After has the table say up to where its rows have come from a topic, so that a source can read the table and then the topic from there: see
-// hybrid.After and kafka.StartAfter. The columns are those of the partition and the offset of each row. All records of a partition have to
-// become rows in their order, or to be left out for good.
+// After records in the table the Kafka offsets up to which its rows were written from a topic, so that a source can
+// read the table and then continue in the topic; see hybrid.After and kafka.StartAfter. The arguments name the columns
+// that hold the partition and the offset of each row. The records of a partition must reach the sink in order, or be
+// dropped permanently.
 func After(partition, offset string) SinkOption {
 	return sinkOption(func(w *writing) { w.after = []string{partition, offset} })
 }
@@ -69,7 +70,7 @@ func (m *metadata) after(s *snapshot) (table.Position, error) {
 		if text := s.Summary[afterSummary]; text != "" {
 			var p table.Position
 			if err := json.Unmarshal([]byte(text), &p); err != nil {
-				return nil, fmt.Errorf("iceberg: the snapshot %d says %q of what follows it, which cannot be read: %w", s.ID, text, err)
+				return nil, fmt.Errorf("iceberg: snapshot %d records the offsets %q, which cannot be parsed: %w", s.ID, text, err)
 			}
 			return p, nil
 		}

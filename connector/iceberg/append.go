@@ -58,7 +58,7 @@ func (w *writing) found(ctx context.Context, t *lakeTable, p parts) ([]*newFile,
 	for _, f := range all {
 		group.Go(func() error {
 			if err := f.look(gctx, t); err != nil {
-				return fmt.Errorf("iceberg: looking at %s: %w", f.e.File.Path, err)
+				return fmt.Errorf("iceberg: inspecting %s: %w", f.e.File.Path, err)
 			}
 			return nil
 		})

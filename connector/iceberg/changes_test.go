@@ -113,7 +113,7 @@ func TestKeyRenamed(t *testing.T) {
 	if got, err := readAll(t, Source[renamed](location)); err != nil || len(got) != 2 {
 		t.Errorf("%v: %v", got, err)
 	}
-	if err := j.Start(t.Context(), ChangeSink[ride](location, Key("n"))); err == nil || !strings.Contains(err.Error(), "which the Key names") {
+	if err := j.Start(t.Context(), ChangeSink[ride](location, Key("n"))); err == nil || !strings.Contains(err.Error(), "which Key names") {
 		t.Errorf("the key has no column any more: %v", err)
 	}
 }

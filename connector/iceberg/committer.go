@@ -47,7 +47,7 @@ type parts struct {
 func (p *parts) of(t *lakeTable) error {
 	for _, id := range p.tables {
 		if id != t.UUID {
-			return fmt.Errorf("iceberg: %w: %s was dropped and made anew while the job wrote to it; start the job anew with a new state (--state, --fresh)", ErrConflict, t.name)
+			return fmt.Errorf("iceberg: %w: %s was dropped and recreated while the job was writing to it; restart the job from scratch with empty state (--state, --fresh)", ErrConflict, t.name)
 		}
 	}
 	return nil
@@ -57,7 +57,7 @@ func decodePrepared(all [][]byte) (p parts, err error) {
 	for _, b := range all {
 		var one prepared
 		if err := msgpack.Unmarshal(b, &one); err != nil {
-			return p, fmt.Errorf("iceberg: what was prepared cannot be read: %w", err)
+			return p, fmt.Errorf("iceberg: cannot decode the pre-commit data: %w", err)
 		}
 		if one.Data != nil {
 			p.data, p.specs = append(p.data, one.Data), append(p.specs, one.Spec)
@@ -191,7 +191,7 @@ func (c *committer) change(ctx context.Context, make func(t *lakeTable) (*change
 			return nil
 		case errors.Is(err, errUnknown) && try < tries && ctx.Err() == nil:
 			try++
-			c.warn("it is looked whether a commit was done whose answer is missing", err)
+			c.warn("a commit got no response; checking whether it succeeded", err)
 		case !race:
 			return err
 		}
@@ -270,7 +270,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, all [][]byte) 
 		return failed(err)
 	}
 	if err := c.t.clean(ctx, a.expired); err != nil {
-		c.warn("files of expired snapshots stay", err)
+		c.warn("the files of expired snapshots could not be deleted", err)
 	}
 	c.merge(ctx)
 	return nil
@@ -360,14 +360,14 @@ func (c *committer) greet() {
 	if c.tell == nil || !c.ctx.Anew {
 		return
 	}
-	text := fmt.Sprintf("the table %s has rows that this job wrote before it was started anew, and they stay", c.t.name)
+	text := fmt.Sprintf("the table %s has rows that this job wrote before it was restarted from scratch, and they remain", c.t.name)
 	if c.w.changes {
-		text += " until changes with their keys come"
+		text += " until changes with the same keys replace them"
 	}
 	if c.replace {
 		text += "; --replace-results does not remove them"
 	}
-	c.tell(text + "; for the new ones alone write to another table, or delete the old ones with another program")
+	c.tell(text + "; to keep only the new rows, write to another table, or delete the old rows with another program")
 }
 
 // End implements operator.Ender.

@@ -47,7 +47,7 @@ const mostDeleted = 1 << 30
 func (r *reading) view(ctx context.Context, data []byte) (*parquet.View, error) {
 	var n note
 	if err := msgpack.Unmarshal(data, &n); err != nil {
-		return nil, fmt.Errorf("iceberg: what was noted of a file of %s cannot be read: %w", r.name, err)
+		return nil, fmt.Errorf("iceberg: cannot decode the scan task for a file of %s: %w", r.name, err)
 	}
 	v := &parquet.View{Columns: n.Columns, Names: n.Names}
 	if n.Snapshot == 0 {
@@ -85,7 +85,7 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 	defer c.Close() // It was only read.
 	s := t.snapshot(id)
 	if s == nil {
-		return fmt.Errorf("iceberg: %w: the snapshot %d of %s was expired while it was read; keep snapshots for longer, and start the job anew", ErrConflict, id, t.name)
+		return fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read; retain snapshots for longer, and restart the job from scratch", ErrConflict, id, t.name)
 	}
 	list, err := t.manifests(ctx, s)
 	if err != nil {
@@ -102,7 +102,7 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 				return nil
 			}
 			if !strings.EqualFold(e.File.Format, "parquet") {
-				return fmt.Errorf("%w: deleted rows in files of the format %s", ErrUnsupported, e.File.Format)
+				return fmt.Errorf("%w: delete files in the format %s", ErrUnsupported, e.File.Format)
 			}
 			key := t.scope(e, int(m.Spec))
 			files[key] = append(files[key], *e)
@@ -145,7 +145,7 @@ func (d *deletes) rows(ctx context.Context, partition string) (*deletedRows, err
 		e := &d.files[partition][i]
 		group.Go(func() error {
 			if err := d.read(gctx, s, e, rows, &mu); err != nil {
-				return fmt.Errorf("iceberg: reading the deleted rows in %s: %w", e.File.Path, err)
+				return fmt.Errorf("iceberg: reading the delete file %s: %w", e.File.Path, err)
 			}
 			return nil
 		})
@@ -177,7 +177,7 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 		found := map[string][]int64{}
 		err = eachRow(f, footer, []int32{pathID, positionID}, func(c []*parquet.Schema, v []*parquet.Values, row int) error {
 			if len(v[0].Texts) == 0 || len(v[1].Int64s) == 0 {
-				return errors.New("its columns are not paths and positions")
+				return errors.New("its columns are not file paths and positions")
 			}
 			at := func(v *parquet.Values) int {
 				if v.At != nil {
@@ -205,7 +205,7 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 	}
 	for _, id := range e.File.EqualityIDs {
 		if typ := d.t.typeOf(id); typ == "float" || typ == "double" || typ == "" {
-			return fmt.Errorf("%w: rows are deleted by the column %d of type %q", ErrUnsupported, id, typ)
+			return fmt.Errorf("%w: equality deletes on the column %d of type %q", ErrUnsupported, id, typ)
 		}
 	}
 	keys := map[string]bool{}
@@ -240,7 +240,7 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 	return nil
 }
 
-var errTooMany = fmt.Errorf("%w: it has more deleted rows than fit in %d MB of memory; have them merged into its files, as by rewrite_data_files in Spark", ErrUnsupported, mostDeleted>>20)
+var errTooMany = fmt.Errorf("%w: it has more deleted rows than fit in %d MB of memory; compact the table, for example with rewrite_data_files in Spark", ErrUnsupported, mostDeleted>>20)
 
 // eachRow reads some columns of a file, which are known by their ids.
 func eachRow(f io.ReaderAt, footer *parquet.Footer, ids []int32, each func(c []*parquet.Schema, v []*parquet.Values, row int) error) error {

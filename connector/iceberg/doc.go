@@ -1,19 +1,24 @@
-// Package iceberg reads and writes tables of Apache Iceberg: files of Parquet, with metadata that says which of them a snapshot of the table has.
+// Package iceberg reads and writes Apache Iceberg tables: Parquet files, with metadata that lists the files of each
+// snapshot of the table.
 //
 //	rides := sdk.Read(p, iceberg.Source[Ride]("s3://lake/rides"))
 //	sdk.Write(rides, iceberg.Sink[Ride]("lake.rides_by_day", iceberg.REST("https://catalog.example.com"), iceberg.PartitionBy(iceberg.Day("at"))))
 //
-// A table is named in a catalog, a service or a database, or lies in a folder whose newest metadata is the one with the highest number. Its files are read and written
-// by package file, and a struct's fields are columns as for [file.Parquet].
+// A table is either registered in a catalog, which is a REST service or a database, or stored in a directory, in which
+// the metadata file with the highest version number is current. Package file reads and writes the data files, and
+// struct fields are mapped to columns as for [file.Parquet].
 //
-// Words are those of Iceberg's specification. A snapshot is the table at a time. Its manifest list names manifests, and these name files: with
-// rows, or with what is deleted of older files. A sequence number tells which files are older. A mark says which epoch of a job the table has; it is
-// a property of the table.
+// The terms are those of the Iceberg specification. A snapshot is the state of the table at one point in time. Its
+// manifest list names manifests, which name data files and delete files. Delete files apply to older data files, as
+// determined by sequence numbers. A commit marker is a table property that records the last checkpoint of a job that
+// the table contains.
 //
 // Invariants:
 //
-//  1. A commit replaces the metadata that it was made from, or it does not happen: of two writers each sees the other's.
-//  2. A sink's epoch is in the table once: its mark is changed in the commit that adds its files.
-//  3. Columns are known by their ids, so they may be renamed.
-//  4. What a table uses and is not known here is an error.
+//  1. A commit succeeds only if it replaces the metadata that it was based on, so concurrent writers see each other's
+//     commits.
+//  2. The rows of a checkpoint are added to the table exactly once: the commit that adds the files also updates the
+//     commit marker.
+//  3. Columns are identified by field id, so they may be renamed.
+//  4. A table feature that this package does not support is an error.
 package iceberg

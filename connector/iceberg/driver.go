@@ -14,8 +14,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers tables to SQL as connector = 'iceberg', by their path or by their name in a REST catalog. They are read as by [Source], with the columns that they have
-// but for lists, maps and structs. They are written as by [Sink], and with a key as by [ChangeSink].
+// Driver exposes tables to SQL as connector = 'iceberg', by path or by name in a REST catalog. They are read as by
+// [Source], with all of their columns except lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
+// if they have a primary key.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		name, in, err := nameOf(d)
@@ -53,7 +54,7 @@ func nameOf(d *connector.Definition) (string, catalogs, error) {
 	if credential, server, scope := d.Option("credential"), d.Option("oauth2-server-uri"), d.Option("scope"); credential != "" {
 		id, secret, ok := strings.Cut(credential, ":")
 		if !ok {
-			return "", nil, &connector.OptionError{Option: "credential", Reason: "must be a client's id and its secret, with a colon between them"}
+			return "", nil, &connector.OptionError{Option: "credential", Reason: "must be a client id and a client secret, separated by a colon"}
 		}
 		opts = append(opts, Login(server, id, secret, strings.Fields(scope)...))
 	}

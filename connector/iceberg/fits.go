@@ -66,20 +66,20 @@ func (w *writing) fits(t *lakeTable) error {
 		c := there.find(col.Name)
 		switch want := typeName(col.Type); {
 		case c == nil && slices.Contains(w.keys, col.Name):
-			return refuse("has no column %q, which the Key names, it has %q; name the column in a tag `parquet:\"...\"`", col.Name, there.names())
+			return refuse("has no column %q, which Key names; its columns are %q; map the column with a `parquet:\"...\"` tag", col.Name, there.names())
 		case c == nil:
-			return refuse("has no column %q, it has %q; start the job anew, which adds the column", col.Name, there.names())
+			return refuse("has no column %q; its columns are %q; restart the job from scratch to add the column", col.Name, there.names())
 		case c.Name != col.Name:
-			return refuse("has the column %q, and not %q; name it in a tag `parquet:%q`", c.Name, col.Name, c.Name)
+			return refuse("has the column %q, not %q; map it with the tag `parquet:%q`", c.Name, col.Name, c.Name)
 		case strings.ReplaceAll(c.simple(), " ", "") != want:
-			return refuse("has the column %q of type %s, and its field is a %s", col.Name, c.Type, want)
+			return refuse("has the column %q of type %s, but its field has type %s", col.Name, c.Type, want)
 		case c.Required && col.Optional:
-			return refuse("wants a value of the column %q in each row; its field may not be a pointer", col.Name)
+			return refuse("has the required column %q, so its field must not be a pointer", col.Name)
 		}
 	}
 	for _, c := range there.Fields {
 		if c.Required && w.columns.Find(c.Name) < 0 {
-			return refuse("wants a value of the column %q in each row, and there is no field for it", c.Name)
+			return refuse("has the required column %q, but there is no field for it", c.Name)
 		}
 	}
 	sp := t.spec(t.DefaultSpec)
@@ -89,19 +89,19 @@ func (w *writing) fits(t *lakeTable) error {
 			want[i] = partition{Source: there.find(p.column).ID, Transform: p.by}
 		}
 		if !sp.equal(want) {
-			return refuse("is partitioned by %s, and not by %s; leave out PartitionBy, or write to another table", describe(there, sp.Fields), describe(there, want))
+			return refuse("is partitioned by %s, not by %s; omit PartitionBy, or write to another table", describe(there, sp.Fields), describe(there, want))
 		}
 	}
 	for _, f := range sp.Fields {
 		c := there.column(f.Source)
 		if c == nil || w.columns.Find(c.Name) < 0 {
-			return refuse("is partitioned by a column that there is no field for: %s", describe(there, []partition{f}))
+			return refuse("is partitioned by a column that has no field: %s", describe(there, []partition{f}))
 		}
 		if _, err := f.Transform.of(c.simple(), zeros[c.simple()]); err != nil || avroTypes[f.Transform.result(c.simple())] == "" || !w.findsBy(c.Name) {
-			return refuse("is partitioned by %s, which can't be written", describe(there, []partition{f}))
+			return refuse("is partitioned by %s, which is not supported for writing", describe(there, []partition{f}))
 		}
 		if w.changes && !slices.Contains(w.keys, c.Name) {
-			return refuse("is partitioned by %q, which is no column of the Key: a row that came to another partition would not replace the old one", c.Name)
+			return refuse("is partitioned by %q, which is not a Key column: a row that moved to another partition would not replace the old row", c.Name)
 		}
 	}
 	return nil

@@ -142,9 +142,9 @@ func (f *folder) newest(ctx context.Context) (name string, data []byte, err erro
 	case best == "":
 		return "", nil, fmt.Errorf("iceberg: %w at %s", ErrNoTable, f.root)
 	case most < hinted:
-		return "", nil, fmt.Errorf("iceberg: version %d of the metadata of %s is gone, which %s names: the newest one that is there is %s", hinted, f.root, hint, best)
+		return "", nil, fmt.Errorf("iceberg: version %d of the metadata of %s is missing, although %s names it: the latest existing version is %s", hinted, f.root, hint, best)
 	case same != "":
-		return "", nil, user("%s has two files of its newest metadata, %s and %s, and only the table's catalog knows which one counts: name the catalog (iceberg.REST, iceberg.SQL), or the metadata file in place of the folder", f.root, best, same)
+		return "", nil, user("%s has two metadata files for its latest version, %s and %s, and only the table's catalog knows which one is current: specify the catalog (iceberg.REST, iceberg.SQL), or the metadata file instead of the directory", f.root, best, same)
 	}
 	if data, err = f.store.Read(ctx, f.entry(best)); err != nil {
 		return "", nil, fmt.Errorf("iceberg: reading %s: %w", f.entry(best), err)
@@ -176,9 +176,9 @@ func (f *folder) create(ctx context.Context, m *metadata) (*lakeTable, error) {
 func (f *folder) commit(ctx context.Context, t *lakeTable, c *change) (*lakeTable, error) {
 	switch {
 	case t.version < 0:
-		return nil, user("the metadata of %s is named by a catalog, which would not know of a commit to the folder: name the catalog (iceberg.REST, iceberg.SQL)", t.root)
+		return nil, user("the metadata of %s is managed by a catalog, which would not see a commit to the directory: specify the catalog (iceberg.REST, iceberg.SQL)", t.root)
 	case plain(t.Location) != t.root:
-		return nil, user("the table at %s was moved or copied: its metadata says that it is at %s, and only there it can be written", t.root, t.Location)
+		return nil, user("the table at %s was moved or copied: its metadata gives the location %s, and it can be written only there", t.root, t.Location)
 	}
 	// Metadata that was removed since must not get its number again.
 	if text, err := t.Read(ctx, f.entry(hint)); err == nil {
@@ -211,13 +211,13 @@ func (t *lakeTable) replace(ctx context.Context, c *change, put func(*metadata) 
 // old one.
 func (f *folder) same(ctx context.Context, t *lakeTable) error {
 	const glance = 128 // bytes, in which the UUID is
-	gone := fmt.Errorf("iceberg: %w: %s was dropped while the job wrote to it, or made anew; start the job anew with a new state (--state, --fresh)", ErrConflict, t.name)
+	gone := fmt.Errorf("iceberg: %w: %s was dropped or recreated while the job was writing to it; restart the job from scratch with empty state (--state, --fresh)", ErrConflict, t.name)
 	file, err := t.File(ctx, t.path(t.file), glance)
 	if errors.Is(err, fs.ErrNotExist) {
 		return gone
 	}
 	if err != nil {
-		return fmt.Errorf("iceberg: looking at %s: %w", t.file, err)
+		return fmt.Errorf("iceberg: inspecting %s: %w", t.file, err)
 	}
 	defer file.Close()
 	head := make([]byte, glance)
@@ -226,7 +226,7 @@ func (f *folder) same(ctx context.Context, t *lakeTable) error {
 	case errors.Is(err, store.ErrNotFound), bytes.Contains(head, []byte(`"table-uuid"`)) && !bytes.Contains(head, []byte(t.UUID)):
 		return gone
 	case err != nil && !errors.Is(err, io.EOF):
-		return fmt.Errorf("iceberg: looking at %s: %w", t.file, err)
+		return fmt.Errorf("iceberg: inspecting %s: %w", t.file, err)
 	}
 	return nil
 }

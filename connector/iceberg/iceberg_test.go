@@ -349,7 +349,7 @@ func TestAnew(t *testing.T) {
 	old.Stop()
 	no(t, fresh.Start(t.Context(), Sink[ride](location)))
 	fresh.Stop()
-	if len(old.Said) > 0 || len(fresh.Said) != 1 || !strings.Contains(fresh.Said[0], "started anew") {
+	if len(old.Said) > 0 || len(fresh.Said) != 1 || !strings.Contains(fresh.Said[0], "restarted from scratch") {
 		t.Errorf("the first run is told %q, the second %q", old.Said, fresh.Said)
 	}
 }

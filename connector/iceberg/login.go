@@ -15,8 +15,9 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 )
 
-// Login has the catalog hand out tokens for a client's id and secret, and asks for a new one before each expires (OAuth 2.0, RFC 6749, section 4.4). server is the
-// URL that does so; "" is the catalog's own, /v1/oauth/tokens. What a scope is depends on the catalog: Polaris wants PRINCIPAL_ROLE:ALL.
+// Login authenticates with the OAuth 2.0 client credentials flow (RFC 6749, section 4.4), and renews each token before
+// it expires. server is the URL of the token endpoint; "" means the catalog's own endpoint, /v1/oauth/tokens. The
+// scopes depend on the catalog: Polaris requires PRINCIPAL_ROLE:ALL.
 func Login(server, id, secret string, scopes ...string) RESTOption {
 	return func(r *rest) {
 		r.login = &login{server: server, form: url.Values{"grant_type": {"client_credentials"}, "client_id": {id}, "client_secret": {secret}}}
@@ -69,7 +70,7 @@ const lifetime = 10 * time.Minute
 func (r *rest) newToken(ctx context.Context, server string) (token string, life time.Duration, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, server, strings.NewReader(r.login.form.Encode()))
 	if err != nil {
-		return "", 0, errors.New("its URL can't be read")
+		return "", 0, errors.New("its URL cannot be parsed")
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	resp, err := r.client.Do(req)
@@ -92,7 +93,7 @@ func (r *rest) newToken(ctx context.Context, server string) (token string, life 
 	case resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests:
 		return "", 0, fmt.Errorf("%w: status %d", store.ErrTemporary, resp.StatusCode)
 	case resp.StatusCode != http.StatusOK || answer.Token == "":
-		return "", 0, fmt.Errorf("%w: status %d, %s; check the client's id, its secret and the scope", errRefused, resp.StatusCode, strings.TrimSpace(answer.Error+" "+answer.Reason))
+		return "", 0, fmt.Errorf("%w: status %d, %s; check the client id, the client secret and the scope", errRefused, resp.StatusCode, strings.TrimSpace(answer.Error+" "+answer.Reason))
 	}
 	if life = time.Duration(answer.Seconds) * time.Second; life <= 0 {
 		life = lifetime

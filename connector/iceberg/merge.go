@@ -16,8 +16,9 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// MergeFiles merges the small files of a partition into one whenever a commit finds as many, and leaves out the rows that were deleted of them. So a
-// table that gets a little each second stays quick to read. It is done between two epochs, which wait for it.
+// MergeFiles enables compaction: whenever a commit finds at least many small files in a partition, it merges them into
+// one file and drops their deleted rows. This keeps reads fast for a table that receives a little data every second.
+// Compaction runs between two checkpoints, and the next checkpoint waits for it.
 func MergeFiles(many int) SinkOption {
 	return sinkOption(func(w *writing) {
 		if w.merge = many; many == 0 {
@@ -69,7 +70,7 @@ func (c *committer) merge(ctx context.Context) {
 		c.t.undo(ctx, m.offered, m.written)
 	}
 	if !errors.Is(err, errRace) {
-		c.warn("small files are not merged; it is tried again later", err)
+		c.warn("compaction of small files failed and will be retried later", err)
 	}
 }
 
@@ -189,7 +190,7 @@ func (m *merging) mergeGroup(ctx context.Context, r *reading, columns []mergedCo
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("iceberg: merging %s: %w", f.File.Path, err)
+			return fmt.Errorf("iceberg: compacting %s: %w", f.File.Path, err)
 		}
 	}
 	data, rowsLeft, err := w.finish()

@@ -17,7 +17,7 @@ type mergedColumn struct {
 }
 
 // errOtherColumns is about files whose columns can't be copied as they are.
-var errOtherColumns = errors.New("its columns are other ones")
+var errOtherColumns = errors.New("it has different columns")
 
 // columnsOf are how the types of a table are stored that can be merged.
 var columnsOf = map[string]parquet.Schema{
@@ -34,7 +34,7 @@ func mergeable(s *schema) ([]mergedColumn, error) {
 	for _, f := range s.Fields {
 		as, ok := columnsOf[f.simple()]
 		if !ok {
-			return nil, fmt.Errorf("%w: merging files with a column of type %s", ErrUnsupported, f.Type)
+			return nil, fmt.Errorf("%w: compacting files with a column of type %s", ErrUnsupported, f.Type)
 		}
 		as.Name, as.ID, as.Optional = f.Name, f.ID, !f.Required
 		all = append(all, mergedColumn{as, f.simple()})

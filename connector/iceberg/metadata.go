@@ -14,11 +14,12 @@ import (
 )
 
 var (
-	// ErrUnsupported is wrapped by the error about a table that needs a reader or writer which knows more.
-	ErrUnsupported = errors.New("the table uses what is not known here")
-	// ErrNoTable is wrapped by the error about a place or a name that has no table.
+	// ErrUnsupported is wrapped by the error for a table that uses a feature that this package does not support.
+	ErrUnsupported = errors.New("the table uses an unsupported feature")
+	// ErrNoTable is wrapped by the error for a location or a name at which there is no table.
 	ErrNoTable = errors.New("there is no Iceberg table")
-	// ErrConflict is wrapped by the error about a change that leaves no way to go on: of rows that were read, or of what a job wrote.
+	// ErrConflict is wrapped by the error for a change to the table that prevents the job from continuing, because it
+	// affects rows that the job has read or written.
 	ErrConflict = errors.New("the table was changed")
 )
 
@@ -103,7 +104,7 @@ func parseMetadata(data []byte) (*metadata, error) {
 		return nil, err
 	}
 	if m.FormatVersion < 1 || m.FormatVersion > 3 {
-		return nil, fmt.Errorf("%w: version %d of the format; 1 to 3 are read", ErrUnsupported, m.FormatVersion)
+		return nil, fmt.Errorf("%w: format version %d; versions 1 to 3 can be read", ErrUnsupported, m.FormatVersion)
 	}
 	if len(m.Schemas) == 0 || len(m.Specs) == 0 {
 		var old first
@@ -128,7 +129,7 @@ func parseMetadata(data []byte) (*metadata, error) {
 		m.CurrentSnapshot = nil
 	}
 	if m.schema() == nil || m.spec(m.DefaultSpec) == nil {
-		return nil, errors.New("it lacks the table's schema or partitions")
+		return nil, errors.New("it lacks the table's schema or partition spec")
 	}
 	return &m, nil
 }

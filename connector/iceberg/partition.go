@@ -111,7 +111,7 @@ func (t transform) of(typ, v string) (string, error) {
 		}
 		return littleInt(int32(floor(at.Unix(), 3600))), nil
 	}
-	return "", fmt.Errorf("%w: partitions by %s of a column of type %s", ErrUnsupported, t, typ)
+	return "", fmt.Errorf("%w: the partition transform %s on a column of type %s", ErrUnsupported, t, typ)
 }
 
 func floor(n, by int64) int64 {
@@ -130,7 +130,7 @@ func firstRunes(s string, n int) string {
 	return s[:at]
 }
 
-var errNoSpan = errors.New("its values are in no order")
+var errNoSpan = errors.New("its values have no order")
 
 // span are the least and the greatest value of a column whose partition is v.
 func (t transform) span(typ, v string) (least, greatest string, err error) {

@@ -79,7 +79,7 @@ func (p *plan) want(name string, optional bool) error {
 	case c == nil && optional:
 		return nil
 	case c == nil:
-		return user("the table %s has no column %q, it has %q; name the column in a tag `parquet:\"...\"`, or make the field a pointer", p.t.name, name, p.schema.names())
+		return user("the table %s has no column %q; its columns are %q; map the column with a `parquet:\"...\"` tag, or make the field a pointer", p.t.name, name, p.schema.names())
 	case len(c.InitialDefault) > 0 && string(c.InitialDefault) != "null":
 		return fmt.Errorf("iceberg: reading %s: %w: the column %q has a default value for older rows", p.t.name, ErrUnsupported, name)
 	}
@@ -232,7 +232,7 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 	f := &e.File
 	switch {
 	case !strings.EqualFold(f.Format, "parquet"):
-		return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files of the format %s", p.t.name, ErrUnsupported, f.Format)
+		return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in the format %s", p.t.name, ErrUnsupported, f.Format)
 	case len(f.KeyMetadata) > 0:
 		return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: encryption", p.t.name, ErrUnsupported)
 	}
@@ -240,7 +240,7 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 	if p.t.query != "" || strings.Contains(p.t.root, "://") {
 		bucket := p.t.root[:strings.Index(p.t.root, "://")+3]
 		if host, _, _ := strings.Cut(p.t.root[len(bucket):], "/"); !strings.HasPrefix(path, bucket+host+"/") {
-			return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in another bucket, as %s", p.t.name, ErrUnsupported, path)
+			return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in another bucket, such as %s", p.t.name, ErrUnsupported, path)
 		}
 	}
 	n := note{Columns: p.columns, Names: p.names}
@@ -249,7 +249,7 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 	}
 	b, err := msgpack.Marshal(&n)
 	if err != nil {
-		return file.Find{}, fmt.Errorf("iceberg: encoding what is known of %s: %w", path, err)
+		return file.Find{}, fmt.Errorf("iceberg: encoding the scan task for %s: %w", path, err)
 	}
 	find := file.Find{Path: path, Size: f.Size, Modified: time.UnixMilli(p.s.Time), Note: b}
 	for i, part := range sp.Fields {

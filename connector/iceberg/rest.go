@@ -21,14 +21,14 @@ import (
 // RESTOption is an option of [REST].
 type RESTOption func(*rest)
 
-// Token is sent to the catalog with each request, as "Authorization: Bearer".
+// Token sets the bearer token that is sent to the catalog in the Authorization header of each request.
 func Token(token string) RESTOption { return func(r *rest) { r.token = token } }
 
-// Warehouse names the one that is meant, of a catalog that has several.
+// Warehouse selects the warehouse, for a catalog that has several.
 func Warehouse(name string) RESTOption { return func(r *rest) { r.warehouse = name } }
 
-// REST has a table be looked up in a catalog that speaks Iceberg's REST protocol. The table is named with its namespace: "sales.orders". Credentials
-// that the catalog hands out for buckets of S3 are used, and asked for again when they expire.
+// REST looks up the table in an Iceberg REST catalog. The table name includes its namespace: "sales.orders". If the
+// catalog vends credentials for S3 buckets, they are used, and renewed when they expire.
 func REST(url string, opts ...RESTOption) CatalogOption {
 	r := &rest{url: strings.TrimRight(url, "/"), client: &http.Client{Timeout: time.Minute}}
 	for _, o := range opts {
@@ -50,18 +50,18 @@ func (r *rest) String() string { return redacted(r.url) }
 func redacted(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {
-		return "with a URL that can't be read"
+		return "with a URL that cannot be parsed"
 	}
 	return u.Redacted()
 }
 
 // errRefused is wrapped by errors of requests that another try does not mend.
-var errRefused = errors.New("the catalog refuses")
+var errRefused = errors.New("the catalog rejected the request")
 
 func (r *rest) of(name string) (catalog, error) {
 	u, err := url.Parse(r.url)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, errors.New("iceberg: the URL of a REST catalog is like https://catalog.example.com")
+		return nil, errors.New("iceberg: the URL of a REST catalog must look like https://catalog.example.com")
 	}
 	space, table, err := splitName(name)
 	if err != nil {
@@ -132,17 +132,17 @@ func (t *restTable) send(ctx context.Context, method, path string, body, to any)
 	}
 	resp, err := t.client.Do(req)
 	if err != nil {
-		return 0, fmt.Errorf("%w: iceberg: asking the catalog %s: %w", store.ErrTemporary, redacted(t.url), err)
+		return 0, fmt.Errorf("%w: iceberg: sending a request to the catalog %s: %w", store.ErrTemporary, redacted(t.url), err)
 	}
 	defer resp.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxMetadata))
 	if err != nil {
-		return 0, fmt.Errorf("%w: iceberg: reading the answer of the catalog %s: %w", store.ErrTemporary, redacted(t.url), err)
+		return 0, fmt.Errorf("%w: iceberg: reading the response of the catalog %s: %w", store.ErrTemporary, redacted(t.url), err)
 	}
 	if resp.StatusCode/100 == 2 {
 		if to != nil {
 			if err := json.Unmarshal(data, to); err != nil {
-				return resp.StatusCode, fmt.Errorf("iceberg: the answer of the catalog %s cannot be read: is it one that speaks Iceberg's REST protocol? %w", redacted(t.url), err)
+				return resp.StatusCode, fmt.Errorf("iceberg: the response of the catalog %s cannot be parsed: is it an Iceberg REST catalog? %w", redacted(t.url), err)
 			}
 		}
 		return resp.StatusCode, nil
@@ -171,9 +171,9 @@ func (t *restTable) refusal(status int, data []byte) error {
 	case http.StatusUnauthorized, expired:
 		advice = ": the token is missing, wrong or has expired; set a new one with iceberg.Token, or use iceberg.Login, which renews it"
 	case http.StatusForbidden:
-		advice = ": the token's owner lacks the right"
+		advice = ": the token's owner lacks the permission"
 	case http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return fmt.Errorf("%w: iceberg: the catalog %s answers %d: %s", store.ErrTemporary, redacted(t.url), status, text)
+		return fmt.Errorf("%w: iceberg: the catalog %s responded with %d: %s", store.ErrTemporary, redacted(t.url), status, text)
 	}
 	return fmt.Errorf("iceberg: %w (%s, %s): status %d, %s%s", errRefused, redacted(t.url), t.name, status, text, advice)
 }
@@ -332,7 +332,7 @@ func (t *restTable) create(ctx context.Context, m *metadata) (*lakeTable, error)
 	case status == http.StatusConflict || errors.Is(err, store.ErrTemporary):
 		return nil, fmt.Errorf("%w: %w", errRace, err)
 	case status == http.StatusNotFound:
-		return nil, user("the catalog has no namespace %q; make it first: %v", strings.Join(t.space, "."), err)
+		return nil, user("the catalog has no namespace %q; create it first: %v", strings.Join(t.space, "."), err)
 	case err != nil:
 		return nil, err
 	}

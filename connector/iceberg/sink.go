@@ -40,56 +40,58 @@ type writing struct {
 	changes    bool
 }
 
-// Partition is what a table is partitioned by. Make one with [Identity], [Bucket], [Truncate], [Year], [Month], [Day] or [Hour].
+// Partition is a partition field: a column and a transform. Create one with [Identity], [Bucket], [Truncate], [Year],
+// [Month], [Day] or [Hour].
 type Partition struct {
 	column string
 	by     transform
 	name   string
 }
 
-// Identity is for each value of a column.
+// Identity partitions by the value of a column.
 func Identity(column string) Partition { return Partition{column, identity, column} }
 
-// Bucket deals the values of a column to n partitions.
+// Bucket partitions by the hash of a column, into n buckets.
 func Bucket(column string, n int) Partition {
 	return Partition{column, transform(fmt.Sprintf("bucket[%d]", n)), column + "_bucket"}
 }
 
-// Truncate is for the first n letters of a text, or for numbers from one multiple of n to the next.
+// Truncate partitions by the first n characters of a string, or by a number rounded down to a multiple of n.
 func Truncate(column string, n int) Partition {
 	return Partition{column, transform(fmt.Sprintf("truncate[%d]", n)), column + "_trunc"}
 }
 
-// Year is for each year of a time, in UTC.
+// Year partitions by the year of a time, in UTC.
 func Year(column string) Partition { return Partition{column, "year", column + "_year"} }
 
-// Month is for each month.
+// Month partitions by the month of a time.
 func Month(column string) Partition { return Partition{column, "month", column + "_month"} }
 
-// Day is for each day.
+// Day partitions by the day of a time.
 func Day(column string) Partition { return Partition{column, "day", column + "_day"} }
 
-// Hour is for each hour.
+// Hour partitions by the hour of a time.
 func Hour(column string) Partition { return Partition{column, "hour", column + "_hour"} }
 
-// PartitionBy says how a table is partitioned that the sink makes. One that is there has to be partitioned so; without the option it may be in any
-// way.
+// PartitionBy sets the partition spec of a table that the sink creates. An existing table must have the same spec;
+// without this option it may have any spec.
 func PartitionBy(by ...Partition) SinkOption {
 	return sinkOption(func(w *writing) { w.partitions = append(w.partitions, by...) })
 }
 
-// Key names the columns that tell a row from all others. [ChangeSink] needs them.
+// Key names the columns that uniquely identify a row. [ChangeSink] requires it.
 func Key(columns ...string) SinkOption {
 	return sinkOption(func(w *writing) { w.keys = append(w.keys, columns...) })
 }
 
-// RollSize sets the size in bytes at which a file is finished and another begun. The default is 128 MB.
+// RollSize sets the size in bytes at which the sink rolls over to a new file. The default is 128 MB.
 func RollSize(bytes int64) SinkOption {
 	return sinkOption(func(w *writing) { w.files = append(w.files, file.RollSize(bytes)) })
 }
 
-// ExpireAfter removes snapshots that are older, but for the newest one, with the files that no other has. Without it all stay, and with them the
-// metadata that each commit writes anew gets longer.
+// ExpireAfter expires snapshots that are older than age, except for the latest one, and deletes the files that no other
+// snapshot references. Without this option all snapshots are retained, and the metadata file that each commit rewrites
+// keeps growing.
 func ExpireAfter(age time.Duration) SinkOption {
 	return sinkOption(func(w *writing) {
 		if w.expire = age; age == 0 {
@@ -98,15 +100,17 @@ func ExpireAfter(age time.Duration) SinkOption {
 	})
 }
 
-// Sink appends structs to a table, which it makes if there is none. Fields are columns as for [file.ParquetSink]; a column that the table lacks is
-// added to it. The table is named as for [Source]. An epoch is a snapshot of the table, so a longer time between epochs makes fewer files and
-// snapshots (--epoch 1m).
+// Sink appends structs to a table, which it creates if it does not exist. Fields are mapped to columns as for
+// [file.ParquetSink]; a column that the table lacks is added to it. The table is named as for [Source]. Each checkpoint
+// creates one snapshot of the table, so a longer checkpoint interval (--checkpoint-interval 1m) produces fewer files
+// and snapshots.
 func Sink[T any](name string, opts ...SinkOption) operator.Sink[T] {
 	return &sink[T]{newWriting(name, reflect.TypeFor[T](), false, opts)}
 }
 
-// ChangeSink writes changes of rows: a row replaces the one with the same [Key], and deletions remove it. Changes of one key have to come to one
-// subtask, as behind sdk.KeyBy. Files get the values of deleted rows beside them, which readers leave out; see [MergeFiles].
+// ChangeSink writes a changelog stream: a row replaces the row with the same [Key], and a deletion removes it. Changes
+// with the same key must reach the same subtask, as they do after sdk.KeyBy. Deleted rows are recorded in delete files,
+// which readers apply to the data files (merge-on-read); see [MergeFiles].
 func ChangeSink[T any](name string, opts ...SinkOption) operator.Sink[flow.Change[T]] {
 	return &changeSink[T]{newWriting(name, reflect.TypeFor[T](), true, opts)}
 }
@@ -144,7 +148,7 @@ func (w *writing) learn() (err error) {
 	}
 	for _, c := range w.columns.Columns {
 		if typeName(c.Type) == "" {
-			return fmt.Errorf("iceberg: the column %q of %s has a type that Iceberg lacks; use a signed number, bool, string, []byte, [16]byte or time.Time", c.Name, w.row)
+			return fmt.Errorf("iceberg: the column %q of %s has a type that Iceberg does not support; use a signed number, bool, string, []byte, [16]byte or time.Time", c.Name, w.row)
 		}
 	}
 	typeOf := func(name string) string {
@@ -156,35 +160,35 @@ func (w *writing) learn() (err error) {
 	for i, p := range w.partitions {
 		typ := typeOf(p.column)
 		if typ == "" {
-			return fmt.Errorf("iceberg: PartitionBy names the column %q, which %s has no field for; there are %q", p.column, w.row, w.columns.Names())
+			return fmt.Errorf("iceberg: PartitionBy names the column %q, for which %s has no field; the columns are %q", p.column, w.row, w.columns.Names())
 		}
 		if _, err := p.by.of(typ, zeros[typ]); err != nil || !w.findsBy(p.column) {
-			return fmt.Errorf("iceberg: a table can't be partitioned by %s of %q, which is a %s", p.by, p.column, typ)
+			return fmt.Errorf("iceberg: a table cannot be partitioned by %s of %q, which has type %s", p.by, p.column, typ)
 		}
 		if w.changes && !slices.Contains(w.keys, p.column) {
-			return fmt.Errorf("iceberg: a table of changes is partitioned by columns of its Key, and %q is none: a row that came to another partition would not replace the old one", p.column)
+			return fmt.Errorf("iceberg: a table that receives changes must be partitioned by Key columns, and %q is not one: a row that moved to another partition would not replace the old row", p.column)
 		}
 		if slices.ContainsFunc(w.partitions[:i], func(o Partition) bool { return o.name == p.name }) {
-			return fmt.Errorf("iceberg: PartitionBy has %q twice", p.name)
+			return fmt.Errorf("iceberg: PartitionBy names %q twice", p.name)
 		}
 	}
 	for _, k := range w.keys {
 		if typ := typeOf(k); typ == "" || !w.findsBy(k) || w.columns.Columns[w.columns.Find(k)].Optional {
-			return fmt.Errorf("iceberg: the Key %q is no column of %s that always has a value, and is no number with a point", k, w.row)
+			return fmt.Errorf("iceberg: the Key %q must be a column of %s that is neither nullable nor a floating-point number", k, w.row)
 		}
 	}
 	for i, c := range w.after {
 		if typ := typeOf(c); typ != "int" && typ != "long" && (typ != "string" || i == 1) || w.columns.Columns[w.columns.Find(c)].Optional {
-			return fmt.Errorf("iceberg: After names the column %q, which has to be a number in each row of %s", c, w.row)
+			return fmt.Errorf("iceberg: After names the column %q, which must be a non-nullable number in %s", c, w.row)
 		}
 	}
 	switch {
 	case w.changes && len(w.after) > 0:
-		return errors.New("iceberg: After is for rows that are appended: deleted ones do not say where they have come from")
+		return errors.New("iceberg: After applies only to appended rows, because deletions do not record their source offsets")
 	case w.changes && len(w.keys) == 0:
-		return errors.New("iceberg: changes need a Key: the columns that tell a row from all others")
+		return errors.New("iceberg: changes require a Key: the columns that uniquely identify a row")
 	case w.merge < 0 || w.merge == 1:
-		return fmt.Errorf("iceberg: MergeFiles is %d; it must be 2 at least", w.merge)
+		return fmt.Errorf("iceberg: MergeFiles is %d; it must be at least 2", w.merge)
 	case w.expire < 0:
 		return fmt.Errorf("iceberg: ExpireAfter is %v; it must be more than 0", w.expire)
 	}

@@ -40,13 +40,13 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 	}
 	if text := d.Option("merge-files"); text != "" {
 		if w.merge, err = strconv.Atoi(text); err != nil || w.merge < 2 {
-			return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, and must be a number from 2 on", text)}
+			return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, but must be an integer of at least 2", text)}
 		}
 	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
 		if typeName(c.Type) == "" {
-			return nil, fmt.Errorf("iceberg: the column %q is a %s, which Iceberg lacks: write text, or numeric(18,2), say", c.Name, c.Type)
+			return nil, fmt.Errorf("iceberg: the column %q has type %s, which Iceberg does not support: use a type such as text or numeric(18,2)", c.Name, c.Type)
 		}
 	}
 	return w, w.learn()
@@ -59,7 +59,7 @@ func partitionsOf(d *connector.Definition) (all []Partition, err error) {
 	for rest := d.Option("partition-by"); strings.TrimSpace(rest) != ""; {
 		m := partitionForm.FindStringSubmatch(rest)
 		if m == nil {
-			return nil, &connector.OptionError{Option: "partition-by", Reason: fmt.Sprintf("has %q: write columns such as 'city, day(at), bucket(id, 16)'", rest)}
+			return nil, &connector.OptionError{Option: "partition-by", Reason: fmt.Sprintf("is invalid at %q: list columns such as 'city, day(at), bucket(id, 16)'", rest)}
 		}
 		width, _ := strconv.Atoi(m[5]) // of the forms that have one
 		switch rest = rest[len(m[0]):]; {

@@ -37,14 +37,15 @@ type reading struct {
 	deletes  deletes
 }
 
-// Snapshot reads the table as it was in a snapshot. The default is the newest one when the job begins.
+// Snapshot reads the table as of the given snapshot (time travel). The default is the latest snapshot when the job
+// starts.
 func Snapshot(id int64) SourceOption { return sourceOption(func(r *reading) { r.snapshot = &id }) }
 
-// At reads the table as it was at a time.
+// At reads the table as of the given time (time travel).
 func At(t time.Time) SourceOption { return sourceOption(func(r *reading) { r.time = t }) }
 
-// Follow reads the table, and then what is appended to it: it looks for new snapshots after each interval. A snapshot that deletes or
-// updates rows fails the job, since what was read can't be taken back.
+// Follow reads the table and then the rows that are appended to it, polling for new snapshots at the given interval. A
+// snapshot that deletes or updates rows fails the job, because rows that were read cannot be retracted.
 func Follow(interval time.Duration) SourceOption {
 	return sourceOption(func(r *reading) {
 		if r.follow = interval; interval == 0 {
@@ -53,14 +54,14 @@ func Follow(interval time.Duration) SourceOption {
 	})
 }
 
-// Where reads only the rows that meet all conditions, as [file.Where] does. Files of which the table's metadata says that they have no such row
+// Where reads only the rows that satisfy all conditions, as [file.Where] does. Files whose metadata rules out a match
 // are not opened.
 func Where(conditions ...table.Condition) SourceOption {
 	return sourceOption(func(r *reading) { r.where = append(r.where, conditions...) })
 }
 
-// Source reads a table: a row is a struct T, whose fields are as for [file.Parquet]. The table is named by the path or URL of its folder or
-// of a metadata file, or by its name in a catalog: see [REST] and [SQL].
+// Source reads a table into structs of type T, whose fields are mapped as for [file.Parquet]. The table is named by the
+// path or URL of its directory or of a metadata file, or by its name in a catalog; see [REST] and [SQL].
 func Source[T any](name string, opts ...SourceOption) operator.Source[T] {
 	r := &reading{name: name}
 	for _, o := range opts {
@@ -93,7 +94,7 @@ func (r *reading) validate(t reflect.Type, files any) (err error) {
 	case r.follow < 0:
 		return fmt.Errorf("iceberg: the interval of Follow is %v; it must be more than 0", r.follow)
 	case r.snapshot != nil && !r.time.IsZero():
-		return errors.New("iceberg: Snapshot and At both say what is read; leave one of them out")
+		return errors.New("iceberg: Snapshot and At are mutually exclusive; remove one of them")
 	}
 	c, err := named(r.name, r.catalog)
 	if err != nil {
@@ -284,9 +285,9 @@ func (f *finder) Find(ctx context.Context) (file.Finds, error) {
 	if !ok {
 		was := "the first snapshot"
 		if f.ID != nil {
-			was = fmt.Sprintf("the snapshot %d", *f.ID)
+			was = fmt.Sprintf("snapshot %d", *f.ID)
 		}
-		return finds, failed(fmt.Errorf("iceberg: %w: %s of %s, from which on it is followed, was expired or rolled back; keep snapshots for longer, and start the job anew", ErrConflict, was, t.name))
+		return finds, failed(fmt.Errorf("iceberg: %w: %s of %s, from which the job follows the table, has expired or was rolled back; retain snapshots for longer, and restart the job from scratch", ErrConflict, was, t.name))
 	}
 	for _, s := range later {
 		switch op := s.Summary["operation"]; op {
@@ -302,7 +303,7 @@ func (f *finder) Find(ctx context.Context) (file.Finds, error) {
 			finds.Files = append(finds.Files, files...)
 		case "replace": // old rows in new files
 		default:
-			return finds, failed(fmt.Errorf("iceberg: %w: the snapshot %d of %s deletes or replaces rows (%s), and Follow reads tables that only grow; start the job anew to read the table as it is now", ErrConflict, s.ID, t.name, op))
+			return finds, failed(fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but Follow supports only append-only tables; restart the job from scratch to read the current contents of the table", ErrConflict, s.ID, t.name, op))
 		}
 		f.ID = &s.ID
 	}
@@ -320,12 +321,12 @@ func (r *reading) choose(t *lakeTable) (*snapshot, error) {
 		for _, s := range t.Snapshots[max(0, len(t.Snapshots)-cap(ids)):] {
 			ids = append(ids, s.ID)
 		}
-		return nil, user("the table %s has no snapshot %d, or no more; the newest ones are %d", t.name, *r.snapshot, ids)
+		return nil, user("the table %s has no snapshot %d, or it has expired; the latest snapshots are %d", t.name, *r.snapshot, ids)
 	case !r.time.IsZero():
 		if s := t.at(r.time); s != nil {
 			return s, nil
 		}
-		return nil, user("the table %s has no snapshot of %s any more, or was made later", t.name, r.time.Format(time.RFC3339))
+		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later", t.name, r.time.Format(time.RFC3339))
 	}
 	return t.current(), nil
 }

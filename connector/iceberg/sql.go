@@ -18,18 +18,22 @@ import (
 	"github.com/weirflow/weir/connector/internal/lake"
 )
 
-// Database is a catalog in the table iceberg_tables of a database, as Iceberg's JdbcCatalog and pyiceberg's SqlCatalog keep it.
+// Database is a catalog that is stored in the table iceberg_tables of a database, in the layout of Iceberg's
+// JdbcCatalog and pyiceberg's SqlCatalog.
 type Database struct {
-	// Driver and Source are as for [sql.Open]. The program imports the driver, such as github.com/jackc/pgx/v5/stdlib for "pgx".
+	// Driver and Source are the arguments of [sql.Open]. The program must import the driver, such as
+	// github.com/jackc/pgx/v5/stdlib for "pgx".
 	Driver, Source string
-	// Name is the catalog's: a database may hold several.
+	// Name is the name of the catalog; a database may hold several.
 	Name string
-	// Warehouse is the folder or the URL of a bucket below which new tables are made, unless their namespace has a location. Parameters of the URL,
-	// such as an endpoint, hold for all tables of the catalog in that kind of store. Default: none, so that only such namespaces get new tables.
+	// Warehouse is the directory or bucket URL under which new tables are created, unless their namespace has a
+	// location. URL parameters, such as an endpoint, apply to all tables of the catalog in that kind of storage. There
+	// is no default: without a warehouse, tables can be created only in namespaces that have a location.
 	Warehouse string
 }
 
-// SQL has a table be looked up in a catalog that is kept in a database. The table is named with its namespace: "sales.orders".
+// SQL looks up the table in a catalog that is stored in a database. The table name includes its namespace:
+// "sales.orders".
 func SQL(d Database) CatalogOption { return CatalogOption{&database{d}} }
 
 type database struct{ Database }
@@ -39,7 +43,7 @@ func (d *database) String() string { return d.Name + " in " + d.Driver }
 func (d *database) of(name string) (catalog, error) {
 	switch {
 	case d.Name == "":
-		return nil, errors.New("iceberg: the Database has no Name; it is the one in the column catalog_name of iceberg_tables")
+		return nil, errors.New("iceberg: the Database has no Name; set it to the value of the column catalog_name in iceberg_tables")
 	case !slices.Contains(sql.Drivers(), d.Driver):
 		return nil, fmt.Errorf("iceberg: the program has no driver %q for the catalog's database, only %q; import one, such as github.com/jackc/pgx/v5/stdlib for \"pgx\"", d.Driver, sql.Drivers())
 	}
@@ -49,7 +53,7 @@ func (d *database) of(name string) (catalog, error) {
 	}
 	db, err := sql.Open(d.Driver, d.Source)
 	if err != nil { // Its text may have the password.
-		return nil, fmt.Errorf("iceberg: the driver %q can't read the Source of the catalog %s", d.Driver, d.Name)
+		return nil, fmt.Errorf("iceberg: the driver %q cannot parse the Source of the catalog %s", d.Driver, d.Name)
 	}
 	return &sqlTable{database: d, db: db, name: name, space: strings.Join(space, "."), table: table}, nil
 }
@@ -85,7 +89,7 @@ func (t *sqlTable) texts(ctx context.Context, query string, args ...any) (_ map[
 	defer cancel()
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("iceberg: asking the catalog %s for %s: %w", t.database, t.name, err)
+			err = fmt.Errorf("iceberg: querying the catalog %s for %s: %w", t.database, t.name, err)
 		}
 	}()
 	rows, err := t.db.QueryContext(ctx, t.statement(query), args...)
@@ -192,7 +196,7 @@ func (t *sqlTable) place(ctx context.Context) (string, error) {
 		below = strings.ReplaceAll(t.name, ".", "/")
 	}
 	if at == "" {
-		return "", user("the catalog %s has no table %s, and nothing says where to make it: set the Warehouse of the Database", t.database, t.name)
+		return "", user("the catalog %s has no table %s, and no location in which to create it: set the Warehouse of the Database", t.database, t.name)
 	}
 	if at = plain(at) + "/" + below; object.IsURL(at) {
 		return at, nil

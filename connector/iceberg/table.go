@@ -27,7 +27,7 @@ type catalog interface {
 	Close() error
 }
 
-// CatalogOption names the catalog that knows a table. It is for sources and for sinks.
+// CatalogOption selects the catalog in which a table is registered. It applies to sources and sinks.
 type CatalogOption struct{ c catalogs }
 
 func (o CatalogOption) source(r *reading) { r.catalog = o.c }
@@ -45,7 +45,7 @@ type catalogs interface {
 func splitName(name string) (space []string, table string, err error) {
 	parts := strings.Split(name, ".")
 	if len(parts) < 2 || slices.Contains(parts, "") || strings.Contains(name, "/") {
-		return nil, "", fmt.Errorf("iceberg: in a catalog a table is named with its namespace, as in sales.orders; it is %q", name)
+		return nil, "", fmt.Errorf("iceberg: the name of a table in a catalog must include its namespace, as in sales.orders; it is %q", name)
 	}
 	return parts[:len(parts)-1], parts[len(parts)-1], nil
 }
@@ -74,10 +74,10 @@ func (f *lastStore) Close() error {
 }
 
 // errUnknown is about a commit that may have been done: who wants to know has to look.
-var errUnknown = errors.New("nobody knows whether the table was changed")
+var errUnknown = errors.New("it is unknown whether the commit succeeded")
 
 // errRace is what a commit returns that may be tried again, once it was looked what the table is.
-var errRace = errors.New("another writer came first")
+var errRace = errors.New("another writer committed first")
 
 // lakeTable is a table as it was read.
 type lakeTable struct {
@@ -191,10 +191,10 @@ func user(format string, args ...any) error {
 // writable refuses tables that writers have to know more about.
 func (t *lakeTable) writable() error {
 	if t.FormatVersion != 2 {
-		return fmt.Errorf("iceberg: writing to %s: %w: tables of version %d of the format are read only; 2 is written", t.name, ErrUnsupported, t.FormatVersion)
+		return fmt.Errorf("iceberg: writing to %s: %w: tables of format version %d are read-only; only version 2 can be written", t.name, ErrUnsupported, t.FormatVersion)
 	}
 	if f := t.Properties["write.format.default"]; f != "" && !strings.EqualFold(f, "parquet") {
-		return fmt.Errorf("iceberg: writing to %s: %w: it wants files of the format %s", t.name, ErrUnsupported, f)
+		return fmt.Errorf("iceberg: writing to %s: %w: it requires files in the format %s", t.name, ErrUnsupported, f)
 	}
 	return nil
 }

@@ -90,8 +90,8 @@ type pair struct {
 	Value *string `json:"value"`
 }
 
-// ErrUnsupported is wrapped by the error about a table that needs a reader or writer which knows more.
-var ErrUnsupported = errors.New("the table uses what is not known here")
+// ErrUnsupported is wrapped by the error for a table that uses a feature that this package does not support.
+var ErrUnsupported = errors.New("the table uses an unsupported feature")
 
 // harmless are features of tables that change nothing for who reads them, or appends to them.
 var (
@@ -107,9 +107,9 @@ func (p *protocol) readable(m *metaData) error {
 	case len(unknown) > 0:
 		return fmt.Errorf("%w: %s; Spark can rewrite it: ALTER TABLE … DROP FEATURE", ErrUnsupported, strings.Join(unknown, ", "))
 	case mode != nil && *mode != "none" && p.MinReaderVersion > 1:
-		return fmt.Errorf("%w: names of columns that are mapped to others in its files (delta.columnMapping.mode)", ErrUnsupported)
+		return fmt.Errorf("%w: column mapping (delta.columnMapping.mode)", ErrUnsupported)
 	case m.Format.Provider != "" && m.Format.Provider != "parquet":
-		return fmt.Errorf("%w: files of the format %s", ErrUnsupported, m.Format.Provider)
+		return fmt.Errorf("%w: files in the format %s", ErrUnsupported, m.Format.Provider)
 	}
 	return nil
 }
@@ -121,11 +121,11 @@ func (p *protocol) writable(m *metaData) error {
 	unknown := slices.DeleteFunc(slices.Clone(p.WriterFeatures), func(f string) bool { return slices.Contains(harmlessToWrite, f) })
 	switch {
 	case p.MinWriterVersion > 2 && p.MinWriterVersion != 7:
-		return fmt.Errorf("%w: writer version %d; 2 is written", ErrUnsupported, p.MinWriterVersion)
+		return fmt.Errorf("%w: writer version %d; only version 2 can be written", ErrUnsupported, p.MinWriterVersion)
 	case len(unknown) > 0:
-		return fmt.Errorf("%w: %s, which writers have to know", ErrUnsupported, strings.Join(unknown, ", "))
+		return fmt.Errorf("%w: %s, which writers must support", ErrUnsupported, strings.Join(unknown, ", "))
 	case strings.Contains(m.SchemaString, `delta.invariants`):
-		return fmt.Errorf("%w: columns with invariants, which writers have to check", ErrUnsupported)
+		return fmt.Errorf("%w: column invariants, which writers must enforce", ErrUnsupported)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (c *committer) adds(ctx context.Context, files []file.Written) ([]action, e
 			}
 			stats, err := c.stats(gctx, f)
 			if err != nil {
-				return fmt.Errorf("delta: looking at %s/%s: %w", c.log.at, f.Name, err)
+				return fmt.Errorf("delta: inspecting %s/%s: %w", c.log.at, f.Name, err)
 			}
 			actions[i].Add = &add{Path: (&url.URL{Path: f.Name}).EscapedPath(), PartitionValues: folders, Size: f.Size,
 				ModificationTime: time.Now().UnixMilli(), DataChange: true, Stats: stats}

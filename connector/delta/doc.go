@@ -1,20 +1,24 @@
-// Package delta reads and writes tables of Delta Lake: folders of Parquet files with a log that says which of them a version of the table
-// has.
+// Package delta reads and writes Delta Lake tables: directories of Parquet files, with a transaction log that lists the
+// files of each version of the table.
 //
 //	rides := sdk.Read(p, delta.Source[Ride]("s3://lake/rides"))
 //	sdk.Write(rides, delta.Sink[Ride]("s3://lake/rides-by-day", delta.PartitionBy("day")))
 //
-// A table is a path or a URL as package file takes them, and its files are read and written by that package. A struct's fields are columns as
-// for [file.Parquet].
+// A table is named by a path or a URL in the form that package file accepts, and that package reads and writes its data
+// files. Struct fields are mapped to columns as for [file.Parquet].
 //
-// Words: a commit is an entry of the log, and makes the next version. An action is a line of it: a file that is added or removed, or a
-// mark of how far an application has come.
+// Terms: a commit is an entry of the transaction log and creates the next version. An action is one line of a commit:
+// it adds or removes a file, or records the progress of an application (a transaction identifier, which the sink uses
+// as its commit marker).
 //
 // Invariants:
 //
-//  1. A commit is put under the next number if there is none, so of two writers each sees the other's.
-//  2. A sink's epoch is in the table once: its mark is changed in the commit that adds its files.
-//  3. What a table asks its readers or writers to know, and is not known here, is an error.
+//  1. A commit is stored under the next version number only if that version does not exist, so concurrent writers see
+//     each other's commits.
+//  2. The rows of a job's checkpoint are added to the table exactly once: the commit that adds the files also updates
+//     the commit marker.
+//  3. A reader or writer feature that the table requires and this package does not support is an error.
 //
-// Tables in a bucket of S3 need a server with conditional puts, as checkpoints do. HDFS has none, so tables there are read only.
+// Tables in an S3 bucket require a server with conditional writes, as checkpoint storage does. HDFS has no conditional
+// writes, so tables on HDFS are read-only.
 package delta

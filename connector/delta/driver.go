@@ -12,8 +12,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers tables to SQL as connector = 'delta'. They are read as by [Source], with the columns that they have but for lists, maps and structs, and
-// written as by [Sink].
+// Driver exposes tables to SQL as connector = 'delta'. They are read as by [Source], with all of their columns except
+// lists, maps and structs, and written as by [Sink].
 func Driver() connector.Driver {
 	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		location, err := d.Need("path")

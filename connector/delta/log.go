@@ -57,7 +57,7 @@ func (s *state) ordered() []add {
 	})
 }
 
-// ErrNoTable is wrapped by the error about a place that holds no table.
+// ErrNoTable is wrapped by the error for a location that contains no table.
 var ErrNoTable = errors.New("there is no Delta table")
 
 // log reads and writes the log of one table.
@@ -136,7 +136,7 @@ func (l *log) load(ctx context.Context, v version, until time.Time) (*state, err
 	}
 	if last == newest && len(checkpoints) == 0 {
 		if !until.IsZero() && len(all) > 0 {
-			return nil, fmt.Errorf("delta: %s has no version of %s or earlier: it is younger, or its log was cleaned up", l.at, until.Format(time.RFC3339))
+			return nil, fmt.Errorf("delta: %s has no version at or before %s: the table was created later, or its log was cleaned up", l.at, until.Format(time.RFC3339))
 		}
 		return nil, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
 	}
@@ -155,7 +155,7 @@ func (l *log) load(ctx context.Context, v version, until time.Time) (*state, err
 	}
 	for n := s.version + 1; n <= max(last, v); n++ {
 		if !commits[n] {
-			return nil, fmt.Errorf("delta: %s has no version %d any more, or not yet: its log has the versions from %d to %d; ask for another one", l.at, n, first, last)
+			return nil, fmt.Errorf("delta: %s has no version %d: its log has the versions from %d to %d; request one of those", l.at, n, first, last)
 		}
 		actions, err := l.commit(ctx, n)
 		if err != nil {
@@ -165,7 +165,7 @@ func (l *log) load(ctx context.Context, v version, until time.Time) (*state, err
 		s.version = n
 	}
 	if s.metaData.SchemaString == "" {
-		return nil, fmt.Errorf("delta: the log of %s says nothing of the table's schema up to version %d", l.at, s.version)
+		return nil, fmt.Errorf("delta: the log of %s contains no schema for the table up to version %d", l.at, s.version)
 	}
 	return s, nil
 }
@@ -193,7 +193,7 @@ func complete(names []string) bool {
 	return kind == "checkpoint.parquet"
 }
 
-// ErrConflict is wrapped by the error of a commit that another writer's one leaves no room for.
+// ErrConflict is wrapped by the error of a commit that conflicts with a commit of another writer.
 var ErrConflict = errors.New("another writer has changed the table")
 
 // append adds a commit behind a state, which it takes on to what others have committed meanwhile. check is asked about the state before each

@@ -48,11 +48,11 @@ func (c *committer) greet(ctx context.Context, recount bool) error {
 		replace = c.ctx.Replace && old > 0
 	}
 	if only := c.state.metaData.Configuration["delta.appendOnly"]; replace && only != nil && *only == "true" {
-		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("delta: the table %s may only grow (delta.appendOnly), so the job's earlier results can't be replaced; "+
-			"start it without --replace-results, or change the table", c.log.at)}
+		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("delta: the table %s is append-only (delta.appendOnly), so the job's earlier results cannot be replaced; "+
+			"start the job without --replace-results, or change the table", c.log.at)}
 	}
 	if old > 0 && !replace && c.ctx.Tell != nil {
-		c.ctx.Tell(fmt.Sprintf("the table %s has rows that this job wrote before it was started anew; they stay beside the new ones; --replace-results beside --fresh removes them", c.log.at))
+		c.ctx.Tell(fmt.Sprintf("the table %s has rows that this job wrote before it was restarted from scratch; they remain alongside the new rows; use --replace-results with --fresh to delete them", c.log.at))
 	}
 	if !recount && replace == c.isPending(c.state) {
 		return nil
@@ -98,6 +98,6 @@ func (c *committer) replaceAll(ctx context.Context) error {
 // tellReplaced says how many files so many actions of replace have removed.
 func (c *committer) tellReplaced(actions int) {
 	if n := actions - 2; n > 0 && c.ctx.Tell != nil {
-		c.ctx.Tell(fmt.Sprintf("replaced %d files of earlier runs in the table %s; older versions have them until they are removed (VACUUM)", n, c.log.at))
+		c.ctx.Tell(fmt.Sprintf("replaced %d files of earlier runs in the table %s; older versions reference them until they are deleted (VACUUM)", n, c.log.at))
 	}
 }

@@ -35,21 +35,23 @@ type writing struct {
 	fields [][]int
 }
 
-// PartitionBy puts the rows into a folder for each value of the columns. A table that is there has to be partitioned by the same ones.
+// PartitionBy writes the rows to one directory per value of the columns. An existing table must be partitioned by the
+// same columns.
 func PartitionBy(columns ...string) SinkOption {
 	return func(w *writing) { w.partitions = append(w.partitions, columns...) }
 }
 
-// RollSize sets the size in bytes at which a file is finished and another begun. The default is 128 MB.
+// RollSize sets the size in bytes at which the sink rolls over to a new file. The default is 128 MB.
 func RollSize(bytes int64) SinkOption {
 	return func(w *writing) { w.files = append(w.files, file.RollSize(bytes)) }
 }
 
-// Sink appends structs to a table, which it makes if there is none. Fields are columns as for [file.ParquetSink]. An epoch is a version of
-// the table, so a longer time between epochs makes fewer files and versions (--epoch 1m).
+// Sink appends structs to a table, which it creates if it does not exist. Fields are mapped to columns as for
+// [file.ParquetSink]. Each checkpoint of the job creates one version of the table, so a longer checkpoint interval
+// (--checkpoint-interval 1m) produces fewer files and versions.
 //
-// Every tenth version has a checkpoint, as in tables that Spark writes. Small files and old versions stay until somebody merges and removes
-// them, with Spark or with the Python package deltalake.
+// Every tenth version has a Delta log checkpoint, as in tables that Spark writes. Small files and old versions remain
+// until you compact and vacuum the table, with Spark or with the Python package deltalake.
 func Sink[T any](location string, opts ...SinkOption) operator.Sink[T] {
 	w := &writing{location: location}
 	for _, o := range opts {
@@ -114,7 +116,7 @@ func (w *writing) learn(t reflect.Type) (err error) {
 	}
 	for _, c := range w.columns.Columns {
 		if typeName(c.Type) == "" {
-			return fmt.Errorf("delta: the column %q of %s has a type that Delta Lake lacks; use a signed number, bool, string, []byte or time.Time", c.Name, t)
+			return fmt.Errorf("delta: the column %q of %s has a type that Delta Lake does not support; use a signed number, bool, string, []byte or time.Time", c.Name, t)
 		}
 	}
 	if err := w.findPartitions(); err != nil {
@@ -137,10 +139,10 @@ func (w *writing) findPartitions() error {
 	for i, name := range w.partitions {
 		at := w.columns.Find(name)
 		if at < 0 {
-			return fmt.Errorf("delta: PartitionBy names the column %q, which the rows have no field for; there are %q", name, w.columns.Names())
+			return fmt.Errorf("delta: PartitionBy names the column %q, for which the rows have no field; the columns are %q", name, w.columns.Names())
 		}
 		if k := w.columns.Columns[at].Type.Kind; k == table.Bytes || k == table.Float32 || k == table.Float64 {
-			return fmt.Errorf("delta: the table can't be partitioned by %q, which is a %s", name, k)
+			return fmt.Errorf("delta: the table cannot be partitioned by %q, which has type %s", name, k)
 		}
 		w.partitions[i], w.places = w.columns.Columns[at].Name, append(w.places, at)
 	}
@@ -198,7 +200,7 @@ func values(name string) (pairs, error) {
 		for range 2 { // Once for package file, and once for escape.
 			text, err := url.PathUnescape(f)
 			if err != nil {
-				return nil, fmt.Errorf("delta: the folder %q: %w", f, err)
+				return nil, fmt.Errorf("delta: the directory %q: %w", f, err)
 			}
 			f = text
 		}
@@ -280,22 +282,22 @@ func (c *committer) fits(s *state) error {
 		f := there.find(col.Name)
 		switch want := typeName(col.Type); {
 		case f == nil:
-			return user("has no column %q, it has %q; add the column, or leave the field out with the tag `parquet:\"-\"`", col.Name, there.names())
+			return user("has no column %q; its columns are %q; add the column, or exclude the field with the tag `parquet:\"-\"`", col.Name, there.names())
 		case f.Name != col.Name:
-			return user("has the column %q, and not %q; name it in a tag `parquet:%q`", f.Name, col.Name, f.Name)
+			return user("has the column %q, not %q; map it with the tag `parquet:%q`", f.Name, col.Name, f.Name)
 		case f.simple() != want:
-			return user("has the column %q of type %s, and its field is a %s", col.Name, f.Type, want)
+			return user("has the column %q of type %s, but its field has type %s", col.Name, f.Type, want)
 		case !f.Nullable && col.Optional:
-			return user("wants a value of the column %q in each row; its field may not be a pointer", col.Name)
+			return user("has the NOT NULL column %q, so its field must not be a pointer", col.Name)
 		}
 	}
 	for _, f := range there.Fields {
 		if !f.Nullable && c.w.columns.Find(f.Name) < 0 {
-			return user("wants a value of the column %q in each row, and there is no field for it", f.Name)
+			return user("has the NOT NULL column %q, but there is no field for it", f.Name)
 		}
 	}
 	if !slices.Equal(s.metaData.PartitionColumns, c.w.partitions) && len(s.metaData.PartitionColumns)+len(c.w.partitions) > 0 {
-		return user("is partitioned by %q, and not by %q; set delta.PartitionBy", s.metaData.PartitionColumns, c.w.partitions)
+		return user("is partitioned by %q, not by %q; set delta.PartitionBy", s.metaData.PartitionColumns, c.w.partitions)
 	}
 	return nil
 }
@@ -359,7 +361,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]b
 	c.tellReplaced(replaced)
 	if written && c.state.version%every == 0 && c.state.version > 0 {
 		if err := c.log.sum(ctx, c.state); err != nil && c.ctx.Log != nil { // Readers do without.
-			c.ctx.Log.Warn("a table's checkpoint could not be written; the next one is", "table", c.log.at, "version", c.state.version, "err", err)
+			c.ctx.Log.Warn("a Delta log checkpoint could not be written; the next one will be attempted as usual", "table", c.log.at, "version", c.state.version, "err", err)
 		}
 	}
 	return nil

@@ -23,7 +23,7 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
 		if typeName(c.Type) == "" {
-			return nil, fmt.Errorf("delta: the column %q is a %s, which is not written to Delta Lake: write text, timestamptz, or numeric(18,2), say", c.Name, c.Type)
+			return nil, fmt.Errorf("delta: the column %q has type %s, which cannot be written to Delta Lake: use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type)
 		}
 	}
 	w := &writing{location: location, columns: d.Schema}

@@ -34,14 +34,14 @@ type reading struct {
 	columns  table.Schema // of the records
 }
 
-// Version reads the table as it was in a version. The default is the newest one when the job begins.
+// Version reads the table as of the given version (time travel). The default is the latest version when the job starts.
 func Version(v int64) SourceOption { return func(r *reading) { r.version = v } }
 
-// At reads the table as it was at a time.
+// At reads the table as of the given time (time travel).
 func At(t time.Time) SourceOption { return func(r *reading) { r.time = t } }
 
-// Follow reads the table, and then what is appended to it: it looks for new versions after each interval. A version that deletes or
-// updates rows fails the job, since what was read can't be taken back.
+// Follow reads the table and then the rows that are appended to it, polling for new versions at the given interval. A
+// version that deletes or updates rows fails the job, because rows that were read cannot be retracted.
 func Follow(interval time.Duration) SourceOption {
 	return func(r *reading) {
 		if r.follow = interval; interval == 0 {
@@ -50,13 +50,13 @@ func Follow(interval time.Duration) SourceOption {
 	}
 }
 
-// Where reads only the rows that meet all conditions, as [file.Where] does. Files of which the log says that they have no such row are not
-// opened. A row without a value in a column by which the table is partitioned meets [table.Null] alone.
+// Where reads only the rows that satisfy all conditions, as [file.Where] does. Files whose statistics in the log rule
+// out a match are not opened. A null in a partition column satisfies only [table.Null].
 func Where(conditions ...table.Condition) SourceOption {
 	return func(r *reading) { r.where = append(r.where, conditions...) }
 }
 
-// Source reads a table: a row is a struct T, whose fields are as for [file.Parquet].
+// Source reads a table into structs of type T, whose fields are mapped as for [file.Parquet].
 func Source[T any](location string, opts ...SourceOption) operator.Source[T] {
 	r := &reading{location: location, version: newest}
 	for _, o := range opts {
@@ -78,9 +78,9 @@ func (r *reading) validate(t reflect.Type) (err error) {
 	case r.follow < 0:
 		return fmt.Errorf("delta: the interval of Follow is %v; it must be more than 0", r.follow)
 	case r.version < newest:
-		return fmt.Errorf("delta: there is no version %d; the first one is 0", r.version)
+		return fmt.Errorf("delta: there is no version %d; the first version is 0", r.version)
 	case r.version != newest && !r.time.IsZero():
-		return errors.New("delta: Version and At both say what is read; leave one of them out")
+		return errors.New("delta: Version and At are mutually exclusive; remove one of them")
 	}
 	r.columns, err = file.ParquetSchema(t)
 	return err
@@ -193,7 +193,7 @@ func (f *finder) changes(actions []action) ([]add, error) {
 		case a.Add != nil && a.Add.DataChange:
 			added = append(added, *a.Add)
 		case a.Remove != nil && a.Remove.DataChange:
-			return nil, fmt.Errorf("delta: version %d of %s %w: it removes rows, and Follow reads tables that only grow; start the job anew to read the table as it is now", f.next, f.log.at, ErrConflict)
+			return nil, fmt.Errorf("delta: version %d of %s: %w: the version removes rows, but Follow supports only append-only tables; restart the job from scratch to read the current contents of the table", f.next, f.log.at, ErrConflict)
 		}
 	}
 	return added, nil
@@ -210,7 +210,7 @@ func (f *finder) choose(files []add) ([]file.Find, error) {
 	}
 	for _, c := range f.r.columns.Columns {
 		if schema.find(c.Name) == nil && !c.Optional {
-			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("delta: the table %s has no column %q, it has %q; name the column in a tag `parquet:\"...\"`, or make the field a pointer", f.log.at, c.Name, schema.names())}
+			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("delta: the table %s has no column %q; its columns are %q; map the column with a `parquet:\"...\"` tag, or make the field a pointer", f.log.at, c.Name, schema.names())}
 		}
 	}
 	tests, err := testsOf(f.r.where, &schema, f.metaData.PartitionColumns)
@@ -225,12 +225,12 @@ func (f *finder) choose(files []add) ([]file.Find, error) {
 		}
 		path, err := url.PathUnescape(a.Path)
 		if err != nil {
-			return nil, fmt.Errorf("delta: the log of %s names the file %q, which is no path: %w", f.log.at, a.Path, err)
+			return nil, fmt.Errorf("delta: the log of %s names the file %q, which is not a valid path: %w", f.log.at, a.Path, err)
 		}
 		if !strings.Contains(path, "://") {
 			path = f.log.root + "/" + path
 		} else if !strings.HasPrefix(path, f.log.root+"/") {
-			return nil, fmt.Errorf("delta: %s: %w: files elsewhere, as %s", f.log.at, ErrUnsupported, path)
+			return nil, fmt.Errorf("delta: %s: %w: files outside the table's location, such as %s", f.log.at, ErrUnsupported, path)
 		}
 		values := maps.Clone(a.PartitionValues)
 		for name, v := range values {

@@ -37,7 +37,7 @@ func testsOf(where []table.Condition, s *schema, partitions []string) (tests, er
 	for _, w := range where {
 		c := s.find(w.Column)
 		if c == nil {
-			return nil, fmt.Errorf("there is no column %q, which Where asks about; there are %q", w.Column, s.names())
+			return nil, fmt.Errorf("there is no column %q, which Where refers to; the columns are %q", w.Column, s.names())
 		}
 		t := test{column: c.Name, partition: slices.Contains(partitions, c.Name), relation: w.Relation}
 		t.Comparison = compare(w, c.simple())

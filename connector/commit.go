@@ -54,7 +54,7 @@ func (s *staged) decode(data [][]byte) (parts map[claim.Origin][]prepared, order
 	for _, d := range data {
 		var p prepared
 		if err := msgpack.Unmarshal(d, &p); err != nil {
-			return nil, nil, fmt.Errorf("what was prepared can't be read: %w", err)
+			return nil, nil, fmt.Errorf("cannot decode the pre-commit data: %w", err)
 		}
 		o := claim.Origin{Job: p.Job, Operator: p.Operator}
 		if parts[o] == nil {
@@ -85,7 +85,7 @@ func (s *staged) each(ctx context.Context, parts []prepared, do func(*flow.Rows)
 		if len(p.Parts) > 0 {
 			var rows flow.Rows
 			if _, err := s.form.codec.DecodeValues(p.Parts, &rows.Values); err != nil {
-				return fmt.Errorf("what was prepared can't be read as %v: %w", s.form.row, err)
+				return fmt.Errorf("cannot decode the pre-commit data as %v: %w", s.form.row, err)
 			}
 			if err := do(&rows); err != nil {
 				return err
@@ -124,7 +124,7 @@ func (c *repeater) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) 
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: committing epoch %d of %q: %w", c.limits.kind, epoch, c.ctx.Name, err)
+		return fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.limits.kind, epoch, c.ctx.Name, err)
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (c *marker) Recover(ctx context.Context, restored flow.Epoch) error {
 	}
 	c.Claimed = true
 	if c.ctx.Anew && before.Epoch > 0 && c.ctx.Tell != nil && c.form.key == nil {
-		c.ctx.Tell("the target has rows that this job wrote before it was started anew; they stay beside the new ones")
+		c.ctx.Tell("the target contains rows that this job wrote before it was restarted from scratch; they remain alongside the new rows")
 	}
 	return nil
 }
@@ -230,17 +230,17 @@ func (c *marker) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) er
 		err = c.try(ctx, func(ctx context.Context, tx transaction) error { return c.put(ctx, tx, o, at, parts[o]) })
 		if err != nil && !mends(err) && !errors.Is(err, ErrReplaced) && !errors.Is(err, ErrUnknown) {
 			// The epoch is part of a checkpoint, and each start begins with it.
-			err = fmt.Errorf("%w. Nothing of the epoch was written; to go on without it, set the mark %q to %q", err, o, mark{at.Attempt, at.Epoch, "-"})
+			err = fmt.Errorf("%w. No rows of this checkpoint were written; to resume without them, set the commit marker %q to %q", err, o, mark{at.Attempt, at.Epoch, "-"})
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: committing epoch %d of %q: %w", c.kind, epoch, c.ctx.Name, err)
+		return fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.kind, epoch, c.ctx.Name, err)
 	}
 	return nil
 }
 
 // errDone ends a transaction that has nothing to do.
-var errDone = errors.New("written before")
+var errDone = errors.New("already written")
 
 // put writes an epoch within a transaction. What becomes of rows that the target refuses is decided before the commit: the
 // epoch is not written again, so a job that fails by one must leave nothing of it.
@@ -304,14 +304,14 @@ func (f *rowForm) keyOf(rows *flow.Rows, i int) string {
 func (c *marker) read(ctx context.Context, tx transaction, o claim.Origin) (mark, bool, error) {
 	text, err := call(ctx, "Mark", c.timeout, func(ctx context.Context) (string, error) { return tx.Mark(ctx, o.String()) })
 	if err != nil {
-		return mark{}, false, fmt.Errorf("reading the mark: %w", err)
+		return mark{}, false, fmt.Errorf("reading the commit marker: %w", err)
 	}
 	return parseMark(o.String(), text)
 }
 
 func (c *marker) set(ctx context.Context, tx transaction, o claim.Origin, m mark) error {
 	if err := do(ctx, "SetMark", c.timeout, func(ctx context.Context) error { return tx.SetMark(ctx, o.String(), m.String()) }); err != nil {
-		return fmt.Errorf("writing the mark: %w", err)
+		return fmt.Errorf("writing the commit marker: %w", err)
 	}
 	return nil
 }
@@ -330,7 +330,7 @@ func (c *marker) try(ctx context.Context, what func(context.Context, transaction
 		if !more || t.tries == tries || errors.Is(err, ErrReplaced) || errors.Is(err, ErrUnknown) {
 			return final(err)
 		}
-		c.ctx.Log.Warn(c.kind+": a transaction failed, trying again", "sink", c.ctx.Name, "err", err, "try", t.tries)
+		c.ctx.Log.Warn(c.kind+": transaction failed, retrying", "sink", c.ctx.Name, "err", err, "try", t.tries)
 		if !sleep(ctx, pause) {
 			return context.Cause(ctx)
 		}
@@ -366,10 +366,11 @@ func (c *marker) transact(ctx context.Context, what func(context.Context, transa
 
 func (*marker) Close() error { return nil }
 
-// Parts is what a writer of your own returns from Prepare, where it stages an epoch's rows by itself: the names of files
-// that it has written beside the table, say. records is the number of rows in them. With no parts it is nil.
+// Parts encodes the pre-commit data of a custom writer that stages the rows of a checkpoint itself, for example the
+// names of the files that it has written next to the table. The writer returns the result from Prepare. records is the
+// number of rows in the parts. Parts returns nil if there are no parts.
 //
-// [Committer] hands the parts to a transaction.
+// [Committer] passes the parts to a transaction.
 func Parts[P any](ctx *operator.WriterContext, parts []P, records int64) ([]byte, error) {
 	if len(parts) == 0 {
 		return nil, nil
@@ -381,11 +382,11 @@ func Parts[P any](ctx *operator.WriterContext, parts []P, records int64) ([]byte
 	return prepare(ctx, prepared{Records: records, Parts: c.AppendNamed(nil, &parts)})
 }
 
-// Committer makes the job's side of a sink whose writers return [Parts]: each epoch's are written in a transaction with a
-// mark. It needs of s only Kind, Begin and limits.
+// Committer creates the committer of a sink whose writers return [Parts]. It writes the parts of each checkpoint in one
+// transaction, together with a commit marker. Only Kind, Begin and the limits of s are used.
 func Committer[P any](ctx *operator.CommitterContext, s Sink[P]) (operator.Committer, error) {
 	if s.Begin == nil {
-		return nil, errors.New("connector: Committer needs Sink.Begin")
+		return nil, errors.New("connector: Committer requires Sink.Begin")
 	}
 	return s.Committer(ctx)
 }

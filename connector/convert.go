@@ -8,8 +8,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Convert is a source whose records are made of those of another one, a read at a time. Splits, positions and all else are the other's. begin is called for each
-// reader; what it returns may make fewer records than there were, or more, and hands bad ones to ctx.Bad.
+// Convert returns a source that converts the records of another source, one read at a time. Splits, positions and all
+// other properties are those of the underlying source. begin is called once per reader. The function that it returns
+// may produce fewer or more records than it receives, and passes bad records to ctx.Bad.
 func Convert[A, B any](from operator.Source[A], begin func(ctx *operator.ReaderContext) func(read *operator.Records[A], into *operator.Records[B]) error) operator.Source[B] {
 	return &converted[A, B]{from, begin}
 }

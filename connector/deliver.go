@@ -169,11 +169,11 @@ func (d *delivery) deliver(b *batch) error {
 			d.note(b, said.refused)
 			if len(said.again) == 0 {
 				if t.tries > 1 {
-					d.log.Info(d.kind+": writing works again", "failed_for", time.Since(t.since).Round(time.Millisecond))
+					d.log.Info(d.kind+": writes have recovered", "failed_for", time.Since(t.since).Round(time.Millisecond))
 				}
 				return nil
 			}
-			err = fmt.Errorf("%d of %d rows are not taken: %w", len(said.again), b.Values.Len, said.again[0].err)
+			err = fmt.Errorf("%d of %d rows were not accepted: %w", len(said.again), b.Values.Len, said.again[0].err)
 			if len(said.again) < b.Values.Len {
 				t.since = time.Now() // it goes on, if slowly
 			}
@@ -185,12 +185,12 @@ func (d *delivery) deliver(b *batch) error {
 		pause, more := t.pause(err, d.patience)
 		if !more {
 			if t.tries > 1 {
-				err = fmt.Errorf("it fails for %v: %w", time.Since(t.since).Round(time.Second), err)
+				err = fmt.Errorf("still failing after %v: %w", time.Since(t.since).Round(time.Second), err)
 			}
 			return err
 		}
 		if d.retries.Add(1); t.tries == 1 {
-			d.log.Warn(d.kind+": writing fails, trying again", "err", err, "fails_after", d.patience)
+			d.log.Warn(d.kind+": write failed, retrying", "err", err, "fails_after", d.patience)
 		}
 		if !sleep(d.ctx, pause) {
 			return context.Cause(d.ctx)

@@ -1,23 +1,25 @@
-// Package connector makes sources and sinks out of functions that may wait for the outside. Its subfolders
-// are the connectors that come with the engine.
+// Package connector builds sources and sinks from functions that may block on an external system. Its subdirectories
+// contain the built-in connectors.
 //
-// [Source] takes a function that lists splits, and one that fetches records of a split from a position on. Goroutines,
-// fetching ahead, positions, pauses after errors, limits of calls and the ends of splits are its work.
+// [Source] takes a function that lists splits and a function that fetches the records of a split from a given position.
+// It manages goroutines, prefetching, positions, backoff after errors, rate limits and the end of each split.
 //
-// [Sink] takes one that writes some rows. Keeping them until their epoch is committed, batches, order and trying again are its work.
+// [Sink] takes a function that writes a batch of rows. It stages the rows until their checkpoint completes, and manages
+// batching, ordering and retries.
 //
-// The guide docs/guide/writing-connectors.md begins with one of each. Who wants to decide more than the settings here
-// allow implements [operator.Source] and [operator.Sink] himself.
+// The guide docs/guide/writing-connectors.md begins with an example of each. For more control than the settings of this
+// package offer, implement [operator.Source] and [operator.Sink] directly.
 //
 // Invariants:
 //
-//  1. A position in a checkpoint is that behind the last record that went into the job, never behind one that was only
-//     fetched.
-//  2. What is fetched and not read is bounded in bytes; a page that was under way may go beyond. A paused split's pages
-//     do not count: they must not keep others from being fetched.
-//  3. Nothing is tried for ever: an error that lasts ends the task, and one that no retry mends does so at once.
-//  4. A function that panics ends its task, and not the process.
+//  1. The position in a checkpoint is the position after the last record that was emitted into the job, never after a
+//     record that was only prefetched.
+//  2. Prefetched records are bounded in bytes, although a page in flight may exceed the bound. The pages of a paused
+//     split do not count, so that they cannot block the fetching of other splits.
+//  3. Nothing is retried indefinitely: a persistent error fails the task, and a non-retryable error fails it
+//     immediately.
+//  4. A function that panics fails its task, not the process.
 //
-// Sources and sinks are values that do not change. Their functions are called by goroutines of the package's own, which
-// end with the task.
+// Sources and sinks are immutable values. Their functions are called on goroutines that this package owns and that end
+// with the task.
 package connector

@@ -5,11 +5,12 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Encode makes a sink of any records out of one that writes rows of a type of its own. Each record becomes a row in the
-// subtask that has it. One that does not, with an error, goes where the user has said, see sdk.TryWrite.
+// Encode adapts a sink with its own row type to records of any type. Each record is converted to a row in the subtask
+// that receives it. If the conversion returns an error, the record is handled by the bad-record policy; see
+// sdk.TryWrite.
 //
-// A connector that writes users' types is best made so: what is staged does not depend on them, and all of the sink is compiled
-// with the connector, once.
+// This is the recommended way to build a connector for user-defined types: the staged data does not depend on those
+// types, and the whole sink is compiled once, with the connector.
 func Encode[T, R any](sink Sink[R], encode func(T) (R, error)) operator.Sink[T] {
 	return encoded[T, R]{sink, encode}
 }

@@ -45,7 +45,7 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 	case e.silent.IsZero():
 		e.silent = time.Now()
 	case time.Since(e.silent) > e.patience:
-		return operator.Discovery{}, fmt.Errorf("%s: listing splits fails for %v: %w", e.kind, e.patience, external(err))
+		return operator.Discovery{}, fmt.Errorf("%s: listing splits is still failing after %v: %w", e.kind, e.patience, external(err))
 	}
 	// Readers go on with what they have.
 	d.After = max(min(e.relist, 5*time.Second), pauseOf(err))
@@ -57,7 +57,7 @@ func (e *enumerator) fresh(found []operator.Split) ([]operator.Split, error) {
 	var fresh []operator.Split
 	for _, s := range found {
 		if s.ID == "" || seen[s.ID] {
-			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("%s: List has returned a split with the id %q, which is empty or another's too", e.kind, s.ID)}
+			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("%s: List returned a split with the id %q, which is empty or not unique", e.kind, s.ID)}
 		}
 		seen[s.ID] = true
 		if _, ok := e.known[s.ID]; !ok {

@@ -148,7 +148,7 @@ func (f *fetching) run(s *split, from position) {
 			continue
 		}
 		if t.tries > 1 {
-			f.task.Log.Info(f.kind+": fetching works again", "split", s.id, "failed_for", time.Since(t.since).Round(time.Millisecond))
+			f.task.Log.Info(f.kind+": fetches have recovered", "split", s.id, "failed_for", time.Since(t.since).Round(time.Millisecond))
 		}
 		t = trouble{}
 		if p.done {
@@ -195,15 +195,15 @@ func (f *fetching) fetch(s *split, c *connection, from position) (*page, error) 
 	p.start = from.At
 	n := p.rows.Values.Len
 	if t := len(p.rows.Times); t != 0 && t != n {
-		return nil, userError("%s has returned %d records with %d times; there is one for each record, or none", name, n, t)
+		return nil, userError("%s returned %d records with %d timestamps; either every record or no record must have a timestamp", name, n, t)
 	}
 	if n > 0 && !p.done && string(p.next) == string(from.At) {
-		return nil, userError("%s has returned %d records and the position that it was given, so that it would return them for ever; set Page.Next to the position behind them, or Page.Done", name, n)
+		return nil, userError("%s returned %d records without advancing the position, so it would return them indefinitely; set Page.Next to the position after them, or set Page.Done", name, n)
 	}
 	p.skip = min(from.Skip, n)
 	p.rest = from.Skip - p.skip
 	if p.done && p.rest > 0 {
-		f.task.Log.Warn(f.kind+": a split has fewer records than were read of it before the restart; were some removed?", "split", s.id, "missing", p.rest)
+		f.task.Log.Warn(f.kind+": a split has fewer records than were read from it before the restart; were records deleted?", "split", s.id, "missing", p.rest)
 	}
 	if p.bytes == 0 && n > 0 {
 		p.bytes = f.size(p.rows)
@@ -316,13 +316,13 @@ func (f *fetching) again(s *split, t *trouble, err error) bool {
 	pause, more := t.pause(err, patience)
 	if !more {
 		if t.tries > 1 {
-			err = fmt.Errorf("fails for %v: %w", time.Since(t.since).Round(time.Second), err)
+			err = fmt.Errorf("still failing after %v: %w", time.Since(t.since).Round(time.Second), err)
 		}
 		f.fail(fmt.Errorf("%s: split %q: %w", f.kind, s.id, external(err)))
 		return false
 	}
 	if t.tries == 1 {
-		f.task.Log.Warn(f.kind+": fetching fails, trying again", "split", s.id, "err", err, "fails_after", patience)
+		f.task.Log.Warn(f.kind+": fetch failed, retrying", "split", s.id, "err", err, "fails_after", patience)
 	}
 	if after := pauseOf(err); after > 0 {
 		f.mu.Lock()

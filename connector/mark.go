@@ -7,11 +7,12 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 )
 
-// ErrReplaced is wrapped by the error of a commit when another run of the same job has begun to write to the sink.
+// ErrReplaced is wrapped by a commit error when another run of the same job has started to write to the sink and has
+// fenced this run.
 var ErrReplaced = claim.ErrReplaced
 
-// ErrUnknown is wrapped by the error of a commit when the mark is gone from the target, so that nothing tells whether the
-// epoch was written.
+// ErrUnknown is wrapped by a commit error when the commit marker is missing from the target, so that it is unknown
+// whether the rows of the checkpoint were written.
 var ErrUnknown = claim.ErrUnknown
 
 // mark is a claim's, as the text that targets keep.
@@ -27,7 +28,7 @@ func parseMark(name, text string) (m mark, there bool, err error) {
 		return m, false, nil
 	}
 	if _, err := fmt.Sscanf(text, markForm, &m.Attempt, &m.Epoch, &m.Run); err != nil {
-		return m, false, fmt.Errorf("the mark %q is %q, which this sink has not written: %w", name, text, err)
+		return m, false, fmt.Errorf("the commit marker %q has the value %q, which this sink did not write: %w", name, text, err)
 	}
 	return m, true, nil
 }
@@ -37,9 +38,9 @@ func decide(c *claim.Claim, o claim.Origin, now mark, there bool, at mark) (bool
 	done, err := c.Written(o, claim.Mark(now), there, claim.Mark(at))
 	switch {
 	case errors.Is(err, ErrReplaced):
-		err = fmt.Errorf("%w: the target's mark %q says so (%v; this is attempt %d); a job must run once only, give the other a name of its own", err, o, now, c.Attempt)
+		err = fmt.Errorf("%w: according to the commit marker %q in the target (%v; this is attempt %d); only one instance of a job may run at a time, so give the other instance a different name", err, o, now, c.Attempt)
 	case errors.Is(err, ErrUnknown):
-		err = fmt.Errorf("%w: the target had a mark %q when epoch %d was written. Look whether the epoch's rows are there, and set the mark to %q if they are, or to %q if not",
+		err = fmt.Errorf("%w: the target had the commit marker %q when checkpoint %d was written. Check whether the rows of that checkpoint are in the target, and set the marker to %q if they are, or to %q if they are not",
 			err, o, at.Epoch, mark{at.Attempt, at.Epoch, "-"}, mark{at.Attempt, at.Epoch - 1, "-"})
 	}
 	return done, err

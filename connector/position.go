@@ -28,7 +28,7 @@ func (p position) encode() []byte {
 func decodePosition(s operator.Split) (position, error) {
 	var p position
 	if err := msgpack.Unmarshal(s.Data, &p); err != nil || p.Skip < 0 {
-		return p, &flow.Failure{Domain: flow.DomainInternal, Message: fmt.Sprintf("connector: the position of split %q can't be read: %v", s.ID, err)}
+		return p, &flow.Failure{Domain: flow.DomainInternal, Message: fmt.Sprintf("connector: cannot decode the position of split %q: %v", s.ID, err)}
 	}
 	return p, nil
 }

@@ -257,7 +257,7 @@ func (s *split) position() position {
 
 // place describes record i behind a position.
 func (s *split) place(at position, i int) string {
-	return fmt.Sprintf("split %q, record %d from %s on", s.id, i+1, at.text())
+	return fmt.Sprintf("split %q, record %d after %s", s.id, i+1, at.text())
 }
 
 func (r *reader) Where() string {
@@ -289,7 +289,7 @@ func (r *reader) Committed(_ flow.Epoch, splits []operator.Split) error {
 			r.told.run(r.ctx, func(ctx context.Context, splits []operator.Split) {
 				_, err := call(ctx, "Committed", r.timeout, func(ctx context.Context) (any, error) { return nil, r.tell(ctx, splits) })
 				if err != nil {
-					r.task.Log.Warn(r.kind+": telling how far the job has come fails", "err", err)
+					r.task.Log.Warn(r.kind+": reporting the committed positions failed", "err", err)
 				}
 			})
 		})

@@ -25,8 +25,8 @@ const (
 	firstContact = 15 * time.Second
 )
 
-// RetryAfter adds to an error that it is no use to try again before d has passed. Other calls of the subtask wait as
-// long: who says this has had too many.
+// RetryAfter wraps an error to say that the call must not be retried before d has passed. The other calls of the
+// subtask wait for the same time, because a server that asks for this delay is receiving too many requests.
 func RetryAfter(d time.Duration, err error) error {
 	if err == nil || d <= 0 {
 		return err
@@ -48,17 +48,18 @@ func pauseOf(err error) time.Duration {
 	return 0
 }
 
-// Lost says of an error that what a split is read from is gone, such as a snapshot that went with its connection: it can't be read on
-// from where it was read to. No call is tried again then, but the task fails, and the job goes on from its newest checkpoint.
+// Lost wraps an error to say that the data behind a split no longer exists, so that reading cannot continue from the
+// current position. An example is a database snapshot that ended with its connection. The call is not retried: the task
+// fails, and the job restarts from its latest checkpoint.
 func Lost(err error) error { return &lost{err} }
 
 type lost struct{ error }
 
 func (l *lost) Unwrap() error { return l.error }
 
-// StatusError is nil where an HTTP server has done what it was asked, and else an error with the beginning of its answer,
-// which it reads. The error says whether a retry helps: it does where the server is overloaded or broken, and not where it
-// refuses the request.
+// StatusError returns nil if the HTTP response reports success. Otherwise it reads the beginning of the response body
+// and returns an error that includes it. The error is retryable if the server is overloaded or has failed, and not
+// retryable if the server rejects the request.
 func StatusError(res *http.Response) error {
 	if res.StatusCode < 400 {
 		return nil
@@ -70,7 +71,7 @@ func StatusError(res *http.Response) error {
 		u.RawQuery = "" // it may have a token, as the user may have a password
 		where = fmt.Sprintf("%s %s: ", res.Request.Method, u.Redacted())
 	}
-	f := &flow.Failure{Domain: flow.DomainExternal, Message: strings.TrimSpace(fmt.Sprintf("%sthe server answers %s %s", where, res.Status, said))}
+	f := &flow.Failure{Domain: flow.DomainExternal, Message: strings.TrimSpace(fmt.Sprintf("%sthe server responded with %s %s", where, res.Status, said))}
 	switch res.StatusCode {
 	case http.StatusTooManyRequests, http.StatusRequestTimeout, http.StatusTooEarly:
 		f.Retryable = true
@@ -115,7 +116,7 @@ func (t *trouble) pause(err error, patience time.Duration) (time.Duration, bool)
 func call[R any](ctx context.Context, name string, timeout time.Duration, f func(context.Context) (R, error)) (r R, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("%s has panicked: %v", name, p), Stack: string(debug.Stack())}
+			err = &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("%s panicked: %v", name, p), Stack: string(debug.Stack())}
 		}
 	}()
 	limited := ctx
@@ -126,7 +127,7 @@ func call[R any](ctx context.Context, name string, timeout time.Duration, f func
 	}
 	r, err = f(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("%s has not ended within %v (Timeout): %w", name, timeout, err)
+		err = fmt.Errorf("%s did not return within %v (Timeout): %w", name, timeout, err)
 	}
 	return r, err
 }
@@ -142,7 +143,7 @@ func do(ctx context.Context, name string, timeout time.Duration, f func(context.
 func begin[R any](ctx context.Context, name string, timeout time.Duration, f func(context.Context) (R, error)) (R, func(), error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	late := time.AfterFunc(timeout, func() {
-		cancel(fmt.Errorf("%s has not ended within %v (Timeout): %w", name, timeout, context.DeadlineExceeded))
+		cancel(fmt.Errorf("%s did not return within %v (Timeout): %w", name, timeout, context.DeadlineExceeded))
 	})
 	r, err := call(ctx, name, 0, f)
 	if !late.Stop() && err != nil {
@@ -163,7 +164,7 @@ func await(work *sync.WaitGroup, log *slog.Logger, kind string) {
 	select {
 	case <-ended:
 	case <-timer.C:
-		log.Error(kind + ": a call goes on though its context has ended 10 s ago; the connector's functions must heed it")
+		log.Error(kind + ": a call is still running 10 s after its context ended; the connector's functions must return when their context ends")
 	}
 }
 

@@ -6,20 +6,21 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Row has the values of a table's columns, in their order.
+// Row holds one value for each column of a table, in column order.
 type Row []Value
 
-// Value is one of a [Row]. Which field has it depends on the kind of its column.
+// Value is one value of a [Row]. The kind of the column determines which field holds it.
 type Value struct {
 	Null bool
-	// Integer has integers, 1 for true, and days and microseconds since 1970 of dates, timestamps and instants.
+	// Integer holds integers, booleans (1 for true), dates (days since 1970), and timestamps and instants (microseconds
+	// since 1970).
 	Integer int64
 	Float   float64
-	// Text has texts and bytes, and all other values as PostgreSQL writes them.
+	// Text holds strings and bytes, and all other values in PostgreSQL's text format.
 	Text string
 }
 
-// RowOf copies a row of a chunk.
+// RowOf returns a copy of one row of a chunk.
 func RowOf(columns []table.Column, c *table.Chunk, row int) Row {
 	r := make(Row, len(columns))
 	for i := range r {
@@ -45,7 +46,8 @@ func RowOf(columns []table.Column, c *table.Chunk, row int) Row {
 	return r
 }
 
-// ID is the key as one text, for targets that know their rows by one: the value of a key that has one column, and the object of JSON of one that has several.
+// ID returns the key as a single string, for targets that identify rows by one: the column's value for a single-column
+// key, and the JSON object for a composite key.
 func (m *Message) ID() string {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(m.Key, &members) != nil || len(members) != 1 {

@@ -13,66 +13,71 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Sink is an [operator.Sink] made of functions that may wait for the outside. What the target can do decides what its
-// readers get after a failure:
+// Sink is an [operator.Sink] built from functions that may block on an external system. The capabilities of the target
+// determine the delivery guarantee:
 //
-//	set                rows are written                                   after a failure
-//	Begin              when their epoch is committed, with a mark of it   exactly-once
-//	Write, Idempotent  when their epoch is committed, maybe once more     exactly-once
-//	  and AtLeastOnce  as they come                                       older rows of a key may show until the job has caught up
-//	Write              as they come                                       rows may be there twice
+//	fields set         rows are written                                   after a failure
+//	Begin              when their checkpoint completes, with a marker     exactly-once
+//	Write, Idempotent  when their checkpoint completes, possibly twice    exactly-once
+//	  and AtLeastOnce  as they arrive                                     a key may show older rows until the job catches up
+//	Write              as they arrive                                     rows may be duplicated
 //
-// The rows of an epoch are staged beside the job's checkpoint until it is committed, and are seen that much later.
+// Rows that wait for their checkpoint are staged in the job's checkpoint storage, and become visible only after the
+// checkpoint completes.
 type Sink[T any] struct {
-	// Kind is what people read: "redis".
+	// Kind is the connector's display name, such as "redis".
 	Kind  string
 	Attrs []graph.Attr
-	// Err is what is wrong with the connector's own options. The job is refused with it before it starts.
+	// Err reports invalid options of the connector. If it is set, the job is rejected with this error before it starts.
 	Err error
-	// Takes is which changes of a table the sink can take, where its records are such; see operator.SinkInfo.
+	// Takes is the changelog mode that the sink accepts, if its records are changes; see operator.SinkInfo.
 	Takes flow.Changes
 
-	// Write writes some rows and returns when the target has them. It may be called for several batches at a time. After an
-	// error it is called again with the same rows, unless the error says that no retry helps; see [flow.Failure].
+	// Write writes a batch of rows and returns when the target has stored them. It may be called concurrently for
+	// several batches. After an error it is called again with the same rows, unless the error is not retryable; see
+	// [flow.Failure].
 	Write func(ctx context.Context, rows *Batch[T]) error
-	// Open is for a target that needs a connection, in the place of Write. Each subtask has one, or the job, if it writes when
-	// epochs are committed. ctx is for the call alone.
+	// Open replaces Write for a target that needs a connection. Each subtask opens one connection; if rows are written
+	// when checkpoints complete, the job opens one. ctx applies only to the call.
 	Open func(ctx context.Context) (Target[T], error)
-	// Begin is for a target with transactions, in the place of Write. ctx ends after the transaction.
+	// Begin replaces Write for a target that has transactions. ctx ends after the transaction.
 	Begin func(ctx context.Context) (Transaction[T], error)
 
-	// Key is for rows that replace the one with their key. Those of one key are written in their order, and of an epoch's
-	// only the last, as far as 16 MiB of rows reach; where rows are written as they come, of a batch's. Records of one
-	// key must come to one subtask, as they do behind sdk.KeyBy. A row with the key "" replaces none.
+	// Key returns the upsert key of a row, for rows that replace the row with the same key. Rows with the same key are
+	// written in order, and only the last one is written out of each checkpoint, in portions of up to 16 MiB of rows,
+	// or out of each batch if rows are written as they arrive. Records with the same key must reach the same subtask,
+	// as they do after sdk.KeyBy. A row with the key "" replaces no other row.
 	Key func(row T) string
-	// Idempotent says that a batch may be written again without harm: its rows replace others by their key, or the target
-	// drops a batch whose ID it has had.
+	// Idempotent declares that a batch can safely be written again, either because its rows replace others by key or
+	// because the target ignores a batch whose ID it has already seen.
 	Idempotent bool
-	// AtLeastOnce writes the rows of an idempotent sink as they come.
+	// AtLeastOnce makes an idempotent sink write rows as they arrive.
 	AtLeastOnce bool
 
-	// Rows and Bytes bound a batch. The defaults are 1,000 rows and 1 MiB; one row may be larger.
+	// Rows and Bytes limit the size of a batch. The defaults are 1,000 rows and 1 MiB; a single row may be larger.
 	Rows, Bytes int
-	// Parallel is how many calls of Write a subtask makes at a time. The default is 4 with a Key. Without one it is 1, as
-	// nothing else keeps the order of rows.
+	// Parallel is the number of concurrent Write calls per subtask. The default is 4 with a Key. Without a Key it is 1,
+	// because only sequential calls preserve the order of rows.
 	Parallel int
-	// Timeout ends a call that takes longer. The default is a minute.
+	// Timeout is the maximum duration of a call. The default is one minute.
 	Timeout time.Duration
-	// Patience is how long a call of Write that fails is tried again before the job fails. The default is two minutes.
+	// Patience is the retry timeout: how long a failing Write is retried before the job fails. The default is two
+	// minutes.
 	Patience time.Duration
 }
 
-// Target is a connection to what is written.
+// Target is a connection to the system that a sink writes to.
 type Target[T any] interface {
-	// Write is as [Sink.Write].
+	// Write has the same contract as [Sink.Write].
 	Write(ctx context.Context, rows *Batch[T]) error
 	Close() error
 }
 
-// Batch is some rows that are written together.
+// Batch is a set of rows that are written together.
 type Batch[T any] struct {
 	flow.Batch[T]
-	// ID is the same whenever the batch is written again, and no other's. It is "" where rows are written as they come.
+	// ID is unique to the batch and stays the same when the batch is written again. It is "" if rows are written as
+	// they arrive.
 	ID string
 
 	refused []verdict
@@ -85,29 +90,29 @@ type verdict struct {
 	err error
 }
 
-// Refuse notes that the target will never take row i. It goes where the user has said, see sdk.TryWrite, and the others
-// count as written.
+// Refuse reports that the target has permanently rejected row i. The row is handled by the bad-record policy (see
+// sdk.TryWrite), and the other rows count as written.
 func (b *Batch[T]) Refuse(i int, err error) { b.refused = append(b.refused, verdict{i, err}) }
 
-// Again notes that the target has not taken row i, and may later: it is written again after a pause.
+// Again reports that the target has temporarily rejected row i. The row is retried after a backoff.
 func (b *Batch[T]) Again(i int, err error) { b.again = append(b.again, verdict{i, err}) }
 
-// Transaction is one of the target's, in which all rows of an epoch are written with a mark that says so: others see all of
-// it, or nothing. The calls come from one goroutine. After an error of Commit nobody knows whether it was done: the next
-// transaction sees it by the mark.
+// Transaction is a transaction of the target in which all rows of a checkpoint are written together with a commit
+// marker, so that readers see either all of them or none. Its methods are called from one goroutine. After an error
+// from Commit the outcome is unknown; the next transaction determines it from the marker.
 type Transaction[T any] interface {
-	// Mark reads what SetMark has kept under the name, "" where there is nothing. Until the transaction ends others must
-	// wait with reading it, or fail when they set it.
+	// Mark returns the commit marker that SetMark stored under the name, or "" if there is none. Until the transaction
+	// ends, other transactions must either block when they read the marker or fail when they set it.
 	Mark(ctx context.Context, name string) (string, error)
-	// SetMark keeps a short text under the name.
+	// SetMark stores a commit marker, which is a short string, under the name.
 	SetMark(ctx context.Context, name, mark string) error
 	Write(ctx context.Context, rows *Batch[T]) error
 	Commit(ctx context.Context) error
-	// Rollback ends the transaction without effect. It is called after errors, that of Commit included.
+	// Rollback aborts the transaction. It is called after any error, including an error from Commit.
 	Rollback() error
 }
 
-// Validate says what is wrong with the settings, before the job runs.
+// Validate checks the settings before the job runs.
 func (s Sink[T]) Validate() error {
 	refuse := func(format string, args ...any) error {
 		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("sink %q: ", s.Kind) + fmt.Sprintf(format, args...)}
@@ -122,11 +127,11 @@ func (s Sink[T]) Validate() error {
 	case s.Err != nil:
 		return refuse("%v", s.Err)
 	case ways != 1:
-		return refuse("it needs one of Write, Open and Begin")
+		return refuse("exactly one of Write, Open and Begin must be set")
 	case s.AtLeastOnce && s.Begin != nil:
-		return refuse("with Begin rows are written when their epoch is committed; AtLeastOnce is for Write")
+		return refuse("AtLeastOnce applies only to Write; with Begin, rows are written when their checkpoint completes")
 	case min(s.Rows, s.Bytes, s.Parallel) < 0 || min(s.Timeout, s.Patience) < 0:
-		return refuse("a setting is negative; 0 takes the default")
+		return refuse("a setting is negative; use 0 for the default")
 	case s.staged():
 		return s.form().err
 	}
@@ -158,7 +163,7 @@ func (s Sink[T]) limits() limits {
 	return limits{kind: s.Kind, rows: s.Rows, bytes: s.Bytes, parallel: s.Parallel, timeout: s.Timeout, patience: s.Patience}.withDefaults(s.Key != nil)
 }
 
-// Writer makes the task's side.
+// Writer creates the writer of one subtask.
 func (s Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -170,14 +175,14 @@ func (s Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error)
 	return &typedWriter[T]{newDirect(s.limits(), ctx, s.form(), s.target())}, nil
 }
 
-// Committer makes the job's side; there is none where rows are written as they come.
+// Committer creates the job's committer. It returns nil if rows are written as they arrive.
 func (s Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
 	if err := s.Validate(); err != nil || !s.staged() {
 		return nil, err
 	}
 	if s.Begin == nil {
 		if err := ctx.DeadLetters(); err != nil {
-			return nil, fmt.Errorf("%s: %w; write them as they come (AtLeastOnce), or skip them", s.Kind, err)
+			return nil, fmt.Errorf("%s: %w; write rows as they arrive (AtLeastOnce), or skip bad records", s.Kind, err)
 		}
 		return &repeater{staged: staged{ctx: ctx, form: s.form()}, limits: s.limits(), target: s.target()}, nil
 	}
@@ -211,7 +216,7 @@ func (s Sink[T]) target() target {
 		}
 		t, err := s.Open(ctx)
 		if err == nil && t == nil {
-			err = userError("Open has returned no target")
+			err = userError("Open returned no target")
 		}
 		if err != nil {
 			return nil, err // t may be one that is of no use

@@ -145,7 +145,7 @@ func TestTakenOver(t *testing.T) {
 		t.Error(err, d.rows)
 	}
 	clear(d.marks)
-	if err := now.Start(t.Context(), d.sink()); !errors.Is(err, connector.ErrUnknown) || !strings.Contains(err.Error(), `set the mark to "attempt 1 epoch 1 run -"`) {
+	if err := now.Start(t.Context(), d.sink()); !errors.Is(err, connector.ErrUnknown) || !strings.Contains(err.Error(), `set the marker to "attempt 1 epoch 1 run -"`) {
 		t.Error(err)
 	}
 	d.marks["j/out"] = "attempt 1 epoch 1 run -"
@@ -237,7 +237,7 @@ func TestRefused(t *testing.T) {
 	d, s := newTable(), &store{rows: map[int]row{}, ids: map[string]bool{}}
 	early := s.sink()
 	early.AtLeastOnce = true
-	sinks := map[string]connector.Sink[row]{"transactions": d.sink(), "idempotent": s.sink(), "as they come": early}
+	sinks := map[string]connector.Sink[row]{"transactions": d.sink(), "idempotent": s.sink(), "as they arrive": early}
 	for name, sink := range sinks {
 		for _, mode := range []operator.BadMode{operator.BadFail, operator.BadSkip, operator.BadDeadLetter} {
 			j := &sinktest.Job[row]{Name: flow.JobID(fmt.Sprint(name, mode)), Staging: &sinktest.Staging{}, Policy: operator.BadPolicy{Mode: mode}}
@@ -254,7 +254,7 @@ func TestRefused(t *testing.T) {
 			if err == nil {
 				_, err = j.End(t.Context())
 			}
-			taken := mode == operator.BadSkip || mode == operator.BadDeadLetter && name == "as they come"
+			taken := mode == operator.BadSkip || mode == operator.BadDeadLetter && name == "as they arrive"
 			if errors.Is(err, operator.ErrBadRecord) == taken || taken && err != nil {
 				t.Errorf("%s, mode %d: %v", name, mode, err)
 			}
@@ -350,7 +350,7 @@ func TestOpen(t *testing.T) {
 			_, err = j.End(t.Context())
 		}
 		j.Stop()
-		if panics && (err == nil || !strings.Contains(err.Error(), "has panicked: oops")) || !panics && (err != nil || len(rows) != 20) {
+		if panics && (err == nil || !strings.Contains(err.Error(), "panicked: oops")) || !panics && (err != nil || len(rows) != 20) {
 			t.Errorf("%v; %d rows", err, len(rows))
 		}
 	}
@@ -400,7 +400,7 @@ func TestWriteFails(t *testing.T) {
 		}
 		began := time.Now()
 		_, err := j.End(t.Context())
-		if f := flow.FailureOf(err); err == nil || !f.Retryable || f.Domain != flow.DomainExternal || !strings.Contains(err.Error(), "gone: writing 1 rows: it fails for 1m") {
+		if f := flow.FailureOf(err); err == nil || !f.Retryable || f.Domain != flow.DomainExternal || !strings.Contains(err.Error(), "gone: writing 1 rows: still failing after 1m") {
 			t.Error(err)
 		}
 		if took := time.Since(began); took < time.Minute || took > 75*time.Second {

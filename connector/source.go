@@ -14,80 +14,84 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Source is an [operator.Source] made of functions that may wait for the outside. P is the type of a position in a
-// split: a number, a time, a token, or a struct of exported fields. It is kept in checkpoints.
+// Source is an [operator.Source] built from functions that may block on an external system. P is the type of a position
+// in a split: a number, a time, a token, or a struct with exported fields. Positions are stored in checkpoints.
 //
-// Functions get a context that ends with the task, and must heed it. All but List run on goroutines of the source's
-// own, those of different splits at the same time.
+// Each function receives a context that ends with the task, and must return when it ends. All functions except List run
+// on goroutines that the source owns, concurrently for different splits.
 type Source[T, P any] struct {
-	// Kind is what people read: "feed".
+	// Kind is the connector's display name, such as "feed".
 	Kind  string
 	Attrs []graph.Attr
-	// Err is what is wrong with the connector's own options. The job is refused with it before it starts.
+	// Err reports invalid options of the connector. If it is set, the job is rejected with this error before it starts.
 	Err error
-	// Changes is which changes of a table the source brings, where its records are such; see operator.SourceInfo.
+	// Changes is the changelog mode that the source produces, if its records are changes; see operator.SourceInfo.
 	Changes flow.Changes
 
-	// List finds the splits. Where it is nil there is one, read from the zero position on.
+	// List discovers the splits. If it is nil, there is a single split, which is read from the zero position.
 	List func(ctx context.Context) ([]Split[P], error)
-	// Fetch adds the records after from.At to the page, or some of them, and says by [Page.Next] where to go on from. The
-	// same position must give the same records in the same order for as long as the job may go back to it, or the page say
-	// the positions of single records; see [Page.After].
+	// Fetch adds some or all of the records after from.At to the page, and sets [Page.Next] to the position to continue
+	// from. For as long as the job may return to a position, that position must yield the same records in the same
+	// order. Otherwise the page must report the position of each record; see [Page.After].
 	Fetch func(ctx context.Context, from Split[P], page *Page[T, P]) error
-	// Open is for a source that sends records over a connection, in the place of Fetch: it connects to a split, from
-	// from.At on. After an error the split is opened again, at the position behind the last page.
+	// Open replaces Fetch for a source that pushes records over a connection. It connects to a split at the position
+	// from.At. After an error the split is reopened at the position after the last page.
 	Open func(ctx context.Context, from Split[P]) (Stream[T, P], error)
-	// Committed is told how far the splits were read in the newest epoch that is committed, for an outside that wants to
-	// know: a group's offsets, what may be deleted. It may be nil. An error is logged, and ends nothing.
+	// Committed receives the positions of the splits in the latest completed checkpoint. Use it to report progress to
+	// the external system, for example to commit the offsets of a consumer group or to release data for deletion. It
+	// may be nil. An error is logged and does not fail the task.
 	Committed func(ctx context.Context, splits []Split[P]) error
 	// Backlog returns how much input follows the given positions (the consumer lag), for metrics. It receives the splits
 	// of one subtask, each with the position after the last record that entered the job, or at the start of that
 	// record's page if the page has no [Page.After]. It may be nil. See [operator.BacklogReader] for when it is called.
 	Backlog func(ctx context.Context, splits []Split[P]) (operator.Backlog, error)
 
-	// Endless says that splits have no end, as partitions have none. All of them are read side by side then.
+	// Endless declares that the splits are unbounded, like Kafka partitions. All splits are then read concurrently.
 	Endless bool
-	// Relist is how often List is asked for new splits; 0 means once.
+	// Relist is the interval at which List is called to discover new splits; 0 means that it is called once.
 	Relist time.Duration
-	// Poll is how long a split rests after a page without records, if the position has not moved either. The default is a second.
+	// Poll is how long to wait before fetching a split again after an empty page that did not advance the position. The
+	// default is one second.
 	Poll time.Duration
-	// Rate is how many calls of Fetch, or Open, all subtasks together make in a second; 0 sets no limit.
+	// Rate limits the calls of Fetch or Open per second, across all subtasks; 0 means no limit.
 	Rate float64
-	// Parallel is how many calls of Fetch a subtask makes at a time, each for another split. The default is 8.
+	// Parallel is the number of concurrent Fetch calls per subtask, each for a different split. The default is 8.
 	Parallel int
-	// Buffer is how many bytes a subtask fetches ahead. A page that is larger than all of it is fetched alone. The
-	// default is 32 MiB.
+	// Buffer is the number of bytes that a subtask prefetches. A page that is larger than the whole buffer is fetched
+	// on its own. The default is 32 MiB.
 	Buffer int
-	// Timeout ends a call of List, Fetch or Open that takes longer. The default is a minute.
+	// Timeout is the maximum duration of a call of List, Fetch or Open. The default is one minute.
 	Timeout time.Duration
-	// Patience is how long a call that fails is tried again, with longer and longer pauses, before the task fails. Errors
-	// that say that no retry helps (see [flow.Failure]) fail it at once, and the very first call is tried for 15 s at most.
-	// The default is two minutes.
+	// Patience is the retry timeout: how long a failing call is retried, with increasing backoff, before the task
+	// fails. A non-retryable error (see [flow.Failure]) fails the task immediately, and the very first call is retried
+	// for at most 15 s. The default is two minutes.
 	Patience time.Duration
 }
 
-// Split is a part of the source that is read in its order, and where in it to begin.
+// Split is a part of the source whose records are read in order, together with the position to start from.
 type Split[P any] struct {
-	// ID is unique within the source and stays the same over restarts.
+	// ID is unique within the source and stable across restarts.
 	ID string
 	At P
-	// Size is the number of records left in it, for people to see the progress; 0 where it is not known.
+	// Size is the number of records that remain in the split, used to display progress; 0 if it is unknown.
 	Size int64
 }
 
-// Page is what a call of Fetch, or of [Stream.Next], brings. It is empty before the call, and the source's after it.
+// Page holds the result of one call of Fetch or [Stream.Next]. It is empty before the call, and belongs to the source
+// after the call.
 type Page[T, P any] struct {
-	// Batch has the records, with their event times where they have some; see [Page.Append].
+	// Batch holds the records and, if they have any, their event times; see [Page.Append].
 	flow.Batch[T]
-	// Next is the position behind the page.
+	// Next is the position after the last record of the page.
 	Next P
-	// After returns the position behind record i of the page. It may be nil: a job that stops in the middle of a page
-	// fetches it again then, and leaves out as many records as it had read. Where records may have vanished by then, or come
-	// between, that would lose or repeat some: say their positions by After. Next may be left out then.
+	// After returns the position after record i of the page. It may be nil: a job that resumes in the middle of a page
+	// then fetches the page again and skips as many records as it had read. If records can be deleted or inserted in
+	// the meantime, that would lose or duplicate records, so set After. When After is set, Next is optional.
 	After func(i int) P
-	// Done says that the split ends with the page.
+	// Done reports that this is the last page of the split.
 	Done bool
-	// Bytes is how much was read from the outside for it; 0 takes the memory of its records.
+	// Bytes is the number of bytes read from the external system for the page; if it is 0, the memory size of the
+	// records is used.
 	Bytes int
 
 	refused []refused
@@ -95,7 +99,7 @@ type Page[T, P any] struct {
 	own     bool           // the records are in memory that belongs to the page
 }
 
-// Append adds a record. t is flow.MinTime for all records of a page, or for none.
+// Append adds a record with the event time t. Either all records of a page have the time flow.MinTime, or none does.
 func (p *Page[T, P]) Append(v T, t flow.Time) {
 	if len(p.Values) == 0 {
 		p.own = unsafe.Pointer(unsafe.SliceData(p.Values)) == p.lent
@@ -103,21 +107,21 @@ func (p *Page[T, P]) Append(v T, t flow.Time) {
 	p.Batch.Append(v, t)
 }
 
-// Refuse notes a record that can't be read, behind those that were appended before. It goes where the user has said, see
-// sdk.SkipBad. Operator and Where may be left out.
+// Refuse reports a record that cannot be read, positioned after the records appended so far. The record is handled by
+// the bad-record policy; see sdk.SkipBad. The fields Operator and Where are optional.
 func (p *Page[T, P]) Refuse(rec operator.BadRecord) {
 	p.refused = append(p.refused, refused{len(p.Values), rec})
 }
 
 // Stream is a connection to a split.
 type Stream[T, P any] interface {
-	// Next waits for records, adds them to the page, and says by [Page.Next] where to go on from. It returns what there
-	// is, and does not wait for a page to be full.
+	// Next waits for records, adds them to the page, and sets [Page.Next] to the position to continue from. It returns
+	// the records that are available and does not wait for the page to fill.
 	Next(ctx context.Context, page *Page[T, P]) error
 	Close() error
 }
 
-// Validate says what is wrong with the settings, before the job runs.
+// Validate checks the settings before the job runs.
 func (s Source[T, P]) Validate() error {
 	refuse := func(format string, args ...any) error {
 		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("source %q: ", s.Kind) + fmt.Sprintf(format, args...)}
@@ -126,13 +130,13 @@ func (s Source[T, P]) Validate() error {
 		return refuse("%v", s.Err)
 	}
 	if (s.Fetch == nil) == (s.Open == nil) {
-		return refuse("it needs one of Fetch and Open")
+		return refuse("exactly one of Fetch and Open must be set")
 	}
 	if err := codec.Check[P](); err != nil {
-		return refuse("positions are kept in checkpoints, and their type can't be: %v", err)
+		return refuse("the position type cannot be stored in checkpoints: %v", err)
 	}
 	if s.Rate < 0 || s.Parallel < 0 || s.Buffer < 0 || min(s.Relist, s.Poll, s.Timeout, s.Patience) < 0 {
-		return refuse("a setting is negative; 0 takes the default")
+		return refuse("a setting is negative; use 0 for the default")
 	}
 	return nil
 }
@@ -146,7 +150,7 @@ func (s Source[T, P]) Info() operator.SourceInfo {
 	return info
 }
 
-// Enumerator makes the job's side.
+// Enumerator creates the job's split enumerator.
 func (s Source[T, P]) Enumerator() (operator.Enumerator, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -167,7 +171,8 @@ func (s Source[T, P]) Enumerator() (operator.Enumerator, error) {
 	}), nil
 }
 
-// Encode is the split as the engine has it: for an enumerator of your own, whose splits are read by the source's readers.
+// Encode converts the split to the engine's representation. Use it in a custom enumerator whose splits are read by the
+// source's readers.
 func (s Split[P]) Encode() operator.Split {
 	return operator.Split{ID: s.ID, Data: position{At: encode(&s.At)}.encode(), Size: s.Size}
 }
@@ -177,7 +182,7 @@ func (s Source[T, P]) settings() *settings {
 		timeout: s.Timeout, patience: s.Patience, streams: s.Open != nil}).withDefaults()
 }
 
-// Reader makes the task's side.
+// Reader creates the reader of one subtask.
 func (s Source[T, P]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -210,7 +215,7 @@ func (s Source[T, P]) open(ctx context.Context, id string, at []byte) (connectio
 	}
 	stream, err := s.Open(ctx, from)
 	if err == nil && stream == nil {
-		err = errors.New("no stream has come from Open")
+		err = errors.New("Open returned no stream")
 	}
 	if err != nil {
 		return connection{}, err
@@ -244,7 +249,7 @@ func splitAt[P any](id string, at []byte) (Split[P], error) {
 		_, err = c.Decode(at, &s.At)
 	}
 	if err != nil {
-		return s, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("the position of split %q can't be read as %T: %w", id, s.At, err)}
+		return s, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("cannot decode the position of split %q as %T: %w", id, s.At, err)}
 	}
 	return s, nil
 }

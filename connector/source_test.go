@@ -136,7 +136,7 @@ func TestStatusError(t *testing.T) {
 	for status, helps := range map[int]bool{429: true, 503: true, 404: false} {
 		err := connector.StatusError(&http.Response{StatusCode: status, Status: fmt.Sprint(status), Body: io.NopCloser(strings.NewReader("the answer")),
 			Request: httptest.NewRequest(http.MethodGet, "http://ann:secret@host/feed?token=secret", nil)})
-		if flow.FailureOf(err).Retryable != helps || !strings.Contains(err.Error(), "@host/feed: the server answers "+fmt.Sprint(status)+" the answer") || strings.Contains(err.Error(), "secret") {
+		if flow.FailureOf(err).Retryable != helps || !strings.Contains(err.Error(), "@host/feed: the server responded with "+fmt.Sprint(status)+" the answer") || strings.Contains(err.Error(), "secret") {
 			t.Error(err)
 		}
 	}
@@ -153,7 +153,7 @@ func TestRetry(t *testing.T) {
 		took  time.Duration
 	}{
 		{"for a while", 5, overloaded, "", 10 * time.Second},
-		{"for long", 1e9, overloaded, `numbers: split "0": fails for`, 30 * time.Second},
+		{"for long", 1e9, overloaded, `numbers: split "0": still failing after`, 30 * time.Second},
 		{"as long as the server wants", 1, connector.RetryAfter(12*time.Second, overloaded), "", 13 * time.Second},
 		{"refused", 1, &flow.Failure{Domain: flow.DomainUser, Message: "no such feed"}, "no such feed", 0},
 	} {
@@ -199,9 +199,9 @@ func TestRate(t *testing.T) {
 func TestMisuse(t *testing.T) {
 	type P = connector.Page[int, int]
 	for want, fetch := range map[string]func(p *P) error{
-		"set Page.Next":            func(p *P) error { p.Append(1, flow.MinTime); return nil },
-		"2 records with 1 times":   func(p *P) error { p.Values, p.Times, p.Done = []int{1, 2}, []flow.Time{3}, true; return nil },
-		"Fetch has panicked: oops": func(*P) error { panic("oops") },
+		"set Page.Next":               func(p *P) error { p.Append(1, flow.MinTime); return nil },
+		"2 records with 1 timestamps": func(p *P) error { p.Values, p.Times, p.Done = []int{1, 2}, []flow.Time{3}, true; return nil },
+		"Fetch panicked: oops":        func(*P) error { panic("oops") },
 	} {
 		src := connector.Source[int, int]{Fetch: func(_ context.Context, _ connector.Split[int], p *P) error { return fetch(p) }}
 		err := sourcetest.Start(t, src, sourcetest.Options{}, nil).Fail()
@@ -212,7 +212,7 @@ func TestMisuse(t *testing.T) {
 	src := connector.Source[int, int]{Open: func(context.Context, connector.Split[int]) (connector.Stream[int, int], error) {
 		return &rude{counting{read: 10}}, nil
 	}}
-	if err := sourcetest.Start(t, src, sourcetest.Options{}, nil).Fail(); !strings.Contains(err.Error(), "Close has panicked: oops") {
+	if err := sourcetest.Start(t, src, sourcetest.Options{}, nil).Fail(); !strings.Contains(err.Error(), "Close panicked: oops") {
 		t.Error(err)
 	}
 	type hidden struct{ at int }

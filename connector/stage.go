@@ -64,7 +64,7 @@ type stager struct {
 
 func newStager(kind string, ctx *operator.WriterContext, form *rowForm) (*stager, error) {
 	if ctx.Staging == nil {
-		return nil, errors.New(kind + ": this run has no place to stage rows until their epoch is committed")
+		return nil, errors.New(kind + ": this run has no storage in which to stage rows until their checkpoint completes")
 	}
 	return &stager{kind: kind, task: ctx, form: form, blocks: spill.BlockWriter{Compression: spill.S2}}, nil
 }
@@ -256,7 +256,7 @@ func readStaged(ctx context.Context, staging operator.Staging, f stagedRows, for
 	// The program may have been changed since.
 	as, err := form.codec.Reading(schema, codec.ForValue)
 	if err != nil {
-		return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("its rows were staged by a version of the program whose type can't be read as %v: %w", form.row, err)}
+		return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("its rows were staged by a version of the program whose row type cannot be read as %v: %w", form.row, err)}
 	}
 	for count := int64(0); ; {
 		body, want, err := blocks.Next()
@@ -264,7 +264,7 @@ func readStaged(ctx context.Context, staging operator.Staging, f stagedRows, for
 		case err != nil:
 			return damaged(err)
 		case body == nil && (want != count || want != f.Records):
-			return damaged(fmt.Errorf("it has %d rows, not %d", count, f.Records))
+			return damaged(fmt.Errorf("it has %d rows, expected %d", count, f.Records))
 		case body == nil:
 			_, err = io.Copy(io.Discard, in) // a wrong sum is told at the end
 			return err
@@ -289,7 +289,7 @@ func parseRows(body []byte, c *codec.Type, rows *flow.Rows) ([]byte, error) {
 	}
 	times, n := binary.Uvarint(body)
 	if n <= 0 || times != 0 && times != uint64(rows.Values.Len) || rows.Values.Len == 0 {
-		return nil, fmt.Errorf("%d rows with %d times", rows.Values.Len, times)
+		return nil, fmt.Errorf("%d rows with %d timestamps", rows.Values.Len, times)
 	}
 	body = body[n:]
 	for range times {
@@ -305,7 +305,7 @@ func parseRows(body []byte, c *codec.Type, rows *flow.Rows) ([]byte, error) {
 // damaged is the error of a file that is not what was written.
 func damaged(err error) error {
 	if errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, spill.ErrCorrupt) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("it is damaged; check the checkpoint storage, and go on from the checkpoint before this epoch: %w", err)}
+		return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("the file is corrupt; check the checkpoint storage, and resume from the previous checkpoint: %w", err)}
 	}
 	return err
 }

@@ -13,64 +13,67 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers a connector's tables to those who know them by their definitions only, such as SQL:
+// Driver exposes a connector to callers that know a table only by its definition, such as SQL:
 //
 //	CREATE TABLE clicks (page text, at timestamp) WITH (connector = 'kafka', topic = 'clicks', …)
 //
-// A connector that knows the columns of its rows has Open and Into. One that carries texts, whatever is in them, has Read and Write: the text is made by the format
-// that the definition names. What it can't do is nil.
+// A connector that knows the columns of its rows sets Open and Into. A connector that carries opaque messages sets Read
+// and Write, and the format that the definition names encodes and decodes the messages. Unsupported operations are nil.
 type Driver struct {
-	// Name is what connector = '…' says.
+	// Name is the value of the option connector = '…' that selects the driver.
 	Name string
-	// Open may get a definition without columns, and then finds them.
+	// Open opens the table for reading. If the definition has no columns, Open infers them.
 	Open func(ctx context.Context, d *Definition) (Table, error)
 	Into func(d *Definition) (operator.Sink[flow.Change[Row]], error)
-	// Append is Into for a table without a key, and for a connector that takes new rows only.
+	// Append creates an append-only sink. It replaces Into, the changelog sink, for a table without a primary key and
+	// for a connector that accepts only inserts.
 	Append func(d *Definition) (operator.Sink[Row], error)
 	Read   func(d *Definition) (operator.Source[Message], error)
 	Write  func(d *Definition) (operator.Sink[Message], error)
-	// Takes are the changes that can be written. A table that takes others than new rows finds them by its key, if it has one.
+	// Takes is the changelog mode that the sink accepts. A table that accepts updates or deletions locates the rows by
+	// its primary key, if it has one.
 	Takes flow.Changes
-	// ByKey says that a table without a key takes new rows only.
+	// ByKey declares that updates and deletions require a primary key: a table without one accepts only inserts.
 	ByKey bool
 }
 
-// Table is rows whose columns are known at run time only.
+// Table is a readable table whose columns are known only at run time.
 type Table interface {
 	Schema() table.Schema
-	// Scan reads some columns, named as the schema has them, in this order.
+	// Scan returns a source of the given columns, in the given order. The names must be spelled as in the schema.
 	Scan(columns []string) operator.Source[table.Chunk]
 }
 
-// Message is a row as text.
+// Message is a serialized row.
 type Message struct {
-	// Key has the columns of the table's key as an object of JSON; nil where there is no key.
+	// Key holds the primary key columns as a JSON object; it is nil if the table has no primary key.
 	Key []byte
-	// Value is the row. A row that is taken back, of a table with a key, has none: whoever has the key removes it.
+	// Value is the serialized row. In a table with a primary key, a retraction has no value (a tombstone): the receiver
+	// deletes the key.
 	Value []byte
-	// Time is what the outside gives a message that is read, flow.MinTime where it gives none.
+	// Time is the timestamp that the external system gives to a message that is read, or flow.MinTime if it gives none.
 	Time flow.Time
-	// Change is what has happened to a row that is written.
+	// Change is the kind of change of a row that is written.
 	Change flow.ChangeKind
 }
 
-// Definition is a table as somebody has written it.
+// Definition is a table descriptor: the name, schema and options that the user declared.
 type Definition struct {
-	// Name is the table's.
+	// Name is the name of the table.
 	Name string
-	// Schema has the columns that are read and written, and the key.
+	// Schema holds the columns that are read and written, and the primary key.
 	Schema table.Schema
 
 	options map[string]string
 	asked   map[string]bool
 }
 
-// Define makes a definition with options.
+// Define returns a definition with the given options.
 func Define(name string, s table.Schema, options map[string]string) *Definition {
 	return &Definition{Name: name, Schema: s, options: maps.Clone(options), asked: map[string]bool{}}
 }
 
-// Option is the value of an option that may have several names, "" where none is given.
+// Option returns the value of an option that may have several names, or "" if the option is not set.
 func (d *Definition) Option(names ...string) string {
 	value := ""
 	for _, n := range names {
@@ -82,16 +85,17 @@ func (d *Definition) Option(names ...string) string {
 	return value
 }
 
-// Need is Option for one that must be given.
+// Need is like Option, but returns an error if the option is not set.
 func (d *Definition) Need(names ...string) (string, error) {
 	v := d.Option(names...)
 	if v == "" {
-		return "", &OptionError{Option: names[0], Reason: fmt.Sprintf("is missing: write %s = '…'", quoted(names[0]))}
+		return "", &OptionError{Option: names[0], Reason: fmt.Sprintf("is missing: add %s = '…'", quoted(names[0]))}
 	}
 	return v, nil
 }
 
-// Duration is an option that is a time, as Go writes it or Flink does: 500ms, 5 s, 1 min. It is 0 where it is not given.
+// Duration returns the value of a duration option, written in the syntax of Go or Flink: 500ms, 5 s, 1 min. It returns
+// 0 if the option is not set.
 func (d *Definition) Duration(names ...string) (time.Duration, error) {
 	text := d.Option(names...)
 	if text == "" {
@@ -106,12 +110,12 @@ func (d *Definition) Duration(names ...string) (time.Duration, error) {
 	}
 	t, err := time.ParseDuration(written)
 	if err != nil || t <= 0 {
-		return 0, &OptionError{Option: names[0], Reason: fmt.Sprintf("is %q, and must be a time such as '5 s'", text)}
+		return 0, &OptionError{Option: names[0], Reason: fmt.Sprintf("is %q, but must be a duration such as '5 s'", text)}
 	}
 	return t, nil
 }
 
-// Options are those whose names begin with a prefix, which is cut off.
+// Options returns the options whose names begin with the prefix, with the prefix removed.
 func (d *Definition) Options(prefix string) map[string]string {
 	all := map[string]string{}
 	for name, value := range d.options {
@@ -122,11 +126,11 @@ func (d *Definition) Options(prefix string) map[string]string {
 	return all
 }
 
-// Unknown refuses options for which nobody has asked.
+// Unknown returns an error if the definition has an option that no caller has looked up.
 func (d *Definition) Unknown() error {
 	for _, name := range slices.Sorted(maps.Keys(d.options)) {
 		if !d.asked[name] {
-			return &OptionError{Option: name, Reason: fmt.Sprintf("is no option of this table; there are %s", strings.Join(slices.Sorted(maps.Keys(d.asked)), ", "))}
+			return &OptionError{Option: name, Reason: fmt.Sprintf("is not an option of this table; the supported options are %s", strings.Join(slices.Sorted(maps.Keys(d.asked)), ", "))}
 		}
 	}
 	return nil
@@ -139,7 +143,7 @@ func quoted(name string) string {
 	return name
 }
 
-// OptionError says what is wrong with an option of a definition.
+// OptionError reports an invalid option of a definition. Reason completes a sentence whose subject is the option.
 type OptionError struct{ Option, Reason string }
 
 func (e *OptionError) Error() string {

@@ -1,8 +1,8 @@
-// Package blackhole is a sink that counts records and drops them: for load tests
-// and jobs that are run for their side outputs.
+// Package blackhole provides a sink that counts records and discards them, for load tests and for jobs that are run
+// only for their side outputs.
 //
-// A [Sink] may be asked for its count at any time, by any goroutine. It counts
-// what was written, in all attempts: after a failure records count again.
+// Any goroutine may read the count of a [Sink] at any time. The count covers all attempts, so records that are replayed
+// after a failure are counted again.
 package blackhole
 
 import (
@@ -13,25 +13,25 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Sink is an operator.Sink that keeps nothing.
+// Sink is an operator.Sink that discards its records.
 type Sink[T any] struct {
 	count atomic.Int64
 }
 
 var _ operator.Sink[int] = (*Sink[int])(nil)
 
-// New makes a sink.
+// New returns a sink.
 func New[T any]() *Sink[T] { return &Sink[T]{} }
 
-// Count is the number of records written so far.
+// Count returns the number of records written so far.
 func (s *Sink[T]) Count() int64 { return s.count.Load() }
 
-// Info describes the sink. After a failure it counts records again.
+// Info describes the sink. Records that are replayed after a failure are counted again.
 func (*Sink[T]) Info() operator.SinkInfo {
 	return operator.SinkInfo{Kind: "blackhole", Guarantee: graph.AtLeastOnce}
 }
 
-// Writer makes the task's side.
+// Writer creates the writer of one subtask.
 func (s *Sink[T]) Writer(*operator.WriterContext) (operator.Writer[T], error) {
 	return &writer[T]{sink: s}, nil
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Driver offers a table that forgets its rows.
+// Driver exposes a table that discards its rows.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "blackhole", Takes: flow.AllChanges, Write: func(*connector.Definition) (operator.Sink[connector.Message], error) {
 		return New[connector.Message](), nil

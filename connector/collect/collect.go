@@ -1,21 +1,19 @@
-// Package collect is a sink that keeps records in memory: for tests and for
-// programs that go on with a job's result.
+// Package collect provides a sink that stores records in memory, for tests and for programs that process a job's result
+// further.
 //
-// Its words: a chunk is what one subtask wrote in one epoch; it is open while it
-// is written, prepared at the epoch's end, and visible once committed.
+// A chunk holds the records that one subtask wrote between two checkpoints. It is open while it is being written,
+// pre-committed when the checkpoint is taken, and visible once it is committed.
 //
 // Invariants:
 //
-//  1. Only committed records are visible, each once, also when a commit is
-//     repeated or an attempt fails.
+//  1. Only committed records are visible, each exactly once, even if a commit is repeated or an attempt fails.
 //  2. The records of one subtask stay in the order in which they were written.
-//  3. Open, prepared and visible records together are never more than the cap.
+//  3. The total of open, pre-committed and visible records never exceeds the limit.
 //
-// A sink is for one process: what a chunk holds does not travel with a
-// checkpoint. A job that goes on in another process, or with another Sink value,
-// finds its older results missing, and [Sink.Missing] counts them.
+// A sink works within one process: the contents of a chunk are not stored in checkpoints. If a job resumes in another
+// process or with another Sink value, its earlier results are missing, and [Sink.Missing] counts them.
 //
-// All methods of Sink may be called by any goroutine at any time.
+// All methods of Sink are safe for concurrent use.
 package collect
 
 import (
@@ -33,16 +31,16 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// DefaultMaxRecords is the cap of a sink that sets none.
+// DefaultMaxRecords is the default limit on the number of records.
 const DefaultMaxRecords = 1_000_000
 
-// Record is a record with its event time, flow.MinTime where it has none.
+// Record is a value with its event time, which is flow.MinTime if it has none.
 type Record[T any] struct {
 	Value T
 	Time  flow.Time
 }
 
-// Option is a setting of a sink.
+// Option is an option of a sink.
 type Option interface{ apply(*options) }
 
 type option func(*options)
@@ -51,11 +49,10 @@ func (o option) apply(opts *options) { o(opts) }
 
 type options struct{ limit int }
 
-// MaxRecords sets the cap: with more records than n the job fails. The default
-// is 1,000,000.
+// MaxRecords limits the number of records: the job fails if there are more than n. The default is 1,000,000.
 func MaxRecords(n int) Option { return option(func(o *options) { o.limit = n }) }
 
-// Sink is an operator.Sink that keeps records in memory.
+// Sink is an operator.Sink that stores records in memory.
 type Sink[T any] struct {
 	options
 	// nonce tells this sink's chunks from those of others, in other processes too.
@@ -89,7 +86,7 @@ type token struct {
 
 var _ operator.Sink[int] = (*Sink[int])(nil)
 
-// New makes a sink.
+// New returns a sink.
 func New[T any](opts ...Option) *Sink[T] {
 	s := &Sink[T]{options: options{limit: DefaultMaxRecords}, nonce: nonce()}
 	for _, o := range opts {
@@ -101,8 +98,7 @@ func New[T any](opts ...Option) *Sink[T] {
 	return s
 }
 
-// Results is a copy of all committed values: epoch by epoch, in an epoch subtask
-// by subtask.
+// Results returns a copy of all committed values, ordered by checkpoint and then by subtask.
 func (s *Sink[T]) Results() []T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +109,7 @@ func (s *Sink[T]) Results() []T {
 	return all
 }
 
-// Records is like Results, with the event times.
+// Records is like Results, but includes the event times.
 func (s *Sink[T]) Records() []Record[T] {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,23 +122,22 @@ func (s *Sink[T]) Records() []Record[T] {
 	return all
 }
 
-// Len is the number of committed records.
+// Len returns the number of committed records.
 func (s *Sink[T]) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.count
 }
 
-// Missing is the number of records that were committed, but are in another
-// process's memory or another Sink's.
+// Missing returns the number of committed records that are stored in another process or in another Sink.
 func (s *Sink[T]) Missing() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.missing
 }
 
-// Wait waits until at least n records are committed and returns all that are. If
-// ctx ends first it returns what there is, and an error.
+// Wait waits until at least n records are committed, and returns all committed records. If ctx ends first, it returns
+// the records committed so far and an error.
 func (s *Sink[T]) Wait(ctx context.Context, n int) ([]T, error) {
 	for {
 		s.mu.Lock()
@@ -159,7 +154,7 @@ func (s *Sink[T]) Wait(ctx context.Context, n int) ([]T, error) {
 	}
 }
 
-// Reset forgets the committed records and makes room for others.
+// Reset discards the committed records, so that they no longer count towards the limit.
 func (s *Sink[T]) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,14 +171,14 @@ func (s *Sink[T]) Info() operator.SinkInfo {
 	}
 }
 
-// Writer makes the task's side.
+// Writer creates the writer of one subtask.
 func (s *Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error) {
 	w := &writer[T]{sink: s, attempt: ctx.Attempt, subtask: ctx.Subtask}
 	w.open = w.chunk()
 	return w, nil
 }
 
-// Committer makes the job's side.
+// Committer creates the job's committer.
 func (s *Sink[T]) Committer(*operator.CommitterContext) (operator.Committer, error) {
 	return committer[T]{s}, nil
 }
@@ -193,7 +188,7 @@ func (s *Sink[T]) reserve(n int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.records+n > s.limit {
-		return fmt.Errorf("collect: more than %d records: results are kept in memory; raise the cap with collect.MaxRecords, aggregate before, or write to files", s.limit)
+		return fmt.Errorf("collect: more than %d records: results are kept in memory; raise the limit with collect.MaxRecords, aggregate upstream, or write to files", s.limit)
 	}
 	s.mu.records += n
 	return nil
@@ -230,7 +225,7 @@ func (s *Sink[T]) commit(tokens []token) error {
 			s.mu.count += c.Len()
 			attempts[c.subtask] = max(attempts[c.subtask], c.attempt)
 		case s.mu.dropped[t.Chunk]:
-			return fmt.Errorf("%d records of subtask %d were written by an attempt that a newer one had replaced and are gone", t.Records, t.Subtask)
+			return fmt.Errorf("%d records of subtask %d are lost, because they were written by an attempt that a newer attempt had replaced", t.Records, t.Subtask)
 		default: // committed before: this is a repeat
 		}
 	}
@@ -254,12 +249,12 @@ func (c committer[T]) Commit(_ context.Context, epoch flow.Epoch, prepared [][]b
 	tokens := make([]token, len(prepared))
 	for i, data := range prepared {
 		if err := msgpack.Unmarshal(data, &tokens[i]); err != nil {
-			return fmt.Errorf("collect: committing epoch %d: what subtask %d of %d prepared can't be read: %w", epoch, i, len(prepared), err)
+			return fmt.Errorf("collect: committing checkpoint %d: cannot decode the pre-commit data of subtask %d of %d: %w", epoch, i, len(prepared), err)
 		}
 	}
 	slices.SortStableFunc(tokens, func(a, b token) int { return cmp.Compare(a.Subtask, b.Subtask) })
 	if err := c.sink.commit(tokens); err != nil {
-		return fmt.Errorf("collect: committing epoch %d: %w", epoch, err)
+		return fmt.Errorf("collect: committing checkpoint %d: %w", epoch, err)
 	}
 	return nil
 }

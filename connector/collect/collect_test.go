@@ -107,7 +107,7 @@ func TestFailedAttemptLeavesNothing(t *testing.T) {
 	commit(t, s, 4, prepare(t, w, 4))
 	expect(t, s, 1, 2, 3, 4, 5, 6)
 	c, _ := s.Committer(&operator.CommitterContext{})
-	if err := c.Commit(t.Context(), 2, [][]byte{p2}); err == nil || !strings.Contains(err.Error(), "epoch 2: 1 records of subtask 0") {
+	if err := c.Commit(t.Context(), 2, [][]byte{p2}); err == nil || !strings.Contains(err.Error(), "checkpoint 2: 1 records of subtask 0") {
 		t.Fatal(err)
 	}
 }
@@ -148,7 +148,7 @@ func TestOtherSinksChunksAreMissing(t *testing.T) {
 		t.Fatal(s.Missing(), s.Len())
 	}
 	c, _ := s.Committer(&operator.CommitterContext{})
-	if err := c.Commit(t.Context(), 7, [][]byte{{0xc1}}); err == nil || !strings.Contains(err.Error(), "epoch 7") {
+	if err := c.Commit(t.Context(), 7, [][]byte{{0xc1}}); err == nil || !strings.Contains(err.Error(), "checkpoint 7") {
 		t.Fatal(err)
 	}
 }

@@ -1,17 +1,15 @@
-// Package console is a sink that prints records, one line each: for people who
-// look at a running job, and for pipes.
+// Package console provides a sink that prints one line per record, for watching a running job and for pipes.
 //
-// Its word: a line is what the format function makes of a record, and a newline.
+// A line is the string that the format function returns for a record, followed by a newline.
 //
 // Invariants:
 //
-//  1. Lines of several subtasks never mix: a subtask's buffer holds whole lines
-//     and is written by one call under the sink's lock.
-//  2. What was written is on its way when the task has nothing else to do, and at
-//     the latest when the epoch ends. After a failure lines are printed again: the
-//     guarantee is at-least-once.
+//  1. Lines of different subtasks are never mixed: a subtask's buffer holds whole lines, and is written in one call
+//     under the sink's lock.
+//  2. The buffer is flushed when the task is idle, and at the latest at the next checkpoint. After a failure lines are
+//     printed again: the guarantee is at-least-once.
 //
-// Writers are used by their task's goroutine; the sink's output is shared by them.
+// Each writer is used by its task's goroutine; all writers share the sink's output.
 package console
 
 import (
@@ -28,8 +26,8 @@ import (
 // flushSize is the number of buffered bytes at which a subtask writes them.
 const flushSize = 32 << 10
 
-// Print is a sink that writes the lines that format makes to out. Out nil means
-// the standard output, format nil means the value as fmt.Print shows it.
+// Print returns a sink that writes the lines that format produces to out. A nil out means standard output, and a nil
+// format prints the value as fmt.Print does.
 func Print[T any](out io.Writer, format func(T) string) operator.Sink[T] {
 	s := &sink[T]{format: format}
 	s.mu.out, s.name = out, "output"

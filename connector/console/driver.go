@@ -6,7 +6,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Driver offers a table that prints its rows, with + before one that comes and - before one that is taken back.
+// Driver exposes a table that prints its rows, prefixed with + for an insertion and - for a retraction.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "print", Takes: flow.AllChanges, Write: func(*connector.Definition) (operator.Sink[connector.Message], error) {
 		return Print(nil, func(m connector.Message) string {

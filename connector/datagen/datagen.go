@@ -1,26 +1,23 @@
-// Package datagen is a source that computes its records: for demonstrations,
-// load and tests.
+// Package datagen provides a source that generates its records, for demonstrations, load generation and tests.
 //
-// Its words: a record's index is its number in the whole of the source, from 0; a
-// record depends on nothing but its index. The index space is cut into blocks of
-// neighbouring indexes, and the blocks are dealt to the parts in turn: block b
-// belongs to part b mod parts. Each part is a split.
+// The index of a record is its number within the whole source, starting at 0, and a record depends only on its index.
+// The indexes are divided into blocks of consecutive indexes, and the blocks are assigned to the parts round-robin:
+// block b belongs to part b mod parts. Each part is a split.
 //
 //	block    0    1    2    3    4    5    6 ...
 //	part     0    1    2    0    1    2    0 ...
 //
 // Invariants:
 //
-//  1. The records, and their division into splits, depend on the options alone:
-//     not on the number of subtasks, on time, or on restarts.
-//  2. Within a split records come in the order of their indexes. One subtask alone
-//     reads all records in that order.
-//  3. With a rate, a record is never read before its time, and no record is left
-//     out: a source that is late goes on without pauses until it is in time again.
-//     The time in which a job was down is not made up for.
+//  1. The records and their division into splits depend only on the options, not on the number of subtasks, on time, or
+//     on restarts.
+//  2. Within a split, records are in index order. A single subtask reads all records in that order.
+//  3. With a rate, a record is never emitted before it is due, and no record is skipped: a source that has fallen
+//     behind runs without pauses until it has caught up. It does not make up for the time during which the job was
+//     down.
 //
-// Readers are used by their task's goroutine only. The user's functions are called
-// by several tasks at a time and must not share what they change.
+// Each reader is used only by its task's goroutine. The user's functions are called concurrently by several tasks and
+// must not share mutable state.
 package datagen
 
 import (
@@ -45,27 +42,26 @@ const defaultParts = 64
 // maxParts bounds what a reader looks through for each batch.
 const maxParts = 1 << 16
 
-// New is a source of the records that value makes of the indexes 0, 1, 2, ...
+// New returns a source of the records that value computes for the indexes 0, 1, 2, ...
 func New[T any](value func(index int64) T, opts ...Option) operator.Source[T] {
 	s := &source[T]{value: value, options: collect(opts)}
 	if value == nil {
-		s.options.err = errors.New("datagen: New needs a function that makes a record of its index, it is nil")
+		s.options.err = errors.New("datagen: New requires a function that computes a record from its index, but the function is nil")
 	}
 	return s
 }
 
-// Fill is a source like that of [New] for functions that make many records at
-// once: fill sets all values of out, which are those of the indexes first,
-// first+1, ... Out's old values are those of earlier records.
+// Fill is like [New] for a function that generates many records at once. fill must set all elements of out, which
+// correspond to the indexes first, first+1, ... On entry, out holds the values of earlier records.
 func Fill[T any](fill func(first int64, out []T), opts ...Option) operator.Source[T] {
 	s := &source[T]{fill: fill, options: collect(opts)}
 	if fill == nil {
-		s.options.err = errors.New("datagen: Fill needs a function that sets records, it is nil")
+		s.options.err = errors.New("datagen: Fill requires a function that sets records, but the function is nil")
 	}
 	return s
 }
 
-// Option is a setting of a source.
+// Option is an option of a source.
 type Option interface{ apply(*options) }
 
 type option func(*options)
@@ -95,41 +91,39 @@ func (o *options) refuse(format string, args ...any) {
 	}
 }
 
-// Count ends the source after n records. Without it the source has no end.
+// Count ends the source after n records. Without it the source is unbounded.
 func Count(n int64) Option {
 	return option(func(o *options) {
 		if n < 0 {
-			o.refuse("Count(%d): the number of records can't be negative; leave Count out for a source without end", n)
+			o.refuse("Count(%d): the number of records must not be negative; omit Count for an unbounded source", n)
 		}
 		o.count = n
 	})
 }
 
-// Rate sets how many records become due in a second, over all subtasks. Record i
-// is due i/perSecond seconds after the start. Without it records are made as fast
-// as they are taken.
+// Rate sets the number of records per second, across all subtasks. Record i is due i/perSecond seconds after the start.
+// Without this option records are generated as fast as the job consumes them.
 func Rate(perSecond float64) Option {
 	return option(func(o *options) {
 		if !(perSecond > 0 && perSecond <= 1e12) {
-			o.refuse("Rate(%v): the rate must be over 0 and at most 1e12 records a second; leave Rate out for no limit", perSecond)
+			o.refuse("Rate(%v): the rate must be more than 0 and at most 1e12 records per second; omit Rate for no limit", perSecond)
 		}
 		o.rate, o.hasRate = perSecond, true
 	})
 }
 
-// Splits sets the number of splits, which is the most subtasks that can read side
-// by side. With one split all records come in the order of their indexes. The
-// default is 64.
+// Splits sets the number of splits, which is the maximum number of subtasks that can read in parallel. With one split
+// all records are in index order. The default is 64.
 func Splits(n int) Option {
 	return option(func(o *options) {
 		if n < 1 || n > maxParts {
-			o.refuse("Splits(%d): a source has between 1 and %d splits", n, maxParts)
+			o.refuse("Splits(%d): a source must have between 1 and %d splits", n, maxParts)
 		}
 		o.parts = n
 	})
 }
 
-// Timestamps gives records event times. Without it they have none.
+// Timestamps assigns event times to the records. Without it they have none.
 func Timestamps(time func(index int64) flow.Time) Option {
 	return option(func(o *options) { o.times = time })
 }

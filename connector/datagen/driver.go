@@ -11,8 +11,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver offers tables whose rows are computed. Options are Flink's: rows-per-second, number-of-rows, and for each column fields.NAME.kind (sequence or random),
-// start, end, min, max and length.
+// Driver exposes tables of generated rows. The options are those of Flink: rows-per-second, number-of-rows, and for
+// each column fields.NAME.kind (sequence or random), start, end, min, max and length.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "datagen", Open: func(_ context.Context, d *connector.Definition) (connector.Table, error) { return openTable(d) }}
 }
@@ -41,7 +41,7 @@ func openTable(d *connector.Definition) (*rows, error) {
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return 0, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, and must be a whole number", text)}
+			return 0, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be an integer", text)}
 		}
 		return n, nil
 	}
@@ -58,7 +58,7 @@ func openTable(d *connector.Definition) (*rows, error) {
 	}
 	for i, c := range d.Schema.Columns {
 		if c.Type.Kind.Store() == 0 {
-			return nil, fmt.Errorf("the column %s is a %s, which cannot be computed", c.Name, c.Type)
+			return nil, fmt.Errorf("the column %s has type %s, for which values cannot be generated", c.Name, c.Type)
 		}
 		at, one := "fields."+c.Name+".", column{seed: uint64(i+1) * 0x9e3779b97f4a7c15}
 		switch kind := d.Option(at + "kind"); kind {

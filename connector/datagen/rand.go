@@ -2,9 +2,8 @@ package datagen
 
 import "math/bits"
 
-// Rand is the random numbers of record index, under a seed. They are the same in
-// every run, subtask and release, since a record may depend on nothing but its
-// index.
+// Rand returns the random number generator for the record with the given index and seed. Its numbers are the same in
+// every run, subtask and release, because a record may depend only on its index.
 //
 //	datagen.New(func(i int64) Click {
 //		r := datagen.Rand(7, i)
@@ -15,14 +14,13 @@ func Rand(seed uint64, index int64) Random {
 	return Random{state: mix(seed+golden) ^ mix(uint64(index)*golden+golden)}
 }
 
-// Hash is the first number of Rand: for records that need but one.
+// Hash returns the first number of Rand, for records that need only one.
 func Hash(seed uint64, index int64) uint64 {
 	r := Rand(seed, index)
 	return r.Uint64()
 }
 
-// Random makes numbers by the splitmix64 method. It is a small value; to copy it
-// is to repeat its numbers.
+// Random generates numbers with the splitmix64 algorithm. It is a small value, and a copy repeats the same sequence.
 type Random struct{ state uint64 }
 
 // golden is 2^64 divided by the golden ratio, made odd: the step of splitmix64.
@@ -34,13 +32,13 @@ func mix(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// Uint64 is the next number.
+// Uint64 returns the next number.
 func (r *Random) Uint64() uint64 {
 	r.state += golden
 	return mix(r.state)
 }
 
-// Int64N is the next number under n, which must be positive.
+// Int64N returns the next number in [0, n). n must be positive.
 func (r *Random) Int64N(n int64) int64 {
 	if n <= 0 {
 		panic("datagen: Int64N of a number that is not positive")
@@ -50,8 +48,8 @@ func (r *Random) Int64N(n int64) int64 {
 	return int64(hi)
 }
 
-// IntN is the next number under n, which must be positive.
+// IntN returns the next number in [0, n). n must be positive.
 func (r *Random) IntN(n int) int { return int(r.Int64N(int64(n))) }
 
-// Float64 is the next number from 0 to 1, without 1.
+// Float64 returns the next number in [0, 1).
 func (r *Random) Float64() float64 { return float64(r.Uint64()>>11) / (1 << 53) }

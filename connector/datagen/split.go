@@ -38,7 +38,7 @@ func (p *part) check() error {
 	case p.Next < 0 || p.End < 0 || p.Base < 0:
 		return fmt.Errorf("next %d, end %d, base %d", p.Next, p.End, p.Base)
 	case p.Next/p.Block%p.Parts != p.Part:
-		return fmt.Errorf("index %d is not of part %d", p.Next, p.Part)
+		return fmt.Errorf("index %d does not belong to part %d", p.Next, p.Part)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func parsePart(s operator.Split) (part, error) {
 		return part{}, fmt.Errorf("datagen: decoding split %q: %w", s.ID, err)
 	}
 	if err := p.check(); err != nil {
-		return part{}, fmt.Errorf("datagen: split %q can't be read: %w", s.ID, err)
+		return part{}, fmt.Errorf("datagen: split %q is invalid: %w", s.ID, err)
 	}
 	return p, nil
 }

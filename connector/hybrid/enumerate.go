@@ -164,7 +164,7 @@ func (e *enumerator[T]) Restore(data []byte) error {
 		return fmt.Errorf("hybrid: restoring the enumerator: %w", err)
 	}
 	if p.Phase < 0 || p.Phase > e.source.last() {
-		return fmt.Errorf("hybrid: the job was in phase %d, but the phases are 0 to %d; go on with the phases that it began with", p.Phase, e.source.last())
+		return fmt.Errorf("hybrid: the job was in phase %d, but the phases are 0 to %d; resume with the phases that the job started with", p.Phase, e.source.last())
 	}
 	e.phase, e.all, e.early, e.read, e.reads = p.Phase, p.All, p.Early, p.Read, p.Reads
 	for _, id := range p.Unfinished {

@@ -1,29 +1,24 @@
-// Package hybrid is a source made of others that are read one after the other:
-// the history from files, say, and then the live topic.
+// Package hybrid provides a source that reads several sources in sequence, for example a backfill from files followed
+// by the live topic.
 //
-// Its words: each of the sources is a phase, numbered from 0. All phases but the
-// last have an end. To switch is to begin the next phase, when all splits of the
-// one before have been read to their ends.
+// Each of the sources is a phase, numbered from 0. All phases except the last must be bounded. A switch starts the next
+// phase once all splits of the previous phase have been read to the end.
 //
 // Invariants:
 //
-//  1. No record of a phase is read before all records of the phases before it, by
-//     any subtask.
-//  2. The phase after a switch is made at the switch, not before: it may begin at a
-//     place that is not known earlier, such as where the history ends.
-//  3. A split's id is "phase:id", where id is the one that the phase's source gave
-//     it; the enumerator's snapshot carries the phase. So a job that is restored
-//     goes on in the phase it was in.
-//  4. Event time waits for the source during a switch, however long that takes.
+//  1. No subtask reads a record of a phase before all records of the earlier phases have been read.
+//  2. The source of a phase is created at the switch and not earlier, so it may start at a position that is known only
+//     then, such as the end of the backfill.
+//  3. The id of a split is "phase:id", where id is assigned by the phase's source, and the enumerator's snapshot
+//     includes the phase. A restored job therefore resumes in the phase that it was in.
+//  4. The source holds back the watermark during a switch, however long the switch takes.
 //
-// The enumerator must be told of every split that has been read to its end, also
-// of those that ended between its snapshot and the readers': a job that restores
-// it tells it of the splits that are in no reader's snapshot. To be told twice
-// does no harm.
+// The enumerator must be notified of every split that has been read to the end, including those that ended between the
+// enumerator's snapshot and the readers' snapshots. On restore, the job notifies it of the splits that are in no
+// reader's snapshot. A repeated notification is harmless.
 //
-// Splits are dealt evenly as soon as they are found ([operator.AssignSpread]),
-// since a phase may have splits without end. Those of a phase that wants one at a
-// time wait in the subtask that they were dealt to.
+// Splits are distributed evenly as soon as they are discovered ([operator.AssignSpread]), because a phase may have
+// unbounded splits. If a phase reads one split at a time, its splits wait in the subtask to which they were assigned.
 package hybrid
 
 import (
@@ -39,17 +34,17 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Next makes the source of a phase. It is called at the switch, and again where a
-// process that has not made it needs it to read: a subtask elsewhere, or a job
-// that was restored. Where the source begins is asked for at the switch alone.
+// Next creates the source of a phase. It is called at the switch, and again in any other process that needs the source
+// for reading, such as a remote subtask or a restored job. The start position of the source is used only at the switch.
 type Next[T any] func(ctx context.Context) (operator.Source[T], error)
 
-// Versioned is implemented by enumerators whose splits are a version of a table, and so know where what follows begins. They
-// are asked when all splits are found.
+// Versioned is implemented by enumerators whose splits make up a version of a table, and which therefore know where the
+// next phase starts. Version is called after all splits have been discovered.
 type Versioned interface{ Version() table.Version }
 
-// After is a Next that goes on behind what the phase before it has read, if its enumerator is [Versioned]. The version is kept
-// over restarts. It is empty where follow is asked for a reader alone, whose splits know where they begin.
+// After returns a Next that continues where the previous phase ended, if the enumerator of that phase is [Versioned].
+// The version is preserved across restarts. It is empty when follow is called only to create a reader, whose splits
+// already contain their start positions.
 func After[T any](follow func(ctx context.Context, read table.Version) (operator.Source[T], error)) Next[T] {
 	return func(ctx context.Context) (operator.Source[T], error) {
 		read, _ := ctx.Value(readKey{}).(table.Version)
@@ -60,7 +55,7 @@ func After[T any](follow func(ctx context.Context, read table.Version) (operator
 // readKey is that of the version in the context of a [Next].
 type readKey struct{}
 
-// Source is an operator.Source of several phases.
+// Source is an operator.Source with several phases.
 type Source[T any] struct {
 	first   operator.Source[T]
 	next    []Next[T]
@@ -73,22 +68,20 @@ type Source[T any] struct {
 
 var _ operator.Source[int] = (*Source[int])(nil)
 
-// New is a source that reads first to its end, and then what each next makes, in
-// turn.
+// New returns a source that reads first to its end, and then the source that each next creates, in order.
 func New[T any](first operator.Source[T], next ...Next[T]) *Source[T] {
 	s := &Source[T]{first: first, next: next}
 	s.mu.made = map[int]operator.Source[T]{0: first}
 	return s
 }
 
-// Then is a Next of a source that is known beforehand.
+// Then returns a Next for a source that is known in advance.
 func Then[T any](src operator.Source[T]) Next[T] {
 	return func(context.Context) (operator.Source[T], error) { return src, nil }
 }
 
-// Bounded declares that the last phase has an end too. Without it the source
-// counts as one without end, since the last phase is not known beforehand. It
-// changes and returns s.
+// Bounded declares that the last phase is bounded too. Otherwise the source is treated as unbounded, because the last
+// phase is not known in advance. It modifies and returns s.
 func (s *Source[T]) Bounded() *Source[T] {
 	s.bounded = true
 	return s
@@ -108,8 +101,7 @@ func (s *Source[T]) Info() operator.SourceInfo {
 	return info
 }
 
-// Validate says what is wrong with the first source, where that can be told before the
-// job runs.
+// Validate checks the first source, as far as that is possible before the job runs.
 func (s *Source[T]) Validate() error {
 	if v, ok := s.first.(interface{ Validate() error }); ok {
 		return v.Validate()
@@ -123,13 +115,13 @@ func (s *Source[T]) last() int { return len(s.next) }
 // enter makes the source of a phase anew.
 func (s *Source[T]) enter(ctx context.Context, phase int) (operator.Source[T], error) {
 	if phase < 0 || phase > s.last() {
-		return nil, fmt.Errorf("hybrid: there is no phase %d, the phases are 0 to %d; a job goes on only with the phases that it began with", phase, s.last())
+		return nil, fmt.Errorf("hybrid: there is no phase %d, the phases are 0 to %d; a job can resume only with the phases that it started with", phase, s.last())
 	}
 	src := s.first
 	if phase > 0 {
 		var err error
 		if src, err = s.next[phase-1](ctx); err != nil {
-			return nil, fmt.Errorf("hybrid: making the source of phase %d: %w", phase, err)
+			return nil, fmt.Errorf("hybrid: creating the source of phase %d: %w", phase, err)
 		}
 	}
 	if src == nil {
@@ -137,9 +129,9 @@ func (s *Source[T]) enter(ctx context.Context, phase int) (operator.Source[T], e
 	}
 	if info := src.Info(); info.Unbounded && (phase < s.last() || s.bounded) {
 		if s.bounded && phase == s.last() {
-			return nil, fmt.Errorf("hybrid: phase %d (%s) has no end, but the source was declared as bounded", phase, info.Kind)
+			return nil, fmt.Errorf("hybrid: phase %d (%s) is unbounded, but the source was declared as bounded", phase, info.Kind)
 		}
-		return nil, fmt.Errorf("hybrid: phase %d (%s) has no end, so phase %d would never begin; give it an end", phase, info.Kind, phase+1)
+		return nil, fmt.Errorf("hybrid: phase %d (%s) is unbounded, so phase %d would never start; make it bounded", phase, info.Kind, phase+1)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,7 +150,7 @@ func (s *Source[T]) source(ctx context.Context, phase int) (operator.Source[T], 
 	return s.enter(ctx, phase)
 }
 
-// Enumerator makes the job's side.
+// Enumerator creates the job's split enumerator.
 func (s *Source[T]) Enumerator() (operator.Enumerator, error) {
 	if s.first == nil {
 		return nil, errors.New("hybrid: the first source is nil")
@@ -166,7 +158,7 @@ func (s *Source[T]) Enumerator() (operator.Enumerator, error) {
 	return &enumerator[T]{source: s, unfinished: map[string]bool{}}, nil
 }
 
-// Reader makes the task's side.
+// Reader creates the reader of one subtask.
 func (s *Source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
 	return &reader[T]{source: s, ctx: ctx, phases: map[int]*phase[T]{}}, nil
 }

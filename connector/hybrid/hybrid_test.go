@@ -247,7 +247,7 @@ func TestErrors(t *testing.T) {
 		{hybrid.New[int](nil), "first source is nil"},
 		{hybrid.New[int](slice.Splits[int](), fails), "phase 1: boom"},
 		{hybrid.New[int](slice.Splits[int](), none), "phase 1 is nil"},
-		{hybrid.New[int](slice.Of(1).Unbounded(), none), "phase 0 (slice) has no end, so phase 1 would never begin"},
+		{hybrid.New[int](slice.Of(1).Unbounded(), none), "phase 0 (slice) is unbounded, so phase 1 would never start"},
 		{hybrid.New[int](slice.Of(1).Unbounded()).Bounded(), "declared as bounded"},
 	} {
 		e, err := c.src.Enumerator()

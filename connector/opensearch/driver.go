@@ -8,8 +8,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Driver offers indexes to SQL as connector = 'opensearch'. They are written only: a row is a document, and its key is the id. Without a key the server chooses ids, and
-// documents may be there twice after a failure.
+// Driver exposes indexes to SQL as connector = 'opensearch'. They are write-only: each row is a document, and its
+// primary key is the document id. Without a primary key the server assigns ids, and documents may be duplicated after a
+// failure.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "opensearch", Takes: flow.AllChanges, ByKey: true, Write: func(d *connector.Definition) (operator.Sink[connector.Message], error) {
 		url, err := d.Need("url", "hosts")

@@ -1,18 +1,20 @@
-// Package opensearch writes records as documents to the indexes of OpenSearch and Elasticsearch.
+// Package opensearch writes records as documents to indexes of OpenSearch and Elasticsearch.
 //
-// Its words are theirs: a document has an id, by which it replaces another, and lies in an index.
+// It uses their terms: a document belongs to an index, and replaces the document with the same id.
 //
 // Invariants:
 //
-//  1. An id ends up with the newest document, in the order in which one subtask has them: let records of one id come to one subtask.
-//  2. Documents are written when their epoch is committed. If that has to be repeated, nothing changes. With [AtLeastOnce], and where
-//     documents have no ids, they are written as they come.
-//  3. The server answers for each document. One that it may take later is sent again, and one that it will never take goes where the
-//     user has said, see sdk.TryWrite; the others are written.
+//  1. Each id ends up with its latest document, in the order in which one subtask receives them, so records with the
+//     same id must reach the same subtask.
+//  2. Documents are written when their checkpoint completes, and repeating the write changes nothing. With
+//     [AtLeastOnce], and for documents without ids, they are written as they arrive.
+//  3. The server reports a result for each document. A document that is rejected temporarily is sent again, and one
+//     that is rejected permanently is handled by the bad-record policy (see sdk.TryWrite). The other documents are
+//     written.
 //
-// Documents are seen by searches after the index's next refresh, which is a second later by default.
+// Documents become searchable after the next refresh of the index, which by default happens every second.
 //
-// All else is the work of package connector, and so are the goroutines.
+// Package connector handles everything else, including the goroutines.
 package opensearch
 
 import (
@@ -32,19 +34,19 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Document is what a record becomes.
+// Document is the document that is written for a record.
 type Document struct {
-	// ID is "" where the server is to choose one, so that the document replaces none.
+	// ID is the document id. If it is "", the server assigns an id, and the document replaces no other.
 	ID string
-	// Index is "" for the sink's own.
+	// Index is the destination index; "" means the sink's default index.
 	Index string
 	// Source is the document itself, a JSON object.
 	Source []byte
-	// Deleted says that the document with the id is to be gone.
+	// Deleted requests the deletion of the document with this id.
 	Deleted bool
 }
 
-// Option is a setting of a sink.
+// Option is an option of a sink.
 type Option interface{ apply(*options) }
 
 type option func(*options)
@@ -60,22 +62,23 @@ type options struct {
 	err         error
 }
 
-// AtLeastOnce writes documents as they come, and not when their epoch is committed. They are seen sooner, and what the server refuses
-// can go to the dead letters. After a failure a document may go back to an older state until the job has caught up, and
-// one that only the lost epoch had written stays.
+// AtLeastOnce writes documents as they arrive instead of when their checkpoint completes. They become visible sooner,
+// and documents that the server rejects can be sent to the dead-letter output. After a failure a document may revert to
+// an older version until the job has caught up, and a document that was written only after the last completed
+// checkpoint remains in the index.
 func AtLeastOnce() Option { return option(func(o *options) { o.atLeastOnce = true }) }
 
-// Header is sent with each request: "Authorization", "ApiKey ...", for example.
+// Header adds an HTTP header to each request, for example "Authorization" with the value "ApiKey ...".
 func Header(name, value string) Option {
 	return option(func(o *options) { o.header.Add(name, value) })
 }
 
-// Client sends the requests: for certificates of your own, or a proxy. The default is http.DefaultClient.
+// Client sets the HTTP client, for example to use custom certificates or a proxy. The default is http.DefaultClient.
 func Client(c *http.Client) Option { return option(func(o *options) { o.client = c }) }
 
-// Sink writes each record to an index of the server that the URL names ("https://user:password@host:9200"), as the JSON that
-// encoding/json makes of it. id chooses the document's id: a newer record with the same one replaces it. Where id is nil the server
-// chooses, and after a failure documents may be there twice.
+// Sink writes each record, encoded with encoding/json, to an index of the server that the URL names
+// ("https://user:password@host:9200"). id returns the document id: a later record with the same id replaces the
+// document. If id is nil, the server assigns ids, and documents may be duplicated after a failure.
 func Sink[T any](url, index string, id func(T) string, opts ...Option) operator.Sink[T] {
 	return connector.Encode(sinkOf(url, index, id != nil, opts), func(v T) (Document, error) {
 		source, err := json.Marshal(v)
@@ -88,8 +91,9 @@ func Sink[T any](url, index string, id func(T) string, opts ...Option) operator.
 	})
 }
 
-// DocumentSink writes what document makes of each record: for several indexes, JSON of your own, or deletions. index is for documents
-// that name none. Each must have an id, unless the sink is [AtLeastOnce].
+// DocumentSink writes the document that the function document returns for each record. Use it for several indexes,
+// custom JSON or deletions. index is the default for documents that name no index. Each document must have an id,
+// unless the sink is [AtLeastOnce].
 func DocumentSink[T any](url, index string, document func(T) Document, opts ...Option) operator.Sink[T] {
 	s := sinkOf(url, index, true, opts)
 	return connector.Encode(s, func(v T) (Document, error) {
@@ -102,7 +106,7 @@ func DocumentSink[T any](url, index string, document func(T) Document, opts ...O
 		var line bytes.Buffer // a line feed in a document would end it
 		if !d.Deleted {
 			if err := json.Compact(&line, d.Source); err != nil {
-				return d, fmt.Errorf("it is no JSON: %w", err)
+				return d, fmt.Errorf("the document is not valid JSON: %w", err)
 			}
 		}
 		d.Source = line.Bytes()
@@ -112,7 +116,7 @@ func DocumentSink[T any](url, index string, document func(T) Document, opts ...O
 
 func (d *Document) check() error {
 	if n := len(d.ID); n == 0 || n > 512 {
-		return fmt.Errorf("its id has %d bytes, and may have 1 to 512", n)
+		return fmt.Errorf("the document id has %d bytes, but must have 1 to 512", n)
 	}
 	return nil
 }
@@ -142,7 +146,7 @@ func sinkOf(server, index string, ids bool, opts []Option) connector.Sink[Docume
 func (o *options) parse(server string) {
 	u, err := url.Parse(server)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		o.err = errors.New(`the URL can't be read; it is like "https://user:password@host:9200"`)
+		o.err = errors.New(`the URL cannot be parsed; it must look like "https://user:password@host:9200"`)
 		return
 	}
 	if u.User != nil {
@@ -192,16 +196,16 @@ func (o *options) write(ctx context.Context, b *connector.Batch[Document]) error
 	}
 	var a answer
 	if err := json.NewDecoder(res.Body).Decode(&a); err != nil {
-		return fmt.Errorf("reading the answer of %s: %w", o.server, err)
+		return fmt.Errorf("reading the response of %s: %w", o.server, err)
 	}
 	if a.Errors == nil {
-		return fmt.Errorf("%s does not say what has become of the documents; is it OpenSearch's own address?", o.server)
+		return fmt.Errorf("the response of %s has no results for the documents; is this the address of OpenSearch itself?", o.server)
 	}
 	if !*a.Errors {
 		return nil
 	}
 	if len(a.Items) != b.Len() {
-		return fmt.Errorf("%s answers for %d documents, and was sent %d", o.server, len(a.Items), b.Len())
+		return fmt.Errorf("%s returned results for %d documents, but was sent %d", o.server, len(a.Items), b.Len())
 	}
 	for i, actions := range a.Items {
 		for action, it := range actions {
@@ -250,7 +254,7 @@ func (it *item) judge(b *connector.Batch[Document], i int, action string) error 
 	case it.Status == http.StatusTooManyRequests || it.Status >= 500:
 		b.Again(i, err)
 	case missing && b.Values[i].Index == "": // for the sink's own all go there
-		return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("make the index, or have the server do it (action.auto_create_index): %w", err)}
+		return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("create the index, or let the server create it (action.auto_create_index): %w", err)}
 	case it.Status == http.StatusUnauthorized || it.Status == http.StatusForbidden: // the user may not write, or nobody may
 		return advise(it.Status, &flow.Failure{Domain: flow.DomainExternal, Cause: err})
 	default:
@@ -263,9 +267,9 @@ func (it *item) judge(b *connector.Batch[Document], i int, action string) error 
 func advise(status int, err error) error {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return fmt.Errorf("give the URL a user and password, or use Header, for somebody who may write to the index: %w", err)
+		return fmt.Errorf("put a user and password with write permission on the index in the URL, or use Header: %w", err)
 	case http.StatusRequestEntityTooLarge:
-		return fmt.Errorf("a document is larger than the server takes (http.max_content_length): %w", err)
+		return fmt.Errorf("a document is larger than the server accepts (http.max_content_length): %w", err)
 	}
 	return err
 }

@@ -137,7 +137,7 @@ func TestDocuments(t *testing.T) {
 	for _, b := range letters.Results() {
 		reasons = append(reasons, b.Reason)
 	}
-	if len(reasons) != 2 || !strings.Contains(reasons[0], "no JSON") || !strings.Contains(reasons[1], "[total]") {
+	if len(reasons) != 2 || !strings.Contains(reasons[0], "not valid JSON") || !strings.Contains(reasons[1], "[total]") {
 		t.Errorf("dead letters: %q", reasons)
 	}
 	if len(x.docs) != 2 || x.docs["order-2"] != orderOf(2) || x.unnamed != 2 {
@@ -156,7 +156,7 @@ func TestRefused(t *testing.T) {
 	}
 	p = sdk.New("orders")
 	sdk.Write(sdk.Read(p, slice.Of(orderOf(1))), opensearch.Sink("localhost:9200", "orders", id))
-	if _, err := p.Graph(); err == nil || !strings.Contains(err.Error(), "the URL can't be read") {
+	if _, err := p.Graph(); err == nil || !strings.Contains(err.Error(), "the URL cannot be parsed") {
 		t.Error(err)
 	}
 }
@@ -165,9 +165,9 @@ func TestRefused(t *testing.T) {
 // reason to go on without them, also where the user lets refused documents go.
 func TestAnswers(t *testing.T) {
 	for answer, want := range map[string]string{
-		`{}`: "does not say what has become of the documents",
-		`{"errors":true,"items":[{"index":{"status":403,"error":{"type":"security_exception","reason":"no permissions"}}}]}`:                "who may write to the index: no permissions",
-		`{"errors":true,"items":[{"index":{"status":404,"error":{"type":"index_not_found_exception","reason":"no such index [orders]"}}}]}`: "make the index, or have the server do it (action.auto_create_index): no such index [orders]",
+		`{}`: "has no results for the documents",
+		`{"errors":true,"items":[{"index":{"status":403,"error":{"type":"security_exception","reason":"no permissions"}}}]}`:                "with write permission on the index in the URL, or use Header: no permissions",
+		`{"errors":true,"items":[{"index":{"status":404,"error":{"type":"index_not_found_exception","reason":"no such index [orders]"}}}]}`: "create the index, or let the server create it (action.auto_create_index): no such index [orders]",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			client := &http.Client{Transport: answering(answer)}

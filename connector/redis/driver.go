@@ -8,7 +8,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Driver offers tables to SQL as connector = 'redis'. They are written only: a row is a string of JSON under its key, before which stands a prefix.
+// Driver exposes tables to SQL as connector = 'redis'. They are write-only: each row is stored as a JSON string under
+// its primary key, preceded by a prefix.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "redis", Takes: flow.AllChanges, ByKey: true, Write: func(d *connector.Definition) (operator.Sink[connector.Message], error) {
 		url, err := d.Need("url")
@@ -16,7 +17,7 @@ func Driver() connector.Driver {
 			return nil, err
 		}
 		if len(d.Schema.Key) == 0 {
-			return nil, &connector.OptionError{Option: "connector", Reason: "is redis, which keeps rows by their key: write PRIMARY KEY (column) NOT ENFORCED among the columns"}
+			return nil, &connector.OptionError{Option: "connector", Reason: "is redis, which stores rows by key: add PRIMARY KEY (column) NOT ENFORCED to the column list"}
 		}
 		ttl, err := d.Duration("ttl")
 		prefix := cmp.Or(d.Option("key-prefix"), d.Name+":")

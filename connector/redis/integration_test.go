@@ -139,7 +139,7 @@ func TestRefused(t *testing.T) {
 	for _, user := range []string{"limited:limited", "limited:wrong"} {
 		began := time.Now()
 		_, err := write(strings.Replace(url, "://", "://"+user+"@", 1), operator.BadPolicy{}, entry(1))
-		if f := flow.FailureOf(err); err == nil || f.Retryable || !strings.Contains(err.Error(), "refuses the user") {
+		if f := flow.FailureOf(err); err == nil || f.Retryable || !strings.Contains(err.Error(), "denied access") {
 			t.Errorf("%s after %v: %v", user, time.Since(began), err)
 		}
 	}

@@ -1,18 +1,17 @@
-// Package redis writes records to Redis: each key gets its newest value, or is
-// deleted.
+// Package redis writes records to Redis: each key is set to its latest value, or deleted.
 //
-// Its words: an entry is what a record becomes, a key with what it is to hold from now on.
+// Each record becomes an entry, which is a key together with its new contents.
 //
 // Invariants:
 //
-//  1. A key ends up with the entry of its newest record, in the order in which one subtask has them: let records of one key come to
-//     one subtask.
-//  2. Entries are written when their epoch is committed. If that has to be repeated, nothing changes: an entry replaces all that its
-//     key has held. With [AtLeastOnce] they are written as they come.
-//  3. An error of the server for a single entry says whether a retry helps. Those that it will never take go where the user has
-//     said, see sdk.TryWrite.
+//  1. Each key ends up with the entry of its latest record, in the order in which one subtask receives them, so records
+//     with the same key must reach the same subtask.
+//  2. Entries are written when their checkpoint completes. Repeating the write changes nothing, because an entry
+//     replaces the whole contents of its key. With [AtLeastOnce] entries are written as they arrive.
+//  3. A server error for a single entry is classified as retryable or not. Entries that are rejected permanently are
+//     handled by the bad-record policy; see sdk.TryWrite.
 //
-// All else is the work of package connector, and so are the goroutines.
+// Package connector handles everything else, including the goroutines.
 package redis
 
 import (
@@ -32,37 +31,37 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Entry is what a key is to hold. Make one with [Set], [SetHash] or [Delete].
+// Entry is a key with its new contents. Create one with [Set], [SetHash] or [Delete].
 type Entry struct {
 	Key   string
 	Value string
-	// Fields are the names and values of a hash, one behind the other.
+	// Fields holds the field names and values of a hash, alternating.
 	Fields []string
-	// Deleted says that the key is to be gone.
+	// Deleted requests the deletion of the key.
 	Deleted bool
-	// TTL is how long the key lives from when it is written; 0 is for ever.
+	// TTL is the key's time to live, counted from when it is written; 0 means no expiry.
 	TTL time.Duration
 }
 
-// Set has a key hold a string.
+// Set returns an entry that sets a key to a string.
 func Set(key, value string) Entry { return Entry{Key: key, Value: value} }
 
-// SetHash has a key hold a hash with these fields and no others: a name, its value, the next name. Without fields the key is gone, as
-// Redis has no empty hashes.
+// SetHash returns an entry that sets a key to a hash with exactly these fields, given as alternating names and values.
+// With no fields the key is deleted, because Redis has no empty hashes.
 func SetHash(key string, fields ...string) Entry {
 	return Entry{Key: key, Fields: fields, Deleted: len(fields) == 0}
 }
 
-// Delete removes a key.
+// Delete returns an entry that deletes a key.
 func Delete(key string) Entry { return Entry{Key: key, Deleted: true} }
 
-// Expire has the key vanish when it has not been written for d.
+// Expire returns the entry with a TTL: the key expires when it has not been written for d.
 func (e Entry) Expire(d time.Duration) Entry {
 	e.TTL = d
 	return e
 }
 
-// Option is a setting of a sink.
+// Option is an option of a sink.
 type Option interface{ apply(*options) }
 
 type option func(*options)
@@ -71,15 +70,18 @@ func (o option) apply(opts *options) { o(opts) }
 
 type options struct{ atLeastOnce, cluster bool }
 
-// AtLeastOnce writes entries as they come, and not when their epoch is committed. They are seen sooner. After a failure a key may
-// go back to an older value until the job has caught up, and one that only the lost epoch had written stays.
+// AtLeastOnce writes entries as they arrive instead of when their checkpoint completes, so they become visible sooner.
+// After a failure a key may revert to an older value until the job has caught up, and a key that was written only after
+// the last completed checkpoint remains.
 func AtLeastOnce() Option { return option(func(o *options) { o.atLeastOnce = true }) }
 
-// Cluster says that the URL names a Redis Cluster. Further nodes are named by parameters: "?addr=host2:6379&addr=host3:6379".
+// Cluster declares that the URL names a Redis Cluster. Name further nodes with parameters:
+// "?addr=host2:6379&addr=host3:6379".
 func Cluster() Option { return option(func(o *options) { o.cluster = true }) }
 
-// Sink writes what entry makes of each record to the server that the URL names: "redis://user:password@host:6379/0", or
-// "rediss://..." for TLS. A record of a table is a [flow.Change], for which entry may return [Delete].
+// Sink writes the entry that the function entry returns for each record to the server that the URL names:
+// "redis://user:password@host:6379/0", or "rediss://..." for TLS. In a changelog stream each record is a [flow.Change],
+// for which entry may return [Delete].
 func Sink[T any](url string, entry func(T) Entry, opts ...Option) operator.Sink[T] {
 	var o options
 	for _, opt := range opts {
@@ -121,17 +123,17 @@ func (o *options) client(url string) (connect func() redis.UniversalClient, serv
 // unreadable says why a URL can't be read, and nothing of one that is none: some part of that is the password.
 func unreadable(err error) error {
 	if _, ok := errors.AsType[*url.Error](err); ok {
-		err = errors.New(`it is like "redis://user:password@host:6379/0", and in a password "/", "#" and "%" are written as %2F, %23 and %25`)
+		err = errors.New(`it must look like "redis://user:password@host:6379/0", and in a password "/", "#" and "%" are written as %2F, %23 and %25`)
 	}
-	return fmt.Errorf("the URL can't be read: %w", err)
+	return fmt.Errorf("the URL cannot be parsed: %w", err)
 }
 
 func (e *Entry) check() error {
 	switch {
 	case len(e.Fields)%2 != 0:
-		return fmt.Errorf("the hash of key %q has a name without a value", e.Key)
+		return fmt.Errorf("the hash of key %q has a field name without a value", e.Key)
 	case e.TTL < 0 || e.TTL > 0 && e.TTL < time.Millisecond:
-		return fmt.Errorf("key %q is to live for %v; a millisecond is the least", e.Key, e.TTL)
+		return fmt.Errorf("key %q has a TTL of %v, but the minimum is one millisecond", e.Key, e.TTL)
 	}
 	return nil
 }
@@ -197,7 +199,7 @@ func (t *target) Write(ctx context.Context, b *connector.Batch[Entry]) error {
 // wrap says which server it is, and whether another user is needed.
 func (t *target) wrap(err error) error {
 	if redis.IsAuthError(err) || redis.IsPermissionError(err) {
-		return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%s refuses the user; give the URL a user and password that may SET, DEL and EVAL these keys: %w", t.server, err)}
+		return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%s denied access; put a user and password in the URL that are allowed to SET, DEL and EVAL these keys: %w", t.server, err)}
 	}
 	return fmt.Errorf("%s: %w", t.server, err)
 }

@@ -29,7 +29,7 @@ func TestURL(t *testing.T) {
 		for _, opts := range [][]redis.Option{nil, {redis.Cluster()}} {
 			p := sdk.New("views")
 			sdk.Write(sdk.Read(p, slice.Of("a")), redis.Sink(url, func(v string) redis.Entry { return redis.Set(v, v) }, opts...))
-			if _, err := p.Graph(); err == nil || strings.Contains(err.Error(), "cret") || !strings.Contains(err.Error(), "the URL can't be read") {
+			if _, err := p.Graph(); err == nil || strings.Contains(err.Error(), "cret") || !strings.Contains(err.Error(), "the URL cannot be parsed") {
 				t.Errorf("%q: %v", url, err)
 			}
 		}

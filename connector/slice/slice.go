@@ -1,17 +1,13 @@
-// Package slice is a source of records that are in memory: for tests, examples
-// and small tables.
+// Package slice provides a source of records that are in memory, for tests, examples and small tables.
 //
-// Its words: the values are divided into splits, each a slice of its own, which
-// are read side by side and each in its order.
+// The values are divided into splits, one per slice. The splits are read in parallel, and each split is read in order.
 //
 // Invariants:
 //
-//  1. The values belong to the source from the call that made it on: nobody
-//     changes them, and readers only copy them.
-//  2. A split's position is the number of its records read. A job goes on right
-//     only with the same values.
+//  1. The source owns the values from the call that creates it: they must not be modified, and readers only copy them.
+//  2. The position of a split is the number of records read from it. A job resumes correctly only with the same values.
 //
-// Readers are used by their task's goroutine only.
+// Each reader is used only by its task's goroutine.
 package slice
 
 import (
@@ -41,11 +37,10 @@ type Source[T any] struct {
 
 var _ operator.Source[int] = (*Source[int])(nil)
 
-// Of is a source of the values, in this order, as one split. They have no event
-// times.
+// Of returns a source with a single split that contains the values in the given order. The records have no event times.
 func Of[T any](values ...T) *Source[T] { return Splits(values) }
 
-// Splits is a source with one split for each slice.
+// Splits returns a source with one split for each slice.
 func Splits[T any](splits ...[]T) *Source[T] {
 	s := &Source[T]{}
 	for _, values := range splits {
@@ -54,11 +49,10 @@ func Splits[T any](splits ...[]T) *Source[T] {
 	return s
 }
 
-// Timed is a source of records with event times, as one split.
+// Timed returns a source with a single split of records with event times.
 func Timed[T any](records []Record[T]) *Source[T] { return TimedSplits(records) }
 
-// TimedSplits is a source of records with event times, with one split for each
-// slice.
+// TimedSplits returns a source of records with event times, with one split for each slice.
 func TimedSplits[T any](splits ...[]Record[T]) *Source[T] {
 	s := &Source[T]{}
 	for _, records := range splits {
@@ -71,8 +65,7 @@ func TimedSplits[T any](splits ...[]Record[T]) *Source[T] {
 	return s
 }
 
-// Unbounded makes it a source without end: after the last record it waits for
-// ever. It changes and returns s.
+// Unbounded makes the source unbounded: after the last record it waits indefinitely. It modifies and returns s.
 func (s *Source[T]) Unbounded() *Source[T] {
 	s.unbounded = true
 	return s
@@ -92,7 +85,7 @@ func (s *Source[T]) Info() operator.SourceInfo {
 	}
 }
 
-// Enumerator makes the job's side.
+// Enumerator creates the job's split enumerator.
 func (s *Source[T]) Enumerator() (operator.Enumerator, error) {
 	e := &enumerator{}
 	for i := range s.splits {
@@ -106,7 +99,7 @@ func (s *Source[T]) Enumerator() (operator.Enumerator, error) {
 	return e, nil
 }
 
-// Reader makes the task's side.
+// Reader creates the reader of one subtask.
 func (s *Source[T]) Reader(*operator.ReaderContext) (operator.Reader[T], error) {
 	return &reader[T]{source: s}, nil
 }
@@ -177,7 +170,7 @@ func (r *reader[T]) Add(s operator.Split) error {
 		return fmt.Errorf("slice: decoding split %q: %w", s.ID, err)
 	}
 	if o.Split < 0 || o.Split >= len(r.source.splits) || o.Next < 0 || o.Next > r.source.splits[o.Split].Len() {
-		return fmt.Errorf("slice: position %d of split %d is not in this source; a job goes on only with the values that it began with", o.Next, o.Split)
+		return fmt.Errorf("slice: position %d of split %d is not in this source; a job can resume only with the values that it started with", o.Next, o.Split)
 	}
 	r.open = append(r.open, o)
 	return nil

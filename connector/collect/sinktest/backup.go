@@ -6,20 +6,20 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// TB is what is needed of a test: *testing.T has it, and rapid's.
+// TB is the part of a test that this package needs. *testing.T and *rapid.T implement it.
 type TB interface {
 	Helper()
 	Errorf(format string, args ...any)
 	Fatalf(format string, args ...any)
 }
 
-// Backup tests what a sink does when the state of its job was restored from a backup: the job counts its epochs from there
-// again, and the target is ahead of it. It writes a record in each of some epochs, goes back to an early one, and writes others;
-// has reports whether the target has a record.
+// Backup tests a sink after the state of its job has been restored from a backup, so that the job reuses checkpoint
+// numbers and the target is ahead of it. It writes one record in each of several checkpoints, goes back to an early
+// checkpoint, and writes different records. has reports whether the target contains a record.
 //
-// The test fails if one that was written after the way back is missing though nothing was refused: a committer that skips the
-// epochs up to its mark has to set the mark back in Recover, see [operator.Committer]. A sink may also refuse to
-// go on, and Backup returns its error.
+// The test fails if a record that was written after the restore is missing although the sink returned no error. A
+// committer that skips all checkpoints up to its commit marker must reset the marker in Recover; see
+// [operator.Committer]. A sink may also refuse to resume, in which case Backup returns its error.
 func Backup[T any](t TB, sink operator.Sink[T], record func(n int) T, has func(T) bool) error {
 	t.Helper()
 	const saved, lost, again = 2, 5, 2 // epochs
@@ -40,7 +40,7 @@ func Backup[T any](t TB, sink operator.Sink[T], record func(n int) T, has func(T
 	var backup Job[T]
 	for range saved + lost {
 		if err := epoch(j); err != nil {
-			t.Fatalf("epoch %d: %v", j.Epoch, err)
+			t.Fatalf("checkpoint %d: %v", j.Epoch, err)
 		}
 		if j.Epoch == saved {
 			backup = Job[T]{Name: j.Name, Staging: j.Staging, Attempt: j.Attempt, Epoch: j.Epoch, Prepared: j.Prepared}
@@ -56,8 +56,8 @@ func Backup[T any](t TB, sink operator.Sink[T], record func(n int) T, has func(T
 			return err
 		}
 		if v := record(n); !has(v) {
-			t.Errorf("record %v is not in the target: the job's state was restored from a backup of epoch %d, and epoch %d was committed after that; "+
-				"does Commit skip it by a mark that Recover has not set back?", v, saved, backup.Epoch)
+			t.Errorf("record %v is not in the target: the job's state was restored from a backup of checkpoint %d, and checkpoint %d was committed after that; "+
+				"does Commit skip it because of a commit marker that Recover did not reset?", v, saved, backup.Epoch)
 		}
 	}
 	return nil

@@ -1,14 +1,12 @@
-// Package sinktest drives a sink by hand, as a job would but without one: for the
-// tests of connectors.
+// Package sinktest is a test harness for connectors: it drives a sink as a job would, without running a job.
 //
-// A [Job] takes its sink through attempts and epochs in the order of the engine: at
-// the start of an attempt the newest committed epoch is committed once more, then
-// leftovers are removed, then writers are made; an epoch is written, prepared,
-// committed to the manifest, and then to the sink. Whatever fails in it fails the
-// attempt, and the next one goes on from the manifest. [Survive] does all that by seed, and looks what has become of each
-// record.
+// A [Job] takes its sink through attempts and checkpoints (epochs) in the same order as the engine. At the start of an
+// attempt the latest completed checkpoint is committed again, then leftovers are removed, and then the writers are
+// created. The records of a checkpoint are written and pre-committed; the checkpoint is then recorded in the manifest
+// and finally committed to the sink. Any error fails the attempt, and the next attempt resumes from the manifest.
+// [Survive] runs these steps with seeded random failures and checks the outcome for each record.
 //
-// All methods are for the test's goroutine.
+// All methods must be called from the test's goroutine.
 package sinktest
 
 import (
@@ -26,26 +24,26 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Job is a sink in use.
+// Job is a simulated job that drives a sink.
 type Job[T any] struct {
 	Name    flow.JobID
 	Staging *Staging
 	// Subtasks is the number of writers; 0 means 1.
 	Subtasks int
-	// Attempt is the newest one's number.
+	// Attempt is the number of the latest attempt.
 	Attempt flow.Attempt
-	// Epoch is the newest one in the manifest, and Prepared what its writers prepared.
+	// Epoch is the latest checkpoint in the manifest, and Prepared is the pre-commit data of its writers.
 	Epoch    flow.Epoch
 	Prepared [][]byte
-	// BeforeManifest may fail an epoch that is prepared and not yet in the manifest, and BeforeCommit one that is in it and
-	// not yet committed.
+	// BeforeManifest can fail a checkpoint that is pre-committed but not yet in the manifest. BeforeCommit can fail one
+	// that is in the manifest but not yet committed to the sink.
 	BeforeManifest, BeforeCommit func() error
-	// Policy is for records that the sink refuses.
+	// Policy is the bad-record policy for records that the sink rejects.
 	Policy operator.BadPolicy
 
-	// Said is what the committers have told people.
+	// Said holds the notices that the committers have reported to the user.
 	Said []string
-	// Bad are the records that writers have refused, where Policy does not fail.
+	// Bad holds the records that the writers have rejected, unless Policy fails the job.
 	Bad []operator.BadRecord
 
 	Committer operator.Committer
@@ -67,7 +65,7 @@ func (j *Job[T]) Start(ctx context.Context, sink operator.Sink[T]) error {
 	j.Committer = c
 	if j.Epoch > 0 && len(j.Prepared) > 0 {
 		if err := c.Commit(ctx, j.Epoch, j.Prepared); err != nil {
-			return fmt.Errorf("repeating epoch %d: %w", j.Epoch, err)
+			return fmt.Errorf("repeating the commit of checkpoint %d: %w", j.Epoch, err)
 		}
 	}
 	if r, ok := c.(operator.Recoverer); ok {
@@ -93,7 +91,7 @@ func (j *Job[T]) refuse(rec operator.BadRecord) error {
 	return j.Policy.Check(rec, int64(len(j.Bad)), 0)
 }
 
-// Write hands values to the writers, in turn.
+// Write distributes values to the writers round-robin.
 func (j *Job[T]) Write(values ...T) error {
 	for i, v := range values {
 		if err := j.writers[i%len(j.writers)].Write(&flow.Batch[T]{Values: []T{v}}); err != nil {
@@ -103,8 +101,8 @@ func (j *Job[T]) Write(values ...T) error {
 	return nil
 }
 
-// End ends the epoch that Write has filled. It reports whether the epoch is in the
-// manifest, and so will be committed whatever the error is.
+// End takes a checkpoint of the records that Write has written. It reports whether the checkpoint is in the manifest,
+// in which case it will eventually be committed regardless of the error.
 func (j *Job[T]) End(ctx context.Context) (bool, error) {
 	e := j.Epoch + 1
 	var prepared [][]byte
@@ -134,7 +132,7 @@ func (j *Job[T]) End(ctx context.Context) (bool, error) {
 	return true, j.Committer.Commit(ctx, e, prepared)
 }
 
-// Stop ends the attempt, as a failure does: what is not in the manifest is dropped.
+// Stop ends the attempt as a failure does: everything that is not in the manifest is discarded.
 func (j *Job[T]) Stop() {
 	for _, w := range j.writers {
 		_ = w.Close()
@@ -149,9 +147,9 @@ func (j *Job[T]) Stop() {
 type Staging struct {
 	files map[string][]byte
 	next  int
-	// Damage is called with the bytes of each file that is opened, which it may change.
+	// Damage is called with the contents of each file that is opened, and may corrupt them.
 	Damage func(data []byte) []byte
-	// Unchecked leaves the bytes as they are: a reader must find damage itself.
+	// Unchecked disables checksum verification, so that the reader must detect corruption itself.
 	Unchecked bool
 }
 
@@ -159,15 +157,15 @@ var _ operator.Staging = (*Staging)(nil)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Files is the number of files that are kept.
+// Files returns the number of stored files.
 func (s *Staging) Files() int { return len(s.files) }
 
-// Create begins a file.
+// Create creates a staged file.
 func (s *Staging) Create(_ context.Context, name string) (operator.StagedWriter, error) {
 	return &stagedWriter{s: s, name: name}, nil
 }
 
-// Open reads a file back.
+// Open opens a staged file for reading.
 func (s *Staging) Open(_ context.Context, f checkpoint.File) (io.ReadCloser, error) {
 	data, ok := s.files[f.Blob]
 	if !ok {
@@ -179,7 +177,7 @@ func (s *Staging) Open(_ context.Context, f checkpoint.File) (io.ReadCloser, err
 	}
 	r := &stagedReader{Reader: bytes.NewReader(data)}
 	if !s.Unchecked && crc32.Checksum(data, castagnoli) != f.CRC {
-		r.end = fmt.Errorf("%w: the staged file has another checksum", checkpoint.ErrCorrupt)
+		r.end = fmt.Errorf("%w: the staged file does not match its checksum", checkpoint.ErrCorrupt)
 	}
 	return r, nil
 }
@@ -215,7 +213,7 @@ func (w *stagedWriter) Write(p []byte) (int, error) { return w.buf.Write(p) }
 
 func (w *stagedWriter) Commit() (checkpoint.File, error) {
 	if w.done {
-		return checkpoint.File{}, errors.New("sinktest: the staged file was ended before")
+		return checkpoint.File{}, errors.New("sinktest: the staged file is already closed")
 	}
 	w.done = true
 	if w.s.files == nil {

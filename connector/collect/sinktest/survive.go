@@ -19,7 +19,7 @@ import (
 const patience = 30 * time.Second
 
 // errDied ends an epoch as the death of its process would.
-var errDied = errors.New("the job has died")
+var errDied = errors.New("the job has crashed")
 
 // fate is what becomes of a record, and why.
 type fate struct {
@@ -27,14 +27,16 @@ type fate struct {
 	how         string
 }
 
-// Survive checks that a sink loses and doubles nothing over failures. For each seed a job writes records in epochs and dies
-// on the way: before an epoch is in the manifest, between that and the commit, within the commit, and after it. Sometimes it goes back to an older state,
-// as from a backup, under the same id. record makes the n-th record, each another one; count says how often one is in the target.
+// Survive checks that a sink neither loses nor duplicates records across failures. For each seed, a job writes records
+// over several checkpoints and crashes at various points: before a checkpoint is in the manifest, between the manifest
+// and the commit, during the commit, and after it. Sometimes the job goes back to an older state under the same id, as
+// after a restore from a backup. record returns the n-th record, and all records must be distinct; count returns how
+// often a record occurs in the target.
 //
-// A record must be there once if its epoch is in a manifest, and otherwise not at all. Of a sink that is at-least-once only those
-// count that are missing. A sink may refuse to go back, with an error.
+// A record must occur exactly once if its checkpoint is in a manifest, and otherwise not at all. For an at-least-once
+// sink only missing records are errors. A sink may refuse to go back to an older state by returning an error.
 //
-// A job dies about ten times. WEIR_CHAOS_SEEDS in the environment asks for more seeds.
+// Each job crashes about ten times. The environment variable WEIR_CHAOS_SEEDS requests more seeds.
 func Survive[T any](t TB, sink operator.Sink[T], seeds int, record func(n int) T, count func(T) int) {
 	t.Helper()
 	more, _ := strconv.Atoi(os.Getenv("WEIR_CHAOS_SEEDS")) // 0 where there is none
@@ -55,7 +57,7 @@ func Survive[T any](t TB, sink operator.Sink[T], seeds int, record func(n int) T
 			case n < f.least:
 				t.Fatalf("seed %d: record %v is not in the target: %s", seed, v, f.how)
 			case n > f.most && exactly:
-				t.Fatalf("seed %d: record %v is in the target %d times, and not %d: %s", seed, v, n, f.most, f.how)
+				t.Fatalf("seed %d: record %v is in the target %d times, want %d: %s", seed, v, n, f.most, f.how)
 			}
 		}
 	}
@@ -84,7 +86,7 @@ func (s *survivor[T]) run(name string) error {
 			return err
 		}
 	}
-	s.last = "the last epoch"
+	s.last = "the last checkpoint"
 	s.j.BeforeManifest, s.j.BeforeCommit = nil, nil
 	_, err := s.end(context.Background())
 	return err
@@ -96,7 +98,7 @@ func (s *survivor[T]) start() error {
 }
 
 func (s *survivor[T]) end(ctx context.Context) (in bool, err error) {
-	err = within("ending an epoch (Prepare, Commit)", func() (err error) { in, err = s.j.End(ctx); return err })
+	err = within("taking a checkpoint (Prepare, Commit)", func() (err error) { in, err = s.j.End(ctx); return err })
 	return in, err
 }
 
@@ -123,23 +125,23 @@ func (s *survivor[T]) epoch() error {
 	dies := true
 	switch s.rng.IntN(9) {
 	case 0:
-		all(fate{0, 0, "the job died before its epoch was in the manifest. What a writer has prepared may show only after Commit"})
+		all(fate{0, 0, "the job crashed before the record's checkpoint was in the manifest. Pre-committed records must become visible only after Commit"})
 		s.j.BeforeManifest = func() error { return errDied }
 	case 1:
-		all(fate{1, 1, "the job died between the manifest and the commit. Commit is called again by the next attempt, with what was prepared"})
+		all(fate{1, 1, "the job crashed between the manifest and the commit. The next attempt calls Commit again with the pre-commit data"})
 		s.j.BeforeCommit = func() error { return errDied }
 	case 2:
-		all(fate{1, 1, "the job died within the commit. The next attempt's Commit must see what was written, and write the rest"})
+		all(fate{1, 1, "the job crashed during the commit. The next attempt's Commit must detect what was written, and write the rest"})
 		ctx = &fuse{Context: ctx, cancel: cancel, left: int64(s.rng.IntN(1 << s.rng.IntN(6)))}
 	case 3:
-		all(fate{1, 1, "the job died after the commit. Commit is called again by the next attempt, and must see that all was written"})
+		all(fate{1, 1, "the job crashed after the commit. The next attempt calls Commit again, which must detect that everything was written"})
 	case 4:
 		if len(s.saved) > 0 {
 			return s.back(from)
 		}
 		fallthrough
 	default:
-		all(fate{1, 1, "nothing had failed. Is it in what Prepare has returned, and does Commit write all of that?"})
+		all(fate{1, 1, "no failure was injected. Is the record in the data that Prepare returned, and does Commit write all of that data?"})
 		dies = false
 	}
 	in, err := s.end(ctx)
@@ -163,7 +165,7 @@ func (s *survivor[T]) epoch() error {
 func (s *survivor[T]) back(from int) error {
 	const how = "the job's state was restored from an older backup"
 	for i := from; i < len(s.fates); i++ {
-		s.fates[i] = fate{0, 0, how + " before its epoch ended"}
+		s.fates[i] = fate{0, 0, how + " before the record's checkpoint was taken"}
 	}
 	s.last = how
 	i := s.rng.IntN(len(s.saved))
@@ -178,7 +180,7 @@ func (s *survivor[T]) back(from int) error {
 	}
 	for k := s.ends[i]; k < from; k++ {
 		if f := &s.fates[k]; f.most > 0 {
-			f.least, f.how = 0, how+" of an epoch before it"
+			f.least, f.how = 0, how+" of a checkpoint before the record"
 		}
 	}
 	s.saved, s.ends = s.saved[:i+1], s.ends[:i+1]
@@ -204,7 +206,7 @@ func (f *fuse) Err() error            { f.burn(); return f.Context.Err() }
 // within ends the test, with the stacks of all goroutines, where a call does not return.
 func within(what string, call func() error) error {
 	defer time.AfterFunc(patience, func() {
-		panic(fmt.Sprintf("sinktest: %s has not returned for %v; what waits for the outside must heed its context", what, patience))
+		panic(fmt.Sprintf("sinktest: %s has not returned for %v; a call that blocks on an external system must return when its context ends", what, patience))
 	}).Stop()
 	return call()
 }

@@ -104,10 +104,10 @@ func TestSurvive(t *testing.T) {
 	for mistake, want := range map[string]string{
 		"":                                 "",
 		"forgets to set the mark back":     "is not in the target",
-		"shows rows before the commit":     "may show only after Commit",
-		"writes again what it has written": "2 times, and not 1",
+		"shows rows before the commit":     "must become visible only after Commit",
+		"writes again what it has written": "2 times, want 1",
 		"writes the first subtask's only":  "is not in the target",
-		"sets the mark before the rows":    "within the commit",
+		"sets the mark before the rows":    "during the commit",
 	} {
 		f, d := &fatal{TB: t}, &table{}
 		done := make(chan struct{})

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Values are the values read, in order.
+// Values returns the values that were read, in order.
 func (j *Job[T]) Values() []T {
 	var vs []T
 	for _, r := range j.Records {
@@ -14,7 +14,7 @@ func (j *Job[T]) Values() []T {
 	return vs
 }
 
-// BySplit are the values read of each split, in order.
+// BySplit returns the values that were read from each split, in order.
 func (j *Job[T]) BySplit() map[string][]T {
 	m := map[string][]T{}
 	for _, r := range j.Records {

@@ -9,10 +9,9 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Resume checks that a source which is stopped after any number of records, and
-// gone on with by another number of readers, gives exactly the records of each
-// split that are left. It reads the source once for each record; n is the number
-// of stops to try, from 0 records on.
+// Resume checks that a source that is stopped after any number of records, and resumed with a different number of
+// readers, returns exactly the remaining records of each split. It reads the source once per stopping point; n is the
+// number of stopping points to try, starting at 0 records.
 func Resume[T comparable](t TB, src operator.Source[T], n int) {
 	t.Helper()
 	whole := Start(t, src, Options{}, nil)
@@ -36,16 +35,16 @@ func Resume[T comparable](t TB, src operator.Source[T], n int) {
 		}
 		for split := range want {
 			if !slices.Equal(got[split], want[split]) {
-				t.Fatalf("stopped at %d: split %q gave %v, want %v", stop, split, got[split], want[split])
+				t.Fatalf("stopped at %d: split %q returned %v, want %v", stop, split, got[split], want[split])
 			}
 		}
 	}
 }
 
-// Survive checks that a source loses and doubles nothing over failures. For each
-// seed it reads the source with any number of readers, takes epochs on the way, and
-// drops the job some reads after one; the next job goes on from there with another
-// number of readers. o is for what all jobs have in common. WEIR_CHAOS_SEEDS in the environment asks for more seeds.
+// Survive checks that a source neither loses nor duplicates records across failures. For each seed it reads the source
+// with a random number of readers, takes checkpoints, and abandons the job a few reads after a checkpoint. The next job
+// resumes from that checkpoint with a different number of readers. o holds the options that all jobs share. The
+// environment variable WEIR_CHAOS_SEEDS requests more seeds.
 func Survive[T comparable](t TB, src operator.Source[T], seeds int, o Options) {
 	t.Helper()
 	whole := Start(t, src, o, nil)
@@ -83,7 +82,7 @@ func Survive[T comparable](t TB, src operator.Source[T], seeds int, o Options) {
 		}
 		for split := range want {
 			if !slices.Equal(got[split], want[split]) {
-				t.Fatalf("seed %d: split %q gave %v, want %v", seed, split, got[split], want[split])
+				t.Fatalf("seed %d: split %q returned %v, want %v", seed, split, got[split], want[split])
 			}
 		}
 	}

@@ -1,19 +1,17 @@
-// Package sourcetest drives a source by hand, as a job would but without one:
-// for the tests of connectors.
+// Package sourcetest is a test harness for connectors: it drives a source as a job would, without running a job.
 //
-// A [Job] holds a source's enumerator and a number of readers. Step makes one
-// reader read once; Snapshot takes the positions of all of them at that point, and
-// Start goes on from there, with any number of readers. Which reader is next and
-// how much it may read is drawn from a seed.
+// A [Job] holds a source's enumerator and several readers. Step makes one reader read once. Snapshot captures the
+// positions of all readers, and Start resumes from a snapshot with any number of readers. A seed determines which
+// reader is next and how many records it may read.
 //
-// Invariants that it checks itself, and fails the test on:
+// The harness fails the test if one of these invariants is violated:
 //
-//  1. Read returns records of one split that the reader was given and that has not
-//     ended, at most as many as allowed, with the columns of one length.
-//  2. A paused split's records are not returned.
-//  3. A split is discovered once.
+//  1. Read returns records of one split that was assigned to the reader and has not ended, no more records than
+//     allowed, and columns of equal length.
+//  2. The records of a paused split are not returned.
+//  3. Each split is discovered once.
 //
-// All methods are for the test's goroutine; readers may call Wake from others.
+// All methods must be called from the test's goroutine; readers may call Wake from other goroutines.
 package sourcetest
 
 import (
@@ -34,7 +32,7 @@ import (
 // patience is how long a job waits for a Wake before the test fails.
 const patience = 30 * time.Second
 
-// TB is what is needed of a test: *testing.T has it, and rapid's.
+// TB is the part of a test that this package needs. *testing.T and *rapid.T implement it.
 type TB interface {
 	Helper()
 	Cleanup(func())
@@ -42,49 +40,48 @@ type TB interface {
 	Fatalf(format string, args ...any)
 }
 
-// Options say how a job is run.
+// Options configures a job.
 type Options struct {
 	// Readers is the number of subtasks; 0 means 1.
 	Readers int
-	// Seed chooses the order of reading.
+	// Seed determines the order of reads.
 	Seed uint64
-	// Max is the largest read; 0 means 16.
+	// Max is the maximum number of records per read; 0 means 16.
 	Max int
-	// Real makes the job wait by the machine's clock instead of setting its own
-	// forward.
+	// Real makes the job wait in wall-clock time instead of advancing a simulated clock.
 	Real bool
-	// Bad is the policy for bad records; nil returns no error and notes them.
+	// Bad is the bad-record policy; if it is nil, bad records are collected and cause no error.
 	Bad func(operator.BadRecord) error
-	// Log is the readers' log; nil drops it.
+	// Log is the readers' logger; if it is nil, the log is discarded.
 	Log *slog.Logger
 }
 
-// Record is a record that was read, and from where.
+// Record is a record that was read, together with its origin.
 type Record[T any] struct {
 	Value T
 	Time  flow.Time
 	Split string
 }
 
-// State is a job's state at one point.
+// State is a snapshot of a job's state.
 type State struct {
 	Enumerator []byte
 	Splits     []operator.Split
-	// Finished are splits that were read to their ends after Enumerator was taken.
+	// Finished lists the splits that were read to the end after the enumerator's snapshot was taken.
 	Finished []string
 
 	seen map[string]bool // that were ever discovered
 }
 
-// Job is a source in reading.
+// Job is a simulated job that reads a source.
 type Job[T any] struct {
-	// Records are what was read, in order.
+	// Records holds the records that were read, in order.
 	Records []Record[T]
-	// Bad are the records that could not be read.
+	// Bad holds the records that could not be read.
 	Bad []operator.BadRecord
-	// Progress is the sum of what reads reported.
+	// Progress is the sum of the progress that the reads reported.
 	Progress int64
-	// Clock is the processing time, unless Options.Real.
+	// Clock is the simulated processing time, unless Options.Real is set.
 	Clock flow.Time
 	// Waits counts how often all readers had to wait.
 	Waits int
@@ -115,7 +112,7 @@ type reader[T any] struct {
 	woken   chan struct{}
 }
 
-// Start begins reading: at the beginning, or from a state.
+// Start starts reading, from the beginning or from a saved state.
 func Start[T any](t TB, src operator.Source[T], o Options, from *State) *Job[T] {
 	t.Helper()
 	if o.Readers == 0 {
@@ -197,7 +194,7 @@ func (j *Job[T]) Ended() bool {
 	return true
 }
 
-// Discover looks for splits and deals them.
+// Discover discovers splits and assigns them to the readers.
 func (j *Job[T]) Discover() error {
 	j.finished, j.restored = false, false
 	if !j.done {
@@ -256,7 +253,7 @@ func (j *Job[T]) Step() (int, bool, error) {
 			return n, true, err
 		}
 		if time.Now().After(deadline) {
-			j.t.Fatalf("no reader had anything to read for %v, after %d records; the splits %q have not ended. Is ReaderContext.Wake missing when records come, or Records.Done at a split's end, or Discovery.Done?",
+			j.t.Fatalf("no reader had anything to read for %v, after %d records; the splits %q have not ended. Is ReaderContext.Wake missing when records arrive, or Records.Done at the end of a split, or Discovery.Done?",
 				patience, len(j.Records), j.unfinished())
 		}
 		j.wait()
@@ -284,7 +281,7 @@ func (j *Job[T]) ready() *reader[T] {
 	return ready[j.rand.IntN(len(ready))]
 }
 
-// Idle reports whether all readers wait for a wake that has not come.
+// Idle reports whether all readers are waiting for a call of Wake.
 func (j *Job[T]) Idle() bool {
 	if j.ready() != nil {
 		return false
@@ -329,7 +326,7 @@ func (j *Job[T]) read(r *reader[T]) (int, error) {
 	limit := 1 + j.rand.IntN(j.opts.Max)
 	var into operator.Records[T]
 	late := time.AfterFunc(patience, func() {
-		panic(fmt.Sprintf("sourcetest: Read has not returned for %v; it must not wait for the outside, see operator.Reader", patience))
+		panic(fmt.Sprintf("sourcetest: Read has not returned for %v; it must not block on an external system, see operator.Reader", patience))
 	})
 	st, err := r.Read(&into, limit)
 	late.Stop()
@@ -341,7 +338,7 @@ func (j *Job[T]) read(r *reader[T]) (int, error) {
 	case n > limit:
 		j.t.Fatalf("read %d records, the limit is %d", n, limit)
 	case len(into.Times) != 0 && len(into.Times) != n:
-		j.t.Fatalf("read %d records and %d times", n, len(into.Times))
+		j.t.Fatalf("read %d records and %d timestamps", n, len(into.Times))
 	case (n > 0 || into.Done) && !r.splits[into.Split]:
 		j.t.Fatalf("read %d records of split %q, which the reader does not hold", n, into.Split)
 	case n > 0 && r.paused[into.Split]:
@@ -360,7 +357,7 @@ func (j *Job[T]) read(r *reader[T]) (int, error) {
 	return n, nil
 }
 
-// Pause pauses or resumes a split, wherever it is read.
+// Pause pauses or resumes a split in the reader that holds it.
 func (j *Job[T]) Pause(split string, paused bool) {
 	for _, r := range j.readers {
 		if r.splits[split] {
@@ -371,7 +368,7 @@ func (j *Job[T]) Pause(split string, paused bool) {
 	}
 }
 
-// Read reads until there are n records at least, or the end.
+// Read reads until there are at least n records or the source has ended.
 func (j *Job[T]) Read(n int) {
 	j.t.Helper()
 	for len(j.Records) < n {
@@ -413,19 +410,18 @@ func (j *Job[T]) Fail() error {
 	}
 }
 
-// Where is where reader i says it is.
+// Where returns the position that reader i reports.
 func (j *Job[T]) Where(i int) string { return j.readers[i].Where() }
 
-// Snapshot is the state after what was read so far.
+// Snapshot returns the state after the records that have been read so far.
 func (j *Job[T]) Snapshot() *State {
 	j.t.Helper()
 	return j.Cut(0)
 }
 
-// Cut is the state of an epoch, as the engine takes it: that of the enumerator when
-// the barrier sets out, those of the readers when it has come to them, which is up
-// to steps reads later. Splits that are dealt in between come after the barrier.
-// What counts as read is what was read when Cut returns.
+// Cut returns the state of a checkpoint as the engine takes it: the enumerator's snapshot when the barrier is injected,
+// and each reader's snapshot when the barrier reaches it, up to steps reads later. Splits that are assigned in between
+// arrive after the barrier. The records that have been read when Cut returns count as read.
 func (j *Job[T]) Cut(steps int) *State {
 	j.t.Helper()
 	data, err := j.enumerator.Snapshot()

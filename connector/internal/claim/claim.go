@@ -1,7 +1,9 @@
-// Package claim decides which epochs a sink's committer has still to write, by the mark that its target keeps in the transaction of the rows.
+// Package claim decides which checkpoints a sink's committer still has to write. It uses the commit marker that the
+// target stores in the same transaction as the rows.
 //
-// A [Mark] says which epoch was written last, an [Origin] whose epochs they are. A committer takes the sink over by setting the mark to the epoch that its job
-// goes on from, with a run of its own: an older one that is still alive sees that it was replaced. How marks are stored is the connectors' affair.
+// A [Mark] records the last checkpoint that was written, and an [Origin] identifies the job and the sink that it
+// belongs to. A committer claims the sink by setting the marker to the checkpoint that its job resumes from, with its
+// own run id. This fences an older committer that is still running. Each connector decides how markers are stored.
 package claim
 
 import (
@@ -10,15 +12,16 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// ErrReplaced says that another run of the same job has begun to write to the sink.
+// ErrReplaced reports that another run of the same job has started to write to the sink.
 var ErrReplaced = errors.New("another run of the job has taken over")
 
-// ErrUnknown says that the mark is gone from the target, so that nothing tells whether the epoch was written.
-var ErrUnknown = errors.New("the mark of the written epochs is gone")
+// ErrUnknown reports that the commit marker is missing from the target, so that it is unknown whether the rows of the
+// checkpoint were written.
+var ErrUnknown = errors.New("the commit marker is missing")
 
-// Mark says which epoch of a sink was written last. It has the attempt beside the epoch, since the epochs of a run that goes
-// back to an older checkpoint begin again from there; and the run, since those without a checkpoint directory all have
-// attempt 1.
+// Mark is a commit marker: it records the last checkpoint that a sink has written. It includes the attempt, because a
+// run that goes back to an older checkpoint reuses the numbers after it. It includes the run id, because all runs
+// without a checkpoint directory have attempt 1.
 type Mark struct {
 	Attempt flow.Attempt
 	Epoch   flow.Epoch
@@ -33,24 +36,24 @@ func (m Mark) covers(e Mark) bool {
 	return m.Epoch >= e.Epoch
 }
 
-// Origin is whose epochs are written: a job that was started from another's savepoint commits what that one had prepared,
-// under its mark.
+// Origin identifies the job and the sink whose checkpoints are written. A job that starts from another job's savepoint
+// commits the pre-committed data of that job under that job's marker.
 type Origin struct{ Job, Operator string }
 
 func (o Origin) String() string { return o.Job + "/" + o.Operator }
 
-// Claim is what a committer knows of its right to write.
+// Claim is a committer's view of whether it owns the sink.
 type Claim struct {
 	Own     Origin
 	Attempt flow.Attempt
 	Run     string
-	Claimed bool // the target's mark has our run
+	Claimed bool // the marker in the target has this run's id
 }
 
 func (c *Claim) holds(o Origin) bool { return o == c.Own && c.Claimed }
 
-// Written decides about epoch at of an origin, by the mark that the target has, if there is one: true says that there is nothing to do. The
-// error is ErrReplaced or ErrUnknown.
+// Written reports whether the checkpoint at of an origin has already been written, according to the marker in the
+// target, if there is one. The error is ErrReplaced or ErrUnknown.
 func (c *Claim) Written(o Origin, now Mark, there bool, at Mark) (bool, error) {
 	switch {
 	case c.holds(o) && (!there || now.Run != c.Run):
@@ -63,7 +66,7 @@ func (c *Claim) Written(o Origin, now Mark, there bool, at Mark) (bool, error) {
 	return false, nil
 }
 
-// Next is the mark of an epoch that is written now. That of another's epoch keeps its run.
+// Next returns the marker for the checkpoint that is being written. The marker of another origin keeps its run id.
 func (c *Claim) Next(o Origin, now, at Mark) Mark {
 	at.Run = now.Run
 	if at.Run == "" {

@@ -53,7 +53,7 @@ func TestTables(t *testing.T) {
 	if o := record.Orders; record.People != nil || o.ID != 7 || *o.Note != "x" {
 		t.Errorf("%+v", o)
 	}
-	for want, bad := range map[string]reflect.Type{"is no struct": reflect.TypeFor[int](), "no pointer": reflect.TypeFor[order](), "no exported field": reflect.TypeFor[struct{ A *struct{} }]()} {
+	for want, bad := range map[string]reflect.Type{"is not a struct": reflect.TypeFor[int](), "not a pointer": reflect.TypeFor[order](), "no exported field": reflect.TypeFor[struct{ A *struct{} }]()} {
 		if _, _, err := Tables(bad, "db"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", bad, err)
 		}

@@ -1,8 +1,9 @@
-// Package dbrow is what the connectors of databases have in common: which fields of a struct are the columns of a table, where
-// their values go, and how pages are filled with rows and with changes.
+// Package dbrow contains the code that the database connectors share: the mapping of struct fields to table columns,
+// the location of their values in memory, and the filling of pages with rows and changes.
 //
-// A [Table] says how records hold its rows, a [Place] where in a row a column's values go. What a connector reads it puts [To] a page.
-// None of it knows a database.
+// A [Table] describes how records hold the rows of a table, and a [Place] describes where in a row the values of a
+// column are stored. A connector adds the rows that it reads to a page through [To]. Nothing in this package is
+// specific to one database.
 package dbrow
 
 import (
@@ -13,17 +14,17 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Field is a column of the rows.
+// Field is a struct field that is mapped to a column.
 type Field struct {
 	Column string
-	Index  []int // of reflect
+	Index  []int // as in reflect.StructField
 }
 
-// Fields lists the columns of a struct. A field is the column that its tag names, or else its own name in lower case with
-// underscores; "-" leaves it out. Embedded structs are part of it.
+// Fields lists the columns of a struct. A field is mapped to the column that its tag names, or else to its own name in
+// snake case; the tag "-" excludes it. The fields of embedded structs are included.
 func Fields(t reflect.Type, tag string) ([]Field, error) {
 	if t.Kind() != reflect.Struct {
-		return nil, fmt.Errorf("rows are structs with a field for each column; %s is not one", t)
+		return nil, fmt.Errorf("rows must be structs with a field for each column; %s is not a struct", t)
 	}
 	fields := addFields(nil, t, tag, nil)
 	if len(fields) == 0 {
@@ -33,7 +34,7 @@ func Fields(t reflect.Type, tag string) ([]Field, error) {
 	for _, f := range fields {
 		name := t.FieldByIndex(f.Index).Name
 		if other, ok := seen[f.Column]; ok {
-			return nil, fmt.Errorf("the fields %s and %s of %s are both the column %q", other, name, t, f.Column)
+			return nil, fmt.Errorf("the fields %s and %s of %s are both mapped to the column %q", other, name, t, f.Column)
 		}
 		seen[f.Column] = name
 	}
@@ -59,7 +60,7 @@ func addFields(fields []Field, t reflect.Type, tag string, at []int) []Field {
 	return fields
 }
 
-// Columns are the names of the fields' columns.
+// Columns returns the column names of the fields.
 func Columns(fields []Field) []string {
 	names := make([]string, len(fields))
 	for i, f := range fields {

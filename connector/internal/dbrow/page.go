@@ -10,13 +10,13 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// To is where rows go, whatever their type is.
+// To receives rows of any type.
 type To interface {
-	// Next is an empty row, of the type that the source was made with.
+	// Next returns an empty row of the type that the source was created with.
 	Next() unsafe.Pointer
-	// Add takes it, as it is by then.
+	// Add appends the row that Next returned, with its current values.
 	Add(kind flow.ChangeKind, t flow.Time)
-	// Undo takes back the row that was added last.
+	// Undo removes the row that was added last.
 	Undo()
 	Refuse(rec operator.BadRecord)
 }
@@ -27,31 +27,31 @@ type Changes[T, P any] struct {
 	change flow.Change[T]
 }
 
-// Next empties the row.
+// Next clears the row and returns it.
 func (r *Changes[T, P]) Next() unsafe.Pointer {
 	r.change = flow.Change[T]{}
 	return unsafe.Pointer(&r.change.Row)
 }
 
-// Add appends the row with what has happened to it.
+// Add appends the row with its kind of change.
 func (r *Changes[T, P]) Add(kind flow.ChangeKind, t flow.Time) {
 	r.change.Kind = kind
 	r.Page.Append(r.change, t)
 }
 
-// Undo shortens the page.
+// Undo removes the last row of the page.
 func (r *Changes[T, P]) Undo() { undo(&r.Page.Batch) }
 
-// Refuse notes what can't be read.
+// Refuse reports a row that cannot be read.
 func (r *Changes[T, P]) Refuse(rec operator.BadRecord) { r.Page.Refuse(rec) }
 
-// Rows fills a page with rows alone.
+// Rows fills a page with plain rows, without kinds of change.
 type Rows[T, P any] struct {
 	Page *connector.Page[T, P]
 	row  T
 }
 
-// Next empties the row.
+// Next clears the row and returns it.
 func (r *Rows[T, P]) Next() unsafe.Pointer {
 	r.row = *new(T)
 	return unsafe.Pointer(&r.row)
@@ -60,10 +60,10 @@ func (r *Rows[T, P]) Next() unsafe.Pointer {
 // Add appends the row.
 func (r *Rows[T, P]) Add(flow.ChangeKind, flow.Time) { r.Page.Append(r.row, flow.MinTime) }
 
-// Undo shortens the page.
+// Undo removes the last row of the page.
 func (r *Rows[T, P]) Undo() { undo(&r.Page.Batch) }
 
-// Refuse notes what can't be read.
+// Refuse reports a row that cannot be read.
 func (r *Rows[T, P]) Refuse(rec operator.BadRecord) { r.Page.Refuse(rec) }
 
 func undo[T any](b *flow.Batch[T]) {
@@ -74,17 +74,17 @@ func undo[T any](b *flow.Batch[T]) {
 	}
 }
 
-// Gate holds back the log until an epoch has gone through the job behind the snapshot: what that has of a row may still be on its
-// way, and would come behind the row's changes.
+// Gate delays the change stream until a checkpoint has passed through the job after the snapshot. Otherwise a snapshot
+// row could still be in flight, and arrive after the changes to that row.
 type Gate struct {
 	begun chan struct{}
 	once  sync.Once
 }
 
-// NewGate is one that is closed.
+// NewGate returns a closed gate.
 func NewGate() *Gate { return &Gate{begun: make(chan struct{})} }
 
-// Open is called when an epoch is committed.
+// Open opens the gate. It is called when a checkpoint completes.
 func (g *Gate) Open() { g.once.Do(func() { close(g.begun) }) }
 
 // Wait waits until the gate is open.
@@ -105,8 +105,8 @@ type logReader[T any] interface {
 	operator.PlaceReader
 }
 
-// Together keeps the two changes of an update in one epoch: a sink would show for a moment that the row is gone. The reader is one
-// of [connector.Source].
+// Together keeps the two changes of an update within one checkpoint; otherwise a sink would briefly show the row as
+// deleted. r must be a reader of a [connector.Source].
 func Together[T any](r operator.Reader[flow.Change[T]]) operator.Reader[flow.Change[T]] {
 	return &together[T]{logReader: r.(logReader[T])}
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Texts is where the texts of many rows lie together, so that they cost one allocation.
+// Texts is a string arena: it stores the strings of many rows in one allocation.
 type Texts struct{ free []byte }
 
 // textsAtOnce is how much is allocated for them. A row that is kept keeps as much.
 const textsAtOnce = 16 << 10
 
-// Keep copies a text.
+// Keep copies b into the arena and returns it as a string.
 func (t *Texts) Keep(b []byte) string {
 	if len(b) == 0 {
 		return ""
@@ -31,7 +31,8 @@ func (t *Texts) Keep(b []byte) string {
 	return unsafe.String(&t.free[n], len(b))
 }
 
-// Signed puts numbers into fields of a type; it is nil where that is none for numbers. One that does not fit is an error.
+// Signed returns a function that stores signed integers in fields of type t, or nil if t cannot hold integers. A value
+// that is out of range is an error.
 func Signed(t reflect.Type) func(p unsafe.Pointer, v int64) error {
 	switch t.Kind() {
 	case reflect.Int64:
@@ -57,7 +58,7 @@ func Signed(t reflect.Type) func(p unsafe.Pointer, v int64) error {
 	return nil
 }
 
-// Unsigned is [Signed] for numbers without a sign.
+// Unsigned is like [Signed] for unsigned integers.
 func Unsigned(t reflect.Type) func(p unsafe.Pointer, v uint64) error {
 	switch t.Kind() {
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
@@ -82,7 +83,7 @@ func Unsigned(t reflect.Type) func(p unsafe.Pointer, v uint64) error {
 	return nil
 }
 
-// Float puts numbers into fields of a type; it is nil where that is none for them.
+// Float returns a function that stores floating-point numbers in fields of type t, or nil if t cannot hold them.
 func Float(t reflect.Type) func(p unsafe.Pointer, v float64) {
 	switch t.Kind() {
 	case reflect.Float64:
@@ -93,7 +94,8 @@ func Float(t reflect.Type) func(p unsafe.Pointer, v float64) {
 	return nil
 }
 
-// Time puts times, in microseconds since 1970, into fields of a type; it is nil where that is none for them.
+// Time returns a function that stores times, given in microseconds since 1970, in fields of type t, or nil if t cannot
+// hold them.
 func Time(t reflect.Type) func(p unsafe.Pointer, micros int64) {
 	switch t {
 	case reflect.TypeFor[time.Time]():

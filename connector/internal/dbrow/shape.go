@@ -13,16 +13,16 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Shape is a struct that is made at run time for the columns of a table, so that SQL has the sources and sinks that programs have. Each field is a pointer:
-// whatever a definition says, a database may have NULL.
+// Shape is a struct type that is built at run time for the columns of a table, so that SQL can use the same sources and
+// sinks as programs. Each field is a pointer, because a database may return NULL regardless of the table definition.
 type Shape struct {
 	Columns []table.Column
 	Row     reflect.Type
-	// Record is what flow.Change would be of Row.
+	// Record is the equivalent of flow.Change for the type Row.
 	Record reflect.Type
 }
 
-// ShapeOf has fields whose tag names the columns. Values without a type of their own in Go are texts.
+// ShapeOf returns a shape whose field tags name the columns. Values without a corresponding Go type are strings.
 func ShapeOf(columns []table.Column, tag string) *Shape {
 	fields := make([]reflect.StructField, len(columns))
 	for i, c := range columns {
@@ -42,7 +42,7 @@ var goTypes = map[table.Kind]reflect.Type{table.Bool: reflect.TypeFor[bool](), t
 
 const secondsPerDay = 24 * 60 * 60
 
-// Held is the record of a source whose rows are of a shape.
+// Held is the record type of a source whose rows have a shape.
 type Held struct{ row unsafe.Pointer }
 
 // fields are the pointers of a row.
@@ -50,7 +50,7 @@ func (s *Shape) fields(row unsafe.Pointer) []unsafe.Pointer {
 	return unsafe.Slice((*unsafe.Pointer)(row), len(s.Columns))
 }
 
-// Table says how a [Held] holds its row.
+// Table describes how a [Held] holds its row.
 func (s *Shape) Table() Table {
 	t := Table{Row: s.Row}
 	for i, c := range s.Columns {
@@ -103,7 +103,7 @@ func put(to *table.Vector, t table.Type, i int, p unsafe.Pointer) error {
 	return nil
 }
 
-// Rows makes chunks of what a source reads.
+// Rows converts the records of a source to chunks.
 func (s *Shape) Rows(from operator.Source[Held]) operator.Source[table.Chunk] {
 	return connector.Convert(from, func(*operator.ReaderContext) func(*operator.Records[Held], *operator.Records[table.Chunk]) error {
 		return func(read *operator.Records[Held], into *operator.Records[table.Chunk]) error {
@@ -114,7 +114,7 @@ func (s *Shape) Rows(from operator.Source[Held]) operator.Source[table.Chunk] {
 	})
 }
 
-// Changes makes chunks of changes that have all of a row as it was: that one is taken back.
+// Changes converts changes to chunks. The changes must include the whole old row, which is emitted as a retraction.
 func (s *Shape) Changes(from operator.Source[flow.Change[Held]]) operator.Source[table.Chunk] {
 	return connector.Convert(from, func(*operator.ReaderContext) func(*operator.Records[flow.Change[Held]], *operator.Records[table.Chunk]) error {
 		return func(read *operator.Records[flow.Change[Held]], into *operator.Records[table.Chunk]) error {
@@ -133,14 +133,14 @@ func (s *Shape) Changes(from operator.Source[flow.Change[Held]]) operator.Source
 	})
 }
 
-// Loader puts changes into records of a shape. It belongs to one goroutine.
+// Loader converts changes to records of a shape. It belongs to one goroutine.
 type Loader struct {
 	*Shape
 	records reflect.Value
 	values  []unsafe.Pointer // what the fields point to that have a value, record by record
 }
 
-// Load is a slice of records, which is good until the next call.
+// Load returns a slice of records that is valid until the next call.
 func (l *Loader) Load(changes []flow.Change[connector.Row]) reflect.Value {
 	if !l.records.IsValid() || l.records.Len() < len(changes) {
 		l.records = reflect.MakeSlice(reflect.SliceOf(l.Record), len(changes), len(changes))
@@ -192,18 +192,19 @@ func set(p unsafe.Pointer, k table.Kind, v *connector.Value) {
 	}
 }
 
-// Defined is a table of a database as SQL reads it.
+// Defined is a database table that SQL reads.
 type Defined struct {
 	Of  table.Schema
 	Tag string
-	// Read makes the source of some columns.
+	// Read creates the source for the columns of a shape.
 	Read func(*Shape) operator.Source[table.Chunk]
 }
 
 // Schema implements connector.Table.
 func (d *Defined) Schema() table.Schema { return d.Of }
 
-// Scan implements connector.Table. Where rows are only counted the first column is read, since a struct of rows needs a field.
+// Scan implements connector.Table. If rows are only counted, the first column is read, because a row struct needs at
+// least one field.
 func (d *Defined) Scan(names []string) operator.Source[table.Chunk] {
 	if len(names) == 0 {
 		return connector.Convert(d.Scan(d.Of.Names()[:1]), func(*operator.ReaderContext) func(read, into *operator.Records[table.Chunk]) error {

@@ -9,29 +9,30 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Table is how a source's records hold the rows of a table.
+// Table describes how a source's records hold the rows of a table.
 type Table struct {
 	Row    reflect.Type
 	Fields []Field
-	// At is where the record has the pointer to the row; -1 where it is the row.
+	// At locates the pointer to the row within the record; it is -1 if the record is the row itself.
 	At int
 }
 
-// NewTable is that of a source whose records are the rows.
+// NewTable returns the Table of a source whose records are the rows themselves.
 func NewTable(row reflect.Type, tag string) (Table, error) {
 	fields, err := Fields(row, tag)
 	return Table{Row: row, Fields: fields, At: -1}, err
 }
 
-// Tables are those of records that have a pointer for each of several tables, to its rows. The tag of the field names the table.
+// Tables returns the tables of a record type that has one pointer field per table. The tag of each field names its
+// table.
 func Tables(record reflect.Type, tag string) (names []string, tables []Table, err error) {
 	if record.Kind() != reflect.Struct {
-		return nil, nil, fmt.Errorf("%s is no struct with a pointer for each table", record)
+		return nil, nil, fmt.Errorf("%s is not a struct with a pointer for each table", record)
 	}
 	for i := range record.NumField() {
 		f := record.Field(i)
 		if !f.IsExported() || f.Type.Kind() != reflect.Pointer {
-			return nil, nil, fmt.Errorf("%s has the field %s, which is no pointer to the rows of a table", record, f.Name)
+			return nil, nil, fmt.Errorf("%s has the field %s, which is not a pointer to the row type of a table", record, f.Name)
 		}
 		t, err := NewTable(f.Type.Elem(), tag)
 		if err != nil {
@@ -43,7 +44,7 @@ func Tables(record reflect.Type, tag string) (names []string, tables []Table, er
 	return names, tables, nil
 }
 
-// In is an empty row of the table in a record.
+// In returns an empty row of the table within a record.
 func (t *Table) In(record unsafe.Pointer) unsafe.Pointer {
 	if t.At < 0 {
 		return record
@@ -53,7 +54,7 @@ func (t *Table) In(record unsafe.Pointer) unsafe.Pointer {
 	return row
 }
 
-// Place is where in a row the values of a column go.
+// Place is the location of a column's value within a row.
 type Place struct {
 	Field
 	Offset uintptr
@@ -61,7 +62,8 @@ type Place struct {
 	made reflect.Type
 }
 
-// PlaceOf finds it, and the type of the values: a pointer is there for NULL.
+// PlaceOf returns the place of a field and the type of its values. For a pointer field, which represents NULL as nil,
+// that is the element type.
 func PlaceOf(row reflect.Type, f Field) (Place, reflect.Type) {
 	p, t := Place{Field: f}, row
 	for _, i := range f.Index {
@@ -71,7 +73,7 @@ func PlaceOf(row reflect.Type, f Field) (Place, reflect.Type) {
 	return p.to(t)
 }
 
-// Inner is the place of a field of the struct of type t that is there.
+// Inner returns the place of field i of the struct of type t that is stored at p.
 func (p Place) Inner(t reflect.Type, i int) (Place, reflect.Type) {
 	p.Offset += t.Field(i).Offset
 	return p.to(t.Field(i).Type)
@@ -85,7 +87,7 @@ func (p Place) to(t reflect.Type) (Place, reflect.Type) {
 	return p, t
 }
 
-// In is where to put a value into an empty row.
+// In returns the address at which to store a value in an empty row.
 func (p *Place) In(row unsafe.Pointer) unsafe.Pointer {
 	at := unsafe.Add(row, p.Offset)
 	if p.made == nil {

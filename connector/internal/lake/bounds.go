@@ -6,8 +6,8 @@ import (
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// Bounds are what the footer of a file says of a column: rows without a value, -1 where that is not known, and the least and the greatest
-// values of the row groups, none if one of them does not tell.
+// Bounds returns the statistics of a column from the footer of a file: the null count, or -1 if it is unknown, and the
+// minimum and maximum values of the row groups, which are empty if any row group lacks them.
 func Bounds(f *parquet.Footer, column int) (nulls int64, all parquet.Slices) {
 	for g := range f.Groups {
 		b := f.Bounds(g, column)

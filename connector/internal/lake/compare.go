@@ -8,15 +8,16 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Comparison tells of values as a table's log has them whether they meet a condition: of one, and of those between two. It has no functions
-// where that can't be told.
+// Comparison evaluates a condition on values in the form in which a table's metadata stores them, either on a single
+// value or on a min/max range. Its functions are nil if the condition cannot be evaluated.
 type Comparison struct {
 	Is  func(v string) bool
 	May func(least, greatest string) bool
 }
 
-// Compare compares values as V: constant reads those of the condition, and parse those of the log. Where most is set, the greatest value of
-// statistics stands for all up to what it gives.
+// Compare returns a comparison of values of type V. constant converts the values of the condition, and parse converts
+// those of the metadata. If most is set, the maximum in the statistics is treated as truncated, and most returns the
+// largest value that it may represent.
 func Compare[V any](w table.Condition, constant func(any) (V, bool), parse func(string) (V, bool), order func(a, b V) table.Order, most func(V) V) Comparison {
 	values := make([]V, len(w.Values))
 	for i, v := range w.Values {
@@ -44,7 +45,7 @@ func Compare[V any](w table.Condition, constant func(any) (V, bool), parse func(
 
 // The constants of conditions.
 
-// Whole is an integer.
+// Whole converts an integer constant.
 func Whole(v any) (int64, bool) {
 	switch r := reflect.ValueOf(v); {
 	case r.CanInt():
@@ -55,7 +56,7 @@ func Whole(v any) (int64, bool) {
 	return 0, false
 }
 
-// Real is a number that a float64 has exactly.
+// Real converts a numeric constant that a float64 represents exactly.
 func Real(v any) (float64, bool) {
 	r := reflect.ValueOf(v)
 	if r.CanFloat() {
@@ -65,13 +66,13 @@ func Real(v any) (float64, bool) {
 	return float64(n), ok && n == int64(float64(n))
 }
 
-// Text is a string.
+// Text converts a string constant.
 func Text(v any) (string, bool) {
 	s := reflect.ValueOf(v)
 	return s.String(), s.Kind() == reflect.String
 }
 
-// Truth is a bool, as 0 or 1.
+// Truth converts a bool constant to 0 or 1.
 func Truth(v any) (int64, bool) {
 	b, ok := v.(bool)
 	if b {
@@ -80,11 +81,11 @@ func Truth(v any) (int64, bool) {
 	return 0, ok
 }
 
-// Moment is a time.
+// Moment converts a time constant.
 func Moment(v any) (time.Time, bool) {
 	t, ok := v.(time.Time)
 	return t, ok
 }
 
-// InTime is the order of times.
+// InTime compares two times.
 func InTime(a, b time.Time) table.Order { return table.Order(a.Compare(b)) }

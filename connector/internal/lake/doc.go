@@ -1,11 +1,11 @@
-// Package lake has what connectors of tables share whose data lies in files beside a log: the files of that log, what a condition says of a
-// file by its least and greatest values, and how far a table says that a job has come.
+// Package lake contains the code that the connectors of table formats (Iceberg, Delta Lake) share: access to metadata
+// files, pruning of data files by min/max statistics, and the handling of a job's commit marker.
 //
-// Words: a store is the disk of this machine or a bucket. A path in it is written as package file does: /lake/rides/a.parquet or
+// A store is the local disk or a bucket. Paths in a store are written as in package file: /lake/rides/a.parquet or
 // s3://lake/rides/a.parquet.
 //
 // Invariants:
 //
-//  1. Of several writers that Add one path, one succeeds, and the others know it.
-//  2. A comparison never says of a file that it has no row which is wanted if it may have one.
+//  1. If several writers Add the same path, exactly one succeeds, and the others are told that they did not.
+//  2. A comparison never prunes a file that may contain a matching row.
 package lake

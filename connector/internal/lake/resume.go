@@ -6,18 +6,20 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Resume decides how a job goes on that has come to an epoch, where its table has another one's mark: anew says that the mark is to be set
-// back, since the job begins anew and counts from the beginning.
+// Resume decides how a job that restored one checkpoint continues when the table's commit marker records a different
+// one. anew reports that the marker must be reset, because the job starts from scratch and numbers its checkpoints from
+// the beginning.
 func Resume(kind, table string, there, restored flow.Epoch) (anew bool, err error) {
 	if there <= restored || restored == 0 {
 		return there > restored, nil
 	}
-	return false, &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s has the job's epochs up to %d, and the job goes on from %d: it would write the same rows again; "+
-		"go on from a newer checkpoint, or write to another table; or restore the table to an earlier version, and start from a savepoint of that time under another name (--job, --from)", kind, table, there, restored)}
+	return false, &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s contains the job's checkpoints up to %d, but the job resumes from checkpoint %d, so it would write the same rows again; "+
+		"resume from a newer checkpoint, or write to another table; or restore the table to an earlier version, and start from a savepoint of that time under another name (--job, --from)", kind, table, there, restored)}
 }
 
-// Copies is the error of an epoch that the table has by its mark, and whose files it lacks: a copy of the job has written others.
+// Copies returns the error for a checkpoint that the table contains according to its commit marker, but whose files it
+// lacks: a copy of the job has committed different files.
 func Copies(kind, table string, epoch flow.Epoch) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s got other results of the job's epoch %d while this one wrote its own, which are not in it: "+
-		"two copies of the job's state are in use; stop one of the jobs, and start it anew with a state of its own (--state)", kind, table, epoch)}
+	return &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s received different results for the job's checkpoint %d while this job was writing its own, which were not committed: "+
+		"two copies of the job's state are in use; stop one of the jobs, and restart it from scratch with its own state (--state)", kind, table, epoch)}
 }

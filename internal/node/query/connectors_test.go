@@ -82,8 +82,8 @@ func TestLakes(t *testing.T) {
 			gives(t, "CREATE TABLE t (id text, price double precision) "+with+"); SELECT id || '!', price FROM t WHERE id = '4'", "4!|1")
 			gives(t, "CREATE TABLE t "+with+", "+c.first+"); SELECT sum(id), count(city) FROM t", "10|3")
 			gives(t, "CREATE TABLE t "+with+", at = '2001-01-01'); TABLE t", "error: 2001-01-01")
-			gives(t, "CREATE TABLE t "+with+", at = 'noon'); TABLE t", "error: must be a time")
-			gives(t, "CREATE TABLE t "+with+", folow = '1 s'); TABLE t", "error: is no option")
+			gives(t, "CREATE TABLE t "+with+", at = 'noon'); TABLE t", "error: must be a timestamp")
+			gives(t, "CREATE TABLE t "+with+", folow = '1 s'); TABLE t", "error: is not an option")
 		})
 	}
 }

@@ -135,7 +135,7 @@ func TestRefusedStreams(t *testing.T) {
 		"SELECT * FROM orders ORDER BY id":                                                                  "cannot be sorted",
 		"SELECT count(*) FROM orders LIMIT 1":                                                               "may be taken back: group: count(*)",
 		"CREATE TABLE t (a int) WITH (connector = 'nothing')":                                               "is no connector that is known; there are file, rows of orders",
-		"CREATE TABLE t (a int) WITH (connector = 'rows of orders', much = 'x'); SELECT * FROM t":           "is no option of this table",
+		"CREATE TABLE t (a int) WITH (connector = 'rows of orders', much = 'x'); SELECT * FROM t":           "is not an option of this table",
 		"CREATE TABLE t (a int, WATERMARK FOR a AS a) WITH (connector = 'rows of orders'); SELECT * FROM t": "is a integer, and event time is a timestamp",
 	} {
 		s := Session{Options: Options{Drivers: []connector.Driver{d}}}

@@ -5,25 +5,24 @@ package flow
 // table may use the low ones.
 type Hash uint64
 
-// Batch is a run of records of one type that moves as one value.
+// Batch is a sequence of records of one type that is passed as a unit.
 //
-// The columns beside Values are either empty or as long as Values. Whoever
-// receives a batch from a call may read it until the call returns and must not
-// change or keep it; an operator that needs more copies what it needs. Whoever
-// takes a batch out of a queue owns it until it is recycled.
+// The columns other than Values are either empty or as long as Values. A function that receives a batch as an argument
+// may read it until the call returns, and must not modify or retain it; an operator that needs the records for longer
+// must copy them. A consumer that takes a batch from a queue owns it until it is recycled.
 type Batch[T any] struct {
 	Values []T
-	// Times holds each record's event time; empty where the pipeline assigned none.
+	// Times holds each record's event time. It is empty if the pipeline assigned none.
 	Times []Time
-	// Hashes holds the hash of each record's key, where a hash exchange came
-	// before; the operator behind it need not compute them again.
+	// Hashes holds the hash of each record's key after a hash exchange, so that the downstream operator need not
+	// compute the hashes again.
 	Hashes []Hash
 }
 
-// Len is the number of records.
+// Len returns the number of records.
 func (b *Batch[T]) Len() int { return len(b.Values) }
 
-// Time is the event time of record i, or MinTime where it has none.
+// Time returns the event time of record i, or MinTime if it has none.
 func (b *Batch[T]) Time(i int) Time {
 	if len(b.Times) == 0 {
 		return MinTime
@@ -38,7 +37,7 @@ func (b *Batch[T]) Append(v T, t Time) {
 	b.Stamp(t)
 }
 
-// Stamp gives the record added last its time: see Append, of which it is a part.
+// Stamp sets the event time of the last record added. It is the second half of Append.
 func (b *Batch[T]) Stamp(t Time) {
 	if t != MinTime || len(b.Times) > 0 {
 		RowsOf(b).stamp(t)

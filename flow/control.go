@@ -2,36 +2,34 @@ package flow
 
 import "fmt"
 
-// ControlKind says which control record a [Control] is.
+// ControlKind is the type of a [Control] record.
 type ControlKind uint8
 
 const (
-	// ControlWatermark promises that no record with an event time before or at
-	// Control.Time follows on this input, but for late ones.
+	// ControlWatermark declares that any further record on this input with an event time at or before Control.Time is
+	// late.
 	ControlWatermark ControlKind = iota + 1
-	// ControlBarrier separates the records of one epoch from those of the next.
+	// ControlBarrier is a checkpoint barrier, which separates the records of one checkpoint from those of the next.
 	ControlBarrier
-	// ControlIdle takes the input out of the watermark's minimum until its next
-	// batch or watermark.
+	// ControlIdle excludes the input from the watermark computation until its next batch or watermark.
 	ControlIdle
-	// ControlEnd is the end of input: no batch and no watermark follows, only the
-	// barriers of later epochs.
+	// ControlEnd is the end of input: no batch or watermark follows, only the barriers of later checkpoints.
 	ControlEnd
 )
 
-// BarrierKind says what an epoch is for.
+// BarrierKind is the purpose of a checkpoint.
 type BarrierKind uint8
 
 const (
-	// BarrierCheckpoint is an ordinary, periodic epoch.
+	// BarrierCheckpoint is an ordinary, periodic checkpoint.
 	BarrierCheckpoint BarrierKind = iota
-	// BarrierSavepoint is an epoch that the user asked for and owns.
+	// BarrierSavepoint is a savepoint: a checkpoint that the user requested and owns.
 	BarrierSavepoint
-	// BarrierFinal is a job's last epoch: when it is committed the tasks end.
+	// BarrierFinal is a job's last checkpoint. The tasks finish when it is committed.
 	BarrierFinal
 )
 
-// String is "checkpoint", "savepoint" or "final".
+// String returns "checkpoint", "savepoint" or "final".
 func (k BarrierKind) String() string {
 	switch k {
 	case BarrierCheckpoint:
@@ -44,19 +42,19 @@ func (k BarrierKind) String() string {
 	return fmt.Sprintf("barrier(%d)", uint8(k))
 }
 
-// Barrier travels in line with the records and carries its epoch's number.
+// Barrier is a checkpoint barrier. It travels in line with the records and carries the number of its checkpoint.
 type Barrier struct {
 	Epoch Epoch
 	Kind  BarrierKind
-	// Unaligned says that the epoch has overtaken records, and overtakes at once what
-	// is before the barrier wherever it comes.
+	// Unaligned indicates that the checkpoint has switched to unaligned mode, so the barrier immediately overtakes
+	// in-flight records wherever it arrives.
 	Unaligned bool
-	// Clock is the processing time of the job from the barrier on, at which it stands until
-	// another barrier moves it; 0 where time passes by itself. See operator.Settled.
+	// Clock freezes the job's processing time at this value, from this barrier until another barrier changes it. 0
+	// means that time passes normally. See operator.Settled.
 	Clock Time
 }
 
-// String is "kind epoch", with "unaligned" and the clock behind it.
+// String returns the kind and the checkpoint number, followed by "unaligned" and the clock if they are set.
 func (b Barrier) String() string {
 	s := fmt.Sprintf("%s %d", b.Kind, b.Epoch)
 	if b.Unaligned {
@@ -75,13 +73,13 @@ type Control struct {
 	Barrier Barrier // for ControlBarrier
 }
 
-// Watermark makes a watermark record.
+// Watermark returns a watermark record.
 func Watermark(t Time) Control { return Control{Kind: ControlWatermark, Time: t} }
 
-// BarrierControl makes a barrier record.
+// BarrierControl returns a barrier record.
 func BarrierControl(b Barrier) Control { return Control{Kind: ControlBarrier, Barrier: b} }
 
-// String is for scripts and logs.
+// String formats the record for test scripts and logs.
 func (c Control) String() string {
 	switch c.Kind {
 	case ControlWatermark:

@@ -6,22 +6,21 @@ import (
 	"strings"
 )
 
-// Domain says whose the fault of a [Failure] is, and with it who can mend it.
+// Domain classifies a [Failure] by its origin, which determines who can fix it.
 type Domain uint8
 
 const (
-	// DomainInternal is a fault of the engine itself. It is the zero value: what
-	// nobody has classified is ours until shown otherwise.
+	// DomainInternal is a fault in the engine itself. It is the zero value, so unclassified errors are attributed to
+	// the engine.
 	DomainInternal Domain = iota
-	// DomainUser is a fault of the program or its input: a user function that
-	// panicked or returned an error, a record that can't be read.
+	// DomainUser is a fault in the program or its input, such as a user function that panicked or returned an error, or
+	// a record that cannot be read.
 	DomainUser
-	// DomainExternal is a fault of something the job depends on: a broker, a
-	// disk, a peer that is gone.
+	// DomainExternal is a fault in something that the job depends on, such as a broker, a disk or an unreachable peer.
 	DomainExternal
 )
 
-// String is "internal", "user" or "external".
+// String returns "internal", "user" or "external".
 func (d Domain) String() string {
 	switch d {
 	case DomainInternal:
@@ -34,34 +33,31 @@ func (d Domain) String() string {
 	return fmt.Sprintf("domain(%d)", uint8(d))
 }
 
-// Failure is why a task ended before its time. It is an error; errors.Is and
-// errors.As reach the Cause.
+// Failure describes why a task failed. It implements error, and errors.Is and errors.As see its Cause.
 //
-// A failure is made once, where it happened, and is not changed afterwards: it is
-// handed from goroutine to goroutine.
+// A failure is created once, where it happened, and is immutable afterwards, because it is passed between goroutines.
 type Failure struct {
-	Task     TaskID     // zero if it is the job as a whole
-	Operator OperatorID // empty if no single operator is to blame
-	Name     string     // the operator's name for people; may be empty
+	Task     TaskID     // zero for a failure of the whole job
+	Operator OperatorID // empty if the failure is not attributed to one operator
+	Name     string     // the operator's display name; may be empty
 	Domain   Domain
-	// Retryable says that the same attempt on the same input may succeed.
+	// Retryable indicates that a retry on the same input may succeed.
 	Retryable bool
-	// Message says what happened, and where and what to do as far as that is
-	// known. If it is empty the Cause speaks.
+	// Message describes what happened and, if known, where and what to do. If it is empty, the text of Cause is used.
 	Message string
-	// Record is the record or timer in hand, as text, "" where there was none. It is
-	// the same when the same record fails again in another attempt.
+	// Record describes the record or timer that was being processed, or is "" if there was none. It is identical when
+	// the same record fails again in another attempt.
 	Record string
-	// Position is where the task's source had come to, "" where it has none.
+	// Position is the read position of the task's source, or "" if the task has none.
 	Position string
-	// Stack is the goroutine's stack where a function panicked.
+	// Stack is the goroutine's stack trace if a function panicked.
 	Stack string
-	// Cause is the error below, in the process where it happened; it is nil once
-	// a failure has crossed to another process.
+	// Cause is the underlying error in the process where the failure happened. It is nil once the failure has been sent
+	// to another process.
 	Cause error
 }
 
-// Error is one line: task, operator, and the message. The stack is not in it.
+// Error returns one line with the task, the operator and the message. It does not include the stack trace.
 func (f *Failure) Error() string {
 	var b strings.Builder
 	if f.Task != (TaskID{}) {
@@ -79,8 +75,7 @@ func (f *Failure) Error() string {
 	return b.String()
 }
 
-// Text is what happened, without the place: the message, or the cause's if there
-// is none.
+// Text returns the message without the task and operator, or the text of the cause if there is no message.
 func (f *Failure) Text() string {
 	switch {
 	case f.Message != "":
@@ -91,13 +86,13 @@ func (f *Failure) Text() string {
 	return f.Domain.String() + " failure"
 }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (f *Failure) Unwrap() error { return f.Cause }
 
-// FailureOf makes a failure of any error. An error that has a Failure in its
-// chain keeps that one's place, domain, retryability and stack, under the whole
-// error's text; any other becomes an internal failure. Nobody has said of it whether a retry
-// may help, so one is tried, as often as the job's restart policy allows. FailureOf(nil) is nil.
+// FailureOf converts any error to a Failure. If the error wraps a Failure, the result has that failure's location,
+// domain, retryability and stack, with the text of the whole error. Any other error becomes an internal failure; since
+// it is unknown whether a retry can help, it is retried as often as the job's restart policy allows. FailureOf(nil)
+// returns nil.
 func FailureOf(err error) *Failure {
 	if err == nil {
 		return nil

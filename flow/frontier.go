@@ -6,20 +6,19 @@ import (
 	"strings"
 )
 
-// Frontier merges the watermarks of several inputs. It never goes back.
+// Frontier combines the watermarks of several inputs. The combined watermark never decreases.
 //
-//   - While some inputs are active the combined watermark is the least of theirs: those
-//     that are idle or have ended hold nobody back.
-//   - While none is, but some are idle, it is the greatest that any of these has announced. So
-//     it does not matter in which order they fell idle: the last one may be the one that has come
-//     the least far. An input is idle when nobody is to wait for it: its source has no split,
-//     or its user has said after which silence others go on. What is about to have records
-//     stays active.
-//   - Once all inputs have ended it is MaxTime if the end of each was announced by MaxTime.
+//   - While some inputs are active, the combined watermark is the minimum of their watermarks. Inputs that are idle or
+//     have ended do not hold it back.
+//   - While no input is active but some are idle, it is the maximum watermark of the idle inputs. The order in which
+//     they became idle therefore does not matter, although the last one may have the lowest watermark. An input is idle
+//     when the watermark must not wait for it: its source has no split, or the user's idle timeout has passed. An input
+//     that is about to have records stays active.
+//   - Once all inputs have ended, it is MaxTime, provided that each input sent MaxTime before its end.
 //
-// MaxTime is an announcement and no time: the end of one input says nothing about
-// those that are idle and may go on. What an input had reached before its end moves nobody
-// either: a table of prices that holds next year's must not take a quiet stream there.
+// MaxTime marks the end of an input and is not treated as a timestamp: the end of one input says nothing about idle
+// inputs, which may resume. The watermark that an input had reached before its end is not used either: a price table
+// that contains next year's prices must not advance an idle stream to next year.
 type Frontier struct {
 	inputs []frontierInput
 	groups []group
@@ -47,7 +46,7 @@ type frontierInput struct {
 // over reports whether nothing more is expected of the input.
 func (in *frontierInput) over() bool { return in.ended || in.time == MaxTime }
 
-// NewFrontier makes a frontier of n inputs, all active at MinTime.
+// NewFrontier returns a frontier of n inputs, all active at MinTime.
 func NewFrontier(n int) *Frontier {
 	f := &Frontier{inputs: make([]frontierInput, n), time: MinTime}
 	for i := range f.inputs {
@@ -56,19 +55,18 @@ func NewFrontier(n int) *Frontier {
 	return f
 }
 
-// Together says that inputs [from, to) belong to a group, numbered from 1, whose
-// members fall idle and wake together: they come from tasks that all hear the same
-// of the same sources. One of them that is idle while another is active is about to
-// wake too, and may have older records before it: it is not left out until all are
-// idle. Then they count as one input that has come as far as the last of them: it may be about
-// to wake for what the others are done with.
+// Together declares that inputs [from, to) belong to a group, numbered from 1, whose members become idle and active
+// together, because they come from tasks that all receive the same watermarks from the same sources. A member that is
+// idle while another is active is about to become active too, and may have older records in flight, so it is not
+// excluded until all members are idle. They then count as one input with the minimum of their watermarks, because the
+// slowest member may be about to become active for records that the others have already processed.
 func (f *Frontier) Together(group, from, to int) {
 	f.Apart(group, from, to)
 	f.After(group, group)
 }
 
-// Apart says that inputs [from, to) belong to a group, numbered from 1, whose members hear of different
-// things: subtasks of a source, each with splits of its own.
+// Apart declares that inputs [from, to) belong to a group, numbered from 1, whose members receive independent input,
+// such as the subtasks of a source, each with its own splits.
 func (f *Frontier) Apart(number, from, to int) {
 	f.grow(number)
 	for i := from; i < to; i++ {
@@ -76,8 +74,9 @@ func (f *Frontier) Apart(number, from, to int) {
 	}
 }
 
-// After says that the members of a group hear of all that those of another one hear of, by a longer way: windows over
-// a stream, beside that stream. Whenever one of the other group is active they are awake or about to wake.
+// After declares that the members of a group receive everything that another group receives, but by a longer path, as
+// when windows over a stream are combined with that stream. Whenever a member of the other group is active, they are
+// active or about to become active.
 func (f *Frontier) After(number, other int) {
 	f.grow(max(number, other))
 	if g := &f.groups[number-1]; !slices.Contains(g.after, other-1) {
@@ -91,9 +90,9 @@ func (f *Frontier) grow(groups int) {
 	}
 }
 
-// Siblings says that inputs [from, to) come from one chain, numbered from 1. Its subtasks end together, when no
-// source behind them has anything left to read. One that is idle while another is over is about to end too, and
-// what waits behind it for the end has yet to come out: it is not left out any more.
+// Siblings declares that inputs [from, to) come from one chain, numbered from 1. Its subtasks end together, when no
+// upstream source has anything left to read. A subtask that is idle while another has ended is about to end too, and
+// records that are buffered upstream until the end of input have yet to arrive, so it is no longer excluded.
 func (f *Frontier) Siblings(chain, from, to int) {
 	for len(f.ending) < chain {
 		f.ending = append(f.ending, false)
@@ -103,11 +102,10 @@ func (f *Frontier) Siblings(chain, from, to int) {
 	}
 }
 
-// Time is the combined watermark.
+// Time returns the combined watermark.
 func (f *Frontier) Time() Time { return f.time }
 
-// Idle reports whether no input is active: all are idle or at their end, and one at
-// least is idle.
+// Idle reports whether no input is active: all are idle or have ended, and at least one is idle.
 func (f *Frontier) Idle() bool { return f.idle }
 
 // Ended reports whether all inputs have ended.
@@ -120,8 +118,8 @@ func (f *Frontier) Ended() bool {
 	return true
 }
 
-// Watermark notes the watermark t of input i and makes it active. It reports
-// whether the combined watermark advanced. A watermark that goes back is ignored.
+// Watermark records the watermark t of input i and marks the input active. It reports whether the combined watermark
+// advanced. A watermark that is lower than the input's previous one is ignored.
 func (f *Frontier) Watermark(i int, t Time) bool {
 	in := &f.inputs[i]
 	in.idle = false
@@ -131,15 +129,14 @@ func (f *Frontier) Watermark(i int, t Time) bool {
 	return f.update()
 }
 
-// SetIdle notes that input i has nothing to say for now. The combined watermark
-// may advance because of it.
+// SetIdle marks input i as idle, which may advance the combined watermark.
 func (f *Frontier) SetIdle(i int) bool {
 	f.inputs[i].idle = true
 	return f.update()
 }
 
-// SetActive notes that input i has records again. Its watermark counts again; the
-// combined one does not go back.
+// SetActive marks input i as active again. Its watermark is included again, but the combined watermark does not
+// decrease.
 func (f *Frontier) SetActive(i int) bool {
 	if !f.inputs[i].idle {
 		return false
@@ -148,7 +145,7 @@ func (f *Frontier) SetActive(i int) bool {
 	return f.update()
 }
 
-// End notes the end of input i: it no longer holds the others back.
+// End marks the end of input i, which then no longer holds back the watermark.
 func (f *Frontier) End(i int) bool {
 	f.inputs[i].ended = true
 	return f.update()
@@ -215,7 +212,7 @@ func (f *Frontier) update() bool {
 	return false
 }
 
-// Describe prints the frontier for scripts: one field an input.
+// Describe formats the frontier for test scripts, with one field per input.
 func (f *Frontier) Describe() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "time=%s idle=%t [", f.time, f.idle)

@@ -8,19 +8,18 @@ import (
 // JobID names one run of a pipeline, from submission to its end.
 type JobID string
 
-// OperatorID names an operator of a graph. It is stable: state is found by it
-// when a changed program is started from an older checkpoint.
+// OperatorID identifies an operator of a graph. It is stable, and maps state to the operator when a modified program is
+// restored from an earlier checkpoint.
 type OperatorID string
 
 // ChainID names a chain of a plan: the id of its first operator.
 type ChainID string
 
-// Epoch numbers the checkpoints of one job, from 1. Epoch 0 is the time before
-// the first barrier.
+// Epoch is a checkpoint id. The checkpoints of a job are numbered from 1; epoch 0 is the time before the first barrier.
 type Epoch uint64
 
-// Attempt numbers the runs of a job, or of a region of it, from 1. Whatever
-// carries an older attempt than the current one is refused.
+// Attempt numbers the executions of a job, or of one of its regions, from 1. Anything that carries an older attempt
+// number than the current one is rejected.
 type Attempt uint64
 
 // TaskID is one subtask of a chain.
@@ -29,14 +28,13 @@ type TaskID struct {
 	Subtask int // 0 to parallelism-1
 }
 
-// String is "chain/subtask".
+// String returns "chain/subtask".
 func (t TaskID) String() string { return string(t.Chain) + "/" + strconv.Itoa(t.Subtask) }
 
-// Port numbers an operator's inputs, from 0.
+// Port is the index of an operator's input port, starting at 0.
 type Port int
 
-// Outlet numbers an operator's outputs, from 0; 0 is the main output, others are
-// side outputs.
+// Outlet is the index of an operator's output port. 0 is the main output, and the others are side outputs.
 type Outlet int
 
 // EdgeID names one edge of a graph: an operator's input port and the position of
@@ -47,5 +45,5 @@ type EdgeID struct {
 	Index int
 }
 
-// String is "operator:port.index".
+// String returns "operator:port.index".
 func (e EdgeID) String() string { return fmt.Sprintf("%s:%d.%d", e.To, e.Port, e.Index) }

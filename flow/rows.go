@@ -6,22 +6,21 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Rows is a [Batch] for whoever does not know the type of its records: the same memory, seen
-// without it. What moves batches takes them as Rows, so that it is compiled once and not for
-// each type of record.
+// Rows is an untyped view of a [Batch], with the same memory layout. Code that moves batches takes Rows, so that it is
+// compiled once instead of once per record type.
 type Rows struct {
 	Values layout.Slice
 	Times  []Time
 	Hashes []Hash
 }
 
-// RowsOf is b without its type.
+// RowsOf returns the untyped view of b.
 func RowsOf[T any](b *Batch[T]) *Rows { return (*Rows)(unsafe.Pointer(b)) }
 
-// BatchOf is r with its type. Whoever calls it knows that it is the right one.
+// BatchOf returns the typed view of r. The caller must ensure that T is the correct type.
 func BatchOf[T any](r *Rows) *Batch[T] { return (*Batch[T])(unsafe.Pointer(r)) }
 
-// Time is the event time of record i, or MinTime where it has none.
+// Time returns the event time of record i, or MinTime if it has none.
 func (r *Rows) Time(i int) Time {
 	if len(r.Times) == 0 {
 		return MinTime
@@ -45,7 +44,7 @@ func (r *Rows) Truncate() {
 	r.Hashes = r.Hashes[:0]
 }
 
-// Part is the rows [from, to), in the same memory. There is one at least.
+// Part returns the rows [from, to), which share memory with r. The range must not be empty.
 func (r *Rows) Part(l *layout.Type, from, to int) Rows {
 	p := Rows{Values: layout.Slice{Data: l.At(r.Values.Data, from), Len: to - from, Cap: to - from}}
 	if len(r.Times) > 0 {

@@ -11,8 +11,7 @@ import (
 type Time int64
 
 const (
-	// MinTime is before every record: a watermark that has said nothing yet, and
-	// the time of a record that has none.
+	// MinTime is earlier than every record. It is the initial watermark, and the timestamp of a record that has none.
 	MinTime Time = math.MinInt64
 	// MaxTime is after every record: the watermark of an input that has ended.
 	MaxTime Time = math.MaxInt64
@@ -27,8 +26,7 @@ func Span(d time.Duration) Time { return Time(d / time.Microsecond) }
 // Std converts t to a time.Time in UTC.
 func (t Time) Std() time.Time { return time.UnixMicro(int64(t)).UTC() }
 
-// Add returns t+d, saturating at MinTime and MaxTime. MinTime and MaxTime
-// themselves stay what they are.
+// Add returns t+d, saturating at MinTime and MaxTime. MinTime and MaxTime themselves are returned unchanged.
 func (t Time) Add(d time.Duration) Time { return t.Plus(Span(d)) }
 
 // Plus returns t+n microseconds, saturating as Add does.
@@ -46,7 +44,7 @@ func (t Time) Plus(n Time) Time {
 	return s
 }
 
-// String is RFC 3339 with microseconds, or "min" and "max".
+// String returns the time in RFC 3339 format with microseconds, or "min" or "max".
 func (t Time) String() string {
 	switch t {
 	case MinTime:

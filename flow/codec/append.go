@@ -271,7 +271,7 @@ func (n *node) appendCustom(dst []byte, p unsafe.Pointer) []byte {
 	}
 	if err != nil {
 		// See deeper: Append has no error, TryAppend returns this as one.
-		panic(&EncodeError{Type: n.typ.String(), Reason: "its " + n.custom.via + " gave an error", Err: err})
+		panic(&EncodeError{Type: n.typ.String(), Reason: "its " + n.custom.via + " returned an error", Err: err})
 	}
 	return dst
 }

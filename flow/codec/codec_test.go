@@ -271,9 +271,9 @@ func (x *textual) UnmarshalText(b []byte) error {
 func TestEncodeErrors(t *testing.T) {
 	c := must[own](t)
 	for n, want := range map[int]string{
-		13: "flow/codec: a value of type codec_test.own cannot be encoded: its codec.Marshaler gave an error: 13 is unlucky",
-		14: "flow/codec: a value of type codec_test.own cannot be encoded: its codec.Marshaler gave an error: it did not write exactly one msgpack value",
-		15: "flow/codec: a value of type codec_test.own cannot be encoded: its codec.Marshaler gave an error: it did not write exactly one msgpack value",
+		13: "flow/codec: a value of type codec_test.own cannot be encoded: its codec.Marshaler returned an error: 13 is unlucky",
+		14: "flow/codec: a value of type codec_test.own cannot be encoded: its codec.Marshaler returned an error: it did not write exactly one msgpack value",
+		15: "flow/codec: a value of type codec_test.own cannot be encoded: its codec.Marshaler returned an error: it did not write exactly one msgpack value",
 	} {
 		dst, err := c.TryAppend([]byte("before"), &own{n})
 		var e *codec.EncodeError

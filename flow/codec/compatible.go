@@ -8,30 +8,29 @@ import (
 	"strings"
 )
 
-// Use says what values of a type are for, and with it how much of the type may
-// change.
+// Use is the role of a type's values, which determines how much the type may evolve.
 type Use uint8
 
 const (
-	// ForValue lets fields be added, removed and reordered, and numbers get wider.
+	// ForValue allows fields to be added, removed and reordered, and numeric types to be widened.
 	ForValue Use = iota
-	// ForPart is for what tells entries apart, as the keys of a map do: every field
-	// must be read, or entries would fall together.
+	// ForPart is for values that distinguish entries, such as map keys. Every stored field must be read, or distinct
+	// entries would collide.
 	ForPart
-	// ForKey is for what a key group is found by: its hash must stay what it is.
-	// Numbers may get wider, and nothing else may change.
+	// ForKey is for keys that determine the key group, whose hash must not change. Numeric types may be widened, but
+	// nothing else may change.
 	ForKey
 )
 
-// Difference is a part of a type that cannot be taken over.
+// Difference is an incompatible change in one part of a type.
 type Difference struct {
-	// Path is the way to the part; empty for the type itself.
+	// Path is the field path of the part; it is empty for the type itself.
 	Path         string
 	Written, Now string
 	Reason       string
 }
 
-// String is `field Items[].Count: int64 → string: the kinds differ`.
+// String formats the difference, as in `field Items[].Count: int64 → string: the kinds differ`.
 func (d Difference) String() string {
 	s := d.Written + " → " + d.Now + ": " + d.Reason
 	if d.Path == "" {
@@ -40,10 +39,10 @@ func (d Difference) String() string {
 	return "field " + d.Path + ": " + s
 }
 
-// SchemaError is all that keeps a type from reading what another has written.
+// SchemaError lists all differences that prevent a type from reading data written by another type.
 type SchemaError struct{ Differences []Difference }
 
-// Error has a line for each difference where there are several.
+// Error returns one line per difference if there are several.
 func (e *SchemaError) Error() string {
 	if len(e.Differences) == 1 {
 		return e.Differences[0].String()
@@ -55,9 +54,9 @@ func (e *SchemaError) Error() string {
 	return b.String()
 }
 
-// Compatible compares the schema of what is stored with that of today's type, as
-// [Codec.Reading] does, without either type at hand. The error is a [*SchemaError]
-// with all differences. It does not look for fields that seem to be renamed.
+// Compatible compares a stored schema with the schema of the current type, as [Codec.Reading] does, but without needing
+// either Go type. The error is a [*SchemaError] with all differences. It does not detect fields that appear to have
+// been renamed.
 func Compatible(written, now Schema, use Use) error {
 	d := differ{seen: map[compared]bool{}}
 	d.compare(level{s: &written}, level{s: &now}, "", use)
@@ -67,9 +66,8 @@ func Compatible(written, now Schema, use Use) error {
 	return nil
 }
 
-// Same reports whether two schemas describe the same bytes and the same names:
-// all but the names of types, which mean something for KindCustom only, and but
-// for aliases and defaults.
+// Same reports whether two schemas describe the same encoding and the same field names. It ignores aliases, defaults
+// and type names, except for the names of KindCustom types.
 func (s Schema) Same(o Schema) bool {
 	if s.Kind != o.Kind || s.Len != o.Len || s.Up != o.Up || s.Kind == KindCustom && !sameType(s.Name, o.Name) ||
 		(s.Key == nil) != (o.Key == nil) || (s.Elem == nil) != (o.Elem == nil) || len(s.Fields) != len(o.Fields) {
@@ -83,9 +81,8 @@ func (s Schema) Same(o Schema) bool {
 	return (s.Key == nil || s.Key.Same(*o.Key)) && (s.Elem == nil || s.Elem.Same(*o.Elem))
 }
 
-// Holds reports whether what was written with another schema can stay as it is where s is meant: the
-// bytes are the same, and so are the names of types. What the other does not say is taken to be the
-// same.
+// Holds reports whether data written with another schema is valid under s without conversion: the encoding and the type
+// names are the same. Anything that the other schema does not specify is assumed to be the same.
 func (s Schema) Holds(written Schema) bool {
 	if s.Name != written.Name || written.As != "" && written.As != s.As || !s.Same(written) {
 		return false
@@ -149,7 +146,7 @@ func (d *differ) compare(w, n level, path string, use Use) {
 	w, wOK := w.resolve()
 	n, nOK := n.resolve()
 	if !wOK || !nOK || len(w.around) > maxDepth || len(n.around) > maxDepth {
-		d.differs(path, w.s, n.s, "the schema is damaged: a part is missing, or it nests without end")
+		d.differs(path, w.s, n.s, "the schema is damaged: a part is missing, or it is infinitely nested")
 		return
 	}
 	pair := compared{w.s, n.s, use}
@@ -194,20 +191,20 @@ func (d *differ) fields(w, n level, path string, use Use) {
 		case k < 0 && use == ForValue:
 			continue
 		case k < 0:
-			d.differs(below(f.Name), &f.Type, nil, "keys that differ in it would fall together")
+			d.differs(below(f.Name), &f.Type, nil, "keys that differ only in this field would collide")
 			continue
 		case taken[k]:
 			d.differs(below(f.Name), &f.Type, &n.s.Fields[k].Type, "two fields would be read into %s; remove its alias", n.s.Fields[k].Name)
 			continue
 		case use == ForKey && k != i:
-			d.differs(below(f.Name), &f.Type, &n.s.Fields[k].Type, "it has another place in the key, which changes the key's hash")
+			d.differs(below(f.Name), &f.Type, &n.s.Fields[k].Type, "its position in the key has changed, which changes the key's hash")
 		}
 		taken[k] = true
 		d.compare(w.part(&f.Type), n.part(&n.s.Fields[k].Type), below(f.Name), use)
 	}
 	for k := range n.s.Fields {
 		if f := &n.s.Fields[k]; !taken[k] && use == ForKey {
-			d.differs(below(f.Name), nil, &f.Type, "a field that is new in a key changes its hash")
+			d.differs(below(f.Name), nil, &f.Type, "adding a field to a key changes its hash")
 		}
 	}
 }
@@ -249,7 +246,7 @@ func unreadable(n, s *Schema, use Use) string {
 	case s.Kind == KindFloat32 && now == KindFloat64:
 		return ""
 	case use == ForKey && now != s.Kind:
-		return "the kinds differ, and with them the hashes of keys"
+		return "the kinds differ, and so would the hashes of keys"
 	case oldInt && (now == KindFloat64 && old.bits <= 32 || now == KindFloat32 && old.bits <= 16):
 		return ""
 	case now == KindSlice && (s.Kind == KindArray || s.Kind == KindSlice):
@@ -266,7 +263,7 @@ func unreadable(n, s *Schema, use Use) string {
 	case s.Len != n.Len:
 		return "the lengths differ"
 	case now == KindCustom && !sameType(s.Name, n.Name):
-		return "each has an encoding of its own"
+		return "each type has its own custom encoding"
 	case now == KindCustom && s.As != "" && n.As != "" && s.As != n.As:
 		return "it was written by its " + s.As + ", and would be read by its " + n.As
 	}

@@ -49,7 +49,7 @@ func TestCompatible(t *testing.T) {
 	want := []string{
 		"field ID: int64 → int32: large numbers would not fit",
 		"field Items[].N: int32 → string: the kinds differ",
-		"field ByKey[key].N: int32 → nothing: keys that differ in it would fall together",
+		"field ByKey[key].N: int32 → nothing: keys that differ only in this field would collide",
 		"field Gone: bool → string: the kinds differ",
 	}
 	if err == nil || err.Error() != "\n  "+strings.Join(want, "\n  ") {

@@ -85,7 +85,7 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 		return nil, c.refuse(path, t, "cannot be encoded: msgpack has no complex numbers; use two float fields")
 	}
 	return nil, c.refuse(path, t, "cannot be encoded; use an exported field of a plain type, "+
-		"tag the field `msgpack:\"-\"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler")
+		"tag the field `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
 }
 
 func (c *compiler) compileSlice(n *node, path string) (err error) {
@@ -113,7 +113,7 @@ func (c *compiler) compileArray(n *node, path string) (err error) {
 func (c *compiler) compileMap(n *node, path string) (err error) {
 	if part := unstableKey(n.typ.Key()); part != nil {
 		return c.refuse(path+"[key]", n.typ.Key(), "cannot be the key of an encoded map: "+part.String()+
-			" is compared by more than its encoded value, so keys could fall together; use a string or a number")
+			" is compared by more than its encoded value, so keys could collide; use a string or a number")
 	}
 	if n.key, err = c.compile(n.typ.Key(), path+"[key]"); err != nil {
 		return err

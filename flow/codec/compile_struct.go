@@ -56,8 +56,8 @@ func (c *compiler) structFields(n *node, t reflect.Type, base uintptr, path stri
 			continue
 		}
 		if !sf.IsExported() {
-			return c.refuse(at, sf.Type, "is not exported, so it would be lost on the way to another process; "+
-				"export the field, tag it `msgpack:\"-\"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler")
+			return c.refuse(at, sf.Type, "is not exported, so it would be lost when sent to another process; "+
+				"export the field, tag it `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
 		}
 		fn, err := c.compile(sf.Type, at)
 		if err != nil {
@@ -70,7 +70,7 @@ func (c *compiler) structFields(n *node, t reflect.Type, base uintptr, path stri
 		for _, s := range []string{name, tag.alias} {
 			if _, dup := n.byName[s]; dup {
 				return c.refuse(at, sf.Type, fmt.Sprintf("has the name %q, which another field of the struct has too; "+
-					"give one of them another name by a tag `msgpack:\"name\"`", s))
+					"rename one of them with the tag `msgpack:\"name\"`", s))
 			}
 			if s != "" {
 				n.byName[s] = len(n.fields)

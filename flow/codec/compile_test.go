@@ -62,33 +62,33 @@ func TestLeftOutOfJSON(t *testing.T) {
 
 func TestTypesThatAreRefused(t *testing.T) {
 	refused[chan int](t, "flow/codec: type chan int: cannot be encoded; use an exported field of a plain type, "+
-		"tag the field `msgpack:\"-\"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler")
+		"tag the field `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
 	refused[struct{ Done chan int }](t, "flow/codec: type struct { Done chan int }: field Done: chan int cannot be encoded; "+
-		"use an exported field of a plain type, tag the field `msgpack:\"-\"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler")
+		"use an exported field of a plain type, tag the field `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
 	refused[struct{ A struct{ B inner } }](t, "flow/codec: type struct { A struct { B codec_test.inner } }: "+
 		"field A.B.Deep[][value]: chan int cannot be encoded; use an exported field of a plain type, "+
-		"tag the field `msgpack:\"-\"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler")
+		"tag the field `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
 	refused[any](t, "flow/codec: type interface {}: cannot be encoded: the type of its value is known only at run time; "+
 		"use a concrete type, or a struct with one pointer field for each possible type")
 	refused[struct{ Err error }](t, "flow/codec: type struct { Err error }: field Err: error cannot be encoded: the type of its value "+
 		"is known only at run time; use a concrete type, or a struct with one pointer field for each possible type")
-	refused[struct{ n int }](t, "flow/codec: type struct { n int }: field n: int is not exported, so it would be lost on the way "+
-		"to another process; export the field, tag it `msgpack:\"-\"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler")
+	refused[struct{ n int }](t, "flow/codec: type struct { n int }: field n: int is not exported, so it would be lost when sent "+
+		"to another process; export the field, tag it `msgpack:\"-\"` to omit it, or implement codec.Marshaler and codec.Unmarshaler")
 	refused[struct{ C complex128 }](t, "flow/codec: type struct { C complex128 }: field C: complex128 cannot be encoded: "+
 		"msgpack has no complex numbers; use two float fields")
 	refused[struct{ P *[]int }](t, "flow/codec: type struct { P *[]int }: field P: *[]int cannot be encoded: "+
 		"a nil pointer and a pointer to nil would be the same; use []int, or a pointer to a struct that holds it")
 	refused[map[*int]int](t, "flow/codec: type map[*int]int: field [key]: *int cannot be the key of an encoded map: "+
-		"*int is compared by more than its encoded value, so keys could fall together; use a string or a number")
+		"*int is compared by more than its encoded value, so keys could collide; use a string or a number")
 	refused[map[struct{ At time.Time }]int](t, "flow/codec: type map[struct { At time.Time }]int: field [key]: struct { At time.Time } "+
-		"cannot be the key of an encoded map: time.Time is compared by more than its encoded value, so keys could fall together; use a string or a number")
+		"cannot be the key of an encoded map: time.Time is compared by more than its encoded value, so keys could collide; use a string or a number")
 	refused[[]halfCustom](t, "flow/codec: type []codec_test.halfCustom: field []: codec_test.halfCustom "+
 		"implements msgpack.CustomEncoder but not msgpack.CustomDecoder; implement both")
 	refused[struct {
 		clash
 		Level int
 	}](t, "flow/codec: type struct { codec_test.clash; Level int }: field Level: int has the name \"Level\", "+
-		"which another field of the struct has too; give one of them another name by a tag `msgpack:\"name\"`")
+		"which another field of the struct has too; rename one of them with the tag `msgpack:\"name\"`")
 	refused[struct {
 		S string `msgpack:"s,intern"`
 	}](t, "flow/codec: type struct { S string \"msgpack:\\\"s,intern\\\"\" }: field S: string has the option \"intern\" "+

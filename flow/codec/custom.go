@@ -10,15 +10,15 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Marshaler is implemented by types, or pointers to types, that write themselves.
-// AppendMsgpack appends exactly one msgpack value to dst. It must not write the
-// nil value but for the type's zero value: nil is decoded without a call.
+// Marshaler is implemented by types, or pointers to types, with a custom encoding. AppendMsgpack appends exactly one
+// msgpack value to dst. It may write msgpack nil only for the type's zero value, because nil is decoded without calling
+// the Unmarshaler.
 type Marshaler interface {
 	AppendMsgpack(dst []byte) ([]byte, error)
 }
 
-// Unmarshaler is the other half of [Marshaler], implemented by pointers to types.
-// src is exactly one msgpack value and must not be kept.
+// Unmarshaler is the counterpart of [Marshaler], implemented by pointers to types. src is exactly one msgpack value and
+// must not be retained.
 type Unmarshaler interface {
 	ReadMsgpack(src []byte) error
 }

@@ -96,7 +96,7 @@ func (n *node) decodeCustom(r *reader, i int, p unsafe.Pointer) int {
 	}
 	v := reflect.New(n.typ)
 	if err := n.custom.read(r.src[i:end:end], v.Interface()); err != nil {
-		return r.failFound(i, n.want, describe(r.src, i)+", which its "+n.custom.via+"'s other half refuses: "+err.Error())
+		return r.failFound(i, n.want, describe(r.src, i)+", which the counterpart of its "+n.custom.via+" rejects: "+err.Error())
 	}
 	reflect.NewAt(n.typ, p).Elem().Set(v.Elem())
 	return end

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// TypeError says why a type cannot be encoded: which part of it, and what to do.
+// TypeError reports why a type cannot be encoded, which part of it is the cause, and how to fix it.
 type TypeError struct {
-	Type   reflect.Type // the type that was to be compiled
-	Path   string       // the way from there to the part; empty for the type itself
+	Type   reflect.Type // the type that was being compiled
+	Path   string       // the field path to the part; empty for the type itself
 	Part   reflect.Type // the part's type
 	Reason string       // what is wrong with it and what to do
 }
@@ -22,12 +22,12 @@ func (e *TypeError) Error() string {
 	return fmt.Sprintf("flow/codec: type %s: field %s: %s %s", e.Type, e.Path, e.Part, e.Reason)
 }
 
-// DecodeError says where bytes are not what the type asks for.
+// DecodeError reports where the input does not match the type.
 type DecodeError struct {
-	Offset int    // of the first byte of the value that does not fit
-	Path   string // the field, element or key, from the decoded type down; may be empty
+	Offset int    // offset of the first byte of the mismatched value
+	Path   string // path of the field, element or key within the decoded type; may be empty
 	Want   string // the expected type
-	Found  string // what is there
+	Found  string // the value that was found
 }
 
 // Error names offset, path, and what was expected and found.
@@ -42,14 +42,12 @@ func (e *DecodeError) Error() string {
 	return b.String()
 }
 
-// EncodeError is the value with which Append panics when user data cannot be
-// encoded: a custom marshaler returned an error or wrote something that is not
-// one msgpack value, pointers form a cycle, or something is longer than msgpack
-// can say. It is a panic because it is as rare and as final for the record as a
-// panic in a user's function, and is reported in the same way; an error result
-// would cost every call. [Codec.TryAppend] returns it as an error.
+// EncodeError is the value with which Append panics when user data cannot be encoded: a custom marshaler returned an
+// error or did not write exactly one msgpack value, pointers form a cycle, or a length exceeds the msgpack limit.
+// Append panics because this is as rare, and as fatal for the record, as a panic in a user function, and is reported in
+// the same way, whereas an error result would slow down every call. [Codec.TryAppend] returns it as an error.
 type EncodeError struct {
-	Type   string // the type that could not be encoded; empty where it is not known
+	Type   string // the type that could not be encoded; empty if unknown
 	Reason string
 	Err    error // the marshaler's error, or nil
 }
@@ -67,5 +65,5 @@ func (e *EncodeError) Error() string {
 	return s
 }
 
-// Unwrap is the marshaler's error.
+// Unwrap returns the marshaler's error.
 func (e *EncodeError) Unwrap() error { return e.Err }

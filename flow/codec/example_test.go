@@ -32,5 +32,5 @@ func ExampleFor() {
 	// "\x92\xa3ann\a"
 	// "\x82\xa4user\xa3bob\xa4page\b"
 	// {bob 8} 0 <nil>
-	// flow/codec: type struct { Done chan int }: field Done: chan int cannot be encoded; use an exported field of a plain type, tag the field `msgpack:"-"` to leave it out, or implement codec.Marshaler and codec.Unmarshaler
+	// flow/codec: type struct { Done chan int }: field Done: chan int cannot be encoded; use an exported field of a plain type, tag the field `msgpack:"-"` to omit it, or implement codec.Marshaler and codec.Unmarshaler
 }

@@ -9,24 +9,22 @@ import (
 	"time"
 )
 
-// JSONForm says how values become JSON.
+// JSONForm determines how values are converted to JSON.
 type JSONForm uint8
 
 const (
-	// JSONPlain is for people and programs: maps are objects where their keys are
-	// text, numbers, bools or times, otherwise lists of pairs [key, value]; floats that
-	// JSON has no number for are "NaN", "+Inf" and "-Inf".
+	// JSONPlain is for general use. Maps are objects if their keys are strings, numbers, bools or times, and otherwise
+	// lists of [key, value] pairs. Floats that JSON cannot represent are "NaN", "+Inf" and "-Inf".
 	JSONPlain JSONForm = iota
-	// JSONTable is for tables, where all values of a type have one shape: maps are lists of
-	// {"key": k, "value": v}; floats that JSON has no number for are null, and so are times
-	// that have not four digits for the year; times have microseconds; see [JSON.Text] for what is a string of JSON.
+	// JSONTable is for tables, in which all values of a type must have the same shape. Maps are lists of {"key": k,
+	// "value": v}. Floats that JSON cannot represent are null, as are times whose year does not have four digits. Times
+	// have microsecond precision. See [Schema.Text] for the values that become strings containing JSON.
 	JSONTable
 )
 
-// JSON turns encoded values into JSON with nothing but their schema: for tools that
-// read state without the program that wrote it. Bytes are in base64, times in
-// RFC 3339, values of types with an encoding of their own as what they wrote. It may
-// be used by any number of goroutines.
+// JSON converts encoded values to JSON using only their schema, for tools that read state without the program that
+// wrote it. Bytes are in base64, times are in RFC 3339 format, and values with a custom encoding appear as they were
+// encoded. It is safe for concurrent use.
 type JSON struct {
 	form JSONForm
 	root *jsonNode
@@ -50,8 +48,7 @@ type jsonField struct {
 	node   *jsonNode
 }
 
-// NewJSON makes a JSON for values of a schema. The error says what is wrong with the
-// schema.
+// NewJSON returns a converter for values of a schema, or an error if the schema is invalid.
 func NewJSON(s Schema, form JSONForm) (*JSON, error) {
 	root, err := newJSONNode(&s, form, nil, nil)
 	if err != nil {
@@ -60,9 +57,9 @@ func NewJSON(s Schema, form JSONForm) (*JSON, error) {
 	return &JSON{form, root}, nil
 }
 
-// Text reports whether a part of a value is a string of JSON in JSONTable, since tables
-// have no shape for it: types with an encoding of their own, structs without fields, and
-// the inner part of a recursive type.
+// Text reports whether JSONTable represents values of this schema as strings containing JSON, because they have no
+// tabular shape. This applies to types with a custom encoding, structs without fields, and the recursive part of a
+// recursive type.
 func (s *Schema) Text() bool {
 	return s.Kind == KindCustom || s.Kind == KindRef || s.Kind == KindStruct && len(s.Fields) == 0
 }
@@ -72,7 +69,7 @@ func newJSONNode(s *Schema, form JSONForm, around []*jsonNode, path []byte) (*js
 		return nil, fmt.Errorf("%.200s lacks the schema of a part", path)
 	}
 	if len(around) > maxDepth {
-		return nil, errors.New("it is nested without end")
+		return nil, errors.New("it is infinitely nested")
 	}
 	if s.Kind == KindRef {
 		if s.Up < 1 || s.Up > len(around) {
@@ -126,8 +123,8 @@ func (s *Schema) shortName() string {
 	return string(s.Kind)
 }
 
-// Append appends the JSON of the value at the start of src, and returns what is behind
-// the value. With an error, a [*DecodeError], dst is returned as it was.
+// Append appends the JSON form of the value at the start of src, and returns the remaining bytes. On an error, which is
+// a [*DecodeError], dst is returned unchanged.
 func (j *JSON) Append(dst, src []byte) (out, rest []byte, err error) {
 	w := jsonWriter{reader: reader{src: src}, out: dst, form: j.form}
 	i := w.value(j.root, 0)

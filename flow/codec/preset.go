@@ -46,10 +46,10 @@ func presetOf(t reflect.Type, n *node, text string) (b []byte, reason string) {
 		b = appendString(b, text)
 	default:
 		return nil, "has a default in its msgpack tag, which only bool, numbers, strings and durations can have; " +
-			"fill it in where it is used"
+			"apply the default where the field is used"
 	}
 	if err != nil {
-		return nil, fmt.Sprintf("has the default %q in its msgpack tag, which is no %s", text, t)
+		return nil, fmt.Sprintf("has the default %q in its msgpack tag, which is not a valid %s", text, t)
 	}
 	return b, ""
 }

@@ -314,5 +314,5 @@ func describeCut(src []byte, i int) string {
 	if src[i] == tagNever {
 		return "byte 0xc1, which msgpack never uses"
 	}
-	return fmt.Sprintf("a value (first byte 0x%02x) that the end of the input cuts off, or that is broken inside", src[i])
+	return fmt.Sprintf("a value (first byte 0x%02x) that is truncated or malformed", src[i])
 }

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Reading makes a Type that decodes what was written with a schema. See [Codec.Reading].
+// Reading returns a Type that decodes data written with the given schema. See [Codec.Reading].
 func (t *Type) Reading(written Schema, use Use) (*Type, error) {
 	if err := Compatible(written, t.Schema(), use); err != nil {
-		return nil, fmt.Errorf("flow/codec: type %s cannot read what was written: %w; "+
-			"give the field its old type, or a new name to start it afresh", t.root.typ, err)
+		return nil, fmt.Errorf("flow/codec: type %s cannot read the stored data: %w; "+
+			"change the field back to its old type, or rename it to discard its stored values", t.root.typ, err)
 	}
 	a := adapter{root: t.root.typ, made: map[adapted]*node{}, inKey: use != ForValue}
 	root, err := a.adapt(t.root, &written, nil, "")
@@ -19,7 +19,7 @@ func (t *Type) Reading(written Schema, use Use) (*Type, error) {
 		return nil, err
 	}
 	if len(a.lost) > 0 {
-		return nil, fmt.Errorf("flow/codec: type %s would lose what was written: %w", t.root.typ, &SchemaError{a.lost})
+		return nil, fmt.Errorf("flow/codec: type %s would lose stored data: %w", t.root.typ, &SchemaError{a.lost})
 	}
 	return &Type{root, t.layout}, nil
 }
@@ -126,8 +126,8 @@ func (a *adapter) adaptStruct(m *node, s *Schema, around []*Schema, path string)
 			if path != "" {
 				at = path + "." + at
 			}
-			a.lost = append(a.lost, Difference{at, "nothing", schemaOf(m.fields[k].node).String(), "it is new in a key, and what was written would be found " +
-				"by its zero alone: say by the tag `msgpack:\",default:VALUE\"` what it was, or by `msgpack:\",default:\"` that this is right"})
+			a.lost = append(a.lost, Difference{at, "nothing", schemaOf(m.fields[k].node).String(), "it was added to a key, so stored entries would be found " +
+				"only with its zero value: give its value for them with the tag `msgpack:\",default:VALUE\"`, or confirm the zero value with `msgpack:\",default:\"`"})
 		}
 	}
 	m.order = order
@@ -170,11 +170,11 @@ func (a *adapter) renamed(m *node, s *Schema, order []int, taken map[int]string,
 		}
 		switch {
 		case len(names) > 0:
-			lost("it is gone, and %s is new: if that is its new name, say so there by the tag `msgpack:\",alias:%s\"`; if not, by `msgpack:\",default:\"`",
+			lost("it was removed, and %s was added: if the field was renamed, tag the new field `msgpack:\",alias:%s\"`; if not, tag it `msgpack:\",default:\"`",
 				strings.Join(names, " or "), f.Name)
 		case len(places) > 0:
-			lost("it is gone, and seems to be in another place, as %s is new: make the new values by a migration from a type with the old fields, "+
-				"or say by the tag `msgpack:\",default:\"` of what is new that nothing of it was there", strings.Join(places, " and "))
+			lost("it was removed, and seems to have moved, because %s was added: build the new values with a migration from a type with the old fields, "+
+				"or tag the added field `msgpack:\",default:\"` to confirm that it has no stored data", strings.Join(places, " and "))
 		}
 	}
 }

@@ -119,8 +119,8 @@ func TestReadingRefusesWhatWouldNotFit(t *testing.T) {
 		}
 	}
 	_, err := must[b](t).Reading(must[a](t).Schema())
-	check("narrower", err, "flow/codec: type codec_test.b cannot read what was written: field F: int64 → int32: "+
-		"large numbers would not fit; give the field its old type, or a new name to start it afresh")
+	check("narrower", err, "flow/codec: type codec_test.b cannot read the stored data: field F: int64 → int32: "+
+		"large numbers would not fit; change the field back to its old type, or rename it to discard its stored values")
 	for _, bad := range []func() error{
 		func() error { _, err := must[a](t).Reading(must[c](t).Schema()); return err },
 		func() error { _, err := must[a](t).Reading(must[d](t).Schema()); return err },
@@ -182,19 +182,19 @@ func TestRenamedFields(t *testing.T) {
 		"renamed": {readAs[struct {
 			Total int64
 			Note  string
-		}](t), "field Sum: int64 → nothing: it is gone, and Total is new"},
+		}](t), "field Sum: int64 → nothing: it was removed, and Total was added"},
 		"and wider": {readAs[struct {
 			Total float64
 			Note  string
-		}](t), "Total is new"},
+		}](t), "Total was added"},
 		"to one of two": {readAs[struct {
 			A, B int64
 			Note string
-		}](t), "A or B is new"},
+		}](t), "A or B was added"},
 		"moved into another": {readAs[struct {
 			Note string
 			In   *struct{ Sum int64 }
-		}](t), "seems to be in another place, as In is new"},
+		}](t), "seems to have moved, because In was added"},
 		"by alias": {readAs[struct {
 			Total int64 `msgpack:",alias:Sum"`
 			Note  string
@@ -218,7 +218,7 @@ func TestRenamedFields(t *testing.T) {
 		ID   int
 		From string `msgpack:",default:web"`
 	}
-	if err := readAs[map[longer]was](t)(must[map[key]was](t).Schema()); err == nil || !strings.Contains(err.Error(), "field [key].From: nothing → string: it is new in a key") {
+	if err := readAs[map[longer]was](t)(must[map[key]was](t).Schema()); err == nil || !strings.Contains(err.Error(), "field [key].From: nothing → string: it was added to a key") {
 		t.Errorf("in a key: %v", err)
 	}
 	if err := readAs[map[told]was](t)(must[map[key]was](t).Schema()); err != nil {

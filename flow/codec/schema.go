@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Kind names what a value is in a [Schema].
+// Kind is the kind of a value in a [Schema].
 type Kind string
 
-// The kinds. int, uint and uintptr have the kind of their size; named types have
-// that of their underlying type, time.Duration is KindInt64.
+// The kinds. int, uint and uintptr have the kind for their size; named types have the kind of their underlying type, so
+// time.Duration is KindInt64.
 const (
 	KindBool    Kind = "bool"
 	KindInt8    Kind = "int8"
@@ -29,7 +29,7 @@ const (
 	KindBytes   Kind = "bytes"
 	// KindByteArray is an array of Len bytes.
 	KindByteArray Kind = "bytearray"
-	// KindArray is an array of Len times Elem.
+	// KindArray is an array of Len elements of type Elem.
 	KindArray Kind = "array"
 	KindSlice Kind = "slice"
 	// KindMap has Key and Elem.
@@ -38,22 +38,21 @@ const (
 	KindPointer Kind = "pointer"
 	KindStruct  Kind = "struct"
 	KindTime    Kind = "time"
-	// KindCustom is a type with an encoding of its own; Name says which type.
+	// KindCustom is a type with a custom encoding; Name identifies the type.
 	KindCustom Kind = "custom"
-	// KindRef stands for a schema around it, Up levels further out: a recursive type.
+	// KindRef refers to the enclosing schema Up levels further out, in a recursive type.
 	KindRef Kind = "ref"
 )
 
-// Schema is the shape of a type, as data: what a reader must know to read the
-// array form. It is plain and can be stored as msgpack or JSON.
+// Schema describes a type as data, with everything that a reader needs to decode the array form. It can be stored as
+// msgpack or JSON.
 type Schema struct {
 	Kind Kind `msgpack:"kind" json:"kind"`
-	// Name is the Go type's name, for people: a type may be renamed. Only for
-	// KindCustom it decides.
+	// Name is the name of the Go type. It is only informational, so types may be renamed, except for KindCustom, where
+	// it identifies the type.
 	Name string `msgpack:"name,omitempty" json:"name,omitempty"`
-	// As tells apart what has one kind and is not the same: AsDuration for time.Duration, and for
-	// KindCustom whose methods write it. It is empty for other types, and where an older release
-	// wrote the schema.
+	// As distinguishes different types of the same kind: it is AsDuration for time.Duration, and for KindCustom it
+	// names the methods that encode the type. It is empty for other types, and in schemas written by older releases.
 	As     string        `msgpack:"as,omitempty" json:"as,omitempty"`
 	Len    int           `msgpack:"len,omitempty" json:"len,omitempty"`
 	Up     int           `msgpack:"up,omitempty" json:"up,omitempty"`
@@ -62,14 +61,14 @@ type Schema struct {
 	Fields []SchemaField `msgpack:"fields,omitempty" json:"fields,omitempty"`
 }
 
-// What integers may be; see [Schema] As.
+// The values of [Schema] As for integers.
 const (
 	AsDuration = "duration"
-	AsNumber   = "number" // said by Numbered only
+	AsNumber   = "number" // set only by Numbered
 )
 
-// Numbered is the schema with each integer saying what it is, AsNumber where nothing is said: for
-// one of which it is known that durations would say so.
+// Numbered returns the schema with As set to AsNumber for every unmarked integer. Use it for a schema that is known to
+// mark all of its durations.
 func (s Schema) Numbered() Schema {
 	if _, is := integer[s.Kind]; is && s.As == "" {
 		s.As = AsNumber
@@ -142,7 +141,7 @@ func (n *node) schema(around []*node) Schema {
 	return s
 }
 
-// String is short and close to Go: "{id int64, tags []string, at time}".
+// String returns a short, Go-like description, such as "{id int64, tags []string, at time}".
 func (s Schema) String() string {
 	var b strings.Builder
 	s.print(&b)

@@ -9,8 +9,8 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Type encodes and decodes values of a type that the compiler does not know where that is
-// done: it takes their addresses. All that it does is as with [Codec], the same way.
+// Type is the non-generic form of [Codec]: it encodes and decodes values through their addresses, for code that does
+// not know their type at compile time. It behaves exactly like Codec.
 type Type struct {
 	root   *node
 	layout *layout.Type
@@ -19,8 +19,7 @@ type Type struct {
 // types holds *Type by reflect.Type.
 var types sync.Map
 
-// Of is the Type of a Go type. It is compiled at the first call and kept. The error is a
-// [*TypeError].
+// Of returns the Type of a Go type, which is compiled on the first call and cached. The error is a [*TypeError].
 func Of(t reflect.Type) (*Type, error) {
 	if known, ok := types.Load(t); ok {
 		return known.(*Type), nil
@@ -35,10 +34,10 @@ func Of(t reflect.Type) (*Type, error) {
 	return known.(*Type), nil
 }
 
-// Go is the Go type.
+// Go returns the Go type.
 func (t *Type) Go() reflect.Type { return t.root.typ }
 
-// Layout is how values of the type lie in memory.
+// Layout returns the memory layout of the type.
 func (t *Type) Layout() *layout.Type { return t.layout }
 
 // Append appends the value at v. See [Codec.Append].
@@ -81,7 +80,7 @@ func (t *Type) TryAppend(dst []byte, v unsafe.Pointer) (out []byte, err error) {
 	return t.Append(dst, v), nil
 }
 
-// Decode reads one value into that at v. See [Codec.Decode].
+// Decode decodes one value into the variable at v. See [Codec.Decode].
 func (t *Type) Decode(src []byte, v unsafe.Pointer) (rest []byte, err error) {
 	r := reader{src: src}
 	i := t.root.decode(&r, 0, layout.NoEscape(v))
@@ -129,7 +128,7 @@ func (t *Type) DecodeValues(src []byte, vals *layout.Slice) (rest []byte, err er
 // Pointerless reports whether a value holds no pointers for the garbage collector to follow.
 func (t *Type) Pointerless() bool { return t.root.pointerless }
 
-// Schema is the shape of the type.
+// Schema returns the schema of the type.
 func (t *Type) Schema() Schema { return schemaOf(t.root) }
 
 // MemSize estimates the memory of the n values at vals. See [Codec.MemSize].

@@ -136,7 +136,7 @@ func putHead(buf *[maxScalar]byte, n int, tag8, tag16, tag32 byte) int {
 		return 5
 	}
 	// Append has no error, TryAppend returns this as one.
-	panic(&EncodeError{Reason: "it has a length over 4294967295, the most that msgpack can say"})
+	panic(&EncodeError{Reason: "it has a length over 4294967295, the msgpack limit"})
 }
 
 func putStrHead(buf *[maxScalar]byte, n int) int {

@@ -220,7 +220,7 @@ func TestKnownOnly(t *testing.T) {
 		`{"In":{"B":1}}`:            `json: unknown field "B"`,
 		`{"M":{"x":{"A":3,"D":1}}}`: `json: unknown field "D"`,
 		`{"L":[{"A":4},{"E":4}]}`:   `json: unknown field "E"`,
-		`{"B":1} x`:                 "something follows the value",
+		`{"B":1} x`:                 "unexpected data after the value",
 		`{"B":`:                     "unexpected end of JSON input",
 	} {
 		got := ""

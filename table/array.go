@@ -5,16 +5,17 @@ import (
 	"strings"
 )
 
-// Element is one of an array.
+// Element is one element of an array.
 type Element struct {
 	Text string
 	Null bool
 }
 
-// Elements are those of an array as PostgreSQL writes it: {1,NULL,"a b"}. That is the form in which a [Vector] has arrays, too.
+// Elements parses an array in PostgreSQL's text format, such as {1,NULL,"a b"}. A [Vector] also stores arrays in this
+// format.
 func Elements(s string) ([]Element, error) {
 	s = strings.TrimSpace(s)
-	bad := fmt.Errorf("%.40q is no array: write one such as {1,2}", s)
+	bad := fmt.Errorf("%.40q is not a valid array: use the form {1,2}", s)
 	if len(s) < 2 || s[0] != '{' || s[len(s)-1] != '}' {
 		return nil, bad
 	}
@@ -64,7 +65,7 @@ func Elements(s string) ([]Element, error) {
 	}
 }
 
-// ArrayText is an array of elements.
+// ArrayText formats elements as an array in PostgreSQL's text format.
 func ArrayText(all []Element) string {
 	var b strings.Builder
 	b.WriteByte('{')
@@ -92,7 +93,7 @@ func ArrayText(all []Element) string {
 	return b.String()
 }
 
-// ElementText is the value of row i as an array has it.
+// ElementText formats the value of row i as an array element.
 func (v *Vector) ElementText(t Type, i int) string {
 	if t.Kind == Bool {
 		return map[bool]string{true: "t", false: "f"}[v.Bools[i]]

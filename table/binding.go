@@ -8,7 +8,8 @@ import (
 	"unsafe"
 )
 
-// Binding moves values between a type of Go and the vectors of a column. A nil pointer is NULL, and NULL is zero in a type that is no pointer.
+// Binding copies values between a Go type and the vectors of a column. A nil pointer is NULL, and NULL is read as the
+// zero value into a non-pointer type.
 type Binding struct {
 	Column
 	index []int // of the field; nil where the value is all
@@ -16,7 +17,8 @@ type Binding struct {
 	get   func(from *Vector, i int, v reflect.Value) error
 }
 
-// Bind has a binding for each column of a struct: see [FieldsOf]. Any other type that a column holds has one binding, without a name.
+// Bind returns one binding for each column of a struct: see [FieldsOf]. For any other type that a column can hold, it
+// returns a single unnamed binding.
 func Bind(t reflect.Type) (Schema, []Binding, error) {
 	if b, ok := bindingOf(t); ok {
 		return Schema{Columns: []Column{b.Column}}, []Binding{b}, nil
@@ -26,7 +28,7 @@ func Bind(t reflect.Type) (Schema, []Binding, error) {
 	for i, f := range fields {
 		b, ok := bindingOf(t.FieldByIndex(f.Index).Type)
 		if !ok {
-			return s, nil, fmt.Errorf("table: the column %q of %s is an array of arrays, which no vector holds", f.Name, t)
+			return s, nil, fmt.Errorf("table: the column %q of %s is an array of arrays, which is not supported", f.Name, t)
 		}
 		b.Name, b.index = f.Name, f.Index
 		all[i] = b
@@ -34,7 +36,7 @@ func Bind(t reflect.Type) (Schema, []Binding, error) {
 	return s, all, err
 }
 
-// Put sets row i of n to the column's value in a record, which has an address.
+// Put sets row i of n to the column's value in a record, which must be addressable.
 func (b *Binding) Put(to *Vector, i, n int, record reflect.Value) {
 	v := b.in(record)
 	if b.Optional {
@@ -47,7 +49,7 @@ func (b *Binding) Put(to *Vector, i, n int, record reflect.Value) {
 	b.put(to, i, v)
 }
 
-// PutAll is Put of all rows. Fields that hold a value as a vector does are copied by their addresses.
+// PutAll calls Put for all rows. Fields with the same representation as the vector are copied directly from memory.
 func PutAll[R any](b *Binding, to *Vector, records []*R) {
 	t, offset := reflect.TypeFor[R](), uintptr(0)
 	for _, i := range b.index {
@@ -73,7 +75,7 @@ func copyField[V, R any](to []V, records []*R, offset uintptr) {
 	}
 }
 
-// Get sets the column's value in a record to that of row i. It refuses one that the type does not hold.
+// Get sets the column's value in a record to the value of row i. It rejects a value that the Go type cannot represent.
 func (b *Binding) Get(from *Vector, i int, record reflect.Value) error {
 	v := b.in(record)
 	if from.Null(i) {

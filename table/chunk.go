@@ -5,22 +5,23 @@ import (
 	"strings"
 )
 
-// Chunk is some rows of a table, column by column: what flows where the types of rows are known at run time only. Whoever made a
-// chunk may not change its columns once it was handed on; others share them.
+// Chunk is a columnar batch of rows. It is the record type where row types are known only at run time. The producer of
+// a chunk must not modify its columns after passing it on, because consumers share them.
 type Chunk struct {
-	// Rows is how many values each column has.
+	// Rows is the number of values in each column.
 	Rows int
-	// Chosen are the places of the rows that are meant, in their order; nil: all.
+	// Chosen is the selection vector: the indexes of the selected rows, in order. nil selects all rows.
 	Chosen  []int32
 	Columns []Vector
-	// Gone tells of each row whether it is taken back: one that has come before, and counts no more. nil: none is.
+	// Gone holds the retraction flags: a flagged row cancels an equal row that was emitted earlier. nil means that no
+	// row is a retraction.
 	Gone []bool
 }
 
-// Back reports whether row i is taken back.
+// Back reports whether row i is a retraction.
 func (c *Chunk) Back(i int) bool { return c.Gone != nil && c.Gone[i] }
 
-// Len is how many rows are meant.
+// Len returns the number of selected rows.
 func (c *Chunk) Len() int {
 	if c.Chosen != nil {
 		return len(c.Chosen)
@@ -28,9 +29,10 @@ func (c *Chunk) Len() int {
 	return c.Rows
 }
 
-// Vector has the values of one column. Which of the slices has them depends on the kind of the column's type; see [Kind.Store].
+// Vector holds the values of one column. The physical type of the column determines which slice is used; see
+// [Kind.Store].
 type Vector struct {
-	// Nulls tells the rows without a value; nil: there is none. What the slices have for such a row means nothing.
+	// Nulls flags the rows that are NULL; nil means that there are none. The value slices are undefined for such rows.
 	Nulls     []bool
 	Bools     []bool
 	Integers  []int64
@@ -40,29 +42,30 @@ type Vector struct {
 	Intervals []Span
 }
 
-// Null reports whether row i has no value.
+// Null reports whether row i is NULL.
 func (v *Vector) Null(i int) bool { return v.Nulls != nil && v.Nulls[i] }
 
-// Span is an interval. Its parts don't have one length: a month may have 28 days, a day 23 hours.
+// Span is a SQL interval. Its parts are separate because their lengths vary: a month may have 28 days, and a day 23
+// hours.
 type Span struct {
 	Months, Days int32
 	Micros       int64
 }
 
-// Store says which slice of a [Vector] has the values of a kind.
+// Store is a physical type: it specifies which slice of a [Vector] holds the values of a kind.
 type Store uint8
 
-// The stores. Days, and microseconds, are counted from 1970 on, of a time of day from midnight on.
+// The physical types. Days and microseconds count from 1970, or from midnight for a time of day.
 const (
 	InBools     Store = 1 + iota
 	InIntegers        // integers, days, microseconds
-	InFloats          // also of a Float32, which has no more bits than it has
-	InTexts           // texts, bytes, UUIDs, JSON and arrays: see [Elements]
+	InFloats          // also Float32, rounded to single precision
+	InTexts           // strings, bytes, UUIDs, JSON and arrays: see [Elements]
 	InNumbers         // decimals
-	InIntervals       // of intervals
+	InIntervals       // intervals
 )
 
-// Store is that of the kind's values; 0 where there is no such kind.
+// Store returns the physical type of the kind's values, or 0 if the kind is invalid.
 func (k Kind) Store() Store {
 	switch k {
 	case Bool:
@@ -81,7 +84,7 @@ func (k Kind) Store() Store {
 	return 0
 }
 
-// NewVector makes room for the values of n rows.
+// NewVector allocates a vector for n rows.
 func NewVector(s Store, n int) Vector {
 	var v Vector
 	switch s {
@@ -101,7 +104,7 @@ func NewVector(s Store, n int) Vector {
 	return v
 }
 
-// Grow appends one row that has no value yet, and returns its place.
+// Grow appends one row whose value is not yet set, and returns its index.
 func (v *Vector) Grow(s Store) int {
 	switch s {
 	case InBools:
@@ -126,7 +129,7 @@ func (v *Vector) Grow(s Store) int {
 	return -1
 }
 
-// SetNull says that row i of n has no value.
+// SetNull marks row i of n as NULL.
 func (v *Vector) SetNull(i, n int) {
 	if len(v.Nulls) < n {
 		v.Nulls = append(v.Nulls, make([]bool, n-len(v.Nulls))...)
@@ -134,14 +137,15 @@ func (v *Vector) SetNull(i, n int) {
 	v.Nulls[i] = true
 }
 
-// Settle ends a vector to which rows were appended: it has a mark for each of n rows, or none.
+// Settle finishes a vector to which rows were appended, so that Nulls is either nil or has one flag for each of the n
+// rows.
 func (v *Vector) Settle(n int) {
 	if v.Nulls != nil && len(v.Nulls) < n {
 		v.Nulls = append(v.Nulls, make([]bool, n-len(v.Nulls))...)
 	}
 }
 
-// Pick copies the values of some rows.
+// Pick is the take operation: it returns a copy of the values of the given rows.
 func (v *Vector) Pick(rows []int32) Vector {
 	return Vector{Nulls: pick(v.Nulls, rows), Bools: pick(v.Bools, rows), Integers: pick(v.Integers, rows), Floats: pick(v.Floats, rows),
 		Texts: pick(v.Texts, rows), Numbers: pick(v.Numbers, rows), Intervals: pick(v.Intervals, rows)}
@@ -158,7 +162,8 @@ func pick[V any](from []V, rows []int32) []V {
 	return to
 }
 
-// Own gives texts memory of their own, one piece for all. They may be parts of a file's block, which would stay as a whole.
+// Own compacts strings by copying them into one new allocation. They may be substrings of a file block, which they
+// would otherwise keep alive.
 func Own(all []string) {
 	size := 0
 	for _, s := range all {
@@ -175,7 +180,7 @@ func Own(all []string) {
 	}
 }
 
-// First is a vector of the first n rows, which shares their memory.
+// First returns a vector of the first n rows, which shares their memory.
 func (v *Vector) First(n int) Vector {
 	f := Vector{Nulls: first(v.Nulls, n), Bools: first(v.Bools, n), Integers: first(v.Integers, n), Floats: first(v.Floats, n),
 		Texts: first(v.Texts, n), Numbers: first(v.Numbers, n), Intervals: first(v.Intervals, n)}

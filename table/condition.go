@@ -5,19 +5,19 @@ import (
 	"strings"
 )
 
-// Condition is what the value of a column must be.
+// Condition is a predicate on the value of a column.
 type Condition struct {
 	Column   string
 	Relation Relation
-	// Values are those that it is compared with: two for IsBetween, any number for IsOneOf, none for
-	// IsNull and IsNotNull, and else one.
+	// Values are the operands of the comparison: two for IsBetween, any number for IsOneOf, none for IsNull and
+	// IsNotNull, and one otherwise.
 	Values []any
 }
 
-// Relation is how the value must stand to those of the condition.
+// Relation is the comparison operator of a condition.
 type Relation uint8
 
-// The relations.
+// The comparison operators.
 const (
 	IsEqual Relation = 1 + iota
 	IsNotEqual
@@ -26,18 +26,18 @@ const (
 	IsAtMost
 	IsGreater
 	IsAtLeast
-	IsBetween // both included
+	IsBetween // both bounds are inclusive
 	IsNull
 	IsNotNull
 )
 
-// Equal wants the value.
+// Equal returns the predicate column = value.
 func Equal(column string, value any) Condition { return of(column, IsEqual, value) }
 
-// NotEqual wants another value.
+// NotEqual returns the predicate column <> value.
 func NotEqual(column string, value any) Condition { return of(column, IsNotEqual, value) }
 
-// OneOf wants one of the values.
+// OneOf returns the predicate column IN (values).
 func OneOf[V any](column string, values ...V) Condition {
 	c := Condition{Column: column, Relation: IsOneOf}
 	for _, v := range values {
@@ -46,32 +46,32 @@ func OneOf[V any](column string, values ...V) Condition {
 	return c
 }
 
-// Less wants what is less than the value.
+// Less returns the predicate column < value.
 func Less(column string, value any) Condition { return of(column, IsLess, value) }
 
-// AtMost wants the value, or what is less.
+// AtMost returns the predicate column <= value.
 func AtMost(column string, value any) Condition { return of(column, IsAtMost, value) }
 
-// Greater wants what is more than the value.
+// Greater returns the predicate column > value.
 func Greater(column string, value any) Condition { return of(column, IsGreater, value) }
 
-// AtLeast wants the value, or what is more.
+// AtLeast returns the predicate column >= value.
 func AtLeast(column string, value any) Condition { return of(column, IsAtLeast, value) }
 
-// Between wants what is neither less than from nor more than to.
+// Between returns the predicate column BETWEEN from AND to. Both bounds are inclusive.
 func Between(column string, from, to any) Condition { return of(column, IsBetween, from, to) }
 
-// Null wants rows without a value.
+// Null returns the predicate column IS NULL.
 func Null(column string) Condition { return of(column, IsNull) }
 
-// NotNull wants rows with a value.
+// NotNull returns the predicate column IS NOT NULL.
 func NotNull(column string) Condition { return of(column, IsNotNull) }
 
 func of(column string, r Relation, values ...any) Condition {
 	return Condition{Column: column, Relation: r, Values: values}
 }
 
-// String is like SQL: price >= 9.99.
+// String formats the condition like SQL, as in price >= 9.99.
 func (c Condition) String() string {
 	values := make([]string, len(c.Values))
 	for i, v := range c.Values {
@@ -99,7 +99,7 @@ func (c Condition) String() string {
 	return c.Column + " " + signs[c.Relation] + " " + all
 }
 
-// Validate refuses a condition that was made by hand with a wrong number of values.
+// Validate rejects a manually constructed condition with the wrong number of values.
 func (c Condition) Validate() error {
 	want := 1
 	switch c.Relation {

@@ -1,23 +1,24 @@
-// Package table has the words by which connectors and those who use them speak of tables.
+// Package table defines the types with which connectors and their users describe tables.
 //
-// A [Schema] says what rows have: columns with their types, the key that tells rows apart, and the column with the
-// event time. Connectors find it in what they read, SQL works by it, and a struct of Go has one: [SchemaOf].
+// A [Schema] describes rows: the columns and their types, the primary key, and the event-time column. Connectors infer
+// it from their input, SQL plans queries with it, and [SchemaOf] derives it from a Go struct.
 //
-// A [Condition] asks a connector for a part of the rows, so that it leaves out the rest before there are records of it:
+// A [Condition] is a predicate that is pushed down to a connector, which then skips the other rows before it creates
+// records for them:
 //
 //	table.Equal("kind", 1)
 //	table.OneOf("state", "OR", "ID", "CA")
 //	table.AtLeast("price", 9.99)
 //
-// It is data: programs make it, a connector decides how to find the rows that meet it.
-// What reads values itself makes a [Test] of it.
+// A condition is plain data: the program creates it, and the connector decides how to find the matching rows. A
+// connector that decodes values itself compiles the condition to a [Test].
 //
 // Invariants:
 //
-//  1. A condition means what the comparison of the value in Go means. NaN is equal to nothing, and neither
-//     less nor more than anything.
-//  2. A row without a value meets [Null] and no other condition, but where a connector says that it is
-//     zero: as in a field that is no pointer.
+//  1. A condition has the semantics of the corresponding Go comparison. NaN is not equal to, less than or greater than
+//     any value.
+//  2. A NULL value satisfies [Null] and no other condition, unless a connector treats it as the zero value, as for a
+//     non-pointer field.
 //
-// Nothing here changes after it was made, and any goroutine may use it.
+// Values of this package are immutable once created, and safe for concurrent use.
 package table

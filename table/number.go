@@ -11,25 +11,25 @@ import (
 	"strings"
 )
 
-// Number is an exact decimal: High·2⁶⁴+Low units of 10 to the power of -Scale. 1.50 is 150 with the scale 2: equal to 1.5, and written as it is. It has
-// MaxDigits digits at most. The zero value is 0.
+// Number is an exact decimal with the value (High·2⁶⁴+Low)·10^-Scale. For example, 1.50 is 150 with scale 2; it
+// equals 1.5, but is printed with both digits. A Number has at most MaxDigits digits. The zero value is 0.
 type Number struct {
 	High  int64
 	Low   uint64
 	Scale int32
 }
 
-// MaxDigits is how many digits a Number has at most, on both sides of the point together.
+// MaxDigits is the maximum precision of a Number: the total number of digits before and after the decimal point.
 const MaxDigits = 38
 
 var (
-	// ErrDigits is returned where a result has more than MaxDigits digits.
+	// ErrDigits is returned if a result has more than MaxDigits digits.
 	ErrDigits = errors.New("the result has more than 38 digits")
-	// ErrZero is returned by divisions by 0.
+	// ErrZero is returned for a division by zero.
 	ErrZero = errors.New("division by zero")
 )
 
-// NumberOf is an integer.
+// NumberOf converts an integer to a Number.
 func NumberOf(n int64) Number { return Number{High: n >> 63, Low: uint64(n)} }
 
 // small reports whether the units fit into an int64.
@@ -97,7 +97,7 @@ func (a Number) at(scale int32) (units int64, ok bool) {
 	return n * tens[by], n <= limits[by] && n >= -limits[by]
 }
 
-// Add is a+b.
+// Add returns a+b.
 func (a Number) Add(b Number) (Number, error) {
 	scale := max(a.Scale, b.Scale)
 	x, small := a.at(scale)
@@ -112,16 +112,16 @@ func (a Number) Add(b Number) (Number, error) {
 	return numberOf(n.Add(n, b.scaled(scale)), scale)
 }
 
-// Negative is -a.
+// Negative returns -a.
 func (a Number) Negative() Number {
 	low, borrow := bits.Sub64(0, a.Low, 0)
 	return Number{-a.High - int64(borrow), low, a.Scale}
 }
 
-// Subtract is a-b.
+// Subtract returns a-b.
 func (a Number) Subtract(b Number) (Number, error) { return a.Add(b.Negative()) }
 
-// Multiply is a·b. All digits behind the point are kept.
+// Multiply returns a·b, with all fractional digits.
 func (a Number) Multiply(b Number) (Number, error) {
 	if a.small() && b.small() {
 		x, y := int64(a.Low), int64(b.Low)
@@ -135,7 +135,7 @@ func (a Number) Multiply(b Number) (Number, error) {
 	return numberOf(n.Mul(n, b.units()), a.Scale+b.Scale)
 }
 
-// Divide is a/b, with as many digits behind the point as PostgreSQL gives it: 16 of the whole number at least.
+// Divide returns a/b, with the scale that PostgreSQL chooses, which gives at least 16 significant digits.
 func (a Number) Divide(b Number) (Number, error) {
 	if b.Sign() == 0 {
 		return Number{}, ErrZero
@@ -210,7 +210,7 @@ func quotientScale(a, b Number) int32 {
 	return min(max(16-4*w, a.Scale, b.Scale, 0), 1000)
 }
 
-// Remainder is that of a/b, with the sign of a.
+// Remainder returns the remainder of a/b, with the sign of a.
 func (a Number) Remainder(b Number) (Number, error) {
 	if b.Sign() == 0 {
 		return Number{}, ErrZero
@@ -220,7 +220,7 @@ func (a Number) Remainder(b Number) (Number, error) {
 	return numberOf(n.Rem(n, b.scaled(scale)), scale)
 }
 
-// Sign is -1, 0 or 1.
+// Sign returns -1, 0 or 1.
 func (a Number) Sign() int {
 	switch {
 	case a.High < 0:
@@ -231,7 +231,7 @@ func (a Number) Sign() int {
 	return 1
 }
 
-// Compare is -1, 0 or 1, as a is less than, equal to or greater than b.
+// Compare returns -1, 0 or 1 if a is less than, equal to or greater than b.
 func (a Number) Compare(b Number) int {
 	if a.Scale != b.Scale {
 		scale := max(a.Scale, b.Scale)
@@ -250,20 +250,21 @@ func (a Number) Compare(b Number) int {
 	return 1
 }
 
-// Round has scale digits behind the point, rounded half away from zero; with a negative one zeros before it.
+// Round rounds a, half away from zero, to scale fractional digits. A negative scale rounds to the left of the decimal
+// point.
 func (a Number) Round(scale int32) (Number, error) { return a.cut(scale, quotient) }
 
-// Truncate leaves out digits where Round rounds.
+// Truncate is like Round, but discards the excess digits.
 func (a Number) Truncate(scale int32) (Number, error) {
 	return a.cut(scale, func(n, d *big.Int) *big.Int { return n.Quo(n, d) })
 }
 
-// Floor is the greatest integer that is not more than a.
+// Floor returns the greatest integer that is not greater than a.
 func (a Number) Floor() (Number, error) {
 	return a.cut(0, func(n, d *big.Int) *big.Int { return n.Div(n, d) }) // rounded down, as d is positive
 }
 
-// Ceiling is the least integer that is not less than a.
+// Ceiling returns the least integer that is not less than a.
 func (a Number) Ceiling() (Number, error) {
 	r, err := a.Negative().Floor()
 	return r.Negative(), err
@@ -283,19 +284,19 @@ func (a Number) cut(scale int32, divide func(n, d *big.Int) *big.Int) (Number, e
 	return numberOf(n, scale)
 }
 
-// Fit is a as a column of a type has it: rounded to its scale, and an error where it has too many digits.
+// Fit rounds a to the scale of the type t, and returns an error if the result exceeds the precision of t.
 func (a Number) Fit(t Type) (Number, error) {
 	if t.Digits == 0 {
 		return a, nil
 	}
 	r, err := a.Round(int32(t.Scale))
 	if err == nil && t.Digits < MaxDigits && r.units().CmpAbs(powers[t.Digits]) >= 0 {
-		err = fmt.Errorf("%s has more than %d digits before the point, and does not fit into %s", a, t.Digits-t.Scale, t)
+		err = fmt.Errorf("%s has more than %d digits before the decimal point, and does not fit into %s", a, t.Digits-t.Scale, t)
 	}
 	return r, err
 }
 
-// Plain is the same number without zeros at its end behind the point: equal numbers are one then.
+// Plain returns a without trailing fractional zeros, so that equal numbers have the same representation.
 func (a Number) Plain() Number {
 	for a.Scale > 0 {
 		if a.small() {
@@ -317,13 +318,13 @@ func (a Number) Plain() Number {
 	return a
 }
 
-// Integer is a rounded half away from zero; ok is false where it is beyond 64 bits.
+// Integer returns a rounded half away from zero. ok is false if the result does not fit in 64 bits.
 func (a Number) Integer() (n int64, ok bool) {
 	r, err := a.Round(0)
 	return int64(r.Low), err == nil && r.small()
 }
 
-// Float is the float nearest to a.
+// Float returns the floating-point number nearest to a.
 func (a Number) Float() float64 {
 	if a.Scale == 0 && a.small() {
 		return float64(int64(a.Low))
@@ -332,14 +333,14 @@ func (a Number) Float() float64 {
 	return f
 }
 
-// NumberOfFloat is a float with the 15 digits that are sure, as PostgreSQL has it.
+// NumberOfFloat converts f with 15 significant digits, as PostgreSQL does.
 func NumberOfFloat(f float64) (Number, error) {
 	return ParseNumber(strconv.FormatFloat(f, 'e', 14, 64))
 }
 
 // ParseNumber reads a number such as -12.50 or 1.5e3.
 func ParseNumber(s string) (Number, error) {
-	bad := func() (Number, error) { return Number{}, fmt.Errorf("%.40q is no number", s) }
+	bad := func() (Number, error) { return Number{}, fmt.Errorf("%.40q is not a valid number", s) }
 	digits, exponent, _ := strings.Cut(strings.ToLower(strings.TrimSpace(s)), "e")
 	scale := 0
 	if exponent != "" {
@@ -382,7 +383,7 @@ func ParseNumber(s string) (Number, error) {
 	return numberOf(n, int32(scale))
 }
 
-// String has all digits of the scale.
+// String formats the number with all digits of its scale.
 func (a Number) String() string {
 	var digits string
 	if a.small() {

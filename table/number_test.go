@@ -42,7 +42,7 @@ func TestNumber(t *testing.T) {
 		round, cut, floor, ceil, fit string
 	}{
 		{"2.5", 0, "3", "2", "2", "3", "2.50"}, {"-2.5", 0, "-3", "-2", "-3", "-2", "-2.50"}, {"1.005", 2, "1.01", "1.00", "1", "2", "1.01"},
-		{"1250", -2, "1300", "1200", "1250", "1250", "1250 has more than 3 digits before the point, and does not fit into numeric(5,2)"},
+		{"1250", -2, "1300", "1200", "1250", "1250", "1250 has more than 3 digits before the decimal point, and does not fit into numeric(5,2)"},
 	} {
 		n := number(c.s)
 		round, _ := n.Round(c.scale)

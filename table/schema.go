@@ -7,34 +7,34 @@ import (
 	"strings"
 )
 
-// Schema says what the rows of a table have.
+// Schema describes the rows of a table.
 type Schema struct {
 	Columns []Column
-	// Key names the columns whose values together tell one row from all others. Without any, rows may be alike.
+	// Key names the columns of the primary key. A table without a key may have duplicate rows.
 	Key []string
-	// Time names the column that holds the event time, "" where there is none.
+	// Time names the event-time column, or is "" if there is none.
 	Time string
 }
 
-// Column is what rows have one value of, or none.
+// Column is a column of a table.
 type Column struct {
 	Name string
 	Type Type
-	// Optional says that a row may have no value of it: NULL.
+	// Optional indicates that the column is nullable.
 	Optional bool
 }
 
-// Type is what the values of a column may be.
+// Type is the data type of a column.
 type Type struct {
 	Kind Kind
-	// Digits is how many a Decimal has at most, and Scale how many of them are behind the point. 0 digits are any
-	// number, and then the scale is any, too.
+	// Digits is the precision of a Decimal, and Scale is its number of fractional digits. If Digits is 0, both are
+	// unconstrained.
 	Digits, Scale int
 	// Element is the type of an Array's elements, each of which may be NULL.
 	Element *Type
 }
 
-// Kind is a type without what it has beside.
+// Kind is a type without its parameters, such as precision or element type.
 type Kind uint8
 
 // The kinds of types.
@@ -45,17 +45,17 @@ const (
 	Int64
 	Float32
 	Float64
-	Decimal   // a number with all its digits
-	Text      // in UTF-8
-	Bytes     // any
+	Decimal   // an exact decimal number
+	Text      // a UTF-8 string
+	Bytes     // a binary string
 	UUID      // 16 bytes
-	Date      // a day of the calendar
-	TimeOfDay // on a clock, without a day
-	Timestamp // day and time on a clock, nobody knows where
-	Instant   // a point in time, the same everywhere
-	Interval  // months, days and a span of time, which don't have one length
-	Array     // of elements of one type
-	JSON      // any value of JSON
+	Date      // a calendar date
+	TimeOfDay // a time without a date
+	Timestamp // a timestamp without time zone
+	Instant   // a timestamp with time zone: an absolute point in time
+	Interval  // months, days and a duration, which are separate because their lengths vary
+	Array     // elements of one type
+	JSON      // any JSON value
 )
 
 // kinds has their names in PostgreSQL.
@@ -63,7 +63,7 @@ var kinds = [...]string{Bool: "boolean", Int16: "smallint", Int32: "integer", In
 	Decimal: "numeric", Text: "text", Bytes: "bytea", UUID: "uuid", Date: "date", TimeOfDay: "time", Timestamp: "timestamp", Instant: "timestamptz",
 	Interval: "interval", Array: "array", JSON: "jsonb"}
 
-// String is the name in PostgreSQL: "bigint".
+// String returns the PostgreSQL name of the kind, such as "bigint".
 func (k Kind) String() string {
 	if k == 0 || int(k) >= len(kinds) {
 		return fmt.Sprintf("kind(%d)", uint8(k))
@@ -71,13 +71,13 @@ func (k Kind) String() string {
 	return kinds[k]
 }
 
-// Of is the type that has nothing beside its kind.
+// Of returns the type of this kind without parameters.
 func (k Kind) Of() Type { return Type{Kind: k} }
 
-// ArrayOf is the type of arrays of t.
+// ArrayOf returns the type of arrays of t.
 func ArrayOf(t Type) Type { return Type{Kind: Array, Element: &t} }
 
-// String is the type as PostgreSQL writes it: "numeric(12,2)", "bigint[]".
+// String formats the type as PostgreSQL does, as in "numeric(12,2)" or "bigint[]".
 func (t Type) String() string {
 	switch {
 	case t.Kind == Decimal && t.Digits > 0:
@@ -101,19 +101,19 @@ func (t Type) validate() error {
 	case t.Kind == 0 || int(t.Kind) >= len(kinds):
 		return errors.New("it has no type")
 	case (t.Kind == Array) != (t.Element != nil):
-		return errors.New("an array has the type of its elements, and nothing else has one")
+		return errors.New("an array must have an element type, and other types must not")
 	case t.Kind != Decimal && (t.Digits != 0 || t.Scale != 0):
-		return fmt.Errorf("a %s has neither digits nor scale", t.Kind)
+		return fmt.Errorf("type %s has neither precision nor scale", t.Kind)
 	case t.Digits < 0 || t.Scale < 0 || t.Scale > t.Digits:
-		return fmt.Errorf("it has %d digits, and %d of them behind the point", t.Digits, t.Scale)
+		return fmt.Errorf("precision %d with scale %d is not valid", t.Digits, t.Scale)
 	case t.Element != nil:
 		return t.Element.validate()
 	}
 	return nil
 }
 
-// Find is the place of a column: that of this very name, or else the one of this name in other letters. It is -1 where there is none,
-// or more than one.
+// Find returns the index of the column with exactly this name or, failing that, of the column that matches
+// case-insensitively. It returns -1 if there is no match, or more than one.
 func (s *Schema) Find(name string) int {
 	found := -1
 	for i := range s.Columns {
@@ -133,7 +133,7 @@ func (s *Schema) Find(name string) int {
 	return found
 }
 
-// Names are those of the columns.
+// Names returns the column names.
 func (s *Schema) Names() []string {
 	names := make([]string, len(s.Columns))
 	for i := range s.Columns {
@@ -142,7 +142,7 @@ func (s *Schema) Names() []string {
 	return names
 }
 
-// String is like the definition of a table in SQL: (id bigint not null, name text, primary key (id)).
+// String formats the schema like a SQL table definition, as in (id bigint not null, name text, primary key (id)).
 func (s *Schema) String() string {
 	var parts []string
 	for _, c := range s.Columns {
@@ -161,7 +161,7 @@ func (s *Schema) String() string {
 	return "(" + strings.Join(parts, ", ") + ")"
 }
 
-// Validate refuses a schema that describes no rows. Its message names the column.
+// Validate rejects an invalid schema, with an error that names the column.
 func (s *Schema) Validate() error {
 	if len(s.Columns) == 0 {
 		return errors.New("table: a schema without columns")
@@ -181,9 +181,9 @@ func (s *Schema) Validate() error {
 	for _, k := range s.Key {
 		switch i := slices.Index(names, k); {
 		case i < 0:
-			return fmt.Errorf("table: the key has the column %q, which there is not; there are %q", k, names)
+			return fmt.Errorf("table: the key column %q does not exist; the columns are %q", k, names)
 		case s.Columns[i].Optional:
-			return fmt.Errorf("table: the column %q is part of the key, and so has a value in each row", k)
+			return fmt.Errorf("table: the column %q is part of the key, so it cannot be nullable", k)
 		}
 	}
 	if s.Time == "" {
@@ -191,10 +191,10 @@ func (s *Schema) Validate() error {
 	}
 	i := slices.Index(names, s.Time)
 	if i < 0 {
-		return fmt.Errorf("table: the event time is in the column %q, which there is not; there are %q", s.Time, names)
+		return fmt.Errorf("table: the event-time column %q does not exist; the columns are %q", s.Time, names)
 	}
 	if k := s.Columns[i].Type.Kind; k != Instant && k != Timestamp {
-		return fmt.Errorf("table: the event time %q is a %s, and has to be a timestamp", s.Time, s.Columns[i].Type)
+		return fmt.Errorf("table: the event-time column %q has type %s, but must be a timestamp", s.Time, s.Columns[i].Type)
 	}
 	return nil
 }

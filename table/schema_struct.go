@@ -9,27 +9,27 @@ import (
 	"unicode"
 )
 
-// Field is a column of a struct: where its values are.
+// Field locates the values of a column in a struct.
 type Field struct {
 	Column
-	Index []int // as reflect.Value.FieldByIndex takes it
+	Index []int // the argument for reflect.Value.FieldByIndex
 }
 
-// SchemaOf is that of the structs T: see [FieldsOf].
+// SchemaOf returns the schema of the struct type T. See [FieldsOf].
 func SchemaOf[T any]() (Schema, error) {
 	s, _, err := FieldsOf(reflect.TypeFor[T]())
 	return s, err
 }
 
-// FieldsOf is the schema of a struct type, with the field for each of its columns. Exported fields are columns, those of embedded structs
-// too. A column has its field's name in lower case with underscores, or that of the tag:
+// FieldsOf returns the schema of a struct type, and the field for each of its columns. Exported fields are columns,
+// including those of embedded structs. A column is named after its field in snake case, unless the tag gives a name:
 //
 //	type Order struct {
 //		ID    int64     `table:"order_id,key"`
 //		At    time.Time `table:",time"`
-//		Note  *string   // may be NULL
-//		cache int       // no column, as it is not exported
-//		Debug string    `table:"-"` // nor is this
+//		Note  *string   // nullable
+//		cache int       // not a column, because it is not exported
+//		Debug string    `table:"-"` // not a column
 //	}
 func FieldsOf(t reflect.Type) (Schema, []Field, error) {
 	if t.Kind() != reflect.Struct || t == timeType {
@@ -79,7 +79,7 @@ func (b *fields) add(t reflect.Type, at []int) error {
 		}
 		var ok bool
 		if c.Type, ok = typeOf(of); !ok {
-			return fmt.Errorf("table: the field %s of %s is a %s, which no column holds; leave it out by the tag `table:\"-\"`", f.Name, b.owner, f.Type)
+			return fmt.Errorf("table: the field %s of %s has type %s, which is not supported as a column; omit it with the tag `table:\"-\"`", f.Name, b.owner, f.Type)
 		}
 		for option := range strings.SplitSeq(options, ",") {
 			switch {
@@ -90,7 +90,7 @@ func (b *fields) add(t reflect.Type, at []int) error {
 			case option == "time":
 				return fmt.Errorf("table: the fields %s and %s of %s are both tagged as the event time", b.schema.Time, name, b.owner)
 			case option != "":
-				return fmt.Errorf("table: the field %s of %s has the tag option %q; there are key and time", f.Name, b.owner, option)
+				return fmt.Errorf("table: the field %s of %s has the tag option %q; the valid options are key and time", f.Name, b.owner, option)
 			}
 		}
 		b.schema.Columns = append(b.schema.Columns, c)
@@ -148,7 +148,7 @@ func typeOf(t reflect.Type) (Type, bool) {
 	return Type{}, false
 }
 
-// ColumnName is the column of a struct's field: user_id for UserID.
+// ColumnName returns the column name for a struct field, such as user_id for UserID.
 func ColumnName(name string) string {
 	var b strings.Builder
 	runes := []rune(name)

@@ -49,15 +49,15 @@ func TestSchemaRefuses(t *testing.T) {
 		return c
 	}
 	for want, s := range map[string]Schema{
-		"without columns":              {},
-		"column 2 has no name":         {Columns: text("a", "")},
-		`two columns are named "a"`:    {Columns: text("a", "a")},
-		"it has no type":               {Columns: []Column{{Name: "a"}}},
-		"3 of them behind":             {Columns: []Column{{Name: "a", Type: Type{Kind: Decimal, Digits: 2, Scale: 3}}}},
-		"the type of its elements":     {Columns: []Column{{Name: "a", Type: Array.Of()}}},
-		`the key has the column "b"`:   {Columns: text("a"), Key: []string{"b"}},
-		"so has a value in each row":   {Columns: []Column{{Name: "a", Type: Text.Of(), Optional: true}}, Key: []string{"a"}},
-		`"a" is a text, and has to be`: {Columns: text("a"), Time: "a"},
+		"without columns":                   {},
+		"column 2 has no name":              {Columns: text("a", "")},
+		`two columns are named "a"`:         {Columns: text("a", "a")},
+		"it has no type":                    {Columns: []Column{{Name: "a"}}},
+		"precision 2 with scale 3":          {Columns: []Column{{Name: "a", Type: Type{Kind: Decimal, Digits: 2, Scale: 3}}}},
+		"must have an element type":         {Columns: []Column{{Name: "a", Type: Array.Of()}}},
+		`the key column "b" does not exist`: {Columns: text("a"), Key: []string{"b"}},
+		"so it cannot be nullable":          {Columns: []Column{{Name: "a", Type: Text.Of(), Optional: true}}, Key: []string{"a"}},
+		`"a" has type text, but must be`:    {Columns: text("a"), Time: "a"},
 	} {
 		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one with %q", err, want)

@@ -1,9 +1,10 @@
 package table
 
-// Sieve is a condition that a reader applies while it reads, so that it makes values only of the rows that are left.
+// Sieve is a row filter that a reader applies while it reads, so that it decodes values only for the rows that pass.
 type Sieve struct {
-	// Columns are the places of those that it looks at, among the columns that are read.
+	// Columns are the indexes, among the columns that are read, of those that the filter examines.
 	Columns []int
-	// Choose gets these columns alone, lent, and returns the places of the rows that meet it, which are good until the next call. What it says of a row depends on nothing else.
+	// Choose receives a chunk with only these columns, which is valid only during the call, and returns the indexes of
+	// the rows that pass. The result is valid until the next call. The decision for a row must depend only on that row.
 	Choose func(c *Chunk) ([]int32, error)
 }

@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// Test decides whether values of one type meet a condition.
+// Test is a compiled predicate: it evaluates a condition on values of one type.
 type Test[V any] struct {
 	relation Relation
 	values   []V
 	order    func(a, b V) Order
 }
 
-// Order is how a value stands to another one.
+// Order is the result of comparing two values.
 type Order int8
 
-// The orders. NaN is Apart from all values, itself included.
+// The comparison results. Behind means greater, and Apart means unordered: NaN is Apart from all values, including
+// itself.
 const (
 	Before Order = -1
 	Same   Order = 0
@@ -23,7 +24,7 @@ const (
 	Apart  Order = 2
 )
 
-// OrderOf is that of Go's operators.
+// OrderOf compares a and b with Go's operators.
 func OrderOf[V cmp.Ordered](a, b V) Order {
 	switch {
 	case a == b:
@@ -36,7 +37,7 @@ func OrderOf[V cmp.Ordered](a, b V) Order {
 	return Apart
 }
 
-// NewTest is for a valid condition with these values.
+// NewTest compiles a valid condition with the given operator and values.
 func NewTest[V any](r Relation, values []V, order func(a, b V) Order) *Test[V] {
 	t := &Test[V]{relation: r, values: values, order: order}
 	if r == IsOneOf { // in order, without those that nothing is equal to
@@ -46,7 +47,7 @@ func NewTest[V any](r Relation, values []V, order func(a, b V) Order) *Test[V] {
 	return t
 }
 
-// Holds reports whether v meets the condition.
+// Holds reports whether v satisfies the condition.
 func (t *Test[V]) Holds(v V) bool {
 	switch t.relation {
 	case IsOneOf:
@@ -81,7 +82,8 @@ func (t *Test[V]) Holds(v V) bool {
 	return false
 }
 
-// May reports whether a value from least to greatest may meet the condition. Values that are Apart are not among them.
+// May is for min/max pruning: it reports whether any value from least to greatest can satisfy the condition. Unordered
+// (Apart) values are not part of the range.
 func (t *Test[V]) May(least, greatest V) bool {
 	switch t.relation {
 	case IsEqual:

@@ -12,7 +12,8 @@ import (
 	"unicode/utf8"
 )
 
-// Text is the value of row i as PostgreSQL writes it: 2026-12-23 10:00:00+00, 1 day 02:00:00. The row has one.
+// Text formats the value of row i as PostgreSQL does, as in 2026-12-23 10:00:00+00 or 1 day 02:00:00. The value must
+// not be NULL.
 func (v *Vector) Text(t Type, i int) string {
 	switch t.Kind {
 	case Bool:
@@ -82,7 +83,7 @@ func clockText(micros int64) string {
 	return s
 }
 
-// String is like 1 year 2 mons 3 days 04:05:06.
+// String formats the interval, as in 1 year 2 mons 3 days 04:05:06.
 func (s Span) String() string {
 	var parts []string
 	negative := false
@@ -115,9 +116,9 @@ func (s Span) String() string {
 	return strings.Join(parts, " ")
 }
 
-// SetText sets row i to the value that a text means, as PostgreSQL reads it.
+// SetText parses s as PostgreSQL does, and sets row i to the result.
 func (v *Vector) SetText(t Type, i int, s string) error {
-	bad := func() error { return fmt.Errorf("%.40q is no %s", s, t) }
+	bad := func() error { return fmt.Errorf("%.40q is not a valid %s", s, t) }
 	trimmed := strings.TrimSpace(s)
 	switch t.Kind {
 	case Bool:
@@ -133,7 +134,7 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 		n, err := strconv.ParseInt(trimmed, 10, map[Kind]int{Int16: 16, Int32: 32, Int64: 64}[t.Kind])
 		if v.Integers[i] = n; err != nil {
 			if errors.Is(err, strconv.ErrRange) {
-				return fmt.Errorf("%.40s is out of the range of %s", trimmed, t)
+				return fmt.Errorf("%.40s is out of range for type %s", trimmed, t)
 			}
 			return bad()
 		}
@@ -190,7 +191,7 @@ func (v *Vector) SetText(t Type, i int, s string) error {
 			return bad()
 		}
 	default:
-		return fmt.Errorf("a text cannot be made a %s", t)
+		return fmt.Errorf("a string cannot be converted to %s", t)
 	}
 	return nil
 }
@@ -296,7 +297,7 @@ func bytesIn(s string) (string, bool) {
 	}
 }
 
-// ParseSpan reads an interval: 1 day 2 hours, 10:20:30, or numbers alone, which are of the unit.
+// ParseSpan parses an interval, such as 1 day 2 hours or 10:20:30. Bare numbers are interpreted in the given unit.
 func ParseSpan(s, unit string) (Span, bool) {
 	var months, days, micros float64
 	words := strings.Fields(strings.ToLower(s))
@@ -369,7 +370,8 @@ func ParseSpan(s, unit string) (Span, bool) {
 	return Span{Months: int32(whole), Days: int32(wholeDays), Micros: int64(micros)}, true
 }
 
-// Add is a time, in microseconds, with the interval added: a day that a month lacks becomes its last. ok is false where it is beyond what there is.
+// Add adds the interval to a time in microseconds. If the day does not exist in the resulting month, the last day of
+// that month is used. It returns false if the result is out of range.
 func (s Span) Add(at int64) (int64, bool) {
 	if s.Months != 0 {
 		t := time.UnixMicro(at).UTC()
@@ -383,7 +385,7 @@ func (s Span) Add(at int64) (int64, bool) {
 	return at + int64(s.Days)*microsPerDay + s.Micros, math.Abs(far) < 9.2e18
 }
 
-// Order is the length by which intervals are compared: a month has 30 days there, and a day 24 hours.
+// Order returns the length by which intervals are compared, counting a month as 30 days and a day as 24 hours.
 func (s Span) Order() int64 {
 	return (int64(s.Months)*30+int64(s.Days))*microsPerDay + s.Micros
 }

@@ -1,15 +1,16 @@
 package table
 
-// Version is a point in a table's history that can be read again, and that says where the changes after it begin: a snapshot of
-// a lake's table, with the offsets of the topic that it was written from; a database's, with the place in its log.
+// Version is a point in a table's history that can be read again, together with the position where later changes begin.
+// Examples are a snapshot of a lakehouse table with the offsets of the topic that it was written from, and a database
+// snapshot with its position in the WAL or binlog.
 type Version struct {
-	// ID is what the connector calls it.
+	// ID is the connector's identifier for the version.
 	ID string `msgpack:"id"`
-	// After is where what follows begins.
+	// After is the position where the later changes begin.
 	After Position `msgpack:"after"`
 }
 
-// Position is a place in a stream of changes: one for each part that the stream is read in, such as a topic's partitions with
-// their offsets. A stream that is read as one has the part "". What a place looks like is the connector's choice, whose own readers
-// are given it.
+// Position is a position in a changelog stream, with one entry for each partition of the stream, such as a topic's
+// partitions with their offsets. An unpartitioned stream has the single key "". The connector defines the format of the
+// values, which are passed to its own readers.
 type Position map[string]string

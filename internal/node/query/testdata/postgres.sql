@@ -60,11 +60,11 @@ x\ny|NULL|null|"é"|é|[1,"é"]|NULL|NULL
 
 select 12345.678::numeric(7,2), 12345.678::numeric(5,2)
 ----
-line 1, column 42: 12345.678 has more than 3 digits before the point, and does not fit into numeric(5,2)
+line 1, column 42: 12345.678 has more than 3 digits before the decimal point, and does not fit into numeric(5,2)
 
 select 'x'::int
 ----
-line 1, column 8: "x" is no integer
+line 1, column 8: "x" is not a valid integer
 
 select a from 'people.csv'
 ----
@@ -366,7 +366,7 @@ line 1, column 8: "unnest" takes arrays, and this is a integer
 
 select array[1, 'x']
 ----
-line 1, column 17: "x" is no integer
+line 1, column 17: "x" is not a valid integer
 
 select n, m from (values (1), (2)) a (n), (values (1), (2)) b (m) where (n, m) = (1, 2)
 ----

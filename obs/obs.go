@@ -1,9 +1,8 @@
-// Package obs holds the counters that a running job keeps about itself.
+// Package obs holds the metrics that a running job collects about itself.
 //
-// An operator instance owns one [Operator]; it adds to it once a batch, never once
-// a record. Anyone may read it at any time: fields are atomics and a reader sees
-// values that are each right, though not of one instant. What the time of a task goes into
-// is kept by its [Task].
+// Each operator instance owns one [Operator], which it updates once per batch, never once per record. Any goroutine may
+// read it at any time: the fields are atomics, so each value is accurate, but together they are not a consistent
+// snapshot. A [Task] measures how a task spends its time.
 package obs
 
 import (
@@ -13,39 +12,38 @@ import (
 	"sync/atomic"
 )
 
-// Operator counts what one instance of an operator did.
+// Operator holds the counters of one operator instance.
 type Operator struct {
 	ID      string
 	Name    string
 	Kind    string
 	Subtask int
-	// Task is that of which it is a part.
+	// Task is the task that runs the instance.
 	Task *Task
 
 	RecordsIn  atomic.Int64
 	RecordsOut atomic.Int64
-	// Bytes counts what a source read or a sink wrote, in the outside's bytes.
+	// Bytes counts the bytes that a source read or a sink wrote, in the external system's encoding.
 	Bytes atomic.Int64
-	// Late counts records that came after their window was closed for good.
+	// Late counts records that arrived after their window had expired.
 	Late atomic.Int64
 	// Bad counts records that could not be read or handled and were skipped or
 	// sent to the dead-letter output.
 	Bad atomic.Int64
-	// Watermark is the operator's event time, in microseconds since the Unix epoch;
-	// math.MinInt64 while nothing is known, math.MaxInt64 at the end.
+	// Watermark is the operator's current watermark, in microseconds since the Unix epoch. It is math.MinInt64 before
+	// the first watermark, and math.MaxInt64 at the end of the input.
 	Watermark atomic.Int64
-	// Done and Total are a source's progress over bounded input, in units of its
-	// choice (bytes, offsets, records); Total is 0 where there is no end.
+	// Done and Total are a source's progress through bounded input, in units that the source chooses (bytes, offsets,
+	// records). Total is 0 for unbounded input.
 	Done  atomic.Int64
 	Total atomic.Int64
-	// Retries counts repeated calls to the outside (async calls, brokers).
+	// Retries counts retried calls to external systems (async calls, brokers).
 	Retries atomic.Int64
-	// StateMemory and StateDisk are what the operator's keyed state took at the last
-	// barrier, in bytes. Asking a store costs more than a count, so that it is done once an
-	// epoch.
+	// StateMemory and StateDisk are the size of the operator's keyed state at the last barrier, in bytes. Querying the
+	// state backend costs more than updating a counter, so it is done once per checkpoint.
 	StateMemory atomic.Int64
 	StateDisk   atomic.Int64
-	// Remarks are of the operator as a whole.
+	// Remarks are shared by all instances of the operator.
 	Remarks *Remarks
 
 	backlog backlogGauge
@@ -61,9 +59,9 @@ type Registry struct {
 	}
 }
 
-// Operator registers an instance in a task and returns its counters, all 0. It takes the
-// place of the same subtask of an earlier attempt. One of an earlier attempt that runs in
-// another process now stays: its task's attempt tells.
+// Operator registers an instance in a task and returns its counters, which are all 0. It replaces the same subtask of
+// an earlier attempt. An instance from an earlier attempt whose subtask now runs in another process stays registered,
+// and can be recognised by its task's attempt number.
 func (r *Registry) Operator(t *Task, id, name, kind string, subtask int) *Operator {
 	o := &Operator{ID: id, Name: name, Kind: kind, Subtask: subtask, Task: t}
 	o.Watermark.Store(math.MinInt64)
@@ -89,8 +87,8 @@ func (r *Registry) Operator(t *Task, id, name, kind string, subtask int) *Operat
 	return o
 }
 
-// Newest returns the instances of the newest attempt, which is least or a later one, oldest
-// first: what an earlier attempt has left counts for nothing any more.
+// Newest returns the instances of the latest attempt, which is least or later, in registration order. Instances left
+// over from earlier attempts are ignored.
 func (r *Registry) Newest(least uint64) ([]*Operator, uint64) {
 	all := r.Operators()
 	for _, o := range all {

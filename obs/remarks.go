@@ -2,9 +2,9 @@ package obs
 
 import "sync"
 
-// Remarks are what a person should know of the data of an operator, though nothing has failed: a field that no
-// record has, times that were not set. All instances of the operator in a process share them. The zero value is
-// ready, and a nil one takes remarks as well.
+// Remarks are non-fatal warnings about an operator's data, such as a field that no record has, or timestamps that were
+// never set. All instances of the operator in a process share them. The zero value is ready to use, and a nil *Remarks
+// also accepts remarks.
 type Remarks struct {
 	mu struct {
 		sync.Mutex
@@ -13,17 +13,17 @@ type Remarks struct {
 	}
 }
 
-// Remark is the first one of its kind.
+// Remark is the first warning of one kind.
 type Remark struct {
-	Kind string // what it is about; a remark of a kind is made once
+	Kind string // the subject; only the first remark of each kind is recorded
 	Text string
-	More int64 // how often it could have been made again
+	More int64 // the number of further occurrences
 }
 
 // maxRemarks bounds the kinds that are kept.
 const maxRemarks = 100
 
-// Add makes a remark, and reports whether it is the first of its kind: who adds it logs it then.
+// Add records a remark and reports whether it is the first of its kind, in which case the caller logs it.
 func (r *Remarks) Add(kind, text string) (first bool) {
 	if r == nil {
 		return true
@@ -46,7 +46,7 @@ func (r *Remarks) Add(kind, text string) (first bool) {
 	return true
 }
 
-// Settle takes back the remarks of a kind, for good: there is an answer to them.
+// Settle permanently withdraws the remarks of a kind, because their cause has been resolved.
 func (r *Remarks) Settle(kind string) {
 	if r == nil {
 		return
@@ -67,7 +67,7 @@ func (r *Remarks) Settle(kind string) {
 	}
 }
 
-// Remark is [Remarks.Add] for an operator's own use, which may have no counters.
+// Remark calls [Remarks.Add] for an operator. It is safe to call on an operator without counters.
 func (o *Operator) Remark(kind, text string) (first bool) {
 	if o == nil {
 		return true
@@ -75,14 +75,14 @@ func (o *Operator) Remark(kind, text string) (first bool) {
 	return o.Remarks.Add(kind, text)
 }
 
-// Settle is [Remarks.Settle].
+// Settle calls [Remarks.Settle].
 func (o *Operator) Settle(kind string) {
 	if o != nil {
 		o.Remarks.Settle(kind)
 	}
 }
 
-// All are the remarks that were made, in their order.
+// All returns the remarks in the order in which they were added.
 func (r *Remarks) All() []Remark {
 	if r == nil {
 		return nil

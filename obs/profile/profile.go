@@ -40,15 +40,15 @@ func Sampled(kind string) bool { return kind == "cpu" || kind == "trace" }
 func Check(kind string, over time.Duration) error {
 	switch {
 	case !slices.Contains(Kinds, kind):
-		return fmt.Errorf("there is no profile of %.40q: there are %s", kind, strings.Join(Kinds, ", "))
+		return fmt.Errorf("unknown profile type %.40q: the supported types are %s", kind, strings.Join(Kinds, ", "))
 	case Sampled(kind) && (over <= 0 || over > Longest):
-		return fmt.Errorf("a profile over %s: it takes more than nothing and at most %s", over, Longest)
+		return fmt.Errorf("a profile duration of %s is not valid: it must be positive and at most %s", over, Longest)
 	}
 	return nil
 }
 
 // errLong ends what writes too much.
-var errLong = fmt.Errorf("the profile is longer than %d bytes: take it over a shorter time", Most)
+var errLong = fmt.Errorf("the profile is larger than %d bytes: use a shorter duration", Most)
 
 // Write takes a profile and returns how long it is. It ends early with ctx.
 func Write(ctx context.Context, w io.Writer, kind string, over time.Duration) (int64, error) {

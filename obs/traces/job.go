@@ -94,7 +94,7 @@ func (j *Job) Restored(attempt, from uint64) {
 	if from > 0 {
 		s.SetName("restore")
 	}
-	s.AddEvent("restored: the newest checkpoint is known and dealt out")
+	s.AddEvent("restored: the latest checkpoint is loaded and its state is assigned to tasks")
 }
 
 // Running tells that all tasks run.

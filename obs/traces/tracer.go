@@ -47,7 +47,7 @@ func CheckEndpoint(endpoint string) error {
 	}
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return fmt.Errorf("%q is no URL of a collector: want http:// or https://, a host and perhaps a path; credentials go into OTEL_EXPORTER_OTLP_HEADERS", endpoint)
+		return fmt.Errorf("%q is not a valid collector URL: use http:// or https://, a host and an optional path; put credentials in OTEL_EXPORTER_OTLP_HEADERS", endpoint)
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func Open(ctx context.Context, o Options) (*Tracer, error) {
 	if o.Endpoint == "" {
 		wanted, err := o.wanted()
 		if err != nil && o.Log != nil {
-			o.Log.Warn("there are no traces", "err", err)
+			o.Log.Warn("tracing is disabled", "err", err)
 		}
 		if !wanted && exporter == nil {
 			return nil, nil
@@ -85,17 +85,17 @@ func Open(ctx context.Context, o Options) (*Tracer, error) {
 		}
 		var err error
 		if exporter, err = otlptracehttp.New(ctx, set...); err != nil {
-			return nil, fmt.Errorf("the exporter of traces: %w", err)
+			return nil, fmt.Errorf("creating the trace exporter: %w", err)
 		}
 	}
 	// What the environment says goes before what is given here.
 	about, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", cmp.Or(o.Service, "weir")),
 		attribute.String("service.instance.id", o.Instance)), resource.WithFromEnv())
 	if err != nil && !errors.Is(err, resource.ErrPartialResource) {
-		return nil, errors.Join(fmt.Errorf("what traces are of: %w", err), exporter.Shutdown(ctx))
+		return nil, errors.Join(fmt.Errorf("creating the trace resource: %w", err), exporter.Shutdown(ctx))
 	}
 	if log := o.Log; log != nil {
-		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("traces are lost", "err", err) }))
+		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("traces could not be exported", "err", err) }))
 	}
 	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(about), sdktrace.WithIDGenerator(ids{}))
 	return &Tracer{provider: p, tracer: p.Tracer("github.com/weirflow/weir")}, nil
@@ -121,9 +121,9 @@ func (o *Options) wanted() (bool, error) {
 	case value("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT") == "", strings.EqualFold(value("OTEL_SDK_DISABLED"), "true"), exporter == "none":
 		return false, nil
 	case !slices.Contains(strings.Split(exporter, ","), "otlp"):
-		return false, fmt.Errorf("OTEL_TRACES_EXPORTER is %q, and only otlp is known here", exporter)
+		return false, fmt.Errorf("OTEL_TRACES_EXPORTER is %q, but only otlp is supported", exporter)
 	case protocol == "grpc":
-		return false, errors.New("OTEL_EXPORTER_OTLP_PROTOCOL is grpc, and traces are sent over HTTP: set it to http/protobuf, and the endpoint to the collector's port for that, which is 4318 by default")
+		return false, errors.New("OTEL_EXPORTER_OTLP_PROTOCOL is grpc, but traces are sent over HTTP: set it to http/protobuf, and set the endpoint to the collector's HTTP port, which is 4318 by default")
 	}
 	return true, nil
 }

@@ -100,9 +100,9 @@ func TestJob(t *testing.T) {
 	got := show(spans())
 	want := `submit job=clicks version=3 by=ann parallelism=4
   rescale job=clicks version=3 by=bob parallelism=8
-  restore job=clicks attempt=1 epoch=7 [restored: the newest checkpoint is known and dealt out]
+  restore job=clicks attempt=1 epoch=7 [restored: the latest checkpoint is loaded and its state is assigned to tasks]
   recovery job=clicks attempt=1 [failed]
-    restore job=clicks attempt=2 epoch=8 [restored: the newest checkpoint is known and dealt out]
+    restore job=clicks attempt=2 epoch=8 [restored: the latest checkpoint is loaded and its state is assigned to tasks]
 checkpoint job=clicks attempt=1 epoch=8 kind=checkpoint bytes=110
   tasks job=clicks tasks=2 [task map/1] [task map/0]
   commit job=clicks

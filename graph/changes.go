@@ -17,8 +17,8 @@ func (v *validator) changes(i int) {
 		}
 		from, brings := v.origin(e, takes, map[int]bool{})
 		if from != nil {
-			v.operator(o, fmt.Sprintf("takes %s only, and %s may send others: its changes are %s", takes, from, brings),
-				"write to a sink that takes them, or leave them out before")
+			v.operator(o, fmt.Sprintf("accepts only %s, but %s can send other kinds of change: it emits %s", takes, from, brings),
+				"write to a sink that accepts them, or filter them out upstream")
 		}
 	}
 }

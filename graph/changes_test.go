@@ -35,7 +35,7 @@ func TestTakes(t *testing.T) {
 		err := build(c.takes, c.source, c.made, c.passes).Validate()
 		if (err == nil) != (c.cause == "") {
 			t.Errorf("%+v: %v", c, err)
-		} else if err != nil && !strings.Contains(err.Error(), "takes "+c.takes.String()+" only, and "+c.cause) {
+		} else if err != nil && !strings.Contains(err.Error(), "accepts only "+c.takes.String()+", but "+c.cause) {
 			t.Errorf("%+v: %v does not name the cause", c, err)
 		}
 	}

@@ -223,8 +223,8 @@ func (c *comparer) renamed(gone, news []*Operator) {
 		if len(to) != 1 || c.is[o.ID] != nil || slices.ContainsFunc(gone, func(m *Operator) bool { return m != o && may(m, to[0]) }) {
 			continue
 		}
-		c.refuse(to[0], o.ID, fmt.Sprintf("it is new, and %s is gone, which has kept something", o),
-			fmt.Sprintf("if it has only got another name give it that id, sdk.ID(%q), otherwise go on without what was kept (--allow-dropped-state)", string(o.ID)))
+		c.refuse(to[0], o.ID, fmt.Sprintf("it is new, and the stateful operator %s was removed", o),
+			fmt.Sprintf("if the operator was only renamed, give it the old id, sdk.ID(%q); otherwise drop the state (--allow-dropped-state)", string(o.ID)))
 	}
 }
 
@@ -252,26 +252,26 @@ func (c *comparer) moved(from, to []*Operator) {
 	for i, o := range from {
 		ids[i] = fmt.Sprintf("sdk.ID(%q)", string(o.ID))
 	}
-	do := "give the one that was there the id that it had, " + ids[0]
+	do := "give the existing operator its previous id, " + ids[0]
 	if len(ids) > 1 {
-		do = "give each that was there the id that it had; in the order in which the last version has added them these are " + strings.Join(ids, ", ")
+		do = "give each existing operator its previous id; in the order in which the previous version added them, the ids are " + strings.Join(ids, ", ")
 	}
-	what := fmt.Sprintf("it is one of %d that are alike, the last version had %d, and nothing tells who goes on with what was kept", len(to), len(from))
+	what := fmt.Sprintf("it is one of %d identical operators and the previous version had %d, so the state cannot be mapped to them", len(to), len(from))
 	if len(to) == 1 {
-		what = fmt.Sprintf("the last version had %d like it, and nothing tells with whose state it goes on", len(from))
+		what = fmt.Sprintf("the previous version had %d identical operators, so it is ambiguous whose state to restore", len(from))
 	}
 	c.refuse(to[0], "", what, do)
 }
 
 // under refuses n, whose state is under another id.
 func (c *comparer) under(n *Operator, id flow.OperatorID) {
-	what := fmt.Sprintf("what it has kept is under the id %q, and this program would look for it under another one", string(id))
+	what := fmt.Sprintf("its state is stored under the id %q, but this program derives a different id for it", string(id))
 	has := c.is[id]
 	if has != nil && has.UserID {
-		c.refuse(n, "", what, fmt.Sprintf("give it that id, sdk.ID(%q), and another one to the one that has it", string(id)))
+		c.refuse(n, "", what, fmt.Sprintf("give it that id, sdk.ID(%q), and give a different id to the operator that has it now", string(id)))
 		return
 	}
-	c.refuse(n, id, what, fmt.Sprintf("give it that id, sdk.ID(%q), or any other to begin anew", string(id)))
+	c.refuse(n, id, what, fmt.Sprintf("give it that id, sdk.ID(%q), or any other id to start with empty state", string(id)))
 }
 
 func (c *comparer) refuse(n *Operator, id flow.OperatorID, what, do string) {

@@ -50,7 +50,7 @@ func Example() {
 	//       state n: value of int64 by string
 	//   sink "table", exactly-once  [sink-table-5ff61ecf]
 	//
-	// without an id (sdk.ID), by which a changed program finds what they keep:
+	// stateful operators without an id (sdk.ID), which a modified program needs to restore their state:
 	//   source "lines"  [source-lines-c4b3e9ad]
 	//   sink "table"  [sink-table-5ff61ecf]
 }

@@ -37,7 +37,7 @@ func (t *textWriter) nameless() {
 	if len(ops) == 0 {
 		return
 	}
-	t.WriteString("\nwithout an id (sdk.ID), by which a changed program finds what they keep:\n")
+	t.WriteString("\nstateful operators without an id (sdk.ID), which a modified program needs to restore their state:\n")
 	for _, o := range ops {
 		fmt.Fprintf(t, "  %s %q  [%s]\n", line(o.Kind), o.Name, line(string(o.ID)))
 	}

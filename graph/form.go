@@ -65,7 +65,7 @@ func (w *formWalk) run() error {
 		}
 	}
 	if w.at != len(w.data) {
-		return fmt.Errorf("%d bytes follow the value", len(w.data)-w.at)
+		return fmt.Errorf("%d trailing bytes after the value", len(w.data)-w.at)
 	}
 	return nil
 }

@@ -26,18 +26,18 @@ const StateOfSides = "join"
 // incompatible says why n can't go on from what o has kept, as far as that does not depend on where they stand; nil: it can.
 func incompatible(o, n *Operator) *problem {
 	if (o.Kind == KindSource) != (n.Kind == KindSource) || keepsSides(o) && keepsSides(n) && o.Kind != n.Kind {
-		return startsOver(fmt.Sprintf("it was of the kind %q, and can't go on from what it has kept then", o.Kind), "make it that again")
+		return startsOver(fmt.Sprintf("its kind was %q, and the state of that kind cannot be restored", o.Kind), "change the kind back")
 	}
 	for _, a := range o.Attrs {
 		b := n.attr(a.Key)
 		switch {
 		case b == nil && a.Role == Does && o.Kind != n.Kind:
-			return startsOver(fmt.Sprintf("it was of the kind %q, and can't go on from what it has kept then", o.Kind), "make it that again")
+			return startsOver(fmt.Sprintf("its kind was %q, and the state of that kind cannot be restored", o.Kind), "change the kind back")
 		case b == nil && a.Role == Does:
-			return startsOver(fmt.Sprintf("its %s was %q, and it does not say that it still is", a.Key, a.Value),
-				"name it so if it is, by the field Name of its Aggregator")
+			return startsOver(fmt.Sprintf("its %s was %q and is unnamed now", a.Key, a.Value),
+				"if it is unchanged, set that name in the Name field of its Aggregator")
 		case b != nil && a.Value != b.Value && (a.Role == Does || b.Role == Does):
-			return startsOver(fmt.Sprintf("its %s was %q and is %q now, and can't go on from what was kept for the other", a.Key, a.Value, b.Value),
+			return startsOver(fmt.Sprintf("its %s was %q and is %q now, so its state cannot be restored", a.Key, a.Value, b.Value),
 				"change it back")
 		}
 	}
@@ -49,7 +49,7 @@ func incompatible(o, n *Operator) *problem {
 
 // startsOver is a problem of an operator that has to begin anew, unless it is changed back.
 func startsOver(what, back string) *problem {
-	return &problem{Error: Error{What: what, Do: back + ", or have it begin anew without that (--allow-dropped-state)"}, droppable: true, startsOver: true}
+	return &problem{Error: Error{What: what, Do: back + ", or start the operator with empty state (--allow-dropped-state)"}, droppable: true, startsOver: true}
 }
 
 func (o *Operator) attr(key string) *Attr {
@@ -68,7 +68,7 @@ func readsOther(o, n *Operator) *problem {
 	common := slices.ContainsFunc(o.Attrs, func(a Attr) bool { return n.attr(a.Key) != nil })
 	reads := func(a Attr) bool { return a.Role == Reads }
 	if !common && len(o.Attrs) > 0 && len(n.Attrs) > 0 && (slices.ContainsFunc(o.Attrs, reads) || slices.ContainsFunc(n.Attrs, reads)) {
-		return startsOver("it was a source of another kind, whose positions say nothing to it", "change it back")
+		return startsOver("it was a different kind of source, whose read positions cannot be restored", "change it back")
 	}
 	for _, b := range n.Attrs {
 		a := o.attr(b.Key)
@@ -79,12 +79,12 @@ func readsOther(o, n *Operator) *problem {
 		gone := slices.DeleteFunc(slices.Clone(was), func(name string) bool { return covered(name, is) })
 		switch {
 		case !o.Unbounded && n.Unbounded:
-			return startsOver(fmt.Sprintf("it has begun to read the %s %q up to an end, and has none now", a.Key, a.Value), "give it one again")
+			return startsOver(fmt.Sprintf("it started a bounded read of the %s %q, but the source is unbounded now", a.Key, a.Value), "make it bounded again")
 		case !o.Unbounded && !slices.Equal(was, is):
-			return startsOver(fmt.Sprintf("it has begun to read the %s %q up to an end, and names %q now", a.Key, a.Value, b.Value), "go on with the former")
+			return startsOver(fmt.Sprintf("it started a bounded read of the %s %q, but specifies %q now", a.Key, a.Value, b.Value), "change it back")
 		case o.Unbounded && len(gone) > 0:
-			p := startsOver(fmt.Sprintf("it has read the %s %q, and this program names %q", a.Key, strings.Join(gone, ","), b.Value), "")
-			p.Do, p.startsOver = "have it read the former again, or go on without the positions in it (--allow-dropped-state)", false
+			p := startsOver(fmt.Sprintf("it has read the %s %q, but this program specifies %q", a.Key, strings.Join(gone, ","), b.Value), "")
+			p.Do, p.startsOver = "read the previous input again, or drop its read positions (--allow-dropped-state)", false
 			return p
 		}
 	}
@@ -122,7 +122,7 @@ func (c *comparer) swapped(o, n *Operator) *problem {
 			continue
 		}
 		if q := slices.IndexFunc(was, func(w []string) bool { return slices.Equal(w, is[p]) }); q >= 0 {
-			return startsOver(fmt.Sprintf("its %s was the %s, and what is kept of each is of its own records", portName(n, p), portName(n, q)), "swap them back")
+			return startsOver(fmt.Sprintf("its %s was the %s, and each input has its own state", portName(n, p), portName(n, q)), "swap them back")
 		}
 	}
 	return nil

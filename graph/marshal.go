@@ -47,7 +47,7 @@ func Marshal(g *Graph) ([]byte, error) {
 	}
 	for i, o := range g.Operators {
 		if o == nil {
-			return nil, fmt.Errorf("graph: marshal: operator number %d is nil: leave it out", i+1)
+			return nil, fmt.Errorf("graph: marshal: operator number %d is nil: remove it", i+1)
 		}
 	}
 	var buf bytes.Buffer
@@ -57,7 +57,7 @@ func Marshal(g *Graph) ([]byte, error) {
 		return nil, fmt.Errorf("graph: marshal %.200q: %w", g.Name, err)
 	}
 	if err := checkForm(buf.Bytes()); err != nil {
-		return nil, fmt.Errorf("graph: marshal %.200q: it is too large to be read again: %w", g.Name, err)
+		return nil, fmt.Errorf("graph: marshal %.200q: the graph is too large to be read back: %w", g.Name, err)
 	}
 	return buf.Bytes(), nil
 }

@@ -119,7 +119,7 @@ func TestUnmarshalRefuses(t *testing.T) {
 		{"no exchange kind", edge(m{"key": "x"}), `exchange kind "" is unknown`},
 		{"no exchange", edge(nil), `exchange kind "" is unknown`},
 		{"known exchange", edge(m{"kind": "hash"}), ""},
-		{"something behind", append(pack(m{"version": 1, "graph": m{}}), 0), "1 bytes follow"},
+		{"something behind", append(pack(m{"version": 1, "graph": m{}}), 0), "1 trailing bytes"},
 		{"a field twice", twice, `field "version" occurs twice`},
 		{"a field that is no string", []byte{0x81, 0x01, 0x01}, "is not a string"},
 		{"depth", bytes.Repeat([]byte{0x91}, 1<<20), "deeper than 32"},

@@ -30,8 +30,8 @@ func (m Mode) String() string {
 func (v *validator) batch() {
 	for _, o := range v.g.Operators {
 		if o != nil && o.Unbounded {
-			v.operator(o, "its input has no end, and in batch mode a consumer starts when its producers have ended",
-				"run the job in streaming mode, or give the source an end")
+			v.operator(o, "its input is unbounded, but in batch mode a consumer starts only when its producers have finished",
+				"run the job in streaming mode, or use a bounded source")
 		}
 	}
 }

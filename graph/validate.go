@@ -86,7 +86,7 @@ func newValidator(g *Graph) *validator {
 func (v *validator) join() error {
 	if v.more > 0 {
 		return errors.Join(append(v.problems, &Error{
-			What: fmt.Sprintf("%d more problems", v.more), Do: "mend those above first"})...)
+			What: fmt.Sprintf("%d more problems", v.more), Do: "fix the problems above first"})...)
 	}
 	return errors.Join(v.problems...)
 }
@@ -153,7 +153,7 @@ func (v *validator) ends() {
 func (v *validator) structure() {
 	for i, o := range v.g.Operators {
 		if o == nil {
-			v.graph(fmt.Sprintf("operator number %d is nil", i+1), "leave it out")
+			v.graph(fmt.Sprintf("operator number %d is nil", i+1), "remove it")
 			continue
 		}
 		v.id(i, o)
@@ -167,7 +167,7 @@ func (v *validator) structure() {
 		}
 		v.operator(v.g.Operators[cycle[0]],
 			"is part of a cycle: "+strings.Join(names, " -> "),
-			"take one of these edges out; records can't flow back to where they came from")
+			"remove one of these edges; a job graph must be acyclic")
 	}
 }
 
@@ -178,7 +178,7 @@ func (v *validator) id(i int, o *Operator) {
 	}
 	if first := v.t.index[o.ID]; first != i {
 		v.operator(o, fmt.Sprintf("has the same id as %s", v.g.Operators[first]),
-			"give one of them another id; state is stored by it")
+			"give one of them a different id; state is stored by operator id")
 		return
 	}
 	switch {
@@ -208,17 +208,17 @@ func (v *validator) names(o *Operator) {
 func (v *validator) edges(i int, o *Operator) {
 	if o.Kind == KindSource {
 		if len(o.Inputs) > 0 {
-			v.operator(o, "is a source with an input", "make it a map or process operator, or take the input away")
+			v.operator(o, "is a source with an input", "make it a map or process operator, or remove the input")
 		}
 	} else if len(o.Inputs) == 0 {
 		v.unfed[i] = true
-		v.operator(o, "has no input", "connect it with an operator upstream, or make it a source")
+		v.operator(o, "has no input", "connect it to an upstream operator, or make it a source")
 	}
 	for p := range o.Inputs {
 		in := &o.Inputs[p]
 		if len(in.Edges) == 0 {
 			v.unfed[i] = true
-			v.operator(o, portName(o, p)+" has no edge", "connect it with an operator upstream")
+			v.operator(o, portName(o, p)+" has no edge", "connect it to an upstream operator")
 		}
 		for k := range in.Edges {
 			v.edge(i, o, p, &in.Edges[k])
@@ -247,7 +247,7 @@ func (v *validator) edge(i int, o *Operator, p int, e *Edge) {
 			has = fmt.Sprintf("outputs 0 to %d", n-1)
 		}
 		v.operator(o, fmt.Sprintf("%s reads output %d of %s, which has %s", portName(o, p), e.Output, from, has),
-			"read one that exists, or declare the output there")
+			"read an output that exists, or declare the output on that operator")
 	}
 }
 
@@ -279,7 +279,7 @@ func (v *validator) parallelism(o *Operator) {
 // forward checks that a forward edge joins equal parallelisms.
 func (v *validator) forward(o *Operator, p int, e *Edge, from *Operator, here, there int) {
 	if e.Exchange.Kind == Forward && here != there {
-		v.operator(o, fmt.Sprintf("%s has a forward edge from %s, but runs with parallelism %d and that with %d",
+		v.operator(o, fmt.Sprintf("%s has a forward edge from %s, but has parallelism %d while the upstream operator has %d",
 			portName(o, p), from, here, there), "use Rebalance between them, or give both the same parallelism")
 	}
 }
@@ -294,8 +294,8 @@ func (v *validator) types(i int) {
 		}
 		want, got := o.Inputs[e.id.Port].Type, from.Outputs[e.edge.Output].Type
 		if want != "" && got != "" && want != got {
-			v.operator(o, fmt.Sprintf("%s takes records of type %.200s, but output %d of %s has %.200s",
-				portName(o, int(e.id.Port)), want, e.edge.Output, from, got), "put a Map between them that converts")
+			v.operator(o, fmt.Sprintf("%s expects records of type %.200s, but output %d of %s has %.200s",
+				portName(o, int(e.id.Port)), want, e.edge.Output, from, got), "add a Map between them to convert the records")
 		}
 	}
 }
@@ -307,7 +307,7 @@ func (v *validator) reach() {
 	for _, i := range v.t.order {
 		o := v.g.Operators[i]
 		if o != nil && !reached[i] && !v.unfed[i] && v.t.index[o.ID] == i {
-			v.operator(o, "can't be reached from any source", "connect what is upstream of it with a source, or take it out")
+			v.operator(o, "can't be reached from any source", "connect its upstream operators to a source, or remove it")
 		}
 	}
 }

@@ -6,11 +6,10 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Cells holds typed values by key and namespace. The namespace is struct{} for
-// plain state, and then costs nothing; a window for windows.
+// Cells is a value state: it holds typed values by key and namespace. The namespace is a window for window state, and
+// struct{}, which has no overhead, for plain keyed state.
 //
-// All methods take the key's hash, which the caller has computed already, by
-// flow/keyhash.
+// All methods take the hash of the key, which the caller has already computed with flow/keyhash.
 type Cells[K, N comparable, V any] struct{ c cells }
 
 // cells is Cells for whoever does not know the types: addresses take the place of keys,
@@ -20,8 +19,7 @@ type cells struct {
 	f format
 }
 
-// NewCells declares a state of single values in s. It refuses types that cannot
-// be encoded.
+// NewCells declares a value state in s. It rejects types that cannot be encoded.
 func NewCells[K, N comparable, V any](s Store, d Descriptor) (*Cells[K, N, V], error) {
 	c := &Cells[K, N, V]{}
 	if err := c.c.declare(s, d, typesOf[K, N, V]()); err != nil {
@@ -48,28 +46,26 @@ func (c *cells) init(d Descriptor, t types, o opening) (err error) {
 	return nil
 }
 
-// Find returns the value, or nil if there is none. It is for reading, and valid
-// until the next call on c.
+// Find returns the value, or nil if there is none. The value is read-only, and valid until the next call on c.
 func (c *Cells[K, N, V]) Find(h flow.Hash, k K, n N) *V {
 	return get[K, N, V](&c.c.t, h, k, n)
 }
 
-// Ref returns the value for update in place, valid until the next call on c. If
-// there was none it makes a zero one, and fresh is true.
+// Ref returns the value for an in-place update; it is valid until the next call on c. If there was no value, Ref
+// creates a zero value and fresh is true.
 func (c *Cells[K, N, V]) Ref(h flow.Hash, k K, n N) (v *V, fresh bool) {
 	return ref[K, N, V](&c.c.t, h, k, n)
 }
 
-// Next is [Cells.Ref] for record i of a batch whose keys have these hashes, where all records are asked about
-// in turn, from 0 on. Many are looked for together, in a part of the time, and all the more in states that are larger
-// than the processor's caches.
+// Next is [Cells.Ref] for record i of a batch whose keys have the given hashes. It must be called for every record in
+// order, starting at 0. It looks up many keys together, which is faster, especially for state that is larger than the
+// CPU caches.
 func (c *Cells[K, N, V]) Next(i int, hashes []flow.Hash, k K, n N) (v *V, fresh bool) {
 	return next[K, N, V](&c.c.t, i, hashes, k, n)
 }
 
-// Ahead says that the values of these hashes are asked for next. It changes nothing but
-// how long that takes, in states that are larger than the processor's caches. Where the values are
-// changed, [Cells.Next] does more.
+// Ahead prefetches the values for the given hashes. It affects only performance, for state that is larger than the CPU
+// caches. If the values will be modified, [Cells.Next] is more effective.
 func (c *Cells[K, N, V]) Ahead(hashes []flow.Hash, n N) { c.c.t.ahead(hashes, unsafe.Pointer(&n)) }
 
 // Put sets the value.
@@ -83,12 +79,11 @@ func (c *Cells[K, N, V]) Delete(h flow.Hash, k K, n N) bool {
 	return remove[K, N, V](&c.c.t, h, k, n)
 }
 
-// Len is the number of values.
+// Len returns the number of values.
 func (c *Cells[K, N, V]) Len() int { return c.c.t.len() }
 
-// Each calls f for all values, in any order, until it returns false. f must not
-// change the value, nor call methods of c. If the store has a disk it is read from
-// end to end.
+// Each calls f for every value, in any order, until f returns false. f must not modify the value or call methods of c.
+// With a disk-backed store, Each scans the whole state on disk.
 func (c *Cells[K, N, V]) Each(f func(h flow.Hash, k K, n N, v *V) bool) {
 	t := &c.c.t
 	t.each(func(h flow.Hash, e unsafe.Pointer) bool {
@@ -96,5 +91,5 @@ func (c *Cells[K, N, V]) Each(f func(h flow.Hash, k K, n N, v *V) bool) {
 	})
 }
 
-// Resident is the state as its store sees it.
+// Resident returns the store's byte-level view of the state.
 func (c *Cells[K, N, V]) Resident() Paged { return &c.c }

@@ -8,7 +8,7 @@ import (
 )
 
 // errTwice says that a snapshot, or several together, hold an entry twice.
-var errTwice = errors.New("an entry is there twice")
+var errTwice = errors.New("duplicate entry")
 
 // Schema is the shape of the entries.
 func (c *cells) Schema() Schema { return c.f.schema() }

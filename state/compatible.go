@@ -8,16 +8,15 @@ import (
 )
 
 // advice ends the message of a state that is refused.
-const advice = "give the state back its old types, or tell by a migration how the old type becomes the new one, where it takes one, " +
-	"or start it afresh, by another name or by another id of its operator (sdk.ID), and allow dropped state (--allow-dropped-state)"
+const advice = "change the state back to its old types, or register a migration from the old type to the new one if the state supports migrations, " +
+	"or start with empty state by changing the state's name or its operator's id (sdk.ID) and allowing dropped state (--allow-dropped-state)"
 
-// Compatible compares what is stored of a state with what the program declares
-// now. It is what the state's Loader decides, without the types at hand: the check
-// before a job is started. The error, a [*SchemaError], has all differences; it is
-// nil too where a time to live was added or taken away.
+// Compatible compares the stored schema of a state with the schema that the program declares now. It makes the same
+// decision as the state's Loader, but does not need the Go types, so it can run before a job starts. The error, a
+// [*SchemaError], lists all differences. Adding or removing a TTL is compatible.
 //
-// Where a migration is registered for the state, what the migration's older type can
-// read is taken over too: see [Migration.From].
+// If a migration is registered for the state, data that the migration's old type can read is also compatible: see
+// [Migration.From].
 func Compatible(written, now Schema) error {
 	var e SchemaError
 	if written.Kind != now.Kind {
@@ -33,11 +32,11 @@ func Compatible(written, now Schema) error {
 	return &e
 }
 
-// SchemaError is all that keeps a state from being taken over.
+// SchemaError lists all schema differences that prevent a state from being restored.
 type SchemaError struct {
-	// Kind is the stored and the declared kind, where they differ.
+	// Kind holds the stored and the declared kind, if they differ.
 	Kind *[2]Kind
-	// Parts are the differences, each with "key", "namespace" or "value" before it.
+	// Parts are the differences, each labelled "key", "namespace" or "value".
 	Parts []PartDifference
 }
 
@@ -47,7 +46,8 @@ type PartDifference struct {
 	codec.Difference
 }
 
-// String is `value: field Count: int64 → string: the kinds differ`.
+// String formats the difference with the name of its part as a prefix, as in `value: field Count: int64 → string:
+// …`.
 func (d PartDifference) String() string { return d.Part + ": " + d.Difference.String() }
 
 func (e *SchemaError) add(part string, err error) {
@@ -59,7 +59,7 @@ func (e *SchemaError) add(part string, err error) {
 	}
 }
 
-// Error has a line for each difference where there are several.
+// Error returns one line per difference if there are several.
 func (e *SchemaError) Error() string {
 	if e.Kind != nil {
 		return fmt.Sprintf("it was a %s and is a %s now", e.Kind[0], e.Kind[1])

@@ -19,7 +19,7 @@ type cuts struct {
 // a flush.
 func (c *cuts) freeze(put Put, join bool) {
 	if c.old != 0 {
-		panic("state: a cut before the last is drained")
+		panic("state: Cut called before the previous cut was drained")
 	}
 	if !join || c.flying == 0 {
 		c.takeOff()
@@ -41,7 +41,7 @@ func (c *cuts) takeOff() {
 		next = flightB
 	}
 	if c.from != 0 || c.flying&next != 0 {
-		panic("state: a cut before the last is drained, or the one before it has settled")
+		panic("state: Cut called before the previous cut was drained, or before the one before it settled")
 	}
 	c.last = next
 	c.flying |= next
@@ -58,7 +58,7 @@ func (c *cuts) settled() {
 		return
 	}
 	if c.from != 0 {
-		panic("state: settled before it is drained")
+		panic("state: Settled called before the cut was drained")
 	}
 	c.flying = 0
 }

@@ -87,7 +87,7 @@ func (f *format) schema() Schema {
 // reading is the format of entries that were written with another schema.
 func (f format) reading(written Schema) (format, error) {
 	if written.Kind != f.desc.Kind {
-		return f, fmt.Errorf("%w: %s was a %s; give the new one another name, and allow dropped state (--allow-dropped-state) to go on without the old one",
+		return f, fmt.Errorf("%w: %s was a %s; rename the new state, and allow dropped state (--allow-dropped-state) to drop the old one",
 			ErrIncompatible, f.desc, written.Kind)
 	}
 	own := f.schema()
@@ -161,11 +161,11 @@ func (f *format) decodeKey(src []byte, g flow.KeyGroup, maxParallelism int, k, n
 		return 0, f.corrupt("key", err)
 	}
 	if len(rest) > 0 {
-		return 0, f.corrupt("key", fmt.Errorf("%d bytes too many", len(rest)))
+		return 0, f.corrupt("key", fmt.Errorf("%d trailing bytes", len(rest)))
 	}
 	h := f.shape.key.Hash(k)
 	if own := flow.KeyGroupOf(h, maxParallelism); own != g {
-		return 0, f.corrupt("key", fmt.Errorf("a key of key group %d in key group %d", own, g))
+		return 0, f.corrupt("key", fmt.Errorf("a key of key group %d is stored in key group %d", own, g))
 	}
 	return h, nil
 }
@@ -183,7 +183,7 @@ func (f *format) decodeValue(src []byte, v unsafe.Pointer) error {
 		return err
 	}
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes too many", len(rest))
+		err = fmt.Errorf("%d trailing bytes", len(rest))
 	}
 	if err != nil {
 		return f.corrupt("value", err)
@@ -252,8 +252,8 @@ func byGroup[E any](d Descriptor, n, maxParallelism int, r flow.KeyGroupRange,
 	each(func(h flow.Hash, _ E) bool {
 		g := flow.KeyGroupOf(h, maxParallelism)
 		if !r.Contains(g) {
-			err = fmt.Errorf("%s holds a key of key group %d, but its task owns %s: its records were not sent by key, "+
-				"or the hash is not that of flow/keyhash", d, g, r)
+			err = fmt.Errorf("%s holds a key of key group %d, but its task owns %s: its records were not partitioned by key, "+
+				"or the hash was not computed by flow/keyhash", d, g, r)
 			return false
 		}
 		ends[g-r.First+1]++ // one too far: the start of the group for now

@@ -7,39 +7,36 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Current is the key that handles refer to. Whoever runs user code sets it
-// before each call.
+// Current is the current key, to which state handles are scoped. The operator sets it before each call to user code.
 type Current[K comparable] struct {
 	Hash flow.Hash
 	Key  K
 }
 
-// Value is a single value of the current key.
+// Value is a value state, scoped to the current key.
 type Value[V any] interface {
 	Get() (v V, ok bool)
 	Set(v V)
 	Clear()
 }
 
-// List is a list of the current key.
+// List is a list state, scoped to the current key.
 type List[V any] interface {
-	// Get returns the list, oldest value first. It is lent: for reading, and valid
-	// until the next call on the state.
+	// Get returns the list in insertion order. The slice is read-only, and valid until the next call on the state.
 	Get() []V
 	Append(v ...V)
-	// Set replaces the list by a copy of v.
+	// Set replaces the list with a copy of v.
 	Set(v []V)
 	Clear()
 }
 
-// Map is a map of the current key.
+// Map is a map state, scoped to the current key.
 type Map[U comparable, V any] interface {
 	Get(u U) (v V, ok bool)
 	Set(u U, v V)
-	// Delete reports whether u was there.
+	// Delete removes u and reports whether it was present.
 	Delete(u U) bool
-	// Each calls f for all entries, in any order, until it returns false. f must
-	// not change the map.
+	// Each calls f for every entry, in any order, until f returns false. f must not modify the map.
 	Each(f func(u U, v V) bool)
 	Len() int
 	Clear()
@@ -140,7 +137,7 @@ type valueHandle[K comparable, V any] struct {
 	h   *held
 }
 
-// NewValue declares a value for each key in s and returns a handle on cur's.
+// NewValue declares a value state in s and returns a handle that is scoped to the key in cur.
 func NewValue[K comparable, V any](s Store, d Descriptor, cur *Current[K], o Options[V]) (Value[V], error) {
 	h, err := newValues[K, V](s, d, cur, &o)
 	if err != nil {
@@ -177,8 +174,8 @@ type reducingHandle[K comparable, V any] struct {
 	reduce func(a, b V) V
 }
 
-// NewReducing declares a value for each key that others are folded into by reduce, which is
-// called with the value so far and the new one, and must not use the handle.
+// NewReducing declares a reducing state. reduce is called with the accumulated value and the added value, and must not
+// use the handle.
 func NewReducing[K comparable, V any](s Store, d Descriptor, cur *Current[K], o Options[V], reduce func(a, b V) V) (Reducing[V], error) {
 	h, err := newValues[K, V](s, d, cur, &o)
 	if err != nil {
@@ -233,8 +230,8 @@ type listHandle[K comparable, V any] struct {
 	h   *held
 }
 
-// NewList declares a list for each key in s and returns a handle on cur's. A time
-// to live is that of the whole list.
+// NewList declares a list state in s and returns a handle that is scoped to the key in cur. A TTL applies to the list
+// as a whole.
 func NewList[K comparable, V any](s Store, d Descriptor, cur *Current[K], o Options[V]) (List[V], error) {
 	all, err := checked(&o)
 	if err != nil {

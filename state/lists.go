@@ -11,11 +11,10 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Lists holds a list of values by key. A list without values and a list that is
-// not there are the same.
+// Lists holds a list of values per key. An empty list is the same as no list.
 //
-// A list is one entry. To append to it on disk costs reading and writing all of it,
-// once an epoch; a list that grows without end had better be a map by number.
+// A list is stored as one entry. Appending to a list on disk reads and writes the whole list, once per checkpoint, so
+// use a map keyed by sequence number for a list that grows without bound.
 type Lists[K comparable, V any] struct{ l lists }
 
 // lists is Lists for whoever does not know the types. The store sees it.
@@ -25,8 +24,7 @@ type lists struct {
 	spilled int64 // bytes of the lists themselves, where cells do not count them
 }
 
-// NewLists declares a state of lists in s. It refuses types that cannot be
-// encoded.
+// NewLists declares a list state in s. It rejects types that cannot be encoded.
 func NewLists[K comparable, V any](s Store, d Descriptor) (*Lists[K, V], error) {
 	l := &Lists[K, V]{}
 	o, err := checked(&Options[V]{})
@@ -54,8 +52,7 @@ func appendTo[V any](list *[]V, v []V, l *lists) {
 	l.account(cap(*list) - before)
 }
 
-// Get returns the list, oldest value first. It is lent: for reading, and valid
-// until the next call on l.
+// Get returns the list in insertion order. The slice is read-only, and valid until the next call on l.
 func (l *Lists[K, V]) Get(h flow.Hash, k K) []V {
 	if p := get[K, struct{}, []V](&l.l.t, h, k, struct{}{}); p != nil {
 		return *p
@@ -63,7 +60,7 @@ func (l *Lists[K, V]) Get(h flow.Hash, k K) []V {
 	return nil
 }
 
-// Set replaces the list by a copy of v, which may be part of what Get returned.
+// Set replaces the list with a copy of v, which may be a subslice of the result of Get.
 func (l *Lists[K, V]) Set(h flow.Hash, k K, v []V) {
 	if len(v) == 0 {
 		l.Delete(h, k)
@@ -91,15 +88,14 @@ func replace[V any](list *[]V, v []V, l *lists) {
 // Delete removes the list and reports whether there was one.
 func (l *Lists[K, V]) Delete(h flow.Hash, k K) bool { return l.l.delete(h, unsafe.Pointer(&k)) }
 
-// Each calls f for all lists, in any order, until it returns false. The lists
-// are lent; f must not call methods of l. If the store has a disk it is read from
-// end to end.
+// Each calls f for every list, in any order, until f returns false. The lists are valid only during the call, and f
+// must not call methods of l. With a disk-backed store, Each scans the whole state on disk.
 func (l *Lists[K, V]) Each(f func(h flow.Hash, k K, v []V) bool) {
 	t := &l.l.t
 	t.each(func(h flow.Hash, e unsafe.Pointer) bool { return f(h, *(*K)(e), *(*[]V)(t.valueOf(e))) })
 }
 
-// Resident is the state as its store sees it.
+// Resident returns the store's byte-level view of the state.
 func (l *Lists[K, V]) Resident() Paged { return &l.l }
 
 // declare registers lists of type t.value.
@@ -149,4 +145,4 @@ func (l *lists) account(n int) {
 }
 
 // errNoValues says that there is a list without values.
-var errNoValues = errors.New("a list without values")
+var errNoValues = errors.New("empty list")

@@ -8,9 +8,8 @@ import (
 	"github.com/weirflow/weir/internal/prefetch"
 )
 
-// Ahead says that the lists of these hashes are asked for next, and appended to if grows is true.
-// It changes nothing but how long that takes, in states that are larger than the processor's
-// caches.
+// Ahead prefetches the lists for the given hashes; grows indicates that they will be appended to. It affects only
+// performance, for state that is larger than the CPU caches.
 func (l *Lists[K, V]) Ahead(hashes []flow.Hash, grows bool) { l.l.ahead(hashes, grows) }
 
 // ahead has slots fetched, then lists. The key of a slot is not compared: to fetch a list in vain

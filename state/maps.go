@@ -7,8 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Maps holds a map by key. A map without entries and a map that is not there are
-// the same.
+// Maps holds a map per key. An empty map is the same as no map.
 type Maps[K, U comparable, V any] struct{ m submaps }
 
 // submaps is Maps for whoever does not know the types: addresses take the place of keys and
@@ -23,7 +22,7 @@ type submaps struct {
 	p       *mapPages // in place of all that, if the store has a disk
 }
 
-// NewMaps declares a state of maps in s. It refuses types that cannot be encoded.
+// NewMaps declares a map state in s. It rejects types that cannot be encoded.
 func NewMaps[K, U comparable, V any](s Store, d Descriptor) (*Maps[K, U, V], error) {
 	m := &Maps[K, U, V]{}
 	if err := m.m.init(d, typesOf[K, U, V](), opening{}); err != nil {
@@ -65,27 +64,25 @@ func (m *Maps[K, U, V]) Delete(h flow.Hash, k K, u U) bool {
 	return m.m.delete(h, unsafe.Pointer(&k), unsafe.Pointer(&u))
 }
 
-// Each calls f for the entries of k's map, in any order, until it returns false.
-// f must not call methods of m other than Get. If the store has a disk, and there
-// is no room for the whole map, it is read in pieces.
+// Each calls f for the entries of k's map, in any order, until f returns false. f must not call methods of m other than
+// Get. With a disk-backed store, a map that does not fit in the memory budget is read in chunks.
 func (m *Maps[K, U, V]) Each(h flow.Hash, k K, f func(u U, v V) bool) {
 	m.m.each(h, unsafe.Pointer(&k), func(u, v unsafe.Pointer) bool { return f(*(*U)(u), *(*V)(v)) })
 }
 
-// Len is the number of entries of k's map. If the store has a disk it may have to
-// read them, as Each.
+// Len returns the number of entries in k's map. A disk-backed store may have to read them, as for Each.
 func (m *Maps[K, U, V]) Len(h flow.Hash, k K) int { return m.m.len(h, unsafe.Pointer(&k)) }
 
-// Clear removes k's map. If the store has a disk each entry is deleted for itself.
+// Clear removes k's map. A disk-backed store deletes the entries one by one.
 func (m *Maps[K, U, V]) Clear(h flow.Hash, k K) { m.m.clear(h, unsafe.Pointer(&k)) }
 
-// EachKey calls f for all keys that have a map, in any order, until it returns
-// false. f must not change m. If the store has a disk it is read from end to end.
+// EachKey calls f for every key that has a map, in any order, until f returns false. f must not modify m. With a
+// disk-backed store, EachKey scans the whole state on disk.
 func (m *Maps[K, U, V]) EachKey(f func(h flow.Hash, k K) bool) {
 	m.m.eachKey(func(h flow.Hash, k unsafe.Pointer) bool { return f(h, *(*K)(k)) })
 }
 
-// Resident is the state as its store sees it.
+// Resident returns the store's byte-level view of the state.
 func (m *Maps[K, U, V]) Resident() Paged { return &m.m }
 
 // of returns k's map, nil if there is none.

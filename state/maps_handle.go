@@ -22,8 +22,8 @@ type heldMap struct {
 	e    *expiringMaps // nil where there is no time to live
 }
 
-// NewMap declares a map for each key in s and returns a handle on cur's. A time to
-// live is that of each entry.
+// NewMap declares a map state in s and returns a handle that is scoped to the key in cur. A TTL applies to each entry
+// separately.
 func NewMap[K, U comparable, V any](s Store, d Descriptor, cur *Current[K], o Options[V]) (Map[U, V], error) {
 	all, err := checked(&o)
 	if err != nil {

@@ -11,22 +11,18 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Migration makes values of a state's type V from values of an older type. See
-// [Migrate].
+// Migration converts values of an older type to the state's type V. See [Migrate].
 type Migration[V any] interface {
-	// From is the schema of the older type.
+	// From returns the schema of the older type.
 	From() (codec.Schema, error)
 	steps() *migration
 }
 
-// Migrate registers what becomes of the values of a state whose type was Old when
-// they were stored. It is called once for each of them: when the state is restored,
-// before the first record. It must give equal results for equal values and use
-// nothing but its argument.
+// Migrate returns a migration for state values that were stored as type Old. f is called once for each value when the
+// state is restored, before the first record. It must be deterministic and depend only on its argument.
 //
-// It is used for what was written with just the fields of Old, under whichever name
-// the type had, and for what Old can read by name and New cannot. Several
-// migrations may be registered for a state, one for each older type.
+// The migration applies to values that were written with exactly the fields of Old, whatever the type was named, and to
+// values that Old can read by field name but New cannot. A state can have several migrations, one for each older type.
 func Migrate[Old, New any](f func(Old) New) Migration[New] {
 	return &migration{old: reflect.TypeFor[Old](), new: reflect.TypeFor[New](), each: func(from, to unsafe.Pointer, n int) {
 		vals := unsafe.Slice((*New)(to), n)
@@ -36,12 +32,11 @@ func Migrate[Old, New any](f func(Old) New) Migration[New] {
 	}}
 }
 
-// MigrateVersion is [Migrate] for values whose meaning changes, be it that their type does or not:
-// seconds become milliseconds. A state has version 0, or one more than the highest that it has a
-// migration from; the number is stored with its values. Those of an older version go through the
-// migration from just that one, once, and are of the state's version from then on, over all later
-// restarts. So migrations stay in the program: a state of a newer version than the program's, or of
-// an older one without a migration, is refused.
+// MigrateVersion is like [Migrate], but for values whose meaning changes, whether or not their type does: for example,
+// from seconds to milliseconds. The version of a state is 0, or one more than the highest version that it has a
+// migration from, and is stored with the values. Values of an older version pass once through the migration from
+// exactly that version, and then have the state's version in all later restarts. Migrations must therefore stay in the
+// program: state is rejected if its version is later than the program's, or earlier and without a migration.
 func MigrateVersion[Old, New any](from int, f func(Old) New) Migration[New] {
 	m := Migrate(f).steps()
 	m.versioned, m.from = true, from
@@ -68,13 +63,13 @@ func checkMigrations(all []*migration) error {
 		}
 		switch {
 		case m.versioned && (m.from < 0 || from[m.from]):
-			return fmt.Errorf("state: two migrations are from version %d, or it is negative", m.from)
+			return fmt.Errorf("state: the migration from version %d is a duplicate, or the version is negative", m.from)
 		case m.versioned:
 			from[m.from] = true
 		default:
 			if c, err := codec.Of(m.new); err == nil && (c.Schema().Holds(old) || old.Holds(c.Schema())) {
-				return fmt.Errorf("state: a migration from %s to %s, which are stored alike: nothing would tell which values have been through it; "+
-					"say from which version of the state it is, by MigrateFromVersion(0, ...) for values without one", m.old, m.new)
+				return fmt.Errorf("state: a migration from %s to %s, which have the same serialized form, cannot detect which values are already migrated; "+
+					"specify the version to migrate from, with MigrateFromVersion(0, ...) for unversioned values", m.old, m.new)
 			}
 		}
 	}
@@ -204,9 +199,9 @@ func upgrade(of int, written codec.Schema, migrations []*migration, by migrating
 		}
 	}
 	if of > now {
-		return nil, fmt.Errorf("its values are of version %d, and the program's are of version %d: keep the migration from version %d (MigrateFromVersion)", of, now, of-1)
+		return nil, fmt.Errorf("the stored values have version %d, but the program has version %d: keep the migration from version %d (MigrateFromVersion)", of, now, of-1)
 	}
-	return nil, fmt.Errorf("its values are of version %d, and there is no migration from that to version %d (MigrateFromVersion)", of, now)
+	return nil, fmt.Errorf("the stored values have version %d, and there is no migration from that version to version %d (MigrateFromVersion)", of, now)
 }
 
 func choose(written codec.Schema, t reflect.Type, migrations []*migration, by migrating) (decodeFunc, error) {

@@ -287,7 +287,7 @@ func TestMigrateVersion(t *testing.T) {
 		want string
 	}{
 		{r2, v1, "keep the migration from version 1"}, {r2, v0, "keep the migration from version 1"},
-		{r0, Options[int64]{Migrations: []Migration[int64]{MigrateVersion(1, times(1))}}, "no migration from that to version 2"},
+		{r0, Options[int64]{Migrations: []Migration[int64]{MigrateVersion(1, times(1))}}, "no migration from that version to version 2"},
 	} {
 		_, to := stored(t, c.to)
 		if err := carry(c.from, to); !errors.Is(err, ErrIncompatible) || !strings.Contains(err.Error(), c.want) {

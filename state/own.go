@@ -7,14 +7,11 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Own returns a function that copies a key so that it owns the memory of its
-// strings, or nil for types that have none.
+// Own returns a function that deep-copies the strings in a key, or nil if the type contains no strings.
 //
-// A key is often a part of something larger: a word is a part of the line that it
-// stood in, and a line a part of the block that was read. To keep the key as it is
-// would keep the block, and a count of words would grow with its input. Whoever
-// stores a key for longer than a call stores its own copy; that happens once a
-// key, not once a record.
+// A key is often a substring of something larger: a word is part of a line, and the line is part of an input block.
+// Storing the key without a copy would keep the block alive, so the memory of a word count would grow with its input.
+// Code that retains a key beyond one call must store a copy. The copy is made once per key, not once per record.
 func Own[K any]() func(K) K {
 	offsets := layout.Strings(reflect.TypeFor[K]())
 	if len(offsets) == 0 {

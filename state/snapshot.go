@@ -7,19 +7,18 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Form is how a snapshot is stored. It is itself stored.
+// Form is the storage format of a snapshot. Its values are persisted.
 type Form uint8
 
 const (
-	// FormPortable is one file that any store can write and read; savepoints have
-	// it. See docs/format.
+	// FormPortable is a single file that every store can write and read. Savepoints use it. See docs/format.
 	FormPortable Form = 1
-	// FormLSM is the files of an LSM tree as they are: what did not change since
-	// the last snapshot is not written again.
+	// FormLSM consists of the native files of an LSM tree. It is incremental: files that have not changed since the
+	// last snapshot are not written again.
 	FormLSM Form = 2
 )
 
-// String is "portable" or "lsm".
+// String returns "portable" or "lsm".
 func (f Form) String() string {
 	switch f {
 	case FormPortable:
@@ -30,18 +29,17 @@ func (f Form) String() string {
 	return "unknown form"
 }
 
-// Snapshot is what a store held at a barrier.
+// Snapshot is the contents of a store at a barrier.
 type Snapshot interface {
-	// Form is that of the files: the one asked for, or FormPortable where the store
-	// has no other.
+	// Form returns the format of the files: the requested one, or FormPortable if the store supports no other.
 	Form() Form
-	// States lists the states in it.
+	// States lists the states in the snapshot.
 	States() []Stored
-	// Write hands all files over. It is called once, on any goroutine but the
-	// task's; where it needs the task's Step it waits for it.
+	// Write writes all files of the snapshot. It is called once, on any goroutine except the task's, and blocks while
+	// it needs the task to call Step.
 	Write(ctx context.Context, to Files) error
-	// Close lets go of the snapshot, written or not. It may be called from any
-	// goroutine, while Write runs too, which then ends with an error.
+	// Close releases the snapshot, whether or not it was written. It may be called from any goroutine; a concurrent
+	// Write then returns an error.
 	Close()
 }
 
@@ -51,29 +49,28 @@ type Stored struct {
 	Schema     Schema
 }
 
-// Files takes the files of a snapshot. Names are unique within a snapshot.
+// Files receives the files of a snapshot. Names are unique within a snapshot.
 type Files interface {
-	// Create begins a file. It counts once Close has returned nil.
+	// Create creates a file, which becomes part of the snapshot when Close returns nil.
 	Create(name string) (io.WriteCloser, error)
-	// Link adds a file of the local disk that never changes. Wherever the name
-	// appears in snapshots of this store, or in the one that it was restored from,
-	// it is the same content, which need not be stored twice. The file may be
-	// removed once Link has returned. It was not synced: whoever keeps a link and
-	// wants it to outlive a power cut syncs it.
+	// Link adds an immutable file from the local disk. A name refers to the same content in every snapshot of this
+	// store and in the snapshot that it was restored from, so the content need not be stored twice. The file may be
+	// removed once Link has returned. The file has not been synced: an implementation that retains a hard link must
+	// sync it to survive a power failure.
 	Link(name, path string) error
 }
 
 // Saved is a snapshot, or a part of one, that a store restores from.
 type Saved struct {
 	Form Form
-	// KeyGroups is what it holds: those of the task that wrote it.
+	// KeyGroups is the range that the snapshot covers: that of the task that wrote it.
 	KeyGroups flow.KeyGroupRange
-	// Operators is whose states shall be taken; nil is all.
+	// Operators lists the operators whose states are restored; nil means all.
 	Operators []flow.OperatorID
 	Files     SavedFiles
 }
 
-// Takes reports whether an operator's states shall be taken.
+// Takes reports whether an operator's states are to be restored.
 func (s *Saved) Takes(op flow.OperatorID) bool {
 	if s.Operators == nil {
 		return true
@@ -86,25 +83,25 @@ func (s *Saved) Takes(op flow.OperatorID) bool {
 	return false
 }
 
-// SavedFiles gives the files of a snapshot back. Every byte that it gives was
-// checked against the sums that were stored with the snapshot.
+// SavedFiles reads the files of a snapshot. All data that it returns has been verified against the checksums stored
+// with the snapshot.
 type SavedFiles interface {
 	Names() []string
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// Fetch puts a file at path, which does not exist: by a link where storage is on
-	// the same file system, otherwise by a copy. It must not be written to.
+	// Fetch places a file at path, which must not exist. It creates a hard link if storage is on the same file system,
+	// and a copy otherwise. The file must not be modified.
 	Fetch(ctx context.Context, name, path string) error
 }
 
-// Linker is a Store that can go on with files of the snapshots that it was restored from.
+// Linker is a Store that can reuse files of the snapshots that it was restored from.
 type Linker interface {
-	// Linked tells which, after Restore: what snapshots of the store link by the name As is,
-	// until they link something else by it, what is stored already as Name in the snapshot
-	// number From that Restore was given.
+	// Linked returns the reused files after Restore. The file that the store's snapshots link under the name As, until
+	// they link another file under that name, is already stored as Name in the snapshot with index From in the argument
+	// of Restore.
 	Linked() []Linked
 }
 
-// Linked is a file that a store goes on with.
+// Linked is a restored file that a store reuses.
 type Linked struct {
 	From     int
 	Name, As string

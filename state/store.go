@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/flow/codec"
 )
 
-// Kind is the shape of a state. It is stored.
+// Kind is the kind of a state. Its values are persisted.
 type Kind uint8
 
 const (
@@ -19,7 +19,7 @@ const (
 	KindTimers Kind = 4 // Timers
 )
 
-// String is the kind's name in messages.
+// String returns the name of the kind as used in messages.
 func (k Kind) String() string {
 	switch k {
 	case KindValue:
@@ -34,44 +34,42 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Descriptor says which state is meant. Operator and Name find it again when a
-// changed program is started from an older snapshot.
+// Descriptor identifies a state. Operator and Name locate it when a modified program is restored from an earlier
+// snapshot.
 type Descriptor struct {
 	Operator flow.OperatorID
 	// Name is unique within the operator.
 	Name string
 	// Kind is set by the constructor: NewCells, NewLists, NewMaps, NewTimers.
 	Kind Kind
-	// Former is another name by which the state is found in a snapshot that has none of Name.
+	// Former is a previous name, which is used if a snapshot has no state called Name.
 	Former string
 }
 
-// String is `value "name" of operator`.
+// String returns a description of the form `value "name" of operator`.
 func (d Descriptor) String() string { return fmt.Sprintf("%s %q of %s", d.Kind, d.Name, d.Operator) }
 
-// Schema is the shape of a state's entries. It is stored with them, so that a
-// program with other types can read them, or say why not.
+// Schema describes the types of a state's entries. It is stored with them, so that a program with different types can
+// read them or report why it cannot.
 type Schema struct {
 	Kind      Kind
 	Key       codec.Schema
 	Namespace codec.Schema
 	Value     codec.Schema
-	// Settled says that there are floats in keys, and that of those which are equal, both zeros
-	// and all NaNs, one form is stored. Releases that did not say so stored them as they came.
+	// Settled indicates that keys contain floating-point numbers and that these are normalised: both zeros are stored
+	// in one form, and so are all NaNs. Releases that did not set it stored them unnormalised.
 	Settled bool `json:",omitempty"`
-	// Told says that integers which are durations say so, and others are none.
+	// Told indicates that the schema marks every integer that is a duration, so an unmarked integer is not one.
 	Told bool `json:",omitempty"`
-	// Version is that of what values mean, where the program says one: see [MigrateVersion].
+	// Version is the user-defined version of the values, if the program sets one: see [MigrateVersion].
 	Version int `json:",omitempty"`
-	// Life is for how long values are kept, in microseconds, and Seen the time until which those that
-	// expired are gone for the program. Both are 0 where values are kept for good, and in what
-	// older releases have written.
+	// Life is the TTL in microseconds, and Seen is the time up to which the program has treated values as expired. Both
+	// are 0 if values never expire, and in data written by older releases.
 	Life flow.Time `json:",omitempty"`
 	Seen flow.Time `json:",omitempty"`
 }
 
-// Holds reports whether entries that were written with another schema can stay as they are under
-// this one.
+// Holds reports whether entries that were written with another schema are valid under this one without conversion.
 func (s Schema) Holds(written Schema) bool {
 	s, written = s.told(written.Told), written.told(written.Told)
 	return s.Kind == written.Kind && s.Settled == written.Settled && s.Version == written.Version &&
@@ -88,101 +86,91 @@ func (s Schema) told(known bool) Schema {
 }
 
 var (
-	// ErrRegistered is wrapped by the error of a constructor when the store has a
-	// state of the same operator and name already.
+	// ErrRegistered is wrapped by the error of a constructor when the store already has a state with the same operator
+	// and name.
 	ErrRegistered = errors.New("state: declared twice")
-	// ErrIncompatible is wrapped by the error of a constructor, or of Restore, when
-	// a snapshot holds the state with types that the program's cannot take over.
-	ErrIncompatible = errors.New("state: snapshot has other types")
-	// ErrCorrupt is wrapped by the error of Restore when what it reads is not a
-	// snapshot, or not whole.
+	// ErrIncompatible is wrapped by the error of a constructor, or of Restore, when a snapshot holds the state with
+	// types that are incompatible with the program's.
+	ErrIncompatible = errors.New("state: snapshot has incompatible types")
+	// ErrCorrupt is wrapped by the error of Restore when the data is not a snapshot, or is incomplete.
 	ErrCorrupt = errors.New("state: snapshot is damaged")
 )
 
-// Store keeps the keyed state and timers of one task.
+// Store is a state backend: it holds the keyed state and timers of one task.
 type Store interface {
-	// MaxParallelism is the number of key groups of the job.
+	// MaxParallelism returns the number of key groups of the job.
 	MaxParallelism() int
-	// KeyGroups is what the store's task owns of them.
+	// KeyGroups returns the key groups that the store's task owns.
 	KeyGroups() flow.KeyGroupRange
-	// Register makes a state known, and loads what a snapshot held of it. The
-	// constructors call it; operators need not.
+	// Register adds a state to the store and loads its restored entries. The constructors call it, so operators do not
+	// need to.
 	Register(r Resident) error
-	// Restore loads, or makes ready to be loaded when it is needed, what snapshots
-	// hold of the store's key groups. It is called once, before the first Register.
-	// After an error the store is good for nothing but Close.
+	// Restore loads the store's key groups from snapshots, either immediately or lazily. It is called once, before the
+	// first Register. After an error, only Close may be called.
 	Restore(ctx context.Context, from []Saved) error
-	// Freeze ends an epoch: what the states hold now is what the snapshot will
-	// write, whatever is done to them later. It returns at once, without writing or
-	// encoding more than a bounded amount. While an earlier snapshot is neither
-	// written nor closed, Freeze waits for it.
+	// Freeze takes a snapshot at a barrier: the snapshot has the current contents of the states, regardless of later
+	// modifications. Freeze returns immediately, and writes or encodes only a bounded amount of data. However, it
+	// blocks while an earlier snapshot is neither written nor closed.
 	Freeze(form Form) (Snapshot, error)
-	// Step does a bounded piece of the work that the store has put off, at most
-	// some tens of microseconds: encoding what was frozen, making room. It reports
-	// whether there is more at once. The task calls it between batches, and again
-	// and again when it has nothing else to do.
+	// Step performs a bounded amount of deferred work, at most a few tens of microseconds, such as encoding frozen
+	// entries or evicting. It reports whether more work is ready. The task calls it between batches, and repeatedly
+	// when it is idle.
 	Step() (more bool)
-	// Notify sets what the store calls, on any goroutine, when Step has something to
-	// do again after it had not.
+	// Notify sets a callback that the store calls, from any goroutine, when Step has work again after having had none.
 	Notify(f func())
-	// Unclaimed is what was restored and is of no registered state. It is part of
-	// further snapshots.
+	// Unclaimed returns the restored states that have not been registered. They are included in later snapshots.
 	Unclaimed() []Descriptor
-	// Bytes is the memory that the states take, without what keys and values
-	// point to.
+	// Bytes returns the memory used by the states, excluding memory that keys and values point to.
 	Bytes() int64
-	// Err is the first error that the store met. Calls on state have no error of
-	// their own; the task looks here after each batch.
+	// Err returns the first error that the store encountered. Calls on state do not return errors; the task checks Err
+	// after each batch.
 	Err() error
 	Close() error
 }
 
-// Dropper is a Store that can forget what nobody has registered.
+// Dropper is a Store that can drop restored states that were not registered.
 type Dropper interface {
-	// Drop removes a state that is Unclaimed, and with it what further snapshots would hold of it.
+	// Drop removes an Unclaimed state, so that later snapshots do not include it.
 	Drop(d Descriptor) error
 }
 
-// Sized is a Store that can say what each operator's states take. It is asked by the goroutine
-// of the store's task.
+// Sized is a Store that can report the state size of each operator. It is called from the goroutine of the store's
+// task.
 type Sized interface {
 	Sizes() map[flow.OperatorID]Size
 }
 
-// Size is what states take, in bytes: of memory as in [Store] Bytes, and of local disk, where
-// what is in memory may be too.
+// Size is the size of states in bytes: in memory, as in [Store] Bytes, and on local disk. An entry can count towards
+// both.
 type Size struct{ Memory, Disk int64 }
 
-// Resident is a state as its store sees it: entries of bytes. An entry's key is
-// the encoded key and namespace, one behind the other, for maps the key of the
-// entry taking the place of the namespace. For timers the time comes before both,
-// 8 bytes, the highest first and with the top bit turned over, so that they stand in
-// the order of their times. An entry's value is the encoded value; a list is one
-// value; a timer's is its place among those of its key group, or 0.
+// Resident is the store's view of a state: a set of serialized entries. An entry's key is the encoded key followed by
+// the encoded namespace; for maps, the map key replaces the namespace. For timers, both are preceded by the time, as 8
+// big-endian bytes with the sign bit inverted, so that timers sort by time. An entry's value is the encoded value; a
+// list is one value; the value of a timer is its sequence number within its key group, or 0.
 type Resident interface {
 	Descriptor() Descriptor
 	Schema() Schema
-	// Bytes is the memory that the entries take, without what keys and values
-	// point to.
+	// Bytes returns the memory used by the entries, excluding memory that keys and values point to.
 	Bytes() int64
-	// Freeze gives access to all entries by key group, until the next call on the
-	// state. The error says that there is a key outside of groups.
+	// Freeze gives access to all entries by key group, until the next call on the state. It returns an error if a key
+	// is outside groups.
 	Freeze(maxParallelism int, groups flow.KeyGroupRange) (Frozen, error)
-	// Loader takes entries that were written with another schema, or the same.
+	// Loader returns a loader for entries that were written with the given schema, which may differ from the current
+	// one.
 	Loader(maxParallelism int, written Schema) (Loader, error)
 }
 
-// Frozen is the entries of a state at a moment.
+// Frozen holds the entries of a state at one point in time.
 type Frozen interface {
-	// Each calls f for all entries of a key group, until it returns an error. Key
-	// and value are lent until f returns.
+	// Each calls f for every entry of a key group, until f returns an error. Key and value are valid until f returns.
 	Each(g flow.KeyGroup, f func(key, value []byte) error) error
 }
 
 // Loader puts entries into a state.
 type Loader interface {
-	// Load adds one entry. It keeps neither key nor value.
+	// Load adds one entry. It does not retain key or value.
 	Load(g flow.KeyGroup, key, value []byte) error
-	// Done is called when there are no more.
+	// Done is called after the last entry.
 	Done()
 }

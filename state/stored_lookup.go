@@ -8,12 +8,11 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Lookup reads the entries of one state by keys as they are stored, for those who ask a job while it
-// runs. It is made, and gets its keys, on any goroutine. [Lookup.Run] is for that of the store's task,
-// between two calls on its states; [Lookup.RunIn] reads a [View] and is for any.
+// Lookup reads entries of one state by their serialized keys, for queryable state. It can be created and given keys on
+// any goroutine. [Lookup.Run] must be called on the goroutine of the store's task, between calls on its states;
+// [Lookup.RunIn] reads a [View] and can be called on any goroutine.
 //
-// To be asked leaves no trace in a state: nothing is brought from the disk to stay, no time to live
-// begins anew.
+// A lookup has no side effects on the state: entries read from disk are not cached, and no TTL is refreshed.
 type Lookup struct {
 	of     readable
 	f      format
@@ -33,19 +32,19 @@ type span struct {
 	start, value, end int
 }
 
-// MaxLookup is how many bytes the entries of one Lookup may have.
+// MaxLookup is the maximum total size of the entries of one Lookup, in bytes.
 const MaxLookup = 16 << 20
 
 var (
-	// ErrOtherKey says that a key, or the part of one, is not of the state's type.
-	ErrOtherKey = errors.New("state: a key of another type")
-	// ErrWhichPart says that a state of several values for each key has to be told which is meant, since in
-	// memory they do not stand together: those of windows.
-	ErrWhichPart = errors.New("state: it has values by key and namespace, and needs both")
-	// ErrTooMuch says that what was asked for has more than MaxLookup bytes.
-	ErrTooMuch = errors.New("state: too much was asked for at once")
-	// ErrNoLookup says that a state is not looked up by key: timers.
-	ErrNoLookup = errors.New("state: it can't be looked up by key")
+	// ErrOtherKey indicates that a key, namespace or map key does not have the state's type.
+	ErrOtherKey = errors.New("state: wrong key type")
+	// ErrWhichPart indicates that a lookup needs a namespace. In a state with several values per key, such as window
+	// state, the values of a key are not stored together in memory.
+	ErrWhichPart = errors.New("state: values are stored by key and namespace, so the lookup requires both")
+	// ErrTooMuch indicates that the requested entries exceed MaxLookup bytes.
+	ErrTooMuch = errors.New("state: the lookup result is too large")
+	// ErrNoLookup indicates that a state does not support lookups by key, as is the case for timers.
+	ErrNoLookup = errors.New("state: this state cannot be looked up by key")
 )
 
 // readable is a state that can be looked up.
@@ -56,12 +55,12 @@ type readable interface {
 	lookUp(l *Lookup, i int, k, n unsafe.Pointer)
 }
 
-// Lister is a [Store] that tells its registered states. It is asked by the goroutine of the store's task.
+// Lister is a [Store] that lists its registered states. It is called from the goroutine of the store's task.
 type Lister interface {
 	Residents() []Resident
 }
 
-// NewLookup makes one for up to n keys of a state.
+// NewLookup returns a Lookup for up to n keys of a state.
 func NewLookup(r Resident, n int) (*Lookup, error) {
 	of, ok := r.(readable)
 	if !ok {
@@ -75,8 +74,8 @@ func NewLookup(r Resident, n int) (*Lookup, error) {
 	return l, nil
 }
 
-// Add adds a key, and where part is not nil the one part that is asked for: a namespace, or a key within
-// the map. It returns the key's hash. The error is ErrOtherKey.
+// Add adds a key and returns its hash. If part is not nil, it selects one namespace or one map key. The only error is
+// ErrOtherKey.
 func (l *Lookup) Add(key, part []byte) (flow.Hash, error) {
 	i := len(l.hashes)
 	e := l.f.shape.At(l.asked, i)
@@ -94,7 +93,7 @@ func (l *Lookup) Add(key, part []byte) (flow.Hash, error) {
 	return h, nil
 }
 
-// Run looks for all keys in the state as it is.
+// Run looks up all keys in the live state.
 func (l *Lookup) Run() (err error) {
 	defer caught(l.f.desc, &err)
 	for i := range l.hashes {
@@ -106,7 +105,7 @@ func (l *Lookup) Run() (err error) {
 	return nil
 }
 
-// RunIn looks for all keys in what the state was.
+// RunIn looks up all keys in a snapshot view.
 func (l *Lookup) RunIn(v View) error {
 	for i, h := range l.hashes {
 		e := l.f.shape.At(l.asked, i)
@@ -127,8 +126,8 @@ func (l *Lookup) RunIn(v View) error {
 	return nil
 }
 
-// Each calls f for the entries that were found, with the number of their key; times of expiry are 0 where
-// there are none. What has expired by now is left out. The slices are l's.
+// Each calls f for every entry that was found, with the index of its key. expires is 0 for entries without a TTL.
+// Entries that have expired at now are skipped. The slices belong to l.
 func (l *Lookup) Each(now flow.Time, f func(i int, part, value []byte, expires flow.Time)) error {
 	for _, s := range l.found {
 		part, value, at := l.out[s.start:s.value], l.out[s.value:s.end], flow.Time(0)
@@ -155,7 +154,7 @@ func (l *Lookup) add(i int, part, value func([]byte) []byte) {
 	s.end = len(l.out)
 	l.found = append(l.found, s)
 	if len(l.out) > MaxLookup {
-		l.err = fmt.Errorf("%w: %s has more than %d MB for it", ErrTooMuch, l.f.desc, MaxLookup>>20)
+		l.err = fmt.Errorf("%w: %s has more than %d MB for the requested keys", ErrTooMuch, l.f.desc, MaxLookup>>20)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/weirflow/weir/internal/prefetch"
 )
 
-// AtOnce is how many entries are looked for together: so many that their cache misses overlap, and so few
-// that what they bring stays in the first caches until it is used.
+// AtOnce is the number of entries that are looked up together: enough for their cache misses to overlap, and few enough
+// for the prefetched data to stay in the nearest CPU caches until it is used.
 const AtOnce = 64
 
 // prefetchFrom is the size in bytes from which on a table's entries are prefetched, endsFrom that from which on their

@@ -9,24 +9,22 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Timers holds timers by key and namespace. They come due in the order of their
-// times; those of one time in the order in which they were added. The same
-// (key, namespace, time) is registered once.
+// Timers holds timers by key and namespace. They fire in time order, and timers with the same time fire in insertion
+// order. Duplicates of the same (key, namespace, time) are registered only once.
 //
-// If the store has a disk, the timers that are due first are here, and others are
-// read when their time comes near; see timerPages.
+// With a disk-backed store, the earliest timers are in memory, and the others are loaded as their time approaches; see
+// timerPages.
 //
-// Window timers come in crowds: one for each key, all at the window's end. So
-// timers of one time stand in one list, and the heap orders the lists, not the
-// timers:
+// Many window timers share one time: there is one per key, all at the end of the window. Timers with the same time are
+// therefore stored in one list, and the heap orders the lists instead of the timers:
 //
-//	heap     (time, list) (time, list) ...    4-ary, least time first
+//	heap     (time, list) (time, list) ...    4-ary, earliest time first
 //	lists    time -> first and last timer
 //	timers   key, namespace, previous and next of the list
 //	known    (key, namespace, time) -> timer
 //
-// A deleted timer leaves its list at once. A list that became empty stays in the
-// heap until it comes to the top or until half of the heap is empty lists.
+// A deleted timer is removed from its list immediately. An empty list stays in the heap until it reaches the top, or
+// until half of the heap consists of empty lists.
 type Timers[K, N comparable] struct{ t timers }
 
 // timers is Timers for whoever does not know the types: addresses take the place of keys and
@@ -72,8 +70,7 @@ type due struct {
 // none is no timer and no list.
 const none = ^uint32(0)
 
-// NewTimers declares a state of timers in s. It refuses types that cannot be
-// encoded.
+// NewTimers declares a timer state in s. It rejects types that cannot be encoded.
 func NewTimers[K, N comparable](s Store, d Descriptor) (*Timers[K, N], error) {
 	t := &Timers[K, N]{}
 	if err := t.t.declare(s, d, typesOf[K, N, uint64]()); err != nil {
@@ -305,7 +302,7 @@ func (t *timers) releaseList(i uint32) {
 	}
 }
 
-// Next is the time of the timer that is due first.
+// Next returns the time of the earliest timer.
 func (t *Timers[K, N]) Next() (at flow.Time, ok bool) { return t.t.next() }
 
 func (t *timers) next() (at flow.Time, ok bool) {
@@ -328,8 +325,7 @@ func (t *timers) first() (at flow.Time, ok bool) {
 	return 0, false
 }
 
-// Pop removes and returns the timer that is due first, if its time is not after
-// upTo.
+// Pop removes and returns the earliest timer, if its time is not after upTo.
 func (t *Timers[K, N]) Pop(upTo flow.Time) (h flow.Hash, k K, n N, at flow.Time, ok bool) {
 	i, at := t.t.take(upTo)
 	if i == none {
@@ -365,12 +361,12 @@ func (t *timers) take(upTo flow.Time) (i uint32, at flow.Time) {
 // struck deletes timer i, which is in no list any more. It reports that it need not be known.
 func (t *timers) struck(i uint32) (forget bool) { return t.p == nil || t.strike(i) }
 
-// Len is the number of timers. If the store has a disk it may be too large: a timer
-// that was added while it was on disk may count twice.
+// Len returns the number of timers. With a disk-backed store it may be an overestimate, because a timer that is added
+// again while it is on disk can be counted twice.
 func (t *Timers[K, N]) Len() int { return int(t.t.Entries()) }
 
-// Each calls f for all timers, in any order, until it returns false. f must not
-// call methods of t. If the store has a disk it is read from end to end.
+// Each calls f for every timer, in any order, until f returns false. f must not call methods of t. With a disk-backed
+// store, Each scans the whole state on disk.
 func (t *Timers[K, N]) Each(f func(h flow.Hash, k K, n N, at flow.Time) bool) {
 	t.t.each(func(h flow.Hash, k, n unsafe.Pointer, at flow.Time) bool { return f(h, *(*K)(k), *(*N)(n), at) })
 }
@@ -386,7 +382,7 @@ func (t *timers) each(f func(h flow.Hash, k, n unsafe.Pointer, at flow.Time) boo
 	})
 }
 
-// Resident is the state as its store sees it.
+// Resident returns the store's byte-level view of the state.
 func (t *Timers[K, N]) Resident() Paged { return &t.t }
 
 // Bytes is the memory that the timers take, without what keys point to; that is

@@ -32,7 +32,7 @@ func (f *format) decodeTimer(key []byte, g flow.KeyGroup, maxParallelism int, k,
 	return h, timeOf(key), err
 }
 
-var errShortTimer = errors.New("it ends before the timer's time does")
+var errShortTimer = errors.New("the timer's timestamp is truncated")
 
 // Schema is the shape of the entries.
 func (t *timers) Schema() Schema { return t.f.schema() }

@@ -1,12 +1,12 @@
 package state
 
-// Transient is a Store that may know that nobody goes on from what it holds: of its snapshots none
-// is ever restored. Then a state that its own task needs no more need not be kept.
+// Transient is a Store that can report that its snapshots will never be restored. In that case, state that the task
+// itself no longer needs can be discarded.
 type Transient interface {
 	Transient() bool
 }
 
-// IsTransient reports whether nobody goes on from what s holds.
+// IsTransient reports whether the snapshots of s will never be restored.
 func IsTransient(s Store) bool {
 	t, ok := s.(Transient)
 	return ok && t.Transient()

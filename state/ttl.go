@@ -11,55 +11,53 @@ import (
 	"github.com/weirflow/weir/flow/codec"
 )
 
-// TTL is how long values of a state are kept. A value that has expired is never seen
-// again; its memory and its place on disk are given back by and by.
+// TTL is the time to live of a state's values. An expired value is never returned, and its memory and disk space are
+// reclaimed in the background.
 //
-// Expiry is stored with each value, in processing time. Over a restart a time to
-// live may be added: what is there is then kept for that long from the restart. It
-// may be taken away, or be another: for what had not expired when the state was saved
-// the new one counts from when the value was last renewed.
+// The expiry time is stored with each value, in processing time. A TTL can be added on a restart, in which case it
+// counts from the restart for existing values. It can also be removed or changed: for values that had not expired when
+// the snapshot was taken, the new TTL counts from their last refresh.
 type TTL struct {
-	// After is how long a value is kept; 0 is for good.
+	// After is how long a value is retained; 0 means no expiry.
 	After time.Duration
-	// Update says what makes the time begin anew. Default: OnWrite.
+	// Update specifies which accesses refresh the TTL. Default: OnWrite.
 	Update Update
 }
 
-// Update says which calls renew a value's time to live.
+// Update specifies which calls refresh a value's TTL.
 type Update uint8
 
 const (
-	// OnWrite is when a value is made or changed.
+	// OnWrite refreshes the TTL when a value is created or modified.
 	OnWrite Update = iota
-	// OnReadAndWrite is also when it is read. A value that is read is then written
-	// with the next epoch, as one that changed.
+	// OnReadAndWrite also refreshes the TTL when a value is read. A value that was read is then written in the next
+	// checkpoint, like a modified value.
 	OnReadAndWrite
 )
 
-// Validate refuses what cannot be.
+// Validate returns an error if the TTL is invalid.
 func (t TTL) Validate() error {
 	switch {
 	case t.After < 0 || t.After > 0 && t.After < time.Microsecond:
-		return fmt.Errorf("state: a time to live of %s; it must be at least a microsecond, or 0 for none", t.After)
+		return fmt.Errorf("state: the TTL is %s; it must be at least a microsecond, or 0 for none", t.After)
 	case t.Update > OnReadAndWrite:
-		return fmt.Errorf("state: the time to live has the unknown Update %d", t.Update)
+		return fmt.Errorf("state: the TTL has the unknown Update %d", t.Update)
 	}
 	return nil
 }
 
-// Options is what can be said of a state beside its types. V is the type of a
-// value: of one value of a list, of a map's entry, of an accumulator.
+// Options configures a state. V is the value type: that of a list element, a map value or an accumulator.
 type Options[V any] struct {
 	TTL TTL
-	// Clock is processing time. Default: the clock of the machine.
+	// Clock returns the processing time. Default: the system clock.
 	Clock func() flow.Time
-	// Migrations are for values of older types.
+	// Migrations convert values of older types.
 	Migrations []Migration[V]
 	// Former is the name that the state had in an older program.
 	Former string
 }
 
-// Validate refuses what cannot be.
+// Validate returns an error if the options are invalid.
 func (o *Options[V]) Validate() error {
 	_, err := checked(o)
 	return err
@@ -161,7 +159,7 @@ var timeCodec = func() *codec.Codec[flow.Time] {
 }()
 
 // errNoStamp says that a value is not what its schema says.
-var errNoStamp = errors.New("it should begin with a time of expiry")
+var errNoStamp = errors.New("the value does not begin with an expiry time")
 
 // expiry reads the stamp of an encoded value.
 func expiry(src []byte) (at flow.Time, value []byte, err error) {
@@ -245,10 +243,11 @@ func (z live) Each(g flow.KeyGroup, f func(key, value []byte) error) error {
 	})
 }
 
-// Plain is what values are for the program: without their time of expiry, where expires says that they are stored with one.
+// Plain returns the schema of the values as the program sees them, without the expiry time, and whether they are stored
+// with one.
 func (s Schema) Plain() (value codec.Schema, expires bool) { return unstamp(s.Value) }
 
-// Parted reports whether a key has several values, by a namespace or a map's keys.
+// Parted reports whether a key can have several values, distinguished by namespace or by map key.
 func (s Schema) Parted() bool { return !empty(&s.Namespace) }
 
 // empty reports whether values of a type have no content: nothing is stored of them.
@@ -269,5 +268,6 @@ func empty(s *codec.Schema) bool {
 	return false
 }
 
-// Expiry reads the time of expiry of a stored value, and what is behind it, where the schema says that there is one.
+// Expiry splits a stored value into its expiry time and the remaining bytes. It is for values whose schema includes an
+// expiry time.
 func Expiry(stored []byte) (at flow.Time, value []byte, err error) { return expiry(stored) }

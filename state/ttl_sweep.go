@@ -6,17 +6,15 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Sweeper is a [Resident] of which parts expire as time goes by. The store calls
-// Sweep in Step.
+// Sweeper is a [Resident] whose entries can expire. The store calls Sweep in Step.
 type Sweeper interface {
 	Resident
-	// Sweep looks at about n entries and removes those that have expired. It reports
-	// whether it has more to look at now: a pass over all entries is made once in
-	// every quarter of their time to live.
+	// Sweep examines about n entries and removes the expired ones. It reports whether more entries are due to be
+	// examined now: one pass over all entries is made in every quarter of the TTL.
 	Sweep(n int) (more bool)
 }
 
-// Sweepers is the states of a store that want to be swept.
+// Sweepers holds the states of a store that need TTL cleanup.
 type Sweepers struct {
 	list []Sweeper
 	turn int
@@ -26,14 +24,14 @@ type Sweepers struct {
 // tens of them on disk.
 const sweepPiece = 128
 
-// Add takes a state in, if there is anything to sweep.
+// Add registers a state if its entries can expire.
 func (s *Sweepers) Add(r Resident) {
 	if w, ok := r.(Sweeper); ok {
 		s.list = append(s.list, w)
 	}
 }
 
-// Step sweeps a piece of one state, and reports whether there is more at once.
+// Step sweeps part of one state, and reports whether more work is ready.
 func (s *Sweepers) Step() (more bool) {
 	for range s.list {
 		if s.turn++; s.turn >= len(s.list) {

@@ -8,12 +8,11 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Untyped is [Cells] for whoever does not know the types: it takes and gives the addresses of
-// keys, namespaces and values. An operator that is written with it is compiled once. The address
-// of a namespace without size may be nil.
+// Untyped is the non-generic form of [Cells]: it takes and returns the addresses of keys, namespaces and values, so an
+// operator that uses it is compiled only once. The address of a zero-size namespace may be nil.
 type Untyped struct{ c cells }
 
-// NewUntyped declares a state of single values in s.
+// NewUntyped declares a value state in s.
 func NewUntyped(s Store, d Descriptor, key, namespace, value reflect.Type) (*Untyped, error) {
 	c := &Untyped{}
 	if err := c.c.declare(s, d, types{key: key, ns: namespace, value: value}); err != nil {
@@ -33,36 +32,36 @@ func (c *Untyped) Ref(h flow.Hash, k, n unsafe.Pointer) (v unsafe.Pointer, fresh
 // Held returns the address of the value for update in place if there is one, or nil.
 func (c *Untyped) Held(h flow.Hash, k, n unsafe.Pointer) unsafe.Pointer { return c.c.t.held(h, k, n) }
 
-// RefOf is [Untyped.Ref] where the types are known, which makes it faster.
+// RefOf is a faster form of [Untyped.Ref] for callers that know the types.
 func RefOf[K, N comparable, V any](c *Untyped, h flow.Hash, k K, n N) (v *V, fresh bool) {
 	return ref[K, N, V](&c.c.t, h, k, n)
 }
 
-// NextOf is [Cells.Next].
+// NextOf is the equivalent of [Cells.Next] for an Untyped.
 func NextOf[K, N comparable, V any](c *Untyped, i int, hashes []flow.Hash, k K, n N) (v *V, fresh bool) {
 	return next[K, N, V](&c.c.t, i, hashes, k, n)
 }
 
-// Ahead says which values are asked for next. See [Cells.Ahead].
+// Ahead prefetches values. See [Cells.Ahead].
 func (c *Untyped) Ahead(hashes []flow.Hash, n unsafe.Pointer) { c.c.t.ahead(hashes, n) }
 
 // Delete removes the value and reports whether there was one.
 func (c *Untyped) Delete(h flow.Hash, k, n unsafe.Pointer) bool { return c.c.t.remove(h, k, n) }
 
-// Empty calls f for all values, in any order, and removes them. f must not use c. With again the memory stays, for as many
-// values that come next. If the store has a disk it is read from end to end.
+// Empty calls f for every value, in any order, and removes all values. f must not use c. If again is true, the memory
+// is retained for reuse by the same number of values. With a disk-backed store, Empty scans the whole state on disk.
 func (c *Untyped) Empty(again bool, f func(h flow.Hash, k, n, v unsafe.Pointer)) {
 	t := &c.c.t
 	t.empty(again, func(h flow.Hash, e unsafe.Pointer) { f(h, e, t.nameOf(e), t.valueOf(e)) })
 }
 
-// Len is the number of values.
+// Len returns the number of values.
 func (c *Untyped) Len() int { return c.c.t.len() }
 
-// UntypedTimers is [Timers] for whoever does not know the types, as [Untyped] is Cells.
+// UntypedTimers is the non-generic form of [Timers], as [Untyped] is of Cells.
 type UntypedTimers struct{ t timers }
 
-// NewUntypedTimers declares a state of timers in s.
+// NewUntypedTimers declares a timer state in s.
 func NewUntypedTimers(s Store, d Descriptor, key, namespace reflect.Type) (*UntypedTimers, error) {
 	t := &UntypedTimers{}
 	if err := t.t.declare(s, d, types{key: key, ns: namespace, value: reflect.TypeFor[uint64]()}); err != nil {
@@ -74,11 +73,10 @@ func NewUntypedTimers(s Store, d Descriptor, key, namespace reflect.Type) (*Unty
 // Add registers a timer, if it is not there already.
 func (t *UntypedTimers) Add(h flow.Hash, k, n unsafe.Pointer, at flow.Time) { t.t.add(h, k, n, at) }
 
-// Next is the time of the timer that is due first.
+// Next returns the time of the earliest timer.
 func (t *UntypedTimers) Next() (at flow.Time, ok bool) { return t.t.next() }
 
-// Pop removes the timer that is due first, if its time is not after upTo, and copies its key and
-// namespace to k and n.
+// Pop removes the earliest timer, if its time is not after upTo, and copies its key and namespace to k and n.
 func (t *UntypedTimers) Pop(upTo flow.Time, k, n unsafe.Pointer) (h flow.Hash, at flow.Time, ok bool) {
 	i, at := t.t.take(upTo)
 	if i == none {
@@ -96,10 +94,10 @@ func (t *UntypedTimers) Pop(upTo flow.Time, k, n unsafe.Pointer) (h flow.Hash, a
 	return h, at, true
 }
 
-// Len is the number of timers. See [Timers.Len].
+// Len returns the number of timers. See [Timers.Len].
 func (t *UntypedTimers) Len() int { return int(t.t.Entries()) }
 
-// OwnAt gives the value of type t at p strings of its own. See [Own].
+// OwnAt returns a function that replaces the strings in the value of type t at p with copies. See [Own].
 func OwnAt(t reflect.Type) func(p unsafe.Pointer) {
 	offsets := layout.Strings(t)
 	return func(p unsafe.Pointer) { ownStrings(p, offsets) }

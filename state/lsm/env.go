@@ -39,7 +39,7 @@ func (o *EnvOptions) EnsureDefaults() {
 // Validate refuses what cannot be.
 func (o *EnvOptions) Validate() error {
 	if o.Memory < 0 || o.OpenFiles < 0 || o.LinkFrom < 0 {
-		return fmt.Errorf("state/lsm: %d bytes of memory, %d open files, linked from %d bytes on", o.Memory, o.OpenFiles, o.LinkFrom)
+		return fmt.Errorf("state/lsm: invalid options: %d bytes of memory, %d open files, a link threshold of %d bytes", o.Memory, o.OpenFiles, o.LinkFrom)
 	}
 	return nil
 }

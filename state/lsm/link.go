@@ -103,7 +103,7 @@ func (s *Store) readTables(ctx context.Context, src *source) (*list, error) {
 		l, err := readList(r)
 		return l, errors.Join(err, r.Close(), s.fs.Remove(path))
 	}
-	return nil, fmt.Errorf("%w: there is none", errUnknown)
+	return nil, fmt.Errorf("%w: the list is missing", errUnknown)
 }
 
 // reduce leaves those tables in a snapshot's list that hold entries of the store's, and

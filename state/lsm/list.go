@@ -63,7 +63,7 @@ const (
 
 // errUnknown is wrapped by what is said of a list that holds what is not known here:
 // Pebble has to read it.
-var errUnknown = errors.New("the list of tables holds what is not known")
+var errUnknown = errors.New("the list of SSTables has unrecognised contents")
 
 // readList reads a list.
 func readList(r io.Reader) (*list, error) {
@@ -84,7 +84,7 @@ func readList(r io.Reader) (*list, error) {
 		}
 	}
 	if l.next == 0 {
-		return nil, fmt.Errorf("%w: it is cut off at its beginning", errUnknown)
+		return nil, fmt.Errorf("%w: its beginning is missing", errUnknown)
 	}
 	for at, t := range l.all {
 		if _, ok := l.files[t.file]; t.piece && !ok || at.number >= l.next || t.file >= l.next {

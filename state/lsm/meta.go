@@ -102,7 +102,7 @@ func decodeMeta(b []byte) (*meta, error) {
 	}
 	n := len(b) - 4
 	if n < len(metaMagic) || string(b[:len(metaMagic)]) != metaMagic {
-		return nil, corrupt("it begins %q, not %q: it is no snapshot, or of another version", b[:min(len(b), len(metaMagic))], metaMagic)
+		return nil, corrupt("it begins %q, not %q: it is not a snapshot, or has another format version", b[:min(len(b), len(metaMagic))], metaMagic)
 	}
 	if crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
 		return nil, corrupt("the checksum is wrong")
@@ -113,14 +113,14 @@ func decodeMeta(b []byte) (*meta, error) {
 		return nil, corrupt("%w", err)
 	}
 	if len(rest) > 0 {
-		return nil, corrupt("%d bytes too many", len(rest))
+		return nil, corrupt("%d trailing bytes", len(rest))
 	}
 	m := &meta{MaxParallelism: s.MaxParallelism, KeyGroups: flow.KeyGroupRange{First: flow.KeyGroup(s.First), End: flow.KeyGroup(s.End)}, NextID: s.NextID, Files: s.Files}
 	ids, names := map[uint16]bool{}, map[[2]string]bool{}
 	for _, st := range s.States {
 		d := state.Descriptor{Operator: flow.OperatorID(st.Operator), Name: st.Name, Kind: state.Kind(st.Kind)}
 		if name := [2]string{st.Operator, st.Name}; ids[st.ID] || names[name] || st.ID >= s.NextID || st.Entries < 0 {
-			return nil, corrupt("%s is there twice, or its number, %d, or has %d entries", d, st.ID, st.Entries)
+			return nil, corrupt("%s has a duplicate name, a duplicate or invalid id (%d), or an invalid entry count (%d)", d, st.ID, st.Entries)
 		} else {
 			ids[st.ID], names[name] = true, true
 		}
@@ -149,7 +149,7 @@ func checkCounts(st *storedState, g flow.KeyGroupRange) error {
 		sum += n
 	}
 	if len(st.Counts) != g.Len() || sum != st.Entries {
-		return fmt.Errorf("%d entries in %d key groups, and not %d in %s", sum, len(st.Counts), st.Entries, g)
+		return fmt.Errorf("%d entries in %d key groups, expected %d in %s", sum, len(st.Counts), st.Entries, g)
 	}
 	return nil
 }

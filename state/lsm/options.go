@@ -52,7 +52,7 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("state/lsm: max parallelism is %d, not 1 to %d", o.MaxParallelism, flow.MaxMaxParallelism)
 	}
 	if o.KeyGroups.First > o.KeyGroups.End || int(o.KeyGroups.End) > o.MaxParallelism {
-		return fmt.Errorf("state/lsm: key groups %s are not among %d", o.KeyGroups, o.MaxParallelism)
+		return fmt.Errorf("state/lsm: key groups %s are out of range for max parallelism %d", o.KeyGroups, o.MaxParallelism)
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (s *Store) pebbleOptions() *pebble.Options {
 		// compact from six on; Store.compact says whether it may.
 		L0CompactionThreshold: 12,
 		EventListener: &pebble.EventListener{
-			BackgroundError: func(err error) { s.fail(s.wrap("work in the background", err)) },
+			BackgroundError: func(err error) { s.fail(s.wrap("background work", err)) },
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				s.fail(fmt.Errorf("%w: state/lsm: %s: %w", state.ErrCorrupt, i.Path, i.Details))
 			},

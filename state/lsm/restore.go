@@ -32,7 +32,7 @@ func (s *Store) Restore(ctx context.Context, from []state.Saved) error {
 		return err
 	}
 	if s.db != nil || len(s.states) > 0 {
-		return errors.New("state/lsm: Restore comes before all else, and once")
+		return errors.New("state/lsm: Restore must be the first call, and can be called only once")
 	}
 	if err := s.restore(ctx, from); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -78,7 +78,7 @@ func (s *Store) restore(ctx context.Context, from []state.Saved) error {
 				return err
 			}
 		default:
-			return fmt.Errorf("the snapshot is of %s", src.from.Form)
+			return fmt.Errorf("the snapshot has the format %s", src.from.Form)
 		}
 		all = append(all, src)
 	}
@@ -178,7 +178,7 @@ func (s *Store) fetchOne(ctx context.Context, from *state.Saved, f savedFile, pa
 	// reader that can WriteTo gives its own memory away.
 	n, err := io.Copy(io.MultiWriter(sum, w), struct{ io.Reader }{r})
 	if err == nil && !isTable(f.Name) && (n != f.Size || sum.Sum32() != f.CRC32C) {
-		err = fmt.Errorf("%w: it has %d bytes, not %d, or others than it had", state.ErrCorrupt, n, f.Size)
+		err = fmt.Errorf("%w: it has %d bytes instead of %d, or its contents have changed", state.ErrCorrupt, n, f.Size)
 	}
 	return errors.Join(err, r.Close(), w.Close())
 }

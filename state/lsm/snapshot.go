@@ -134,7 +134,7 @@ func (z *snapshot) Write(ctx context.Context, to state.Files) error {
 	z.mu.Lock()
 	if z.mu.closed || z.mu.writing != nil {
 		z.mu.Unlock()
-		return fmt.Errorf("state/lsm: %s: writing a snapshot that was closed, or is written: %w", z.s.opts.Dir, ErrClosed)
+		return fmt.Errorf("state/lsm: %s: writing a snapshot that is closed or already written: %w", z.s.opts.Dir, ErrClosed)
 	}
 	z.mu.writing = cancel
 	z.mu.Unlock()

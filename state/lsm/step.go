@@ -132,7 +132,7 @@ func (s *Store) Freeze(form state.Form) (state.Snapshot, error) {
 		return nil, err
 	}
 	if form != state.FormPortable && form != state.FormLSM {
-		return nil, fmt.Errorf("state/lsm: a snapshot of the form %s is asked for", form)
+		return nil, fmt.Errorf("state/lsm: the snapshot format %s is not supported", form)
 	}
 	if err := s.open(); err != nil {
 		return nil, s.fail(s.wrap("opening the database", err))
@@ -210,8 +210,8 @@ func (s *Store) putter(h *held) state.Put {
 	id, groups := h.id, s.opts.KeyGroups
 	return func(g flow.KeyGroup, key, value []byte) {
 		if !groups.Contains(g) {
-			s.fail(fmt.Errorf("%s holds a key of key group %d, but its task owns %s: its records were not sent by key, "+
-				"or the hash is not that of flow/keyhash", h.stored.Descriptor, g, groups))
+			s.fail(fmt.Errorf("%s holds a key of key group %d, but its task owns %s: its records were not partitioned by key, "+
+				"or the hash was not computed by flow/keyhash", h.stored.Descriptor, g, groups))
 			return
 		}
 		if s.part == nil {

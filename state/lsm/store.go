@@ -19,8 +19,8 @@ var (
 	// ErrClosed is wrapped by what is called after Close, or cut off by it.
 	ErrClosed = errors.New("state/lsm: the store is closed")
 
-	errAbandoned = errors.New("state/lsm: Pebble has given up")
-	errTwice     = errors.New("an entry is there twice")
+	errAbandoned = errors.New("state/lsm: Pebble reported a fatal error")
+	errTwice     = errors.New("duplicate entry")
 )
 
 // Store is a state.Store in Pebble. It belongs to the goroutine of its task.
@@ -120,7 +120,7 @@ func (e *Env) Open(o Options) (*Store, error) {
 	s.dirOut, s.dirFrom = s.fs.PathJoin(o.Dir, "out"), s.fs.PathJoin(o.Dir, "from")
 	for _, d := range s.dirs() {
 		if err := errors.Join(s.fs.RemoveAll(d), s.fs.MkdirAll(d, 0o755)); err != nil {
-			return nil, fmt.Errorf("state/lsm: making room in %s: %w", o.Dir, err)
+			return nil, fmt.Errorf("state/lsm: preparing the directory %s: %w", o.Dir, err)
 		}
 	}
 	s.dbOpts = s.pebbleOptions()
@@ -211,7 +211,7 @@ func (s *Store) Register(r state.Resident) error {
 	}
 	p, ok := r.(state.Paged)
 	if !ok {
-		return fmt.Errorf("state/lsm: %s cannot be kept on disk; use the memory backend", d)
+		return fmt.Errorf("state/lsm: %s cannot be stored on disk; use the memory backend", d)
 	}
 	err := s.open()
 	if err != nil {
@@ -237,7 +237,7 @@ func (s *Store) Register(r state.Resident) error {
 // hold adds a state.
 func (s *Store) hold(stored state.Stored) (*held, error) {
 	if s.nextID == 1<<16-1 {
-		return nil, fmt.Errorf("state/lsm: %s: there are no numbers left for %s, after %d states", s.opts.Dir, stored.Descriptor, s.nextID)
+		return nil, fmt.Errorf("state/lsm: %s: no state id is left for %s, after %d states", s.opts.Dir, stored.Descriptor, s.nextID)
 	}
 	h := &held{id: s.nextID, stored: stored, counts: make([]int64, s.opts.KeyGroups.Len())}
 	s.nextID++

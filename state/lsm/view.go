@@ -73,7 +73,7 @@ func (v *view) Each(d state.Descriptor, g flow.KeyGroup, prefix, from []byte, f 
 	defer v.leave()
 	var end []byte
 	if err := scan(at, append(appendPrefix(nil, g, v.of.meta.States[i].ID), prefix...), &end, from, f); err != nil {
-		return v.of.s.wrap("reading an epoch", err)
+		return v.of.s.wrap("reading a checkpoint", err)
 	}
 	return nil
 }

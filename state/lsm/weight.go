@@ -36,8 +36,8 @@ func (w *weight) end(memory int64) (news []string) {
 	n := w.now
 	if n.largest > memory/shareOfOne && n.largest >= 2*w.toldOne {
 		w.toldOne = n.largest
-		news = append(news, fmt.Sprintf("it has a value of %s, which takes about five times as much while it is written, and the memory for state is %s: "+
-			"keep its parts under keys of their own, or give more memory (--memory)", megabytes(n.largest), megabytes(memory)))
+		news = append(news, fmt.Sprintf("it has a value of %s, which needs about five times as much memory while it is written, and the memory for state is %s: "+
+			"store its parts under separate keys, or increase the memory (--memory)", megabytes(n.largest), megabytes(memory)))
 	}
 	if n.bytes >= heavy && n.bytes >= large*n.values && 10*max(n.bytes-w.last.bytes, w.last.bytes-n.bytes) <= n.bytes {
 		w.alike++
@@ -46,8 +46,8 @@ func (w *weight) end(memory int64) (news []string) {
 	}
 	if w.alike >= alikeFor && n.bytes >= 2*w.told {
 		w.told = n.bytes
-		news = append(news, fmt.Sprintf("it writes %s in each epoch, for %d values that hardly change: a value is written whole when any of it has changed. "+
-			"Bound what it keeps, or keep what is added in a map, which writes only the entries that have changed", megabytes(n.bytes), n.values))
+		news = append(news, fmt.Sprintf("it writes %s in each checkpoint, for %d values that hardly change: a value is rewritten completely when any part of it changes. "+
+			"Limit the size of the values, or store the additions in a map state, which writes only the entries that have changed", megabytes(n.bytes), n.values))
 	}
 	w.last, w.now = n, written{}
 	return news

@@ -72,8 +72,8 @@ func (s *Store) Restore(ctx context.Context, from []state.Saved) error {
 
 func (s *Store) restoreOne(ctx context.Context, from *state.Saved) error {
 	if from.Form != state.FormPortable {
-		return fmt.Errorf("%w: the snapshot is of the form %s, and the state backend is memory; go on with the backend that wrote it, "+
-			"or from a savepoint, which every backend reads", state.ErrIncompatible, from.Form)
+		return fmt.Errorf("%w: the snapshot has the format %s, but the state backend is memory; restore it with the backend that wrote it, "+
+			"or restore from a savepoint, which every backend reads", state.ErrIncompatible, from.Form)
 	}
 	for _, name := range from.Files.Names() {
 		r, err := from.Files.Open(ctx, name)

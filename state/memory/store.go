@@ -25,7 +25,7 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("state/memory: max parallelism is %d, not 1 to %d", o.MaxParallelism, flow.MaxMaxParallelism)
 	}
 	if o.KeyGroups.First > o.KeyGroups.End || int(o.KeyGroups.End) > o.MaxParallelism {
-		return fmt.Errorf("state/memory: key groups %s are not among %d", o.KeyGroups, o.MaxParallelism)
+		return fmt.Errorf("state/memory: key groups %s are out of range for max parallelism %d", o.KeyGroups, o.MaxParallelism)
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (s *header) header() (*Header, error) {
 		d := state.Descriptor{Operator: flow.OperatorID(st.Operator), Name: st.Name, Kind: state.Kind(st.Kind)}
 		name := [2]string{st.Operator, st.Name}
 		if ids[st.ID] || names[name] {
-			return nil, corrupt("header: %s is there twice, or its id", d)
+			return nil, corrupt("header: %s has a duplicate name or id", d)
 		}
 		ids[st.ID], names[name] = true, true
 		h.States = append(h.States, State{st.ID, state.Stored{Descriptor: d, Schema: state.Schema{

@@ -36,7 +36,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 		return nil, short(err)
 	}
 	if string(start[:]) != magic {
-		return nil, corrupt("it begins %q, not %q: it is no snapshot, or of another version", start[:], magic)
+		return nil, corrupt("it begins %q, not %q: it is not a snapshot, or has another format version", start[:], magic)
 	}
 	kind, payload, err := in.in.next()
 	if err != nil {
@@ -49,7 +49,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 	if rest, err := headerCodec.Decode(payload, &head); err != nil {
 		return nil, corrupt("header: %w", err)
 	} else if len(rest) > 0 {
-		return nil, corrupt("header: %d bytes too many", len(rest))
+		return nil, corrupt("header: %d trailing bytes", len(rest))
 	}
 	if in.head, err = head.header(); err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (r *Reader) Next() (e Entry, err error) {
 			r.rest, r.first = payload, true
 		case sectionEnd:
 			if len(payload) != 8 || binary.BigEndian.Uint64(payload) != r.entries {
-				return e, corrupt("its end does not tell the %d entries that there were", r.entries)
+				return e, corrupt("its trailer does not match the %d entries that were read", r.entries)
 			}
 			r.done = true
 		default:
@@ -88,11 +88,11 @@ func (r *Reader) Next() (e Entry, err error) {
 	}
 	key, rest, ok := takeBytes(r.rest)
 	if !ok || len(key) < prefixSize {
-		return e, corrupt("the key of an entry is cut off")
+		return e, corrupt("the key of an entry is truncated")
 	}
 	value, rest, ok := takeBytes(rest)
 	if !ok {
-		return e, corrupt("the value of an entry is cut off")
+		return e, corrupt("the value of an entry is truncated")
 	}
 	e = Entry{flow.KeyGroup(binary.BigEndian.Uint16(key)), binary.BigEndian.Uint16(key[2:]), key[prefixSize:], value}
 	if !r.first && e.Group != r.group {

@@ -66,7 +66,7 @@ func (s *sections) next() (kind byte, payload []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[1:])
 	if n > maxSection {
-		return 0, nil, corrupt("a section of %d bytes, more than the %d there may be", n, maxSection)
+		return 0, nil, corrupt("a section of %d bytes exceeds the limit of %d", n, maxSection)
 	}
 	// The length is believed only as far as there are bytes.
 	s.buf.Reset()
@@ -88,7 +88,7 @@ func corrupt(format string, args ...any) error {
 // in reading it.
 func short(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return corrupt("it ends too early")
+		return corrupt("it is truncated")
 	}
 	return fmt.Errorf("state/portable: reading a snapshot: %w", err)
 }

@@ -150,6 +150,6 @@ func (s *cellsSubject[K, N, V]) check(t *rapid.T, maxParallelism int, groups flo
 	calls := 0
 	s.c.Each(func(flow.Hash, K, N, *V) bool { calls++; return false })
 	if calls > 1 {
-		t.Fatal("Each goes on after false")
+		t.Fatal("Each continues after f returned false")
 	}
 }

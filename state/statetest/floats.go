@@ -52,7 +52,7 @@ func testFloats(t *testing.T, open Open) {
 			lists[id]++
 			if r.IntN(8) == 0 {
 				if got := have.cells.Delete(h, k, n); !got || !have.maps.Delete(h, k, n) {
-					t.Fatalf("%v, %v is not found to be deleted", k, n)
+					t.Fatalf("Delete does not find %v, %v", k, n)
 				}
 				delete(cells, at)
 			}
@@ -107,7 +107,7 @@ func testFloats(t *testing.T, open Open) {
 		}
 	}
 	if due != want {
-		t.Errorf("%d timers come due, want %d", due, want)
+		t.Errorf("%d timers fired, want %d", due, want)
 	}
 }
 

@@ -166,10 +166,10 @@ func testRefused(t *testing.T, open Open) {
 		t.Errorf("a channel in a value: %v; want state and field named", err)
 	}
 	if _, err := state.NewLists[string, func()](s, desc("bad")); err == nil {
-		t.Error("a function as value is taken")
+		t.Error("a function is accepted as a value")
 	}
 	if _, err := state.NewMaps[*int, string, int](s, desc("bad")); err == nil {
-		t.Error("a pointer as key is taken")
+		t.Error("a pointer is accepted as a key")
 	}
 	must(state.NewTimers[string, struct{}](s, desc("twice")))
 	if _, err := state.NewLists[string, int](s, desc("twice")); !errors.Is(err, state.ErrRegistered) {
@@ -185,6 +185,6 @@ func testRefused(t *testing.T, open Open) {
 		c.Put(hashOf(k), k, struct{}{}, 1)
 	}
 	if _, err := save(part); err == nil {
-		t.Error("keys of other tasks are taken silently")
+		t.Error("keys of other tasks are accepted without an error")
 	}
 }

@@ -12,7 +12,7 @@ func testSizes(t *testing.T, open Open) {
 	s := open(t, flow.DefaultMaxParallelism, all(flow.DefaultMaxParallelism))
 	sized, ok := s.(state.Sized)
 	if !ok {
-		t.Skip("it does not tell sizes")
+		t.Skip("the store does not report sizes")
 	}
 	if got := sized.Sizes(); len(got) != 0 {
 		t.Fatalf("nothing is declared, and there is %v", got)

@@ -105,7 +105,7 @@ func (s *untypedSubject[K, N]) pop(t *rapid.T, upTo flow.Time) {
 		next, some := s.t.Next()
 		h, at, ok := s.t.Pop(upTo, unsafe.Pointer(&e.k), nameOf(&e.n))
 		if ok != (some && next <= upTo) || ok && (at != next || at < last || h != hashOf(e.k)) {
-			t.Fatalf("Pop(%v) gives %v at %v, %v behind %v; next was %v, %v", upTo, e, at, ok, last, next, some)
+			t.Fatalf("Pop(%v) gives %v at %v, %v after %v; next was %v, %v", upTo, e, at, ok, last, next, some)
 		}
 		if !ok {
 			break

@@ -40,7 +40,7 @@ func NewReplay(t *Type, data []byte, to any, keep func(flow.Hash) bool, hashes b
 		r.summer = NewSummer(t.Type)
 	}
 	if len(data) < len(inFlightMagic) || string(data[:len(inFlightMagic)]) != inFlightMagic {
-		return nil, r.corrupt("they begin with %q and not with %q", data[:min(len(data), len(inFlightMagic))], inFlightMagic)
+		return nil, r.corrupt("they begin with %q, expected %q", data[:min(len(data), len(inFlightMagic))], inFlightMagic)
 	}
 	r.skip(len(inFlightMagic))
 	head, err := r.frame()
@@ -55,7 +55,7 @@ func NewReplay(t *Type, data []byte, to any, keep func(flow.Hash) bool, hashes b
 	if rest, err := schemas.Decode(head, &written); err != nil {
 		return nil, r.corrupt("the schema: %v", err)
 	} else if len(rest) > 0 {
-		return nil, r.corrupt("%d bytes behind the schema", len(rest))
+		return nil, r.corrupt("%d trailing bytes after the schema", len(rest))
 	}
 	if r.codec, err = t.Reading(written, codec.ForValue); err != nil {
 		return nil, fmt.Errorf("shuffle: records in flight: %w", err)
@@ -83,7 +83,7 @@ func (r *Replay) frame() ([]byte, error) {
 		n = 8
 	}
 	if uint64(n) > uint64(len(r.data)-8) {
-		return nil, r.corrupt("%d bytes are wanted and %d are left", n, len(r.data)-8)
+		return nil, r.corrupt("%d bytes are needed, but %d are left", n, len(r.data)-8)
 	}
 	body := r.data[8 : 8+n]
 	if got := crc32.Checksum(body, castagnoli); got != sum {
@@ -97,7 +97,7 @@ func (r *Replay) frame() ([]byte, error) {
 		return nil, r.corrupt("%d records were written and there are %d", want, r.read)
 	}
 	if len(r.data) > 0 {
-		return nil, r.corrupt("%d bytes behind the end", len(r.data))
+		return nil, r.corrupt("%d trailing bytes after the end", len(r.data))
 	}
 	return nil, nil
 }
@@ -143,18 +143,18 @@ func (r *Replay) decode(body []byte) (err error) {
 	b := &r.batch
 	b.Reset(r.codec.Layout())
 	if len(body) == 0 || body[0]&^(hasTimes|hasHashes) != 0 {
-		return r.corrupt("the frame before has an unknown flag")
+		return r.corrupt("the previous frame has an unknown flag")
 	}
 	flags, rest := body[0], body[1:]
 	if rest, err = r.codec.DecodeValues(rest, &b.Values); err != nil {
-		return r.corrupt("the frame before: %v", err)
+		return r.corrupt("the previous frame: %v", err)
 	}
 	columns := 0
 	for f := flags; f != 0; f &= f - 1 {
 		columns++
 	}
 	if n := b.Values.Len; n == 0 || len(rest) != 8*n*columns {
-		return r.corrupt("the frame before has %d records and %d bytes of times and hashes", n, len(rest))
+		return r.corrupt("the previous frame has %d records and %d bytes of times and hashes", n, len(rest))
 	}
 	if flags&hasTimes != 0 {
 		for range b.Values.Len {
@@ -178,8 +178,8 @@ func (r *Replay) filter() error {
 	}
 	b := &r.batch
 	if len(b.Hashes) == 0 {
-		return errors.New("shuffle: records in flight have no hashes of their keys to divide them by: they were under way to an " +
-			"input that was not divided by key; start from an aligned epoch or a savepoint")
+		return errors.New("shuffle: records in flight have no key hashes and cannot be redistributed: their " +
+			"input was not partitioned by key; restore from an aligned checkpoint or a savepoint")
 	}
 	n, l := 0, r.codec.Layout()
 	for i, h := range b.Hashes {

@@ -88,10 +88,10 @@ func barriersTold(t *testing.T, make Transport) {
 	c := newConsumer(t, g)
 	told := func() []shuffle.Arrival {
 		t.Helper()
-		eventually(t, "a barrier is told of", g.HasBarriers)
+		eventually(t, "a barrier is reported", g.HasBarriers)
 		got := g.Barriers(nil)
 		if g.HasBarriers() || len(g.Barriers(nil)) > 0 {
-			t.Fatal("a barrier is told of twice")
+			t.Fatal("a barrier is reported twice")
 		}
 		return got
 	}
@@ -100,14 +100,14 @@ func barriersTold(t *testing.T, make Transport) {
 		select {
 		case <-c.wake:
 		case <-c.ctx.Done():
-			t.Fatal("no word of " + what)
+			t.Fatal("no notification of " + what)
 		}
 	}
 	send(t, s[0], fill(s[0], 0, 0, 1), 10)
 	await("a batch")
 	s[0].Control(flow.Watermark(0))
 	s[0].Control(barrierOf(1))
-	await("a barrier behind it")
+	await("a barrier after it")
 	if got := told(); len(got) != 1 || got[0] != (shuffle.Arrival{Channel: 0, Barrier: flow.Barrier{Epoch: 1}}) {
 		t.Fatal(got)
 	}
@@ -128,10 +128,10 @@ func barriersTold(t *testing.T, make Transport) {
 		t.Fatal(e)
 	}
 	if g.HasBarriers() || len(g.Barriers(nil)) > 0 {
-		t.Fatal("a barrier is told of that was read")
+		t.Fatal("a barrier that was already read is reported")
 	}
 	s[1].Control(barrierOf(2))
-	eventually(t, "a barrier is told of", g.HasBarriers)
+	eventually(t, "a barrier is reported", g.HasBarriers)
 	g.Close()
 	if g.HasBarriers() || len(g.Barriers(nil)) > 0 {
 		t.Fatal("a closed gate has barriers")
@@ -197,7 +197,7 @@ func overtakes(t *testing.T, make Transport) {
 	s[0].Control(barrierOf(2))
 	send(t, s[1], fill(s[1], 1, 0, 1), 10)
 	var arrived []shuffle.Arrival
-	eventually(t, "both barriers are told of", func() bool { arrived = g.Barriers(arrived); return len(arrived) == 2 })
+	eventually(t, "both barriers are reported", func() bool { arrived = g.Barriers(arrived); return len(arrived) == 2 })
 	eventually(t, "all is there", func() bool { return g.Queued() == 30 || g.Queued() > 0 && g.Ready() })
 	logAll()
 	if got := takeSeqs(t, g, 0, 1); !slices.Equal(got, []int{0, 1}) {
@@ -217,7 +217,7 @@ func overtakes(t *testing.T, make Transport) {
 	}
 	send(t, s[1], fill(s[1], 1, 1, 2), 10)
 	s[1].Control(barrierOf(1))
-	eventually(t, "the barrier is told of", func() bool { return len(g.Barriers(nil)) == 1 })
+	eventually(t, "the barrier is reported", func() bool { return len(g.Barriers(nil)) == 1 })
 	if got := takeSeqs(t, g, 1, 1); !slices.Equal(got, []int{0, 1, 2}) {
 		t.Fatal(got)
 	}
@@ -241,7 +241,7 @@ func overtakes(t *testing.T, make Transport) {
 	send(t, s[0], fill(s[0], 0, 4, 1), 10)
 	c.must()
 	if g.Logged() != 0 {
-		t.Fatal("a log goes on")
+		t.Fatal("logging continues")
 	}
 	g.Unlog()
 }
@@ -363,7 +363,7 @@ func overtaken(t *testing.T, make Transport) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { overtook += leap(t, make, seed) })
 	}
 	if !t.Failed() && overtook < 30 {
-		t.Errorf("%d epochs overtook; the test does not test much", overtook)
+		t.Errorf("only %d checkpoints were unaligned, so the test covers too little", overtook)
 	}
 }
 
@@ -466,12 +466,12 @@ func leap(t *testing.T, make Transport, seed uint64) (overtook int) {
 			x := cuts[b.Epoch][i]
 			for at, seq := range x.kept {
 				if seq != x.handled+at {
-					t.Errorf("epoch %d, channel %d: kept %v, handled %d", b.Epoch, i, x.kept, x.handled)
+					t.Errorf("checkpoint %d, channel %d: saved %v, handled %d", b.Epoch, i, x.kept, x.handled)
 					break
 				}
 			}
 			if end := x.handled + len(x.kept); !x.done || end != seen[i].seq {
-				t.Errorf("epoch %d, channel %d: %d records came before the barrier, handled %d and kept %v", b.Epoch, i, seen[i].seq, x.handled, x.kept)
+				t.Errorf("checkpoint %d, channel %d: %d records came before the barrier, handled %d and saved %v", b.Epoch, i, seen[i].seq, x.handled, x.kept)
 			}
 		case flow.ControlEnd:
 			ended++

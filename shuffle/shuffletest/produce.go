@@ -37,7 +37,7 @@ func produce(ctx context.Context, t *testing.T, s Typed[Record], from, epochs, m
 					select {
 					case <-wake:
 					case <-ctx.Done():
-						t.Errorf("producer %d was not told of its credit", from)
+						t.Errorf("producer %d was not notified of its credit", from)
 						return l
 					}
 				}

@@ -233,7 +233,7 @@ func notified(t *testing.T, make Transport) {
 		select {
 		case <-back:
 		case <-c.ctx.Done():
-			t.Fatal("credit came back without a word")
+			t.Fatal("credit was returned without a notification")
 		}
 		<-done
 	}
@@ -251,7 +251,7 @@ func blockedChannel(t *testing.T, make Transport) {
 	send(t, s[0], fill(s[0], 0, 0, 1), 600)
 	send(t, s[0], fill(s[0], 0, 1, 1), 600)
 	if s[0].Available() {
-		t.Fatal("what waits behind a blocked channel takes no credit")
+		t.Fatal("batches queued on a blocked channel use no credit")
 	}
 	eventually(t, "both batches are queued", func() bool { return g.Queued() == 1200 })
 	for i := range 20 {

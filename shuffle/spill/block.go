@@ -53,7 +53,7 @@ func ParseCompression(name string) (Compression, error) {
 	if i := slices.Index(compressions, name); i >= 0 {
 		return Compression(i), nil
 	}
-	return None, fmt.Errorf("shuffle/spill: unknown compression %q; there are %q", name, compressions)
+	return None, fmt.Errorf("shuffle/spill: unknown compression %q; the supported values are %q", name, compressions)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -84,7 +84,7 @@ func (w *BlockWriter) Append(dst, body []byte) ([]byte, error) {
 	}
 	packed, err := w.pack(body)
 	if err != nil {
-		return dst, fmt.Errorf("shuffle/spill: compressing a block by %s: %w", w.Compression, err)
+		return dst, fmt.Errorf("shuffle/spill: compressing a block with %s: %w", w.Compression, err)
 	}
 	at := len(dst)
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0)
@@ -128,7 +128,7 @@ func (w *BlockWriter) pack(body []byte) ([]byte, error) {
 		w.packed = e.EncodeAll(body, w.packed[:0])
 		packed = w.packed
 	default:
-		return nil, fmt.Errorf("there are %q only", compressions)
+		return nil, fmt.Errorf("the supported values are %q", compressions)
 	}
 	// A reader's work for less than a sixteenth would not pay.
 	if len(packed) == 0 || len(packed) > len(body)-len(body)/16 {
@@ -208,7 +208,7 @@ func (r *BlockReader) read(p []byte) error {
 	r.offset += int64(n)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return r.corrupt("%d bytes are wanted and %d are left", len(p), n)
+		return r.corrupt("%d bytes are needed, but %d are left", len(p), n)
 	case err != nil:
 		return fmt.Errorf("shuffle/spill: reading at byte %d: %w", r.offset, err)
 	}
@@ -225,7 +225,7 @@ func (r *BlockReader) unpack(c Compression, packed []byte) ([]byte, error) {
 	}
 	size, n := binary.Uvarint(packed)
 	if n <= 0 || size == 0 || size > MaxBlock {
-		return nil, r.corrupt("a %s block that says to have %d bytes", c, size)
+		return nil, r.corrupt("a %s block declares a size of %d bytes", c, size)
 	}
 	packed = packed[n:]
 	r.body = slices.Grow(r.body[:0], int(size))[:size]
@@ -257,7 +257,7 @@ func (r *BlockReader) unpack(c Compression, packed []byte) ([]byte, error) {
 		return nil, r.corrupt("a %s block: %v", c, err)
 	}
 	if got != int(size) {
-		return nil, r.corrupt("a %s block of %d bytes that says to have %d", c, got, size)
+		return nil, r.corrupt("a %s block has %d bytes, but declares %d", c, got, size)
 	}
 	return r.body, nil
 }

@@ -61,7 +61,7 @@ func parseFrame(body []byte, c *codec.Type, n *numbers, b *flow.Rows) (p int, er
 	flags := body[0]
 	part, at := binary.Uvarint(body[1:])
 	if at <= 0 || part >= flow.MaxMaxParallelism {
-		return 0, fmt.Errorf("%w: a block of no sub-partition", ErrCorrupt)
+		return 0, fmt.Errorf("%w: a block with an invalid sub-partition", ErrCorrupt)
 	}
 	rest := body[1+at:]
 	columns := int(flags&hasTimes) + int(flags&hasHashes)>>1

@@ -29,7 +29,7 @@ func (id ID) line() ID { id.Attempt = 0; return id }
 // check refuses what cannot be stored.
 func (id ID) check() error {
 	if id.Job == "" || id.Exchange.To == "" || id.Producer < 0 || id.Attempt == 0 {
-		return fmt.Errorf("shuffle/spill: %s: an output needs a job, an exchange, a producer from 0 and an attempt from 1", id)
+		return fmt.Errorf("shuffle/spill: %s: an output needs a job, an exchange, a producer of at least 0 and an attempt of at least 1", id)
 	}
 	return nil
 }

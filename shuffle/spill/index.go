@@ -127,7 +127,7 @@ func parseIndex(src []byte, start, end int64) (*index, error) {
 		}
 	}
 	if len(src) > 0 {
-		return bad("%d bytes behind it", len(src))
+		return bad("%d trailing bytes", len(src))
 	}
 	return x, nil
 }
@@ -204,7 +204,7 @@ func parseFooter(src []byte, size int64) (indexAt int64, c shuffle.Count, err er
 		return 0, c, fmt.Errorf("%w: it has no footer: it was not written to the end", ErrCorrupt)
 	}
 	if sum := binary.LittleEndian.Uint32(src[32:]); sum != crc32.Checksum(src[:32], castagnoli) {
-		return 0, c, fmt.Errorf("%w: the sum of the footer is wrong", ErrCorrupt)
+		return 0, c, fmt.Errorf("%w: the checksum of the footer is wrong", ErrCorrupt)
 	}
 	at := binary.LittleEndian.Uint64(src)
 	if at < uint64(len(magic)) || at > uint64(size-footerSize) {

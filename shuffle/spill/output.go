@@ -103,7 +103,7 @@ type part struct {
 func NewOutput(t *shuffle.Type, fs vfs.FS, host Host, id ID, opt Options) (*Output, error) {
 	opt.EnsureDefaults()
 	if opt.Partitions > flow.MaxMaxParallelism {
-		return nil, fmt.Errorf("shuffle/spill: %d sub-partitions; there may be %d", opt.Partitions, flow.MaxMaxParallelism)
+		return nil, fmt.Errorf("shuffle/spill: %d sub-partitions; the limit is %d", opt.Partitions, flow.MaxMaxParallelism)
 	}
 	o := &Output{id: id, opt: opt, fs: fs, host: host, codec: t.Type, nums: numbersOf(t.Go()), parts: make([]part, opt.Partitions),
 		chunk: min(max(opt.Memory/(4*opt.Partitions), 4<<10), 64<<10), blocks: BlockWriter{Compression: opt.Compression}}
@@ -172,7 +172,7 @@ func (o *Output) add(ctx context.Context, p int, b *flow.Rows) error {
 		case o.over:
 			o.err = shuffle.ErrClosed
 		case o.parts[p].ended:
-			o.err = fmt.Errorf("shuffle/spill: %s: records behind the end of sub-partition %d", o.id, p)
+			o.err = fmt.Errorf("shuffle/spill: %s: records after the end of sub-partition %d", o.id, p)
 		default:
 			o.err = o.take(ctx, p, b, 0, b.Values.Len)
 		}

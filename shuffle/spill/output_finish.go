@@ -63,7 +63,7 @@ func (o *Output) finish() (s Summary, err error) {
 		return s, o.wrap("closing the file", err)
 	}
 	if err := o.fs.Rename(o.path+unfinished, o.path); err != nil {
-		return s, o.wrap("naming the file", err)
+		return s, o.wrap("renaming the file", err)
 	}
 	if !o.opt.NoSync {
 		if err := syncDir(o.fs, o.fs.PathDir(o.path)); err != nil {

@@ -65,7 +65,7 @@ func NewScanner(t *codec.Type, stream io.Reader, id ID, r Range) (*Scanner, erro
 		return nil, err
 	}
 	if head.ID != id {
-		return nil, fmt.Errorf("%w: it is of %s", ErrCorrupt, head.ID)
+		return nil, fmt.Errorf("%w: it belongs to %s", ErrCorrupt, head.ID)
 	}
 	s := &Scanner{blocks: blocks, parts: head.Partitions, id: id, want: r}
 	if s.codec, err = t.Reading(head.Schema, codec.ForValue); err != nil {
@@ -73,7 +73,7 @@ func NewScanner(t *codec.Type, stream io.Reader, id ID, r Range) (*Scanner, erro
 	}
 	if head.Shape != 0 {
 		if s.nums = numbersOf(t.Go()); s.nums == nil || s.nums.shape != head.Shape {
-			return nil, fmt.Errorf("shuffle/spill: records of %s: they are not of this program's %s, and were stored for that alone", id, t.Go())
+			return nil, fmt.Errorf("shuffle/spill: records of %s: they do not have this program's type %s, and can be read only as the type that wrote them", id, t.Go())
 		}
 	}
 	return s, nil
@@ -87,7 +87,7 @@ func readHeader(r io.Reader) (*BlockReader, *header, error) {
 		return nil, nil, err
 	}
 	if string(begin[:]) != magic {
-		return nil, nil, fmt.Errorf("%w: it begins with %q and not with %q", ErrCorrupt, begin, magic)
+		return nil, nil, fmt.Errorf("%w: it begins with %q, expected %q", ErrCorrupt, begin, magic)
 	}
 	body, _, err := blocks.Next()
 	if err != nil {
@@ -101,7 +101,7 @@ func readHeader(r io.Reader) (*BlockReader, *header, error) {
 	if rest, err := headers.Decode(body, &head); err != nil {
 		return nil, nil, fmt.Errorf("%w: the header: %w", ErrCorrupt, err)
 	} else if len(rest) > 0 || head.Partitions < 1 || head.Partitions > flow.MaxMaxParallelism {
-		return nil, nil, fmt.Errorf("%w: the header: %d sub-partitions, %d bytes behind it", ErrCorrupt, head.Partitions, len(rest))
+		return nil, nil, fmt.Errorf("%w: the header: %d sub-partitions, %d trailing bytes", ErrCorrupt, head.Partitions, len(rest))
 	}
 	return blocks, &head, nil
 }

@@ -17,10 +17,10 @@ import (
 // Errors of a store. Callers may use errors.Is.
 var (
 	// ErrBudget says that the disk budget is used up.
-	ErrBudget = errors.New("shuffle/spill: disk budget used up")
+	ErrBudget = errors.New("shuffle/spill: disk budget exhausted")
 	// ErrStale says that a newer attempt of the producer, or the end of the job, has
 	// made this one void.
-	ErrStale = errors.New("shuffle/spill: output of an attempt that does not count any more")
+	ErrStale = errors.New("shuffle/spill: output of a superseded attempt")
 	// ErrUnknown says that the store has no such output.
 	ErrUnknown = errors.New("shuffle/spill: no such output")
 )
@@ -64,7 +64,7 @@ func Open(fs vfs.FS, dir string, opt StoreOptions) (*Store, error) {
 	}
 	var err error
 	if s.lock, err = fs.Lock(fs.PathJoin(dir, lockFile)); err != nil {
-		return nil, fmt.Errorf("shuffle/spill: the directory %s is another's: give each agent its own: %w", dir, err)
+		return nil, fmt.Errorf("shuffle/spill: the directory %s is in use by another process: give each agent its own: %w", dir, err)
 	}
 	if err := s.scan(); err != nil {
 		return nil, errors.Join(err, s.lock.Close())
@@ -142,7 +142,7 @@ func (s *Store) found(path string) (kept bool, err error) {
 			return true, nil
 		}
 		if err == nil {
-			err = fmt.Errorf("%w: it is of %s", ErrCorrupt, x.head.ID)
+			err = fmt.Errorf("%w: it belongs to %s", ErrCorrupt, x.head.ID)
 		}
 		s.broken = append(s.broken, fmt.Errorf("shuffle/spill: %s: %w", path, err))
 	default:
@@ -189,9 +189,9 @@ func (s *Store) Begin(id ID) (string, error) {
 	s.mu.Unlock()
 	switch {
 	case newest > id.Attempt:
-		return "", fmt.Errorf("%w: %s: there is attempt %d", ErrStale, id, newest)
+		return "", fmt.Errorf("%w: %s: the latest attempt is %d", ErrStale, id, newest)
 	case writing || done:
-		return "", fmt.Errorf("shuffle/spill: %s: it is written already, and an attempt writes once", id)
+		return "", fmt.Errorf("shuffle/spill: %s: the output already exists, and an attempt can write it only once", id)
 	}
 	_ = s.remove(void) // What cannot be removed is removed when the store opens next.
 	err := s.fs.MkdirAll(dir, 0o700)
@@ -220,7 +220,7 @@ func (s *Store) Reserve(id ID, bytes int64) error {
 		return err
 	}
 	if s.opt.Budget > 0 && s.mu.used+bytes > s.opt.Budget {
-		return fmt.Errorf("%w: %s wants %d bytes more, and %d of %d are taken: give the agent a larger budget, or end jobs that have outputs here",
+		return fmt.Errorf("%w: %s needs %d more bytes, and %d of %d are in use: give the agent a larger budget, or end jobs that have outputs here",
 			ErrBudget, id, bytes, s.mu.used, s.opt.Budget)
 	}
 	s.mu.used += bytes
@@ -230,10 +230,10 @@ func (s *Store) Reserve(id ID, bytes int64) error {
 
 func (s *Store) currentLocked(id ID) error {
 	if _, ok := s.mu.writing[id]; !ok {
-		return fmt.Errorf("%w: %s: it was not begun, or its job was removed", ErrStale, id)
+		return fmt.Errorf("%w: %s: the output was not started, or its job was removed", ErrStale, id)
 	}
 	if newest := s.mu.newest[id.line()]; newest > id.Attempt {
-		return fmt.Errorf("%w: %s: there is attempt %d", ErrStale, id, newest)
+		return fmt.Errorf("%w: %s: the latest attempt is %d", ErrStale, id, newest)
 	}
 	return nil
 }
@@ -268,12 +268,12 @@ func (s *Store) DoneFile(id ID) error {
 	f, x, err := openContents(s.fs, s.path(id))
 	if err == nil {
 		if err = f.Close(); err == nil && x.head.ID != id {
-			err = fmt.Errorf("%w: it is of %s", ErrCorrupt, x.head.ID)
+			err = fmt.Errorf("%w: it belongs to %s", ErrCorrupt, x.head.ID)
 		}
 	}
 	if err != nil {
 		s.Drop(id)
-		return errors.Join(fmt.Errorf("shuffle/spill: %s: what was written: %w", id, err), s.remove([]ID{id}))
+		return errors.Join(fmt.Errorf("shuffle/spill: %s: verifying the written file: %w", id, err), s.remove([]ID{id}))
 	}
 	return s.Done(x.summary())
 }

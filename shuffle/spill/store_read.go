@@ -35,7 +35,7 @@ const maxHeader = 1 << 20
 func openContents(fs vfs.FS, path string) (vfs.File, *contents, error) {
 	f, err := fs.Open(path)
 	if err != nil {
-		return nil, nil, fmt.Errorf("shuffle/spill: opening it: %w", err)
+		return nil, nil, fmt.Errorf("shuffle/spill: opening the file: %w", err)
 	}
 	x, err := readContents(f)
 	if err != nil {
@@ -47,7 +47,7 @@ func openContents(fs vfs.FS, path string) (vfs.File, *contents, error) {
 func readContents(f vfs.File) (*contents, error) {
 	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("shuffle/spill: its size: %w", err)
+		return nil, fmt.Errorf("shuffle/spill: reading the file size: %w", err)
 	}
 	x := &contents{size: info.Size()}
 	if x.size < footerSize+int64(len(magic)) {
@@ -95,7 +95,7 @@ func readAt(f io.ReaderAt, p []byte, at int64) error {
 		return nil
 	}
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: %d bytes at byte %d, and %d are there", ErrCorrupt, len(p), at, n)
+		return fmt.Errorf("%w: %d bytes were requested at byte %d, but only %d are available", ErrCorrupt, len(p), at, n)
 	}
 	return fmt.Errorf("shuffle/spill: reading %d bytes at byte %d: %w", len(p), at, err)
 }
@@ -113,7 +113,7 @@ func (s *Store) OpenRange(ctx context.Context, id ID, r Range) (io.ReadCloser, e
 	s.mu.Unlock()
 	switch {
 	case newest > id.Attempt:
-		return nil, fmt.Errorf("%w: %s: there is attempt %d", ErrStale, id, newest)
+		return nil, fmt.Errorf("%w: %s: the latest attempt is %d", ErrStale, id, newest)
 	case !ok:
 		return nil, fmt.Errorf("%w: %s", ErrUnknown, id)
 	case r.First < 0 || r.End > len(sum.Partitions) || r.First >= r.End:

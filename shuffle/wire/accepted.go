@@ -85,7 +85,7 @@ func (a *accepted) run(f *frames) error {
 }
 
 // errOrdinary is the end of a connection whose other side has closed it.
-var errOrdinary = errors.New("it was closed by the other side")
+var errOrdinary = errors.New("it was closed by the peer")
 
 // stop closes the connection, for the first reason that is told, and returns that.
 func (a *accepted) stop(err error) error {
@@ -173,7 +173,7 @@ func (a *accepted) frame(in *inbound, h header, body []byte) error {
 		to.control(c)
 		return nil
 	}
-	return protocol("a %s comes to a consumer", h.kind)
+	return protocol("a consumer received a %s", h.kind)
 }
 
 func (a *accepted) batch(in *inbound, h header, body []byte) (err error) {
@@ -190,7 +190,7 @@ func (a *accepted) batch(in *inbound, h header, body []byte) (err error) {
 		}
 	}
 	if uint64(h.credit) < uint64(len(body)) || h.credit > maxCharge {
-		return protocol("%s: a batch of %d bytes takes %d of the credit", in.id, len(body), h.credit)
+		return protocol("%s: a batch of %d bytes claims %d bytes of credit", in.id, len(body), h.credit)
 	}
 	if err := a.charge(in, h); err != nil {
 		return err
@@ -207,7 +207,7 @@ func (a *accepted) charge(in *inbound, h header) error {
 	defer a.mu.Unlock()
 	if in.unreturned >= in.limit {
 		if in.pushed++; h.flags&flagPushed == 0 || in.pushed > maxPushed {
-			return protocol("%s: a batch goes beyond the credit of %d bytes, of which %d are used", in.id, in.limit, in.unreturned)
+			return protocol("%s: a batch exceeds the credit of %d bytes, of which %d are used", in.id, in.limit, in.unreturned)
 		}
 	}
 	in.unreturned += int64(h.credit)
@@ -220,7 +220,7 @@ func (a *accepted) open(number uint32, body []byte) error {
 	var o opening
 	rest, err := a.e.openings.Decode(body, &o)
 	if err != nil || len(rest) > 0 {
-		return protocol("opening partition %d: %v, %d bytes behind it", number, err, len(rest))
+		return protocol("opening partition %d: %v, %d trailing bytes", number, err, len(rest))
 	}
 	if number <= a.last {
 		return protocol("partition %d is opened after %d", number, a.last)

@@ -131,7 +131,7 @@ func (e *Endpoint) bindLocked(a *attachment, in *inbound) {
 		return
 	}
 	if a.schema != in.schema {
-		why := fmt.Sprintf("its records have another schema (%016x) than here (%016x): run the same program everywhere", in.schema, a.schema)
+		why := fmt.Sprintf("its record schema (%016x) differs from the local one (%016x): run the same program everywhere", in.schema, a.schema)
 		in.refuse(why)
 		peer := in.conn.peer
 		// Fail does not block, but it calls the task: not under the lock.

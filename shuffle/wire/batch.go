@@ -165,7 +165,7 @@ func decode(c *codec.Type, body []byte, b *flow.Rows) (err error) {
 		want += 8 * b.Values.Len
 	}
 	if len(rest) != want || b.Values.Len == 0 {
-		return protocol("a batch of %d records has %d bytes behind them and not %d", b.Values.Len, len(rest), want)
+		return protocol("a batch of %d records has %d bytes after the records, expected %d", b.Values.Len, len(rest), want)
 	}
 	if columns&hasTimes != 0 {
 		b.Times, rest = readColumn(b.Times, rest, b.Values.Len)

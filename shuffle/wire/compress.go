@@ -43,7 +43,7 @@ func ParseCompression(s string) (Compression, error) {
 	if s == "" {
 		return None, nil
 	}
-	return None, fmt.Errorf("shuffle/wire: there is no compression %q, but none, lz4, s2 and zstd", s)
+	return None, fmt.Errorf("shuffle/wire: unknown compression %q; the supported values are none, lz4, s2 and zstd", s)
 }
 
 // worthwhile is the size from which a body is compressed.
@@ -130,7 +130,7 @@ func (x *decompressor) expand(c Compression, body []byte) ([]byte, error) {
 	case S2:
 		var k int
 		if k, err = s2.DecodedLen(block); err == nil && uint64(k) != n {
-			err = fmt.Errorf("it says that it has %d bytes", k)
+			err = fmt.Errorf("it declares a size of %d bytes", k)
 		}
 		if err == nil {
 			x.buf = room(x.buf[:0], int(n))
@@ -149,10 +149,10 @@ func (x *decompressor) expand(c Compression, body []byte) ([]byte, error) {
 		return nil, protocol("a body with %s", c)
 	}
 	if err != nil {
-		return nil, protocol("a body compressed by %s: %v", c, err)
+		return nil, protocol("a body compressed with %s: %v", c, err)
 	}
 	if uint64(len(out)) != n {
-		return nil, protocol("a body compressed by %s has %d bytes and not %d", c, len(out), n)
+		return nil, protocol("a body compressed with %s has %d bytes, expected %d", c, len(out), n)
 	}
 	return out, nil
 }

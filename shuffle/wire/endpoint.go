@@ -157,7 +157,7 @@ func (e *Endpoint) serve(c net.Conn, full bool) error {
 	}
 	start, err := e.handshake.begin(c)
 	if err != nil {
-		return fmt.Errorf("shuffle/wire: a greeting: %w", err)
+		return fmt.Errorf("shuffle/wire: handshake: %w", err)
 	}
 	if e.opt.Guest != nil && !full && !bytes.HasPrefix(start, []byte(magic)) {
 		if err := c.SetDeadline(time.Time{}); err != nil {
@@ -169,7 +169,7 @@ func (e *Endpoint) serve(c net.Conn, full bool) error {
 	}
 	name, frames, err := e.handshake.answer(c, full, start)
 	if err != nil {
-		return fmt.Errorf("shuffle/wire: a greeting: %w", err)
+		return fmt.Errorf("shuffle/wire: handshake: %w", err)
 	}
 	peer := c.RemoteAddr().String()
 	if name != "" {

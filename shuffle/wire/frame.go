@@ -11,7 +11,7 @@ import (
 
 // ErrProtocol is what a connection is closed with over which something came that is not
 // allowed. Callers may use errors.Is.
-var ErrProtocol = errors.New("shuffle/wire: what came over the connection is not what it should be")
+var ErrProtocol = errors.New("shuffle/wire: protocol error")
 
 func protocol(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrProtocol, fmt.Sprintf(format, args...))
@@ -78,14 +78,14 @@ func (h *header) put(b []byte) {
 // readHeader reads and checks a head.
 func readHeader(b []byte) (h header, err error) {
 	if got, want := crc32.Checksum(b[:20], castagnoli), binary.LittleEndian.Uint32(b[20:]); got != want {
-		return h, protocol("the head of a frame has the CRC-32C %08x and not %08x", got, want)
+		return h, protocol("the header of a frame has the CRC-32C %08x and not %08x", got, want)
 	}
 	h = header{
 		size: binary.LittleEndian.Uint32(b), kind: kind(b[4]), flags: b[5],
 		partition: binary.LittleEndian.Uint32(b[8:]), credit: binary.LittleEndian.Uint32(b[12:]), sum: binary.LittleEndian.Uint32(b[16:]),
 	}
 	if h.kind == 0 || h.kind >= kinds || h.flags&^flags != 0 || h.flags != 0 && h.kind != kindBatch || b[6] != 0 || b[7] != 0 {
-		return h, protocol("a frame is of %s with flags %#x: is the other side newer?", h.kind, b[5:8])
+		return h, protocol("a frame has the type %s with flags %#x: is the peer running a newer release?", h.kind, b[5:8])
 	}
 	return h, nil
 }

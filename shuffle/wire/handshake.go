@@ -29,7 +29,7 @@ const maxHello = 8 << 10
 const refusalTime = 100 * time.Millisecond
 
 // ErrVersion is why two processes do not talk. Callers may use errors.Is.
-var ErrVersion = errors.New("shuffle/wire: the other process speaks another version")
+var ErrVersion = errors.New("shuffle/wire: the peer uses another protocol version")
 
 // greeting is the body of hello, welcome and refused.
 type greeting struct {
@@ -66,10 +66,10 @@ func readStart(r io.Reader) ([]byte, error) {
 
 func checkPreamble(b []byte) error {
 	if string(b[:len(magic)]) != magic {
-		return protocol("the connection begins with %q and not with %q", b[:len(magic)], magic)
+		return protocol("the connection begins with %q, expected %q", b[:len(magic)], magic)
 	}
 	if v := binary.LittleEndian.Uint32(b[len(magic):]); v != Version {
-		return fmt.Errorf("%w: %d and not %d: run the same release of both", ErrVersion, v, Version)
+		return fmt.Errorf("%w: %d instead of %d: run the same release on both sides", ErrVersion, v, Version)
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (d *handshake) frame(k kind, g greeting) []byte {
 func (d *handshake) read(f *frames, body []byte) (g greeting, err error) {
 	rest, err := d.greets.Decode(body, &g)
 	if err != nil || len(rest) > 0 {
-		return g, protocol("a greeting: %v, %d bytes behind it", err, len(rest))
+		return g, protocol("handshake: %v, %d trailing bytes", err, len(rest))
 	}
 	return g, nil
 }
@@ -107,15 +107,15 @@ func (d *handshake) ask(c net.Conn) (peer string, f *frames, err error) {
 	}
 	hello := append(appendPreamble(nil, Version), d.frame(kindHello, greeting{Job: d.opt.Job, Name: d.opt.Name})...)
 	if _, err := c.Write(hello); err != nil {
-		return "", nil, fmt.Errorf("greeting it: %w", err)
+		return "", nil, fmt.Errorf("sending the handshake: %w", err)
 	}
 	if err := readPreamble(c); err != nil {
-		return "", nil, fmt.Errorf("its greeting: %w", cut(err))
+		return "", nil, fmt.Errorf("reading the peer's handshake: %w", cut(err))
 	}
 	f = newFrames(c, creditBuffer, maxHello)
 	h, body, err := f.next()
 	if err != nil {
-		return "", nil, fmt.Errorf("its greeting: %w", cut(err))
+		return "", nil, fmt.Errorf("reading the peer's handshake: %w", cut(err))
 	}
 	g, err := d.read(f, body)
 	switch {
@@ -124,7 +124,7 @@ func (d *handshake) ask(c net.Conn) (peer string, f *frames, err error) {
 	case h.kind == kindRefused:
 		return "", nil, fmt.Errorf("refused: %s", g.Reason)
 	case h.kind != kindWelcome:
-		return "", nil, protocol("a greeting is answered by %s", h.kind)
+		return "", nil, protocol("the response to the handshake is %s", h.kind)
 	}
 	return g.Name, f, c.SetDeadline(time.Time{})
 }
@@ -146,7 +146,7 @@ func (d *handshake) answer(c net.Conn, full bool, start []byte) (peer string, f 
 	case full:
 		err = fmt.Errorf("there are %d connections already", d.opt.MaxConnections)
 	case d.opt.Job != "" && g.Job != "" && d.opt.Job != g.Job:
-		err = fmt.Errorf("this process is of job %q and not of %q", d.opt.Job, g.Job)
+		err = fmt.Errorf("this process belongs to job %q, not to %q", d.opt.Job, g.Job)
 	}
 	if err != nil {
 		if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {

@@ -252,12 +252,12 @@ func (l *link) read(f *frames) error {
 		h, body, err := f.next()
 		if err != nil {
 			if errors.Is(err, io.EOF) {
-				return errors.New("it was closed by the other side")
+				return errors.New("it was closed by the peer")
 			}
 			return err
 		}
 		if h.kind != kindGrant && h.kind != kindClosed && h.kind != kindBad {
-			return protocol("a %s comes to a producer", h.kind)
+			return protocol("a producer received a %s", h.kind)
 		}
 		l.mu.Lock()
 		if h.partition == 0 || h.partition > l.mu.last {

@@ -212,19 +212,19 @@ func TestConversation(t *testing.T) {
 	}{
 		{"http", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), `begins with "GET / HT"`},
 		{"no hello", append(appendPreamble(nil, Version), all[1]...), "a connection begins with open"},
-		{"a greeting that is none", append(appendPreamble(nil, Version), appendFrame(nil, header{kind: kindHello}, []byte("x"))...), "a greeting"},
+		{"a greeting that is none", append(appendPreamble(nil, Version), appendFrame(nil, header{kind: kindHello}, []byte("x"))...), "handshake"},
 		{"a long greeting", append(appendPreamble(nil, Version), head(header{kind: kindHello, size: maxHello + 1})...), "is larger than the limit of 8192"},
-		{"a head with a wrong sum", upTo(1, changed(all[1], 3)), "the head of a frame has the CRC-32C"},
+		{"a head with a wrong sum", upTo(1, changed(all[1], 3)), "the header of a frame has the CRC-32C"},
 		{"a body with a wrong sum", upTo(1, changed(all[1], headSize)), "the body of a frame (open"},
 		{"a frame of no kind", upTo(1, head(header{kind: 77})), "kind(77)"},
-		{"a frame of a later kind", upTo(2, head(header{kind: kindControl, flags: 1})), "is the other side newer?"},
+		{"a frame of a later kind", upTo(2, head(header{kind: kindControl, flags: 1})), "is the peer running a newer release?"},
 		{"too large", upTo(2, head(header{kind: kindBatch, size: 1<<20 + 1})), "of 1048577 bytes is larger than the limit of 1048576"},
 		{"a long control record", upTo(2, appendFrame(nil, header{kind: kindControl, partition: 1}, make([]byte, maxHello+1))), "a control of 8193 bytes"},
 		{"not open", upTo(1, all[2]), "a batch for partition 1, which is not open"},
 		{"done twice", upTo(2, all[10], all[10]), "a done for partition 1, which is not open"},
 		{"opened twice", upTo(2, all[1]), "partition 1 is opened after 1"},
 		{"an opening that is none", upTo(1, appendFrame(nil, header{kind: kindOpen, partition: 1}, []byte{0xc1})), "opening partition 1"},
-		{"credit from a producer", upTo(2, appendFrame(nil, header{kind: kindGrant, partition: 1}, nil)), "a grant comes to a consumer"},
+		{"credit from a producer", upTo(2, appendFrame(nil, header{kind: kindGrant, partition: 1}, nil)), "a consumer received a grant"},
 		{"not attached", upTo(1, openFrame(t, 1, PartitionID{Job: "job", Attempt: 9}), all[2]), "a batch before there is credit"},
 		{"control that is not attached", upTo(1, openFrame(t, 1, PartitionID{Job: "job", Attempt: 9}), all[5]), "a control record before there is credit"},
 		{"an empty batch", upTo(2, batch("", header{})), "a batch begins with"},
@@ -232,9 +232,9 @@ func TestConversation(t *testing.T) {
 		{"no array", upTo(2, batch("\x00\x01", header{})), "a batch: flow/codec: byte 0"},
 		{"no records", upTo(2, batch("\x00\x90", header{})), "a batch of 0 records"},
 		{"too many records", upTo(2, batch("\x00\xdd\xff\xff\xff\xff", header{})), "a batch: flow/codec"},
-		{"a column too few", upTo(2, batch("\x01\x91\x92\xa1a\x01", header{})), "has 0 bytes behind them and not 8"},
-		{"a batch for nothing", upTo(2, batch("\x00\x91\x92\xa1a\x01", header{credit: 1})), "a batch of 6 bytes takes 1 of the credit"},
-		{"beyond the credit", upTo(2, batch("\x00\x91\x92\xa1a\x01", header{credit: 1 << 16}), batch("\x00\x91\x92\xa1a\x01", header{})), "goes beyond the credit of 65536 bytes, of which 65536 are used"},
+		{"a column too few", upTo(2, batch("\x01\x91\x92\xa1a\x01", header{})), "has 0 bytes after the records, expected 8"},
+		{"a batch for nothing", upTo(2, batch("\x00\x91\x92\xa1a\x01", header{credit: 1})), "a batch of 6 bytes claims 1 bytes of credit"},
+		{"beyond the credit", upTo(2, batch("\x00\x91\x92\xa1a\x01", header{credit: 1 << 16}), batch("\x00\x91\x92\xa1a\x01", header{})), "exceeds the credit of 65536 bytes, of which 65536 are used"},
 		{"no compression", upTo(2, batch("\x06\x00\x00\x00\x91\x92\xa1a\x01", header{flags: 7})), "a body with compression(7)"},
 		{"short compressed", upTo(2, batch("\x00", header{flags: uint8(S2)})), "a compressed body of 1 bytes"},
 		{"large compressed", upTo(2, batch("\xff\xff\xff\x7f\x00", header{flags: uint8(Zstd)})), "a body of 2147483647 bytes, compressed"},
@@ -279,7 +279,7 @@ func TestConversation(t *testing.T) {
 
 func TestOtherVersion(t *testing.T) {
 	answer, why, _, _ := heard(t, Options{}, append(appendPreamble(nil, Version+1), make([]byte, 100)...))
-	if !errors.Is(why, ErrVersion) || !bytes.Contains(answer, []byte("another version: 2 and not 1")) {
+	if !errors.Is(why, ErrVersion) || !bytes.Contains(answer, []byte("another protocol version: 2 instead of 1")) {
 		t.Error(why)
 	}
 }

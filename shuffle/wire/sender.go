@@ -136,7 +136,7 @@ func (s *Sender) PushShared(b shuffle.Shared) error {
 func (s *Sender) putShared(ctx context.Context, b shuffle.Shared, pushed bool) error {
 	e, ok := b.(*encoded)
 	if !ok {
-		return fmt.Errorf("shuffle/wire: %s cannot send what %T is", s.id, b)
+		return fmt.Errorf("shuffle/wire: %s cannot send a %T", s.id, b)
 	}
 	e.shares.Add(1)
 	return s.putAll(ctx, e, pushed)

@@ -231,11 +231,11 @@ func TestOtherSchema(t *testing.T) {
 	}
 	defer s.Close()
 	err = s.Send(t.Context(), flow.RowsOf(&flow.Batch[string]{Values: []string{"x"}}), 1)
-	if f := flow.FailureOf(err); f == nil || f.Retryable || !strings.Contains(err.Error(), "another schema") {
+	if f := flow.FailureOf(err); f == nil || f.Retryable || !strings.Contains(err.Error(), "differs from the local one") {
 		t.Error(err)
 	}
 	eventually(t, "the gate fails", func() bool { _, _, err = c.Next(); return err != nil })
-	if !strings.Contains(err.Error(), "another schema") || !c.Ready() {
+	if !strings.Contains(err.Error(), "differs from the local one") || !c.Ready() {
 		t.Error(err)
 	}
 }
@@ -352,7 +352,7 @@ func TestRefusedConnections(t *testing.T) {
 		at, from wire.Options
 		want     string
 	}{
-		{"another job", wire.Options{Job: "a"}, wire.Options{Job: "b"}, `this process is of job "a" and not of "b"`},
+		{"another job", wire.Options{Job: "a"}, wire.Options{Job: "b"}, `this process belongs to job "a", not to "b"`},
 		{"no TLS", wire.Options{ServerTLS: server}, wire.Options{}, ""},
 		{"TLS where there is none", wire.Options{}, wire.Options{ClientTLS: client}, ""},
 		{"a stranger's certificate", wire.Options{ServerTLS: server}, wire.Options{ClientTLS: stranger}, ""},

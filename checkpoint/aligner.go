@@ -137,7 +137,7 @@ type alignerInput struct {
 // NewAligner makes an aligner of n input channels; n is 1 at least.
 func NewAligner(n int) *Aligner {
 	if n < 1 {
-		panic(fmt.Sprintf("checkpoint: an aligner of %d channels; a source's has 1", n))
+		panic(fmt.Sprintf("checkpoint: an aligner needs at least 1 channel, as for a source, but has %d", n))
 	}
 	return &Aligner{inputs: make([]alignerInput, n)}
 }

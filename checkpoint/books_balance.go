@@ -19,7 +19,7 @@ type ImbalanceError struct {
 
 // Error names epoch, place and both sides.
 func (e *ImbalanceError) Error() string {
-	return fmt.Sprintf("checkpoint: the books of epoch %d do not balance: %s: %s", e.Epoch, e.Where, e.What)
+	return fmt.Sprintf("checkpoint: the record-count audit of checkpoint %d failed: %s: %s", e.Epoch, e.Where, e.What)
 }
 
 // tally is a count of records and, where they are hashed, the sum of the hashes.
@@ -92,7 +92,7 @@ func newBalancer(epoch flow.Epoch, tasks []TaskSnapshot, p Target) (*balancer, e
 		t := &tasks[i]
 		for j := range t.Books {
 			if e := &t.Books[j]; e.Records < 0 {
-				return b, b.wrong(b.name(e.Operator), "task %s says %d records %s", t.Task(), e.Records, e.Account)
+				return b, b.wrong(b.name(e.Operator), "task %s reports %d records %s", t.Task(), e.Records, e.Account)
 			} else {
 				b.enter(e)
 			}
@@ -205,11 +205,11 @@ func (b *balancer) edge(o *TargetOperator, in *TargetInput) error {
 		c := of[at]
 		where := fmt.Sprintf("%s, subtask %d to %d", b.edgeName(o, in), at.producer, at.consumer)
 		if c.sent.records != c.received.records+c.queued.records {
-			return b.wrong(where, "%d records sent, %d received and %d under way",
+			return b.wrong(where, "%d records sent, %d received and %d in flight",
 				c.sent.records, c.received.records, c.queued.records)
 		}
 		if c.queued.records != c.saved.records {
-			return b.wrong(where, "%d records under way, %d of them saved", c.queued.records, c.saved.records)
+			return b.wrong(where, "%d records in flight, %d of them saved", c.queued.records, c.saved.records)
 		}
 		got := c.received.sum
 		got.Add(c.queued.sum)
@@ -238,12 +238,12 @@ func (b *balancer) subtask(o *TargetOperator, subtask int, taken bool) error {
 	given, known := b.in[key]
 	if taken {
 		if known && given != b.taken[key] {
-			return b.wrong(where, "%d records came off its inputs, %d went into it", b.taken[key], given)
+			return b.wrong(where, "%d records were taken from its inputs, but it received %d", b.taken[key], given)
 		}
 		given, known = b.taken[key], true
 	}
 	if known && b.commits[key.operator] && given != b.prepared[key] {
-		return b.wrong(where, "%d records were given to the sink, it has prepared %d", given, b.prepared[key])
+		return b.wrong(where, "%d records were sent to the sink, but it prepared %d", given, b.prepared[key])
 	}
 	return nil
 }

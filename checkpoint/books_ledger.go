@@ -91,7 +91,7 @@ func (b *Books) Balance(c Commit, found map[flow.OperatorID]int64) error {
 func (b *Books) forward(l *balancer, now map[totalKey]tally) error {
 	for _, k := range sortedKeys(b.last) {
 		if k.account != AccountQueued && now[k].records < b.last[k].records {
-			return l.wrong(l.name(k.operator), "%d records %s, fewer than the %d of the epoch before",
+			return l.wrong(l.name(k.operator), "%d records %s, fewer than the %d of the previous checkpoint",
 				now[k].records, k.account, b.last[k].records)
 		}
 	}
@@ -108,17 +108,17 @@ func (b *Books) replayed(l *balancer) error {
 		got := l.replayed[k]
 		where := fmt.Sprintf("%s (port %d)", l.name(e.Operator), e.Port)
 		if got.records != e.Records {
-			return l.wrong(where, "%d records were under way in the epoch that was restored, %d were taken in", e.Records, got.records)
+			return l.wrong(where, "%d records were in flight in the restored checkpoint, but %d were replayed", e.Records, got.records)
 		}
 		if (e.Sum != Sum{}) && (got.sum != Sum{}) && e.Sum != got.sum {
-			return l.wrong(where, "the %d records that were taken in are not those that were under way in the epoch "+
-				"that was restored: the sums of their hashes are %s and %s", e.Records, got.sum, e.Sum)
+			return l.wrong(where, "the %d replayed records differ from those that were in flight in the restored "+
+				"checkpoint: the sums of their hashes are %s and %s", e.Records, got.sum, e.Sum)
 		}
 	}
 	for k, got := range l.replayed {
 		if !expected[k] && got.records > 0 {
 			return l.wrong(fmt.Sprintf("%s (port %d)", l.name(k.to), k.port),
-				"%d records were taken in again, none were under way in the epoch that was restored", got.records)
+				"%d records were replayed, but none were in flight in the restored checkpoint", got.records)
 		}
 	}
 	return nil

@@ -313,14 +313,14 @@ func TestBooksMessages(t *testing.T) {
 	}{
 		{func(*Commit, map[flow.OperatorID]int64) {}, ""},
 		{func(c *Commit, _ map[flow.OperatorID]int64) { edit(c, AccountSent, "c", 2, 0) },
-			"read → count (port 0), subtask 0 to 1: 2 records sent, 1 received and 0 under way"},
+			"read → count (port 0), subtask 0 to 1: 2 records sent, 1 received and 0 in flight"},
 		{func(c *Commit, _ map[flow.OperatorID]int64) { edit(c, AccountReceived, "c", 1, 7) },
 			"read → count (port 0), subtask 0 to 1: 1 records sent and as many received, but not the same ones: " +
 				"the sums of their hashes are 9e3779b97f4a7c15bf58476d1ce4e5b9 and 9e3779b97f4a7c15bf58476d1ce4e5c0"},
 		{func(c *Commit, _ map[flow.OperatorID]int64) { edit(c, AccountIn, "c", 0, 0) },
-			"count, subtask 1: 1 records came off its inputs, 0 went into it"},
+			"count, subtask 1: 1 records were taken from its inputs, but it received 0"},
 		{func(c *Commit, _ map[flow.OperatorID]int64) { edit(c, AccountPrepared, "o", 3, 0) },
-			"out, subtask 0: 1 records were given to the sink, it has prepared 3"},
+			"out, subtask 0: 1 records were sent to the sink, but it prepared 3"},
 		{func(c *Commit, _ map[flow.OperatorID]int64) { c.Operators[0].Committables[0].Records = 2 },
 			"out, subtask 0: 1 records were prepared, 2 are committed"},
 		{func(_ *Commit, f map[flow.OperatorID]int64) { f["o"] = 0 },
@@ -330,9 +330,9 @@ func TestBooksMessages(t *testing.T) {
 		}, "count: records are counted on an edge 0 at port 5, which the plan does not have"},
 		{func(c *Commit, _ map[flow.OperatorID]int64) {
 			c.Snapshots[0].Books = append(c.Snapshots[0].Books, Entry{Account: AccountReplayed, Operator: "o", Records: 1})
-		}, "out (port 0): 1 records were taken in again, none were under way in the epoch that was restored"},
+		}, "out (port 0): 1 records were replayed, but none were in flight in the restored checkpoint"},
 		{func(c *Commit, _ map[flow.OperatorID]int64) { edit(c, AccountIn, "o", -1, 0) },
-			"out: task m/0 says -1 records in"},
+			"out: task m/0 reports -1 records in"},
 	} {
 		commit := s.epoch(4, false)
 		s.sinks[0] = sinkSim{pending: 1} // for the next case
@@ -342,7 +342,7 @@ func TestBooksMessages(t *testing.T) {
 		if c.want == "" && err == nil {
 			continue
 		}
-		if want := "checkpoint: the books of epoch 4 do not balance: " + c.want; err == nil || err.Error() != want && c.want != "" {
+		if want := "checkpoint: the record-count audit of checkpoint 4 failed: " + c.want; err == nil || err.Error() != want && c.want != "" {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}
 	}
@@ -370,7 +370,7 @@ func TestBooksGoForward(t *testing.T) {
 		t.Fatal(err)
 	}
 	c = newBooksSim(1, 1, 1, false).epoch(2, true)
-	if err := books.Balance(c, nil); err == nil || !strings.Contains(err.Error(), "fewer than the 1 of the epoch before") {
+	if err := books.Balance(c, nil); err == nil || !strings.Contains(err.Error(), "fewer than the 1 of the previous checkpoint") {
 		t.Fatal(err)
 	}
 }

@@ -40,7 +40,7 @@ var (
 func compiled[T any]() *codec.Codec[T] {
 	c, err := codec.For[T]()
 	if err != nil {
-		panic("checkpoint: a stored type that cannot be stored: " + err.Error())
+		panic("checkpoint: a persisted type cannot be encoded: " + err.Error())
 	}
 	return c
 }
@@ -92,11 +92,11 @@ func decodeFrame[T any](b []byte, magic, what string, c *codec.Codec[T]) (*T, er
 		return nil, fmt.Errorf("%w: %s of %d bytes is too short", ErrCorrupt, what, len(b))
 	}
 	if got := string(b[:4]); got != magic {
-		return nil, fmt.Errorf("%w: %s begins with %q and not with %q", ErrCorrupt, what, got, magic)
+		return nil, fmt.Errorf("%w: %s begins with %q, expected %q", ErrCorrupt, what, got, magic)
 	}
 	body, tail := b[:len(b)-frameTail], b[len(b)-frameTail:]
 	if got, want := crc32.Checksum(body, castagnoli), binary.LittleEndian.Uint32(tail); got != want {
-		return nil, fmt.Errorf("%w: %s of %d bytes has the sum %08x and says %08x", ErrCorrupt, what, len(b), got, want)
+		return nil, fmt.Errorf("%w: %s of %d bytes has checksum %08x, expected %08x", ErrCorrupt, what, len(b), got, want)
 	}
 	if v := body[4]; v != formVersion {
 		return nil, fmt.Errorf("%w: %s has version %d, this release reads %d", ErrVersion, what, v, formVersion)
@@ -107,7 +107,7 @@ func decodeFrame[T any](b []byte, magic, what string, c *codec.Codec[T]) (*T, er
 		return nil, fmt.Errorf("%w: %s: %w", ErrCorrupt, what, err)
 	}
 	if len(rest) > 0 {
-		return nil, fmt.Errorf("%w: %s has %d bytes behind its end", ErrCorrupt, what, len(rest))
+		return nil, fmt.Errorf("%w: %s has %d trailing bytes", ErrCorrupt, what, len(rest))
 	}
 	return v, nil
 }

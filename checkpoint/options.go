@@ -65,7 +65,7 @@ func (o *Options) Validate() error {
 		errs = append(errs, fmt.Errorf("checkpoint: interval %s is below a microsecond", o.Interval))
 	}
 	if o.MaxConcurrent < 1 {
-		errs = append(errs, fmt.Errorf("checkpoint: %d epochs in flight; at least 1 is needed", o.MaxConcurrent))
+		errs = append(errs, fmt.Errorf("checkpoint: the limit is %d concurrent checkpoints; it must be at least 1", o.MaxConcurrent))
 	}
 	return errors.Join(errs...)
 }

@@ -96,11 +96,11 @@ type SourceRestore struct {
 
 // ErrMaxParallelism refuses a plan with another number of key groups than the
 // snapshot's; errors.Is finds it.
-var ErrMaxParallelism = errors.New("checkpoint: max-parallelism is not the snapshot's")
+var ErrMaxParallelism = errors.New("checkpoint: max-parallelism differs from the snapshot's")
 
 // ErrInconsistent refuses a manifest that says different things in different places;
 // errors.Is finds it.
-var ErrInconsistent = errors.New("checkpoint: the manifest contradicts itself")
+var ErrInconsistent = errors.New("checkpoint: the manifest is inconsistent")
 
 // Dropped is state that has no operator.
 type Dropped struct {
@@ -117,7 +117,7 @@ type DroppedStateError struct {
 // Error lists the state by operator.
 func (e *DroppedStateError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "checkpoint: epoch %d holds state for which the program has no operator: ", e.Epoch)
+	fmt.Fprintf(&b, "checkpoint %d holds state for which the program has no operator: ", e.Epoch)
 	for i, d := range e.State {
 		switch {
 		case i == 0:
@@ -128,7 +128,7 @@ func (e *DroppedStateError) Error() string {
 			fmt.Fprintf(&b, "), %s (%s", d.Operator, d.What)
 		}
 	}
-	b.WriteString("); give the operators these ids again, or allow dropped state (--allow-dropped-state) to go on without it")
+	b.WriteString("); give the operators these ids again, or allow dropped state (--allow-dropped-state) to restore without it")
 	return b.String()
 }
 
@@ -185,7 +185,7 @@ type resolver struct {
 }
 
 func (r *resolver) inconsistent(format string, args ...any) error {
-	return fmt.Errorf("%w: epoch %d: %w", ErrInconsistent, r.m.Epoch, fmt.Errorf(format, args...))
+	return fmt.Errorf("%w: checkpoint %d: %w", ErrInconsistent, r.m.Epoch, fmt.Errorf(format, args...))
 }
 
 func (r *resolver) drop(op flow.OperatorID, format string, args ...any) {
@@ -196,7 +196,7 @@ func (r *resolver) drop(op flow.OperatorID, format string, args ...any) {
 func (r *resolver) targets() error {
 	p := r.plan
 	if p.MaxParallelism != r.m.MaxParallelism {
-		return fmt.Errorf("%w: epoch %d was written with %d key groups and the program has %d; "+
+		return fmt.Errorf("%w: checkpoint %d was written with %d key groups and the program has %d; "+
 			"set max-parallelism to %d, it cannot change once there is state",
 			ErrMaxParallelism, r.m.Epoch, r.m.MaxParallelism, p.MaxParallelism, r.m.MaxParallelism)
 	}
@@ -277,7 +277,7 @@ func (r *resolver) owns(op flow.OperatorID, t *TaskSnapshot) error {
 func (r *resolver) committables() error {
 	for _, c := range CommitsOf(slices.Clone(r.m.Committables)) {
 		if r.chains[c.Operator] == nil {
-			r.drop(c.Operator, "output that was prepared and is perhaps not committed")
+			r.drop(c.Operator, "prepared output that may not have been committed")
 		} else {
 			r.out.Committables = append(r.out.Committables, c)
 		}

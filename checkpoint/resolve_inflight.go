@@ -16,14 +16,14 @@ func (r *resolver) inFlight() error {
 				continue
 			}
 			if t.InFlight == nil {
-				return r.inconsistent("task %s had records under way and no file with them", t.Task())
+				return r.inconsistent("task %s has in-flight records but no file that contains them", t.Task())
 			}
 			if ch.Exchange > uint8(ExchangeBroadcast) {
 				return r.inconsistent("task %s: the edge %s is of exchange kind %d, which this version does not know",
 					t.Task(), ch.Edge(), ch.Exchange)
 			}
 			if ch.Offset < 0 || ch.Length < 0 || ch.Length > t.InFlight.Size-ch.Offset {
-				return r.inconsistent("task %s: records under way on %s are said to be behind the end of their file", t.Task(), ch.Edge())
+				return r.inconsistent("task %s: the in-flight records on %s are beyond the end of their file", t.Task(), ch.Edge())
 			}
 			if err := r.channel(t, ch, next); err != nil {
 				return err
@@ -37,12 +37,12 @@ func (r *resolver) channel(t *TaskSnapshot, ch Channel, next map[flow.OperatorID
 	op := flow.OperatorID(ch.To)
 	c, in := r.chains[op], r.input(&ch)
 	if in == nil {
-		r.drop(op, "records under way to port %d", ch.Port)
+		r.drop(op, "in-flight records for port %d", ch.Port)
 		return nil
 	}
 	if c.Operators[0].ID != op && in.Exchange == ExchangeHash {
-		return fmt.Errorf("checkpoint: epoch %d holds records under way to %s, which the plan now fuses with %s; "+
-			"start from a savepoint or an aligned epoch, or let the operator start a chain of its own as before",
+		return fmt.Errorf("checkpoint %d holds in-flight records for %s, which is now chained to %s; "+
+			"restore from a savepoint or an aligned checkpoint, or let the operator start its own chain as before",
 			r.m.Epoch, r.name(op), r.name(c.Operators[0].ID))
 	}
 	give := func(subtask int, filter bool) {

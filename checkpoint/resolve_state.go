@@ -128,7 +128,7 @@ func (r *resolver) gather() ([]*stateOf, error) {
 				out = append(out, of)
 			}
 			if of.mode != s.Mode || of.parts[t.Subtask] != nil {
-				return nil, r.inconsistent("state %q of operator %s is there twice, or in two modes", s.Name, s.Operator)
+				return nil, r.inconsistent("state %q of operator %s appears twice, or in two modes", s.Name, s.Operator)
 			}
 			of.parts[t.Subtask] = append([][]byte{}, s.Items...)
 			if s.Reached != 0 && (of.reached == 0 || s.Reached > of.reached) {
@@ -211,12 +211,12 @@ func (r *resolver) sources() error {
 		s := &r.m.Sources[i]
 		op := flow.OperatorID(s.Operator)
 		if _, twice := r.out.Sources[op]; twice {
-			return r.inconsistent("source %s is there twice", op)
+			return r.inconsistent("source %s appears twice", op)
 		}
 		held := read[op]
 		delete(read, op)
 		if o := r.byID[op]; o == nil || !o.Source {
-			r.drop(op, "the positions of a source")
+			r.drop(op, "the read positions of a source")
 			continue
 		}
 		restore := SourceRestore{Enumerator: s.Enumerator, Done: s.Done, Splits: slices.Concat(held, s.Unassigned), Reached: reached[op]}
@@ -241,7 +241,7 @@ func (r *resolver) sources() error {
 	}
 	for op, splits := range read {
 		if len(splits) > 0 {
-			return r.inconsistent("readers of %s hold splits, and its job's side is not there", op)
+			return r.inconsistent("readers of %s hold splits, but its enumerator state is missing", op)
 		}
 	}
 	return nil

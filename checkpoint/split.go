@@ -33,7 +33,7 @@ func DecodeSplit(b []byte) (SavedSplit, error) {
 	var s SavedSplit
 	rest, err := splitCodec.Decode(b, &s)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes too many", len(rest))
+		err = fmt.Errorf("%d trailing bytes", len(rest))
 	}
 	if err != nil {
 		return SavedSplit{}, fmt.Errorf("checkpoint: a source's split: %w", err)

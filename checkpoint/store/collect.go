@@ -30,22 +30,22 @@ type kept struct {
 	blobs []string
 }
 
-// Collected is what a collection has removed.
+// Collected reports what a garbage collection removed.
 type Collected struct {
 	Entries int   `json:"entries"`
 	Blobs   int   `json:"blobs"`
-	Bytes   int64 `json:"bytes"` // of those whose size was seen
+	Bytes   int64 `json:"bytes"` // total size of the removed files whose size was known
 }
 
-// Collect prunes the log to what is retained and removes what nobody can name any more:
-// files of pruned manifests, of aborted epochs, and of attempts that have ended. It
-// may run beside commits and uploads; one at a time.
+// Collect is garbage collection. It prunes the log to the retained checkpoints and removes the files that can no longer
+// be referenced: those of pruned manifests, of aborted checkpoints, and of attempts that have ended. It may run
+// concurrently with commits and uploads, but not with another collection.
 //
-// Files of snapshots carry the attempt and epoch that they were stored for. An unreachable
-// one of an older attempt is garbage: that attempt can't commit. One of the current
-// attempt is garbage if a checkpoint of its epoch or a later one is committed: a [Task] builds
-// on files of its last snapshot only, so what that checkpoint is without will not come
-// back. Savepoints are no such bound, as they are stored in another form.
+// Each snapshot file is labelled with the attempt and checkpoint that it was stored for. An unreachable file of an
+// older attempt is garbage, because that attempt can no longer commit. An unreachable file of the current attempt is
+// garbage once its checkpoint or a later one is committed: a [Task] reuses only the files of its last snapshot, so a
+// file that the committed checkpoint does not reference is never referenced again. Savepoints do not count for this
+// purpose, because they are stored in another format.
 func (j *Job) Collect(ctx context.Context) (Collected, error) {
 	j.mu.Lock()
 	j.mu.collect.since++
@@ -57,7 +57,7 @@ func (j *Job) Collect(ctx context.Context) (Collected, error) {
 	return j.collect(ctx, sweep)
 }
 
-// Sweep is Collect that looks at everything in storage.
+// Sweep is like Collect, but scans everything in storage.
 func (j *Job) Sweep(ctx context.Context) (Collected, error) { return j.collect(ctx, true) }
 
 func (j *Job) collect(ctx context.Context, sweep bool) (done Collected, err error) {
@@ -69,7 +69,7 @@ func (j *Job) collect(ctx context.Context, sweep bool) (done Collected, err erro
 	c := j.mu.claim
 	j.mu.Unlock()
 	if c != nil && v.Attempt() > c.attempt {
-		return done, fmt.Errorf("%w: attempt %d of job %s; the log has %d", ErrFenced, c.attempt, j.id, v.Attempt())
+		return done, fmt.Errorf("%w: this is attempt %d of job %s, but the commit log has attempt %d", ErrFenced, c.attempt, j.id, v.Attempt())
 	}
 	retained := v.Retained(j.opts.Retain, func(n Numbered) flow.BarrierKind { return known[n.Number].kind })
 	prune := v.Prunable(retained)

@@ -57,7 +57,7 @@ func (j *Job) view(ctx context.Context) (View, error) {
 			return v, fmt.Errorf("%w; start the job with that release or a newer one", err)
 		}
 		if err != nil {
-			return v, fmt.Errorf("%w; go on from a savepoint, or begin the job anew", err)
+			return v, fmt.Errorf("%w; restore from a savepoint, or start the job with empty state", err)
 		}
 	}
 	return v, nil
@@ -84,7 +84,7 @@ func (j *Job) viewDamaged(ctx context.Context) (View, map[uint64]error, error) {
 		}
 		before = numbers
 		if try >= j.opts.Retry.Tries {
-			return View{}, nil, fmt.Errorf("%w: the storage lists %s and says that it is not there, %d times in turn",
+			return View{}, nil, fmt.Errorf("%w: the storage lists %s but reports that it does not exist, %d times in a row",
 				ErrTemporary, j.entryKey(numbers[len(numbers)-1]), try)
 		}
 		if err := j.opts.Retry.wait(ctx, try); err != nil {
@@ -126,7 +126,7 @@ const lostEpochs = 1 << 20
 func (j *Job) manifest(e Numbered) (*checkpoint.Manifest, error) {
 	m, err := checkpoint.DecodeManifest(e.Manifest)
 	if err != nil {
-		return nil, fmt.Errorf("store: manifest of epoch %d of job %s: %w", e.Epoch, j.id, err)
+		return nil, fmt.Errorf("store: manifest of checkpoint %d of job %s: %w", e.Epoch, j.id, err)
 	}
 	return m, nil
 }
@@ -160,23 +160,21 @@ func (j *Job) newEntry(kind Kind, c *claim, e flow.Epoch) *Entry {
 		Created: j.opts.Now().UnixMicro(), Host: host, PID: os.Getpid(), Version: j.opts.Version}
 }
 
-// Begun reports whether a version of the job from that one on has ever begun an attempt of which
-// the log still knows. It needs no claim.
+// Begun reports whether the log records an attempt started by the given version of the job or a later one. It does not
+// require a claim.
 func (j *Job) Begun(ctx context.Context, version uint64) (bool, error) {
 	v, _, err := j.viewDamaged(ctx)
 	return slices.ContainsFunc(v.Entries, func(e Numbered) bool { return e.Version >= version }), err
 }
 
-// Claim begins an attempt of the job: from now on all older ones are fenced. at is its
-// number, or 0 for one more than the newest. It returns the manifest to go on from, nil
-// where nothing was committed.
+// Claim starts an attempt of the job and fences all older attempts. at is the attempt number, or 0 for one more than
+// the latest. Claim returns the manifest to restore from, or nil if nothing has been committed.
 func (j *Job) Claim(ctx context.Context, at flow.Attempt) (flow.Attempt, *checkpoint.Manifest, error) {
 	return j.claim(ctx, at, Begins)
 }
 
-// ClaimFresh is Claim for a job that is to begin anew: what was committed is out of
-// use from now on, and removed after the first commit. Numbers of attempts
-// and epochs go on, see [Job.LastEpoch].
+// ClaimFresh is like Claim, for a job that starts with empty state. Existing checkpoints are no longer used, and are
+// removed after the first commit. Attempt and checkpoint numbers continue to increase: see [Job.LastEpoch].
 func (j *Job) ClaimFresh(ctx context.Context, at flow.Attempt) (flow.Attempt, error) {
 	a, _, err := j.claim(ctx, at, Fresh)
 	return a, err
@@ -202,12 +200,12 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 			return 0, nil, err
 		}
 		if kind == Begins && v.Lost() {
-			return 0, nil, fmt.Errorf("%w: the log of job %s knows of epoch %d and its manifest is gone; go on from a savepoint, or begin the job anew",
+			return 0, nil, fmt.Errorf("%w: the log of job %s records checkpoint %d, but its manifest is missing; restore from a savepoint, or start the job with empty state",
 				checkpoint.ErrCorrupt, j.id, v.LastEpoch())
 		}
 		c := &claim{attempt: max(at, v.Attempt()+1), writer: rand.Uint64(), epoch: v.LastEpoch()}
 		if at != 0 && c.attempt != at {
-			return 0, nil, fmt.Errorf("%w: attempt %d of job %s is to begin and the log has %d", ErrFenced, at, j.id, v.Attempt())
+			return 0, nil, fmt.Errorf("%w: cannot start attempt %d of job %s, because the commit log has attempt %d", ErrFenced, at, j.id, v.Attempt())
 		}
 		number := v.Next()
 		err = j.putEntry(ctx, number, j.newEntry(kind, c, c.epoch))
@@ -217,7 +215,7 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 				taken, times = number, 0
 			}
 			if times++; times > j.opts.Retry.Tries {
-				return 0, nil, fmt.Errorf("%w: begin attempt %d of job %s: the storage has something under %s and does not list it",
+				return 0, nil, fmt.Errorf("%w: begin attempt %d of job %s: the storage has an object at %s but does not list it",
 					ErrTemporary, c.attempt, j.id, j.entryKey(number))
 			}
 			if err := j.opts.Retry.wait(ctx, times); err != nil {
@@ -251,8 +249,8 @@ func (j *Job) claim(ctx context.Context, at flow.Attempt, kind Kind) (flow.Attem
 	}
 }
 
-// ErrUnconditional is wrapped by the error of a claim in a storage that takes a key twice.
-var ErrUnconditional = errors.New("store: the storage ignores the condition of a put")
+// ErrUnconditional is wrapped by the error of a claim if the storage does not enforce conditional writes.
+var ErrUnconditional = errors.New("store: the storage ignores conditional writes")
 
 // tryOut puts something else under a number that is taken. A server that ignores the
 // condition, as some that speak S3's protocol do, could not tell attempts apart, and
@@ -270,7 +268,7 @@ func (j *Job) tryOut(ctx context.Context, number uint64, c *claim) error {
 		return j.st.PutIfAbsent(ctx, key, AppendEntry(nil, j.newEntry(Begins, &other, c.epoch)))
 	})
 	if err == nil {
-		return fmt.Errorf("%w: %s was put twice; use one that knows If-None-Match", ErrUnconditional, key)
+		return fmt.Errorf("%w: %s was written twice; use a storage that supports If-None-Match", ErrUnconditional, key)
 	}
 	if !errors.Is(err, ErrExists) {
 		return fmt.Errorf("store: begin attempt %d of job %s: %w", c.attempt, j.id, err)
@@ -291,7 +289,7 @@ func (j *Job) setClaim(c *claim) {
 
 // errSlept is the error of an entry that was put under an old number, free again since its
 // entry was pruned. It does not count.
-var errSlept = errors.New("the log has grown meanwhile")
+var errSlept = errors.New("the log has since grown")
 
 // behind looks at what is behind the entry that the claim has just put. Most often there is
 // nothing. Another attempt may have begun there since: the entry counts, and so it stays where
@@ -318,9 +316,8 @@ func (j *Job) behind(ctx context.Context, c *claim) error {
 	return fmt.Errorf("%w: attempt %d of job %s is over, attempt %d has begun", ErrFenced, c.attempt, j.id, v.Attempt())
 }
 
-// LastEpoch is the newest epoch that the job had committed when its attempt was claimed,
-// by older attempts or since then. The next one has a higher number, also after ClaimFresh:
-// sinks remember numbers.
+// LastEpoch returns the latest checkpoint that the job has committed, either in older attempts or since this attempt
+// was claimed. The next checkpoint has a higher number, even after ClaimFresh, because sinks store checkpoint numbers.
 func (j *Job) LastEpoch() flow.Epoch {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -330,9 +327,9 @@ func (j *Job) LastEpoch() flow.Epoch {
 	return j.mu.claim.epoch
 }
 
-// Commit puts a manifest into the log: then its epoch is committed. All that it names
-// has to be safe. After ErrFenced the attempt has to end, and after any other error as
-// well: nobody knows whether the epoch counts, until the next Claim.
+// Commit commits a checkpoint by appending its manifest to the log. All files that the manifest references must already
+// be durable. The attempt must end after ErrFenced, and also after any other error, because it is unknown until the
+// next Claim whether the checkpoint was committed.
 func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	j.commits.Lock()
 	defer j.commits.Unlock()
@@ -341,26 +338,26 @@ func (j *Job) Commit(ctx context.Context, m *checkpoint.Manifest) error {
 	j.mu.Unlock()
 	switch {
 	case c == nil:
-		return fmt.Errorf("%w: commit epoch %d of job %s", ErrUnclaimed, m.Epoch, j.id)
+		return fmt.Errorf("%w: commit checkpoint %d of job %s", ErrUnclaimed, m.Epoch, j.id)
 	case flow.Attempt(m.Attempt) != c.attempt:
-		return fmt.Errorf("%w: epoch %d of job %s is of attempt %d and this is %d", ErrFenced, m.Epoch, j.id, m.Attempt, c.attempt)
+		return fmt.Errorf("%w: checkpoint %d of job %s belongs to attempt %d, but this is attempt %d", ErrFenced, m.Epoch, j.id, m.Attempt, c.attempt)
 	case m.Job != string(j.id) || flow.Epoch(m.Epoch) <= c.epoch:
-		return fmt.Errorf("store: commit of epoch %d of job %q: epoch %d of %q is the newest", m.Epoch, m.Job, c.epoch, j.id)
+		return fmt.Errorf("store: commit of checkpoint %d of job %q: checkpoint %d of %q is the latest", m.Epoch, m.Job, c.epoch, j.id)
 	}
 	e := j.newEntry(Committed, c, flow.Epoch(m.Epoch))
 	e.Manifest = checkpoint.AppendManifest(nil, m)
 	j.setClaimOnly(nil)
 	err := j.putEntry(ctx, c.next, e)
 	if errors.Is(err, ErrExists) {
-		return fmt.Errorf("%w: epoch %d of attempt %d of job %s was not committed", ErrFenced, m.Epoch, c.attempt, j.id)
+		return fmt.Errorf("%w: checkpoint %d of attempt %d of job %s was not committed", ErrFenced, m.Epoch, c.attempt, j.id)
 	}
 	if err != nil {
-		return fmt.Errorf("store: commit epoch %d of job %s: it is unknown whether it was committed: %w", m.Epoch, j.id, err)
+		return fmt.Errorf("store: commit checkpoint %d of job %s: it is unknown whether it was committed: %w", m.Epoch, j.id, err)
 	}
 	done := *c
 	done.next, done.epoch = c.next+1, flow.Epoch(m.Epoch)
 	if err := j.behind(ctx, &done); err != nil {
-		return fmt.Errorf("store: commit epoch %d of job %s: %w", m.Epoch, j.id, err)
+		return fmt.Errorf("store: commit checkpoint %d of job %s: %w", m.Epoch, j.id, err)
 	}
 	j.setClaimOnly(&done)
 	j.keep(c.next, e, m)

@@ -19,9 +19,8 @@ import (
 // file system, and with a name that no key has.
 const temporary = ".tmp"
 
-// Dir is a storage in a directory. Files are whole or not there: they are written
-// aside, synced, and renamed or linked into place, and the folder is synced before
-// that is acknowledged.
+// Dir is a Storage in a directory. Writes are atomic: a file is written under a temporary name, synced, and renamed or
+// linked into place, and the directory is synced before the write is acknowledged.
 type Dir struct {
 	fs   vfs.FS
 	root string
@@ -30,8 +29,8 @@ type Dir struct {
 	own  string // begins the names of this process's temporary files
 }
 
-// OpenDir opens the storage in a directory, which the first write makes if it is not
-// there. What processes that are gone have left half written is removed.
+// OpenDir opens the storage in a directory, which the first write creates if necessary. Partial files left by processes
+// that have exited are removed.
 func OpenDir(fs vfs.FS, root string) (*Dir, error) {
 	d := &Dir{fs: fs, root: root, own: ownPrefix()}
 	d.sync.fs = fs
@@ -48,7 +47,7 @@ func OpenDir(fs vfs.FS, root string) (*Dir, error) {
 	return d, nil
 }
 
-// String is the root.
+// String returns the root directory.
 func (d *Dir) String() string { return d.root }
 
 func (d *Dir) path(key string) string {
@@ -67,7 +66,7 @@ func (d *Dir) Put(ctx context.Context, key string, r io.Reader, size int64) erro
 	defer w.drop()
 	n, err := copyAll(w, withContext(ctx, r))
 	if err == nil && n != size {
-		err = fmt.Errorf("%d bytes were read and %d announced", n, size)
+		err = fmt.Errorf("%d bytes were read, but %d were expected", n, size)
 	}
 	if err == nil {
 		err = w.publish(key)
@@ -228,7 +227,7 @@ func (d *Dir) Stat(_ context.Context, key string) (Info, error) {
 	}
 	info, err := d.fs.Stat(d.path(key))
 	if err != nil {
-		return Info{}, d.missing("look at", key, err)
+		return Info{}, d.missing("stat", key, err)
 	}
 	return Info{key, info.Size(), info.ModTime()}, nil
 }
@@ -325,7 +324,7 @@ func (d *Dir) walk(ctx context.Context, dir, prefix string, yield func(Info, err
 	return true
 }
 
-// Delete implements [Storage]. Folders that become empty go as well.
+// Delete implements [Storage]. It also removes directories that become empty.
 func (d *Dir) Delete(ctx context.Context, key string) error {
 	if err := CheckKey(key); err != nil {
 		return err

@@ -78,8 +78,8 @@ func (w *dirFile) linkNew(target string) error {
 		w.gone = true
 	}
 	if errors.Is(rerr, errors.ErrUnsupported) || errors.Is(rerr, syscall.EINVAL) {
-		return fmt.Errorf("the file system of %s has neither hard links nor renames that replace nothing, without which two runs of a job "+
-			"can't be told apart: keep the state in a directory on another one, or in a bucket (%w)", w.d.root, err)
+		return fmt.Errorf("the file system of %s supports neither hard links nor renames that never overwrite, so two runs of a job "+
+			"cannot fence each other: store the state in a directory on another file system, or in a bucket (%w)", w.d.root, err)
 	}
 	return rerr
 }
@@ -149,7 +149,7 @@ func (s *dirSyncs) of(dir string) error {
 func (s *dirSyncs) syncNow(dir string) error {
 	f, err := s.fs.OpenDir(dir)
 	if err != nil {
-		return fmt.Errorf("sync folder: %w", err)
+		return fmt.Errorf("sync directory: %w", err)
 	}
 	err = f.Sync()
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOTSUP) {
@@ -159,7 +159,7 @@ func (s *dirSyncs) syncNow(dir string) error {
 		err = cerr
 	}
 	if err != nil {
-		return fmt.Errorf("sync folder %s: %w", dir, err)
+		return fmt.Errorf("sync directory %s: %w", dir, err)
 	}
 	return nil
 }

@@ -1,34 +1,30 @@
-// Package store keeps checkpoints: the shell with I/O around package checkpoint.
+// Package store implements checkpoint storage. It is the I/O layer around package checkpoint.
 //
-// A [Storage] is a place for bytes under keys: a directory, a bucket. A [Job] is
-// what one job has in it:
+// A [Storage] stores bytes by key, in a directory or a bucket. A [Job] is one job's data in a Storage:
 //
-//	jobs/JOB/log/NUMBER             the commit log, one entry a number
-//	jobs/JOB/blobs/ATTEMPT/EPOCH-…  files of snapshots
-//	jobs/JOB/staged/ATTEMPT/…       files of sinks
+//	jobs/JOB/log/NUMBER             the commit log, one entry per number
+//	jobs/JOB/blobs/ATTEMPT/EPOCH-…  snapshot files
+//	jobs/JOB/staged/ATTEMPT/…       files staged by sinks
 //
-// The commit log is what fences. Each entry, whether it says that an attempt begins or
-// holds the manifest of an epoch, is put under the next number if there is nothing
-// yet. Who finds the number taken by another has been replaced: [ErrFenced]. See
-// [View] for how a log is read.
+// The commit log provides fencing. Each entry, which either starts an attempt or holds the manifest of a checkpoint, is
+// written under the next number with a put-if-absent. An attempt that finds the number taken by another has been
+// replaced: [ErrFenced]. See [View] for how a log is interpreted.
 //
-// Words: a blob is a stored file, under a key that is never used for other content. A
-// manifest is retained as long as [JobOptions.Retain] says; an entry that went out
-// of use is pruned. A blob is reachable when a retained manifest names it.
+// Terms: a blob is a stored file, under a key that is never reused for other content. A manifest is retained according
+// to [JobOptions.Retain]; entries that are no longer needed are pruned. A blob is reachable if a retained manifest
+// references it.
 //
 // Invariants:
 //
-//  1. A manifest is in the log only if everything that it names was safe before: a
-//     Storage acknowledges nothing that a power cut could take back.
-//  2. Of two attempts the older one puts no manifest into the log once the newer one
-//     has begun, however long it slept and whatever answers were lost.
-//  3. What a retained manifest names is not removed, and savepoints are not touched.
-//  4. What is read is checked against length and sum, and an error comes instead of
-//     io.EOF where they are others. [Files] says what is checked of a file that is
-//     linked and not read.
-//  5. No goroutine outlives the call that started it, but for those of an [Upload],
-//     which are gone when its Done or Abort returns.
+//  1. A manifest is in the log only if everything that it references was durable first. A Storage acknowledges nothing
+//     that a power failure could undo.
+//  2. Once a newer attempt has started, an older attempt cannot add a manifest to the log, however long it was paused
+//     and whichever responses were lost.
+//  3. Files that a retained manifest references are not removed, and savepoints are never modified.
+//  4. Data that is read is verified against its length and checksum, and a mismatch is returned as an error instead of
+//     io.EOF. [Files] describes what is verified for a file that is linked instead of read.
+//  5. No goroutine outlives the call that started it, except those of an [Upload], which have ended when its Done or
+//     Abort returns.
 //
-// A Storage and a Job may be used by any number of goroutines. A [Task] and its
-// Uploads belong to one goroutine at a time.
+// A Storage and a Job are safe for concurrent use. A [Task] and its Uploads must be used by one goroutine at a time.
 package store

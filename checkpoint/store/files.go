@@ -16,16 +16,13 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/local"
 )
 
-// Files gives stored files back.
+// Files reads stored files.
 //
-// What is read is checked against length and sum while it is read. Fetch links files
-// where storage is on the same disk, and reading ten gigabytes to check a link would
-// take longer than the restart may. So of a linked file the length is always checked,
-// and the sum as well, except where the file is 1 MiB or more and was not written to
-// since a manifest that the Job has read or committed: then its bytes are those whose
-// sum was taken. Bits that rot on a disk without a write are found by the sums that an
-// LSM tree keeps in each block of its files, when the block is read, and by
-// [Job.Verify].
+// Data is verified against its length and checksum while it is read. Fetch creates hard links if storage is on the same
+// disk, and reading ten gigabytes to verify a link would make restarts too slow. For a linked file, the length is
+// therefore always verified, and so is the checksum, unless the file is at least 1 MiB and has not been modified since
+// a manifest that the Job has read or committed; in that case it still has the contents that were checksummed. Silent
+// corruption on disk is detected by the block checksums of the LSM tree when a block is read, and by [Job.Verify].
 type Files struct {
 	names  []string
 	byName map[string]checkpoint.File
@@ -38,14 +35,14 @@ type Files struct {
 	near, far atomic.Int64
 }
 
-// Read is how many bytes of files were given back since it was made: from files that are
-// kept on this host, and from storage.
+// Read returns the number of bytes that f has provided so far: near from local copies on this host, and far from
+// storage.
 func (f *Files) Read() (near, far int64) { return f.near.Load(), f.far.Load() }
 
 // alwaysSummed is below which a linked file is read at once.
 const alwaysSummed = 1 << 20
 
-// Files gives back files that manifests of the job name, also those of a savepoint that
+// Files returns a reader for files that the job's manifests reference, including those of a savepoint that
 // [LoadSavepoint] has read.
 func (j *Job) Files(files []checkpoint.File) *Files {
 	f := newFiles(files, j.where, j.opts.FS, func() time.Time {
@@ -57,8 +54,8 @@ func (j *Job) Files(files []checkpoint.File) *Files {
 	return f
 }
 
-// FilesIn gives back files out of st: those of a savepoint, with the storage that
-// [LoadSavepoint] returned. All sums are checked.
+// FilesIn returns a reader for files in st: those of a savepoint, with the storage that [LoadSavepoint] returned. All
+// checksums are verified.
 func FilesIn(st Storage, files []checkpoint.File) *Files {
 	st = Retry(st, RetryPolicy{})
 	return newFiles(files, func(blob string) (Storage, string, error) {
@@ -99,7 +96,7 @@ func (j *Job) where(blob string) (Storage, string, error) {
 	return st, key, nil
 }
 
-// Names are those of the files, in their order.
+// Names returns the file names, in order.
 func (f *Files) Names() []string { return f.names }
 
 func (f *Files) find(name string) (checkpoint.File, Storage, string, error) {
@@ -114,13 +111,13 @@ func (f *Files) find(name string) (checkpoint.File, Storage, string, error) {
 // lost makes an error that says which file is gone.
 func lost(file checkpoint.File, err error) error {
 	if errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("store: file %s of a checkpoint is gone from storage: %w", file.Name, err)
+		return fmt.Errorf("store: file %s of a checkpoint is missing from storage: %w", file.Name, err)
 	}
 	return err
 }
 
-// Open reads a file. In place of io.EOF there is an error when its bytes are not those
-// that were stored; it wraps checkpoint.ErrCorrupt.
+// Open opens a file for reading. If the contents differ from what was stored, the reader returns an error that wraps
+// checkpoint.ErrCorrupt instead of io.EOF.
 func (f *Files) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	file, st, key, err := f.find(name)
 	if err != nil {
@@ -160,8 +157,8 @@ func (f *Files) get(ctx context.Context, file checkpoint.File, st Storage, key s
 	return verify(file, r), nil
 }
 
-// Fetch puts a file at path, which does not exist. It must not be written to: it may be
-// a link to what is stored.
+// Fetch places a file at path, which must not exist. The file must not be modified, because it may be a hard link to
+// the stored file.
 func (f *Files) Fetch(ctx context.Context, name, path string) error {
 	file, st, key, err := f.find(name)
 	if err != nil {
@@ -190,7 +187,7 @@ func (f *Files) Fetch(ctx context.Context, name, path string) error {
 		return lost(file, err)
 	}
 	if info.Size != file.Size {
-		return fmt.Errorf("%w: %s (%s) has %d bytes and not %d", checkpoint.ErrCorrupt, name, file.Blob, info.Size, file.Size)
+		return fmt.Errorf("%w: %s (%s) has %d bytes, expected %d", checkpoint.ErrCorrupt, name, file.Blob, info.Size, file.Size)
 	}
 	linked, err := fetch(ctx, st, key, path)
 	if err != nil {
@@ -202,7 +199,7 @@ func (f *Files) Fetch(ctx context.Context, name, path string) error {
 	}
 	size, crc, err := sumFile(ctx, f.fs, path)
 	if err == nil && (size != file.Size || crc != file.CRC) {
-		err = fmt.Errorf("%w: %s (%s) has %d bytes with the sum %08x and not %d with %08x", checkpoint.ErrCorrupt,
+		err = fmt.Errorf("%w: %s (%s) has %d bytes with checksum %08x, expected %d with %08x", checkpoint.ErrCorrupt,
 			name, file.Blob, size, crc, file.Size, file.CRC)
 	}
 	if err != nil {

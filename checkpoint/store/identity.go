@@ -10,10 +10,10 @@ import (
 
 func randomWord() string { return strings.ToLower(rand.Text()[:10]) }
 
-// Identity is a word that is drawn when the job is first run in this storage, and
-// stays for as long as the job is there. Sinks are to know the job by it as well as by
-// its name: a job whose storage was removed begins with epoch 1 again, and a target
-// that remembers the epochs of its namesake must not take these for repeats.
+// Identity returns a random token that is generated when the job first runs in this storage, and that lasts as long as
+// the job's data does. Sinks must identify the job by this token as well as by its name: a job whose storage was
+// removed starts again at checkpoint 1, and a target that stores the checkpoint numbers of an earlier job with the same
+// name must not treat the new ones as duplicates.
 func (j *Job) Identity(ctx context.Context) (string, error) {
 	key := j.root + "identity"
 	word := randomWord()
@@ -25,7 +25,7 @@ func (j *Job) Identity(ctx context.Context) (string, error) {
 		// It may be the one that an earlier try has put.
 		there, gerr := j.readAll(ctx, key)
 		if errors.Is(gerr, ErrNotFound) {
-			return fmt.Errorf("%w: %s is there and then it is not", ErrTemporary, key) // The job was removed meanwhile.
+			return fmt.Errorf("%w: %s existed and then disappeared", ErrTemporary, key) // The job was removed meanwhile.
 		}
 		if gerr == nil {
 			word = string(there)

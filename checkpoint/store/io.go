@@ -68,9 +68,9 @@ func (v *verifier) Read(p []byte) (int, error) {
 		v.err = fmt.Errorf("%w: %s (%s) is longer than %d bytes", checkpoint.ErrCorrupt, v.file.Name, v.file.Blob, v.file.Size)
 		return 0, v.err
 	case errors.Is(err, io.EOF) && v.n < v.file.Size:
-		err = fmt.Errorf("%w: %s (%s) has %d bytes and not %d", checkpoint.ErrCorrupt, v.file.Name, v.file.Blob, v.n, v.file.Size)
+		err = fmt.Errorf("%w: %s (%s) has %d bytes, expected %d", checkpoint.ErrCorrupt, v.file.Name, v.file.Blob, v.n, v.file.Size)
 	case errors.Is(err, io.EOF) && v.crc != v.file.CRC:
-		err = fmt.Errorf("%w: %s (%s) has the sum %08x and not %08x", checkpoint.ErrCorrupt, v.file.Name, v.file.Blob, v.crc, v.file.CRC)
+		err = fmt.Errorf("%w: %s (%s) has checksum %08x, expected %08x", checkpoint.ErrCorrupt, v.file.Name, v.file.Blob, v.crc, v.file.CRC)
 	}
 	v.err = err
 	return n, err
@@ -90,7 +90,8 @@ func sumFile(ctx context.Context, fs vfs.FS, path string) (size int64, crc uint3
 	return size, sum.Sum32(), err
 }
 
-// WriteFile is for implementations of Fetch. It makes a file out of r, which it closes, and removes it after an error.
+// WriteFile is a helper for implementations of Fetch. It writes r to a new file and closes r. On an error, it removes
+// the file.
 func WriteFile(fs vfs.FS, path string, r io.ReadCloser) (err error) {
 	defer r.Close()
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
@@ -108,7 +109,8 @@ func WriteFile(fs vfs.FS, path string, r io.ReadCloser) (err error) {
 	return nil
 }
 
-// PutFile is PutFile of a [Storage] that cannot link the file: it puts what the file of fs holds.
+// PutFile implements PutFile for a [Storage] that cannot link files, by calling Put with the contents of the file in
+// fs.
 func PutFile(ctx context.Context, s Storage, fs vfs.FS, key, path string) error {
 	f, err := fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {

@@ -17,32 +17,32 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// JobOptions says how a job's checkpoints are kept. The zero value works.
+// JobOptions configures how a job's checkpoints are stored. The zero value is valid.
 type JobOptions struct {
-	// Retain is how many of the newest checkpoints are kept; savepoints that a user
-	// owns are not among them. Default 3.
+	// Retain is the number of latest checkpoints that are retained, not counting savepoints, which the user owns.
+	// Default 3.
 	Retain int
-	// Uploads is how many files of one task are written to storage at a time. Default 4.
+	// Uploads is the number of files that one task uploads concurrently. Default 4.
 	Uploads int
-	// Retry says how often temporary errors of the storage are borne.
+	// Retry is the retry policy for temporary storage errors.
 	Retry RetryPolicy
-	// FS is the local disk: of the files that tasks link, fetch and spool. Default: that
-	// of the operating system.
+	// FS is the local file system, for the files that tasks link, fetch and spool. Default: that of the operating
+	// system.
 	FS vfs.FS
-	// Spool is the folder for files that are on the way to a storage that is not on
-	// this disk. Default: the operating system's for temporary files.
+	// Spool is the directory for files that are being uploaded to remote storage. Default: the operating system's
+	// temporary directory.
 	Spool string
-	// Local keeps files on this host, so that what is restored here need not be fetched.
-	// Default: nothing is kept. A storage on the same disk makes no use of it.
+	// Local enables local recovery: it retains copies of files on this host, so that a restore here need not download
+	// them. Default: no copies. It is not used if the storage is on the same disk.
 	Local *local.Files
 	Log   *slog.Logger
-	// Version is what entries say of the job's. Default 0: nothing.
+	// Version is the job version that is recorded in log entries. Default 0, which means none.
 	Version uint64
-	// Now is the time, for entries. Default time.Now.
+	// Now returns the time that is recorded in log entries. Default time.Now.
 	Now func() time.Time
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *JobOptions) EnsureDefaults() {
 	if o.Retain < 1 {
 		o.Retain = 3
@@ -63,15 +63,15 @@ func (o *JobOptions) EnsureDefaults() {
 }
 
 var (
-	// ErrFenced is wrapped by errors of an attempt that another one has replaced. It
-	// must end, and nothing that it does counts any more.
+	// ErrFenced is wrapped by errors of an attempt that has been replaced by another. The attempt must end, and none of
+	// its further actions have any effect.
 	ErrFenced = errors.New("store: another attempt of the job has begun")
-	// ErrUnclaimed is wrapped by errors of a Job that has to claim an attempt first, or
-	// again: after a commit of which it could not be found out whether it counts.
+	// ErrUnclaimed is wrapped by errors of a Job that must claim an attempt first, or must claim one again after a
+	// commit with an unknown outcome.
 	ErrUnclaimed = errors.New("store: the job has no attempt claimed")
 )
 
-// Job is the checkpoints of one job.
+// Job manages the checkpoints of one job.
 type Job struct {
 	st   Storage
 	id   flow.JobID
@@ -97,7 +97,7 @@ type claim struct {
 	epoch   flow.Epoch
 }
 
-// OpenJob makes the Job of id in st, which stays the caller's to close. It does no I/O.
+// OpenJob returns the Job with the given id in st. The caller remains responsible for closing st. OpenJob does no I/O.
 func OpenJob(st Storage, id flow.JobID, o JobOptions) *Job {
 	o.EnsureDefaults()
 	return &Job{st: Retry(st, o.Retry), id: id, root: jobRoot(id), opts: o}
@@ -130,14 +130,14 @@ func Jobs(ctx context.Context, st Storage) ([]flow.JobID, error) {
 	return slices.Compact(out), nil
 }
 
-// Committed says that an epoch is committed, in this process or another: what older ones
-// alone name need not be kept on this host.
+// Committed records that a checkpoint was committed, by this process or another, so that local copies of files that
+// only older checkpoints reference can be removed.
 func (j *Job) Committed(e flow.Epoch) { j.opts.Local.Committed(e) }
 
-// ID is the job's.
+// ID returns the job's id.
 func (j *Job) ID() flow.JobID { return j.id }
 
-// Close lets go of what the Job has opened beside its storage.
+// Close releases the resources that the Job has opened, but not its storage.
 func (j *Job) Close() error {
 	j.mu.Lock()
 	foreign := j.mu.foreign

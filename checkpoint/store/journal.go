@@ -64,8 +64,8 @@ func (j *Job) journal(ctx context.Context, before flow.Attempt) (all []journalPa
 	return all, nil
 }
 
-// ReadJournal returns the parts that say all that the newest attempt before one has noted, or
-// none. Behind a gap nothing is read.
+// ReadJournal returns the parts that make up the journal of the latest attempt earlier than before, or none. Parts
+// after a gap are not read.
 func (j *Job) ReadJournal(ctx context.Context, before flow.Attempt) (parts [][]byte, err error) {
 	all, err := j.journal(ctx, before)
 	if err != nil {
@@ -97,9 +97,8 @@ func (j *Job) ReadJournal(ctx context.Context, before flow.Attempt) (parts [][]b
 	return parts, nil
 }
 
-// RemoveJournal removes what attempts before one have noted, and of attempt at the parts before
-// a number. It goes from the end to the front, so that what is left of an attempt's begins with
-// its beginning.
+// RemoveJournal removes the journals of attempts earlier than at, and the parts of attempt at that precede number. It
+// removes parts from last to first, so that what remains of a journal is always a prefix of it.
 func (j *Job) RemoveJournal(ctx context.Context, at flow.Attempt, number int) error {
 	all, err := j.journal(ctx, at+1)
 	if err != nil {

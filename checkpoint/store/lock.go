@@ -19,11 +19,10 @@ type locker interface {
 	lock(name string) (io.Closer, error)
 }
 
-// Lock says that this process runs the job, until it closes what is returned or ends,
-// however it ends. It is for people who start a job twice on one machine: they get
-// an error that names the other process, and not two attempts that fence each other
-// in turns. What keeps the results right is the log. Where the storage is not a
-// directory, or one on a file system without locks, Lock does nothing.
+// Lock marks the job as run by this process, until the result is closed or the process exits for any reason. It helps
+// users who start a job twice on one machine: they get an error that names the other process, instead of two attempts
+// that keep fencing each other. Correctness depends only on the commit log. Lock does nothing if the storage is not a
+// directory, or is on a file system without locks.
 func (j *Job) Lock() (io.Closer, error) {
 	l, ok := j.st.(locker)
 	if !ok {
@@ -31,7 +30,7 @@ func (j *Job) Lock() (io.Closer, error) {
 	}
 	c, err := l.lock(strings.Trim(strings.TrimPrefix(j.root, jobsRoot), "/"))
 	if errors.Is(err, errors.ErrUnsupported) {
-		j.opts.Log.Warn("nobody is kept from starting this job twice: the later start ends the earlier one", "job", j.id, "err", err)
+		j.opts.Log.Warn("cannot lock the job against being started twice: a second start will end the first run", "job", j.id, "err", err)
 		return noLock{}, nil
 	}
 	if err != nil {

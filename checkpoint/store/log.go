@@ -12,21 +12,21 @@ import (
 	"github.com/weirflow/weir/flow/codec"
 )
 
-// Kind says what an [Entry] of the commit log is.
+// Kind is the type of an [Entry] of the commit log.
 type Kind uint8
 
 const (
-	// Begins says that an attempt begins, with what the log's newest manifest holds.
+	// Begins starts an attempt that restores the latest manifest in the log.
 	Begins Kind = 1
-	// Fresh says that an attempt begins with nothing: older manifests are out of use.
+	// Fresh starts an attempt with empty state; older manifests are no longer used.
 	Fresh Kind = 2
-	// Committed holds the manifest of an epoch.
+	// Committed holds the manifest of a checkpoint.
 	Committed Kind = 3
-	// Removed stands where a manifest was that somebody has deleted.
+	// Removed is a tombstone for a deleted manifest.
 	Removed Kind = 4
 )
 
-// String is the kind's name in messages.
+// String returns the name of the kind as used in messages.
 func (k Kind) String() string {
 	switch k {
 	case Begins:
@@ -45,31 +45,31 @@ func (k Kind) String() string {
 type Entry struct {
 	Kind    Kind   `msgpack:"kind"`
 	Attempt uint64 `msgpack:"attempt"`
-	// Writer is a random number of whoever claimed the attempt. It tells its entry
-	// from the same one of another.
+	// Writer is a random number chosen by the process that claimed the attempt. It distinguishes that process's entry
+	// from an otherwise identical entry of another.
 	Writer uint64 `msgpack:"writer"`
-	// Epoch is that of the manifest or, where an attempt begins, the newest that the
-	// job ever had.
+	// Epoch is the number of the manifest's checkpoint or, in an entry that starts an attempt, of the latest checkpoint
+	// that the job has ever had.
 	Epoch uint64 `msgpack:"epoch"`
 	// Created is in microseconds since 1970.
 	Created int64 `msgpack:"created"`
-	// Host and PID say who has written it, for people.
+	// Host and PID identify the writer, for diagnostics.
 	Host string `msgpack:"host"`
 	PID  int    `msgpack:"pid"`
-	// Version is that of the job on its cluster, by who has written the entry; 0: there is none,
-	// or it is of a release that doesn't say.
+	// Version is the cluster's version number of the job that wrote the entry. It is 0 if there is none, or if the
+	// entry is from a release that does not record it.
 	Version uint64 `msgpack:"version,omitempty"`
 	// Manifest is a checkpoint.Manifest in its stored form.
 	Manifest []byte `msgpack:"manifest"`
 }
 
-// String is for scripts and messages.
+// String formats the entry for test scripts and messages.
 func (e *Entry) String() string {
 	switch e.Kind {
 	case Committed, Removed:
-		return fmt.Sprintf("attempt %d %s epoch %d", e.Attempt, e.Kind, e.Epoch)
+		return fmt.Sprintf("attempt %d %s checkpoint %d", e.Attempt, e.Kind, e.Epoch)
 	}
-	return fmt.Sprintf("attempt %d %s after epoch %d", e.Attempt, e.Kind, e.Epoch)
+	return fmt.Sprintf("attempt %d %s after checkpoint %d", e.Attempt, e.Kind, e.Epoch)
 }
 
 const (
@@ -85,7 +85,7 @@ var entryCodec = func() *codec.Codec[Entry] {
 	return c
 }()
 
-// AppendEntry appends the stored form of e; it has the frame of manifests.
+// AppendEntry appends the serialized form of e, which uses the same framing as manifests.
 func AppendEntry(dst []byte, e *Entry) []byte {
 	start := len(dst)
 	dst = append(append(dst, magicEntry...), entryVersion)
@@ -101,7 +101,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	}
 	body := b[:len(b)-4]
 	if got, want := crc32.Checksum(body, castagnoli), binary.LittleEndian.Uint32(b[len(b)-4:]); got != want {
-		return nil, fmt.Errorf("%w: log entry has the sum %08x and says %08x", checkpoint.ErrCorrupt, got, want)
+		return nil, fmt.Errorf("%w: log entry has checksum %08x, expected %08x", checkpoint.ErrCorrupt, got, want)
 	}
 	if v := body[4]; v != entryVersion {
 		return nil, fmt.Errorf("%w: log entry has version %d, this release reads %d", checkpoint.ErrVersion, v, entryVersion)
@@ -112,7 +112,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 		return nil, fmt.Errorf("%w: log entry: %w", checkpoint.ErrCorrupt, err)
 	}
 	if len(rest) > 0 || e.Kind < Begins || e.Kind > Removed {
-		return nil, fmt.Errorf("%w: log entry of %s with %d bytes behind its end", checkpoint.ErrCorrupt, e.Kind, len(rest))
+		return nil, fmt.Errorf("%w: log entry of kind %s with %d trailing bytes", checkpoint.ErrCorrupt, e.Kind, len(rest))
 	}
 	return e, nil
 }
@@ -123,23 +123,21 @@ type Numbered struct {
 	*Entry
 }
 
-// View is what the entries of a log say together, as pure decisions.
+// View is the interpretation of a log's entries. It does no I/O.
 //
-// Numbers go up by one. Old entries are pruned from the front, lowest first, always
-// up to a manifest that is kept; so what counts is the last run of numbers without a gap,
-// and of it what follows. A sleeper may have woken up, found its old number free
-// again, and put an entry in front of the run: its attempt shows it, since a manifest
-// of another attempt right behind it, and not the beginning of that, could not be.
-// Such entries, and those before a gap, are Stray: nobody reads them, and they are
-// pruned.
+// Entries are numbered consecutively. Old entries are pruned from the front, lowest first, and always up to a retained
+// manifest, so only the last gapless run of numbers is valid. A paused attempt may resume, find its old number free
+// again, and write an entry directly before that run. Its attempt number gives it away, because a manifest of another
+// attempt cannot follow it without an entry that starts that attempt. Such entries, and those before a gap, are Stray:
+// they are ignored and pruned.
 type View struct {
-	// Entries is the run that counts, in order.
+	// Entries is the valid run of entries, in order.
 	Entries []Numbered
-	// Stray is what does not count.
+	// Stray holds the entries that are ignored.
 	Stray []Numbered
 }
 
-// Read makes a view of all entries of a log.
+// Read returns the view of all entries of a log.
 func Read(all []Numbered) View {
 	all = slices.Clone(all)
 	slices.SortFunc(all, func(a, b Numbered) int { return cmp.Compare(a.Number, b.Number) })
@@ -165,7 +163,7 @@ func follows(a, b Numbered) bool {
 	return a.Attempt == b.Attempt
 }
 
-// Next is the number of the entry to put next.
+// Next returns the number of the next entry to write.
 func (v View) Next() uint64 {
 	if n := len(v.Entries); n > 0 {
 		return v.Entries[n-1].Number + 1
@@ -173,7 +171,7 @@ func (v View) Next() uint64 {
 	return 1
 }
 
-// Attempt is the current attempt, 0 where there was none.
+// Attempt returns the current attempt, or 0 if there has been none.
 func (v View) Attempt() flow.Attempt {
 	if n := len(v.Entries); n > 0 {
 		return flow.Attempt(v.Entries[n-1].Attempt)
@@ -181,7 +179,7 @@ func (v View) Attempt() flow.Attempt {
 	return 0
 }
 
-// LastEpoch is the newest epoch that the job has ever committed.
+// LastEpoch returns the latest checkpoint that the job has ever committed.
 func (v View) LastEpoch() flow.Epoch {
 	if n := len(v.Entries); n > 0 {
 		return flow.Epoch(v.Entries[n-1].Epoch)
@@ -189,14 +187,14 @@ func (v View) LastEpoch() flow.Epoch {
 	return 0
 }
 
-// Lost reports whether the log knows of an epoch that was committed, and holds no manifest
-// and nothing that says why. Nothing prunes a log to that: somebody has removed files from
-// it, and a job that took it for an empty one would give its results twice.
+// Lost reports whether the log records a committed checkpoint, but contains no manifest and no entry that explains its
+// absence. Pruning never produces this state: files were removed from the log externally, and a job that treated the
+// log as empty would duplicate its results.
 func (v View) Lost() bool {
 	return v.LastEpoch() > 0 && !slices.ContainsFunc(v.Entries, func(e Numbered) bool { return e.Kind != Begins })
 }
 
-// Manifests are the entries with manifests in use, oldest first.
+// Manifests returns the entries whose manifests are in use, oldest first.
 func (v View) Manifests() []Numbered {
 	var out []Numbered
 	for _, e := range v.Entries {
@@ -210,9 +208,9 @@ func (v View) Manifests() []Numbered {
 	return out
 }
 
-// Retained is how many of the newest manifests are kept when retain are wanted.
-// Savepoints are not counted: what comes after one builds on the files of the
-// checkpoint before it. kind gives the flow.BarrierKind of a manifest's entry.
+// Retained returns the latest manifests that must be kept in order to retain the given number of checkpoints.
+// Savepoints are not counted, because the checkpoint after a savepoint reuses the files of the checkpoint before it.
+// kind returns the flow.BarrierKind of a manifest's entry.
 func (v View) Retained(retain int, kind func(Numbered) flow.BarrierKind) []Numbered {
 	ms := v.Manifests()
 	for i := len(ms) - 1; i >= 0; i-- {
@@ -226,9 +224,8 @@ func (v View) Retained(retain int, kind func(Numbered) flow.BarrierKind) []Numbe
 	return ms
 }
 
-// Prunable are the entries in front of the oldest of retained, and what is stray, in
-// the order in which they may be deleted. Nothing in retained: then nothing but what
-// is stray is prunable.
+// Prunable returns the entries before the oldest of retained, and the stray entries, in the order in which they may be
+// deleted. If retained is empty, only stray entries are prunable.
 func (v View) Prunable(retained []Numbered) []Numbered {
 	out := slices.Clone(v.Stray)
 	for _, e := range v.Entries {

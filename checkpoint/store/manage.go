@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// List gives the manifests that are retained, oldest first. It needs no claim.
+// List returns the retained manifests, oldest first. It does not require a claim.
 func (j *Job) List(ctx context.Context) ([]*checkpoint.Manifest, error) {
 	v, err := j.view(ctx)
 	if err != nil {
@@ -31,8 +31,8 @@ func (j *Job) List(ctx context.Context) ([]*checkpoint.Manifest, error) {
 	return out, nil
 }
 
-// Load gives the manifest of an epoch, the newest for epoch 0. It needs no claim. The
-// error wraps [ErrNotFound] where there is none.
+// Load returns the manifest of a checkpoint, or the latest manifest if e is 0. It does not require a claim. The error
+// wraps [ErrNotFound] if there is no such manifest.
 func (j *Job) Load(ctx context.Context, e flow.Epoch) (*checkpoint.Manifest, error) {
 	v, err := j.view(ctx)
 	if err != nil {
@@ -51,14 +51,14 @@ func (j *Job) Load(ctx context.Context, e flow.Epoch) (*checkpoint.Manifest, err
 	for _, n := range ms {
 		epochs = append(epochs, n.Epoch)
 	}
-	return nil, fmt.Errorf("%w: job %s has no checkpoint of epoch %d; it has those of %d", ErrNotFound, j.id, e, epochs)
+	return nil, fmt.Errorf("%w: job %s has no checkpoint %d; its checkpoints are %d", ErrNotFound, j.id, e, epochs)
 }
 
-// ErrInUse is wrapped by the error of Delete about a checkpoint that is still wanted.
+// ErrInUse is wrapped by the error of Delete for a checkpoint that is still needed.
 var ErrInUse = errors.New("store: checkpoint is in use")
 
-// Delete removes the checkpoint of an epoch and what only it has named. It needs no
-// claim. The newest one is refused: a restart goes on from it.
+// Delete removes a checkpoint and the files that only it references. It does not require a claim. The latest checkpoint
+// cannot be deleted, because a restart resumes from it.
 func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 	j.commits.Lock()
 	defer j.commits.Unlock()
@@ -70,15 +70,15 @@ func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 	i := slices.IndexFunc(ms, func(n Numbered) bool { return flow.Epoch(n.Epoch) == e })
 	switch {
 	case i < 0:
-		return fmt.Errorf("%w: job %s has no checkpoint of epoch %d", ErrNotFound, j.id, e)
+		return fmt.Errorf("%w: job %s has no checkpoint %d", ErrNotFound, j.id, e)
 	case i == len(ms)-1:
-		return fmt.Errorf("%w: job %s goes on from epoch %d when it is started again; start it with --fresh to begin anew", ErrInUse, j.id, e)
+		return fmt.Errorf("%w: job %s resumes from checkpoint %d when it is restarted; start it with --fresh to begin with empty state", ErrInUse, j.id, e)
 	}
 	// The number stays taken, so that nobody finds it free.
 	gone := *ms[i].Entry
 	gone.Kind, gone.Manifest = Removed, nil
 	if err := j.put(ctx, j.entryKey(ms[i].Number), AppendEntry(nil, &gone)); err != nil {
-		return fmt.Errorf("store: delete epoch %d of job %s: %w", e, j.id, err)
+		return fmt.Errorf("store: delete checkpoint %d of job %s: %w", e, j.id, err)
 	}
 	named := map[string]bool{}
 	for k, n := range ms {
@@ -98,15 +98,15 @@ func (j *Job) Delete(ctx context.Context, e flow.Epoch) error {
 	for blob, kept := range named {
 		if _, key, err := j.where(blob); err == nil && key == blob && !kept {
 			if err := j.st.Delete(ctx, blob); err != nil {
-				return fmt.Errorf("store: delete epoch %d of job %s: %w", e, j.id, err)
+				return fmt.Errorf("store: delete checkpoint %d of job %s: %w", e, j.id, err)
 			}
 		}
 	}
 	return nil
 }
 
-// Remove removes all that the job has in storage. A running attempt is fenced first.
-// Savepoints elsewhere stay.
+// Remove removes all of the job's data from storage, after fencing any running attempt. Savepoints in other locations
+// are not affected.
 func (j *Job) Remove(ctx context.Context) error {
 	if _, err := j.ClaimFresh(ctx, 0); err != nil {
 		return err
@@ -146,15 +146,15 @@ type Verified struct {
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Problem is a file that is not as it should be.
+// Problem describes a file that is corrupt or missing.
 type Problem struct {
 	File checkpoint.File `json:"file"`
 	Err  error           `json:"-"`
 	Text string          `json:"error"`
 }
 
-// Verify reads every file that a manifest of the job names and checks length and sum. An
-// error says that it could not go on; files that are damaged or gone are Problems.
+// Verify reads every file that a manifest of the job references, and verifies its length and checksum. An error means
+// that the verification could not be completed; corrupt or missing files are reported as Problems.
 func (j *Job) Verify(ctx context.Context, m *checkpoint.Manifest) (Verified, error) {
 	return verifyAll(ctx, m, j.opts.Uploads, func(f checkpoint.File) *Files { return j.Files([]checkpoint.File{f}) })
 }

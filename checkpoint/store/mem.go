@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Mem is a storage in memory, for tests. The zero value is not ready; see [NewMem].
+// Mem is an in-memory Storage for tests. The zero value is not usable; see [NewMem].
 type Mem struct {
 	fs vfs.FS
 	mu struct {
@@ -29,7 +29,7 @@ type memBlob struct {
 	modified time.Time
 }
 
-// NewMem makes an empty one. fs is the local disk of PutFile and Fetch.
+// NewMem returns an empty Mem. fs is the local file system for PutFile and Fetch.
 func NewMem(fs vfs.FS) *Mem {
 	m := &Mem{fs: fs}
 	m.mu.blobs = map[string]memBlob{}
@@ -53,7 +53,7 @@ func (m *Mem) Put(ctx context.Context, key string, r io.Reader, size int64) erro
 		return fmt.Errorf("store: put %s: %w", key, err)
 	}
 	if int64(len(data)) != size {
-		return fmt.Errorf("store: put %s: %d bytes were read and %d announced", key, len(data), size)
+		return fmt.Errorf("store: put %s: %d bytes were read, but %d were expected", key, len(data), size)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,5 +136,5 @@ func (m *Mem) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
-// Close implements [Storage]. What is in memory stays for others that opened it.
+// Close implements [Storage]. The data remains available to others that have opened the storage.
 func (m *Mem) Close() error { return nil }

@@ -12,22 +12,21 @@ import (
 	"time"
 )
 
-// RetryPolicy says how temporary errors are borne: those that wrap [ErrTemporary]. The
-// zero value is the default.
+// RetryPolicy specifies how temporary errors, which wrap [ErrTemporary], are retried. The zero value is the default
+// policy.
 type RetryPolicy struct {
-	// Tries is how often an operation is tried at most. Default 8.
+	// Tries is the maximum number of attempts per operation. Default 8.
 	Tries int
-	// Pause is the longest pause before the second try; it doubles for each one after
-	// that, up to MaxPause. Each pause is between half of that and all of it. Default 50 ms.
+	// Pause is the backoff before the second attempt; it doubles for each further attempt, up to MaxPause. The actual
+	// delay is between half of the backoff and all of it. Default 50 ms.
 	Pause time.Duration
-	// MaxPause is the longest pause. Default 5 s.
+	// MaxPause is the maximum backoff. Default 5 s.
 	MaxPause time.Duration
-	// Timeout is how long one try of a small operation may take; what moves files has a
-	// second more for each MiB. Default 30 s.
+	// Timeout limits one attempt of a small operation; file transfers get one more second per MiB. Default 30 s.
 	Timeout time.Duration
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (p *RetryPolicy) EnsureDefaults() {
 	if p.Tries < 1 {
 		p.Tries = 8
@@ -43,7 +42,8 @@ func (p *RetryPolicy) EnsureDefaults() {
 	}
 }
 
-// Do calls op until it succeeds, gives an error that stays, or the tries are used up. size is how many bytes each moves.
+// Do calls op until it succeeds, returns a permanent error, or runs out of attempts. size is the number of bytes that
+// each attempt transfers.
 func (p RetryPolicy) Do(ctx context.Context, size int64, op func(context.Context) error) error {
 	p.EnsureDefaults()
 	return p.borne(ctx, func() error { return p.once(ctx, size, op) })
@@ -100,14 +100,14 @@ func (p RetryPolicy) once(ctx context.Context, size int64, op func(context.Conte
 	defer cancel()
 	err := op(tctx)
 	if err != nil && tctx.Err() != nil && ctx.Err() == nil && !errors.Is(err, ErrTemporary) {
-		return fmt.Errorf("%w: no answer in %s: %w", ErrTemporary, limit, err)
+		return fmt.Errorf("%w: no response within %s: %w", ErrTemporary, limit, err)
 	}
 	return err
 }
 
-// Retry is st with temporary errors borne as p says. PutIfAbsent is passed on as it is,
-// since a second try could not tell its own success from another's; who calls it settles
-// that. A Put is repeated where its reader is an io.Seeker.
+// Retry wraps st so that temporary errors are retried according to p. PutIfAbsent is not retried, because a second
+// attempt could not distinguish its own earlier success from another writer's; the caller must resolve that. A Put is
+// retried only if its reader is an io.Seeker.
 func Retry(st Storage, p RetryPolicy) Storage {
 	if r, ok := st.(*retrying); ok {
 		return r
@@ -198,7 +198,7 @@ func (r *retrying) List(ctx context.Context, prefix string) iter.Seq2[Info, erro
 				}
 				ordered = ordered && info.Key > before
 				if err != nil || !ordered && begin != "" {
-					end = fmt.Errorf("store: list %s: it has broken off, and has no order by which to go on: %w", prefix, cmp.Or(err, ErrTemporary))
+					end = fmt.Errorf("store: list %s: the listing was interrupted, and cannot be resumed because it is unordered: %w", prefix, cmp.Or(err, ErrTemporary))
 					return nil
 				}
 				before = info.Key
@@ -250,7 +250,7 @@ type resumingReader struct {
 	cancel  context.CancelCauseFunc
 }
 
-var errIdle = errors.New("store: nothing came")
+var errIdle = errors.New("store: no data received")
 
 func (s *resumingReader) open() error {
 	ctx, cancel := context.WithCancelCause(s.ctx)
@@ -260,7 +260,7 @@ func (s *resumingReader) open() error {
 	if err == nil {
 		s.body = body
 		if _, err = io.CopyN(io.Discard, timedReader{s}, s.at); errors.Is(err, io.EOF) {
-			err = fmt.Errorf("store: get %s: it is shorter than it was: %w", s.key, io.ErrUnexpectedEOF)
+			err = fmt.Errorf("store: get %s: the object is shorter than before: %w", s.key, io.ErrUnexpectedEOF)
 		}
 	}
 	if err != nil {
@@ -282,7 +282,7 @@ func (s timedReader) Read(p []byte) (int, error) {
 // failed closes the body after an error; a wait that was too long is temporary.
 func (s *resumingReader) failed(err error) error {
 	if s.ctx.Err() == nil && errors.Is(context.Cause(s.bodyCtx), errIdle) {
-		err = fmt.Errorf("%w: get %s: nothing came for %s: %w", ErrTemporary, s.key, s.r.policy.Timeout, err)
+		err = fmt.Errorf("%w: get %s: no data received for %s: %w", ErrTemporary, s.key, s.r.policy.Timeout, err)
 	}
 	s.idle.Stop()
 	s.cancel(nil)

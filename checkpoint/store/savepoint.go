@@ -22,10 +22,9 @@ func (j *Job) put(ctx context.Context, key string, data []byte) error {
 	return j.st.Put(ctx, key, bytes.NewReader(data), int64(len(data)))
 }
 
-// Savepoint copies what a manifest of the job names to a place of its own: below prefix
-// in st, or at the root of st where it is "". What lies there is whole in itself and can be
-// moved. The manifest comes last: without it there is no savepoint. A savepoint that is
-// there already is not overwritten, the error wraps [ErrExists].
+// Savepoint copies the files that a manifest of the job references to a separate location: below prefix in st, or at
+// the root of st if prefix is "". The result is self-contained and relocatable. The manifest is written last, and the
+// savepoint does not exist without it. An existing savepoint is not overwritten; the error then wraps [ErrExists].
 func (j *Job) Savepoint(ctx context.Context, st Storage, prefix string, m *checkpoint.Manifest) error {
 	prefix = strings.Trim(prefix, "/")
 	if prefix != "" {
@@ -36,12 +35,12 @@ func (j *Job) Savepoint(ctx context.Context, st Storage, prefix string, m *check
 		r.Close()
 		return fmt.Errorf("%w: savepoint %s", ErrExists, prefix+manifestName)
 	} else if !errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("store: savepoint of epoch %d of job %s: %w", m.Epoch, j.id, err)
+		return fmt.Errorf("store: savepoint of checkpoint %d of job %s: %w", m.Epoch, j.id, err)
 	}
 	// The caller's manifest stays as it is.
 	own, err := checkpoint.DecodeManifest(checkpoint.AppendManifest(nil, m))
 	if err != nil {
-		return fmt.Errorf("store: savepoint of epoch %d of job %s: %w", m.Epoch, j.id, err)
+		return fmt.Errorf("store: savepoint of checkpoint %d of job %s: %w", m.Epoch, j.id, err)
 	}
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(j.opts.Uploads)
@@ -57,11 +56,11 @@ func (j *Job) Savepoint(ctx context.Context, st Storage, prefix string, m *check
 		f.Blob = key
 	})
 	if err := g.Wait(); err != nil {
-		return fmt.Errorf("store: savepoint of epoch %d of job %s: %w", m.Epoch, j.id, err)
+		return fmt.Errorf("store: savepoint of checkpoint %d of job %s: %w", m.Epoch, j.id, err)
 	}
 	data := checkpoint.AppendManifest(nil, own)
 	if err := to.Put(ctx, prefix+manifestName, bytes.NewReader(data), int64(len(data))); err != nil {
-		return fmt.Errorf("store: savepoint of epoch %d of job %s: %w", m.Epoch, j.id, err)
+		return fmt.Errorf("store: savepoint of checkpoint %d of job %s: %w", m.Epoch, j.id, err)
 	}
 	return nil
 }
@@ -109,9 +108,9 @@ func (t *toEnd) finish() error {
 	return t.err
 }
 
-// LoadSavepoint reads the savepoint at a URL, see [Open]. The manifest's blobs are
-// "URL#key", so that [Job.Files] and [Staging.Open] of any process find them; so do
-// [FilesIn] and [Verify] with the storage, which is the caller's to close.
+// LoadSavepoint reads the savepoint at a URL; see [Open]. The blobs in the manifest have the form "URL#key", so that
+// [Job.Files] and [Staging.Open] can find them in any process. [FilesIn] and [Verify] find them through the returned
+// storage, which the caller must close.
 func LoadSavepoint(ctx context.Context, location string) (*checkpoint.Manifest, Storage, error) {
 	if !strings.Contains(location, "://") && location != "" {
 		abs, err := filepath.Abs(location)

@@ -12,24 +12,22 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Staging keeps files of sinks with the checkpoints. Its methods may be called from any
-// goroutine.
+// Staging stores the files of sinks with the checkpoints. Its methods may be called from any goroutine.
 //
-// A staged file is kept for as long as its attempt goes on, since nobody but the sink's
-// task knows whether it will be part of an epoch; and, once a manifest names it, for as
-// long as one that is retained does.
+// A staged file is retained while its attempt runs, because only the sink's task knows whether it will become part of a
+// checkpoint. Once a manifest references it, it is retained as long as a retained manifest does.
 type Staging struct {
 	j      *Job
 	prefix string
 	next   atomic.Uint64
 }
 
-// Staging is where the sinks of an attempt stage files.
+// Staging returns the staging area for the sinks of an attempt.
 func (j *Job) Staging(at flow.Attempt) *Staging {
 	return &Staging{j: j, prefix: fmt.Sprintf("%sstaged/%08d/%s-", j.root, at, strconv.FormatUint(rand.Uint64(), 36))}
 }
 
-// Create begins a file; name is for people. ctx is for the whole of its writing.
+// Create creates a file. name is only descriptive, and ctx applies until the file is completely written.
 func (s *Staging) Create(ctx context.Context, name string) (*Staged, error) {
 	key := fmt.Sprintf("%s%d-%s", s.prefix, s.next.Add(1), shortName(name))
 	w, err := s.j.newBlob(key)
@@ -39,8 +37,8 @@ func (s *Staging) Create(ctx context.Context, name string) (*Staged, error) {
 	return &Staged{summed: summed{blobWriter: w}, s: s, ctx: ctx, name: name, key: key}, nil
 }
 
-// Open reads a staged file back. In place of io.EOF there is an error when its bytes
-// are not those that were written; it wraps checkpoint.ErrCorrupt.
+// Open opens a staged file for reading. If the contents differ from what was written, the reader returns an error that
+// wraps checkpoint.ErrCorrupt instead of io.EOF.
 func (s *Staging) Open(ctx context.Context, f checkpoint.File) (io.ReadCloser, error) {
 	st, key, err := s.j.where(f.Blob)
 	if err != nil {
@@ -53,7 +51,7 @@ func (s *Staging) Open(ctx context.Context, f checkpoint.File) (io.ReadCloser, e
 	return verify(f, r), nil
 }
 
-// Staged writes one staged file. It belongs to one goroutine.
+// Staged writes one staged file. It is not safe for concurrent use.
 type Staged struct {
 	summed
 	s         *Staging
@@ -65,7 +63,7 @@ type Staged struct {
 // Write implements [io.Writer].
 func (w *Staged) Write(p []byte) (int, error) {
 	if w.ended {
-		return 0, fmt.Errorf("store: stage %s: written to after its end", w.name)
+		return 0, fmt.Errorf("store: stage %s: write after Commit or Abort", w.name)
 	}
 	if err := context.Cause(w.ctx); err != nil {
 		return 0, err
@@ -73,10 +71,10 @@ func (w *Staged) Write(p []byte) (int, error) {
 	return w.summed.Write(p)
 }
 
-// Commit makes the file safe and returns what Open needs.
+// Commit makes the file durable and returns the handle that Open needs.
 func (w *Staged) Commit() (checkpoint.File, error) {
 	if w.ended {
-		return checkpoint.File{}, fmt.Errorf("store: stage %s: committed after its end", w.name)
+		return checkpoint.File{}, fmt.Errorf("store: stage %s: Commit after Commit or Abort", w.name)
 	}
 	w.ended = true
 	defer w.drop()

@@ -14,54 +14,49 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Storage is a place for bytes under keys. Keys are made of names with slashes
-// between them; see [CheckKey]. What a method has acknowledged survives a power cut.
-// Methods may be called from any goroutine; they end with an error soon after ctx has.
+// Storage stores bytes by key. A key consists of names separated by slashes; see [CheckKey]. Acknowledged writes
+// survive a power failure. Methods may be called from any goroutine, and return an error soon after ctx is cancelled.
 type Storage interface {
-	// Put stores what r gives under key, in place of what was there. A reader of
-	// the key sees the old or the new bytes, whole. size is how many bytes there
-	// are; r giving others is an error.
+	// Put stores the contents of r under key, and replaces any existing value atomically: a reader sees either all of
+	// the old bytes or all of the new ones. It returns an error if r does not yield exactly size bytes.
 	Put(ctx context.Context, key string, r io.Reader, size int64) error
-	// PutFile stores a file of the local disk: by a hard link where that can be. The
-	// file must not change afterwards; it may be removed.
+	// PutFile stores a local file, by hard link if possible. The file must not be modified afterwards, but may be
+	// removed.
 	PutFile(ctx context.Context, key, path string) error
-	// PutIfAbsent stores data if there is nothing under key: of any number of calls
-	// one succeeds, the others get [ErrExists]. After another error it is unknown
-	// whether the data was stored, or will be yet.
+	// PutIfAbsent stores data if key does not exist. Of any number of calls, one succeeds and the others return
+	// [ErrExists]. After any other error, it is unknown whether the data was stored, or still will be.
 	PutIfAbsent(ctx context.Context, key string, data []byte) error
-	// Get opens what is under key, or gives [ErrNotFound]. Reads end with ctx.
+	// Get opens the value of key, or returns [ErrNotFound]. Cancelling ctx also cancels reads.
 	Get(ctx context.Context, key string) (io.ReadCloser, error)
-	// Fetch puts what is under key into a new file of the local disk: by a hard link
-	// where that can be, so the file must not be written to.
+	// Fetch places the value of key in a new local file, by hard link if possible, so the file must not be modified.
 	Fetch(ctx context.Context, key, path string) error
-	// List gives the keys that begin with prefix, in order.
+	// List returns the keys that begin with prefix, in order.
 	List(ctx context.Context, prefix string) iter.Seq2[Info, error]
-	// Delete removes a key. One that is not there is no error.
+	// Delete removes a key. It is not an error if the key does not exist.
 	Delete(ctx context.Context, key string) error
 	Close() error
 }
 
-// Info is a line of a listing.
+// Info is one entry of a listing.
 type Info struct {
 	Key      string
 	Size     int64
 	Modified time.Time
 }
 
-// Stamper is implemented by storages that can say cheaply when a blob was written to
-// for the last time; see [Files].
+// Stamper is implemented by storages that can cheaply report the modification time of a blob. See [Files].
 type Stamper interface {
 	Stat(ctx context.Context, key string) (Info, error)
 }
 
 var (
-	// ErrNotFound is wrapped by errors about a key that is not there.
+	// ErrNotFound is wrapped by errors about a key that does not exist.
 	ErrNotFound = errors.New("store: not found")
-	// ErrExists is wrapped by the error of PutIfAbsent when the key is there.
-	ErrExists = errors.New("store: exists already")
-	// ErrTemporary is wrapped by errors of a Storage that may not come again.
+	// ErrExists is wrapped by the error of PutIfAbsent if the key exists.
+	ErrExists = errors.New("store: already exists")
+	// ErrTemporary is wrapped by transient errors of a Storage.
 	ErrTemporary = errors.New("store: temporary error")
-	// ErrKey is wrapped by errors about keys that no storage takes.
+	// ErrKey is wrapped by errors about invalid keys.
 	ErrKey = errors.New("store: key is not valid")
 )
 
@@ -71,8 +66,8 @@ const (
 	maxName = 240
 )
 
-// CheckKey refuses keys that are not names with single slashes between them. A name
-// has up to 240 of the letters, digits and "-_.=+@%,", and does not begin with a dot.
+// CheckKey returns an error unless key consists of names separated by single slashes. A name has up to 240 letters,
+// digits and characters from "-_.=+@%,", and does not begin with a dot.
 func CheckKey(key string) error {
 	if key == "" || len(key) > maxKey {
 		return fmt.Errorf("%w: %d bytes; 1 to %d are allowed", ErrKey, len(key), maxKey)
@@ -118,8 +113,8 @@ var openers struct {
 	}
 }
 
-// Register makes a scheme known to [Open]. Packages of storages do it in their init:
-// importing checkpoint/store/s3 is enough to open s3:// URLs.
+// Register registers a URL scheme for [Open]. Storage packages call it in their init functions, so importing
+// checkpoint/store/s3 is enough to open s3:// URLs.
 func Register(scheme string, open Opener) {
 	openers.mu.Lock()
 	defer openers.mu.Unlock()
@@ -132,9 +127,9 @@ func Register(scheme string, open Opener) {
 // packages are where the schemes are that a program may have left out.
 var packages = map[string]string{"s3": "s3", "gs": "cloud", "azblob": "cloud"}
 
-// Open opens the storage at a URL: a path or file:///path is a directory, which is
-// made if it is not there; mem://name is in the memory of this process, the same for
-// the same name; others are for registered packages.
+// Open opens the storage at a URL. A path or file:///path is a directory, which is created if necessary. mem://name is
+// in the memory of this process, and is shared by all who open the same name. Other schemes are handled by registered
+// packages.
 func Open(ctx context.Context, location string) (Storage, error) {
 	scheme, _, ok := strings.Cut(location, "://")
 	if !ok {
@@ -169,5 +164,5 @@ func Open(ctx context.Context, location string) (Storage, error) {
 	if p := packages[scheme]; p != "" {
 		return nil, fmt.Errorf("store: open %s: this program has no %s storage; import github.com/weirflow/weir/checkpoint/store/%s", u.Redacted(), scheme, p)
 	}
-	return nil, fmt.Errorf("store: open %s: unknown scheme %q; file, s3, gs, azblob and mem are known", u.Redacted(), scheme)
+	return nil, fmt.Errorf("store: open %s: unknown scheme %q; the supported schemes are file, s3, gs, azblob and mem", u.Redacted(), scheme)
 }

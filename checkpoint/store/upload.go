@@ -20,14 +20,13 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Task stores the snapshots of one task, epoch after epoch. It remembers which linked
-// files are in storage, so that a snapshot adds only what is new.
+// Task stores the successive snapshots of one task. It tracks which linked files are already in storage, so that
+// snapshots are incremental.
 //
-// What it remembers is the last snapshot that was written whole, or the one the task
-// was restored from, and not everything that was ever stored: a file that the last
-// snapshot was without may have been collected. A snapshot without any linked file is
-// taken for one in portable form and changes nothing in that; so a name must not come back
-// after such a one, which names in a tree, being numbers that only rise, do not.
+// It tracks only the last snapshot that was written completely, or the one that the task was restored from, because a
+// file that is not in the last snapshot may have been garbage-collected. A snapshot without linked files is assumed to
+// be in portable format and does not affect this tracking, so a file name must not be reused after such a snapshot. The
+// file names of an LSM tree meet this condition, because they are increasing numbers.
 type Task struct {
 	j      *Job
 	prefix string // of keys, up to the epoch
@@ -36,8 +35,8 @@ type Task struct {
 	stored map[string]checkpoint.File
 }
 
-// Task begins the snapshots of a task in an attempt. base is the stored files that its store
-// goes on with as they are, under the names that it links them by.
+// Task starts the snapshots of a task in an attempt. base lists the stored files that the task's state backend reuses
+// unchanged, under the names by which it links them.
 func (j *Job) Task(id flow.TaskID, at flow.Attempt, base []checkpoint.File) *Task {
 	t := &Task{
 		j:      j,
@@ -63,9 +62,9 @@ func shortName(text string) string {
 	return name
 }
 
-// Upload takes the files of one snapshot. Files are written side by side, up to
-// [JobOptions.Uploads] of them; an error of one ends all, and is what Done returns.
-// Its methods are called by one goroutine; it ends with Done or Abort.
+// Upload receives the files of one snapshot. Up to [JobOptions.Uploads] files are written concurrently; an error in one
+// cancels all of them, and is returned by Done. Its methods must be called from one goroutine, ending with Done or
+// Abort.
 type Upload struct {
 	t      *Task
 	epoch  flow.Epoch
@@ -90,7 +89,7 @@ type uploaded struct {
 	added bool // and not found in storage
 }
 
-// Begin starts the files of an epoch. All that is under way ends with ctx.
+// Begin starts the upload for a checkpoint. Cancelling ctx cancels all transfers in progress.
 func (t *Task) Begin(ctx context.Context, e flow.Epoch) *Upload {
 	u := &Upload{t: t, epoch: e, prefix: fmt.Sprintf("%s%010d%s", t.prefix, e, t.suffix), names: map[string]bool{}, open: map[*createdFile]bool{}}
 	ctx, u.cancel = context.WithCancel(ctx)
@@ -125,7 +124,7 @@ func (u *Upload) set(at int, f checkpoint.File, added bool) {
 	}
 }
 
-// Create begins a file that counts once its Close has returned nil and Done as well.
+// Create creates a file, which becomes part of the snapshot once both its Close and Done have returned nil.
 func (u *Upload) Create(name string) (io.WriteCloser, error) {
 	at, key, err := u.add(name)
 	if err != nil {
@@ -177,8 +176,7 @@ func (c *createdFile) Close() error {
 	return nil
 }
 
-// Link adds a file of the local disk that never changes. One that is in storage from
-// the last snapshot under the same name is not stored again.
+// Link adds an immutable local file. If the last snapshot stored a file under the same name, it is not uploaded again.
 func (u *Upload) Link(name, path string) error {
 	at, key, err := u.add(name)
 	if err != nil {
@@ -256,8 +254,8 @@ func (r *retrying) adopt(key, path string) (func() error, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// Done waits until all files are safe. It returns them in the order in which they were
-// created or linked, and how many bytes were added to storage.
+// Done waits until all files are durable. It returns them in the order in which they were created or linked, and the
+// number of bytes added to storage.
 func (u *Upload) Done() ([]checkpoint.File, int64, error) {
 	ended := context.Cause(u.ctx) // Wait ends it as well.
 	if err := u.group.Wait(); err != nil {
@@ -271,7 +269,7 @@ func (u *Upload) Done() ([]checkpoint.File, int64, error) {
 			return nil, 0, ended
 		}
 		if !f.safe {
-			return nil, 0, fmt.Errorf("store: file %d of a snapshot was begun and not closed", i)
+			return nil, 0, fmt.Errorf("store: file %d of a snapshot was created but not closed", i)
 		}
 		files[i] = f.File
 	}
@@ -290,8 +288,8 @@ func (u *Upload) Done() ([]checkpoint.File, int64, error) {
 // abortTime is how long Abort takes to clean up. What is left then is collected later.
 const abortTime = 5 * time.Second
 
-// Abort gives the snapshot up. Linked files that had come to storage are not sent once
-// more with the next one; others are removed.
+// Abort abandons the snapshot. Linked files that have already been uploaded are reused by the next snapshot; other
+// files are removed.
 func (u *Upload) Abort() {
 	if u.ended {
 		return

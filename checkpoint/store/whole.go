@@ -2,8 +2,8 @@ package store
 
 import "io"
 
-// Whole is a reader of a blob that has size bytes: a connection that is cut does not
-// look like the end. wrap makes the storage's error of one in reading.
+// Whole wraps the reader of a blob of size bytes, so that a dropped connection is not mistaken for the end of the blob.
+// wrap converts a read error to the storage's error.
 func Whole(r io.ReadCloser, size int64, wrap func(error) error) io.ReadCloser {
 	return &whole{r, size, wrap}
 }

@@ -232,7 +232,7 @@ func TestForbidden(t *testing.T) {
 	if err := r.all(); err == nil || requests.Load() > 4 {
 		t.Errorf("%d requests: %v", requests.Load(), err)
 	}
-	for path, says := range map[string]string{"gs://bucket/x": "checkpoint/store/cloud", "hdfs://host/x": "connector/file/hdfs", "ftp://host/x": "does not know the scheme", "s3:///x": "names no bucket"} {
+	for path, says := range map[string]string{"gs://bucket/x": "checkpoint/store/cloud", "hdfs://host/x": "connector/file/hdfs", "ftp://host/x": "does not support the scheme", "s3:///x": "names no bucket"} {
 		if object.Check(path) == nil {
 			continue // The integration tests know all schemes.
 		}

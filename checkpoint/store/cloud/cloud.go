@@ -1,17 +1,16 @@
-// Package cloud keeps checkpoints in Google Cloud Storage and Azure Blob Storage.
-// Importing it makes gs:// and azblob:// URLs known to store.Open:
+// Package cloud stores checkpoints in Google Cloud Storage and Azure Blob Storage. Importing it registers gs:// and
+// azblob:// URLs with store.Open:
 //
 //	gs://bucket/prefix
 //	azblob://container/prefix?storage_account=name
 //
-// Credentials are those of the environment, as gocloud.dev describes for gcsblob and
-// azureblob; parameters of the URL are passed on to these. docs/guide/storage.md says which rights are needed. It is a package apart from s3
-// since the clients of the two clouds add 55 MB to a program.
+// Credentials come from the environment, as gocloud.dev describes for gcsblob and azureblob, and URL parameters are
+// passed on to those packages. docs/guide/storage.md lists the required permissions. This package is separate from s3
+// because the two client libraries add 55 MB to a program.
 //
-// Invariants: conditional puts are those of the clouds. Their clients may repeat a put by
-// themselves, so ErrExists may be about one's own; package store reads back and
-// compares. No goroutine outlives a call, but for those of clients' connections. All
-// methods may be called from any goroutine.
+// Invariants: conditional puts use the cloud's native preconditions. The client libraries may retry a put internally,
+// so ErrExists may refer to the caller's own write; package store reads the object back and compares it. No goroutine
+// outlives a call, except those of the clients' connections. All methods may be called from any goroutine.
 package cloud
 
 import (
@@ -66,7 +65,7 @@ type Bucket struct {
 	in     string // names the bucket in messages, where it is known
 }
 
-// New makes a storage in b, which its Close closes. fs is the local disk.
+// New returns a storage in b. Closing the storage closes b. fs is the local file system.
 func New(b *blob.Bucket, prefix string, fs vfs.FS) (*Bucket, error) {
 	if prefix != "" {
 		if err := store.CheckKey(prefix); err != nil {
@@ -130,9 +129,9 @@ func (a *announced) Read(p []byte) (int, error) {
 	a.left -= int64(n)
 	switch {
 	case a.left < 0:
-		a.err = errors.New("there are more bytes than were announced")
+		a.err = errors.New("more bytes were read than expected")
 	case err == io.EOF && a.left > 0:
-		a.err = fmt.Errorf("%d bytes fewer were read than were announced", a.left)
+		a.err = fmt.Errorf("%d bytes fewer were read than expected", a.left)
 	case err != nil && err != io.EOF:
 		a.err = err
 	}

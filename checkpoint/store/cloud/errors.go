@@ -93,11 +93,11 @@ func azureMeans(op string, r *azcore.ResponseError) meaning {
 			m.kind = store.ErrExists
 		}
 	case bloberror.ContainerNotFound:
-		m.advice = "make the container, or name another one"
+		m.advice = "create the container, or specify another one"
 	case bloberror.AuthorizationPermissionMismatch:
-		m.advice = `give the account that runs this the role "Storage Blob Data Contributor" for the container; it counts after up to ten minutes`
+		m.advice = `grant the account that runs this process the role "Storage Blob Data Contributor" on the container; it takes up to ten minutes to take effect`
 	case bloberror.AuthorizationFailure:
-		m.advice = "the storage account's network rules or its setting for access by keys refuse this, or the key is wrong"
+		m.advice = "the storage account's network rules or its shared key access setting deny this request, or the key is wrong"
 	case bloberror.AuthenticationFailed:
 		m.advice = "the key or token is wrong or has expired, or the clock of this machine is wrong"
 	case bloberror.InvalidBlockList, // Another try has stored the blob, which drops the blocks of this one.
@@ -122,9 +122,9 @@ func googleMeans(op string, r *googleapi.Error) meaning {
 	case r.Code == http.StatusPreconditionFailed && op == putIfAbsent && reason != "orgPolicyConstraintFailed":
 		m.kind = store.ErrExists
 	case reason == "retentionPolicyNotMet":
-		m.advice = "checkpoints are removed when they are out of use: take a bucket without a retention policy"
+		m.advice = "checkpoints are deleted when they are no longer needed: use a bucket without a retention policy"
 	case r.Code == http.StatusForbidden:
-		m.advice = `give the account that runs this the role "Storage Object User" for the bucket`
+		m.advice = `grant the account that runs this process the role "Storage Object User" on the bucket`
 	case r.Code == http.StatusNotFound && reason != "":
 		m.advice = noBucket // Of a blob that is not there the client has said so.
 	case r.Code == http.StatusNotFound, r.Code == http.StatusGone, // An upload in parts that has to begin anew.
@@ -134,7 +134,7 @@ func googleMeans(op string, r *googleapi.Error) meaning {
 	return m
 }
 
-const noBucket = "make the bucket, or name another one"
+const noBucket = "create the bucket, or specify another one"
 
 // again reports whether a status says that a repeat may help.
 func again(status int) bool {

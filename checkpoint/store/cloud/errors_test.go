@@ -103,7 +103,7 @@ func TestAzure(t *testing.T) {
 	}{
 		{"the blob is not there", 404, "BlobNotFound", store.ErrNotFound, ""},
 		{"a proxy without a server", 404, "", store.ErrTemporary, ""},
-		{"no container", 404, "ContainerNotFound", nil, "make the container"},
+		{"no container", 404, "ContainerNotFound", nil, "create the container"},
 		{"no role", 403, "AuthorizationPermissionMismatch", nil, "Storage Blob Data Contributor"},
 		{"a firewall", 403, "AuthorizationFailure", nil, "network rules"},
 		{"busy", 503, "ServerBusy", store.ErrTemporary, ""},
@@ -179,9 +179,9 @@ func TestGoogle(t *testing.T) {
 	if err := b.Delete(t.Context(), "a"); err != nil {
 		t.Error(err)
 	}
-	is(t, "no bucket", b.Put(t.Context(), "a", strings.NewReader("x"), 1), nil, "make the bucket")
+	is(t, "no bucket", b.Put(t.Context(), "a", strings.NewReader("x"), 1), nil, "create the bucket")
 	for info, err := range b.List(t.Context(), "") {
-		is(t, "no bucket "+info.Key, err, nil, "make the bucket")
+		is(t, "no bucket "+info.Key, err, nil, "create the bucket")
 	}
 	b = googleBucket(t, func(r *http.Request) (*http.Response, error) {
 		return answer(r, 412, "", googleError(412, "conditionNotMet")), nil

@@ -40,7 +40,7 @@ func objectsOf(b *Bucket, name string) (object.Bucket, error) {
 	if b.b.As(&a) {
 		return &azureObjects{objects{b}, a}, nil
 	}
-	return nil, errors.Join(errors.New("cloud: this bucket is of neither of the two clouds"), b.Close())
+	return nil, errors.Join(errors.New("cloud: this bucket is in neither Google Cloud Storage nor Azure Blob Storage"), b.Close())
 }
 
 // objects is what both have in common.
@@ -57,7 +57,7 @@ func (o objects) fill(ctx context.Context, name string, r io.ReadCloser, p []byt
 	_, err := io.ReadFull(r, p)
 	r.Close()
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: cloud: read %s%s: the answer is cut off", store.ErrTemporary, name, o.in)
+		return fmt.Errorf("%w: cloud: read %s%s: the response is truncated", store.ErrTemporary, name, o.in)
 	}
 	return o.wrap(ctx, "read", name, err)
 }

@@ -89,7 +89,7 @@ func (g *googleObjects) Read(ctx context.Context, name, version string, p []byte
 	o := g.bucket.Object(name).ReadCompressed(true) // As it is stored: sources unpack themselves.
 	generation, err := strconv.ParseInt(version, 10, 64)
 	if version != "" && err != nil {
-		return fmt.Errorf("cloud: %q is no generation of %s%s", version, name, g.in)
+		return fmt.Errorf("cloud: %q is not a valid generation of %s%s", version, name, g.in)
 	}
 	if version != "" {
 		o = o.Generation(generation)

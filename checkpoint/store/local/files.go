@@ -14,24 +14,24 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// DefaultBudget is what a process may keep where nothing else is said: 16 GiB.
+// DefaultBudget is the default disk budget of a process: 16 GiB.
 const DefaultBudget = 16 << 30
 
-// Options say where files are kept.
+// Options specify where local copies are kept.
 type Options struct {
-	// Dir is the job's folder on this host.
+	// Dir is the job's directory on this host.
 	Dir string
-	// Name is the folder of this process in it. No other process has it at the same time.
+	// Name is the subdirectory of this process. It must be unique among running processes.
 	Name string
-	// Budget is how many bytes this process may keep. Default DefaultBudget.
+	// Budget is the maximum number of bytes that this process keeps. Default DefaultBudget.
 	Budget int64
 	// FS is the local disk. Default: that of the operating system.
 	FS  vfs.FS
 	Log *slog.Logger
 }
 
-// Files are those that one process keeps, and a look at those of others. A nil *Files
-// keeps nothing and has nothing.
+// Files manages the local copies of one process, and reads those of other processes. A nil *Files keeps nothing and
+// finds nothing.
 type Files struct {
 	o     Options
 	own   string // folder
@@ -45,17 +45,16 @@ type Files struct {
 	}
 }
 
-// Stats say what became of files.
+// Stats holds statistics about local copies.
 type Stats struct {
-	// Bytes and Kept are what is kept now.
+	// Bytes and Kept are the size and number of the files that are currently kept.
 	Bytes int64
 	Kept  int
-	// LeftOut counts files for which there was no room, Damaged those that were not what the
-	// manifest says.
+	// LeftOut counts files that did not fit in the budget, and Damaged those that did not match the manifest.
 	LeftOut, Damaged int64
 }
 
-// New makes a Files. It does no I/O: the folder is made with the first file.
+// New returns a Files. It does no I/O: the directory is created with the first file.
 func New(o Options) *Files {
 	o.Budget = cmp.Or(o.Budget, DefaultBudget)
 	if o.FS == nil {
@@ -69,7 +68,7 @@ func New(o Options) *Files {
 	return f
 }
 
-// Active says that something was kept.
+// Active reports whether any file has been kept.
 func (f *Files) Active() bool {
 	if f == nil {
 		return false
@@ -79,7 +78,7 @@ func (f *Files) Active() bool {
 	return f.mu.made
 }
 
-// Stats are those of now.
+// Stats returns the current statistics.
 func (f *Files) Stats() Stats {
 	if f == nil {
 		return Stats{}
@@ -91,7 +90,7 @@ func (f *Files) Stats() Stats {
 	return s
 }
 
-// Link is a file on its way: it has a link of its own, under no name yet.
+// Link is a pending local copy: a hard link that does not have its final name yet.
 type Link struct {
 	f        *Files
 	done     bool
@@ -100,9 +99,9 @@ type Link struct {
 	modified time.Time
 }
 
-// Link holds on to a file that never changes and may lose its name. It is nil, which may be
-// used, where there is no room or no link can be made. It ends with Keep or Drop; its methods
-// are called by one goroutine.
+// Link creates a hard link to an immutable file that may be deleted later. The result is nil, which is safe to use, if
+// the budget is exhausted or no link can be created. Finish it with Keep or Drop; its methods must be called from one
+// goroutine.
 func (f *Files) Link(path string) *Link {
 	if f == nil {
 		return nil
@@ -113,14 +112,14 @@ func (f *Files) Link(path string) *Link {
 	}
 	l := &Link{f: f, path: f.tempPath(), size: info.Size(), modified: info.ModTime()}
 	if err := f.o.FS.Link(path, l.path); err != nil {
-		f.o.Log.Debug("a file of a checkpoint is not kept on this host", "file", path, "err", err)
+		f.o.Log.Debug("cannot keep a local copy of a checkpoint file", "file", path, "err", err)
 		f.release(l.size)
 		return nil
 	}
 	return l
 }
 
-// Keep gives the file the name under which it is found: it is what file says.
+// Keep gives the link its final name, as the local copy of file.
 func (l *Link) Keep(file checkpoint.File) {
 	if l == nil || l.done {
 		return
@@ -132,7 +131,7 @@ func (l *Link) Keep(file checkpoint.File) {
 	f := l.f
 	name := nameOf(file, l.modified)
 	if err := f.o.FS.Rename(l.path, f.o.FS.PathJoin(f.own, name.String())); err != nil {
-		f.o.Log.Debug("a file of a checkpoint is not kept on this host", "file", file.Name, "err", err)
+		f.o.Log.Debug("cannot keep a local copy of a checkpoint file", "file", file.Name, "err", err)
 		l.Drop()
 		return
 	}
@@ -150,7 +149,7 @@ func (l *Link) Keep(file checkpoint.File) {
 	}
 }
 
-// Drop lets go of the file, if it is not kept.
+// Drop removes the link, unless Keep has been called.
 func (l *Link) Drop() {
 	if l == nil || l.done {
 		return
@@ -160,14 +159,14 @@ func (l *Link) Drop() {
 	l.f.release(l.size)
 }
 
-// Adopt keeps a file that was fetched to path, and is what file says.
+// Adopt keeps the file that was fetched to path as the local copy of file.
 func (f *Files) Adopt(file checkpoint.File, path string) {
 	if f != nil && !f.Has(file) {
 		f.Link(path).Keep(file)
 	}
 }
 
-// Put keeps a small file of which the bytes are at hand.
+// Put keeps a small file whose contents are in memory.
 func (f *Files) Put(file checkpoint.File, data []byte) {
 	if f == nil || f.Has(file) || !f.room(int64(len(data))) {
 		return
@@ -182,7 +181,7 @@ func (f *Files) Put(file checkpoint.File, data []byte) {
 			return
 		}
 	}
-	f.o.Log.Debug("a file of a checkpoint is not kept on this host", "file", file.Name, "err", err)
+	f.o.Log.Debug("cannot keep a local copy of a checkpoint file", "file", file.Name, "err", err)
 	l.Drop()
 }
 
@@ -208,7 +207,7 @@ func (f *Files) Has(file checkpoint.File) bool {
 	return f.mu.books.has(keyOf(file))
 }
 
-// Snapshot says which files a snapshot that is whole names.
+// Snapshot records the files that a completed snapshot references.
 func (f *Files) Snapshot(e flow.Epoch, files []checkpoint.File) {
 	if f == nil {
 		return
@@ -223,7 +222,7 @@ func (f *Files) Snapshot(e flow.Epoch, files []checkpoint.File) {
 	f.remove(gone)
 }
 
-// Committed says that an epoch is committed: older snapshots are not needed any more.
+// Committed records that a checkpoint is committed, so that older snapshots are no longer needed.
 func (f *Files) Committed(e flow.Epoch) {
 	if f == nil {
 		return
@@ -258,7 +257,7 @@ func (f *Files) room(size int64) bool {
 		first := f.mu.stats.LeftOut == 1
 		f.mu.Unlock()
 		if first {
-			f.o.Log.Warn("not all files of checkpoints are kept on this host; what is left out is fetched from storage after a failure",
+			f.o.Log.Warn("some checkpoint files have no local copy on this host; they are fetched from storage after a failure",
 				"budget", f.o.Budget)
 		}
 		return false
@@ -270,7 +269,7 @@ func (f *Files) room(size int64) bool {
 		return true
 	}
 	if err := f.o.FS.MkdirAll(f.own, 0o750); err != nil {
-		f.o.Log.Warn("no files of checkpoints are kept on this host", "err", err)
+		f.o.Log.Warn("cannot keep local copies of checkpoint files on this host", "err", err)
 		f.release(size)
 		return false
 	}

@@ -196,7 +196,7 @@ func TestDamaged(t *testing.T) {
 					t.Fatalf("%s: %v stay", what, left)
 				}
 				counted := f.Stats().Damaged
-				if logged := strings.Contains(log.String(), "of no use"); logged != (what != "gone") || (counted == 1) != logged {
+				if logged := strings.Contains(log.String(), "is unusable"); logged != (what != "gone") || (counted == 1) != logged {
 					t.Fatalf("%s: counted %d, logged %v: %s", what, counted, logged, log.String())
 				}
 				if s := f.Stats(); s.Bytes != 0 || s.Kept != 0 {

@@ -21,12 +21,11 @@ const alwaysSummed = 1 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Fetch links a kept file to path, which does not exist. It reports false where there is
-// none that is good, and then path is not there.
+// Fetch links a local copy to path, which must not exist. It returns false, and does not create path, if there is no
+// valid copy.
 //
-// The length is always checked. The sum is too, except of a file of 1 MiB or more that was
-// not written to since its sum was taken: reading ten gigabytes to check a link would
-// take longer than a restart may.
+// The length is always verified. So is the checksum, except for a file of at least 1 MiB that has not been modified
+// since its checksum was computed: reading ten gigabytes to verify a link would make restarts too slow.
 func (f *Files) Fetch(ctx context.Context, file checkpoint.File, path string) bool {
 	if f == nil {
 		return false
@@ -52,7 +51,7 @@ func (f *Files) Fetch(ctx context.Context, file checkpoint.File, path string) bo
 	return false
 }
 
-// Open reads a kept file, all of which was checked before; false where there is none.
+// Open verifies a local copy completely and opens it for reading. It returns false if there is no valid copy.
 func (f *Files) Open(ctx context.Context, file checkpoint.File) (io.ReadCloser, bool) {
 	if f == nil {
 		return nil, false
@@ -88,7 +87,7 @@ func (f *Files) check(ctx context.Context, file checkpoint.File, n fileName, pat
 	case err != nil:
 		return err
 	case info.Size() != file.Size:
-		return fmt.Errorf("it has %d bytes and not %d", info.Size(), file.Size)
+		return fmt.Errorf("it has %d bytes, expected %d", info.Size(), file.Size)
 	case file.Size >= alwaysSummed && info.ModTime().UnixNano() == n.modified:
 		return nil
 	}
@@ -124,7 +123,7 @@ func (f *Files) sum(ctx context.Context, file checkpoint.File, r io.ReaderAt) er
 		}
 	}
 	if n != file.Size || sum.Sum32() != file.CRC {
-		return fmt.Errorf("it has %d bytes with the sum %08x and not %d with %08x", n, sum.Sum32(), file.Size, file.CRC)
+		return fmt.Errorf("it has %d bytes with checksum %08x, expected %d with %08x", n, sum.Sum32(), file.Size, file.CRC)
 	}
 	return nil
 }
@@ -150,7 +149,7 @@ func (f *Files) damaged(at place, file checkpoint.File, why error) {
 	f.mu.Lock()
 	f.mu.stats.Damaged++
 	f.mu.Unlock()
-	f.o.Log.Warn("a kept file of a checkpoint is of no use; storage is read", "file", file.Name, "path", at.path, "err", why)
+	f.o.Log.Warn("the local copy of a checkpoint file is unusable; reading from storage", "file", file.Name, "path", at.path, "err", why)
 	if f.missing(at); !at.own {
 		_ = f.o.FS.Remove(at.path) // Whoever keeps it finds out.
 	}

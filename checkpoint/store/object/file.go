@@ -22,17 +22,17 @@ const (
 	near = 16 << 10
 )
 
-// Range is a part of an object, from one byte up to another.
+// Range is a byte range of an object.
 type Range struct {
 	From, To int64
-	// Later says that it may not be read at all. It is asked for once somebody begins to.
+	// Later indicates that the range may not be read at all, so it is not prefetched until the first read of it.
 	Later bool
 }
 
-// File reads one version of an object, by ranges. What it knows to be read soon it asks for ahead: what follows on Read, and
-// what Expect has named. Bytes that nobody has named are read as they are asked for, and not more.
+// File reads one version of an object with range requests. It prefetches the bytes that follow a Read and the ranges
+// passed to Expect. Other bytes are fetched on demand, without read-ahead.
 //
-// Its memory is bounded by 32 MB and a piece of 4 MB for each range that is read side by side with others.
+// Its memory is bounded by 32 MB plus one 4 MB chunk for each range that is read concurrently with others.
 type File struct {
 	Info Info
 
@@ -66,14 +66,16 @@ type piece struct {
 	err     error
 }
 
-// Open reads the object that info is of, as a listing or Stat had it. It asks for nothing yet. All reads end with ctx.
+// OpenFile opens the object that info describes, as returned by a listing or Stat. It sends no request yet. Cancelling
+// ctx cancels all reads.
 func OpenFile(ctx context.Context, b Bucket, info Info) *File {
 	f := &File{Info: info, b: b, slots: make(chan struct{}, atOnce)}
 	f.ctx, f.cancel = context.WithCancel(ctx)
 	return f
 }
 
-// Expect names what will be read soon, and takes back what was named before. Each range is read from its beginning on.
+// Expect declares the ranges that will be read soon, and replaces any that were declared before. Each range is read
+// sequentially from its start.
 func (f *File) Expect(ranges ...Range) {
 	if f.Info.Size <= small {
 		return
@@ -171,7 +173,7 @@ func (f *File) drop(p *piece) {
 	f.held -= p.To - p.From
 }
 
-// ReadAt implements io.ReaderAt, but for one goroutine.
+// ReadAt implements io.ReaderAt, but is not safe for concurrent use.
 func (f *File) ReadAt(p []byte, at int64) (int, error) {
 	if at < 0 {
 		return 0, fmt.Errorf("object: reading %s at byte %d", f.Info.Name, at)
@@ -236,13 +238,13 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 		offset += f.Info.Size
 	}
 	if offset < 0 {
-		return f.at, errors.New("object: seeking to before the beginning")
+		return f.at, errors.New("object: seek to a negative position")
 	}
 	f.at = offset
 	return offset, nil
 }
 
-// Close ends what is under way.
+// Close cancels all requests in progress.
 func (f *File) Close() error {
 	f.cancel()
 	f.group.Wait()

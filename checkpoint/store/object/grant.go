@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// Grant are credentials that somebody hands out for a while, as the catalog of a table does.
+// Grant holds temporary credentials, such as those vended by a table catalog.
 type Grant struct {
 	Key, Secret, Token string
-	Until              time.Time // when they expire; zero where that is not known
+	Until              time.Time // the expiry time; zero if unknown
 }
 
 type grantKey struct{}
 
-// WithGrant has buckets of S3 that are opened with the context use what grant hands out, in place of the credentials that they find. It is asked
-// again when these expire.
+// WithGrant makes S3 buckets that are opened with the context use the credentials from grant instead of the default
+// credentials. grant is called again when they expire.
 func WithGrant(ctx context.Context, grant func(context.Context) (Grant, error)) context.Context {
 	return context.WithValue(ctx, grantKey{}, grant)
 }
 
-// Granted is what [WithGrant] was given, nil if there is nothing.
+// Granted returns the function that was passed to [WithGrant], or nil if there is none.
 func Granted(ctx context.Context) func(context.Context) (Grant, error) {
 	grant, _ := ctx.Value(grantKey{}).(func(context.Context) (Grant, error))
 	return grant

@@ -1,24 +1,25 @@
-// Package object reads and writes the objects of buckets that hold users' data: as the sources and sinks of files do, whose
-// names, sizes and number are the users' and not the engine's. Checkpoints are kept by package store, over the same clients,
-// credentials and URLs.
+// Package object reads and writes objects in buckets that hold user data, for the file sources and sinks. The user, not
+// the engine, determines the names, sizes and number of these objects. Checkpoints are stored by package store, with
+// the same clients, credentials and URLs.
 //
 //	s3://bucket/prefix?region=eu-central-1
 //
-// A package that knows a scheme registers it when it is imported: checkpoint/store/s3 has s3,
-// checkpoint/store/cloud has gs and azblob, connector/file/hdfs has hdfs.
+// A package that implements a scheme registers it when it is imported: checkpoint/store/s3 registers s3,
+// checkpoint/store/cloud registers gs and azblob, and connector/file/hdfs registers hdfs.
 //
-// Words: an object has a name, in which slashes make folders. Its version tells it from others that had its name before, or
-// get it later. An upload is an object that is sent in parts and that nobody sees before it is completed, which any process
-// can do.
+// Terms: an object has a name, in which slashes separate directories. Its version distinguishes it from earlier and
+// later objects with the same name. An upload is a multipart upload: it is invisible until it is completed, and any
+// process can complete it.
 //
 // Invariants:
 //
-//  1. What Read returns is of the version that was asked for, or there is an error.
-//  2. An upload becomes visible as a whole or not at all, and never in place of an object that is there.
-//  3. Temporary errors are borne as [store.RetryPolicy] says; those that come out wrap the errors of package store.
+//  1. Read returns either data of the requested version or an error.
+//  2. An upload becomes visible atomically, and never overwrites an existing object.
+//  3. Temporary errors are retried according to [store.RetryPolicy]. Errors that are returned wrap the errors of
+//     package store.
 //  4. No goroutine outlives the Close of the [File] or [Writer] that started it.
 //
-// A Bucket may be used from any goroutine, a File and a Writer by one.
+// A Bucket is safe for concurrent use; a File and a Writer are not.
 package object
 
 import (
@@ -34,54 +35,58 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 )
 
-// Info is what a listing says of an object.
+// Info describes an object in a listing.
 type Info struct {
-	Name     string // within the bucket; of a folder with a slash at its end
-	Folder   bool   // the beginning of other names
+	Name     string // within the bucket; a directory name ends with a slash
+	Folder   bool   // true for a common prefix of other names
 	Size     int64
 	Modified time.Time
 	Version  string
-	Mark     string // of the upload that made it, where Stat was asked and the store keeps it
+	Mark     string // the Mark of the upload that created it; set by Stat if the store records it
 }
 
-// Upload is an object that was sent and is not there yet. It is plain data: whoever has it can complete it.
+// Upload is a multipart upload that has been sent but not completed. It is plain data, so any process that has it can
+// complete it.
 type Upload struct {
 	Name string `msgpack:"name"`
-	// ID is what the store calls it.
+	// ID is the store's identifier for the upload.
 	ID string `msgpack:"id,omitempty"`
-	// Mark tells the object that it becomes from others.
+	// Mark identifies the object that the upload creates, as opposed to others with the same name.
 	Mark string `msgpack:"mark"`
 	// Parts are in order.
 	Parts []string `msgpack:"parts"`
 	Size  int64    `msgpack:"size"`
-	// Begun is when it was begun, in Unix seconds; 0 where that is not known.
+	// Begun is the start time of the upload in Unix seconds, or 0 if unknown.
 	Begun int64 `msgpack:"begun,omitempty"`
 }
 
-// Bucket is what a store can do. Names are those of objects; [Open] splits a URL into bucket and name.
+// Bucket is the interface of an object store. Names are object names; [Open] splits a URL into bucket and name.
 type Bucket interface {
-	// List gives what begins with prefix, in the order of names. Where it is shallow, names that have a slash behind the
-	// prefix are told together, as folders. Names up to after are left out where that costs nothing.
+	// List returns the objects whose names begin with prefix, in name order. If shallow is true, names with a slash
+	// after the prefix are grouped as directories. Names up to after are skipped if the store can do so at no cost.
 	List(ctx context.Context, prefix, after string, shallow bool) iter.Seq2[Info, error]
-	// Stat looks at one object; [store.ErrNotFound] if it is not there.
+	// Stat returns the metadata of one object, or [store.ErrNotFound] if it does not exist.
 	Stat(ctx context.Context, name string) (Info, error)
-	// Read fills p with the bytes from at on, of the version; "" is any. [ErrChanged] if there is another one.
+	// Read fills p with the bytes of the given version, starting at offset at; "" means any version. It returns
+	// [ErrChanged] if the object has a different version.
 	Read(ctx context.Context, name, version string, p []byte, at int64) error
-	// Put stores a small object, if absent only where there is none ([store.ErrExists]).
+	// Put stores a small object. If absent is true, it returns [store.ErrExists] instead of overwriting an object.
 	Put(ctx context.Context, name string, data []byte, absent bool) error
-	// Delete removes an object. One that is not there is no error.
+	// Delete removes an object. It is not an error if the object does not exist.
 	Delete(ctx context.Context, name string) error
 
-	// Begin begins an upload: it sets ID.
+	// Begin starts an upload and sets its ID.
 	Begin(ctx context.Context, u *Upload) error
-	// Add sends the next part, of 5 MB at least but for the last one. The caller adds what it returns to Parts.
+	// Add uploads the next part, which must be at least 5 MB unless it is the last. The caller appends the result to
+	// Parts.
 	Add(ctx context.Context, u *Upload, data []byte) (part string, err error)
-	// Complete makes the object appear. [ErrNoUpload] if the upload is not there, or no more; [store.ErrExists] if the name is taken.
+	// Complete makes the object visible. It returns [ErrNoUpload] if the upload does not exist or no longer exists, and
+	// [store.ErrExists] if the name is taken.
 	Complete(ctx context.Context, u *Upload) error
-	// Abort drops an upload. One that is not there is no error.
+	// Abort discards an upload. It is not an error if the upload does not exist.
 	Abort(ctx context.Context, u *Upload) error
-	// Unfinished gives the uploads of names that begin with prefix, where the store keeps them apart from objects and does not
-	// drop them by itself.
+	// Unfinished lists the incomplete uploads whose names begin with prefix, if the store tracks them separately from
+	// objects and does not expire them automatically.
 	Unfinished(ctx context.Context, prefix string) iter.Seq2[Upload, error]
 	Close() error
 }
@@ -89,10 +94,11 @@ type Bucket interface {
 var (
 	// ErrChanged is wrapped by the error of a Read that finds another version.
 	ErrChanged = errors.New("object: there is another version")
-	// ErrNoUpload is wrapped by the error of a Complete without an upload: it was completed before, or dropped.
+	// ErrNoUpload is wrapped by the error of Complete if the upload does not exist, because it was already completed or
+	// aborted.
 	ErrNoUpload = errors.New("object: there is no such upload")
-	// ErrScheme is wrapped by the error about a URL that no package of the program knows.
-	ErrScheme = errors.New("object: the program does not know the scheme")
+	// ErrScheme is wrapped by the error about a URL whose scheme no package of the program has registered.
+	ErrScheme = errors.New("object: the program does not support the scheme")
 )
 
 // Opener opens the bucket of a URL that has no path.
@@ -103,7 +109,7 @@ var openers struct {
 	byScheme map[string]Opener
 }
 
-// Register makes a scheme known. Packages do it in their init.
+// Register registers a URL scheme. Packages call it in their init functions.
 func Register(scheme string, open Opener) {
 	openers.Lock()
 	defer openers.Unlock()
@@ -118,14 +124,14 @@ var packages = map[string]string{
 	"s3": "checkpoint/store/s3", "gs": "checkpoint/store/cloud", "azblob": "checkpoint/store/cloud", "hdfs": "connector/file/hdfs",
 }
 
-// IsURL reports whether a path is a URL and not a name of the local disk.
+// IsURL reports whether a path is a URL instead of a local file name.
 func IsURL(path string) bool {
 	scheme, _, ok := strings.Cut(path, "://")
 	return ok && scheme != "" && !strings.ContainsAny(scheme, `/\.`)
 }
 
-// Split takes a URL apart. Names are written as they are: nothing in them is decoded, and a "?" belongs to them unless a
-// parameter follows, as in ?region=eu-central-1.
+// Split splits a URL into its parts. Names are taken literally: they are not percent-decoded, and a "?" is part of the
+// name unless a parameter follows, as in ?region=eu-central-1.
 func Split(location string) (root, name string, query url.Values, err error) {
 	rest := location
 	for i := 0; i < len(location); i++ {
@@ -151,7 +157,7 @@ func parameter(text string) bool {
 	return ok && name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_") == ""
 }
 
-// Check says what is wrong with a URL, without a look at the bucket.
+// Check validates a URL without accessing the bucket.
 func Check(location string) error {
 	root, _, _, err := Split(location)
 	if err != nil {
@@ -171,10 +177,10 @@ func opener(root string) (Opener, error) {
 	if p := packages[scheme]; p != "" {
 		return nil, fmt.Errorf(`%w %s://; add this import to it: _ "github.com/weirflow/weir/%s"`, ErrScheme, scheme, p)
 	}
-	return nil, fmt.Errorf("%w %s://; file, s3, gs, azblob and hdfs are there", ErrScheme, scheme)
+	return nil, fmt.Errorf("%w %s://; the available schemes are file, s3, gs, azblob and hdfs", ErrScheme, scheme)
 }
 
-// Open opens the bucket of a URL. root is the URL's beginning, to which a slash and names are added.
+// Open opens the bucket of a URL. root is the URL of the bucket, to which a slash and an object name can be appended.
 func Open(ctx context.Context, location string) (b Bucket, root string, err error) {
 	root, _, query, err := Split(location)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 )
 
-// Retry is b with temporary errors borne as p says.
+// Retry wraps b so that temporary errors are retried according to p.
 func Retry(b Bucket, p store.RetryPolicy) Bucket { return &retrying{b, p} }
 
 type retrying struct {

@@ -14,8 +14,8 @@ const (
 	sameParts = 1000
 )
 
-// Writer sends an object in parts: one is under way while the next one is filled. So it holds 16 MB at most, and no more
-// than twice what was written.
+// Writer uploads an object in parts, sending one while it fills the next. It therefore buffers at most 16 MB, and no
+// more than twice the bytes written.
 type Writer struct {
 	b   Bucket
 	ctx context.Context
@@ -28,7 +28,8 @@ type Writer struct {
 	finished    bool
 }
 
-// Create begins an object that nobody sees before it is completed. It asks for nothing yet. All ends with ctx.
+// Create starts an object that is invisible until it is completed. It sends no request yet. Cancelling ctx cancels all
+// requests.
 func Create(ctx context.Context, b Bucket, name string) *Writer {
 	return &Writer{b: b, ctx: ctx, u: Upload{Name: name, Mark: fmt.Sprintf("%016x", rand.Uint64()), Begun: time.Now().Unix()}}
 }
@@ -82,7 +83,7 @@ func (w *Writer) wait() {
 	}
 }
 
-// Finish sends what is left. The object is safe then, and appears when somebody completes it.
+// Finish uploads the remaining data. The object is then durable, and becomes visible when the upload is completed.
 func (w *Writer) Finish() (*Upload, error) {
 	if !w.finished && (len(w.part) > 0 || w.parts == 0) {
 		w.send()
@@ -95,7 +96,7 @@ func (w *Writer) Finish() (*Upload, error) {
 // abortTime is how long Abort takes at most. What is left then a rule of the bucket removes.
 const abortTime = 5 * time.Second
 
-// Abort drops what was sent, also when the context of Create has ended.
+// Abort discards the uploaded parts, even if the context of Create has been cancelled.
 func (w *Writer) Abort() error {
 	w.wait()
 	w.part, w.spare, w.finished = nil, nil, true

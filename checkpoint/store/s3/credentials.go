@@ -47,7 +47,7 @@ func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (credential
 			return v, nil
 		}
 		if err != nil && (assigned(p) || busy(err)) {
-			return credentials.Value{}, fmt.Errorf("asking for credentials: %w", err)
+			return credentials.Value{}, fmt.Errorf("requesting credentials: %w", err)
 		}
 		if err != nil {
 			why = append(why, err)

@@ -98,16 +98,16 @@ func (b *Bucket) advice(op string, err error, r minio.ErrorResponse) string {
 	region := strings.TrimSpace(r.Region)
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "the server speaks without encryption: write endpoint=http://… in the URL"
+		return "the server does not use TLS: set endpoint=http://… in the URL"
 	case region != "" && region != b.region:
-		return fmt.Sprintf("the bucket is in the region %s, and not in %s: write region=%s in the URL", region, b.region, region)
+		return fmt.Sprintf("the bucket is in region %s, not %s: set region=%s in the URL", region, b.region, region)
 	case r.StatusCode == http.StatusForbidden && b.found.missing() != nil:
-		return fmt.Sprintf("the request was not signed, since there are no credentials in the environment, in ~/.aws, or of a role of this machine (%s)",
+		return fmt.Sprintf("the request was not signed, because there are no credentials in the environment, in ~/.aws, or from this machine's IAM role (%s)",
 			strings.ReplaceAll(b.found.missing().Error(), "\n", "; "))
 	case r.Code == minio.AccessDenied && bySelf(r) && rights[op] != "":
-		return "the policies have to allow " + rights[op]
+		return "the policies must allow " + rights[op]
 	case r.Code == "RequestTimeTooSkewed":
-		return "set the clock of this machine"
+		return "correct the clock of this machine"
 	}
 	return ""
 }

@@ -113,7 +113,7 @@ func TestErrorInCompletion(t *testing.T) {
 // TestNotS3 is a web page at the endpoint, such as the console of a server, that answers everything.
 func TestNotS3(t *testing.T) {
 	b := bucket(t, nil, func(*http.Request) (int, string, error) { return 200, "<html></html>", nil })
-	if err := b.Put(t.Context(), "a", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), "does not speak S3") {
+	if err := b.Put(t.Context(), "a", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), "is not from an S3 server") {
 		t.Error(err)
 	}
 }

@@ -38,7 +38,7 @@ func (g *granted) Retrieve() (credentials.Value, error) {
 	defer cancel()
 	c, err := g.grant(ctx)
 	if err != nil {
-		return credentials.Value{}, fmt.Errorf("asking for credentials: %w", err)
+		return credentials.Value{}, fmt.Errorf("requesting credentials: %w", err)
 	}
 	if c.Until.IsZero() {
 		c.Until = time.Now().Add(askAgain)

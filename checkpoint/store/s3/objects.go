@@ -153,13 +153,13 @@ func (s *objects) Read(ctx context.Context, name, version string, p []byte, at i
 	if err != nil {
 		err = s.b.wrap(ctx, "get", name, err)
 		if errors.Is(err, store.ErrExists) {
-			return fmt.Errorf("%w of %s in bucket %s than %s", object.ErrChanged, name, s.b.bucket, version)
+			return fmt.Errorf("%w of %s in bucket %s; expected version %s", object.ErrChanged, name, s.b.bucket, version)
 		}
 		return err
 	}
 	defer r.Close()
 	if _, err = io.ReadFull(r, p); errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: s3: get %s in bucket %s: the answer is cut off", store.ErrTemporary, name, s.b.bucket)
+		return fmt.Errorf("%w: s3: get %s in bucket %s: the response is truncated", store.ErrTemporary, name, s.b.bucket)
 	}
 	return s.b.wrap(ctx, "read", name, err)
 }

@@ -1,20 +1,18 @@
-// Package s3 keeps checkpoints in a bucket of Amazon S3 or of a server that speaks
-// its protocol. Importing it is enough: it makes s3:// URLs known to store.Open, and to the sources and sinks of files.
+// Package s3 stores checkpoints in Amazon S3 or an S3-compatible server. Importing it registers s3:// URLs with
+// store.Open and with the file sources and sinks.
 //
 //	s3://bucket/prefix?endpoint=http://127.0.0.1:9000&region=eu-central-1
 //
-// endpoint is for other servers than Amazon's; http:// is without encryption. region is
-// AWS_REGION or us-east-1 where it is not given. Credentials are looked for in the
-// environment (AWS_ACCESS_KEY_ID and others), in ~/.aws/credentials, and at the
-// machine's role; they are not taken from the URL, which is logged and stored.
+// endpoint selects a server other than Amazon's; http:// disables TLS. region defaults to AWS_REGION, then to
+// us-east-1. Credentials come from the environment (AWS_ACCESS_KEY_ID and others), from ~/.aws/credentials, or from the
+// machine's IAM role. They are never taken from the URL, because it is logged and stored.
 //
-// The server has to know conditional puts (If-None-Match: *), on which the commit log
-// rests; a job's first claim tries it out and refuses a server that ignores them.
+// The server must support conditional puts (If-None-Match: *), on which the commit log depends. A job's first claim
+// tests this and rejects a server that ignores the condition.
 //
-// Invariants: the client does not retry by itself, since a second put could not
-// tell its own first one from another's; package store does. No goroutine outlives a
-// call, but for those of idle connections, which Close ends. All methods may be called
-// from any goroutine.
+// Invariants: the client does not retry internally, because a second put could not distinguish its own first put from
+// another writer's; package store does the retrying. No goroutine outlives a call, except those of idle connections,
+// which Close ends. All methods may be called from any goroutine.
 package s3
 
 import (
@@ -59,7 +57,7 @@ func options(u *url.URL) (Options, error) {
 		case "region":
 			o.Region = values[0]
 		default:
-			return o, fmt.Errorf("unknown parameter %q; endpoint and region are known", name)
+			return o, fmt.Errorf("unknown parameter %q; the supported parameters are endpoint and region", name)
 		}
 	}
 	if host, ok := strings.CutPrefix(o.Endpoint, "http://"); ok {
@@ -69,18 +67,18 @@ func options(u *url.URL) (Options, error) {
 	return o, nil
 }
 
-// Options says where a bucket is.
+// Options specifies the location of a bucket.
 type Options struct {
 	Bucket string
-	// Prefix is in front of all keys, without slashes at its ends. Default none.
+	// Prefix is prepended to all keys. It has no leading or trailing slash. Default none.
 	Prefix string
 	// Endpoint is host or host:port. Default s3.amazonaws.com.
 	Endpoint string
-	// Secure says that it is reached by TLS.
+	// Secure enables TLS.
 	Secure bool
-	// Region is the bucket's. Default AWS_REGION, then us-east-1.
+	// Region is the bucket's region. Default AWS_REGION, then us-east-1.
 	Region string
-	// Credentials default to those of the environment, the user, the machine.
+	// Credentials default to those from the environment, the user's credentials file, or the machine's IAM role.
 	Credentials *credentials.Credentials
 	found       *chain // behind Credentials, where these are the default
 	// Transport is for tests. Default: one with the usual limits.
@@ -89,7 +87,7 @@ type Options struct {
 	FS vfs.FS
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Endpoint == "" {
 		o.Endpoint = "s3.amazonaws.com"
@@ -125,7 +123,7 @@ type Bucket struct {
 	idle   func()
 }
 
-// Open makes the storage. It sends nothing yet.
+// Open returns the storage. It sends no request yet.
 func Open(o Options) (*Bucket, error) {
 	o.EnsureDefaults()
 	if o.Bucket == "" {
@@ -180,10 +178,10 @@ func (b *Bucket) put(ctx context.Context, key string, r io.Reader, size int64, o
 		return b.wrap(ctx, "put", key, err)
 	}
 	if info.Size != size {
-		return fmt.Errorf("s3: put %s: %d bytes were stored and %d announced", key, info.Size, size)
+		return fmt.Errorf("s3: put %s: %d bytes were stored, but %d were expected", key, info.Size, size)
 	}
 	if info.ETag == "" { // PutObject and CompleteMultipartUpload answer with one (Amazon S3 API Reference).
-		return fmt.Errorf("s3: put %s in bucket %s: what has answered does not speak S3: is the endpoint that of the API, and not of a web page?", key, b.bucket)
+		return fmt.Errorf("s3: put %s in bucket %s: the response is not from an S3 server: check that the endpoint is that of the API, not of a web console", key, b.bucket)
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func (w *world) claim() {
 	if m != nil {
 		a.epoch = flow.Epoch(m.Epoch)
 		if a.epoch != w.acked && !w.unsure[[2]uint64{m.Attempt, m.Epoch}] {
-			w.fatalf("attempt %d goes on from epoch %d of attempt %d, which nobody has committed; %d was", at, m.Epoch, m.Attempt, w.acked)
+			w.fatalf("attempt %d restores checkpoint %d of attempt %d, which was never committed; %d was", at, m.Epoch, m.Attempt, w.acked)
 		}
 		for _, t := range m.Tasks {
 			if t.Keyed != nil && t.Keyed.Form == 2 {
@@ -97,10 +97,10 @@ func (w *world) claim() {
 		}
 	}
 	if a.epoch < w.acked {
-		w.fatalf("attempt %d goes on from epoch %d and %d was committed", at, a.epoch, w.acked)
+		w.fatalf("attempt %d restores checkpoint %d, but %d was committed", at, a.epoch, w.acked)
 	}
 	w.acked = a.epoch
-	w.logf("attempt %d begins after epoch %d", at, a.epoch)
+	w.logf("attempt %d begins after checkpoint %d", at, a.epoch)
 	for _, f := range base {
 		if f.Name != "meta" {
 			a.live[f.Name] = f.Name
@@ -165,11 +165,11 @@ func (w *world) step(a *attempt) error {
 	}
 	if err != nil {
 		u.Abort()
-		w.logf("attempt %d, epoch %d: upload: %v", a.at, a.epoch, err)
+		w.logf("attempt %d, checkpoint %d: upload: %v", a.at, a.epoch, err)
 		return nil
 	}
 	if w.rng.IntN(5) == 0 {
-		w.logf("attempt %d, epoch %d: aborted", a.at, a.epoch)
+		w.logf("attempt %d, checkpoint %d: aborted", a.at, a.epoch)
 		return nil
 	}
 	m := &checkpoint.Manifest{Job: "job", Attempt: uint64(a.at), Epoch: uint64(a.epoch), Kind: uint8(kind),
@@ -183,16 +183,16 @@ func (w *world) step(a *attempt) error {
 		}
 	}
 	if err := a.j.Commit(w.t.Context(), m); err != nil {
-		w.logf("attempt %d, epoch %d: %v", a.at, a.epoch, err)
+		w.logf("attempt %d, checkpoint %d: %v", a.at, a.epoch, err)
 		if !errors.Is(err, store.ErrFenced) {
 			w.unsure[[2]uint64{m.Attempt, m.Epoch}] = true
 		}
 		return err
 	}
 	w.commit++
-	w.logf("attempt %d, epoch %d: committed %s", a.at, a.epoch, kind)
+	w.logf("attempt %d, checkpoint %d: committed %s", a.at, a.epoch, kind)
 	if a.at != w.claims {
-		w.fatalf("attempt %d has committed epoch %d after attempt %d began", a.at, a.epoch, w.claims)
+		w.fatalf("attempt %d has committed checkpoint %d after attempt %d began", a.at, a.epoch, w.claims)
 	}
 	w.acked = a.epoch
 	if w.rng.IntN(2) == 0 {
@@ -212,17 +212,17 @@ func (w *world) check() {
 	for i, m := range ms {
 		v, err := j.Verify(w.t.Context(), m)
 		if err != nil || len(v.Problems) > 0 {
-			w.fatalf("epoch %d of attempt %d, manifest %d of %d: %v, %v", m.Epoch, m.Attempt, i+1, len(ms), err, v.Problems)
+			w.fatalf("checkpoint %d of attempt %d, manifest %d of %d: %v, %v", m.Epoch, m.Attempt, i+1, len(ms), err, v.Problems)
 		}
 	}
 	if w.acked > 0 && len(ms) == 0 {
-		w.fatalf("epoch %d was committed and nothing is there", w.acked)
+		w.fatalf("checkpoint %d was committed, but is missing from storage", w.acked)
 	}
 }
 
-// Attempts lets attempts of a job take turns: the living one, those that are thought dead, new ones; with answers lost,
-// puts that arrive late, and collections by all. What each finds in storage must be what was committed. open gives an
-// empty storage, for each of so many seeds.
+// Attempts tests fencing by interleaving attempts of a job: the current one, ones that are presumed dead, and new ones,
+// with lost responses, delayed puts and garbage collection by all of them. Each attempt must find in storage exactly
+// what was committed. open returns an empty storage, and is called once for each seed.
 func Attempts(t *testing.T, seeds int, open func(t *testing.T) store.Storage) {
 	commits := 0
 	for seed := range uint64(seeds) {
@@ -298,7 +298,7 @@ func (w *world) leftovers() {
 			w.fatalf("%s: %v", k, err)
 		}
 		if !named[k] && (at < uint64(a.at) || flow.Epoch(e) <= newest) {
-			w.fatalf("%s was left; checkpoint %d of attempt %d is the newest", k, newest, a.at)
+			w.fatalf("%s was not collected; checkpoint %d of attempt %d is the latest", k, newest, a.at)
 		}
 	}
 }

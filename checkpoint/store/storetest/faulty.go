@@ -13,31 +13,30 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 )
 
-// ErrInjected is wrapped by every error that a [Faulty] makes up.
+// ErrInjected is wrapped by every error that a [Faulty] injects.
 var ErrInjected = errors.New("storetest: injected")
 
-// Faults says how often what goes wrong, as probabilities from 0 to 1. The zero value
-// lets everything go right.
+// Faults holds the probability, from 0 to 1, of each kind of fault. The zero value injects none.
 type Faults struct {
-	// Refused is a 500 or 503: nothing was done, and a repeat may help.
+	// Refused is a 500 or 503 response: the operation was not performed, and a retry may succeed.
 	Refused float64
-	// Lost is an answer that did not come: it was done, and the error says otherwise.
+	// Lost is a lost response: the operation was performed, but returns an error.
 	Lost float64
-	// Late is a put that is answered with an error and done later, at one of the next operations.
+	// Late is a put that returns an error but is performed later, during a subsequent operation.
 	Late float64
-	// Hang is an operation that does nothing until its context ends.
+	// Hang is an operation that blocks until its context is cancelled.
 	Hang float64
 	// Slow is an operation that takes up to Delay longer.
 	Slow  float64
 	Delay time.Duration
-	// Cut is a reader that breaks off with a temporary error.
+	// Cut is a read that is interrupted by a temporary error.
 	Cut float64
-	// Broken is an error that stays one: a disk that is full, a right that is missing.
+	// Broken is a permanent error, such as a full disk or a missing permission.
 	Broken float64
 }
 
-// Faulty is a storage that fails as the wrapped one could, as its seed has it. The order of
-// operations of several goroutines is not the seed's.
+// Faulty wraps a storage and injects realistic faults, as determined by its seed. The seed does not determine the order
+// of operations from different goroutines.
 type Faulty struct {
 	store.Storage
 	mu struct {
@@ -59,23 +58,22 @@ func NewFaulty(st store.Storage, seed uint64, f Faults) *Faulty {
 	return s
 }
 
-// Set changes what goes wrong from now on.
+// Set changes the fault probabilities.
 func (f *Faulty) Set(faults Faults) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.faults = faults
 }
 
-// Hook sets a function that is asked in front of every operation: "put", "put file",
-// "put if absent", "get", "fetch", "list", "delete". Its error is the operation's. It may
-// block. Nil is none.
+// Hook sets a function that is called before every operation: "put", "put file", "put if absent", "get", "fetch",
+// "list" or "delete". Its error becomes the operation's error. It may block. nil removes the hook.
 func (f *Faulty) Hook(h func(op, key string) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.hook = h
 }
 
-// Counts says how many operations and faults there were, by name.
+// Counts returns the number of operations and faults so far, by name.
 func (f *Faulty) Counts() map[string]int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +84,7 @@ func (f *Faulty) Counts() map[string]int {
 	return out
 }
 
-// Settle does what is late, now.
+// Settle performs all delayed puts now.
 func (f *Faulty) Settle() {
 	f.mu.Lock()
 	late := f.mu.late
@@ -194,8 +192,8 @@ func (f *Faulty) sometimes() {
 	}
 }
 
-// Put implements store.Storage. It is not done late: nothing puts one key with other
-// bytes, so that would not tell from a lost answer.
+// Put implements store.Storage. It is never delayed: no caller puts different bytes under the same key, so a delayed
+// Put would be indistinguishable from a lost response.
 func (f *Faulty) Put(ctx context.Context, key string, r io.Reader, size int64) error {
 	return f.do(ctx, "put", key, nil, func() error { return f.Storage.Put(ctx, key, r, size) })
 }
@@ -248,8 +246,8 @@ func (c *cut) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Fetch implements store.Storage. It does not lose its answer: a file that is there would
-// have to be removed before the next try, which is the business of a real one.
+// Fetch implements store.Storage. Its response is never lost: the fetched file would have to be removed before a retry,
+// which is the responsibility of a real storage.
 func (f *Faulty) Fetch(ctx context.Context, key, path string) error {
 	a, hook := f.fate("fetch", false)
 	if hook != nil {

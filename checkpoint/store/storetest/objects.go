@@ -15,8 +15,8 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/object"
 )
 
-// Objects is the suite for buckets with users' data. open gives a bucket, and the folder in it where the test may work, with a
-// slash at its end.
+// Objects is the conformance suite for buckets with user data. open returns a bucket and a directory in it, with a
+// trailing slash, that the test may use.
 func Objects(t *testing.T, open func(t *testing.T) (b object.Bucket, folder string)) {
 	for name, test := range map[string]func(*testing.T, object.Bucket, string){
 		"names": objectNames, "versions": objectVersions, "conditions": objectConditions, "uploads": objectUploads, "files": objectFiles,
@@ -107,7 +107,7 @@ func objectConditions(t *testing.T, b object.Bucket, folder string) {
 	}
 	no(t, err)
 	if err := b.Put(t.Context(), folder+"a", []byte("second"), true); !errors.Is(err, store.ErrExists) {
-		t.Errorf("put where there is one: %v", err)
+		t.Errorf("put-if-absent of an existing object: %v", err)
 	}
 }
 
@@ -137,12 +137,12 @@ func objectUploads(t *testing.T, b object.Bucket, folder string) {
 		no(t, b.Complete(t.Context(), small))
 	}
 	if err := b.Complete(t.Context(), other); !errors.Is(err, store.ErrExists) {
-		t.Errorf("completed where there is another one: %v", err)
+		t.Errorf("completing an upload over an existing object: %v", err)
 	}
 	no(t, b.Abort(t.Context(), other))
 	got := make([]byte, len(data))
 	if err := b.Read(t.Context(), folder+"large", "", got, 0); err != nil || !bytes.Equal(got, data) {
-		t.Errorf("other bytes came back: %v", err)
+		t.Errorf("different bytes were read back: %v", err)
 	}
 	if got := visible(); !slices.Equal(got, []string{"large", "small"}) {
 		t.Errorf("there are %q", got)
@@ -194,7 +194,7 @@ func objectFiles(t *testing.T, b object.Bucket, folder string) {
 	defer f.Close()
 	cancel()
 	if _, err := f.Read(make([]byte, 10)); err == nil {
-		t.Error("it reads on after its context has ended")
+		t.Error("reading continues after the context was cancelled")
 	}
 }
 
@@ -214,13 +214,13 @@ func compare(t *testing.T, r *rand.Rand, f *object.File, data []byte) {
 		p := make([]byte, r.Int64N(size-at+2))
 		n, err := f.ReadAt(p, at)
 		if want := min(int64(len(p)), size-at); int64(n) != want || !bytes.Equal(p[:n], data[at:at+want]) || err != nil && (!errors.Is(err, io.EOF) || int64(len(p)) == want) {
-			t.Fatalf("%d bytes at %d of %d: %d came, or others: %v", len(p), at, size, n, err)
+			t.Fatalf("%d bytes at %d of %d: got %d, or different bytes: %v", len(p), at, size, n, err)
 		}
 	}
 	at, err := f.Seek(r.Int64N(size+1), io.SeekStart)
 	no(t, err)
 	rest, err := io.ReadAll(f)
 	if err != nil || !bytes.Equal(rest, data[at:]) {
-		t.Fatalf("%d bytes came from %d of %d, or others: %v", len(rest), at, size, err)
+		t.Fatalf("got %d bytes from %d of %d, or different bytes: %v", len(rest), at, size, err)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// S3 is a server in this process that speaks as much of S3's protocol as package s3
-// needs, with conditional puts, ranges and uploads in parts. It believes every signature.
+// S3 is an in-process server that implements the part of the S3 protocol that package s3 needs, including conditional
+// puts, range requests and multipart uploads. It does not verify signatures.
 type S3 struct {
 	*httptest.Server
 	mu struct {
@@ -51,7 +51,7 @@ func newObject(data []byte, h http.Header) stored {
 	return o
 }
 
-// NewS3 starts a server. Any bucket is there.
+// NewS3 starts a server, on which every bucket exists.
 func NewS3() *S3 {
 	s := &S3{}
 	s.mu.objects, s.mu.uploads = map[string]stored{}, map[string]*upload{}
@@ -60,29 +60,29 @@ func NewS3() *S3 {
 	return s
 }
 
-// Refuse sets a function that gives the status with which a request is refused, 0 for none;
-// -1 cuts the connection after the request was done.
+// Refuse sets a function that returns the status with which to reject a request, or 0 to accept it. -1 drops the
+// connection after the request has been performed.
 func (s *S3) Refuse(f func(*http.Request) int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.refuse = f
 }
 
-// Blind makes the server ignore conditions, as some do.
+// Blind makes the server ignore preconditions, as some servers do.
 func (s *S3) Blind() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.blind = true
 }
 
-// Reverse makes the server list the highest key first: directory buckets have no order.
+// Reverse makes the server list keys in descending order, to simulate directory buckets, whose listings are unordered.
 func (s *S3) Reverse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.reverse = true
 }
 
-// Location is the URL of a bucket and prefix for store.Open.
+// Location returns the URL of a bucket and prefix for store.Open.
 func (s *S3) Location(path string) string {
 	return "s3://" + path + "?endpoint=" + url.QueryEscape(s.URL)
 }
@@ -175,7 +175,7 @@ func readBody(r *http.Request) ([]byte, error) {
 		out = append(out, chunk[:n]...)
 	}
 	if want := r.Header.Get("X-Amz-Decoded-Content-Length"); want != "" && want != strconv.Itoa(len(out)) {
-		return nil, errors.New("storetest: another length than announced")
+		return nil, errors.New("storetest: the body length differs from the declared length")
 	}
 	return out, nil
 }

@@ -19,28 +19,28 @@ type upload struct {
 	parts   map[int][]byte
 }
 
-// Uploads is how many uploads are neither completed nor dropped.
+// Uploads returns the number of uploads that are neither completed nor aborted.
 func (s *S3) Uploads() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.mu.uploads)
 }
 
-// Read is how many bytes of objects were sent to clients so far.
+// Read returns the number of object bytes sent to clients so far.
 func (s *S3) Read() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.read
 }
 
-// Page sets how many keys a page of a listing has.
+// Page sets the number of keys per page of a listing.
 func (s *S3) Page(keys int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.page = keys
 }
 
-// Store puts objects there without a request, by their names with the bucket in front.
+// Store creates objects directly, without a request. Each name begins with the bucket.
 func (s *S3) Store(names []string, data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,14 +15,14 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// Server is one that speaks the protocol of a cloud.
+// Server is a server that implements a cloud storage protocol.
 type Server struct {
 	Name string
-	// Bucket makes one.
+	// Bucket creates a bucket.
 	Bucket func(ctx context.Context, name string) error
-	// Location is the URL of a folder in a bucket.
+	// Location returns the URL of a directory in a bucket.
 	Location func(bucket, folder string) string
-	// Files says that it is for files alone, and not for checkpoints.
+	// Files indicates that the server supports only the file connectors, not checkpoints.
 	Files bool
 }
 
@@ -32,12 +32,12 @@ const (
 	azureKey     = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 )
 
-// Servers are those that scripts/stores/servers has started; WEIR_STORES has their addresses. Credentials come from the
-// environment, as they do for a job.
+// Servers returns the servers that scripts/stores/servers has started, whose addresses are in WEIR_STORES. Credentials
+// come from the environment, as they do for a job.
 func Servers(t *testing.T) []Server {
 	at := strings.Fields(os.Getenv("WEIR_STORES"))
 	if len(at) != 4 {
-		t.Fatal("WEIR_STORES is to have the four addresses that scripts/stores/servers prints; make integration sets it")
+		t.Fatal("WEIR_STORES must contain the four addresses that scripts/stores/servers prints; make integration sets it")
 	}
 	for name, value := range map[string]string{"AWS_ACCESS_KEY_ID": "weir", "AWS_SECRET_ACCESS_KEY": "weirweir",
 		"AZURE_STORAGE_ACCOUNT": azureAccount, "AZURE_STORAGE_KEY": azureKey, "STORAGE_EMULATOR_HOST": at[2]} {

@@ -18,8 +18,8 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 )
 
-// Run is the suite. open gives an empty storage; PutFile and Fetch are tried with files of
-// the operating system.
+// Run runs the conformance suite. open returns an empty storage. PutFile and Fetch are tested with files of the
+// operating system.
 func Run(t *testing.T, open func(t *testing.T) store.Storage) {
 	for _, c := range []struct {
 		name string
@@ -78,7 +78,7 @@ func want(t *testing.T, err, target error) {
 	}
 }
 
-// Keys lists what begins with prefix.
+// Keys lists the keys that begin with prefix.
 func Keys(ctx context.Context, st store.Storage, prefix string) ([]string, error) {
 	var out []string
 	for info, err := range st.List(ctx, prefix) {
@@ -125,7 +125,7 @@ func sizes(t *testing.T, st store.Storage) {
 			t.Fatal(n, err)
 		}
 		if got := get(t, st, key); got != string(data) {
-			t.Fatalf("%d bytes came back as %d others", n, len(got))
+			t.Fatalf("%d bytes were read back as %d different bytes", n, len(got))
 		}
 	}
 	for info, err := range st.List(t.Context(), "sizes/") {
@@ -137,7 +137,7 @@ func sizes(t *testing.T, st store.Storage) {
 
 func wrongSize(t *testing.T, st store.Storage) {
 	if err := st.Put(t.Context(), "short", io.MultiReader(strings.NewReader("12345")), 6); err == nil {
-		t.Error("a short body was taken")
+		t.Error("a short body was accepted")
 	}
 	if got := keysOf(t, st, ""); len(got) != 0 {
 		t.Error(got)
@@ -190,7 +190,7 @@ func putIfAbsentRaces(t *testing.T, st store.Storage) {
 		}
 		all.Wait()
 		if got := get(t, st, key); wins.Load() != 1 || got != winner.Load() {
-			t.Fatalf("%d have won, %v at last, and %q is there", wins.Load(), winner.Load(), got)
+			t.Fatalf("%d writers succeeded, the last was %v, and %q is stored", wins.Load(), winner.Load(), got)
 		}
 	}
 }
@@ -225,10 +225,10 @@ func files(t *testing.T, st store.Storage) {
 	}
 	want(t, st.Fetch(t.Context(), "f/1", filepath.Join(dir, "other")), store.ErrNotFound)
 	if _, err := os.Stat(filepath.Join(dir, "other")); err == nil {
-		t.Error("a file was left of what is not there")
+		t.Error("fetching a missing key left a file behind")
 	}
 	if err := st.PutFile(t.Context(), "f/2", local); err == nil {
-		t.Error("a file that is not there was stored")
+		t.Error("a missing file was stored")
 	}
 }
 
@@ -305,7 +305,7 @@ func contexts(t *testing.T, st store.Storage) {
 	for i, err := range []error{st.Put(ctx, "b", strings.NewReader("1"), 1), st.PutIfAbsent(ctx, "c", nil), gerr, lerr,
 		st.Fetch(ctx, "a", filepath.Join(t.TempDir(), "x")), st.Delete(ctx, "a")} {
 		if err == nil {
-			t.Errorf("operation %d went on after its context", i)
+			t.Errorf("operation %d continued after its context was cancelled", i)
 		}
 	}
 	if got := keysOf(t, st, ""); !slices.Equal(got, []string{"a"}) {

@@ -71,7 +71,7 @@ func readHead(r *bufio.Reader, most int) (id uint64, n int, err error) {
 	}
 	size := binary.LittleEndian.Uint32(head)
 	if size > uint32(most) {
-		return 0, 0, fmt.Errorf("frames: a body of %d bytes, and there are at most %d", size, most)
+		return 0, 0, fmt.Errorf("frames: a body of %d bytes exceeds the limit of %d", size, most)
 	}
 	id = binary.LittleEndian.Uint64(head[4:])
 	_, err = r.Discard(headSize)

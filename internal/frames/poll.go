@@ -167,7 +167,7 @@ func (a *intake) begin(wait bool) (all bool, err error) {
 	for len(a.buf)-at >= headSize {
 		n := int(binary.LittleEndian.Uint32(a.buf[at:]))
 		if n > MaxRequest {
-			return true, fmt.Errorf("frames: a body of %d bytes, and there are at most %d", n, MaxRequest)
+			return true, fmt.Errorf("frames: a body of %d bytes exceeds the limit of %d", n, MaxRequest)
 		}
 		if len(a.buf)-at-headSize < n {
 			break

@@ -14,7 +14,7 @@ const (
 )
 
 // ErrFull says that a reply has no room now, since the other side has not read those before it.
-var ErrFull = errors.New("frames: the replies before are not read yet")
+var ErrFull = errors.New("frames: earlier replies have not been read yet")
 
 // room is what the requests and replies of a connection hold, in bytes.
 type room struct {

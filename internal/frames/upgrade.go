@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoUpgrade says that a request of HTTP does not ask for a connection of frames, or can't have one.
-var ErrNoUpgrade = errors.New("frames: no connection of frames is asked for")
+var ErrNoUpgrade = errors.New("frames: the request does not ask for an upgrade to the frames protocol")
 
 // Upgrade answers a request of HTTP that asks for another protocol, and then replies to frames on its connection until it
 // ends, ctx does, or over has passed. After an error nothing was answered.

@@ -89,10 +89,10 @@ func (c Codec) unpack(dst, src []byte) error {
 		return fmt.Errorf("%w: the codec %s", ErrUnsupported, c)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: a page packed with %s: %w", ErrDamaged, c, err)
+		return fmt.Errorf("%w: a page compressed with %s: %w", ErrDamaged, c, err)
 	}
 	if n != len(dst) {
-		return fmt.Errorf("%w: a page packed with %s has %d bytes and not %d", ErrDamaged, c, n, len(dst))
+		return fmt.Errorf("%w: a page compressed with %s has %d bytes, expected %d", ErrDamaged, c, n, len(dst))
 	}
 	return nil
 }

@@ -157,7 +157,7 @@ func (c *Column) Skip(rows int64) error {
 // Take decodes the next n rows, no more than are Left. The values are good until the next call.
 func (c *Column) Take(n int) (*Values, error) {
 	if n > c.left {
-		return nil, fmt.Errorf("parquet: %d rows are taken where %d are left", n, c.left)
+		return nil, fmt.Errorf("parquet: %d rows were requested, but %d are left", n, c.left)
 	}
 	if err := c.take(n); err != nil {
 		return nil, fmt.Errorf("the column %q: %w", c.schema.Name, err)

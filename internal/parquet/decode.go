@@ -61,7 +61,7 @@ func (c *Column) width() int {
 	return 0
 }
 
-var errShort = fmt.Errorf("%w: a page has fewer values than it says", ErrDamaged)
+var errShort = fmt.Errorf("%w: a page has fewer values than its header declares", ErrDamaged)
 
 // text is a lent part of a page.
 func text(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
@@ -150,7 +150,7 @@ func (p *plain) texts(dst []string) error {
 		}
 		n := uint64(binary.LittleEndian.Uint32(b))
 		if n > uint64(len(b)-4) {
-			return fmt.Errorf("%w: a text of %d bytes where %d are left", ErrDamaged, n, len(b)-4)
+			return fmt.Errorf("%w: a string of %d bytes where %d are left", ErrDamaged, n, len(b)-4)
 		}
 		dst[i] = text(b[4 : 4+n])
 		b = b[4+n:]
@@ -259,7 +259,7 @@ func (l *lengths) decode(v *Slices, n int) error {
 	}
 	for i, size := range l.sizes {
 		if size < 0 || size > int64(len(l.b)) {
-			return fmt.Errorf("%w: a text of %d bytes where %d are left", ErrDamaged, size, len(l.b))
+			return fmt.Errorf("%w: a string of %d bytes where %d are left", ErrDamaged, size, len(l.b))
 		}
 		v.Texts[i] = text(l.b[:size])
 		l.b = l.b[size:]
@@ -301,10 +301,10 @@ func (p *prefixes) decode(v *Slices, n int) (err error) {
 	last := p.last
 	for i, same := range p.sizes {
 		if same < 0 || same > int64(len(last)) {
-			return fmt.Errorf("%w: a text begins with %d bytes of one that has %d", ErrDamaged, same, len(last))
+			return fmt.Errorf("%w: a string has a prefix of %d bytes from a previous string of %d", ErrDamaged, same, len(last))
 		}
 		if len(p.joined)+int(same)+len(v.Texts[i]) > maxPage {
-			return fmt.Errorf("%w: texts of more than %d MB together", ErrUnsupported, maxPage>>20)
+			return fmt.Errorf("%w: strings of more than %d MB in total", ErrUnsupported, maxPage>>20)
 		}
 		from := len(p.joined)
 		p.joined = append(append(p.joined, last[:same]...), v.Texts[i]...)
@@ -315,7 +315,7 @@ func (p *prefixes) decode(v *Slices, n int) (err error) {
 	from := 0
 	for i, end := range p.ends {
 		if p.column.schema.Physical == Fixed && end-from != p.column.schema.Length {
-			return fmt.Errorf("%w: a value of %d bytes where all have %d", ErrDamaged, end-from, p.column.schema.Length)
+			return fmt.Errorf("%w: a value of %d bytes in a column with the fixed length %d", ErrDamaged, end-from, p.column.schema.Length)
 		}
 		v.Texts[i] = text(p.joined[from:end])
 		from = end

@@ -32,7 +32,7 @@ func newDelta(b []byte, values int) (*delta, error) {
 	size, minis, n := d.uvarint(), d.uvarint(), d.uvarint()
 	d.value, d.first = d.varint(), true
 	if d.at < 0 || minis == 0 || minis > maxMinis || size%minis != 0 || size/minis%8 != 0 || size == 0 || size > 1<<30 {
-		return nil, fmt.Errorf("%w: blocks of %d differences in %d parts", ErrDamaged, size, minis)
+		return nil, fmt.Errorf("%w: blocks of %d deltas in %d miniblocks", ErrDamaged, size, minis)
 	}
 	if n != uint64(values) {
 		return nil, fmt.Errorf("%w: %d numbers where %d were expected", ErrDamaged, n, values)
@@ -60,7 +60,7 @@ func (d *delta) varint() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-var errDelta = fmt.Errorf("%w: differences are cut off", ErrDamaged)
+var errDelta = fmt.Errorf("%w: delta-encoded values are truncated", ErrDamaged)
 
 // mini begins the next miniblock.
 func (d *delta) mini() error {
@@ -74,7 +74,7 @@ func (d *delta) mini() error {
 	}
 	d.width, d.widths = uint(d.widths[0]), d.widths[1:]
 	if d.width > 64 {
-		return fmt.Errorf("%w: differences of %d bits", ErrDamaged, d.width)
+		return fmt.Errorf("%w: deltas of %d bits", ErrDamaged, d.width)
 	}
 	d.bit, d.inMini = d.at*8, d.perMini
 	// The last miniblock may be cut off behind the numbers that are needed.
@@ -88,7 +88,7 @@ func (d *delta) mini() error {
 // read fills dst. Numbers of 32 bits are right in their lower half.
 func (d *delta) read(dst []int64) error {
 	if len(dst) > d.left {
-		return fmt.Errorf("%w: a page has fewer numbers than it says", ErrDamaged)
+		return fmt.Errorf("%w: a page has fewer numbers than its header declares", ErrDamaged)
 	}
 	if len(dst) > 0 && d.first {
 		dst[0], d.first = d.value, false

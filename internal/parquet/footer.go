@@ -123,7 +123,7 @@ const (
 // ReadFooter reads what stands at the end of a file.
 func ReadFooter(r io.ReaderAt, size int64) (*Footer, error) {
 	if size < 12 {
-		return nil, fmt.Errorf("%w: a Parquet file has 12 bytes at least, this one %d", ErrDamaged, size)
+		return nil, fmt.Errorf("%w: a Parquet file has at least 12 bytes, but this one has %d", ErrDamaged, size)
 	}
 	tail := make([]byte, min(size, 64<<10))
 	if err := readAt(r, tail, size-int64(len(tail))); err != nil {
@@ -135,7 +135,7 @@ func ReadFooter(r io.ReaderAt, size int64) (*Footer, error) {
 	case magicSealed:
 		return nil, fmt.Errorf("%w: the file is encrypted", ErrUnsupported)
 	default:
-		return nil, fmt.Errorf("%w: the end %q is not that of a Parquet file", ErrDamaged, end[4:])
+		return nil, fmt.Errorf("%w: the file ends with %q, which is not the Parquet magic number", ErrDamaged, end[4:])
 	}
 	n := int64(binary.LittleEndian.Uint32(end))
 	if n > size-12 || n > maxFooter {
@@ -235,7 +235,7 @@ func (f *Footer) arrange(tree []element) error {
 	leaf, at := 0, 1
 	for range tree[0].children {
 		if at >= len(tree) {
-			return fmt.Errorf("%w: the schema is cut off", ErrDamaged)
+			return fmt.Errorf("%w: the schema is truncated", ErrDamaged)
 		}
 		e := &tree[at]
 		c := e.Schema
@@ -243,7 +243,7 @@ func (f *Footer) arrange(tree []element) error {
 		f.Columns = append(f.Columns, c)
 		for open := 1; open > 0; at++ {
 			if at >= len(tree) || tree[at].children < 0 {
-				return fmt.Errorf("%w: the schema is cut off in the column %q", ErrDamaged, c.Name)
+				return fmt.Errorf("%w: the schema is truncated in the column %q", ErrDamaged, c.Name)
 			}
 			open += int(tree[at].children) - 1
 			if tree[at].physical {

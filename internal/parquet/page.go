@@ -61,10 +61,10 @@ func (c *Column) header() (h pageHeader, err error) {
 		}
 	}
 	if h.unpacked < 0 || h.packed < 0 || h.values < 0 || int64(h.packed) > int64(len(c.buf))+c.end-c.at {
-		return h, fmt.Errorf("%w: a page of %d bytes, %d unpacked, with %d values, where %d bytes are left", ErrDamaged, h.packed, h.unpacked, h.values, int64(len(c.buf))+c.end-c.at)
+		return h, fmt.Errorf("%w: a page of %d bytes, %d uncompressed, with %d values, where %d bytes are left", ErrDamaged, h.packed, h.unpacked, h.values, int64(len(c.buf))+c.end-c.at)
 	}
 	if h.unpacked > maxPage || h.packed > maxPage {
-		return h, fmt.Errorf("%w: a page of %d bytes, of which %d MB at most are read", ErrUnsupported, max(h.unpacked, h.packed), maxPage>>20)
+		return h, fmt.Errorf("%w: a page of %d bytes, above the limit of %d MB", ErrUnsupported, max(h.unpacked, h.packed), maxPage>>20)
 	}
 	return h, nil
 }
@@ -204,7 +204,7 @@ func (c *Column) unpack(h *pageHeader, body []byte) ([]byte, error) {
 	// A page without values may have no bytes where its codec would write some.
 	if h.bare || c.codec == Uncompressed || len(body) == 0 && h.unpacked == 0 {
 		if len(body) != int(h.unpacked) {
-			return nil, fmt.Errorf("%w: a page has %d bytes and not %d", ErrDamaged, len(body), h.unpacked)
+			return nil, fmt.Errorf("%w: a page has %d bytes, expected %d", ErrDamaged, len(body), h.unpacked)
 		}
 		return body, nil
 	}
@@ -228,7 +228,7 @@ func (c *Column) findLevels(h *pageHeader, levels, body []byte) ([]byte, error) 
 	if h.levels == encBitPacked { // the highest bit first: Encodings.md, "Bit-packed (Deprecated)"
 		n := (int(h.values) + 7) / 8
 		if n > len(body) {
-			return nil, fmt.Errorf("%w: levels are cut off", ErrDamaged)
+			return nil, fmt.Errorf("%w: levels are truncated", ErrDamaged)
 		}
 		turned := make([]byte, n)
 		for i, b := range body[:n] {

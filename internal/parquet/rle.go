@@ -39,7 +39,7 @@ func (h *hybrid) run() error {
 		bytes := min(v>>1, 1<<31) * uint64(h.width)
 		// The last group may be cut off where its numbers are not needed.
 		if have := uint64(len(h.b) - h.at); bytes > have && bytes-have >= uint64(h.width) {
-			return fmt.Errorf("%w: %d bytes of packed numbers are missing", ErrDamaged, bytes-have)
+			return fmt.Errorf("%w: %d bytes of bit-packed numbers are missing", ErrDamaged, bytes-have)
 		}
 		h.left, h.bit = int(min(v>>1, 1<<28))*8, h.at*8
 		return nil
@@ -47,7 +47,7 @@ func (h *hybrid) run() error {
 	h.left, h.value = int(min(v>>1, 1<<31)), 0
 	for i := range int(h.width+7) / 8 {
 		if h.at == len(h.b) {
-			return fmt.Errorf("%w: a repeated number is cut off", ErrDamaged)
+			return fmt.Errorf("%w: an RLE run is truncated", ErrDamaged)
 		}
 		h.value |= uint32(h.b[h.at]) << (8 * i)
 		h.at++

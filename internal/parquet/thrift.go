@@ -61,7 +61,7 @@ func (r *thriftReader) byte() byte {
 func (r *thriftReader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b[r.at:])
 	if n <= 0 {
-		r.fail("a number is cut off")
+		r.fail("a number is truncated")
 		return 0
 	}
 	r.at += n
@@ -93,7 +93,7 @@ func (r *thriftReader) int32(typ byte) int32 {
 
 func (r *thriftReader) bool(typ byte) bool {
 	if typ != thriftTrue && typ != thriftFalse {
-		r.fail("a truth value has the type %d", typ)
+		r.fail("a boolean has the type %d", typ)
 	}
 	return typ == thriftTrue
 }
@@ -101,7 +101,7 @@ func (r *thriftReader) bool(typ byte) bool {
 // binary returns a part of the input.
 func (r *thriftReader) binary(typ byte) []byte {
 	if typ != thriftBinary {
-		r.fail("a text has the type %d", typ)
+		r.fail("a string has the type %d", typ)
 		return nil
 	}
 	return r.take(r.uvarint())
@@ -140,7 +140,7 @@ func (r *thriftReader) list(typ byte) (n int, elem byte) {
 		size = r.uvarint()
 	}
 	if size > uint64(len(r.b)-r.at) {
-		r.fail("a list of %d elements is cut off", size)
+		r.fail("a list of %d elements is truncated", size)
 		return 0, 0
 	}
 	return int(size), h & 15
@@ -182,7 +182,7 @@ func (r *thriftReader) skipWithin(typ byte, depth int) {
 	case thriftStruct:
 		r.fields(typ, func(_ int16, typ byte) { r.skipWithin(typ, depth-1) })
 	default:
-		r.fail("there is no type %d", typ)
+		r.fail("unknown type %d", typ)
 	}
 }
 

@@ -38,11 +38,11 @@ func (v *View) Named(f *Footer) ([]string, error) {
 		case ids:
 			names[i] = v.Columns[s.ID]
 		case len(v.Without) > 0:
-			return nil, fmt.Errorf("%w: rows are deleted by columns whose ids it lacks", ErrUnsupported)
+			return nil, fmt.Errorf("%w: the file lacks the field ids of the equality delete columns", ErrUnsupported)
 		case v.Names != nil:
 			names[i] = v.Names[s.Name]
 		default:
-			return nil, fmt.Errorf("%w: its columns have no ids, by which the table knows them", ErrUnsupported)
+			return nil, fmt.Errorf("%w: its columns have no field ids, by which the table identifies them", ErrUnsupported)
 		}
 	}
 	return names, nil

@@ -1,25 +1,23 @@
 package operator
 
-// Aggregator folds records into an accumulator, of which a result can be read at
-// any time. Running aggregates and windows use it alike: what is kept of a key or
-// a window is one Acc and not its records.
+// Aggregator folds records into an accumulator, from which a result can be read at any time. Running aggregates and
+// windows both use it, and store one Acc per key or window instead of the records.
 //
-// The result must not depend on the order in which records are added and
-// accumulators merged: it is not defined.
+// The order in which records are added and accumulators are merged is undefined, so the result must not depend on it.
 type Aggregator[In, Acc, Out any] struct {
-	// Name says what it does: "sum". A changed program does not go on from accumulators that were kept under
-	// another name. Default: none, and then it goes on from what has none either, or had none.
+	// Name identifies the aggregate, for example "sum". A modified program cannot restore accumulators that were stored
+	// under a different name. Default: no name. Accumulators that were stored without a name can be restored with or
+	// without one.
 	Name string
-	// New makes an empty accumulator. Default: the zero value.
+	// New returns an empty accumulator. Default: the zero value.
 	New func() Acc
-	// Add takes in one record.
+	// Add adds one record to the accumulator.
 	Add func(acc *Acc, in In)
-	// Merge takes from into into. It must not change from, nor keep a reference to
-	// anything that from refers to. Sliding, cumulative and session windows need
-	// it.
+	// Merge merges the accumulator from into the accumulator into. It must not modify from, or retain a reference to
+	// anything that from refers to. Sliding, cumulative and session windows require it.
 	Merge func(into, from *Acc)
-	// Result reads the accumulator, which may go on to take records: what it
-	// returns must not refer to anything that Add and Merge change.
+	// Result returns the result of the accumulator. More records may be added afterwards, so the result must not refer
+	// to anything that Add or Merge modifies.
 	Result func(acc *Acc) Out
 }
 

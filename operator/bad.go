@@ -7,49 +7,46 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// BadRecord is a record that could not be read or handled. It is what a
-// dead-letter output carries.
+// BadRecord is a record that could not be read or processed. It is the record type of a dead-letter output.
 type BadRecord struct {
-	// Operator is the name of the operator that refused it.
+	// Operator is the name of the operator that rejected the record.
 	Operator string
-	// Where tells the record's place: file and line, topic and offset.
+	// Where is the record's position, such as file and line, or topic and offset.
 	Where string
-	// Raw is the record's beginning, at most MaxBadRaw bytes.
+	// Raw is a prefix of the record, at most MaxBadRaw bytes.
 	Raw []byte
-	// Reason says what is wrong with it.
+	// Reason describes why the record was rejected.
 	Reason string
 	// Time is its event time, or flow.MinTime.
 	Time flow.Time
 }
 
-// MaxBadRaw bounds the part of a bad record that is kept, in bytes.
+// MaxBadRaw is the maximum number of bytes of a bad record that are retained.
 const MaxBadRaw = 4096
 
-// BadMode says what is done with bad records.
+// BadMode determines how bad records are handled.
 type BadMode uint8
 
 const (
-	// BadFail fails the job at the first one. The default.
+	// BadFail fails the job on the first bad record. It is the default.
 	BadFail BadMode = iota
-	// BadSkip counts and drops them.
+	// BadSkip counts and drops bad records.
 	BadSkip
-	// BadDeadLetter counts them and sends them to the dead-letter output.
+	// BadDeadLetter counts bad records and sends them to the dead-letter output.
 	BadDeadLetter
 )
 
-// BadPolicy is an operator's rule for bad records. The zero value fails the job
-// at the first.
+// BadPolicy is an operator's policy for bad records. The zero value fails the job on the first one.
 type BadPolicy struct {
 	Mode BadMode
-	// MaxCount fails the job when more than this many were bad in one subtask. 0
-	// sets no limit.
+	// MaxCount fails the job when one subtask has more than this number of bad records. 0 means no limit.
 	MaxCount int64
-	// MaxShare fails the job when more than this share of a subtask's records was
-	// bad, after its first 1,000 records. 0 sets no limit.
+	// MaxShare fails the job when more than this fraction of a subtask's records are bad, after its first 1,000
+	// records. 0 means no limit.
 	MaxShare float64
 }
 
-// Validate refuses limits that say nothing.
+// Validate returns an error if a limit is out of range.
 func (p BadPolicy) Validate() error {
 	if p.MaxCount < 0 {
 		return fmt.Errorf("the limit is %d bad records; it cannot be negative", p.MaxCount)
@@ -71,15 +68,15 @@ var errAnyBad = fmt.Errorf("%w", ErrBadRecord)
 // among the first ten is no reason to stop.
 const minShareSample = 1000
 
-// Check says what becomes of rec, when it is number bad (from 1) among seen
-// records: nil means that it is skipped or sent to the dead-letter output.
+// Check applies the policy to rec, given the number of bad records so far, including rec, and the number of records
+// seen. A nil result means that rec is skipped or sent to the dead-letter output.
 func (p BadPolicy) Check(rec BadRecord, bad, seen int64) error {
 	switch {
 	case p.Mode == BadFail:
-		return fmt.Errorf("%w: %s: %s; it begins %q (to go on, choose skip or dead-letter for %q)",
+		return fmt.Errorf("%w: %s: %s; it begins %q (to continue past such records, choose skip or dead-letter for %q)",
 			errAnyBad, rec.Where, rec.Reason, Excerpt(string(rec.Raw), 120), rec.Operator)
 	case p.MaxCount > 0 && bad > p.MaxCount:
-		return fmt.Errorf("%w: %s: %s; the limit of %d bad records of %q is passed",
+		return fmt.Errorf("%w: %s: %s; the limit of %d bad records of %q is exceeded",
 			ErrBadRecord, rec.Where, rec.Reason, p.MaxCount, rec.Operator)
 	case p.MaxShare > 0 && seen >= minShareSample && float64(bad) > p.MaxShare*float64(seen):
 		return fmt.Errorf("%w: %s: %s; %d of %d records of %q are bad, the limit is %.3g %%",

@@ -7,43 +7,41 @@ import (
 	"github.com/weirflow/weir/graph"
 )
 
-// Batch says what an operator of batch mode may use. The zero value works.
+// Batch describes the resources that an operator may use in batch mode. The zero value is valid.
 type Batch struct {
-	// Memory is the budget in bytes of one operator that sorts or groups. Default that
-	// of package batch.
+	// Memory is the memory budget in bytes of one operator that sorts or groups. Default: that of package batch.
 	Memory int
-	// FS and Dir are where it writes what does not fit. Default: the file system, its
-	// directory for temporary files.
+	// FS and Dir specify where the operator spills to disk. Default: the operating system's temporary directory.
 	FS  vfs.FS
 	Dir string
 }
 
-// BatchImpl is how an operator is run in batch mode: all of its input comes before any
-// of its results is wanted, and the watermark stands still until then.
+// BatchImpl is the implementation of an operator in batch mode, where all input arrives before any result is needed and
+// the watermark does not advance until then.
 type BatchImpl struct {
-	// New takes the place of Impl.New.
+	// New replaces Impl.New.
 	New func() Operator
-	// Combine, where set, is what stands in front of the exchange at port 0. New's operator
-	// then takes what it gives.
+	// Combine, if set, is a pre-aggregation before the exchange at port 0. The operator from New then receives its
+	// output.
 	Combine *Combine
-	// Steps says that New's operator knows watermarks that only say that a step of its input is
-	// over: see spill.IsStep. Without it there are none.
+	// Steps indicates that the operator from New supports step watermarks, which only mark the end of one step of its
+	// input: see spill.IsStep. Otherwise it receives none.
 	Steps bool
 }
 
-// Combine makes less of records before they go through a hash exchange.
+// Combine is a combiner: it pre-aggregates records before a hash exchange.
 type Combine struct {
-	// New makes an instance, in the chain of the producer.
+	// New creates an instance, which runs in the producer's chain.
 	New func() Operator
-	// Type and Edge are of the records that it sends, Hash the hashes of their keys:
-	// a HashFunc of their type.
+	// Type and Edge describe the records that the combiner emits. Hash is a HashFunc of that type, which hashes their
+	// keys.
 	Type string
 	Edge Edge
 	Hash any
 }
 
-// NewCombine describes an operator that sends what it has of each key of type K as an A.
-// It refuses a key without a hash.
+// NewCombine describes a combiner that emits a partial result of type A for each key of type K. It rejects key types
+// that cannot be hashed.
 func NewCombine[K comparable, A any](make func() Operator) (*Combine, error) {
 	k, err := NewKey(func(kv KeyValue[K, A]) K { return kv.Key })
 	if err != nil {
@@ -52,8 +50,8 @@ func NewCombine[K comparable, A any](make func() Operator) (*Combine, error) {
 	return &Combine{New: make, Type: typeName[KeyValue[K, A]](), Edge: EdgeOf[KeyValue[K, A]](), Hash: k.Hash}, nil
 }
 
-// InBatch is graph.Batcher: what runs in the operator's place, and in front of its
-// exchange.
+// InBatch implements graph.Batcher. It returns the operator that replaces o in batch mode, and the operator that runs
+// before its exchange.
 func (i *Impl) InBatch(o *graph.Operator) (at, before *graph.Operator) {
 	if i.Batch == nil {
 		return o, nil
@@ -80,14 +78,14 @@ func (i *Impl) InBatch(o *graph.Operator) (at, before *graph.Operator) {
 
 var _ graph.Batcher = (*Impl)(nil)
 
-// TakesSteps reports whether an operator, as it is run in batch mode, knows of steps: see [BatchImpl].
+// TakesSteps reports whether the batch-mode implementation of an operator supports step watermarks: see [BatchImpl].
 func TakesSteps(o *graph.Operator) bool {
 	i, ok := o.Impl.(*Impl)
 	return ok && i.steps
 }
 
-// HashesOf are the hashes of the keys of a batch: those that came with it from an
-// exchange, or else new ones, which are appended to buf.
+// HashesOf returns the key hashes of a batch: those that arrived with it from an exchange, or else newly computed ones,
+// which are appended to buf.
 func HashesOf[T any](b *flow.Batch[T], hash HashFunc[T], buf []flow.Hash) []flow.Hash {
 	if len(b.Hashes) == len(b.Values) {
 		return b.Hashes

@@ -7,20 +7,19 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// BroadcastProcessor is a process function over a keyed stream and one that every
-// subtask sees in full: rules, prices, settings. What the second brings is kept in
-// a [BroadcastState], which the first reads. All calls are on one goroutine; the
-// emitter and the contexts are lent for the call.
+// BroadcastProcessor is a process function over a keyed stream and a broadcast stream, such as rules, prices or
+// settings, which every subtask receives in full. The broadcast data is stored in a [BroadcastState], which the keyed
+// side reads. All calls are made on one goroutine; the emitter and the contexts are valid only during the call.
 type BroadcastProcessor[K comparable, In, R, Out any] struct {
 	// Each handles one record of the keyed stream.
 	Each func(c *Keyed[K], v In, out *Emitter[Out])
-	// Broadcast handles one record of the other. It has no key in hand: to use a
-	// state by key is a mistake, and panics. Every subtask is called with every record; records of
-	// one split of a source come in their order, those of several as it happens.
+	// Broadcast handles one record of the broadcast stream. There is no current key, so using keyed state panics. Every
+	// subtask is called with every record. Records of one source split arrive in order; the order between splits is
+	// undefined.
 	Broadcast func(b *Broadcast, v R, out *Emitter[Out])
-	// Timer handles a timer that has come due. Nil where none is set.
+	// Timer is called when a timer fires. It may be nil if no timers are set.
 	Timer func(c *Keyed[K], t Timer, out *Emitter[Out])
-	// Close is called once at the end, nil where there is nothing to free.
+	// Close is called once at the end. It may be nil.
 	Close func() error
 }
 
@@ -28,41 +27,40 @@ func (p BroadcastProcessor[K, In, R, Out]) check() error {
 	return errors.Join(given("Each", p.Each != nil), given("Broadcast", p.Broadcast != nil))
 }
 
-// Broadcast is the context of a call with a broadcast record. Broadcast states are
-// written with it, and so only there: a change that one subtask made by itself
-// would let the copies drift apart.
+// Broadcast is the context of a call for a broadcast record. Broadcast state can be modified only with this context,
+// because a change made by a single subtask would make the replicas diverge.
 type Broadcast struct {
 	time, watermark flow.Time
 	task            Task
 	open            bool
 }
 
-// Time is the event time of the record in hand, flow.MinTime if it has none.
+// Time returns the event time of the current record, or flow.MinTime if it has none.
 func (b *Broadcast) Time() flow.Time { return b.time }
 
-// Watermark is the operator's event time.
+// Watermark returns the operator's current watermark.
 func (b *Broadcast) Watermark() flow.Time { return b.watermark }
 
-// Now is the processing time.
+// Now returns the current processing time.
 func (b *Broadcast) Now() flow.Time { return b.task.Now() }
 
 // mustBeOpen panics if b was kept from an earlier call.
 func (b *Broadcast) mustBeOpen() {
 	if !b.open {
-		panic("operator: a broadcast state was changed outside a call of Broadcast: only there do all subtasks make the same change")
+		panic("operator: a broadcast state was modified outside a call of Broadcast, the only place where all subtasks make the same change")
 	}
 }
 
-// BroadcastConfig is what a process operator with a broadcast input is made from.
+// BroadcastConfig configures a process operator with a broadcast input.
 type BroadcastConfig[K comparable, In, R, Out any] struct {
-	Key Key[In, K] // port 0; port 1 takes the broadcast stream
+	Key Key[In, K] // for port 0; port 1 receives the broadcast stream
 	// Make declares states and returns the functions; see [Setup].
 	Make func(*Setup[K]) BroadcastProcessor[K, In, R, Out]
 	// Declared is what Make declared when the pipeline was built; see [Declare].
 	Declared *Declared
 }
 
-// NewBroadcast makes the instance of a process function with a broadcast input.
+// NewBroadcast returns an instance of a process function with a broadcast input.
 func NewBroadcast[K comparable, In, R, Out any](cfg BroadcastConfig[K, In, R, Out]) Operator {
 	p := &broadcaster[K, In, R, Out]{cfg: cfg}
 	p.declared = cfg.Declared

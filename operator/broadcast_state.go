@@ -14,11 +14,10 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// BroadcastState is a map of which every subtask has a copy.
+// BroadcastState is a map that is replicated to every subtask.
 //
-// It is in memory, since it is small by its nature: every subtask has all of it
-// anyway. It is part of each epoch as operator state, and with another parallelism
-// every subtask is given one of the copies.
+// It is held in memory, because it has to be small enough for every subtask to store all of it. It is included in each
+// checkpoint as operator state; after rescaling, each subtask receives one of the replicas.
 type BroadcastState[U comparable, V any] struct {
 	name string
 	// entries are in the order in which they were first set; those that were deleted
@@ -104,9 +103,8 @@ func (s *BroadcastState[U, V]) Get(u U) (v V, ok bool) {
 	return s.entries[i].val, true
 }
 
-// Each calls f for all entries until it returns false, in an order that is the
-// same where the same calls of Set and Delete were made. f must not change the
-// state.
+// Each calls f for every entry until f returns false. The order depends only on the sequence of Set and Delete calls. f
+// must not modify the state.
 func (s *BroadcastState[U, V]) Each(f func(u U, v V) bool) {
 	for i := range s.entries {
 		if e := &s.entries[i]; e.live && !f(e.key, e.val) {
@@ -115,11 +113,11 @@ func (s *BroadcastState[U, V]) Each(f func(u U, v V) bool) {
 	}
 }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (s *BroadcastState[U, V]) Len() int { return s.live }
 
-// Set sets the value of u. b is what the Broadcast function was given; it panics
-// if that call is over.
+// Set sets the value of u. b must be the context passed to the Broadcast function; Set panics if that call has
+// returned.
 func (s *BroadcastState[U, V]) Set(b *Broadcast, u U, v V) {
 	b.mustBeOpen()
 	s.set(u, v)
@@ -136,8 +134,8 @@ func (s *BroadcastState[U, V]) set(u U, v V) {
 	s.live++
 }
 
-// Delete removes u and reports whether it was there. b is what the Broadcast
-// function was given; it panics if that call is over.
+// Delete removes u and reports whether it was present. b must be the context passed to the Broadcast function; Delete
+// panics if that call has returned.
 func (s *BroadcastState[U, V]) Delete(b *Broadcast, u U) (was bool) {
 	b.mustBeOpen()
 	i, was := s.at(u)
@@ -176,7 +174,7 @@ func (s *BroadcastState[U, V]) keep() checkpoint.OperatorState {
 
 func (s *BroadcastState[U, V]) restore(o checkpoint.OperatorState) error {
 	if o.Mode != checkpoint.Broadcast || len(o.Items) == 0 {
-		return fmt.Errorf("%w: %q is no broadcast state there", state.ErrIncompatible, s.name)
+		return fmt.Errorf("%w: the stored state %q is not a broadcast state", state.ErrIncompatible, s.name)
 	}
 	var written codec.Schema
 	if _, err := schemaCodec.Decode(o.Items[0], &written); err != nil {
@@ -194,7 +192,7 @@ func (s *BroadcastState[U, V]) restore(o checkpoint.OperatorState) error {
 		var e broadcastItem[U, V]
 		rest, err := reading.Decode(b, &e)
 		if err == nil && len(rest) > 0 {
-			err = fmt.Errorf("%d bytes too many", len(rest))
+			err = fmt.Errorf("%d trailing bytes", len(rest))
 		}
 		if err != nil {
 			return fmt.Errorf("%w: entry %d of broadcast state %q: %w", state.ErrCorrupt, i, s.name, err)

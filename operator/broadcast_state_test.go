@@ -28,7 +28,7 @@ func TestBroadcastStateKeepsKeysApart(t *testing.T) {
 	old.set(was{"de", "Ulm"}, 1)
 	old.set(was{"de", "Jena"}, 2)
 	err := broadcastState[is, int](t).restore(old.keep())
-	if !errors.Is(err, state.ErrIncompatible) || !strings.Contains(err.Error(), "would fall together") {
+	if !errors.Is(err, state.ErrIncompatible) || !strings.Contains(err.Error(), "would collide") {
 		t.Errorf("%v", err)
 	}
 	if again := broadcastState[was, int64](t); again.restore(old.keep()) != nil || again.Len() != 2 {

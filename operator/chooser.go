@@ -1,7 +1,7 @@
 package operator
 
-// Chooser is implemented by enumerators whose source may be told to read something else than before: other topics, another
-// folder. Chooses reports whether the source still reads a split that was found once; it is asked after Restore, and only of
-// sources without an end. A job whose source does not is refused, or goes on without the split's position where state may be
-// dropped.
+// Chooser is a split filter, implemented by enumerators whose source can be reconfigured to read different input, such
+// as other topics or another directory. Chooses reports whether the source still reads a previously discovered split.
+// It is called after Restore, and only for unbounded sources. If it returns false, the restore is rejected, or, if
+// dropped state is allowed, the split's position is dropped.
 type Chooser interface{ Chooses(s Split) bool }

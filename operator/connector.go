@@ -10,92 +10,93 @@ import (
 	"github.com/weirflow/weir/obs"
 )
 
-// Source is what a connector gives to bring records of type T into a job. It has
-// two sides: the enumerator finds splits and runs once, beside the scheduler; the
-// readers read them and run in tasks.
+// Source is the interface that a connector implements to read records of type T into a job. It has two parts: the
+// enumerator discovers splits and runs once per job, next to the scheduler; the readers read the splits and run in
+// tasks.
 type Source[T any] interface {
 	Info() SourceInfo
-	// Enumerator makes the job's side. It is called once for each attempt.
+	// Enumerator creates the split enumerator. It is called once per attempt.
 	Enumerator() (Enumerator, error)
-	// Reader makes the task's side of one subtask.
+	// Reader creates the reader of one subtask.
 	Reader(ctx *ReaderContext) (Reader[T], error)
 }
 
-// SourceInfo describes a source to the planner and to people.
+// SourceInfo describes a source to the planner and to users.
 type SourceInfo struct {
 	Kind  string       // "file", "kafka", ...
 	Attrs []graph.Attr // shown by explain
-	// Unbounded is true where the enumerator or a split has no end.
+	// Unbounded is true if the enumerator discovers splits indefinitely, or if a split is unbounded.
 	Unbounded bool
 	Assign    Assign
-	// Changes are the kinds that may come, of a source of [flow.Change]; 0 where it says nothing.
+	// Changes is the changelog mode of a source of [flow.Change]: the kinds of change that it can emit. 0 means
+	// unspecified.
 	Changes flow.Changes
 }
 
-// Assign says how splits are dealt to subtasks.
+// Assign determines how splits are assigned to subtasks.
 type Assign uint8
 
 const (
-	// AssignOnDemand gives a subtask one split at a time, when it has none. For
-	// splits that end: file ranges. Of splits without an end only as many are read as
-	// there are subtasks; the engine warns of the others after a minute.
+	// AssignOnDemand assigns one split at a time to a subtask that has none. Use it for bounded splits, such as file
+	// ranges. With unbounded splits, only one split per subtask is ever read, and the engine warns about the others
+	// after a minute.
 	AssignOnDemand Assign = iota
-	// AssignSpread deals all splits evenly as soon as they are found. For splits
-	// that are read side by side: partitions.
+	// AssignSpread distributes all splits evenly as soon as they are discovered. Use it for splits that are read
+	// concurrently, such as partitions.
 	AssignSpread
 )
 
-// Split is a unit of source work with a position that can be saved.
+// Split is a unit of work of a source, with a read position that can be checkpointed.
 type Split struct {
-	// ID is unique within the source and stays the same over restarts.
+	// ID is unique within the source and stable across restarts.
 	ID string
-	// Data is what the connector's reader needs, the position to go on from
-	// included, in a form of the connector's choice (msgpack is usual).
+	// Data holds everything that the connector's reader needs, including the position to resume from, in a format that
+	// the connector chooses (usually msgpack).
 	Data []byte
-	// Size is the work left in it, in units of the source's choice, for progress;
-	// 0 where it is not known or has no end.
+	// Size is the remaining work, in units that the source chooses, for progress reporting. It is 0 if unknown or
+	// unbounded.
 	Size int64
-	// Reached is the event time that the split has announced, 0 where it has announced none.
-	// It is the engine's, and goes with the split from snapshot to restart; connectors leave it alone.
+	// Reached is the last watermark that the split emitted, or 0 if it has emitted none. The engine sets it and
+	// checkpoints it with the split; connectors must not modify it.
 	Reached flow.Time
 }
 
-// Discovery is what an enumerator found.
+// Discovery is the result of one round of split discovery.
 type Discovery struct {
 	Splits []Split
-	// Done is true when there will never be more: the source is bounded.
+	// Done is true if there will be no more splits, that is, the source is bounded.
 	Done bool
-	// After is how long to wait before looking again when not Done; 0 means that
-	// it need not look again until splits finish.
+	// After is the delay before the next discovery if Done is false. 0 means that no discovery is needed until splits
+	// finish.
 	After time.Duration
-	// Partial says that what was there from the start is not all found yet. Until a discovery
-	// without it the source holds event time back, also where there is nothing to read yet.
+	// Partial indicates that the initial discovery is incomplete. The source holds back the watermark until a discovery
+	// without this flag, even if there is nothing to read yet.
 	Partial bool
-	// Whole says that the records of the splits found so far are of use together only, as those of a
-	// database's snapshot that can't be taken again. No epoch begins until a later discovery without it: a job that fails
-	// before goes on from where it had read none of them.
+	// Whole indicates that the splits discovered so far must be read in their entirety or not at all, like a database
+	// snapshot that cannot be taken again. No checkpoint starts until a later discovery without this flag, so a job
+	// that fails before then restarts from a point where it had read none of them.
 	Whole bool
-	// Sequel says that other splits follow once these are read, as a topic follows its history. The source holds event time
-	// back between the two: it would else count as one with nothing to say, and its next records be late.
+	// Sequel indicates that more splits follow once these have been read, as a topic follows its backfill. The source
+	// holds back the watermark in between; otherwise it would be considered idle, and its next records would be late.
 	Sequel bool
 }
 
-// Enumerator is the job's side of a source. Its methods are called by one
-// goroutine, one at a time; Discover may block on I/O and heeds ctx.
+// Enumerator is the split enumerator of a source, which runs once per job. Its methods are called from one goroutine,
+// one at a time. Discover may block on I/O and must honour ctx.
 type Enumerator interface {
 	// Discover returns the splits that it has not returned before.
 	Discover(ctx context.Context) (Discovery, error)
-	// Finished tells that splits have been read to their end.
+	// Finished notifies the enumerator that splits have been read completely.
 	Finished(ids []string)
-	// Snapshot and Restore carry what was discovered over a restart.
+	// Snapshot and Restore preserve the discovery state across restarts.
 	Snapshot() ([]byte, error)
 	Restore(data []byte) error
 	Close() error
 }
 
-// ReaderContext is what a reader is given.
+// ReaderContext is the context that is passed to a reader.
 type ReaderContext struct {
-	Context     context.Context // ends when the task does
+	Context     context.Context // cancelled when the task ends
 	Job         flow.JobID
 	Operator    flow.OperatorID
 	Name        string
@@ -103,151 +104,140 @@ type ReaderContext struct {
 	Parallelism int
 	Log         *slog.Logger
 	Metrics     *obs.Operator
-	// Wake makes the task call Read again after Wait. Any goroutine may call it. A reader
-	// that waits and never calls it is asked every 10 s, and the engine warns when it turns
-	// out to have had records.
+	// Wake makes the task call Read again after a Wait status. It may be called from any goroutine. A waiting reader
+	// that never calls it is polled every 10 s, and the engine logs a warning if a poll finds records.
 	Wake func()
-	// Now is the processing time.
+	// Now returns the current processing time.
 	Now func() flow.Time
-	// Bad hands over a record that could not be read. It follows the source's
-	// policy: an error means that the job fails with it (return it from Read), nil
-	// that the record was skipped or sent to the dead-letter output.
+	// Bad reports a record that could not be read, and applies the source's bad-record policy. An error must be
+	// returned from Read and fails the job; nil means that the record was skipped or sent to the dead-letter output.
 	Bad func(BadRecord) error
 }
 
-// Records is what one call of Read brings: records of one split.
+// Records is the result of one call of Read: records from a single split.
 type Records[T any] struct {
-	// Times has one for each of Values, or none.
+	// Times is either empty or has one element for each of Values.
 	flow.Batch[T]
-	// Split is the id of the split that all records are of.
+	// Split is the id of the split that the records come from.
 	Split string
-	// Done is true when the split is at its end, after these records.
+	// Done is true if these are the last records of the split.
 	Done bool
-	// Bytes counts what was read from the outside for them.
+	// Bytes is the number of bytes read from the external system for these records.
 	Bytes int64
-	// Progress counts how much of Split.Size this read has done.
+	// Progress is the part of Split.Size that this read completed.
 	Progress int64
 }
 
-// Status says when a reader wants to be read again.
+// Status specifies when Read should be called again.
 type Status struct {
-	// Wait is false when there may be more at once. True: not before Wake is
-	// called, or Until has come where it is set.
+	// Wait is false if more records may be available immediately. If it is true, Read is not called again until Wake is
+	// called or, if Until is set, until that time.
 	Wait  bool
-	Until flow.Time // 0: only Wake
-	// Settle and Clock are for Settled.
+	Until flow.Time // 0 means wait for Wake only
+	// Settle and Clock are set by Settled.
 	Settle bool
 	Clock  flow.Time
 }
 
-// More asks for the next Read at once.
+// More requests the next Read immediately.
 var More = Status{}
 
-// WaitForWake asks for the next Read after Wake, or when a split is added.
+// WaitForWake requests the next Read after Wake, or when a split is added.
 var WaitForWake = Status{Wait: true}
 
-// WaitUntil asks for the next Read at t, or after Wake.
+// WaitUntil requests the next Read at t, or after Wake.
 func WaitUntil(t flow.Time) Status { return Status{Wait: true, Until: t} }
 
-// Settled asks for the next Read when all that was read so far has gone through the whole job:
-// sinks have committed it, and no timer is due. By then the job's clock stands at clock, and stays
-// there until another Settled moves it, or lets time pass again with 0. The clock does not go
-// back.
+// Settled requests the next Read when everything read so far has been processed by the whole job: sinks have committed
+// it, and no timer is due. By then, the job's processing time is set to clock, and it stays frozen until another
+// Settled call advances it, or unfreezes it with 0. Processing time never moves backwards.
 //
-// It is for sources that play a script, for tests: each step costs an epoch, or two where
-// it moves the clock. Before the first one other sources with an end have been read to it. A
-// reader that goes on from a snapshot says first where the clock stands.
+// Settled is for scripted test sources: each step costs one checkpoint, or two if it moves the clock. Other bounded
+// sources are read completely before the first step. A reader that is restored from a snapshot must first report the
+// current clock.
 func Settled(clock flow.Time) Status { return Status{Wait: true, Settle: true, Clock: clock} }
 
-// Reader is the task's side of a source. All methods are called on the task's
-// goroutine. Read must not block for long: it reads local files and buffers, and
-// waits for a network by returning WaitForWake.
+// Reader is the part of a source that runs in a task. All methods are called on the task's goroutine. Read must not
+// block for long: it may read local files and buffers, but must return WaitForWake instead of waiting for the network.
 type Reader[T any] interface {
-	// Add gives it one more split to read.
+	// Add assigns one more split to the reader.
 	Add(s Split) error
-	// Read fills into, which is empty, with at most max records of one split.
-	// Times are set where the outside gives records a time. The values may refer
-	// to memory that stays valid for good (strings), as for any Go value.
+	// Read fills into, which is empty, with at most max records of one split. It sets Times if the external system
+	// provides timestamps. Like any Go value, the records may refer to memory that is never reused, such as strings.
 	Read(into *Records[T], max int) (Status, error)
 	// Where describes the position of the last record read, for messages: file
 	// and line, topic and offset.
 	Where() string
-	// Snapshot returns the splits it holds, each with the position after the last
-	// record that Read returned.
+	// Snapshot returns the reader's splits, each with the position after the last record that Read returned.
 	Snapshot() ([]Split, error)
-	// Pause stops and resumes reading of single splits, for watermark alignment.
-	// A paused split's records are not returned by Read.
+	// Pause pauses or resumes one split, for watermark alignment. Read does not return records of a paused split.
 	Pause(split string, paused bool)
 	Close() error
 }
 
-// SourceImpl is a source operator's job side; see [Impl].
+// SourceImpl is the part of a source operator that runs once per job. See [Impl].
 type SourceImpl struct {
 	Assign     Assign
 	Enumerator func() (Enumerator, error)
-	// AlignGroup and AlignDrift are the watermark alignment, "" where there is none.
+	// AlignGroup and AlignDrift configure watermark alignment. AlignGroup is "" if there is none.
 	AlignGroup string
 	AlignDrift time.Duration
 }
 
-// EpochReader is implemented by readers that tell the outside how far the job has
-// come, once that is sure: a group's offsets. Committed is called with the newest
-// committed epoch; positions are those of the Snapshot for that epoch.
+// EpochReader is implemented by readers that report the job's progress to the external system once it is durable, such
+// as consumer group offsets. Committed is called with the latest committed checkpoint; the positions are those that
+// Snapshot returned for that checkpoint.
 type EpochReader interface {
 	Committed(e flow.Epoch, splits []Split) error
 }
 
-// QueueReader is implemented by readers that let splits wait which they were given. Such a
-// split is not idle, however long those before it take.
+// QueueReader is implemented by readers that queue some of their assigned splits. A queued split is never considered
+// idle, however long the splits before it take.
 type QueueReader interface {
 	Queued(split string) bool
 }
 
-// FetchReader is implemented by readers that fetch records ahead of Read, and so know better than
-// by what Read returns whether a split is silent. Of others a split is taken to have nothing
-// when Read says that it waits, or returns another split twice in a row: they read their splits in turn.
+// FetchReader is implemented by readers that prefetch records, and can therefore detect an idle split more accurately
+// than the results of Read can. Other readers are assumed to read their splits round-robin: a split is considered empty
+// when Read returns a Wait status, or returns another split twice in a row.
 type FetchReader interface {
-	// Empty reports for how long it has not been looked whether the split has records that Read
-	// has not returned: 0 where it is known to have none now. It is false where there are some, or
-	// may be some; and negative where the reader knows no better than by what Read returns.
+	// Empty reports whether the split had no unread records when the reader last checked, and how long ago that was;
+	// unseen is 0 if the split is known to be empty now. ok is false if there are, or may be, unread records. unseen is
+	// negative if the reader knows no more than the results of Read show.
 	Empty(split string) (unseen time.Duration, ok bool)
 }
 
-// SplitWaiter is implemented by source operators that wait for splits while others are read.
+// SplitWaiter is implemented by source operators that wait for splits while other splits are being read.
 type SplitWaiter interface {
-	// Expect tells a source that was told NoSplitYet that splits were found. It holds event time
-	// back again, and then asks for one again.
+	// Expect notifies a source that received NoSplitYet that new splits were discovered. The source holds back the
+	// watermark again and requests a split.
 	Expect() error
-	// Reached tells a source without splits how far in event time the source had come before the
-	// job was restarted.
+	// Reached tells a source without splits the watermark that the source had reached before the job restarted.
 	Reached(t flow.Time) error
 }
 
-// PlaceReader is implemented by readers that know where each record was: that with index i of the last Read, or all of
-// them if i is -1. It is asked when a function has failed on one.
+// PlaceReader is implemented by readers that know the position of each record: that of record i of the last Read, or of
+// the whole batch if i is -1. It is called when a user function has failed on a record.
 type PlaceReader interface {
 	Place(i int) string
 }
 
-// SplitReceiver is implemented by source operators: the task passes on what the
-// job's side decides.
+// SplitReceiver is implemented by source operators. The task uses it to deliver the scheduler's split assignments.
 type SplitReceiver interface {
 	Operator
-	// AddSplit gives one more split.
+	// AddSplit assigns one more split.
 	AddSplit(s Split) error
-	// NoMoreSplits tells that none will come.
+	// NoMoreSplits signals that no more splits will be assigned.
 	NoMoreSplits() error
-	// NoSplitYet tells that its request for a split has to wait.
+	// NoSplitYet signals that no split is currently available for the source's request.
 	NoSplitYet() error
-	// Align tells the least watermark of an alignment group; a source that is in
-	// another, or in none, does nothing.
+	// Align delivers the minimum watermark of an alignment group. A source that is not in that group ignores it.
 	Align(group string, t flow.Time) error
-	// Stop ends the source before its time: nothing more is read.
+	// Stop ends the source before the end of its input: nothing more is read.
 	Stop() error
-	// Splits returns the splits in hand with their positions, in the order of ids.
+	// Splits returns the assigned splits with their positions, ordered by id.
 	Splits() ([]Split, error)
-	// Pull reads one batch and sends it on. It reports when to be called again,
-	// and whether the source has ended.
+	// Pull reads one batch and sends it downstream. It reports when to call it again, and whether the source has ended.
 	Pull() (Pulled, error)
 }
 
@@ -256,38 +246,39 @@ type Pulled struct {
 	Status
 	// Worked is true when records were sent.
 	Worked bool
-	// Ended is true when no record will ever follow, because the input was read to its end or
-	// because the source was stopped. All windows close then, whatever Watermark says.
+	// Ended is true if no more records will follow, because the input was read completely or the source was stopped.
+	// All windows then close, regardless of Watermark.
 	Ended bool
-	// Watermark is the source's watermark now; Idle is true while it has none to
-	// give and should not hold others back.
+	// Watermark is the source's current watermark. Idle is true while the source is idle and must not hold back the
+	// watermark of other inputs.
 	Watermark flow.Time
 	Idle      bool
 }
 
-// Sink is what a connector gives to take records out of a job.
+// Sink is the interface that a connector implements to write records out of a job.
 type Sink[T any] interface {
 	Info() SinkInfo
-	// Writer makes the task's side of one subtask.
+	// Writer creates the writer of one subtask.
 	Writer(ctx *WriterContext) (Writer[T], error)
-	// Committer makes the job's side, or returns nil where there is nothing to
-	// commit. It may also be a [Recoverer], a [Totaler], an [Ender], a [Clearer] and an [Auditor].
+	// Committer creates the committer, which runs once per job, or returns nil if there is nothing to commit. The
+	// committer may also implement [Recoverer], [Totaler], [Ender], [Clearer] and [Auditor].
 	Committer(ctx *CommitterContext) (Committer, error)
 }
 
-// SinkInfo describes a sink to the planner and to people.
+// SinkInfo describes a sink to the planner and to users.
 type SinkInfo struct {
 	Kind  string
 	Attrs []graph.Attr
-	// Guarantee is what a reader of the sink's target gets after failures:
-	// [graph.ExactlyOnce], or [graph.AtLeastOnce] where the target can do no better.
+	// Guarantee is the delivery guarantee for readers of the sink's target: [graph.ExactlyOnce], or [graph.AtLeastOnce]
+	// if the target cannot support more.
 	Guarantee string
-	// Takes are the kinds that can be written, of a sink of [flow.Change]. A pipeline that would send it
-	// others is refused before it starts. 0 where it takes all, or other records.
+	// Takes is the accepted changelog mode of a sink of [flow.Change]: the kinds of change that it can write. A
+	// pipeline that would send it other kinds is rejected before it starts. It is 0 if the sink accepts all kinds, or
+	// if its records are not changes.
 	Takes flow.Changes
 }
 
-// WriterContext is what a writer is given.
+// WriterContext is the context that is passed to a writer.
 type WriterContext struct {
 	Context     context.Context
 	Job         flow.JobID
@@ -299,50 +290,49 @@ type WriterContext struct {
 	Log         *slog.Logger
 	Metrics     *obs.Operator
 	Now         func() flow.Time
-	// WakeAt asks for a call of Tick at t.
+	// WakeAt schedules a call of Tick at t.
 	WakeAt func(t flow.Time)
-	// Staging keeps files for the committer.
+	// Staging stores files for the committer.
 	Staging Staging
-	// Bad hands over a record that the target does not take. It follows the user's policy: an error means that the job
-	// fails with it (return it), nil that the record was skipped or sent to the dead letters. It is for calls of the
-	// writer only, as all else here.
+	// Bad reports a record that the target rejects, and applies the user's bad-record policy. An error must be returned
+	// by the writer and fails the job; nil means that the record was skipped or sent to the dead-letter output. Like
+	// everything in this context, Bad may be used only during calls to the writer.
 	Bad func(BadRecord) error
-	// Restored is the epoch from which the job goes on, 0 where it begins: those that are prepared come after it.
+	// Restored is the checkpoint that the job was restored from, or 0 on a fresh start. Checkpoints passed to Prepare
+	// have higher numbers.
 	Restored flow.Epoch
 }
 
-// Writer is the task's side of a sink, on the task's goroutine.
+// Writer is the part of a sink that runs in a task. Its methods are called on the task's goroutine.
 type Writer[T any] interface {
-	// Write takes a lent batch. It may block under ctx, which stops the task and
-	// so holds back its inputs.
+	// Write writes a batch, which is valid only during the call. It may block until the context is cancelled; that
+	// blocks the task and backpressures its inputs.
 	Write(b *flow.Batch[T]) error
-	// Idle is called when the task has nothing else to do: a writer that serves
-	// people or other systems live sends what it has buffered.
+	// Idle is called when the task has no other work. A writer with low-latency consumers flushes its buffer here.
 	Idle() error
-	// Prepare ends an epoch: all that was written is made safe so that Commit
-	// cannot fail for lack of data. It returns what the committer needs, nil where
-	// there is nothing to commit.
+	// Prepare is the first phase of the two-phase commit of a checkpoint: it makes everything written so far durable,
+	// so that Commit cannot fail because of missing data. It returns the committable for the committer, or nil if there
+	// is nothing to commit.
 	Prepare(b flow.Barrier) ([]byte, error)
-	// Tick is called at a time asked for with WakeAt, and once after a restore.
+	// Tick is called at a time scheduled with WakeAt, and once after a restore.
 	Tick(now flow.Time) error
 	Close() error
 }
 
-// Committer is the job's side of a sink. Commit makes visible what the writers
-// prepared for an epoch; it is idempotent, since it is repeated after a failure.
-// It is called by one goroutine.
+// Committer is the part of a sink that runs once per job. Commit publishes what the writers prepared for a checkpoint.
+// It must be idempotent, because it is repeated after a failure. It is called from one goroutine.
 //
-// The usual way is a mark: the number of the newest epoch that was written, kept in the target
-// and changed in one transaction with the epoch's records. Commit skips the epochs up to it. Such a
-// committer must be a [Recoverer] that sets the mark to the epoch that it is told, also where that is lower:
-// when a job's state was restored from a backup its epochs are counted from there again, and a mark that
-// stays has Commit skip new records, which nobody would notice. sinktest.Backup tests it.
+// The usual technique is a commit marker: the number of the latest committed checkpoint, stored in the target and
+// updated in the same transaction as the checkpoint's records. Commit skips checkpoints up to the marker. Such a
+// committer must be a [Recoverer] that resets the marker to the restored checkpoint, even if that number is lower. When
+// a job's state is restored from a backup, checkpoint numbers continue from the backup, and a stale marker would make
+// Commit silently skip new records. sinktest.Backup tests this.
 type Committer interface {
 	Commit(ctx context.Context, epoch flow.Epoch, prepared [][]byte) error
 	Close() error
 }
 
-// SinkImpl is a sink operator's job side; see [Impl].
+// SinkImpl is the part of a sink operator that runs once per job. See [Impl].
 type SinkImpl struct {
 	Committer func(*CommitterContext) (Committer, error)
 }

@@ -6,17 +6,16 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// CoProcessor is a process function over two keyed streams with one kind of key:
-// records of both that have the same key meet, and share its states and timers.
-// All calls are on one goroutine; the emitter and the context are lent for the
-// call.
+// CoProcessor is a process function over two keyed streams with the same key type. Records of both streams with the
+// same key share state and timers. All calls are made on one goroutine; the emitter and the context are valid only
+// during the call.
 type CoProcessor[K comparable, A, B, Out any] struct {
 	// Left and Right handle one record of the first and the second stream.
 	Left  func(c *Keyed[K], v A, out *Emitter[Out])
 	Right func(c *Keyed[K], v B, out *Emitter[Out])
-	// Timer handles a timer that has come due. Nil where none is set.
+	// Timer is called when a timer fires. It may be nil if no timers are set.
 	Timer func(c *Keyed[K], t Timer, out *Emitter[Out])
-	// Close is called once at the end, nil where there is nothing to free.
+	// Close is called once at the end. It may be nil.
 	Close func() error
 }
 
@@ -24,7 +23,7 @@ func (p CoProcessor[K, A, B, Out]) check() error {
 	return errors.Join(given("Left", p.Left != nil), given("Right", p.Right != nil))
 }
 
-// CoProcessConfig is what a process operator of two streams is made from.
+// CoProcessConfig configures a process operator with two inputs.
 type CoProcessConfig[K comparable, A, B, Out any] struct {
 	Left  Key[A, K] // port 0
 	Right Key[B, K] // port 1
@@ -34,7 +33,7 @@ type CoProcessConfig[K comparable, A, B, Out any] struct {
 	Declared *Declared
 }
 
-// NewCoProcess makes the instance of a process function over two streams.
+// NewCoProcess returns an instance of a process function over two streams.
 func NewCoProcess[K comparable, A, B, Out any](cfg CoProcessConfig[K, A, B, Out]) Operator {
 	p := &coProcess[K, A, B, Out]{cfg: cfg}
 	p.declared = cfg.Declared

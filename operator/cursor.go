@@ -10,8 +10,8 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Cursor says which record an operator is at, so that a panic in user code can be
-// reported with it. It costs a store for each record.
+// Cursor tracks the record that an operator is processing, so that a panic in user code can be reported with that
+// record. It costs one memory write per record.
 //
 //	Enter(&c, b)
 //	for i := range b.Values {
@@ -20,7 +20,7 @@ import (
 //	}
 //	c.Leave()
 //
-// After a panic Leave has not been called, and [Cursor.Failing] tells the record.
+// After a panic, Leave has not been called, and [Cursor.Failing] describes the record.
 type Cursor struct {
 	// I is the index in the batch of the record that is being handled.
 	I     int
@@ -36,21 +36,20 @@ func Enter[T any](c *Cursor, b *flow.Batch[T]) {
 	c.batch, c.typ, c.I = flow.RowsOf(b), reflect.TypeFor[T](), 0
 }
 
-// Leave ends it.
+// Leave ends the batch.
 func (c *Cursor) Leave() {
 	c.seen += int64(c.batch.Values.Len)
 	c.batch = nil
 }
 
-// EnterNote begins something that is not a record, a timer say; note describes
-// it if need be. LeaveNote ends it.
+// EnterNote begins work that is not a record, such as a timer. note is called to describe it after a failure. LeaveNote
+// ends it.
 func (c *Cursor) EnterNote(note func() string) { c.note = note }
 
 // LeaveNote ends what EnterNote began.
 func (c *Cursor) LeaveNote() { c.note = nil }
 
-// Failing describes the record or timer in hand, or returns "" when there is
-// none.
+// Failing describes the current record or timer, or returns "" if there is none.
 func (c *Cursor) Failing() string {
 	switch {
 	case c.batch != nil && c.whole && c.batch.Values.Len > 1:
@@ -71,8 +70,7 @@ func (c *Cursor) Failing() string {
 // ofInput is between the number of a record and the record.
 const ofInput = " of this subtask's input: "
 
-// InHand is what [Cursor.Failing] told without the record's number, which is another
-// one in each attempt.
+// InHand strips the record number, which differs between attempts, from a result of [Cursor.Failing].
 func InHand(failing string) string {
 	if number, rec, ok := strings.Cut(failing, ofInput); ok && strings.HasPrefix(number, "record ") {
 		return rec
@@ -80,7 +78,8 @@ func InHand(failing string) string {
 	return failing
 }
 
-// Number is the record's number in what [Cursor.Failing] told, from 1; 0 if it told of something else.
+// Number returns the record number, starting at 1, from a result of [Cursor.Failing], or 0 if that does not describe a
+// record.
 func Number(failing string) int64 {
 	number, _, _ := strings.Cut(failing, ofInput)
 	n, err := strconv.ParseInt(strings.TrimPrefix(number, "record "), 10, 64)
@@ -90,11 +89,10 @@ func Number(failing string) int64 {
 	return n
 }
 
-// Failer is implemented by operators that can tell what they were doing when user
-// code panicked.
+// Failer is implemented by operators that can describe what they were processing when user code panicked.
 type Failer interface{ Failing() string }
 
-// Excerpt cuts s to at most n bytes for a message and says that it did.
+// Excerpt truncates s to at most n bytes for a message, and marks the result as truncated.
 func Excerpt(s string, n int) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
 	if len(s) <= n {

@@ -5,13 +5,13 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// The names of the states of NewDistinct and NewTopN. They are stored.
+// The state names of NewDistinct and NewTopN. They are persisted in checkpoints.
 const (
 	DistinctState = "seen"
 	TopNState     = "top"
 )
 
-// NewDistinct makes an operator that lets pass the first record of each key.
+// NewDistinct returns an operator that emits only the first record of each key.
 func NewDistinct[K comparable, T any](key Key[T, K]) Operator {
 	return &distinct[K, T]{hasher: hasher[T, K]{key: key}}
 }
@@ -51,15 +51,15 @@ func (d *distinct[K, T]) Receive(b *flow.Batch[T]) error {
 	return d.out.Send(&d.batch)
 }
 
-// Ranking is the best records of a key, the best one first.
+// Ranking holds the top records of a key, best first.
 type Ranking[K, T any] struct {
 	Key K
 	Top []T
 }
 
-// NewTopN makes an operator that keeps the n best records of each key, and sends
-// them all whenever one comes among them. less(a, b) says that a is better; of
-// equals the earlier is better. n is at least 1.
+// NewTopN returns an operator that maintains the top n records of each key, and emits all of them whenever a record
+// enters the ranking. less(a, b) reports whether a ranks before b; among equal records, the earlier one ranks first. n
+// must be at least 1.
 func NewTopN[K comparable, T any](key Key[T, K], n int, less func(a, b T) bool) Operator {
 	return &topN[K, T]{hasher: hasher[T, K]{key: key}, n: n, less: less}
 }

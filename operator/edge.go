@@ -15,60 +15,54 @@ import (
 	"github.com/weirflow/weir/shuffle/wire"
 )
 
-// Edge makes the typed ends of exchanges for whoever does not know the type. It
-// sits in graph.Output.Impl.
+// Edge creates the typed endpoints of exchanges for code that does not know the record type. It is stored in
+// graph.Output.Impl.
 type Edge interface {
-	// Check reports why records of the type could not be sent to another process,
-	// naming the field and its type; nil when they can.
+	// Check returns an error, which names the field and its type, if records of the type cannot be sent to another
+	// process.
 	Check() error
-	// NewOutput makes an Output of the type.
+	// NewOutput returns an Output of the type.
 	NewOutput() Attacher
-	// NewGate makes the consumer's end of a local exchange with n producers, and
-	// the senders that feed it.
+	// NewGate creates the consumer's end of a local exchange with n producers, and the senders that feed it.
 	NewGate(n int, opt EdgeOptions) (shuffle.Gate, []shuffle.Sender, error)
-	// NewReplay reads records of the type that an unaligned epoch has overtaken, for a
-	// receiver that no gate feeds, since it is in one chain with the producer by now.
-	// data and keep are as with shuffle.Overtaken's Replay.
+	// NewReplay reads in-flight records of an unaligned checkpoint, for a receiver that has no gate because it is now
+	// chained to its producer. data and keep are as for shuffle.Overtaken's Replay.
 	NewReplay(receiver any, data []byte, keep func(flow.Hash) bool, opt EdgeOptions) (shuffle.Replayer, error)
-	// NewWriter makes the producer's end. senders has one for each consumer, or
-	// for a forward exchange the one of the same subtask. The result can be attached to an
-	// [Output] of the type.
+	// NewWriter creates the producer's end. senders has one element per consumer or, for a forward exchange, only the
+	// one for the same subtask. The result can be attached to an [Output] of the type.
 	NewWriter(ctx context.Context, x graph.Exchange, senders []shuffle.Sender, opt EdgeOptions) (shuffle.Writer, error)
-	// NewRemoteSender makes a sender for a consumer in another process, whose endpoint is
-	// at peer: one of NewWriter's senders. It is to be closed when its task has ended.
+	// NewRemoteSender creates a sender, for use with NewWriter, to a consumer in another process whose endpoint is at
+	// peer. It must be closed when its task has ended.
 	NewRemoteSender(e *wire.Endpoint, peer string, id wire.PartitionID, opt EdgeOptions) (RemoteSender, error)
-	// AttachRemote makes what a producer in another process sends go to sender, one of
-	// NewGate's. detach ends that.
+	// AttachRemote routes the records from a producer in another process to sender, which is one of the senders from
+	// NewGate. detach undoes this.
 	AttachRemote(e *wire.Endpoint, id wire.PartitionID, sender shuffle.Sender, opt EdgeOptions) (detach func(), err error)
-	// NewSpilled makes the producer's end of a blocking exchange: its senders are
-	// NewWriter's.
+	// NewSpilled creates the producer's end of a blocking exchange. Its senders are passed to NewWriter.
 	NewSpilled(fs vfs.FS, host spill.Host, id spill.ID, opt spill.Options) (*spill.Output, error)
-	// NewFeed makes the consumer's end of a blocking exchange: it has a gate, and fills it
-	// while it runs.
+	// NewFeed creates the consumer's end of a blocking exchange, which has a gate and fills it while it runs.
 	NewFeed(from spill.Opener, inputs []spill.ID, of spill.Range, opt spill.ReaderOptions) (*spill.Reader, error)
 }
 
-// EdgeOptions configure an exchange; the zero value works.
+// EdgeOptions configure an exchange. The zero value is valid.
 type EdgeOptions struct {
 	BatchSize      int // records; default shuffle.DefaultBatchSize
 	Credit         int // bytes for each partition; default shuffle.DefaultCredit
 	MaxParallelism int // default flow.DefaultMaxParallelism
-	// Subtask is the producer's number; rebalancing begins with a different
-	// partition for each.
+	// Subtask is the producer's index. Each producer starts rebalancing at a different partition.
 	Subtask int
-	// Hashes makes the books of the exchange keep sums of hashes beside counts.
+	// Hashes makes the record-count audit of the exchange track sums of record hashes as well as counts.
 	Hashes bool
 	// BatchBytes is the size after which a batch is sent. Default: that of the router.
 	BatchBytes int
-	// Rand makes tests choose among ready channels at random.
+	// Rand makes the gate choose randomly among ready channels, for tests.
 	Rand *rand.Rand
 }
 
-// HashFunc computes the hashes of the keys of a column of records, appending to
-// dst. It sits in graph.Exchange.Impl of hash exchanges.
+// HashFunc computes the key hashes of a column of records and appends them to dst. It is stored in graph.Exchange.Impl
+// for hash exchanges.
 type HashFunc[T any] func(vals []T, dst []flow.Hash) []flow.Hash
 
-// EdgeOf makes the handle of type T.
+// EdgeOf returns the Edge for type T.
 func EdgeOf[T any]() Edge { return edge{recordsOf[T]{}} }
 
 // edge is the same code for all types; records is what it has to ask about one.

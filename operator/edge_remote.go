@@ -8,8 +8,7 @@ import (
 // RemoteSender is the sender of an exchange for a consumer in another process.
 type RemoteSender interface {
 	shuffle.Sender
-	// Close gives its partition up. It may be called on any goroutine once the task that
-	// sends has ended.
+	// Close releases the sender's partition. It may be called on any goroutine once the sending task has ended.
 	Close()
 }
 

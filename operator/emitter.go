@@ -2,11 +2,11 @@ package operator
 
 import "github.com/weirflow/weir/flow"
 
-// Emitter collects the records that user code emits and sends them in batches.
-// A record gets the time of the record or timer that is being handled.
+// Emitter collects the records that user code emits and sends them in batches. Each record gets the timestamp of the
+// record or timer that is being processed.
 //
-// An emitter belongs to one operator instance and to its task's goroutine; user
-// code must not keep it beyond the call that it was given to.
+// An emitter belongs to one operator instance and to its task's goroutine. User code must not retain it after the call
+// that it was passed to.
 type Emitter[T any] struct {
 	batch flow.Batch[T]
 	limit int
@@ -28,7 +28,7 @@ func (e *Emitter[T]) At(t flow.Time) {
 	e.timed = t != flow.MinTime || len(e.batch.Times) > 0
 }
 
-// Emit sends one record behind the others.
+// Emit emits one record.
 func (e *Emitter[T]) Emit(v T) {
 	e.batch.Values = append(e.batch.Values, v)
 	if e.timed || len(e.batch.Values) >= e.limit {
@@ -47,7 +47,7 @@ func (e *Emitter[T]) emitted() {
 	}
 }
 
-// EmitAt sends one record with a time of its own.
+// EmitAt emits one record with an explicit timestamp.
 func (e *Emitter[T]) EmitAt(v T, t flow.Time) {
 	e.timed = e.timed || t != flow.MinTime
 	e.batch.Append(v, t)
@@ -56,8 +56,8 @@ func (e *Emitter[T]) EmitAt(v T, t flow.Time) {
 	}
 }
 
-// Flush sends what was collected and returns the first error since the last
-// Flush. After an error records are dropped until Flush has told it.
+// Flush sends the buffered records and returns the first error since the last Flush. After an error, records are
+// dropped until Flush has returned that error.
 func (e *Emitter[T]) Flush() error {
 	if len(e.batch.Values) > 0 {
 		e.send()

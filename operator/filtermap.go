@@ -2,10 +2,9 @@ package operator
 
 import "github.com/weirflow/weir/flow"
 
-// NewFilterMap makes an operator that turns each record into one other or leaves it
-// out. Both stay where they are in their batches: f reads the one and fills the other,
-// which holds what an earlier call has left there. Where a [NewFlatMap] moves each
-// record of more than four fields through memory, this moves none.
+// NewFilterMap returns an operator that transforms each record into one record or drops it. f reads the input and
+// writes the output in place in their batches; the output initially holds leftovers from an earlier call. Unlike
+// [NewFlatMap], it does not copy records with more than four fields.
 func NewFilterMap[In, Out any](f func(in *In, out *Out) bool) Operator {
 	return &filterMapper[In, Out]{f: f}
 }

@@ -9,7 +9,7 @@ import "github.com/weirflow/weir/state"
 // mustHaveKey panics while a broadcast record is handled.
 func (b *Broadcast) mustHaveKey() {
 	if b.open {
-		panic("operator: a state by key was used in Broadcast, where there is no key in hand: keep it in a BroadcastState, or use it in Each")
+		panic("operator: keyed state was used in Broadcast, which has no current key: store the data in a BroadcastState, or use the state in Each")
 	}
 }
 

@@ -9,39 +9,39 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// Keeper is implemented by operators that keep something beside keyed state. What
-// they keep is part of each epoch.
+// Keeper is implemented by operators that have operator state, that is, state that is not keyed. It is included in
+// every checkpoint.
 type Keeper interface {
-	// Keep returns what the operator holds, after its Barrier. Names are unique
-	// within the operator; the Operator field is filled in by the task.
+	// Keep returns the operator state, after the call of Barrier. Names are unique within the operator; the task fills
+	// in the Operator field.
 	Keep() ([]checkpoint.OperatorState, error)
-	// Restore takes what was kept, as it was dealt out anew, after Open and before
-	// the first record. It is not called when there is nothing.
+	// Restore receives the operator state, as redistributed among the subtasks, after Open and before the first record.
+	// It is not called if there is no state.
 	Restore([]checkpoint.OperatorState) error
 }
 
-// Staging keeps files with a job's checkpoints: what a sink's subtask writes there
-// survives with the epoch, and can be read by the sink's committer. A file that
-// becomes part of no committed epoch is removed by the engine.
+// Staging stores files with a job's checkpoints. A file that a sink subtask writes there is as durable as the
+// checkpoint, and the sink's committer can read it. The engine removes files that do not become part of a committed
+// checkpoint.
 type Staging interface {
-	// Create begins a file; name is for people.
+	// Create creates a file. name is only descriptive.
 	Create(ctx context.Context, name string) (StagedWriter, error)
-	// Open reads a file back. Its bytes are checked: a wrong sum is an error at the
-	// latest in place of io.EOF.
+	// Open opens a staged file for reading. The contents are verified: a checksum mismatch is returned as an error, at
+	// the latest instead of io.EOF.
 	Open(ctx context.Context, f checkpoint.File) (io.ReadCloser, error)
 }
 
 // StagedWriter writes one staged file.
 type StagedWriter interface {
 	io.Writer
-	// Commit makes the file safe and returns what Open needs. The file becomes part
-	// of the epoch that is prepared next by the writer that made it.
+	// Commit makes the file durable and returns the handle that Open needs. The file becomes part of the next
+	// checkpoint that its writer prepares.
 	Commit() (checkpoint.File, error)
 	// Abort drops the file. After Commit it does nothing.
 	Abort()
 }
 
-// CommitterContext is what a sink's committer is given.
+// CommitterContext is the context that is passed to a sink's committer.
 type CommitterContext struct {
 	Job      flow.JobID
 	Attempt  flow.Attempt
@@ -49,65 +49,64 @@ type CommitterContext struct {
 	Name     string
 	Staging  Staging
 	Log      *slog.Logger
-	// Anew says that the job begins: it goes on neither from an epoch of its own nor from a
-	// savepoint. What the sink's target holds is of earlier runs.
+	// Anew indicates a fresh start: the job was restored neither from its own checkpoint nor from a savepoint. Any data
+	// in the sink's target is from earlier runs.
 	Anew bool
-	// Forgets says that the job keeps no epochs: once its process has ended, nobody commits what
-	// it has prepared.
+	// Forgets indicates that the job does not persist checkpoints, so data that it has prepared is never committed
+	// after its process has ended.
 	Forgets bool
-	// Bounded says that the job's input has an end.
+	// Bounded indicates that the job's input is bounded.
 	Bounded bool
-	// Replace says that the user wants results of the job's earlier runs to go, once there are new ones
+	// Replace indicates that the results of the job's earlier runs are to be removed once there are new results
 	// (--replace-results).
 	Replace bool
-	// Tell tells people something about the results that they should know when the job has ended.
-	// It may be nil.
+	// Tell reports a note about the results, which is shown to the user when the job has ended. It may be nil.
 	Tell func(text string)
-	// Bad is the user's policy for records that the target refuses; see [CommitterContext.Refuse]. Its limits are for the whole
-	// sink, and that of a share does not count.
+	// Bad is the user's policy for records that the target rejects; see [CommitterContext.Refuse]. Its limits apply to
+	// the whole sink, and MaxShare is ignored.
 	Bad BadPolicy
 
 	refused int64
 }
 
-// Ender is implemented by committers that put something off until no epoch follows. End is called
-// after the Commit of a run's last epoch, and once more where that is repeated. finished says that the job has
-// come to its end; otherwise it goes on another time.
+// Ender is implemented by committers that have a finalization step, which runs when no more checkpoints follow. End is
+// called after the Commit of a run's last checkpoint, and again if that Commit is repeated. finished is true if the job
+// has finished, and false if it will be resumed later.
 type Ender interface {
 	End(ctx context.Context, finished bool) error
 }
 
-// Recoverer is implemented by committers whose target may hold leftovers. Recover is
-// called once in each attempt, after the commit of the restored epoch was repeated
-// and before the first writer of the attempt is made: what older attempts have
-// written, and nobody will commit, is removed, and a mark of the newest epoch written is set to restored
-// (see [Committer]): the next epoch is the one after it. It is 0 where the job has never had an epoch.
+// Recoverer is implemented by committers whose target may contain leftovers from earlier attempts. Recover is called
+// once per attempt, after the commit of the restored checkpoint has been repeated and before the attempt's first writer
+// is created. It must remove data that earlier attempts wrote and that will never be committed, and reset any commit
+// marker to restored (see [Committer]); the next checkpoint is the one after that. restored is 0 if the job has never
+// had a checkpoint.
 type Recoverer interface {
 	Recover(ctx context.Context, restored flow.Epoch) error
 }
 
-// Totaler is implemented by committers that keep a total of what they have committed, and nowhere else. It is kept
-// with the job's epochs, so that it is right though the process that had it has died.
+// Totaler is implemented by committers with checkpointed state: a running total of what they have committed that is not
+// stored anywhere else. The total is saved with the job's checkpoints, so it remains correct after the process has
+// died.
 type Totaler interface {
-	// Total is that of all epochs that were committed; nil for nothing.
+	// Total returns the total over all committed checkpoints, or nil if there is none.
 	Total() ([]byte, error)
-	// Resume sets it. It is called once in each attempt before the first Commit, which may repeat one that the
-	// total lacks; with nil where there is none, as in a job that begins anew or from a savepoint.
+	// Resume restores the total. It is called once per attempt before the first Commit, which may repeat a commit that
+	// the total does not include yet. total is nil if there is none, as on a fresh start or a start from a savepoint.
 	Resume(total []byte) error
 }
 
-// Clearer is implemented by committers whose writers may leave behind what is in no epoch.
-// Clear is called when a job finishes or is ended on purpose, its writers are closed, and all that was
-// committed is published: what attempts up to this one have not committed is removed. Another job
-// may go on elsewhere from what this one has saved, and would not know of it. again says that the
-// newest epoch will be committed once more if the job is started again, as after it was cancelled.
+// Clearer is implemented by committers that clean up uncommitted output, which their writers may leave outside any
+// checkpoint. Clear is called when a job finishes or is deliberately ended, after its writers are closed and all
+// committed data is published. It must remove what this and earlier attempts have not committed, because another job
+// that resumes elsewhere from this job's state would not know about that data. again is true if the latest checkpoint
+// will be committed again when the job is restarted, as after a cancellation.
 type Clearer interface {
 	Clear(ctx context.Context, again bool) error
 }
 
-// Auditor is implemented by committers that can say how many records are in what
-// was prepared, from the prepared data itself. The engine compares it with what the
-// writers were sent.
+// Auditor is implemented by committers that can count the records in the prepared data from that data itself. The
+// engine compares the count with the number of records that were sent to the writers.
 type Auditor interface {
 	Records(prepared [][]byte) (int64, error)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/flow/keyhash"
 )
 
-// Key is how a keyed operator finds the key of its records.
+// Key is the key selector of a keyed operator.
 type Key[T any, K comparable] struct {
 	// Of extracts the key.
 	Of func(T) K
@@ -19,8 +19,8 @@ type Key[T any, K comparable] struct {
 	Hash HashFunc[T]
 }
 
-// NewKey compiles the hash of keys. It refuses a key type that has no hash that is
-// the same everywhere, naming the field.
+// NewKey compiles the hash function for the key type. It rejects a type whose hash would differ between processes, with
+// an error that names the field.
 func NewKey[T any, K comparable](of func(T) K) (Key[T, K], error) {
 	h, err := keyhash.Columns(of)
 	if err != nil {
@@ -29,15 +29,15 @@ func NewKey[T any, K comparable](of func(T) K) (Key[T, K], error) {
 	return Key[T, K]{Of: of, Hash: h}, nil
 }
 
-// CheckKey refuses a type of keys by which nothing can be kept, naming the field. All fields of a key count: none can be
-// left out where it is stored.
+// CheckKey rejects a type that cannot be used as a state key, with an error that names the field. Every field is part
+// of a key, so none can be omitted when the key is stored.
 func CheckKey(t reflect.Type) error {
 	_, err := codec.Of(t)
 	if e, ok := errors.AsType[*codec.TypeError](err); ok && strings.HasPrefix(e.Reason, "is not exported") {
-		return fmt.Errorf("nothing can be kept by a key of type %s: its field %s is not exported, and would be lost where state is stored; export it, or take another key", e.Type, e.Path)
+		return fmt.Errorf("type %s cannot be used as a state key: its field %s is not exported, and would be lost when state is stored; export it, or use another key", e.Type, e.Path)
 	}
 	if err != nil {
-		return fmt.Errorf("nothing can be kept by this key: %w", err)
+		return fmt.Errorf("this type cannot be used as a state key: %w", err)
 	}
 	return nil
 }

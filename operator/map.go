@@ -34,7 +34,7 @@ func (o *one[In, Out]) enter(b *flow.Batch[In]) {
 	Enter(&o.cursor, b)
 }
 
-// NewMap makes an operator that turns each record into one other.
+// NewMap returns an operator that transforms each record into exactly one record.
 func NewMap[In, Out any](f func(In) Out) Operator { return &mapper[In, Out]{f: f} }
 
 type mapper[In, Out any] struct {
@@ -57,7 +57,7 @@ func (m *mapper[In, Out]) Receive(b *flow.Batch[In]) error {
 	return m.out.Send(&m.batch)
 }
 
-// NewFilter makes an operator that lets pass the records for which keep is true.
+// NewFilter returns an operator that emits only the records for which keep returns true.
 func NewFilter[T any](keep func(T) bool) Operator { return &filter[T]{keep: keep} }
 
 type filter[T any] struct {
@@ -88,7 +88,7 @@ func (o *filter[T]) Receive(b *flow.Batch[T]) error {
 	return o.out.Send(&o.batch)
 }
 
-// NewFlatMap makes an operator that turns each record into any number of others.
+// NewFlatMap returns an operator that transforms each record into zero or more records.
 func NewFlatMap[In, Out any](f func(In, *Emitter[Out])) Operator { return &flatMapper[In, Out]{f: f} }
 
 type flatMapper[In, Out any] struct {
@@ -115,8 +115,8 @@ func (o *flatMapper[In, Out]) Receive(b *flow.Batch[In]) error {
 	return o.emit.Flush()
 }
 
-// NewTryMap makes an operator that turns each record into one other, or refuses
-// it: then the policy says what happens to it.
+// NewTryMap returns an operator that transforms each record into one record or rejects it. Rejected records are handled
+// according to the policy.
 func NewTryMap[In, Out any](f func(In) (Out, error), p BadPolicy) Operator {
 	return &tryMapper[In, Out]{f: f, policy: p}
 }
@@ -165,8 +165,8 @@ func (o *tryMapper[In, Out]) Receive(b *flow.Batch[In]) error {
 	return o.bad.flush()
 }
 
-// NewTimestamps makes an operator that gives records a new event time.
-// Watermarks pass: the new times must not be before the old ones.
+// NewTimestamps returns an operator that assigns a new event time to each record. Watermarks pass through unchanged, so
+// the new times must not be earlier than the old ones.
 func NewTimestamps[T any](f func(T, flow.Time) flow.Time) Operator { return &stamper[T]{f: f} }
 
 type stamper[T any] struct {

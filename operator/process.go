@@ -9,21 +9,20 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Processor is a process function: what is done with each record of a keyed
-// stream, and with the timers that it sets. All calls are on one goroutine; the
-// emitter and the context are lent for the call.
+// Processor is a process function: the callbacks for the records of a keyed stream and for the timers that it sets. All
+// calls are made on one goroutine; the emitter and the context are valid only during the call.
 type Processor[K comparable, In, Out any] struct {
-	// Each handles one record. States are those of the record's key.
+	// Each handles one record. State is scoped to the record's key.
 	Each func(c *Keyed[K], v In, out *Emitter[Out])
-	// Timer handles a timer that has come due. Nil where none is set.
+	// Timer is called when a timer fires. It may be nil if no timers are set.
 	Timer func(c *Keyed[K], t Timer, out *Emitter[Out])
-	// Close is called once at the end, nil where there is nothing to free.
+	// Close is called once at the end. It may be nil.
 	Close func() error
 }
 
 func (p Processor[K, In, Out]) check() error { return given("Each", p.Each != nil) }
 
-// Timer is a timer that has come due.
+// Timer is a timer that has fired.
 type Timer struct {
 	// At is the time it was set for.
 	At flow.Time
@@ -31,8 +30,7 @@ type Timer struct {
 	Processing bool
 }
 
-// Keyed is the context of a call: the key in hand and its time. It belongs to the
-// operator and must not be kept.
+// Keyed is the context of a call: the current key and timestamp. It belongs to the operator and must not be retained.
 type Keyed[K comparable] struct {
 	state.Current[K]
 	time      flow.Time
@@ -41,32 +39,30 @@ type Keyed[K comparable] struct {
 	task      Task
 }
 
-// Time is the event time of the record in hand, or of the event-time timer;
-// flow.MinTime where the record has none. With a timer in processing time it is the first
-// time that is not late for the operators behind.
+// Time returns the event time of the current record or event-time timer, or flow.MinTime if the record has none. For a
+// processing-time timer, it returns the earliest time that is not late for downstream operators.
 func (c *Keyed[K]) Time() flow.Time { return c.time }
 
-// Watermark is the operator's event time.
+// Watermark returns the operator's current watermark.
 func (c *Keyed[K]) Watermark() flow.Time { return c.watermark }
 
-// Now is the processing time.
+// Now returns the current processing time.
 func (c *Keyed[K]) Now() flow.Time { return c.task.Now() }
 
-// SetTimer sets a timer in event time for the key in hand: it comes due when the
-// watermark reaches at. A timer for the same time is set once.
+// SetTimer sets an event-time timer for the current key, which fires when the watermark reaches at. Timers for the same
+// key and time are deduplicated.
 //
-// When the input has ended [Keyed.Watermark] is flow.MaxTime, and all timers are due, also
-// those that a timer sets: one that always sets the next must not do so then, or the job
-// does not end.
+// When the input has ended, [Keyed.Watermark] is flow.MaxTime and all timers fire, including those set by other timers.
+// A timer that always sets the next one must not do so then, or the job never finishes.
 func (c *Keyed[K]) SetTimer(at flow.Time) { c.timers.set(c, at, false) }
 
-// SetProcessingTimer sets a timer in processing time for the key in hand.
+// SetProcessingTimer sets a processing-time timer for the current key.
 func (c *Keyed[K]) SetProcessingTimer(at flow.Time) { c.timers.set(c, at, true) }
 
-// DeleteTimer takes back an event-time timer of the key in hand.
+// DeleteTimer deletes an event-time timer of the current key.
 func (c *Keyed[K]) DeleteTimer(at flow.Time) { c.timers.event.Delete(c.Hash, c.Key, struct{}{}, at) }
 
-// DeleteProcessingTimer takes back a processing-time timer of the key in hand.
+// DeleteProcessingTimer deletes a processing-time timer of the current key.
 func (c *Keyed[K]) DeleteProcessingTimer(at flow.Time) {
 	c.timers.processing.Delete(c.Hash, c.Key, struct{}{}, at)
 }
@@ -89,7 +85,7 @@ func (s *timerService[K]) open(ctx *Context, op Operator) (err error) {
 
 func (s *timerService[K]) set(c *Keyed[K], at flow.Time, processing bool) {
 	if !s.heard {
-		panic("operator: a timer was set, and the processor has no function Timer")
+		panic("operator: a timer was set, but the processor has no function Timer")
 	}
 	if !processing {
 		s.event.Add(c.Hash, c.Key, struct{}{}, at)
@@ -125,7 +121,7 @@ func (s *timerService[K]) fire(c *Keyed[K], upTo flow.Time, processing bool, f f
 	}
 }
 
-// ProcessConfig is what a process operator is made from.
+// ProcessConfig configures a process operator.
 type ProcessConfig[K comparable, In, Out any] struct {
 	Key Key[In, K]
 	// Make declares states and returns the functions; see [Setup].
@@ -134,7 +130,7 @@ type ProcessConfig[K comparable, In, Out any] struct {
 	Declared *Declared
 }
 
-// Declare calls make once to learn what it declares, and whether a function is missing.
+// Declare calls make once to collect its declarations and to check that no callback is missing.
 func Declare[K comparable, P any](make func(*Setup[K]) P) (d *Declared, err error) {
 	d = &Declared{}
 	if make == nil {
@@ -161,7 +157,7 @@ func given(name string, is bool) error {
 	return fmt.Errorf("%w: the processor has no function %s", ErrUser, name)
 }
 
-// NewProcess makes the instance of a process function.
+// NewProcess returns an instance of a process function.
 func NewProcess[K comparable, In, Out any](cfg ProcessConfig[K, In, Out]) Operator {
 	p := &process[K, In, Out]{make: cfg.Make}
 	p.declared = cfg.Declared

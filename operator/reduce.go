@@ -5,15 +5,14 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// The names of the states of running reduces and aggregates. They are stored.
+// The state names of running reduces and aggregates. They are persisted in checkpoints.
 const (
 	ReduceState    = "reduce"
 	AggregateState = "aggregate"
 )
 
-// NewReduce makes an operator that folds the records of each key into one, and
-// sends what it has come to after each record. f is called with what the earlier
-// records came to, and the new one.
+// NewReduce returns an operator that folds the records of each key into one and emits the running result after each
+// record. f is called with the previous result and the new record.
 func NewReduce[K comparable, T any](key Key[T, K], f func(acc, v T) T) Operator {
 	return &reducer[K, T]{hasher: hasher[T, K]{key: key}, f: f}
 }
@@ -67,8 +66,8 @@ func column[T any](b *flow.Batch[T], n int) []T {
 	return b.Values
 }
 
-// NewRunning makes an operator that adds each record to its key's accumulator, and
-// sends the key with the accumulator's result after each record.
+// NewRunning returns an operator that adds each record to the accumulator of its key and emits the key with the running
+// result after each record.
 func NewRunning[K comparable, In, Acc, Out any](key Key[In, K], a Aggregator[In, Acc, Out]) Operator {
 	return &running[K, In, Acc, Out]{hasher: hasher[In, K]{key: key}, a: a}
 }

@@ -1,18 +1,17 @@
 package operator
 
-// Refusals applies a [BadPolicy] for operators of other packages: it counts
-// refused records, and sends them to the dead-letter output where the policy says
-// so.
+// Refusals is a dead-letter handler for operators in other packages. It applies a [BadPolicy]: it counts rejected
+// records, and sends them to the dead-letter output if the policy requires it.
 type Refusals struct{ bad badOutput }
 
-// Outlet is the dead-letter output, the operator's outlet [DeadLetter].
+// Outlet returns the dead-letter output, which is the operator's outlet [DeadLetter].
 func (r *Refusals) Outlet() Attacher { return &r.bad.out }
 
-// Refuse applies the policy to a record when as many were handled before it, refused ones
-// included. An error means that the job fails with it.
+// Refuse applies the policy to a record. before is the number of records processed before it, including rejected ones.
+// An error fails the job.
 func (r *Refusals) Refuse(ctx *Context, p BadPolicy, rec BadRecord, before int64) error {
 	return r.bad.refuse(ctx, p, rec, before)
 }
 
-// Flush sends the refused records that were collected.
+// Flush sends the buffered rejected records.
 func (r *Refusals) Flush() error { return r.bad.flush() }

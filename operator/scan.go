@@ -5,13 +5,12 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// ScanState is the name of the state of NewScan. It is stored.
+// ScanState is the state name of NewScan. It is persisted in checkpoints.
 const ScanState = "scan"
 
-// NewScan makes an operator that handles each record with a state of its key. f changes
-// the state, reads the record and fills the result where they stand, and returns false if
-// there is no result. The state is zero at first; the result holds what an earlier call has
-// left there.
+// NewScan returns a stateful map operator, which calls f for each record with the state of its key. f modifies the
+// state, reads the record and writes the result, all in place, and returns false if there is no result. The state
+// starts as the zero value; the result initially holds leftovers from an earlier call.
 func NewScan[K comparable, S, In, Out any](key Key[In, K], f func(s *S, in *In, out *Out) bool) Operator {
 	return &scanner[K, S, In, Out]{hasher: hasher[In, K]{key: key}, f: f}
 }

@@ -11,11 +11,9 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Setup is where a process function declares what it keeps and where it sends: its
-// states and side outputs. The function that makes it is called once when the
-// pipeline is built, to learn what it declares, and then once for each subtask. It
-// must declare the same things each time, and use them only in the functions that
-// it returns.
+// Setup is where a process function declares its states and side outputs. The function that receives it is called once
+// when the pipeline is built, to collect the declarations, and then once for each subtask. It must make the same
+// declarations each time, and use the states and outputs only in the callbacks that it returns.
 type Setup[K comparable] struct {
 	ctx   *Context // nil while the pipeline is built
 	cur   *state.Current[K]
@@ -50,14 +48,14 @@ func (s *Setup[K]) flush() (err error) {
 	return err
 }
 
-// Declared is what a process function declared.
+// Declared holds the declarations of a process function.
 type Declared struct {
 	States []graph.State
-	Sides  []graph.Output // outlets from 1
+	Sides  []graph.Output // outlets, starting at 1
 	err    error
 }
 
-// Err is what was wrong with the declarations.
+// Err returns the errors in the declarations.
 func (d *Declared) Err() error { return d.err }
 
 func (d *Declared) state(name, was, kind, key, value string) {
@@ -66,13 +64,13 @@ func (d *Declared) state(name, was, kind, key, value string) {
 			d.err = errors.Join(d.err, fmt.Errorf("state %q is declared twice; give the second another name", name))
 		}
 		if s.Name == was || s.Was == name || was != "" && s.Was == was {
-			d.err = errors.Join(d.err, fmt.Errorf("states %q and %q would both go on from one: take back RenamedFrom", s.Name, name))
+			d.err = errors.Join(d.err, fmt.Errorf("states %q and %q would both be restored from the same stored state: remove RenamedFrom", s.Name, name))
 		}
 	}
 	d.States = append(d.States, graph.State{Name: name, Kind: kind, Key: key, Value: value, Was: was})
 }
 
-// Subtask is the number of this instance, 0 while the pipeline is built.
+// Subtask returns the index of this instance, or 0 while the pipeline is being built.
 func (s *Setup[K]) Subtask() int {
 	if s.ctx == nil {
 		return 0
@@ -80,7 +78,7 @@ func (s *Setup[K]) Subtask() int {
 	return s.ctx.Subtask
 }
 
-// Parallelism is the number of instances, 1 while the pipeline is built.
+// Parallelism returns the number of instances, or 1 while the pipeline is being built.
 func (s *Setup[K]) Parallelism() int {
 	if s.ctx == nil {
 		return 1
@@ -115,7 +113,7 @@ func encodable[V any]() error { return codec.Check[V]() }
 
 func typeName[T any]() string { return reflect.TypeFor[T]().String() }
 
-// ValueState declares one value for each key.
+// ValueState declares a value state: one value per key.
 func ValueState[V any, K comparable](s *Setup[K], name string, opts ...StateOption) state.Value[V] {
 	o, err := stateOptions[V](opts)
 	if !s.declare(name, o.Former, "value", typeName[V](), errors.Join(encodable[V](), err)) {
@@ -130,7 +128,7 @@ func ValueState[V any, K comparable](s *Setup[K], name string, opts ...StateOpti
 	return v
 }
 
-// ListState declares a list for each key.
+// ListState declares a list state: one list per key.
 func ListState[V any, K comparable](s *Setup[K], name string, opts ...StateOption) state.List[V] {
 	o, err := stateOptions[V](opts)
 	if !s.declare(name, o.Former, "list", typeName[V](), errors.Join(encodable[V](), err)) {
@@ -145,7 +143,7 @@ func ListState[V any, K comparable](s *Setup[K], name string, opts ...StateOptio
 	return l
 }
 
-// MapState declares a map for each key.
+// MapState declares a map state: one map per key.
 func MapState[U comparable, V any, K comparable](s *Setup[K], name string, opts ...StateOption) state.Map[U, V] {
 	o, err := stateOptions[V](opts)
 	if !s.declare(name, o.Former, "map", typeName[U]()+" to "+typeName[V](), errors.Join(encodable[U](), encodable[V](), err)) {
@@ -160,7 +158,7 @@ func MapState[U comparable, V any, K comparable](s *Setup[K], name string, opts 
 	return m
 }
 
-// ReducingState declares a value for each key that others are folded into.
+// ReducingState declares a reducing state: one value per key, into which added values are folded.
 func ReducingState[V any, K comparable](s *Setup[K], name string, reduce func(a, b V) V, opts ...StateOption) state.Reducing[V] {
 	o, err := stateOptions[V](opts)
 	if reduce == nil {
@@ -178,7 +176,7 @@ func ReducingState[V any, K comparable](s *Setup[K], name string, reduce func(a,
 	return r
 }
 
-// AggregatingState declares an accumulator for each key.
+// AggregatingState declares an aggregating state: one accumulator per key.
 func AggregatingState[In, Acc, Out any, K comparable](s *Setup[K], name string,
 	add func(acc *Acc, v In), result func(acc *Acc) Out, opts ...StateOption) state.Aggregating[In, Out] {
 	o, err := stateOptions[Acc](opts)
@@ -197,8 +195,7 @@ func AggregatingState[In, Acc, Out any, K comparable](s *Setup[K], name string,
 	return a
 }
 
-// SideOutput declares an output beside the main one and returns its emitter.
-// Records get the time of the record or timer in hand.
+// SideOutput declares a side output and returns its emitter. Records get the timestamp of the current record or timer.
 func SideOutput[T any, K comparable](s *Setup[K], name string) *Emitter[T] {
 	if s.ctx == nil {
 		for _, o := range s.decl.Sides {

@@ -8,7 +8,7 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// NewSink makes the instance of a sink.
+// NewSink returns an instance of a sink operator.
 func NewSink[T any](target Sink[T]) Operator {
 	s := &sink{cursor: Cursor{whole: true}}
 	in := &sinkInlet[T]{s: s}
@@ -74,8 +74,8 @@ type recordError struct {
 
 func (e *recordError) Unwrap() error { return e.error }
 
-// AtRecord says of which record of its batch the error of a [Writer]'s Write is, by its index. People are shown the
-// record then; without it they are told how many there were.
+// AtRecord annotates an error from a [Writer]'s Write with the index of the failing record in the batch, so that the
+// error message can identify that record. Without it, the message gives only the number of records in the batch.
 func AtRecord(index int, err error) error {
 	if err == nil {
 		return nil
@@ -129,7 +129,7 @@ func (s *sink) Staged() (files []checkpoint.File, records int64) {
 	return files, records
 }
 
-var errNoStaging = errors.New("operator: this run has no place for staged files, which the sink needs")
+var errNoStaging = errors.New("operator: the sink requires storage for staged files, but this run has none")
 
 // sinkStaging notes which files a writer has made.
 type sinkStaging struct {

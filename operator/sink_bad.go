@@ -7,15 +7,17 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// NewTrySink makes the instance of a sink whose refused records follow a policy. They leave it by its only outlet, 0.
+// NewTrySink returns an instance of a sink operator that applies a policy to rejected records. They are emitted on its
+// only outlet, 0.
 func NewTrySink[T any](target Sink[T], p BadPolicy) Operator {
 	s := NewSink(target).(*sink)
 	s.policy = p
 	return s
 }
 
-// Flusher is implemented by writers that write records as they come, and hear later what the target refuses. Flush is called
-// when the input has ended, and returns when all was written: what is refused after that can't go to the dead letters.
+// Flusher is implemented by writers that write asynchronously and learn later which records the target rejects. Flush
+// is called when the input has ended and must return when everything is written, because records rejected after that
+// cannot be sent to the dead-letter output.
 type Flusher interface{ Flush() error }
 
 func (s *sink) Outlet(o flow.Outlet) Attacher {
@@ -25,8 +27,9 @@ func (s *sink) Outlet(o flow.Outlet) Attacher {
 	return nil
 }
 
-// Refuse hands over record i of a batch to Bad, with its value, its event time and why it can't be written. An error is to be
-// returned from Write, and is the reason itself where the user tolerates no such record; nil says that the others are to be written.
+// Refuse reports record i of a batch to Bad, with its value, its event time and the reason why it cannot be written. An
+// error must be returned from Write; it is the reason itself if the policy tolerates no bad records. nil means that the
+// remaining records are to be written.
 func (c *WriterContext) Refuse(i int, v any, t flow.Time, why error) error {
 	if c.Bad == nil {
 		return AtRecord(i, why)
@@ -59,7 +62,7 @@ func (s *sink) EndInput(flow.Port) error {
 	return nil
 }
 
-// Refuse applies the user's policy to a record that the target has refused when its epoch was committed.
+// Refuse applies the user's policy to a record that the target rejected while its checkpoint was being committed.
 func (c *CommitterContext) Refuse(rec BadRecord) error {
 	if rec.Operator == "" {
 		rec.Operator = c.Name
@@ -73,7 +76,7 @@ func (c *CommitterContext) Refuse(rec BadRecord) error {
 		return asDomain(err, flow.DomainUser, false)
 	}
 	if c.refused == 1 {
-		text := fmt.Sprintf("the target refuses records, which are skipped; the first, %q: %s", Excerpt(string(rec.Raw), 120), rec.Reason)
+		text := fmt.Sprintf("the target rejects records, which are skipped; the first, %q: %s", Excerpt(string(rec.Raw), 120), rec.Reason)
 		c.Log.Warn(text, "sink", c.Name)
 		if c.Tell != nil {
 			c.Tell(text)
@@ -82,9 +85,10 @@ func (c *CommitterContext) Refuse(rec BadRecord) error {
 	return nil
 }
 
-var errLateLetters = errors.New("what the target refuses when an epoch is committed can't go to the dead letters")
+var errLateLetters = errors.New("records that the target rejects during a checkpoint commit cannot be sent to the dead-letter output")
 
-// DeadLetters is an error where refused records are to go to the dead letters: for committers whose target may refuse some.
+// DeadLetters returns an error if the policy sends rejected records to the dead-letter output. Committers whose target
+// may reject records call it, because that policy cannot be applied at commit time.
 func (c *CommitterContext) DeadLetters() error {
 	if c.Bad.Mode != BadDeadLetter {
 		return nil

@@ -7,25 +7,24 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// SourceConfig is what a source operator is made from.
+// SourceConfig configures a source operator.
 type SourceConfig[T any] struct {
 	Source    Source[T]
 	Watermark WatermarkStrategy[T]
 	Bad       BadPolicy
-	// Whole has a source with an end read on to it, also where the job is stopped before: what was read of
-	// other sources is worth nothing without all of this one.
+	// Whole makes a bounded source read its input completely even if the job is stopped earlier. Use it when the
+	// records of other sources are useless without all records of this one.
 	Whole bool
 }
 
-// DeadLetter is the outlet of a source's bad records. Other operators that have
-// one use the same number.
+// DeadLetter is the outlet for a source's bad records. Other operators with a dead-letter output use the same number.
 const DeadLetter flow.Outlet = 1
 
-// LateRecords is the outlet of a source's late records, where its strategy is BySplit.
+// LateRecords is the outlet for a source's late records, if its strategy sets BySplit.
 const LateRecords flow.Outlet = 2
 
-// NewSource makes the instance of a source: it reads splits, gives each its
-// watermark, and merges these.
+// NewSource returns an instance of a source operator, which reads splits, generates a watermark for each, and merges
+// those watermarks.
 func NewSource[T any](cfg SourceConfig[T]) Operator {
 	in := &sourceInput[T]{cfg: cfg}
 	w := cfg.Watermark
@@ -247,13 +246,13 @@ func (s *source) deliver() error {
 	sp := s.last
 	if sp == nil || sp.id != s.got.Split {
 		if sp = s.splits[s.got.Split]; sp == nil {
-			return fmt.Errorf("source %q: its reader returned records of split %q, which it was not given", s.Name, s.got.Split)
+			return fmt.Errorf("source %q: its reader returned records of split %q, which is not assigned to it", s.Name, s.got.Split)
 		}
 		s.last = sp
 	}
 	n := s.got.Values.Len
 	if t, h := len(s.got.Times), len(s.got.Hashes); t != 0 && t != n || h != 0 && h != n {
-		return fmt.Errorf("source %q: its reader returned %d records of split %q with %d times and %d hashes; there is one for each record, or none",
+		return fmt.Errorf("source %q: its reader returned %d records of split %q with %d times and %d hashes; there must be one for each record, or none",
 			s.Name, n, s.got.Split, t, h)
 	}
 	s.Metrics.Bytes.Add(s.got.Bytes)

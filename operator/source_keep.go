@@ -60,8 +60,8 @@ func (s *source) Splits() ([]Split, error) {
 	return splits, nil
 }
 
-// Announced is how a snapshot holds an event time that a split or source has announced: 0 is none, and
-// what has been announced at that very microsecond is one less.
+// Announced encodes a watermark of a split or source for a snapshot. 0 means no watermark, and also stands for
+// flow.MinTime and flow.MaxTime, so a watermark of exactly 0 is stored as one microsecond less.
 func Announced(t flow.Time) flow.Time {
 	switch t {
 	case flow.MinTime, flow.MaxTime:

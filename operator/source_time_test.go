@@ -225,7 +225,7 @@ func TestSourceErrors(t *testing.T) {
 		{"open", refusing{open: errors.New("no broker")}, BadPolicy{}, flow.DomainExternal, "no broker"},
 		{"add", refusing{add: errors.New("no file")}, BadPolicy{}, flow.DomainExternal, `split "x": no file`},
 		{"read", refusing{read: errors.New("torn")}, BadPolicy{}, flow.DomainExternal, "torn"},
-		{"stray", refusing{stray: true}, BadPolicy{}, flow.DomainInternal, `split "stray", which it was not given`},
+		{"stray", refusing{stray: true}, BadPolicy{}, flow.DomainInternal, `split "stray", which is not assigned to it`},
 		{"bad", refusing{bad: bad}, BadPolicy{}, flow.DomainUser, "line 3"},
 		{"too many", refusing{bad: bad}, BadPolicy{Mode: BadSkip, MaxCount: 1}, flow.DomainUser, "line 4"},
 		{"skipped", refusing{bad: bad}, BadPolicy{Mode: BadSkip}, 0, ""},

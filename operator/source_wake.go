@@ -43,7 +43,7 @@ func (s *source) expectWake(st Status, p *Pulled, worked bool) {
 	now := s.Task.Now()
 	if worked && w.waits && !w.told && now >= w.since.Add(sureAfter) {
 		w.told = true
-		const text = "its reader waited for Wake, never called it, and had records: it must call ReaderContext.Wake when some come, or return WaitUntil; it is asked every 10 s for now"
+		const text = "its reader had records while waiting for Wake, but never called it: it must call ReaderContext.Wake when records arrive, or return WaitUntil; it is polled every 10 s for now"
 		if s.Metrics.Remark("wake", text) {
 			s.Log.Warn("source "+s.Name+": "+text, "split", s.got.Split)
 		}

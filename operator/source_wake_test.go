@@ -46,7 +46,7 @@ func TestForgottenWake(t *testing.T) {
 				t.Fatalf("%+v", p)
 			}
 		}
-		if told := strings.Count(log.String(), "tickets: its reader waited for Wake"); told != 1 && !wakes || told != 0 && wakes {
+		if told := strings.Count(log.String(), "tickets: its reader had records while waiting for Wake"); told != 1 && !wakes || told != 0 && wakes {
 			t.Errorf("wakes %t, told %d times: %s", wakes, told, &log)
 		}
 	}

@@ -8,9 +8,8 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// StateOption says more of a state than its type: how long values live, and what
-// becomes of those that an older program has stored. See [ExpireAfter],
-// [ExpireAfterAccess] and [MigrateFrom].
+// StateOption configures a state: its TTL, and the migration of values stored by an earlier version of the program. See
+// [ExpireAfter], [ExpireAfterAccess] and [MigrateFrom].
 type StateOption interface{ stateOption() }
 
 type ttlOption struct{ state.TTL }
@@ -23,47 +22,43 @@ func (ttlOption) stateOption()        {}
 func (renamedOption) stateOption()    {}
 func (migrateOption[V]) stateOption() {}
 
-// ExpireAfter removes a value that was not written for as long, in processing time.
-// Of a map that is each entry, of a list the whole list, of a reducing or
-// aggregating state what has been folded. What has expired is not seen again, and
-// its memory is given back by and by.
+// ExpireAfter sets a state TTL: a value expires when it has not been written for d in processing time. The TTL applies
+// to each entry of a map, to a list as a whole, and to the accumulated value of a reducing or aggregating state.
+// Expired values are never returned, and their memory is reclaimed in the background.
 func ExpireAfter(d time.Duration) StateOption {
 	return ttlOption{state.TTL{After: d, Update: state.OnWrite}}
 }
 
-// ExpireAfterAccess is ExpireAfter for a value that was neither read nor written.
+// ExpireAfterAccess is like [ExpireAfter], but reads also refresh the TTL.
 func ExpireAfterAccess(d time.Duration) StateOption {
 	return ttlOption{state.TTL{After: d, Update: state.OnReadAndWrite}}
 }
 
-// RenamedFrom says under which name an older program has stored the state. State that an
-// operator does not declare any more is refused, so a new name needs this. The option may
-// stay; the operator must have no other state of the old name.
+// RenamedFrom specifies the name under which an earlier version of the program stored the state. A restore fails if the
+// checkpoint contains state that the operator no longer declares, so renaming a state requires this option. The option
+// can stay in the program, but the operator must not declare another state with the old name.
 func RenamedFrom(name string) StateOption { return renamedOption(name) }
 
-// MigrateFrom tells what becomes of values that an older program has stored as Old.
-// V is the type of a value: of one value of a list, of a map's entry, of an
-// accumulator. f is called once for each value when the state is restored; it must
-// use nothing but its argument. There may be several, one for each older type.
+// MigrateFrom registers a state migration for values that an earlier version of the program stored as type Old. V is
+// the value type: that of a list element, a map value or an accumulator. f is called once for each value when the state
+// is restored, and must depend only on its argument. A state can have several migrations, one for each older type.
 //
-// Fields that were added, removed or put in another order need no migration, nor do
-// numbers that became wider. Old must be stored in another way than V, or have another
-// name: otherwise see [MigrateFromVersion].
+// No migration is needed when fields are added, removed or reordered, or when numeric types are widened. Old must
+// differ from V in its serialized form or in its name; otherwise use [MigrateFromVersion].
 func MigrateFrom[Old, V any](f func(Old) V) StateOption {
 	return migrateOption[V]{state.Migrate(f)}
 }
 
-// MigrateFromVersion tells what becomes of values that were stored as version n of the
-// state, where their meaning changes and their type need not: from seconds to
-// milliseconds it is
+// MigrateFromVersion registers a state migration for values that were stored as version n of the state. Use it when the
+// meaning of the values changes, even if their type does not. For example, to convert seconds to milliseconds:
 //
 //	MigrateFromVersion(0, func(s int64) int64 { return s * 1000 })
 //
-// A state has version 0, or one more than the highest that the program migrates from. The
-// version is stored beside the type, so each value goes through f once, also over later
-// restarts and at another parallelism; what is new has the program's version from the
-// start. Keep the option in the program: state of a later version is refused without. The
-// next change adds one from version 1, and both make today's values.
+// The version of a state is 0, or one more than the highest version that the program migrates from. The version is
+// stored with the type, so f is applied to each value exactly once, even across later restarts and rescaling; new
+// values start at the program's version. Keep the option in the program: without it, state with a later version is
+// rejected. For the next change, add a migration from version 1; both migrations must produce values of the current
+// version.
 func MigrateFromVersion[Old, V any](n int, f func(Old) V) StateOption {
 	return migrateOption[V]{state.MigrateVersion(n, f)}
 }
@@ -75,15 +70,15 @@ func stateOptions[V any](opts []StateOption) (o state.Options[V], err error) {
 		switch opt := opt.(type) {
 		case ttlOption:
 			if ttls++; ttls > 1 {
-				err = errors.Join(err, errors.New("two options say when its values expire; leave one out"))
+				err = errors.Join(err, errors.New("two options set its TTL; remove one"))
 			}
 			if opt.After == 0 {
-				err = errors.Join(err, errors.New("its values are to expire after no time at all; leave the option out to keep them"))
+				err = errors.Join(err, errors.New("its TTL is zero; omit the option if values should never expire"))
 			}
 			o.TTL = opt.TTL
 		case renamedOption:
 			if opt == "" || o.Former != "" {
-				err = errors.Join(err, errors.New("it was renamed from no name, or from two"))
+				err = errors.Join(err, errors.New("RenamedFrom has an empty name, or is given twice"))
 			}
 			o.Former = string(opt)
 		case migrateOption[V]:
@@ -91,7 +86,7 @@ func stateOptions[V any](opts []StateOption) (o state.Options[V], err error) {
 		case nil:
 			err = errors.Join(err, errors.New("an option is nil"))
 		default:
-			err = errors.Join(err, fmt.Errorf("%T makes values of another type than the state's, which is %s", opt, typeName[V]()))
+			err = errors.Join(err, fmt.Errorf("%T produces values of a type other than the state's, which is %s", opt, typeName[V]()))
 		}
 	}
 	return o, errors.Join(err, o.Validate())

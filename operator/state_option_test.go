@@ -47,10 +47,10 @@ func TestExpireAfter(t *testing.T) {
 func TestStateOptionsAreRefused(t *testing.T) {
 	for want, opts := range map[string][]StateOption{
 		"two options":       {ExpireAfter(time.Second), ExpireAfterAccess(time.Second)},
-		"after no time":     {ExpireAfter(0)},
+		"TTL is zero":       {ExpireAfter(0)},
 		"at least":          {ExpireAfter(-time.Second)},
 		"an option is nil":  {nil},
-		"another type":      {MigrateFrom(func(string) string { return "" })},
+		"a type other than": {MigrateFrom(func(string) string { return "" })},
 		"older type":        {MigrateFrom(func(chan int) int { return 0 })},
 		"cannot be encoded": {MigrateFrom(func(func()) int { return 0 })},
 	} {

@@ -5,17 +5,18 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// TableState is the name of the state of NewTable and NewTableOfRows. It is stored.
+// TableState is the state name of NewTable and NewTableOfRows. It is persisted in checkpoints.
 const TableState = "row"
 
-// NewTable makes an operator that keeps the newest row of each key, and sends what changes: with the row as it was, whole, also where
-// what comes has only the key of it. A deletion of a row that is not there is left out.
+// NewTable returns an operator that normalises a changelog stream. It stores the latest row of each key and emits
+// changes with the complete old row, even if the input carries only its key. Deletes of rows that do not exist are
+// dropped.
 func NewTable[K comparable, T any](key Key[flow.Change[T], K]) Operator {
 	return &table[K, flow.Change[T], T]{hasher: hasher[flow.Change[T], K]{key: key},
 		row: func(in *flow.Change[T]) (*T, flow.ChangeKind) { return &in.Row, in.Kind }}
 }
 
-// NewTableOfRows is NewTable for rows each of which replaces the one with its key.
+// NewTableOfRows is like NewTable, for an upsert stream in which each row replaces the row with the same key.
 func NewTableOfRows[K comparable, T any](key Key[T, K]) Operator {
 	return &table[K, T, T]{hasher: hasher[T, K]{key: key}, row: func(in *T) (*T, flow.ChangeKind) { return in, flow.Inserted }}
 }

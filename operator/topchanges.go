@@ -7,14 +7,14 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Placed is a record that has got a place among the best of its key, from 1.
+// Placed is a ranked row: a record with its rank among the top records of its key, starting at 1.
 type Placed[T any] struct {
 	Place int
 	Value T
 }
 
-// NewTopNChanges makes an operator that keeps the n best records of each key, as [NewTopN],
-// and sends those whose place is new: a record that comes among them, and the ones it moves down.
+// NewTopNChanges returns an operator that maintains the top n records of each key, like [NewTopN], but emits only those
+// whose rank changed: a record that enters the ranking, and the records that it moves down.
 func NewTopNChanges[K comparable, T any](key Key[T, K], n int, less func(a, b T) bool) Operator {
 	return &topNChanges[K, T]{hasher: hasher[T, K]{key: key}, n: n, less: less}
 }
@@ -59,9 +59,8 @@ func (o *topNChanges[K, T]) Receive(b *flow.Batch[T]) error {
 	return o.emit.Flush()
 }
 
-// Rank puts v in its place among the n best, the best one first, and drops what is
-// too much. It returns the place, from 0, or -1 if v has got none. Equals stand in the
-// order in which they came.
+// Rank inserts v into the top n records, which are ordered best first, and drops any excess. It returns the index of v,
+// or -1 if v is not in the top n. Equal records stay in arrival order.
 func Rank[T any](top *[]T, n int, v T, less func(a, b T) bool) int {
 	s := *top
 	if len(s) > n { // there were more once

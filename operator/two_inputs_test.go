@@ -208,7 +208,7 @@ func TestBroadcastHasNoKey(t *testing.T) {
 		sendValues(d, 0, 7)
 		func() {
 			defer func() {
-				if p := recover(); p == nil || !strings.Contains(fmt.Sprint(p), "no key") {
+				if p := recover(); p == nil || !strings.Contains(fmt.Sprint(p), "no current key") {
 					t.Errorf("%s: panic %v", name, p)
 				}
 			}()

@@ -2,10 +2,9 @@ package operator
 
 import "github.com/weirflow/weir/flow"
 
-// NewUpdate makes an operator that changes each record. It is the fast form of
-// [NewMap] for large records: f works on the record where it stands, and only the
-// batch as a whole is copied, while a function from T to T moves each record of
-// more than four fields through memory twice.
+// NewUpdate returns an operator that modifies each record in place. It is a faster alternative to [NewMap] for large
+// records: only the batch as a whole is copied, whereas a function from T to T copies each record with more than four
+// fields twice.
 func NewUpdate[T any](f func(*T)) Operator { return &updater[T]{f: f} }
 
 type updater[T any] struct {

@@ -92,7 +92,7 @@ const watermarkState = "timers/watermark"
 func (u *userfn[K, Out]) Restore(kept []checkpoint.OperatorState) error {
 	for _, o := range kept {
 		if o.Name != watermarkState {
-			return fmt.Errorf("%w: a process function keeps no %q", state.ErrIncompatible, o.Name)
+			return fmt.Errorf("%w: a process function has no operator state %q", state.ErrIncompatible, o.Name)
 		}
 		for _, at := range o.Items {
 			if len(at) != 8 {

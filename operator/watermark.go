@@ -6,28 +6,28 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// WatermarkStrategy says how a source's records get their event time and how the
-// event time of each split advances. The zero value assigns none: the times that
-// the source gives are kept, and no watermark is sent before the end.
+// WatermarkStrategy defines how a source's records get their event time and how the watermark of each split advances.
+// With the zero value, records keep the timestamps from the source, and no watermark is emitted before the end of the
+// input.
 type WatermarkStrategy[T any] struct {
-	// Timestamp computes a record's event time; given is what the source said, or
-	// flow.MinTime. Nil keeps what the source said.
+	// Timestamp extracts the event time of a record; given is the timestamp from the source, or flow.MinTime. If
+	// Timestamp is nil, the timestamp from the source is used.
 	Timestamp func(v T, given flow.Time) flow.Time
-	// Generator makes the watermark generator of one split; nil sends none.
+	// Generator creates the watermark generator of one split. If it is nil, no watermarks are generated.
 	Generator func() WatermarkGenerator
-	// Idle is the silence after which a split no longer holds the others back; 0
-	// waits for ever.
+	// Idle is the idle timeout: a split without records for this long no longer holds back the watermark. 0 means that
+	// splits are never marked idle.
 	Idle time.Duration
-	// Timeless says that nobody is to wait for the source: it is always idle. Generator is nil.
+	// Timeless marks the source as always idle, so that it never holds back the watermark. Generator must be nil.
 	Timeless bool
-	// BySplit makes a record late by the records before it in its own split alone: late is what is
-	// at or behind the split's watermark, which is asked for after each record. Such records
-	// leave by the outlet [LateRecords], and all others are waited for.
+	// BySplit determines lateness only from the earlier records of the same split: a record is late if it is at or
+	// before the split's watermark, which is updated after each record. Late records are emitted on the outlet
+	// [LateRecords], and the source's watermark waits for all other records.
 	BySplit bool
-	// AtEnd says that nothing is announced before the source's end.
+	// AtEnd suppresses watermarks until the source's input ends.
 	AtEnd bool
-	// AlignGroup names a group of sources that keep together in event time: none
-	// reads more than AlignDrift ahead of the slowest. "" is no group.
+	// AlignGroup names a watermark alignment group: no source in it reads more than AlignDrift ahead of the slowest one
+	// in event time. "" disables alignment.
 	AlignGroup string
 	AlignDrift time.Duration
 }
@@ -42,18 +42,17 @@ func (w *WatermarkStrategy[T]) generator() WatermarkGenerator {
 	return w.Generator()
 }
 
-// WatermarkGenerator follows the event time of one split.
+// WatermarkGenerator generates the watermarks of one split.
 type WatermarkGenerator interface {
-	// Observe is told the times of records in their order; the slice is lent.
+	// Observe receives the event times of records, in record order. The slice is valid only during the call.
 	Observe(times []flow.Time)
-	// Watermark is the time up to which, and including which, no record is expected
-	// any more; flow.MinTime while nothing can be said. It is asked after each batch
-	// of records, and when the source has looked for some and found none.
+	// Watermark returns the time at or before which no more records are expected, or flow.MinTime if that is not known
+	// yet. It is called after each batch of records, and when the source has polled and found none.
 	Watermark() flow.Time
 }
 
-// BoundedOutOfOrder makes generators for records that are at most d late with
-// respect to the newest that came before them. d = 0 is for ascending times.
+// BoundedOutOfOrder returns a factory of generators for records whose event time is at most d earlier than the latest
+// event time before them. Use d = 0 for ascending timestamps.
 func BoundedOutOfOrder(d time.Duration) func() WatermarkGenerator {
 	return func() WatermarkGenerator {
 		return &boundedOutOfOrder{bound: flow.Span(d), newest: flow.MinTime}

@@ -14,9 +14,8 @@ import (
 // closeWait is how long Close waits for functions whose context has ended.
 const closeWait = 10 * time.Second
 
-// NewMap makes an operator that turns each record into what f answers. f is called
-// by many goroutines at once and must heed its context. Its outlet
-// operator.DeadLetter has the records that were refused.
+// NewMap returns an async I/O operator that maps each record to the result of f. f is called concurrently from many
+// goroutines and must honour its context. Rejected records are emitted on the outlet operator.DeadLetter.
 func NewMap[In, Out any](f func(context.Context, In) (Out, error), o Options) operator.Operator {
 	return newCaller(o, func(v In) In { return v }, f, func(_ In, answer Out) Out { return answer }, nil)
 }
@@ -405,7 +404,7 @@ func (o *caller[In, Q, R, Out]) Close() error {
 	case <-gone:
 		return nil
 	case <-timer.C:
-		return fmt.Errorf("%w: a call has not returned %v after its context has ended, and is left behind: the function must heed its context",
+		return fmt.Errorf("%w: a call has not returned %v after its context was cancelled, and is abandoned: the function must honour its context",
 			operator.ErrUser, closeWait)
 	}
 }

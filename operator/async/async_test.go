@@ -211,9 +211,9 @@ func TestFailures(t *testing.T) {
 		"not retryable": {func(context.Context, int) (string, error) { return "", errBusy },
 			Options{Retry: Retry{Attempts: 3, Retryable: func(err error) bool { return !errors.Is(err, errBusy) }}},
 			flow.DomainUser, false, []string{"busy; at record 2"}, errBusy},
-		"timeout": {hang, Options{Timeout: 3 * time.Second}, flow.DomainExternal, true, []string{"no answer within 3s"}, context.DeadlineExceeded},
+		"timeout": {hang, Options{Timeout: 3 * time.Second}, flow.DomainExternal, true, []string{"no response within 3s"}, context.DeadlineExceeded},
 		"own error at timeout": {func(ctx context.Context, _ int) (string, error) { <-ctx.Done(); return "", errBusy }, Options{Timeout: time.Second},
-			flow.DomainExternal, true, []string{"no answer within 1s: busy"}, context.DeadlineExceeded},
+			flow.DomainExternal, true, []string{"no response within 1s: busy"}, context.DeadlineExceeded},
 		"panic": {func(context.Context, int) (string, error) { panic(errBusy) }, Options{Bad: operator.BadPolicy{Mode: operator.BadSkip}},
 			flow.DomainUser, false, []string{"panic: busy; at record 2"}, errBusy},
 		"goexit": {func(context.Context, int) (string, error) { runtime.Goexit(); return "", nil }, Options{},
@@ -336,7 +336,7 @@ func TestCloseLeavesTheDeafBehind(t *testing.T) {
 		synctest.Wait() // the call has begun
 		d.task.cancel()
 		start := time.Now()
-		if err := d.op.Close(); err == nil || !strings.Contains(err.Error(), "heed its context") || time.Since(start) != closeWait {
+		if err := d.op.Close(); err == nil || !strings.Contains(err.Error(), "honour its context") || time.Since(start) != closeWait {
 			t.Errorf("got %v after %v", err, time.Since(start))
 		}
 		close(end)

@@ -77,7 +77,7 @@ func (c *call[Q, R, E]) attempt(ctx context.Context, o *Options, ask func(contex
 		if !errors.Is(err, context.DeadlineExceeded) {
 			err = fmt.Errorf("%w (%w)", err, context.DeadlineExceeded)
 		}
-		err = fmt.Errorf("no answer within %v: %w", o.Timeout, err)
+		err = fmt.Errorf("no response within %v: %w", o.Timeout, err)
 	}
 	again = o.Retry.retryable(err)
 	c.err = err
@@ -94,7 +94,7 @@ func failure(o *Options, err error, attempts int, doing string) *flow.Failure {
 		// The user says that asking again is no use: it is the record that is wrong.
 		f.Domain, f.Retryable = flow.DomainUser, false
 	}
-	f.Message = fmt.Sprintf("%s; at %s (to go on without such records, choose skip or dead-letter)", reason(err, attempts), doing)
+	f.Message = fmt.Sprintf("%s; at %s (to continue past such records, choose skip or dead-letter)", reason(err, attempts), doing)
 	return f
 }
 

@@ -1,40 +1,36 @@
-// Package async holds the operators that call the world outside for each record
-// and do not wait for one answer before they ask the next question.
+// Package async implements async I/O: operators that call an external system for each record, with many requests in
+// flight at once.
 //
-// Words:
+// Terms:
 //
-//   - call: one question to the outside for one record, or for several that ask
-//     the same; with its repetitions it is made of attempts.
-//   - capacity: how many records may be inside the operator, waiting for their
-//     answer or for their turn to leave.
-//   - order: what decides which finished record may leave next, see below.
+//   - call: one request to the external system, for one record or for several records with the same lookup key. With
+//     retries, a call consists of several attempts.
+//   - capacity: the maximum number of records in the operator that are waiting for a response or for their turn to be
+//     emitted.
+//   - order: the structure that decides which completed record may be emitted next; see below.
 //
-// A call runs in a worker: a goroutine, of which there are as many as there were
-// calls at once so far. When it is over it is put in a list and the task gets mail;
-// all the rest happens on the task's goroutine:
+// A call runs on a worker goroutine; the number of workers equals the highest number of concurrent calls so far. A
+// completed call is added to a list and the task receives mail. Everything else runs on the task's goroutine:
 //
 //	Receive ──► order ─────────────────────────► emit, advance watermark
 //	   │          ▲ finish                            ▲
 //	   └► call ···┴··· landed ··· mail ···► drain ────┘
 //
-// In an ordered operator records leave as they came. In an unordered one they
-// leave as soon as they can, but do not pass a watermark: the records between two
-// watermarks leave in any order.
+// An ordered operator emits records in input order. An unordered operator emits them as soon as possible, but never
+// across a watermark: only the records between two watermarks can be reordered.
 //
-// An operator that is full waits in Task.Yield, in the middle of a batch, and so
-// does one whose input has ended. At a barrier nobody waits: the records inside are
-// kept with the epoch, and asked about again after a restore. Records of types that
-// cannot be stored are waited for.
+// An operator that is at capacity waits in Task.Yield, in the middle of a batch, and so does one whose input has ended.
+// A barrier does not wait: in-flight records are stored in the checkpoint, and their calls are repeated after a
+// restore. Only if the record type cannot be serialized does the barrier wait for the calls to complete.
 //
 // Invariants:
 //
-//  1. A record comes out once, with the time that it had; or it is refused, once.
-//  2. A watermark leaves after all records that came before it, and before all
-//     that came after it.
-//  3. Not more than the capacity are inside, and not more calls under way.
-//  4. When Close returns no goroutine is left, unless a user's function ignores
-//     its context; then the error says so.
+//  1. Each record is either emitted once, with its original timestamp, or rejected once.
+//  2. A watermark is emitted after all records that preceded it, and before all records that followed it.
+//  3. Neither the number of records in the operator nor the number of in-flight calls exceeds the capacity.
+//  4. When Close returns, no goroutine is left, unless a user function ignores its context, which the error then
+//     reports.
 //
-// The operators must be the head of their chain: while one yields, mail for
-// another operator of the same task could call it again.
+// These operators must be the head of their chain: while one yields, mail for another operator of the same task could
+// re-enter it.
 package async

@@ -76,16 +76,16 @@ func (o *caller[In, Q, R, Out]) Keep() ([]checkpoint.OperatorState, error) {
 func (o *caller[In, Q, R, Out]) Restore(of []checkpoint.OperatorState) error {
 	for _, s := range of {
 		if s.Name != keptName || s.Mode != checkpoint.Split || o.item == nil {
-			return fmt.Errorf("%w: %q is not what an async operator of this type of records keeps", state.ErrIncompatible, s.Name)
+			return fmt.Errorf("%w: %q is not the state of an async operator with this record type", state.ErrIncompatible, s.Name)
 		}
 		for i, b := range s.Items {
 			var k kept[In]
 			rest, err := o.item.Decode(b, &k)
 			if err == nil && len(rest) > 0 {
-				err = errors.New("there is something behind it")
+				err = errors.New("it has trailing bytes")
 			}
 			if err != nil {
-				return fmt.Errorf("%w: record %d that waited for an answer: %w", state.ErrIncompatible, i, err)
+				return fmt.Errorf("%w: in-flight record %d: %w", state.ErrIncompatible, i, err)
 			}
 			o.restored = append(o.restored, k)
 		}

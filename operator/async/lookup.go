@@ -8,21 +8,19 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// LookupConfig is what a lookup join is made from.
+// LookupConfig configures a lookup join.
 type LookupConfig[L any, K comparable, R, Out any] struct {
-	// Key is what is asked for a record, on the task's goroutine.
+	// Key extracts the lookup key of a record. It runs on the task's goroutine.
 	Key func(L) K
-	// Lookup asks the outside; false says that there is nothing for the key. It is
-	// called by many goroutines at once and must heed its context.
+	// Lookup queries the external system, and returns false if the key has no match. It is called concurrently from
+	// many goroutines and must honour its context.
 	Lookup func(context.Context, K) (R, bool, error)
-	// Join makes the result of a record and what was found, on the task's
-	// goroutine.
+	// Join combines a record with the result of its lookup. It runs on the task's goroutine.
 	Join func(v L, found R, ok bool) Out
-	// CacheSize is the number of answers that one subtask remembers, the ones that
-	// there is nothing included. The one that was not needed for longest makes
-	// room. Default: none.
+	// CacheSize is the number of lookup results, including misses, that each subtask caches. The least recently used
+	// entry is evicted first. Default: no cache.
 	CacheSize int
-	// CacheTTL is how long an answer is good for. Default: for ever.
+	// CacheTTL is how long a cached result remains valid. Default: no expiry.
 	CacheTTL time.Duration
 	Options
 }
@@ -33,8 +31,8 @@ type found[R any] struct {
 	ok    bool
 }
 
-// NewLookup makes an operator that joins each record with what a lookup finds for
-// its key. Records that want the same key at the same time share one call.
+// NewLookup returns an operator that joins each record with the result of a lookup of its key. Concurrent lookups of
+// the same key share one call.
 func NewLookup[L any, K comparable, R, Out any](cfg LookupConfig[L, K, R, Out]) operator.Operator {
 	ask := func(ctx context.Context, k K) (found[R], error) {
 		v, ok, err := cfg.Lookup(ctx, k)

@@ -9,43 +9,38 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Options configure the calls; the zero value works.
+// Options configure the calls. The zero value is valid.
 type Options struct {
-	// Ordered makes records leave in the order in which they came. Default: only
-	// the order of records and watermarks is kept.
+	// Ordered emits records in input order. By default, only the order of records relative to watermarks is preserved.
 	Ordered bool
-	// Capacity is the number of records that may be inside one subtask. When it is
-	// full, the input waits. Default 100.
+	// Capacity is the maximum number of in-flight records per subtask. When it is reached, the input is backpressured.
+	// Default 100.
 	Capacity int
-	// Timeout ends an attempt that takes longer: its context ends. It has failed when
-	// the function returns, unless that has an answer all the same. Default 1 minute.
+	// Timeout is the time after which the context of an attempt is cancelled. The attempt fails when the function
+	// returns, unless the function returns a result anyway. Default 1 minute.
 	Timeout time.Duration
-	// Retry says how often a failed call is repeated. Default: not at all.
+	// Retry is the retry policy for failed calls. Default: no retries.
 	Retry Retry
-	// Bad says what becomes of records whose call has failed for good. Default:
-	// the job fails.
+	// Bad is the policy for records whose call has failed permanently. Default: the job fails.
 	Bad operator.BadPolicy
 }
 
-// Retry says how calls that failed are repeated; the zero value does not.
+// Retry specifies how failed calls are retried. The zero value disables retries.
 type Retry struct {
-	// Attempts is how often a call is made at most, the first time included.
-	// Default 1.
+	// Attempts is the maximum number of attempts, including the first. Default 1.
 	Attempts int
-	// Backoff is the time before the second attempt. It doubles with each further
-	// one, up to MaxBackoff. The time that is really waited is between a half of it
-	// and all of it, at random, so that calls that failed together do not come
-	// back together. Default 100 ms.
+	// Backoff is the delay before the second attempt. It doubles with each further attempt, up to MaxBackoff. The
+	// actual delay is chosen at random between half of this value and all of it, so that calls that failed together are
+	// not retried together. Default 100 ms.
 	Backoff time.Duration
-	// MaxBackoff is the most that is waited. Default 10 s, or Backoff where that
-	// is more.
+	// MaxBackoff is the maximum delay. Default 10 s, or Backoff if that is longer.
 	MaxBackoff time.Duration
-	// Retryable says whether an error may go away. Any goroutine may call it.
-	// Default: every error may.
+	// Retryable reports whether an error is transient. It may be called from any goroutine. By default, every error is
+	// retried.
 	Retryable func(error) bool
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Capacity == 0 {
 		o.Capacity = 100
@@ -65,7 +60,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what makes no sense, after EnsureDefaults.
+// Validate returns an error if the options are invalid. Call it after EnsureDefaults.
 func (o *Options) Validate() error {
 	switch {
 	case o.Capacity < 1:
@@ -75,7 +70,7 @@ func (o *Options) Validate() error {
 	case o.Retry.Attempts < 1:
 		return fmt.Errorf("the number of attempts is %d; it must be at least 1", o.Retry.Attempts)
 	case o.Retry.Backoff < 0 || o.Retry.MaxBackoff < o.Retry.Backoff:
-		return fmt.Errorf("the backoff is %v and at most %v; it must be positive and not more than the most", o.Retry.Backoff, o.Retry.MaxBackoff)
+		return fmt.Errorf("the backoff is %v and its maximum is %v; it must be positive and not exceed the maximum", o.Retry.Backoff, o.Retry.MaxBackoff)
 	}
 	return nil
 }

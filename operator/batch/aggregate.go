@@ -8,9 +8,9 @@ import (
 	"github.com/weirflow/weir/shuffle"
 )
 
-// Part is an accumulator on its way: with the time of the last record in it.
+// Part is a partial accumulator, with the event time of its last record.
 type Part[A any] struct {
-	// At is the time as a number that is 0 where there is none.
+	// At is the event time, encoded so that 0 means none.
 	At  uint64 `msgpack:"t"`
 	Acc A      `msgpack:"a"`
 }
@@ -154,7 +154,7 @@ func (g *grouping[K, In, A, Out]) emit() error { return g.lend(g.grouper.Emit) }
 
 // lend sends the results of the groups that emit lends.
 func (g *grouping[K, In, A, Out]) lend(emit func(context.Context, func(*flow.Batch[operator.KeyValue[K, A]]) error) error) error {
-	g.cursor.EnterNote(note("the merging of groups that were on disk"))
+	g.cursor.EnterNote(note("the merging of spilled groups"))
 	err := emit(g.Task.Context(), func(b *flow.Batch[operator.KeyValue[K, A]]) error {
 		g.batch.Truncate()
 		operator.Enter(&g.results, b)
@@ -188,9 +188,8 @@ func (g *grouping[K, In, A, Out]) Close() error {
 	return g.grouper.Close()
 }
 
-// NewAggregate is a running aggregate in batch mode: it sends the key and the result of
-// each group once. Where accumulators can be merged they are in front of the exchange
-// already.
+// NewAggregate returns the batch-mode implementation of a running aggregate, which emits the key and the result of each
+// group once. Accumulators that can be merged are pre-aggregated before the exchange.
 func NewAggregate[K comparable, In, Acc, Out any](key operator.Key[In, K], a operator.Aggregator[In, Acc, Out]) (*operator.BatchImpl, error) {
 	make := a.New
 	if make == nil {
@@ -224,7 +223,7 @@ type First[T any] struct {
 	V    T      `msgpack:"v"`
 }
 
-// NewDistinct sends the first record of each key.
+// NewDistinct returns a batch-mode operator that emits the first record of each key.
 func NewDistinct[K comparable, T any](key operator.Key[T, K]) (*operator.BatchImpl, error) {
 	return mergeable[K, T, First[T], T]{
 		of: timeless(key.Of), hash: shuffle.HashesOf(key.Hash),
@@ -242,22 +241,22 @@ func NewDistinct[K comparable, T any](key operator.Key[T, K]) (*operator.BatchIm
 	}.impl()
 }
 
-// Best are the best records of a key so far.
+// Best holds the top records of a key so far.
 type Best[T any] struct {
-	// Seen is the number of records that have come.
+	// Seen is the number of records received.
 	Seen uint64      `msgpack:"n"`
 	Top  []Ranked[T] `msgpack:"r"`
 }
 
-// Ranked is one of them: Nth is its place among those that have come.
+// Ranked is one of the top records. Nth is its position in arrival order.
 type Ranked[T any] struct {
 	V   T      `msgpack:"v"`
 	At  uint64 `msgpack:"t"`
 	Nth uint64 `msgpack:"n"`
 }
 
-// NewTopN sends the n best records of each key. The time of a ranking is that of the
-// record in it that came last, which is the one that changed it last.
+// NewTopN returns a batch-mode operator that emits the top n records of each key. The timestamp of a ranking is that of
+// its last record to arrive, which is the record that last changed it.
 func NewTopN[K comparable, T any](key operator.Key[T, K], n int, less func(a, b T) bool) (*operator.BatchImpl, error) {
 	better := func(a, b Ranked[T]) bool { return less(a.V, b.V) }
 	return mergeable[K, T, Best[T], operator.Ranking[K, T]]{

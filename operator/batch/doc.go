@@ -1,58 +1,60 @@
-// Package batch sorts and groups inputs that end, within a budget of memory: what
-// keyed operators are made of when results are final and state need not be kept.
+// Package batch sorts and groups bounded inputs within a memory budget. Keyed operators are built from it in batch
+// mode, where results are final and state need not be checkpointed.
 //
-// Words. A run is a sorted part of the input on disk. A prefix is the first eight
-// bytes of a record's key, as a number. A group is a key with its accumulator.
+// Terms: a run is a sorted part of the input on disk. A prefix is the first eight bytes of a record's key, as a number.
+// A group is a key with its accumulator.
 //
-//   - [Sorter]: external merge sort. Keys are bytes whose order is that of the
-//     records, made with the Append functions of this package.
-//   - [Grouper]: hash aggregation; what does not fit is divided by hash, written to
-//     disk and grouped part by part.
-//   - [Partial]: aggregation before an exchange, in a table as large as pays; it gets out of
-//     the way where it does not make less of the records.
+//   - [Sorter]: external merge sort. Keys are byte strings that sort in record order, built with the Append functions
+//     of this package.
+//   - [Grouper]: hash aggregation. Groups that do not fit in memory are partitioned by hash, spilled to disk and
+//     aggregated one partition at a time.
+//   - [Partial]: pre-aggregation before an exchange, in a table that grows only while that pays off. It is bypassed
+//     when it does not reduce the number of records.
 //
-// Input from an exchange on disk may come in steps (see spill.IsStep): what is known of the keys of a
-// step leaves at its end, and the memory serves the next.
+// Input from a blocking exchange may arrive in steps (see spill.IsStep): the results for the keys of a step are emitted
+// at its end, and the memory is reused for the next step.
 //
 // Invariants:
 //
-//  1. Memory is bounded by the budget, and one record. What is counted is what the
-//     types here hold; what the garbage collector has not freed yet comes on top.
-//  2. Files are in a directory of their own, which Close removes, whatever has
-//     happened before. Blocks have sums: what was written is what is read, or an error.
-//  3. Records with equal keys leave a Sorter in the order in which they came.
-//  4. A Grouper and a Partial make the same groups as a map would, in no order.
-//  5. Nothing here starts a goroutine. What may take long looks at its context.
+//  1. Memory is bounded by the budget plus one record. Only memory held by the types of this package is counted;
+//     garbage that has not been collected yet is extra.
+//  2. Files are in a dedicated directory, which Close always removes. Blocks have checksums, so a read returns either
+//     what was written or an error.
+//  3. A Sorter is stable: records with equal keys are returned in arrival order.
+//  4. A Grouper and a Partial produce the same groups as a Go map would, in no particular order.
+//  5. This package starts no goroutines. Long-running calls check their context.
 //
-// Each of the types belongs to one goroutine.
+// None of the types is safe for concurrent use.
 //
-// Sorting is an external merge sort over normalised keys (Graefe, "Implementing sorting in
-// database systems", 2006). Grouping is hybrid hashing (Shapiro, "Join processing in database
-// systems with large main memories", 1986), and in front of an exchange partial preaggregation
-// (Larson, "Data reduction by partial preaggregation", 2002).
+// Sorting is an external merge sort over normalised keys (Graefe, "Implementing sorting in database systems", 2006).
+// Grouping is hybrid hashing (Shapiro, "Join processing in database systems with large main memories", 1986), with
+// partial preaggregation before an exchange (Larson, "Data reduction by partial preaggregation", 2002).
 //
-// # What operators become
+// # Operators in batch mode
 //
-//   - Aggregates with Merge, distinct and top n are combined before the exchange, and give each key's result once.
-//   - The same of tumbling, sliding, cumulative and global windows are combined by key and pane; the operator of streaming
-//     mode merges what comes.
-//   - A reduce, and an aggregate without Merge, are folded in order: nobody has promised that their function is
-//     associative.
-//   - Process functions, other windows and joins get their records key by key, in the order of arrival; then the watermark
-//     jumps to the end and timers fire. What needs time has windows and timers, which give the same for any order, so
-//     nothing is sorted by time.
+//   - Aggregates with Merge, distinct and top-N are pre-aggregated before the exchange, and emit each key's result
+//     once.
+//   - The same aggregates over tumbling, sliding, cumulative and global windows are pre-aggregated by key and pane; the
+//     streaming operator merges the partial results.
+//   - A reduce, and an aggregate without Merge, are folded in arrival order, because their function is not guaranteed
+//     to be associative.
+//   - Process functions, other windows and joins receive their records key by key, in arrival order; the watermark then
+//     jumps to the maximum and timers fire. Time-dependent logic uses windows and timers, whose results do not depend
+//     on arrival order, so nothing is sorted by time.
 //
-// # Keeping to the processor's caches
+// # Cache efficiency
 //
-// Most of the work is waiting for memory.
+// Most of the time is spent waiting for memory.
 //
-//   - A Partial grows beyond 4 MB only where it makes less of the records, or will once it has all keys. How many there are
-//     is estimated from how often one comes again.
-//   - Its groups lie in the slots of its table, which are loaded ahead by the hashes of the next records.
-//   - A task with one input from disk reads it in 32 steps. Sorting then mostly needs no runs.
-//   - A Grouper has 32 partitions. When memory is full the one worth most is written to disk, and goes on collecting there.
-//     One group must fit.
+//   - A Partial grows beyond 4 MB only if it reduces the number of records, or will once it holds all keys. The number
+//     of keys is estimated from how often keys repeat.
+//   - Its groups are stored inline in the slots of its table, which are prefetched using the hashes of the next
+//     records.
+//   - A task with one blocking input reads it in 32 steps, so sorting rarely needs to spill runs.
+//   - A Grouper has 32 partitions. When memory is full, the partition that is most worth spilling is written to disk,
+//     and later groups of that partition are added there. One group must fit in memory.
 //
-// An eighth of the process's memory is for outputs being written, a quarter for state, the rest for sorting and grouping.
-// Outputs are not compressed by default: S2 pays where disk and network give a task less than 280 MB/s.
+// An eighth of the process's memory is used for outputs that are being written, a quarter for state, and the rest for
+// sorting and grouping. Outputs are not compressed by default: S2 pays off when disk and network give a task less than
+// 280 MB/s.
 package batch

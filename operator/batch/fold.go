@@ -13,37 +13,36 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// FolderOptions configure a Folder. Key and Add are needed.
+// FolderOptions configure a Folder. Key and Add are required.
 type FolderOptions[K comparable, In, A any] struct {
-	// Key finds the key of a record.
+	// Key extracts the key of a record.
 	Key func(In) K
-	// Add takes a record into an accumulator, which is zero where fresh is true.
+	// Add adds a record to an accumulator, which is the zero value if fresh is true.
 	Add func(acc *A, fresh bool, v *In, t flow.Time)
 	// Memory is the budget in bytes. Default 64 MB, at least 512 kB. One group must fit.
 	Memory int
-	// FS and Dir say where records are written to. Default: the file system, its
-	// directory for temporary files.
+	// FS and Dir specify where records are spilled. Default: the operating system's temporary directory.
 	FS  vfs.FS
 	Dir string
-	// Compression of what is written. Default none.
+	// Compression is the compression of spilled data. Default none.
 	Compression spill.Compression
 }
 
-// FolderStats says what folding has cost.
+// FolderStats holds the statistics of a Folder.
 type FolderStats struct {
 	Records int64
-	Groups  int64 // that were emitted
-	// Sorted is the number of records, and of groups, that went through a sort.
+	Groups  int64 // number of groups emitted
+	// Sorted is the number of records and groups that were sorted.
 	Sorted int64
-	// Memory is the most that was held.
+	// Memory is the peak memory use.
 	Memory int
 }
 
-// Folder folds the records of each key from the first to the last, for accumulators that
-// cannot be merged. Half of the memory is a table, which takes keys until it is
-// full; records of keys that are not in it are sorted by hash, and folded when all are
-// there. So all records of a key are in one of the two places, in order. If the
-// accumulators in the table grow too large, they become the first of what is sorted.
+// Folder is an ordered aggregation: it folds the records of each key in arrival order, for accumulators that cannot be
+// merged. Half of the memory is a hash table, which accepts new keys until it is full. Records of other keys are sorted
+// by hash, and folded at the end of the input. All records of a key are therefore in one of the two places, in order.
+// If the accumulators in the table grow too large, they are moved to the sorter, ahead of the later records of their
+// keys.
 type Folder[K comparable, In, A any] struct {
 	opt    FolderOptions[K, In, A]
 	table  table[K, A]
@@ -65,10 +64,10 @@ type folded[K comparable, In, A any] struct {
 	In    In
 }
 
-// NewFolder makes a Folder. The error names the part of K, In or A that cannot be encoded.
+// NewFolder returns a Folder. The error names the part of K, In or A that cannot be encoded.
 func NewFolder[K comparable, In, A any](opt FolderOptions[K, In, A]) (*Folder[K, In, A], error) {
 	if opt.Key == nil || opt.Add == nil {
-		return nil, errors.New("operator/batch: a folder needs a key and what to do with records")
+		return nil, errors.New("operator/batch: a Folder requires Key and Add")
 	}
 	if opt.Memory == 0 {
 		opt.Memory = DefaultMemory
@@ -91,8 +90,7 @@ func NewFolder[K comparable, In, A any](opt FolderOptions[K, In, A]) (*Folder[K,
 	return f, nil
 }
 
-// Add takes a record, whose key's hash is h. It is read and not kept, but for what the
-// accumulator keeps of it.
+// Add adds a record whose key has the hash h. The record is not retained, except for what the accumulator stores of it.
 func (f *Folder[K, In, A]) Add(ctx context.Context, h flow.Hash, v *In, t flow.Time) error {
 	if f.err == nil {
 		f.err = f.add(ctx, h, v, t)
@@ -183,8 +181,8 @@ func (f *Folder[K, In, A]) sort(ctx context.Context, h flow.Hash, v folded[K, In
 	return err
 }
 
-// Emit ends the input and hands all groups to emit, with the hashes of their keys, in
-// batches that are lent. After it the Folder is of use to Close and Stats only.
+// Emit ends the input and passes all groups to emit, with their key hashes, in batches that are valid only during the
+// call. Afterwards, only Close and Stats may be called.
 func (f *Folder[K, In, A]) Emit(ctx context.Context, emit func(b *flow.Batch[operator.KeyValue[K, A]]) error) error {
 	if f.err == nil {
 		if f.err = f.emit(ctx, emit); f.err == nil {
@@ -301,7 +299,7 @@ func (f *Folder[K, In, A]) flush(emit func(b *flow.Batch[operator.KeyValue[K, A]
 	return err
 }
 
-// Stats says what it has cost so far.
+// Stats returns the statistics so far.
 func (f *Folder[K, In, A]) Stats() FolderStats { return f.stats }
 
 // Close removes the files.

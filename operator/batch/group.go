@@ -16,35 +16,34 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// GrouperOptions configure a Grouper. Merge is needed.
+// GrouperOptions configure a Grouper. Merge is required.
 type GrouperOptions[A any] struct {
-	// New makes an empty accumulator. Default: the zero value.
+	// New returns an empty accumulator. Default: the zero value.
 	New func() A
-	// Merge takes from into into, as operator.Aggregator's.
+	// Merge merges two accumulators, as in operator.Aggregator.
 	Merge func(into, from *A)
 	// Memory is the budget in bytes. Default 64 MB, at least 512 kB.
 	//
-	// Accumulators that grow, with slices or maps, are measured now and then, and
-	// in between may grow beyond it. One group must fit.
+	// Accumulators that grow, because they contain slices or maps, are measured periodically and may exceed the budget
+	// in between. One group must fit in memory.
 	Memory int
-	// FS and Dir say where groups are written to. Default: the file system, its
-	// directory for temporary files.
+	// FS and Dir specify where groups are spilled. Default: the operating system's temporary directory.
 	FS  vfs.FS
 	Dir string
-	// Compression of what is written. Default none.
+	// Compression is the compression of spilled data. Default none.
 	Compression spill.Compression
 }
 
-// GrouperStats says what grouping has cost.
+// GrouperStats holds the statistics of a Grouper.
 type GrouperStats struct {
-	Records int64 // of Upsert and Merge
-	Groups  int64 // that were emitted
+	Records int64 // number of calls of Upsert and Merge
+	Groups  int64 // number of groups emitted
 	// Spilled is the number of groups written to disk, and SpilledBytes their bytes.
 	Spilled, SpilledBytes int64
-	// Depth is how often what was written had to be divided again, Sorted how many
-	// parts were sorted as even that was not enough.
+	// Depth is the number of times that spilled data had to be repartitioned. Sorted is the number of partitions that
+	// were sorted because repartitioning was not enough.
 	Depth, Sorted int
-	// Memory is the most that was held.
+	// Memory is the peak memory use.
 	Memory int
 }
 
@@ -67,12 +66,11 @@ const (
 	minGroupMemory = 512 << 10
 )
 
-// Grouper groups more keys than memory holds, by hybrid hashing: groups are divided into
-// parts by hash, each with a table. When the memory is used up, a part is written
-// to disk and its table emptied; parts that never were stay in memory to the end. A
-// part that is on disk goes on to collect in its table, so that a key which comes often
-// is written once for many records. In the end each part on disk is read back and
-// grouped alone, by more bits of the hash.
+// Grouper is a hybrid hash aggregation, for more keys than fit in memory. Groups are partitioned by hash, and each
+// partition has a table. When memory runs out, a partition is spilled to disk and its table is emptied; partitions that
+// are never spilled stay in memory until the end. A spilled partition continues to aggregate in its table, so a
+// frequent key is written once for many records. At the end, each spilled partition is read back and aggregated
+// separately, using more bits of the hash.
 type Grouper[K comparable, A any] struct {
 	opt     GrouperOptions[A]
 	codec   *codec.Codec[operator.KeyValue[K, A]]
@@ -94,10 +92,10 @@ type Grouper[K comparable, A any] struct {
 	err     error
 }
 
-// NewGrouper makes a Grouper. The error names the part of K or A that cannot be encoded.
+// NewGrouper returns a Grouper. The error names the part of K or A that cannot be encoded.
 func NewGrouper[K comparable, A any](opt GrouperOptions[A]) (*Grouper[K, A], error) {
 	if opt.Merge == nil {
-		return nil, errors.New("operator/batch: a grouper needs to merge accumulators")
+		return nil, errors.New("operator/batch: a Grouper requires Merge")
 	}
 	if opt.New == nil {
 		opt.New = func() (a A) { return a }
@@ -145,8 +143,8 @@ func (g *Grouper[K, A]) part(h flow.Hash) int {
 	return int(mixed(h) << (fanBits * g.depth) >> (64 - fanBits))
 }
 
-// Upsert finds the accumulator of a key, whose hash is h, or makes it. It is to be
-// changed before the next call.
+// Upsert returns the accumulator of a key whose hash is h, creating it if necessary. The pointer is valid until the
+// next call.
 func (g *Grouper[K, A]) Upsert(ctx context.Context, h flow.Hash, key K) (*A, error) {
 	g.count(1)
 	e, isNew, err := g.find(ctx, h, key)
@@ -159,7 +157,7 @@ func (g *Grouper[K, A]) Upsert(ctx context.Context, h flow.Hash, key K) (*A, err
 	return &e.Value, nil
 }
 
-// Merge takes a group in: what a [Partial] has made.
+// Merge merges in a group that a [Partial] has produced.
 func (g *Grouper[K, A]) Merge(ctx context.Context, h flow.Hash, kv *operator.KeyValue[K, A]) error {
 	g.count(1)
 	return g.merge(ctx, h, kv)
@@ -339,7 +337,7 @@ func (g *Grouper[K, A]) evict(ctx context.Context, p int) error {
 // evictBatch is the number of groups that are written as one block.
 const evictBatch = 256
 
-// Stats says what it has cost so far.
+// Stats returns the statistics so far.
 func (g *Grouper[K, A]) Stats() GrouperStats { return g.stats }
 
 // Close removes the files.

@@ -30,8 +30,8 @@ func (f *files) Done(s spill.Summary) error { f.done = s; return nil }
 // Drop does nothing.
 func (f *files) Drop(spill.ID) {}
 
-// Emit ends the input and hands all groups to emit, with the hashes of their keys, in
-// batches that are lent. After it the Grouper is of use to Close and Stats only.
+// Emit ends the input and passes all groups to emit, with their key hashes, in batches that are valid only during the
+// call. Afterwards, only Close and Stats may be called.
 func (g *Grouper[K, A]) Emit(ctx context.Context, emit func(b *flow.Batch[operator.KeyValue[K, A]]) error) error {
 	if g.err == nil {
 		if g.err = g.emit(ctx, emit); g.err == nil {

@@ -13,8 +13,7 @@ func AppendInt(dst []byte, v int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(v)^1<<63)
 }
 
-// AppendFloat appends a number to a key: both zeroes are one, and a NaN comes behind
-// everything.
+// AppendFloat appends a number to a key. Positive and negative zero are equal, and NaN sorts last.
 func AppendFloat(dst []byte, v float64) []byte {
 	if v == 0 {
 		v = 0 // without its sign
@@ -39,8 +38,8 @@ func AppendBool(dst []byte, v bool) []byte {
 	return append(dst, 0)
 }
 
-// AppendString appends a string or bytes to a key. What ends it comes before any
-// byte, so that more may follow; a key of one string alone may be its bytes.
+// AppendString appends a string or bytes to a key. Its terminator sorts before any byte, so that more fields can
+// follow. A key that consists of a single string can use the raw bytes instead.
 func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	for i := range len(s) {
 		if s[i] <= 1 { // 0 and 1 are 1 1 and 1 2, as 0 is the end
@@ -52,7 +51,7 @@ func AppendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(dst, 0)
 }
 
-// Descend turns around the order of what is in key from byte from on.
+// Descend reverses the sort order of the part of key that starts at byte from.
 func Descend(key []byte, from int) []byte {
 	for i := from; i < len(key); i++ {
 		key[i] = ^key[i]

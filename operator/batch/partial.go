@@ -10,33 +10,32 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// PartialOptions configure a Partial. Emit is needed.
+// PartialOptions configure a Partial. Emit is required.
 type PartialOptions[K comparable, A any] struct {
-	// New makes an empty accumulator. Default: the zero value.
+	// New returns an empty accumulator. Default: the zero value.
 	New func() A
-	// Emit takes groups, with the hashes of their keys, in batches that are lent. A key
-	// may come in many of them.
+	// Emit receives groups, with their key hashes, in batches that are valid only during the call. A key may appear in
+	// many batches.
 	Emit func(b *flow.Batch[operator.KeyValue[K, A]]) error
-	// Memory is the budget in bytes. Default 64 MB. Only a table that makes less of the
-	// records, or will do so once it has all keys, grows beyond 4 MB.
+	// Memory is the budget in bytes. Default 64 MB. The table grows beyond 4 MB only if it reduces the number of
+	// records, or will once it holds all keys.
 	Memory int
-	// Gain is what share of the records has to go away for the table to be used.
-	// Default 0.25.
+	// Gain is the fraction of records that the table must eliminate in order to be used. Default 0.25.
 	Gain float64
 }
 
-// PartialStats says what it has brought.
+// PartialStats holds the statistics of a Partial.
 type PartialStats struct {
 	Records int64 // in
 	Groups  int64 // out
-	// Passed is how many of the records went by the table.
+	// Passed is the number of records that bypassed the table.
 	Passed int64
 }
 
-// Partial aggregates in front of an exchange. It is a table that is emitted when the memory is full.
-// Where it does not make enough less of the records, for their keys hardly repeat, it
-// lets records pass, each as a group of its own, and tries again later: after as many
-// as it took to find out, then twice as many, up to 64 times.
+// Partial is a pre-aggregation before an exchange: a hash table that is flushed when its memory is full. If keys repeat
+// too rarely for it to reduce the number of records, it is bypassed, and each record is emitted as its own group. It
+// tries the table again later: first after as many records as it took to reach that decision, then after twice as many,
+// up to 64 times as many.
 type Partial[K comparable, A any] struct {
 	pace
 	opt   PartialOptions[K, A]
@@ -118,10 +117,10 @@ func keysOf(in, n int64) float64 {
 	return low
 }
 
-// NewPartial makes a Partial. The error names the part of K or A that has no size.
+// NewPartial returns a Partial. The error names the part of K or A whose size cannot be measured.
 func NewPartial[K comparable, A any](opt PartialOptions[K, A]) (*Partial[K, A], error) {
 	if opt.Emit == nil {
-		return nil, errors.New("operator/batch: a partial aggregation needs to emit")
+		return nil, errors.New("operator/batch: a Partial requires Emit")
 	}
 	if opt.New == nil {
 		opt.New = func() (a A) { return a }
@@ -146,8 +145,8 @@ func NewPartial[K comparable, A any](opt PartialOptions[K, A]) (*Partial[K, A], 
 	return p, nil
 }
 
-// Upsert finds the accumulator of a key, whose hash is h, or makes it. It is to be
-// changed before the next call.
+// Upsert returns the accumulator of a key whose hash is h, creating it if necessary. The pointer is valid until the
+// next call.
 func (p *Partial[K, A]) Upsert(h flow.Hash, key K) (*A, error) {
 	if err := p.count(1); err != nil {
 		return nil, err
@@ -254,11 +253,11 @@ func (p *Partial[K, A]) flush() error {
 	return err
 }
 
-// Flush emits all groups: at the end of the input, and when there is nothing else to do.
+// Flush emits all groups. It is called at the end of the input, and when the task is idle.
 func (p *Partial[K, A]) Flush() error {
 	p.round = 0
 	return p.empty()
 }
 
-// Stats says what it has brought so far.
+// Stats returns the statistics so far.
 func (p *Partial[K, A]) Stats() PartialStats { return p.stats }

@@ -7,8 +7,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// NewReduce is a reduce in batch mode: it sends what the records of each key have come to,
-// once. f need not be associative, so that nothing is folded in front of the exchange.
+// NewReduce returns the batch-mode implementation of a reduce, which emits the final result of each key once. f need
+// not be associative, so there is no pre-aggregation before the exchange.
 func NewReduce[K comparable, T any](key operator.Key[T, K], f func(acc, v T) T) *operator.BatchImpl {
 	return folding(key, func(p *Part[T], fresh bool, v *T, t flow.Time) {
 		p.At = stampOf(t)
@@ -64,7 +64,7 @@ func (o *folder[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 
 // lend sends the results of the groups that emit lends.
 func (o *folder[K, In, A, Out]) lend(emit func(context.Context, func(*flow.Batch[operator.KeyValue[K, A]]) error) error) error {
-	o.cursor.EnterNote(note("the folding of records that were on disk"))
+	o.cursor.EnterNote(note("the folding of spilled records"))
 	err := emit(o.Task.Context(), func(b *flow.Batch[operator.KeyValue[K, A]]) error {
 		o.batch.Truncate()
 		operator.Enter(&o.results, b)

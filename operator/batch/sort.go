@@ -12,51 +12,49 @@ import (
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
-// SorterOptions configure a Sorter. Key or ByHash is needed.
+// SorterOptions configure a Sorter. Either Key or ByHash is required.
 type SorterOptions[T any] struct {
-	// Key appends the key of a record to dst. Keys are compared as bytes: see
-	// AppendInt and those beside it.
+	// Key appends the sort key of a record to dst. Keys are compared bytewise: see AppendInt and the related functions.
 	Key func(dst []byte, v *T) []byte
-	// ByHash sorts by the hashes that batches come with, and leave with again: the
-	// records of one key stand together, in the order in which they came, and may be
-	// mixed with those of others that have the same hash.
+	// ByHash sorts by the hashes in the input batches, which are also returned with the output. The records of one key
+	// are then adjacent and in arrival order, but may be interleaved with records of other keys that have the same
+	// hash.
 	ByHash bool
 	// Memory is the budget in bytes. Default 64 MB, at least 64 kB.
 	Memory int
-	// FS and Dir say where runs go. Default: the file system, its directory for
-	// temporary files.
+	// FS and Dir specify where runs are spilled. Default: the operating system's temporary directory.
 	FS  vfs.FS
 	Dir string
 	// Compression of the runs. Default none.
 	Compression spill.Compression
-	// FanIn is the largest number of runs that are merged at once, at least 2. Default:
-	// as many as there is memory for.
+	// FanIn is the maximum number of runs that are merged at once, at least 2. Default: as many as the memory budget
+	// allows.
 	FanIn int
 }
 
-// DefaultMemory is the budget where none is given, MinMemory the smallest.
+// DefaultMemory is the default memory budget, and MinMemory is the minimum.
 const (
 	DefaultMemory = 64 << 20
 	MinMemory     = 64 << 10
 )
 
-// SorterStats says what sorting has cost.
+// SorterStats holds the statistics of a Sorter.
 type SorterStats struct {
 	Records int64
-	// Runs that were written, without those of merges.
+	// Runs is the number of runs written, excluding those produced by merges.
 	Runs int
-	// Merges that were needed before the last.
+	// Merges is the number of intermediate merges.
 	Merges int
 	// Spilled is the number of bytes written to disk.
 	Spilled int64
-	// Memory is the most that was held.
+	// Memory is the peak memory use.
 	Memory int
 }
 
-// Sorter sorts more records than memory holds: records are encoded and collected,
-// sorted when the memory is used up, and written as runs, which are merged in the end.
+// Sorter is an external merge sort, for more records than fit in memory. Records are encoded and buffered, sorted when
+// memory runs out, and spilled as runs, which are merged at the end.
 //
-// What has a type is thin: it is compiled once more for each type of a program's records.
+// The generic part is thin, because it is compiled again for each record type of a program.
 type Sorter[T any] struct {
 	sorter
 	codec *codec.Codec[T]
@@ -85,7 +83,7 @@ type run struct {
 	bytes int64
 }
 
-// NewSorter makes a sorter. The error names the part of T that cannot be encoded.
+// NewSorter returns a Sorter. The error names the part of T that cannot be encoded.
 func NewSorter[T any](opt SorterOptions[T]) (*Sorter[T], error) {
 	c, err := codec.For[T]()
 	if err != nil {
@@ -119,7 +117,7 @@ func (s *sorter) open(fs vfs.FS, dir string, c spill.Compression, memory, fanIn 
 	}
 }
 
-// Add takes the records of a lent batch.
+// Add adds the records of a batch, which it does not retain.
 func (s *Sorter[T]) Add(ctx context.Context, b *flow.Batch[T]) error {
 	if s.err != nil {
 		return s.err
@@ -154,7 +152,7 @@ func (s *Sorter[T]) add(ctx context.Context, b *flow.Batch[T]) (err error) {
 func (s *sorter) take(ctx context.Context, key, value []byte, t flow.Time) error {
 	s.entry = appendEntry(s.entry[:0], key, value, t)
 	if len(s.entry) > maxEntry {
-		return fmt.Errorf("operator/batch: a record of %d bytes; up to %d can be sorted", len(s.entry), maxEntry)
+		return fmt.Errorf("operator/batch: a record has %d bytes; the limit for sorting is %d", len(s.entry), maxEntry)
 	}
 	if len(s.arena.refs) > 0 && (s.arena.wants(len(s.entry)) > s.limit || len(s.arena.refs) == maxRefs) {
 		if err := s.spill(ctx); err != nil {

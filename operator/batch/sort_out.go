@@ -17,8 +17,7 @@ type Sorted[T any] struct {
 	err    error
 }
 
-// Next fills b with records of at most n, in order; b is emptied before. It is empty
-// at the end only.
+// Next resets b and fills it with the next records in order, at most n. b is empty only at the end.
 func (o *Sorted[T]) Next(ctx context.Context, b *flow.Batch[T], n int) error {
 	b.Reset()
 	if o.err == nil {
@@ -34,7 +33,7 @@ func (o *Sorted[T]) Next(ctx context.Context, b *flow.Batch[T], n int) error {
 		b.Values = append(b.Values, *new(T))
 		rest, err := o.codec.Decode(e.value, &b.Values[at])
 		if err == nil && len(rest) > 0 {
-			err = fmt.Errorf("%d bytes behind it", len(rest))
+			err = fmt.Errorf("%d trailing bytes", len(rest))
 		}
 		if err != nil {
 			b.Values = b.Values[:at]

@@ -31,22 +31,21 @@ type side interface {
 	close() error
 }
 
-// Side describes a keyed port: NewSide makes it.
+// Side describes a keyed input port. Create one with NewSide.
 type Side struct{ make func() side }
 
-// NewSide is a port that takes records of T, and the hashes of their keys.
+// NewSide describes a port that receives records of type T, whose keys are hashed by hash.
 func NewSide[T any](hash operator.HashFunc[T]) Side {
 	return Side{func() side { return &sortedSide[T]{hash: hash} }}
 }
 
-// NewSorted is an operator of states by key, or of several inputs, in batch mode: the
-// records of its first ports are collected, and given to inner when all have come, those
-// of one key after the other. So its state is used in one place at a time, and the records of a key
-// keep the order in which they came. The watermark then jumps to the end of time. Of
-// several ports, the first one's records of a key come first.
+// NewSorted returns the batch-mode implementation of an operator with keyed state or several inputs. The records of its
+// first ports are buffered until the input ends, and then passed to inner one key after another. State is therefore
+// accessed for one key at a time, and the records of a key stay in arrival order. The watermark then jumps to the
+// maximum. With several ports, a key's records from the first port come first.
 //
-// What comes at other ports, which are behind the keyed ones, is passed on at once: a
-// broadcast is known before the first record of a key.
+// Records on the remaining ports, which are numbered after the keyed ones, are passed on immediately, so a broadcast
+// input is complete before the first keyed record.
 func NewSorted(inner func() operator.Operator, others int, sides ...Side) *operator.BatchImpl {
 	return &operator.BatchImpl{Steps: true, New: func() operator.Operator {
 		s := &sorting{Operator: inner(), others: others}

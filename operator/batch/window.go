@@ -7,15 +7,15 @@ import (
 	"github.com/weirflow/weir/shuffle"
 )
 
-// Paned is a key in a pane of time.
+// Paned is a key together with a time pane.
 type Paned[K comparable] struct {
 	Key K         `msgpack:"k"`
 	At  flow.Time `msgpack:"t"`
 }
 
-// NewWindow is an aggregate of windows in batch mode. What has been added up of each key and pane
-// is sent to the operator of streaming mode, which takes it for records and merges it. It returns
-// nil for windows of which that is not possible.
+// NewWindow returns the batch-mode implementation of a window aggregate. The partial result for each key and pane is
+// sent to the streaming operator, which treats it as a record and merges it. NewWindow returns nil for windows that do
+// not support this.
 func NewWindow[K comparable, In, Acc, Out any](cfg window.Config[K, In], a operator.Aggregator[In, Acc, Out]) (*operator.BatchImpl, error) {
 	type part = operator.KeyValue[Paned[K], Acc]
 	panes, ok := window.PanesOf(cfg.Spec)
@@ -48,7 +48,7 @@ func NewWindow[K comparable, In, Acc, Out any](cfg window.Config[K, In], a opera
 	return &operator.BatchImpl{Combine: c, Steps: true, New: func() operator.Operator {
 		o, err := window.NewAggregate(inner, merging)
 		if err != nil {
-			panic("operator/batch: an operator that could be made before: " + err.Error())
+			panic("operator/batch: an operator that was valid before cannot be instantiated: " + err.Error())
 		}
 		return &windows[K, In, Acc]{sorting: &sorting{Operator: o, sides: []side{&sortedSide[part]{hash: parts.Hash}}, direct: true}}
 	}}, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Keys says how the two sides find their key.
+// Keys holds the key selectors of the two inputs.
 type Keys[K comparable, L, R any] struct {
 	// Name is the name of the operator's state. Default: "join".
 	Name  string
@@ -22,8 +22,7 @@ type Keys[K comparable, L, R any] struct {
 
 var errNoResult = errors.New("join: the function that makes the results is nil")
 
-// Validate refuses a configuration without keys, or with types that cannot be
-// kept.
+// Validate rejects a configuration without keys, or with types that cannot be stored in state.
 func (k *Keys[K, L, R]) Validate() error {
 	if k.Left.Of == nil || k.Left.Hash == nil || k.Right.Of == nil || k.Right.Hash == nil {
 		return errors.New("join: no key; both sides need one, of the same type")
@@ -32,10 +31,10 @@ func (k *Keys[K, L, R]) Validate() error {
 		return fmt.Errorf("join: %w", err)
 	}
 	if err := codec.Check[L](); err != nil {
-		return fmt.Errorf("join: the left records cannot be kept: %w", err)
+		return fmt.Errorf("join: the left records cannot be stored in state: %w", err)
 	}
 	if err := codec.Check[R](); err != nil {
-		return fmt.Errorf("join: the right records cannot be kept: %w", err)
+		return fmt.Errorf("join: the right records cannot be stored in state: %w", err)
 	}
 	return nil
 }

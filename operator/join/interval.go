@@ -9,14 +9,14 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Interval is an inner join of records of a key that are near in event time: a
-// left one at t meets the right ones from t+Lower to t+Upper, both included.
+// Interval is an inner join of records with the same key that are close in event time: a left record at t matches the
+// right records from t+Lower to t+Upper, inclusive.
 type Interval[K comparable, L, R any] struct {
 	Keys[K, L, R]
 	Lower, Upper time.Duration
 }
 
-// Validate refuses an interval that holds nothing.
+// Validate rejects an empty interval.
 func (c *Interval[K, L, R]) Validate() error {
 	if c.Lower > c.Upper {
 		return fmt.Errorf("join: an interval from %v to %v is empty; swap the bounds", c.Lower, c.Upper)
@@ -24,7 +24,7 @@ func (c *Interval[K, L, R]) Validate() error {
 	return c.Keys.Validate()
 }
 
-// NewInterval makes the operator. A result has the later of the two times.
+// NewInterval returns an interval join operator. A result has the later of the two timestamps.
 func NewInterval[K comparable, L, R, Out any](cfg Interval[K, L, R], out func(L, R) Out) (operator.Operator, error) {
 	if out == nil {
 		return nil, errNoResult

@@ -271,12 +271,12 @@ func TestRefused(t *testing.T) {
 		{func() error {
 			_, err := NewWindow(Window[int, lrec, rrec]{Keys: testKeys(), Assigner: window.Count(3)}, func(window.Window, Pair[lrec, rrec]) int { return 0 })
 			return err
-		}, "no join in windows count 3"},
+		}, "windows count 3 are not supported in a join"},
 		{func() error {
 			_, err := NewRegular(Regular[int, func(), rrec]{Keys: Keys[int, func(), rrec]{Left: keyOf(func(func()) int { return 0 }), Right: testKeys().Right}},
 				func(Pair[func(), rrec]) int { return 0 })
 			return err
-		}, "the left records cannot be kept"},
+		}, "the left records cannot be stored in state"},
 	} {
 		if err := c.err(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v, want %q", err, c.want)

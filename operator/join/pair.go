@@ -7,27 +7,27 @@ import (
 	"github.com/weirflow/weir/graph"
 )
 
-// Outlets of all joins, beside the results at outlet 0.
+// The outlets of all joins, in addition to outlet 0 for the results.
 const (
-	// LateLeft is where left records leave that came too late.
+	// LateLeft is the outlet for late records of the left input.
 	LateLeft flow.Outlet = 1
-	// LateRight is where right records leave that came too late.
+	// LateRight is the outlet for late records of the right input.
 	LateRight flow.Outlet = 2
 )
 
-// Kind says what becomes of records that meet none.
+// Kind is the join type, which determines how unmatched records are handled.
 type Kind uint8
 
 const (
-	// Inner drops them.
+	// Inner drops unmatched records.
 	Inner Kind = iota
-	// Left keeps the left ones.
+	// Left also emits unmatched records of the left input.
 	Left
-	// Full keeps both.
+	// Full also emits unmatched records of both inputs.
 	Full
 )
 
-// String is "inner", "left" or "full".
+// String returns "inner", "left" or "full".
 func (k Kind) String() string {
 	switch k {
 	case Inner:
@@ -43,13 +43,13 @@ func (k Kind) String() string {
 func (k Kind) keepsLeft() bool  { return k != Inner }
 func (k Kind) keepsRight() bool { return k == Full }
 
-// Pair is what a join gives: two records that met, or one that is unmatched.
+// Pair is a result of a join: two matching records, or one unmatched record.
 type Pair[L, R any] struct {
 	Left     L
 	Right    R
 	HasLeft  bool
 	HasRight bool
-	// Retract says that the pair was given before and no longer holds.
+	// Retract marks the retraction of a pair that was emitted earlier.
 	Retract bool
 }
 

@@ -6,16 +6,16 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Regular joins each left record with each right one of its key, whenever they
-// come. Both sides are kept for ever; in a job that keeps nothing, what comes after the other side
-// has ended is not. A left or full join gives a record unmatched when it comes, and takes that back
-// when the first one comes that it meets.
+// Regular joins each left record with each right record of the same key, whenever they arrive. Both inputs are stored
+// indefinitely, except that a job that does not persist checkpoints does not store records that arrive after the other
+// input has ended. A left or full join emits a record as unmatched on arrival, and retracts that result when the first
+// match arrives.
 type Regular[K comparable, L, R any] struct {
 	Keys[K, L, R]
 	Kind Kind
 }
 
-// NewRegular makes the operator. A result has the time of the record that made it.
+// NewRegular returns a regular join operator. A result has the timestamp of the record that triggered it.
 func NewRegular[K comparable, L, R, Out any](cfg Regular[K, L, R], out func(Pair[L, R]) Out) (operator.Operator, error) {
 	if out == nil {
 		return nil, errNoResult

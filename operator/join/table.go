@@ -9,17 +9,17 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Table joins records with the rows of a small table that does not change. It is read wholly by the first
-// subtask that wants it, before any record is handled; all subtasks of a process share it. So neither an exchange nor event time nor
-// state are needed: a job that goes on elsewhere reads the table again.
+// Table is a broadcast join with a small, static table. The first subtask that needs the table reads all of it before
+// any record is processed, and all subtasks in a process share it. No exchange, event time or state is needed: a job
+// that resumes elsewhere reads the table again.
 type Table[K comparable, L, R any] struct {
 	Source operator.Source[R]
-	Key    func(L) K // of a record
+	Key    func(L) K // extracts the key of a stream record
 	RowKey func(R) K
 	Kind   Kind
 }
 
-// NewTable returns what makes the operator's instances, which share the table.
+// NewTable returns a factory for the operator's instances, which share the table.
 func NewTable[K comparable, L, R, Out any](cfg Table[K, L, R], out func(Pair[L, R]) Out) (func() operator.Operator, error) {
 	switch {
 	case out == nil:

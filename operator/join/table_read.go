@@ -39,9 +39,9 @@ type progress struct {
 func newTable(kind Kind, info operator.SourceInfo, enumerator func() (operator.Enumerator, error), reader func(*operator.ReaderContext) (rowReader, error)) (*table, error) {
 	switch {
 	case kind.keepsRight():
-		return nil, errors.New("join: a full join with a table: each subtask has all rows, and none knows which of them the others have joined; use sdk.Join")
+		return nil, errors.New("join: a full join with a table is not supported, because each subtask has all rows and cannot know which of them the others have matched; use sdk.Join")
 	case info.Unbounded:
-		return nil, errors.New("join: the table's source has no end, and the table is read to its end first; use sdk.TemporalJoin for one that changes")
+		return nil, errors.New("join: the table's source is unbounded, but the table must be read completely first; use sdk.TemporalJoin for a table that changes")
 	}
 	return &table{enumerator: enumerator, reader: reader, turn: make(chan struct{}, 1)}, nil
 }
@@ -132,7 +132,7 @@ func (r *reading) split(s operator.Split) error {
 			return err
 		}
 		if r.bytes += p.bytes; r.bytes > mostTable {
-			return fmt.Errorf("its rows take more than %d MB, and all of them are held in memory: leave out those that are not wanted, such as by file.Where, "+
+			return fmt.Errorf("its rows take more than %d MB, and all of them are held in memory: filter out the rows that are not needed, for example with file.Where, "+
 				"or use sdk.Join or sdk.TemporalJoin", mostTable>>20)
 		}
 		if p.done {

@@ -8,23 +8,21 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Temporal joins left records with a table that changes: each right record is a
-// version of its key, valid from its event time on. A left record meets the
-// version that was valid at its own time. It waits until the watermark has
-// reached that time, so that no version can come in between.
+// Temporal joins left records with a versioned table: each right record is a version of its key, valid from its event
+// time. A left record matches the version that was valid at its own event time. It is buffered until the watermark
+// reaches that time, so that no intervening version is missed.
 //
-// A left record that comes late is sent to LateLeft. A version that comes late is
-// counted, and valid for the left records that still wait or will come.
+// A late left record is sent to LateLeft. A late version is counted, and applies to the left records that are still
+// buffered or arrive later.
 type Temporal[K comparable, L, R any] struct {
 	Keys[K, L, R]
 	// Kind is Inner or Left.
 	Kind Kind
-	// Ends reports whether a version says that there is none from its time on.
-	// Default: never.
+	// Ends reports whether a version is a delete, after which the key has no valid version. Default: never.
 	Ends func(R) bool
 }
 
-// NewTemporal makes the operator. A result has the left record's time.
+// NewTemporal returns a temporal join operator. A result has the left record's timestamp.
 func NewTemporal[K comparable, L, R, Out any](cfg Temporal[K, L, R], out func(Pair[L, R]) Out) (operator.Operator, error) {
 	if out == nil {
 		return nil, errNoResult
@@ -33,7 +31,7 @@ func NewTemporal[K comparable, L, R, Out any](cfg Temporal[K, L, R], out func(Pa
 		return nil, err
 	}
 	if cfg.Kind == Full {
-		return nil, fmt.Errorf("join: a temporal join is inner or left; a version that nobody asks for is no result")
+		return nil, fmt.Errorf("join: a temporal join must be inner or left; unmatched versions produce no result")
 	}
 	o := &temporal[K, L, R, Out]{kind: cfg.Kind, ends: cfg.Ends, make: out}
 	o.init(cfg.Keys)

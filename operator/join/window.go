@@ -8,18 +8,17 @@ import (
 	"github.com/weirflow/weir/operator/window"
 )
 
-// Window joins the records of a key that are in the same window. All pairs are
-// given when the window is complete.
+// Window joins records that have the same key and are in the same window. All pairs are emitted when the window is
+// complete.
 type Window[K comparable, L, R any] struct {
 	Keys[K, L, R]
 	Kind Kind
-	// Assigner makes tumbling, sliding, cumulative, session or global windows. The
-	// gap of sessions is between records of either side.
+	// Assigner must assign tumbling, sliding, cumulative, session or global windows. The session gap applies to the
+	// records of both inputs together.
 	Assigner window.Assigner
 }
 
-// NewWindow makes the operator. A result has the time of its window's last
-// instant.
+// NewWindow returns a window join operator. The timestamp of a result is the last instant of its window.
 func NewWindow[K comparable, L, R, Out any](cfg Window[K, L, R], out func(w window.Window, p Pair[L, R]) Out) (operator.Operator, error) {
 	if out == nil {
 		return nil, errNoResult
@@ -28,7 +27,7 @@ func NewWindow[K comparable, L, R, Out any](cfg Window[K, L, R], out func(w wind
 		return nil, err
 	}
 	if a := cfg.Assigner; a.Kind == window.KindCount || a.Dynamic {
-		return nil, fmt.Errorf("join: no join in windows %v; take tumbling, sliding, cumulative, session or global ones", a)
+		return nil, fmt.Errorf("join: windows %v are not supported in a join; use tumbling, sliding, cumulative, session or global windows", a)
 	}
 	if cfg.Name == "" {
 		cfg.Name = "join"

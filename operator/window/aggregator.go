@@ -8,35 +8,34 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Aggregator folds records into an accumulator: what is kept of a window is one
-// Acc and not its records.
+// Aggregator folds records into an accumulator, so that a window stores one Acc instead of its records.
 type Aggregator[In, Acc, Out any] = operator.Aggregator[In, Acc, Out]
 
-// Process is a function of all records of a window, for what no accumulator can
-// do. elements are lent for the call; their order is not defined.
+// Process is a function over all records of a window, for computations that cannot be done incrementally. elements is
+// valid only during the call, and its order is undefined.
 type Process[K comparable, In, R any] func(key K, w Window, pane Pane, elements []In, emit func(R))
 
-// Config is what a window operator needs beside the aggregate.
+// Config configures a window operator, apart from its aggregate.
 type Config[K comparable, In any] struct {
 	Spec
 	// Name is the name of the operator's state. Default: "window".
 	Name string
-	// Key finds the key of a record.
+	// Key extracts the key of a record.
 	Key operator.Key[In, K]
-	// Gap is the gap of sessions made by [SessionDynamic].
+	// Gap returns the session gap for [SessionDynamic].
 	Gap func(In) time.Duration
 }
 
-// Validate refuses a configuration that is not complete.
+// Validate rejects an incomplete configuration.
 func (c *Config[K, In]) Validate() error {
 	if err := c.Spec.Validate(); err != nil {
 		return err
 	}
 	switch {
 	case c.Key.Of == nil || c.Key.Hash == nil:
-		return errors.New("window: no key; windows are made for each key, use KeyBy before them")
+		return errors.New("window: no key; windows are computed per key, so call KeyBy first")
 	case c.Assigner.Dynamic != (c.Gap != nil):
-		return fmt.Errorf("window: windows %v, and a function for the gap: %t; SessionDynamic and Gap go together",
+		return fmt.Errorf("window: the windows are %v, and Gap is set: %t; SessionDynamic and Gap must be used together",
 			c.Assigner, c.Gap != nil)
 	}
 	return nil

@@ -7,10 +7,10 @@ import (
 	"github.com/weirflow/weir/graph"
 )
 
-// Kind is the kind of windows that an [Assigner] makes.
+// Kind is the kind of windows that an [Assigner] assigns.
 type Kind uint8
 
-// The kinds of windows; see the functions that make assigners.
+// The kinds of windows. See the functions that create assigners.
 const (
 	KindTumbling Kind = iota + 1
 	KindSliding
@@ -22,7 +22,7 @@ const (
 
 var kindNames = [...]string{"", "tumbling", "sliding", "cumulative", "session", "global", "count"}
 
-// String is the kind's name in lower case.
+// String returns the kind's name in lower case.
 func (k Kind) String() string {
 	if int(k) < len(kindNames) && k > 0 {
 		return kindNames[k]
@@ -30,91 +30,85 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind(%d)", uint8(k))
 }
 
-// Assigner says which windows a record belongs to. It is data; make one with
-// [Tumbling], [Sliding], [Cumulative], [Session], [SessionDynamic], [Global],
-// [Count] or [CountSliding].
+// Assigner is a window assigner: it determines which windows a record belongs to. It is plain data; create one with
+// [Tumbling], [Sliding], [Cumulative], [Session], [SessionDynamic], [Global], [Count] or [CountSliding].
 type Assigner struct {
 	Kind Kind
-	// Size is the length of a window; of a cumulative one the largest; of a
-	// session the gap that ends it, 0 where a function of the record gives it.
+	// Size is the length of a window. For cumulative windows it is the maximum length; for sessions it is the gap, or 0
+	// if the gap is computed from each record.
 	Size time.Duration
 	// Slide is the distance between the starts of sliding windows, and between
 	// the ends of cumulative ones.
 	Slide time.Duration
-	// Offset moves windows away from multiples of their size since 1970 UTC.
+	// Offset shifts the window boundaries, which by default are multiples of the size since 1970 UTC.
 	Offset time.Duration
 	// N and Every are the size and slide of count windows.
 	N, Every int64
 	// Dynamic is true for sessions with a gap that depends on the record.
 	Dynamic bool
-	// ProcessingTime is true for windows over the time at which records arrive
-	// and not the time that they carry.
+	// ProcessingTime is true for windows that use the arrival time of records instead of their event time.
 	ProcessingTime bool
 }
 
-// Tumbling makes windows of one size, one after the other without a gap.
+// Tumbling assigns consecutive, non-overlapping windows of one size.
 func Tumbling(size time.Duration) Assigner { return Assigner{Kind: KindTumbling, Size: size} }
 
-// Sliding makes windows of one size of which one starts every slide; they
-// overlap if slide is less than size. What a record costs does not depend on how
-// many windows it is in: it goes to one pane, and windows are made of panes.
+// Sliding assigns windows of one size, one of which starts every slide; they overlap if slide is less than size. The
+// cost per record does not depend on the number of windows that contain it, because the record is added to one pane and
+// windows are assembled from panes.
 func Sliding(size, slide time.Duration) Assigner {
 	return Assigner{Kind: KindSliding, Size: size, Slide: slide}
 }
 
-// Cumulative makes windows that all start where a tumbling window of size maxSize
-// would, and end step, two steps, and so on up to maxSize later: the figure since
-// midnight, every minute. maxSize must be a multiple of step.
+// Cumulative assigns windows that all start where a tumbling window of size maxSize would, and end one step, two steps
+// and so on later, up to maxSize. An example is the total since midnight, emitted every minute. maxSize must be a
+// multiple of step.
 func Cumulative(maxSize, step time.Duration) Assigner {
 	return Assigner{Kind: KindCumulative, Size: maxSize, Slide: step}
 }
 
-// Session makes windows of records of which each is less than gap away from the
-// next. A record exactly gap behind the last starts a session of its own.
+// Session assigns session windows: consecutive records belong to the same window if they are less than gap apart. A
+// record exactly gap after the previous one starts a new session.
 func Session(gap time.Duration) Assigner { return Assigner{Kind: KindSession, Size: gap} }
 
-// SessionDynamic makes sessions with a gap that each record brings along, see
-// Config.Gap.
+// SessionDynamic assigns session windows whose gap is computed from each record. See Config.Gap.
 func SessionDynamic() Assigner { return Assigner{Kind: KindSession, Dynamic: true} }
 
-// Global makes one window of all time. It is complete at the end of the input.
+// Global assigns a single window that covers all time. It is complete at the end of the input.
 func Global() Assigner { return Assigner{Kind: KindGlobal} }
 
-// Count makes windows of n records of a key each. At the end of the input a
-// window that is not full gives no result.
+// Count assigns windows of n records per key. A window that is not full at the end of the input emits no result.
 func Count(n int64) Assigner { return Assigner{Kind: KindCount, N: n, Every: n} }
 
-// CountSliding makes windows of the last n records of a key, one every so many
-// records. The first ones, before there are n, hold what there is.
+// CountSliding assigns windows that hold the last n records of a key. every is the slide, in records. The first windows
+// hold fewer than n records.
 func CountSliding(n, every int64) Assigner { return Assigner{Kind: KindCount, N: n, Every: every} }
 
-// WithOffset moves the windows by d: days that begin at midnight in Berlin are
-// Tumbling(24*time.Hour).WithOffset(-time.Hour), as far as an offset that does
-// not change with the seasons can say it.
+// WithOffset shifts the windows by d. For example, Tumbling(24*time.Hour).WithOffset(-time.Hour) gives days that begin
+// at midnight in Berlin; the offset is fixed and does not follow daylight saving time.
 func (a Assigner) WithOffset(d time.Duration) Assigner { a.Offset = d; return a }
 
-// InProcessingTime makes the windows follow the machine's clock. Such windows
-// never have late records, and their results differ from run to run. At the end
-// of the input those that are open give their results.
+// InProcessingTime makes the windows use the system clock. Such windows never have late records, and their results
+// differ between runs. Windows that are open at the end of the input emit their results then.
 func (a Assigner) InProcessingTime() Assigner { a.ProcessingTime = true; return a }
 
 // span is the largest length of time that an assigner may use: far beyond any
 // real time, and small enough that sums with event times do not overflow.
 const span = time.Duration(1) << 62
 
-// Validate refuses sizes that make no windows.
+// Validate rejects invalid window sizes.
 func (a Assigner) Validate() error {
 	positive := func(what string, d time.Duration) error {
 		if d < time.Microsecond || d > span {
 			return fmt.Errorf("window: the %s of %s windows is %v; it must be at least 1µs and at most 146 years", what, a.Kind, d)
 		}
 		if d%time.Microsecond != 0 {
-			return fmt.Errorf("window: the %s of %s windows is %v; event time counts in whole microseconds", what, a.Kind, d)
+			return fmt.Errorf("window: the %s of %s windows is %v; it must be a whole number of microseconds", what, a.Kind, d)
 		}
 		return nil
 	}
 	if a.Offset != 0 && !a.aligned() {
-		return fmt.Errorf("window: an offset of %v for %s windows; only tumbling, sliding and cumulative ones begin at fixed times", a.Offset, a.Kind)
+		return fmt.Errorf("window: an offset of %v for %s windows; only tumbling, sliding and cumulative windows support an offset", a.Offset, a.Kind)
 	}
 	switch a.Kind {
 	case KindTumbling:
@@ -146,7 +140,7 @@ func (a Assigner) Validate() error {
 	return nil
 }
 
-// String is what explain shows: "sliding 1m0s every 10s".
+// String returns the description that explain shows, such as "sliding 1m0s every 10s".
 func (a Assigner) String() string {
 	s := a.Kind.String()
 	switch {
@@ -178,20 +172,19 @@ func (a Assigner) aligned() bool {
 // timed reports whether windows follow the time of records.
 func (a Assigner) timed() bool { return a.Kind != KindGlobal && a.Kind != KindCount }
 
-// Spec is a windowing as data: all of it that is not user code.
+// Spec is the declarative part of a windowing: everything except user code.
 type Spec struct {
 	Assigner Assigner
-	// Trigger says when a window gives results. Default: [AtWatermark], once when
-	// the watermark reaches the window's last instant and then at each late
-	// record. Count windows take no trigger.
+	// Trigger determines when a window fires. Default: [AtWatermark], which fires once when the watermark reaches the
+	// window's last instant and then for each late record. Count windows do not accept a trigger.
 	Trigger Trigger
 	Mode    Mode
-	// Lateness is for how long after its last instant, in event time, a window
-	// still takes records. Default: 0.
+	// Lateness is the allowed lateness: how long after its last instant, in event time, a window still accepts records.
+	// Default: 0.
 	Lateness time.Duration
 }
 
-// Validate refuses what does not go together.
+// Validate rejects invalid combinations of settings.
 func (s Spec) Validate() error {
 	a := s.Assigner
 	if err := a.Validate(); err != nil {
@@ -201,25 +194,25 @@ func (s Spec) Validate() error {
 		return fmt.Errorf("window: allowed lateness of %v; it cannot be negative", s.Lateness)
 	}
 	if s.Lateness > 0 && (a.ProcessingTime || !a.timed()) {
-		return fmt.Errorf("window: allowed lateness of %v for windows %v: in them no record is late", s.Lateness, a)
+		return fmt.Errorf("window: allowed lateness of %v for windows %v, which never have late records", s.Lateness, a)
 	}
 	if s.Trigger == nil {
 		return nil
 	}
 	if a.Kind == KindCount {
-		return fmt.Errorf("window: trigger %v for windows %v: they fire when they are full and take no other trigger; "+
-			"take global windows with EveryCount", s.Trigger, a)
+		return fmt.Errorf("window: trigger %v for windows %v: they fire when they are full and accept no other trigger; "+
+			"use global windows with EveryCount", s.Trigger, a)
 	}
 	if err := validTrigger(s.Trigger); err != nil {
 		return err
 	}
 	if n := s.Trigger.Words(); n < 0 || n > MaxWords {
-		return fmt.Errorf("window: trigger %v keeps %d words for a window; at most %d are possible", s.Trigger, n, MaxWords)
+		return fmt.Errorf("window: trigger %v stores %d words of state per window; the limit is %d", s.Trigger, n, MaxWords)
 	}
 	return nil
 }
 
-// Attrs describes it for explain.
+// Attrs describes the windowing for explain.
 func (s Spec) Attrs() []graph.Attr {
 	attrs := []graph.Attr{{Key: "window", Value: s.Assigner.String()}}
 	if s.Trigger != nil {

@@ -28,7 +28,7 @@ func TestOtherWindows(t *testing.T) {
 		was, is Assigner
 		refused string
 	}{
-		{Tumbling(20 * micro), Tumbling(50 * micro), "are tumbling 50µs, and its state has some that are open of tumbling 20µs"},
+		{Tumbling(20 * micro), Tumbling(50 * micro), "are tumbling 50µs, but its state has open windows that are tumbling 20µs"},
 		{Tumbling(20 * micro), Tumbling(20 * micro).WithOffset(micro), "offset"},
 		{Sliding(20*micro, 5*micro), Sliding(20*micro, 10*micro), "20µs every 5µs"},
 		{Count(10), Count(5), "count 10"},

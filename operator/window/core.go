@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// LateOutlet is where records leave that came too late for all their windows.
+// LateOutlet is the outlet for records that are too late for all of their windows.
 const LateOutlet flow.Outlet = 1
 
 // core is what all window operators share: keys and times of a batch, the clock,
@@ -201,11 +201,11 @@ func (c *core) fillTimes(n int, t flow.Time) {
 func (c *core) badTime(i int, t flow.Time) error {
 	if t == flow.MinTime {
 		return fmt.Errorf("window: record %d of a batch for %q has no event time, and windows %v need one: "+
-			"give the source a watermark strategy that sets timestamps, or take processing-time windows", i+1, c.Name, c.spec.Assigner)
+			"give the source a watermark strategy that sets timestamps, or use processing-time windows", i+1, c.Name, c.spec.Assigner)
 	}
 	if t == All.Last() {
-		return fmt.Errorf("window: record %d of a batch for %q has the time of a global window's result, the end of time, "+
-			"which windows %v cannot hold: give such results another time before", i+1, c.Name, c.spec.Assigner)
+		return fmt.Errorf("window: record %d of a batch for %q has the timestamp of a global window's result, the end of time, "+
+			"which windows %v cannot hold: assign another timestamp to such results first", i+1, c.Name, c.spec.Assigner)
 	}
 	return fmt.Errorf("window: record %d of a batch for %q has the event time %d, in microseconds since 1970; "+
 		"that is more than 146,000 years away: check the unit in which the source reads timestamps", i+1, c.Name, int64(t))

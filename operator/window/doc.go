@@ -1,44 +1,40 @@
-// Package window holds the operators that group the records of a key by time or
-// number, and give a result for each group.
+// Package window contains the operators that group the records of a key by time or by count, and emit a result for each
+// group.
 //
-// Words:
+// Terms:
 //
-//   - window: the half-open span of time that a group covers, see [Window].
-//   - assigner: what says which windows a record belongs to: tumbling, sliding,
-//     cumulative, session, global or count windows.
-//   - pane of a window's grid: the part of time between two edges of windows; each
-//     record of sliding and cumulative windows is added to one pane only.
-//   - trigger: what says when a window gives a result. The default is once, when
-//     the watermark is at the window's last instant.
-//   - late: a record is late if all its windows are over: if the watermark has
-//     reached their last instant plus the allowed lateness. It is counted always,
-//     and sent to [LateOutlet].
+//   - window: the half-open time range that a group covers; see [Window].
+//   - assigner: determines which windows a record belongs to: tumbling, sliding, cumulative, session, global or count
+//     windows.
+//   - pane (of the window grid): the time range between two adjacent window boundaries. For sliding and cumulative
+//     windows, each record is added to one pane only.
+//   - trigger: determines when a window fires. By default, it fires once, when the watermark reaches the window's last
+//     instant.
+//   - late: a record is late if all of its windows have expired, that is, if the watermark has reached their last
+//     instant plus the allowed lateness. Late records are always counted, and are sent to [LateOutlet].
 //
-// Five engines share a core. Each kind of windows goes to the one that is fastest
-// for it:
+// Five implementations share a core. Each kind of window uses the fastest one for it:
 //
-//	tumbling, global       aligned     a table of (key, window), one timer a window; see also [room]
-//	sliding, cumulative    paned       panes by key, merged by two stacks
+//	tumbling, global       aligned     a table of (key, window), one timer per window; see also [room]
+//	sliding, cumulative    paned       panes by key, merged with two stacks
 //	session                sessions    the sessions of a key in one value
-//	count                  counted     panes over the numbers of records
-//	with other triggers    triggered   a table of (key, window), a trigger for each
+//	count                  counted     panes over record counts
+//	with other triggers    triggered   a table of (key, window), with trigger state for each
 //
 // Invariants:
 //
-//  1. For records that are not late, results depend neither on the order in which
-//     records of different times come, nor on how they are cut into batches, nor
-//     on when watermarks come.
-//  2. A result leaves before the watermark that made it passes, with the time of
-//     its window's last instant, so that it is not late behind the operator.
-//  3. Everything that is kept is keyed state and in the key group of its key; what
-//     is derived (stacks, caches) can be lost at any time.
-//  4. What is kept of a window is gone when the watermark reaches its last instant
-//     plus the allowed lateness.
+//  1. For records that are not late, results depend neither on the arrival order of records with different timestamps,
+//     nor on batch boundaries, nor on when watermarks arrive.
+//  2. A result is emitted before the watermark that triggered it, with the last instant of its window as its timestamp,
+//     so that it is not late downstream.
+//  3. All stored data is keyed state in the key group of its key. Derived data (stacks, caches) can be discarded at any
+//     time.
+//  4. The state of a window is removed when the watermark reaches its last instant plus the allowed lateness.
 //
-// The operators are called by one goroutine, their task's.
+// The operators are called only from their task's goroutine.
 //
-// A job that keeps nothing has a table for each open tumbling or global window, of keys and accumulators alone, which is
-// emptied in the order in which it lies. Where a job can go on from its state, or waits for late records, windows share a
-// table and keep lists of their keys: a table of its own could not be found again in a snapshot, and there is more to be
-// known of a key.
+// A job that does not persist checkpoints has a separate table for each open tumbling or global window, which holds
+// only keys and accumulators and is drained in memory order. If a job can be restored from its state, or has allowed
+// lateness, all windows share one table and store lists of their keys: a per-window table could not be located in a
+// snapshot, and more data is needed per key.
 package window

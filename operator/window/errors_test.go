@@ -122,7 +122,7 @@ func TestRefusedConfigs(t *testing.T) {
 	}
 	cfg = testConfig(Spec{Assigner: Tumbling(micro)})
 	if _, err := NewFold(cfg, Fold[int, rec, func(), int]{Add: func(*func(), rec) {}, Emit: func(int, Window, Pane, *func(), func(int)) {}}); err == nil ||
-		!strings.Contains(err.Error(), "what is kept of a window") {
+		!strings.Contains(err.Error(), "the accumulator type") {
 		t.Error(err)
 	}
 	cfg = testConfig(Spec{Assigner: SessionDynamic()})

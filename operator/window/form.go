@@ -28,8 +28,8 @@ func openForms(ctx *operator.Context, d state.Descriptor, form string) (f forms,
 		return was == form
 	})
 	if was != form {
-		return f, fmt.Errorf("%w: the windows of %q are %s, and its state has some that are open of %s: go on with those, or give up what they hold "+
-			"by another id of the operator (sdk.ID) and --allow-dropped-state", state.ErrIncompatible, ctx.Name, form, was)
+		return f, fmt.Errorf("%w: the windows of %q are %s, but its state has open windows that are %s: change the windows back, or drop their contents "+
+			"by giving the operator another id (sdk.ID) and using --allow-dropped-state", state.ErrIncompatible, ctx.Name, form, was)
 	}
 	return f, nil
 }

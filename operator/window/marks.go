@@ -33,9 +33,9 @@ func delegatesOf(n int) ([]delegate, error) {
 	return all, nil
 }
 
-// Marks keep an operator's watermark with its keyed state, so that a record that
-// was late before a restart is late after it. After rescaling an operator goes on
-// from the least watermark of those that its key groups come from.
+// Marks store an operator's watermark with its keyed state, so that a record that was late before a restart is still
+// late after it. After rescaling, an operator resumes from the minimum watermark of the subtasks that its key groups
+// came from.
 type Marks struct {
 	delegates []delegate
 	groups    flow.KeyGroupRange
@@ -43,7 +43,7 @@ type Marks struct {
 	saved     flow.Time
 }
 
-// OpenMarks declares the state and returns the watermark to go on from.
+// OpenMarks declares the state and returns the watermark to resume from.
 func OpenMarks(ctx *operator.Context, name string) (*Marks, flow.Time, error) {
 	m := &Marks{groups: ctx.State.KeyGroups(), saved: flow.MinTime}
 	var err error
@@ -64,8 +64,8 @@ func OpenMarks(ctx *operator.Context, name string) (*Marks, flow.Time, error) {
 	return m, clock, nil
 }
 
-// Save is called at a barrier. The end of the input is not saved: a job that is
-// started again from its last epoch has new input.
+// Save is called at a barrier. The end-of-input watermark is not saved, because a job that is restarted from its last
+// checkpoint has new input.
 func (m *Marks) Save(clock flow.Time) {
 	if clock == flow.MaxTime || clock == m.saved {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// NewAggregate makes an operator that gives an aggregate of each window. Its
-// outlet 0 is of type Result[K, Out], [LateOutlet] of type In.
+// NewAggregate returns an operator that emits an aggregate of each window. Its outlet 0 has type Result[K, Out], and
+// [LateOutlet] has type In.
 func NewAggregate[K comparable, In, Acc, Out any](cfg Config[K, In], a Aggregator[In, Acc, Out]) (operator.Operator, error) {
 	if a.Add == nil || a.Result == nil {
 		return nil, fmt.Errorf("window: an aggregator needs Add and Result")
@@ -23,7 +23,7 @@ func NewAggregate[K comparable, In, Acc, Out any](cfg Config[K, In], a Aggregato
 		return nil, err
 	}
 	if a.Merge == nil && cfg.needsMerge() {
-		return nil, fmt.Errorf("window: an aggregator without Merge; windows %v merge accumulators", cfg.Assigner)
+		return nil, fmt.Errorf("window: an aggregator without Merge; windows %v require it to merge accumulators", cfg.Assigner)
 	}
 	kept := keptOf[K](a.New, a.Merge)
 	results, emit := resultsOf[Result[K, Out]]()
@@ -34,11 +34,11 @@ func NewAggregate[K comparable, In, Acc, Out any](cfg Config[K, In], a Aggregato
 	return build(cfg, kept, results, a.Add), nil
 }
 
-// NewProcess makes an operator that calls f with all records of each window. Its
-// outlet 0 is of type R, [LateOutlet] of type In.
+// NewProcess returns an operator that calls f with all records of each window. Its outlet 0 has type R, and
+// [LateOutlet] has type In.
 func NewProcess[K comparable, In, R any](cfg Config[K, In], f Process[K, In, R]) (operator.Operator, error) {
 	if f == nil {
-		return nil, fmt.Errorf("window: no function for the records of a window")
+		return nil, fmt.Errorf("window: the window function is nil")
 	}
 	return NewFold(cfg, Fold[K, In, []In, R]{
 		Add:   func(acc *[]In, v In) { *acc = append(*acc, v) },
@@ -50,19 +50,17 @@ func NewProcess[K comparable, In, R any](cfg Config[K, In], f Process[K, In, R])
 	})
 }
 
-// Fold is an aggregator that may give any number of results for a window.
+// Fold is an aggregator that can emit any number of results for a window.
 type Fold[K comparable, In, Acc, R any] struct {
 	New   func() Acc
 	Add   func(acc *Acc, in In)
 	Merge func(into, from *Acc)
 	Emit  func(key K, w Window, pane Pane, acc *Acc, emit func(R))
-	// Keeps says that accumulators keep their records, as lists do. They are then
-	// not merged ahead of need.
+	// Keeps indicates that accumulators store their records, as lists do. They are then merged only when needed.
 	Keeps bool
 }
 
-// NewFold makes an operator of a fold. Its outlet 0 is of type R, [LateOutlet] of
-// type In.
+// NewFold returns an operator for a fold. Its outlet 0 has type R, and [LateOutlet] has type In.
 func NewFold[K comparable, In, Acc, R any](cfg Config[K, In], f Fold[K, In, Acc, R]) (operator.Operator, error) {
 	if f.Add == nil || f.Emit == nil {
 		return nil, fmt.Errorf("window: a fold needs Add and Emit")
@@ -74,7 +72,7 @@ func NewFold[K comparable, In, Acc, R any](cfg Config[K, In], f Fold[K, In, Acc,
 		return nil, err
 	}
 	if f.Merge == nil && cfg.needsMerge() {
-		return nil, fmt.Errorf("window: a fold without Merge; windows %v merge accumulators", cfg.Assigner)
+		return nil, fmt.Errorf("window: a fold without Merge; windows %v require it to merge accumulators", cfg.Assigner)
 	}
 	kept := keptOf[K](f.New, f.Merge)
 	kept.lists = f.Keeps
@@ -93,7 +91,7 @@ func encodable[K, Acc any]() error {
 		return fmt.Errorf("window: %w", err)
 	}
 	if err := codec.Check[Acc](); err != nil {
-		return fmt.Errorf("window: what is kept of a window, %T, cannot be: %w", *new(Acc), err)
+		return fmt.Errorf("window: the accumulator type %T cannot be stored in state: %w", *new(Acc), err)
 	}
 	return nil
 }

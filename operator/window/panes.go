@@ -2,16 +2,15 @@ package window
 
 import "github.com/weirflow/weir/flow"
 
-// Panes tells the parts of time whose records are in the same windows: what has been added up of a pane
-// may take the place of its records, with the time at which the pane starts. It is for one
-// goroutine.
+// Panes divides time into ranges whose records all belong to the same windows. The partial aggregate of a pane, with
+// the start of the pane as its timestamp, can therefore replace its records. Panes is not safe for concurrent use.
 type Panes struct {
 	grid grid
 	span Window // of the time asked for last
 }
 
-// PanesOf are the panes of the windows. ok is false where results depend on more than the pane that records are in:
-// of sessions, count windows, other triggers and those that follow the clock.
+// PanesOf returns the panes of a windowing. ok is false if results depend on more than the pane of each record, as for
+// sessions, count windows, non-default triggers and processing-time windows.
 func PanesOf(s Spec) (p Panes, ok bool) {
 	switch s.Assigner.Kind {
 	case KindTumbling, KindSliding, KindCumulative, KindGlobal:
@@ -20,8 +19,8 @@ func PanesOf(s Spec) (p Panes, ok bool) {
 	return p, false
 }
 
-// Start is the time for what has been added up of the pane that t is in: t itself where no window
-// can hold it.
+// Start returns the timestamp for the partial aggregate of the pane that contains t, or t itself if no window can
+// contain it.
 func (p *Panes) Start(t flow.Time) flow.Time {
 	if p.span.Contains(t) {
 		return p.span.Start

@@ -7,51 +7,49 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// MaxWords is the most that a trigger can keep for one window.
+// MaxWords is the maximum size of a trigger's state per window, in 64-bit words.
 const MaxWords = 4
 
-// Decision is a trigger's answer.
+// Decision is the result of a trigger call.
 type Decision uint8
 
 const (
 	// Continue does nothing.
 	Continue Decision = iota
-	// Fire gives a result. In discarding mode it also purges.
+	// Fire emits a result. In discarding mode it also purges.
 	Fire
-	// FireAndPurge gives a result and forgets the records.
+	// FireAndPurge emits a result and clears the window's contents.
 	FireAndPurge
 )
 
-// Trigger decides when a window gives a result. It is data and keeps nothing
-// itself: what it has to remember of a window are the words that its methods are
-// given, 0 at first, and kept with the window's accumulator.
+// Trigger decides when a window fires. A trigger is stateless: its per-window state is the slice of 64-bit words that
+// is passed to its methods. The words are initially 0, and are stored with the window's accumulator.
 //
-// Timers are hints. A trigger may be called for times that it has not asked for,
-// or has asked for in an earlier life of the window: it compares with its words.
+// Timers are only hints. A trigger may be called for times that it did not request, or that it requested for an earlier
+// incarnation of the window, so it must check the time against its state.
 type Trigger interface {
-	// Words is how many words it needs for a window, at most MaxWords.
+	// Words returns the number of state words that the trigger needs per window, at most MaxWords.
 	Words() int
 	// OnElement is called after a record has been added to the window.
 	OnElement(c *Call, words []int64) Decision
-	// OnEventTime is called when the watermark has reached c.Time: a time asked
-	// for, or the window's last instant, of which every trigger is told once.
+	// OnEventTime is called when the watermark reaches c.Time, which is either a requested time or the window's last
+	// instant. Every trigger is called once for the last instant.
 	OnEventTime(c *Call, words []int64) Decision
-	// OnProcessingTime is called when the clock has reached c.Time.
+	// OnProcessingTime is called when processing time reaches c.Time.
 	OnProcessingTime(c *Call, words []int64) Decision
-	// OnMerge is called when a session takes in another, whose words are from. It
-	// asks again for the timers that it needs.
+	// OnMerge is called when a session absorbs another session, whose state is from. It must request the timers that it
+	// needs again.
 	OnMerge(c *Call, words, from []int64)
-	// String is what explain shows.
+	// String returns the description that explain shows.
 	String() string
 }
 
-// Call is what a trigger is called with. It is valid for the call only.
+// Call is the context of a trigger call. It is valid only during the call.
 type Call struct {
 	Window Window
 	// Time is the record's time, or the timer's.
 	Time flow.Time
-	// Watermark is the operator's event time. In processing-time windows it is
-	// the clock.
+	// Watermark is the operator's current watermark. For processing-time windows it is the processing time.
 	Watermark flow.Time
 	// Now is the processing time.
 	Now flow.Time
@@ -62,10 +60,10 @@ type Call struct {
 // Complete reports whether the watermark has reached the window's last instant.
 func (c *Call) Complete() bool { return c.Watermark >= c.Window.Last() }
 
-// EventTimer asks for a call of OnEventTime at t.
+// EventTimer schedules a call of OnEventTime at t.
 func (c *Call) EventTimer(t flow.Time) { c.event = append(c.event, t) }
 
-// ProcessingTimer asks for a call of OnProcessingTime at t.
+// ProcessingTimer schedules a call of OnProcessingTime at t.
 func (c *Call) ProcessingTimer(t flow.Time) { c.processing = append(c.processing, t) }
 
 // AtWatermark fires once when the watermark reaches the window's last instant,
@@ -92,8 +90,7 @@ func fireIf(b bool) Decision {
 	return Continue
 }
 
-// EveryCount fires whenever n more records have come. It does not fire at the
-// window's end.
+// EveryCount fires after every n records. It does not fire at the end of the window.
 func EveryCount(n int64) Trigger { return everyCount{n} }
 
 type everyCount struct{ n int64 }
@@ -112,8 +109,8 @@ func (everyCount) OnProcessingTime(*Call, []int64) Decision     { return Continu
 func (everyCount) OnMerge(_ *Call, words []int64, from []int64) { words[0] += from[0] }
 func (t everyCount) String() string                             { return fmt.Sprintf("every %d records", t.n) }
 
-// Every fires when d has passed on the clock since the first record that no
-// result covers yet, and when the window is over if such records are left.
+// Every fires d, in processing time, after the first record that no result includes yet. It also fires at the end of
+// the window if such records remain.
 func Every(d time.Duration) Trigger { return every{d} }
 
 type every struct{ d time.Duration }
@@ -155,9 +152,9 @@ func (every) OnMerge(c *Call, words, from []int64) {
 }
 func (t every) String() string { return "every " + t.d.String() }
 
-// EarlyLate fires as early says until the watermark reaches the window's last
-// instant, then once, and from then on as late says. A nil early fires not
-// before, a nil late fires at each late record.
+// EarlyLate uses the trigger early until the watermark reaches the window's last instant, then fires once, and then
+// uses the trigger late. If early is nil, there are no early firings; if late is nil, each late record fires the
+// window.
 func EarlyLate(early, late Trigger) Trigger { return earlyLate{early, late} }
 
 type earlyLate struct{ early, late Trigger }
@@ -227,7 +224,7 @@ func (t earlyLate) String() string {
 	return s
 }
 
-// Purging makes every result of t discard what it covered, whatever the mode is. Nil is
+// Purging makes every firing of t clear the window's contents, regardless of the mode. A nil trigger means
 // [AtWatermark].
 func Purging(t Trigger) Trigger {
 	if t == nil {

@@ -12,11 +12,11 @@ type Window struct {
 	Start, End flow.Time
 }
 
-// All is the one window of [Global] and of count windows.
+// All is the single window of [Global] and of count windows.
 var All = Window{flow.MinTime, flow.MaxTime}
 
-// Last is the last instant in the window. The window is complete as soon as the
-// watermark is there, and its results carry this time.
+// Last returns the last instant in the window. The window is complete when the watermark reaches this time, which is
+// also the timestamp of its results.
 func (w Window) Last() flow.Time { return w.End - 1 }
 
 // Contains reports whether t is in the window.
@@ -25,7 +25,7 @@ func (w Window) Contains(t flow.Time) bool { return w.Start <= t && t < w.End }
 // Overlaps reports whether the two have an instant in common.
 func (w Window) Overlaps(o Window) bool { return w.Start < o.End && o.Start < w.End }
 
-// String is "[start,end)", or "all".
+// String returns "[start,end)", or "all".
 func (w Window) String() string {
 	if w == All {
 		return "all"
@@ -36,20 +36,19 @@ func (w Window) String() string {
 // expiry is the watermark at which nothing is kept of the window any more.
 func (w Window) expiry(lateness flow.Time) flow.Time { return w.Last().Plus(lateness) }
 
-// Timing says at what point of a window's life a result was made.
+// Timing is the timing of a window's firing relative to the watermark.
 type Timing uint8
 
 const (
-	// Early results were made before the watermark had reached the window's last
-	// instant.
+	// Early results are emitted before the watermark reaches the window's last instant.
 	Early Timing = iota
-	// OnTime is the result made when it got there.
+	// OnTime is the result that is emitted when the watermark reaches the window's last instant.
 	OnTime
-	// Late results were made after that, because of late records.
+	// Late results are emitted after that, because of late records.
 	Late
 )
 
-// String is "early", "on time" or "late".
+// String returns "early", "on time" or "late".
 func (t Timing) String() string {
 	switch t {
 	case Early:
@@ -62,14 +61,14 @@ func (t Timing) String() string {
 	return fmt.Sprintf("timing(%d)", uint8(t))
 }
 
-// Pane tells apart the results that one window gave, one after the other.
+// Pane distinguishes the successive firings of one window.
 type Pane struct {
-	// Index counts the results of the window, from 0. A session that grew out of
-	// several goes on from the largest.
+	// Index numbers the results of the window, starting at 0. A merged session continues from the highest index of its
+	// parts.
 	Index int
-	// Timing says when it was made.
+	// Timing is the timing of the firing.
 	Timing Timing
-	// Last is true if it is certain that the window will give no other result.
+	// Last is true if the window is guaranteed not to fire again.
 	Last bool
 }
 
@@ -81,17 +80,17 @@ type Result[K comparable, Out any] struct {
 	Pane   Pane
 }
 
-// Mode says what a result covers when a window gives several.
+// Mode is the accumulation mode: what each result includes when a window fires several times.
 type Mode uint8
 
 const (
-	// Accumulating results each cover all records of the window so far.
+	// Accumulating results each include all records of the window so far.
 	Accumulating Mode = iota
-	// Discarding results each cover the records since the result before.
+	// Discarding results each include only the records since the previous result.
 	Discarding
 )
 
-// String is "accumulating" or "discarding".
+// String returns "accumulating" or "discarding".
 func (m Mode) String() string {
 	if m == Discarding {
 		return "discarding"

@@ -48,7 +48,7 @@ func (c *control) SendMsg(m any) error {
 		err := b.tell(changes)
 		if err != nil {
 			r = &fnpb.InstructionResponse{InstructionId: r.GetInstructionId(),
-				Error: fmt.Sprintf("the runner has not taken all that the bundle has changed of its state: %v", err)}
+				Error: fmt.Sprintf("the runner did not accept all state changes of the bundle: %v", err)}
 		}
 		c.w.end(b, err == nil)
 		_ = c.send(r) // if the stream is over, who receives hears of it

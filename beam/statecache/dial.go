@@ -1,21 +1,22 @@
-// Package statecache has Beam's workers in Go keep the state of a bundle's keys while the bundle runs, and longer if the
-// runner says that they may.
+// Package statecache makes Beam Go SDK workers cache the state of a bundle's keys while the bundle runs, and for longer
+// if the runner allows it.
 //
-// Go's SDK asks the runner three times for each element whose function reads and writes a value, and waits for
-// each answer. With this package a worker asks for a value once, and tells the runner at the end of the bundle what the
-// value has become. A program calls [Enable] before beam.Init:
+// For each element whose DoFn reads and writes a value, the Go SDK sends three state requests to the runner and waits
+// for each response. With this package, a worker reads a value once and writes the final value back at the end of the
+// bundle. Call [Enable] before beam.Init:
 //
 //	statecache.Enable()
 //	beam.Init()
 //
-// Values, bags and combining states are kept. Maps, sets, ordered lists and side inputs go to the runner as they do
-// without this package, and so does what is larger than a megabyte.
+// Value, bag and combining states are cached. Maps, sets, ordered lists, side inputs and anything larger than a
+// megabyte go to the runner as they do without this package.
 //
-// It works with every runner. What a bundle has read is good for the next one only under a cache token, which the
-// runner takes back when a bundle fails, when a key moves and when a job is restored. Weir gives such tokens.
+// The package works with every runner. State that one bundle has read is reused by the next only under a cache token,
+// which the runner invalidates when a bundle fails, when a key moves and when a job is restored. Weir issues such
+// tokens.
 //
-// How it is done: the SDK lets programs choose how its workers connect. Here they do with an interceptor, which sees the
-// instructions and the questions about state of each worker.
+// Implementation: the SDK lets a program replace the function with which its workers connect. This package installs a
+// gRPC interceptor there, which sees each worker's instructions and state requests.
 package statecache
 
 import (
@@ -35,7 +36,8 @@ import (
 	"github.com/weirflow/weir/api/rpc"
 )
 
-// Enable has the workers of this process keep state. It replaces grpcx.Dial, and comes before beam.Init.
+// Enable turns on state caching for the workers of this process. It replaces grpcx.Dial, and must be called before
+// beam.Init.
 func Enable() { grpcx.Dial = new(workers).dial }
 
 // The methods whose streams have something to keep.

@@ -87,7 +87,7 @@ func (q *questions) RecvMsg(m any) error {
 	case r := <-q.answers:
 		to, ok := m.(*fnpb.StateResponse)
 		if !ok {
-			return fmt.Errorf("statecache: an answer about state is wanted as %T", m)
+			return fmt.Errorf("statecache: a state response cannot be received into %T", m)
 		}
 		to.Id, to.Error, to.Response = r.GetId(), r.GetError(), r.GetResponse()
 		return nil
@@ -114,7 +114,7 @@ func (q *questions) tell(changes []*fnpb.StateRequest, t *told) error {
 	return nil
 }
 
-var errLost = errors.New("the stream of questions broke")
+var errLost = errors.New("the state stream was lost")
 
 // tell tells the runner of the last changes, and waits until it has confirmed them all.
 func (b *bundle) tell(changes []*fnpb.StateRequest) error {

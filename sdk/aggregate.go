@@ -9,20 +9,18 @@ import (
 	"github.com/weirflow/weir/operator/batch"
 )
 
-// Aggregator folds records into an accumulator, of which a result can be read at
-// any time. There are ready ones: [Count], [Sum], [Min], [Max], [Avg],
-// [TopNAggregator], [CountDistinct]. New may be nil for accumulators that start
-// as the zero value; Merge is used by windows, and in batch mode, where it lets records be
-// added up before they are sent to the subtask of their key.
+// Aggregator folds records into an accumulator, from which a result can be read at any time. The built-in aggregators
+// are [Count], [Sum], [Min], [Max], [Avg], [TopNAggregator] and [CountDistinct]. New may be nil if the accumulator
+// starts as the zero value. Merge is used by windows, and in batch mode to pre-aggregate records before they are sent
+// to the subtask that owns their key.
 type Aggregator[In, Acc, Out any] = operator.Aggregator[In, Acc, Out]
 
-// Reduce folds the records of each key into one and emits what it has come to
-// after each record. f is called with what the earlier records came to and the
-// new record; the first record of a key is emitted as it is. Both may be in use elsewhere: f
-// must change no map, slice or pointer's target in them, and return new ones.
+// Reduce folds the records of each key into one and emits the running result after each record. f is called with the
+// previous result and the new record; the first record of a key is emitted unchanged. Both arguments may be in use
+// elsewhere, so f must not modify any map, slice or pointer target in them, and must return new ones instead.
 //
-// In batch mode each key's record is emitted once, at the end of the input. So are the results
-// of [Aggregate] and [TopN].
+// In batch mode, the result of each key is emitted once, at the end of the input. The same applies to [Aggregate] and
+// [TopN].
 func Reduce[K comparable, T any](k *Keyed[K, T], f func(acc, v T) T, opts ...Option) *Stream[T] {
 	st, err := valueState[K, T](operator.ReduceState)
 	key := k.key
@@ -31,8 +29,7 @@ func Reduce[K comparable, T any](k *Keyed[K, T], f func(acc, v T) T, opts ...Opt
 		impl: final(func() operator.Operator { return operator.NewReduce(key, f) }, batch.NewReduce(key, f))})
 }
 
-// Aggregate adds each record to its key's accumulator and emits the key with the
-// result so far.
+// Aggregate adds each record to the accumulator of its key and emits the key with the running result.
 func Aggregate[K comparable, In, Acc, Out any](k *Keyed[K, In], a Aggregator[In, Acc, Out], opts ...Option) *Stream[KeyValue[K, Out]] {
 	st, err := valueState[K, Acc](operator.AggregateState)
 	key := k.key
@@ -52,15 +49,15 @@ func does(key, name string) []graph.Attr {
 
 func checkAggregator(complete bool) error {
 	if !complete {
-		return errors.New("the aggregator has no Add or no Result; it needs both")
+		return errors.New("the aggregator's Add or Result function is nil; both are required")
 	}
 	return nil
 }
 
-// Scan handles each record with a state of its key, which f changes in place: it is zero at
-// first. f reads in, which it must not change, and sets all of out, which holds anything; or
-// it returns false, and there is no result. f must keep no pointer. This is the fastest way to
-// keep something by key: a [Process] with a Value looks for the key twice, and copies.
+// Scan is a stateful map: it calls f for each record with the state of the record's key, which starts as the zero value
+// and which f modifies in place. f must not modify in. It must either set every field of out, whose initial contents
+// are undefined, or return false to emit nothing. f must not retain any of the pointers. Scan is the fastest way to use
+// keyed state: a [Process] with a Value looks the key up twice and copies the value.
 func Scan[K comparable, S, In, Out any](k *Keyed[K, In], f func(state *S, in *In, out *Out) bool, opts ...Option) *Stream[Out] {
 	st, err := valueState[K, S](operator.ScanState)
 	key := k.key
@@ -69,9 +66,9 @@ func Scan[K comparable, S, In, Out any](k *Keyed[K, In], f func(state *S, in *In
 		impl: sorted(func() operator.Operator { return operator.NewScan(key, f) }, 0, sorting(k))})
 }
 
-// Distinct lets pass the first record of each key. It keeps every key that it has
-// seen: on an endless stream of ever new keys use a window or a [Process] with
-// timers that forget.
+// Distinct deduplicates a stream: it emits only the first record of each key. It stores every key that it has seen, so
+// on an unbounded stream with an unbounded set of keys, use a window instead, or a [Process] with timers that clear the
+// state.
 func Distinct[K comparable, T any](k *Keyed[K, T], opts ...Option) *Stream[T] {
 	st, err := valueState[K, bool](operator.DistinctState)
 	key := k.key
@@ -81,15 +78,14 @@ func Distinct[K comparable, T any](k *Keyed[K, T], opts ...Option) *Stream[T] {
 		impl: final(func() operator.Operator { return operator.NewDistinct(key) }, b)})
 }
 
-// Ranking is the best records of a key, the best one first.
+// Ranking holds the top records of a key, best first.
 type Ranking[K, T any] = operator.Ranking[K, T]
 
-// TopN keeps the n best records of each key and emits the new ranking whenever it
-// changes. less(a, b) says that a comes before b; of equals the earlier record
-// comes first.
+// TopN maintains the top n records of each key and emits the ranking whenever it changes. less(a, b) reports whether a
+// ranks before b; among equal records, the earlier one ranks first.
 //
-// Each change emits the whole ranking, so the work for a record grows with n. It is meant for the
-// few at the top; many of them are cheaper as the result of a window, with [TopNAggregator].
+// Each change emits the whole ranking, so the cost per record grows with n. TopN is meant for a small n; for a large n,
+// a window with [TopNAggregator] is cheaper.
 func TopN[K comparable, T any](k *Keyed[K, T], n int, less func(a, b T) bool, opts ...Option) *Stream[Ranking[K, T]] {
 	key := k.key
 	b, _ := batch.NewTopN(key, n, less)
@@ -97,12 +93,12 @@ func TopN[K comparable, T any](k *Keyed[K, T], n int, less func(a, b T) bool, op
 		final(func() operator.Operator { return operator.NewTopN(key, n, less) }, b))
 }
 
-// Placed is a record with its place among the best of its key, from 1.
+// Placed is a ranked row: a record with its rank among the top records of its key, starting at 1.
 type Placed[T any] = operator.Placed[T]
 
-// TopNChanges is [TopN] that emits the records whose place is new, and not the whole ranking:
-// a record that comes among the best, and those that it moves down. Of two results for one place
-// of a key the later one holds.
+// TopNChanges is like [TopN], but emits only the records whose rank changed instead of the whole ranking: a record that
+// enters the top n, and the records that it moves down. A later result for the same key and rank replaces the earlier
+// one.
 func TopNChanges[K comparable, T any](k *Keyed[K, T], n int, less func(a, b T) bool, opts ...Option) *Stream[Placed[T]] {
 	key := k.key
 	return addTopN[K, T, Placed[T]](k, "topn-changes", n, less, opts,
@@ -118,7 +114,7 @@ func addTopN[K comparable, T, Out any](k *Keyed[K, T], kind string, n int, less 
 
 func checkN(n int) error {
 	if n < 1 {
-		return fmt.Errorf("the n is %d; it must be at least 1", n)
+		return fmt.Errorf("n is %d; it must be at least 1", n)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Number is what can be summed.
+// Number is the set of types that can be summed.
 type Number interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 |
 		~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~float32 | ~float64
@@ -35,17 +35,15 @@ func Sum[T any, N Number](of func(T) N) Aggregator[T, N, N] {
 // Extreme is the accumulator of [Min] and [Max].
 type Extreme[V any] struct {
 	Value V    `msgpack:"v"`
-	Some  bool `msgpack:"s"` // Value is one that was seen
+	Some  bool `msgpack:"s"` // whether Value has been set by a record
 }
 
-// Min finds the least value of any record. A floating-point NaN is less than all
-// else.
+// Min returns an aggregator that finds the minimum value. A floating-point NaN is less than any other value.
 func Min[T any, V cmp.Ordered](of func(T) V) Aggregator[T, Extreme[V], V] {
 	return extreme("min", of, func(a, b V) bool { return cmp.Less(a, b) })
 }
 
-// Max finds the greatest value of any record. A floating-point NaN is less than all
-// else.
+// Max returns an aggregator that finds the maximum value. A floating-point NaN is less than any other value.
 func Max[T any, V cmp.Ordered](of func(T) V) Aggregator[T, Extreme[V], V] {
 	return extreme("max", of, func(a, b V) bool { return cmp.Less(b, a) })
 }
@@ -73,7 +71,7 @@ type Mean struct {
 	Count int64   `msgpack:"n"`
 }
 
-// Avg is the arithmetic mean of a number of each record.
+// Avg returns an aggregator that computes the arithmetic mean of a number taken from each record.
 func Avg[T any, N Number](of func(T) N) Aggregator[T, Mean, float64] {
 	return Aggregator[T, Mean, float64]{Name: "avg",
 		Add:    func(acc *Mean, v T) { acc.Sum += float64(of(v)); acc.Count++ },
@@ -82,12 +80,12 @@ func Avg[T any, N Number](of func(T) N) Aggregator[T, Mean, float64] {
 	}
 }
 
-// TopNAggregator keeps the n best records, the best one first. less(a, b) says
-// that a comes before b. Which of two equals is kept is not defined: a less that
-// tells all records apart gives the same result in every run.
+// TopNAggregator returns an aggregator that retains the top n records, best first. less(a, b) reports whether a ranks
+// before b. Which of two equal records is retained is undefined, so less must define a total order for the result to be
+// deterministic.
 //
-// A large n costs memory for up to twice as many records. As a running result, which [Aggregate] gives after each
-// record, it costs a copy of all n each time: take it in windows.
+// The accumulator buffers up to 2n records. A running result, which [Aggregate] emits after each record, copies all n
+// records every time, so use a window when n is large.
 func TopNAggregator[T any](n int, less func(a, b T) bool) Aggregator[T, []T, []T] {
 	if n > fewBest {
 		return topMany(n, less)
@@ -110,8 +108,7 @@ func TopNAggregator[T any](n int, less func(a, b T) bool) Aggregator[T, []T, []T
 	}
 }
 
-// CountDistinct counts the different values of the records, exactly: it keeps all
-// of them.
+// CountDistinct returns an aggregator that counts distinct values exactly. It stores every distinct value.
 func CountDistinct[T any, V comparable](of func(T) V) Aggregator[T, map[V]bool, int64] {
 	add := func(acc *map[V]bool, v V) {
 		if *acc == nil {

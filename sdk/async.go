@@ -10,21 +10,21 @@ import (
 	"github.com/weirflow/weir/operator/async"
 )
 
-// Async says how the world outside is called; the zero value works.
+// Async configures asynchronous calls to an external system. The zero value is valid.
 type Async struct {
-	// Ordered makes records leave in the order in which they came. Default: they
-	// leave when they can, but keep their order with respect to watermarks.
+	// Ordered emits records in input order. By default, records are emitted as their calls complete, but are never
+	// reordered across a watermark.
 	Ordered bool
-	// Capacity is the number of records that may wait for an answer in one
-	// subtask. When it is full, the input waits. Default 100.
+	// Capacity is the maximum number of in-flight records per subtask. When it is reached, the input is backpressured.
+	// Default 100.
 	Capacity int
-	// Timeout ends an attempt that takes longer. Default 1 minute.
+	// Timeout is the maximum duration of one attempt. Default 1 minute.
 	Timeout time.Duration
-	// Retry repeats calls that failed. Default: not.
+	// Retry is the retry policy for failed calls. Default: no retries.
 	Retry Retry
 }
 
-// Retry says how often and when a call that failed is repeated.
+// Retry specifies how often and when a failed call is retried.
 type Retry = async.Retry
 
 func (a Async) options(so sourceOptions) async.Options {
@@ -33,14 +33,13 @@ func (a Async) options(so sourceOptions) async.Options {
 	return o
 }
 
-// AsyncMap turns each record into what f answers: f may ask a database or a
-// service, and take its time. Up to Capacity calls run at once in each subtask.
+// AsyncMap maps each record with asynchronous I/O: f may block, for example to query a database or a service. Up to
+// Capacity calls run concurrently in each subtask.
 //
-// f is called by many goroutines and must return when its context ends. It must not
-// change the maps, slices and targets of pointers that v has, but copies of them: v is
-// written into checkpoints meanwhile, and f is called with it again after a failure. Records
-// keep their times. Records whose call fails in all attempts, or takes too long,
-// are bad records: see [FailOnBad], the default, [SkipBad] and [DeadLetterBad].
+// f is called from many goroutines and must return when its context is cancelled. It must not modify maps, slices or
+// pointer targets in v, only copies of them, because v is written to checkpoints during the call and is passed to f
+// again after a failure. Records keep their timestamps. A record whose call fails or times out in every attempt is a
+// bad record: see [FailOnBad] (the default), [SkipBad] and [DeadLetterBad].
 func AsyncMap[In, Out any](s *Stream[In], f func(ctx context.Context, v In) (Out, error), a Async, opts ...TryOption) *Stream[Out] {
 	so := tryOptions(opts)
 	o := a.options(so)
@@ -62,25 +61,22 @@ func tryOptions[O SourceOption](opts []O) (so sourceOptions) {
 // it: the operator there could be called in the middle of a call.
 func headOfChain(so sourceOptions) []Option { return append([]Option{NoChain()}, so.common...) }
 
-// Lookup says how a [LookupJoin] asks and what it remembers; the zero value works
-// and remembers nothing.
+// Lookup configures the calls and the cache of a [LookupJoin]. The zero value is valid and disables the cache.
 type Lookup struct {
 	Async
-	// CacheSize is the number of answers that one subtask remembers. Default: none.
+	// CacheSize is the number of lookup results that each subtask caches. Default: no cache.
 	CacheSize int
-	// CacheTTL is how long a remembered answer is good for. Default: for ever.
+	// CacheTTL is how long a cached result remains valid. Default: no expiry.
 	CacheTTL time.Duration
 }
 
-// LookupJoin joins each record with what lookup finds for its key in the world
-// outside: a row of a table, a user's profile. lookup returns false where there is
-// nothing, and join is told. Records that want the same key at the same time share
-// one call, and answers, also the empty ones, can be remembered.
+// LookupJoin joins each record with the value that lookup returns for its key from an external system, such as a table
+// row or a user profile. lookup returns false if there is no match, and this flag is passed to join. Concurrent lookups
+// of the same key share one call, and results, including misses, can be cached.
 //
-// lookup is called by many goroutines and must return when its context ends; key
-// and join are called one at a time. None of them may change what v shares, as in [AsyncMap]. What fails is treated as in [AsyncMap]. The
-// cache is each subtask's own: it holds more where the stream comes partitioned by
-// the same key.
+// lookup is called from many goroutines and must return when its context is cancelled; key and join are never called
+// concurrently. As in [AsyncMap], none of them may modify data that the record refers to, and failed calls produce bad
+// records. Each subtask has its own cache, which is more effective if the stream is partitioned by the lookup key.
 func LookupJoin[L any, K comparable, R, Out any](s *Stream[L], key func(L) K,
 	lookup func(ctx context.Context, key K) (R, bool, error), join func(v L, found R, ok bool) Out,
 	l Lookup, opts ...TryOption) *Stream[Out] {
@@ -95,9 +91,9 @@ func LookupJoin[L any, K comparable, R, Out any](s *Stream[L], key func(L) K,
 	}
 	var cacheErr error
 	if l.CacheSize < 0 || l.CacheTTL < 0 {
-		cacheErr = fmt.Errorf("the cache's size is %d and its time to live %v; they cannot be negative", l.CacheSize, l.CacheTTL)
+		cacheErr = fmt.Errorf("CacheSize is %d and CacheTTL is %v; they cannot be negative", l.CacheSize, l.CacheTTL)
 	} else if l.CacheSize == 0 && l.CacheTTL > 0 {
-		cacheErr = fmt.Errorf("answers are to be remembered for %v, but there is no room for any; set CacheSize", l.CacheTTL)
+		cacheErr = fmt.Errorf("CacheTTL is %v, but the cache is disabled; set CacheSize", l.CacheTTL)
 	}
 	cfg := async.LookupConfig[L, K, R, Out]{Key: key, Lookup: lookup, Join: join, CacheSize: l.CacheSize, CacheTTL: l.CacheTTL, Options: o}
 	return add[Out](s.p, spec{kind: "lookupjoin", inputs: []graph.Input{input(s, "in")}, attrs: attrs, opts: headOfChain(so),

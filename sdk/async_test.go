@@ -94,7 +94,7 @@ func TestMistakesInAsync(t *testing.T) {
 	refused(t, func(p *sdk.Pipeline) { sdk.AsyncMap[int, int](sdk.Read(p, slice.Of(1)), nil, sdk.Async{}) }, `"asyncmap"`, "is nil")
 	refused(t, func(p *sdk.Pipeline) {
 		sdk.LookupJoin[int, int, int, int](sdk.Read(p, slice.Of(1)), nil, nil, nil, sdk.Lookup{CacheSize: -1})
-	}, "the key function", "the lookup function", "the join function", "cache's size is -1")
+	}, "the key function", "the lookup function", "the join function", "CacheSize is -1")
 	refused(t, func(p *sdk.Pipeline) {
 		sdk.LookupJoin[int, int, int, int](sdk.Read(p, slice.Of(1)), nil, nil, nil, sdk.Lookup{CacheTTL: time.Second})
 	}, "set CacheSize")

@@ -6,11 +6,11 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Change is one row with what happened to it: inserted, updated, deleted. An update is two of them, the row as it was
-// and as it is; or the second alone, where the source does not tell the first.
+// Change is a record of a changelog stream: a row, and whether it was inserted, updated or deleted. An update consists
+// of two changes, the old row and the new row, or only of the new row if the source does not provide the old one.
 type Change[T any] = flow.Change[T]
 
-// ChangeKind is what happened to a row.
+// ChangeKind is the type of a change to a row.
 type ChangeKind = flow.ChangeKind
 
 // The kinds of change.
@@ -21,16 +21,17 @@ const (
 	Deleted     = flow.Deleted
 )
 
-// Changes takes each record for the newest row of its key, and tells how the table of these changes: the results of
-// [Aggregate] or [Reduce], say, for a sink that writes by key, or to be summed up again. It keeps the newest row of each key.
+// Changes converts an upsert stream to a changelog stream: it treats each record as the latest row of its key and emits
+// the changes to the resulting table. Use it, for example, to write the results of [Aggregate] or [Reduce] to an upsert
+// sink, or to aggregate them again. It stores the latest row of each key.
 func Changes[K comparable, T any](k *Keyed[K, T], opts ...Option) *Stream[Change[T]] {
 	key := k.key
 	return addTable[K, T, T](k, "changes", false, opts, func() operator.Operator { return operator.NewTableOfRows(key) })
 }
 
-// Newest keeps the newest row of each key, and makes changes whole: an update comes with the row as it was, a deletion with
-// all of the row, and what deletes nothing is left out. It is for sources that tell less, such as a
-// database that logs only the keys of what was there before.
+// Newest normalises a changelog stream. It stores the latest row of each key, adds the old row to each update and the
+// complete row to each delete, and drops deletes of rows that do not exist. Use it with sources that emit incomplete
+// changes, such as a database that logs only the key of the old row.
 func Newest[K comparable, T any](k *Keyed[K, Change[T]], opts ...Option) *Stream[Change[T]] {
 	key := k.key
 	return addTable[K, Change[T], T](k, "newest", true, opts, func() operator.Operator { return operator.NewTable(key) })
@@ -42,7 +43,7 @@ func addTable[K comparable, In, T any](k *Keyed[K, In], kind string, passes bool
 		states: []graph.State{st}, errs: []error{k.err, err}, impl: sorted(make, 0, sorting(k))})
 }
 
-// Inserts takes each record for a new row.
+// Inserts converts an append-only stream to a changelog stream in which each record is an insert.
 func Inserts[T any](s *Stream[T], opts ...Option) *Stream[Change[T]] {
 	return add[Change[T]](s.p, spec{kind: "inserts", inputs: []graph.Input{input(s, "in")}, opts: opts, changes: flow.Appends,
 		impl: impl(func() operator.Operator {
@@ -50,7 +51,8 @@ func Inserts[T any](s *Stream[T], opts ...Option) *Stream[Change[T]] {
 		})})
 }
 
-// Rows are the rows that were inserted, or updated, as they are after that. What is deleted, and how a row was before, is left out.
+// Rows returns the inserted rows and the new versions of updated rows. Deletes and the old versions of updated rows are
+// dropped.
 func Rows[T any](s *Stream[Change[T]], opts ...Option) *Stream[T] {
 	return add[T](s.p, spec{kind: "rows", inputs: []graph.Input{input(s, "in")}, opts: opts,
 		impl: impl(func() operator.Operator {
@@ -58,9 +60,9 @@ func Rows[T any](s *Stream[Change[T]], opts ...Option) *Stream[T] {
 		})})
 }
 
-// MapRows makes other rows of those in changes, and keeps what happened to them. f reads in, which it must not change, and sets all
-// of out; or it returns false, and the change is left out. So it also takes one table's changes out of those of several.
-// f has to say the same of a row each time: it is asked again when the row is updated or deleted.
+// MapRows maps the rows of a changelog stream and preserves the kind of each change. f must not modify in. It must
+// either set every field of out or return false to drop the change, so MapRows can also select one table's changes from
+// a stream of several tables. f must be deterministic, because it is called again when the row is updated or deleted.
 func MapRows[In, Out any](s *Stream[Change[In]], f func(in *In, out *Out) bool, opts ...Option) *Stream[Change[Out]] {
 	return add[Change[Out]](s.p, spec{kind: "maprows", inputs: []graph.Input{input(s, "in")}, opts: opts, passes: true,
 		errs: []error{notNil(f == nil, "the function of MapRows")},

@@ -51,7 +51,7 @@ func TestSinkRefusesChanges(t *testing.T) {
 	type sum = sdk.Change[sdk.KeyValue[string, int]]
 	refused(t, func(p *sdk.Pipeline) {
 		sdk.Write(sdk.Update(sums(p), func(*sum) {}), appending[sum]{blackhole.New[sum]()})
-	}, "takes appends only", `changes "changes"`)
+	}, "accepts only appends", `changes "changes"`)
 	p := sdk.New("appends")
 	sdk.Write(sdk.Inserts(sdk.Read(p, slice.Of(1))), appending[sdk.Change[int]]{blackhole.New[sdk.Change[int]]()})
 	if _, err := p.Graph(); err != nil {

@@ -7,15 +7,14 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// CoProcessor is what a process function over two streams does: see [CoProcess].
+// CoProcessor holds the callbacks of a process function over two streams. See [CoProcess].
 type CoProcessor[K comparable, A, B, Out any] = operator.CoProcessor[K, A, B, Out]
 
-// CoProcess connects two streams that have the same kind of key: records of both
-// with the same key meet in one subtask, and share states and timers. There is no
-// order between the two streams.
+// CoProcess connects two streams with the same key type. Records of both streams with the same key go to the same
+// subtask and share state and timers. The order of records between the two streams is undefined.
 //
-// make declares the states and returns the functions. It is called once now, to
-// learn what it declares, and once for each subtask when the job runs.
+// make declares the states and returns the callbacks. It is called once immediately, to collect the declarations, and
+// once for each subtask when the job runs.
 func CoProcess[K comparable, A, B, Out any](a *Keyed[K, A], b *Keyed[K, B],
 	make func(*Setup[K]) CoProcessor[K, A, B, Out], opts ...Option) *Stream[Out] {
 	d, err := operator.Declare(make)
@@ -32,17 +31,15 @@ func samePipeline(a, b *Pipeline) error {
 	return nil
 }
 
-// BroadcastProcessor is what a process function with a broadcast input does: see
-// [ProcessBroadcast].
+// BroadcastProcessor holds the callbacks of a process function with a broadcast input. See [ProcessBroadcast].
 type BroadcastProcessor[K comparable, In, R, Out any] = operator.BroadcastProcessor[K, In, R, Out]
 
-// BroadcastContext is the context of a call with a broadcast record; broadcast
-// states are changed with it.
+// BroadcastContext is the context of a call for a broadcast record. It is required to modify broadcast state.
 type BroadcastContext = operator.Broadcast
 
-// BroadcastState is a map of which every subtask has a copy. Anyone may read it
-// with Get, Each and Len; Set and Delete want the [BroadcastContext] that only
-// Broadcast functions are given, so that all copies change alike.
+// BroadcastState is a map that is replicated to every subtask. Any callback can read it with Get, Each and Len. Set and
+// Delete require the [BroadcastContext], which only the Broadcast callback receives, so that all replicas change in the
+// same way.
 type BroadcastState[U comparable, V any] = operator.BroadcastState[U, V]
 
 // NewBroadcastState declares a broadcast state.
@@ -50,13 +47,13 @@ func NewBroadcastState[U comparable, V any, K comparable](s *Setup[K], name stri
 	return operator.NewBroadcastState[U, V](s, name)
 }
 
-// ProcessBroadcast runs a function of the user's own on a keyed stream, together
-// with a stream of which every subtask gets every record: rules, settings, prices.
-// What those bring is kept in a [BroadcastState]. There is no order between the
-// two streams: records that come before the first rule find none. Event time goes on as
-// both do; read rules with [ReadTimed] and [Timeless] where it should not wait for them.
+// ProcessBroadcast runs a user-defined function on a keyed stream and a broadcast stream, such as rules, settings or
+// prices, whose records go to every subtask. The function stores the broadcast data in a [BroadcastState]. The order of
+// records between the two streams is undefined: a record that arrives before the first rule sees no rules. Event time
+// advances with the slower of the two streams; read the rules with [ReadTimed] and [Timeless] if they must not hold
+// back the watermark.
 //
-// A function that needs no key takes a stream keyed by anything that spreads well.
+// If the function needs no key, key the stream by any value that is evenly distributed.
 func ProcessBroadcast[K comparable, In, R, Out any](k *Keyed[K, In], rules *Stream[R],
 	make func(*Setup[K]) BroadcastProcessor[K, In, R, Out], opts ...Option) *Stream[Out] {
 	d, err := operator.Declare(make)

@@ -17,20 +17,19 @@ type Time = flow.Time
 // TimeOf converts a time.Time.
 func TimeOf(t time.Time) Time { return flow.TimeOf(t) }
 
-// Out is where a function emits records.
+// Out is the collector to which a function emits records.
 type Out[T any] = operator.Emitter[T]
 
-// BadRecord is a record that could not be read or was refused.
+// BadRecord is a record that could not be read or was rejected.
 type BadRecord = operator.BadRecord
 
-// WatermarkStrategy says how records get their event time and how event time
-// advances. Make one with [Ascending], [OutOfOrder], [CustomWatermarks] or [Timeless].
+// WatermarkStrategy defines how records get their event time and how watermarks advance. Create one with [Ascending],
+// [OutOfOrder], [CustomWatermarks] or [Timeless].
 //
-// A source that ends and whose splits are read one after another, as files are,
-// sends no watermark before its end, unless [WatermarkStrategy.InOrder] says that
-// it may: which records would be late would depend on which subtask reads which
-// file when. So a bounded run gives the results of complete windows, whatever the
-// parallelism; it keeps the windows' accumulators until then.
+// A bounded source whose splits are read one after another, such as a file source, emits no watermark before the end of
+// its input unless [WatermarkStrategy.InOrder] is set. Otherwise, which records are late would depend on which subtask
+// reads which file, and when. A bounded run therefore produces complete windows at any parallelism, and stores the
+// window accumulators until the input ends.
 type WatermarkStrategy[T any] struct {
 	s       operator.WatermarkStrategy[T]
 	inOrder bool
@@ -46,23 +45,22 @@ func (p *problems) refuse(wrong bool, format string, args ...any) {
 	}
 }
 
-// Ascending is for splits whose event times never go back. timestamp computes a
-// record's event time; nil keeps the one that the source gives.
+// Ascending returns a strategy for splits whose event times never decrease. timestamp extracts the event time of a
+// record; if it is nil, the timestamp from the source is used.
 func Ascending[T any](timestamp func(T) Time) WatermarkStrategy[T] { return OutOfOrder(0, timestamp) }
 
-// OutOfOrder is for splits whose records are at most bound behind the newest one
-// before them, in event time. None of those is late as long as others wait for its split, see
-// [WatermarkStrategy.WithIdle]. One that is further behind is late if event time has passed it when it comes to a
-// window, which depends on the other splits and on how fast they are read. With
-// [WatermarkStrategy.LateBySplit] it always is.
+// OutOfOrder returns a bounded-out-of-orderness strategy, for splits in which a record's event time is at most bound
+// earlier than the latest event time before it. Such a record is never late unless its split was marked idle (see
+// [WatermarkStrategy.WithIdle]). A record that exceeds the bound is late if the watermark has passed it when it reaches
+// a window, which depends on the other splits and on how fast they are read. With [WatermarkStrategy.LateBySplit], it
+// is always late.
 func OutOfOrder[T any](bound time.Duration, timestamp func(T) Time) WatermarkStrategy[T] {
 	w := CustomWatermarks(timestamp, operator.BoundedOutOfOrder(bound))
-	w.refuse(bound < 0, "the bound of OutOfOrder is %v; it cannot be negative, or records would be late that are in order", bound)
+	w.refuse(bound < 0, "the bound of OutOfOrder is %v; it cannot be negative, because in-order records would be late", bound)
 	return w
 }
 
-// CustomWatermarks takes a generator of the user's own, of which each split gets
-// one.
+// CustomWatermarks returns a strategy with a user-defined watermark generator. Each split gets its own generator.
 func CustomWatermarks[T any](timestamp func(T) Time, generator func() operator.WatermarkGenerator) WatermarkStrategy[T] {
 	w := WatermarkStrategy[T]{s: operator.WatermarkStrategy[T]{Generator: generator}}
 	if timestamp != nil {
@@ -71,60 +69,59 @@ func CustomWatermarks[T any](timestamp func(T) Time, generator func() operator.W
 	return w
 }
 
-// Timeless is for streams without a part in event time, such as the rules of a
-// [ProcessBroadcast]: nobody waits for them. Their records may be late for windows and joins.
+// Timeless returns a strategy for streams that never hold back the watermark, such as the rules of a
+// [ProcessBroadcast]. Their records may be late for windows and joins.
 func Timeless[T any]() WatermarkStrategy[T] {
 	return WatermarkStrategy[T]{s: operator.WatermarkStrategy[T]{Timeless: true}}
 }
 
-// WithIdle lets the others go on when a split has been silent for d; 0, the default, has
-// them wait for it.
+// WithIdle sets the idle timeout: a split that has had no records for d no longer holds back the watermark. With 0, the
+// default, splits are never marked idle.
 func (w WatermarkStrategy[T]) WithIdle(d time.Duration) WatermarkStrategy[T] {
-	w.refuse(d < 0, "a split is idle after %v; it cannot be negative", d)
+	w.refuse(d < 0, "the idle timeout of WithIdle is %v; it cannot be negative", d)
 	w.s.Idle = d
 	return w
 }
 
-// InOrder says that the splits of a source follow one another in event time, in
-// the order in which they are found, up to the strategy's bound: files of an hour
-// each, say. Event time then advances while they are read, also when the source is
-// bounded, and windows give their results as soon as they are complete.
+// InOrder declares that the source discovers its splits in event-time order, within the strategy's bound, as with
+// hourly files. The watermark then advances while the splits are read, even if the source is bounded, and windows fire
+// as soon as they are complete.
 func (w WatermarkStrategy[T]) InOrder() WatermarkStrategy[T] {
 	w.inOrder = true
 	return w
 }
 
-// LateBySplit makes a record late if, and only if, it is further behind in event time than the strategy
-// allows after the records before it in its own split. So the same splits have the same late records
-// whenever they are read, as live streams or again from their beginning, and at any parallelism. They leave
-// the stream where it is read: see [LateRecords].
+// LateBySplit makes lateness deterministic: a record is late if, and only if, it exceeds the strategy's
+// out-of-orderness bound relative to the earlier records of its own split. The same splits then have the same late
+// records at any parallelism, whether they are read live or replayed from the beginning. Late records are removed from
+// the stream at the source: see [LateRecords].
 //
-// All other records are waited for, so that it does not go with [WatermarkStrategy.WithIdle]. A
-// source whose splits are found one after another without end, as a watched folder, needs
+// The watermark waits for all other records, so LateBySplit cannot be combined with [WatermarkStrategy.WithIdle]. A
+// source that discovers new splits continuously, such as a watched directory, also requires
 // [WatermarkStrategy.InOrder].
 func (w WatermarkStrategy[T]) LateBySplit() WatermarkStrategy[T] {
 	w.s.BySplit = true
 	return w
 }
 
-// WithAlignment makes all sources that name the same group keep together: none
-// reads more than drift ahead of the slowest in event time.
+// WithAlignment enables watermark alignment for all sources that name the same group: no source reads more than drift
+// ahead of the slowest one in event time.
 func (w WatermarkStrategy[T]) WithAlignment(group string, drift time.Duration) WatermarkStrategy[T] {
-	w.refuse(group == "", "WithAlignment names no group")
-	w.refuse(drift < 0, "sources of group %q are aligned to %v; it cannot be negative", group, drift)
+	w.refuse(group == "", "WithAlignment requires a group name")
+	w.refuse(drift < 0, "the maximum drift of alignment group %q is %v; it cannot be negative", group, drift)
 	w.s.AlignGroup, w.s.AlignDrift = group, drift
 	return w
 }
 
-// Read reads a source. Its records have the event times that the source gives, if
-// any, and no watermark before the end of the input: event-time windows want
-// [ReadTimed]. What takes this stream beside another one waits for it in event time as long
-// as it has splits to read, which of a topic is for ever: see [Timeless].
+// Read reads a source. The records keep the event times that the source assigns, if any, and no watermark is emitted
+// before the end of the input, so use [ReadTimed] for event-time windows. An operator that has this stream as one of
+// several inputs cannot advance its watermark while the source has splits to read, which for a topic is always: see
+// [Timeless].
 func Read[T any](p *Pipeline, src operator.Source[T], opts ...SourceOption) *Stream[T] {
 	return ReadTimed(p, src, WatermarkStrategy[T]{}, opts...)
 }
 
-// ReadTimed reads a source whose records have event times.
+// ReadTimed reads a source, and assigns event times and generates watermarks with the strategy w.
 func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T], opts ...SourceOption) *Stream[T] {
 	so := tryOptions(opts)
 	if src == nil {
@@ -142,10 +139,10 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 		attrs = append(slices.Clip(attrs), graph.Attr{Key: "watermark", Value: "at the end"})
 	}
 	if w.s.BySplit {
-		w.refuse(w.s.Generator == nil, "LateBySplit needs a strategy with watermarks, such as OutOfOrder")
-		w.refuse(w.s.Idle > 0, "LateBySplit waits for each split, and WithIdle leaves out those that are silent: choose one")
+		w.refuse(w.s.Generator == nil, "LateBySplit requires a strategy that generates watermarks, such as OutOfOrder")
+		w.refuse(w.s.Idle > 0, "LateBySplit waits for every split, but WithIdle ignores idle splits: use only one of them")
 		w.refuse(info.Unbounded && anyOrder,
-			"LateBySplit: of this source more splits may come at any time, whose records nobody can wait for; if they follow one another in event time, say so by InOrder")
+			"LateBySplit: this source can discover new splits at any time, and the watermark cannot wait for their records; if the splits are discovered in event-time order, add InOrder")
 		sides = append(sides, sideOutput[T]("late"))
 		attrs = append(slices.Clip(attrs), graph.Attr{Key: "late", Value: "by split"})
 	}
@@ -162,15 +159,14 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 	})
 }
 
-// DeadLetters is the stream of the records that the operator of s refused, under
-// [DeadLetterBad]. s is what [Read], [ReadTimed], [TryMap], [AsyncMap] or [LookupJoin]
-// returned.
+// DeadLetters returns the stream of records that the operator of s rejected under [DeadLetterBad]. s must be the result
+// of [Read], [ReadTimed], [TryMap], [AsyncMap] or [LookupJoin].
 func DeadLetters[T any](s *Stream[T]) *Stream[BadRecord] {
 	return &Stream[BadRecord]{s.beside(operator.DeadLetter, "dead-letter", "DeadLetters with the stream of a source, of TryMap, AsyncMap or LookupJoin")}
 }
 
-// LateRecords is the stream of the records that were late in their own split. s is what [ReadTimed] returned,
-// with a strategy that is [WatermarkStrategy.LateBySplit].
+// LateRecords returns the stream of records that were late within their own split. s must be the result of [ReadTimed]
+// with a [WatermarkStrategy.LateBySplit] strategy.
 func LateRecords[T any](s *Stream[T]) *Stream[T] {
 	return &Stream[T]{s.beside(operator.LateRecords, "late", "LateRecords with the stream of a source whose strategy is LateBySplit")}
 }
@@ -188,13 +184,15 @@ func (s *stream) beside(out flow.Outlet, name, use string) stream {
 	return d
 }
 
-// Write writes a stream to a sink. The job fails at the first record that the sink can't write: see [TryWrite].
+// Write writes a stream to a sink. The job fails on the first record that the sink cannot write; see [TryWrite] for
+// alternatives.
 func Write[T any](s *Stream[T], sink operator.Sink[T], opts ...Option) {
 	write(s, sink, sourceOptions{common: opts}, nil)
 }
 
-// TryWrite writes a stream to a sink that may refuse records: one that a column can't hold, or that the server does not take.
-// What becomes of them is said by [FailOnBad], the default, [SkipBad] or [DeadLetterBad]; it returns the stream of the latter.
+// TryWrite writes a stream to a sink that may reject records, for example because a value does not fit its column or
+// the server does not accept it. [FailOnBad] (the default), [SkipBad] or [DeadLetterBad] determines how rejected
+// records are handled. TryWrite returns the dead-letter stream.
 func TryWrite[T any](s *Stream[T], sink operator.Sink[T], opts ...TryOption) *Stream[BadRecord] {
 	return &Stream[BadRecord]{write(s, sink, tryOptions(opts), []graph.Output{sideOutput[BadRecord]("dead-letter")})}
 }

@@ -9,32 +9,31 @@ import (
 	"github.com/weirflow/weir/operator/window"
 )
 
-// JoinKind says what becomes of records without a partner.
+// JoinKind is the join type, which determines how records without a match are handled.
 type JoinKind = join.Kind
 
-// The kinds of joins.
+// The join types.
 const (
-	// InnerJoin drops them.
+	// InnerJoin drops unmatched records.
 	InnerJoin = join.Inner
-	// LeftJoin keeps those of the left side.
+	// LeftJoin also emits unmatched records of the left input.
 	LeftJoin = join.Left
-	// FullJoin keeps those of both sides.
+	// FullJoin also emits unmatched records of both inputs.
 	FullJoin = join.Full
 )
 
-// Pair is two records that were joined, or one without a partner: then HasLeft or
-// HasRight is false. Retract says that a pair given before no longer holds; only
-// [Join] gives such.
+// Pair holds two joined records, or one unmatched record, in which case HasLeft or HasRight is false. Retract marks the
+// retraction of a pair that was emitted earlier; only [Join] emits retractions.
 type Pair[L, R any] = join.Pair[L, R]
 
 func keysOf[K comparable, L, R any](l *Keyed[K, L], r *Keyed[K, R]) join.Keys[K, L, R] {
 	return join.Keys[K, L, R]{Left: l.key, Right: r.key}
 }
 
-// Join joins two streams by key, without regard to time: each record with all
-// records of the other side, whenever they come. Both sides are kept for ever; without a state
-// directory, what comes after the other side has ended is not. In a left or full join a record
-// without a partner is given at once, and taken back (Retract) when a partner comes.
+// Join is a regular join of two streams by key, with no time bound: each record is joined with all matching records of
+// the other input, whenever they arrive. Both inputs are stored in state indefinitely, except that a job without a
+// state directory does not store records that arrive after the other input has ended. In a left or full join, an
+// unmatched record is emitted immediately, and is retracted (Retract) when a match arrives.
 func Join[K comparable, L, R, Out any](l *Keyed[K, L], r *Keyed[K, R], kind JoinKind, f func(Pair[L, R]) Out, opts ...Option) *Stream[Out] {
 	cfg := join.Regular[K, L, R]{Keys: keysOf(l, r), Kind: kind}
 	s, _, _ := addJoin[K, L, R, Out](l, r, "join", []graph.Attr{{Key: "join", Value: kind.String()}}, opts,
@@ -42,28 +41,25 @@ func Join[K comparable, L, R, Out any](l *Keyed[K, L], r *Keyed[K, R], kind Join
 	return s
 }
 
-// IntervalJoin joins each left record with the right records of its key whose
-// event time is at least lower after the left one's and at most upper; both may be
-// negative. It returns what came too late as well.
+// IntervalJoin joins each left record with the right records of the same key whose event time is between lower and
+// upper, inclusive, after that of the left record. Both bounds may be negative. It also returns the late records.
 func IntervalJoin[K comparable, L, R, Out any](l *Keyed[K, L], r *Keyed[K, R], lower, upper time.Duration, f func(L, R) Out, opts ...Option) (results *Stream[Out], lateLeft *Stream[L], lateRight *Stream[R]) {
 	cfg := join.Interval[K, L, R]{Keys: keysOf(l, r), Lower: lower, Upper: upper}
 	return addJoin[K, L, R, Out](l, r, "interval-join", []graph.Attr{{Key: "interval", Value: lower.String() + " to " + upper.String()}}, opts,
 		func() (operator.Operator, error) { return join.NewInterval(cfg, f) })
 }
 
-// TemporalJoin joins each left record with the version of the right side that was
-// valid at its event time: the newest one not after it. A left record waits for
-// the watermark, so that no version can be missed. kind is [InnerJoin] or
-// [LeftJoin].
+// TemporalJoin joins each left record with the version of the right input that was valid at the record's event time,
+// that is, the latest version at or before that time. Left records are buffered until the watermark passes them, so
+// that no version is missed. kind must be [InnerJoin] or [LeftJoin].
 func TemporalJoin[K comparable, L, R, Out any](l *Keyed[K, L], versions *Keyed[K, R], kind JoinKind, f func(Pair[L, R]) Out, opts ...Option) (results *Stream[Out], lateLeft *Stream[L], lateRight *Stream[R]) {
 	cfg := join.Temporal[K, L, R]{Keys: keysOf(l, versions), Kind: kind}
 	return addJoin[K, L, R, Out](l, versions, "temporal-join", []graph.Attr{{Key: "join", Value: kind.String()}}, opts,
 		func() (operator.Operator, error) { return join.NewTemporal(cfg, f) })
 }
 
-// WindowJoin joins the records of a key that are in the same window: all pairs,
-// when the window is complete. w is one of [Tumbling], [Sliding], [Cumulative],
-// [Session] and [Global].
+// WindowJoin joins records that have the same key and are in the same window, and emits all pairs when the window is
+// complete. w must be [Tumbling], [Sliding], [Cumulative], [Session] or [Global].
 func WindowJoin[K comparable, L, R, Out any](l *Keyed[K, L], r *Keyed[K, R], w Windowing, kind JoinKind, f func(w WindowSpan, p Pair[L, R]) Out, opts ...Option) (results *Stream[Out], lateLeft *Stream[L], lateRight *Stream[R]) {
 	cfg := join.Window[K, L, R]{Keys: keysOf(l, r), Kind: kind, Assigner: w}
 	attrs := append(window.Spec{Assigner: w}.Attrs(), graph.Attr{Key: "join", Value: kind.String()})
@@ -71,12 +67,13 @@ func WindowJoin[K comparable, L, R, Out any](l *Keyed[K, L], r *Keyed[K, R], w W
 		func() (operator.Operator, error) { return join.NewWindow(cfg, f) })
 }
 
-// TableJoin joins each record with the rows of a small table that have its key: names of stations, rates, a list of
-// countries. The table is read wholly before the first record, and held in memory by each process; it must not change while the job runs, and
-// is read again when the job is started again. kind is [InnerJoin] or [LeftJoin]. Records keep their times, and neither
-// the stream nor the table needs any.
+// TableJoin is a broadcast join: it joins each record with the matching rows of a small, static table, such as station
+// names, rates or countries. The whole table is read before the first record and held in memory by each process. It
+// must not change while the job runs, and is read again when the job restarts. kind must be [InnerJoin] or [LeftJoin].
+// Records keep their timestamps, and neither the stream nor the table needs event time.
 //
-// For a table that changes there are [TemporalJoin], and [ProcessBroadcast]; for one that a service holds, [LookupJoin].
+// For a table that changes, use [TemporalJoin] or [ProcessBroadcast]; for a table in an external service, use
+// [LookupJoin].
 func TableJoin[L any, K comparable, R, Out any](s *Stream[L], key func(L) K, table operator.Source[R], rowKey func(R) K, kind JoinKind, f func(Pair[L, R]) Out, opts ...Option) *Stream[Out] {
 	make, err := join.NewTable(join.Table[K, L, R]{Source: table, Key: key, RowKey: rowKey, Kind: kind}, f)
 	var attrs []graph.Attr

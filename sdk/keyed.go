@@ -11,16 +11,15 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Keyed is a stream whose records have a key: those of one key meet in one subtask
-// and keep their order.
+// Keyed is a keyed stream. Records with the same key go to the same subtask and keep their order.
 type Keyed[K comparable, T any] struct {
 	s   *Stream[T]
 	key operator.Key[T, K]
 	err error
 }
 
-// KeyBy gives records a key. The key's type must have a hash that is the same in
-// every process: numbers, strings, booleans, arrays and structs of these.
+// KeyBy partitions a stream by key. The key type must hash to the same value in every process: use numbers, strings,
+// booleans, or arrays and structs of these.
 func KeyBy[K comparable, T any](s *Stream[T], key func(T) K) *Keyed[K, T] {
 	if key == nil {
 		return &Keyed[K, T]{s: s, err: fmt.Errorf("the key function of KeyBy is nil")}
@@ -40,16 +39,16 @@ type KeyValue[K, V any] = operator.KeyValue[K, V]
 // Setup is where a process function declares its states and side outputs.
 type Setup[K comparable] = operator.Setup[K]
 
-// Processor is what a process function does: see [Process].
+// Processor holds the callbacks of a process function. See [Process].
 type Processor[K comparable, In, Out any] = operator.Processor[K, In, Out]
 
-// Context is the key in hand, its time and its timers.
+// Context gives a process function access to the current key, timestamp and timers.
 type Context[K comparable] = operator.Keyed[K]
 
-// Timer is a timer that has come due.
+// Timer is a timer that has fired.
 type Timer = operator.Timer
 
-// Value, List, Map, Reducing and Aggregating states of the key in hand.
+// Value, List, Map, Reducing and Aggregating states are scoped to the current key.
 type (
 	Value[V any]                  = state.Value[V]
 	List[V any]                   = state.List[V]
@@ -58,78 +57,72 @@ type (
 	Aggregating[In, Out any]      = state.Aggregating[In, Out]
 )
 
-// StateOption says more of a state than its type; see [ExpireAfter],
-// [ExpireAfterAccess] and [MigrateFrom].
+// StateOption configures a state. See [ExpireAfter], [ExpireAfterAccess] and [MigrateFrom].
 type StateOption = operator.StateOption
 
-// ExpireAfter removes a value that was not written for as long, in processing time.
-// Of a map that is each entry, of a list the whole list, of a reducing or
-// aggregating state what has been folded.
+// ExpireAfter sets a state TTL: a value expires when it has not been written for d in processing time. The TTL applies
+// to each entry of a map, to a list as a whole, and to the accumulated value of a reducing or aggregating state.
 func ExpireAfter(d time.Duration) StateOption { return operator.ExpireAfter(d) }
 
-// ExpireAfterAccess is ExpireAfter for a value that was neither read nor written.
+// ExpireAfterAccess is like [ExpireAfter], but reads also refresh the TTL.
 func ExpireAfterAccess(d time.Duration) StateOption { return operator.ExpireAfterAccess(d) }
 
-// RenamedFrom says under which name an older program has stored the state. State that an
-// operator does not declare any more is refused, so a new name needs this. The option may
-// stay; the operator must have no other state of the old name.
+// RenamedFrom specifies the name under which an earlier version of the program stored the state. A restore fails if the
+// checkpoint contains state that the operator no longer declares, so renaming a state requires this option. The option
+// can stay in the program, but the operator must not declare another state with the old name.
 func RenamedFrom(name string) StateOption { return operator.RenamedFrom(name) }
 
-// MigrateFrom tells what becomes of values that an older program has stored as Old.
-// V is the type of a value: of one value of a list, of a map's entry, of an
-// accumulator. It is not needed where fields were added, removed or put in another
-// order, or where numbers became wider. f must use nothing but its argument.
+// MigrateFrom registers a state migration for values that an earlier version of the program stored as type Old. V is
+// the value type: that of a list element, a map value or an accumulator. No migration is needed when fields are added,
+// removed or reordered, or when numeric types are widened. f must depend only on its argument.
 //
-// Old must be stored in another way than V, or have another name: otherwise see
-// [MigrateFromVersion].
+// Old must differ from V in its serialized form or in its name; otherwise use [MigrateFromVersion].
 func MigrateFrom[Old, V any](f func(Old) V) StateOption { return operator.MigrateFrom(f) }
 
-// MigrateFromVersion tells what becomes of values that were stored as version n of the
-// state, where their meaning changes and their type need not: from seconds to
-// milliseconds it is
+// MigrateFromVersion registers a state migration for values that were stored as version n of the state. Use it when the
+// meaning of the values changes, even if their type does not. For example, to convert seconds to milliseconds:
 //
 //	sdk.MigrateFromVersion(0, func(s int64) int64 { return s * 1000 })
 //
-// A state has version 0, or one more than the highest that the program migrates from. The
-// version is stored beside the type, so each value goes through f once, also over later
-// restarts and at another parallelism; what is new has the program's version from the
-// start. Keep the option in the program: state of a later version is refused without. The
-// next change adds one from version 1, and both make today's values.
+// The version of a state is 0, or one more than the highest version that the program migrates from. The version is
+// stored with the type, so f is applied to each value exactly once, even across later restarts and rescaling; new
+// values start at the program's version. Keep the option in the program: without it, state with a later version is
+// rejected. For the next change, add a migration from version 1; both migrations must produce values of the current
+// version.
 func MigrateFromVersion[Old, V any](n int, f func(Old) V) StateOption {
 	return operator.MigrateFromVersion(n, f)
 }
 
-// NewValue declares one value for each key.
+// NewValue declares a value state: one value per key.
 func NewValue[V any, K comparable](s *Setup[K], name string, opts ...StateOption) Value[V] {
 	return operator.ValueState[V](s, name, opts...)
 }
 
-// NewList declares a list for each key.
+// NewList declares a list state: one list per key.
 func NewList[V any, K comparable](s *Setup[K], name string, opts ...StateOption) List[V] {
 	return operator.ListState[V](s, name, opts...)
 }
 
-// NewMap declares a map for each key.
+// NewMap declares a map state: one map per key.
 func NewMap[U comparable, V any, K comparable](s *Setup[K], name string, opts ...StateOption) MapState[U, V] {
 	return operator.MapState[U, V](s, name, opts...)
 }
 
-// NewReducing declares a value for each key that others are folded into.
+// NewReducing declares a reducing state: one value per key, into which added values are folded.
 func NewReducing[V any, K comparable](s *Setup[K], name string, reduce func(a, b V) V, opts ...StateOption) Reducing[V] {
 	return operator.ReducingState(s, name, reduce, opts...)
 }
 
-// NewAggregating declares an accumulator for each key.
+// NewAggregating declares an aggregating state: one accumulator per key.
 func NewAggregating[In, Acc, Out any, K comparable](s *Setup[K], name string,
 	add func(acc *Acc, v In), result func(acc *Acc) Out, opts ...StateOption) Aggregating[In, Out] {
 	return operator.AggregatingState(s, name, add, result, opts...)
 }
 
-// Process runs a function of the user's own on each record of a keyed stream, with
-// state and timers for each key.
+// Process runs a user-defined function on each record of a keyed stream, with keyed state and timers.
 //
-// make declares the states and returns the functions. It is called once now, to
-// learn what it declares, and once for each subtask when the job runs.
+// make declares the states and returns the callbacks. It is called once immediately, to collect the declarations, and
+// once for each subtask when the job runs.
 func Process[K comparable, In, Out any](k *Keyed[K, In], make func(*Setup[K]) Processor[K, In, Out], opts ...Option) *Stream[Out] {
 	d, err := operator.Declare(make)
 	cfg := operator.ProcessConfig[K, In, Out]{Key: k.key, Make: make, Declared: d}
@@ -141,15 +134,15 @@ func Process[K comparable, In, Out any](k *Keyed[K, In], make func(*Setup[K]) Pr
 // Tag names a side output and its type.
 type Tag[T any] struct{ name string }
 
-// NewTag makes a tag.
+// NewTag returns a tag with the given name.
 func NewTag[T any](name string) Tag[T] { return Tag[T]{name} }
 
-// NewSide declares a side output and returns where to emit to it.
+// NewSide declares a side output and returns its collector.
 func NewSide[T any, K comparable](s *Setup[K], tag Tag[T]) *Out[T] {
 	return operator.SideOutput[T](s, tag.name)
 }
 
-// Side is the stream of a side output that the operator of s declared.
+// Side returns the stream of a side output that the operator of s declared.
 func Side[T, Main any](s *Stream[Main], tag Tag[T]) *Stream[T] {
 	r := &Stream[T]{stream{p: s.p}}
 	for _, f := range s.from {

@@ -5,40 +5,38 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Map turns each record into one other.
+// Map transforms each record into exactly one record.
 func Map[In, Out any](s *Stream[In], f func(In) Out, opts ...Option) *Stream[Out] {
 	return add[Out](s.p, spec{kind: "map", inputs: []graph.Input{input(s, "in")}, opts: opts,
 		errs: []error{notNil(f == nil, "the function of Map")},
 		impl: impl(func() operator.Operator { return operator.NewMap(f) })})
 }
 
-// FlatMap turns each record into any number of others.
+// FlatMap transforms each record into zero or more records.
 func FlatMap[In, Out any](s *Stream[In], f func(v In, out *operator.Emitter[Out]), opts ...Option) *Stream[Out] {
 	return add[Out](s.p, spec{kind: "flatmap", inputs: []graph.Input{input(s, "in")}, opts: opts,
 		errs: []error{notNil(f == nil, "the function of FlatMap")},
 		impl: impl(func() operator.Operator { return operator.NewFlatMap(f) })})
 }
 
-// Filter lets pass the records for which keep is true.
+// Filter emits only the records for which keep returns true.
 func Filter[T any](s *Stream[T], keep func(T) bool, opts ...Option) *Stream[T] {
 	return add[T](s.p, spec{kind: "filter", inputs: []graph.Input{input(s, "in")}, opts: opts,
 		errs: []error{notNil(keep == nil, "the function of Filter")},
 		impl: impl(func() operator.Operator { return operator.NewFilter(keep) })})
 }
 
-// FilterMap turns each record into one other, or leaves it out where f returns false. f
-// reads in, which it must not change, and sets all of out, which holds anything. For
-// records of more than four fields it is several times as fast as [Map] and [FlatMap],
-// which move each of them through memory. f must keep neither pointer.
+// FilterMap transforms each record into one record, or drops it if f returns false. f must not modify in, and must set
+// every field of out, whose initial contents are undefined. For records with more than four fields, FilterMap is
+// several times as fast as [Map] and [FlatMap], which copy each record. f must not retain either pointer.
 func FilterMap[In, Out any](s *Stream[In], f func(in *In, out *Out) bool, opts ...Option) *Stream[Out] {
 	return add[Out](s.p, spec{kind: "filtermap", inputs: []graph.Input{input(s, "in")}, opts: opts,
 		errs: []error{notNil(f == nil, "the function of FilterMap")},
 		impl: impl(func() operator.Operator { return operator.NewFilterMap(f) })})
 }
 
-// TryMap turns each record into one other or refuses it with an error. What
-// becomes of refused records is said by [FailOnBad], the default, [SkipBad] or
-// [DeadLetterBad].
+// TryMap transforms each record into one record, or rejects it if f returns an error. [FailOnBad] (the default),
+// [SkipBad] or [DeadLetterBad] determines how rejected records are handled.
 func TryMap[In, Out any](s *Stream[In], f func(In) (Out, error), opts ...TryOption) *Stream[Out] {
 	so := tryOptions(opts)
 	return add[Out](s.p, spec{kind: "trymap", inputs: []graph.Input{input(s, "in")}, opts: so.common,
@@ -47,8 +45,8 @@ func TryMap[In, Out any](s *Stream[In], f func(In) (Out, error), opts ...TryOpti
 		impl:  impl(func() operator.Operator { return operator.NewTryMap(f, so.bad) })})
 }
 
-// AssignTime gives each record a new event time. Watermarks are not changed: a new
-// time that is before the watermark makes the record late.
+// AssignTime assigns a new event time to each record. Watermarks are unchanged, so a record whose new time is earlier
+// than the watermark is late.
 func AssignTime[T any](s *Stream[T], timestamp func(T) Time, opts ...Option) *Stream[T] {
 	return add[T](s.p, spec{kind: "assign-time", passes: true, inputs: []graph.Input{input(s, "in")}, opts: opts,
 		errs: []error{notNil(timestamp == nil, "the function of AssignTime")},
@@ -57,8 +55,8 @@ func AssignTime[T any](s *Stream[T], timestamp func(T) Time, opts ...Option) *St
 		})})
 }
 
-// Union is all records of the streams, in any order. It costs nothing: the streams
-// are read by whatever comes next, each as [Rebalance] or [Broadcast] has said of it.
+// Union merges streams, in no particular order. It has no runtime cost: the downstream operator reads each stream
+// directly, with any partitioning that [Rebalance] or [Broadcast] has set for that stream.
 func Union[T any](s *Stream[T], more ...*Stream[T]) *Stream[T] {
 	u := &Stream[T]{s.stream}
 	for _, m := range more {
@@ -67,8 +65,8 @@ func Union[T any](s *Stream[T], more ...*Stream[T]) *Stream[T] {
 	return u
 }
 
-// Rebalance spreads the records evenly over the subtasks of what comes next.
+// Rebalance distributes the records evenly over the subtasks of the downstream operator.
 func Rebalance[T any](s *Stream[T]) *Stream[T] { return &Stream[T]{s.spread(graph.Rebalance)} }
 
-// Broadcast gives every record to every subtask of what comes next.
+// Broadcast sends every record to every subtask of the downstream operator.
 func Broadcast[T any](s *Stream[T]) *Stream[T] { return &Stream[T]{s.spread(graph.Broadcast)} }

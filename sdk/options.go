@@ -13,8 +13,7 @@ type Option interface{ operator(*graph.Operator) }
 // [SkipBad], [DeadLetterBad].
 type SourceOption interface{ source(*sourceOptions) }
 
-// TryOption is an option of an operator whose function may refuse records: the
-// same as for sources.
+// TryOption is an option of an operator whose function may reject records. It accepts the same options as a source.
 type TryOption interface{ SourceOption }
 
 type sourceOptions struct {
@@ -27,48 +26,45 @@ type commonOption func(*graph.Operator)
 func (f commonOption) operator(o *graph.Operator) { f(o) }
 func (f commonOption) source(s *sourceOptions)    { s.common = append(s.common, f) }
 
-// CommonOption is an option that fits everywhere.
+// CommonOption is an option that applies to every kind of operator.
 type CommonOption interface {
 	Option
 	SourceOption
 }
 
-// Name sets the operator's name, for people and for the operator's derived id.
-// Default: its kind.
+// Name sets the operator's display name, which is also used to derive its id. Default: the operator's kind.
 func Name(name string) CommonOption { return commonOption(func(o *graph.Operator) { o.Name = name }) }
 
-// ID sets the operator's id. State is found by it when a changed pipeline goes on
-// from an older checkpoint; without it the id is derived from kind, name and what
-// comes before, and changes with that. Operators that keep something should have one: weir graph
-// lists those that have none.
+// ID sets the operator's id, like uid in Flink. The id maps state to the operator when a modified pipeline is restored
+// from an earlier checkpoint. By default, the id is derived from the operator's kind, name and upstream operators, and
+// changes when they do. Every stateful operator should have an explicit id; weir graph lists those that do not.
 func ID(id string) CommonOption {
 	return commonOption(func(o *graph.Operator) { o.ID, o.UserID = flow.OperatorID(id), true })
 }
 
-// Parallelism sets the number of the operator's subtasks. Default: the job's.
+// Parallelism sets the number of subtasks of the operator. Default: the job's parallelism.
 func Parallelism(n int) CommonOption {
 	return commonOption(func(o *graph.Operator) { o.Parallelism = n })
 }
 
-// NoChain keeps the operator from being fused with the one before it.
+// NoChain prevents the operator from being chained to its upstream operator.
 func NoChain() CommonOption { return commonOption(func(o *graph.Operator) { o.NoChain = true }) }
 
 type badOption struct{ p operator.BadPolicy }
 
 func (b badOption) source(s *sourceOptions) { s.bad = b.p }
 
-// FailOnBad fails the job at the first record that cannot be read. The default.
+// FailOnBad fails the job on the first bad record. It is the default.
 func FailOnBad() SourceOption { return badOption{operator.BadPolicy{Mode: operator.BadFail}} }
 
-// SkipBad counts and drops records that cannot be read. The job fails when one
-// subtask has more than maxCount of them, or more than the share maxShare (0 to
-// 1) after its first 1,000 records; 0 sets no limit.
+// SkipBad counts and drops bad records. The job fails when one subtask has more than maxCount bad records, or, after
+// its first 1,000 records, when the fraction of bad records exceeds maxShare (0 to 1). A value of 0 disables the limit.
 func SkipBad(maxCount int64, maxShare float64) SourceOption {
 	return badOption{operator.BadPolicy{Mode: operator.BadSkip, MaxCount: maxCount, MaxShare: maxShare}}
 }
 
-// DeadLetterBad counts records that cannot be read and sends them to the stream
-// that [DeadLetters] returns. The limits are those of [SkipBad].
+// DeadLetterBad counts bad records and sends them to the stream that [DeadLetters] returns. The limits are the same as
+// for [SkipBad].
 func DeadLetterBad(maxCount int64, maxShare float64) SourceOption {
 	return badOption{operator.BadPolicy{Mode: operator.BadDeadLetter, MaxCount: maxCount, MaxShare: maxShare}}
 }

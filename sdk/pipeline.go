@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/operator/batch"
 )
 
-// Pipeline is a job that is being written. It is not safe for several goroutines.
+// Pipeline is a job under construction. It is not safe for concurrent use.
 type Pipeline struct {
 	g    graph.Graph
 	errs []error
@@ -21,18 +21,17 @@ type Pipeline struct {
 	counters obs.Counters
 }
 
-// New starts an empty pipeline. The name is for people.
+// New returns an empty pipeline with the given display name.
 func New(name string) *Pipeline { return &Pipeline{g: graph.Graph{Name: name}} }
 
-// Name is the pipeline's name.
+// Name returns the pipeline's name.
 func (p *Pipeline) Name() string { return p.g.Name }
 
-// MaxParallelism sets the number of key groups, the upper limit of every
-// operator's parallelism for the life of the job's state. Default
-// flow.DefaultMaxParallelism.
+// MaxParallelism sets the number of key groups, which limits the parallelism of every operator for as long as the job's
+// state exists. Default flow.DefaultMaxParallelism.
 func (p *Pipeline) MaxParallelism(n int) { p.g.MaxParallelism = n }
 
-// Graph returns the graph of what was built so far, or all that is wrong with it.
+// Graph returns the job graph of the pipeline so far, or all errors that were found in it.
 func (p *Pipeline) Graph() (*graph.Graph, error) {
 	p.rebalance()
 	if len(p.errs) > 0 {

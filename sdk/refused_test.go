@@ -15,9 +15,9 @@ func timeOf(v int) sdk.Time { return sdk.Time(v) }
 func TestStrategiesAreRefused(t *testing.T) {
 	for text, w := range map[string]sdk.WatermarkStrategy[int]{
 		"bound of OutOfOrder is -1s": sdk.OutOfOrder(-time.Second, timeOf),
-		"idle after -1s":             sdk.Ascending(timeOf).WithIdle(-time.Second),
-		"aligned to -1s":             sdk.Ascending(timeOf).WithAlignment("g", -time.Second),
-		"names no group":             sdk.Ascending(timeOf).WithAlignment("", time.Second),
+		"timeout of WithIdle is -1s": sdk.Ascending(timeOf).WithIdle(-time.Second),
+		`group "g" is -1s`:           sdk.Ascending(timeOf).WithAlignment("g", -time.Second),
+		"requires a group name":      sdk.Ascending(timeOf).WithAlignment("", time.Second),
 	} {
 		refused(t, func(p *sdk.Pipeline) { sdk.Write(sdk.ReadTimed(p, slice.Of(1), w), blackhole.New[int]()) }, text)
 	}
@@ -63,7 +63,7 @@ func TestKeysOfStateAreRefused(t *testing.T) {
 		"window": func(k keyed) { sdk.AggregateWindow(sdk.Window(k, sdk.Global()), sdk.Count[int]()) },
 		"join":   func(k keyed) { sdk.Join(k, k, sdk.InnerJoin, func(sdk.Pair[int, int]) int { return 0 }) },
 	} {
-		refused(t, func(p *sdk.Pipeline) { build(sdk.KeyBy(sdk.Read(p, slice.Of(1)), key)) }, `operator "`+name+`"`, "halfHidden: its field city is not exported")
+		refused(t, func(p *sdk.Pipeline) { build(sdk.KeyBy(sdk.Read(p, slice.Of(1)), key)) }, `operator "`+name+`"`, "halfHidden cannot be used as a state key: its field city is not exported")
 	}
 }
 

@@ -10,8 +10,9 @@ type AnyStream interface{ untyped() *stream }
 
 func (s *stream) untyped() *stream { return s }
 
-// Splice is for packages that make operators of another language, as sdk/sql does. build gets the pipeline's graph and, for each stream, the edges
-// on which its records come. It appends operators, and returns the last one, whose main output has records of T. name is for messages.
+// Splice adds operators that are generated from another language, as package sdk/sql does. build receives the
+// pipeline's graph and, for each input stream, the edges that carry its records. build appends operators and returns
+// the last one, whose main output must have records of type T. name is used in error messages.
 func Splice[T any](p *Pipeline, name string, in []AnyStream, build func(g *graph.Graph, in [][]graph.Edge) (*graph.Operator, error)) *Stream[T] {
 	return &Stream[T]{p.splice(name, in, sideOutput[T](""), build)}
 }

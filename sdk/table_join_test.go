@@ -100,7 +100,7 @@ func TestTableJoinFails(t *testing.T) {
 func TestTableJoinIsRefused(t *testing.T) {
 	for want, build := range map[string]func() *sdk.Pipeline{
 		"a full join with a table": func() *sdk.Pipeline { p, _ := joinStations(slice.Of[station](), sdk.FullJoin, stationID); return p },
-		"has no end": func() *sdk.Pipeline {
+		"is unbounded": func() *sdk.Pipeline {
 			p, _ := joinStations(datagen.New(func(int64) station { return station{} }), sdk.InnerJoin, stationID)
 			return p
 		},

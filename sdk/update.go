@@ -10,9 +10,8 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Update changes each record in place. For records of more than four fields it is
-// several times as fast as a [Map] from T to T, which moves each of them through
-// memory. f must not keep the pointer.
+// Update modifies each record in place. For records with more than four fields, it is several times as fast as a [Map]
+// from T to T, which copies each record. f must not retain the pointer.
 func Update[T any](s *Stream[T], f func(v *T), opts ...Option) *Stream[T] {
 	return add[T](s.p, spec{kind: "update", passes: true, inputs: []graph.Input{input(s, "in")}, opts: opts,
 		errs: []error{notNil(f == nil, "the function of Update")},

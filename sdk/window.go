@@ -10,56 +10,55 @@ import (
 	"github.com/weirflow/weir/operator/window"
 )
 
-// Windowing says which windows a record is in: [Tumbling], [Sliding],
-// [Cumulative], [Session], [Global], [CountWindow], [CountSliding]. Windows are in
-// event time; the methods WithOffset and InProcessingTime change that.
+// Windowing is a window assigner: [Tumbling], [Sliding], [Cumulative], [Session], [Global], [CountWindow] or
+// [CountSliding]. Windows use event time by default; the WithOffset method shifts them, and InProcessingTime switches
+// to processing time.
 type Windowing = window.Assigner
 
-// Tumbling windows follow one another without a gap: each size long.
+// Tumbling returns consecutive, non-overlapping windows of the given size.
 func Tumbling(size time.Duration) Windowing { return window.Tumbling(size) }
 
-// Sliding windows are size long, and one starts every slide. What a record costs
-// does not depend on how many windows it is in.
+// Sliding returns windows of the given size, one of which starts every slide. The cost per record does not depend on
+// the number of windows that contain it.
 func Sliding(size, slide time.Duration) Windowing { return window.Sliding(size, slide) }
 
-// Cumulative windows start where tumbling ones of maxSize would, and end step, two
-// steps and so on later: the figure since midnight, every minute.
+// Cumulative returns windows that start where tumbling windows of maxSize would, and end one step, two steps and so on
+// later. An example is the total since midnight, emitted every minute.
 func Cumulative(maxSize, step time.Duration) Windowing { return window.Cumulative(maxSize, step) }
 
-// Session windows hold records of a key of which each is less than gap away from
-// the next.
+// Session returns session windows: consecutive records of a key belong to the same window if they are less than gap
+// apart.
 func Session(gap time.Duration) Windowing { return window.Session(gap) }
 
-// Global is one window of all time: it is complete when the input ends, unless a
-// trigger fires before.
+// Global returns a single window that covers all time. It fires when the input ends, unless a trigger fires it earlier.
 func Global() Windowing { return window.Global() }
 
-// CountWindow makes windows of n records of a key.
+// CountWindow returns tumbling count windows of n records per key.
 func CountWindow(n int64) Windowing { return window.Count(n) }
 
-// CountSliding makes windows of the last n records of a key, one every so many.
+// CountSliding returns sliding count windows that hold the last n records of a key. every is the slide, in records.
 func CountSliding(n, every int64) Windowing { return window.CountSliding(n, every) }
 
-// Trigger says when a window gives a result. There are [AtWatermark], [EveryCount],
-// [Every] and [EarlyLate]; users may write others.
+// Trigger determines when a window fires. The built-in triggers are [AtWatermark], [EveryCount], [Every] and
+// [EarlyLate]; users can implement their own.
 type Trigger = window.Trigger
 
-// AtWatermark fires when the window is complete, and then at each late record.
-// The default.
+// AtWatermark fires when the watermark reaches the end of the window, and then for each late record. It is the default
+// trigger.
 func AtWatermark() Trigger { return window.AtWatermark() }
 
-// EveryCount fires whenever n more records have come, and not at the end.
+// EveryCount fires after every n records. It does not fire at the end of the window.
 func EveryCount(n int64) Trigger { return window.EveryCount(n) }
 
-// Every fires d after the first record that no result covers yet, by the clock,
-// and when the window is over if such records are left.
+// Every fires d, in processing time, after the first record that no result includes yet. It also fires at the end of
+// the window if such records remain.
 func Every(d time.Duration) Trigger { return window.Every(d) }
 
-// EarlyLate fires as early says until the window is complete, then once, and from
-// then on as late says. A nil early does not fire, a nil late fires at each record.
+// EarlyLate uses the trigger early until the window is complete, then fires once, and then uses the trigger late. If
+// early is nil, there are no early firings; if late is nil, each late record fires the window.
 func EarlyLate(early, late Trigger) Trigger { return window.EarlyLate(early, late) }
 
-// Purging makes a trigger forget the window's records whenever it fires; nil is
+// Purging wraps a trigger so that the window's contents are cleared whenever it fires. A nil trigger means
 // [AtWatermark].
 func Purging(t Trigger) Trigger { return window.Purging(t) }
 
@@ -71,17 +70,16 @@ type windowOption func(*window.Spec)
 
 func (f windowOption) window(s *window.Spec) { f(s) }
 
-// TriggerOn sets when windows give results. Default: [AtWatermark].
+// TriggerOn sets the trigger of the windows. Default: [AtWatermark].
 func TriggerOn(t Trigger) WindowOption { return windowOption(func(s *window.Spec) { s.Trigger = t }) }
 
-// AllowedLateness lets windows take records for so long, in event time, after they
-// were complete. Default: 0.
+// AllowedLateness sets how long, in event time, a window accepts late records after it is complete. Default: 0.
 func AllowedLateness(d time.Duration) WindowOption {
 	return windowOption(func(s *window.Spec) { s.Lateness = d })
 }
 
-// Discarding makes each result of a window cover the records since the result
-// before. By default each covers all of the window's records so far.
+// Discarding makes each result of a window include only the records since the previous result. By default, each result
+// includes all of the window's records so far.
 func Discarding() WindowOption {
 	return windowOption(func(s *window.Spec) { s.Mode = window.Discarding })
 }
@@ -109,10 +107,10 @@ func SessionBy[K comparable, T any](k *Keyed[K, T], gap func(T) time.Duration, o
 	return w
 }
 
-// WindowSpan is the span of time of a window: Start is in it, End is not.
+// WindowSpan is the time range of a window. Start is inclusive and End is exclusive.
 type WindowSpan = window.Window
 
-// Pane says which of a window's results one is, and when it was made.
+// Pane identifies one firing of a window: its position among the window's results, and its timing.
 type Pane = window.Pane
 
 // WindowResult is a result of a window, with the window's key. Its event time is
@@ -123,9 +121,8 @@ func (w *Windowed[K, T]) config() window.Config[K, T] {
 	return window.Config[K, T]{Spec: w.spec, Key: w.k.key, Gap: w.gap}
 }
 
-// AggregateWindow adds up each window and returns the results, and the records
-// that came too late for their windows. Those are counted whether or not the
-// stream is used.
+// AggregateWindow aggregates each window incrementally. It returns the stream of results and the stream of records that
+// arrived too late for their windows. Late records are counted whether or not that stream is used.
 func AggregateWindow[K comparable, In, Acc, Out any](w *Windowed[K, In], a Aggregator[In, Acc, Out], opts ...Option) (results *Stream[WindowResult[K, Out]], late *Stream[In]) {
 	b, _ := batch.NewWindow(w.config(), a) // what is wrong with it is found by the operator of streaming mode too
 	return addWindow[K, In, WindowResult[K, Out]](w, typeName[Acc](), does("aggregate", a.Name), opts, func() (operator.Operator, error) {
@@ -133,8 +130,8 @@ func AggregateWindow[K comparable, In, Acc, Out any](w *Windowed[K, In], a Aggre
 	}, b)
 }
 
-// ReduceWindow folds each window's records into one. What is said of the function of [Reduce]
-// holds for f; the order of its calls is not defined.
+// ReduceWindow folds each window's records into one. f has the same restrictions as in [Reduce], and the order of its
+// calls is undefined.
 func ReduceWindow[K comparable, T any](w *Windowed[K, T], f func(acc, v T) T, opts ...Option) (results *Stream[WindowResult[K, T]], late *Stream[T]) {
 	type folded = Reduced[T]
 	add := func(acc *folded, v T) {
@@ -156,15 +153,14 @@ func ReduceWindow[K comparable, T any](w *Windowed[K, T], f func(acc, v T) T, op
 	return results, late
 }
 
-// Reduced is what [ReduceWindow] keeps of a window.
+// Reduced is the accumulator of [ReduceWindow].
 type Reduced[T any] struct {
 	Value T
 	Some  bool
 }
 
-// ProcessWindow calls f with all records of a window, for what no aggregate can
-// do: all of them are kept until then. Their order is not defined. elements are
-// lent for the call.
+// ProcessWindow calls f with all records of a window, in undefined order. Use it for computations that cannot be done
+// incrementally, since it stores every record until the window fires. elements is valid only during the call.
 func ProcessWindow[K comparable, In, Out any](w *Windowed[K, In], f func(key K, w WindowSpan, p Pane, elements []In, emit func(Out)), opts ...Option) (results *Stream[Out], late *Stream[In]) {
 	return addWindow[K, In, Out](w, "[]"+typeName[In](), nil, opts, func() (operator.Operator, error) {
 		return window.NewProcess(w.config(), window.Process[K, In, Out](f))
@@ -195,7 +191,7 @@ func inBatch(i *operator.Impl, b *operator.BatchImpl) *operator.Impl {
 // checked returns an operator that was made before without an error.
 func checked(o operator.Operator, err error) operator.Operator {
 	if err != nil {
-		panic("sdk: an operator that could be made when the pipeline was built: " + err.Error())
+		panic("sdk: an operator that was valid when the pipeline was built cannot be instantiated: " + err.Error())
 	}
 	return o
 }

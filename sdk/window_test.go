@@ -67,7 +67,7 @@ func TestMistakesInWindows(t *testing.T) {
 	refused(t, build(sdk.Tumbling(0)), `"window"`, "at least 1µs")
 	refused(t, build(sdk.Cumulative(time.Hour, 7*time.Minute)), "must divide")
 	refused(t, build(sdk.Tumbling(time.Hour), sdk.AllowedLateness(-1)), "cannot be negative")
-	refused(t, build(sdk.CountWindow(3), sdk.AllowedLateness(time.Second)), "no record is late")
+	refused(t, build(sdk.CountWindow(3), sdk.AllowedLateness(time.Second)), "never have late records")
 	refused(t, build(sdk.CountWindow(3), sdk.TriggerOn(sdk.AtWatermark())), "no other trigger")
 	refused(t, func(p *sdk.Pipeline) {
 		a := sdk.Count[tick]()

@@ -1,12 +1,9 @@
-// Package sdktest tests pipelines: it runs them in the test's process, on the same
-// engine as any job.
+// Package sdktest tests pipelines. It runs them in the test's process, on the same engine as any job.
 //
-// There are two ways. [Run] runs a whole pipeline to the end of its input; its
-// sources are of package connector/slice, say, and its results are collected by
-// connector/collect. A [Harness] drives a pipeline, or a piece of one, step by
-// step: the test pushes records and watermarks, moves processing time, and looks
-// at what has come out. It lives in a bubble of testing/synctest, so that time is
-// the test's own and nothing has to be waited for:
+// There are two approaches. [Run] runs a whole pipeline to the end of its input, typically with sources from package
+// connector/slice and sinks from connector/collect. A [Harness] drives a pipeline, or part of one, step by step: the
+// test pushes records and watermarks, advances processing time, and inspects the output. A harness runs in a
+// testing/synctest bubble, so the test controls time and never has to wait:
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		h := sdktest.New(t)
@@ -17,20 +14,18 @@
 //		sdktest.Equal(t, out.Take(), []Count{{"/", 1}})
 //	})
 //
-// A [Script] takes the same steps without a bubble: it is an input with its steps in it, for
-// jobs that need the world outside, or a cluster.
+// A [Script] performs the same steps without a bubble. It is an input with predefined steps, for jobs that need an
+// external system or a cluster.
 //
-// Its words: a step is a call that gives the job something to do: [In.Push],
-// [In.Add], [In.Watermark], [In.End], [Harness.AdvanceTime]. The job is quiet when
-// all of it waits for the test.
+// Terms: a step is a call that gives the job work: [In.Push], [In.Add], [In.Watermark], [In.End] or
+// [Harness.AdvanceTime]. The job is quiescent when all of its tasks are waiting for the test.
 //
 // Invariants:
 //
-//  1. A step returns when the job is quiet. So steps on different inputs reach the
-//     job in the order in which the test takes them, and with one subtask the
-//     order of results is that of the program.
-//  2. The job starts with the first step; what was not built before is refused.
-//  3. The job has ended when the test has, also after a failure.
+//  1. A step returns when the job is quiescent. Steps on different inputs therefore reach the job in the order in which
+//     the test performs them, and with one subtask the results are in program order.
+//  2. The first step starts the job; additions to the pipeline after that are rejected.
+//  3. The job has ended by the time the test ends, even after a failure.
 //
-// The harness and what belongs to it are for the goroutine of the test.
+// The harness, its inputs and its outputs must be used only from the test's goroutine.
 package sdktest

@@ -36,15 +36,14 @@ type options struct {
 	noChaining  bool
 }
 
-// Parallelism sets the number of subtasks of operators that set none. Default 1,
-// which keeps the order of records.
+// Parallelism sets the default parallelism of operators. Default 1, which preserves the order of records.
 func Parallelism(n int) Option { return func(o *options) { o.parallelism = n } }
 
 // BatchSize sets the number of records after which a batch is sent. Default: the
 // engine's.
 func BatchSize(n int) Option { return func(o *options) { o.batchSize = n } }
 
-// NoChaining gives each operator a task of its own.
+// NoChaining disables operator chaining, so that each operator runs in its own task.
 func NoChaining() Option { return func(o *options) { o.noChaining = true } }
 
 func optionsOf(opts []Option) options {
@@ -55,8 +54,8 @@ func optionsOf(opts []Option) options {
 	return o
 }
 
-// New makes a harness. It must be called in a bubble of testing/synctest, with the
-// bubble's t; the job ends with that.
+// New returns a harness. It must be called in a testing/synctest bubble, with the bubble's t. The job ends when that
+// test does.
 func New(t testing.TB, opts ...Option) *Harness {
 	t.Helper()
 	h := &Harness{t: t, p: sdk.New(t.Name()), opt: optionsOf(opts), done: make(chan struct{})}
@@ -65,15 +64,13 @@ func New(t testing.TB, opts ...Option) *Harness {
 	return h
 }
 
-// Pipeline is the pipeline that the harness runs: for sources and sinks of the
-// test's own.
+// Pipeline returns the pipeline that the harness runs, so that the test can add its own sources and sinks.
 func (h *Harness) Pipeline() *sdk.Pipeline { return h.p }
 
-// Now is the processing time.
+// Now returns the current processing time.
 func (h *Harness) Now() sdk.Time { return sdk.TimeOf(time.Now()) }
 
-// AdvanceTime moves processing time by d. Timers that come due on the way fire
-// each at its time.
+// AdvanceTime advances processing time by d. Each timer in that interval fires at its own time.
 func (h *Harness) AdvanceTime(d time.Duration) {
 	h.t.Helper()
 	h.start()
@@ -81,9 +78,8 @@ func (h *Harness) AdvanceTime(d time.Duration) {
 	h.settle()
 }
 
-// Err ends the test's ignorance of how the job has ended: it is nil while the job
-// runs and when its input was worked off, and else the failure. A job that fails
-// and whose failure is not looked at fails the test.
+// Err returns the job's failure, or nil if the job is running or has finished successfully. If the job fails and the
+// test never calls Err, the test fails.
 func (h *Harness) Err() error {
 	h.t.Helper()
 	h.start()
@@ -95,8 +91,8 @@ func (h *Harness) Err() error {
 	return nil
 }
 
-// Ended reports whether the job has ended: all inputs have, and what they brought
-// was worked off, or it failed.
+// Ended reports whether the job has ended, either because all inputs have ended and were fully processed, or because it
+// failed.
 func (h *Harness) Ended() bool {
 	h.t.Helper()
 	h.start()
@@ -117,7 +113,7 @@ func (h *Harness) ended() bool {
 func (h *Harness) building(what string) {
 	h.t.Helper()
 	if h.started {
-		h.t.Fatalf("sdktest: %s comes after the first step, when the job runs already; build first", what)
+		h.t.Fatalf("sdktest: %s is called after the first step, when the job is already running; build the whole pipeline first", what)
 	}
 }
 
@@ -148,7 +144,7 @@ func (h *Harness) quiet() {
 	h.t.Helper()
 	defer func() {
 		if p := recover(); p != nil {
-			h.t.Fatalf("sdktest: a harness lives in a bubble: call it in synctest.Test, with the t that its function is given (%v)", p)
+			h.t.Fatalf("sdktest: a harness requires a synctest bubble: create it inside synctest.Test, with the t that is passed to the function (%v)", p)
 		}
 	}()
 	synctest.Wait()
@@ -189,8 +185,8 @@ func embed(p *sdk.Pipeline, o options) (*node.Embedded, error) {
 	return node.NewEmbedded(plan, node.Options{Job: flow.JobID(p.Name()), BatchSize: o.batchSize, Interval: time.Minute})
 }
 
-// Run runs a pipeline to the end of its input. The test fails if the job does, or
-// if its input has no end before the test's context has one.
+// Run runs a pipeline to the end of its input. The test fails if the job fails, or if the input does not end before the
+// test's context is cancelled.
 func Run(t testing.TB, p *sdk.Pipeline, opts ...Option) {
 	t.Helper()
 	job, err := embed(p, optionsOf(opts))

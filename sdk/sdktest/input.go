@@ -12,7 +12,7 @@ import (
 
 // In is an input that the test feeds.
 type In[T any] struct {
-	// Stream is what the test feeds, for the pipeline.
+	// Stream is the stream of the records that the test feeds.
 	Stream *sdk.Stream[T]
 
 	h    *Harness
@@ -36,7 +36,7 @@ type command[T any] struct {
 	end       bool
 }
 
-// Input adds an input to the harness's pipeline. The name is for messages.
+// Input adds an input to the harness's pipeline. The name is used in messages.
 func Input[T any](h *Harness, name string) *In[T] {
 	h.t.Helper()
 	h.building("Input " + name)
@@ -47,7 +47,7 @@ func Input[T any](h *Harness, name string) *In[T] {
 	return in
 }
 
-// Push brings a record with an event time. It may be late: see [In.Watermark].
+// Push sends a record with an event time. The record may be late: see [In.Watermark].
 func (in *In[T]) Push(v T, at sdk.Time) {
 	in.h.t.Helper()
 	var c command[T]
@@ -55,7 +55,7 @@ func (in *In[T]) Push(v T, at sdk.Time) {
 	in.do(c)
 }
 
-// Add brings records without an event time, in one batch.
+// Add sends records without an event time, in one batch.
 func (in *In[T]) Add(vs ...T) {
 	in.h.t.Helper()
 	if len(vs) > 0 {
@@ -63,15 +63,15 @@ func (in *In[T]) Add(vs ...T) {
 	}
 }
 
-// Watermark says that event time has come to t on this input: records at t and
-// before are late from now on. One that goes back does nothing.
+// Watermark advances the watermark of this input to t, so that further records at or before t are late. A watermark
+// that is earlier than the current one is ignored.
 func (in *In[T]) Watermark(t sdk.Time) {
 	in.h.t.Helper()
 	in.do(command[T]{watermark: t})
 }
 
-// End ends the input: event time comes to its end, and all windows with it. When
-// all inputs have ended so does the job.
+// End ends the input, which advances its watermark to the maximum and so completes all windows. The job ends when all
+// inputs have ended.
 func (in *In[T]) End() {
 	in.h.t.Helper()
 	in.do(command[T]{end: true})
@@ -86,7 +86,7 @@ func (in *In[T]) do(c command[T]) {
 	in.mu.ended = ended || c.end
 	in.mu.Unlock()
 	if ended {
-		in.h.t.Fatalf("sdktest: input %q has ended, nothing can follow", in.name)
+		in.h.t.Fatalf("sdktest: input %q has ended and accepts no more steps", in.name)
 	}
 	if wake != nil {
 		wake()

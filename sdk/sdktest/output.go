@@ -12,13 +12,13 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// Timed is a record with its event time, flow.MinTime where it has none.
+// Timed is a record with its event time, which is flow.MinTime if the record has none.
 type Timed[T any] struct {
 	Value T
 	Time  sdk.Time
 }
 
-// Out holds what comes out of a stream.
+// Out holds the records collected from a stream.
 type Out[T any] struct {
 	h  *Harness
 	mu struct {
@@ -27,8 +27,8 @@ type Out[T any] struct {
 	}
 }
 
-// Collect gathers the records of a stream. They are there as soon as they come out,
-// and not only when they are committed.
+// Collect collects the records of a stream. They are available as soon as they are emitted, without waiting for a
+// commit.
 func Collect[T any](h *Harness, s *sdk.Stream[T]) *Out[T] {
 	h.t.Helper()
 	h.building("Collect")
@@ -37,7 +37,7 @@ func Collect[T any](h *Harness, s *sdk.Stream[T]) *Out[T] {
 	return out
 }
 
-// Take returns the records that came out since the last call.
+// Take returns the records that were emitted since the last call.
 func (o *Out[T]) Take() []T {
 	o.h.t.Helper()
 	var vs []T
@@ -47,7 +47,7 @@ func (o *Out[T]) Take() []T {
 	return vs
 }
 
-// TakeTimed is Take with the event times.
+// TakeTimed is like Take, but includes the event times.
 func (o *Out[T]) TakeTimed() []Timed[T] {
 	o.h.t.Helper()
 	o.h.start()
@@ -85,8 +85,7 @@ func (writer[T]) Prepare(flow.Barrier) ([]byte, error) { return nil, nil }
 func (writer[T]) Tick(flow.Time) error                 { return nil }
 func (writer[T]) Close() error                         { return nil }
 
-// Equal fails the test unless got is want, in this order. Nothing and empty are
-// the same.
+// Equal fails the test unless got and want contain the same records in the same order. Nil and empty slices are equal.
 func Equal[T any](t testing.TB, got, want []T) {
 	t.Helper()
 	if len(got) == 0 && len(want) == 0 || reflect.DeepEqual(got, want) {
@@ -96,10 +95,10 @@ func Equal[T any](t testing.TB, got, want []T) {
 		t.Errorf("got %d records, want %d%s", len(got), len(want), describe(missing, surplus))
 		return
 	}
-	t.Errorf("the records are in another order:\n got  %+v\n want %+v", got, want)
+	t.Errorf("the records are in a different order:\n got  %+v\n want %+v", got, want)
 }
 
-// EqualAnyOrder fails the test unless got is want in some order.
+// EqualAnyOrder fails the test unless got and want contain the same records in any order.
 func EqualAnyOrder[T any](t testing.TB, got, want []T) {
 	t.Helper()
 	if missing, surplus := difference(got, want); len(missing)+len(surplus) > 0 {
@@ -129,7 +128,7 @@ func describe[T any](missing, surplus []T) string {
 	for _, s := range []struct {
 		what string
 		recs []T
-	}{{"missing", missing}, {"not wanted", surplus}} {
+	}{{"missing", missing}, {"unexpected", surplus}} {
 		for i, r := range s.recs {
 			if i == most {
 				fmt.Fprintf(&b, "\n %s: … and %d more", s.what, len(s.recs)-most)

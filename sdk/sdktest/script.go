@@ -10,12 +10,11 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// Script is an input that plays its steps by itself: each when the whole job has done all that
-// those before it have caused. While a script runs the job's processing time stands still, and
-// only [Script.AdvanceTime] moves it. So a job with a script takes the steps of a [Harness]
-// without a bubble: by [Run], with sinks and other sources that live outside, or on a cluster,
-// where it goes on after a failure. A job has one script. The steps begin when its other inputs that
-// have an end were read.
+// Script is an input that replays predefined steps. Each step starts when the whole job has processed all effects of
+// the previous steps. While a script runs, the job's processing time is frozen, and only [Script.AdvanceTime] advances
+// it. A script therefore performs the steps of a [Harness] without a synctest bubble: with [Run], with external sources
+// and sinks, or on a cluster, where it resumes after a failure. A job can have only one script. The steps begin when
+// the job's other bounded inputs have been read completely.
 type Script[T any] struct {
 	steps []scripted[T]
 	now   flow.Time // the watermark, on the task's goroutine
@@ -28,25 +27,24 @@ type scripted[T any] struct {
 	advance   time.Duration
 }
 
-// Push brings a record with an event time.
+// Push adds a step that sends a record with an event time.
 func (s *Script[T]) Push(v T, at sdk.Time) *Script[T] {
 	var b flow.Batch[T]
 	b.Append(v, at)
 	return s.add(scripted[T]{records: b, watermark: flow.MinTime})
 }
 
-// Add brings records without an event time, in one batch.
+// Add adds a step that sends records without an event time, in one batch.
 func (s *Script[T]) Add(vs ...T) *Script[T] {
 	return s.add(scripted[T]{records: flow.Batch[T]{Values: append([]T(nil), vs...)}, watermark: flow.MinTime})
 }
 
-// Watermark says that event time has come to t; see [In.Watermark].
+// Watermark adds a step that advances the watermark to t. See [In.Watermark].
 func (s *Script[T]) Watermark(t sdk.Time) *Script[T] {
 	return s.add(scripted[T]{watermark: t})
 }
 
-// AdvanceTime moves processing time by d, at once: what comes due on the way fires at the new
-// time.
+// AdvanceTime adds a step that advances processing time by d in one jump. Timers in that interval fire at the new time.
 func (s *Script[T]) AdvanceTime(d time.Duration) *Script[T] {
 	return s.add(scripted[T]{advance: d, watermark: flow.MinTime})
 }
@@ -59,7 +57,7 @@ func (s *Script[T]) add(step scripted[T]) *Script[T] {
 // pass moves the watermark, if that is what step i does.
 func (s *Script[T]) pass(i int) { s.now = max(s.now, s.steps[i].watermark) }
 
-// Stream adds the input to a pipeline. The name is for messages.
+// Stream adds the input to a pipeline. The name is used in messages.
 func (s *Script[T]) Stream(p *sdk.Pipeline, name string) *sdk.Stream[T] {
 	return sdk.ReadTimed(p, operator.Source[T](scriptSource[T]{s, name}),
 		sdk.CustomWatermarks[T](nil, func() operator.WatermarkGenerator { return scriptTime[T]{s} }), sdk.Name(name), sdk.Parallelism(1))
@@ -106,7 +104,7 @@ func (r *scriptReader[T]) Add(s operator.Split) error {
 	begun, n := binary.Varint(s.Data)
 	next, m := binary.Uvarint(s.Data[max(n, 0):])
 	if n <= 0 || m <= 0 || next > uint64(len(r.s.steps)) {
-		return fmt.Errorf("sdktest: %x is no position in a script of %d steps", s.Data, len(r.s.steps))
+		return fmt.Errorf("sdktest: %x is not a valid position in a script of %d steps", s.Data, len(r.s.steps))
 	}
 	r.at, r.next = flow.Time(begun), int(next)
 	for i := range r.next {

@@ -135,7 +135,7 @@ func TestFailures(t *testing.T) {
 		in.Add(5)
 		r := &recorder{TB: t}
 		fails(r, func() { sdktest.Equal(r, out.Take(), []int{3}) })
-		if !strings.Contains(r.said, "missing: 3") || !strings.Contains(r.said, "not wanted: 2") {
+		if !strings.Contains(r.said, "missing: 3") || !strings.Contains(r.said, "unexpected: 2") {
 			t.Error(r.said)
 		}
 		if err := h.Err(); err != nil {
@@ -214,7 +214,7 @@ func TestMisuseIsTold(t *testing.T) {
 			sdktest.Collect(h, in.Stream)
 			in.Add(1)
 			sdktest.Input[int](h, "late")
-		}, "Input late comes after the first step"},
+		}, "Input late is called after the first step"},
 		"a push after the end": {func(_ *testing.T, h *sdktest.Harness, _ *recorder) {
 			in, other := sdktest.Input[int](h, "in"), sdktest.Input[int](h, "other")
 			sdktest.Collect(h, sdk.Union(in.Stream, other.Stream))
@@ -272,8 +272,8 @@ func TestEqual(t *testing.T) {
 		got, want []int
 		said      string
 	}{
-		{nil, []int{}, ""}, {[]int{1, 2}, []int{1, 2}, ""}, {[]int{1, 2}, []int{2, 1}, "another order"},
-		{[]int{1, 1}, []int{1}, "not wanted: 1"}, {[]int{1}, []int{1, 1}, "missing: 1"}, {nil, make([]int, 30), "and 10 more"},
+		{nil, []int{}, ""}, {[]int{1, 2}, []int{1, 2}, ""}, {[]int{1, 2}, []int{2, 1}, "different order"},
+		{[]int{1, 1}, []int{1}, "unexpected: 1"}, {[]int{1}, []int{1, 1}, "missing: 1"}, {nil, make([]int, 30), "and 10 more"},
 	} {
 		r := &recorder{TB: t}
 		sdktest.Equal(r, c.got, c.want)
@@ -282,7 +282,7 @@ func TestEqual(t *testing.T) {
 		}
 		r = &recorder{TB: t}
 		sdktest.EqualAnyOrder(r, c.got, c.want)
-		if fine := c.said == "" || c.said == "another order"; fine != (r.said == "") {
+		if fine := c.said == "" || c.said == "different order"; fine != (r.said == "") {
 			t.Errorf("%v and %v in any order: %q", c.got, c.want, r.said)
 		}
 	}

@@ -10,18 +10,18 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Row is a row by the names of its columns, for programs that get their texts when they run; a struct is faster.
+// Row holds a row's values by column name, for programs whose queries are known only at run time. A struct is faster.
 type Row map[string]Value
 
-// Value is one of any type.
+// Value is a value of any SQL type.
 type Value struct {
-	// Kind is that of its type, 0 for NULL.
+	// Kind is the kind of the value's type, or 0 for NULL.
 	Kind table.Kind
-	// Text is the value as PostgreSQL writes it.
+	// Text is the value in PostgreSQL's text format.
 	Text string
 }
 
-// String is the text, or NULL.
+// String returns Text, or "NULL".
 func (v Value) String() string {
 	if v.Kind == 0 {
 		return "NULL"
@@ -29,8 +29,8 @@ func (v Value) String() string {
 	return v.Text
 }
 
-// Any is nil, a bool, an int64, a float64, a time.Time, a []byte, a json.Number of numeric or a json.RawMessage of jsonb. Other types are their text, and so is
-// what the Go type does not hold.
+// Any returns nil, a bool, an int64, a float64, a time.Time, a []byte, a json.Number for numeric, or a json.RawMessage
+// for jsonb. Values of other types, and values that the Go type cannot represent, are returned as strings.
 func (v Value) Any() any {
 	switch v.Kind {
 	case 0:
@@ -61,7 +61,7 @@ func (v Value) Any() any {
 	return v.Text
 }
 
-// MarshalJSON writes what [Value.Any] gives. NaN and infinity, which JSON lacks, are texts.
+// MarshalJSON encodes the result of [Value.Any]. NaN and infinity, which JSON cannot represent, are encoded as strings.
 func (v Value) MarshalJSON() ([]byte, error) {
 	x := v.Any()
 	if f, ok := x.(float64); ok && (math.IsNaN(f) || math.IsInf(f, 0)) {
@@ -74,7 +74,7 @@ func (v Value) MarshalJSON() ([]byte, error) {
 func rowsOf(columns []table.Column) (func(c *table.Chunk, i int, to reflect.Value) error, error) {
 	s := table.Schema{Columns: columns}
 	if err := s.Validate(); err != nil {
-		return nil, fmt.Errorf("%w; name the columns of the query by AS", err)
+		return nil, fmt.Errorf("%w; name the columns of the query with AS", err)
 	}
 	return func(c *table.Chunk, i int, to reflect.Value) error {
 		row := make(Row, len(columns))

@@ -1,13 +1,16 @@
-// Package sql runs SQL as a part of a pipeline: streams are tables, a query's result is a stream, and functions of Go are functions of SQL.
+// Package sql embeds SQL in a pipeline: streams are tables, the result of a query is a stream, and Go functions are
+// user-defined functions (UDFs).
 //
 //	totals := sql.Query[Total](p, `SELECT shop, sum(euros(cents)) AS euros FROM orders GROUP BY shop`,
 //		sql.Table("orders", orders), sql.Function("euros", euros))
 //
-// The language is that of weir sql: see docs/reference/sql.md. A struct's fields are columns, as [table.FieldsOf] says. Records of another type are one column,
-// which a table names value. A nil pointer is NULL, and NULL is zero in a field that is no pointer.
+// The dialect is the same as for weir sql: see docs/reference/sql.md. The fields of a struct are columns, as described
+// in [table.FieldsOf]. Records of any other type form a single column, which is called value in a table. A nil pointer
+// is NULL, and NULL is read as the zero value into a non-pointer field.
 //
-// A query is planned while the pipeline is built, and its mistakes are among those of [sdk.Pipeline.Graph]. Its steps are operators as all others, with state
-// in the job's checkpoints. Their ids come from what they do, so that in a changed text those go on that are the same.
+// A query is planned while the pipeline is built, and its errors are reported by [sdk.Pipeline.Graph]. Its plan nodes
+// are ordinary operators whose state is in the job's checkpoints. Their ids are derived from what they compute, so when
+// a query is edited, the unchanged operators keep their state.
 package sql
 
 import (
@@ -28,23 +31,25 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Option is something that a text may name: a table, a function, connectors. One may be given to several queries.
+// Option registers something that a query can refer to: a table, a function or connectors. An Option can be passed to
+// several queries.
 type Option struct {
 	stream sdk.AnyStream // nil unless it is a table
 	add    func(s *query.Session, g *graph.Graph, edges []graph.Edge) error
 }
 
-// Table offers a stream as a table that only grows. It ends if the stream's sources do.
+// Table registers a stream as an append-only table. The table is bounded if the stream's sources are.
 func Table[T any](name string, s *sdk.Stream[T]) Option { return TimedTable(name, s, "") }
 
-// TimedTable is [Table] with the event time of the records in a column, which is added or stands for the field of that name. Windows of this column end by
-// the stream's watermarks.
+// TimedTable is like [Table], but exposes the event time of the records as a column, which is added or replaces the
+// field of that name. The stream's watermarks close the windows on this column.
 func TimedTable[T any](name string, s *sdk.Stream[T], column string) Option {
 	return fed(name, s, column, false, func(v *T) (*T, bool) { return v, false })
 }
 
-// ChangeTable offers the table that changes add up to, such as those of a database. They are keyed by what tells one row from all others, and [sdk.Newest],
-// which gets the options, keeps the rows: so it is known what is taken back.
+// ChangeTable registers a changelog stream, such as CDC from a database, as an updating table. The changes must be
+// keyed by the primary key. [sdk.Newest], which receives opts, stores the rows so that retractions carry the complete
+// old row.
 func ChangeTable[K comparable, T any](name string, changes *sdk.Keyed[K, sdk.Change[T]], opts ...sdk.Option) Option {
 	return fed(name, sdk.Newest(changes, opts...), "", true, func(c *sdk.Change[T]) (*T, bool) { return &c.Row, !c.Kind.There() })
 }
@@ -69,7 +74,7 @@ func once[V any](all map[string]V, what, name string, v V) error {
 	return nil
 }
 
-// Connectors may be named by CREATE TABLE, beside file: kafka.Driver(), say.
+// Connectors registers connectors that CREATE TABLE can use in addition to file, for example kafka.Driver().
 func Connectors(drivers ...connector.Driver) Option {
 	return Option{add: func(n *query.Session, _ *graph.Graph, _ []graph.Edge) error {
 		n.Drivers = append(n.Drivers, drivers...)
@@ -77,14 +82,16 @@ func Connectors(drivers ...connector.Driver) Option {
 	}}
 }
 
-// Function offers a function. If In is a struct, its fields are the arguments, in their order. Where an argument is NULL that is no pointer, the result is NULL without a call.
+// Function registers a user-defined scalar function. If In is a struct, its fields are the arguments, in order. If a
+// non-pointer argument is NULL, the result is NULL and f is not called.
 //
-// It must give the same result for the same arguments: rows are taken back by computing them once more. Several subtasks call it at the same time.
+// f must be deterministic, because retractions are produced by computing the row again. Several subtasks call it
+// concurrently.
 func Function[In, Out any](name string, f func(In) Out) Option {
 	return TryFunction(name, func(in In) (Out, error) { return f(in), nil })
 }
 
-// Function2 is [Function] of two arguments.
+// Function2 is like [Function], for a function of two arguments.
 func Function2[A, B, Out any](name string, f func(A, B) Out) Option {
 	type both struct {
 		First  A
@@ -93,13 +100,14 @@ func Function2[A, B, Out any](name string, f func(A, B) Out) Option {
 	return Function(name, func(in both) Out { return f(in.First, in.Second) })
 }
 
-// TryFunction is [Function] of one that may fail. Its error fails the job.
+// TryFunction is like [Function], for a function that can fail. An error fails the job.
 func TryFunction[In, Out any](name string, f func(In) (Out, error)) Option {
 	return function(exec.Function(name, f))
 }
 
-// Aggregate offers an aggregator, which needs Merge. In is as for [Function]; rows are left out where an argument is NULL that is no pointer, and the result
-// of no rows is NULL. Over rows that may be taken back the query keeps all values of a group, and adds them up anew.
+// Aggregate registers a user-defined aggregate function. The aggregator must have a Merge function. In is interpreted
+// as for [Function]; rows in which a non-pointer argument is NULL are skipped, and the result for no rows is NULL. If
+// the input has retractions, the query stores all values of each group and recomputes the aggregate from them.
 func Aggregate[In, Acc, Out any](name string, a sdk.Aggregator[In, Acc, Out]) Option {
 	return function(exec.Aggregate(name, a))
 }
@@ -110,27 +118,31 @@ func function(f *plan.Function, err error) Option {
 		case err != nil:
 			return err
 		case slices.Contains(plan.Functions(), strings.ToLower(f.Name)):
-			return fmt.Errorf("SQL has a function %s already; give yours another name", f.Name)
+			return fmt.Errorf("SQL already has a function %s; give yours another name", f.Name)
 		}
 		return once(n.Functions, "functions", f.Name, f)
 	}}
 }
 
-// Query is the stream of a query's rows, in no order. Before the query the text may define views, and tables of files and of [Connectors]. Each field of T gets
-// the column of its name; one with the tag `table:",time"` is the record's event time. T may be [Row].
+// Query returns the stream of a query's result rows, in no particular order. Statements before the query may define
+// views, and tables over files and [Connectors]. Each field of T receives the column with the same name; a field with
+// the tag `table:",time"` becomes the record's event time. T may be [Row].
 //
-// A query whose rows may be taken back is refused, with the step that is the cause: see [Changes].
+// A query whose result has retractions is rejected, with an error that names the operator that causes them: see
+// [Changes].
 func Query[T any](p *sdk.Pipeline, text string, opts ...Option) *sdk.Stream[T] {
 	return splice(p, text, opts, false, func(r *T, _ flow.ChangeKind) *T { return r })
 }
 
-// Changes is [Query] of one whose rows may be taken back, such as groups of a stream without windows. A row is [sdk.Inserted], and [sdk.Deleted] when it is taken back.
-// If fields of T have the tag `table:",key"`, a key's new row is [sdk.UpdatedTo] and replaces the one before, as sinks of changes want it.
+// Changes is like [Query], for a query whose result has retractions, such as a non-windowed aggregation over a stream.
+// A row is emitted as [sdk.Inserted], and its retraction as [sdk.Deleted]. If fields of T have the tag `table:",key"`,
+// a new row for a key is emitted as [sdk.UpdatedTo] and replaces the previous one, as upsert sinks expect.
 func Changes[T any](p *sdk.Pipeline, text string, opts ...Option) *sdk.Stream[sdk.Change[T]] {
 	return splice(p, text, opts, true, func(c *sdk.Change[T], kind flow.ChangeKind) *T { c.Kind = kind; return &c.Row })
 }
 
-// Chunks is the result of any query as it is computed, column by column, and the columns: the fastest form. Chunks say themselves which rows are taken back.
+// Chunks returns the result of any query in the engine's columnar form, which is the fastest, together with its
+// columns. Each chunk flags its retracted rows.
 func Chunks(p *sdk.Pipeline, text string, opts ...Option) (s *sdk.Stream[table.Chunk], columns []table.Column) {
 	s = sdk.Splice[table.Chunk](p, "sql", streamsOf(opts), func(g *graph.Graph, edges [][]graph.Edge) (*graph.Operator, error) {
 		steps, streams, err := planned(g, edges, text, opts, nil)
@@ -180,7 +192,7 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 		if r.streams.Of(r.steps).Changes {
 			if !changes {
 				what, at := r.streams.Cause(r.steps)
-				return nil, parse.Errorf(at, "", "%s sends rows and takes them back later", what).Instead("group by a window, or call sql.Changes in place of sql.Query")
+				return nil, parse.Errorf(at, "", "%s emits rows and retracts them later", what).Instead("group by a window, or call sql.Changes instead of sql.Query")
 			}
 			if kinds |= 1 << flow.Deleted; len(r.schema.Key) > 0 {
 				there, kinds = flow.UpdatedTo, flow.AllChanges

@@ -49,8 +49,8 @@ data and a README. The folder's name is that of the program and its job.`,
 	return cmd
 }
 
-func newProject(ctx context.Context, dir, module, checkout string, stderr io.Writer) error {
-	dir, err := filepath.Abs(dir)
+func newProject(ctx context.Context, dir, module, checkout string, stderr io.Writer) (err error) {
+	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,9 @@ func newProject(ctx context.Context, dir, module, checkout string, stderr io.Wri
 	if _, err := exec.LookPath("go"); err != nil {
 		return misuse("there is no go command: install Go from https://go.dev/dl")
 	}
-	if entries, err := os.ReadDir(dir); len(entries) > 0 {
+	entries, err := os.ReadDir(dir)
+	existed := err == nil
+	if len(entries) > 0 {
 		return misuse("%s is there, and is not empty", dir)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return misuse("%w", err)
@@ -74,6 +76,11 @@ func newProject(ctx context.Context, dir, module, checkout string, stderr io.Wri
 	if module == "" {
 		module = name
 	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, removeProject(dir, existed))
+		}
+	}()
 	if err := writeProject(dir, name); err != nil {
 		return fmt.Errorf("writing the project: %w", err)
 	}
@@ -93,10 +100,28 @@ func newProject(ctx context.Context, dir, module, checkout string, stderr io.Wri
 	}
 	for _, args := range append(steps, []string{"get", "-t", "."}) {
 		if err := goIn(ctx, dir, stderr, args...); err != nil {
-			return fmt.Errorf("go %s, in %s: %w", strings.Join(args, " "), dir, err)
+			hint := ""
+			if args[0] == "get" && checkout == "" {
+				hint = "; if the module cannot be downloaded, use a local copy with --checkout DIR, " +
+					"or a private Git mirror with GOPRIVATE (see docs/guide/install.md)"
+			}
+			return fmt.Errorf("go %s: %w; no project was created%s", strings.Join(args, " "), err, hint)
 		}
 	}
-	_, err = fmt.Fprintf(stderr, "weir: %s is ready: cd %s && go run .\n", name, dir)
+	fmt.Fprintf(stderr, "weir: %s is ready: cd %s && go run .\n", name, dir)
+	return nil
+}
+
+// removeProject removes an incomplete project, so that the command can be repeated. The directory was empty if it existed,
+// and is kept then: it may be the working directory.
+func removeProject(dir string, existed bool) error {
+	if !existed {
+		return os.RemoveAll(dir)
+	}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+	}
 	return err
 }
 

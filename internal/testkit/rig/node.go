@@ -102,7 +102,7 @@ func (n *Node) Start(ctx context.Context) error {
 		l.err = cmd.Wait()
 		close(l.ended)
 	}()
-	n.c.say("%s runs at %s, process %d", n.Name, n.RPC, cmd.Process.Pid)
+	n.c.say("%s serves its REST API at %s, process %d", n.Name, n.HTTP, cmd.Process.Pid)
 	return nil
 }
 

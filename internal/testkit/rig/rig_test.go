@@ -68,6 +68,9 @@ func TestLife(t *testing.T) {
 		}
 		t.Log(log.String())
 	}()
+	if s := c.Node("server1"); !strings.Contains(log.String(), "server1 serves its REST API at "+s.HTTP+",") || strings.Contains(log.String(), s.RPC) {
+		t.Errorf("want the URL %s and not the RPC address %s:\n%s", s.HTTP, s.RPC, log.String())
+	}
 	list, err := c.Client(token.Read).Nodes(ctx, client.Page{}, client.Wait{})
 	if err != nil || len(list.Items) != 5 {
 		t.Fatalf("%d nodes, %v", len(list.Items), err)

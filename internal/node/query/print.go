@@ -131,10 +131,19 @@ func cells(columns []table.Column, c *table.Chunk, i int) []string {
 	for j := range c.Columns {
 		row[j] = "NULL"
 		if v := &c.Columns[j]; !v.Null(i) {
-			row[j] = visible(v.Text(columns[j].Type, i))
+			row[j] = notNull(visible(v.Text(columns[j].Type, i)))
 		}
 	}
 	return row
+}
+
+// notNull writes the string NULL as an SQL literal, to distinguish it from a null value. It does the same with strings
+// that look like that literal.
+func notNull(s string) string {
+	if strings.Trim(s, "'") != "NULL" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 }
 
 func isNumber(c table.Column) bool { return c.Type.Kind >= table.Int16 && c.Type.Kind <= table.Decimal }

@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"time"
 
+	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )
@@ -22,6 +23,14 @@ func main() {
 	address := flag.String("listen", "127.0.0.1:7480", "answer for the state at this `ADDRESS`")
 	ask := flag.String("ask", "", "run no stream, but ask the job \"features\" at this `URL`")
 	over := flag.Duration("for", 10*time.Second, "end after this `TIME`")
+	if os.Getenv(api.ExecutorEnv) != "" {
+		// An agent has started the program: a cluster runs only the stream, and its servers answer the lookups.
+		run.Main("features", func(p *sdk.Pipeline) error {
+			build(sdk.Read(p, payments(*rate, *cards)))
+			return nil
+		})
+		return
+	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

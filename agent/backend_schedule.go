@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/cluster/raft"
 	"github.com/weirflow/weir/cluster/registry"
 	"github.com/weirflow/weir/scheduler/cron"
 	"github.com/weirflow/weir/web"
@@ -117,17 +120,25 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 // requireLevel returns an error unless every server can apply commands of the level. A server that cannot would stop
 // taking snapshots and could no longer lead.
 func (a *Agent) requireLevel(level int, feature string) error {
-	var older []string
-	for _, s := range a.raft.Servers() {
-		if m, _ := a.member(s.ID); m.Level < level && s.ID != string(a.node.ID) {
-			older = append(older, cmp.Or(m.Node.Name, s.ID))
-		}
-	}
+	older := serversBelow(level, a.raft.Servers(), a.members())
 	if len(older) == 0 {
 		return nil
 	}
 	return api.Errorf(api.CodeConflict, "%s require a newer release on every server, and these servers are older or unreachable: %s",
 		feature, strings.Join(older, ", ")).WithHint("finish the rolling upgrade; weir members shows the release of each server")
+}
+
+// serversBelow returns the names of the servers that have not announced the level.
+func serversBelow(level int, servers []raft.Server, members []gossip.Member) (names []string) {
+	for _, s := range servers {
+		switch i := slices.IndexFunc(members, func(m gossip.Member) bool { return string(m.Node.ID) == s.ID }); {
+		case i < 0:
+			names = append(names, s.ID)
+		case members[i].Level < level:
+			names = append(names, members[i].Node.Name)
+		}
+	}
+	return names
 }
 
 // changeSchedule decides a command about an existing schedule. The check keeps commands that older servers cannot apply

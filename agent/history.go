@@ -96,7 +96,7 @@ func (h *historian) look(ctx context.Context) {
 			// One that does not answer keeps the others waiting only so long.
 			ctx, stop := context.WithTimeout(ctx, historyEvery/2)
 			defer stop()
-			if err := h.add(ctx, j.Name, p); err != nil && ctx.Err() == nil {
+			if err := h.add(ctx, j, p); err != nil && ctx.Err() == nil {
 				h.log.Debug("a job does not tell what it does", "job", j.Name, "err", err)
 			}
 		})
@@ -119,7 +119,8 @@ func (h *historian) past(j *registry.Job) *past {
 	return p
 }
 
-func (h *historian) add(ctx context.Context, name string, p *past) error {
+func (h *historian) add(ctx context.Context, j *registry.Job, p *past) error {
+	name := j.Name
 	s, err := h.of.Stats(ctx, name)
 	if err != nil {
 		return err
@@ -132,6 +133,7 @@ func (h *historian) add(ctx context.Context, name string, p *past) error {
 		p.graph = &g
 	}
 	point := api.PointOf(p.graph, &s, p.last)
+	point.Restarts = j.Restarts(j.Report)
 	p.last = &s
 	p.graph.Diagnose(&s)
 	h.mu.Lock()

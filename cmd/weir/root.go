@@ -22,6 +22,7 @@ var commands = []func() *cobra.Command{
 	newJobsCmd,
 	newUICmd,
 	newJobCmd,
+	newScheduleCmd,
 	newNodeCmd,
 	newMembersCmd,
 	newGossipCmd,

@@ -26,6 +26,7 @@ type submission struct {
 	env, secrets []string
 	memory       string
 	autoscale    string
+	schedule     scheduleFlags
 	dry          bool
 	wait, noWait bool
 }
@@ -54,11 +55,15 @@ A job goes on from its newest checkpoint; with --fresh it begins anew.
 Secrets are named, not sent: --secret PASSWORD=db-password gives the program the variable
 PASSWORD with what the agents keep as db-password.
 
+With --schedule the job does not start now. The cluster runs it on a cron schedule, each time with empty state. See
+weir schedule.
+
 With --autoscale 1..8 the cluster measures the job and gives it the parallelism that it needs, from
 1 to 8; with --autoscale 1..8,dry-run it only says what it would do. See weir job status and events.`,
 		Example: `  weir submit ./examples/wordcount --parallelism 4 -- --input /data/texts --output /data/counts
   weir submit ./bin/clickstream --job clicks --state s3://bucket/weir --secret AWS_SECRET_ACCESS_KEY=s3-key
   weir submit ./bin/clickstream --job clicks --autoscale 2..16,utilization=0.6,down-after=10m
+  weir submit ./bin/report --schedule '30 2 * * *' --time-zone Europe/Berlin
   weir submit ./examples/wordcount --dry-run
   weir submit ./examples/clickstream --job again --state s3://bucket/weir --from s3://bucket/saved/clicks-1
   weir submit ./examples/wordcount --wait`,
@@ -83,6 +88,7 @@ With --autoscale 1..8 the cluster measures the job and gives it the parallelism 
 	fs.BoolFunc(droppedState, "go on without saved state of which the program has no operator", s.engineFlag(droppedState))
 	fs.StringArrayVar(&s.env, "env", nil, "`NAME=VALUE` for the program's environment; may be repeated")
 	fs.StringArrayVar(&s.secrets, "secret", nil, "`NAME=SECRET` a variable with what agents keep under that name; may be repeated")
+	s.schedule.add(fs)
 	fs.BoolVar(&s.dry, "dry-run", false, "try the program, and only say what would happen")
 	fs.BoolVar(&s.spec.Unchecked, "unchecked", false, "don't try the program beside what runs; for one that can't run twice on a host")
 	fs.BoolVar(&s.wait, "wait", false, "wait until the job has ended")
@@ -100,6 +106,9 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 	}
 	if s.wait && s.noWait {
 		return misuse("--wait and --no-wait: give one of them")
+	}
+	if err := s.schedule.check(cmd.Flags()); err != nil {
+		return err
 	}
 	if err := s.complete(own, cmd.Flags().Changed("parallelism")); err != nil {
 		return err
@@ -137,6 +146,9 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 		}
 	}
 	b.release()
+	if s.schedule.cron != "" {
+		return s.schedule.set(ctx, c, cl, cmd, s.spec, s.dry)
+	}
 	done, err := cl.Submit(ctx, s.spec, s.dry)
 	if err != nil {
 		return err

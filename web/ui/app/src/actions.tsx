@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { ask, ended, job as path, type Done, type Job, Refused, type Schemas } from "./api";
 import { useMay } from "./me";
 import { Dialog, Notice } from "./parts";
+import { go, to } from "./place";
 
 interface Action {
   id: string;
@@ -68,6 +69,17 @@ const after: Action[] = [
     },
   },
   ...actions.filter((a) => a.id === "rollback"),
+  {
+    id: "delete",
+    title: "Delete",
+    says: () => "The job is removed from the cluster, with its versions and events. Its checkpoints, savepoints and schedule remain.",
+    danger: true,
+    send: async (j) => {
+      const d = await ask<Done>("DELETE", path(j.spec.name));
+      go(to());
+      return d;
+    },
+  },
 ];
 
 const active = ["pending", "starting", "running"];

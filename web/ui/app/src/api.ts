@@ -65,7 +65,7 @@ async function send(method: string, path: string, r: Request): Promise<Response>
   return response;
 }
 
-export async function ask<T>(method: "GET" | "POST" | "PUT", path: string, r: Request = {}): Promise<T> {
+export async function ask<T>(method: "GET" | "POST" | "PUT" | "DELETE", path: string, r: Request = {}): Promise<T> {
   return (await send(method, path, r)).json();
 }
 

@@ -1,4 +1,4 @@
-import { get, job as path, type Job } from "./api";
+import { ended, get, job as path, type Job } from "./api";
 import { Around } from "./around";
 import { Actions } from "./actions";
 import { Charts } from "./charts";
@@ -6,12 +6,12 @@ import { Checkpoints } from "./checkpoints";
 import { Configuration } from "./configuration";
 import { Events } from "./events";
 import { Findings } from "./findings";
-import { ago, cause, count } from "./format";
+import { ago, cause, count, span } from "./format";
 import { Flow } from "./flow";
 import { useLive, useNow } from "./hooks";
 import { Logs } from "./logs";
 import { Facts, Notice, Status } from "./parts";
-import { choose, usePlace } from "./place";
+import { choose, to, usePlace } from "./place";
 
 const tabs = { flow: "Dataflow", checkpoints: "Checkpoints", events: "Events", logs: "Logs", configuration: "Configuration" };
 type Tab = keyof typeof tabs;
@@ -24,6 +24,7 @@ export function JobPage({ name }: { name: string }) {
   const job = useLive<Job>((before, signal) => get(path(name), { wait: before?.index, wait_for: before && "5s" }, signal), 200, [name]);
   const j = job.value;
   if (!j) return job.error ? <Notice error={job.error} /> : <p class="empty">Loading …</p>;
+  const scheduled = j.spec.env?.["WEIR_SCHEDULED_TIME"];
   return (
     <>
       <div class="bar-of-title">
@@ -37,6 +38,8 @@ export function JobPage({ name }: { name: string }) {
       <Facts
         of={[
           ["Status changed", ago(j.changed, now)],
+          ["Duration", ended.includes(j.status) && j.started ? span(j.changed - j.started) : ""],
+          ["Scheduled for", scheduled && <a href={to("schedules", name)}>{scheduled}</a>],
           ["Version", count(j.spec.version ?? 1)],
           ["Slots", count(j.slots)],
           ["Attempt", count(j.attempt)],

@@ -10,6 +10,7 @@ import { Login } from "./login";
 import { Me } from "./me";
 import { Notice } from "./parts";
 import { catchLinks, to, usePlace } from "./place";
+import { SchedulePage, Schedules } from "./schedules";
 import { SQL } from "./sql";
 import { Submit } from "./submit";
 import "./style.css";
@@ -36,6 +37,7 @@ function App() {
         </a>
         <nav aria-label="Main">
           {tab("", "Jobs")}
+          {tab("schedules", "Schedules")}
           {["submit", "admin"].includes(me.value?.role ?? "") && tab("sql", "SQL")}
           {tab("agents", "Agents")}
           {me.value?.role === "admin" && tab("audit", "Audit")}
@@ -48,6 +50,7 @@ function App() {
         {me.error && <Notice error={me.error} />}
         {first === "" && <Jobs />}
         {first === "jobs" && path[1] && <JobPage name={path[1]} key={path[1]} />}
+        {first === "schedules" && (path[1] ? <SchedulePage name={path[1]} key={path[1]} /> : <Schedules />)}
         {first === "sql" && <SQL />}
         {first === "agents" && <Agents />}
         {first === "audit" && <Audit />}

@@ -2,8 +2,32 @@ import { useState } from "preact/hooks";
 import { ask, get, Refused, type Schemas } from "./api";
 import { Notice } from "./parts";
 import { go, to } from "./place";
+import { dateIn } from "./schedules";
 
-type Submitted = Schemas["Submitted"];
+/** Preview is the result of a dry run, and the request that carries it out. */
+interface Preview {
+  title: string;
+  notes: string[];
+  submit: () => Promise<void>;
+}
+
+async function previewJob(job: Schemas["JobSpec"]): Promise<Preview> {
+  const s = await ask<Schemas["Submitted"]>("POST", "/v1/jobs", { query: { dry_run: true }, body: job });
+  return {
+    title: `Submitting creates version ${s.version}:`,
+    notes: s.notes ?? [],
+    submit: () => ask("POST", "/v1/jobs", { query: { request: crypto.randomUUID() }, body: job }).then(() => go(to("jobs", job.name))),
+  };
+}
+
+async function previewSchedule(body: Schemas["ScheduleSpec"]): Promise<Preview> {
+  const s = await ask<Schemas["Scheduled"]>("POST", "/v1/schedules", { query: { dry_run: true }, body });
+  return {
+    title: "Submitting schedules the job:",
+    notes: [...(s.notes ?? []), ...s.next.map((t) => `runs on ${dateIn(t, body.time_zone)}`)],
+    submit: () => ask("POST", "/v1/schedules", { body }).then(() => go(to("schedules", body.job.name))),
+  };
+}
 
 async function hashOf(program: File): Promise<string> {
   const sum = new Uint8Array(await crypto.subtle.digest("SHA-256", await program.arrayBuffer()));
@@ -14,8 +38,7 @@ async function hashOf(program: File): Promise<string> {
 const words = (text: string) => (text.match(/"[^"]*"|'[^']*'|\S+/g) ?? []).map((w) => w.replace(/^(["'])(.*)\1$/, "$2"));
 
 export function Submit() {
-  const [spec, set] = useState<Schemas["JobSpec"]>();
-  const [notes, say] = useState<Submitted>();
+  const [preview, say] = useState<Preview>();
   const [error, fail] = useState<Refused>();
   const [doing, work] = useState("");
   const guarded = async (what: string, f: () => Promise<void>) => {
@@ -38,15 +61,9 @@ export function Submit() {
       const have = await get(`/v1/artifacts/${hash}`).catch((err) => (err.code === "not_found" ? undefined : Promise.reject(err)));
       if (!have) await ask("PUT", `/v1/artifacts/${hash}`, { body: program });
       const wanted = { name: text("name"), artifact: hash, args: words(text("args")), parallelism: Number(text("parallelism")), state: text("state") || undefined };
-      say(await ask<Submitted>("POST", "/v1/jobs", { query: { dry_run: true }, body: wanted }));
-      set(wanted);
+      say(await (text("cron") ? previewSchedule({ cron: text("cron"), time_zone: text("zone") || undefined, job: wanted }) : previewJob(wanted)));
     });
   };
-  const submit = () =>
-    guarded("Submitting …", async () => {
-      await ask<Submitted>("POST", "/v1/jobs", { query: { request: crypto.randomUUID() }, body: spec });
-      go(to("jobs", spec!.name));
-    });
   return (
     <>
       <h1>Submit a program</h1>
@@ -69,12 +86,18 @@ export function Submit() {
         <label>
           Checkpoint location <input name="state" placeholder="s3://bucket/weir" />
         </label>
+        <label>
+          Cron schedule (default: run once, now) <input name="cron" placeholder="30 2 * * *" />
+        </label>
+        <label>
+          Time zone of the schedule <input name="zone" placeholder="UTC" />
+        </label>
         {error && <Notice error={error} />}
-        {notes ? (
+        {preview ? (
           <>
-            <p role="status">Submitting creates version {notes.version}:</p>
-            <ul>{(notes.notes ?? []).map((n) => <li key={n}>{n}</li>)}</ul>
-            <button type="button" class="main" disabled={!!doing} onClick={submit}>
+            <p role="status">{preview.title}</p>
+            <ul>{preview.notes.map((n) => <li key={n}>{n}</li>)}</ul>
+            <button type="button" class="main" disabled={!!doing} onClick={() => guarded("Submitting …", preview.submit)}>
               {doing || "Submit"}
             </button>
           </>

@@ -96,8 +96,6 @@ type Result struct {
 	Restart           *Restart     `json:"restart,omitempty"`
 	// Figures are of the cases that measure times of a cluster.
 	Figures []Figure `json:"figures,omitempty"`
-	// Peer is another engine's figure.
-	Peer *Peer `json:"peer,omitempty"`
 	// Shuffle is of the shuffle case only.
 	Shuffle *Shuffle `json:"shuffle,omitempty"`
 	// Scale is of scale only.

@@ -92,7 +92,7 @@ func testClusterKeyed(t *testing.T, weir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Events != 300_000 || r.Checkpoints.Count == 0 || r.CPUS <= 0 || r.Peer.Ratio <= 0 {
+	if r.Events != 300_000 || r.Checkpoints.Count == 0 || r.CPUS <= 0 || r.EventsPerS <= 0 {
 		t.Errorf("%+v", r)
 	}
 	if p, err := filepath.Glob(filepath.Join(profiles, "*.prof")); err != nil || len(p) != 2 {

@@ -13,21 +13,6 @@ import (
 	"github.com/weirflow/weir/web/token"
 )
 
-// Peer is what another engine does with the same, measured elsewhere, on the same class of
-// machine.
-type Peer struct {
-	Name       string  `json:"name"`
-	EventsPerS float64 `json:"events_per_s,omitempty"`
-	// Ratio is what was measured here by that.
-	Ratio float64 `json:"ratio,omitempty"`
-}
-
-// beside is the peer with the ratio to it.
-func (p Peer) beside(perSecond float64) *Peer {
-	p.Ratio = perSecond / p.EventsPerS
-	return &p
-}
-
 // rigged says what cluster a case needs. Servers run no tasks.
 type rigged struct {
 	servers        int    // default 1

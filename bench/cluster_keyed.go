@@ -20,10 +20,6 @@ var clusterKeyed = Case{
 	run:  runClusterKeyed,
 }
 
-// flinkKeyed is what the same job did on Flink 2.3.0 with state in its heap: one job manager and
-// task managers on loopback, two cores, exactly-once checkpoints of 1 s.
-var flinkKeyed = Peer{Name: "Flink 2.3.0, keyed sum of 100 k keys, heap state, epochs of 1 s, two cores", EventsPerS: 2.19e6}
-
 func buildClusterKeyed(p *sdk.Pipeline, o *programOptions) error {
 	stream := events(p, o.Events, o.Keys, 2)
 	byKey := sdk.KeyBy(stream, func(e floor.Event) uint64 { return e.Key })
@@ -118,6 +114,5 @@ func runClusterKeyed(ctx context.Context, o Options) (r Result, err error) {
 		}
 		return nil
 	})
-	r.Peer = flinkKeyed.beside(r.EventsPerS)
 	return r, err
 }

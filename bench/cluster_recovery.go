@@ -26,24 +26,22 @@ func runClusterRecovery(ctx context.Context, o Options) (r Result, err error) {
 			return err
 		}
 		for _, f := range []struct {
-			what     string
-			goal     float64
-			peer     float64
-			peerName string
-			hit      func(context.Context) (*blow, error)
+			what string
+			goal float64
+			hit  func(context.Context) (*blow, error)
 		}{
-			{"nothing", 100, 0, "", func(context.Context) (*blow, error) { return &blow{strike: func() error { return nil }}, nil }},
-			{"an executor", 500, 13_800, flinkDefault, func(ctx context.Context) (*blow, error) { return h.hitExecutor(ctx, false) }},
-			{"an agent", 1500, 15_600, flinkDefault, func(ctx context.Context) (*blow, error) { return h.hitAgent(ctx, false) }},
-			{"the coordinator's executor", 500, 1_130, flinkTuned, func(ctx context.Context) (*blow, error) { return h.hitExecutor(ctx, true) }},
-			{"the leader", 1000, 0, "", h.hitLeader},
-			{"the agent of the coordinator", 1500, 15_600, flinkDefault, func(ctx context.Context) (*blow, error) { return h.hitAgent(ctx, true) }},
+			{"nothing", 100, func(context.Context) (*blow, error) { return &blow{strike: func() error { return nil }}, nil }},
+			{"an executor", 500, func(ctx context.Context) (*blow, error) { return h.hitExecutor(ctx, false) }},
+			{"an agent", 1500, func(ctx context.Context) (*blow, error) { return h.hitAgent(ctx, false) }},
+			{"the coordinator's executor", 500, func(ctx context.Context) (*blow, error) { return h.hitExecutor(ctx, true) }},
+			{"the leader", 1000, h.hitLeader},
+			{"the agent of the coordinator", 1500, func(ctx context.Context) (*blow, error) { return h.hitAgent(ctx, true) }},
 		} {
 			d, err := h.suffer(ctx, f.hit)
 			if err != nil {
 				return fmt.Errorf("%s is killed: %w", f.what, err)
 			}
-			r.Figures = append(r.Figures, milliseconds(f.what, d, f.goal).beside(f.peerName, f.peer))
+			r.Figures = append(r.Figures, milliseconds(f.what, d, f.goal))
 		}
 		return h.into(&r, began)
 	})

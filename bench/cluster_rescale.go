@@ -47,7 +47,7 @@ func runClusterRescale(ctx context.Context, o Options) (r Result, err error) {
 			if err != nil {
 				return fmt.Errorf("from %d to %d: %w", was, to, err)
 			}
-			r.Figures = append(r.Figures, milliseconds(fmt.Sprintf("from %d to %d", was, to), d, goal).beside(flink, 5800))
+			r.Figures = append(r.Figures, milliseconds(fmt.Sprintf("from %d to %d", was, to), d, goal))
 			was = to
 		}
 		return h.into(&r, began)

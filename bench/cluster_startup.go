@@ -40,21 +40,21 @@ func runClusterStartup(ctx context.Context, o Options) (r Result, err error) {
 		if err := c.Ready(ctx); err != nil {
 			return err
 		}
-		r.Figures = append(r.Figures, milliseconds("an agent alone, until it is ready", time.Since(start), 500).beside(flink, 4900))
+		r.Figures = append(r.Figures, milliseconds("an agent alone, until it is ready", time.Since(start), 500))
 		if err := sleep(ctx, 5*time.Second); err != nil {
 			return err
 		}
 		if mb, ok := residentMB(n.PID()); ok {
-			r.Figures = append(r.Figures, Figure{What: "memory of an idle agent", Value: mb, Unit: "MB", Goal: 64}.beside(flink, 570))
+			r.Figures = append(r.Figures, Figure{What: "memory of an idle agent", Value: mb, Unit: "MB", Goal: 64})
 		}
 		for i := range submissions {
 			d, err := c.submitted(ctx, i, &r)
 			if err != nil {
 				return err
 			}
-			f := milliseconds("a job, from its submission to its first result", d, 300).beside(flink+", REST, a jar that is there", 450)
+			f := milliseconds("a job, from its submission to its first result", d, 300)
 			if i == 0 {
-				f = milliseconds("the first job, from its submission to its first result", d, 300).beside(flink+", CLI", 2700)
+				f = milliseconds("the first job, from its submission to its first result", d, 300)
 			}
 			r.Figures = append(r.Figures, f)
 		}

@@ -20,8 +20,7 @@ type Figure struct {
 	Unit  string  `json:"unit"` // ms, MB or %
 	// Goal is what it should be at most.
 	Goal float64 `json:"goal"`
-	// PeerValue is what another engine, Peer, does on the same class of machine, measured
-	// elsewhere. 0: nobody has measured it.
+	// PeerValue is the value of another system, Peer, measured in the same run; 0 if there is none.
 	PeerValue float64 `json:"peer_value,omitempty"`
 	Peer      string  `json:"peer,omitempty"`
 }
@@ -35,12 +34,6 @@ func (f Figure) beside(peer string, value float64) Figure {
 	f.Peer, f.PeerValue = peer, value
 	return f
 }
-
-const (
-	flinkDefault = "Flink 2.3.0, default settings"
-	flinkTuned   = "Flink 2.3.0, tuned"
-	flink        = "Flink 2.3.0"
-)
 
 // heartJob is a job with a heart on a cluster.
 type heartJob struct {

@@ -25,19 +25,28 @@ func runJoin(ctx context.Context, o Options) (Result, error) {
 		keys = 1_000_000
 	}
 	p := sdk.New("join")
-	each := sdk.Read(p, datagen.Fill(func(first int64, out []floor.Event) {
+	type record struct {
+		Key   uint64
+		Value int64
+	}
+	each := sdk.Read(p, datagen.Fill(func(first int64, out []record) {
 		for i := range out {
 			key := first + int64(i)
-			out[i] = floor.Event{Key: uint64(key), Value: key & 1023}
+			out[i] = record{uint64(key), key & 1023}
 		}
 	}, datagen.Count(keys), datagen.Splits(o.Parallelism)))
-	type pair struct{ Left, Right int64 }
-	key := func(e floor.Event) uint64 { return e.Key }
-	all := events(p, n, keys, o.Parallelism)
+	all := sdk.Read(p, datagen.Fill(func(first int64, out []record) {
+		for i := range out {
+			e := floor.GenerateEvent(first+int64(i), uint64(keys))
+			out[i] = record{e.Key, e.Value}
+		}
+	}, datagen.Count(n), datagen.Splits(o.Parallelism)))
 	// A join stops storing one input once the other has ended. This union keeps the short input open to the last event.
-	each = sdk.Union(each, sdk.Filter(all, func(floor.Event) bool { return false }))
+	each = sdk.Union(each, sdk.Filter(all, func(record) bool { return false }))
+	type pair struct{ Left, Right int64 }
+	key := func(r record) uint64 { return r.Key }
 	pairs := sdk.Join(sdk.KeyBy(each, key), sdk.KeyBy(all, key), sdk.InnerJoin,
-		func(both sdk.Pair[floor.Event, floor.Event]) pair { return pair{both.Left.Value, both.Right.Value} })
+		func(both sdk.Pair[record, record]) pair { return pair{both.Left.Value, both.Right.Value} })
 	of := AddUp(pairs, func(v *pair) int64 { return v.Left * v.Right })
 	r, err := measureJob(ctx, "join", p, o, func() int64 { return n + keys })
 	if err != nil {

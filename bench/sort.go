@@ -16,12 +16,9 @@ import (
 
 var sorting = Case{
 	Name: "sort",
-	What: "records of 100 bytes brought together by key, beyond memory: source, hash exchange on disk, external sort, sink, in batch mode",
+	What: "records of 100 bytes grouped by key in batch mode, beyond memory: a hash exchange on disk and an external sort by hash (no total order)",
 	run:  runSort,
 }
-
-// flinkSort is the time of its job, not of its start.
-var flinkSort = Peer{Name: "Flink 2.3.0, batch mode, the same records and keys, two cores", EventsPerS: 10e6 / 22.6}
 
 // sortRecord has a key of 10 digits and 90 bytes beside it.
 type sortRecord struct {
@@ -143,7 +140,6 @@ func runSort(ctx context.Context, o Options) (Result, error) {
 	if err != nil {
 		return r, err
 	}
-	r.Peer = flinkSort.beside(r.EventsPerS)
 	return r, sink.verify(n, keys)
 }
 

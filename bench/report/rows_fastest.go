@@ -53,7 +53,7 @@ sorting, because the Go SDK has no sort.`
 
 const streamsText = "These are the cases `keyed`, `window` and `join` of `weir bench`" + `, and the same dataflows [written by hand in timely dataflow](../bench/peers/timely/src),
 with two workers each. **All engines keep their state in memory only, without checkpoints.** They generate the same events and must return
-the same results. In the join, all engines store every record of both inputs. Differential dataflow does less work in the sums: it emits
+the same results. In the join, all engines store every record of both inputs; Weir stores the key with each value, timely once. Differential dataflow does less work in the sums: it emits
 one update per key for each 65,536 events of a worker, where the others emit one per event. It has no windows.`
 
 const checkpointsText = `The same job runs with its state on disk and an exactly-once checkpoint every second, and with its state in memory and no checkpoints.`

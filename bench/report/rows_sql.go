@@ -2,10 +2,15 @@
 
 package main
 
-import "github.com/weirflow/weir/bench/report/page"
+import (
+	"fmt"
+
+	"github.com/weirflow/weir/bench/report/page"
+)
 
 // ofSQL are the sections about SQL.
-func ofSQL(events string) []page.Section {
+func ofSQL(z sizes) []page.Section {
+	events, millions := fmt.Sprint(z.events), fmt.Sprint(float64(z.events)/1e6)
 	suite := func(name, what string) page.Row {
 		on := func(title, engine string) page.Side {
 			return page.Side{Name: title, Command: []string{"bench/peers/sql/run", engine, name}}
@@ -19,7 +24,7 @@ func ofSQL(events string) []page.Section {
 	return []page.Section{
 		{Name: "sql-streams", Title: "Streams: SQL against Flink SQL", Metrics: []page.Metric{{Name: rate.Name, Of: rate.Of}, memory}, Rows: streams,
 			Headline: page.Headline{Workload: "SQL over streams, state on disk", Peers: "Flink SQL with RocksDB", Speed: "throughput"},
-			Text: `Both engines run [the same SQL](../bench/peers/flink/sql) over the same ` + events + ` events of [Nexmark](https://github.com/nexmark/nexmark), an auction
+			Text: `Both engines run [the same SQL](../bench/peers/flink/sql) over the same ` + millions + ` million events of [Nexmark](https://github.com/nexmark/nexmark), an auction
 benchmark. The rows are six of its 22 queries: the simplest one, q0, and five with large state. Both engines run at parallelism 2, keep
 state on disk and take an exactly-once checkpoint every 10 s. Weir may use 512 MB of memory, Flink's TaskManager 4 GB; Flink's peak
 memory follows from that setting, and is not the least that it could run in. Flink uses RocksDB, the settings that Nexmark recommends,

@@ -231,9 +231,6 @@ func printResult(w io.Writer, r bench.Result, format string) error {
 		fmt.Fprintf(t, "\tjoined in %.1f s, started in %.1f s\t%.0f heartbeats/s\tleader %.2f CPU, %.0f MB\tlate p99 %.1f ms",
 			s.JoinS, s.StartS, s.HeartbeatsPerS, s.LeaderCPU, s.LeaderRSSMB, s.LateP99MS)
 	}
-	if r.Peer != nil {
-		fmt.Fprintf(t, "\t%s: %.2f M/s, ratio %.2f", r.Peer.Name, r.Peer.EventsPerS/1e6, r.Peer.Ratio)
-	}
 	if r.P99MS > 0 {
 		fmt.Fprintf(t, "\tp50 %.3f ms\tp99 %.3f ms\tp99.9 %.3f ms", r.P50MS, r.P99MS, r.P999MS)
 	}

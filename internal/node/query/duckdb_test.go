@@ -91,11 +91,7 @@ func equalRows(a, b string) bool {
 
 // TestRandomInDuckDB wants random queries to give DuckDB's rows: over tables, and over streams of the same rows unless they are refused there. WEIR_SEED chooses other ones.
 func TestRandomInDuckDB(t *testing.T) {
-	seed := uint64(1)
-	if s := os.Getenv("WEIR_SEED"); s != "" {
-		seed, _ = strconv.ParseUint(s, 10, 64)
-	}
-	t.Logf("WEIR_SEED=%d", seed)
+	seed := randomSeed(t, 1)
 	type round struct {
 		Setup, Queries []string
 		Rows           [][][]*string // nil for a query that DuckDB refuses

@@ -1,9 +1,12 @@
 package query
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -265,10 +268,25 @@ func TestJoinsInParts(t *testing.T) {
 	}
 }
 
-// TestRandom wants random queries to give the same rows with one task and with two, with the planner's rules and without, in memory and on disk.
+// randomSeed returns WEIR_SEED, which make properties sets to a new number, or else the test's fixed seed.
+func randomSeed(t *testing.T, fixed uint64) uint64 {
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("WEIR_SEED"), fmt.Sprint(fixed)), 10, 64)
+	if err != nil {
+		t.Fatalf("WEIR_SEED: %v", err)
+	}
+	t.Logf("WEIR_SEED=%d", seed)
+	return seed
+}
+
+// TestRandom expects random queries to return the same rows with one task and with two, with the optimizer's rules and
+// without, in memory and on disk. Queries that fail alike everywhere, or return no rows, do not count as compared.
 func TestRandom(t *testing.T) {
-	const seed = 21
-	for n := range uint64(8) {
+	seed, rounds := randomSeed(t, 21), uint64(8)
+	if os.Getenv("WEIR_SEED") != "" {
+		rounds = 100
+	}
+	var compared, empty, failed uint64
+	for n := range rounds {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, n))}
 		plain := Session{Options: Options{Parallelism: 2}}
 		plain.testing.plain = true
@@ -284,17 +302,30 @@ func TestRandom(t *testing.T) {
 		for range 10 {
 			query := g.query()
 			var first []string
+			var firstErr error
 			for i, s := range sessions {
 				got, err := s.ask(t, query)
 				if err != nil {
 					got = []string{err.Error()} // such as a number that is out of range
 				}
 				if slices.Sort(got); i == 0 {
-					first = got
+					first, firstErr = got, err
 				} else if !slices.Equal(got, first) {
 					t.Fatalf("seed %d, %d: %s;\n%s\nin session %d: %s", seed, n, setup, query, i, difference(got, first))
 				}
 			}
+			switch {
+			case firstErr != nil:
+				failed++
+			case len(first) == 0:
+				empty++
+			default:
+				compared++
+			}
 		}
+	}
+	t.Logf("%d queries returned the same rows, %d no rows, and %d the same error", compared, empty, failed)
+	if compared < 6*rounds || failed > rounds {
+		t.Error("too few results were compared: want rows from 60 % of the queries, and errors from at most 10 %")
 	}
 }

@@ -24,8 +24,9 @@ import (
 	"github.com/weirflow/weir/sql/parse"
 )
 
-// TestSuites runs the files of a folder that are in the form of sqllogictest, whoever wrote them, and says what kinds of differences there are. It fails if fewer
-// statements pass than WEIR_SUITES_LEAST, in percent. Of each kind it shows as many examples as WEIR_SUITES_EXAMPLES says, or 2.
+// TestSuites runs a folder of sqllogictest files and lists the kinds of differences, with WEIR_SUITES_EXAMPLES examples
+// of each (default 2). It fails if fewer statements pass than WEIR_SUITES_LEAST, or none. A statement that must fail,
+// and does, is counted apart: an engine that rejected everything would pass those.
 func TestSuites(t *testing.T) {
 	dir := os.Getenv("WEIR_SUITES")
 	if dir == "" {
@@ -58,14 +59,19 @@ func TestSuites(t *testing.T) {
 		}
 	}
 	share := 100 * float64(r.passed) / float64(max(r.passed+r.failed, 1))
-	t.Logf("%d of %d pass: %.1f %%. The others:\n%s", r.passed, r.passed+r.failed, share, b.String())
-	if least, _ := strconv.ParseFloat(os.Getenv("WEIR_SUITES_LEAST"), 64); share < least {
-		t.Errorf("%.1f %% pass, and %.1f %% are wanted", share, least)
+	t.Logf("%d of %d pass: %.1f %%; %d more fail as they must. The others:\n%s", r.passed, r.passed+r.failed, share, r.rejected, b.String())
+	least, err := strconv.Atoi(cmp.Or(os.Getenv("WEIR_SUITES_LEAST"), "1"))
+	if err != nil {
+		t.Fatalf("WEIR_SUITES_LEAST: %v", err)
+	}
+	if r.passed < least {
+		t.Errorf("%d statements pass, want at least %d", r.passed, least)
 	}
 }
 
 type suites struct {
 	passed, failed int
+	rejected       int                 // statements that must fail, and do
 	kinds          map[string][]string // examples of what differs
 }
 
@@ -149,7 +155,9 @@ func (r *suites) run(ctx context.Context, s *Session, b *block) {
 	}
 	wantsError := len(b.do) > 1 && b.do[1] == "error"
 	switch {
-	case err != nil && wantsError, err == nil && b.do[0] == "statement" && !wantsError:
+	case err != nil && wantsError:
+		r.rejected++
+	case err == nil && b.do[0] == "statement" && !wantsError:
 		r.passed++
 	case err != nil:
 		text := place.ReplaceAllString(strings.ReplaceAll(err.Error(), "\n", " "), "")

@@ -37,14 +37,14 @@ export RAPID_SEED ?= 1
 # stage NAME,COMMAND says what runs and how long it took.
 stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$(1)' $$((SECONDS - s))
 
-# The engine: where goroutines share records and state, and what runs whole jobs in one process. The race detector
-# compiles all anew, so libraries for clouds and databases are left out with those who use them. What takes longest comes first.
-engine = $$(go list ./state/... ./checkpoint ./checkpoint/store ./checkpoint/store/local ./cluster/... ./connector ./flow/... ./internal/node ./internal/node/execution \
-	./internal/testkit/metamorphic ./obs ./operator/... ./runtime/... ./scheduler/... ./sdk/run ./serve ./shuffle/... ./beam/fnapi ./beam/stage)
+# make race covers every package but those that a list names, with a reason for each; make race-nightly covers the list's slow ones.
+race_list  = sed -nE 's,^($(1)) +([^ ]+) .*,github.com/weirflow/weir/\2,p' .ci/race-exceptions
+race_test  = $(race_cgo) $(gotest) -timeout 30m $(race) -tags invariants$(comma)$(tags)
 
-# What runs whole jobs and clusters, over tables and brokers too, and the programs of the examples: it takes as long as all else together. Some tests of
-# the command do so too, or compile the engine for a project of its own.
-system   := /(bench|examples|connector/(iceberg|delta|kafka)|internal/testkit/[a-z]+)(/|$$)
+# make test runs every package, with -short. make system runs in full the packages that have a short form.
+shortened = $$(grep -rl --include='*_test.go' --exclude-dir='.?*' 'testing\.Short()' . | xargs -n1 dirname | sort -u | grep -vx ./cmd/weir)
+
+# These tests of the command start clusters, or compile the engine for a new project; make system runs them.
 commands := ^(TestAgentScripts|TestSecureScripts)$$|TestScripts/^new$$
 
 # Compiler and linker collect their garbage less often.
@@ -73,28 +73,40 @@ build: ## build bin/weir
 
 # Programs are left out of what is compiled first, since go build would link them too.
 .PHONY: test
-test: ## the tests of the engine, the SDK, most connectors and the command
+test: ## the tests of every package that need no external server; slow suites run in a short form
 	@printf '==> compile\n'
-	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' ./... | grep -vE "$(system)")
-	$(call stage,tests,$(gotest) -timeout 10m -skip '$(commands)' $$(go list ./... | grep -vE "$(system)"))
+	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' ./...)
+	$(call stage,tests,$(gotest) -timeout 15m -short -skip '$(commands)' ./...)
 
 .PHONY: system
-system: ## tests of whole jobs and clusters, which are killed and restored, of lakes and Kafka, of the examples and of the benchmarks
-	$(call stage,tests of jobs and clusters,$(gotest) -timeout 10m $$(go list ./... | grep -E "$(system)"))
+system: ## the slow suites in full: jobs and clusters that are killed and restored, and the benchmarks
+	$(call stage,slow suites,$(gotest) -timeout 15m $(shortened))
 	$(call stage,commands,$(gotest) -timeout 10m -run '$(commands)' ./cmd/weir)
 
 .PHONY: race
-race: ## the engine's tests once more, with invariants and the race detector
-	$(call stage,tests of the engine with invariants$(race_note),$(race_cgo) $(gotest) -timeout 8m $(race) -tags invariants$(comma)$(tags) $(engine))
+race: ## the tests with invariants and the race detector, but for the packages in .ci/race-exceptions
+	$(call stage,tests with invariants$(race_note),$(race_test) $$(go list ./... | grep -vxFf <($(call race_list,nightly|never))))
+
+.PHONY: race-nightly
+race-nightly: ## the same for the packages that are too slow for make race
+	$(call stage,slow tests with invariants$(race_note),$(race_test) $$($(call race_list,nightly)))
 
 # Packages that set their own number of cases keep it; those that set their own seed yield to the flag alone.
 # A failure prints its seed.
 CASES ?= 1000
 
 .PHONY: properties
-properties: ## the packages with property tests, with new seeds and CASES cases of each property
+properties: ## the property tests with new seeds and CASES cases each, and random SQL queries with a new seed
 	$(call stage,properties,RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }') -rapid.seed=0)
+	$(call stage,random queries,WEIR_SEED=$$RANDOM$$RANDOM WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
+		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB)?$$' ./internal/node/query)
+
+FUZZ_TIME ?= 60s
+
+.PHONY: fuzz
+fuzz: ## each fuzz function for FUZZ_TIME
+	$(call stage,fuzzing,scripts/fuzz $(FUZZ_TIME))
 
 # Loopback only, in a temporary directory; Ctrl-C ends it.
 .PHONY: cluster
@@ -156,7 +168,6 @@ soak: ## run the clickstream example on a cluster for SOAK_TIME; fail if epochs 
 	@WEIR_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/testkit/soak
 
 # Two seconds of it are part of make test.
-FUZZ_TIME ?= 60s
 .PHONY: fuzz-ports
 fuzz-ports: ## send garbage to every port of a cluster with TLS and tokens, for FUZZ_TIME
 	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/testkit/rig
@@ -183,10 +194,11 @@ release-check: ## make a release for this platform, install it, and use it witho
 	@scripts/release/check
 
 .PHONY: lint
-lint: $(GOLANGCI) ## format, go.mod, linters, the rules of the tree
+lint: $(GOLANGCI) ## format, go.mod, linters and type checkers, the rules of the tree
 	$(call stage,gofmt,unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [[ -n $$unformatted ]]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi)
 	$(call stage,go mod tidy,go mod tidy -diff)
 	$(call stage,golangci-lint,$(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/invariants)
+	$(call stage,shell$(comma) Python and TypeScript,scripts/lint/run .cache/lint)
 	$(call stage,rules of the tree,go test ./internal/lint)
 
 .PHONY: tools
@@ -229,12 +241,22 @@ BEAM_ENDPOINT ?=
 BEAM_RUNS     ?= go.loopback go.process $(if $(BEAM_SUITES),go.external) \
 	python.loopback python.loopback-streaming python.process python.process-streaming java.loopback
 
-# Each file has a session of its own. `scripts/sql/suites DIR` fetches those of SQLite and RisingWave.
-DIR ?= .cache/sql
+# Each file has a session of its own. The test fails if fewer than LEAST statements pass.
+DIR ?= $(SQL_SUITES)
 
 .PHONY: sql-suites
-sql-suites: ## run DIR, a folder of tests in the form of sqllogictest, and list the kinds of differences
-	@WEIR_SUITES=$(abspath $(DIR)) go test -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./internal/node/query | grep -vE '^ *(=== |--- PASS)'
+sql-suites: ## run DIR, a folder of sqllogictest files, and list the kinds of differences
+	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./internal/node/query | grep -vE '^ *(=== |--- PASS)'
+
+# The floors are the numbers of statements that pass today. Raise them when more do.
+SQL_SUITES ?= .cache/sql
+
+.PHONY: sql-floors
+sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fail if fewer pass than their floors
+	$(call stage,fetch the SQL suites,scripts/sql/suites $(SQL_SUITES))
+	$(call stage,SQLite,$(MAKE) sql-suites DIR=$(SQL_SUITES)/sqllogictest LEAST=5413)
+	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1540)
+	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=649)
 
 .PHONY: beam
 beam: build ## Beam's own tests in Go, Python and Java against weir beam, and docs/beam.md from the results

@@ -11,8 +11,8 @@ import subprocess
 import sys
 import time
 
-engine, name, tables, weir, memory = sys.argv[1:]
-tables = pathlib.Path(tables)
+engine, name, folder, weir, memory = sys.argv[1:]
+tables = pathlib.Path(folder)
 views = "".join(f"CREATE VIEW {f.stem} AS SELECT * FROM '{f}'; " for f in tables.glob("*.parquet"))
 queries = {n: q for n, q in json.loads((tables / "queries.json").read_text()).items() if n.startswith(name)}
 versions = {}

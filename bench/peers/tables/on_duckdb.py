@@ -61,7 +61,7 @@ def events():
 # What a query gives is a part of its sum, so that it has to read and join it.
 def q3(_):
     events()
-    return one(f"""
+    return one("""
         select count(*), sum(a.auction_id + strlen(p.person_name) + strlen(p.person_city) + strlen(p.person_state))::BIGINT
         from events a join events p on a.auction_seller = p.person_id
         where a.event_type = 1 and a.auction_category = 10 and p.event_type = 0 and p.person_state in ('OR', 'ID', 'CA')""")
@@ -69,7 +69,7 @@ def q3(_):
 
 def q8(_):
     events()
-    return one(f"""
+    return one("""
         select count(*), sum(id + strlen(name))::BIGINT
         from (select distinct person_id id, person_name name, epoch_ms(dateTime) // 10000 w from events where event_type = 0) p
         join (select distinct auction_seller seller, epoch_ms(dateTime) // 10000 w from events where event_type = 1) a
@@ -78,7 +78,7 @@ def q8(_):
 
 def q20(_):
     events()
-    return one(f"""
+    return one("""
         select count(*), sum(b.bid_price + strlen(b.bid_channel) + strlen(b.bid_url) + strlen(b.extra)
             + strlen(a.auction_itemName) + strlen(a.auction_description) + strlen(a.extra))::BIGINT
         from events b join events a on b.bid_auction = a.auction_id

@@ -1,5 +1,9 @@
 """Reads and writes tables for others_test.go: tables.py read|write|history|change LOCATION."""
-import datetime, glob, json, os, sys
+import datetime
+import glob
+import json
+import os
+import sys
 
 import deltalake
 import duckdb

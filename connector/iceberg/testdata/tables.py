@@ -5,7 +5,11 @@ tables.py write|golden FOLDER             several in a folder, or the one for th
 tables.py read|append|delete URL NAME     one of a REST catalog, or of one in a database: URL#CATALOG
 tables.py begin URL NAME FOLDER           makes a catalog in a database, with an empty table
 """
-import datetime, glob, json, os, sys
+import datetime
+import glob
+import json
+import os
+import sys
 
 import duckdb
 import pyarrow as pa

@@ -2,7 +2,8 @@
 
     python answers.py FILE      with duckdb installed
 """
-import json, sys
+import json
+import sys
 import duckdb
 
 

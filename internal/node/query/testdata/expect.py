@@ -2,7 +2,10 @@
 
     python expect.py      with duckdb installed, in this folder
 """
-import datetime, decimal, random, re
+import datetime
+import decimal
+import random
+import re
 import duckdb
 
 r = random.Random(21)

@@ -2,7 +2,9 @@
 
     python nexmark.py      with duckdb installed, in this folder
 """
-import datetime, random, re
+import datetime
+import random
+import re
 import duckdb
 
 r = random.Random(22)

@@ -2,7 +2,11 @@
 
     python tpch.py FOLDER SCALE      with duckdb and duckdb-extension-tpch installed
 """
-import datetime, glob, json, os, sys
+import datetime
+import glob
+import json
+import os
+import sys
 import duckdb
 
 folder, scale = sys.argv[1], sys.argv[2]

@@ -30,7 +30,17 @@ var descForm = regexp.MustCompile(`^Desc\{fqName: ("(?:[^"\\]|\\.)*"), help: ("(
 func families(t *testing.T) (all []family) {
 	t.Helper()
 	m := newAgentMetrics()
-	for _, c := range []prometheus.Collector{m.ended, m.reports, m.report, m.requests, agentCollector{}, newExecutorUp(), node.Metrics(&obs.Registry{})} {
+	all = familiesOf(t, m.ended, m.reports, m.report, m.requests, agentCollector{}, newExecutorUp(), node.Metrics(&obs.Registry{}))
+	if len(all) < 50 {
+		t.Fatalf("%d families", len(all))
+	}
+	return all
+}
+
+// familiesOf returns the families of the collectors, ordered by name.
+func familiesOf(t *testing.T, collectors ...prometheus.Collector) (all []family) {
+	t.Helper()
+	for _, c := range collectors {
 		descs := make(chan *prometheus.Desc, 200)
 		c.Describe(descs)
 		close(descs)
@@ -53,9 +63,6 @@ func families(t *testing.T) (all []family) {
 		}
 	}
 	slices.SortFunc(all, func(a, b family) int { return strings.Compare(a.name, b.name) })
-	if len(all) < 50 {
-		t.Fatalf("%d families", len(all))
-	}
 	return all
 }
 

@@ -16,7 +16,7 @@ import (
 // TestAgentScripts runs testdata/agent: commands that speak to an agent which is a cluster by
 // itself, and starts real programs.
 func TestAgentScripts(t *testing.T) {
-	runScripts(t, "testdata/agent", scriptCmds{"agent": startAgent}, nil)
+	runScripts(t, "testdata/agent", scriptCmds{"agent": startAgent, "metric": awaitMetric, "append": appendFile}, nil)
 }
 
 // running ends the agents of scripts.

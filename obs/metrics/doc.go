@@ -1,26 +1,26 @@
-// Package metrics shows the counters of package obs to Prometheus.
+// Package metrics exports the counters of package obs to Prometheus.
 //
-// A [Job] collects what one process knows of its job: each operator, each exchange, and, where
-// the job's scheduler runs, its checkpoints and attempts. [Process] is what the Go runtime and
-// the system know of the process. An executor hands all of it to its agent as one
-// text ([Pack]); the agent unpacks it ([Unpack]), says whose it is, and shows it beside its own
-// ([Write]).
+// A [Job] collects one process's metrics of its job: operators, exchanges, user-defined counters and, in the process
+// that runs the scheduler, checkpoints and attempts. [Process] adds the metrics of the Go runtime and the operating
+// system. An executor serialises all of them into one string for its agent ([Pack]). The agent decodes the string, adds
+// the labels that identify the executor ([Unpack]), and serves the result together with its own metrics ([Write]).
 //
-// Its words: a family is a metric with all its series, a scrape is one look at all families.
+// Terms: a family is a metric with all its series, and a scrape is one read of all families.
 //
-// Names begin with weir_ and end in their unit. Labels are few, so that the number of series
-// is bounded: figures are of an operator and not of its subtasks.
+// Names begin with weir_ and end with their unit. To bound the number of series, there are few labels, and metrics are
+// per operator, not per subtask.
 //
-//	job_name        the job. Prometheus itself calls what it scrapes a job, hence the longer name
-//	alloc           the executor, where an agent shows it
-//	operator, name  an operator's id, and what its program calls it
+//	job_name        the job; Prometheus reserves the label job for the scrape configuration
+//	alloc           the executor, in metrics that an agent serves
+//	operator, name  the id of an operator, and its name in the program
 //
 // Invariants:
 //
-//  1. A scrape costs what reads of counters cost; records are never counted for it anew.
-//  2. What an executor hands over is a stranger's: its size and its number of series are bounded,
-//     its labels job_name and alloc are the agent's, and a family of it that does not fit is left out.
-//  3. One executor that does not answer takes its own families away and no others.
+//  1. A scrape reads existing counters and adds no work per record. It waits only for source backlogs, and for a
+//     bounded time (see obs.Registry.MeasureBacklogs).
+//  2. An executor's metrics are untrusted input: their size and number of series are bounded, the agent sets their
+//     job_name and alloc labels, and an inconsistent family is dropped.
+//  3. If an executor does not respond, only its own families are missing.
 //
-// Everything may be called from any goroutine.
+// All functions and methods may be called from any goroutine.
 package metrics

@@ -17,14 +17,13 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 )
 
-// Process adds what is known of this process: the Go runtime, with its pauses, and what the
-// system gives it.
+// Process registers the metrics of the Go runtime, including garbage collection pauses, and of the operating system
+// process.
 func Process(r prometheus.Registerer) {
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
-// Of are the families of a process that runs a job, or a part of it. All series get the
-// labels.
+// Of returns the metrics of a process that runs a job or a part of one. The labels are added to all series.
 func Of(j *Job, labels ...Label) *prometheus.Registry {
 	all := prometheus.NewRegistry()
 	have := prometheus.Labels{}
@@ -37,18 +36,18 @@ func Of(j *Job, labels ...Label) *prometheus.Registry {
 	return all
 }
 
-// Bounds of what an executor hands over.
+// Limits on the metrics that an executor sends to its agent.
 const (
 	maxPacked   = 200 << 10 // as text; the agent reads events of 256 KiB
 	maxUnpacked = 8 << 20
 	maxSeries   = 20_000
 )
 
-// Pack is one look at all families, as text that fits into an answer of an executor.
+// Pack scrapes all families and serialises them into a string that fits into an executor's response.
 func Pack(g prometheus.Gatherer) (string, error) {
 	families, err := g.Gather()
 	if err != nil {
-		return "", fmt.Errorf("metrics: reading them: %w", err)
+		return "", fmt.Errorf("metrics: gathering: %w", err)
 	}
 	var b strings.Builder
 	if err := encode(&b, families, expfmt.NewFormat(expfmt.TypeProtoDelim)); err != nil {
@@ -56,7 +55,7 @@ func Pack(g prometheus.Gatherer) (string, error) {
 	}
 	text := base64.StdEncoding.EncodeToString(s2.Encode(nil, []byte(b.String())))
 	if len(text) > maxPacked {
-		return "", fmt.Errorf("metrics: %d families take %d bytes, and an agent takes %d: the job has too many operators", len(families), len(text), maxPacked)
+		return "", fmt.Errorf("metrics: %d families need %d bytes, and an agent accepts at most %d: the job has too many operators", len(families), len(text), maxPacked)
 	}
 	return text, nil
 }
@@ -77,22 +76,22 @@ func encode(w io.Writer, families []*dto.MetricFamily, f expfmt.Format) error {
 // Label is a name and its value.
 type Label struct{ Name, Value string }
 
-// Unpack reads what Pack has made, elsewhere. All series get the labels, in place of those
-// that they have under the same names.
+// Unpack decodes the result of [Pack] in another process. The labels are added to all series, and replace existing
+// labels with the same names.
 func Unpack(text string, labels ...Label) ([]*dto.MetricFamily, error) {
 	packed, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, fmt.Errorf("metrics: what was handed over is no text of them: %w", err)
+		return nil, fmt.Errorf("metrics: the executor's response is not valid base64: %w", err)
 	}
 	switch n, err := s2.DecodedLen(packed); {
 	case err != nil:
-		return nil, fmt.Errorf("metrics: what was handed over does not say its size: %w", err)
+		return nil, fmt.Errorf("metrics: the executor's response has no valid length: %w", err)
 	case n > maxUnpacked:
-		return nil, fmt.Errorf("metrics: what was handed over takes %d bytes, and at most %d are read", n, maxUnpacked)
+		return nil, fmt.Errorf("metrics: the executor's response has %d bytes, and at most %d are read", n, maxUnpacked)
 	}
 	plain, err := s2.Decode(nil, packed)
 	if err != nil {
-		return nil, fmt.Errorf("metrics: what was handed over is damaged: %w", err)
+		return nil, fmt.Errorf("metrics: the executor's response is damaged: %w", err)
 	}
 	// The decoder of package expfmt makes room for whatever size a family says it has.
 	each, from := protodelim.UnmarshalOptions{MaxSize: maxUnpacked}, bytes.NewReader(plain)
@@ -103,17 +102,17 @@ func Unpack(text string, labels ...Label) ([]*dto.MetricFamily, error) {
 		if err := each.UnmarshalFrom(from, m); errors.Is(err, io.EOF) {
 			return all, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("metrics: family %d of what was handed over: %w", len(all)+1, err)
+			return nil, fmt.Errorf("metrics: family %d of the executor's response: %w", len(all)+1, err)
 		}
 		if series += len(m.Metric); series > maxSeries {
-			return nil, fmt.Errorf("metrics: more than %d series were handed over", maxSeries)
+			return nil, fmt.Errorf("metrics: the executor sent more than %d series", maxSeries)
 		}
 		if !known(m.GetName()) {
-			return nil, fmt.Errorf("metrics: a family %.100q was handed over: its name must begin with weir_, go_ or process_", m.GetName())
+			return nil, fmt.Errorf("metrics: the executor sent a family %.100q: its name must begin with weir_, go_ or process_", m.GetName())
 		}
 		for _, x := range m.Metric {
 			if !sound(x.GetHistogram()) {
-				return nil, fmt.Errorf("metrics: the family %s that was handed over has a histogram whose buckets do not add up", m.GetName())
+				return nil, fmt.Errorf("metrics: the executor's family %s has a histogram whose buckets do not add up", m.GetName())
 			}
 			x.Label = relabel(x.Label, labels)
 		}
@@ -156,12 +155,12 @@ func relabel(have []*dto.LabelPair, labels []Label) []*dto.LabelPair {
 	return have
 }
 
-// Unpacked are families as others gather them.
+// Unpacked returns a gatherer for families that [Unpack] has decoded.
 func Unpacked(families []*dto.MetricFamily) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return families, nil })
 }
 
-// ContentType is that of what Write makes.
+// ContentType is the content type of the output of [Write].
 const ContentType = "text/plain; version=0.0.4; charset=utf-8"
 
 // alike has all families of one name say the same about themselves, in the words of the first. Releases that run side by
@@ -185,8 +184,8 @@ func alike(of []prometheus.Gatherer) (all prometheus.Gatherers) {
 	return all
 }
 
-// Write writes all families of gatherers as Prometheus reads them, each family once. What does
-// not fit together is left out, and told in the error; the rest is written.
+// Write writes the gatherers' families in Prometheus' text format, each family once. Inconsistent families are dropped
+// and reported in the error; the others are still written.
 func Write(w io.Writer, of ...prometheus.Gatherer) error {
 	families, err := alike(of).Gather()
 	wrong := []error{err}

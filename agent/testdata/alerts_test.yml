@@ -1,0 +1,222 @@
+# Unit tests of docs/deploy/alerts.yml for "promtool test rules". Each alert is checked before and after it should
+# fire, with one sample a minute, next to series that must not trigger it.
+rule_files: [../../docs/deploy/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'weir_cluster_job_status{job_name="ledger",status="running"}', values: '1+0x4 stale'}
+      - {series: 'weir_cluster_job_status{job_name="ledger",status="failed"}', values: '_ _ _ _ _ 1+0x10'}
+      - {series: 'weir_cluster_job_status{job_name="report",status="finished"}', values: '1+0x15'}
+    alert_rule_test:
+      - {alertname: WeirJobFailed, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirJobFailed
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, severity: critical}
+            exp_annotations:
+              summary: Job ledger has failed
+              description: Run "weir job status ledger" to see the cause.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_cluster_job_status{job_name="ledger",status="pending"}', values: '1+0x9 stale'}
+      - {series: 'weir_cluster_job_status{job_name="ledger",status="starting"}', values: '_ _ _ _ _ _ _ _ _ _ 1+0x10'}
+      - {series: 'weir_cluster_job_status{job_name="other",status="running"}', values: '1+0x20'}
+    alert_rule_test:
+      - {alertname: WeirJobNotRunning, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirJobNotRunning
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, severity: warning}
+            exp_annotations:
+              summary: Job ledger has been pending or starting for 15 minutes
+              description: Run "weir job status ledger" to see what it is waiting for.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_cluster_job_restarts_total{job_name="ledger",instance="s1"}', values: '7+0x9 stale'}
+      - {series: 'weir_cluster_job_restarts_total{job_name="ledger",instance="s2"}', values: '_ _ _ _ _ _ _ _ _ _ 7+0x10 8+1x10'}
+      - {series: 'weir_job_restarts_total{job_name="other"}', values: '0+0x20 1+0x10'}
+    alert_rule_test:
+      - {alertname: WeirJobRestartLoop, eval_time: 20m, exp_alerts: []}
+      - alertname: WeirJobRestartLoop
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, severity: critical}
+            exp_annotations:
+              summary: Job ledger has restarted at least 3 times in 15 minutes
+              description: Run "weir job events ledger" to see the failures.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_cluster_job_finding{job_name="ledger",kind="slow",operator="enrich"}', values: '1+0x10'}
+    alert_rule_test:
+      - {alertname: WeirJobWarning, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirJobWarning
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, kind: slow, severity: warning}
+            exp_annotations:
+              summary: Job ledger has a warning of kind slow
+              description: The web UI and "weir job status ledger" explain it.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_checkpoints_total{job_name="ledger",result="aborted"}', values: '1+0x30 2+1x10'}
+      - {series: 'weir_checkpoints_total{job_name="ledger",result="committed"}', values: '0+60x40'}
+    alert_rule_test:
+      - {alertname: WeirCheckpointsFailing, eval_time: 31m, exp_alerts: []}
+      - alertname: WeirCheckpointsFailing
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, severity: warning}
+            exp_annotations:
+              summary: Checkpoints of job ledger are being aborted
+              description: Run "weir job logs ledger" to see the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_checkpoint_last_timestamp_seconds{job_name="ledger"}', values: '0+60x5 300+0x30'}
+      - {series: 'weir_checkpoint_last_timestamp_seconds{job_name="batch"}', values: '0+0x35'}
+      - {series: 'weir_checkpoint_last_timestamp_seconds{job_name="other"}', values: '0+60x35'}
+    alert_rule_test:
+      - {alertname: WeirCheckpointStale, eval_time: 19m, exp_alerts: []}
+      - alertname: WeirCheckpointStale
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, severity: critical}
+            exp_annotations:
+              summary: Job ledger has not completed a checkpoint for 15 minutes
+              description: Its transactional sinks are not committing. Run "weir job top ledger" to look for backpressure.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_source_backlog_records{job_name="ledger",name="in",alloc="a"}', values: '6000+100x30'}
+      - {series: 'weir_source_backlog_records{job_name="ledger",name="in",alloc="b"}', values: '6000+100x30'}
+      - {series: 'weir_source_backlog_records{job_name="backfill",name="in"}', values: '900000-1000x30'}
+      - {series: 'weir_source_backlog_records{job_name="small",name="in"}', values: '0+1x30'}
+    alert_rule_test:
+      - {alertname: WeirBacklogGrowing, eval_time: 19m, exp_alerts: []}
+      - alertname: WeirBacklogGrowing
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: in, severity: warning}
+            exp_annotations:
+              summary: The consumer lag of source in in job ledger is growing
+              description: Run "weir job top ledger" to find the bottleneck.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_source_backlog_bytes{job_name="ledger",name="in"}', values: '200000000+1000000x30'}
+      - {series: 'weir_source_backlog_bytes{job_name="backfill",name="in"}', values: '900000000-1000000x30'}
+    alert_rule_test:
+      - {alertname: WeirBacklogBytesGrowing, eval_time: 19m, exp_alerts: []}
+      - alertname: WeirBacklogBytesGrowing
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: in, severity: warning}
+            exp_annotations:
+              summary: The backlog of source in in job ledger is growing
+              description: A lagging replication slot retains WAL on the database server. Run "weir job top ledger" to find the bottleneck.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_operator_watermark_lag_seconds{job_name="ledger",name="count"}', values: '700+10x20'}
+      - {series: 'weir_operator_watermark_lag_seconds{job_name="ledger",name="in"}', values: '5+0x20'}
+      - {series: 'weir_operator_watermark_lag_seconds{job_name="other",name="in"}', values: '5+0x20'}
+    alert_rule_test:
+      - {alertname: WeirEventTimeLag, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirEventTimeLag
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, severity: warning}
+            exp_annotations:
+              summary: The watermark of job ledger is more than 10 minutes behind the clock
+              description: The job is too slow, or an idle source or partition is holding back the watermark.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_operator_bad_records_total{job_name="ledger",name="parse"}', values: '4+0x15 5+0x5'}
+    alert_rule_test:
+      - {alertname: WeirBadRecords, eval_time: 15m, exp_alerts: []}
+      - alertname: WeirBadRecords
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: parse, severity: warning}
+            exp_annotations:
+              summary: Operator parse of job ledger is rejecting bad records
+              description: The records are skipped or sent to the dead-letter output.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_operator_late_records_total{job_name="ledger",name="count"}', values: '0+50x20'}
+      - {series: 'weir_operator_records_in_total{job_name="ledger",name="count"}', values: '0+1000x20'}
+      - {series: 'weir_operator_late_records_total{job_name="other",name="count"}', values: '0+1x20'}
+      - {series: 'weir_operator_records_in_total{job_name="other",name="count"}', values: '0+1000x20'}
+    alert_rule_test:
+      - {alertname: WeirLateRecords, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirLateRecords
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: count, severity: warning}
+            exp_annotations:
+              summary: More than 1% of the records of operator count in job ledger are late
+              description: Late records are missing from the results. Increase the watermark delay or the allowed lateness.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_raft_leader{instance="s1"}', values: '1+0x4 stale'}
+      - {series: 'weir_raft_leader{instance="s2"}', values: '0+0x4 1+0x4 0+0x10'}
+      - {series: 'weir_raft_leader{instance="s3"}', values: '0+0x20'}
+    alert_rule_test:
+      - {alertname: WeirNoLeader, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirNoLeader
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The Weir cluster has no leader, or Prometheus cannot scrape it
+              description: A majority of the servers must be running and able to reach each other.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_cluster_node_status{agent="w1",status="lost"}', values: '1+0x10'}
+      - {series: 'weir_cluster_node_status{agent="w2",status="left"}', values: '1+0x10'}
+    alert_rule_test:
+      - {alertname: WeirAgentLost, eval_time: 1m, exp_alerts: []}
+      - alertname: WeirAgentLost
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {agent: w1, severity: warning}
+            exp_annotations:
+              summary: Agent w1 is lost
+              description: Its lease has expired. Its jobs restart on other agents if there are free slots.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_agent_executors_ended_total{instance="w1",state="failed"}', values: '1+0x15 2+1x5'}
+      - {series: 'weir_agent_executors_ended_total{instance="w1",state="ended"}', values: '0+5x20'}
+    alert_rule_test:
+      - {alertname: WeirExecutorsCrashing, eval_time: 16m, exp_alerts: []}
+      - alertname: WeirExecutorsCrashing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: w1, severity: warning}
+            exp_annotations:
+              summary: Executors on w1 keep failing
+              description: Run "weir job events" for the jobs on that agent to see why they exited.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_executor_up{job_name="ledger",alloc="ledger.1"}', values: '0+0x10'}
+      - {series: 'weir_executor_up{job_name="ledger",alloc="ledger.2"}', values: '1+0x10'}
+    alert_rule_test:
+      - {alertname: WeirExecutorNotResponding, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirExecutorNotResponding
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, alloc: ledger.1, severity: warning}
+            exp_annotations:
+              summary: Executor ledger.1 of job ledger does not report metrics
+              description: The alerts on its backlog, checkpoints and records cannot fire.

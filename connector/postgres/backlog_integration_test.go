@@ -1,0 +1,60 @@
+//go:build integration
+
+package postgres_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/weirflow/weir/connector/blackhole"
+	"github.com/weirflow/weir/connector/postgres"
+	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/sdk"
+	"github.com/weirflow/weir/sdk/run"
+)
+
+// TestSlotLag hangs a job in the initial snapshot or in the replication stream, and compares its backlog with the
+// server's view of the slot while the table keeps changing.
+func TestSlotLag(t *testing.T) {
+	s := servers(t)["direct"]
+	for name, hangAt := range map[string]int64{"snapshot": 1, "stream": 2} {
+		t.Run(name, func(t *testing.T) {
+			from, _, conn := followed(t, s, 1)
+			p := sdk.New("lag " + from)
+			seen := sdk.NewCounter(p, "seen")
+			changes := sdk.Read(p, postgres.Changes[stock](s.url, from, postgres.Publication(publication+from)))
+			sdk.Write(sdk.Update(changes, func(c *sdk.Change[stock]) {
+				if seen.Inc(); c.Row.ID == hangAt {
+					<-t.Context().Done()
+				}
+			}), blackhole.New[sdk.Change[stock]]())
+			j := scrape.Start(t, func(ctx context.Context, address string, log *slog.Logger) error {
+				return run.Run(ctx, p, run.Options{Parallelism: 2, Epoch: 50 * time.Millisecond, Metrics: address, Log: log})
+			})
+			j.Await(1, "weir_user_counter_total")
+			do(t, conn, "INSERT INTO "+from+" (id, name) VALUES (2, '')")
+			j.Await(float64(hangAt), "weir_user_counter_total")
+			serverLag := func() (bytes float64) {
+				must(t, conn.QueryRow(t.Context(), "SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::float8 FROM pg_replication_slots WHERE slot_name = $1",
+					"weir_"+from).Scan(&bytes))
+				return bytes
+			}
+			for round := range 2 {
+				do(t, conn, "INSERT INTO "+from+" (id, name) SELECT i, repeat('x', 1000) FROM generate_series($1::int, $1::int + 999) AS i", 1000*(round+1))
+				written := float64(round+1) * 1e6
+				j.Until(func() error {
+					// Other sessions write WAL too, so the lag lies between two of the server's answers.
+					before := serverLag()
+					got := j.AwaitFunc(func(v float64) bool { return v >= written }, "weir_source_backlog_bytes")
+					if after := serverLag(); got < before || got > after {
+						return fmt.Errorf("the backlog is %.0f bytes, and the slot's lag %.0f to %.0f", got, before, after)
+					}
+					return nil
+				})
+			}
+		})
+	}
+}

@@ -1,0 +1,140 @@
+# Prometheus alert rules for Weir. Copy this file, list it under rule_files, and adjust the thresholds.
+# docs/guide/alerting.md explains each alert.
+groups:
+  - name: weir-jobs
+    rules:
+      # A failed job keeps this series until it is submitted again or deleted.
+      - alert: WeirJobFailed
+        expr: max by (job_name) (weir_cluster_job_status{status="failed"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} has failed
+          description: Run "weir job status {{ $labels.job_name }}" to see the cause.
+
+      - alert: WeirJobNotRunning
+        expr: max by (job_name) (weir_cluster_job_status{status=~"pending|starting"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Job {{ $labels.job_name }} has been pending or starting for 15 minutes
+          description: Run "weir job status {{ $labels.job_name }}" to see what it is waiting for.
+
+      # The second half covers jobs that run in a single process.
+      - alert: WeirJobRestartLoop
+        expr: |
+          sum by (job_name) (increase(weir_cluster_job_restarts_total[15m])) >= 3
+          or
+          sum by (job_name) (increase(weir_job_restarts_total[15m])) >= 3
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} has restarted at least 3 times in 15 minutes
+          description: Run "weir job events {{ $labels.job_name }}" to see the failures.
+
+      # The warnings that the web UI shows for a running job.
+      - alert: WeirJobWarning
+        expr: max by (job_name, kind) (weir_cluster_job_finding) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Job {{ $labels.job_name }} has a warning of kind {{ $labels.kind }}
+          description: The web UI and "weir job status {{ $labels.job_name }}" explain it.
+
+      - alert: WeirCheckpointsFailing
+        expr: sum by (job_name) (increase(weir_checkpoints_total{result="aborted"}[30m])) >= 2
+        labels: {severity: warning}
+        annotations:
+          summary: Checkpoints of job {{ $labels.job_name }} are being aborted
+          description: Run "weir job logs {{ $labels.job_name }}" to see the reason.
+
+      # The threshold must be several times the longest checkpoint interval of your jobs.
+      - alert: WeirCheckpointStale
+        expr: time() - max by (job_name) (weir_checkpoint_last_timestamp_seconds > 0) > 15 * 60
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} has not completed a checkpoint for 15 minutes
+          description: Its transactional sinks are not committing. Run "weir job top {{ $labels.job_name }}" to look for backpressure.
+
+      # Consumer lag. A job that is catching up has a large but shrinking backlog, and does not match.
+      - alert: WeirBacklogGrowing
+        expr: |
+          sum by (job_name, name) (weir_source_backlog_records) > 10000
+          and
+          sum by (job_name, name) (weir_source_backlog_records) > sum by (job_name, name) (weir_source_backlog_records offset 10m)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The consumer lag of source {{ $labels.name }} in job {{ $labels.job_name }} is growing
+          description: Run "weir job top {{ $labels.job_name }}" to find the bottleneck.
+
+      # PostgreSQL replication slot lag, and unread bytes of followed files.
+      - alert: WeirBacklogBytesGrowing
+        expr: |
+          sum by (job_name, name) (weir_source_backlog_bytes) > 100e6
+          and
+          sum by (job_name, name) (weir_source_backlog_bytes) > sum by (job_name, name) (weir_source_backlog_bytes offset 10m)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The backlog of source {{ $labels.name }} in job {{ $labels.job_name }} is growing
+          description: A lagging replication slot retains WAL on the database server. Run "weir job top {{ $labels.job_name }}" to find the bottleneck.
+
+      - alert: WeirEventTimeLag
+        expr: max by (job_name) (weir_operator_watermark_lag_seconds) > 10 * 60
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The watermark of job {{ $labels.job_name }} is more than 10 minutes behind the clock
+          description: The job is too slow, or an idle source or partition is holding back the watermark.
+
+      - alert: WeirBadRecords
+        expr: sum by (job_name, name) (increase(weir_operator_bad_records_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Operator {{ $labels.name }} of job {{ $labels.job_name }} is rejecting bad records
+          description: The records are skipped or sent to the dead-letter output.
+
+      - alert: WeirLateRecords
+        expr: |
+          sum by (job_name, name) (rate(weir_operator_late_records_total[10m]))
+          /
+          sum by (job_name, name) (rate(weir_operator_records_in_total[10m])) > 0.01
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: More than 1% of the records of operator {{ $labels.name }} in job {{ $labels.job_name }} are late
+          description: Late records are missing from the results. Increase the watermark delay or the allowed lateness.
+
+  - name: weir-cluster
+    rules:
+      # Only the leader exports the status of jobs and agents, so other alerts are silent while this one fires.
+      - alert: WeirNoLeader
+        expr: absent(weir_raft_leader == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The Weir cluster has no leader, or Prometheus cannot scrape it
+          description: A majority of the servers must be running and able to reach each other.
+
+      - alert: WeirAgentLost
+        expr: max by (agent) (weir_cluster_node_status{status="lost"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Agent {{ $labels.agent }} is lost
+          description: Its lease has expired. Its jobs restart on other agents if there are free slots.
+
+      # Processes that exit, for example when they run out of memory.
+      - alert: WeirExecutorsCrashing
+        expr: sum by (instance) (increase(weir_agent_executors_ended_total{state="failed"}[15m])) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: Executors on {{ $labels.instance }} keep failing
+          description: Run "weir job events" for the jobs on that agent to see why they exited.
+
+      - alert: WeirExecutorNotResponding
+        expr: min by (job_name, alloc) (weir_executor_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Executor {{ $labels.alloc }} of job {{ $labels.job_name }} does not report metrics
+          description: The alerts on its backlog, checkpoints and records cannot fire.

@@ -2,7 +2,7 @@ import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { get, job as path, type Schemas } from "./api";
-import { bytes, rate, share, span } from "./format";
+import { bytes, count, rate, share, span } from "./format";
 import { useLive } from "./hooks";
 
 type History = Schemas["JobHistory"];
@@ -12,6 +12,8 @@ interface What {
   title: string;
   lines: [string, Read][];
   say: (n: number) => string;
+  /** If set, the chart is shown only if some point satisfies it. */
+  needs?: (p: Schemas["JobPoint"]) => boolean;
 }
 
 const what: What[] = [
@@ -33,6 +35,17 @@ const what: What[] = [
     say: share,
   },
   { title: "State size", lines: [["state", (p) => p.state_bytes]], say: bytes },
+  { title: "Source backlog in records", lines: [["backlog", (p) => p.backlog_records]], say: count, needs: (p) => p.backlog_records !== undefined },
+  { title: "Source backlog in bytes", lines: [["backlog", (p) => p.backlog_bytes]], say: bytes, needs: (p) => p.backlog_bytes !== undefined },
+  {
+    title: "Late and bad records since the last restart",
+    lines: [
+      ["late", (p) => p.late_records ?? 0],
+      ["bad", (p) => p.bad_records ?? 0],
+    ],
+    say: count,
+    needs: (p) => Boolean(p.late_records || p.bad_records),
+  },
 ];
 
 /** seriesColour returns the CSS variable with the colour of a chart's i-th line. */
@@ -45,9 +58,10 @@ export function Charts({ name }: { name: string }) {
   const history = useLive<History>((_, signal) => get(path(name, "/history"), {}, signal), 10_000, [name]);
   const points = history.value?.points ?? [];
   if (points.length < 2) return null;
+  const shown = what.filter((w) => !w.needs || points.some(w.needs));
   return (
     <section aria-label="The last hour" class="charts">
-      {what.map((w) => (
+      {shown.map((w) => (
         <Chart key={w.title} what={w} points={points} />
       ))}
     </section>

@@ -3,13 +3,14 @@ import { ended, get, job as path, type Graph, type Job, type Operator, type Stat
 import { Drawing } from "./drawing";
 import { edgesOf, type Edge } from "./edges";
 import { FlameGraph } from "./flame";
-import { bytes, count, mark, rate } from "./format";
+import { backlog, bytes, count, mark, rate } from "./format";
 import { useLive, useNow } from "./hooks";
 import { useMay } from "./me";
 import { Operators } from "./operators";
 import { Facts, Meter, Notice } from "./parts";
 import { choose, usePlace } from "./place";
 import { Records } from "./sample";
+import { Totals } from "./totals";
 
 /** Flow shows the job graph with the operators' metrics, as a drawing or as a table. */
 export const Flow = ({ job }: { job: Job }) =>
@@ -78,6 +79,7 @@ function Live({ job }: { job: Job }) {
         <Drawing graph={graph.value} operators={operators} chosen={chosen} find={find} pick={pick} />
       )}
       {one && <Details job={name} operator={one} all={operators} edges={edges} key={chosen} />}
+      {stats.value && <Totals of={stats.value} />}
     </section>
   );
 }
@@ -102,6 +104,9 @@ function Details({ job, operator: o, all, edges }: Detailed) {
           ["Subtasks", count(o.parallelism)],
           ["Records in", `${count(o.records_in)}, ${rate(o.rate_in)}`],
           ["Records out", `${count(o.records_out)}, ${rate(o.rate_out)}`],
+          ["Backlog", backlog(o)],
+          ["Late records", o.late_records ? count(o.late_records) : ""],
+          ["Bad records", o.bad_records ? count(o.bad_records) : ""],
           ["Busy", <Meter of={o.busy} title="busy" />],
           ["Busiest subtask", <Meter of={o.busiest} title="busy" />],
           ["Backpressured", <Meter of={o.backpressured} title="backpressured" kind="wait" />],

@@ -14,6 +14,11 @@ export function bytes(n: number): string {
   return `${at && n < 100 ? n.toFixed(1) : Math.round(n)} ${units[at]}`;
 }
 
+/** backlog formats the backlog of a source or a job; it is empty if the backlog is not measured. */
+export function backlog({ backlog_records: n, backlog_bytes: size }: { backlog_records?: number; backlog_bytes?: number }): string {
+  return [n !== undefined && `${count(n)} ${n === 1 ? "record" : "records"}`, size !== undefined && bytes(size)].filter(Boolean).join(", ");
+}
+
 /** span formats a duration in microseconds. */
 export function span(us: number): string {
   const s = Math.abs(us) / 1e6;

@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import { all, type Job } from "./api";
-import { ago, cause, count, rate, span } from "./format";
+import { ago, backlog, cause, count, rate, span } from "./format";
 import { useLive, useNow } from "./hooks";
 import { useMay } from "./me";
 import { Meter, Notice, Status } from "./parts";
@@ -57,6 +57,7 @@ export function Jobs() {
                 <th>Since</th>
                 <th class="number rest">Records in</th>
                 <th class="number">Event-time lag</th>
+                <th class="number rest">Backlog</th>
                 <th class="rest">Busiest task</th>
                 <th class="number rest">Restarts</th>
                 <th class="number rest">Latest checkpoint</th>
@@ -77,13 +78,14 @@ export function Jobs() {
                       <td class="when">{ago(j.changed, now)}</td>
                       <td class="number rest">{j.newest ? rate(j.newest.rate_in) : ""}</td>
                       <td class="number">{j.newest?.lag !== undefined ? span(j.newest.lag) : ""}</td>
+                      <td class="number rest">{j.newest && backlog(j.newest)}</td>
                       <td class="rest">{j.newest && <Meter of={j.newest.busiest} title="busy" />}</td>
                       <td class="number rest">{count(j.restarts)}</td>
                       <td class="number rest">{j.epoch ? count(j.epoch) : "none"}</td>
                     </tr>
                     {(j.reason || j.findings) && (
                       <tr class={`why ${mark}`}>
-                        <td colSpan={8}>
+                        <td colSpan={9}>
                           {j.reason && <div>{cause(j.reason).split("\n")[0]}</div>}
                           {j.findings?.map((f) => (
                             <div key={f.kind}>

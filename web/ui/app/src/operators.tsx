@@ -1,5 +1,5 @@
 import type { Operator } from "./api";
-import { bytes, mark, rate } from "./format";
+import { backlog, bytes, count, mark, rate } from "./format";
 import { useNow } from "./hooks";
 import { Meter } from "./parts";
 import { choose, usePlace } from "./place";
@@ -10,6 +10,8 @@ interface Column {
   number?: boolean;
   /** The sort key, in descending order; absent if the column is not sortable. */
   by?: (o: Operator) => number;
+  /** The cell's text, for a column that is shown only if some operator has a value in it. */
+  optional?: (o: Operator) => string;
 }
 
 const columns: Column[] = [
@@ -21,6 +23,9 @@ const columns: Column[] = [
   { id: "waits", title: "Backpressured", by: (o) => o.backpressured },
   { id: "late", title: "Watermark", by: (o) => -(o.watermark ?? 0) },
   { id: "state", title: "State size", number: true, by: (o) => o.state_bytes },
+  { id: "backlog", title: "Backlog", number: true, by: (o) => o.backlog_records ?? o.backlog_bytes ?? -1, optional: backlog },
+  { id: "late-records", title: "Late", number: true, by: (o) => o.late_records ?? 0, optional: (o) => (o.late_records ? count(o.late_records) : "") },
+  { id: "bad-records", title: "Bad", number: true, by: (o) => o.bad_records ?? 0, optional: (o) => (o.bad_records ? count(o.bad_records) : "") },
 ];
 
 /** Operators shows the operators as a table, in graph order or sorted by a column. */
@@ -28,6 +33,7 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
   const now = useNow();
   const { query } = usePlace();
   const sorted = columns.find((c) => c.id === (query.get("sort") ?? ""));
+  const present = columns.filter((c) => !c.optional || of.some(c.optional));
   const text = find.toLowerCase();
   const shown = of.filter((o) => o.name.toLowerCase().includes(text) || o.id.includes(text) || o.id === chosen);
   if (sorted?.by) shown.sort((a, b) => sorted.by!(b) - sorted.by!(a));
@@ -37,7 +43,7 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
       <table>
         <thead>
           <tr>
-            {columns.map((c) => (
+            {present.map((c) => (
               <th key={c.id} class={c.number ? "number" : ""} aria-sort={c === sorted ? (c.by ? "descending" : "none") : undefined}>
                 <button class="sort" onClick={() => choose("sort", c.id)} title={c.by ? "Sort in descending order" : "Sort in graph order"}>
                   {c.title}
@@ -70,6 +76,14 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
                 {o.held_by && o.held_by !== o.id && <div class="reason">held back by {name(o.held_by)}</div>}
               </td>
               <td class="number">{o.state_bytes ? bytes(o.state_bytes) : ""}</td>
+              {present.map(
+                (c) =>
+                  c.optional && (
+                    <td key={c.id} class="number">
+                      {c.optional(o)}
+                    </td>
+                  ),
+              )}
             </tr>
           ))}
         </tbody>

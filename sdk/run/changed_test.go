@@ -355,7 +355,7 @@ func TestTopicsOfASource(t *testing.T) {
 		}
 		sdk.Write(sdk.Read(p, file.Text(f, file.Watch(time.Millisecond)), sdk.ID("in")), out, sdk.ID("out"))
 	}
-	v.refused(false, lines, "another kind", dropFlag)
+	v.refused(false, lines, "a different kind of source", dropFlag)
 	v.goesOn(true, lines, "text")
 
 	// The last of several sources is made by the reader.

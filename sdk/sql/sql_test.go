@@ -269,9 +269,9 @@ func TestRefused(t *testing.T) {
 		"leave out ORDER BY":                    ask[int]("SELECT spread(id ORDER BY id) FROM orders"),
 		"end the text with SELECT":              ask[int]("SHOW TABLES"),
 		"stands before the query":               ask[int]("CREATE TABLE t AS SELECT * FROM orders; SELECT 1"),
-		"has a function upper already":          ask[int]("SELECT 1", sql.Function("upper", strings.ToUpper)),
+		"already has a function upper":          ask[int]("SELECT 1", sql.Function("upper", strings.ToUpper)),
 		"two functions are named shout":         ask[int]("SELECT 1", sql.Function("Shout", strings.ToLower)),
-		"not supported as a column":             ask[int]("SELECT 1", sql.Function("whole", orderOf)),
+		"which no column holds":                 ask[int]("SELECT 1", sql.Function("whole", orderOf)),
 		"needs Add, Merge and Result":           ask[int]("SELECT 1", sql.Aggregate("none", sdk.Aggregator[int, int, int]{})),
 		"pipeline":                              ask[int]("SELECT 1", sql.Table("other", sdk.Read(sdk.New("other"), slice.Of(1)))),
 		"deletes": func(p *sdk.Pipeline, orders sql.Option) {

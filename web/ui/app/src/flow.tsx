@@ -2,6 +2,7 @@ import { useMemo } from "preact/hooks";
 import { ended, get, job as path, type Graph, type Job, type Operator, type Stats } from "./api";
 import { Drawing } from "./drawing";
 import { edgesOf, type Edge } from "./edges";
+import { Ended } from "./ended";
 import { FlameGraph } from "./flame";
 import { backlog, bytes, count, mark, rate } from "./format";
 import { useLive, useNow } from "./hooks";
@@ -13,18 +14,7 @@ import { Records } from "./sample";
 import { Totals } from "./totals";
 
 /** Flow shows the job graph with the operators' metrics, as a drawing or as a table. */
-export const Flow = ({ job }: { job: Job }) =>
-  ended.includes(job.status) ? (
-    <p class="empty">
-      The job has ended. Its{" "}
-      <button class="plain" onClick={() => choose("tab", "events")}>
-        events
-      </button>{" "}
-      show why.
-    </p>
-  ) : (
-    <Live job={job} />
-  );
+export const Flow = ({ job }: { job: Job }) => (ended.includes(job.status) ? <Ended job={job} /> : <Live job={job} />);
 
 function Live({ job }: { job: Job }) {
   const name = job.spec.name;

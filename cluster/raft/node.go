@@ -22,6 +22,7 @@ type Node struct {
 	stream  *stream
 	network *transport
 	storage *storage
+	catchUp catchUp
 
 	// room bounds the calls under way.
 	room chan struct{}
@@ -66,7 +67,7 @@ func Open(o Options) (_ *Node, err error) {
 		n.o.Heartbeat = n.o.Alone
 	}
 	n.stream = newStream(&n.o)
-	n.network = &transport{NetworkTransport: hraft.NewNetworkTransportWithConfig(&hraft.NetworkTransportConfig{
+	n.network = &transport{incoming: make(chan hraft.RPC), NetworkTransport: hraft.NewNetworkTransportWithConfig(&hraft.NetworkTransportConfig{
 		Stream: n.stream, MaxPool: 3, Timeout: rpcTime, Logger: newLogger(o.Logger), ServerAddressProvider: n.provider(),
 		// One request at a time. With two the library can wait for ever after a follower has refused entries: that
 		// one gets no more, though its leader's heartbeats go on, and the leader can't be closed.
@@ -79,6 +80,8 @@ func Open(o Options) (_ *Node, err error) {
 	if n.storage.journal != nil {
 		n.storage.journal.running.Store(true)
 	}
+	n.raft.RegisterObserver(hraft.NewObserver(nil, false, n.catchUp.observe))
+	n.wg.Go(n.relay)
 	n.wg.Go(n.watchLeadership)
 	return n, nil
 }
@@ -216,6 +219,7 @@ func (n *Node) lead(ctx context.Context) {
 	}
 	n.setLeading(term, ctx.Done())
 	defer n.setLeading(0, nil)
+	n.CaughtUp() // remembers it beyond this term
 	n.o.Lead(ctx, term)
 }
 

@@ -11,6 +11,8 @@ import (
 // the library knows, and doesn't tell (hashicorp/raft, replication.go: replicateTo).
 type transport struct {
 	*hraft.NetworkTransport
+	// incoming are the requests of other servers, after [Node.relay] has seen them.
+	incoming chan hraft.RPC
 
 	mu    sync.Mutex
 	term  uint64
@@ -22,6 +24,9 @@ type known struct {
 	entry uint64
 	at    time.Time
 }
+
+// Consumer returns the channel from which the library takes requests.
+func (t *transport) Consumer() <-chan hraft.RPC { return t.incoming }
 
 // AppendEntries is how a leader sends the log.
 func (t *transport) AppendEntries(id hraft.ServerID, to hraft.ServerAddress, q *hraft.AppendEntriesRequest, a *hraft.AppendEntriesResponse) error {

@@ -9,13 +9,16 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/weirflow/weir/obs/mask"
 )
 
 // Job tells what happens to a job, as the process sees it that runs the job's scheduler.
 type Job struct {
-	tracer trace.Tracer
-	attrs  []attribute.KeyValue
-	parent context.Context //nolint:containedctx // it carries the trace, and ends with nothing
+	tracer  trace.Tracer
+	secrets *mask.Set
+	attrs   []attribute.KeyValue
+	parent  context.Context //nolint:containedctx // it carries the trace, and ends with nothing
 
 	mu struct {
 		sync.Mutex
@@ -49,7 +52,7 @@ func (t *Tracer) Job(v Version) *Job {
 	if t == nil {
 		return nil
 	}
-	j := &Job{tracer: t.tracer, attrs: []attribute.KeyValue{job(v.Job)}, parent: context.Background()}
+	j := &Job{tracer: t.tracer, secrets: t.secrets, attrs: []attribute.KeyValue{job(v.Job)}, parent: context.Background()}
 	if v.Number > 0 {
 		j.parent = trace.ContextWithRemoteSpanContext(j.parent, v.span())
 	}
@@ -120,7 +123,7 @@ func (j *Job) Failing(why string) {
 	if j.mu.recovery = was; was == nil {
 		_, j.mu.recovery = j.begin(j.parent, "recovery", attribute.Int64("weir.attempt", int64(j.mu.attempt)))
 	}
-	j.mu.recovery.AddEvent("failed", trace.WithAttributes(attribute.String("weir.cause", clip(why))))
+	j.mu.recovery.AddEvent("failed", trace.WithAttributes(attribute.String("weir.cause", j.clip(why))))
 }
 
 // Ended tells that nothing more happens to the job; why is "" unless it has failed.
@@ -140,7 +143,7 @@ func (j *Job) endLocked(why string) {
 			continue
 		}
 		if why != "" {
-			s.SetStatus(codes.Error, clip(why))
+			s.SetStatus(codes.Error, j.clip(why))
 		}
 		s.End()
 	}
@@ -221,8 +224,8 @@ func (j *Job) closeLocked(number uint64, why string) {
 	}
 	delete(j.mu.open, number)
 	if why != "" {
-		e.part.SetStatus(codes.Error, clip(why))
-		e.whole.SetStatus(codes.Error, clip(why))
+		e.part.SetStatus(codes.Error, j.clip(why))
+		e.whole.SetStatus(codes.Error, j.clip(why))
 	}
 	e.part.End()
 	e.whole.End()
@@ -231,4 +234,8 @@ func (j *Job) closeLocked(number uint64, why string) {
 // maxText is how much of a cause is told.
 const maxText = 1000
 
-func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxText)], "") }
+// clip returns a failure message without secret values, and of at most maxText bytes.
+func (j *Job) clip(s string) string {
+	s = j.secrets.String(s)
+	return strings.ToValidUTF8(s[:min(len(s), maxText)], "")
+}

@@ -19,6 +19,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/weirflow/weir/obs/mask"
 )
 
 // Options configure a Tracer.
@@ -33,7 +35,9 @@ type Options struct {
 	Instance string
 	// Lookup is os.LookupEnv.
 	Lookup func(string) (string, bool)
-	Log    *slog.Logger // default: nothing is logged
+	// Secrets are masked in the failure messages that spans carry.
+	Secrets *mask.Set
+	Log     *slog.Logger // default: nothing is logged
 
 	testing struct {
 		exporter sdktrace.SpanExporter
@@ -56,6 +60,7 @@ func CheckEndpoint(endpoint string) error {
 type Tracer struct {
 	provider *sdktrace.TracerProvider
 	tracer   trace.Tracer
+	secrets  *mask.Set
 }
 
 // Open makes a Tracer, nil where no collector is named. It starts a goroutine, which Close ends. It
@@ -98,7 +103,7 @@ func Open(ctx context.Context, o Options) (*Tracer, error) {
 		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("traces could not be exported", "err", err) }))
 	}
 	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter), sdktrace.WithResource(about), sdktrace.WithIDGenerator(ids{}))
-	return &Tracer{provider: p, tracer: p.Tracer("github.com/weirflow/weir")}, nil
+	return &Tracer{provider: p, secrets: o.Secrets, tracer: p.Tracer("github.com/weirflow/weir")}, nil
 }
 
 // wanted reports whether the environment names a collector for traces that are sent from here. The error says why one that is

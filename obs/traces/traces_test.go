@@ -20,6 +20,8 @@ import (
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/weirflow/weir/obs/mask"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -122,6 +124,28 @@ checkpoint job=clicks attempt=1 epoch=10 kind=checkpoint error="the job has fail
 }
 
 // TestFails is a job that ends in the middle of a recovery.
+func TestSecretsAreMasked(t *testing.T) {
+	tr, spans := recorded(t)
+	tr.secrets = mask.New("planted-secret")
+	j := tr.Job(Version{Job: "clicks"})
+	j.Starting()
+	j.Injected(1, "checkpoint")
+	j.Failing("login as planted-secret")
+	j.Ended("login as planted-secret")
+	var got strings.Builder
+	for _, s := range spans() {
+		fmt.Fprintln(&got, s.Status.Description)
+		for _, e := range s.Events {
+			for _, a := range e.Attributes {
+				fmt.Fprintln(&got, a.Value.AsString())
+			}
+		}
+	}
+	if strings.Contains(got.String(), "planted") || !strings.Contains(got.String(), "login as ***") {
+		t.Error(got.String())
+	}
+}
+
 func TestFails(t *testing.T) {
 	tr, spans := recorded(t)
 	j := tr.Job(Version{Job: "clicks"})

@@ -19,6 +19,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/obs/metrics"
 	"github.com/weirflow/weir/obs/traces"
 )
@@ -101,8 +102,12 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 	}
 	n.Metrics = node.Metrics(n.Registry)
 	n.Check, n.Planned = node.CheckTypes, func(p *graph.Plan) { x.asked.plan.Store(p) }
+	var secrets []string // Traces do not pass through the agent, which masks everything else.
+	for variable := range spec.Secrets {
+		secrets = append(secrets, os.Getenv(variable))
+	}
 	t, err := traces.Open(context.Background(), traces.Options{Endpoint: x.Config.Traces, Service: "weir-executor", Instance: string(alloc.ID),
-		Lookup: os.LookupEnv, Log: n.Log})
+		Lookup: os.LookupEnv, Log: n.Log, Secrets: mask.New(secrets...)})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/weirflow/weir/connector/confine"
 )
 
 // fileSystem is what the connector needs of a file system. It is small so that
@@ -45,11 +48,11 @@ type outFile interface {
 	Sync() error
 }
 
-// osFS is the operating system's.
+// osFS is the operating system's file system, within the limits of package confine.
 type osFS struct{}
 
 func (osFS) Open(name string) (inFile, error) {
-	f, err := os.Open(name)
+	f, err := confine.Open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +60,9 @@ func (osFS) Open(name string) (inFile, error) {
 }
 
 func (osFS) Create(name string) (outFile, error) {
+	if err := confine.Check(name); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return nil, err
@@ -64,13 +70,36 @@ func (osFS) Create(name string) (outFile, error) {
 	return f, nil
 }
 
-func (osFS) Rename(from, to string) error          { return os.Rename(from, to) }
-func (osFS) Remove(name string) error              { return os.Remove(name) }
-func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
-func (osFS) MkdirAll(dir string) error             { return os.MkdirAll(dir, 0o777) }
+func (osFS) Rename(from, to string) error {
+	if err := cmp.Or(confine.Check(from), confine.Check(to)); err != nil {
+		return err
+	}
+	return os.Rename(from, to)
+}
+
+func (osFS) Remove(name string) error {
+	if err := confine.Check(name); err != nil {
+		return err
+	}
+	return os.Remove(name)
+}
+
+func (osFS) Stat(name string) (fs.FileInfo, error) {
+	if err := confine.Check(name); err != nil {
+		return nil, err
+	}
+	return os.Stat(name)
+}
+
+func (osFS) MkdirAll(dir string) error {
+	if err := confine.Check(dir); err != nil {
+		return err
+	}
+	return os.MkdirAll(dir, 0o777)
+}
 
 func (osFS) List(dir string) ([]string, error) {
-	d, err := os.Open(dir)
+	d, err := confine.Open(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +107,7 @@ func (osFS) List(dir string) ([]string, error) {
 	return names, errors.Join(err, d.Close())
 }
 
+// SyncDir is not confined: it reveals and changes nothing, and is also called for the directories above a sink's.
 func (osFS) SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/weirflow/weir/connector/confine"
 )
 
 // found is a file of a listing.
@@ -188,7 +190,7 @@ func (l *lister) match(dir string, elems []string) error {
 		var err error
 		if names, err = l.fs.List(dir); err != nil {
 			// A name matched that is not a folder, or is gone by now.
-			if info, serr := l.fs.Stat(dir); serr != nil || !info.IsDir() {
+			if info, serr := l.fs.Stat(dir); !errors.Is(err, confine.ErrDenied) && (serr != nil || !info.IsDir()) {
 				return nil
 			}
 			return fmt.Errorf("listing %q: %w", dir, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
+	"github.com/weirflow/weir/connector/confine"
 )
 
 // located tells a path of the local disk from one in a bucket. That is the URL without its parameters, and url all of it. It
@@ -55,7 +56,7 @@ func reach(ctx context.Context, fsys fileSystem, url string) (fileSystem, error)
 	if url == "" {
 		return fsys, nil
 	}
-	b, root, err := object.Open(ctx, url)
+	b, root, err := confine.OpenBucket(ctx, url)
 	if err != nil {
 		return nil, external(errors.Is(err, store.ErrTemporary), fmt.Errorf("file: %w", err))
 	}

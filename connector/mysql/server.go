@@ -9,12 +9,13 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/go-mysql-org/go-mysql/client"
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+
+	"github.com/weirflow/weir/connector/confine"
 )
 
 // server is where a database is, and how to get in.
@@ -46,7 +47,7 @@ func parseURL(text string) (*server, error) {
 			s.secure().InsecureSkipVerify = true
 		case key == "tls" && value == "false":
 		case key == "ca":
-			pem, err := os.ReadFile(value)
+			pem, err := confine.ReadFile(value)
 			if err != nil {
 				return nil, fmt.Errorf("the certificate that the URL names: %w", err)
 			}

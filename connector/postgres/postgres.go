@@ -145,7 +145,7 @@ func newSink[T any](url, table string, row reflect.Type, at []int, opts []Option
 	for _, o := range opts {
 		o.apply(&s.options)
 	}
-	config, err := pgx.ParseConfig(url)
+	config, err := parseConfig(url)
 	if err != nil {
 		s.refuse("the URL can't be read: %w", err) // it shows no password
 	}

@@ -134,7 +134,7 @@ func Table[T any](url, table string) operator.Source[T] {
 func newSource(url string, bounded bool) *source {
 	s := &source{bounded: bounded}
 	s.reads = true
-	config, err := pgx.ParseConfig(url)
+	config, err := parseConfig(url)
 	if err != nil {
 		s.refuse("the URL cannot be parsed: %w", err)
 	}

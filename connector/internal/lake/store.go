@@ -2,6 +2,7 @@ package lake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
+	"github.com/weirflow/weir/connector/confine"
 )
 
 // Entry is a file of a folder.
@@ -53,7 +55,7 @@ func Open(ctx context.Context, location string) (s Store, root string, err error
 	if !object.IsURL(location) {
 		return disk{}, filepath.Clean(location), nil
 	}
-	b, bucket, err := object.Open(ctx, location)
+	b, bucket, err := confine.OpenBucket(ctx, location)
 	if err != nil {
 		return nil, "", err
 	}
@@ -198,6 +200,9 @@ func like(err error) error {
 type disk struct{}
 
 func (disk) List(_ context.Context, folder string) ([]Entry, error) {
+	if err := confine.Check(folder); err != nil {
+		return nil, err
+	}
 	files, err := os.ReadDir(folder) // in order
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -219,7 +224,7 @@ func (disk) List(_ context.Context, folder string) ([]Entry, error) {
 	return all, err
 }
 
-func (disk) Read(_ context.Context, path string) ([]byte, error) { return os.ReadFile(path) }
+func (disk) Read(_ context.Context, path string) ([]byte, error) { return confine.ReadFile(path) }
 
 func (disk) Add(_ context.Context, path string, data []byte) error { return put(path, data, os.Link) }
 
@@ -230,6 +235,9 @@ func (disk) Set(_ context.Context, path string, data []byte) error {
 // put writes a file under a hidden name, and gives it its own when it is safe.
 func put(path string, data []byte, show func(from, to string) error) error {
 	folder, name := filepath.Split(path)
+	if err := cmp.Or(confine.Check(folder), confine.Check(path)); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
 	}
@@ -255,11 +263,14 @@ func put(path string, data []byte, show func(from, to string) error) error {
 }
 
 func (disk) Remove(_ context.Context, path string) error {
+	if err := confine.Check(path); err != nil {
+		return err
+	}
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-func (disk) File(_ context.Context, path string, _ int64) (File, error) { return os.Open(path) }
+func (disk) File(_ context.Context, path string, _ int64) (File, error) { return confine.Open(path) }
 func (disk) Close() error                                               { return nil }

@@ -30,7 +30,8 @@
 //     that prints faster than the disk takes waits; a disk that is full makes its log
 //     miss lines, which the log says, and nothing else.
 //  5. The environment of an executor is what is named for it and nothing of the agent's own.
-//     Secrets go into the environment and nowhere else.
+//     Secrets go only into the environment, and only for jobs of the tokens that may use them. Their values are
+//     masked in what the executor prints and reports.
 //  6. Names of jobs, allocations and secrets are looked at before they become part of a path.
 //  7. The newest state is what is told: reports and commands that were overtaken are left out.
 //

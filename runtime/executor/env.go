@@ -1,10 +1,7 @@
 package executor
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,11 +16,8 @@ import (
 // they work. By it the agent finds what is left of an executor that has ended.
 const DirEnv = "WEIR_EXECUTOR_DIR"
 
-// Bounds of what a job puts into the environment.
-const (
-	maxEnv    = 256 << 10 // bytes in all
-	maxSecret = 64 << 10
-)
+// maxEnv is the size of the largest environment, in bytes.
+const maxEnv = 256 << 10
 
 // inherited are the variables that executors have from their agent.
 var inherited = []string{"PATH", "HOME", "TZ", "LANG"}
@@ -103,37 +97,4 @@ func checkVariable(name string) error {
 		return fmt.Errorf("executor: the variable %s is the agent's own; choose another name", name)
 	}
 	return nil
-}
-
-// readSecret reads a secret from the file of its name. One end of line at its end is not
-// part of it. What goes wrong is told without the value.
-func readSecret(dir, name string) (_ string, err error) {
-	if err := checkName("secret", name); err != nil {
-		return "", err
-	}
-	if dir == "" {
-		return "", fmt.Errorf("%q is wanted, and this agent has no directory of secrets: configure one", name)
-	}
-	root, err := os.OpenRoot(dir) // links lead nowhere else
-	if err != nil {
-		return "", fmt.Errorf("open the agent's directory of secrets: %w", err)
-	}
-	defer func() { err = errors.Join(err, root.Close()) }()
-	info, err := root.Stat(name)
-	if err != nil {
-		return "", fmt.Errorf("%q is not known to this agent: %w", name, err)
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxSecret {
-		return "", fmt.Errorf("%q must be a file of at most %d bytes", name, maxSecret)
-	}
-	f, err := root.Open(name)
-	if err != nil {
-		return "", fmt.Errorf("read %q: %w", name, err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	b, err := io.ReadAll(io.LimitReader(f, maxSecret))
-	if err != nil {
-		return "", fmt.Errorf("read %q: %w", name, err)
-	}
-	return strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r"), nil
 }

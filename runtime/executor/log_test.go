@@ -460,7 +460,7 @@ func FuzzEvents(f *testing.F) {
 		l.spawned(0, 1)
 		l.take()
 		var wg sync.WaitGroup
-		wg.Go(func() { x.hear(log, r); close(x.events) })
+		wg.Go(func() { x.hear(log, r, nil); close(x.events) })
 		wg.Go(func() {
 			_, _ = w.Write(b)
 			_ = w.Close()

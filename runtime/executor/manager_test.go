@@ -492,7 +492,7 @@ func TestEnvironment(t *testing.T) {
 			names = append(names, strings.TrimSpace(v))
 		}
 	}
-	for _, want := range []string{"PASSWORD=hunter2", "GOMEMLIMIT=966367641", "GOGC=300", "GOMAXPROCS=2", "TZ=UTC", "WEIR_EXECUTOR=1",
+	for _, want := range []string{"PASSWORD=***", "GOMEMLIMIT=966367641", "GOGC=300", "GOMAXPROCS=2", "TZ=UTC", "WEIR_EXECUTOR=1",
 		"PATH=" + os.Getenv("PATH"), "TMPDIR=" + filepath.Join(r.localDir(a.Alloc), "tmp"), DirEnv + "=" + r.localDir(a.Alloc)} {
 		if !slices.Contains(names, want) {
 			t.Errorf("%s is missing in %q", want, names)

@@ -25,6 +25,11 @@ type Options struct {
 	Sources func(api.JobSpec) []artifact.Source
 	// Secrets is a directory with a file for each secret. Empty: there are none.
 	Secrets string
+	// ProgramEnv holds NAME=value entries for the executors that run Program. Their names must begin with
+	// api.ExecutorEnv, so that a job cannot set them.
+	ProgramEnv []string
+	// User is the account that executors run as, which requires this process to be root. Nil: this process's own.
+	User *User
 	// Start starts an executor. Nil: it is a process of this machine.
 	Start func(context.Context, Command) (*Child, error)
 	// Configure completes what an executor is started with: its node, where to listen,

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/runtime/artifact"
 )
 
@@ -30,6 +31,8 @@ type process struct {
 	lines  chan []byte // to its input, one at a time
 	once   sync.Once
 	cgroup *cgroup // may be nil
+	// secrets are the values in its environment that must not appear in its log, status or errors.
+	secrets *mask.Set
 }
 
 // closeInput ends what it is told, and a write that waits.
@@ -78,11 +81,23 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
 		return nil, fmt.Errorf("executor: make the directory of an executor: %w", err)
 	}
-	env, err := environment(a.Job, dir, os.LookupEnv, func(name string) (string, error) { return readSecret(m.o.Secrets, name) })
+	if err := m.handOver(a.Alloc); err != nil {
+		return nil, err
+	}
+	var secrets []string
+	env, err := environment(a.Job, dir, m.inherit, func(name string) (string, error) {
+		value, err := readSecret(m.o.Secrets, name, a.Job.By)
+		secrets = append(secrets, value)
+		return value, err
+	})
 	if err != nil {
 		return nil, err
 	}
+	p.secrets = mask.New(secrets...)
 	path := args[0]
+	if path == m.o.Program {
+		env = append(env, m.o.ProgramEnv...)
+	}
 	args = append(args, a.Job.Args...)
 	for _, arg := range args {
 		if strings.ContainsRune(arg, 0) {
@@ -105,6 +120,14 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 		return nil, fmt.Errorf("executor: start %s: %w", path, err)
 	}
 	return p, nil
+}
+
+// inherit returns the value of a variable that executors inherit from the agent.
+func (m *Manager) inherit(name string) (string, bool) {
+	if u := m.o.User; u != nil && name == "HOME" {
+		return u.Home, u.Home != ""
+	}
+	return os.LookupEnv(name)
 }
 
 // program is the path of the job's program, with what goes before the job's arguments.
@@ -169,9 +192,9 @@ func (x *alloc) attend(p *process) {
 		}
 	})
 	var readers sync.WaitGroup
-	readers.Go(func() { x.capture(log, streamOut, p.Out, printed.say) })
-	readers.Go(func() { x.capture(log, streamErr, p.Err, last.say) })
-	readers.Go(func() { x.hear(log, p.Events) })
+	readers.Go(func() { x.capture(log, streamOut, p.secrets.Reader(p.Out), printed.say) })
+	readers.Go(func() { x.capture(log, streamErr, p.secrets.Reader(p.Err), last.say) })
+	readers.Go(func() { x.hear(log, p.Events, p.secrets) })
 	x.m.wg.Go(func() {
 		how := p.Wait()
 		until := time.Now().Add(drainTime)
@@ -231,7 +254,7 @@ const (
 )
 
 // hear reads events until their end. What is none is passed over.
-func (x *alloc) hear(log *outputLog, r io.Reader) {
+func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 	in := bufio.NewReaderSize(r, 4<<10)
 	bad, burst, since := 0, 0, time.Now()
 	note := func(format string, args ...any) {
@@ -248,8 +271,9 @@ func (x *alloc) hear(log *outputLog, r io.Reader) {
 		case len(bytes.TrimSpace(b)) == 0:
 		default:
 			if jerr := json.Unmarshal(b, &e); jerr != nil {
-				note("wrote what is no event: %v: %.100q", jerr, b)
+				note("wrote what is no event: %v: %.100q", jerr, secrets.String(string(b)))
 			} else {
+				maskEvent(secrets, &e)
 				x.events <- e
 			}
 		}

@@ -65,8 +65,10 @@ func (d *Decision) Commands(at uint64, reasons bool) []registry.Command {
 		switch {
 		case j.Back != nil:
 			back = j.Job
+			spec := j.Back.Again()
+			spec.By = j.Back.By // which decides the secrets that the job may use
 			cmds = append(cmds, &registry.AddEvent{Job: j.Job, Kind: registry.EventBack, Text: j.Reason},
-				&registry.SubmitJob{Spec: j.Back.Again(), If: j.From})
+				&registry.SubmitJob{Spec: spec, If: j.From})
 			continue
 		case j.Job == back:
 			continue

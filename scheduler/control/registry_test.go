@@ -194,7 +194,7 @@ func TestBack(t *testing.T) {
 		l := &leader{t: t, r: registry.New(), now: time.Hour.Microseconds(), heard: map[api.NodeID]Heard{}}
 		l.apply(&registry.RegisterNode{Node: api.Node{ID: "a", Name: "a", Slots: 4, Version: "1.0.0"}})
 		l.heard["a"] = Heard{At: l.now}
-		l.apply(&registry.SubmitJob{Spec: api.JobSpec{Name: "w", Parallelism: 4, Args: []string{"good"}}})
+		l.apply(&registry.SubmitJob{Spec: api.JobSpec{Name: "w", Parallelism: 4, Args: []string{"good"}, By: "ada"}})
 		l.decide()
 		l.up()
 		l.want(api.JobRunning, 1, "")
@@ -222,8 +222,8 @@ func TestBack(t *testing.T) {
 			}
 			continue
 		}
-		if s := j.Spec(); s.Version != 3 || s.Args[0] != "good" || len(s.Env) > 0 {
-			t.Errorf("version %d runs %v with %v", s.Version, s.Args, s.Env)
+		if s := j.Spec(); s.Version != 3 || s.Args[0] != "good" || len(s.Env) > 0 || s.By != "ada" {
+			t.Errorf("version %d of %q runs %v with %v", s.Version, s.By, s.Args, s.Env)
 		}
 		said := ""
 		for _, e := range j.Events {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/internal/node/execution"
@@ -37,7 +38,7 @@ func ExecutorMain(protocol string, drivers []connector.Driver) int {
 		return 130
 	}
 	fmt.Fprintln(os.Stderr, "weir:", err)
-	if _, wrong := errors.AsType[*parse.Error](err); x == nil || wrong {
+	if _, wrong := errors.AsType[*parse.Error](err); x == nil || wrong || errors.Is(err, confine.ErrDenied) {
 		return api.ExitMisuse
 	}
 	return 1
@@ -45,6 +46,9 @@ func ExecutorMain(protocol string, drivers []connector.Driver) int {
 
 func execute(ctx context.Context, x *execution.Execution, drivers []connector.Driver, events io.WriteCloser) error {
 	job := &x.Config.Job
+	if err := applyPolicy(job); err != nil {
+		return err
+	}
 	if len(job.Args) == 4 && (job.Args[1] == forRows || job.Args[1] == forJob) {
 		return (&Session{Options: Options{Drivers: drivers}}).serveView(ctx, x, events)
 	}
@@ -74,7 +78,7 @@ func execute(ctx context.Context, x *execution.Execution, drivers []connector.Dr
 		}
 		t, err := node.CheckResume(ctx, w.plan, w.options)
 		if err != nil {
-			t.Refused = fmt.Sprintf("what the job has kept at %s can't be read: %v", job.State, err)
+			t.Refused = fmt.Sprintf("what the job has kept at %s can't be read: %v", job.State, n.substituted.set().Error(err))
 		}
 		text, err := json.Marshal(&t)
 		return string(text), err == nil
@@ -105,6 +109,7 @@ func (n *Session) Job(ctx context.Context, text string) (job api.JobSpec, notes 
 
 // only plans the one INSERT of a text. Where the job has no name it gets that of its table.
 func (n *Session) only(ctx context.Context, text string, o node.Options) (w *writing, err error) {
+	defer n.substituted.maskIn(&err)
 	all, err := parse.Parse(text)
 	if err != nil {
 		return nil, err

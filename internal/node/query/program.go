@@ -14,7 +14,8 @@ func (n *Session) Function(name string) *plan.Function { return n.Functions[name
 
 // Plan plans a text for a program, which runs it as a part of its own job: statements that define, and a query. Its rows get the columns of the program's
 // records, unless these are nil.
-func (n *Session) Plan(ctx context.Context, text string, columns []table.Column) (plan.Node, *plan.Streams, error) {
+func (n *Session) Plan(ctx context.Context, text string, columns []table.Column) (_ plan.Node, _ *plan.Streams, err error) {
+	defer n.substituted.maskIn(&err)
 	all, err := parse.Parse(text)
 	if err != nil {
 		return nil, nil, err

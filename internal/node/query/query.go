@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node"
@@ -57,7 +58,8 @@ type Session struct {
 	wrote  map[string]int   // how many INSERTs there were, by table
 	memory map[string]*kept // that have no connector
 	// secrets are the variables that options name, where a text is for another host: see Job. Otherwise it is nil.
-	secrets map[string]string
+	secrets     map[string]string
+	substituted substituted
 	// room is how many bytes what is kept in memory may take; 0: most of the machine's.
 	room int64
 
@@ -74,12 +76,13 @@ type Session struct {
 
 func (n *Session) say(format string, args ...any) {
 	if n.Say != nil {
-		n.Say(fmt.Sprintf(format, args...))
+		n.Say(n.substituted.set().String(fmt.Sprintf(format, args...)))
 	}
 }
 
 // Run runs a statement.
-func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) error {
+func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err error) {
+	defer n.substituted.maskIn(&err)
 	switch s := s.(type) {
 	case *parse.Query:
 		return n.query(ctx, s, to)
@@ -357,7 +360,7 @@ func (n *Session) Table(ctx context.Context, name []string) (plan.Table, error) 
 
 // Files finds the columns of files.
 func (n *Session) Files(ctx context.Context, path string, known map[string]table.Kind) (plan.Table, error) {
-	if _, err := os.Stat(filepath.Join(path, "_delta_log")); err == nil { // its folder has files with rows that were deleted, too
+	if _, err := os.Stat(filepath.Join(path, "_delta_log")); err == nil && confine.Check(path) == nil { // its folder has files with rows that were deleted, too
 		return nil, fmt.Errorf("%s is a table of Delta Lake: write CREATE TABLE name WITH (connector = 'delta', path = '…'), and read that", path)
 	}
 	t, err := file.OpenTable(ctx, path)

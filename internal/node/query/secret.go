@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"os"
 	"regexp"
+	"slices"
+	"sync/atomic"
 
+	"github.com/weirflow/weir/obs/mask"
 	"github.com/weirflow/weir/sql/parse"
 )
 
@@ -16,6 +19,7 @@ func (n *Session) option(o parse.Option) (value string, err error) {
 	value = variable.ReplaceAllStringFunc(o.Value, func(named string) string {
 		name := named[2 : len(named)-1]
 		value, set := os.LookupEnv(name)
+		n.substituted.add(value)
 		if n.secrets != nil {
 			n.secrets[name] = name
 			return cmp.Or(value, name) // only for planning, and fit to stand in a URL
@@ -27,3 +31,25 @@ func (n *Session) option(o parse.Option) (value string, err error) {
 	})
 	return value, err
 }
+
+// substituted holds the values that a session has substituted for variables, so that its messages can mask them.
+// Only the goroutine that runs the statements may call add.
+type substituted struct {
+	values []string
+	masks  atomic.Value // *mask.Set
+}
+
+func (s *substituted) add(value string) {
+	if !slices.Contains(s.values, value) {
+		s.values = append(s.values, value)
+		s.masks.Store(mask.New(s.values...))
+	}
+}
+
+func (s *substituted) set() *mask.Set {
+	masks, _ := s.masks.Load().(*mask.Set) // nil masks nothing
+	return masks
+}
+
+// maskIn replaces *err with an error whose message contains no substituted value.
+func (s *substituted) maskIn(err *error) { *err = s.set().Error(*err) }

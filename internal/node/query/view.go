@@ -67,7 +67,7 @@ func (n *Session) show(ctx context.Context, r *api.SQLRequest, v *viewer) {
 		if to.Done = true; err == nil {
 			return
 		}
-		to.Mistake = &api.SQLMistake{Message: api.Shorten(err.Error(), maxMistake)}
+		to.Mistake = &api.SQLMistake{Message: api.Shorten(n.substituted.set().String(err.Error()), maxMistake)}
 		if at, ok := errors.AsType[*parse.Error](err); ok {
 			to.Mistake.Line, to.Mistake.Column = at.Line, at.Column
 		}

@@ -16,7 +16,7 @@ import (
 func (c *call) admit() error {
 	s := c.server
 	now := s.opts.Now()
-	if err := s.sites.Check(c.r); err != nil {
+	if err := s.sites.Check(c.asSent()); err != nil {
 		return api.Errorf(api.CodeForbidden, "a page of another site can't do this")
 	}
 	address := c.address()
@@ -123,6 +123,12 @@ func (c *call) forward() (bool, error) {
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.Host = to.Scheme, to.Host, to.Host
 			p.Out.Header.Set(forwardedHeader, c.from())
+			// A browser's cookie and origin name this server, which has already checked both.
+			p.Out.Header.Del("Cookie")
+			p.Out.Header.Del("Origin")
+			if text := c.token(); text != "" {
+				p.Out.Header.Set("Authorization", "Bearer "+text)
+			}
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
 			// It may have got there, so only reads can be tried again.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"mime"
 	"net"
 	"net/http"
@@ -41,12 +40,6 @@ type call struct {
 	result *api.Error
 }
 
-// Bounds of what a stranger can have written down in a line of the audit log, which is read by lines.
-const (
-	maxAbout = 256
-	maxError = 1024
-)
-
 // ServeHTTP answers a request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
@@ -69,7 +62,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 	var allowed []string
-	for _, m := range []string{http.MethodGet, http.MethodPost, http.MethodPut} {
+	for _, m := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
 		other := &http.Request{Method: m, URL: r.URL, Host: r.Host}
 		if _, pattern := s.mux.Handler(other); pattern != "" {
 			allowed = append(allowed, m)
@@ -142,7 +135,8 @@ func (c *call) do() (any, error) {
 		return nil, err
 	}
 	c.ctx = WithCaller(c.ctx, c.who.Name)
-	return c.route.handle(s, c)
+	response, err := c.handle()
+	return c.redact(response), c.redactError(err)
 }
 
 // parseQuery refuses parameters that the route does not have: a wrong name would go
@@ -260,34 +254,6 @@ func writeError(w http.ResponseWriter, e *api.Error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(e.Code.Status())
 	_, _ = w.Write(append(data, '\n')) // who has gone needs no answer
-}
-
-// audit writes the line about a request that changes something, or was refused for who sent it.
-func (c *call) audit() {
-	strange := c.result != nil && (c.result.Code == api.CodeUnauthenticated || c.result.Code == api.CodeForbidden)
-	if !c.route.changes() && !strange {
-		return
-	}
-	attrs := []slog.Attr{
-		slog.Uint64("request", c.serial), slog.String("what", c.route.id), slog.String("about", api.Shorten(c.about, maxAbout)),
-		slog.String("who", c.who.Name), slog.String("role", string(c.who.Role)), slog.String("from", c.from()),
-		slog.String("certificate", c.certificate()),
-	}
-	if c.detail != "" {
-		attrs = append(attrs, slog.String("detail", c.detail))
-	}
-	if c.forwarded != "" {
-		attrs = append(attrs, slog.String("forwarded_to", c.forwarded))
-	}
-	if by := c.r.Header.Get(forwardedHeader); by != "" && c.who.Name != "" {
-		attrs = append(attrs, slog.String("forwarded_for", api.Shorten(by, maxAbout)))
-	}
-	if c.result == nil {
-		attrs = append(attrs, slog.String("result", "ok"))
-	} else {
-		attrs = append(attrs, slog.String("result", string(c.result.Code)), slog.String("error", api.Shorten(c.result.Message, maxError)))
-	}
-	c.server.opts.Audit.LogAttrs(context.WithoutCancel(c.ctx), slog.LevelInfo, "audit", attrs...)
 }
 
 func (c *call) from() string { return c.r.RemoteAddr }

@@ -1,8 +1,8 @@
-// Package web is the HTTP API of a cluster: what people and their programs can see and ask for.
+// Package web is the HTTP API of a cluster.
 //
-// Its words: a [Backend] is the cluster behind it; a route is one method and path, with the
-// role that it takes; the caller is who the token says; the audit log has a line for each
-// request that changes something, and for each that was refused.
+// Terms: a [Backend] is the cluster that the API serves; a route is one method and path, with the role that it
+// requires; the caller is the owner of the request's token; the audit log has an entry for each request that changes
+// something, runs SQL, reads data or is rejected.
 //
 // Invariants:
 //
@@ -17,6 +17,7 @@
 //     sites' pages and names are refused, so that a browser on the same host is no way in.
 //  5. The routes and the types of api are all there is in openapi.yaml, and nothing else: a
 //     test makes it from them.
+//  6. The role read sees no text that a job's program has produced, because it may quote records: see redact.go.
 //
 // A [Server]'s methods may be called from any goroutine. Serve returns when all that it
 // started has ended.

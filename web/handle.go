@@ -241,6 +241,7 @@ func (s *Server) submit(c *call) (any, error) {
 	}
 	spec.By, spec.Submitted = Caller(c.ctx), s.opts.Now().UnixMicro()
 	c.detail = fmt.Sprintf("artifact %s, dry run %v", spec.Artifact, dry)
+	c.auditJob(&spec)
 	return s.backend.Submit(c.ctx, &spec, request, dry)
 }
 

@@ -121,7 +121,7 @@ var routes = []route{
 	{method: "GET", path: "/v1/jobs/{job}/events/stream", id: "streamEvents", role: token.Read, stream: true,
 		summary: "What happened to a job, and what happens, until it has ended",
 		query:   []param{{"cursor", text, "the sequence number behind which to begin"}}, response: api.JobEvent{}, handle: (*Server).followEvents},
-	{method: "GET", path: "/v1/jobs/{job}/logs", id: "readLogs", summary: "What a job's executors wrote", role: token.Read, stream: true,
+	{method: "GET", path: "/v1/jobs/{job}/logs", id: "readLogs", summary: "What a job's executors wrote", role: token.Data, stream: true,
 		query: []param{
 			{"alloc", text, "only of this executor"},
 			{"stream", text, "only stdout or stderr"},

@@ -65,6 +65,7 @@ func (s *Server) setSchedule(c *call) (any, error) {
 		}
 	}
 	c.detail = fmt.Sprintf("cron %.100q, time zone %.100q, artifact %s, dry run %v", spec.Cron, spec.TimeZone, spec.Job.Artifact, dry)
+	c.auditJob(&spec.Job)
 	return s.backend.SetSchedule(c.ctx, &spec, dry)
 }
 

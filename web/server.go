@@ -23,7 +23,7 @@ type Options struct {
 	Tokens *token.Set
 	// Log is for what the server has to say; default slog.Default().
 	Log *slog.Logger
-	// Audit gets a line for each request that changes something or was refused; default Log.
+	// Audit gets a line for each request that changes something, reads data or was rejected; default Log.
 	Audit *slog.Logger
 	// Forward carries requests on to the leader: it trusts the leader, and shows who this
 	// server is. Without one a client is told where the leader is (307).
@@ -54,6 +54,9 @@ type Options struct {
 	Observer Observer
 	// SQL runs the texts of the page; without it they are refused.
 	SQL SQL
+	// CaughtUp reports whether this server's replica of the cluster's state is up to date: now, and at any time since
+	// the server started. Default: always.
+	CaughtUp func() (now, ever bool)
 	// Answered is told of each request that was answered: of its route, the code, and how
 	// long that took. Default: nobody.
 	Answered func(route string, code int, took time.Duration)
@@ -80,6 +83,9 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.Timeout, 30*time.Second)
 	if o.Answered == nil {
 		o.Answered = func(string, int, time.Duration) {}
+	}
+	if o.CaughtUp == nil {
+		o.CaughtUp = func() (now, ever bool) { return true, true }
 	}
 	if o.Now == nil {
 		o.Now = time.Now
@@ -113,6 +119,7 @@ type Server struct {
 	strange  *rateLimits   // failures, by address
 	running  semaphore
 	uploads  semaphore
+	lookups  lookupCounts
 }
 
 // New makes a server. It starts nothing. Without a Backend it is that of an agent which is no
@@ -147,6 +154,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	base, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer end(nil)
+	defer s.lookups.flush(s)
 	h := &http.Server{
 		Handler:           s,
 		TLSConfig:         s.opts.TLS,

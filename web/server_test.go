@@ -39,6 +39,7 @@ type bench struct {
 	cluster *webtest.Cluster
 	tokens  map[token.Role]string
 	audit   *bytes.Buffer
+	options web.Options
 }
 
 func newBench(t *testing.T, set func(*web.Options)) *bench {
@@ -61,7 +62,7 @@ func newBench(t *testing.T, set func(*web.Options)) *bench {
 	if set != nil {
 		set(&o)
 	}
-	b.Server = web.New(b.cluster, o)
+	b.Server, b.options = web.New(b.cluster, o), o
 	return b
 }
 
@@ -117,7 +118,7 @@ func TestRefused(t *testing.T) {
 		{"role too low to upload", "PUT", "/v1/artifacts/" + hashOf("x"), "x", token.Read, api.CodeForbidden},
 		{"role too low to drain", "POST", "/v1/nodes/n1/drain", "", token.Submit, api.CodeForbidden},
 		{"no path", "GET", "/v2/jobs", "", token.Admin, api.CodeNotFound},
-		{"no method", "DELETE", "/v1/jobs/a", "", token.Admin, api.CodeMethod},
+		{"no method", "PUT", "/v1/jobs/a", "", token.Admin, api.CodeMethod},
 		{"path that goes up", "GET", "/v1/jobs/../../etc/passwd", "", token.Admin, api.CodeNotFound},
 		{"path in a hash", "PUT", "/v1/artifacts/..", "x", token.Admin, api.CodeNotFound},
 		{"name with a dot first", "GET", "/v1/jobs/.hidden", "", token.Admin, api.CodeInvalid},
@@ -155,9 +156,9 @@ func TestRefused(t *testing.T) {
 		{"limit too high", "GET", "/v1/jobs?limit=1001", "", token.Read, api.CodeInvalid},
 		{"cursor", "GET", "/v1/jobs?cursor=%00", "", token.Read, api.CodeInvalid},
 		{"wait too long", "GET", "/v1/jobs?wait=1&wait_for=2h", "", token.Read, api.CodeInvalid},
-		{"tail", "GET", "/v1/jobs/a/logs?tail=10001", "", token.Read, api.CodeInvalid},
-		{"stream", "GET", "/v1/jobs/a/logs?stream=stdin", "", token.Read, api.CodeInvalid},
-		{"logs of no job", "GET", "/v1/jobs/a/logs", "", token.Read, api.CodeNotFound},
+		{"tail", "GET", "/v1/jobs/a/logs?tail=10001", "", token.Submit, api.CodeInvalid},
+		{"stream", "GET", "/v1/jobs/a/logs?stream=stdin", "", token.Submit, api.CodeInvalid},
+		{"logs of no job", "GET", "/v1/jobs/a/logs", "", token.Submit, api.CodeNotFound},
 		{"events of no job", "GET", "/v1/jobs/a/events/stream", "", token.Read, api.CodeNotFound},
 		{"no such node", "POST", "/v1/nodes/n9/drain", "", token.Admin, api.CodeNotFound},
 	}
@@ -275,7 +276,7 @@ func TestJobsLife(t *testing.T) {
 	if n := strings.Count(w.Body.String(), "\n"); n != 2 || w.Header().Get("Content-Type") != "application/x-ndjson" {
 		t.Errorf("%d lines, %s", n, w.Header())
 	}
-	w = b.ask(token.Read, "GET", "/v1/jobs/w1/logs?stream=stdout&follow", "")
+	w = b.ask(token.Submit, "GET", "/v1/jobs/w1/logs?stream=stdout&follow", "")
 	if !strings.Contains(w.Body.String(), `"text":"hello"`) || strings.Contains(w.Body.String(), "running") {
 		t.Errorf("%s", w.Body)
 	}
@@ -298,7 +299,7 @@ func (b *bench) audited(t *testing.T) {
 		}
 		all = append(all, l)
 	}
-	if len(all) != 12 {
+	if len(all) != 13 {
 		t.Fatalf("%d lines: %+v", len(all), all)
 	}
 	want := line{"audit", "submitJob", "w1", "the-submit", "submit", "192.0.2.1:1234", "ok", "artifact " + hashOf("program") + ", dry run false"}
@@ -307,6 +308,9 @@ func (b *bench) audited(t *testing.T) {
 	}
 	if last := all[10]; last.What != "cancelJob" || last.Result != "conflict" {
 		t.Errorf("%+v", last)
+	}
+	if read := all[12]; read.What != "readLogs" || read.Result != "ok" {
+		t.Errorf("%+v", read)
 	}
 }
 

@@ -26,9 +26,13 @@ func (s *Server) sql(c *call) (any, error) {
 	if s.opts.SQL == nil {
 		return nil, api.Errorf(api.CodeNotFound, "no SQL runs here").WithHint("ask a server of a cluster")
 	}
+	c.auditStatement(r.Text)
 	out := newLines(c.w)
 	return out.finish(c, out.keepAlive(func() error {
 		return s.opts.SQL.RunSQL(c.ctx, &r, func(v *api.SQLView) error {
+			if v.Mistake != nil { // without its message, which may quote a record
+				c.result = invalid("the statement failed")
+			}
 			if err := out.write(v); err != nil {
 				return err
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -70,10 +71,12 @@ func (s *Server) getStates(c *call) (any, error) {
 	if err := c.body(&q); err != nil {
 		return nil, err
 	}
-	keys := 0
+	keys, states := 0, []string{}
 	for i := range q.Get {
 		keys += len(q.Get[i].Keys)
+		states = append(states, q.Get[i].State)
 	}
+	c.detail = "state " + strings.Join(states, " ")
 	if err := c.spend(keys); err != nil {
 		return nil, err
 	}

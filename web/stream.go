@@ -147,7 +147,7 @@ func (s *Server) sendEvents(c *call, name string, after uint64, out *lines) erro
 			return err
 		}
 		for _, e := range page.Items {
-			if err := out.write(e); err != nil {
+			if err := out.write(c.redact(e)); err != nil {
 				return err
 			}
 			after = e.Seq

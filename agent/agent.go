@@ -237,6 +237,9 @@ func (a *Agent) openExecutors() (err error) {
 		Start:     a.o.Host.Start,
 		Configure: a.configure,
 	}
+	if err := a.isolate(&o); err != nil {
+		return err
+	}
 	o.Dir = a.dir("queries")
 	a.queries.open(o)
 	o.Dir = a.dir("trials")

@@ -20,14 +20,14 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/rpc"
 	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/web"
 )
 
-// auditLog is what a server has written down of requests: what was done, and beside it what
-// was refused, so that a stranger who is refused again and again pushes nothing else out. It is
-// a slog.Handler by the two that it writes to.
+// auditLog is a server's audit log. Changes, data access and rejected requests are kept in separate files, so that a
+// caller who may only read, or nothing at all, cannot displace the entries about changes.
 type auditLog struct {
 	slog.Handler
-	done, refused *rotating
+	done, access, refused *rotating
 }
 
 // openAudit opens the log in a directory, of at most so many bytes.
@@ -39,18 +39,24 @@ func openAudit(dir string, most int64, server string) (_ *auditLog, err error) {
 	if l.done, err = openRotating(filepath.Join(dir, "done.log"), most/2); err != nil {
 		return nil, fmt.Errorf("the audit log: %w", err)
 	}
-	if l.refused, err = openRotating(filepath.Join(dir, "refused.log"), most/2); err != nil {
+	if l.refused, err = openRotating(filepath.Join(dir, "refused.log"), most/4); err != nil {
 		return nil, errors.Join(fmt.Errorf("the audit log: %w", err), l.done.Close())
 	}
+	if l.access, err = openRotating(filepath.Join(dir, "access.log"), most/4); err != nil {
+		return nil, errors.Join(fmt.Errorf("the audit log: %w", err), l.done.Close(), l.refused.Close())
+	}
 	with := []slog.Attr{slog.String("server", server)}
-	l.Handler = &splitHandler{slog.NewJSONHandler(l.done, nil).WithAttrs(with), slog.NewJSONHandler(l.refused, nil).WithAttrs(with)}
+	into := func(r *rotating) slog.Handler { return slog.NewJSONHandler(r, nil).WithAttrs(with) }
+	l.Handler = &splitHandler{into(l.done), into(l.access), into(l.refused)}
 	return l, nil
 }
 
-func (l *auditLog) Close() error { return errors.Join(l.done.Close(), l.refused.Close()) }
+func (l *auditLog) Close() error {
+	return errors.Join(l.done.Close(), l.access.Close(), l.refused.Close())
+}
 
 // splitHandler puts lines where they belong.
-type splitHandler struct{ done, refused slog.Handler }
+type splitHandler struct{ done, access, refused slog.Handler }
 
 func (s *splitHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return s.done.Enabled(ctx, level)
@@ -59,24 +65,24 @@ func (s *splitHandler) Enabled(ctx context.Context, level slog.Level) bool {
 func (s *splitHandler) Handle(ctx context.Context, r slog.Record) error {
 	to := s.done
 	r.Attrs(func(a slog.Attr) bool {
-		if a.Key != "result" {
-			return true
-		}
-		switch api.ErrorCode(a.Value.String()) {
-		case api.CodeUnauthenticated, api.CodeForbidden, api.CodeTooMany:
+		switch code := api.ErrorCode(a.Value.String()); {
+		case a.Key == web.AuditAccess:
+			to = s.access
+		case a.Key == "result" && (code == api.CodeUnauthenticated || code == api.CodeForbidden || code == api.CodeTooMany):
 			to = s.refused
+			return false
 		}
-		return false
+		return true
 	})
 	return to.Handle(ctx, r)
 }
 
 func (s *splitHandler) WithAttrs(as []slog.Attr) slog.Handler {
-	return &splitHandler{s.done.WithAttrs(as), s.refused.WithAttrs(as)}
+	return &splitHandler{s.done.WithAttrs(as), s.access.WithAttrs(as), s.refused.WithAttrs(as)}
 }
 
 func (s *splitHandler) WithGroup(name string) slog.Handler {
-	return &splitHandler{s.done.WithGroup(name), s.refused.WithGroup(name)}
+	return &splitHandler{s.done.WithGroup(name), s.access.WithGroup(name), s.refused.WithGroup(name)}
 }
 
 // rotating is a file of lines that is bounded: when it is half full it becomes the older one,
@@ -182,7 +188,7 @@ const (
 // read gives the newest entries as lines of JSON.
 func (l *auditLog) read(lines int) (io.ReadCloser, error) {
 	var out bytes.Buffer
-	for _, of := range []*rotating{l.done, l.refused} {
+	for _, of := range []*rotating{l.done, l.access, l.refused} {
 		all, err := of.tail(min(lines, maxAudit))
 		if err != nil {
 			return nil, fmt.Errorf("the audit log: %w", err)

@@ -25,14 +25,17 @@ var _ web.Backend = (*backend)(nil)
 
 func (b *backend) view() *registry.View { return b.a.raft.Registry().View() }
 
-// Health says whether somebody leads.
+// Health reports whether there is a leader, and whether this server has caught up with it.
 func (b *backend) Health() api.Health {
 	h := api.Health{Status: "ok", Version: b.a.o.Version}
+	caughtUp, _ := b.a.raft.CaughtUp()
 	switch id, _ := b.a.raft.Leader(); {
 	case !b.a.raft.Started():
 		h.Status = "starting"
 	case id == "":
 		h.Status = "no_leader"
+	case !caughtUp:
+		h.Status = "starting"
 	}
 	return h
 }

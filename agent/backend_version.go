@@ -208,6 +208,15 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 		set = set.Again()
 	}
 	message := "it starts again " + begins(&set)
+	if len(set.Secrets) > 0 && j.Spec().By != web.Caller(ctx) {
+		// The new version belongs to the caller, who may not be allowed to use its secrets. Find that out while the
+		// current version still runs.
+		tried := *j.Spec()
+		tried.By = web.Caller(ctx)
+		if _, err := b.try(ctx, v, &tried, j); err != nil {
+			return api.Done{}, err
+		}
+	}
 	if before := differs(j, 0); j.Status == api.JobFailed && before != nil {
 		hint := fmt.Sprintf("weir job rollback %s goes back to version %d", name, before.Spec.Version)
 		if _, err := b.try(ctx, v, j.Spec(), j); err != nil {
@@ -264,7 +273,7 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 		return api.Done{}, e.WithHint("the versions %d to %d are remembered; submit what it is to run", j.Versions[0].Spec.Version, now)
 	}
 	set := to.Spec.Again()
-	set.Version = to.Spec.Version
+	set.Version, set.By = to.Spec.Version, web.Caller(ctx)
 	notes, err := b.try(ctx, v, &set, j)
 	if err != nil {
 		if e, ok := errors.AsType[*api.Error](err); ok {

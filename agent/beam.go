@@ -78,12 +78,12 @@ func (c *beamCluster) Jobs(ctx context.Context, after uint64) (l api.JobList, er
 	return l, nil
 }
 
-// led waits until somebody leads: what this server knows before may be old.
+// led waits until this server has caught up with a leader. Its registry may be out of date before that.
 func (c *beamCluster) led(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if _, ok := c.Leader(); ok {
+		if ok, _ := c.a.raft.CaughtUp(); ok {
 			return nil
 		}
 		select {

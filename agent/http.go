@@ -65,6 +65,7 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	if a.raft == nil {
 		return web.New(nil, o).Serve(ctx, a.http)
 	}
+	o.CaughtUp = a.raft.CaughtUp
 	return web.New(&backend{a}, o).Serve(ctx, a.http)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/internal/node/query"
 	"github.com/weirflow/weir/runtime/executor"
+	"github.com/weirflow/weir/web"
 )
 
 // queries runs the SQL of the page. Each text is an executor that no leader knows of, for as long as its request lasts: it may do what a job may,
@@ -60,7 +61,7 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 	}
 	defer func() { err = errors.Join(err, q.runs.Close(), os.RemoveAll(o.Dir)) }()
 	job := query.Viewing(r)
-	job.Memory = queryMemory
+	job.Memory, job.By = queryMemory, web.Caller(ctx)
 	q.id = api.AllocID(job.Name + "." + randomText())
 	if err := q.runs.Apply([]api.Assignment{{Alloc: api.Alloc{ID: q.id, Job: job.Name, Slots: 1}, Job: job, Wish: api.WishRun}}); err != nil {
 		return err

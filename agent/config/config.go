@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/cluster/certs"
+	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs/traces"
 	"github.com/weirflow/weir/web"
@@ -37,62 +38,78 @@ import (
 
 // Config is an agent's.
 type Config struct {
-	Name    string            `yaml:"name" about:"how people call this agent; the host's name if it is not given"`
-	DataDir string            `yaml:"data_dir" about:"directory for all that is kept: raft, programs, logs, partitions"`
-	Zone    string            `yaml:"zone" about:"where the host is, for placement"`
-	Tags    map[string]string `yaml:"tags" about:"words for placement and people"`
+	Name    string            `yaml:"name" about:"name of this agent; defaults to the host name"`
+	DataDir string            `yaml:"data_dir" about:"directory for the Raft log, uploaded programs, executor logs and shuffle partitions"`
+	Zone    string            `yaml:"zone" about:"availability zone of this host, used to place executors"`
+	Tags    map[string]string `yaml:"tags" about:"name-value labels that describe this agent"`
 
 	Listen    Listen   `yaml:"listen"`
-	Advertise string   `yaml:"advertise" about:"IP address that others reach this agent by; needed when it listens on all addresses"`
-	Join      []string `yaml:"join" about:"where others are: host:port, a DNS name with a port, or file:PATH with one on each line"`
+	Advertise string   `yaml:"advertise" about:"IP address at which other agents reach this one; required when it listens on all addresses"`
+	Join      []string `yaml:"join" about:"gossip addresses of other agents: host:port, a DNS name with a port, or file:PATH for a file with one address per line"`
 	Server    Server   `yaml:"server"`
 	Beam      Beam     `yaml:"beam"`
 
-	Slots  int  `yaml:"slots" about:"tasks of each chain that may run here; the number of CPUs if it is not given"`
-	Memory Size `yaml:"memory" about:"for all executors together, by slots where jobs set no limit of their own; 0 is no limit"`
+	Slots  int  `yaml:"slots" about:"number of task slots, each of which runs one subtask of every operator chain of a job; defaults to the number of CPUs"`
+	Memory Size `yaml:"memory" about:"memory for all executors together, divided by slots among jobs that set no limit of their own; 0 means no limit"`
 
 	TLS        TLS    `yaml:"tls"`
 	Gossip     Gossip `yaml:"gossip"`
-	TokenFile  string `yaml:"token_file" about:"hashed tokens for the HTTP API; see weir token"`
-	SecretsDir string `yaml:"secrets_dir" about:"directory with a file for each secret that jobs may name"`
+	TokenFile  string `yaml:"token_file" about:"file of hashed tokens for the HTTP API; see weir token"`
+	SecretsDir string `yaml:"secrets_dir" about:"directory with one file per secret that jobs can reference; a file NAME.tokens restricts the secret NAME to the tokens that it lists"`
 
-	Locations []string `yaml:"locations" about:"directories and URLs below which jobs may keep checkpoints and savepoints; anywhere if there is none"`
+	Locations    []string `yaml:"locations" about:"directories and URLs below which jobs may store checkpoints and savepoints; if empty, any location is allowed"`
+	SQL          SQL      `yaml:"sql"`
+	ExecutorUser string   `yaml:"executor_user" about:"user name, or UID:GID, that executors run as, which keeps jobs from reading the agent's keys, tokens and secrets; requires the agent to run as root; defaults to the agent's own user"`
 
 	Log       Log      `yaml:"log"`
 	Traces    Traces   `yaml:"traces"`
 	Limits    Limits   `yaml:"limits"`
-	Lease     Duration `yaml:"lease" about:"how long an agent goes on without the leader's word"`
-	Heartbeat Duration `yaml:"heartbeat" about:"how often it tells the leader that it is there"`
+	Lease     Duration `yaml:"lease" about:"how long an agent keeps running its executors without hearing from the leader"`
+	Heartbeat Duration `yaml:"heartbeat" about:"interval between the agent's heartbeats to the leader"`
 }
 
 // Listen is where an agent listens, as host:port.
 type Listen struct {
-	HTTP      string `yaml:"http" about:"host:port of the HTTP API"`
-	Gossip    string `yaml:"gossip" about:"host:port for members to find each other, TCP and UDP"`
-	RPC       string `yaml:"rpc" about:"host:port for agents and servers"`
-	Executors string `yaml:"executors" about:"host that executors listen on, at ports that the system chooses"`
+	HTTP      string `yaml:"http" about:"host:port of the HTTP API and the web UI"`
+	Gossip    string `yaml:"gossip" about:"host:port for gossip, by which agents discover each other (TCP and UDP)"`
+	RPC       string `yaml:"rpc" about:"host:port for RPC between agents; servers also use the next port for Raft"`
+	Executors string `yaml:"executors" about:"host that executors listen on; the operating system chooses their ports"`
 	// Beam is empty by default where there are tokens: who comes there has none.
-	Beam string `yaml:"beam" about:"host:port where a server takes Apache Beam's pipelines, from whoever reaches it: it knows neither TLS nor tokens, so that other hosts reach it only where beam.open is true; nowhere if it is empty, as it is by itself with a token_file"`
+	Beam string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
 }
 
 // Beam is about jobs of Apache Beam's clients that do not say these things themselves.
 type Beam struct {
-	Parallelism int    `yaml:"parallelism" about:"tasks of each chain, where a pipeline has no option parallelism"`
-	State       string `yaml:"state" about:"directory or URL for checkpoints, the same on all agents, where a pipeline has no option weir_state; if it is empty such jobs keep nothing"`
-	Open        bool   `yaml:"open" about:"whoever reaches listen.beam may run any command in the cluster, and that is meant"`
+	Parallelism int    `yaml:"parallelism" about:"parallelism of Beam pipelines that do not set the parallelism option"`
+	State       string `yaml:"state" about:"checkpoint directory or URL, the same on all agents, for Beam pipelines that do not set the weir_state option; if empty, those pipelines take no checkpoints"`
+	Open        bool   `yaml:"open" about:"confirms that anyone who can reach listen.beam may run any command in the cluster"`
+}
+
+// SQL configures the SQL queries and SQL jobs that run on this agent.
+type SQL struct {
+	Locations []string `yaml:"locations" about:"directories and bucket URLs below which SQL queries and SQL jobs may read and write files, or * for anywhere; if empty, nowhere when token_file or tls is set and anywhere otherwise; the agent's keys, tokens, secrets and data directory are always excluded"`
+}
+
+// SQLLocations returns the locations that SQL may access. Without tokens and TLS, every user of this host can
+// already run any program as the agent, so a default restriction would protect nothing.
+func (c *Config) SQLLocations() []string {
+	if len(c.SQL.Locations) == 0 && c.TokenFile == "" && !c.TLS.Files().Given() {
+		return []string{confine.Anywhere}
+	}
+	return c.SQL.Locations
 }
 
 // Server is about agents that form the control plane.
 type Server struct {
-	Enabled         bool `yaml:"enabled" about:"take part in raft"`
-	BootstrapExpect int  `yaml:"bootstrap_expect" about:"how many servers there are when the cluster is made: 1, 3 or 5; without it a server waits until a cluster takes it in"`
+	Enabled         bool `yaml:"enabled" about:"makes this agent a server, which takes part in Raft"`
+	BootstrapExpect int  `yaml:"bootstrap_expect" about:"number of servers that form a new cluster: 1, 3 or 5; if unset, the server waits to be added to an existing cluster"`
 }
 
 // TLS is the files of the agent's identity; see weir tls.
 type TLS struct {
-	CA   string `yaml:"ca" about:"the cluster's CA"`
-	Cert string `yaml:"cert" about:"this agent's certificate, with the role server or agent"`
-	Key  string `yaml:"key" about:"its key"`
+	CA   string `yaml:"ca" about:"file with the certificate of the cluster's CA"`
+	Cert string `yaml:"cert" about:"file with this agent's certificate, which must have the role server or agent"`
+	Key  string `yaml:"key" about:"file with the private key of this agent's certificate"`
 }
 
 // Files are those of the agent.
@@ -100,30 +117,30 @@ func (t TLS) Files() certs.Files { return certs.Files{CA: t.CA, Cert: t.Cert, Ke
 
 // Gossip is about finding each other.
 type Gossip struct {
-	KeyFile string `yaml:"key_file" about:"one or two base64 keys of 32 bytes, one on each line, the first for sending"`
+	KeyFile string `yaml:"key_file" about:"file with one or two base64-encoded 32-byte keys, one per line; the first encrypts outgoing gossip"`
 }
 
 // Log is about the agent's own log.
 type Log struct {
-	Level  string `yaml:"level" about:"debug, info, warn or error"`
-	Format string `yaml:"format" about:"text or json"`
+	Level  string `yaml:"level" about:"log level: debug, info, warn or error"`
+	Format string `yaml:"format" about:"log format: text or json"`
 }
 
 // Traces is about who is told what took how long.
 type Traces struct {
-	Endpoint string `yaml:"endpoint" about:"URL of an OpenTelemetry collector that takes OTLP over HTTP, for this agent and its executors"`
+	Endpoint string `yaml:"endpoint" about:"URL of an OpenTelemetry collector (OTLP over HTTP) that receives the traces of this agent and its executors"`
 }
 
 // Limits bound what others can make the agent keep or do.
 type Limits struct {
-	Artifact          Size `yaml:"artifact" about:"the largest program"`
-	Artifacts         Size `yaml:"artifacts" about:"all programs together; those that no job needs go first"`
-	ExecutorLog       Size `yaml:"executor_log" about:"the log of one executor, older lines go"`
-	Audit             Size `yaml:"audit" about:"what a server has written down of requests, older lines go"`
-	Spill             Size `yaml:"spill" about:"partitions on disk; 0 is no limit"`
-	LocalFiles        Size `yaml:"local_files" about:"files of checkpoints that this host keeps for tasks that restart here; 0 keeps none"`
-	RequestsPerSecond int  `yaml:"requests_per_second" about:"HTTP requests of one token"`
-	KeysPerSecond     int  `yaml:"keys_per_second" about:"keys of jobs' state that one token looks up"`
+	Artifact          Size `yaml:"artifact" about:"maximum size of one uploaded program"`
+	Artifacts         Size `yaml:"artifacts" about:"maximum total size of stored programs; programs that no job needs are deleted first"`
+	ExecutorLog       Size `yaml:"executor_log" about:"maximum size of one executor's log; the oldest lines are deleted"`
+	Audit             Size `yaml:"audit" about:"maximum size of a server's audit log; the oldest entries are deleted"`
+	Spill             Size `yaml:"spill" about:"maximum total size of shuffle partitions on disk; 0 means no limit"`
+	LocalFiles        Size `yaml:"local_files" about:"maximum total size of the local copies of checkpoint files, from which tasks that restart on this host recover; 0 disables local recovery"`
+	RequestsPerSecond int  `yaml:"requests_per_second" about:"rate limit for HTTP requests, per token"`
+	KeysPerSecond     int  `yaml:"keys_per_second" about:"rate limit for keys in state lookups, per token"`
 }
 
 // Default is what holds where nothing is given.
@@ -206,6 +223,11 @@ func (c *Config) Check() error {
 	}
 	if err := traces.CheckEndpoint(c.Traces.Endpoint); err != nil {
 		wrong("traces.endpoint", "%w", err)
+	}
+	for _, location := range c.SQL.Locations {
+		if err := confine.CheckLocation(location); err != nil {
+			wrong("sql.locations", "%w", err)
+		}
 	}
 	c.checkTrust(wrong)
 	slices.SortFunc(all, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })

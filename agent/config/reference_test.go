@@ -11,12 +11,12 @@ import (
 // TestReference writes all keys as a page.
 func TestReference(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("# The configuration of an agent\n\n<!-- made by WEIR_UPDATE=1 go test ./agent/config -run TestReference -->\n\n" +
-		"`weir agent --config agent.yaml` reads a YAML file. Every key is also a variable and a flag: `tls.ca` is `WEIR_AGENT_TLS_CA` and `--tls-ca`. " +
-		"Flags override variables, which override the file.\n\n" +
-		"`weir config check agent.yaml` finds mistakes before you start the agent, `weir config print` shows all values and where each comes from. " +
-		"There is an [example of a whole file](../guide/cluster-security.md#the-agent).\n\n" +
-		"| key | default | |\n| --- | --- | --- |\n")
+	b.WriteString("# Agent configuration reference\n\n<!-- made by WEIR_UPDATE=1 go test ./agent/config -run TestReference -->\n\n" +
+		"`weir agent --config agent.yaml` reads a YAML file. Every key can also be set by an environment variable or a flag: " +
+		"`tls.ca` is `WEIR_AGENT_TLS_CA` and `--tls-ca`. Flags override environment variables, which override the file.\n\n" +
+		"`weir config check agent.yaml` reports errors before you start the agent. `weir config print` shows every effective value and its source. " +
+		"The security guide has a [complete example](../guide/cluster-security.md#agent-configuration).\n\n" +
+		"| Key | Default | Description |\n| --- | --- | --- |\n")
 	defaults := &Loaded{Config: Default()}
 	for _, k := range keys {
 		value := "`" + flowOf(valueText(defaults, k)) + "`"

@@ -43,6 +43,8 @@ func run(ctx context.Context, w io.Writer, o rig.Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
 	o.Log = w
+	// The cluster is for trying Weir out on this host, with whatever files are at hand.
+	o.Configure = func(_ int, c map[string]any) { c["sql"] = map[string]any{"locations": []string{"*"}} }
 	starting, cancel := context.WithTimeout(ctx, startWithin)
 	defer cancel()
 	began := time.Now()

@@ -42,7 +42,9 @@ It takes a token with the role admin. The command weir audit, without log, is ab
 		if limit < 1 || limit > maxAudit {
 			return misuse("--limit %d: it must be from 1 to %d", limit, maxAudit)
 		}
-		wanted := func(e api.AuditEntry) bool { return (who == "" || e.Who == who) && !(refused && e.Result == "ok") }
+		wanted := func(e api.AuditEntry) bool {
+			return (who == "" || e.Who == who) && !(refused && (e.Result == "ok" || e.Result == "started"))
+		}
 		if c.watch {
 			return c.followAudit(ctx, cmd, wanted, limit, cl.Audit)
 		}

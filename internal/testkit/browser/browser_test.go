@@ -34,7 +34,8 @@ func TestPage(t *testing.T) {
 	defer stop()
 	dir := t.TempDir()
 	weir, shop, city := build(t, dir, "cmd/weir"), build(t, dir, "internal/testkit/browser/shop"), build(t, dir, "internal/testkit/browser/city")
-	c, err := rig.Start(ctx, rig.Options{Binary: weir, Dir: filepath.Join(dir, "cluster"), Workers: 2, Secure: true})
+	c, err := rig.Start(ctx, rig.Options{Binary: weir, Dir: filepath.Join(dir, "cluster"), Workers: 2, Secure: true,
+		Configure: func(_ int, c map[string]any) { c["sql"] = map[string]any{"locations": []string{dir}} }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -181,7 +181,10 @@ func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	}
 	switch {
 	case q.Ask != "":
-		_, _, over, _ := api.AsksSample(q.Ask)
+		_, _, over, sampling := api.AsksSample(q.Ask)
+		if sampling {
+			over += api.SampleGrace
+		}
 		_, text, err := a.ask(ctx, q.Of, q.Ask, over+askTimeout)
 		return io.NopCloser(strings.NewReader(text)), err
 	case q.Keys != nil:

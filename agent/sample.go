@@ -33,7 +33,7 @@ func (b *backend) Sample(ctx context.Context, name string, q api.SampleQuery) (s
 	for _, a := range all {
 		side.Go(func() {
 			var part api.Sample
-			text, err := b.a.askAt(ctx, v, a, api.AskSample(q.Edge, q.Records, q.Over), q.Over)
+			text, err := b.a.askAt(ctx, v, a, api.AskSample(q.Edge, q.Records, q.Over), q.Over+api.SampleGrace)
 			if err == nil {
 				err = json.Unmarshal([]byte(text), &part)
 			}

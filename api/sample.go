@@ -104,6 +104,8 @@ const (
 	maxEdge          = 1024
 	MaxSampleRecords = 200
 	MaxSampleTime    = time.Minute
+	// SampleGrace is how much longer than requested sampling waits for the next batch of a backpressured or slow task.
+	SampleGrace = 20 * time.Second
 	// SampleBytes bounds the records of one executor. Its answer fits into an ExecutorEvent even if each byte needs six there.
 	SampleBytes = 32 << 10
 )

@@ -3,6 +3,7 @@ package obs
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // Sampling says which records somebody wants to see, and how many of one task at most.
@@ -12,6 +13,9 @@ type Sampling struct {
 	Output   int
 	Records  int
 	Bytes    int // of their JSON, all together
+	// Over is the sampling period; 0 samples until the context ends. A backpressured or slow task may send only one batch
+	// in several seconds. If such a task has sent nothing in the period, sampling continues until its next batch.
+	Over time.Duration
 }
 
 // Sampled is what a task has sent while somebody looked.

@@ -18,6 +18,10 @@ type Task struct {
 		since time.Time
 		doing doing
 		spent [kinds]time.Duration // before since
+		// clock is the one of clocks that busy time is charged to.
+		clock  *OperatorClock
+		clocks []*OperatorClock
+		steps  int64
 		// inputs and sampler are told until the task ends.
 		inputs  []Input
 		sampler Sampler
@@ -111,7 +115,7 @@ func (t *Task) turn(now time.Time, d doing) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.running {
-		t.mu.spent[t.mu.doing] += now.Sub(t.mu.since)
+		t.chargeLocked(now.Sub(t.mu.since))
 		t.mu.since, t.mu.doing = now, d
 	}
 }

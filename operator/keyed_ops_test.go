@@ -233,7 +233,7 @@ func benchKeyed[Out any](b *testing.B, op Operator, keys uint64) {
 		}
 		batches[i].Hashes = key.Hash(batches[i].Values, nil)
 	}
-	d.op.Outlet(0).(*Output[Out]).first = discard[Out]{}
+	d.op.Outlet(0).(*Output[Out]).to = []target[Out]{{receiver: discard[Out]{}}}
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		if err := in.Receive(batches[n%len(batches)]); err != nil {

@@ -172,13 +172,21 @@ type Attacher interface {
 
 // Output is where an operator's records of one type leave it.
 type Output[T any] struct {
-	first   Receiver[T] // the one receiver that there mostly is
-	rest    []Receiver[T]
+	to      []target[T]
 	Metrics *obs.Operator // counts records, where set
 }
 
-// Attach adds a receiver. It refuses one of another type.
-func (o *Output[T]) Attach(receiver any) error {
+// target is a receiver of an Output.
+type target[T any] struct {
+	receiver Receiver[T]
+	clock    *obs.OperatorClock // of a chained operator; nil for an exchange, whose time counts as the sender's
+}
+
+// Attach adds a receiver. It rejects a receiver of another type.
+func (o *Output[T]) Attach(receiver any) error { return o.AttachChained(receiver, nil) }
+
+// AttachChained adds the input of a chained operator, whose processing time is measured by clock. The runtime calls it.
+func (o *Output[T]) AttachChained(receiver any, clock *obs.OperatorClock) error {
 	r, ok := receiver.(Receiver[T])
 	if !ok {
 		to, err := takerOf(receiver, reflect.TypeFor[T]())
@@ -187,19 +195,24 @@ func (o *Output[T]) Attach(receiver any) error {
 		}
 		r = shuffle.ReceiverOf[T](to)
 	}
-	if o.first == nil {
-		o.first = r
-	} else {
-		o.rest = append(o.rest, r)
-	}
+	o.to = append(o.to, target[T]{r, clock})
 	return nil
 }
 
-// Detach takes back that a taker was attached behind another receiver. It does nothing where it was not.
+// Tap adds a taker that sees each batch before the other receivers do, however slow they are. The runtime calls it.
+func (o *Output[T]) Tap(to shuffle.Taker) error {
+	if _, err := takerOf(to, reflect.TypeFor[T]()); err != nil {
+		return err
+	}
+	o.to = append([]target[T]{{receiver: shuffle.ReceiverOf[T](to)}}, o.to...)
+	return nil
+}
+
+// Detach removes a taker. It does nothing if the taker is not attached.
 func (o *Output[T]) Detach(to shuffle.Taker) {
-	for i, r := range o.rest {
-		if r == shuffle.ReceiverOf[T](to) {
-			o.rest = append(o.rest[:i:i], o.rest[i+1:]...)
+	for i, r := range o.to {
+		if r.receiver == shuffle.ReceiverOf[T](to) {
+			o.to = append(o.to[:i:i], o.to[i+1:]...)
 			return
 		}
 	}
@@ -215,22 +228,23 @@ func takerOf(receiver any, t reflect.Type) (shuffle.Taker, error) {
 }
 
 // Attached reports whether anybody listens.
-func (o *Output[T]) Attached() bool { return o.first != nil }
+func (o *Output[T]) Attached() bool { return len(o.to) > 0 }
 
 // Send lends the batch to each receiver in turn.
 func (o *Output[T]) Send(b *flow.Batch[T]) error {
 	if o.Metrics != nil {
 		o.Metrics.RecordsOut.Add(int64(len(b.Values)))
 	}
-	if o.first == nil {
-		return nil
-	}
-	if err := o.first.Receive(b); err != nil {
-		return err
-	}
-	for _, r := range o.rest {
-		if err := r.Receive(b); err != nil {
+	for _, r := range o.to {
+		var sender *obs.OperatorClock
+		if r.clock != nil {
+			sender = r.clock.Enter()
+		}
+		if err := r.receiver.Receive(b); err != nil {
 			return err
+		}
+		if sender != nil {
+			sender.Enter()
 		}
 	}
 	return nil

@@ -27,6 +27,9 @@ func Preamble() []byte { return binary.LittleEndian.AppendUint32([]byte(Magic), 
 // ErrProtocol says that the other side is none that can be asked, or of another release.
 var ErrProtocol = errors.New("serve: the program can't be asked for its state: build it with this release of Weir, and submit it again")
 
+// errNoAnswer is the error of a lookup that timed out at an executor that is still connected.
+var errNoAnswer = errors.New("the lookup timed out: the task that owns the state is busy or blocked, or its executor is not responding")
+
 // Answer has an executor answer the requests of a connection whose preamble was read, until it ends or ctx does.
 // It closes the connection.
 func Answer(ctx context.Context, c net.Conn, by Executor) error {
@@ -106,6 +109,9 @@ func (p *Peer) Do(ctx context.Context, q *Request) (*Reply, error) {
 	}
 	if errors.Is(err, frames.ErrFull) {
 		return &Reply{Problem: Busy, Text: err.Error()}, nil
+	}
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+		return nil, errNoAnswer
 	}
 	if err != nil {
 		return nil, fmt.Errorf("serve: the executor is gone: %w", err)

@@ -75,6 +75,11 @@ type again struct {
 
 func (a *again) Error() string { return a.why }
 
+// stall is the reply of a task that is blocked in an operator. The lookup fails at once instead of being repeated.
+type stall struct{ why string }
+
+func (s *stall) Error() string { return s.why }
+
 // Table is what is known of the job now.
 func (j *Job) Table(ctx context.Context) (t *Table, err error) {
 	err = j.try(ctx, func(ctx context.Context, now *Table) error {
@@ -96,6 +101,10 @@ func (j *Job) try(ctx context.Context, f func(context.Context, *Table) error) er
 			one, done := context.WithTimeout(ctx, oneTry)
 			err = f(one, t)
 			done()
+		}
+		if s, ok := errors.AsType[*stall](err); ok {
+			return api.Errorf(api.CodeUnavailable, "the state of job %q can't be read now: %v", j.name, s).
+				WithHint("lookups are answered between batches; weir job flame shows where the operator is blocked")
 		}
 		var retry *again
 		told := (*api.Error)(nil)
@@ -211,6 +220,9 @@ func (j *Job) ask(ctx context.Context) (*Table, error) {
 		if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ErrProtocol) }); i >= 0 {
 			return nil, api.Errorf(api.CodeConflict, "job %q: %v", j.name, errs[i])
 		}
+		if s, ok := errors.AsType[*stall](errors.Join(errs...)); ok {
+			return nil, s
+		}
 		if err := errors.Join(errs...); err != nil {
 			return nil, &again{stale: true, why: strings.ReplaceAll(err.Error(), "\n", "; ")}
 		}
@@ -237,6 +249,8 @@ func (j *Job) do(ctx context.Context, addr string, q *Request) (*Reply, error) {
 		return r, nil
 	case Moved:
 		return nil, &again{stale: true, why: r.Text}
+	case Stalled:
+		return nil, &stall{r.Text}
 	case Busy, Unkept:
 		return nil, &again{why: r.Text}
 	case Epochs:

@@ -79,6 +79,7 @@ type Problem string
 const (
 	Moved    Problem = "moved"    // the attempt is over, or the task is elsewhere: ask anew who has it
 	Busy     Problem = "busy"     // ask again in a moment
+	Stalled  Problem = "stalled"  // the task is blocked in an operator: waiting for it is of no use
 	Unkept   Problem = "unkept"   // the epoch is not kept, or not yet
 	Epochs   Problem = "epochs"   // the job keeps none
 	Invalid  Problem = "invalid"  // the request is wrong

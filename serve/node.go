@@ -55,6 +55,8 @@ var (
 	ErrEnded = errors.New("serve: the task has ended")
 	// ErrBusy says that too many wait for the task already.
 	ErrBusy = errors.New("serve: too many ask the task at one time")
+	// ErrStalled reports that the task has been in one call of an operator for so long that a lookup should not wait.
+	ErrStalled = errors.New("the task is stalled")
 	// ErrNoEpoch says that the state of an epoch is not kept: not yet, or not any more.
 	ErrNoEpoch = errors.New("serve: the epoch is not kept: any more, or before the next checkpoint")
 	// ErrNoEpochs says that the job keeps none at all.
@@ -120,7 +122,11 @@ func problem(q *Request, err error) *Reply {
 		r.Problem = own.problem
 	case errors.Is(err, ErrEnded), errors.Is(err, state.ErrNoLookup) && q.Attempt == 0:
 		r.Problem = Moved
-	case errors.Is(err, ErrBusy), errors.Is(err, frames.ErrFull), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, ErrStalled):
+		r.Problem = Stalled
+	case errors.Is(err, context.DeadlineExceeded):
+		r.Problem, r.Text = Busy, errNoAnswer.Error()
+	case errors.Is(err, ErrBusy), errors.Is(err, frames.ErrFull):
 		r.Problem = Busy
 	case errors.Is(err, ErrNoEpoch), errors.Is(err, state.ErrViewClosed):
 		r.Problem = Unkept

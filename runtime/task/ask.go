@@ -54,6 +54,9 @@ func (t *Task) Post(f func(state.Store) error, done func(error), flush func()) e
 		done(err)
 		return nil
 	}
+	if err := t.stalled(); err != nil {
+		return err
+	}
 	// Who gives up still counts until the task gets there: a task that is held up would collect questions otherwise.
 	if t.asks.Add(1) > maxAsks {
 		t.asks.Add(-1)
@@ -110,7 +113,7 @@ const answering = 500 * time.Microsecond
 
 // answerQuestions answers those who ask, for a while.
 func (t *Task) answerQuestions() {
-	t.current = nil
+	t.enter(nil)
 	began := time.Now()
 	for f := t.questions.take(); f != nil; f = t.questions.take() {
 		_ = f() // there is no error but the one that is answered

@@ -9,13 +9,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/serve"
 	"github.com/weirflow/weir/state"
 )
 
+// bareTask returns a task that has no operators and does not run.
+func bareTask(t *testing.T) *Task {
+	times := &obs.Task{}
+	return &Task{times: times, ownClock: times.Clock(nil), ctx: t.Context()}
+}
+
 // TestAskInVain: who asks a task that is held up, and gives up, leaves no more behind than may wait, and is not answered.
 func TestAskInVain(t *testing.T) {
-	task := &Task{ctx: t.Context()}
+	task := bareTask(t)
 	gone, stop := context.WithCancel(t.Context())
 	stop()
 	called := 0
@@ -36,7 +43,7 @@ func TestAskInVain(t *testing.T) {
 
 // TestAskTooLate: a task that has ended says so to all who ask.
 func TestAskTooLate(t *testing.T) {
-	task := &Task{ctx: t.Context()}
+	task := bareTask(t)
 	task.questions.close()
 	for range 2 * maxAsks {
 		if err := task.Ask(t.Context(), nil); !errors.Is(err, serve.ErrEnded) {
@@ -48,7 +55,7 @@ func TestAskTooLate(t *testing.T) {
 // TestAskMuch: a task that many ask goes on with its records between two answers.
 func TestAskMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		task := &Task{ctx: t.Context()}
+		task := bareTask(t)
 		const asked = 20
 		answers := make(chan error, asked)
 		for range asked {
@@ -74,7 +81,8 @@ func TestAskMuch(t *testing.T) {
 
 // TestLend has many ask for the state of a task that falls asleep and wakes up all the time: it is used by one at a time.
 func TestLend(t *testing.T) {
-	task := &Task{ctx: t.Context(), wake: make(chan struct{}, 1), back: make(chan struct{})}
+	task := bareTask(t)
+	task.wake, task.back = make(chan struct{}, 1), make(chan struct{})
 	const askers, questions = 8, 2000
 	used, answered := 0, 0 // guarded by nothing but the task
 	var all sync.WaitGroup

@@ -88,7 +88,7 @@ func (t *Task) finishPending(n *node) error {
 		return nil
 	}
 	for {
-		t.current = n
+		t.enter(n)
 		if idler, ok := n.op.(operator.Idler); ok {
 			if err := idler.Idle(); err != nil {
 				return t.failure(n, err)

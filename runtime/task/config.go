@@ -58,6 +58,10 @@ type Config struct {
 	// AlignTimeout is how long barriers are aligned before the epoch overtakes what
 	// is under way; 0 is for ever. Without Snapshots it is for ever too.
 	AlignTimeout time.Duration
+	// Stuck, if set, is called on a separate goroutine if an operator has not returned CancelTimeout after the task was
+	// cancelled. The default is DefaultCancelTimeout.
+	Stuck         func(error)
+	CancelTimeout time.Duration
 	// Hashes makes the books keep sums of hashes beside counts.
 	Hashes bool
 	// Rand, where set, makes the order in which gates are read random.

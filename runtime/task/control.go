@@ -19,7 +19,7 @@ func (t *Task) stepSource() (bool, error) {
 	}
 	t.pull.woken.Store(false)
 	head := t.nodes[0]
-	t.current = head
+	t.enter(head)
 	p, err := t.source.Pull()
 	if err != nil {
 		return true, t.failure(head, err)
@@ -82,7 +82,7 @@ func (t *Task) control(g *gate, channel int, c flow.Control) error {
 		t.open--
 		if g.open == 0 && t.portEnded(g.Port) {
 			head := t.nodes[0]
-			t.current = head
+			t.enter(head)
 			if err := head.op.EndInput(g.Port); err != nil {
 				return t.failure(head, err)
 			}
@@ -112,7 +112,7 @@ func (t *Task) frontierMoved() error {
 	if moved {
 		head.in = w
 		head.ctx.Metrics.Watermark.Store(int64(w))
-		t.current = head
+		t.enter(head)
 		out, err := head.op.Watermark(w)
 		if err != nil {
 			return t.failure(head, err)
@@ -168,7 +168,7 @@ func (t *Task) advance(n *node, w flow.Time) error {
 	for _, c := range n.children {
 		c.in = w
 		c.ctx.Metrics.Watermark.Store(int64(w))
-		t.current = c
+		t.enter(c)
 		out, err := c.op.Watermark(w)
 		if err != nil {
 			return t.failure(c, err)
@@ -217,7 +217,7 @@ func (t *Task) endOperators() error {
 			return t.endOutput()
 		}
 		n := t.nodes[t.ending]
-		t.current = n
+		t.enter(n)
 		if err := n.op.EndInput(0); err != nil {
 			return t.failure(n, err)
 		}
@@ -271,7 +271,7 @@ func (t *Task) toSourceAlways(f func(operator.SplitReceiver) error) {
 			return nil
 		}
 		t.pull.waiting = false
-		t.current = t.nodes[0]
+		t.enter(t.nodes[0])
 		if err := f(t.source); err != nil {
 			return t.failure(t.nodes[0], err)
 		}
@@ -345,7 +345,7 @@ func (t *Task) tellStop() error {
 		if !ok || t.source != nil && n == t.nodes[0] {
 			continue
 		}
-		t.current = n
+		t.enter(n)
 		if err := s.Stop(); err != nil {
 			return t.failure(n, err)
 		}

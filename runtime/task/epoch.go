@@ -56,7 +56,7 @@ func (t *Task) prepare(b flow.Barrier) error {
 		if err := t.finishPending(n); err != nil {
 			return err
 		}
-		t.current = n
+		t.enter(n)
 		data, err := n.op.Barrier(b)
 		if err != nil {
 			return t.failure(n, err)
@@ -83,14 +83,14 @@ func (t *Task) freeze(b flow.Barrier, began time.Time) (*snapshot, error) {
 		First: uint16(groups.First), End: uint16(groups.End),
 	}}
 	for _, n := range t.nodes {
-		t.current = n
+		t.enter(n)
 		kept, err := t.snapshotOperator(n)
 		if err != nil {
 			return nil, t.failure(n, err)
 		}
 		s.result.Operators = append(s.result.Operators, kept...)
 	}
-	t.current = nil
+	t.enter(nil)
 	form := state.FormLSM
 	if b.Kind == flow.BarrierSavepoint {
 		form = state.FormPortable
@@ -156,7 +156,7 @@ func (t *Task) restoreOperators() error {
 		if len(mine) == 0 {
 			continue
 		}
-		t.current = n
+		t.enter(n)
 		k, ok := n.op.(operator.Keeper)
 		if !ok {
 			return t.failure(n, fmt.Errorf("%w: epoch %d holds state %q of it, and it keeps none in this program: "+
@@ -288,7 +288,7 @@ func (t *Task) Committed(e flow.Epoch) {
 		t.views.commit(e)
 		t.resumeSource(e)
 		for _, n := range t.nodes {
-			t.current = n
+			t.enter(n)
 			if err := n.op.Committed(e); err != nil {
 				return t.failure(n, err)
 			}

@@ -11,14 +11,14 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Labels are those of the task's goroutines in profiles: job, operator, which is all of the
-// chain's, and subtask.
+// Labels returns the profile labels of the task's goroutines: job, chain (its ID), operator (the names of all operators
+// of the chain) and subtask.
 func (t *Task) Labels() pprof.LabelSet {
 	var names []string
 	for _, n := range t.nodes {
 		names = append(names, n.spec.Name)
 	}
-	return pprof.Labels("job", string(t.cfg.Job), "operator", strings.Join(names, " > "), "subtask", strconv.Itoa(t.cfg.ID.Subtask))
+	return pprof.Labels("job", string(t.cfg.Job), "chain", string(t.cfg.ID.Chain), "operator", strings.Join(names, " > "), "subtask", strconv.Itoa(t.cfg.ID.Subtask))
 }
 
 // inputs are the task's exchanges, for whoever watches it.

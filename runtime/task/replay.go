@@ -137,7 +137,7 @@ func (t *Task) readFile(f checkpoint.File) ([]byte, error) {
 // stepReplay takes in the next records that were under way.
 func (t *Task) stepReplay() (bool, error) {
 	r := t.replays[0]
-	t.current = r.node
+	t.enter(r.node)
 	_, ok, err := r.Next()
 	if err != nil {
 		return true, t.failed(err)

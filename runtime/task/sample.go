@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/flow"
@@ -35,14 +36,27 @@ func (t *Task) sample(ctx context.Context, q obs.Sampling) (obs.Sampled, error) 
 		}
 		return nil // whatever comes of it: the task goes on
 	})
-	select {
-	case <-s.full:
-	case <-ctx.Done():
-	case <-t.ctx.Done():
+	var period <-chan time.Time
+	if q.Over > 0 {
+		timer := time.NewTimer(q.Over)
+		defer timer.Stop()
+		period = timer.C
+	}
+	before, steps := t.times.Times(time.Now()), t.times.Steps()
+	for waiting := true; waiting; {
+		waiting = false
+		select {
+		case <-s.full:
+		case <-ctx.Done():
+		case <-t.ctx.Done():
+		case <-period:
+			idle := t.times.Times(time.Now()).Sub(before).Idle
+			waiting = idle < q.Over/10 && t.times.Steps()-steps < fewSteps && s.awaitBatch()
+		}
 	}
 	s.end(nil)
 	t.command(func() error {
-		if out, ok := t.outlet(q).(detacher); ok {
+		if out, ok := t.outlet(q).(tappable); ok {
 			out.Detach(s)
 		}
 		return nil
@@ -50,7 +64,23 @@ func (t *Task) sample(ctx context.Context, q obs.Sampling) (obs.Sampled, error) 
 	return s.seen()
 }
 
-type detacher interface{ Detach(shuffle.Taker) }
+// fewSteps is the number of batches in a sampling period below which a task that was never idle counts as held up. A
+// task that processes more and sends nothing, such as a selective filter, really has no output.
+const fewSteps = 8
+
+// tappable is an output whose records can be sampled.
+type tappable interface {
+	Tap(shuffle.Taker) error
+	Detach(shuffle.Taker)
+}
+
+// awaitBatch reports whether the sampler is still empty, and if so makes it end after the next batch.
+func (s *sampler) awaitBatch() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.lastBatch = len(s.mu.kept) == 0
+	return s.mu.lastBatch
+}
 
 // outlet is nil where the task has no such operator or output.
 func (t *Task) outlet(q obs.Sampling) operator.Attacher {
@@ -69,12 +99,13 @@ type sampler struct {
 
 	mu struct {
 		sync.Mutex
-		ended  bool
-		err    error
-		of     *codec.Type
-		passed int64
-		data   []byte
-		kept   []keptRecord
+		ended     bool
+		lastBatch bool
+		err       error
+		of        *codec.Type
+		passed    int64
+		data      []byte
+		kept      []keptRecord
 	}
 }
 
@@ -86,10 +117,11 @@ type keptRecord struct {
 }
 
 func (s *sampler) attach(out operator.Attacher) error {
-	if _, ok := out.(detacher); !ok {
+	tap, ok := out.(tappable)
+	if !ok {
 		return fmt.Errorf("output %d of operator %s can't be looked at", s.most.Output, s.most.Operator)
 	}
-	if err := out.Attach(s); err != nil {
+	if err := tap.Tap(s); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.mu.err != nil {
@@ -138,6 +170,9 @@ func (s *sampler) Take(b *flow.Rows) error {
 	n := b.Values.Len
 	s.mu.passed += int64(n)
 	few := min(n, (s.most.Records+3)/4, s.most.Records-len(s.mu.kept))
+	if s.mu.lastBatch {
+		few = min(n, s.most.Records)
+	}
 	for k := range few {
 		i := k * n / few
 		v := s.mu.of.Layout().At(b.Values.Data, i)
@@ -153,7 +188,7 @@ func (s *sampler) Take(b *flow.Rows) error {
 			break
 		}
 	}
-	if len(s.mu.kept) == s.most.Records || len(s.mu.data) >= s.most.Bytes {
+	if s.mu.lastBatch && n > 0 || len(s.mu.kept) == s.most.Records || len(s.mu.data) >= s.most.Bytes {
 		s.endLocked(nil)
 	}
 	return nil

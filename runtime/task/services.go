@@ -53,10 +53,16 @@ func (t *Task) WakeAt(op operator.Operator, at flow.Time) {
 }
 
 // Advance sends a watermark that op held back.
-func (t *Task) Advance(op operator.Operator, at flow.Time) error { return t.advance(t.node(op), at) }
+func (t *Task) Advance(op operator.Operator, at flow.Time) error {
+	defer t.times.Current().Enter()
+	return t.advance(t.node(op), at)
+}
 
 // Yield runs mail until done returns true.
 func (t *Task) Yield(done func() bool) error {
+	// Mail and flushes call other operators, but the waiting is that of the caller.
+	caller := t.times.Current()
+	defer caller.Enter()
 	for !done() {
 		if t.stopped.Load() {
 			return context.Cause(t.ctx)
@@ -77,6 +83,7 @@ func (t *Task) Yield(done func() bool) error {
 			t.parked.Store(false)
 			continue
 		}
+		caller.Enter()
 		<-t.wake
 	}
 	return nil
@@ -116,7 +123,7 @@ func (t *Task) command(f func() error) {
 // behind it is run there, and may be what it waits for.
 func (t *Task) run(m *mailbox) error {
 	for f := m.take(); f != nil; f = m.take() {
-		t.current = nil
+		t.enter(nil)
 		if err := f(); err != nil {
 			return t.failed(err)
 		}
@@ -138,7 +145,7 @@ func (t *Task) fireTimers() error {
 	for _, n := range t.nodes {
 		if n.wakeAt <= now {
 			n.wakeAt = flow.MaxTime
-			t.current = n
+			t.enter(n)
 			if err := n.op.ProcessingTime(now); err != nil {
 				return t.failure(n, err)
 			}

@@ -90,7 +90,7 @@ func (t *Task) gateMoved(g *gate) error {
 		return nil
 	}
 	a.time = w
-	t.current = t.nodes[0]
+	t.enter(t.nodes[0])
 	if err := t.sided.AsideWatermark(a.port, w); err != nil {
 		return t.failure(t.nodes[0], err)
 	}

@@ -52,9 +52,10 @@ type Task struct {
 		settling
 	}
 	clock    clock
-	current  *node     // the operator that was called last, for panics
-	nextWake flow.Time // the earliest request of WakeAt, MaxTime if none
-	finished bool      // told to finish
+	current  *node              // the operator that was called last, for panics
+	ownClock *obs.OperatorClock // of work that belongs to no operator
+	nextWake flow.Time          // the earliest request of WakeAt, MaxTime if none
+	finished bool               // told to finish
 	prepared checkpoint.Prepared
 
 	store        state.Store // open while Run works
@@ -97,6 +98,7 @@ type node struct {
 	wakeAt   flow.Time // MaxTime if none
 	prepared int64     // records in all that it has prepared
 	ctx      *operator.Context
+	clock    *obs.OperatorClock
 }
 
 // gate is an input with the numbers of its channels among all channels of the
@@ -114,6 +116,7 @@ func New(ctx context.Context, cfg Config) (*Task, error) {
 	t.clock.machine = cfg.Now
 	t.clock.set(cfg.Clock)
 	t.snapshots.t = t
+	t.ownClock = t.times.Clock(nil)
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
 	if err := t.build(); err != nil {
 		t.cancel(err)
@@ -131,12 +134,13 @@ func (t *Task) build() error {
 		}
 		n := &node{op: impl.New(), spec: spec, in: flow.MinTime, out: flow.MinTime, wakeAt: flow.MaxTime}
 		n.ctx = t.context(n)
+		n.clock = t.times.Clock(n.ctx.Metrics)
 		byID[spec.ID] = n
 		t.nodes = append(t.nodes, n)
 	}
 	for _, l := range t.cfg.Chain.Links {
 		from, to := byID[l.From], byID[l.To]
-		if err := attach(from.op.Outlet(l.Output), to.op.Inlet(l.Port)); err != nil {
+		if err := attach(from.op.Outlet(l.Output), to.op.Inlet(l.Port), to.clock); err != nil {
 			return fmt.Errorf("link %s to %s: %w", from.spec, to.spec, err)
 		}
 		from.children = append(from.children, to)
@@ -145,7 +149,7 @@ func (t *Task) build() error {
 		from := byID[o.From]
 		w, err := o.Open(t.ctx)
 		if err == nil {
-			err = attach(from.op.Outlet(o.Outlet), w)
+			err = attach(from.op.Outlet(o.Outlet), w, nil)
 		}
 		if err != nil {
 			return fmt.Errorf("output of %s: %w", from.spec, err)
@@ -182,12 +186,17 @@ func (t *Task) build() error {
 	return nil
 }
 
-func attach(out operator.Attacher, receiver any) error {
+func attach(out operator.Attacher, receiver any, clock *obs.OperatorClock) error {
 	if out == nil {
 		return errors.New("there is no such outlet")
 	}
 	if receiver == nil {
 		return errors.New("there is no such input port")
+	}
+	if chained, ok := out.(interface {
+		AttachChained(any, *obs.OperatorClock) error
+	}); ok {
+		return chained.AttachChained(receiver, clock)
 	}
 	return out.Attach(receiver)
 }
@@ -228,6 +237,7 @@ func (t *Task) Run() (err error) {
 		t.Wake()
 	})
 	defer stop()
+	returned := t.watchCancel()
 	opened := 0
 	err = t.guard(func() error {
 		if err := t.openStore(); err != nil {
@@ -235,7 +245,7 @@ func (t *Task) Run() (err error) {
 		}
 		for _, n := range t.nodes {
 			opened++
-			t.current = n
+			t.enter(n)
 			n.ctx.State = t.store
 			if err := n.op.Open(n.ctx); err != nil {
 				return t.failure(n, err)
@@ -260,6 +270,7 @@ func (t *Task) Run() (err error) {
 		t.times.End(time.Now())
 		t.warnLate()
 	}
+	returned()
 	if errors.Is(err, shuffle.ErrClosed) {
 		// A consumer has failed. Its failure is the cause, and is told by its own
 		// task; this one will be cancelled because of it.
@@ -278,7 +289,7 @@ func (t *Task) Run() (err error) {
 	t.views.close()
 	for i := opened - 1; i >= 0; i-- {
 		n := t.nodes[i]
-		t.current = n
+		t.enter(n)
 		closeErr := t.guard(func() error {
 			if err := n.op.Close(); err != nil {
 				return t.failure(n, err)
@@ -359,6 +370,7 @@ func (t *Task) loop() error {
 				return err
 			}
 			if worked {
+				t.times.Step()
 				if err := t.stepStore(true); err != nil {
 					return err
 				}
@@ -415,7 +427,7 @@ func (t *Task) stepGate(i int) (bool, error) {
 	if t.mustWait(g) {
 		return false, nil
 	}
-	t.current = t.nodes[0]
+	t.enter(t.nodes[0])
 	e, ok, err := g.Gate.Next()
 	if err != nil {
 		return true, t.failed(err)
@@ -452,7 +464,7 @@ func (t *Task) writable() bool {
 func (t *Task) flush() error {
 	for _, n := range t.nodes {
 		if idler, ok := n.op.(operator.Idler); ok {
-			t.current = n
+			t.enter(n)
 			if err := idler.Idle(); err != nil {
 				return t.failure(n, err)
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/pprof"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -235,7 +236,7 @@ func (u *unit) work() ([]api.Output, error) {
 			}
 		})
 	}
-	err = t.Run()
+	pprof.Do(u.ctx, t.Labels(), func(context.Context) { err = t.Run() })
 	stop()
 	feeding.Wait()
 	if err != nil {

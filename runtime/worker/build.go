@@ -133,6 +133,9 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 		Listener: w.listener(uint64(b.attempt), id, keyed.read), Rand: w.rand(n), Restored: b.restored, Restore: r, Clock: b.clock,
 		AlignTimeout: w.opt.AlignTimeout, Hashes: w.opt.Hashes, Batch: shared(w.opt.Batch, c),
 	}
+	if b.unit == nil { // In batch mode one call may sort a whole input, and other tasks do not wait for a cancelled one.
+		cfg.Stuck, cfg.CancelTimeout = w.opt.Stuck, w.opt.CancelTimeout
+	}
 	if b.unit != nil {
 		cfg.Listener, cfg.Run = b.unit.listener(), b.attempt>>api.BatchAttemptBits
 	} else if w.opt.Storage != nil {

@@ -49,6 +49,9 @@ type Options struct {
 	// AlignTimeout is how long barriers are aligned before an epoch overtakes what is
 	// under way; 0 is for ever.
 	AlignTimeout time.Duration
+	// Stuck and CancelTimeout are passed to the tasks of streaming jobs; see task.Config.
+	Stuck         func(error)
+	CancelTimeout time.Duration
 	// Hashes makes the books keep sums of hashes beside counts.
 	Hashes bool
 	// BatchSize is the number of records after which a batch is sent, 1 at least.

@@ -50,7 +50,7 @@ func (a *askable) sample(ctx context.Context, edge string, records int, over tim
 		least = r.Attempt
 	}
 	all, _ := a.figures.registry.Newest(least)
-	ctx, stop := context.WithTimeout(ctx, over)
+	ctx, stop := context.WithTimeout(ctx, over+api.SampleGrace)
 	defer stop()
 	var mu sync.Mutex
 	var errs []error
@@ -61,7 +61,7 @@ func (a *askable) sample(ctx context.Context, edge string, records int, over tim
 			continue
 		}
 		side.Go(func() {
-			seen, err := o.Task.Sample(ctx, obs.Sampling{Operator: o.ID, Output: int(output), Records: records, Bytes: api.SampleBytes})
+			seen, err := o.Task.Sample(ctx, obs.Sampling{Operator: o.ID, Output: int(output), Records: records, Bytes: api.SampleBytes, Over: over})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

@@ -47,6 +47,8 @@ type NotifyCommitted struct{ Barrier flow.Barrier }
 type Abort struct {
 	Barrier flow.Barrier
 	Reason  string
+	// Missing lists the tasks that had not acknowledged the epoch if it timed out, and is nil otherwise.
+	Missing []flow.TaskID
 }
 
 // Late: tell people that a final epoch has waited for the acknowledgement of

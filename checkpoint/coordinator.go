@@ -214,7 +214,7 @@ func (c *Coordinator) Decline(d Decline, now flow.Time) ([]Action, error) {
 	if e == nil || e.missing == 0 {
 		return nil, nil
 	}
-	acts := c.abort(e, now, fmt.Sprintf("task %s: %s", d.Task, d.Reason), nil)
+	acts := c.abort(e, now, fmt.Sprintf("task %s: %s", d.Task, d.Reason), nil, nil)
 	return c.proceed(now, acts), nil
 }
 
@@ -270,7 +270,7 @@ func (c *Coordinator) Tick(now flow.Time) []Action {
 			acts = append(acts, Late{e.barrier, c.missing(e)})
 		default:
 			acts = c.abort(e, now, fmt.Sprintf("after %s no acknowledgement of %s",
-				c.opts.Timeout, joinTasks(c.missing(e))), acts)
+				c.opts.Timeout, joinTasks(c.missing(e))), c.missing(e), acts)
 		}
 	}
 	return c.proceed(now, acts)

@@ -129,9 +129,9 @@ func (c *Coordinator) remove(e *epoch, now flow.Time) {
 }
 
 // abort gives up one epoch, and the attempt if that was one too many.
-func (c *Coordinator) abort(e *epoch, now flow.Time, reason string, acts []Action) []Action {
+func (c *Coordinator) abort(e *epoch, now flow.Time, reason string, missing []flow.TaskID, acts []Action) []Action {
 	c.remove(e, now)
-	acts = append(acts, Abort{e.barrier, reason})
+	acts = append(acts, Abort{e.barrier, reason, missing})
 	if e.barrier.Kind == flow.BarrierSavepoint {
 		return acts
 	}
@@ -154,7 +154,7 @@ func (c *Coordinator) close(now flow.Time, reason string, acts []Action) []Actio
 	for _, e := range slices.Clone(c.inFlight) {
 		if !e.committing {
 			c.remove(e, now)
-			acts = append(acts, Abort{e.barrier, reason})
+			acts = append(acts, Abort{Barrier: e.barrier, Reason: reason})
 		}
 	}
 	return acts

@@ -274,6 +274,7 @@ func (s *Scheduler) do(acts []checkpoint.Action) {
 			s.opt.Log.Warn("epoch aborted", "attempt", s.cur.number, "epoch", act.Barrier.Epoch, "reason", act.Reason)
 			s.opt.Listener.Aborted(act.Barrier, act.Reason)
 			s.savepointAborted(act)
+			s.failOnTimeout(act)
 		case checkpoint.Late:
 			s.opt.Log.Warn("final epoch is late", "attempt", s.cur.number, "epoch", act.Barrier.Epoch, "missing", fmt.Sprint(act.Missing))
 		case checkpoint.Fail:

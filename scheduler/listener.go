@@ -17,6 +17,8 @@ type Listener struct {
 	Acknowledged func(b flow.Barrier, tasks []checkpoint.TaskSnapshot)
 	Committed    func(b flow.Barrier)
 	Aborted      func(b flow.Barrier, reason string)
+	// TaskAcknowledged reports one task's acknowledgement. snapshot is nil if the job stores no checkpoints.
+	TaskAcknowledged func(e flow.Epoch, task flow.TaskID, snapshot *checkpoint.TaskSnapshot)
 	// Restored tells what an attempt starts from.
 	Restored func(Restored)
 	// Read tells, when all tasks of an attempt run, from where its state was read; it does
@@ -32,15 +34,16 @@ type Listener struct {
 // And is a listener that tells l, and then next.
 func (l Listener) And(next Listener) Listener {
 	return Listener{
-		State:        both2(l.State, next.State),
-		Injected:     both1(l.Injected, next.Injected),
-		Acknowledged: both2(l.Acknowledged, next.Acknowledged),
-		Committed:    both1(l.Committed, next.Committed),
-		Aborted:      both2(l.Aborted, next.Aborted),
-		Restored:     both1(l.Restored, next.Restored),
-		Read:         both1(l.Read, next.Read),
-		Told:         both2(l.Told, next.Told),
-		Restarting:   both3(l.Restarting, next.Restarting),
+		State:            both2(l.State, next.State),
+		Injected:         both1(l.Injected, next.Injected),
+		Acknowledged:     both2(l.Acknowledged, next.Acknowledged),
+		Committed:        both1(l.Committed, next.Committed),
+		Aborted:          both2(l.Aborted, next.Aborted),
+		TaskAcknowledged: both3(l.TaskAcknowledged, next.TaskAcknowledged),
+		Restored:         both1(l.Restored, next.Restored),
+		Read:             both1(l.Read, next.Read),
+		Told:             both2(l.Told, next.Told),
+		Restarting:       both3(l.Restarting, next.Restarting),
 	}
 }
 
@@ -74,13 +77,14 @@ func either[F any](first bool, f, g F) F {
 
 // silent has all functions, and does nothing.
 var silent = Listener{
-	State:        func(job.State, *flow.Failure) {},
-	Injected:     func(flow.Barrier) {},
-	Acknowledged: func(flow.Barrier, []checkpoint.TaskSnapshot) {},
-	Committed:    func(flow.Barrier) {},
-	Aborted:      func(flow.Barrier, string) {},
-	Restored:     func(Restored) {},
-	Read:         func(Read) {},
-	Told:         func(flow.OperatorID, string) {},
-	Restarting:   func(flow.Attempt, time.Duration, *flow.Failure) {},
+	State:            func(job.State, *flow.Failure) {},
+	Injected:         func(flow.Barrier) {},
+	Acknowledged:     func(flow.Barrier, []checkpoint.TaskSnapshot) {},
+	Committed:        func(flow.Barrier) {},
+	Aborted:          func(flow.Barrier, string) {},
+	TaskAcknowledged: func(flow.Epoch, flow.TaskID, *checkpoint.TaskSnapshot) {},
+	Restored:         func(Restored) {},
+	Read:             func(Read) {},
+	Told:             func(flow.OperatorID, string) {},
+	Restarting:       func(flow.Attempt, time.Duration, *flow.Failure) {},
 }

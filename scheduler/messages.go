@@ -65,6 +65,9 @@ func (s *Scheduler) Ack(m *api.Ack) {
 			return
 		}
 		acts, err := s.cur.epochs.Ack(a, s.opt.Now())
+		if err == nil {
+			s.opt.Listener.TaskAcknowledged(a.Epoch, a.Task, a.Snapshot)
+		}
 		s.warn(err)
 		s.do(acts)
 	})

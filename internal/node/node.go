@@ -37,6 +37,7 @@ import (
 	"github.com/weirflow/weir/obs/metrics"
 	"github.com/weirflow/weir/obs/traces"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/runtime/task"
 	"github.com/weirflow/weir/runtime/worker"
 	"github.com/weirflow/weir/scheduler"
 	"github.com/weirflow/weir/scheduler/job"
@@ -93,6 +94,9 @@ type Options struct {
 	Result func() string
 	// EpochTimeout is how long an epoch may take. Default that of checkpoint.Options.
 	EpochTimeout time.Duration
+	// Stuck is called when an operator does not return after its task was cancelled. The job can then neither restart nor
+	// end, and Run does not return, so the owner of the process should end the process. Default: the error is logged.
+	Stuck func(error)
 
 	// TaskInput is how many bytes of input a task of batch mode is to have behind an exchange by
 	// key, where nobody has set the parallelism of its operators: it is chosen from real sizes, up
@@ -115,6 +119,10 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.NewTextHandler(io.Discard, nil))
+	}
+	if o.Stuck == nil {
+		log := o.Log
+		o.Stuck = func(err error) { log.Error("the job cannot restart or end until this process is ended", "err", err) }
 	}
 	if o.Registry == nil {
 		o.Registry = &obs.Registry{}
@@ -225,6 +233,7 @@ func (d *durable) working(plan *graph.Plan, s api.Scheduler) worker.Options {
 		Registry: d.opt.Registry, Log: d.opt.Log, Now: d.opt.Now, Seed: d.opt.Seed,
 		State: d.stores(plan.Graph), Staging: d.staging, AlignTimeout: d.opt.AlignTimeout, Hashes: d.opt.Hashes,
 		Batch: operator.Batch{Memory: d.opt.sorting, Dir: d.work},
+		Stuck: d.opt.Stuck, CancelTimeout: min(d.opt.EpochTimeout, task.DefaultCancelTimeout),
 	}
 	if plan.Mode == graph.Batch {
 		o.Staging = d.stagingOfTasks

@@ -1,18 +1,28 @@
 package api
 
-import "math"
-
-const (
-	// strained is the share of its time from which on a task counts as one that waits for others.
-	strained = 0.1
-	// busy is the share from which on a task has enough to do to be the cause.
-	busy = 0.5
+import (
+	"cmp"
+	"math"
+	"slices"
 )
 
-// Diagnose marks in the figures of a job what holds it up: the tasks that others wait for, and the
-// sources whose time keeps back that of operators behind them.
+// Thresholds, as shares of a task's time.
+const (
+	// strained is the backpressure from which a task counts as waiting for its consumers.
+	strained = 0.1
+	// busy is the load from which a task can be the cause of backpressure.
+	busy = 0.5
+	// saturated is the load from which a task is a bottleneck even without backpressure. A chain that begins with a
+	// source has no upstream task that could be backpressured.
+	saturated = 0.9
+)
+
+// Diagnose marks the bottlenecks in a job's statistics, and the sources that hold back the watermarks of downstream
+// operators.
 func (g *JobGraph) Diagnose(s *JobStats) {
-	d := &diagnosis{graph: g, at: make(map[string]*OperatorStats, len(s.Operators)), chain: map[string]*GraphChain{}, held: map[string]held{}}
+	d := &diagnosis{graph: g, at: make(map[string]*OperatorStats, len(s.Operators)), chain: map[string]*GraphChain{},
+		held: map[string]held{}, causes: map[string]bool{}, feeds: map[string]bool{}}
+	s.Mode = g.Mode
 	for i := range s.Operators {
 		d.at[s.Operators[i].ID] = &s.Operators[i]
 	}
@@ -29,6 +39,7 @@ func (g *JobGraph) Diagnose(s *JobStats) {
 		d.blame(x.FromChain)
 	}
 	for i := range g.Chains {
+		d.mark(&g.Chains[i])
 		d.hold(&g.Chains[i])
 	}
 }
@@ -37,10 +48,14 @@ type diagnosis struct {
 	graph *JobGraph
 	at    map[string]*OperatorStats
 	chain map[string]*GraphChain
-	held  map[string]held // by chain
+	// By chain: the source that holds its watermark back, whether it causes backpressure, and whether it feeds a
+	// saturated chain.
+	held   map[string]held
+	causes map[string]bool
+	feeds  map[string]bool
 }
 
-// of is what the task of a chain does: its operators share that.
+// of returns the statistics of a chain's first operator, which has the load of the whole chain.
 func (d *diagnosis) of(chain string) *OperatorStats {
 	c := d.chain[chain]
 	if c == nil || len(c.Operators) == 0 {
@@ -51,8 +66,10 @@ func (d *diagnosis) of(chain string) *OperatorStats {
 
 func waits(o *OperatorStats) bool { return o != nil && o.Backpressured >= strained }
 
-// blame marks the tasks that a chain waits for: of its consumers that wait for nobody themselves, the busiest. One that
-// has little to do waits for another of its inputs, which is late: then that is looked at.
+func isSaturated(o *OperatorStats) bool { return o != nil && o.Busiest >= saturated }
+
+// blame finds the cause of a chain's backpressure: the busiest of its consumers that are not backpressured themselves.
+// If that consumer has little to do, it is waiting for another of its inputs, and the search continues there.
 func (d *diagnosis) blame(chain string) {
 	if !waits(d.of(chain)) {
 		return
@@ -63,17 +80,51 @@ func (d *diagnosis) blame(chain string) {
 			worst = busier(worst, d.late(o, map[string]bool{chain: true}))
 		}
 	}
-	if worst == nil {
-		return
-	}
-	for _, o := range d.chain[worst.Chain].Operators {
-		if of := d.at[o.ID]; of != nil {
-			of.Bottleneck = true
-		}
+	if worst != nil {
+		d.causes[worst.Chain] = true
 	}
 }
 
-// late is the busiest of a task and of those that feed it, unless it is busy itself.
+// mark marks the operator that uses most of a chain's time, if the chain is a bottleneck.
+func (d *diagnosis) mark(c *GraphChain) {
+	head := d.of(c.ID)
+	// A task that runs out of credit in the middle of a batch counts as busy, so a saturated consumer takes precedence.
+	if !d.causes[c.ID] && !isSaturated(head) || d.feedsSaturated(c.ID) {
+		return
+	}
+	var all []*OperatorStats
+	for _, o := range c.Operators {
+		if of := d.at[o.ID]; of != nil {
+			all = append(all, of)
+		}
+	}
+	// Programs built with older releases report no self time. The whole chain is marked then.
+	if top := slices.MaxFunc(all, func(a, b *OperatorStats) int { return cmp.Compare(a.SelfBusy, b.SelfBusy) }); top.SelfBusy > 0 {
+		all = []*OperatorStats{top}
+	}
+	// A source that sleeps to limit its rate, or blocks until there is input, looks as busy as one that cannot keep up.
+	isSource := !slices.ContainsFunc(d.graph.Exchanges, func(x GraphExchange) bool { return x.ToChain == c.ID })
+	if isSource && !d.causes[c.ID] && len(all) == 1 && all[0] == head {
+		return
+	}
+	for _, o := range all {
+		o.Bottleneck = true
+	}
+}
+
+// feedsSaturated reports whether a chain sends records to a saturated chain, directly or through others.
+func (d *diagnosis) feedsSaturated(chain string) bool {
+	if feeds, known := d.feeds[chain]; known {
+		return feeds
+	}
+	d.feeds[chain] = false // ends a cycle, should there be one
+	d.feeds[chain] = slices.ContainsFunc(d.graph.Exchanges, func(x GraphExchange) bool {
+		return x.FromChain == chain && (isSaturated(d.of(x.ToChain)) || d.feedsSaturated(x.ToChain))
+	})
+	return d.feeds[chain]
+}
+
+// late returns o if it is busy, and otherwise the busiest of o and its upstream chains.
 func (d *diagnosis) late(o *OperatorStats, seen map[string]bool) *OperatorStats {
 	seen[o.Chain] = true
 	if o.Busiest >= busy {
@@ -95,7 +146,7 @@ func busier(a, b *OperatorStats) *OperatorStats {
 	return a
 }
 
-// hold says of each operator of a chain that several sources feed which one its time waits for.
+// hold sets HeldBy for the operators of a chain that several sources feed.
 func (d *diagnosis) hold(c *GraphChain) {
 	h := d.holder(c.ID)
 	if !h.several {
@@ -108,13 +159,13 @@ func (d *diagnosis) hold(c *GraphChain) {
 	}
 }
 
-// held is the source with the least time of all that a chain hears of, and whether there are others.
+// held is the source with the lowest watermark among those upstream of a chain, and whether there are others.
 type held struct {
 	least   *OperatorStats
 	several bool
 }
 
-// holder finds it. A graph has no cycles.
+// holder finds the source that holds back a chain's watermark.
 func (d *diagnosis) holder(chain string) held {
 	if h, known := d.held[chain]; known {
 		return h
@@ -143,7 +194,7 @@ func (d *diagnosis) holder(chain string) held {
 	return h
 }
 
-// timeOf is an operator's watermark; one that is not known yet holds back all.
+// timeOf returns an operator's watermark. An operator without one holds back all others.
 func timeOf(o *OperatorStats) int64 {
 	if o.Watermark == nil {
 		return math.MinInt64

@@ -36,6 +36,8 @@ func TestDiagnose(t *testing.T) {
 			{name: "sum", from: []string{"parse"}, busy: 1}, {name: "write", from: []string{"sum"}, busy: 0.6}}},
 		{"an input that is late", "check", "payments", []line{{name: "orders", waits: 1, watermark: 9}, {name: "payments", busy: 0.1, watermark: 3},
 			{name: "check", from: []string{"payments"}, busy: 1, watermark: 3}, {name: "join", from: []string{"orders", "check"}, busy: 0.1, watermark: 3}}},
+		{"a producer that is blocked in the middle of a batch", "sum", "", []line{{name: "read", waits: 0.9}, {name: "split", from: []string{"read"}, busy: 1},
+			{name: "sum", from: []string{"split"}, busy: 1}}},
 		{"one source by two ways", "", "", []line{{name: "read"}, {name: "a", from: []string{"read"}}, {name: "b", from: []string{"read"}}, {name: "join", from: []string{"a", "b"}}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -31,6 +31,15 @@ func TestFindings(t *testing.T) {
 	for i := range restarts {
 		restarts[i].Attempt = uint64(i/10) + 1
 	}
+	// The job has no event time, and a task is busy all the time.
+	loaded := func(change func(i int, p *api.JobPoint)) []api.JobPoint {
+		points := at(30, func(int) int64 { return -1 }, each)
+		for i := range points {
+			points[i].Busiest, points[i].RateOut = 1, 100
+			change(i, &points[i])
+		}
+		return points
+	}
 	anew := at(31, steady, each)
 	anew[0].Attempt = 7
 	for _, c := range []struct {
@@ -42,13 +51,18 @@ func TestFindings(t *testing.T) {
 		{"nothing is known", slow, nil, nil},
 		{"all is well", fine, at(30, steady, each), nil},
 		{"a backlog is read", slow, at(30, func(i int) int64 { return int64(100-i) * s * 60 }, each), nil},
-		{"it falls behind", slow, at(30, grows, each), []string{"slow: It falls behind, because check can't keep up: results are 2 min late, "}},
+		{"it falls behind", slow, at(30, grows, each), []string{"slow: Bottleneck: check. The job is falling behind: its event-time lag is 2 min, "}},
+		{"no event time", slow, loaded(func(int, *api.JobPoint) {}), []string{"slow: Bottleneck: check. The job has been running at its maximum throughput for at least 4 min"}},
+		{"a short burst", slow, loaded(func(i int, p *api.JobPoint) { p.Busiest = float64(i / 28) }), nil},
+		{"the backlog shrinks", slow, loaded(func(i int, p *api.JobPoint) { p.BacklogRecords = new(int64(1000 - i)) }), nil},
+		{"a source blocks while it waits for input", []line{{name: "read", busy: 1}, {name: "check", from: []string{"read"}}}, loaded(func(int, *api.JobPoint) {}), nil},
+		{"an older program hangs before its first checkpoint", slow, loaded(func(_ int, p *api.JobPoint) { p.RateOut, p.Epoch = 0, 0 }), []string{"stalled: Operator check is stalled"}},
 		{"it has just begun", slow, at(2, grows, each), nil},
-		{"a source is late", late, at(30, steady, each), []string{"held: Results wait for payments, whose event time is 5 min behind"}},
-		{"checkpoints end", fine, at(50, steady, stuck), []string{"unsaved: There has been no checkpoint for 4 min"}},
+		{"a source is late", late, at(30, steady, each), []string{"held: Source payments holds back the watermark: its event time is 5 min behind"}},
+		{"checkpoints end", fine, at(50, steady, stuck), []string{"unsaved: No checkpoint has completed for 4 min"}},
 		{"there never were any", fine, at(50, steady, func(int) uint64 { return 0 }), nil},
 		{"another job has its name", fine, anew, nil},
-		{"it starts again and again", fine, restarts, []string{"restarts: It has started again 3 times in 5 min."}},
+		{"it starts again and again", fine, restarts, []string{"restarts: The job has restarted 3 times in 5 min."}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			g, stats := drawn(c.lines...)
@@ -68,7 +82,7 @@ func TestFindings(t *testing.T) {
 	g, stats := drawn(slow...)
 	stats.Operators[1].Parallelism, stats.Operators[1].Busy = 4, 0.25
 	g.Diagnose(stats)
-	if got := api.Findings(stats, at(30, grows, each)); len(got) != 1 || !strings.Contains(got[0].Hint, "a few keys") {
+	if got := api.Findings(stats, at(30, grows, each)); len(got) != 1 || !strings.Contains(got[0].Hint, "hot keys") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -1,21 +1,27 @@
 package api
 
-// Flame is where the tasks of an operator have spent their time.
+// Flame is a flame graph of the chain that runs an operator, summed over all subtasks. It has both the time on the CPU
+// and the time spent waiting inside operators. The time in which a task is idle or backpressured is not part of it.
 type Flame struct {
 	Job string `json:"job"`
-	// Operators are the names of those that share the tasks.
+	// Operators are the names of the chain's operators.
 	Operators []string `json:"operators"`
-	// Over is for how long was looked, in microseconds.
+	// Over is the profiling period, in microseconds.
 	Over int64 `json:"over"`
-	// Frames are the functions that were called first.
+	// Frames are the outermost functions.
 	Frames []FlameFrame `json:"frames"`
+	// Notes name the executors that could not be profiled, and whose subtasks are therefore missing.
+	Notes []string `json:"notes,omitempty"`
 }
 
-// FlameFrame is a function with those that it called.
+// FlameFrame is a function with its callees.
 type FlameFrame struct {
 	Name string `json:"name"`
-	// CPU is the time on the CPU in it and in what it called, in microseconds, over all subtasks.
+	// CPU is the on-CPU time of the function and its callees, in microseconds.
 	CPU int64 `json:"cpu"`
-	// Below are the functions that it called, those with the most time first.
+	// Waiting is their off-CPU time in microseconds: sleeping, or waiting for I/O, a lock or a channel. It is estimated
+	// from stack samples.
+	Waiting int64 `json:"waiting,omitempty"`
+	// Below are the callees, in descending order of total time.
 	Below []FlameFrame `json:"below,omitempty"`
 }

@@ -203,6 +203,11 @@ type CheckpointInfo struct {
 	Bytes int64 `json:"bytes,omitempty"`
 	// AddedBytes is what was not in storage before.
 	AddedBytes int64 `json:"added_bytes,omitempty"`
+	// Duration is the end-to-end duration from the trigger to the commit, in microseconds. It is known while the
+	// checkpoint is in the job's CheckpointHistory.
+	Duration int64 `json:"duration,omitempty"`
+	// StartDelay is the longest time that a task waited for the barrier, in microseconds. It is known when Duration is.
+	StartDelay int64 `json:"start_delay,omitempty"`
 	// Parts are what it is made of; of a savepoint's place they are not known.
 	Parts *CheckpointParts `json:"parts,omitempty"`
 }

@@ -17,6 +17,8 @@ type SQLView struct {
 	Columns []SQLColumn `json:"columns"`
 	// Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest.
 	Rows [][]string `json:"rows"`
+	// Nulls has the row and column index of each cell that is NULL. Rows has "NULL" there, as it has for that string.
+	Nulls [][]int `json:"nulls,omitempty"`
 	// Count is how many rows the result has.
 	Count int64 `json:"count"`
 	// Live says that the input has no end.

@@ -15,6 +15,10 @@ type JobStats struct {
 	Operators []OperatorStats `json:"operators"`
 	// Final is true for an ended job. Only the record counts are set then, and Time is when the job ended.
 	Final bool `json:"final,omitempty"`
+	// Mode is streaming or batch.
+	Mode string `json:"mode,omitempty"`
+	// CheckpointPending is the age of the oldest pending checkpoint, in microseconds.
+	CheckpointPending int64 `json:"checkpoint_pending,omitempty"`
 	// Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts
 	// from its start.
 	Counters map[string]uint64 `json:"counters,omitempty"`
@@ -40,6 +44,12 @@ type OperatorStats struct {
 	Backpressured float64 `json:"backpressured"`
 	// Busiest is what Busy is of the subtask where it is most.
 	Busiest float64 `json:"busiest"`
+	// SelfBusy is the share of time spent in this operator without the rest of its chain, over at least the last 5
+	// seconds. Programs built with older releases do not report it.
+	SelfBusy float64 `json:"self_busy,omitempty"`
+	// InCall is the longest time that a subtask has spent in its current call of this operator, in microseconds, if that
+	// is a second or more.
+	InCall int64 `json:"in_call,omitempty"`
 	// Watermark is the least of all subtasks, in microseconds since 1970; nothing while that
 	// of a subtask is not known, and 9223372036854775807 at the end of all input.
 	Watermark *int64 `json:"watermark,omitempty"`
@@ -59,7 +69,8 @@ type OperatorStats struct {
 	// Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it.
 	Kind  string `json:"kind,omitempty"`
 	Chain string `json:"chain,omitempty"`
-	// Bottleneck says that operators before its task wait for it, and that it waits for none itself.
+	// Bottleneck reports that the operator limits the job's throughput: its chain is saturated or causes backpressure,
+	// and this operator uses most of the chain's time.
 	Bottleneck bool `json:"bottleneck,omitempty"`
 	// HeldBy is the id of the source whose watermark is the least of those that this operator's
 	// comes from; where a job has one source, it is not said.
@@ -88,6 +99,7 @@ func MergeStats(of []JobStats) JobStats {
 	at := map[string]int{}
 	for _, s := range newest {
 		m.Job, m.Time, m.Epoch = s.Job, max(m.Time, s.Time), max(m.Epoch, s.Epoch)
+		m.CheckpointPending = max(m.CheckpointPending, s.CheckpointPending)
 		for name, n := range s.Counters {
 			if m.Counters == nil {
 				m.Counters = map[string]uint64{}
@@ -127,7 +139,8 @@ func (s *OperatorStats) add(o *OperatorStats) {
 	mean(&s.Busy, o.Busy)
 	mean(&s.Idle, o.Idle)
 	mean(&s.Backpressured, o.Backpressured)
-	s.Busiest = max(s.Busiest, o.Busiest)
+	mean(&s.SelfBusy, o.SelfBusy)
+	s.Busiest, s.InCall = max(s.Busiest, o.Busiest), max(s.InCall, o.InCall)
 	s.Parallelism += o.Parallelism
 	s.RecordsIn += o.RecordsIn
 	s.RecordsOut += o.RecordsOut

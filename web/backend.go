@@ -62,6 +62,10 @@ type Jobs interface {
 	KeyedState(name string) (KeyedState, error)
 	Checkpoints(ctx context.Context, name string, p Page) (api.CheckpointList, error)
 	Savepoints(ctx context.Context, name string, p Page) (api.CheckpointList, error)
+	// CheckpointHistory returns the recent checkpoints of a running job, including pending and aborted ones.
+	CheckpointHistory(ctx context.Context, name string) (api.CheckpointHistory, error)
+	// Subtasks returns the metrics of each subtask of an operator.
+	Subtasks(ctx context.Context, name, operator string) (api.SubtaskList, error)
 
 	// Submit takes a job, or with dry says what would come of it; then the program need not
 	// be there. The same job with the same request, which may be empty, is taken once.

@@ -177,9 +177,8 @@ func forJobPage[T any](c *call, ask func(context.Context, string, Page) (T, erro
 	return ask(c.ctx, name, p)
 }
 
-func (s *Server) events(c *call) (any, error)      { return forJobPage(c, s.backend.Events) }
-func (s *Server) checkpoints(c *call) (any, error) { return forJobPage(c, s.backend.Checkpoints) }
-func (s *Server) savepoints(c *call) (any, error)  { return forJobPage(c, s.backend.Savepoints) }
+func (s *Server) events(c *call) (any, error)     { return forJobPage(c, s.backend.Events) }
+func (s *Server) savepoints(c *call) (any, error) { return forJobPage(c, s.backend.Savepoints) }
 
 // act is a request that says all by its path.
 func act(do func(Backend, context.Context, string) (api.Done, error)) func(*Server, *call) (any, error) {

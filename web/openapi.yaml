@@ -1148,6 +1148,12 @@ components:
         added_bytes:
           description: "AddedBytes is what was not in storage before."
           type: integer
+        duration:
+          description: "Duration is the end-to-end duration from the trigger to the commit, in microseconds. It is known while the checkpoint is in the job's CheckpointHistory."
+          type: integer
+        start_delay:
+          description: "StartDelay is the longest time that a task waited for the barrier, in microseconds. It is known when Duration is."
+          type: integer
         parts:
           description: "Parts are what it is made of; of a savepoint's place they are not known."
           $ref: "#/components/schemas/CheckpointParts"
@@ -1216,50 +1222,57 @@ components:
           $ref: "#/components/schemas/Error"
       required: [error]
     Finding:
-      description: "Finding is something that is wrong with a job though it runs, with what to do about it."
+      description: "Finding is a problem of a running job, with a remedy."
       type: object
       properties:
         kind:
-          description: "Kind is slow, held, unsaved or restarts."
+          description: "Kind is slow (a bottleneck), stalled (an operator is blocked), held (a source holds back the watermark), unsaved (checkpoints do not complete) or restarts."
           type: string
         text:
-          description: "Text says what is wrong, and why; Hint what to do."
+          description: "Text describes the problem and its cause, and Hint the remedy."
           type: string
         hint:
           type: string
         operator:
-          description: "Operator is the id of the one that causes it, where that is known."
+          description: "Operator is the ID of the operator that causes the problem, if that is known."
           type: string
       required: [kind, text, hint]
     Flame:
-      description: "Flame is where the tasks of an operator have spent their time."
+      description: "Flame is a flame graph of the chain that runs an operator, summed over all subtasks. It has both the time on the CPU and the time spent waiting inside operators. The time in which a task is idle or backpressured is not part of it."
       type: object
       properties:
         job:
           type: string
         operators:
-          description: "Operators are the names of those that share the tasks."
+          description: "Operators are the names of the chain's operators."
           type: array
           items: {type: string}
         over:
-          description: "Over is for how long was looked, in microseconds."
+          description: "Over is the profiling period, in microseconds."
           type: integer
         frames:
-          description: "Frames are the functions that were called first."
+          description: "Frames are the outermost functions."
           type: array
           items: {$ref: "#/components/schemas/FlameFrame"}
+        notes:
+          description: "Notes name the executors that could not be profiled, and whose subtasks are therefore missing."
+          type: array
+          items: {type: string}
       required: [job, operators, over, frames]
     FlameFrame:
-      description: "FlameFrame is a function with those that it called."
+      description: "FlameFrame is a function with its callees."
       type: object
       properties:
         name:
           type: string
         cpu:
-          description: "CPU is the time on the CPU in it and in what it called, in microseconds, over all subtasks."
+          description: "CPU is the on-CPU time of the function and its callees, in microseconds."
+          type: integer
+        waiting:
+          description: "Waiting is their off-CPU time in microseconds: sleeping, or waiting for I/O, a lock or a channel. It is estimated from stack samples."
           type: integer
         below:
-          description: "Below are the functions that it called, those with the most time first."
+          description: "Below are the callees, in descending order of total time."
           type: array
           items: {$ref: "#/components/schemas/FlameFrame"}
       required: [name, cpu]
@@ -1667,6 +1680,12 @@ components:
         final:
           description: "Final is true for an ended job. Only the record counts are set then, and Time is when the job ended."
           type: boolean
+        mode:
+          description: "Mode is streaming or batch."
+          type: string
+        checkpoint_pending:
+          description: "CheckpointPending is the age of the oldest pending checkpoint, in microseconds."
+          type: integer
         counters:
           description: "Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts from its start."
           type: object
@@ -1877,6 +1896,12 @@ components:
         busiest:
           description: "Busiest is what Busy is of the subtask where it is most."
           type: number
+        self_busy:
+          description: "SelfBusy is the share of time spent in this operator without the rest of its chain, over at least the last 5 seconds. Programs built with older releases do not report it."
+          type: number
+        in_call:
+          description: "InCall is the longest time that a subtask has spent in its current call of this operator, in microseconds, if that is a second or more."
+          type: integer
         watermark:
           description: "Watermark is the least of all subtasks, in microseconds since 1970; nothing while that of a subtask is not known, and 9223372036854775807 at the end of all input."
           type: integer
@@ -1901,7 +1926,7 @@ components:
         chain:
           type: string
         bottleneck:
-          description: "Bottleneck says that operators before its task wait for it, and that it waits for none itself."
+          description: "Bottleneck reports that the operator limits the job's throughput: its chain is saturated or causes backpressure, and this operator uses most of the chain's time."
           type: boolean
         held_by:
           description: "HeldBy is the id of the source whose watermark is the least of those that this operator's comes from; where a job has one source, it is not said."
@@ -1998,6 +2023,10 @@ components:
           description: "Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest."
           type: array
           items: {type: array, items: {type: string}}
+        nulls:
+          description: "Nulls has the row and column index of each cell that is NULL. Rows has \"NULL\" there, as it has for that string."
+          type: array
+          items: {type: array, items: {type: integer}}
         count:
           description: "Count is how many rows the result has."
           type: integer

@@ -17,7 +17,7 @@ import (
 
 func newJobHistoryCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "history NAME", Short: "Show how a job has done in the last hour", Args: exactly(1, "a job"),
+		Use: "history NAME", Short: "Show a job's throughput, lag and load over the last hour", Args: exactly(1, "a job"),
 		Example: `  weir job history clicks
   weir job history clicks -o json`,
 	}
@@ -30,7 +30,7 @@ func newJobHistoryCmd() *cobra.Command {
 		return c.show(cmd.OutOrStdout(), h, func(t *tabwriter.Writer, wide bool) {
 			fmt.Fprint(t, "TIME\tIN/S\tOUT/S\tLAG\tBUSIEST\tBACKPRESSURED\tSTATE")
 			if wide {
-				fmt.Fprint(t, "\tATTEMPT\tEPOCH")
+				fmt.Fprint(t, "\tATTEMPT\tCHECKPOINT")
 			}
 			fmt.Fprintln(t)
 			for _, p := range h.Points {
@@ -51,14 +51,15 @@ func newJobHistoryCmd() *cobra.Command {
 
 func newJobFlameCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "flame NAME OPERATOR", Short: "Show in which functions an operator spends its time", Args: exactly(2, "a job and an operator"),
-		Long: `Flame watches all subtasks of an operator, and of those that share its tasks, for a while. It takes the role admin. weir job
-profile keeps the whole profile of one executor.`,
+		Use: "flame NAME OPERATOR", Short: "Show an operator's flame graph, with on-CPU and off-CPU time", Args: exactly(2, "a job and an operator"),
+		Long: `Profile all subtasks of the chain that runs an operator. The command profiles the CPU for --seconds, and then samples
+stacks for up to 3 more seconds to find calls that wait: sleeps, I/O, locks and channels. Idle and backpressured time is
+not included. It requires the admin role. weir job profile saves the complete profile of one executor.`,
 		Example: `  weir job flame clicks parse
   weir job flame clicks parse --seconds 30 -o json`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	seconds := cmd.Flags().Int("seconds", 5, "look for `N` seconds")
+	seconds := cmd.Flags().Int("seconds", 5, "profile the CPU for `N` seconds")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if *seconds < 1 || *seconds > 120 {
 			return misuse("--seconds %d: it must be from 1 to 120", *seconds)
@@ -78,11 +79,20 @@ profile keeps the whole profile of one executor.`,
 			return err
 		}
 		return c.show(cmd.OutOrStdout(), f, func(t *tabwriter.Writer, wide bool) {
-			var all int64
+			var cpu, waiting int64
 			for _, x := range f.Frames {
-				all += x.CPU
+				cpu, waiting = cpu+x.CPU, waiting+x.Waiting
 			}
-			fmt.Fprintf(t, "%s: %s of processor time in %s\n", display.Line(strings.Join(f.Operators, " > ")), time.Duration(all)*time.Microsecond, time.Duration(f.Over)*time.Microsecond)
+			fmt.Fprintf(t, "%s: %s on CPU and %s off CPU in %s\n", display.Line(strings.Join(f.Operators, " > ")), lasting(cpu), lasting(waiting), lasting(f.Over))
+			for _, note := range f.Notes {
+				fmt.Fprintln(t, display.Line(note))
+			}
+			all := cpu + waiting
+			if all == 0 {
+				fmt.Fprintln(t, "No samples: the subtasks were idle or backpressured.")
+				return
+			}
+			fmt.Fprintln(t, "ON-CPU\tOFF-CPU\tFUNCTION")
 			least := all / 20
 			if wide {
 				least = 0
@@ -93,11 +103,19 @@ profile keeps the whole profile of one executor.`,
 	return cmd
 }
 
-// printFrames prints functions with those that they call, and leaves out what takes less than least.
+// shortFunction removes the directories and type arguments from the name of a function.
+func shortFunction(name string) string {
+	if open, end := strings.IndexByte(name, '['), strings.LastIndexByte(name, ']'); 0 <= open && open < end {
+		name = name[:open] + name[end+1:]
+	}
+	return name[strings.LastIndexByte(name, '/')+1:]
+}
+
+// printFrames prints a call tree with shares of all, and omits the functions whose time is below least.
 func printFrames(t *tabwriter.Writer, frames []api.FlameFrame, all, least int64, indent string) {
 	for _, f := range frames {
-		if f.CPU >= max(least, 1) {
-			fmt.Fprintf(t, "%3d%%  %s%s\n", 100*f.CPU/all, indent, display.Line(f.Name[strings.LastIndexByte(f.Name, '/')+1:]))
+		if f.CPU+f.Waiting >= max(least, 1) {
+			fmt.Fprintf(t, "%d%%\t%d%%\t%s%s\n", 100*f.CPU/all, 100*f.Waiting/all, indent, display.Line(shortFunction(f.Name)))
 			printFrames(t, f.Below, all, least, indent+"  ")
 		}
 	}

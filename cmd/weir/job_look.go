@@ -189,7 +189,7 @@ func (c *cluster) showStats(w io.Writer, s *api.JobStats) error {
 		fmt.Fprintf(t, "job %q at %s: attempt %d, epoch %d\n", s.Job, moment(s.Time), s.Attempt, s.Epoch)
 		fmt.Fprint(t, "OPERATOR\tTASKS\tIN/S\tOUT/S\tBUSY\tIDLE\tBACKPRESSURED\tLAG\tSTATE")
 		if wide {
-			fmt.Fprint(t, "\tIN\tOUT\tID")
+			fmt.Fprint(t, "\tIN\tOUT\tID\tSELF TIME")
 		}
 		fmt.Fprintln(t)
 		for _, o := range s.Operators {
@@ -204,9 +204,18 @@ func (c *cluster) showStats(w io.Writer, s *api.JobStats) error {
 			fmt.Fprintf(t, "%s\t%d\t%.0f\t%.0f\t%.0f%%\t%.0f%%\t%.0f%%\t%s\t%s", display.Line(o.Name), o.Parallelism, o.RateIn, o.RateOut,
 				100*o.Busy, 100*o.Idle, 100*o.Backpressured, lag, size(o.StateBytes))
 			if wide {
-				fmt.Fprintf(t, "\t%d\t%d\t%s", o.RecordsIn, o.RecordsOut, o.ID)
+				fmt.Fprintf(t, "\t%d\t%d\t%s\t%.0f%%", o.RecordsIn, o.RecordsOut, o.ID, 100*o.SelfBusy)
 			}
 			fmt.Fprintln(t)
+		}
+		var bottlenecks []string
+		for _, o := range s.Operators {
+			if o.Bottleneck {
+				bottlenecks = append(bottlenecks, display.Line(o.Name))
+			}
+		}
+		if len(bottlenecks) > 0 {
+			fmt.Fprintf(t, "Bottleneck: %s\n", strings.Join(bottlenecks, ", "))
 		}
 	})
 }

@@ -40,6 +40,8 @@ type setting struct {
 	usage  string // with the value's name in back quotes
 	def    string // the default, for people
 	toggle bool
+	// yields says that a program may define a flag of this name itself, as it could before the engine had the setting.
+	yields bool
 	value  string // as it was last set
 	set    func(string) error
 }
@@ -108,6 +110,8 @@ func (f *Flags) settings() []*setting {
 		{name: "batch-size", usage: "send a batch on after `N` records", def: "1024", set: whole(&f.Options.BatchSize)},
 		{name: "checkpoint-interval", alias: "epoch", usage: "commit sink output and, with --state, take a checkpoint every `DURATION`",
 			def: "1s", set: duration(&f.Options.Epoch)},
+		{name: "checkpoint-timeout", usage: "abort a checkpoint that takes longer than `DURATION`; with --state, also restart the job", def: "10m",
+			yields: true, set: duration(&f.Options.CheckpointTimeout)},
 		{name: "state", usage: "keep checkpoints in `DIR` or at a URL: the job restarts after failures, and started again it goes on where it was",
 			set: text(&f.Options.State)},
 		{name: "job", usage: "`NAME` of the job in --state", def: "the pipeline's name", set: text(&f.Options.Job)},
@@ -157,6 +161,9 @@ func (f *Flags) Register(fs *flag.FlagSet, lookup func(string) (string, bool)) e
 			} else if fs.Lookup(s.alias) != nil {
 				s.alias = ""
 			}
+		}
+		if fs.Lookup(s.name) != nil && s.yields {
+			continue
 		}
 		if fs.Lookup(s.name) != nil {
 			errs = append(errs, fmt.Errorf("the program's flag %s has the name of a flag of the engine: give it another", dashed(s.name)))

@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node/execution"
-	"github.com/weirflow/weir/obs"
 )
 
 // showJob answers, of the HTTP API of clusters, what there is to read of a job in one process. With that weir ui shows it.
-func showJob(mux *http.ServeMux, job string, plan *graph.Plan, r *obs.Registry) {
-	look := execution.NewLook(job, plan, r)
+func showJob(mux *http.ServeMux, job string, plan *graph.Plan, look *execution.Look) {
 	began := time.Now().UnixMicro()
 	info := func() api.JobInfo {
 		s := look.Stats(time.Now())
@@ -23,11 +22,12 @@ func showJob(mux *http.ServeMux, job string, plan *graph.Plan, r *obs.Registry) 
 			Attempt: s.Attempt, Epoch: s.Epoch, Slots: plan.Options.Parallelism, Changed: began, Newest: &point}
 	}
 	for path, answer := range map[string]func() any{
-		"/v1/members":          func() any { return api.MemberList{Items: []api.Member{}} },
-		"/v1/jobs":             func() any { return api.JobList{Items: []api.JobInfo{info()}} },
-		"/v1/jobs/{job}":       func() any { return info() },
-		"/v1/jobs/{job}/graph": func() any { return look.Graph() },
-		"/v1/jobs/{job}/stats": func() any { return look.Stats(time.Now()) },
+		"/v1/members":                        func() any { return api.MemberList{Items: []api.Member{}} },
+		"/v1/jobs":                           func() any { return api.JobList{Items: []api.JobInfo{info()}} },
+		"/v1/jobs/{job}":                     func() any { return info() },
+		"/v1/jobs/{job}/graph":               func() any { return look.Graph() },
+		"/v1/jobs/{job}/checkpoints/history": func() any { return look.CheckpointHistory(time.Now()) },
+		"/v1/jobs/{job}/stats":               func() any { return look.Stats(time.Now()) },
 	} {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Has("wait") { // for a change, of which there are none but in figures
@@ -39,6 +39,14 @@ func showJob(mux *http.ServeMux, job string, plan *graph.Plan, r *obs.Registry) 
 			tell(w, http.StatusOK, answer())
 		})
 	}
+	mux.HandleFunc("GET /v1/jobs/{job}/subtasks", func(w http.ResponseWriter, r *http.Request) {
+		operator := r.URL.Query().Get("operator")
+		if plan.Graph.Operator(flow.OperatorID(operator)) == nil {
+			refuse(w, api.CodeNotFound, api.Errorf(api.CodeNotFound, "job %q has no operator %q", job, operator).WithHint("the job graph lists the operator IDs"))
+			return
+		}
+		tell(w, http.StatusOK, look.Subtasks(operator, time.Now()))
+	})
 	mux.HandleFunc("GET /v1/caller", func(w http.ResponseWriter, r *http.Request) {
 		c := api.Caller{Role: "data"}
 		if checkNear(r) != nil {

@@ -252,9 +252,15 @@ func (m *program) execute(p *sdk.Pipeline, plan *graph.Plan) int {
 		m.job, meter.job = o.Job, o.Job
 	}
 	stopProgress := m.progress(meter)
-	err := runPlan(ctx, p, plan, o, watch{registry: meter.registry, listener: meter.listener().And(m.narrator())})
+	err := runPlan(ctx, p, plan, o, watch{registry: meter.registry, listener: meter.listener().And(m.narrator()), stuck: m.stuck})
 	stopProgress()
 	return m.conclude(meter.take(time.Now(), true), err)
+}
+
+// stuck ends the process because an operator does not return. A supervisor such as systemd can then restart the job.
+func (m *program) stuck(err error) {
+	fmt.Fprintf(m.screen, "weir: job %q failed: %s; the process exits, because a blocked function cannot be interrupted\n", m.job, oneLine(err.Error()))
+	exit(ExitFailed)
 }
 
 // narrator tells what happens to a job that keeps its state.

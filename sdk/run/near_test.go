@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/node/execution"
 	"github.com/weirflow/weir/obs"
 )
 
 // TestNear: everybody may have a job's figures; its records and state are for programs of its own host.
 func TestNear(t *testing.T) {
 	mux := http.NewServeMux()
-	showJob(mux, "j", &graph.Plan{Graph: &graph.Graph{}}, &obs.Registry{})
+	showJob(mux, "j", &graph.Plan{Graph: &graph.Graph{}}, execution.NewLook("j", &graph.Plan{Graph: &graph.Graph{}}, &obs.Registry{}))
 	answerState(mux, "j", &askedJob{})
 	for _, from := range []struct {
 		address, host string

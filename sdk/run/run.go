@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node"
+	"github.com/weirflow/weir/internal/node/execution"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/obs/traces"
 	"github.com/weirflow/weir/scheduler"
@@ -59,6 +60,9 @@ type Options struct {
 	// the epoch overtakes the records under way, which are saved with it. Default 0:
 	// for as long as it takes.
 	AlignTimeout time.Duration
+	// CheckpointTimeout is how long a checkpoint may take before it is aborted. A job with a State location is then
+	// restarted; a job without one fails after four timeouts in a row. The default is 10 minutes.
+	CheckpointTimeout time.Duration
 	// Control, where set, steers the job while it runs.
 	Control *Control
 	// Metrics is host:port at which the job's figures are shown: to Prometheus, at /metrics, and to weir ui --address.
@@ -73,6 +77,7 @@ type Options struct {
 type watch struct {
 	registry *obs.Registry // nil: the run has one of its own
 	listener scheduler.Listener
+	stuck    func(error) // see node.Options.Stuck
 }
 
 // EnsureDefaults fills what is not set.
@@ -96,6 +101,8 @@ func (o *Options) Validate() error {
 		return errors.New("the time between epochs must be positive")
 	case o.Memory < 0 || o.Memory > 0 && o.Memory < leastMemory:
 		return errors.New("the memory must be at least 64 MB")
+	case o.CheckpointTimeout < 0:
+		return errors.New("the checkpoint timeout must be positive")
 	case o.AlignTimeout < 0:
 		return errors.New("the time for alignment must be positive")
 	}
@@ -152,8 +159,10 @@ func runPlan(ctx context.Context, p *sdk.Pipeline, plan *graph.Plan, o Options, 
 	var asked askedJob
 	if o.Metrics != "" {
 		n.Metrics = node.Metrics(w.registry)
+		look := execution.NewLook(string(n.Job), plan, w.registry)
+		n.Listener = look.Listener().And(n.Listener)
 		hide, err := showMetrics(o.Metrics, string(n.Job), n.Metrics, func(mux *http.ServeMux) {
-			showJob(mux, string(n.Job), plan, w.registry)
+			showJob(mux, string(n.Job), plan, look)
 			answerState(mux, string(n.Job), &asked)
 		}, o.Log)
 		if err != nil {
@@ -194,7 +203,7 @@ func (o *Options) node(pipeline string, w watch) (n node.Options, restore func()
 	n = node.Options{
 		Job: o.jobID(pipeline), Interval: o.Epoch, BatchSize: o.BatchSize, Credit: o.Credit, Log: o.Log,
 		Registry: w.registry, Listener: w.listener, AlignTimeout: o.AlignTimeout, State: o.nodeState(),
-		Restart: o.Restart.policy(), Hashes: o.Audit == AuditHashes,
+		Restart: o.Restart.policy(), Hashes: o.Audit == AuditHashes, EpochTimeout: o.CheckpointTimeout, Stuck: w.stuck,
 	}
 	n.Audit = o.Audit.scheduler()
 	if o.OnEpoch != nil {

@@ -22,7 +22,9 @@ func usage(w io.Writer, program, job string, fs *flag.FlagSet) {
 	})
 	// The engine's flags keep the order in which they are best read.
 	for _, s := range new(Flags).settings() {
-		engine = append(engine, cmp.Or(byName[s.name], byName[s.alias]))
+		if f := cmp.Or(byName[s.name], byName[s.alias]); f != nil {
+			engine = append(engine, f)
+		}
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s runs the pipeline %q in this process, to the end of its input or until Ctrl-C.\n\n", program, job)

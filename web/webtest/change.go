@@ -44,6 +44,8 @@ func (c *Cluster) Submit(ctx context.Context, spec *api.JobSpec, _ string, dry b
 				{ID: "count", Parallelism: spec.Parallelism, Operators: []api.GraphOperator{{ID: "count", Name: "count", Kind: "aggregate"}, {ID: "sink", Name: "print", Kind: "sink"}}}},
 			Exchanges: []api.GraphExchange{{Edge: "count:0.0", Kind: "hash", Key: "string", FromChain: "source", From: "source", ToChain: "count", To: "count"}}}
 		mark := s.Time - 1_500_000
+		j.History = api.JobHistory{Job: spec.Name, Every: 10e6, Points: []api.JobPoint{
+			{Time: s.Time, Attempt: 1, Epoch: 3, RateIn: 1000, RateOut: 900, Busiest: 0.5, Backpressured: 0.25}}}
 		j.Stats = api.JobStats{Job: spec.Name, Time: s.Time, Attempt: 1, Epoch: 3, Operators: []api.OperatorStats{
 			{ID: "source", Name: "clicks", Parallelism: spec.Parallelism, RecordsOut: 123_456, RateOut: 41_152, Busy: 0.25, Idle: 0.75, Watermark: &mark},
 			{ID: "count", Name: "count", Parallelism: spec.Parallelism, RecordsIn: 123_456, RecordsOut: 99, RateIn: 41_152, RateOut: 33, Busy: 0.5, Idle: 0.5, Watermark: &mark, StateBytes: 4 << 20}}}

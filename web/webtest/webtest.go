@@ -47,6 +47,7 @@ type Job struct {
 	Info                    api.JobInfo
 	Graph                   api.JobGraph
 	Stats                   api.JobStats
+	CheckpointHistory       []api.CheckpointStats
 	History                 api.JobHistory
 	Events                  []api.JobEvent
 	Logs                    []api.LogLine

@@ -24,6 +24,7 @@ type askable struct {
 	coordinator bool
 	report      atomic.Pointer[api.JobReport]
 	figures     figures
+	checkpoints checkpointLog // of a coordinator
 	metrics     prometheus.Gatherer
 }
 
@@ -36,16 +37,22 @@ func newAskable(job string, plan *graph.Plan, r *obs.Registry, coordinator bool)
 // answer is the answer to a question, as JSON.
 func (a *askable) answer(ask string, now time.Time) (string, error) {
 	var v any
+	operator, asksSubtasks := api.AsksSubtasks(ask)
 	switch {
 	case ask == api.AskGraph && a.coordinator:
 		v = jobGraph(a.job, a.plan.Load())
-	case ask == api.AskGraph:
+	case ask == api.AskCheckpoints && a.coordinator:
+		v = a.checkpoints.history(a.job, now)
+	case ask == api.AskGraph, ask == api.AskCheckpoints:
 		return "", errNotCoordinator
+	case asksSubtasks:
+		v = a.subtasks(operator, now)
 	case ask == api.AskStats:
 		v = a.stats(now)
 	case ask == api.AskMetrics:
 		return metrics.Pack(a.metrics)
 	default:
+		// Servers recognise the first words of this message.
 		return "", fmt.Errorf("this program does not know what %.32q asks for: it is of an older release, or the question is wrong; it knows %s, %s, %s, %q and %q",
 			ask, api.AskGraph, api.AskStats, api.AskMetrics, api.AskProfile("KIND", time.Second), api.AskSample("EDGE", 20, time.Second))
 	}
@@ -93,6 +100,7 @@ func (a *askable) stats(now time.Time) *api.JobStats {
 	if r := a.report.Load(); r != nil {
 		s.Attempt, s.Epoch = r.Attempt, r.Epoch
 	}
+	s.CheckpointPending = a.checkpoints.pendingFor(now).Microseconds()
 	s.Counters = a.figures.registry.Counters()
 	var of map[string]*api.OperatorStats
 	of, s.Attempt = a.figures.take(now, s.Attempt)
@@ -116,12 +124,14 @@ type figures struct {
 	registry *obs.Registry
 	at       time.Time // of was
 	was      map[*obs.Operator]figure
+	long     window
 }
 
 // figure is what an operator's subtask has counted by some time.
 type figure struct {
 	in, out int64
 	times   obs.Times
+	self    time.Duration
 }
 
 // shortest is the time over which rates are taken at least, if the attempt is as old.
@@ -130,10 +140,10 @@ const shortest = time.Second / 2
 // take reads all counters of the newest attempt, which is least or a later one, by operator.
 func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorStats, uint64) {
 	all, least := f.registry.Newest(least) // others' subtasks run elsewhere, or nowhere, now
-	of, is := map[string]*api.OperatorStats{}, map[*obs.Operator]figure{}
+	of, is := map[string]*api.OperatorStats{}, read(all, now)
+	long := f.long.advance(now, is)
 	for _, o := range all {
-		n := figure{in: o.RecordsIn.Load(), out: o.RecordsOut.Load(), times: o.Task.Times(now)}
-		is[o] = n
+		n := is[o]
 		s := of[o.ID]
 		if s == nil {
 			s = &api.OperatorStats{ID: o.ID, Name: o.Name}
@@ -143,6 +153,7 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 		s.RecordsIn += n.in
 		s.RecordsOut += n.out
 		s.StateBytes += o.StateMemory.Load() + o.StateDisk.Load()
+		addSelfTime(s, o, n, long[o], now)
 		was := f.was[o]
 		if spent := n.times.Sub(was.times); spent.All() > 0 {
 			t := spent.All().Seconds()
@@ -166,7 +177,7 @@ func (f *figures) take(now time.Time, least uint64) (map[string]*api.OperatorSta
 	}
 	for _, s := range of {
 		n := float64(s.Parallelism)
-		s.Busy, s.Idle, s.Backpressured = s.Busy/n, s.Idle/n, s.Backpressured/n
+		s.Busy, s.Idle, s.Backpressured, s.SelfBusy = s.Busy/n, s.Idle/n, s.Backpressured/n, s.SelfBusy/n
 		if *s.Watermark == math.MinInt64 {
 			s.Watermark = nil
 		}

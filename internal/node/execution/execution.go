@@ -82,8 +82,20 @@ func Read(protocol string, in io.Reader) (*Execution, error) {
 // Run runs the job's plan as the agent wants it: as the coordinator, or as one of the others.
 // It is nil when the job is over, as somebody has wished or by itself, and when the agent wants no
 // such executor any more. The events are closed when all was told. It is called once.
+//
+// If an operator does not return after its task was cancelled, Run returns an error without waiting for it. The caller
+// must then end the process, which the agent replaces.
 func (x *Execution) Run(ctx context.Context, events io.WriteCloser, plan *graph.Plan, n node.Options) error {
-	err := x.run(ctx, events, plan, n)
+	ended := make(chan error, 1)
+	end := func(err error) {
+		select {
+		case ended <- err:
+		default: // The first result counts.
+		}
+	}
+	n.Stuck = end
+	go func() { end(x.run(ctx, events, plan, n)) }()
+	err := <-ended
 	if !errors.Is(err, errAgentGone) {
 		return err
 	}
@@ -159,6 +171,7 @@ func (x *Execution) member() (node.Member, error) {
 
 // coordinate runs the job's scheduler.
 func (x *Execution) coordinate(ctx context.Context, cancel context.CancelCauseFunc, plan *graph.Plan, n node.Options, m node.Member) error {
+	n.Listener = x.asked.checkpoints.listener(x.asked.plan.Load).And(n.Listener)
 	c, err := node.NewCoordinator(plan, n, m, func(r api.JobReport) {
 		x.asked.report.Store(&r)
 		x.events.tell(api.ExecutorEvent{Job: &r})

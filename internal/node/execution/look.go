@@ -3,12 +3,14 @@ package execution
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/scheduler"
 )
 
 // Look is what people are shown of a job that runs in one process: what a cluster's executors would be
@@ -33,6 +35,23 @@ func (l *Look) Stats(now time.Time) *api.JobStats {
 	s := l.job.stats(now)
 	l.Graph().Diagnose(s)
 	return s
+}
+
+// Listener returns the scheduler listener that records the job's checkpoint history.
+func (l *Look) Listener() scheduler.Listener { return l.job.checkpoints.listener(l.job.plan.Load) }
+
+// CheckpointHistory returns the job's recent checkpoints.
+func (l *Look) CheckpointHistory(now time.Time) *api.CheckpointHistory {
+	return l.job.checkpoints.history(l.job.job, now)
+}
+
+// Subtasks returns the metrics of each subtask of an operator.
+func (l *Look) Subtasks(operator string, now time.Time) *api.SubtaskList {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := l.job.subtasks(operator, now)
+	slices.SortFunc(list.Items, func(a, b api.SubtaskStats) int { return a.Subtask - b.Subtask })
+	return list
 }
 
 // Sample looks at the records of an edge for a while. A job that has just been started may have no tasks yet, and is waited for.

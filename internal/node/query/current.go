@@ -17,6 +17,8 @@ const (
 	maxShown = 64 << 20
 	// between stands between the cells of a row, none of which has it.
 	between = "\x00"
+	// nullCell stands for NULL until a row is shown. No value looks like it, because cells escapes control characters.
+	nullCell = "\x01"
 )
 
 // changer is an output that shows a result whose rows change as it is now.
@@ -40,7 +42,7 @@ func newCurrent(order []plan.SortKey) *current {
 func (s *current) add(columns []table.Column, c *table.Chunk) error {
 	s.columns = columns
 	for i := range c.Rows {
-		row, by := strings.Join(cells(columns, c, i), between), 1
+		row, by := strings.Join(markedCells(columns, c, i), between), 1
 		if c.Back(i) {
 			by = -1
 		}
@@ -58,8 +60,40 @@ func (s *current) add(columns []table.Column, c *table.Chunk) error {
 	return nil
 }
 
-// first are so many rows at most, and how many there are in all.
+// markedCells is cells with nullCell for NULL, which distinguishes it from the string 'NULL'.
+func markedCells(columns []table.Column, c *table.Chunk, i int) []string {
+	row := cells(columns, c, i)
+	for j := range row {
+		if c.Columns[j].Null(i) {
+			row[j] = nullCell
+		}
+	}
+	return row
+}
+
+// unmarked returns a copy of rows with "NULL" in place of nullCell, and the row and column index of each such cell.
+func unmarked(marked [][]string) (rows [][]string, nulls [][]int) {
+	for i, row := range marked {
+		row = slices.Clone(row)
+		for j := range row {
+			if row[j] == nullCell {
+				row[j], nulls = "NULL", append(nulls, []int{i, j})
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows, nulls
+}
+
+// first returns at most the given number of rows, and the total number of rows.
 func (s *current) first(most int) (rows [][]string, all int) {
+	rows, all = s.firstMarked(most)
+	rows, _ = unmarked(rows)
+	return rows, all
+}
+
+// firstMarked is first with nullCell for NULL.
+func (s *current) firstMarked(most int) (rows [][]string, all int) {
 	for _, row := range slices.SortedFunc(maps.Keys(s.times), s.compare) {
 		n := max(s.times[row], 0) // What takes a row back may come before it.
 		for range min(n, most-len(rows)) {
@@ -96,8 +130,8 @@ func (s *current) compareAt(x, y string, k plan.SortKey) int {
 		return at
 	}
 	x, y = cell(x), cell(y)
-	if (x == "NULL") != (y == "NULL") {
-		if (x == "NULL") == k.NullsFirst {
+	if (x == nullCell) != (y == nullCell) {
+		if (x == nullCell) == k.NullsFirst {
 			return -1
 		}
 		return 1

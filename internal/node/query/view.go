@@ -221,7 +221,7 @@ func (v *viewer) Rows(c *table.Chunk) (err error) {
 			from, end = max(c.Rows-viewedRows, 0), c.Rows
 		}
 		for i := from; i < end; i++ {
-			to.Rows = append(to.Rows, shortened(cells(v.columns, c, i)))
+			to.Rows = append(to.Rows, shortened(markedCells(v.columns, c, i)))
 		}
 		to.Rows, to.Count = to.Rows[max(len(to.Rows)-viewedRows, 0):], to.Count+int64(c.Rows)
 	})
@@ -249,15 +249,17 @@ func (v *viewer) answer() string {
 	}
 	view := v.view
 	if v.now != nil {
-		rows, all := v.now.first(viewedRows)
+		rows, all := v.now.firstMarked(viewedRows)
 		for _, row := range rows {
 			shortened(row)
 		}
 		view.Rows, view.Count = rows, int64(all)
 	}
 	for {
-		view.Tables, view.Columns, view.Rows = orEmpty(view.Tables), orEmpty(view.Columns), orEmpty(view.Rows)
-		text, _ := json.Marshal(&view) // of texts and numbers
+		shown := view
+		shown.Rows, shown.Nulls = unmarked(view.Rows)
+		shown.Tables, shown.Columns, shown.Rows = orEmpty(shown.Tables), orEmpty(shown.Columns), orEmpty(shown.Rows)
+		text, _ := json.Marshal(&shown) // of texts and numbers
 		event, _ := json.Marshal(string(text))
 		switch half := len(view.Rows) / 2; {
 		case len(event) < api.MaxExecutorEvent-1<<10:

@@ -2,6 +2,9 @@ package postgres
 
 import (
 	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -43,12 +46,16 @@ func (r slotReader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
 		return operator.Backlog{}, err
 	}
 	defer hangUp(conn)
-	found, err := r.source.lookSlot(ctx, conn)
-	if err != nil {
+	// During the initial snapshot, the slot is a temporary one with a random suffix; see snapshot.holdLog.
+	var lag int64
+	err = conn.QueryRow(ctx, `SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::bigint FROM pg_replication_slots
+		WHERE confirmed_flush_lsn IS NOT NULL AND (slot_name = $1 OR temporary AND slot_name ~ $2) ORDER BY temporary LIMIT 1`,
+		r.source.slot, "^"+r.source.slot+"_[0-9a-f]{8}$").Scan(&lag)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows): // The slot has not been created yet.
+		return operator.Backlog{}, nil
+	case err != nil:
 		return operator.Backlog{}, r.source.failure("querying the replication slot", err)
 	}
-	if found.Confirmed == 0 { // The slot has not been created yet.
-		return operator.Backlog{}, nil
-	}
-	return operator.BacklogBytes(int64(found.Now) - int64(found.Confirmed)), nil
+	return operator.BacklogBytes(lag), nil
 }

@@ -38,8 +38,8 @@ func TestSlotLag(t *testing.T) {
 			do(t, conn, "INSERT INTO "+from+" (id, name) VALUES (2, '')")
 			j.Await(float64(hangAt), "weir_user_counter_total")
 			serverLag := func() (bytes float64) {
-				must(t, conn.QueryRow(t.Context(), "SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::float8 FROM pg_replication_slots WHERE slot_name = $1",
-					"weir_"+from).Scan(&bytes))
+				must(t, conn.QueryRow(t.Context(), `SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::float8 FROM pg_replication_slots
+					WHERE starts_with(slot_name, $1) AND temporary = $2`, "weir_"+from, name == "snapshot").Scan(&bytes))
 				return bytes
 			}
 			for round := range 2 {

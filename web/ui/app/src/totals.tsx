@@ -19,9 +19,11 @@ export function Totals({ of: { operators, counters } }: { of: Stats }) {
     each("Bad records", (o) => (o.bad_records ? exact.format(o.bad_records) : "")),
   ];
   const named = Object.entries(counters ?? {}).sort(([a], [b]) => a.localeCompare(b));
+  const anyRecords = records.some(([, value]) => value);
+  if (!anyRecords && !named.length) return null;
   return (
-    <>
-      {records.some(([, value]) => value) && (
+    <div style={{ display: "grid", gap: "1rem", marginTop: "1rem" }}>
+      {anyRecords && (
         <section class="card" aria-label="Backlog, late and bad records">
           <Facts of={records} />
         </section>
@@ -32,6 +34,6 @@ export function Totals({ of: { operators, counters } }: { of: Stats }) {
           <Facts of={named.map(([name, n]) => [name, exact.format(n)])} />
         </section>
       )}
-    </>
+    </div>
   );
 }

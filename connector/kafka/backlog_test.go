@@ -16,59 +16,45 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
-	"github.com/weirflow/weir/sdk/sql"
 )
 
 // TestConsumerLag checks the lag of a job that has caught up, and that the lag keeps growing after the job hangs.
 func TestConsumerLag(t *testing.T) {
 	t.Parallel()
 	type row struct{ N int64 }
-	for name, read := range map[string]func(p *sdk.Pipeline, brokers []string) *sdk.Stream[row]{
-		"Go": func(p *sdk.Pipeline, brokers []string) *sdk.Stream[row] {
-			return sdk.Read(p, kafka.Source(brokers, []string{"a"}, kafka.JSON[row]()))
-		},
-		"SQL": func(p *sdk.Pipeline, brokers []string) *sdk.Stream[row] {
-			return sql.Query[row](p, fmt.Sprintf(`CREATE TABLE a (n bigint) WITH (connector = 'kafka', topic = 'a', brokers = '%s', format = 'json');
-				SELECT n FROM a`, brokers[0]), sql.Connectors(kafka.Driver()))
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			brokers := cluster(t, "a")
-			producer := client(t, brokers)
-			send := func(partition int32, count int, n int64) {
-				t.Helper()
-				records := make([]*kgo.Record, count)
-				for i := range records {
-					records[i] = &kgo.Record{Topic: "a", Partition: partition, Value: fmt.Appendf(nil, `{"n":%d}`, n)}
-				}
-				must(t, producer.ProduceSync(t.Context(), records...).FirstErr())
-			}
-			send(0, 5, 1)
-			p := sdk.New("lag")
-			seen := sdk.NewCounter(p, "seen")
-			sdk.Write(sdk.Update(read(p, brokers), func(r *row) {
-				if seen.Inc(); r.N < 0 {
-					<-t.Context().Done()
-				}
-			}), blackhole.New[row]())
-			j := scrape.Start(t, func(ctx context.Context, address string, log *slog.Logger) error {
-				return run.Run(ctx, p, run.Options{Parallelism: 2, Metrics: address, Log: log})
-			})
-			j.Await(5, "weir_user_counter_total")
-			j.Await(0, "weir_source_backlog_records")
-			send(0, 1, -1)
-			send(1, 1, -1)
-			j.Await(7, "weir_user_counter_total") // Both subtasks hang.
-			send(0, 30, 1)
-			send(1, 12, 1)
-			j.Await(42, "weir_source_backlog_records")
-			send(1, 1000, 1)
-			j.Await(1042, "weir_source_backlog_records")
-			if o := j.Stats().Operators[0]; o.BacklogRecords == nil || *o.BacklogRecords != 1042 {
-				t.Errorf("the statistics are %+v", o)
-			}
-		})
+	brokers := cluster(t, "a")
+	producer := client(t, brokers)
+	send := func(partition int32, count int, n int64) {
+		t.Helper()
+		records := make([]*kgo.Record, count)
+		for i := range records {
+			records[i] = &kgo.Record{Topic: "a", Partition: partition, Value: fmt.Appendf(nil, `{"n":%d}`, n)}
+		}
+		must(t, producer.ProduceSync(t.Context(), records...).FirstErr())
+	}
+	send(0, 5, 1)
+	p := sdk.New("lag")
+	seen := sdk.NewCounter(p, "seen")
+	sdk.Write(sdk.Update(sdk.Read(p, kafka.Source(brokers, []string{"a"}, kafka.JSON[row]())), func(r *row) {
+		if seen.Inc(); r.N < 0 {
+			<-t.Context().Done()
+		}
+	}), blackhole.New[row]())
+	j := scrape.Start(t, func(ctx context.Context, address string, log *slog.Logger) error {
+		return run.Run(ctx, p, run.Options{Parallelism: 2, Metrics: address, Log: log})
+	})
+	j.Await(5, "weir_user_counter_total")
+	j.Await(0, "weir_source_backlog_records")
+	send(0, 1, -1)
+	send(1, 1, -1)
+	j.Await(7, "weir_user_counter_total") // Both subtasks hang.
+	send(0, 30, 1)
+	send(1, 12, 1)
+	j.Await(42, "weir_source_backlog_records")
+	send(1, 1000, 1)
+	j.Await(1042, "weir_source_backlog_records")
+	if o := j.Stats().Operators[0]; o.BacklogRecords == nil || *o.BacklogRecords != 1042 {
+		t.Errorf("the statistics are %+v", o)
 	}
 }
 

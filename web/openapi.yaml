@@ -249,7 +249,7 @@ paths:
     get:
       operationId: readLogs
       summary: "What a job's executors wrote"
-      description: "Takes a token with the role read."
+      description: "Takes a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
         - {name: alloc, in: query, description: "only of this executor", schema: {type: string}}
@@ -298,6 +298,39 @@ paths:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Flame"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/jobs/{job}/subtasks:
+    get:
+      operationId: listSubtasks
+      summary: "The metrics of each subtask of an operator"
+      description: "Takes a token with the role read."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+        - {name: operator, in: query, description: "the ID of the operator", schema: {type: string}}
+        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/SubtaskList"}}}
+        "307":
+          description: The leader is at the Location
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/jobs/{job}/checkpoints/history:
+    get:
+      operationId: getCheckpointHistory
+      summary: "The recent checkpoints of a running job with their timing, including pending and aborted ones"
+      description: "Takes a token with the role read."
+      parameters:
+        - {name: job, in: path, required: true, schema: {type: string}}
+        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/CheckpointHistory"}}}
         "307":
           description: The leader is at the Location
         default:
@@ -1119,6 +1152,47 @@ components:
         pause:
           type: integer
       required: [chain, bytes, added_bytes, took, pause]
+    CheckpointChainStats:
+      description: "CheckpointChainStats describes one chain's part in a checkpoint. Each duration is the maximum over the subtasks that have acknowledged it, in microseconds."
+      type: object
+      properties:
+        chain:
+          description: "Chain is the ID of the chain, which is that of its first operator."
+          type: string
+        acknowledged:
+          type: integer
+        tasks:
+          type: integer
+        duration:
+          description: "Duration is the time from the trigger to the acknowledgement."
+          type: integer
+        start_delay:
+          description: "StartDelay is the time from the trigger to the start of the snapshot: the barrier's time in queues, and alignment."
+          type: integer
+        snapshot:
+          description: "Snapshot is the time to take and store the snapshot."
+          type: integer
+        sync:
+          description: "Sync is the synchronous part of the snapshot, during which the task processed no records."
+          type: integer
+      required: [chain, acknowledged, tasks, duration, start_delay, snapshot, sync]
+    CheckpointHistory:
+      description: "CheckpointHistory lists the recent checkpoints of a running job, including pending and aborted ones. The job's coordinator keeps it in memory, so a new coordinator starts with an empty history."
+      type: object
+      properties:
+        job:
+          type: string
+        completed:
+          description: "Completed is the number of checkpoints that the coordinator has completed."
+          type: integer
+        aborted:
+          description: "Aborted is the number of checkpoints that the coordinator has aborted."
+          type: integer
+        items:
+          description: "Items are the pending checkpoints and the latest completed and aborted ones, oldest first."
+          type: array
+          items: {$ref: "#/components/schemas/CheckpointStats"}
+      required: [job, completed, aborted, items]
     CheckpointInfo:
       description: "CheckpointInfo is a checkpoint or savepoint of a job."
       type: object
@@ -1180,6 +1254,47 @@ components:
           type: array
           items: {$ref: "#/components/schemas/CheckpointBook"}
       required: [chains]
+    CheckpointStats:
+      description: "CheckpointStats describes the progress and timing of one checkpoint. Durations are in microseconds."
+      type: object
+      properties:
+        epoch:
+          description: "Epoch is the checkpoint's ID."
+          type: integer
+        attempt:
+          type: integer
+        kind:
+          description: "Kind is checkpoint, savepoint or final."
+          type: string
+        status:
+          description: "Status is pending, completed or aborted."
+          type: string
+        triggered:
+          description: "Triggered is when the coordinator sent the barrier to the sources, in microseconds since 1970."
+          type: integer
+        duration:
+          description: "Duration is the end-to-end duration from the trigger to the commit or abort, or until now if it is pending."
+          type: integer
+        start_delay:
+          description: "StartDelay is the longest start delay of the tasks that have acknowledged the checkpoint."
+          type: integer
+        acknowledged:
+          description: "Acknowledged is the number of tasks that have acknowledged the checkpoint."
+          type: integer
+        tasks:
+          description: "Tasks is the number of tasks that must acknowledge it."
+          type: integer
+        added_bytes:
+          description: "AddedBytes is the incremental size: the bytes that these tasks have added to storage."
+          type: integer
+        reason:
+          description: "Reason says why the checkpoint was aborted."
+          type: string
+        chains:
+          description: "Chains has the details by chain. In a large job they are omitted for older checkpoints."
+          type: array
+          items: {$ref: "#/components/schemas/CheckpointChainStats"}
+      required: [epoch, attempt, kind, status, triggered, duration, start_delay, acknowledged, tasks, added_bytes]
     Done:
       description: "Done is the answer to a request that changed something."
       type: object
@@ -2339,3 +2454,49 @@ components:
         index:
           type: integer
       required: [job, version, dry_run, index]
+    SubtaskList:
+      description: "SubtaskList has the metrics of each subtask of one operator, ordered by index."
+      type: object
+      properties:
+        job:
+          type: string
+        operator:
+          description: "Operator is the operator's ID."
+          type: string
+        attempt:
+          type: integer
+        items:
+          type: array
+          items: {$ref: "#/components/schemas/SubtaskStats"}
+      required: [job, operator, attempt, items]
+    SubtaskStats:
+      description: "SubtaskStats has the metrics of one subtask of an operator. Rates and shares cover at least the last 5 seconds."
+      type: object
+      properties:
+        subtask:
+          description: "Subtask is the index, from 0."
+          type: integer
+        alloc:
+          description: "Alloc is the executor that runs the subtask."
+          type: string
+        records_in:
+          description: "RecordsIn and RecordsOut count from the start of the attempt."
+          type: integer
+        records_out:
+          type: integer
+        rate_in:
+          description: "RateIn and RateOut are in records per second."
+          type: number
+        rate_out:
+          type: number
+        busy:
+          description: "Busy and Backpressured are shares of the time of the subtask's chain, from 0 to 1."
+          type: number
+        backpressured:
+          type: number
+        watermark:
+          description: "Watermark is in microseconds since 1970. It is absent until the subtask has one."
+          type: integer
+        state_bytes:
+          type: integer
+      required: [subtask, records_in, records_out, rate_in, rate_out, busy, backpressured, state_bytes]

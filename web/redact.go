@@ -140,6 +140,14 @@ func (c *call) redact(response any) any {
 	case api.ScheduleList:
 		r.Items = mapped(r.Items, publicSchedule)
 		return r
+	case api.CheckpointHistory:
+		r.Items = mapped(r.Items, func(c api.CheckpointStats) api.CheckpointStats {
+			if c.Reason != "" { // A task that declines a checkpoint quotes the error of its snapshot.
+				c.Reason = withheld
+			}
+			return c
+		})
+		return r
 	case api.JobEvent:
 		return publicEvent(r)
 	case api.JobEventList:

@@ -90,7 +90,11 @@ func printCheckpointHistory(t io.Writer, h *api.CheckpointHistory) {
 	fmt.Fprintf(t, "job %q: %d completed, %d aborted\n", h.Job, h.Completed, h.Aborted)
 	fmt.Fprintln(t, "CHECKPOINT\tKIND\tSTATUS\tTRIGGERED\tATTEMPT\tACKNOWLEDGED\tDURATION\tSTART DELAY\tADDED\tREASON")
 	for _, i := range h.Items {
+		delay := "-" // It is not known until the barrier has reached all tasks.
+		if i.Acknowledged == i.Tasks {
+			delay = lasting(i.StartDelay)
+		}
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%d\t%d/%d\t%s\t%s\t%s\t%s\n", i.Epoch, display.Line(i.Kind), display.Line(i.Status), moment(i.Triggered), i.Attempt,
-			i.Acknowledged, i.Tasks, lasting(i.Duration), lasting(i.StartDelay), size(i.AddedBytes), dash(display.Line(i.Reason)))
+			i.Acknowledged, i.Tasks, lasting(i.Duration), delay, size(i.AddedBytes), dash(display.Line(i.Reason)))
 	}
 }

@@ -1,11 +1,33 @@
 import { Fragment } from "preact";
-import { all, get, job as path, type Checkpoint, type Graph, type Job } from "./api";
+import { all, ended, get, job as path, type Checkpoint, type Graph, type Job } from "./api";
+import { CheckpointHistory } from "./checkpoint_history";
 import { ago, bytes, count, date, exact, span } from "./format";
 import { useLive, useNow } from "./hooks";
 import { Notice } from "./parts";
 import { choose, usePlace } from "./place";
 
+/** Checkpoints shows the checkpoint history of a running job, and the checkpoints and savepoints in its storage. */
 export function Checkpoints({ job }: { job: Job }) {
+  const name = job.spec.name;
+  const graph = useLive<Graph>((_, signal) => get(path(name, "/graph"), {}, signal), 60_000, [name, job.attempt]);
+  const chain = (id: string) =>
+    graph.value?.chains
+      .find((c) => c.id === id)
+      ?.operators.map((o) => o.name)
+      .join(" > ") ?? id;
+  const names = new Map(graph.value?.chains.flatMap((c) => c.operators.map((o) => [o.id, o.name])));
+  return (
+    <>
+      {!ended.includes(job.status) && <CheckpointHistory job={name} chain={chain} />}
+      <section aria-label="Retained checkpoints">
+        <h2>Retained checkpoints and savepoints</h2>
+        <Retained job={job} chain={chain} names={names} />
+      </section>
+    </>
+  );
+}
+
+function Retained({ job, chain, names }: { job: Job; chain: (id: string) => string; names: Map<string, string> }) {
   const now = useNow();
   const name = job.spec.name;
   const kept = useLive<Checkpoint[]>(
@@ -20,15 +42,8 @@ export function Checkpoints({ job }: { job: Job }) {
     5000,
     [name],
   );
-  const graph = useLive<Graph>((_, signal) => get(path(name, "/graph"), {}, signal), 60_000, [name, job.attempt]);
   const { query } = usePlace();
   const open = query.get("epoch") ?? "";
-  const chain = (id: string) =>
-    graph.value?.chains
-      .find((c) => c.id === id)
-      ?.operators.map((o) => o.name)
-      .join(" > ") ?? id;
-  const names = new Map(graph.value?.chains.flatMap((c) => c.operators.map((o) => [o.id, o.name])));
   if (!job.spec.state) return <p class="empty">This job has no checkpoint location. Submit it with --state so that it can resume after a failure.</p>;
   if (!kept.value) return kept.error ? <Notice error={kept.error} /> : <p class="empty">Loading …</p>;
   if (!kept.value.length) return <p class="empty">No checkpoint has completed yet.</p>;
@@ -43,7 +58,7 @@ export function Checkpoints({ job }: { job: Job }) {
             <th>Completed</th>
             <th class="number">Size</th>
             <th class="number">Incremental size</th>
-            <th class="number">Took</th>
+            <th class="number">End-to-end duration</th>
             <th class="number">Tasks</th>
             <th>Location</th>
           </tr>
@@ -65,7 +80,7 @@ export function Checkpoints({ job }: { job: Job }) {
               <td title={date(c.created)}>{ago(c.created, now)}</td>
               <td class="number">{c.bytes ? bytes(c.bytes) : ""}</td>
               <td class="number">{c.added_bytes ? bytes(c.added_bytes) : ""}</td>
-              <td class="number">{c.parts && span(Math.max(0, ...c.parts.chains.map((p) => p.took)))}</td>
+              <td class="number">{c.duration ? span(c.duration) : ""}</td>
               <td class="number">{c.tasks ?? ""}</td>
               <td>{c.location && <code>{c.location}</code>}</td>
             </tr>
@@ -76,8 +91,9 @@ export function Checkpoints({ job }: { job: Job }) {
                   <td colSpan={2}>{chain(p.chain)}</td>
                   <td class="number">{bytes(p.bytes)}</td>
                   <td class="number">{bytes(p.added_bytes)}</td>
-                  <td class="number">{span(p.took)}</td>
-                  <td colSpan={2}>synchronous part: {span(p.pause)}</td>
+                  <td colSpan={3}>
+                    snapshot {span(p.took)}, of which synchronous {span(p.pause)}
+                  </td>
                 </tr>
               ))}
             {open === String(c.epoch) && c.parts?.books && (

@@ -8,7 +8,7 @@ import { rate, share } from "./format";
 const width = 220;
 const row = 40;
 const head = 12;
-const label = { width: 96, height: 30 };
+const label = { width: 80, height: 30 };
 
 /** Below this scale, boxes show only names, in a font size that stays readable. */
 const far = 0.7;
@@ -123,13 +123,16 @@ function Exchange({ line: l, from }: { line: Line; from?: Operator }) {
         <title>{l.kind}</title>
       </polyline>
       {from && (
-        <text x={l.at.x} y={l.at.y - (waits ? 20 : 6)} class="small">
+        <text x={l.at.x} y={l.at.y - 6} class="small">
           {rate(from.rate_out)}
         </text>
       )}
       {waits && (
-        <text x={l.at.x} y={l.at.y - 6} class="small">
-          backpressure {share(from!.backpressured)}
+        <text x={l.at.x} y={l.at.y + 16} class="small">
+          backpressure{" "}
+          <tspan x={l.at.x} dy="13">
+            {share(from!.backpressured)}
+          </tspan>
         </text>
       )}
     </g>
@@ -157,7 +160,7 @@ function Chain({ box, chain, operators, chosen, fits, pick, letters }: ChainProp
   const near = !letters;
   const first = operators.get(chain.operators[0]!.id);
   return (
-    <g transform={`translate(${box.x} ${box.y})`} class={`chain ${first?.bottleneck ? "slow" : ""}`}>
+    <g transform={`translate(${box.x} ${box.y})`} class={`chain ${chain.operators.some((o) => operators.get(o.id)?.bottleneck) ? "slow" : ""}`}>
       <rect width={width} height={box.height} rx="8" />
       {first && (
         <>
@@ -172,7 +175,7 @@ function Chain({ box, chain, operators, chosen, fits, pick, letters }: ChainProp
           <g
             key={o.id}
             transform={`translate(0 ${head + i * row})`}
-            class={`operator ${o.id === chosen ? "chosen" : ""} ${fits(o.name) ? "" : "other"}`}
+            class={`operator ${o.id === chosen ? "chosen" : ""} ${fits(o.name) ? "" : "other"} ${s?.bottleneck ? "bottleneck" : ""}`}
             role="button"
             tabindex={0} // SVG attribute names are case-sensitive.
             aria-pressed={o.id === chosen}

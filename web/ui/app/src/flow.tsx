@@ -11,6 +11,7 @@ import { Operators } from "./operators";
 import { Facts, Meter, Notice } from "./parts";
 import { choose, usePlace } from "./place";
 import { Records } from "./sample";
+import { Subtasks } from "./subtasks";
 import { Totals } from "./totals";
 
 /** Flow shows the job graph with the operators' metrics, as a drawing or as a table. */
@@ -97,7 +98,8 @@ function Details({ job, operator: o, all, edges }: Detailed) {
           ["Backlog", backlog(o)],
           ["Late records", o.late_records ? count(o.late_records) : ""],
           ["Bad records", o.bad_records ? count(o.bad_records) : ""],
-          ["Busy", <Meter of={o.busy} title="busy" />],
+          ["Busy (chain)", <Meter of={o.busy} title="busy" />],
+          ["Self time", o.self_busy === undefined ? "" : <Meter of={o.self_busy} title="busy in this operator, without the rest of its chain" />],
           ["Busiest subtask", <Meter of={o.busiest} title="busy" />],
           ["Backpressured", <Meter of={o.backpressured} title="backpressured" kind="wait" />],
           ["Watermark", mark(o.watermark, now)],
@@ -106,6 +108,7 @@ function Details({ job, operator: o, all, edges }: Detailed) {
           ["ID", <code>{o.id}</code>],
         ]}
       />
+      <Subtasks job={job} operator={o.id} />
       {data && <Edges job={job} operator={o.id} all={all} edges={edges} />}
       {admin && <FlameGraph job={job} operator={o.id} />}
     </section>

@@ -1,5 +1,5 @@
 import type { Operator } from "./api";
-import { backlog, bytes, count, mark, rate } from "./format";
+import { backlog, bytes, count, mark, rate, share } from "./format";
 import { useNow } from "./hooks";
 import { Meter } from "./parts";
 import { choose, usePlace } from "./place";
@@ -19,7 +19,8 @@ const columns: Column[] = [
   { id: "subtasks", title: "Subtasks", number: true, by: (o) => o.parallelism },
   { id: "in", title: "In", number: true, by: (o) => o.rate_in },
   { id: "out", title: "Out", number: true, by: (o) => o.rate_out },
-  { id: "busy", title: "Busy", by: (o) => o.busy },
+  { id: "busy", title: "Busy (chain)", by: (o) => o.busy },
+  { id: "self", title: "Self time", number: true, by: (o) => o.self_busy ?? 0 },
   { id: "waits", title: "Backpressured", by: (o) => o.backpressured },
   { id: "late", title: "Watermark", by: (o) => -(o.watermark ?? 0) },
   { id: "state", title: "State size", number: true, by: (o) => o.state_bytes },
@@ -68,6 +69,7 @@ export function Operators({ of, chosen, find, pick }: { of: Operator[]; chosen: 
               <td>
                 <Meter of={o.busy} title="busy" />
               </td>
+              <td class="number">{o.self_busy !== undefined && share(o.self_busy)}</td>
               <td>
                 <Meter of={o.backpressured} title="backpressured" kind="wait" />
               </td>

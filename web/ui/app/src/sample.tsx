@@ -33,7 +33,7 @@ export function Records({ job, edge }: { job: string; edge: string }) {
       {records.length > 0 && !matching.length && <p class="empty">No sampled record matches the filter.</p>}
       <p class="buttons">
         <button onClick={() => look(2)} disabled={busy > 0}>
-          {busy ? `Sampling for up to ${busy} s …` : "Sample again"}
+          {busy ? "Sampling …" : "Sample again"}
         </button>
         {sample && !records.length && !busy && <button onClick={() => look(30)}>Sample for 30 s</button>}
         {sample?.type && (

@@ -124,6 +124,7 @@ function said(v: View, running: boolean): string {
 
 function Result({ of }: { of: View }) {
   const kinds = of.columns.map((c) => (/^(smallint|integer|bigint|real|double precision|numeric)[^[]*$/.test(c.type) ? "number" : undefined));
+  const nulls = new Set(of.nulls?.map((at) => at.join(" ")));
   return (
     <div class="wide tall" tabIndex={0} role="region" aria-label="Result">
       <table>
@@ -141,7 +142,7 @@ function Result({ of }: { of: View }) {
             <tr key={i}>
               {row.map((cell, j) => (
                 <td key={j} class={kinds[j]}>
-                  {cell}
+                  {nulls.has(`${i} ${j}`) ? <span class="null">NULL</span> : cell}
                 </td>
               ))}
             </tr>

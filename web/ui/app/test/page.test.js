@@ -70,7 +70,7 @@ test("submit a program", async () => {
 });
 
 test("see which operator the others wait for", async () => {
-  await admin.getByText(/^Bottleneck: check\./).waitFor();
+  await admin.getByRole("region", { name: "Dataflow" }).getByText(/^Bottleneck: check\./).waitFor();
   await admin.locator(".chain.slow").getByRole("button", { name: "check" }).press("Enter");
   await admin.getByRole("heading", { name: "check" }).waitFor();
   await admin.getByRole("region", { name: "The last hour" }).waitFor();
@@ -84,11 +84,11 @@ test("see which operator the others wait for", async () => {
 });
 
 test("hear what is wrong, and what to do", async () => {
-  await admin.getByText(/It falls behind, because check can't keep up/).waitFor();
-  await admin.getByText(/Give the job a higher parallelism/).waitFor();
+  await admin.getByText(/Bottleneck: check\. The job is falling behind/).waitFor();
+  await admin.getByText(/Increase the job's parallelism/).waitFor();
   await shot(admin, "page");
   await admin.getByRole("link", { name: "Jobs", exact: true }).click();
-  await admin.getByText(/It falls behind/).waitFor();
+  await admin.getByText(/The job is falling behind/).waitFor();
   const rows = await admin.locator("tbody tr td:first-child a").allTextContents();
   assert.deepEqual(rows, ["broken", "shop"]);
   await accessible(admin, "jobs");
@@ -149,10 +149,10 @@ test("rescale, save and stop", async () => {
   await admin.locator(".status.running").waitFor();
   await admin.getByRole("button", { name: "Savepoint", exact: true }).click();
   await admin.getByRole("dialog").getByRole("button", { name: "Savepoint" }).click();
-  await admin.getByText(/savepoints/).waitFor();
+  await admin.getByRole("status").getByText(/savepoints/).waitFor();
   await admin.getByRole("tab", { name: "Checkpoints" }).click();
   await admin.getByRole("cell", { name: "savepoint", exact: true }).waitFor();
-  await admin.locator("button[aria-expanded]").first().click();
+  await admin.getByRole("region", { name: "Retained checkpoints" }).locator("button[aria-expanded]").first().click();
   await admin.getByText(/reconciled at this checkpoint/).waitFor();
   await accessible(admin, "checkpoints");
   await admin.getByRole("button", { name: "Stop", exact: true }).click();

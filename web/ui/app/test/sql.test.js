@@ -46,6 +46,13 @@ test("files have their columns at the side, and their text stays text", async ()
   assert.equal(await page.getByLabel("Query").inputValue(), 'SELECT "Seen By"');
 });
 
+test("NULL differs from 'NULL', and control characters do not reorder text", async () => {
+  await run("SELECT CAST(NULL AS text), 'NULL', 'a\u202ebc'");
+  await page.getByText("1 row", { exact: true }).waitFor();
+  assert.deepEqual(await cells(), ["NULL", "NULL", "a\\u202ebc"]);
+  assert.deepEqual(await page.getByLabel("Result").getByRole("cell").evaluateAll((all) => all.map((c) => !!c.querySelector(".null"))), [true, false, false]);
+});
+
 test("a mistake is chosen in the text", async () => {
   await run("SELECT 1,\n  '𝄞', pgae FROM (VALUES (1)) t (page)");
   await page.getByRole("alert").getByText("line 2, column 8").waitFor();

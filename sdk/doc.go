@@ -47,6 +47,8 @@
 //
 // Side outputs: [NewTag], [NewSide], [Side].
 //
+// Metrics: [NewCounter].
+//
 // Operator options: [ID], [Name], [Parallelism], [NoChain].
 //
 // docs/guide/sdk.md explains when to use which function.

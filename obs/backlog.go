@@ -39,8 +39,9 @@ const (
 type backlogGauge struct {
 	mu struct {
 		sync.Mutex
-		start    func(done chan struct{}) // starts a measurement; nil while no reader is registered
-		running  chan struct{}            // closed when the latest measurement has ended; nil before the first
+		// start starts a measurement; it is nil while no reader is registered. A pointer keeps Operator comparable.
+		start    *func(done chan struct{})
+		running  chan struct{} // closed when the latest measurement has ended; nil before the first
 		started  time.Time
 		value    Backlog
 		measured time.Time
@@ -66,7 +67,8 @@ func (o *Operator) WatchBacklog(ctx context.Context, measure func(context.Contex
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.mu.start = func(done chan struct{}) { go run(done) }
+	start := func(done chan struct{}) { go run(done) }
+	g.mu.start = &start
 	return func() {
 		cancel()
 		g.mu.Lock()
@@ -104,7 +106,7 @@ func (g *backlogGauge) refresh() <-chan struct{} {
 	}
 	if age >= backlogInterval {
 		g.mu.running, g.mu.started = make(chan struct{}), time.Now()
-		g.mu.start(g.mu.running)
+		(*g.mu.start)(g.mu.running)
 	}
 	return g.mu.running
 }

@@ -162,7 +162,7 @@ func TestRefusedRows(t *testing.T) {
 		if got, want := d.ask(t, "SELECT id, name FROM "+table+" WHERE id < 7 OR id > 999 ORDER BY id"), "0 line 0\n1 line 1\n2 two\n6 six\n1004 line 3"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if len(j.Said) == 0 || !strings.Contains(j.Said[0], "refuses records") {
+		if len(j.Said) == 0 || !strings.Contains(j.Said[0], "rejects records") {
 			t.Errorf("nobody was told: %q", j.Said)
 		}
 		other := &sinktest.Job[sdk.Change[line]]{Name: "letters", Staging: &sinktest.Staging{}, Policy: operator.BadPolicy{Mode: operator.BadDeadLetter}}

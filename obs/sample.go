@@ -6,51 +6,52 @@ import (
 	"time"
 )
 
-// Sampling says which records somebody wants to see, and how many of one task at most.
+// Sampling is a request to sample records: which records, and the limits per task.
 type Sampling struct {
-	// Operator is who sends them, Output on which of its outputs.
+	// Operator is the operator that emits the records, and Output is the index of its output.
 	Operator string
 	Output   int
 	Records  int
-	Bytes    int // of their JSON, all together
+	Bytes    int // limit on the total size of their JSON
 	// Over is the sampling period; 0 samples until the context ends. A backpressured or slow task may send only one batch
 	// in several seconds. If such a task has sent nothing in the period, sampling continues until its next batch.
 	Over time.Duration
 }
 
-// Sampled is what a task has sent while somebody looked.
+// Sampled holds the records that were sampled from a task.
 type Sampled struct {
-	// Type is the records' type in Go.
+	// Type is the Go type of the records.
 	Type string
-	// Passed counts all records that were sent, those that are not shown too.
+	// Passed counts all records that were emitted during the sampling, including those that are not shown.
 	Passed  int64
 	Records []Record
 }
 
-// Record is one record for people.
+// Record is one sampled record, formatted for display.
 type Record struct {
-	// Time is its event time in microseconds since 1970, math.MinInt64 without one.
+	// Time is its event time in microseconds since 1970, or math.MinInt64 if it has none.
 	Time int64
-	// JSON is nil where it is too long to be shown, and then Start is how it begins, if that is known.
+	// JSON is nil if the record is too long to be shown. Start then holds a prefix of it, if available.
 	JSON  []byte
 	Start string
-	Bytes int // of its JSON, or of the memory that it takes where that is too much
+	Bytes int // size of its JSON, or its size in memory if it is too large to convert
 }
 
-// Sampler looks at what a task sends until ctx ends, or as much was seen as is wanted.
+// Sampler samples a task's output until ctx is done or the requested limits are reached.
 type Sampler func(ctx context.Context, s Sampling) (Sampled, error)
 
-// Shows says how the task's records can be looked at while it runs. It is called before Begin.
+// Shows sets the sampler for the task's records. It must be called before Begin.
 func (t *Task) Shows(s Sampler) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.sampler = s
 }
 
-// ErrNotRunning is the error of a look at a task that has not begun, or has ended.
-var ErrNotRunning = errors.New("the task does not run")
+// ErrNotRunning is returned when sampling a task that has not started or has ended.
+var ErrNotRunning = errors.New("the task is not running")
 
-// Sample looks at what an operator of the task sends. What was seen when ctx ends is no error.
+// Sample samples the output of an operator of the task. When ctx is done, it returns the records sampled so far without
+// an error.
 func (t *Task) Sample(ctx context.Context, s Sampling) (Sampled, error) {
 	t.mu.Lock()
 	look := t.mu.sampler

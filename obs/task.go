@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Task measures what the time of one task goes into; the operators of its chain share
-// it. The task tells it when it waits: time between waits is work, so that it costs
-// nothing to work. Its methods may be called from any goroutine.
+// Task measures the busy, idle and backpressured time of one task; the operators of its chain share it. The task
+// reports only when it waits, and the time between waits counts as busy, so measuring adds no cost to processing. Its
+// methods may be called from any goroutine.
 type Task struct {
 	Attempt uint64
 
@@ -28,14 +28,14 @@ type Task struct {
 	}
 }
 
-// Input is one exchange that ends at a task.
+// Input is one input exchange of a task.
 type Input struct {
-	// Edge names the exchange, Operator and Name the consumer.
+	// Edge identifies the exchange; Operator and Name identify the consumer.
 	Edge, Operator, Name string
-	// Credit is how many bytes may wait in it, of all producers.
+	// Credit is the maximum number of bytes that can be queued in the exchange, over all producers.
 	Credit int64
-	// Queued reads how many do, and Received how many came so far. They may be called from
-	// any goroutine.
+	// Queued returns the number of bytes that are queued, and Received the number received so far. Both may be called
+	// from any goroutine.
 	Queued   func() int
 	Received func() int64
 }
@@ -50,34 +50,33 @@ const (
 	kinds
 )
 
-// Times is what a task's time went into since it began.
+// Times is the breakdown of a task's time since it started.
 type Times struct {
-	// Busy is work, and what an operator waits for in the middle of it.
+	// Busy is the time spent processing, including time for which an operator blocks.
 	Busy time.Duration
-	// Idle is waiting for something to do.
+	// Idle is the time spent waiting for work.
 	Idle time.Duration
-	// Backpressured is waiting for consumers: there may be something to do, but no room for
-	// what would come of it.
+	// Backpressured is the time spent waiting for downstream consumers: there may be input, but no buffer space for the
+	// output.
 	Backpressured time.Duration
 }
 
-// All is the sum.
+// All returns the total time.
 func (t Times) All() time.Duration { return t.Busy + t.Idle + t.Backpressured }
 
-// Sub is what was added since u.
+// Sub returns the time added since u.
 func (t Times) Sub(u Times) Times {
 	return Times{t.Busy - u.Busy, t.Idle - u.Idle, t.Backpressured - u.Backpressured}
 }
 
-// Begin starts the clock: the task works.
+// Begin starts the measurement, with the task busy.
 func (t *Task) Begin(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.running, t.mu.since, t.mu.doing = true, now, working
 }
 
-// Wait says that the task waits from now on, for consumers if backpressured is set, else
-// for something to do.
+// Wait records that the task starts waiting: for consumers if backpressured is true, and otherwise for work.
 func (t *Task) Wait(now time.Time, backpressured bool) {
 	d := idling
 	if backpressured {
@@ -86,10 +85,10 @@ func (t *Task) Wait(now time.Time, backpressured bool) {
 	t.turn(now, d)
 }
 
-// Work says that the task works again.
+// Work records that the task is busy again.
 func (t *Task) Work(now time.Time) { t.turn(now, working) }
 
-// End stops the clock.
+// End stops the measurement.
 func (t *Task) End(now time.Time) {
 	t.turn(now, working)
 	t.mu.Lock()
@@ -97,14 +96,14 @@ func (t *Task) End(now time.Time) {
 	t.mu.running, t.mu.inputs, t.mu.sampler = false, nil, nil
 }
 
-// Takes says what exchanges end at the task. It is called before Begin.
+// Takes sets the task's input exchanges. It must be called before Begin.
 func (t *Task) Takes(inputs []Input) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.inputs = inputs
 }
 
-// Inputs are the exchanges that end at the task; none when it has ended.
+// Inputs returns the task's input exchanges, or none after the task has ended.
 func (t *Task) Inputs() []Input {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,7 +119,7 @@ func (t *Task) turn(now time.Time, d doing) {
 	}
 }
 
-// Times reads the clock, with what goes on just now.
+// Times returns the times so far, including the current period.
 func (t *Task) Times(now time.Time) Times {
 	t.mu.Lock()
 	defer t.mu.Unlock()

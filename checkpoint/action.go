@@ -112,7 +112,7 @@ func (a Late) String() string {
 }
 
 // String is for scripts and logs.
-func (a Complete) String() string { return fmt.Sprintf("complete with epoch %d", a.Epoch) }
+func (a Complete) String() string { return fmt.Sprintf("complete with checkpoint %d", a.Epoch) }
 
 // String is for scripts and logs.
 func (a Fail) String() string { return "fail: " + a.Cause.Error() }

@@ -11,11 +11,11 @@ import (
 
 // ErrStaleAttempt is what carries another attempt than the coordinator's is
 // refused with; errors.Is finds it.
-var ErrStaleAttempt = errors.New("checkpoint: message of another attempt")
+var ErrStaleAttempt = errors.New("checkpoint: message from another attempt")
 
 // ErrNoMoreEpochs refuses an epoch that is asked for when the final one is under way
 // or the attempt is over; errors.Is finds it.
-var ErrNoMoreEpochs = errors.New("checkpoint: the attempt starts no more epochs")
+var ErrNoMoreEpochs = errors.New("checkpoint: the attempt starts no more checkpoints")
 
 // Ack is a task's word that its part of Epoch is done: its snapshot taken and its
 // sinks' output prepared.
@@ -105,12 +105,12 @@ func NewCoordinator(attempt flow.Attempt, tasks, sources []flow.TaskID, opts Opt
 	}
 	for i, t := range tasks {
 		if _, twice := c.index[t]; twice {
-			return nil, fmt.Errorf("checkpoint: task %s is there twice", t)
+			return nil, fmt.Errorf("checkpoint: task %s is listed twice", t)
 		}
 		c.index[t] = i
 	}
 	if len(sources) == 0 {
-		return nil, errors.New("checkpoint: no sources to start an epoch at")
+		return nil, errors.New("checkpoint: no sources to start a checkpoint at")
 	}
 	for _, s := range sources {
 		if _, ok := c.index[s]; !ok {
@@ -137,10 +137,10 @@ func (c *Coordinator) Start(now flow.Time) []Action {
 // flight, and is the last one.
 func (c *Coordinator) Trigger(kind flow.BarrierKind, now flow.Time) ([]Action, error) {
 	if int(kind) >= len(c.want) {
-		return nil, fmt.Errorf("checkpoint: %s is no kind of epoch", kind)
+		return nil, fmt.Errorf("checkpoint: %s is not a valid kind of checkpoint", kind)
 	}
 	if c.closed || c.complete || c.final() && kind != flow.BarrierFinal {
-		return nil, fmt.Errorf("%w: %s refused", ErrNoMoreEpochs, kind)
+		return nil, fmt.Errorf("%w: %s rejected", ErrNoMoreEpochs, kind)
 	}
 	if kind == flow.BarrierFinal && c.final() {
 		return nil, nil
@@ -187,7 +187,7 @@ func (c *Coordinator) Ack(a Ack, _ flow.Time) ([]Action, error) {
 			m.Epoch = a.Epoch
 		}
 		if m.Epoch > a.Epoch {
-			return nil, fmt.Errorf("checkpoint: acknowledgement of epoch %d by task %s holds %s, of a later epoch",
+			return nil, fmt.Errorf("checkpoint: acknowledgement of checkpoint %d by task %s contains %s, from a later checkpoint",
 				a.Epoch, a.Task, *m)
 		}
 	}
@@ -269,7 +269,7 @@ func (c *Coordinator) Tick(now flow.Time) []Action {
 			e.deadline = now.Add(c.opts.Timeout)
 			acts = append(acts, Late{e.barrier, c.missing(e)})
 		default:
-			acts = c.abort(e, now, fmt.Sprintf("after %s no acknowledgement of %s",
+			acts = c.abort(e, now, fmt.Sprintf("timed out after %s without an acknowledgement from %s",
 				c.opts.Timeout, joinTasks(c.missing(e))), c.missing(e), acts)
 		}
 	}

@@ -11,15 +11,15 @@ import (
 // check refuses what is of another attempt, or about tasks and epochs that never were.
 func (c *Coordinator) check(attempt flow.Attempt, task flow.TaskID, e flow.Epoch, what string) (int, error) {
 	if attempt != c.attempt {
-		return 0, fmt.Errorf("%w: %s of epoch %d by task %s is of attempt %d, this is attempt %d",
+		return 0, fmt.Errorf("%w: %s of checkpoint %d by task %s belongs to attempt %d, but this is attempt %d",
 			ErrStaleAttempt, what, e, task, attempt, c.attempt)
 	}
 	i, ok := c.index[task]
 	if !ok {
-		return 0, fmt.Errorf("checkpoint: %s of epoch %d by task %s, which is not of this job", what, e, task)
+		return 0, fmt.Errorf("checkpoint: %s of checkpoint %d by task %s, which does not belong to this job", what, e, task)
 	}
 	if e >= c.next {
-		return 0, fmt.Errorf("checkpoint: %s of epoch %d by task %s, but the next epoch is %d", what, e, task, c.next)
+		return 0, fmt.Errorf("checkpoint: %s of checkpoint %d by task %s, but the next checkpoint is %d", what, e, task, c.next)
 	}
 	return i, nil
 }
@@ -37,7 +37,7 @@ func (c *Coordinator) committing(n flow.Epoch) (*epoch, error) {
 	if e := c.find(n); e != nil && e.committing {
 		return e, nil
 	}
-	return nil, fmt.Errorf("checkpoint: outcome of the commit of epoch %d, which is not committing", n)
+	return nil, fmt.Errorf("checkpoint: commit result for checkpoint %d, which is not being committed", n)
 }
 
 func (c *Coordinator) missing(e *epoch) []flow.TaskID {
@@ -138,7 +138,7 @@ func (c *Coordinator) abort(e *epoch, now flow.Time, reason string, missing []fl
 	c.aborts++
 	if tolerated := max(0, c.opts.TolerableFailures); c.aborts > tolerated {
 		f := &flow.Failure{Domain: flow.DomainInternal, Retryable: true, Message: fmt.Sprintf(
-			"checkpoint: %s was aborted, number %d in a row and %d are tolerated: %s",
+			"checkpoint: %s was aborted (consecutive aborts: %d, tolerated: %d): %s",
 			e.barrier, c.aborts, tolerated, reason)}
 		return append(c.close(now, "the attempt failed", acts), Fail{e.barrier.Epoch, f})
 	}

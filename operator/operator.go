@@ -14,50 +14,48 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// Impl is what makes a graph's operator run; it sits in graph.Operator.Impl.
+// Impl is the runtime implementation of an operator in a job graph. It is stored in graph.Operator.Impl.
 type Impl struct {
-	// New makes one instance, not yet open. It is called once for each subtask.
+	// New creates one instance, which is not yet open. It is called once for each subtask.
 	New func() Operator
 	// Source is set for sources.
 	Source *SourceImpl
 	// Sink is set for sinks that commit.
 	Sink *SinkImpl
-	// Batch is what differs in batch mode, nil where nothing does.
+	// Batch is the batch-mode implementation, or nil if it is the same as in streaming mode.
 	Batch *BatchImpl
 	steps bool // see BatchImpl
-	// Stops says that the instances are Stoppers: the job counts their tasks among its
-	// sources.
+	// Stops indicates that the instances implement Stopper. The job then treats their tasks as sources.
 	Stops bool
 }
 
-// Operator is one instance of an operator in one task. Embed [Base] to get the
-// methods that an operator has no use for.
+// Operator is one instance of an operator in one task. Embed [Base] to get default implementations of the methods that
+// an operator does not need.
 type Operator interface {
 	// Open is called once, before anything else. Outputs are attached already.
 	Open(ctx *Context) error
-	// Inlet returns the Receiver of an input port, or nil where there is none.
+	// Inlet returns the Receiver of an input port, or nil if there is no such port.
 	Inlet(p flow.Port) any
-	// Outlet returns the Output of an outlet, or nil where there is none.
+	// Outlet returns the Output of an output port, or nil if there is no such port.
 	Outlet(o flow.Outlet) Attacher
-	// Watermark tells the operator that event time is now t; it fires what is due
-	// and returns the watermark for the operators behind it, at most t.
+	// Watermark advances the operator's event time to t. The operator fires the timers that are due and returns the
+	// watermark for downstream operators, which is at most t.
 	Watermark(t flow.Time) (flow.Time, error)
-	// Barrier ends an epoch: what the operator holds back is sent or made part of
-	// its snapshot. It returns what the sink has prepared, nil for others.
+	// Barrier handles a checkpoint barrier: the operator either emits its buffered records or includes them in its
+	// snapshot. A sink returns its committable; other operators return nil.
 	Barrier(b flow.Barrier) ([]byte, error)
-	// ProcessingTime is called at or after the time asked for by Task.WakeAt, and once
-	// after a restore.
+	// ProcessingTime is called at or after the time scheduled with Task.WakeAt, and once after a restore.
 	ProcessingTime(now flow.Time) error
-	// EndInput tells that a port will bring no more records. For the last port it comes
-	// after the watermark flow.MaxTime, also when the job was stopped.
+	// EndInput signals that a port will receive no more records. For the last port, it is called after the watermark
+	// flow.MaxTime, even if the job was stopped.
 	EndInput(p flow.Port) error
-	// Committed tells that an epoch is committed.
+	// Committed notifies the operator that a checkpoint is committed.
 	Committed(e flow.Epoch) error
-	// Close frees what Open took. It is called once, also after a failure.
+	// Close releases the resources acquired by Open. It is called once, even after a failure.
 	Close() error
 }
 
-// Context is what an operator is given when it is opened.
+// Context is passed to an operator when it is opened.
 type Context struct {
 	Job            flow.JobID
 	Attempt        flow.Attempt
@@ -67,82 +65,78 @@ type Context struct {
 	Subtask        int
 	Parallelism    int
 	MaxParallelism int
-	// First says that the operator begins its task's chain. The books compare Metrics.RecordsIn of such a one with what exchanges have brought it.
+	// First indicates that the operator is the head of its task's chain. The record-count audit compares its
+	// Metrics.RecordsIn with the number of records that the exchanges delivered.
 	First bool
-	// KeyGroups is what this subtask owns of the key groups.
+	// KeyGroups is the range of key groups that this subtask owns.
 	KeyGroups flow.KeyGroupRange
 	// BatchSize is the number of records after which a batch is sent.
 	BatchSize int
-	// State keeps the task's keyed state and timers.
+	// State holds the task's keyed state and timers.
 	State state.Store
 	// Metrics are this instance's counters.
 	Metrics *obs.Operator
 	Log     *slog.Logger
 	Task    Task
-	// Restored is the epoch that the job was restored from, 0 where it starts anew.
+	// Restored is the checkpoint that the job was restored from, or 0 on a fresh start.
 	Restored flow.Epoch
-	// Staging keeps files of sinks with the epochs.
+	// Staging stores the files of sinks with the checkpoints.
 	Staging Staging
-	// Batch is what operators of batch mode work with.
+	// Batch describes the resources for operators in batch mode.
 	Batch Batch
 }
 
-// Task is what a running task offers to its operators.
+// Task is the interface through which an operator uses its running task.
 type Task interface {
-	// Context ends when the task is cancelled. Blocking calls must heed it.
+	// Context returns a context that is cancelled with the task. Blocking calls must honour it.
 	Context() context.Context
-	// Now is the processing time.
+	// Now returns the current processing time.
 	Now() flow.Time
-	// WakeAt asks for a call of ProcessingTime at t. One request is kept for each
-	// operator: the earliest that has not been answered.
+	// WakeAt schedules a call of ProcessingTime at t. Only the earliest pending request of each operator is retained.
 	WakeAt(op Operator, t flow.Time)
-	// Mail runs f on the task's goroutine, soon, in the order of the calls. Any
-	// goroutine may call it. It reports false when the task has ended; f is then
-	// never run.
+	// Mail queues f to run on the task's goroutine, in the order of the calls. It may be called from any goroutine. It
+	// returns false if the task has ended, in which case f never runs.
 	Mail(f func() error) bool
-	// Wake tells the task that a source has something to read. Any goroutine may
-	// call it.
+	// Wake notifies the task that a source has records to read. It may be called from any goroutine.
 	Wake()
-	// Yield runs mail until done returns true, waiting where there is none. It
-	// ends early with an error when the task is cancelled or mail fails.
+	// Yield runs queued mail until done returns true, and blocks while there is none. It returns early with an error if
+	// the task is cancelled or mail fails.
 	Yield(done func() bool) error
-	// Advance sends the watermark t to the operators behind op. It is for operators
-	// that hold watermarks back and let them go later, between calls.
+	// Advance sends the watermark t to the operators downstream of op. It is for operators that hold back watermarks
+	// and release them later, between calls.
 	Advance(op Operator, t flow.Time) error
-	// RequestSplit asks the job's side of a source for one more split.
+	// RequestSplit requests one more split for a source from the scheduler.
 	RequestSplit(op flow.OperatorID)
-	// FinishedSplit tells the job's side that a split has been read to its end.
+	// FinishedSplit notifies the scheduler that a split has been read completely.
 	FinishedSplit(op flow.OperatorID, split string)
-	// ReportWatermark tells the job's side how far a source has come, for the
-	// alignment group it is in.
+	// ReportWatermark reports a source's watermark to the scheduler, for watermark alignment within its group.
 	ReportWatermark(op flow.OperatorID, group string, t flow.Time)
 }
 
-// Idler is implemented by operators that send what they have buffered when the
-// task has nothing else to do: sinks that serve people live.
+// Idler is implemented by operators that flush their buffers when the task has no other work, such as low-latency
+// sinks.
 type Idler interface{ Idle() error }
 
-// Holder is implemented by operators that keep records back and send them later by
-// themselves, not at a watermark: those that wait for answers. While one holds, its
-// task is not idle, whatever its inputs are: a record that leaves behind the idleness
-// would find that event time has gone on without it. Nor is the task at its end: an operator
-// that still holds after EndInput has its mail and times, and its barriers, until it
-// holds no more.
+// Holder is implemented by operators that have pending output, which they emit later on their own and not on a
+// watermark, such as async I/O operators. While Holding returns true, the task is not idle, whatever its inputs are: a
+// record emitted after the idle marker could be late, because downstream event time would have advanced without it. Nor
+// does the task finish: an operator that is still holding records after EndInput continues to receive mail, timer calls
+// and barriers until it holds none.
 type Holder interface{ Holding() bool }
 
-// Planner is implemented by operators that will send records when a time has come for which they
-// have asked by Task.WakeAt. While one has Plans, its task is neither idle nor at its end, as with
-// a Holder; but nothing comes before that time.
+// Planner is implemented by operators that have scheduled output: records that they will emit at a time requested with
+// Task.WakeAt. While Plans returns true, the task is neither idle nor finished, as with a Holder, but nothing is
+// emitted before that time.
 type Planner interface{ Plans() bool }
 
-// Stopper is implemented by operators that may go on for ever by themselves after their input has ended, which [Impl] has to say too: at
-// Stop they finish what they have, and then hold nothing any more. And by those that tell the end of their input from a stop: where the job
-// is stopped before that end, Stop comes before EndInput, once.
+// Stopper is implemented by two kinds of operator. Operators that can run indefinitely after their input has ended,
+// which [Impl] must also declare, finish their pending work on Stop and then hold nothing. Operators that need to
+// distinguish a stop from the end of their input receive Stop once, before EndInput, if the job is stopped before the
+// input ends.
 type Stopper interface{ Stop() error }
 
-// Stager is implemented by sink operators: Staged is called after a Barrier that
-// returned something, and tells which staged files and how many records are part of
-// it.
+// Stager is implemented by sink operators. Staged is called after a Barrier call that returned a committable, and
+// returns the staged files and the number of records that belong to it.
 type Stager interface {
 	Staged() (files []checkpoint.File, records int64)
 }
@@ -151,29 +145,27 @@ type Stager interface {
 // record read, for messages.
 type Positioner interface{ Where() string }
 
-// RecordPositioner is implemented by sources that can tell where single records were read: the n-th that was sent since the
-// source was opened, from 1. For others than those of the last batch it tells where that batch was read. It returns ""
-// where it knows nothing.
+// RecordPositioner is implemented by sources that can report the position of an individual record: the n-th record
+// emitted since the source was opened, starting at 1. For a record outside the last batch, WhereRecord returns the
+// position of that batch. It returns "" if the position is unknown.
 type RecordPositioner interface{ WhereRecord(n int64) string }
 
 // ErrUser is wrapped by errors that user code returned.
 var ErrUser = errors.New("user code")
 
-// Receiver takes batches of T. Inlets of operators and writers of exchanges are
-// receivers.
+// Receiver receives batches of T. The input ports of operators and the writers of exchanges are receivers.
 type Receiver[T any] = shuffle.Receiver[T]
 
-// Attacher is the untyped face of an [Output]: the task attaches receivers to it
-// when it builds the chain.
+// Attacher is the untyped interface of an [Output]. The task attaches receivers to it when it builds the chain.
 type Attacher interface {
 	// Attach adds a receiver, which must be a Receiver of the output's type.
 	Attach(receiver any) error
 }
 
-// Output is where an operator's records of one type leave it.
+// Output is an output port of an operator, for records of one type.
 type Output[T any] struct {
 	to      []target[T]
-	Metrics *obs.Operator // counts records, where set
+	Metrics *obs.Operator // counts records, if set
 }
 
 // target is a receiver of an Output.
@@ -227,10 +219,10 @@ func takerOf(receiver any, t reflect.Type) (shuffle.Taker, error) {
 	return nil, fmt.Errorf("operator: output of %s cannot be attached to %T", t, receiver)
 }
 
-// Attached reports whether anybody listens.
+// Attached reports whether the output has any receivers.
 func (o *Output[T]) Attached() bool { return len(o.to) > 0 }
 
-// Send lends the batch to each receiver in turn.
+// Send passes the batch to each receiver in turn. The batch is valid only during each call.
 func (o *Output[T]) Send(b *flow.Batch[T]) error {
 	if o.Metrics != nil {
 		o.Metrics.RecordsOut.Add(int64(len(b.Values)))
@@ -250,13 +242,12 @@ func (o *Output[T]) Send(b *flow.Batch[T]) error {
 	return nil
 }
 
-// Base answers the calls that an operator has no use for. Its Open keeps the
-// context.
+// Base provides default implementations of the Operator methods. Its Open stores the context.
 type Base struct {
 	*Context
 }
 
-// Open keeps the context.
+// Open stores the context.
 func (b *Base) Open(ctx *Context) error { b.Context = ctx; return nil }
 
 // Inlet returns nil.
@@ -265,7 +256,7 @@ func (*Base) Inlet(flow.Port) any { return nil }
 // Outlet returns nil.
 func (*Base) Outlet(flow.Outlet) Attacher { return nil }
 
-// Watermark passes t on.
+// Watermark returns t unchanged.
 func (*Base) Watermark(t flow.Time) (flow.Time, error) { return t, nil }
 
 // Barrier does nothing.

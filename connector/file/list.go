@@ -120,7 +120,7 @@ func (l *lister) add(path string, info fs.FileInfo) error {
 
 func (l *lister) take(f found) error {
 	if len(l.files) == l.limit {
-		return fmt.Errorf("%q has more than %d files, the limit of MaxFiles: move away files that have been read, or raise it", l.path, l.limit)
+		return fmt.Errorf("%q has more than %d files, the limit of MaxFiles: move away the files that have been read, or raise the limit", l.path, l.limit)
 	}
 	l.files = append(l.files, f)
 	return nil
@@ -183,7 +183,7 @@ func (l *lister) match(dir string, elems []string) error {
 		return l.match(dir, rest)
 	}
 	if _, err := filepath.Match(elem, ""); err != nil {
-		return fmt.Errorf("the pattern %q cannot be read at %q: %w", l.path, elem, err)
+		return fmt.Errorf("the pattern %q is invalid at %q: %w", l.path, elem, err)
 	}
 	names := []string{elem}
 	if hasGlob(elem) {

@@ -20,7 +20,7 @@ func located(path string, before error) (clean, url string, err error) {
 	}
 	if local, ok := strings.CutPrefix(path, "file://"); ok {
 		if !strings.HasPrefix(local, "/") {
-			return path, "", fmt.Errorf("file: %s: a file URL has three slashes: file:///folder", path)
+			return path, "", fmt.Errorf("file: %s: a file URL must have three slashes: file:///folder", path)
 		}
 		return filepath.Clean(local), "", nil
 	}
@@ -38,7 +38,7 @@ func sourceAt(path string, set *settings, before error) (clean, url string, err 
 		clean = path
 	}
 	if url != "" && err == nil && set.follow > 0 {
-		err = errors.New("file: Follow is for files that grow, and objects of a bucket never do: read them with Watch")
+		err = errors.New("file: Follow tails growing files, but objects in a bucket never grow: read them with Watch")
 	}
 	return clean, url, err
 }

@@ -17,8 +17,8 @@ func TestURL(t *testing.T) {
 	if err != nil || s.address != "db:3306" || s.user != "me" || s.password != "a/b" || s.database != "shop" || s.tls.ServerName != "db" {
 		t.Errorf("%+v, %v", s, err)
 	}
-	for url, want := range map[string]string{"me:secret@tcp(db)/shop": "it is like", "mysql://me:sec#ret@db/shop": "it is like", "mysql://db": "names no database",
-		"mysql://db/x?parseTime=true": "there are tls=true", "mysql://db/x?password=secret": "there are tls=true", "mysql://db/x?ca=nowhere": "certificate"} {
+	for url, want := range map[string]string{"me:secret@tcp(db)/shop": "it must look like", "mysql://me:sec#ret@db/shop": "it must look like", "mysql://db": "names no database",
+		"mysql://db/x?parseTime=true": "the supported parameters are tls=true", "mysql://db/x?password=secret": "the supported parameters are tls=true", "mysql://db/x?ca=nowhere": "certificate"} {
 		if _, err := parseURL(url); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", url, err)
 		}

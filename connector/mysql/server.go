@@ -25,13 +25,13 @@ type server struct {
 	tls *tls.Config
 }
 
-const urlForm = `it is like "mysql://user:password@host:3306/database", and in a password "/", "#" and "%" are written as %2F, %23 and %25`
+const urlForm = `it must look like "mysql://user:password@host:3306/database", and in a password "/", "#" and "%" are written as %2F, %23 and %25`
 
 // parseURL reads the URL of a database. Its error has nothing of it: some part may be the password.
 func parseURL(text string) (*server, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || u.Scheme != "mysql" && u.Scheme != "mariadb" {
-		return nil, errors.New("the URL can't be read: " + urlForm)
+		return nil, errors.New("the URL cannot be parsed: " + urlForm)
 	}
 	s := &server{host: u.Hostname(), user: u.User.Username(), database: strings.TrimPrefix(u.Path, "/")}
 	s.address = net.JoinHostPort(s.host, cmp.Or(u.Port(), "3306"))
@@ -53,10 +53,10 @@ func parseURL(text string) (*server, error) {
 			}
 			s.secure().RootCAs = x509.NewCertPool()
 			if !s.tls.RootCAs.AppendCertsFromPEM(pem) {
-				return nil, fmt.Errorf("the file %s, which the URL names, has no certificate in the form PEM", value)
+				return nil, fmt.Errorf("the file %s, which the URL names, contains no PEM certificate", value)
 			}
 		default:
-			return nil, fmt.Errorf("the URL's parameter %q is unknown, or its value; there are tls=true, tls=skip-verify, tls=false and ca=FILE", key)
+			return nil, fmt.Errorf("the URL parameter %q or its value is unknown; the supported parameters are tls=true, tls=skip-verify, tls=false and ca=FILE", key)
 		}
 	}
 	return s, nil

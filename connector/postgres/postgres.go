@@ -1,48 +1,46 @@
-// Package postgres writes records to tables of PostgreSQL, reads tables and follows their changes, each exactly once.
+// Package postgres writes records to PostgreSQL tables, reads tables, and captures their changes (CDC), each with
+// exactly-once semantics.
 //
 // # Writing
 //
-// Its words: a row is what a record, a struct, becomes: its fields are columns. A
-// staged file holds the rows of one subtask and epoch, in the binary form of
-// PostgreSQL's COPY, beside the job's checkpoint. The mark is the row of the table
-// weir_epochs that says which epoch of a job's sink was written last.
+// Each record is a struct and becomes a row whose columns are the struct's fields. A staged file holds the rows of one
+// subtask for one checkpoint, in the binary format of PostgreSQL's COPY, in the job's checkpoint storage. The commit
+// marker is the row of the table weir_epochs that records the last checkpoint that a job's sink has written.
 //
 // Invariants:
 //
-//  1. The rows of an epoch and its mark are written in one transaction, after the
-//     epoch was committed: all of it is seen, or nothing. A repeat sees the mark and
-//     writes nothing.
-//  2. No transaction is open while an epoch is filled.
-//  3. A value that its column cannot take is an error where it is written, before
-//     its epoch is committed: what can't be known here the server is asked. What only
-//     the table can tell (constraints, policies) is an error of the commit, which is not
-//     tried for ever, and says how the job can go on.
-//  4. Memory is bounded: rows are staged and copied in pieces.
+//  1. The rows of a checkpoint and its commit marker are written in one transaction, after the checkpoint has
+//     completed, so that either all of them are visible or none. A repeated commit finds the marker and writes nothing.
+//  2. No transaction is open between checkpoints.
+//  3. A value that its column cannot hold is an error in the writer, before the checkpoint completes. The writer asks
+//     the server to validate what it cannot check itself. A violation that only the table can detect (constraints,
+//     policies) is an error of the commit, which is not retried indefinitely and explains how the job can resume.
+//  4. Memory is bounded: rows are staged and copied in chunks.
 //
-// With [Key] rows are upserted: of rows with the same key the last one stays, in the
-// order in which one subtask wrote them; let records of one key come to one subtask.
-// Rows with NULL in a key are no other's, as the server's own unique indexes have it.
-// Without it they are appended, also by a second run of the same job over the same input: the end of a run
-// says if the table had rows before, and nothing of it is ever deleted.
+// With [Key], rows are upserted: among rows with the same key, the last one that a subtask wrote wins, so records with
+// the same key must reach the same subtask. Rows with NULL in a key column are distinct from all others, as in the
+// server's own unique indexes. Without Key, rows are appended, also by a second run of the same job over the same
+// input. The run summary reports if the table already had rows; existing rows are never deleted.
 //
 // # Reading
 //
-// A snapshot is the state of tables at one time, held by a connection of the job's side: subtasks take it up, and read pieces of
-// the tables side by side. The slot keeps the server's log from that time on; see [Changes].
+// A snapshot is the state of the tables at one point in time. A connection of the enumerator exports it, and the
+// subtasks import it and read chunks of the tables in parallel. The replication slot retains the server's WAL from that
+// point on; see [Changes].
 //
 // Invariants:
 //
-//  1. The slot begins where the snapshot was taken, and there is one that outlives its connection only once all of the snapshot was read.
-//     No epoch begins before: a snapshot can't be taken again.
-//  2. No change is read before the rows of the snapshot have gone through the job.
-//  3. The server is told of a position once the epoch that has read up to there is committed, and not before.
-//  4. Where the server does not have all that comes behind the job's position, the job fails with [ErrGap].
+//  1. The slot starts at the LSN of the snapshot, and becomes permanent only after the whole snapshot has been read. No
+//     checkpoint starts before then, because the same snapshot cannot be taken again.
+//  2. No change is read before the rows of the snapshot have passed through the job.
+//  3. An LSN is confirmed to the server only after the checkpoint that covers it has completed.
+//  4. If the server no longer has all WAL after the job's position, the job fails with [ErrGap].
 //
-// The guide docs/guide/postgres.md says which rights the user needs, which types fit, and what
-// holds for databases behind PgBouncer or in another encoding than UTF8.
+// The guide docs/guide/postgres.md lists the required privileges and the supported types, and covers databases behind
+// PgBouncer or with an encoding other than UTF8.
 //
-// Writers belong to their task's goroutine, committers to the one that calls them. While the log is read a goroutine tells the server
-// that the job lives; it ends with the connection.
+// Writers belong to their task's goroutine, and committers to the goroutine that calls them. While the WAL is being
+// read, a goroutine sends keepalive messages to the server; it ends with the connection.
 package postgres
 
 import (
@@ -60,7 +58,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Option is a setting of a sink.
+// Option is an option of a sink.
 type Option interface{ apply(*options) }
 
 type option func(*options)
@@ -89,20 +87,19 @@ func (o *options) refuse(format string, args ...any) {
 	}
 }
 
-// Key makes the sink update the row that has the same values in these columns, if
-// there is one. The table needs a primary key or a unique index of them. A row with NULL
-// in one of them is added.
+// Key makes the sink upsert: it updates the row that has the same values in these columns, if one exists. The table
+// must have a primary key or a unique index on the columns. A row with NULL in any of them is inserted.
 func Key(columns ...string) Option {
 	return option(func(o *options) {
 		if len(columns) == 0 {
-			o.refuse("Key() names no column; leave it out to append rows")
+			o.refuse("Key() names no column; omit it to append rows")
 		}
 		o.keys = slices.Clone(columns)
 	})
 }
 
-// EpochTable sets where the sink keeps its mark: "table" or "schema.table". It is
-// made if it is not there. The default is weir_epochs.
+// EpochTable sets the table in which the sink stores its commit marker: "table" or "schema.table". The table is created
+// if it does not exist. The default is weir_epochs.
 func EpochTable(table string) Option {
 	return option(func(o *options) { o.epochs = o.identifier("EpochTable", table) })
 }
@@ -115,23 +112,23 @@ func (o *options) identifier(what, name string) pgx.Identifier {
 	return id
 }
 
-// Sink writes structs to a table, "table" or "schema.table", of the database that
-// the URL names ("postgres://user:password@host/database"). A field is the column
-// that its tag `pg:"name"` names, or else its own name in lower case with
-// underscores; `pg:"-"` leaves it out. A nil pointer is NULL. Columns may have any
-// type that pgx can make of the field's; those for times without a zone get UTC. A
-// string fits all types that the server can read it as, such as numeric, uuid and ltree.
+// Sink writes structs to a table, "table" or "schema.table", in the database that the URL names
+// ("postgres://user:password@host/database"). A field is mapped to the column that its tag `pg:"name"` names, or else
+// to its own name in snake case; `pg:"-"` excludes it. A nil pointer is NULL. A column may have any type to which pgx
+// can convert the field's type; columns without a time zone receive UTC. A string can be written to any type that the
+// server can parse it as, such as numeric, uuid and ltree.
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
 	return newSink[T](url, table, reflect.TypeFor[T](), nil, opts)
 }
 
-// ChangeSink writes changes to a table: a row that was inserted or updated replaces the one with the same [Key], which must be given, and one that was
-// deleted is deleted there. Of the changes of a key within an epoch the table gets the last one. All else is as with [Sink].
+// ChangeSink writes a changelog stream to a table. An inserted or updated row replaces the row with the same [Key],
+// which is required, and a deleted row is deleted from the table. If a key changes several times between two
+// checkpoints, only the last change is applied. In all other respects it behaves like [Sink].
 func ChangeSink[T any](url, table string, opts ...Option) operator.Sink[flow.Change[T]] {
 	s := newSink[flow.Change[T]](url, table, reflect.TypeFor[T](), []int{0}, opts)
 	s.changes = true
 	if len(s.keys) == 0 {
-		s.refuse("ChangeSink needs postgres.Key, to know which row a change is of")
+		s.refuse("ChangeSink requires postgres.Key to identify the row that a change applies to")
 	}
 	return s
 }
@@ -147,7 +144,7 @@ func newSink[T any](url, table string, row reflect.Type, at []int, opts []Option
 	}
 	config, err := parseConfig(url)
 	if err != nil {
-		s.refuse("the URL can't be read: %w", err) // it shows no password
+		s.refuse("the URL cannot be parsed: %w", err) // it shows no password
 	}
 	s.config = config
 	if s.fields, err = dbrow.Fields(row, "pg"); err != nil {
@@ -158,7 +155,7 @@ func newSink[T any](url, table string, row reflect.Type, at []int, opts []Option
 	}
 	for _, k := range s.keys {
 		if !slices.ContainsFunc(s.fields, func(f dbrow.Field) bool { return f.Column == k }) {
-			s.refuse("Key names the column %q, which no field of %s has", k, row)
+			s.refuse("Key names the column %q, which matches no field of %s", k, row)
 		}
 	}
 	return s
@@ -199,7 +196,7 @@ func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error
 		return nil, s.err
 	}
 	if ctx.Staging == nil {
-		return nil, errors.New("postgres: this run has no place to stage rows until their epoch is committed")
+		return nil, errors.New("postgres: this run has no storage in which to stage rows until their checkpoint completes")
 	}
 	return newWriter[T](s, ctx)
 }

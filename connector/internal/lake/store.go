@@ -19,31 +19,31 @@ import (
 	"github.com/weirflow/weir/connector/confine"
 )
 
-// Entry is a file of a folder.
+// Entry is a file in a directory.
 type Entry struct {
-	Name     string // within the folder
+	Name     string // relative to the directory
 	Size     int64
 	Modified time.Time
 }
 
-// Store is where tables are. Its errors wrap fs.ErrNotExist and fs.ErrExist.
+// Store is the storage that holds tables. Its errors wrap fs.ErrNotExist and fs.ErrExist.
 type Store interface {
-	// List gives the files of a folder in order, none if it is not there.
+	// List returns the files of a directory in sorted order, or no files if the directory does not exist.
 	List(ctx context.Context, folder string) ([]Entry, error)
 	Read(ctx context.Context, path string) ([]byte, error)
-	// Add stores a small file if there is none of that path. After another error than fs.ErrExist nobody knows whether it is there.
-	// store.ErrUnconditional is about a store that would have stored it in any case.
+	// Add stores a small file if the path does not exist. After any error other than fs.ErrExist it is unknown whether
+	// the file was stored. store.ErrUnconditional reports a store that does not support conditional writes.
 	Add(ctx context.Context, path string, data []byte) error
-	// Set stores one in place of what there was.
+	// Set stores a file, replacing any existing one.
 	Set(ctx context.Context, path string, data []byte) error
-	// Remove removes one. If it is not there that is no error.
+	// Remove deletes a file. A file that does not exist is not an error.
 	Remove(ctx context.Context, path string) error
-	// File opens one whose size is known.
+	// File opens a file whose size is known.
 	File(ctx context.Context, path string, size int64) (File, error)
 	Close() error
 }
 
-// File is a file that is read in any order.
+// File is a file that supports random access.
 type File interface {
 	io.ReaderAt
 	io.Closer
@@ -66,20 +66,21 @@ func Open(ctx context.Context, location string) (s Store, root string, err error
 	return &inBucket{Bucket: b, root: bucket + "/"}, strings.TrimRight(bucket+"/"+strings.Trim(name, "/"), "/"), nil
 }
 
-// Writable refuses a place where two writers could not see each other.
+// Writable returns an error for a location where concurrent writers could not detect each other.
 func Writable(kind, location string) error {
 	if strings.HasPrefix(location, "hdfs://") {
-		return fmt.Errorf("%s: %s is on HDFS, which can't store a version of a table only if there is none; tables there can be read alone: write to a bucket or a disk", kind, location)
+		return fmt.Errorf("%s: %s is on HDFS, which lacks the conditional writes that a commit requires, so tables there are read-only: write to a bucket or a local disk", kind, location)
 	}
 	return nil
 }
 
-// NewID is a new UUID, for a table.
+// NewID returns a new UUID for a table.
 func NewID() string {
 	return fmt.Sprintf("%08x-%04x-4%03x-8%03x-%012x", rand.Uint32(), rand.Uint32N(1<<16), rand.Uint32N(1<<12), rand.Uint32N(1<<12), rand.Uint64N(1<<48))
 }
 
-// Offer adds a file, and returns what is there in the end: that one, or another's. An answer that was lost makes no difference.
+// Offer adds a file and returns the contents that end up at the path: either data or the file of another writer. The
+// result is correct even if a response was lost.
 func Offer(ctx context.Context, s Store, path string, data []byte) (there []byte, err error) {
 	err = store.RetryPolicy{}.Do(ctx, int64(len(data)), func(ctx context.Context) error {
 		err := s.Add(ctx, path, data)
@@ -155,7 +156,7 @@ func (s *inBucket) Add(ctx context.Context, path string, data []byte) error {
 	}
 	// Once more: where the condition is ignored writers would replace each other's files, and nobody would notice.
 	if err = like(s.Put(ctx, name, data, true)); err == nil {
-		return fmt.Errorf("%w: %s was put twice; use a server that knows If-None-Match", store.ErrUnconditional, path)
+		return fmt.Errorf("%w: %s was written twice; use a server that supports If-None-Match", store.ErrUnconditional, path)
 	}
 	s.tried = errors.Is(err, fs.ErrExist)
 	return nil

@@ -74,7 +74,7 @@ func (s *scorer) judge(ctx context.Context, first int64) (r second, next int64, 
 
 // run judges payments until ctx ends, and tells each second how.
 func (s *scorer) run(ctx context.Context, out io.Writer) error {
-	fmt.Fprintln(out, "scored/s  refused  half of the look-ups within  99 % within  newest payment known")
+	fmt.Fprintln(out, "scored/s  refused        median lookup latency  p99 latency  latest payment seen")
 	for next := int64(0); ; {
 		r, after, err := s.judge(ctx, next)
 		if ctx.Err() != nil {

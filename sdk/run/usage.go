@@ -37,11 +37,11 @@ func usage(w io.Writer, program, job string, fs *flag.FlagSet) {
 	list(&b, engine)
 	fmt.Fprintf(&b, `
 examples:
-  %[1]s --parallelism 1            all in order, for a look at what happens
-  %[1]s --quiet -o json            for scripts: one JSON object at the end
-  %[1]s --checkpoint-interval 10s  commit less often
-  %[1]s --state ./state            go on after failures, and when it is started again
-  weir graph %[1]s                 show what would run
+  %[1]s --parallelism 1             all in order, for a look at what happens
+  %[1]s --quiet -o json             for scripts: one JSON object at the end
+  %[1]s --checkpoint-interval 10s   commit less often
+  %[1]s --state ./state             go on after failures, and when it is started again
+  weir graph %[1]s                  show what would run
 
 Ctrl-C (or SIGTERM) ends the sources; what was accepted is finished and committed.
 With --state it takes a checkpoint, and the same command goes on from there (--on-stop).

@@ -10,7 +10,7 @@ export const share = (x: number) => `${Math.round(x * 100)} %`;
 export function bytes(n: number): string {
   const units = ["B", "KB", "MB", "GB", "TB"];
   let at = 0;
-  while (n >= 1000 && at < units.length - 1) (n /= 1000), at++;
+  for (; n >= 1000 && at < units.length - 1; at++) n /= 1000;
   return `${at && n < 100 ? n.toFixed(1) : Math.round(n)} ${units[at]}`;
 }
 

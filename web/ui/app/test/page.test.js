@@ -80,7 +80,7 @@ test("see which operator the others wait for", async () => {
   await accessible(admin, "table");
   await admin.reload(); // the address knows what was chosen
   await admin.getByRole("row", { name: /check bottleneck/ }).waitFor();
-  await admin.getByRole("button", { name: "Graph" }).click();
+  await admin.getByRole("button", { name: "Graph", exact: true }).click();
 });
 
 test("hear what is wrong, and what to do", async () => {

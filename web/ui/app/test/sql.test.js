@@ -49,7 +49,7 @@ test("files have their columns at the side, and their text stays text", async ()
 test("NULL differs from 'NULL', and control characters do not reorder text", async () => {
   await run("SELECT CAST(NULL AS text), 'NULL', 'a\u202ebc'");
   await page.getByText("1 row", { exact: true }).waitFor();
-  assert.deepEqual(await cells(), ["NULL", "NULL", "a\\u202ebc"]);
+  assert.deepEqual(await cells(), ["NULL", "'NULL'", "a\\u202ebc"]);
   assert.deepEqual(await page.getByLabel("Result").getByRole("cell").evaluateAll((all) => all.map((c) => !!c.querySelector(".null"))), [true, false, false]);
 });
 

@@ -53,7 +53,7 @@ type Dir struct{ path string }
 // OpenDir uses a directory, which is made if there is none.
 func OpenDir(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("artifact: make the directory of artifacts: %w", err)
+		return nil, fmt.Errorf("artifact: create the artifact directory: %w", err)
 	}
 	return &Dir{path: path}, nil
 }
@@ -61,7 +61,7 @@ func OpenDir(path string) (*Dir, error) {
 // folder is where a job's blobs lie.
 func (d *Dir) folder(job string) (string, error) {
 	if !isToken(job) {
-		return "", fmt.Errorf("artifact: %q is no token of a job", job)
+		return "", fmt.Errorf("artifact: %q is not a job token", job)
 	}
 	return filepath.Join(d.path, job), nil
 }
@@ -105,7 +105,7 @@ func (d *Dir) Remove(_ context.Context, job string) error {
 func (d *Dir) Sweep(keep func(job string) bool) error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
-		return fmt.Errorf("artifact: list the directory of artifacts: %w", err)
+		return fmt.Errorf("artifact: list the artifact directory: %w", err)
 	}
 	var errs []error
 	for _, e := range entries {

@@ -45,7 +45,7 @@ func known(d *pipepb.ArtifactInformation) (w wanted, err error) {
 		w.data = p.GetData()
 	}
 	if err != nil {
-		return w, refuse(codes.InvalidArgument, "the payload of its type does not decode")
+		return w, refuse(codes.InvalidArgument, "cannot decode its type payload")
 	}
 	if text != "" {
 		h, ok := parseHash(text)
@@ -64,7 +64,7 @@ func checkRole(d *pipepb.ArtifactInformation) error {
 	}
 	var p pipepb.ArtifactStagingToRolePayload
 	if err := proto.Unmarshal(d.GetRolePayload(), &p); err != nil {
-		return refuse(codes.InvalidArgument, "the payload of its role does not decode")
+		return refuse(codes.InvalidArgument, "cannot decode its role payload")
 	}
 	name := p.GetStagedName()
 	bad := !isName(name) || strings.HasPrefix(name, "/") || strings.HasPrefix(name, `\`)
@@ -72,7 +72,7 @@ func checkRole(d *pipepb.ArtifactInformation) error {
 		bad = bad || part == ".."
 	}
 	if bad {
-		return refuse(codes.InvalidArgument, "the name %.80q to stage it to is no path inside the worker's folder", name)
+		return refuse(codes.InvalidArgument, "its staged name %.80q is not a path inside the worker's directory", name)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func set[T comparable](v *T, value T) {
 // Validate refuses what can't work.
 func (o *Options) Validate() error {
 	if o.Size < 0 || o.Job < 0 || o.All < 0 || o.Number < 0 || o.Streams < 0 || o.Stall < 0 || o.FetchTimeout < 0 {
-		return errors.New("artifact: a size, number or time is negative")
+		return errors.New("artifact: a size, count or duration is negative")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func HTTP(client *http.Client, allow func(*url.URL) bool) func(context.Context, 
 	own := *client
 	own.CheckRedirect = func(r *http.Request, via []*http.Request) error {
 		if len(via) >= 10 {
-			return errors.New("more than 10 redirections")
+			return errors.New("more than 10 redirects")
 		}
 		return check(r.URL)
 	}
@@ -99,7 +99,7 @@ func HTTP(client *http.Client, allow func(*url.URL) bool) func(context.Context, 
 		}
 		if answer.StatusCode != http.StatusOK {
 			answer.Body.Close()
-			return nil, fmt.Errorf("the server answers %s", answer.Status)
+			return nil, fmt.Errorf("the server responded with %s", answer.Status)
 		}
 		return answer.Body, nil
 	}

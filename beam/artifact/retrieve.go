@@ -36,7 +36,7 @@ func fileHash(d *pipepb.ArtifactInformation) (Hash, error) {
 		return Hash{}, fmt.Errorf("%s: %w", describe(d), err)
 	}
 	if d.GetTypeUrn() != urn.ArtifactFile || w.sum == nil {
-		return Hash{}, refuse(codes.InvalidArgument, "%s: the artifact has no hash by which it could be found", describe(d))
+		return Hash{}, refuse(codes.InvalidArgument, "%s: the artifact has no hash to look it up by", describe(d))
 	}
 	return *w.sum, nil
 }
@@ -76,7 +76,7 @@ func (v *retrievalService) ResolveArtifacts(_ context.Context, r *jobpb.ResolveA
 func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb.ArtifactRetrievalService_GetArtifactServer) error {
 	d := r.GetArtifact()
 	if slices.Contains(v.s.o.Keep, d.GetTypeUrn()) {
-		return refuse(codes.FailedPrecondition, "artifact: %s: its bytes are not kept here: the worker has to get them itself", describe(d))
+		return refuse(codes.FailedPrecondition, "artifact: %s: its contents are not stored here: the worker must fetch them itself", describe(d))
 	}
 	h, err := v.find(d)
 	if err != nil {
@@ -107,7 +107,7 @@ func (v *retrievalService) GetArtifact(r *jobpb.GetArtifactRequest, stream jobpb
 		}
 	}
 	if Hash(sums.Sum(nil)) != h {
-		return refuse(codes.DataLoss, "artifact: the bytes of %s have changed since they were staged", h)
+		return refuse(codes.DataLoss, "artifact: the contents of %s have changed since they were staged", h)
 	}
 	return nil
 }

@@ -160,7 +160,7 @@ func (s *Service) Begin(deps Dependencies) (token string, err error) {
 // dependencies are those that Staged has returned; bytes is how many they have, if it is known.
 func (s *Service) Adopt(token string, staged Dependencies, bytes int64) error {
 	if !isToken(token) {
-		return fmt.Errorf("artifact: adopt a session: %q is no token", token)
+		return fmt.Errorf("artifact: adopt a session: %q is not a valid token", token)
 	}
 	ss := &session{token: token, deps: staged, turn: make(chan struct{}, 1), staged: staged, files: map[Hash]bool{}, bytes: bytes}
 	files, err := staged.Files()
@@ -176,7 +176,7 @@ func (s *Service) Adopt(token string, staged Dependencies, bytes int64) error {
 		return ErrClosed
 	}
 	if s.mu.sessions[token] != nil {
-		return fmt.Errorf("artifact: there is a session already under the token to adopt")
+		return fmt.Errorf("artifact: a session already exists for the token to adopt")
 	}
 	s.mu.sessions[token] = ss
 	s.mu.bytes += bytes
@@ -223,18 +223,18 @@ func (s *Service) End(ctx context.Context, token string) error {
 	}
 	ss.ended = true
 	if ss.cancel != nil {
-		ss.cancel(refuse(codes.Aborted, "artifact: the job was given up while it was staged"))
+		ss.cancel(refuse(codes.Aborted, "artifact: the job was abandoned during staging"))
 	}
 	s.mu.Unlock()
 	// The stream, if there is one, has to be over before its files are removed.
 	select {
 	case ss.turn <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("artifact: wait for a stream that stages: %w", context.Cause(ctx))
+		return fmt.Errorf("artifact: wait for a staging stream: %w", context.Cause(ctx))
 	}
 	defer func() { <-ss.turn }()
 	if err := s.blobs.Remove(ctx, token); err != nil {
-		return fmt.Errorf("artifact: remove what was staged: %w", err)
+		return fmt.Errorf("artifact: remove the staged artifacts: %w", err)
 	}
 	s.release(ss)
 	s.mu.Lock()
@@ -247,7 +247,7 @@ func (s *Service) sessionLocked(token string) (*session, error) {
 	if ss := s.mu.sessions[token]; ss != nil && !ss.ended {
 		return ss, nil
 	}
-	return nil, refuse(codes.NotFound, "artifact: no job is staged here under this token: it has ended, waited too long, or the token is wrong")
+	return nil, refuse(codes.NotFound, "artifact: no job is staged under this token: it has ended or expired, or the token is wrong")
 }
 
 // account adds to the bytes of a session, if that is within the bounds. Who calls has the
@@ -256,10 +256,10 @@ func (s *Service) account(ss *session, n int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if ss.bytes+n > s.o.Job {
-		return refuse(codes.ResourceExhausted, "the job's artifacts have more than the %d bytes that are allowed", s.o.Job)
+		return refuse(codes.ResourceExhausted, "the job's artifacts exceed the limit of %d bytes", s.o.Job)
 	}
 	if s.mu.bytes+n > s.o.All {
-		return refuse(codes.ResourceExhausted, "the artifacts of all jobs have the %d bytes that are allowed: try again when others have ended", s.o.All)
+		return refuse(codes.ResourceExhausted, "the artifacts of all jobs have reached the limit of %d bytes: try again when other jobs have ended", s.o.All)
 	}
 	ss.bytes += n
 	s.mu.bytes += n

@@ -107,14 +107,14 @@ type conversation struct {
 func (c *conversation) progress() { c.timer.Reset(c.stall) }
 
 func (c *conversation) stalled() error {
-	return refuse(codes.DeadlineExceeded, "the client has sent nothing that was asked for in %v", c.stall)
+	return refuse(codes.DeadlineExceeded, "the client did not send the requested data within %v", c.stall)
 }
 
 func (c *conversation) receive(ctx context.Context) (*jobpb.ArtifactResponseWrapper, error) {
 	select {
 	case r := <-c.in:
 		if errors.Is(r.err, io.EOF) {
-			return nil, refuse(codes.Aborted, "the client has ended its stream before all was staged")
+			return nil, refuse(codes.Aborted, "the client closed its stream before staging was complete")
 		}
 		return r.m, r.err
 	case <-c.timer.C:
@@ -132,10 +132,10 @@ func (c *conversation) ask(ctx context.Context, m *jobpb.ArtifactRequestWrapper)
 		return nil
 	case r := <-c.in:
 		if r.err == nil {
-			return refuse(codes.InvalidArgument, "the client sends what it was not asked for")
+			return refuse(codes.InvalidArgument, "the client sent data that was not requested")
 		}
 		if errors.Is(r.err, io.EOF) {
-			return refuse(codes.Aborted, "the client has ended its stream before all was staged")
+			return refuse(codes.Aborted, "the client closed its stream before staging was complete")
 		}
 		return r.err
 	case <-c.timer.C:
@@ -155,7 +155,7 @@ func (s *Service) enter(ctx context.Context, token string, cancel context.Cancel
 		return nil, err
 	}
 	if ss.cancel != nil {
-		ss.cancel(refuse(codes.Aborted, "artifact: another stream stages this job"))
+		ss.cancel(refuse(codes.Aborted, "artifact: another stream is staging this job"))
 	}
 	ss.cancel = cancel
 	s.mu.Unlock()
@@ -183,7 +183,7 @@ func (v *legacyService) failure(token string) error {
 	if err != nil {
 		return err
 	}
-	return refuse(codes.FailedPrecondition, "artifact: the job is staged already")
+	return refuse(codes.FailedPrecondition, "artifact: the job is already staged")
 }
 
 // PutArtifact says why the client's staging has failed.

@@ -43,7 +43,7 @@ func (s *Service) stage(ctx context.Context, c *conversation, ss *session) error
 	s.release(ss)
 	// The client may be gone, but not what it has sent.
 	if gone := s.blobs.Remove(context.WithoutCancel(ctx), ss.token); gone != nil {
-		return fmt.Errorf("%w; and to remove what was staged: %w", err, gone)
+		return fmt.Errorf("%w; removing the staged artifacts also failed: %w", err, gone)
 	}
 	return err
 }
@@ -83,7 +83,7 @@ func (c *conversation) resolve(ctx context.Context, deps []*pipepb.ArtifactInfor
 	}
 	list := m.GetResolveArtifactResponse().GetReplacements()
 	if len(list) == 0 {
-		return nil, refuse(codes.InvalidArgument, "the client answers with nothing")
+		return nil, refuse(codes.InvalidArgument, "the client sent an empty response")
 	}
 	return list, nil
 }
@@ -118,14 +118,14 @@ func (s *Service) one(ctx context.Context, c *conversation, ss *session, files m
 		}
 	case urn.ArtifactURL:
 		if s.o.Fetch == nil {
-			return nil, refuse(codes.InvalidArgument, "%q is not fetched, as the configuration allows no URLs: name a file instead", want.url)
+			return nil, refuse(codes.InvalidArgument, "%q is not fetched, because the configuration does not allow URLs: use a file instead", want.url)
 		}
 		if sum, err = s.fetch(ctx, ss, want); err != nil {
 			return nil, err
 		}
 	default:
 		if !slices.Contains(s.o.Keep, d.GetTypeUrn()) {
-			return nil, refuse(codes.InvalidArgument, "a dependency of this type has no bytes that could be staged, and the client has resolved it to nothing better: stage the file itself")
+			return nil, refuse(codes.InvalidArgument, "a dependency of this type has no contents to stage, and the client did not resolve it to a file: stage the file itself")
 		}
 		return d, nil
 	}
@@ -160,7 +160,7 @@ func (c *conversation) chunks(ctx context.Context) func() ([]byte, error) {
 			return nil, err
 		}
 		if m.GetResolveArtifactResponse() != nil {
-			return nil, refuse(codes.InvalidArgument, "the client resolves where it was asked for bytes")
+			return nil, refuse(codes.InvalidArgument, "the client sent a resolve response when the contents were requested")
 		}
 		last = m.GetIsLast()
 		data := m.GetGetArtifactResponse().GetData()
@@ -202,7 +202,7 @@ func (s *Service) keep(ctx context.Context, ss *session, want wanted, next func(
 			return Hash{}, err
 		}
 		if size += int64(len(data)); size > s.o.Size {
-			return Hash{}, refuse(codes.ResourceExhausted, "it has more than the %d bytes that are allowed", s.o.Size)
+			return Hash{}, refuse(codes.ResourceExhausted, "it exceeds the limit of %d bytes", s.o.Size)
 		}
 		if err := s.account(ss, int64(len(data))); err != nil {
 			return Hash{}, err
@@ -214,10 +214,10 @@ func (s *Service) keep(ctx context.Context, ss *session, want wanted, next func(
 	}
 	sum := Hash(sums.Sum(nil))
 	if want.sum != nil && *want.sum != sum {
-		return Hash{}, refuse(codes.InvalidArgument, "its %d bytes have the SHA-256 %s, the pipeline says %s", size, sum, want.sum)
+		return Hash{}, refuse(codes.InvalidArgument, "its %d bytes have the SHA-256 %s, but the pipeline specifies %s", size, sum, want.sum)
 	}
 	if err := b.Commit(sum); err != nil {
-		return Hash{}, refuse(codes.Internal, "keep the artifact: %v", err)
+		return Hash{}, refuse(codes.Internal, "store the artifact: %v", err)
 	}
 	return sum, nil
 }

@@ -54,12 +54,12 @@ func TestRefused(t *testing.T) {
 		wide += fmt.Sprintf("x%d = kv x%d x%d\n", i+1, i, i)
 	}
 	for _, c := range []struct{ name, text, id, want string }{
-		{"missing", "a = kv b b", "a", `coder "b": the components do not have it`},
+		{"missing", "a = kv b b", "a", `coder "b": it is not in the pipeline's components`},
 		{"cycle", "a = kv b b\nb = iterable a", "a", "it contains itself"},
 		{"parts", "a = kv b\nb = bytes", "a", "has 1 components, not 2"},
-		{"deep", deep, "x100", "more than 64 coders within each other"},
+		{"deep", deep, "x100", "coders are nested more than 64 deep"},
 		{"wide", wide, "x30", "more than 16384 parts"},
-		{"no window", "a = windowed_value b b\nb = bytes", "a", "none of windows"},
+		{"no window", "a = windowed_value b b\nb = bytes", "a", "not a window coder"},
 		{"no parameters", "a = param_windowed_value w w\nw = global_window", "a", "the header in its payload"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

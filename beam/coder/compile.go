@@ -88,11 +88,11 @@ func (x *compiler) compile(id string, depth int) (*Coder, error) {
 		return c, nil
 	}
 	if depth > maxDepth {
-		return nil, fmt.Errorf("coder %q: more than %d coders within each other", id, maxDepth)
+		return nil, fmt.Errorf("coder %q: coders are nested more than %d deep", id, maxDepth)
 	}
 	p := x.coders[id]
 	if p == nil {
-		return nil, fmt.Errorf("coder %q: the components do not have it", id)
+		return nil, fmt.Errorf("coder %q: it is not in the pipeline's components", id)
 	}
 	x.done[id] = nil
 	c, err := x.one(id, p, depth)
@@ -171,7 +171,7 @@ func (c *Coder) form(payload []byte) error {
 func (c *Coder) windowed(payload []byte) error {
 	w := c.parts[1]
 	if !w.kind.IsWindow() && w.kind != Opaque && w.kind != LengthPrefix {
-		return fmt.Errorf("its window coder %q has the URN %s, which is none of windows", w.id, w.urn)
+		return fmt.Errorf("its window coder %q has the URN %s, which is not a window coder", w.id, w.urn)
 	}
 	if !w.kind.IsWindow() {
 		c.opaque = w.id // its bytes may have an end, but no time
@@ -211,7 +211,7 @@ func finish(c *Coder) (*Coder, error) {
 		return nil, fmt.Errorf("coder %q: %s has more than %d parts", c.id, c.urn, maxParts)
 	}
 	if c.depth > maxDepth {
-		return nil, fmt.Errorf("coder %q: more than %d coders within each other", c.id, maxDepth)
+		return nil, fmt.Errorf("coder %q: coders are nested more than %d deep", c.id, maxDepth)
 	}
 	switch c.op {
 	case opFixed:

@@ -19,7 +19,7 @@ const (
 )
 
 // errType is a type of a schema that the runner does not know.
-var errType = errors.New("the runner does not know the type")
+var errType = errors.New("the runner does not support the type")
 
 // schema is form for rows. A row with a type that is not known is opaque.
 func (c *Coder) schema(payload []byte) error {
@@ -49,7 +49,7 @@ type schemaCompiler struct {
 // row makes c a row of the schema, with its fields in the order of their encoding.
 func (b *schemaCompiler) row(c *Coder, s *pipepb.Schema, depth int) error {
 	if depth > maxDepth {
-		return fmt.Errorf("more than %d types within each other", maxDepth)
+		return fmt.Errorf("types are nested more than %d deep", maxDepth)
 	}
 	c.op = opRow
 	fields := s.GetFields()
@@ -92,7 +92,7 @@ func encodingOrder(s *pipepb.Schema) ([]int, error) {
 	for i, f := range fields {
 		at := int(f.GetEncodingPosition())
 		if at < 0 || at >= len(order) || order[at] >= 0 {
-			return nil, fmt.Errorf("field %q: its encoding position %d is taken or outside", f.GetName(), at)
+			return nil, fmt.Errorf("field %q: its encoding position %d is a duplicate or out of range", f.GetName(), at)
 		}
 		order[at] = i
 	}
@@ -112,7 +112,7 @@ func (b *schemaCompiler) element(t *pipepb.FieldType, depth int) (*Coder, error)
 func (b *schemaCompiler) plain(t *pipepb.FieldType, depth int) (*Coder, error) {
 	b.left--
 	if b.left < 0 || depth > maxDepth {
-		return nil, fmt.Errorf("a schema of more than %d types, or %d within each other", maxParts, maxDepth)
+		return nil, fmt.Errorf("the schema has more than %d types, or is nested more than %d deep", maxParts, maxDepth)
 	}
 	switch info := t.GetTypeInfo().(type) {
 	case *pipepb.FieldType_AtomicType:

@@ -22,7 +22,7 @@ func newEnding(outputs []Stream) bundleEnd {
 // more reports whether stream i may bring more.
 func (e *bundleEnd) more(i int) error {
 	if e.last[i] {
-		return fmt.Errorf("output of %s after its last", e.streams[i])
+		return fmt.Errorf("output of %s after the end of its stream", e.streams[i])
 	}
 	return nil
 }

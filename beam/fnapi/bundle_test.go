@@ -403,7 +403,7 @@ func TestAskingOn(t *testing.T) {
 	within(t, w.Over(), "the worker has failed")
 	_ = f.conn.Close()
 	<-stopped
-	if err := w.Err(); !strings.Contains(err.Error(), "has not read the answers") {
+	if err := w.Err(); !strings.Contains(err.Error(), "has not read the responses") {
 		t.Error(err)
 	}
 }

@@ -98,7 +98,7 @@ func (w *Worker) responses(stream fnpb.BeamFnControl_ControlServer) error {
 		case f == nil && issued:
 			return fmt.Errorf("a second response to instruction %s", id)
 		case f == nil:
-			return fmt.Errorf("a response to instruction %.40q, which was never given", id)
+			return fmt.Errorf("a response to the unknown instruction %.40q", id)
 		}
 		f(r, nil)
 	}
@@ -106,7 +106,7 @@ func (w *Worker) responses(stream fnpb.BeamFnControl_ControlServer) error {
 
 // garbage fails the worker for a response that is not of the kind that was asked for.
 func (w *Worker) garbage(r *fnpb.InstructionResponse, want string) error {
-	err := fmt.Errorf("the response to instruction %s is %T, not one to %s", r.GetInstructionId(), r.GetResponse(), want)
+	err := fmt.Errorf("the response to instruction %s is %T, not a response to %s", r.GetInstructionId(), r.GetResponse(), want)
 	w.fail(err)
 	return w.wrap(err)
 }

@@ -154,7 +154,7 @@ func (w *Worker) deliver(in *inbound) error {
 		known := b != nil || w.mu.err != nil || w.issuedLocked(string(p.instruction))
 		w.mu.Unlock()
 		if !known {
-			return fmt.Errorf("output for instruction %.40q, which was never given", p.instruction)
+			return fmt.Errorf("output for the unknown instruction %.40q", p.instruction)
 		}
 		if b == nil {
 			continue
@@ -236,7 +236,7 @@ func (w *Worker) pause(ctx context.Context, budget *budget, held func(*Bundle) i
 			} else if w.stalled(held) {
 				misses = 0
 			} else if misses++; misses > 1 {
-				w.fail(fmt.Errorf("the worker asks about state, and has not read the answers for %v", w.s.o.Stall))
+				w.fail(fmt.Errorf("the worker sends state requests, but has not read the responses for %v", w.s.o.Stall))
 			}
 			timer.Reset(w.s.o.Stall)
 		}
@@ -267,7 +267,7 @@ func (w *Worker) stalled(held func(*Bundle) int64) bool {
 		}
 	}
 	if worst != nil {
-		worst.end(nil, worst.wrap(fmt.Errorf("%w: %d bytes of it waited for %v, and hold up the worker's other bundles", ErrStalled, most, w.s.o.Stall), false))
+		worst.end(nil, worst.wrap(fmt.Errorf("%w: %d bytes have been waiting for %v, and block the worker's other bundles", ErrStalled, most, w.s.o.Stall), false))
 	}
 	return worst != nil
 }

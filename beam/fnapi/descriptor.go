@@ -60,7 +60,7 @@ func NewDescriptor(name string, d *fnpb.ProcessBundleDescriptor) (*Descriptor, e
 		}
 	}
 	if len(r.inputs) == 0 {
-		return nil, fmt.Errorf("fnapi: descriptor %s of %q has no source: a transform %s has to bring the input", d.GetId(), name, urn.DataSource)
+		return nil, fmt.Errorf("fnapi: descriptor %s of %q has no source: a transform %s must provide the input", d.GetId(), name, urn.DataSource)
 	}
 	order := func(a, b Stream) int { return strings.Compare(a.String(), b.String()) }
 	slices.SortFunc(r.inputs, order)

@@ -10,7 +10,7 @@ var (
 	// ErrClosed is why a worker or a bundle ended that was closed by its owner.
 	ErrClosed = errors.New("fnapi: closed")
 	// ErrStalled is why a bundle ended whose output nobody took.
-	ErrStalled = errors.New("fnapi: nobody takes the output")
+	ErrStalled = errors.New("fnapi: the output is not being consumed")
 )
 
 // Error is why a bundle or a worker failed.
@@ -40,7 +40,7 @@ func (e *Error) Error() string {
 	}
 	fmt.Fprintf(&b, ": %v", e.Cause)
 	if e.Lost && e.Log != "" {
-		fmt.Fprintf(&b, "; the worker's last words:\n%s", e.Log)
+		fmt.Fprintf(&b, "; the worker's last log output:\n%s", e.Log)
 	}
 	return b.String()
 }

@@ -49,21 +49,21 @@ func TestGarbage(t *testing.T) {
 		do   func(f *fake, id string)
 		want string
 	}{
-		{"response to nothing", func(f *fake, _ string) { f.finish("77") }, `instruction "77", which was never given`},
-		{"response to a word", func(f *fake, _ string) { f.finish("bundle-one") }, `instruction "bundle-one", which was never given`},
+		{"response to nothing", func(f *fake, _ string) { f.finish("77") }, `a response to the unknown instruction "77"`},
+		{"response to a word", func(f *fake, _ string) { f.finish("bundle-one") }, `a response to the unknown instruction "bundle-one"`},
 		{"two responses", func(f *fake, id string) { f.finish(id); f.finish(id) }, "a second response to instruction 1"},
 		{"response of a wrong kind", func(f *fake, id string) {
 			f.respond(&fnpb.InstructionResponse{InstructionId: id, Response: &fnpb.InstructionResponse_Register{}})
-		}, "not one to a bundle"},
-		{"response of no kind", func(f *fake, id string) { f.respond(&fnpb.InstructionResponse{InstructionId: id}) }, "not one to a bundle"},
-		{"output for nothing", func(f *fake, _ string) { f.out("77", "x", true) }, `output for instruction "77", which was never given`},
+		}, "not a response to a bundle"},
+		{"response of no kind", func(f *fake, id string) { f.respond(&fnpb.InstructionResponse{InstructionId: id}) }, "not a response to a bundle"},
+		{"output for nothing", func(f *fake, _ string) { f.out("77", "x", true) }, `output for the unknown instruction "77"`},
 		{"output of a wrong transform", func(f *fake, id string) {
 			f.send(&fnpb.Elements{Data: []*fnpb.Elements_Data{{InstructionId: id, TransformId: "source"}}})
 		}, `output of transform "source"`},
 		{"timers of no family", func(f *fake, id string) {
 			f.send(&fnpb.Elements{Timers: []*fnpb.Elements_Timers{{InstructionId: id, TransformId: "sink"}}})
 		}, `timer family "": descriptor d1 has no such stream`},
-		{"output after the last", func(f *fake, id string) { f.out(id, "x", true); f.out(id, "y", false) }, "output of sink after its last"},
+		{"output after the last", func(f *fake, id string) { f.out(id, "x", true); f.out(id, "y", false) }, "output of sink after the end of its stream"},
 		{"wrong output in the response", func(f *fake, id string) {
 			f.respond(finished(id, &fnpb.ProcessBundleResponse{Elements: &fnpb.Elements{Data: []*fnpb.Elements_Data{{TransformId: "what"}}}}))
 		}, `output of transform "what"`},
@@ -71,10 +71,10 @@ func TestGarbage(t *testing.T) {
 			if err := f.state.Send(&fnpb.StateRequest{InstructionId: "0"}); err != nil {
 				t.Fatal(err)
 			}
-		}, `state for instruction "0", which was never given`},
+		}, `state request for the unknown instruction "0"`},
 		{"end of the control stream", func(f *fake, _ string) { _ = f.control.CloseSend() }, "closed its control stream"},
-		{"end of the data stream", func(f *fake, _ string) { _ = f.data.CloseSend() }, "closed its data stream while a bundle runs"},
-		{"end of the state stream", func(f *fake, _ string) { _ = f.state.CloseSend() }, "closed its state stream while a bundle runs"},
+		{"end of the data stream", func(f *fake, _ string) { _ = f.data.CloseSend() }, "closed its data stream while a bundle was running"},
+		{"end of the state stream", func(f *fake, _ string) { _ = f.state.CloseSend() }, "closed its state stream while a bundle was running"},
 		{"end of the connection", func(f *fake, _ string) { _ = f.conn.Close() }, " stream"},
 		{"bytes on the control stream", raw(&fnpb.BeamFnControl_ServiceDesc, "Control"), "control stream broke"},
 		{"bytes on the data stream", raw(&fnpb.BeamFnData_ServiceDesc, "Data"), "not an Elements message"},

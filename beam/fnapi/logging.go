@@ -103,7 +103,7 @@ func (w *Worker) logged(e *fnpb.LogEntry, limit *limiter) {
 	}
 	if dropped > 0 {
 		w.o.Log(LogEntry{Time: now, Level: slog.LevelWarn, Worker: w.o.ID,
-			Message: fmt.Sprintf("%d log entries of this worker were dropped: there were more than %.0f in a second", dropped, limit.rate)})
+			Message: fmt.Sprintf("%d log entries of this worker were dropped: it exceeded %.0f per second", dropped, limit.rate)})
 	}
 	entry := LogEntry{Time: now, Level: level(e.GetSeverity()), Worker: w.o.ID, Instruction: e.GetInstructionId(),
 		Transform: e.GetTransformId(), Location: e.GetLogLocation(), Message: text}

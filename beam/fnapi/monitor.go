@@ -41,7 +41,7 @@ func (w *Worker) names(data map[string][]byte, f func(error)) {
 		MonitoringInfos: &fnpb.MonitoringInfosMetadataRequest{MonitoringInfoId: unknown}}}
 	w.ask(r, func(r *fnpb.InstructionResponse, err error) {
 		if err == nil && r.GetError() == "" && r.GetMonitoringInfos() == nil {
-			err = w.garbage(r, "a question for the names of metrics")
+			err = w.garbage(r, "a request for metric names")
 		}
 		if err != nil {
 			f(err)

@@ -68,10 +68,10 @@ func set[T comparable](v *T, value T) {
 // Validate refuses what can't work.
 func (o *Options) Validate() error {
 	if _, _, err := net.SplitHostPort(o.Address); err != nil {
-		return fmt.Errorf("fnapi: the address that workers are told: %w", err)
+		return fmt.Errorf("fnapi: the advertised address: %w", err)
 	}
 	if o.Inbound < 0 || o.Outbound < 0 || o.Embed < 0 || o.Aside < 0 || o.Stall < 0 || o.MaxMessage < 0 || o.LogRate < 0 {
-		return errors.New("fnapi: a size, time or rate is negative")
+		return errors.New("fnapi: a size, duration or rate is negative")
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (s *Services) Add(o WorkerOptions) (*Worker, error) {
 		return nil, ErrClosed
 	}
 	if s.mu.workers[o.ID] != nil {
-		return nil, fmt.Errorf("fnapi: there is a worker %q already", o.ID)
+		return nil, fmt.Errorf("fnapi: a worker %q already exists", o.ID)
 	}
 	s.mu.workers[o.ID] = w
 	return w, nil
@@ -210,7 +210,7 @@ func (s *Services) caller(ctx context.Context) (*Worker, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	ids := md.Get("worker_id")
 	if len(ids) != 1 || ids[0] == "" {
-		return nil, status.Errorf(codes.InvalidArgument, "fnapi: the call's metadata has %d times worker_id, once is needed", len(ids))
+		return nil, status.Errorf(codes.InvalidArgument, "fnapi: the call's metadata has %d worker_id values; exactly one is required", len(ids))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,7 +223,7 @@ func (s *Services) caller(ctx context.Context) (*Worker, error) {
 
 // errOver is what the sending half of a stream says when the stream is over. It does not know
 // why; the receiving half does, and hears of it at the same time.
-var errOver = errors.New("the stream is over")
+var errOver = errors.New("the stream has ended")
 
 // stream runs both halves of a stream until one of them ends or the worker has ended. The
 // halves end themselves soon after, when the handler has returned.

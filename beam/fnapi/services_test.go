@@ -172,7 +172,7 @@ func TestLogging(t *testing.T) {
 	if _, err := f.control.Recv(); !errors.Is(err, io.EOF) {
 		t.Error(err)
 	}
-	if err := stream.Send(&fnpb.LogEntry_List{LogEntries: []*fnpb.LogEntry{{Message: "last words"}}}); err != nil {
+	if err := stream.Send(&fnpb.LogEntry_List{LogEntries: []*fnpb.LogEntry{{Message: "last log output"}}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := stream.CloseSend(); err != nil {
@@ -181,7 +181,7 @@ func TestLogging(t *testing.T) {
 	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
 		t.Error(err)
 	}
-	if text := w.Tail().String(); !strings.HasSuffix(text, "last words") {
+	if text := w.Tail().String(); !strings.HasSuffix(text, "last log output") {
 		t.Error(text)
 	}
 }

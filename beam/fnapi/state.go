@@ -96,7 +96,7 @@ func (w *Worker) questions(stream fnpb.BeamFnState_StateServer) error {
 		case over:
 			return nil
 		case b == nil && !issued:
-			return fmt.Errorf("a question about state for instruction %.40q, which was never given", id)
+			return fmt.Errorf("a state request for the unknown instruction %.40q", id)
 		case b == nil || !b.ask(&q):
 			m := marshalAnswer(q.request.GetId(), &fnpb.StateResponse{Error: errDropped.Error()})
 			r := reply{message: m, charge: int64(overhead + m.slices.Len())}

@@ -221,7 +221,7 @@ func (w *Worker) enter(k kind) error {
 	case w.mu.err != nil:
 		return status.Errorf(codes.FailedPrecondition, "fnapi: worker %q has ended: %v", w.o.ID, w.mu.err)
 	case w.mu.open[k], k == control && w.mu.ever[k]:
-		return status.Errorf(codes.AlreadyExists, "fnapi: worker %q has its %s stream already; a second worker needs another id", w.o.ID, k)
+		return status.Errorf(codes.AlreadyExists, "fnapi: worker %q already has a %s stream; a second worker needs another id", w.o.ID, k)
 	}
 	if k == control {
 		close(w.up)
@@ -240,7 +240,7 @@ func (w *Worker) leave(k kind, err error) error {
 	if ended && cut && k == state {
 		// Go's SDK takes the good end of this stream for the answer that there is no state, and
 		// functions that run would act on it.
-		return status.Errorf(codes.Aborted, "fnapi: worker %q was ended while bundles ran: their state is not known any more", w.o.ID)
+		return status.Errorf(codes.Aborted, "fnapi: worker %q was stopped while bundles were running: their state is no longer available", w.o.ID)
 	}
 	if ended {
 		return nil
@@ -251,7 +251,7 @@ func (w *Worker) leave(k kind, err error) error {
 	case k == control, (k == data || k == state) && err != nil:
 		w.fail(fmt.Errorf("the %s stream broke: %w", k, err))
 	case (k == data || k == state) && busy:
-		w.fail(fmt.Errorf("the worker has closed its %s stream while a bundle runs", k))
+		w.fail(fmt.Errorf("the worker closed its %s stream while a bundle was running", k))
 	}
 	return err
 }

@@ -113,7 +113,7 @@ func Is(r io.ReaderAt) bool {
 // Read reads a job file of so many bytes. The reader is needed for as long as its artifacts are.
 func Read(r io.ReaderAt, size int64) (*File, error) {
 	if !Is(r) {
-		return nil, errors.New("jobfile: the file does not begin as one does")
+		return nil, errors.New("jobfile: the file does not have a job file header")
 	}
 	z, err := zip.NewReader(r, size)
 	if err != nil {
@@ -129,7 +129,7 @@ func Read(r io.ReaderAt, size int64) (*File, error) {
 		return nil, fmt.Errorf("jobfile: %s: %w", aboutName, err)
 	}
 	if a.Form < 1 || a.Form > form {
-		return nil, fmt.Errorf("jobfile: it has form %d, and this release reads up to %d: run it with the release that has made it", a.Form, form)
+		return nil, fmt.Errorf("jobfile: it has format version %d, and this release reads up to %d: run it with the release that created it", a.Form, form)
 	}
 	p.Record = jobservice.Record{ID: a.ID, Name: a.Name, Preparation: a.Preparation, Created: a.Created, Token: token}
 	if p.Record.Pipeline, err = p.part(pipelineName); err != nil {
@@ -147,7 +147,7 @@ func (p *File) part(name string) ([]byte, error) {
 	}
 	b, err := io.ReadAll(io.LimitReader(f, maxPart+1))
 	if err == nil && len(b) > maxPart {
-		err = fmt.Errorf("it has more than the %d bytes that are read", maxPart)
+		err = fmt.Errorf("it exceeds the limit of %d bytes", maxPart)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("jobfile: read %s: %w", name, err)
@@ -168,7 +168,7 @@ func (p *File) Open(_ context.Context, job string, h artifact.Hash) (io.ReadClos
 }
 
 // errFixed is for what would change a job file.
-var errFixed = errors.New("jobfile: it does not change")
+var errFixed = errors.New("jobfile: it is read-only")
 
 // Create refuses: nothing is staged where a job runs.
 func (p *File) Create(context.Context, string) (artifact.Blob, error) { return nil, errFixed }

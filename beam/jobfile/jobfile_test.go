@@ -123,7 +123,7 @@ func TestRefused(t *testing.T) {
 	data, _, _ := write(t)
 	newer := bytes.Replace(data, []byte(`{"form":1`), []byte(`{"form":9`), 1)
 	for want, bad := range map[string][]byte{
-		"does not begin": []byte("PK"), "zip": data[:len(data)/2], "checksum": newer, "job.json": append([]byte(Magic), "PK\x05\x06"+strings.Repeat("\x00", 18)...),
+		"does not have a job file header": []byte("PK"), "zip": data[:len(data)/2], "checksum": newer, "job.json": append([]byte(Magic), "PK\x05\x06"+strings.Repeat("\x00", 18)...),
 	} {
 		if _, err := Read(bytes.NewReader(bad), int64(len(bad))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %s: %v", want, err)

@@ -95,7 +95,7 @@ func (s *Service) ask(ctx context.Context, id string, to State, f func(Running, 
 		if now := j.state().state; terminal(now) {
 			return now, nil
 		}
-		return 0, status.Errorf(codes.FailedPrecondition, "jobservice: job %s: the runner answers: %v", id, err)
+		return 0, status.Errorf(codes.FailedPrecondition, "jobservice: job %s: the runner reports: %v", id, err)
 	}
 	return j.state().state, nil
 }

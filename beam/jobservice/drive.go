@@ -54,7 +54,7 @@ func (s *Service) again(ctx context.Context, j *job, what string, f func(context
 		if err == nil || terminal(j.state().state) {
 			return
 		}
-		j.Message(jobpb.JobMessage_JOB_MESSAGE_WARNING, fmt.Sprintf("%s the job, again in %v: %v", what, wait, err))
+		j.Message(jobpb.JobMessage_JOB_MESSAGE_WARNING, fmt.Sprintf("%s the job, retrying in %v: %v", what, wait, err))
 		if !sleep(ctx, wait) {
 			return
 		}
@@ -78,11 +78,11 @@ func (s *Service) reach(ctx context.Context, j *job, restored bool) (Running, er
 		case errors.Is(err, ErrUnknownJob) && was != stopped && was != starting:
 			return nil, fmt.Errorf("jobservice: the job was %v when its runner was restarted: %w", was, err)
 		case errors.Is(err, ErrUnknownJob) && spec.Options.Update && spec.Savepoint == "":
-			return nil, errors.New("jobservice: the update was interrupted by a restart: if the job that was to be replaced has ended, start this one with its savepoint")
+			return nil, errors.New("jobservice: the update was interrupted by a restart: if the job being replaced has ended, start this one from its savepoint")
 		case errors.Is(err, ErrUnknownJob):
 			return s.begin(ctx, j, spec)
 		}
-		s.c.Log.Warn("jobservice: a Beam job's runner can't be reached", "job", spec.ID, "error", err, "again in", wait)
+		s.c.Log.Warn("jobservice: a Beam job's runner cannot be reached", "job", spec.ID, "error", err, "again in", wait)
 		if !sleep(ctx, wait) {
 			return nil, context.Cause(ctx)
 		}
@@ -102,11 +102,11 @@ func (s *Service) begin(ctx context.Context, j *job, spec Job) (Running, error) 
 		j.mu.savepoint = at
 		j.mu.Unlock()
 		s.changed(j)
-		j.Message(jobpb.JobMessage_JOB_MESSAGE_BASIC, "the job begins with savepoint "+at)
+		j.Message(jobpb.JobMessage_JOB_MESSAGE_BASIC, "the job starts from savepoint "+at)
 	}
 	r, err := s.c.Runner.Start(ctx, &spec, j)
 	if err != nil && spec.Savepoint != "" {
-		return nil, fmt.Errorf("jobservice: start with savepoint %s: %w", spec.Savepoint, err)
+		return nil, fmt.Errorf("jobservice: start from savepoint %s: %w", spec.Savepoint, err)
 	}
 	return r, err
 }
@@ -127,7 +127,7 @@ func (s *Service) replace(ctx context.Context, j *job) (string, error) {
 	}
 	s.mu.Unlock()
 	if old == nil {
-		return "", fmt.Errorf("jobservice: update: no job of the name %q runs: start without the option", j.spec.Name)
+		return "", fmt.Errorf("jobservice: update: no job named %q is running: start without the update option", j.spec.Name)
 	}
 	from, _, r, err := old.ask(updating)
 	if err != nil {

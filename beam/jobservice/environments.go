@@ -34,11 +34,11 @@ func eachOffered(id string, env *pipepb.Environment, depth int, f func(string, *
 		return nil
 	}
 	if depth == maxDepth {
-		return fmt.Errorf("environment %q: %s within itself, more than %d deep", id, urn.EnvAnyof, maxDepth)
+		return fmt.Errorf("environment %q: %s is nested more than %d deep", id, urn.EnvAnyof, maxDepth)
 	}
 	var any pipepb.AnyOfEnvironmentPayload
 	if err := proto.Unmarshal(env.GetPayload(), &any); err != nil {
-		return fmt.Errorf("environment %q: the payload of %s does not decode: %w", id, urn.EnvAnyof, err)
+		return fmt.Errorf("environment %q: cannot decode the payload of %s: %w", id, urn.EnvAnyof, err)
 	}
 	for i, offered := range any.GetEnvironments() {
 		if err := eachOffered(fmt.Sprintf("%s[%d]", id, i), offered, depth+1, f); err != nil {

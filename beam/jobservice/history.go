@@ -104,7 +104,7 @@ func (h *history) since(seq uint64, n int) []event {
 func shorten(text string, max int) string {
 	if len(text) > max {
 		head, tail := text[:max/2], text[len(text)-max/2:]
-		text = fmt.Sprintf("%s\n… %d bytes are left out …\n%s", head, len(text)-len(head)-len(tail), tail)
+		text = fmt.Sprintf("%s\n… %d bytes omitted …\n%s", head, len(text)-len(head)-len(tail), tail)
 	}
 	return strings.ToValidUTF8(text, "�")
 }
@@ -125,6 +125,6 @@ func (e *event) response() *jobpb.JobMessagesResponse {
 // gap stands for n messages before e that are not kept.
 func (e *event) gap(n uint64) *jobpb.JobMessagesResponse {
 	g := event{seq: e.seq - 1, at: e.at, importance: jobpb.JobMessage_JOB_MESSAGE_DETAILED,
-		text: fmt.Sprintf("%d messages before this one are not kept", n)}
+		text: fmt.Sprintf("%d earlier messages were discarded", n)}
 	return g.response()
 }

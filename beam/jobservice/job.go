@@ -81,7 +81,7 @@ func (j *job) Message(i Importance, text string) {
 // Ended brings the job into its last state.
 func (j *job) Ended(e End) {
 	if !terminal(e.State) {
-		e = End{State: failed, Metrics: e.Metrics, Cause: fmt.Errorf("the runner says that the job has ended in state %v, which is none to end in", e.State)}
+		e = End{State: failed, Metrics: e.Metrics, Cause: fmt.Errorf("the runner reports that the job ended in state %v, which is not a terminal state", e.State)}
 	}
 	j.mu.Lock()
 	from := j.mu.history.current().state
@@ -95,7 +95,7 @@ func (j *job) Ended(e End) {
 		next = e.State // DRAINED or UPDATED, as the runner knows itself.
 	}
 	if next == failed {
-		j.mu.cause = "the job has failed, and its runner does not say why"
+		j.mu.cause = "the job failed, and its runner reported no cause"
 		if e.Cause != nil {
 			j.mu.cause = e.Cause.Error()
 		}
@@ -126,7 +126,7 @@ func (j *job) ask(to State) (from, now State, r Running, err error) {
 	now, ok := asked(from, to)
 	if !ok {
 		j.mu.Unlock()
-		return from, from, nil, fmt.Errorf("a job in state %v can't become %v", from, to)
+		return from, from, nil, fmt.Errorf("a job in state %v cannot become %v", from, to)
 	}
 	r = j.mu.running
 	if to == updating && r == nil {

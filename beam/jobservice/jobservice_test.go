@@ -37,9 +37,9 @@ func TestGoSDK(t *testing.T) {
 	}{
 		{"done", End{State: done, Metrics: Metrics{Attempted: []*pipepb.MonitoringInfo{counter}, Committed: []*pipepb.MonitoringInfo{counter}}}, ""},
 		{"failed", End{State: failed, Cause: errTest}, errTest.Error()},
-		{"failed in silence", End{State: failed}, "does not say why"},
+		{"failed in silence", End{State: failed}, "reported no cause"},
 		{"cancelled", End{State: cancelled}, ""},
-		{"no end", End{State: running}, "which is none to end in"},
+		{"no end", End{State: running}, "which is not a terminal state"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := serve(t, Config{})
@@ -108,10 +108,10 @@ func TestRefused(t *testing.T) {
 		{nil, nil, "x", codes.InvalidArgument, []string{`"x" has no pipeline`}},
 		{odd, nil, "x", codes.InvalidArgument, []string{"beam:requirement:odd:v1"}},
 		{strange, nil, "x", codes.InvalidArgument, []string{"beam:transform:strange:v1", "transform \""}},
-		{pipeline(t), map[string]any{"parallelism": "many"}, "x", codes.InvalidArgument, []string{"parallelism", `"many" is no number`}},
+		{pipeline(t), map[string]any{"parallelism": "many"}, "x", codes.InvalidArgument, []string{"parallelism", `"many" is not a number`}},
 		{pipeline(t), map[string]any{"beam:option:parallelism:v1": 77}, "x", codes.InvalidArgument, []string{"no Docker"}},
 		{pipeline(t), nil, strings.Repeat("x", 257), codes.InvalidArgument, []string{"257 bytes"}},
-		{pipeline(t), map[string]any{"doc": strings.Repeat("x", 1<<16)}, "x", codes.ResourceExhausted, []string{"65536 are allowed"}},
+		{pipeline(t), map[string]any{"doc": strings.Repeat("x", 1<<16)}, "x", codes.ResourceExhausted, []string{"the limit is 65536"}},
 	} {
 		_, err := w.JobServiceClient.Prepare(within(t), &jobpb.PrepareJobRequest{JobName: c.name, Pipeline: c.p, PipelineOptions: fields(t, c.options)})
 		if status.Code(err) != c.code {
@@ -175,7 +175,7 @@ func TestRefused(t *testing.T) {
 	} {
 		ids := []string{"", "job-1", "../../x"}
 		if name != "Run" {
-			ids = append(ids, r.GetPreparationId()) // It is none of a job, so that Python asks again.
+			ids = append(ids, r.GetPreparationId()) // It is not one of a job, so that Python asks again.
 		}
 		for _, id := range ids {
 			if err := call(id); status.Code(err) != codes.NotFound {
@@ -382,7 +382,7 @@ func TestLife(t *testing.T) {
 	w.fake.start = func(context.Context, *run) error { return errTest }
 	id = w.begin(t, "broken", map[string]any{"weir_savepoint": "s/1"})
 	w.reach(t, id, failed)
-	want = []string{"STOPPED", "STARTING", "jobservice: start with savepoint s/1: " + errTest.Error(), "FAILED"}
+	want = []string{"STOPPED", "STARTING", "jobservice: start from savepoint s/1: " + errTest.Error(), "FAILED"}
 	if got := w.messages(t, id); !slices.Equal(got, want) {
 		t.Errorf("the stream has %q, want %q", got, want)
 	}
@@ -432,7 +432,7 @@ func TestLate(t *testing.T) {
 	r.Ended(End{State: failed, Cause: errTest})
 	got := w.messages(t, id)
 	if len(got) < 8 || !slices.Equal(got[:4], []string{"STOPPED", "STARTING", "RUNNING", "first"}) ||
-		!strings.HasSuffix(got[4], "messages before this one are not kept") || !strings.HasSuffix(got[len(got)-3], " 999") ||
+		!strings.HasSuffix(got[4], "earlier messages were discarded") || !strings.HasSuffix(got[len(got)-3], " 999") ||
 		!slices.Equal(got[len(got)-2:], []string{errTest.Error(), "FAILED"}) {
 		t.Errorf("a stream that comes late has %q", got)
 	}
@@ -447,7 +447,7 @@ func TestLate(t *testing.T) {
 			t.Fatal(err)
 		}
 		var n int
-		if _, err := fmt.Sscanf(m.GetMessageResponse().GetMessageText(), "%d messages before", &n); err == nil {
+		if _, err := fmt.Sscanf(m.GetMessageResponse().GetMessageText(), "%d earlier messages", &n); err == nil {
 			lost += n
 		} else if m.GetMessageResponse() != nil {
 			seen++
@@ -463,7 +463,7 @@ func TestUpdate(t *testing.T) {
 	w := serve(t, Config{})
 	id := w.begin(t, "stream", map[string]any{"update": true})
 	w.reach(t, id, failed)
-	if got := w.messages(t, id); !strings.Contains(got[len(got)-2], `no job of the name "stream" runs`) {
+	if got := w.messages(t, id); !strings.Contains(got[len(got)-2], `no job named "stream" is running`) {
 		t.Errorf("an update of nothing says %q", got)
 	}
 	old := w.begin(t, "stream", nil)

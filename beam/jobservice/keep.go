@@ -54,7 +54,7 @@ func (s *Service) once(ctx context.Context, j *job, deleted, orphans *[]string) 
 	}
 	for len(*deleted) > 0 {
 		if err := s.c.Store.Delete(ctx, (*deleted)[0]); err != nil {
-			return fmt.Errorf("forget job %q: %w", (*deleted)[0], err)
+			return fmt.Errorf("delete job %q: %w", (*deleted)[0], err)
 		}
 		*deleted = (*deleted)[1:]
 	}

@@ -82,7 +82,7 @@ func (c *Config) Validate() error {
 	}
 	if c.Prepared < 0 || c.PreparedBytes < 0 || c.PreparedTime < 0 || c.Ended < 0 || c.EndedBytes < 0 || c.EndedTime < 0 ||
 		c.History < 0 || c.Timeout < 0 || c.Retry < 0 {
-		return errors.New("jobservice: a number, size or time is negative")
+		return errors.New("jobservice: a count, size or duration is negative")
 	}
 	return nil
 }

@@ -64,32 +64,32 @@ const maxParallelism = 1 << 15
 var options = []option{
 	{"job_name", jobpb.PipelineOptionType_STRING, "", "the job's name",
 		func(o *Options, v *structpb.Value) (err error) { o.Name, err = text(v); return err }},
-	{"parallelism", jobpb.PipelineOptionType_INTEGER, "-1", "how many tasks an operator has; 0 and less leave it to the runner",
+	{"parallelism", jobpb.PipelineOptionType_INTEGER, "-1", "the number of parallel tasks per operator; 0 or less uses the runner's default",
 		func(o *Options, v *structpb.Value) (err error) { o.Parallelism, err = count(v); return err }},
-	{"sdk_worker_parallelism", jobpb.PipelineOptionType_INTEGER, "1", "how many SDK workers an environment has on each agent; 0 leaves it to the runner",
+	{"sdk_worker_parallelism", jobpb.PipelineOptionType_INTEGER, "1", "the number of SDK workers per environment on each agent; 0 uses the runner's default",
 		func(o *Options, v *structpb.Value) (err error) { o.WorkerParallelism, err = count(v); return err }},
-	{"streaming", jobpb.PipelineOptionType_BOOLEAN, "false", "whether the pipeline is a stream",
+	{"streaming", jobpb.PipelineOptionType_BOOLEAN, "false", "whether the pipeline is a streaming pipeline",
 		func(o *Options, v *structpb.Value) (err error) { o.Streaming, err = truth(v); return err }},
-	{"update", jobpb.PipelineOptionType_BOOLEAN, "false", "take the place and the state of the running job of the same name",
+	{"update", jobpb.PipelineOptionType_BOOLEAN, "false", "replace the running job of the same name, and take over its state",
 		func(o *Options, v *structpb.Value) (err error) { o.Update, err = truth(v); return err }},
-	{"experiments", jobpb.PipelineOptionType_ARRAY, "", "switches, as names or name=value",
+	{"experiments", jobpb.PipelineOptionType_ARRAY, "", "experiment flags, as name or name=value",
 		func(o *Options, v *structpb.Value) (err error) { o.Experiments, err = list(v); return err }},
-	{own + "mode", jobpb.PipelineOptionType_STRING, string(ModeAuto), "streaming (all tasks run at once), batch (one after the other, over files), or auto",
+	{own + "mode", jobpb.PipelineOptionType_STRING, string(ModeAuto), "streaming (all tasks run concurrently), batch (stage by stage, with shuffle files), or auto",
 		func(o *Options, v *structpb.Value) error {
 			s, err := text(v)
 			if o.Mode = Mode(s); s == "" {
 				o.Mode = ModeAuto
 			}
 			if err == nil && !slices.Contains([]Mode{ModeAuto, ModeStreaming, ModeBatch}, o.Mode) {
-				err = fmt.Errorf("%.80q is none of auto, streaming, batch", s)
+				err = fmt.Errorf("%.80q is not one of auto, streaming, batch", s)
 			}
 			return err
 		}},
 	{own + "epoch_interval", jobpb.PipelineOptionType_STRING, "", "alias of " + own + "checkpoint_interval", setInterval},
 	{own + "checkpoint_interval", jobpb.PipelineOptionType_STRING, "", "the time between checkpoints, such as 1s; 0 uses the runner's default", setInterval},
-	{own + "state", jobpb.PipelineOptionType_STRING, "", "where epochs are kept: a directory or a bucket's URL",
+	{own + "state", jobpb.PipelineOptionType_STRING, "", "the checkpoint location: a directory or a bucket's URL",
 		func(o *Options, v *structpb.Value) (err error) { o.State, err = text(v); return err }},
-	{own + "savepoint", jobpb.PipelineOptionType_STRING, "", "the savepoint with which the job begins",
+	{own + "savepoint", jobpb.PipelineOptionType_STRING, "", "the savepoint to start the job from",
 		func(o *Options, v *structpb.Value) (err error) { o.Savepoint, err = text(v); return err }},
 }
 
@@ -129,7 +129,7 @@ func ParseOptions(raw *structpb.Struct) (Options, error) {
 	}
 	for name := range values {
 		if strings.HasPrefix(name, own) && !slices.ContainsFunc(options, func(p option) bool { return p.name == name }) {
-			return o, fmt.Errorf("jobservice: there is no pipeline option %.80q: DescribePipelineOptions lists those that there are", name)
+			return o, fmt.Errorf("jobservice: there is no pipeline option %.80q: DescribePipelineOptions lists the supported options", name)
 		}
 	}
 	for _, p := range options {
@@ -142,7 +142,7 @@ func ParseOptions(raw *structpb.Struct) (Options, error) {
 		}
 	}
 	if o.Update && o.Savepoint != "" {
-		return o, fmt.Errorf("jobservice: the pipeline options update and %ssavepoint both say with which state the job begins: give one", own)
+		return o, fmt.Errorf("jobservice: the pipeline options update and %ssavepoint both set the job's initial state: use only one", own)
 	}
 	return o, nil
 }
@@ -151,7 +151,7 @@ func text(v *structpb.Value) (string, error) {
 	switch k := v.GetKind().(type) {
 	case *structpb.Value_StringValue:
 		if len(k.StringValue) > 4096 {
-			return "", fmt.Errorf("its text has %d bytes, 4096 are allowed", len(k.StringValue))
+			return "", fmt.Errorf("its value has %d bytes; the limit is 4096", len(k.StringValue))
 		}
 		return k.StringValue, nil
 	case *structpb.Value_NumberValue:
@@ -159,7 +159,7 @@ func text(v *structpb.Value) (string, error) {
 	case *structpb.Value_BoolValue:
 		return strconv.FormatBool(k.BoolValue), nil
 	}
-	return "", fmt.Errorf("it is no text, but %s", kind(v))
+	return "", fmt.Errorf("it is not a string, but %s", kind(v))
 }
 
 func kind(v *structpb.Value) string {
@@ -169,11 +169,11 @@ func kind(v *structpb.Value) string {
 	case *structpb.Value_StructValue:
 		return "a struct"
 	case *structpb.Value_StringValue:
-		return "a text"
+		return "a string"
 	case *structpb.Value_NumberValue:
 		return "a number"
 	case *structpb.Value_BoolValue:
-		return "true or false"
+		return "a boolean"
 	}
 	return "nothing"
 }
@@ -190,14 +190,14 @@ func count(v *structpb.Value) (int, error) {
 		}
 		i, err := strconv.ParseInt(k.StringValue, 10, 32)
 		if err != nil {
-			return 0, fmt.Errorf("%.80q is no number", k.StringValue)
+			return 0, fmt.Errorf("%.80q is not a number", k.StringValue)
 		}
 		n = float64(i)
 	default:
-		return 0, fmt.Errorf("it is no number, but %s", kind(v))
+		return 0, fmt.Errorf("it is not a number, but %s", kind(v))
 	}
 	if n != math.Trunc(n) || !(n <= maxParallelism) {
-		return 0, fmt.Errorf("%v is no whole number up to %d", n, maxParallelism)
+		return 0, fmt.Errorf("%v is not a whole number up to %d", n, maxParallelism)
 	}
 	return int(max(n, 0)), nil
 }
@@ -229,7 +229,7 @@ func duration(v *structpb.Value) (time.Duration, error) {
 	if err != nil {
 		ms, wrong := strconv.ParseUint(s, 10, 32)
 		if wrong != nil {
-			return 0, fmt.Errorf("%.80q is no time such as 1s, and no number of milliseconds", s)
+			return 0, fmt.Errorf("%.80q is neither a duration such as 1s nor a number of milliseconds", s)
 		}
 		d = time.Duration(ms) * time.Millisecond
 	}

@@ -46,7 +46,7 @@ func (s *Service) Prepare(ctx context.Context, r *jobpb.PrepareJobRequest) (*job
 		}
 	}
 	if len(name) > maxName {
-		return nil, status.Errorf(codes.InvalidArgument, "jobservice: the job's name has %d bytes, %d are allowed", len(name), maxName)
+		return nil, status.Errorf(codes.InvalidArgument, "jobservice: the job's name has %d bytes; the limit is %d", len(name), maxName)
 	}
 	if r.GetPipeline() == nil {
 		return nil, status.Errorf(codes.InvalidArgument, "jobservice: job %q has no pipeline", name)
@@ -74,7 +74,7 @@ func (s *Service) Prepare(ctx context.Context, r *jobpb.PrepareJobRequest) (*job
 		p.raw = new(structpb.Struct)
 	}
 	if p.bytes > s.c.PreparedBytes {
-		return nil, status.Errorf(codes.ResourceExhausted, "jobservice: job %q: the pipeline has %d bytes, %d are allowed", name, p.bytes, s.c.PreparedBytes)
+		return nil, status.Errorf(codes.ResourceExhausted, "jobservice: job %q: the pipeline has %d bytes; the limit is %d", name, p.bytes, s.c.PreparedBytes)
 	}
 	deps, err := Dependencies(p.pipeline)
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Service) submit(ctx context.Context, id string) (*job, error) {
 	at := slices.IndexFunc(s.mu.preparations, func(p *preparation) bool { return p.id == id })
 	if at < 0 {
 		s.mu.Unlock()
-		return nil, status.Errorf(codes.NotFound, "jobservice: no job is prepared under %.200q: it waited too long, others came after it, or the id is wrong", id)
+		return nil, status.Errorf(codes.NotFound, "jobservice: no job is prepared under %.200q: it expired or was evicted by newer ones, or the id is wrong", id)
 	}
 	p := s.mu.preparations[at]
 	s.mu.Unlock()
@@ -164,7 +164,7 @@ func (s *Service) submit(ctx context.Context, id string) (*job, error) {
 	at = slices.IndexFunc(s.mu.preparations, func(p *preparation) bool { return p.id == id })
 	if at < 0 || s.mu.closed {
 		s.mu.deleted = append(s.mu.deleted, j.spec.ID)
-		return nil, status.Error(codes.Aborted, "jobservice: the job was forgotten while it was stored, or the service ends: prepare it again")
+		return nil, status.Error(codes.Aborted, "jobservice: the job was evicted while it was being stored, or the service is shutting down: prepare it again")
 	}
 	s.mu.preparations = slices.Delete(s.mu.preparations, at, at+1)
 	s.mu.jobs[j.spec.ID] = j

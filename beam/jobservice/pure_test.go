@@ -117,10 +117,10 @@ func TestHistory(t *testing.T) {
 	h.addMessage(time.Unix(0, 0), 99, long)
 	e := h.since(10*maxStates, 1)[0]
 	if e.importance != jobpb.JobMessage_JOB_MESSAGE_BASIC || len(e.text) > 300 || !utf8.ValidString(e.text) ||
-		!strings.HasPrefix(e.text, "head") || !strings.HasSuffix(e.text, "tail") || !strings.Contains(e.text, "bytes are left out") {
+		!strings.HasPrefix(e.text, "head") || !strings.HasSuffix(e.text, "tail") || !strings.Contains(e.text, "bytes omitted") {
 		t.Errorf("a long message becomes %v %q", e.importance, e.text)
 	}
-	if g := e.gap(3).GetMessageResponse(); g.GetMessageText() != "3 messages before this one are not kept" {
+	if g := e.gap(3).GetMessageResponse(); g.GetMessageText() != "3 earlier messages were discarded" {
 		t.Errorf("a gap is %v", g)
 	}
 }
@@ -144,18 +144,18 @@ func TestOptions(t *testing.T) {
 		{`{"beam:option:go_options:v1": {"options": {"weir_mode": "streaming", "parallelism": "lots"}}}`, Options{Mode: ModeStreaming}, ""},
 		{`{"beam:option:go_options:v1": {"options": {"weir_mod": "streaming"}}}`, Options{}, `no pipeline option "weir_mod"`},
 		{`{"beam:option:weir_epochs:v1": 1}`, Options{}, `no pipeline option "weir_epochs"`},
-		{`{"weir_mode": "fast"}`, Options{}, `weir_mode: "fast" is none of`},
-		{`{"weir_mode": [1]}`, Options{}, "weir_mode: it is no text, but a list"},
+		{`{"weir_mode": "fast"}`, Options{}, `weir_mode: "fast" is not one of`},
+		{`{"weir_mode": [1]}`, Options{}, "weir_mode: it is not a string, but a list"},
 		{`{"weir_epoch_interval": "-1s"}`, Options{}, "not between"},
-		{`{"weir_epoch_interval": "soon"}`, Options{}, "no time such as 1s"},
-		{`{"weir_epoch_interval": 1e300}`, Options{}, "no time such as 1s"},
-		{`{"parallelism": 1.5}`, Options{}, "no whole number"},
-		{`{"parallelism": 40000}`, Options{}, "no whole number up to 32768"},
-		{`{"parallelism": {}}`, Options{}, "no number, but a struct"},
+		{`{"weir_epoch_interval": "soon"}`, Options{}, "neither a duration such as 1s"},
+		{`{"weir_epoch_interval": 1e300}`, Options{}, "neither a duration such as 1s"},
+		{`{"parallelism": 1.5}`, Options{}, "not a whole number"},
+		{`{"parallelism": 40000}`, Options{}, "not a whole number up to 32768"},
+		{`{"parallelism": {}}`, Options{}, "not a number, but a struct"},
 		{`{"streaming": 1}`, Options{}, "neither true nor false, but a number"},
 		{`{"streaming": "yes"}`, Options{}, "neither true nor false"},
-		{`{"experiments": [{}]}`, Options{}, "experiments: it is no text"},
-		{`{"update": true, "weir_savepoint": "s"}`, Options{}, "give one"},
+		{`{"experiments": [{}]}`, Options{}, "experiments: it is not a string"},
+		{`{"update": true, "weir_savepoint": "s"}`, Options{}, "use only one"},
 	} {
 		raw := new(structpb.Struct)
 		if err := protojson.Unmarshal([]byte(c.json), raw); err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	errClosing   = status.Error(codes.Unavailable, "jobservice: the service ends; the job does not: ask again")
+	errClosing   = status.Error(codes.Unavailable, "jobservice: the service is shutting down, but the job keeps running: retry the request")
 	errCancelled = fmt.Errorf("jobservice: a client has cancelled the job")
 )
 
@@ -72,7 +72,7 @@ func (s *Service) Serve(ctx context.Context) error {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Timeout)
 		defer cancel()
 		if err := s.work(last); err != nil {
-			s.c.Log.Warn("jobservice: records of Beam jobs are left as they were", "error", err)
+			s.c.Log.Warn("jobservice: cannot update the records of Beam jobs", "error", err)
 		}
 	}()
 	s.restore(ctx)
@@ -122,7 +122,7 @@ func (s *Service) restore(ctx context.Context) {
 		if records, err = s.c.Store.All(ctx); err == nil {
 			break
 		}
-		s.c.Log.Warn("jobservice: the records of Beam jobs can't be read", "error", err, "again in", wait)
+		s.c.Log.Warn("jobservice: the records of Beam jobs cannot be read", "error", err, "again in", wait)
 		if !sleep(ctx, wait) {
 			return
 		}
@@ -226,7 +226,7 @@ func (s *Service) find(ctx context.Context, id string) (*job, error) {
 	if j := s.mu.jobs[id]; j != nil {
 		return j, nil
 	}
-	return nil, status.Errorf(codes.NotFound, "jobservice: there is no job %.200q: it was forgotten some time after its end, or the id is wrong", id)
+	return nil, status.Errorf(codes.NotFound, "jobservice: there is no job %.200q: it has ended and its record has expired, or the id is wrong", id)
 }
 
 // newID makes an id that begins with what can be read of a name.

@@ -32,7 +32,7 @@ func (Histogram) Type() string { return urn.TypeHistogram }
 func (h Histogram) merge(v Value) (Value, error) {
 	o := v.(Histogram)
 	if !proto.Equal(h.p.GetBucketOptions(), o.p.GetBucketOptions()) {
-		return nil, fmt.Errorf("metric: histograms with buckets %v and %v do not go together", h.p.GetBucketOptions(), o.p.GetBucketOptions())
+		return nil, fmt.Errorf("metric: histograms with buckets %v and %v cannot be merged", h.p.GetBucketOptions(), o.p.GetBucketOptions())
 	}
 	r := &pipepb.HistogramValue{
 		Count: proto.Int64(h.p.GetCount() + o.p.GetCount()), BucketOptions: h.p.GetBucketOptions(),

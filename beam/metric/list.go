@@ -92,7 +92,7 @@ func appendNumber[T number](b []byte, v T) []byte {
 	case float64:
 		return binary.BigEndian.AppendUint64(b, math.Float64bits(v))
 	}
-	panic("metric: a number that is none")
+	panic("metric: invalid number")
 }
 
 func appendNumbers[T number](b []byte, all []T) []byte {

@@ -55,7 +55,7 @@ func Unpack(text string) (r Results, err error) {
 	if err == nil {
 		var n int
 		if n, err = s2.DecodedLen(packed); err == nil && n > maxUnpacked {
-			err = fmt.Errorf("they would take %d bytes", n)
+			err = fmt.Errorf("they would need %d bytes", n)
 		}
 	}
 	var data []byte
@@ -67,7 +67,7 @@ func Unpack(text string) (r Results, err error) {
 		err = proto.Unmarshal(data, all)
 	}
 	if err != nil {
-		return r, fmt.Errorf("metric: unpack: %w", err)
+		return r, fmt.Errorf("metric: decode: %w", err)
 	}
 	return Results{all.GetAttempted(), all.GetCommitted()}, nil
 }

@@ -44,7 +44,7 @@ func TestPack(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"?", "////////", "AAAA"} {
-		if _, err := Unpack(bad); err == nil || !strings.Contains(err.Error(), "unpack") {
+		if _, err := Unpack(bad); err == nil || !strings.Contains(err.Error(), "metric: decode") {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

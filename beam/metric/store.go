@@ -126,7 +126,7 @@ func (s *Store) addLocked(t table, infos []*pipepb.MonitoringInfo) error {
 
 func several(errs []error) error {
 	if n := len(errs) - maxErrors; n > 0 {
-		errs = append(errs[:maxErrors], fmt.Errorf("and %d metrics more", n))
+		errs = append(errs[:maxErrors], fmt.Errorf("and %d more metrics", n))
 	}
 	return errors.Join(errs...)
 }
@@ -135,7 +135,7 @@ func (s *Store) putLocked(t table, k string, e entry) error {
 	known, ok := t[k]
 	if !ok {
 		if len(t) >= s.limit {
-			return fmt.Errorf("there are %d already", s.limit)
+			return fmt.Errorf("the limit of %d is reached", s.limit)
 		}
 		t[k] = e
 		return nil

@@ -82,7 +82,7 @@ func TestStoreRefuses(t *testing.T) {
 		&pipepb.MonitoringInfo{Urn: "urn:bad", Type: urn.TypeSumInt64},
 		&pipepb.MonitoringInfo{Urn: "urn:strange", Type: "beam:metrics:moon:v1"},
 		count("y", 1), count("z", 1), count("one too many", 1), count("two too many", 1), count("x", 1)))
-	if !errors.Is(err, ErrPayload) || !errors.Is(err, ErrType) || !strings.Contains(err.Error(), "there are 3 already") || !strings.Contains(err.Error(), "and 1 metrics more") {
+	if !errors.Is(err, ErrPayload) || !errors.Is(err, ErrType) || !strings.Contains(err.Error(), "the limit of 3 is reached") || !strings.Contains(err.Error(), "and 1 more metrics") {
 		t.Error(err)
 	}
 	if got := show(t, s.Attempted()); got != "x=2 y=1 z=1" || s.Refused() != 4 {

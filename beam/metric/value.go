@@ -87,7 +87,7 @@ func Encode(v Value) ([]byte, error) { return v.append(nil) }
 // Merge returns both values together. It fails where they are of different types.
 func Merge(a, b Value) (Value, error) {
 	if a.Type() != b.Type() {
-		return nil, fmt.Errorf("metric: a value of %s does not go with one of %s", b.Type(), a.Type())
+		return nil, fmt.Errorf("metric: a value of %s cannot be merged with one of %s", b.Type(), a.Type())
 	}
 	return a.merge(b)
 }

@@ -74,7 +74,7 @@ func (c *change) reset() {
 	c.cleared = false
 }
 
-var errToken = errors.New("the continuation token is none of ours")
+var errToken = errors.New("the continuation token was not issued by this runner")
 
 // read returns the stream from a token on, as a bundle with change c sees it, and the token of
 // the rest, nil where that is all. c may be nil. A token is the number of a page, and what

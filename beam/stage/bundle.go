@@ -214,13 +214,13 @@ func (o *stage) retry(r *bundle) error {
 	what := fmt.Sprintf("stage %q: a bundle of %d elements", o.step.Name, r.elements)
 	if r.early {
 		return &flow.Failure{Domain: o.fault(err), Retryable: true, Cause: err,
-			Message: fmt.Sprintf("%s has failed after %d bytes of its output had to leave; the job goes on from its last epoch: %v", what, o.opt.Output, err)}
+			Message: fmt.Sprintf("%s failed after %d bytes of its output had been sent downstream; the job resumes from its last checkpoint: %v", what, o.opt.Output, err)}
 	}
 	if r.tries >= o.opt.Tries {
 		return &flow.Failure{Domain: flow.DomainUser, Cause: errors.Join(err, operator.ErrUser),
-			Message: fmt.Sprintf("%s has failed %d times, at last: %v", what, r.tries, err)}
+			Message: fmt.Sprintf("%s failed %d times; the last error: %v", what, r.tries, err)}
 	}
-	o.Log.Warn("a bundle has failed and is tried again", "stage", o.step.Name, "elements", r.elements, "try", r.tries, "error", err)
+	o.Log.Warn("a bundle failed; retrying", "stage", o.step.Name, "elements", r.elements, "try", r.tries, "error", err)
 	o.Metrics.Retries.Add(1)
 	r.kept, r.keptBytes = nil, 0
 	if o.keys != nil {

@@ -63,7 +63,7 @@ func (c *chunker) add(data []byte, emit func(Chunk)) error {
 		return nil
 	}
 	if len(data)-at > elementBytes {
-		return fmt.Errorf("an element of %s is larger than %d bytes, or is none: make smaller elements", c.coder, elementBytes)
+		return fmt.Errorf("an element of %s is malformed or larger than %d bytes: use smaller elements", c.coder, elementBytes)
 	}
 	// What is behind data may be another stream's: the next append must not write there.
 	c.rest = data[at:len(data):len(data)]
@@ -76,5 +76,5 @@ func (c *chunker) end() error {
 		return nil
 	}
 	_, err := c.coder.Skip(c.rest)
-	return fmt.Errorf("the last %d bytes are no element of %s: %w", len(c.rest), c.coder, err)
+	return fmt.Errorf("the last %d bytes are not an element of %s: %w", len(c.rest), c.coder, err)
 }

@@ -94,8 +94,8 @@ func (g *groupWriter) begin(key string, w window.Window, at window.Time, p windo
 		return nil, tooLarge(g.name, count, bytes, g.most)
 	}
 	if count > math.MaxInt32 {
-		return nil, fmt.Errorf("step %q: a group of %d values, and %d are the most that its encoding can have: "+
-			"combine the values, make windows shorter, or spread the key over several", g.name, count, math.MaxInt32)
+		return nil, fmt.Errorf("step %q: a group has %d values, and its encoding allows at most %d: "+
+			"combine the values, use shorter windows, or split the hot key into several keys", g.name, count, math.MaxInt32)
 	}
 	g.windows = appendWindow(g.windows[:0], w)
 	h := coder.Header{Time: at, Windows: g.windows, Count: 1, Pane: paneOf(p)}
@@ -111,8 +111,8 @@ func (g *groupWriter) begin(key string, w window.Window, at window.Time, p windo
 
 // tooLarge is the error of a group that nobody can have whole.
 func tooLarge(step string, count, bytes, most int) error {
-	return fmt.Errorf("step %q: a group of %d values has %d bytes, and %d are the most: "+
-		"combine the values, make windows shorter, or spread the key over several", step, count, bytes, most)
+	return fmt.Errorf("step %q: a group of %d values has %d bytes, and the limit is %d: "+
+		"combine the values, use shorter windows, or split the hot key into several keys", step, count, bytes, most)
 }
 
 // endLazy sends the element of a group whose values are on their way.

@@ -43,7 +43,7 @@ func (f *finalizations) add(b *fnapi.Bundle, log *slog.Logger) {
 	}
 	if !f.warned {
 		f.warned = true
-		log.Warn("too many bundles wait for the commit of their epoch: the oldest will not be finalised; take shorter epochs", "bundles", maxFinalizations)
+		log.Warn("too many bundles are waiting for their checkpoint to complete: the oldest will not be finalised; use a shorter checkpoint interval", "bundles", maxFinalizations)
 	}
 	if len(f.sealed) > 0 {
 		f.sealed = slices.Delete(f.sealed, 0, 1)

@@ -36,7 +36,7 @@ func Graph(plan *translate.Plan, o Options) (*graph.Graph, error) {
 	}
 	b.sinks()
 	if err := b.g.Validate(); err != nil {
-		return nil, fmt.Errorf("stage: the pipeline has no graph that can run: %w", err)
+		return nil, fmt.Errorf("stage: the pipeline does not translate to a valid graph: %w", err)
 	}
 	return b.g, nil
 }
@@ -78,7 +78,7 @@ func (b *builder) step(s *translate.Step) error {
 	case translate.TestStream:
 		return b.testStream(s)
 	}
-	return refuse(s, "", "the runner has no %s yet", s.Kind)
+	return refuse(s, "", "the runner does not support %s yet", s.Kind)
 }
 
 // add adds an operator and makes its id.
@@ -282,8 +282,8 @@ func (b *builder) keyedRun(w *work, o *graph.Operator) (err error) {
 		return refuse(w.step, w.from.Windowing.GetWindowFn().GetUrn(), "%v", err)
 	}
 	if w.strategy.Merging {
-		return refuse(w.step, w.strategy.Fn.URN, "a function that keeps state or timers cannot have windows that merge: "+
-			"give its input windows that do not, or group it by key before")
+		return refuse(w.step, w.strategy.Fn.URN, "a DoFn with state or timers cannot use merging windows: "+
+			"give its input non-merging windows, or apply GroupByKey first")
 	}
 	if slices.Contains(w.env.GetCapabilities(), urn.ProtocolMultiCoreBundleProcessing) && len(w.step.Stage.States) > 0 {
 		w.shards = maxShards
@@ -326,7 +326,7 @@ func attrs(s *translate.Step) []graph.Attr {
 func (b *builder) group(s *translate.Step) error {
 	in := b.plan.Collections[s.Inputs[0]]
 	if in.Value.Kind() != coder.KV {
-		return refuse(s, "", "its input is not of pairs")
+		return refuse(s, "", "its input does not consist of key-value pairs")
 	}
 	st, err := strategyOf(in)
 	if err != nil {

@@ -68,7 +68,7 @@ func (o *groupAssembler) Receive(b *flow.Batch[Chunk]) error {
 func (o *groupAssembler) assemble(c Chunk) (Chunk, error) {
 	all := o.values[c.Rest]
 	if all == nil {
-		return c, fmt.Errorf("its values have not come")
+		return c, fmt.Errorf("its values have not arrived")
 	}
 	delete(o.values, c.Rest)
 	n, err := o.from.Windowed.ReadHeader(c.Data, new(coder.Header))

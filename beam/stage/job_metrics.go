@@ -150,7 +150,7 @@ func (c *metricsCommitter) Commit(_ context.Context, epoch flow.Epoch, prepared 
 	}
 	for _, data := range prepared {
 		if err := of.add(data); err != nil {
-			return fmt.Errorf("what stage %q has counted in epoch %d: %w", c.op, epoch, err)
+			return fmt.Errorf("the metrics of stage %q in checkpoint %d: %w", c.op, epoch, err)
 		}
 	}
 	of.epoch = epoch

@@ -147,7 +147,7 @@ func (k *keys) reader(key []byte) stateKey { return stateKey{keyHash(asString(ke
 func (k *keys) owner(key []byte) (stateKey, error) {
 	o := k.reader(key)
 	if g := flow.KeyGroupOf(o.hash, k.o.State.MaxParallelism()); !k.o.State.KeyGroups().Contains(g) {
-		return o, fmt.Errorf("the worker writes state or sets a timer of key %.40q, which is not among the bundle's", key)
+		return o, fmt.Errorf("the worker wrote state or set a timer for key %.40q, which is not in the bundle", key)
 	}
 	return o, nil
 }
@@ -220,7 +220,7 @@ func (k *keys) answer(q *fnapi.StateCall) bool {
 	return true
 }
 
-var errNoState = errors.New("the stage has none of this name")
+var errNoState = errors.New("the stage has no state with this name")
 
 // changed takes timers that a worker has set or taken back.
 func (k *keys) changed(family int, data []byte) {

@@ -98,7 +98,7 @@ func (k *keys) send(o stateKey, n timerName, v *timer) (err error) {
 		}
 		return nil
 	}
-	return fmt.Errorf("stage %q: a timer of family %q is due, which the pipeline does not have any more: keep it until none of its timers is set", k.o.step.Name, n.Family)
+	return fmt.Errorf("stage %q: a timer of family %q is due, but the pipeline no longer has that family: keep it until none of its timers is set", k.o.step.Name, n.Family)
 }
 
 // sent puts the timers that fire into the bundle.

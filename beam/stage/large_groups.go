@@ -138,7 +138,7 @@ func (r *largeGroups) page(name string, get *fnpb.StateGetRequest) (data, next [
 	pages, ok := r.by[name]
 	switch {
 	case get == nil:
-		return nil, nil, errors.New("they can only be read")
+		return nil, nil, errors.New("they are read-only")
 	case !ok:
 		return nil, nil, fmt.Errorf("there is no group %q", name)
 	}

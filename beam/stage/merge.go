@@ -35,7 +35,7 @@ func (m *merger) Merge(windows []window.Window) ([]window.Merged, error) {
 	}
 	merged, err := m.read(out)
 	if err != nil {
-		return nil, fmt.Errorf("%s: its answer: %w", m.what, err)
+		return nil, fmt.Errorf("%s: its response: %w", m.what, err)
 	}
 	return merged, nil
 }
@@ -54,7 +54,7 @@ func (m *merger) read(out []byte) (all []window.Merged, err error) {
 		return nil, err
 	}
 	if n+l != len(out) {
-		return nil, fmt.Errorf("%d bytes behind one element", len(out)-n-l)
+		return nil, fmt.Errorf("%d trailing bytes after the element", len(out)-n-l)
 	}
 	_, merged, _, err := value.Part(1).Split(pair)
 	if err != nil {

@@ -33,7 +33,7 @@ func (e *oneSplit) Snapshot() ([]byte, error) {
 
 func (e *oneSplit) Restore(data []byte) error {
 	if len(data) != 1 || data[0] > 1 {
-		return fmt.Errorf("stage: the state of a source of one split is %x, and not one byte 0 or 1", data)
+		return fmt.Errorf("stage: the state of a single-split source is %x, and must be one byte, 0 or 1", data)
 	}
 	e.dealt = data[0] == 1
 	return nil

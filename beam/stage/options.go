@@ -61,7 +61,7 @@ func (o *Options) Validate() error {
 		return errors.New("stage: options without workers")
 	}
 	if o.BundleElements < 0 || o.BundleBytes < 0 || o.BundleAge < 0 || o.Output < 0 || o.Tries < 0 || o.Group < 0 {
-		return errors.New("stage: a bound is negative")
+		return errors.New("stage: a limit is negative")
 	}
 	return nil
 }

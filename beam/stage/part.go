@@ -37,5 +37,5 @@ func (o *stage) answer(q *fnapi.StateCall) {
 			return
 		}
 	}
-	q.Fail(fmt.Errorf("stage %q has nothing that answers its worker's question for %T", o.step.Name, q.Request.GetStateKey().GetType()))
+	q.Fail(fmt.Errorf("stage %q cannot serve its worker's state request for %T", o.step.Name, q.Request.GetStateKey().GetType()))
 }

@@ -27,7 +27,7 @@ var urns = map[translate.Kind]string{
 // refuseStage refuses what stages can't do yet. Nothing is left out silently.
 func refuseStage(s *translate.Step) error {
 	if st := s.Stage; !st.Keyed && !st.SortedInput && s.Exchange == translate.ByKey {
-		return refuse(s, "", "stages take no input %s yet", s.Exchange)
+		return refuse(s, "", "stages do not support the input exchange %s yet", s.Exchange)
 	}
 	return nil
 }

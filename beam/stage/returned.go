@@ -27,15 +27,15 @@ func newReturned() returned { return returned{first: math.MaxInt64} }
 func (r *returned) split(s *fnpb.ProcessBundleSplitResponse, source string) error {
 	for _, c := range s.GetChannelSplits() {
 		if id := c.GetTransformId(); id != source && id != "" { // Java's SDK does not name it
-			return fmt.Errorf("the worker has split the input of %q, and the bundle's is that of %q", c.GetTransformId(), source)
+			return fmt.Errorf("the worker split the input of %q, but the bundle's input is %q", c.GetTransformId(), source)
 		}
 		if c.GetFirstResidualElement() <= c.GetLastPrimaryElement() || c.GetLastPrimaryElement() < -1 {
-			return fmt.Errorf("the worker has split so that it processes element %d, and not element %d", c.GetLastPrimaryElement(), c.GetFirstResidualElement())
+			return fmt.Errorf("the worker's split is inconsistent: last primary element %d, first residual element %d", c.GetLastPrimaryElement(), c.GetFirstResidualElement())
 		}
 		r.first = min(r.first, c.GetFirstResidualElement())
 	}
 	if len(s.GetResidualRoots()) > 0 && len(s.GetChannelSplits()) == 0 {
-		return errors.New("the worker has split an element, and does not say which")
+		return errors.New("the worker split an element without identifying it")
 	}
 	r.remainders = append(r.remainders, s.GetResidualRoots()...)
 	return nil
@@ -52,7 +52,7 @@ func (r *returned) ended(res *fnapi.Result, source string) error {
 		}
 		n, _, err := coder.Varint(m.GetPayload())
 		if err != nil {
-			return fmt.Errorf("how much the worker has read of its input: %w", err)
+			return fmt.Errorf("the worker's read progress: %w", err)
 		}
 		r.first = max(r.first, n)
 	}
@@ -71,7 +71,7 @@ func (r *returned) residuals(input []piece, c *coder.Coder, transform string, no
 	for _, d := range r.remainders {
 		a := d.GetApplication()
 		if a.GetTransformId() != transform {
-			return nil, fmt.Errorf("the worker leaves something undone for %q, which can't be split", a.GetTransformId())
+			return nil, fmt.Errorf("the worker returned a residual for %q, which is not splittable", a.GetTransformId())
 		}
 		x := delayed{residual{Data: a.GetElement(), Count: 1}, now}
 		if delay := d.GetRequestedTimeDelay(); delay != nil {
@@ -79,10 +79,10 @@ func (r *returned) residuals(input []piece, c *coder.Coder, transform string, no
 		}
 		n := 0
 		if n, x.Hold, err = earliest(c, a.GetElement()); err != nil {
-			return nil, fmt.Errorf("the remainder of an element for %q: %w", transform, err)
+			return nil, fmt.Errorf("the residual of an element for %q: %w", transform, err)
 		}
 		if n != 1 {
-			return nil, fmt.Errorf("the remainder of an element for %q is %d elements", transform, n)
+			return nil, fmt.Errorf("the residual of an element for %q has %d elements", transform, n)
 		}
 		if marks := a.GetOutputWatermarks(); len(marks) > 0 {
 			least := flow.MaxTime

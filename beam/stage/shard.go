@@ -115,7 +115,7 @@ func (s *shard) check() error {
 		return sdf.check(s.t.o.open, s.result)
 	}
 	if n := len(s.result.Residuals); n > 0 {
-		return fmt.Errorf("the worker has left %d elements undone, though none of the stage's transforms can be split", n)
+		return fmt.Errorf("the worker returned %d residual elements, but none of the stage's transforms is splittable", n)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (s *shard) dropped() []*pipepb.MonitoringInfo {
 		return nil
 	}
 	o := s.t.o
-	if text := "elements are in no window, and are dropped: the window function leaves gaps"; o.Metrics.Remark("no window", text) {
+	if text := "elements that belong to no window are dropped: the window function leaves gaps"; o.Metrics.Remark("no window", text) {
 		o.Log.Warn(text, "stage", o.step.Name)
 	}
 	return []*pipepb.MonitoringInfo{{Urn: urn.MetricUserSumInt64, Type: urn.TypeSumInt64, Payload: coder.AppendVarint(nil, n),
@@ -141,7 +141,7 @@ func (s *shard) dropped() []*pipepb.MonitoringInfo {
 func (s *shard) Output(transform string, c *fnapi.Chunk) {
 	outlet, ok := s.t.of.outlets[transform]
 	if !ok {
-		panic(fmt.Sprintf("stage: output of %q, which the descriptor has not", transform))
+		panic(fmt.Sprintf("stage: output of %q, which is not in the descriptor", transform))
 	}
 	s.t.put(event{shard: s, outlet: outlet, chunk: c})
 }
@@ -154,7 +154,7 @@ func (s *shard) Timers(transform, family string, c *fnapi.Chunk) {
 			return
 		}
 	}
-	panic(fmt.Sprintf("stage: timers of %q/%q, which the descriptor has not", transform, family))
+	panic(fmt.Sprintf("stage: timers of %q/%q, which are not in the descriptor", transform, family))
 }
 
 // maxQuiet is how many bytes of changes of state may wait for the task though the worker has

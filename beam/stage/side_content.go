@@ -59,7 +59,7 @@ func pageOf(token []byte, many int) (int, error) {
 	}
 	v, l, err := coder.Varint(token)
 	if err != nil || l != len(token) || v < 0 || v > int64(many) {
-		return 0, fmt.Errorf("the continuation token %x is none of ours", token)
+		return 0, fmt.Errorf("the continuation token %x was not issued by this runner", token)
 	}
 	return int(v), nil
 }

@@ -42,7 +42,7 @@ func sidePorts(plan *translate.Plan, s *translate.Step) (ports []*sidePort, err 
 				return nil, refuse(s, c.Windowing.GetWindowFn().GetUrn(), "its side input %q: %v", side.Local, err)
 			}
 			if u := st.Fn.URN; !c.Bounded && (!st.Fn.Native() || u == urn.SessionWindows) {
-				return nil, refuse(s, u, "its side input %q has no end, and the runner does not know which of its windows an element looks up: "+
+				return nil, refuse(s, u, "its side input %q is unbounded, and the runner cannot map an element to one of its windows: "+
 					"give the side input global, fixed or sliding windows", side.Local)
 			}
 			at = len(ports)
@@ -435,9 +435,9 @@ func (s *sideInputs) reply(q *fnpb.StateRequest) *fnpb.StateResponse {
 	in := s.by[sideName{of.GetTransformId(), of.GetSideInputId()}]
 	switch {
 	case in == nil:
-		return fail("is none that it has")
+		return fail("does not exist")
 	case q.GetGet() == nil:
-		return fail("can only be read")
+		return fail("is read-only")
 	}
 	data, next, err := read(in.in(of.GetWindow())).page(q.GetGet().GetContinuationToken())
 	if err != nil {

@@ -215,7 +215,7 @@ func (s *splittable) answered(r *bundle, t *try, e *event) {
 	s.asked = false
 	if e.err != nil {
 		// It can't now. If it has failed, that comes with the end.
-		s.o.Log.Debug("a worker has not split a bundle", "stage", s.o.step.Name, "error", e.err)
+		s.o.Log.Debug("a worker could not split a bundle", "stage", s.o.step.Name, "error", e.err)
 	} else if err := s.returned.split(e.returned, s.source); err != nil {
 		t.fail(err)
 	}

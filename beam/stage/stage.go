@@ -342,7 +342,7 @@ func (o *stage) Committed(e flow.Epoch) error {
 func (o *stage) finalize(e flow.Epoch) {
 	o.finalizations.committed(o.Task.Context(), e, func(err error) {
 		if err != nil {
-			o.Log.Warn("a worker has not finalised a bundle", "stage", o.step.Name, "error", err)
+			o.Log.Warn("a worker could not finalise a bundle", "stage", o.step.Name, "error", err)
 		}
 	})
 }

@@ -354,7 +354,7 @@ func TestGroupTooLarge(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := o.Watermark(flow.MaxTime); err == nil || !strings.Contains(err.Error(), `"my group"`) || !strings.Contains(err.Error(), "100 are the most") {
+		if _, err := o.Watermark(flow.MaxTime); err == nil || !strings.Contains(err.Error(), `"my group"`) || !strings.Contains(err.Error(), "the limit is 100") {
 			t.Errorf("%T: %v", o, err)
 		}
 		if err := o.Close(); err != nil {

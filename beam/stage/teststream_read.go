@@ -65,7 +65,7 @@ func (r *testReader) Add(s operator.Split) error {
 	begun, n := binary.Varint(s.Data)
 	skip, m := binary.Uvarint(s.Data[max(n, 0):])
 	if n <= 0 || m <= 0 || n+m != len(s.Data) || skip > math.MaxInt32 {
-		return fmt.Errorf("stage: %x is no position in a test stream", s.Data)
+		return fmt.Errorf("stage: %x is not a position in a test stream", s.Data)
 	}
 	r.started, r.clock, r.skip = coder.Millis(begun), coder.Millis(begun), int(skip)
 	return nil

@@ -34,14 +34,14 @@ func (s *splittable) truncate(x *residual) *work {
 		x.Truncated = true
 		return s.o.work
 	}
-	s.o.Log.Warn("the job is drained, and its SDK cannot truncate restrictions without end: they end where they are", "stage", s.o.step.Name, "restrictions", x.Count)
+	s.o.Log.Warn("the job is draining, and its SDK cannot truncate unbounded restrictions: they stop at their current position", "stage", s.o.step.Name, "restrictions", x.Count)
 	return nil
 }
 
 // truncated takes what a worker has made of restrictions.
 func (s *splittable) truncated(r *bundle, res *fnapi.Result) error {
 	if n := len(res.Residuals); n > 0 {
-		return fmt.Errorf("the worker was to truncate restrictions and has left %d of them", n)
+		return fmt.Errorf("the worker was asked to truncate restrictions, and returned %d of them as residuals", n)
 	}
 	now := s.o.Task.Now()
 	s.later = nil

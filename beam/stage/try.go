@@ -98,7 +98,7 @@ func (t *try) putAside() {
 		}
 		at, err := t.aside.write(t.o.Batch, "output", e.chunk.Data)
 		if err != nil {
-			t.o.Log.Warn("output of a worker that waits can't be written to a file, and holds up the worker", "stage", t.o.step.Name, "error", err)
+			t.o.Log.Warn("cannot spill a worker's pending output to a file, so the worker is blocked", "stage", t.o.step.Name, "error", err)
 			break
 		}
 		e.chunk.Release()

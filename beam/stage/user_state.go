@@ -124,7 +124,7 @@ func got(data, next []byte, err error) (*fnpb.StateResponse, error) {
 
 // wrong is the error for a request that the state has no answer to.
 func wrong(r *fnpb.StateRequest) error {
-	return fmt.Errorf("a request %T for %T is none that such a state answers", r.GetRequest(), r.GetStateKey().GetType())
+	return fmt.Errorf("this kind of state does not support a request %T for %T", r.GetRequest(), r.GetStateKey().GetType())
 }
 
 // bagState is values, bags, and what SDKs make of them.

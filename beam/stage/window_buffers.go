@@ -133,7 +133,7 @@ func (p *windowBuffers) read(w window.Window, f func(Chunk) error) error {
 		for _, r := range l.pages {
 			s := p.pages.Find(p.groups.of(r.key), r.key, bufferPageID{w, r.no})
 			if s == nil {
-				return fmt.Errorf("elements of window %v that were kept are gone", w)
+				return fmt.Errorf("the buffered elements of window %v are missing", w)
 			}
 			if err := f(Chunk{Data: slices.Clone(s.Data), Count: s.Count}); err != nil {
 				return err

@@ -54,7 +54,7 @@ func (e *workerCall) run(task operator.Task, input []byte) ([]byte, error) {
 			return nil, err
 		case tries >= e.opt.Tries:
 			return nil, &flow.Failure{Domain: flow.DomainUser, Cause: errors.Join(err, operator.ErrUser),
-				Message: fmt.Sprintf("%s has failed %d times, at last: %v", e.what, tries, err)}
+				Message: fmt.Sprintf("%s failed %d times; the last error: %v", e.what, tries, err)}
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (b *builder) check(*pipepb.Pipeline) error {
 func (b *builder) checkWindowing(id string) error {
 	s := b.comps.GetWindowingStrategies()[id]
 	if s == nil {
-		return fmt.Errorf("the components do not have it")
+		return fmt.Errorf("it is not in the pipeline's components")
 	}
 	if err := checkWindowing(s); err != nil {
 		return err
@@ -49,7 +49,7 @@ func (b *builder) checkWindowing(id string) error {
 	}
 	c, err := b.wire.Coder(known)
 	if err == nil && !c.Kind().IsWindow() {
-		err = fmt.Errorf("its window coder has the URN %s, which is none of windows", b.wire.Proto(known).GetSpec().GetUrn())
+		err = fmt.Errorf("its window coder has the URN %s, which is not a window coder", b.wire.Proto(known).GetSpec().GetUrn())
 	}
 	return err
 }
@@ -69,16 +69,16 @@ func (b *builder) checkNode(n *node) error {
 	}
 	for _, local := range sorted(n.pardo.GetSideInputs()) {
 		if n.t.GetInputs()[local] == "" {
-			return refuse(n.t, "its side input %q is none of its inputs", local)
+			return refuse(n.t, "its side input %q is not one of its inputs", local)
 		}
 		switch u := n.pardo.GetSideInputs()[local].GetAccessPattern().GetUrn(); u {
 		case urn.SideInputIterable:
 		case urn.SideInputMultimap:
 			if c, err := b.wire.Coder(b.comps.GetPcollections()[n.sides[local]].GetCoderId()); err != nil || c.Kind() != coder.KV {
-				return refuse(n.t, "its side input %q is read by key, but is not of pairs", local)
+				return refuse(n.t, "its side input %q is read by key, but does not consist of key-value pairs", local)
 			}
 		default:
-			return refuse(n.t, "its side input %q is read as %q; known are %s and %s", local, u, urn.SideInputIterable, urn.SideInputMultimap)
+			return refuse(n.t, "its side input %q has the access pattern %q; only %s and %s are supported", local, u, urn.SideInputIterable, urn.SideInputMultimap)
 		}
 	}
 	return b.checkState(n)
@@ -129,7 +129,7 @@ func (b *builder) checkState(n *node) error {
 		s := n.pardo.GetStateSpecs()[local]
 		p, ids := stateForm(s)
 		if !slices.Contains(protocols, p) {
-			return refuse(n.t, "its state %q is kept by %q; known are %v", local, p, protocols)
+			return refuse(n.t, "its state %q uses the protocol %q; only %v are supported", local, p, protocols)
 		}
 		if len(ids) == 0 {
 			return refuse(n.t, "its state %q is of an unknown kind", local)
@@ -143,22 +143,22 @@ func (b *builder) checkState(n *node) error {
 	for _, family := range sorted(n.pardo.GetTimerFamilySpecs()) {
 		s := n.pardo.GetTimerFamilySpecs()[family]
 		if d := s.GetTimeDomain(); d != pipepb.TimeDomain_EVENT_TIME && d != pipepb.TimeDomain_PROCESSING_TIME {
-			return refuse(n.t, "its timer %q is in the time domain %v; known are event and processing time", family, d)
+			return refuse(n.t, "its timer %q is in the time domain %v; only event time and processing time are supported", family, d)
 		}
 		c, err := b.wire.Coder(s.GetTimerFamilyCoderId())
 		if err == nil && c.Kind() != coder.TimerKind {
-			err = fmt.Errorf("coder %q is none of timers", s.GetTimerFamilyCoderId())
+			err = fmt.Errorf("coder %q is not a timer coder", s.GetTimerFamilyCoderId())
 		}
 		if err != nil {
 			return refuse(n.t, "its timer %q: %v", family, err)
 		}
 	}
 	if f := n.pardo.GetOnWindowExpirationTimerFamilySpec(); f != "" && n.pardo.GetTimerFamilySpecs()[f] == nil {
-		return refuse(n.t, "it is called at a window's expiration by the timer %q, which it does not have", f)
+		return refuse(n.t, "its window expiration callback uses the timer %q, which it does not declare", f)
 	}
 	if n.root && n.t.GetSpec().GetUrn() == urn.ParDo && (n.stateful() || n.pardo.GetRequiresTimeSortedInput()) {
 		if c, err := b.wire.Coder(b.comps.GetPcollections()[n.mains[0]].GetCoderId()); err != nil || c.Kind() != coder.KV {
-			return refuse(n.t, "it keeps state, timers or an order by key, but its input is not of pairs")
+			return refuse(n.t, "it uses state, timers or per-key ordering, but its input does not consist of key-value pairs")
 		}
 	}
 	return nil
@@ -200,10 +200,10 @@ func (b *builder) checkRunner(n *node) error {
 	case TestStream:
 		test := new(pipepb.TestStreamPayload)
 		if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), test); err != nil {
-			return refuse(n.t, "its payload is no TestStreamPayload")
+			return refuse(n.t, "its payload is not a TestStreamPayload")
 		}
 		if e := test.GetEndpoint(); e.GetUrl() != "" && (len(test.GetEvents()) > 0 || e.GetAuthentication() != nil) {
-			return refuse(n.t, "its events come from the service at %s: that is to be without authentication, and the pipeline without events", e.GetUrl())
+			return refuse(n.t, "its events come from the service at %s: the service must not require authentication, and the pipeline must not contain events too", e.GetUrl())
 		}
 		if ins != 0 {
 			return refuse(n.t, "it has %d inputs, not 0", ins)
@@ -230,14 +230,14 @@ func (b *builder) checkGroup(n *node) error {
 		return refuse(n.t, "%v", err)
 	}
 	if in.Kind() != coder.KV {
-		return refuse(n.t, "its input is not of pairs: give it the coder %s", urn.CoderKV)
+		return refuse(n.t, "its input does not consist of key-value pairs: give it the coder %s", urn.CoderKV)
 	}
 	out, err := b.wire.Coder(b.comps.GetPcollections()[values(n.t.GetOutputs())[0]].GetCoderId())
 	if err != nil {
 		return refuse(n.t, "%v", err)
 	}
 	if out.Kind() != coder.KV || out.Part(1).Kind() != coder.Iterable && out.Part(1).Kind() != coder.StateBackedIterable {
-		return refuse(n.t, "its output is not of pairs of a key and an iterable: give it the coders %s and %s", urn.CoderKV, urn.CoderIterable)
+		return refuse(n.t, "its output does not consist of pairs of a key and an iterable: give it the coders %s and %s", urn.CoderKV, urn.CoderIterable)
 	}
 	return nil
 }

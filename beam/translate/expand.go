@@ -41,7 +41,7 @@ func (b *builder) collect(p *pipepb.Pipeline) error {
 	for _, n := range b.nodes {
 		if n.by == byRunner && n.kind == TestStream {
 			if tests++; tests > 1 {
-				return refuse(n.t, "a pipeline has one test stream; put the events of all into one")
+				return refuse(n.t, "a pipeline can have only one test stream; put all events into one")
 			}
 		}
 	}
@@ -53,11 +53,11 @@ func (b *builder) walk(id string, seen map[string]bool, depth int) error {
 	t := b.comps.GetTransforms()[id]
 	switch {
 	case t == nil:
-		return &Refusal{Why: fmt.Sprintf("transform id %q is named, but the components do not have it", id)}
+		return &Refusal{Why: fmt.Sprintf("transform id %q is referenced, but is not in the pipeline's components", id)}
 	case seen[id]:
 		return refuse(t, "it is part of two composites, or of itself")
 	case depth > maxComposites:
-		return refuse(t, "more than %d composites within each other", maxComposites)
+		return refuse(t, "composites are nested more than %d deep", maxComposites)
 	}
 	seen[id] = true
 	u := t.GetSpec().GetUrn()
@@ -97,8 +97,8 @@ func (b *builder) hollow(t *pipepb.PTransform) error {
 	inputs := values(t.GetInputs())
 	for _, out := range values(t.GetOutputs()) {
 		if !slices.Contains(inputs, out) {
-			return refuse(t, "the runner does not know this transform, and it has no parts that it knows; "+
-				"expand it when the pipeline is made (an expansion service can)")
+			return refuse(t, "the runner does not support this transform, and it has no subtransforms; "+
+				"expand it when the pipeline is constructed, for example with an expansion service")
 		}
 	}
 	return nil
@@ -158,10 +158,10 @@ func (b *builder) part(id, suffix, u string, t *pipepb.PTransform, payload []byt
 // restriction, restrictions are split and sized, and then processed where there is room.
 func (b *builder) split(n *node) error {
 	if n.stateful() {
-		return refuse(n.t, "a DoFn cannot both be splittable and keep state or timers; split first, and keep state in a DoFn behind it")
+		return refuse(n.t, "a DoFn cannot both be splittable and use state or timers; split first, and keep the state in a downstream DoFn")
 	}
 	if len(n.mains) != 1 || b.comps.GetPcollections()[n.mains[0]] == nil {
-		return refuse(n.t, "a ParDo has one main input that the components have, not %d", len(n.mains))
+		return refuse(n.t, "a ParDo must have one main input in the pipeline's components, not %d", len(n.mains))
 	}
 	main, like := "", b.comps.GetPcollections()[n.mains[0]]
 	for local := range n.t.GetInputs() {
@@ -210,7 +210,7 @@ func (b *builder) lift(id string, t *pipepb.PTransform) (bool, error) {
 	}
 	combine := new(pipepb.CombinePayload)
 	if err := proto.Unmarshal(t.GetSpec().GetPayload(), combine); err != nil {
-		return false, refuse(t, "its payload is no CombinePayload")
+		return false, refuse(t, "its payload is not a CombinePayload")
 	}
 	key, acc := kv.GetComponentCoderIds()[0], combine.GetAccumulatorCoderId()
 	single := b.wire.Add("accumulator of "+id, urn.CoderKV, key, acc)

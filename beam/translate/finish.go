@@ -49,13 +49,13 @@ func (b *builder) runner(v *vertex) (*Step, error) {
 		if n.t.GetSpec().GetUrn() == urn.RedistributeByKey {
 			s.Exchange = ByKey
 			if b.plan.Collections[n.mains[0]].Value.Kind() != coder.KV {
-				return nil, refuse(n.t, "its input is not of pairs: give it the coder %s", urn.CoderKV)
+				return nil, refuse(n.t, "its input does not consist of key-value pairs: give it the coder %s", urn.CoderKV)
 			}
 		}
 		if u := n.t.GetSpec().GetUrn(); u != urn.Reshuffle {
 			p := new(pipepb.RedistributePayload)
 			if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), p); err != nil {
-				return nil, refuse(n.t, "its payload is no RedistributePayload")
+				return nil, refuse(n.t, "its payload is not a RedistributePayload")
 			}
 			s.Duplicates = p.GetAllowDuplicates()
 		}

@@ -162,7 +162,7 @@ func (b *builder) sortedVertices() []*vertex {
 		}
 	}
 	if len(done) < len(b.vertices) {
-		panic("translate: stages were fused into a circle")
+		panic("translate: stages were fused into a cycle")
 	}
 	return done
 }

@@ -83,7 +83,7 @@ func (b *builder) node(id string, t *pipepb.PTransform, by runs, kind Kind) (*no
 	case urn.ParDo, urn.SDFPair, urn.SDFSplit, urn.SDFProcess, urn.SDFTruncate:
 		n.pardo = new(pipepb.ParDoPayload)
 		if err := proto.Unmarshal(t.GetSpec().GetPayload(), n.pardo); err != nil {
-			return nil, refuse(t, "its payload is no ParDoPayload")
+			return nil, refuse(t, "its payload is not a ParDoPayload")
 		}
 		n.root = n.stateful() || n.pardo.GetRequiresTimeSortedInput() || n.pardo.GetRequiresStableInput() || u == urn.SDFProcess
 	}
@@ -120,10 +120,10 @@ func (b *builder) connect(*pipepb.Pipeline) error {
 		for _, local := range sorted(n.t.GetOutputs()) {
 			p := n.t.GetOutputs()[local]
 			if b.comps.GetPcollections()[p] == nil {
-				return refuse(n.t, "its output %q is PCollection %q, which the components do not have", local, p)
+				return refuse(n.t, "its output %q is PCollection %q, which is not in the pipeline's components", local, p)
 			}
 			if other := b.made[p]; other != nil {
-				return refuse(n.t, "its output %q is PCollection %q, which %q makes too", local, p, other.name)
+				return refuse(n.t, "its output %q is PCollection %q, which %q also produces", local, p, other.name)
 			}
 			b.made[p] = n
 		}
@@ -139,7 +139,7 @@ func (b *builder) connect(*pipepb.Pipeline) error {
 	for _, n := range b.nodes {
 		for _, p := range append(slices.Clone(n.mains), values(n.sides)...) {
 			if b.made[p] == nil {
-				return refuse(n.t, "it reads PCollection %q, which nothing makes", p)
+				return refuse(n.t, "it reads PCollection %q, which no transform produces", p)
 			}
 		}
 	}
@@ -185,7 +185,7 @@ func (b *builder) order(*pipepb.Pipeline) error {
 	if len(done) < len(b.nodes) {
 		for _, n := range b.nodes {
 			if waits[n] > 0 {
-				return refuse(n.t, "it depends on its own output, or on what does")
+				return refuse(n.t, "it depends on its own output, or is downstream of such a cycle")
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func checkRequirements(p *pipepb.Pipeline) error {
 	var errs []error
 	for _, r := range p.GetRequirements() {
 		if !slices.Contains(requirements, r) {
-			errs = append(errs, &Refusal{URN: r, Why: "the pipeline requires what this runner does not have; known are " + strings.Join(requirements, ", ")})
+			errs = append(errs, &Refusal{URN: r, Why: "the pipeline has a requirement that this runner does not support; it supports " + strings.Join(requirements, ", ")})
 		}
 	}
 	return errors.Join(errs...)

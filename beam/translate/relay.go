@@ -81,7 +81,7 @@ func (b *builder) transcode(n *node, local, want string) error {
 		env = m.env // it is fused with who makes it
 	}
 	if b.comps.GetEnvironments()[env] == nil {
-		return refuse(n.t, "its input %q has another coder than its output, and no environment is near whose SDK could encode it anew", local)
+		return refuse(n.t, "its input %q has a different coder than its output, and no adjacent environment has an SDK that could re-encode it", local)
 	}
 	name := fmt.Sprintf("%s/Transcode %s", n.t.GetUniqueName(), local)
 	to := b.pcollection(n.id+"/"+local, name, want, b.comps.GetPcollections()[from])
@@ -104,7 +104,7 @@ func (b *builder) transcode(n *node, local, want string) error {
 func (b *builder) relayTest(n *node) error {
 	test := new(pipepb.TestStreamPayload)
 	if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), test); err != nil {
-		return refuse(n.t, "its payload is no TestStreamPayload")
+		return refuse(n.t, "its payload is not a TestStreamPayload")
 	}
 	stored := test.GetCoderId()
 	if b.wire.Proto(stored) == nil {

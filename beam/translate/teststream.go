@@ -51,7 +51,7 @@ func (b *builder) testStream(n *node, s *Step) error {
 	s.Tags = n.t.GetOutputs()
 	s.Test = new(pipepb.TestStreamPayload)
 	if err := proto.Unmarshal(n.t.GetSpec().GetPayload(), s.Test); err != nil {
-		return refuse(n.t, "its payload is no TestStreamPayload")
+		return refuse(n.t, "its payload is not a TestStreamPayload")
 	}
 	s.played = map[string]testCoding{}
 	for tag, p := range s.Tags {

@@ -98,7 +98,7 @@ func parts(t *pipepb.Trigger) (sub []*pipepb.Trigger, known bool) {
 func checkTrigger(t *pipepb.Trigger, depth int, left *int) error {
 	*left--
 	if depth == 0 || *left < 0 {
-		return fmt.Errorf("a trigger of more than %d parts, or %d within each other", maxTriggers, maxTriggerDepth)
+		return fmt.Errorf("the trigger has more than %d parts, or is nested more than %d deep", maxTriggers, maxTriggerDepth)
 	}
 	sub, known := parts(t)
 	if !known {

@@ -44,7 +44,7 @@ func Compile(p *pipepb.WindowingStrategy) (*Strategy, error) {
 	case pipepb.MergeStatus_NON_MERGING, pipepb.MergeStatus_ALREADY_MERGED:
 	case pipepb.MergeStatus_NEEDS_MERGE:
 		if fn.form < sessions {
-			return nil, fmt.Errorf("%s does not merge, but is said to: %w", fn.URN, ErrInvalid)
+			return nil, fmt.Errorf("%s does not merge windows, but is declared as merging: %w", fn.URN, ErrInvalid)
 		}
 		s.Merging = true
 	case pipepb.MergeStatus_UNSPECIFIED:
@@ -152,7 +152,7 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 		return bad(err)
 	}
 	if f.Size <= 0 || f.Period <= 0 {
-		return bad(fmt.Errorf("size %d ms, period %d ms: at least 1 ms is wanted", f.Size, f.Period))
+		return bad(fmt.Errorf("size %d ms, period %d ms: both must be at least 1 ms", f.Size, f.Period))
 	}
 	f.Offset %= f.Period
 	return f, nil
@@ -161,7 +161,7 @@ func compileFn(spec *pipepb.FunctionSpec) (Fn, error) {
 // millis refuses what time cannot hold.
 func millis(s int64, ns int32) (Time, error) {
 	if s > int64(MaxTime/1000) || s < int64(MinTime/1000) {
-		return 0, fmt.Errorf("%d s is beyond the end of time", s)
+		return 0, fmt.Errorf("%d s exceeds the maximum timestamp", s)
 	}
 	return Time(s*1000 + int64(ns)/1_000_000), nil
 }

@@ -162,7 +162,7 @@ type Machine struct {
 func New(c Config) (*Machine, error) {
 	s := c.Strategy
 	if s.Merging && !s.Fn.Native() && c.Merger == nil {
-		return nil, fmt.Errorf("windows of %s merge, which takes its SDK's merge_windows: %w", s.Fn.URN, ErrUnsupported)
+		return nil, fmt.Errorf("windows of %s merge, which requires its SDK's merge_windows: %w", s.Fn.URN, ErrUnsupported)
 	}
 	if c.CompactAt <= 0 {
 		c.CompactAt = 64

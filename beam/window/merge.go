@@ -77,7 +77,7 @@ func (m *Machine) mergeNew(es []Element) error {
 	for i := range es {
 		w := es[i].Window
 		if m.s.Fn.form == sessions && (w.Kind != Interval || w.Start >= w.End) {
-			return fmt.Errorf("%v is no session: %w", w, ErrInvalid)
+			return fmt.Errorf("%v is not a session window: %w", w, ErrInvalid)
 		}
 		if m.s.Expired(w, m.in) || m.known(w) {
 			continue
@@ -154,7 +154,7 @@ func (m *Machine) askMerger() error {
 		for _, w := range g.From {
 			i := slices.IndexFunc(left, func(c cand) bool { return c.w == w })
 			if i < 0 {
-				return fmt.Errorf("%s merged %v into %v, which was not to be merged or was so twice: %w", m.s.Fn.URN, w, g.Into, ErrInvalid)
+				return fmt.Errorf("%s merged %v into %v, but that window was not a merge candidate or was merged twice: %w", m.s.Fn.URN, w, g.Into, ErrInvalid)
 			}
 			group = append(group, left[i])
 			left = slices.Delete(left, i, i+1)

@@ -142,7 +142,7 @@ func (n *note) parse(b []byte, nodes []node) error {
 		n.parseTriggers(&r, nodes)
 	}
 	if r.bad || len(r.b) > 0 {
-		return fmt.Errorf("a note of %d bytes for %d triggers: %w", len(b), len(nodes), ErrCorrupt)
+		return fmt.Errorf("trigger state of %d bytes for %d triggers: %w", len(b), len(nodes), ErrCorrupt)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 			return r, fmt.Errorf("environment: %s names no worker pool; give its host:port as --environment_config", urn.EnvExternal)
 		}
 		if p.GetEndpoint().GetAuthentication().GetUrn() != "" {
-			return r, fmt.Errorf("environment: the worker pool %s of %s wants authentication %s, which is not known here",
+			return r, fmt.Errorf("environment: the worker pool %s of %s requires authentication %s, which is not supported",
 				r.endpoint, urn.EnvExternal, p.GetEndpoint().GetAuthentication().GetUrn())
 		}
 	case urn.EnvProcess:
@@ -62,7 +62,7 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 		}
 		path, err := c.lookPath(p.GetCommand())
 		if err != nil {
-			return r, fmt.Errorf("environment: the command of %s has to be on each host that runs workers: %w", urn.EnvProcess, err)
+			return r, fmt.Errorf("environment: the command of %s must exist on each host that runs workers: %w", urn.EnvProcess, err)
 		}
 		r.command, r.env = []string{path}, p.GetEnv()
 	case urn.EnvDocker:
@@ -83,12 +83,12 @@ func (c chooser) choose(e *pipepb.Environment, level int) (choice, error) {
 		return c.any(e, level, read)
 	case urn.EnvDefault, "":
 		if c.fallback == nil || level >= depth-1 {
-			return r, fmt.Errorf("environment: %q leaves the choice to the runner, which has none; "+
+			return r, fmt.Errorf("environment: %q selects the runner's default environment, but there is none; "+
 				"start the pipeline with --environment_type", e.GetUrn())
 		}
 		return c.choose(c.fallback, depth-1) // which may offer several, but not leave it to us again
 	default:
-		return r, fmt.Errorf("environment: %q is not known; there are %s, %s, %s and %s", e.GetUrn(),
+		return r, fmt.Errorf("environment: %q is not supported; use %s, %s, %s or %s", e.GetUrn(),
 			urn.EnvExternal, urn.EnvProcess, urn.EnvDocker, urn.EnvAnyof)
 	}
 	return r, nil
@@ -101,7 +101,7 @@ func (c chooser) any(e *pipepb.Environment, level int, read func(proto.Message) 
 		return choice{}, err
 	}
 	if level >= depth {
-		return choice{}, fmt.Errorf("environment: %s within itself, more than %d deep", urn.EnvAnyof, depth)
+		return choice{}, fmt.Errorf("environment: %s is nested more than %d deep", urn.EnvAnyof, depth)
 	}
 	var refused []error
 	for _, option := range p.GetEnvironments() {
@@ -115,9 +115,9 @@ func (c chooser) any(e *pipepb.Environment, level int, read func(proto.Message) 
 		refused = append(refused, err)
 	}
 	if len(refused) == 0 {
-		return choice{}, fmt.Errorf("environment: %s offers nothing", urn.EnvAnyof)
+		return choice{}, fmt.Errorf("environment: %s lists no environments", urn.EnvAnyof)
 	}
-	return choice{}, fmt.Errorf("environment: none that %s offers can be started here: %w", urn.EnvAnyof, errors.Join(refused...))
+	return choice{}, fmt.Errorf("environment: none of the environments in %s can be started here: %w", urn.EnvAnyof, errors.Join(refused...))
 }
 
 // Workers is how many workers an environment gets in one place, where the pipeline asked

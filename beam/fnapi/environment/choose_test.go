@@ -41,18 +41,18 @@ func TestChoose(t *testing.T) {
 		{"external", external, "", nil, "h:1"},
 		{"no pool", environ(t, urn.EnvExternal, &pipepb.ExternalPayload{}), "", nil, "names no worker pool"},
 		{"authentication", environ(t, urn.EnvExternal, &pipepb.ExternalPayload{Endpoint: &pipepb.ApiServiceDescriptor{
-			Url: "h:1", Authentication: &pipepb.AuthenticationSpec{Urn: "beam:oauth"}}}), "", nil, "wants authentication beam:oauth"},
+			Url: "h:1", Authentication: &pipepb.AuthenticationSpec{Urn: "beam:oauth"}}}), "", nil, "requires authentication beam:oauth"},
 		{"garbage", &pipepb.Environment{Urn: urn.EnvProcess, Payload: []byte{0xff}}, "", nil, "payload of beam:env:process:v1"},
 		{"the first of any", anyOf(docker, process, external), "boot", nil, "/bin/boot --id=w --provision_endpoint=h:2 --semi_persist_dir=/d"},
-		{"none of any", anyOf(docker, process), "", nil, "none that beam:env:anyof:v1 offers"},
-		{"nothing of any", anyOf(), "", nil, "offers nothing"},
+		{"none of any", anyOf(docker, process), "", nil, "none of the environments in beam:env:anyof:v1"},
+		{"nothing of any", anyOf(), "", nil, "lists no environments"},
 		{"any of any", anyOf(anyOf(external)), "", nil, "h:1"},
-		{"endless", endless, "docker", nil, "within itself"},
+		{"endless", endless, "docker", nil, "is nested more than"},
 		{"default", byDefault, "docker", docker, "/bin/docker run --rm --network=host --name=weir-w beam:1 --id=w --provision_endpoint=h:2"},
 		{"default is any", byDefault, "", anyOf(docker, external), "h:1"},
-		{"no default", byDefault, "", nil, "leaves the choice to the runner, which has none"},
-		{"default of default", byDefault, "", byDefault, "leaves the choice to the runner, which has none"},
-		{"unknown", &pipepb.Environment{Urn: "beam:env:moon:v1"}, "", nil, `"beam:env:moon:v1" is not known`},
+		{"no default", byDefault, "", nil, "selects the runner's default environment, but there is none"},
+		{"default of default", byDefault, "", byDefault, "selects the runner's default environment, but there is none"},
+		{"unknown", &pipepb.Environment{Urn: "beam:env:moon:v1"}, "", nil, `"beam:env:moon:v1" is not supported`},
 	} {
 		got, err := chooser{c.fallback, func(name string) (string, error) {
 			if name != c.have {

@@ -29,7 +29,7 @@ func (p *Pool) image(ctx context.Context) error {
 	if exec.CommandContext(ctx, docker, "image", "inspect", "--format", "{{.Id}}", name).Run() == nil {
 		return nil
 	}
-	p.say("the image " + name + " is not on this host yet: it is pulled, which may take minutes")
+	p.say("the image " + name + " is not on this host yet: pulling it, which may take minutes")
 	limit, cancel := context.WithTimeout(ctx, maxPull*p.c.StartTimeout)
 	defer cancel()
 	pause := firstPause
@@ -39,12 +39,12 @@ func (p *Pool) image(ctx context.Context) error {
 		out, err := cmd.CombinedOutput()
 		switch {
 		case err == nil:
-			p.say("the image " + name + " is there")
+			p.say("the image " + name + " has been pulled")
 			return nil
 		case ctx.Err() != nil:
 			return nil // as slot
 		case n == attempts || sleep(limit, pause) != nil:
-			return fmt.Errorf("environment %q: the image %s can't be pulled: %w: %s; try `docker pull %s` on this host", p.c.ID, name, err, strings.TrimSpace(string(out)), name)
+			return fmt.Errorf("environment %q: the image %s cannot be pulled: %w: %s; try `docker pull %s` on this host", p.c.ID, name, err, strings.TrimSpace(string(out)), name)
 		}
 		pause *= 4
 	}

@@ -97,7 +97,7 @@ func TestNoImage(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	_, err := p.Worker(ctx)
-	if err == nil || !strings.Contains(err.Error(), "the image beam:1 can't be pulled: exit status 1: no such host") {
+	if err == nil || !strings.Contains(err.Error(), "the image beam:1 cannot be pulled: exit status 1: no such host") {
 		t.Error(err)
 	}
 	if err := stop(); err == nil {

@@ -320,8 +320,8 @@ func TestLongStart(t *testing.T) {
 		takes time.Duration
 		want  string
 	}{
-		{0, time.Minute, "within 1m0s of its last sign of life"},
-		{3, 150 * time.Second, "within 1m0s of its last sign of life"},
+		{0, time.Minute, "within 1m0s of its last activity"},
+		{3, 150 * time.Second, "within 1m0s of its last activity"},
 		{1000, 15 * time.Minute, "within 15m0s of its start"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

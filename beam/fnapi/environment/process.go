@@ -92,14 +92,14 @@ func (p *Pool) folder() (string, error) {
 		return "", nil
 	}
 	if err := os.MkdirAll(p.c.Directory, 0o700); err != nil {
-		return "", fmt.Errorf("environment: folders of workers: %w", err)
+		return "", fmt.Errorf("environment: worker directories: %w", err)
 	}
 	dir, err := os.MkdirTemp(p.c.Directory, "worker-*")
 	if err == nil {
 		dir, err = filepath.Abs(dir)
 	}
 	if err != nil {
-		return "", fmt.Errorf("environment: a worker's folder: %w", err)
+		return "", fmt.Errorf("environment: a worker's directory: %w", err)
 	}
 	return dir, nil
 }
@@ -117,7 +117,7 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 		// What it leaves there goes with it, and of two workers each has its pipeline_options.json, which
 		// Beam's boot programs put where they are.
 		if cmd.Path, err = filepath.Abs(cmd.Path); err != nil {
-			return nil, fmt.Errorf("environment: where %s is: %w", p.choice.command[0], err)
+			return nil, fmt.Errorf("environment: locate %s: %w", p.choice.command[0], err)
 		}
 		cmd.Dir = dir
 		cmd.Env = append(cmd.Env, "TMPDIR="+dir)
@@ -162,9 +162,9 @@ func (p *Pool) process(_ context.Context, w *fnapi.Worker) (running, error) {
 			_ = os.RemoveAll(folder)
 		}
 		if err != nil {
-			r.err = fmt.Errorf("the worker's process, %s, has ended: %w", p.choice.command[0], err)
+			r.err = fmt.Errorf("the worker's process, %s, has exited: %w", p.choice.command[0], err)
 		} else {
-			r.err = fmt.Errorf("the worker's process, %s, has ended with exit status 0", p.choice.command[0])
+			r.err = fmt.Errorf("the worker's process, %s, has exited with status 0", p.choice.command[0])
 		}
 	}()
 	return r, nil

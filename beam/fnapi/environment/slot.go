@@ -55,7 +55,7 @@ func (p *Pool) slot(ctx context.Context, start starter) error {
 		}
 		pause, ok := r.next(time.Now())
 		if !ok {
-			return fmt.Errorf("environment %q: more than %d workers have died in %v, the last one of: %w", p.c.ID, p.c.Restarts, p.c.RestartWindow, err)
+			return fmt.Errorf("environment %q: more than %d workers have died within %v; the last error: %w", p.c.ID, p.c.Restarts, p.c.RestartWindow, err)
 		}
 		if sleep(ctx, pause) != nil {
 			return nil
@@ -75,7 +75,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 }
 
 // errNotUp marks that a worker did not come up, which is not tried again.
-var errNotUp = errors.New("the worker does not come up")
+var errNotUp = errors.New("the worker did not start")
 
 // life is that of one worker, from its start until it has died, for the reason returned.
 func (p *Pool) life(ctx context.Context, start starter) error {
@@ -180,7 +180,7 @@ func (p *Pool) connected(ctx context.Context, w *fnapi.Worker, run running) erro
 		case <-w.Heard():
 			silence.Reset(p.c.StartTimeout)
 		case <-silence.C:
-			return late(p.c.StartTimeout, "last sign of life")
+			return late(p.c.StartTimeout, "last activity")
 		case <-w.Over():
 			return w.Err()
 		case <-run.exited():

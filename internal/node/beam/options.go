@@ -59,21 +59,21 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what makes no sense.
+// Validate returns an error if the options are invalid.
 func (o *Options) Validate() error {
 	if _, _, err := net.SplitHostPort(o.Listen); err != nil {
 		return fmt.Errorf("the address to listen on must be host:port: %w", err)
 	}
 	if _, _, err := net.SplitHostPort(o.Advertise); o.Advertise != "" && err != nil {
-		return fmt.Errorf("the address that workers are told must be host:port: %w", err)
+		return fmt.Errorf("the advertised address must be host:port: %w", err)
 	}
 	switch {
 	case o.Memory != 0 && o.Memory < LeastMemory:
-		return errors.New("the memory must be at least 64 MB")
+		return errors.New("the memory limit must be at least 64 MB")
 	case o.Parallelism < 0 || o.Parallelism > flow.MaxMaxParallelism:
 		return fmt.Errorf("the parallelism must be from 1 to %d", flow.MaxMaxParallelism)
 	case o.Epoch < 0 || o.Jobs < 0:
-		return errors.New("the time between epochs and the number of jobs must be positive")
+		return errors.New("the checkpoint interval and the number of jobs must be positive")
 	}
 	return nil
 }

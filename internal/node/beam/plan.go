@@ -40,7 +40,7 @@ func planned(p *pipepb.Pipeline, o jobservice.Options, so stage.Options, h planO
 	}
 	awaits := awaitsCommits(from)
 	if o.Mode == jobservice.ModeBatch && awaits {
-		return nil, nil, errors.New("a function of the pipeline waits for the commit of epochs, which batch mode has not: leave out weir_mode")
+		return nil, nil, errors.New("a DoFn of the pipeline waits for checkpoints to complete, which batch mode does not take: remove the option weir_mode")
 	}
 	mode, err := modeOf(!node.Bounded(g) || awaits, o, h.savepoint)
 	if err == nil && mode == graph.Streaming && h.state != "" {
@@ -102,7 +102,7 @@ func awaitsCommits(plan *translate.Plan) bool {
 func modeOf(epochs bool, o jobservice.Options, savepoint string) (graph.Mode, error) {
 	switch {
 	case o.Mode == jobservice.ModeBatch && savepoint != "":
-		return 0, fmt.Errorf("a job cannot start from the savepoint %s in batch mode, which has no state to go on from: leave out weir_mode", savepoint)
+		return 0, fmt.Errorf("a job cannot start from the savepoint %s in batch mode, which does not restore state: remove the option weir_mode", savepoint)
 	case o.Mode == jobservice.ModeBatch:
 		return graph.Batch, nil
 	case o.Mode == jobservice.ModeStreaming || o.Streaming || o.Update || savepoint != "" || epochs:

@@ -25,7 +25,7 @@ const maxMetrics = 10_000
 
 var (
 	errCancelled = errors.New("beam: the job is cancelled")
-	errClosed    = errors.New("beam: the runner ends, and the job with it")
+	errClosed    = errors.New("beam: the runner is shutting down, which ends the job")
 )
 
 // Runner runs jobs of the job service in this process. It is a jobservice.Runner.
@@ -65,8 +65,8 @@ func (r *Runner) Close() {
 // Check refuses pipelines that could not run here.
 func (r *Runner) Check(p *pipepb.Pipeline, o jobservice.Options) error {
 	if (o.Savepoint != "" || o.Update) && r.state(o) == "" {
-		return errors.New("a job that begins with a savepoint, or takes the place of another, keeps its state: " +
-			"say where with the pipeline option weir_state, or start the runner with --state")
+		return errors.New("a job that starts from a savepoint or updates another job requires a checkpoint location: " +
+			"set the pipeline option weir_state, or start the runner with --state")
 	}
 	w := r.workers(&jobservice.Job{Name: "check", Options: o}, nil)
 	defer func() { _ = w.Close() }() // It has nothing that could fail.
@@ -129,7 +129,7 @@ func (r *Runner) Start(_ context.Context, job *jobservice.Job, sink jobservice.S
 	case r.mu.jobs[job.ID] != nil:
 		return r.mu.jobs[job.ID], nil
 	case len(r.mu.jobs) >= r.opt.Jobs:
-		return nil, fmt.Errorf("beam: %d jobs run already: start this one when one of them has ended", len(r.mu.jobs))
+		return nil, fmt.Errorf("beam: %d jobs are already running: start this one when one of them has ended", len(r.mu.jobs))
 	}
 	if err := j.prepare(); err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func cause(err error) error {
 	}
 	text := strings.TrimSpace(f.Text())
 	if f.Stack != "" && f.Domain == flow.DomainInternal {
-		text += "\nthis is a fault of Weir itself: please report it with the stack below\n" + f.Stack
+		text += "\nthis is a bug in Weir: please report it with the stack trace below\n" + f.Stack
 	}
 	return fmt.Errorf("%q: %s", f.Name, text)
 }

@@ -126,8 +126,8 @@ func (j *running) Drain(context.Context) error {
 func (j *running) Suspend(ctx context.Context) (string, error) {
 	at := j.r.state(j.job.Options)
 	if at == "" {
-		return "", errors.New("beam: the job keeps no state, so it has no savepoint: " +
-			"say where with the pipeline option weir_state, or start the runner with --state")
+		return "", errors.New("beam: a savepoint requires a checkpoint location: " +
+			"set the pipeline option weir_state, or start the runner with --state")
 	}
 	to := fmt.Sprintf("%s/savepoints/%s-%d", strings.TrimRight(at, "/"), j.job.ID, j.saves.Add(1))
 	if _, err := j.engine.SavepointAndHold(ctx, to); err != nil {
@@ -153,7 +153,7 @@ func (j *running) state(s job.State, _ *flow.Failure) {
 
 func (j *running) restarting(next flow.Attempt, delay time.Duration, why *flow.Failure) {
 	j.sink.Message(jobpb.JobMessage_JOB_MESSAGE_WARNING,
-		fmt.Sprintf("attempt %d of the job begins in %v, from the last epoch: %v", next, delay, cause(why)))
+		fmt.Sprintf("attempt %d of the job starts in %v, from the last checkpoint: %v", next, delay, cause(why)))
 }
 
 // echoSources are where clients log the messages of their jobs. One whose workers are in its own

@@ -48,11 +48,11 @@ func Open(o Options) (_ *Server, err error) {
 	}
 	if o.Data != "" {
 		if err := os.MkdirAll(o.Data, 0o700); err != nil {
-			return nil, fmt.Errorf("make the directory for data: %w", err)
+			return nil, fmt.Errorf("create the data directory: %w", err)
 		}
 	}
 	if s.dir, err = os.MkdirTemp(o.Data, "weir-beam-"); err != nil {
-		return nil, fmt.Errorf("make a directory for data: %w", err)
+		return nil, fmt.Errorf("create a data directory: %w", err)
 	}
 	f := fnapi.Options{Address: advertised(o.Advertise, s.lis.Addr().String())}
 	if o.Memory > 0 {

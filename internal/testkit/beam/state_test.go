@@ -148,7 +148,7 @@ func TestRefused(t *testing.T) {
 	in := beam.ParDo(s, initial, beam.ParDo(s, lines, beam.Impulse(s)))
 	beam.ParDo(s, newLedger(), beam.WindowInto(s, window.NewSessions(time.Second), in))
 	err := try(t, j)
-	if err == nil || !strings.Contains(err.Error(), "windows that merge") || !strings.Contains(err.Error(), "ledger") || !strings.Contains(err.Error(), urn.SessionWindows) {
+	if err == nil || !strings.Contains(err.Error(), "merging windows") || !strings.Contains(err.Error(), "ledger") || !strings.Contains(err.Error(), urn.SessionWindows) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -78,7 +78,7 @@ func (g *Gateway) watch(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			g.o.Log.Warn("the cluster can't be looked at", "err", err, "again in", lookAgain)
+			g.o.Log.Warn("cannot read the cluster's state", "err", err, "again in", lookAgain)
 			missing = true
 		default:
 			index = next
@@ -136,7 +136,7 @@ func (g *Gateway) look(ctx context.Context, after uint64, seen map[string]bool) 
 		}
 		if err != nil {
 			missing = true
-			g.o.Log.Debug("a Beam job is looked for again", "job", name, "err", err)
+			g.o.Log.Debug("retrying the lookup of a Beam job", "job", name, "err", err)
 			continue
 		}
 		seen[name] = true
@@ -151,7 +151,7 @@ func (g *Gateway) look(ctx context.Context, after uint64, seen map[string]bool) 
 }
 
 // errWoken ends a wait for news.
-var errWoken = errors.New("somebody wants to follow a job")
+var errWoken = errors.New("a client has started following a job")
 
 func (g *Gateway) followed(id string) *followed {
 	g.mu.Lock()
@@ -171,7 +171,7 @@ func (g *Gateway) lost(there map[string]bool) {
 	}
 	g.mu.Unlock()
 	for _, f := range gone {
-		f.sink.Ended(jobservice.End{State: failed, Cause: errors.New("the cluster has forgotten the job: nobody knows how it has ended")})
+		f.sink.Ended(jobservice.End{State: failed, Cause: errors.New("the cluster no longer has the job, so its final state is unknown")})
 	}
 }
 
@@ -202,7 +202,7 @@ func (g *Gateway) tell(ctx context.Context, f *followed, j *api.JobInfo) {
 		}
 		m, err := g.left(ctx, f.id)
 		if err != nil {
-			g.o.Log.Warn("the metrics of a job are not known", "job", f.id, "err", err)
+			g.o.Log.Warn("cannot collect a job's metrics", "job", f.id, "err", err)
 		}
 		end.Metrics = m
 		f.sink.Ended(end)
@@ -235,7 +235,7 @@ func (f *followed) wait(ctx context.Context) {
 func (g *Gateway) listen(ctx context.Context, f *followed) {
 	j, err := g.c.Job(ctx, f.id)
 	if err != nil {
-		g.o.Log.Debug("the executors of a job are not known", "job", f.id, "err", err)
+		g.o.Log.Debug("cannot list a job's executors", "job", f.id, "err", err)
 		return
 	}
 	for i := range j.Allocs {
@@ -255,7 +255,7 @@ func (g *Gateway) listen(ctx context.Context, f *followed) {
 				return nil
 			})
 			if err != nil && ctx.Err() == nil {
-				g.o.Log.Debug("the log of an executor is not read to its end", "job", f.id, "executor", id, "err", err)
+				g.o.Log.Debug("cannot read an executor's log to the end", "job", f.id, "executor", id, "err", err)
 			}
 		})
 	}

@@ -68,7 +68,7 @@ func New(c Cluster, o Options) (*Gateway, error) {
 	}
 	// What is there is of clients that had to begin anew.
 	if err := os.RemoveAll(o.Dir); err != nil {
-		return nil, fmt.Errorf("gateway: remove what an earlier process left: %w", err)
+		return nil, fmt.Errorf("gateway: remove files left by an earlier process: %w", err)
 	}
 	g := &Gateway{o: o, c: c, dir: o.Dir, wake: make(chan struct{}, 1)}
 	g.mu.followed, g.mu.taken = map[string]*followed{}, map[string]bool{}

@@ -23,8 +23,8 @@ import (
 // Check refuses pipelines that the cluster could not run.
 func (g *Gateway) Check(p *pipepb.Pipeline, o jobservice.Options) error {
 	if (o.Savepoint != "" || o.Update) && g.state(o) == "" {
-		return errors.New("a job that begins with a savepoint, or takes the place of another, keeps its state: " +
-			"say where with the pipeline option weir_state")
+		return errors.New("a job that starts from a savepoint or updates another job requires a checkpoint location: " +
+			"set the pipeline option weir_state")
 	}
 	return beam.Check(p, o, g.parallelism(o), g.state(o))
 }
@@ -79,7 +79,7 @@ func (g *Gateway) All(ctx context.Context) (all []*jobservice.Record, err error)
 	for i := range l.Items {
 		r, err := g.record(ctx, &l.Items[i])
 		if err != nil {
-			g.o.Log.Debug("a job's program can't be read yet", "job", l.Items[i].Spec.Name, "err", err)
+			g.o.Log.Debug("a job's program cannot be read yet", "job", l.Items[i].Spec.Name, "err", err)
 		} else if r != nil {
 			all = append(all, r)
 		}
@@ -138,7 +138,7 @@ func (g *Gateway) take(ctx context.Context, r *jobservice.Record, o jobservice.O
 	}
 	f, err := os.CreateTemp(g.dir, "jobfile-*")
 	if err != nil {
-		return fmt.Errorf("make room for job %q: %w", r.ID, err)
+		return fmt.Errorf("create a file for job %q: %w", r.ID, err)
 	}
 	defer func() { err = errors.Join(err, os.Remove(f.Name())) }()
 	sum := sha256.New()
@@ -149,7 +149,7 @@ func (g *Gateway) take(ctx context.Context, r *jobservice.Record, o jobservice.O
 	}
 	hash := "sha256:" + hex.EncodeToString(sum.Sum(nil))
 	if err := g.c.Upload(ctx, hash, size, func() (io.ReadCloser, error) { return os.Open(f.Name()) }); err != nil {
-		return fmt.Errorf("bring job %q to the cluster: %w", r.ID, err)
+		return fmt.Errorf("upload job %q to the cluster: %w", r.ID, err)
 	}
 	spec := &api.JobSpec{Name: r.ID, Artifact: hash, Parallelism: g.parallelism(o), State: g.state(o), From: savepoint}
 	g.mark(r.ID)
@@ -182,7 +182,7 @@ func (g *Gateway) Start(ctx context.Context, job *jobservice.Job, sink jobservic
 	}
 	// The cluster has all that it needs.
 	if err := g.artifacts.End(ctx, job.Token); err != nil {
-		g.o.Log.Warn("artifacts of a job stay for now", "job", job.ID, "err", err)
+		g.o.Log.Warn("cannot remove a job's artifacts yet", "job", job.ID, "err", err)
 	}
 	return g.follow(job.ID, sink, true), nil
 }

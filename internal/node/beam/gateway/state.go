@@ -44,7 +44,7 @@ func stateOf(j *api.JobInfo) standing {
 	case api.JobFailed:
 		s.state, s.cause = failed, j.Reason
 		if s.cause == "" {
-			s.cause = "the job has failed, and the cluster does not say why"
+			s.cause = "the job failed, and the cluster reported no cause"
 		}
 	}
 	return s

@@ -33,11 +33,11 @@ type Pair struct{ Cert, Key []byte }
 // those of executors.
 func NewAuthority(name string, now time.Time, ttl time.Duration) (*Authority, Pair, error) {
 	if ttl <= 0 {
-		return nil, Pair{}, fmt.Errorf("certs: a CA that is good for %s: the time must be positive", ttl)
+		return nil, Pair{}, fmt.Errorf("certs: the CA's validity period %s must be positive", ttl)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, Pair{}, fmt.Errorf("certs: making a key: %w", err)
+		return nil, Pair{}, fmt.Errorf("certs: generating a key: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
@@ -68,7 +68,7 @@ func LoadAuthority(certFile, keyFile string) (*Authority, error) {
 	}
 	block, _ := pem.Decode(data)
 	if block == nil {
-		return nil, fmt.Errorf("certs: %s holds no key in PEM form", keyFile)
+		return nil, fmt.Errorf("certs: %s contains no PEM-encoded key", keyFile)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -84,7 +84,7 @@ func LoadAuthority(certFile, keyFile string) (*Authority, error) {
 			return &Authority{c, key}, nil
 		}
 	}
-	return nil, fmt.Errorf("certs: %s has no CA to which the key in %s belongs", certFile, keyFile)
+	return nil, fmt.Errorf("certs: %s contains no CA certificate that matches the key in %s", certFile, keyFile)
 }
 
 // Wanted is what a certificate is to say.
@@ -112,15 +112,15 @@ func (a *Authority) Issue(w Wanted, now time.Time) (Pair, error) {
 	case w.Name == "" || len(w.Name) > maxName:
 		return Pair{}, fmt.Errorf("certs: the name %q of a certificate must have 1 to %d characters", w.Name, maxName)
 	case w.Job != "" && w.Role != Executor:
-		return Pair{}, fmt.Errorf("certs: a certificate of the role %s is for no job", w.Role)
+		return Pair{}, fmt.Errorf("certs: a certificate with the role %s cannot be bound to a job", w.Role)
 	case w.TTL <= 0:
-		return Pair{}, fmt.Errorf("certs: a certificate that is good for %s: the time must be positive", w.TTL)
+		return Pair{}, fmt.Errorf("certs: the certificate's validity period %s must be positive", w.TTL)
 	case now.After(a.cert.NotAfter):
-		return Pair{}, fmt.Errorf("certs: the CA %q has expired on %s: make a new one", a.cert.Subject.CommonName, a.cert.NotAfter.Format(time.RFC3339))
+		return Pair{}, fmt.Errorf("certs: the CA %q expired on %s: create a new one", a.cert.Subject.CommonName, a.cert.NotAfter.Format(time.RFC3339))
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fmt.Errorf("certs: making a key: %w", err)
+		return Pair{}, fmt.Errorf("certs: generating a key: %w", err)
 	}
 	end := now.Add(w.TTL)
 	if end.After(a.cert.NotAfter) {
@@ -165,7 +165,7 @@ func sign(template, parent *x509.Certificate, key, parentKey crypto.Signer) (Pai
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return Pair{}, nil, fmt.Errorf("certs: reading what was signed: %w", err)
+		return Pair{}, nil, fmt.Errorf("certs: parsing the signed certificate: %w", err)
 	}
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -189,7 +189,7 @@ func serial() *big.Int {
 func (p Pair) Write(certFile, keyFile string) error {
 	for _, name := range []string{certFile, keyFile} {
 		if _, err := os.Lstat(name); err == nil {
-			return fmt.Errorf("certs: %s is there already, and is not overwritten: move it away first", name)
+			return fmt.Errorf("certs: %s already exists and will not be overwritten: move it away first", name)
 		}
 	}
 	if err := writeNew(keyFile, p.Key, 0o600); err != nil {
@@ -243,7 +243,7 @@ func parseCertificates(name string, data []byte) ([]*x509.Certificate, error) {
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("certs: %s holds no certificate in PEM form", name)
+		return nil, fmt.Errorf("certs: %s contains no PEM-encoded certificate", name)
 	}
 	return all, nil
 }

@@ -52,7 +52,7 @@ func ParseRole(s string) (Role, error) {
 	if r := Role(s); slices.Contains(Roles, r) {
 		return r, nil
 	}
-	return "", fmt.Errorf("certs: %q is no role: it must be one of server, agent, executor, client", s)
+	return "", fmt.Errorf("certs: %q is not a role: it must be one of server, agent, executor, client", s)
 }
 
 // uri is how a role stands in a certificate; job is for executors.
@@ -79,7 +79,7 @@ func roleAndJob(c *x509.Certificate) (Role, string, error) {
 		}
 	}
 	if len(found) != 1 {
-		return "", "", fmt.Errorf("certs: certificate of %q names %d roles, not one: make it with weir tls cert", c.Subject.CommonName, len(found))
+		return "", "", fmt.Errorf("certs: certificate of %q names %d roles, not one: create it with weir tls cert", c.Subject.CommonName, len(found))
 	}
 	role, err := ParseRole(strings.TrimPrefix(found[0].Path, "/"))
 	return role, found[0].Query().Get("job"), err

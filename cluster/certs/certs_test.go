@@ -83,7 +83,7 @@ func TestPeers(t *testing.T) {
 		{"all as it should be", server.ServerConfig(Agent, Client), ca.identity(t, Agent, day, at(day)).ClientConfig(Server), ""},
 		{"client of another CA", server.ServerConfig(Agent), other.identity(t, Agent, day, at(day)).ClientConfig(Server), "unknown authority"},
 		{"server of another CA", other.identity(t, Server, day, at(day)).ServerConfig(Agent), ca.identity(t, Agent, day, at(day)).ClientConfig(Server), "unknown authority"},
-		{"wrong role of the client", server.ServerConfig(Server), ca.identity(t, Executor, day, at(day)).ClientConfig(Server), `"test-executor" has the role executor, and server is wanted`},
+		{"wrong role of the client", server.ServerConfig(Server), ca.identity(t, Executor, day, at(day)).ClientConfig(Server), `"test-executor" has the role executor, but server is required`},
 		{"wrong role of the server", ca.identity(t, Agent, day, at(day)).ServerConfig(Client), ca.identity(t, Client, day, at(day)).ClientConfig(Server), `"test-agent" has the role agent`},
 		{"a client's certificate makes no server", ca.identity(t, Client, day, at(day)).ServerConfig(Agent), ca.identity(t, Agent, day, at(day)).ClientConfig(Client, Server), "incompatible key usage"},
 		{"expired client", ca.identity(t, Server, day.Add(48*time.Hour), at(day.Add(48*time.Hour))).ServerConfig(Agent),
@@ -136,7 +136,7 @@ func TestExecutorsOfAgents(t *testing.T) {
 		t.Error(err)
 	}
 	err := errors.Join(talk(t, clicks.ServerConfig(Executor, Agent), other.ClientConfig(Executor)))
-	if err == nil || !strings.Contains(err.Error(), "is an executor of the job") {
+	if err == nil || !strings.Contains(err.Error(), "is an executor of job") {
 		t.Errorf("executors of two jobs: %v", err)
 	}
 	if _, _, err := clicks.Executor("clicks", "n", time.Hour); err == nil {
@@ -150,7 +150,7 @@ func TestExecutorsOfAgents(t *testing.T) {
 			t.Fatal(err)
 		}
 		chain := append(pair.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: forger.cert.Raw})...)
-		if _, err := FromPEM(ca.pair.Cert, chain, pair.Key, Options{Now: at(day)}); err == nil || !strings.Contains(err.Error(), "signed by who may not") {
+		if _, err := FromPEM(ca.pair.Cert, chain, pair.Key, Options{Now: at(day)}); err == nil || !strings.Contains(err.Error(), "signed by an issuer that may not") {
 			t.Errorf("role %s: %v", role, err)
 		}
 		forged, err := tls.X509KeyPair(chain, pair.Key)
@@ -158,7 +158,7 @@ func TestExecutorsOfAgents(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = errors.Join(talk(t, agent.ServerConfig(Roles...), &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{forged}}))
-		if err == nil || !strings.Contains(err.Error(), "signed by who may not") {
+		if err == nil || !strings.Contains(err.Error(), "signed by an issuer that may not") {
 			t.Errorf("role %s: %v", role, err)
 		}
 	}
@@ -295,7 +295,7 @@ func TestWrite(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("%v %v", info.Mode(), err)
 	}
-	if err := ca.pair.Write(cert, filepath.Join(dir, "other")); err == nil || !strings.Contains(err.Error(), "not overwritten") {
+	if err := ca.pair.Write(cert, filepath.Join(dir, "other")); err == nil || !strings.Contains(err.Error(), "will not be overwritten") {
 		t.Fatalf("overwritten: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "other")); err == nil {

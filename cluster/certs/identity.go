@@ -26,7 +26,7 @@ func (f Files) Check() error {
 	if !f.Given() || f.CA != "" && f.Cert != "" && f.Key != "" {
 		return nil
 	}
-	return errors.New("certs: a CA, a certificate and a key go together: name all three, or none")
+	return errors.New("certs: the CA, certificate and key must be set together: set all three, or none")
 }
 
 // Options of an Identity.
@@ -160,7 +160,7 @@ func (id *Identity) ClientConfig(allowed ...Role) *tls.Config {
 // PeerOf is the role and name in a peer's certificate, on a connection that was let in.
 func PeerOf(cs *tls.ConnectionState) (Role, string, error) {
 	if cs == nil || len(cs.PeerCertificates) == 0 {
-		return "", "", errors.New("certs: the peer has shown no certificate")
+		return "", "", errors.New("certs: the peer presented no certificate")
 	}
 	role, err := RoleOf(cs.PeerCertificates[0])
 	return role, cs.PeerCertificates[0].Subject.CommonName, err
@@ -170,7 +170,7 @@ func PeerOf(cs *tls.ConnectionState) (Role, string, error) {
 // an executor.
 func JobOf(cs *tls.ConnectionState) (string, error) {
 	if cs == nil || len(cs.PeerCertificates) == 0 {
-		return "", errors.New("certs: the peer has shown no certificate")
+		return "", errors.New("certs: the peer presented no certificate")
 	}
 	_, job, err := roleAndJob(cs.PeerCertificates[0])
 	return job, err
@@ -178,7 +178,7 @@ func JobOf(cs *tls.ConnectionState) (string, error) {
 
 func (id *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, allowed []Role) error {
 	if len(cs.PeerCertificates) == 0 {
-		return errors.New("certs: the peer has shown no certificate")
+		return errors.New("certs: the peer presented no certificate")
 	}
 	own, leaf := id.now(), cs.PeerCertificates[0]
 	role, job, err := own.check(cs.PeerCertificates, usage, id.opts.Now())
@@ -186,10 +186,10 @@ func (id *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, allow
 		return err
 	}
 	if !slices.Contains(allowed, role) {
-		return fmt.Errorf("certs: %q has the role %s, and %s is wanted", leaf.Subject.CommonName, role, either(allowed))
+		return fmt.Errorf("certs: %q has the role %s, but %s is required", leaf.Subject.CommonName, role, either(allowed))
 	}
 	if own.role == Executor && role == Executor && own.job != job {
-		return fmt.Errorf("certs: %q is an executor of the job %q, and this one is of %q", leaf.Subject.CommonName, job, own.job)
+		return fmt.Errorf("certs: %q is an executor of job %q, but this executor belongs to %q", leaf.Subject.CommonName, job, own.job)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (t *trust) check(chain []*x509.Certificate, usage x509.ExtKeyUsage, now tim
 			return role, job, nil
 		}
 	}
-	return "", "", fmt.Errorf("certs: the certificate of %q, role %s, is signed by who may not sign it", leaf.Subject.CommonName, role)
+	return "", "", fmt.Errorf("certs: the certificate of %q, role %s, is signed by an issuer that may not sign it", leaf.Subject.CommonName, role)
 }
 
 // Executor makes what an executor of the job needs, as PEM: the CA, and a pair which this
@@ -227,10 +227,10 @@ func (id *Identity) Executor(job, name string, ttl time.Duration) (ca []byte, pa
 	t := id.now()
 	key, ok := t.own.PrivateKey.(crypto.Signer)
 	if !ok || t.role != Agent && t.role != Server || t.signer == nil {
-		return nil, Pair{}, fmt.Errorf("certs: %s, of the role %s, can't sign for executors: make it anew with weir tls cert", id.files.Cert, t.role)
+		return nil, Pair{}, fmt.Errorf("certs: %s, with the role %s, cannot sign executor certificates: reissue it with weir tls cert", id.files.Cert, t.role)
 	}
 	if job == "" {
-		return nil, Pair{}, errors.New("certs: an executor without a job")
+		return nil, Pair{}, errors.New("certs: an executor certificate requires a job")
 	}
 	// The name is for people: what it may do follows from the job. The end of a long one has the executor's number.
 	name = name[max(0, len(name)-maxName):]

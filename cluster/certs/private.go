@@ -10,7 +10,7 @@ import (
 // A file that isn't there is for who reads it.
 func CheckPrivate(file string) error {
 	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o027 != 0 {
-		return fmt.Errorf("%s can be read or changed by others (mode %04o): chmod 600 it", file, info.Mode().Perm())
+		return fmt.Errorf("%s is accessible to other users (mode %04o): run chmod 600 on it", file, info.Mode().Perm())
 	}
 	return nil
 }

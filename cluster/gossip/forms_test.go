@@ -134,9 +134,9 @@ func TestSeeds(t *testing.T) {
 		{seeds: "weir.test:1 gone.test 10.0.0.1:1", want: "10.0.0.1:1 10.0.0.2:1 [fd00::3]:1", err: "gone.test"},
 		{seeds: "srv:_weir._tcp.test", want: "10.0.0.9:7", err: "gone.test"},
 		{seeds: "file:", file: "# servers\n10.2.2.2 # one\n\none.test:3\n", want: "10.2.2.2:7401 10.0.0.9:3"},
-		{seeds: "file:", file: "file:/etc/passwd", err: "names another file"},
+		{seeds: "file:", file: "file:/etc/passwd", err: "refers to another file"},
 		{seeds: "file:/no/such/file 10.1.1.1", want: "10.1.1.1:7401", err: "/no/such/file"},
-		{seeds: "10.1.1.1:99999 host:x http://x", err: "no port"},
+		{seeds: "10.1.1.1:99999 host:x http://x", err: "not a port"},
 	} {
 		if err := os.WriteFile(file, []byte(c.file), 0o600); err != nil {
 			t.Fatal(err)

@@ -83,9 +83,9 @@ func (g *Gossip) sayGoodbye(ctx context.Context) error {
 	case <-said:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("gossip: say goodbye: %w", context.Cause(ctx))
+		return fmt.Errorf("gossip: announce departure: %w", context.Cause(ctx))
 	case <-timer.C:
-		return errors.New("gossip: say goodbye: there was no time to tell enough others")
+		return errors.New("gossip: announce departure: timed out before enough members were notified")
 	}
 }
 

@@ -76,21 +76,21 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("gossip: listen: %w", err)
 	}
 	if !ip.IsLoopback() && len(o.Keys) == 0 && !o.Open {
-		return fmt.Errorf("gossip: %s is open to strangers, who could join the cluster: "+
-			"give all agents a key, or listen at 127.0.0.1, or allow it in so many words", o.Listen)
+		return fmt.Errorf("gossip: %s is reachable without authentication, so anyone could join the cluster: "+
+			"give all agents a key, listen on 127.0.0.1, or allow insecure gossip explicitly", o.Listen)
 	}
 	if o.Advertise != "" {
 		if ip, port, err := splitAddr(o.Advertise); err != nil || ip.IsUnspecified() || port == 0 {
-			return fmt.Errorf("gossip: %q cannot be advertised: it is no IP address with a port", o.Advertise)
+			return fmt.Errorf("gossip: %q cannot be advertised: it is not an IP address with a port", o.Advertise)
 		}
 	} else if ip.IsUnspecified() {
-		return fmt.Errorf("gossip: %s says not under which address others reach this host: set the address to advertise", o.Listen)
+		return fmt.Errorf("gossip: %s is not an address at which other hosts can reach this one: set the address to advertise", o.Listen)
 	}
 	if o.Probe < 10*time.Millisecond || o.Rejoin < 10*time.Millisecond {
-		return fmt.Errorf("gossip: probes each %s and seeds each %s: 10 ms is the least", o.Probe, o.Rejoin)
+		return fmt.Errorf("gossip: the probe interval %s and the rejoin interval %s must be at least 10 ms", o.Probe, o.Rejoin)
 	}
 	if len(o.Cluster) > memberlist.LabelMaxSize {
-		return fmt.Errorf("gossip: the cluster's name has %d bytes, at most %d are possible", len(o.Cluster), memberlist.LabelMaxSize)
+		return fmt.Errorf("gossip: the cluster's name has %d bytes; the limit is %d", len(o.Cluster), memberlist.LabelMaxSize)
 	}
 	data, err := o.Meta.encode()
 	if err == nil {
@@ -102,12 +102,12 @@ func (o *Options) Validate() error {
 func splitAddr(s string) (net.IP, int, error) {
 	host, text, err := net.SplitHostPort(s)
 	if err != nil {
-		return nil, 0, fmt.Errorf("%q is no IP address with a port: %w", s, err)
+		return nil, 0, fmt.Errorf("%q is not an IP address with a port: %w", s, err)
 	}
 	ip := net.ParseIP(host)
 	port, err := strconv.Atoi(text)
 	if ip == nil || err != nil || port < 0 || port > 65535 {
-		return nil, 0, fmt.Errorf("%q is no IP address with a port", s)
+		return nil, 0, fmt.Errorf("%q is not an IP address with a port", s)
 	}
 	return ip, port, nil
 }
@@ -258,7 +258,7 @@ func (g *Gossip) SetMeta(ctx context.Context, m Meta) error {
 		return err
 	}
 	if err := g.list.UpdateNode(timeLeft(ctx)); err != nil {
-		return fmt.Errorf("gossip: tell of this agent: %w", err)
+		return fmt.Errorf("gossip: update this agent's metadata: %w", err)
 	}
 	return nil
 }
@@ -307,7 +307,7 @@ func (g *Gossip) join() {
 		g.mu.seeds = err
 		g.mu.Unlock()
 		if err != nil {
-			g.o.Logger.Warn("gossip: some seeds could not be asked", "error", err)
+			g.o.Logger.Warn("gossip: some seeds could not be reached", "error", err)
 		}
 		if first {
 			close(g.asked)

@@ -295,16 +295,16 @@ func TestExposure(t *testing.T) {
 		want string // in the error; empty: none
 	}{
 		"loopback":          {func(o *Options) { o.Keys = nil }, ""},
-		"everywhere":        {func(o *Options) { o.Listen, o.Advertise, o.Keys = "0.0.0.0:0", "127.0.0.1:9", nil }, "open to strangers"},
+		"everywhere":        {func(o *Options) { o.Listen, o.Advertise, o.Keys = "0.0.0.0:0", "127.0.0.1:9", nil }, "reachable without authentication"},
 		"everywhere, a key": {func(o *Options) { o.Listen, o.Advertise = "0.0.0.0:0", "127.0.0.1:9" }, ""},
 		"in so many words":  {func(o *Options) { o.Listen, o.Advertise, o.Keys, o.Open = "0.0.0.0:0", "127.0.0.1:9", nil, true }, ""},
 		"no address":        {func(o *Options) { o.Listen = "0.0.0.0:0" }, "set the address to advertise"},
 		"nobody's address":  {func(o *Options) { o.Advertise = "0.0.0.0:1" }, "cannot be advertised"},
-		"a name":            {func(o *Options) { o.Listen = "localhost:1" }, "no IP address"},
-		"a short key":       {func(o *Options) { o.Keys = [][]byte{{1}} }, "1 bytes and not 32"},
-		"three keys":        {func(o *Options) { o.Keys = [][]byte{key1, key2, NewKey()} }, "at most 2"},
+		"a name":            {func(o *Options) { o.Listen = "localhost:1" }, "not an IP address"},
+		"a short key":       {func(o *Options) { o.Keys = [][]byte{{1}} }, "1 bytes instead of 32"},
+		"three keys":        {func(o *Options) { o.Keys = [][]byte{key1, key2, NewKey()} }, "the limit is 2"},
 		"no id":             {func(o *Options) { o.Meta.Node.ID = "" }, "0 bytes"},
-		"no name":           {func(o *Options) { o.Meta.Node.Name = "" }, "cannot be"},
+		"no name":           {func(o *Options) { o.Meta.Node.Name = "" }, "is invalid"},
 		"too much to tell":  {func(o *Options) { o.Meta.Node.Tags = map[string]string{"k": strings.Repeat("x", 600)} }, "shorten the tags (602 bytes)"},
 		"a long cluster":    {func(o *Options) { o.Cluster = strings.Repeat("x", 300) }, "255"},
 	} {

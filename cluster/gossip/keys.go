@@ -31,7 +31,7 @@ const maxKeys = 2
 
 func newKeys(keys [][]byte) (*Keys, error) {
 	if len(keys) > maxKeys {
-		return nil, fmt.Errorf("gossip: %d keys: at most %d are possible, the one in use and one that comes or goes", len(keys), maxKeys)
+		return nil, fmt.Errorf("gossip: %d keys: the limit is %d, the one in use and one that is being added or removed", len(keys), maxKeys)
 	}
 	for i, key := range keys {
 		if err := checkKey(key); err != nil {
@@ -50,12 +50,12 @@ func newKeys(keys [][]byte) (*Keys, error) {
 
 func checkKey(key []byte) error {
 	if len(key) != KeySize {
-		return fmt.Errorf("it has %d bytes and not %d", len(key), KeySize)
+		return fmt.Errorf("it has %d bytes instead of %d", len(key), KeySize)
 	}
 	return nil
 }
 
-var errNoKeys = errors.New("gossip: this agent was started without a key: give it one and start it anew")
+var errNoKeys = errors.New("gossip: this agent was started without a key: configure one and restart it")
 
 // List names the keys by the first 8 bytes of their SHA-256, the one in use first.
 func (k *Keys) List() (names []string) {

@@ -18,7 +18,7 @@ import (
 const MaxMeta = 512
 
 // ErrMeta is in the chain of errors about meta.
-var ErrMeta = errors.New("gossip: what a member tells of itself")
+var ErrMeta = errors.New("gossip: member metadata")
 
 // Meta is what a member tells of itself.
 type Meta struct {
@@ -65,7 +65,7 @@ func (m *Meta) encode() ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
 	if len(data) > MaxMeta {
-		return nil, fmt.Errorf("%w takes %d bytes, and there is room for %d: shorten %s", ErrMeta, len(data), MaxMeta, longest(&w))
+		return nil, fmt.Errorf("%w has %d bytes, and the limit is %d: shorten %s", ErrMeta, len(data), MaxMeta, longest(&w))
 	}
 	return data, nil
 }
@@ -84,17 +84,17 @@ func longest(w *wireMeta) string {
 
 func decodeMeta(id string, data []byte) (m Meta, err error) {
 	if id == "" || len(id) > 100 {
-		return m, fmt.Errorf("%w: its id has %d bytes, of 1 to 100", ErrMeta, len(id))
+		return m, fmt.Errorf("%w: its id has %d bytes, and must have 1 to 100", ErrMeta, len(id))
 	}
 	if len(data) > MaxMeta {
-		return m, fmt.Errorf("%w takes %d bytes, at most %d are possible", ErrMeta, len(data), MaxMeta)
+		return m, fmt.Errorf("%w has %d bytes; the limit is %d", ErrMeta, len(data), MaxMeta)
 	}
 	var w wireMeta
 	if err := msgpack.Unmarshal(data, &w); err != nil {
 		return m, fmt.Errorf("%w cannot be read: %w", ErrMeta, err)
 	}
 	if w.Name == "" || w.Slots < 0 || strings.ContainsFunc(w.Name+w.Zone+w.Version, func(r rune) bool { return r < ' ' }) {
-		return m, fmt.Errorf("%w cannot be: name %.100q, zone %.100q, version %.100q, %d slots", ErrMeta, w.Name, w.Zone, w.Version, w.Slots)
+		return m, fmt.Errorf("%w is invalid: name %.100q, zone %.100q, version %.100q, %d slots", ErrMeta, w.Name, w.Zone, w.Version, w.Slots)
 	}
 	tags, err := url.ParseQuery(w.Tags)
 	if err != nil {

@@ -73,7 +73,7 @@ func readSeeds(name string) (lines []string, err error) {
 		line, _, _ := strings.Cut(in.Text(), "#")
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "file:") {
-			return nil, fmt.Errorf("gossip: seeds: %s names another file, %.100q: put its lines here", name, line)
+			return nil, fmt.Errorf("gossip: seeds: %s refers to another file, %.100q, which is not supported: copy its lines into this one", name, line)
 		}
 		if line != "" && len(lines) < maxSeeds {
 			lines = append(lines, line)
@@ -103,10 +103,10 @@ func resolveSeed(ctx context.Context, seed string, port int, r Resolver) (list [
 	if err != nil {
 		host = strings.Trim(seed, "[]")
 	} else if port, err = strconv.Atoi(text); err != nil || port < 1 || port > 65535 {
-		return nil, fmt.Errorf("gossip: seed %.200q: %.20q is no port", seed, text)
+		return nil, fmt.Errorf("gossip: seed %.200q: %.20q is not a port", seed, text)
 	}
 	if host == "" || strings.ContainsAny(host, "/ \t") {
-		return nil, fmt.Errorf("gossip: seed %.200q is neither an address, nor a name, nor srv: or file: and what belongs to it", seed)
+		return nil, fmt.Errorf("gossip: seed %.200q must be an address, a host name, srv:NAME or file:PATH", seed)
 	}
 	return resolveHost(ctx, host, port, r)
 }

@@ -16,7 +16,7 @@ var (
 	ErrClosed = errors.New("raft: the server is closed")
 	// ErrUncertain: it may have been decided, now or later, or not. Look, or ask again with
 	// a command that may be repeated.
-	ErrUncertain = errors.New("raft: it is not known whether it was decided")
+	ErrUncertain = errors.New("raft: it is unknown whether the change was committed")
 	// ErrBusy: nothing was done. Try again.
 	ErrBusy = errors.New("raft: the server is busy")
 )
@@ -29,9 +29,9 @@ type NotLeader struct {
 
 func (e *NotLeader) Error() string {
 	if e.ID == "" {
-		return "raft: no server leads now: try again"
+		return "raft: there is currently no leader: try again"
 	}
-	return fmt.Sprintf("raft: this server does not lead: ask server %s at %s", e.ID, e.Addr)
+	return fmt.Sprintf("raft: this server is not the leader: contact server %s at %s", e.ID, e.Addr)
 }
 
 // Apply decides a command. With an error of package registry it was looked at and refused; see

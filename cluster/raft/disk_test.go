@@ -309,7 +309,7 @@ func TestUnreadable(t *testing.T) {
 		}
 		return nil
 	})
-	said.wait(t, "takes no part any more")
+	said.wait(t, "has stopped participating")
 	said.wait(t, filepath.Join(c.dirs["a"], "log", "0000"))
 	c.kill("a")
 	d.set(nil)

@@ -139,14 +139,14 @@ func (j *journal) mend() error {
 	}
 	again, err := j.open()
 	if err != nil {
-		return fmt.Errorf("opening the log again after an error: %w", err)
+		return fmt.Errorf("reopening the log after an error: %w", err)
 	}
 	last, err := again.LastIndex()
 	if err == nil && last > j.last {
 		err = again.DeleteRange(j.last+1, last)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("opening the log again after an error: %w", err), again.Close())
+		return errors.Join(fmt.Errorf("reopening the log after an error: %w", err), again.Close())
 	}
 	j.mu.Lock()
 	old := j.log
@@ -189,7 +189,7 @@ func (j *journal) DeleteRange(from, to uint64) error {
 	remove := func() error { return j.change(func(l *wal.WAL) error { return l.DeleteRange(from, to) }) }
 	err := remove()
 	if err != nil && newest {
-		err = j.wait.until("entries cannot be taken back", err, remove)
+		err = j.wait.until("entries cannot be truncated", err, remove)
 	}
 	j.cut = j.cut || newest && err == nil
 	return err
@@ -207,7 +207,7 @@ func (j *journal) GetLog(index uint64, l *hraft.Log) error {
 	}
 	err = fmt.Errorf("entry %d of the log cannot be read from %s: %w", index, j.fileOf(index), err)
 	if j.running.Load() && index > j.applied() {
-		j.wait.log.Error("raft: this server takes no part any more until its agent is started again", "error", err)
+		j.wait.log.Error("raft: this server has stopped participating until its agent is restarted", "error", err)
 		runtime.Goexit()
 	}
 	return err

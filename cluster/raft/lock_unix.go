@@ -18,7 +18,7 @@ func lockDir(dir string) (unlock func() error, err error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("raft: %s is in use by another agent: end that one, or give this one a directory of its own: %w", dir, err)
+		return nil, fmt.Errorf("raft: %s is in use by another agent: stop that agent, or give this one its own directory: %w", dir, err)
 	}
 	return f.Close, nil
 }

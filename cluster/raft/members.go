@@ -116,12 +116,12 @@ func firstServers(self Seen, seen []Seen) ([]Server, error) {
 			continue // it is taken in when the cluster has begun
 		}
 		if s.Expect != self.Expect {
-			return nil, fmt.Errorf("raft: server %s expects %d servers and this one %d: give all the same number", s.ID, s.Expect, self.Expect)
+			return nil, fmt.Errorf("raft: server %s expects %d servers and this one %d: configure the same number on all", s.ID, s.Expect, self.Expect)
 		}
 		servers = append(servers, Server{s.ID, s.Addr})
 	}
 	if len(servers) > self.Expect {
-		return nil, fmt.Errorf("raft: %d servers are here, and %d are expected: start the cluster with these, and add the others then",
+		return nil, fmt.Errorf("raft: %d servers are present, but %d are expected: start the cluster with that number, and add the others afterwards",
 			len(servers), self.Expect)
 	}
 	slices.SortFunc(servers, func(x, y Server) int { return cmp.Compare(x.ID, y.ID) })
@@ -194,7 +194,7 @@ func (n *Node) sayWhoLearns(have []member, seen []Seen) {
 			since = time.Now()
 		case !since.IsZero() && time.Since(since) >= n.o.testing.learnsLong:
 			since = time.Time{}
-			n.o.Logger.Warn("raft: a new server does not get the log, and has no vote until it does: its port for raft, which is the one above listen.rpc, must be open to all servers",
+			n.o.Logger.Warn("raft: a new server is not receiving the log, and cannot vote until it does: its Raft port, which is the listen.rpc port plus one, must be reachable from all servers",
 				"server", m.ID, "address", m.Addr)
 		}
 		n.mu.learning[m.ID] = since
@@ -247,7 +247,7 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 			return change{removeServer, m.Server, "it has left"}
 		case is.State == Failed && is.Name != "" && others(m) &&
 			slices.ContainsFunc(seen, func(o Seen) bool { return o.State == Alive && o.Name == is.Name && o.ID != is.ID }):
-			return change{removeServer, m.Server, "another has taken its name"}
+			return change{removeServer, m.Server, "another server has taken its name"}
 		}
 	}
 	for _, s := range seen {
@@ -266,7 +266,7 @@ func nextChange(self Seen, have []member, seen []Seen) change {
 	}
 	for _, m := range have {
 		if _, known := byID[m.ID]; !known && (m.Learns || votes > size) && others(m) {
-			return change{removeServer, m.Server, "nobody knows it any more"} // it left long ago
+			return change{removeServer, m.Server, "it is no longer a gossip member"} // it left long ago
 		}
 	}
 	return change{Kind: noChange}

@@ -57,8 +57,8 @@ func Open(o Options) (_ *Node, err error) {
 	}
 	stored, err := n.storage.look()
 	if err == nil && stored.Lost != 0 {
-		err = fmt.Errorf("raft: start server %s: %w; if other servers lead the cluster, remove this agent's data directory, and it joins them as a new one; "+
-			"if it was alone, weir agent recover goes on with what is before that entry", o.ID, stored.Err)
+		err = fmt.Errorf("raft: start server %s: %w; if the other servers have a quorum, remove this agent's data directory, and it joins them as a new server; "+
+			"if it was the only server, weir agent recover restores the log up to that entry", o.ID, stored.Err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, n.storage.close(), o.Listener.Close())
@@ -101,7 +101,7 @@ func (a addresses) ServerAddr(id hraft.ServerID) (hraft.ServerAddress, error) {
 	if hostPort, ok := a(string(id)); ok {
 		return hraft.ServerAddress(hostPort), nil
 	}
-	return "", fmt.Errorf("raft: nobody knows where server %s is now", id)
+	return "", fmt.Errorf("raft: the current address of server %s is unknown", id)
 }
 
 // Close ends the server. It does not hand on leadership; see Leave. It returns the same
@@ -207,9 +207,9 @@ func (n *Node) lead(ctx context.Context) {
 		}
 	}
 	if err := n.o.Registry.Behind(); err != nil {
-		n.o.Logger.Error("raft: this server does not know what others have decided and hands leadership on", "error", err)
+		n.o.Logger.Error("raft: this server cannot apply a committed entry, and is transferring leadership", "error", err)
 		if err := n.raft.LeadershipTransfer().Error(); err != nil {
-			n.o.Logger.Error("raft: nobody takes leadership over: upgrade a server", "error", err)
+			n.o.Logger.Error("raft: no server can take over leadership: upgrade a server", "error", err)
 		}
 		return
 	}

@@ -123,7 +123,7 @@ func (o *Options) Validate() error {
 	case o.Listener == nil:
 		return errors.New("raft: the server has no listener")
 	case o.Expect != 1 && o.Expect != 3 && o.Expect != 5:
-		return fmt.Errorf("raft: %d servers are expected: 1, 3 and 5 are possible", o.Expect)
+		return fmt.Errorf("raft: %d servers are expected: the number must be 1, 3 or 5", o.Expect)
 	case o.Heartbeat < 20*time.Millisecond || o.Heartbeat > time.Minute:
 		return fmt.Errorf("raft: a heartbeat of %s is not between 20 ms and 1 min", o.Heartbeat)
 	case o.SnapshotInterval < 5*time.Millisecond:
@@ -133,10 +133,10 @@ func (o *Options) Validate() error {
 	}
 	host, port, err := net.SplitHostPort(o.Advertise)
 	if err != nil || port == "" || port == "0" {
-		return fmt.Errorf("raft: %q cannot be advertised: it is no host:port", o.Advertise)
+		return fmt.Errorf("raft: %q cannot be advertised: it is not host:port", o.Advertise)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("raft: %q cannot be advertised: nobody can connect to it; set the address under which others reach this host", o.Advertise)
+		return fmt.Errorf("raft: %q cannot be advertised: other hosts cannot connect to it; set an address at which they can reach this host", o.Advertise)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func Recover(dir, id string, dry bool) (r Recovery, err error) {
 		}
 	}
 	if len(self) == 0 {
-		return r, fmt.Errorf("raft: server %s was part of no cluster: there is nothing in %s to go on with", id, dir)
+		return r, fmt.Errorf("raft: server %s was never part of a cluster: there is nothing to recover in %s", id, dir)
 	}
 	if dry {
 		return r, nil

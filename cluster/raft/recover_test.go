@@ -98,7 +98,7 @@ func TestClosedPort(t *testing.T) {
 		}
 		<-time.After(5 * time.Millisecond)
 	}
-	if n := said.wait(t, "the one above listen.rpc"); n != 1 {
+	if n := said.wait(t, "the listen.rpc port plus one"); n != 1 {
 		t.Errorf("that was said %d times", n)
 	}
 	if all := leader.members(); len(all) != 2 || voters(all) != 1 {

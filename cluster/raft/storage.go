@@ -140,7 +140,7 @@ func newWaiter(log *slog.Logger) *retrier { return &retrier{log: log, closing: m
 // until returns when again does not fail, or with its error when the server is being closed.
 func (w *retrier) until(what string, err error, again func() error) error {
 	for pause := 10 * time.Millisecond; err != nil; pause = min(2*pause, 2*time.Second) {
-		w.log.Error("raft: "+what+"; the server waits until it can", "error", err)
+		w.log.Error("raft: "+what+"; the server retries until it succeeds", "error", err)
 		select {
 		case <-w.closing:
 			return err

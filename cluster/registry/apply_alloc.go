@@ -14,7 +14,7 @@ func (cmd *PutAllocs) apply(c *change) error {
 		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
 	}
 	if j.Index > cmd.At {
-		return fmt.Errorf("%w: job %s has changed at %d, after %d", ErrConflict, cmd.Job, j.Index, cmd.At)
+		return fmt.Errorf("%w: job %s changed at index %d, after %d", ErrConflict, cmd.Job, j.Index, cmd.At)
 	}
 	if err := cmd.checkStatus(j); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (cmd *PutAllocs) checkStatus(j *Job) error {
 	case "", api.JobPending, api.JobStarting, api.JobRunning, api.JobStopping,
 		api.JobFinished, api.JobStopped, api.JobCancelled, api.JobFailed:
 	default:
-		return fmt.Errorf("%w: %.40q is no status of a job", ErrRefused, cmd.Status)
+		return fmt.Errorf("%w: %.40q is not a job status", ErrRefused, cmd.Status)
 	}
 	if j.Status.Ended() && (len(cmd.Place) > 0 || cmd.Status != "" && cmd.Status != j.Status) {
 		return fmt.Errorf("%w: job %s is %s", ErrRefused, j.Name, j.Status)
@@ -75,18 +75,18 @@ func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 		}
 		switch {
 		case seen[a.ID] || c.s.allocs[a.ID] != nil:
-			return 0, fmt.Errorf("%w: allocation %s is there already", ErrRefused, a.ID)
+			return 0, fmt.Errorf("%w: allocation %s already exists", ErrRefused, a.ID)
 		case a.Job != j.Name:
-			return 0, fmt.Errorf("%w: allocation %s is of job %.100q, in a decision about job %s", ErrRefused, a.ID, a.Job, j.Name)
+			return 0, fmt.Errorf("%w: allocation %s belongs to job %.100q, but the decision is about job %s", ErrRefused, a.ID, a.Job, j.Name)
 		case a.Version != j.Spec().Version:
-			return 0, fmt.Errorf("%w: allocation %s is of version %d, and job %s has version %d",
+			return 0, fmt.Errorf("%w: allocation %s has version %d, but job %s has version %d",
 				ErrConflict, a.ID, a.Version, j.Name, j.Spec().Version)
 		case a.Slots < 1:
 			return 0, fmt.Errorf("%w: allocation %s has %d slots", ErrRefused, a.ID, a.Slots)
 		case a.Term != term:
 			return 0, fmt.Errorf("%w: allocation %s has term %d, and job %s has %d", ErrRefused, a.ID, a.Term, j.Name, term)
 		case a.Stop:
-			return 0, fmt.Errorf("%w: allocation %s is new and to be ended", ErrRefused, a.ID)
+			return 0, fmt.Errorf("%w: allocation %s is both new and marked to be stopped", ErrRefused, a.ID)
 		}
 		seen[a.ID] = true
 	}
@@ -96,7 +96,7 @@ func (cmd *PutAllocs) checkPlace(c *change, j *Job) (term uint64, err error) {
 // checkRoom looks at the nodes on which allocations are to be put.
 func (c *change) checkRoom(cmd *PutAllocs) error {
 	if c.s.live+len(cmd.Place) > MaxAllocs {
-		return fmt.Errorf("%w: there are %d executors, at most %d are possible", ErrLimit, c.s.live, MaxAllocs)
+		return fmt.Errorf("%w: there are %d executors; the limit is %d", ErrLimit, c.s.live, MaxAllocs)
 	}
 	free := map[api.NodeID]int{}
 	for i := range cmd.Place {
@@ -106,7 +106,7 @@ func (c *change) checkRoom(cmd *PutAllocs) error {
 			return fmt.Errorf("%w: node %.100q", ErrNotFound, a.Node)
 		}
 		if n.Index > cmd.At {
-			return fmt.Errorf("%w: node %s has changed at %d, after %d", ErrConflict, n.Info.Name, n.Index, cmd.At)
+			return fmt.Errorf("%w: node %s changed at index %d, after %d", ErrConflict, n.Info.Name, n.Index, cmd.At)
 		}
 		if !n.Usable() {
 			return fmt.Errorf("%w: node %s is %s", ErrRefused, n.Info.Name, n.Status)
@@ -115,7 +115,7 @@ func (c *change) checkRoom(cmd *PutAllocs) error {
 			free[a.Node] = n.Info.Slots - c.s.used(n)
 		}
 		if a.Slots > free[a.Node] {
-			return fmt.Errorf("%w: allocation %s wants %d slots of node %s, which has %d free",
+			return fmt.Errorf("%w: allocation %s needs %d slots of node %s, which has %d free",
 				ErrConflict, a.ID, a.Slots, n.Info.Name, max(free[a.Node], 0))
 		}
 		free[a.Node] -= a.Slots
@@ -170,7 +170,7 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 	c.s.sortMade(j.Allocs)
 	c.s.jobs[cmd.Job] = j
 	if n := len(cmd.Place); n > 0 || stopped > 0 {
-		c.note(Event{Kind: EventPlaced, Job: cmd.Job, Text: fmt.Sprintf("%d executors placed, %d told to end; term %d", n, stopped, term)})
+		c.note(Event{Kind: EventPlaced, Job: cmd.Job, Text: fmt.Sprintf("%d executors placed, %d told to stop; term %d", n, stopped, term)})
 	}
 	if status {
 		c.setJobStatus(cmd.Job, cmd.Status, reason)
@@ -217,7 +217,7 @@ func (cmd *UpdateAllocs) apply(c *change) error {
 		switch state := cmd.Statuses[i].State; state {
 		case api.AllocPending, api.AllocRunning, api.AllocEnded, api.AllocFailed, api.AllocLost:
 		default:
-			return fmt.Errorf("%w: %.40q is no state of an allocation", ErrRefused, state)
+			return fmt.Errorf("%w: %.40q is not an allocation state", ErrRefused, state)
 		}
 	}
 	changed := false

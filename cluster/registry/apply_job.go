@@ -26,14 +26,14 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 		return err
 	}
 	if len(cmd.Request) > MaxName {
-		return fmt.Errorf("%w: a request id of %d bytes, at most %d are possible", ErrRefused, len(cmd.Request), MaxName)
+		return fmt.Errorf("%w: the request id has %d bytes; the limit is %d", ErrRefused, len(cmd.Request), MaxName)
 	}
 	was := c.s.jobs[spec.Name]
 	if was != nil && cmd.Request != "" {
 		for i := range was.Versions {
 			if v := &was.Versions[i]; v.Request == cmd.Request {
 				if !sameSpec(v.Spec, spec) {
-					return fmt.Errorf("%w: request %s has submitted another specification of job %s: take a new id",
+					return fmt.Errorf("%w: request %s already submitted a different specification of job %s: use a new id",
 						ErrRefused, cmd.Request, spec.Name)
 				}
 				c.result.Repeat, c.result.Version = true, v.Spec.Version
@@ -49,7 +49,7 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 	case cmd.If != 0 && cmd.If != version:
 		return fmt.Errorf("%w: job %s has version %d and not %d", ErrConflict, spec.Name, version, cmd.If)
 	case cmd.New && was != nil && !was.Status.Ended():
-		return fmt.Errorf("%w: job %s is there and %s: give this one another name, or replace that one", ErrRefused, spec.Name, was.Status)
+		return fmt.Errorf("%w: job %s already exists and is %s: use another name, or replace the existing job", ErrRefused, spec.Name, was.Status)
 	case spec.Artifact != "" && c.s.artifacts[spec.Artifact] == nil:
 		return fmt.Errorf("%w: program %s: upload it first", ErrNotFound, spec.Artifact)
 	}
@@ -65,10 +65,10 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 		return err
 	}
 	if c.s.specs+size > MaxSpecs {
-		return fmt.Errorf("%w: the specifications of all jobs take %d bytes: forget some that have ended", ErrLimit, c.s.specs)
+		return fmt.Errorf("%w: the specifications of all jobs have %d bytes: delete some jobs that have ended", ErrLimit, c.s.specs)
 	}
 	if (was == nil || was.Status.Ended()) && c.s.running() >= MaxJobs {
-		return fmt.Errorf("%w: %d jobs have not ended, no more are possible", ErrLimit, MaxJobs)
+		return fmt.Errorf("%w: there are %d active jobs, which is the limit", ErrLimit, MaxJobs)
 	}
 
 	j := &Job{Name: spec.Name, Status: api.JobPending, Since: c.time}
@@ -119,7 +119,7 @@ func checkSpec(spec *api.JobSpec) error {
 	}
 	size, err := specSize(spec)
 	if err == nil && size > MaxSpec {
-		err = fmt.Errorf("%w: the specification of job %s takes %d bytes, at most %d are possible: put large values into files",
+		err = fmt.Errorf("%w: the specification of job %s has %d bytes, and the limit is %d: put large values into files",
 			ErrLimit, spec.Name, size, MaxSpec)
 	}
 	return err
@@ -159,7 +159,7 @@ func (cmd *SetWish) apply(c *change) error {
 		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)
 	}
 	if len(cmd.Where) > MaxText {
-		return fmt.Errorf("%w: the place of a savepoint has %d bytes, at most %d are possible", ErrLimit, len(cmd.Where), MaxText)
+		return fmt.Errorf("%w: the savepoint location has %d bytes; the limit is %d", ErrLimit, len(cmd.Where), MaxText)
 	}
 	save := cmd.Save || cmd.Wish == api.WishSave
 	ended := was.Status.Ended()
@@ -169,17 +169,17 @@ func (cmd *SetWish) apply(c *change) error {
 		case ended && save:
 			return fmt.Errorf("%w: job %s is %s: there is nothing to save", ErrRefused, cmd.Job, was.Status)
 		case !ended && was.Wish != api.WishRun:
-			return fmt.Errorf("%w: job %s is to %s: wait until it has ended", ErrRefused, cmd.Job, was.Wish)
+			return fmt.Errorf("%w: job %s already has a pending %s request: wait until it has ended", ErrRefused, cmd.Job, was.Wish)
 		case !ended && !save:
 			c.result.Repeat = true
 			return nil
 		case ended && c.s.running() >= MaxJobs:
-			return fmt.Errorf("%w: %d jobs have not ended, no more are possible", ErrLimit, MaxJobs)
+			return fmt.Errorf("%w: there are %d active jobs, which is the limit", ErrLimit, MaxJobs)
 		}
 	case api.WishStop, api.WishSave, api.WishCancel:
 		switch {
 		case ended:
-			return fmt.Errorf("%w: job %s is %s already", ErrRefused, cmd.Job, was.Status)
+			return fmt.Errorf("%w: job %s is already %s", ErrRefused, cmd.Job, was.Status)
 		case was.Wish == cmd.Wish:
 			c.result.Repeat, c.result.Request = true, was.Save.Request
 			return nil
@@ -187,7 +187,7 @@ func (cmd *SetWish) apply(c *change) error {
 			return fmt.Errorf("%w: job %s is being cancelled", ErrRefused, cmd.Job)
 		}
 	default:
-		return fmt.Errorf("%w: %.40q cannot be wished of a job", ErrRefused, cmd.Wish)
+		return fmt.Errorf("%w: %.40q is not a valid desired state of a job", ErrRefused, cmd.Wish)
 	}
 	j := was.clone()
 	j.Wish, j.Index = cmd.Wish, c.index
@@ -216,7 +216,7 @@ func (cmd *SetScale) apply(c *change) error {
 	s := cmd.Scale
 	switch {
 	case cmd.At != 0 && was.Index > cmd.At:
-		return fmt.Errorf("%w: job %s has changed at %d, after %d", ErrConflict, cmd.Job, was.Index, cmd.At)
+		return fmt.Errorf("%w: job %s changed at index %d, after %d", ErrConflict, cmd.Job, was.Index, cmd.At)
 	case s.Parallelism < 0 || s.Min < 0 || s.Max < s.Min:
 		return fmt.Errorf("%w: job %s cannot have a parallelism of %d between %d and %d", ErrRefused, cmd.Job, s.Parallelism, s.Min, s.Max)
 	case s.Max > 0 && s.Parallelism > 0 && (s.Parallelism < s.Min || s.Parallelism > s.Max):
@@ -395,7 +395,7 @@ func (cmd *ForgetJob) apply(c *change) error {
 	case !j.Status.Ended():
 		return fmt.Errorf("%w: job %s is %s: cancel it first", ErrRefused, cmd.Job, j.Status)
 	case c.hasLive(j):
-		return fmt.Errorf("%w: job %s is %s, and its executors are still ending", ErrRefused, cmd.Job, j.Status)
+		return fmt.Errorf("%w: job %s is %s, and its executors are still shutting down", ErrRefused, cmd.Job, j.Status)
 	}
 	c.remove(j)
 	c.note(Event{Kind: EventJobRemoved, Text: "job " + cmd.Job + " was removed"})

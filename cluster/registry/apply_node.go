@@ -25,13 +25,13 @@ func (cmd *RegisterNode) apply(c *change) error {
 		return fmt.Errorf("%w: node %s: %w", ErrForm, info.Name, err)
 	}
 	if len(form) > MaxNode {
-		return fmt.Errorf("%w: what node %s tells of itself takes %d bytes, at most %d are possible: give it fewer or shorter tags",
+		return fmt.Errorf("%w: the metadata of node %s has %d bytes, and the limit is %d: give it fewer or shorter tags",
 			ErrLimit, info.Name, len(form), MaxNode)
 	}
 	for _, other := range c.s.nodes {
 		if other.Info.Name == info.Name && other.Info.ID != info.ID && !other.Gone() {
-			return fmt.Errorf("%w: the name %s is that of another node, at %s, which is here: give this one another name, "+
-				"or wait until that one is lost", ErrRefused, info.Name, api.Shorten(other.Info.RPC, MaxName))
+			return fmt.Errorf("%w: the name %s is used by another live node, at %s: give this node another name, "+
+				"or wait until the other one is marked lost", ErrRefused, info.Name, api.Shorten(other.Info.RPC, MaxName))
 		}
 	}
 	was := c.s.nodes[info.ID]
@@ -42,22 +42,22 @@ func (cmd *RegisterNode) apply(c *change) error {
 		}
 		n := &Node{Info: info, Status: api.NodeReady, Since: c.time, Registration: 1, Life: cmd.Life, Index: c.index}
 		c.s.nodes[info.ID] = n
-		c.note(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " is here"})
+		c.note(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " has joined"})
 		return nil
 	case was.Gone():
 		n := was.clone()
 		n.Info, n.Status, n.Reason, n.Since, n.Index, n.Life = info, api.NodeReady, "", c.time, c.index, cmd.Life
 		n.Registration++
-		text := "node " + info.Name + " is back"
+		text := "node " + info.Name + " has rejoined"
 		if was.Drain {
 			n.Status, n.Drain = api.NodeDraining, false
-			text += ", and drained as before"
+			text += ", and is still drained"
 		}
 		c.s.nodes[info.ID] = n
 		c.note(Event{Kind: EventNode, Node: info.ID, Text: text})
 		return nil
 	case cmd.Life != 0 && cmd.Life < was.Life:
-		return fmt.Errorf("%w: this is told by start %d of the agent %s, and start %d was heard", ErrRefused, cmd.Life, info.Name, was.Life)
+		return fmt.Errorf("%w: the message is from start %d of the agent %s, but start %d has already registered", ErrRefused, cmd.Life, info.Name, was.Life)
 	}
 	anew := cmd.Life > was.Life
 	old, err := marshal(&was.Info)
@@ -73,8 +73,8 @@ func (cmd *RegisterNode) apply(c *change) error {
 	n.Info, n.Index, n.Life = info, c.index, max(was.Life, cmd.Life)
 	c.s.nodes[info.ID] = n
 	if cmd.Fresh || anew {
-		c.loseAllocs(info.ID, "its agent was started anew")
-		c.note(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " was started anew"})
+		c.loseAllocs(info.ID, "its agent was restarted")
+		c.note(Event{Kind: EventNode, Node: info.ID, Text: "node " + info.Name + " was restarted"})
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (c *change) makeRoomForNode() error {
 		}
 	}
 	if oldest == nil {
-		return fmt.Errorf("%w: there are %d nodes, and no more are possible", ErrLimit, MaxNodes)
+		return fmt.Errorf("%w: there are %d nodes, which is the limit", ErrLimit, MaxNodes)
 	}
 	delete(c.s.nodes, oldest.Info.ID)
 	return nil
@@ -103,10 +103,10 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 		return fmt.Errorf("%w: node %.100q", ErrNotFound, cmd.Node)
 	}
 	if cmd.At != 0 && was.Index > cmd.At {
-		return fmt.Errorf("%w: node %s has changed at %d, after %d", ErrConflict, was.Info.Name, was.Index, cmd.At)
+		return fmt.Errorf("%w: node %s changed at index %d, after %d", ErrConflict, was.Info.Name, was.Index, cmd.At)
 	}
 	if cmd.DrainBy < 0 || cmd.DrainBy != 0 && cmd.Status != api.NodeDraining {
-		return fmt.Errorf("%w: %d as the time to drain by, for a node that is to be %s", ErrRefused, cmd.DrainBy, cmd.Status)
+		return fmt.Errorf("%w: the drain deadline %d is invalid for a node with the status %s", ErrRefused, cmd.DrainBy, cmd.Status)
 	}
 	if was.Status == cmd.Status && (cmd.Status != api.NodeDraining || was.DrainBy == cmd.DrainBy) {
 		c.result.Repeat = true
@@ -119,11 +119,11 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 			n := was.clone()
 			n.Drain, n.DrainBy, n.Index = false, 0, c.index
 			c.s.nodes[cmd.Node] = n
-			c.note(Event{Kind: EventNode, Node: cmd.Node, Text: "node " + n.Info.Name + " is not drained when it is back"})
+			c.note(Event{Kind: EventNode, Node: cmd.Node, Text: "node " + n.Info.Name + " will not be drained when it rejoins"})
 			return nil
 		}
 		if was.Gone() {
-			return fmt.Errorf("%w: node %s is %s: it has to come back first", ErrRefused, was.Info.Name, was.Status)
+			return fmt.Errorf("%w: node %s is %s: it must rejoin first", ErrRefused, was.Info.Name, was.Status)
 		}
 	case api.NodeDrained:
 		if was.Status != api.NodeDraining || len(was.Allocs) > 0 {
@@ -131,7 +131,7 @@ func (cmd *SetNodeStatus) apply(c *change) error {
 				ErrRefused, was.Info.Name, was.Status, len(was.Allocs))
 		}
 	default:
-		return fmt.Errorf("%w: %.40q is no status of a node", ErrRefused, cmd.Status)
+		return fmt.Errorf("%w: %.40q is not a node status", ErrRefused, cmd.Status)
 	}
 	if was.Status == api.NodeLost && cmd.Status == api.NodeLeft || was.Status == api.NodeLeft && cmd.Status == api.NodeLost {
 		c.result.Repeat = true // gone is gone

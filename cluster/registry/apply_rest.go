@@ -17,7 +17,7 @@ func (cmd *AddSavepoint) apply(c *change) error {
 	}
 	sp := cmd.Savepoint
 	if len(sp.Where) > MaxText || cmd.Error == "" && sp.Where == "" {
-		return fmt.Errorf("%w: the place of a savepoint has %d bytes, of 1 to %d", ErrRefused, len(sp.Where), MaxText)
+		return fmt.Errorf("%w: the savepoint location has %d bytes, and must have 1 to %d", ErrRefused, len(sp.Where), MaxText)
 	}
 	if sp.Time == 0 {
 		sp.Time = c.time
@@ -36,12 +36,12 @@ func (cmd *AddSavepoint) apply(c *change) error {
 		j.Save = Save{}
 		j.Index = c.index
 	}
-	text := fmt.Sprintf("savepoint of epoch %d in %s", sp.Epoch, sp.Where)
+	text := fmt.Sprintf("savepoint of checkpoint %d in %s", sp.Epoch, sp.Where)
 	if cmd.Error != "" {
 		text = NoSavepoint + cmd.Error
 		if j.Wish == api.WishSave {
 			j.Wish = api.WishRun // it was to end with one, and goes on without
-			text += "; the job goes on"
+			text += "; the job keeps running"
 		}
 	} else if !known {
 		j.Savepoints = appendBounded(j.Savepoints, sp, MaxSavepoints)
@@ -75,7 +75,7 @@ func (cmd *PutArtifact) apply(c *change) error {
 	}
 	if was := c.s.artifacts[cmd.Hash]; was != nil {
 		if was.Size != cmd.Size {
-			return fmt.Errorf("%w: program %s has %d bytes, and now %d are told", ErrRefused, cmd.Hash, was.Size, cmd.Size)
+			return fmt.Errorf("%w: program %s has %d bytes, but is now reported with %d", ErrRefused, cmd.Hash, was.Size, cmd.Size)
 		}
 		c.result.Repeat = true
 		return nil
@@ -93,7 +93,7 @@ func (cmd *DeleteArtifact) apply(c *change) error {
 		return fmt.Errorf("%w: program %.100q", ErrNotFound, cmd.Hash)
 	}
 	if job, used := c.s.usedBy(cmd.Hash); used {
-		return fmt.Errorf("%w: job %s has a version of program %s", ErrRefused, job, cmd.Hash)
+		return fmt.Errorf("%w: a version of job %s uses program %s", ErrRefused, job, cmd.Hash)
 	}
 	for _, s := range byKey(c.s.schedules) {
 		if s.Spec.Job.Artifact == cmd.Hash {
@@ -120,7 +120,7 @@ func (cmd *AddEvent) apply(c *change) error {
 		return err
 	}
 	if len(cmd.Node) > MaxName {
-		return fmt.Errorf("%w: an event names a node in %d bytes", ErrRefused, len(cmd.Node))
+		return fmt.Errorf("%w: an event's node id has %d bytes", ErrRefused, len(cmd.Node))
 	}
 	if cmd.Job != "" && c.s.jobs[cmd.Job] == nil {
 		return fmt.Errorf("%w: job %.100q", ErrNotFound, cmd.Job)

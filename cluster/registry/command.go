@@ -214,7 +214,7 @@ func Encode(c Command, time int64, by string) ([]byte, error) {
 		return nil, fmt.Errorf("registry: encode %s: %w", c.kind(), err)
 	}
 	if len(data) > MaxEntry {
-		return nil, fmt.Errorf("%w: %s takes %d bytes, and an entry has at most %d: divide it",
+		return nil, fmt.Errorf("%w: %s has %d bytes, and an entry can have at most %d: split it",
 			ErrLimit, c.kind(), len(data), MaxEntry)
 	}
 	return data, nil
@@ -239,11 +239,11 @@ func decode(data []byte) (e entry, c Command, err error) {
 		return e, nil, fmt.Errorf("%w: entry: level %d, kind %.40q", ErrForm, e.Level, e.Kind)
 	}
 	if e.Level > Level {
-		return e, nil, fmt.Errorf("%w: %s of level %d, and this release knows up to %d: upgrade this server",
+		return e, nil, fmt.Errorf("%w: %s has level %d, and this release supports up to %d: upgrade this server",
 			ErrNewer, e.Kind, e.Level, Level)
 	}
 	if c = newCommand(e.Kind); c == nil {
-		return e, nil, fmt.Errorf("%w: %.40q is no command that this release knows: upgrade this server", ErrNewer, e.Kind)
+		return e, nil, fmt.Errorf("%w: the command %.40q is not supported by this release: upgrade this server", ErrNewer, e.Kind)
 	}
 	if err := unmarshal(e.Body, c); err != nil {
 		return e, nil, fmt.Errorf("%w: %s: %w", ErrForm, e.Kind, err)

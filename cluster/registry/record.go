@@ -65,7 +65,7 @@ type Savepoint struct {
 	Epoch   uint64 `json:"epoch"`
 	Attempt uint64 `json:"attempt"`
 	Time    int64  `json:"time"`
-	// Version is the job's.
+	// Version is the version of the job.
 	Version uint64 `json:"version"`
 }
 
@@ -118,7 +118,7 @@ func (j *Job) Restarts(r api.JobReport) int { return j.Restarted + r.Restarts }
 // Spec is the newest specification.
 func (j *Job) Spec() *api.JobSpec { return &j.Versions[len(j.Versions)-1].Spec }
 
-// Alloc is one executor.
+// Alloc is an allocation: one executor that is assigned to an agent.
 type Alloc struct {
 	Alloc  api.Alloc       `json:"alloc"`
 	Status api.AllocStatus `json:"status"`

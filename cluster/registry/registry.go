@@ -240,13 +240,13 @@ func checkName(what, name string) error {
 		return fmt.Errorf("%w: %s has no name", ErrRefused, what)
 	}
 	if len(name) > MaxName {
-		return fmt.Errorf("%w: the name of %s has %d characters, at most %d are possible", ErrRefused, what, len(name), MaxName)
+		return fmt.Errorf("%w: the name of %s has %d characters; the limit is %d", ErrRefused, what, len(name), MaxName)
 	}
 	for _, r := range name {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-._", r) {
 			continue
 		}
-		return fmt.Errorf("%w: the name %.120q of %s has a %q in it: letters, digits, dash, dot and underscore are possible",
+		return fmt.Errorf("%w: the name %.120q of %s contains %q: use letters, digits, dashes, dots and underscores",
 			ErrRefused, name, what, r)
 	}
 	if name[0] == '.' {
@@ -259,7 +259,7 @@ func checkName(what, name string) error {
 func checkHash(hash string) error {
 	digits, ok := strings.CutPrefix(hash, "sha256:")
 	if !ok || len(digits) != 64 || strings.Trim(digits, "0123456789abcdef") != "" {
-		return fmt.Errorf("%w: %.100q is no hash of a program: it is sha256: and 64 hex digits", ErrRefused, hash)
+		return fmt.Errorf("%w: %.100q is not a program hash: it must be sha256: and 64 hex digits", ErrRefused, hash)
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ type Snapshot struct{ s *state }
 // Snapshot takes the state as it is. It is refused by a replica that is [Registry.Behind].
 func (r *Registry) Snapshot() (*Snapshot, error) {
 	if err := r.Behind(); err != nil {
-		return nil, fmt.Errorf("registry: no snapshot is taken without what a newer release has decided: %w", err)
+		return nil, fmt.Errorf("registry: cannot take a snapshot, because an entry from a newer release has not been applied: %w", err)
 	}
 	return &Snapshot{r.View().s.at(r.Applied())}, nil
 }
@@ -113,7 +113,7 @@ func (f *frameWriter) write(b []byte) {
 func (f *frameWriter) piece(p *piece) {
 	body, err := marshal(p)
 	if err == nil && len(body) > maxFrame {
-		err = fmt.Errorf("%w: a record takes %d bytes", ErrLimit, len(body))
+		err = fmt.Errorf("%w: a record has %d bytes", ErrLimit, len(body))
 	}
 	if f.err == nil {
 		f.err = err
@@ -161,7 +161,7 @@ func readState(in io.Reader) (*state, error) {
 	}
 	switch {
 	case string(magic[:7]) != snapshotMagic[:7]:
-		return nil, fmt.Errorf("%w: it does not begin as one", ErrForm)
+		return nil, fmt.Errorf("%w: it does not have a snapshot header", ErrForm)
 	case string(magic) != snapshotMagic:
 		return nil, fmt.Errorf("%w: version %d, and this release reads 1: upgrade this server", ErrNewer, magic[7])
 	}
@@ -189,7 +189,7 @@ func readState(in io.Reader) (*state, error) {
 		}
 	}
 	if n, err := in.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: something follows its end", ErrForm)
+		return nil, fmt.Errorf("%w: it has trailing data", ErrForm)
 	}
 	for _, j := range s.jobs {
 		s.sortMade(j.Allocs)
@@ -209,14 +209,14 @@ func readFrame(in io.Reader, count uint64) ([]byte, error) {
 		size = 8
 	}
 	if size > maxFrame {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d are possible", ErrForm, size, maxFrame)
+		return nil, fmt.Errorf("%w: %d bytes; the limit is %d", ErrForm, size, maxFrame)
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(in, body); err != nil {
 		return nil, short(err)
 	}
 	if crc32.Checksum(body, castagnoli) != sum {
-		return nil, fmt.Errorf("%w: its bytes have changed: the sum is wrong", ErrForm)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrForm)
 	}
 	if !isEnd {
 		return body, nil
@@ -229,7 +229,7 @@ func readFrame(in io.Reader, count uint64) ([]byte, error) {
 
 func short(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is cut off", ErrForm)
+		return fmt.Errorf("%w: it is truncated", ErrForm)
 	}
 	return err
 }
@@ -243,7 +243,7 @@ func (s *state) add(p *piece, first bool) error {
 	switch {
 	case p.Head != nil:
 		if p.Head.Level > Level {
-			return fmt.Errorf("%w: level %d, and this release knows up to %d: upgrade this server", ErrNewer, p.Head.Level, Level)
+			return fmt.Errorf("%w: level %d, and this release supports up to %d: upgrade this server", ErrNewer, p.Head.Level, Level)
 		}
 		s.applied, s.index = p.Head.Applied, p.Head.Index
 		return nil
@@ -267,7 +267,7 @@ func (s *state) add(p *piece, first bool) error {
 		s.events = p.Events
 		return nil
 	}
-	return fmt.Errorf("%w: it holds nothing that this release knows: upgrade this server", ErrNewer)
+	return fmt.Errorf("%w: it contains nothing that this release can read: upgrade this server", ErrNewer)
 }
 
 func (s *state) addNode(n *Node) error {

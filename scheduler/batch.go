@@ -18,7 +18,7 @@ import (
 )
 
 // ErrBatch refuses savepoints of jobs in batch mode. Callers may use errors.Is.
-var ErrBatch = errors.New("a job in batch mode has no savepoints: what it has done so far is in files of its own, which end with it")
+var ErrBatch = errors.New("savepoints are not supported in batch mode: intermediate results are temporary files that are removed when the job ends")
 
 // Stores are where the outputs of a job in batch mode lie.
 type Stores interface {
@@ -214,7 +214,7 @@ func (s *Batch) become(st job.State, cause *flow.Failure) {
 func (s *Batch) waits() {
 	reason := ""
 	if s.end == nil && len(s.runs) == 0 && s.machine.Slots() == 0 {
-		reason = "waits for a slot: no executor is there"
+		reason = "waiting for a slot: no executor is connected"
 	}
 	if reason != s.waiting {
 		s.waiting = reason
@@ -227,7 +227,7 @@ func (s *Batch) waits() {
 func (s *Batch) prepare(ctx context.Context) (done bool, err error) {
 	claimed := Claimed{Attempt: 1}
 	if s.opt.From != nil {
-		return false, &flow.Failure{Domain: flow.DomainUser, Message: "a job in batch mode begins at the beginning of its input: it cannot start from a savepoint; run it in streaming mode"}
+		return false, &flow.Failure{Domain: flow.DomainUser, Message: "a job in batch mode reads its input from the beginning and cannot start from a savepoint; run it in streaming mode"}
 	}
 	if s.opt.Storage != nil {
 		if claimed, err = s.opt.Storage.Claim(ctx, 0, s.opt.Fresh); err != nil {
@@ -255,7 +255,7 @@ func (s *Batch) prepare(ctx context.Context) (done bool, err error) {
 			err = s.pub.end(true)
 		}
 		if err != nil {
-			return false, fmt.Errorf("committing the last epoch %d once more: %w", m.Epoch, err)
+			return false, fmt.Errorf("retrying the commit of the final checkpoint %d: %w", m.Epoch, err)
 		}
 		r.Epoch, r.Created, r.Finished, done = flow.Epoch(m.Epoch), flow.Time(m.Created), true, true
 	}
@@ -299,14 +299,14 @@ func (s *Batch) finish() {
 	if s.opt.Journal != nil && s.claimed.Attempt > 0 {
 		all.Go(func() {
 			if err := s.opt.Journal.RemoveJournal(ctx, s.claimed.Attempt+1, 0); err != nil {
-				s.opt.Log.Warn("removing the journal of the job, which is over", "err", err)
+				s.opt.Log.Warn("removing the journal of the ended job", "err", err)
 			}
 		})
 	}
 	for node := range s.nodes {
 		all.Go(func() {
 			if err := s.opt.Stores.Clear(ctx, node); err != nil {
-				s.opt.Log.Debug("removing what tasks have written", "node", node, "err", err)
+				s.opt.Log.Debug("removing shuffle outputs", "node", node, "err", err)
 			}
 		})
 	}
@@ -368,14 +368,14 @@ func (s *Batch) Leave(id fleet.ID, why error) {
 			return
 		}
 		delete(s.executors, batch.Executor(id))
-		s.opt.Log.Warn("an executor is gone", "gone", e.hello.Alloc, "why", why)
+		s.opt.Log.Warn("an executor was lost", "gone", e.hello.Alloc, "why", why)
 		for at, d := range s.runs {
 			if d.On == batch.Executor(id) {
 				s.gone(at, false)
 			}
 		}
 		f := &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: why,
-			Message: fmt.Sprintf("executor %s on node %s is gone: %v", e.hello.Alloc, e.hello.Node, why)}
+			Message: fmt.Sprintf("executor %s on node %s was lost: %v", e.hello.Alloc, e.hello.Node, why)}
 		s.do(s.machine.Leave(batch.Executor(id), f))
 		s.probe(e.hello.Store)
 	})
@@ -397,7 +397,7 @@ func (s *Batch) probe(node string) {
 			}
 			s.elsewhere(node, func(there map[batch.Node][]batch.Source) {
 				s.do(s.machine.NodeLost(batch.Node(node), &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err,
-					Message: fmt.Sprintf("the agent at %s does not answer: %v", node, err)}, there))
+					Message: fmt.Sprintf("the agent at %s does not respond: %v", node, err)}, there))
 			})
 		})
 	})
@@ -436,7 +436,7 @@ func (s *Batch) Cancel() {
 // Suspend is Cancel: another time the job begins at the beginning.
 func (s *Batch) Suspend(savepoint string) {
 	if savepoint != "" {
-		s.opt.Log.Error("the savepoint was given up, and the job goes on", "savepoint", savepoint, "err", ErrBatch)
+		s.opt.Log.Error("the savepoint was aborted; the job keeps running", "savepoint", savepoint, "err", ErrBatch)
 		return
 	}
 	s.Cancel()

@@ -32,7 +32,7 @@ func (s *Batch) do(acts []batch.Action) {
 		case batch.Lost:
 			s.tell("lost", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is lost: %s", a.Unit, try(a.Attempt), a.Why))
 		case batch.Found:
-			s.tell("found", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is there after all, at %s", a.Unit, try(a.Attempt), a.Node))
+			s.tell("found", a.Unit, a.Attempt, nil, fmt.Sprintf("the output of task %s (attempt %d) is available again, at %s", a.Unit, try(a.Attempt), a.Node))
 		case batch.Sized:
 			s.note(batch.Entry{Sized: &batch.Width{Chain: a.Chain, Ranges: a.Ranges}})
 			s.tell("sized", flow.TaskID{Chain: a.Chain}, 0, nil, fmt.Sprintf("chain %s runs as %d of at most %d tasks, for %d bytes of input", a.Chain, a.Width, a.Max, a.Bytes))
@@ -215,7 +215,7 @@ func (s *Batch) publish(b flow.Barrier, ops []checkpoint.OperatorCommit) error {
 		}
 		again = err != nil
 		if err != nil {
-			opt.Log.Warn("noting that all is published", "epoch", b.Epoch, "err", err)
+			opt.Log.Warn("recording that all output is committed", "epoch", b.Epoch, "err", err)
 		}
 	}
 	s.clearUp(ctx, again)
@@ -237,7 +237,7 @@ func (s *Batch) persist(ctx context.Context, m *checkpoint.Manifest) error {
 		}
 		if c.Newest >= s.final {
 			if c.Manifest == nil || flow.Attempt(c.Manifest.Attempt) != s.tried {
-				return fmt.Errorf("%w: epoch %d is another's", store.ErrFenced, c.Newest)
+				return fmt.Errorf("%w: checkpoint %d was written by another process", store.ErrFenced, c.Newest)
 			}
 			s.written = true
 			return nil
@@ -254,7 +254,7 @@ func (s *Batch) persist(ctx context.Context, m *checkpoint.Manifest) error {
 func (s *Batch) clearUp(ctx context.Context, again bool) {
 	after, err := newPublisher(&s.opt.Options, (s.claimed.Attempt+1)<<attemptBits-1)
 	if err != nil {
-		s.opt.Log.Warn("clearing up what tasks have left", "err", err)
+		s.opt.Log.Warn("cleaning up the tasks' uncommitted output", "err", err)
 		return
 	}
 	defer after.close()

@@ -107,7 +107,7 @@ func (j *journal) run() {
 		if len(entries) > 0 {
 			if err := j.write(ctx, entries, whole); err != nil {
 				if ctx.Err() == nil {
-					j.s.opt.Log.Warn("the journal of finished tasks ends here: what finishes from now on runs again if the coordinator is lost", "err", err)
+					j.s.opt.Log.Warn("cannot write the journal of finished tasks: tasks that finish from now on run again if the coordinator is lost", "err", err)
 					j.s.post(func() { j.s.journal = nil })
 				}
 				return
@@ -126,7 +126,7 @@ func (j *journal) run() {
 func (j *journal) write(ctx context.Context, entries []batch.Entry, whole bool) error {
 	data, err := batch.AppendPart(nil, entries)
 	if err == nil && len(data) > maxPart {
-		err = fmt.Errorf("a part of %d bytes", len(data))
+		err = fmt.Errorf("a segment of %d bytes", len(data))
 	}
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (j *journal) write(ctx context.Context, entries []batch.Entry, whole bool) 
 	if whole {
 		j.since = 0
 		if err := j.s.opt.Journal.RemoveJournal(ctx, at, j.number); err != nil {
-			j.s.opt.Log.Debug("removing old parts of the journal", "err", err)
+			j.s.opt.Log.Debug("removing old journal segments", "err", err)
 		}
 	}
 	j.number++
@@ -215,7 +215,7 @@ func planName(p *graph.Plan) string {
 // journal of its own.
 func (s *Batch) resume(ctx context.Context) {
 	if err := s.goOn(ctx); err != nil {
-		s.opt.Log.Warn("what an earlier run of the job has done is of no use, and runs again", "err", err)
+		s.opt.Log.Warn("cannot reuse the results of an earlier run of the job, so its tasks run again", "err", err)
 		s.machine = s.newMachine()
 		for _, src := range s.sources {
 			src.forget()
@@ -223,7 +223,7 @@ func (s *Batch) resume(ctx context.Context) {
 	}
 	j := &journal{s: s, wake: make(chan struct{}, 1)}
 	if err := j.write(ctx, s.snapshot(), true); err != nil {
-		s.opt.Log.Warn("no journal of finished tasks is kept: all runs again if the coordinator is lost", "err", err)
+		s.opt.Log.Warn("there is no journal of finished tasks: all tasks run again if the coordinator is lost", "err", err)
 		return
 	}
 	s.journal = j
@@ -245,13 +245,13 @@ func (s *Batch) goOn(ctx context.Context) error {
 			if i == 0 {
 				return err
 			}
-			s.opt.Log.Warn("the journal of finished tasks is damaged, and read up to there", "part", i, "err", err)
+			s.opt.Log.Warn("the journal of finished tasks is corrupt, and was read only up to this segment", "part", i, "err", err)
 			break
 		}
 		entries = append(entries, e...)
 	}
 	if len(entries) == 0 || entries[0].Begins == nil || entries[0].Begins.Plan != planName(s.opt.Plan) {
-		return errors.New("its journal is of another plan: the job was changed")
+		return errors.New("its journal belongs to a different plan: the job was changed")
 	}
 	splits := map[flow.Attempt][]string{}
 	inputs := map[flow.OperatorID]*batch.Input{}
@@ -309,7 +309,7 @@ func (s *Batch) lists(ctx context.Context, nodes map[string]bool) map[batch.Node
 		all.Go(func() error {
 			outputs, err := s.opt.Stores.List(ctx, node)
 			if err != nil {
-				s.opt.Log.Debug("asking an agent for outputs", "node", node, "err", err)
+				s.opt.Log.Debug("listing an agent's shuffle outputs", "node", node, "err", err)
 				return nil
 			}
 			sources := sourcesOf(outputs)
@@ -399,7 +399,7 @@ func (src *batchSource) input() *batch.Input {
 func (src *batchSource) resume(in *batch.Input, own map[int][]string) error {
 	if in == nil {
 		if len(own) > 0 {
-			return errors.New("tasks have finished before all input was found")
+			return errors.New("tasks finished before all splits were discovered")
 		}
 		return nil
 	}

@@ -70,7 +70,7 @@ func (r *batchReports) Ack(m *api.Ack) {
 // Decline ends the attempt: in batch mode there is one epoch only.
 func (r *batchReports) Decline(m *api.Decline) {
 	r.on(m.Attempt, func(d batch.Deploy) {
-		r.s.do(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Message: "the last epoch was declined: " + m.Reason}))
+		r.s.do(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Message: "the final checkpoint was declined: " + m.Reason}))
 	})
 }
 
@@ -100,7 +100,7 @@ func (r *batchReports) SourceWatermark(*api.SourceWatermark) {}
 func (r *batchReports) Settle(m *api.Settle) {
 	r.on(m.Attempt, func(d batch.Deploy) {
 		r.s.do(r.s.machine.Fail(&flow.Failure{Task: d.Unit, Domain: flow.DomainUser,
-			Message: "a source that waits for its job, as those do that drive its clock, runs in streaming mode only"}))
+			Message: "a source that waits for its job, such as one that drives the job's clock, is supported only in streaming mode"}))
 	})
 }
 

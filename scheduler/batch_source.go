@@ -37,7 +37,7 @@ func newBatchSource(s *Batch, c *graph.Chain) (*batchSource, error) {
 		return nil, err
 	}
 	if impl.Source == nil {
-		return nil, fmt.Errorf("operator %q (%s) has no input and is no source", op.Name, op.ID)
+		return nil, fmt.Errorf("operator %q (%s) has no input and is not a source", op.Name, op.ID)
 	}
 	src := &batchSource{s: s, op: op, newSplits: func() *batch.Splits {
 		return batch.NewSplits(c.Parallelism, impl.Source.Assign == operator.AssignSpread)
@@ -146,7 +146,7 @@ func (src *batchSource) discover() {
 		if _, given := errors.AsType[*flow.Failure](err); !given {
 			f.Domain, f.Cause = flow.DomainExternal, err
 		}
-		f.Operator, f.Name, f.Message = src.op.ID, src.op.Name, "finding input: "+f.Text()
+		f.Operator, f.Name, f.Message = src.op.ID, src.op.Name, "discovering splits: "+f.Text()
 		s.post(func() { s.failJob(&f) })
 	}
 }

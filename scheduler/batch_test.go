@@ -48,7 +48,7 @@ func TestBatchCommitFails(t *testing.T) {
 			told: "claim 1, manifest 1, claim 2, claim 2, manifest 1, commit 1 1, manifest 2, clear"},
 		{name: "manifest, answer lost", fail: map[string]error{"manifest 1": errors.New("out of order")}, lost: true,
 			told: "claim 1, manifest 1, claim 2, commit 1 1, manifest 2, clear"},
-		{name: "noting that all is published", fail: map[string]error{"manifest 2": errors.New("out of order")},
+		{name: "recording that all output is committed", fail: map[string]error{"manifest 2": errors.New("out of order")},
 			told: "claim 1, manifest 1, commit 1 1, manifest 2, clear until the next start"},
 	} {
 		bubble(t, tc.name, func(t *testing.T) {

@@ -146,7 +146,7 @@ func (c *committers) commit(e pendingCommit) (*checkpoint.Manifest, error) {
 		}
 		c.republish = err != nil
 		if err != nil {
-			c.s.opt.Log.Warn("noting that all is published", "epoch", e.Barrier.Epoch, "err", err)
+			c.s.opt.Log.Warn("recording that all output is committed", "epoch", e.Barrier.Epoch, "err", err)
 		}
 	}
 	return m, nil
@@ -173,7 +173,7 @@ func (c *committers) audit(e pendingCommit) error {
 			return err
 		})
 		if err != nil {
-			return c.failure(o.Operator, fmt.Errorf("counting what was prepared: %w", err))
+			return c.failure(o.Operator, fmt.Errorf("counting pre-committed records: %w", err))
 		}
 	}
 	err := c.books.Balance(e.Commit, found)
@@ -181,11 +181,11 @@ func (c *committers) audit(e pendingCommit) error {
 		return nil
 	}
 	if c.s.opt.Audit == AuditWarn {
-		c.s.opt.Log.Error("the books do not balance", "epoch", e.Barrier.Epoch, "err", err)
+		c.s.opt.Log.Error("the record counts do not match", "epoch", e.Barrier.Epoch, "err", err)
 		return nil
 	}
-	f := &flow.Failure{Domain: flow.DomainInternal, Cause: err, Message: "the books do not balance: " + err.Error() +
-		"; nothing of this epoch was committed (--audit warn goes on all the same)"}
+	f := &flow.Failure{Domain: flow.DomainInternal, Cause: err, Message: "the record counts do not match: " + err.Error() +
+		"; no output of this checkpoint was committed (--audit warn continues despite a mismatch)"}
 	return f
 }
 
@@ -231,7 +231,7 @@ func storageFailure(what string, err error) error {
 		return nil
 	case errors.Is(err, store.ErrFenced):
 		return &flow.Failure{Domain: flow.DomainExternal, Cause: err, Message: what +
-			": another process has taken over this job, which goes on there: " + err.Error()}
+			": another process has taken over this job and is running it: " + err.Error()}
 	}
 	if _, ok := errors.AsType[*flow.Failure](err); ok {
 		return err

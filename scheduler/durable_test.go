@@ -498,7 +498,7 @@ func TestBudgeted(t *testing.T) {
 	}
 	decide(user("record 1"), true, "")
 	decide(user("record 2"), true, "")
-	decide(external, false, "restarted 2 times within 1m0s")
+	decide(external, false, "limit of 2 restarts within 1m0s")
 	now = now.Add(time.Minute)
 	decide(external, true, "")
 	decide(user("record 2"), true, "") // an equal one

@@ -14,7 +14,7 @@ import (
 
 // ErrNoStorage refuses what needs checkpoints from a job that keeps none. Callers
 // may use errors.Is.
-var ErrNoStorage = errors.New("the job keeps no checkpoints: give it a state directory")
+var ErrNoStorage = errors.New("the job takes no checkpoints: set a state directory for it")
 
 // ErrOver answers wishes for a job that has ended. Callers may use errors.Is.
 var ErrOver = errors.New("the job has ended")
@@ -94,7 +94,7 @@ func (s *Scheduler) withdraw(w *savepointRequest, why error) {
 	}
 	s.goOn(s.cur.number, w.heldEpoch, why)
 	// Tasks may not have acknowledged the epoch, and do not do so any more.
-	s.Decline(&api.Decline{Attempt: s.cur.id(), Task: s.apiTasks[0], Epoch: uint64(w.heldEpoch), Reason: "its savepoint was given up"})
+	s.Decline(&api.Decline{Attempt: s.cur.id(), Task: s.apiTasks[0], Epoch: uint64(w.heldEpoch), Reason: "its savepoint was aborted"})
 }
 
 // holds reports whether the sources are to read nothing behind a barrier that is sent now.
@@ -114,7 +114,7 @@ func (s *Scheduler) goOn(at flow.Attempt, e flow.Epoch, err error) {
 		s.release()
 	}
 	if s.cur.number == at && !s.cur.closed {
-		s.opt.Log.Error("the savepoint was given up, and the job goes on", "epoch", e, "err", err)
+		s.opt.Log.Error("the savepoint was aborted; the job keeps running", "epoch", e, "err", err)
 		s.worker.AbortEpoch(&api.AbortEpoch{Attempt: uint64(at), Epoch: uint64(e)})
 	}
 }
@@ -135,11 +135,11 @@ func (s *Scheduler) Suspend(dest string) {
 	s.post(func() {
 		switch {
 		case s.opt.Storage == nil:
-			s.opt.Log.Error("suspend refused", "err", ErrNoStorage)
+			s.opt.Log.Error("cannot stop with a checkpoint", "err", ErrNoStorage)
 		case dest != "":
 			s.savepoint(&savepointRequest{dest: dest, stop: true, reply: func(e flow.Epoch, err error) {
 				if err != nil {
-					s.opt.Log.Error("there is no savepoint, and the job goes on", "savepoint", dest, "err", err)
+					s.opt.Log.Error("the savepoint failed; the job keeps running", "savepoint", dest, "err", err)
 					return
 				}
 				s.opt.Log.Info("savepoint", "epoch", e, "at", dest)
@@ -249,7 +249,7 @@ func (s *Scheduler) savepointAborted(a checkpoint.Abort) {
 			again = true
 			return false
 		}
-		w.reply(0, fmt.Errorf("savepoint %s: its epoch was aborted %d times, the last time because %s", w.dest, w.tries, a.Reason))
+		w.reply(0, fmt.Errorf("savepoint %s: its checkpoint was aborted %d times, the last time because %s", w.dest, w.tries, a.Reason))
 		return true
 	})
 	if again {

@@ -41,8 +41,8 @@ func leaveOut(lost []graph.LostState, res *checkpoint.Restore, allowed bool) err
 		res.Dropped = append(res.Dropped, checkpoint.Dropped{Operator: l.Operator, What: fmt.Sprintf("%s %q", l.State.Kind, l.State.Name)})
 	}
 	if !allowed {
-		return fmt.Errorf("epoch %d holds state that the operators do not declare any more: %s; declare it again, say of the state that has taken its place "+
-			"what it was (sdk.RenamedFrom), or allow dropped state (--allow-dropped-state) to go on without it", res.Epoch, strings.Join(names, ", "))
+		return fmt.Errorf("checkpoint %d has state that the operators no longer declare: %s; declare it again, mark its replacement "+
+			"with sdk.RenamedFrom, or pass --allow-dropped-state to drop it", res.Epoch, strings.Join(names, ", "))
 	}
 	for _, t := range res.Tasks {
 		for _, l := range lost {

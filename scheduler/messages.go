@@ -107,6 +107,6 @@ func (s *Scheduler) Decline(m *api.Decline) {
 
 func (s *Scheduler) warn(err error) {
 	if err != nil {
-		s.opt.Log.Warn("message refused", "err", err)
+		s.opt.Log.Warn("message rejected", "err", err)
 	}
 }

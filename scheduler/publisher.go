@@ -61,7 +61,7 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 	for _, o := range ops {
 		k, err := c.committer(o.Operator)
 		if err == nil && k == nil {
-			err = fmt.Errorf("operator %q has prepared something to commit but has no committer", o.Operator)
+			err = fmt.Errorf("operator %q has pre-committed output but has no committer", o.Operator)
 		}
 		if err != nil {
 			return c.failure(o.Operator, err)
@@ -73,7 +73,7 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 			}
 			e, data := cs[0].Epoch, prepared(cs[:n])
 			cs = cs[n:]
-			err := c.patiently(fmt.Sprintf("committing epoch %d of operator %q", e, c.name[o.Operator]), func() error {
+			err := c.patiently(fmt.Sprintf("committing checkpoint %d of operator %q", e, c.name[o.Operator]), func() error {
 				return guard(func() error { return k.Commit(c.ctx, e, slices.Clone(data)) })
 			})
 			if err != nil {
@@ -94,7 +94,7 @@ func (c *publisher) patiently(what string, f func() error) error {
 		if err == nil || !passing(err) || c.ctx.Err() != nil || c.opt.Now().Add(wait) > until {
 			return err
 		}
-		c.opt.Log.Warn(what+" is tried again", "after", wait, "err", err)
+		c.opt.Log.Warn(what+" failed; retrying", "after", wait, "err", err)
 		t := time.NewTimer(wait)
 		select {
 		case <-t.C:
@@ -180,7 +180,7 @@ func (c *publisher) end(finished bool) error {
 		}
 		k, err := c.committer(o.ID)
 		if e, ok := k.(operator.Ender); ok && err == nil {
-			err = c.patiently(fmt.Sprintf("ending the results of operator %q", o.Name), func() error {
+			err = c.patiently(fmt.Sprintf("finalizing the output of operator %q", o.Name), func() error {
 				return guard(func() error { return e.End(c.ctx, finished) })
 			})
 		}
@@ -202,7 +202,7 @@ func (c *publisher) totals() ([]checkpoint.SinkSnapshot, error) {
 		var total []byte
 		err := guard(func() (err error) { total, err = k.Total(); return err })
 		if err != nil {
-			return nil, c.failure(o.ID, fmt.Errorf("the total of what is committed: %w", err))
+			return nil, c.failure(o.ID, fmt.Errorf("saving the committer's state: %w", err))
 		}
 		if total != nil {
 			all = append(all, checkpoint.SinkSnapshot{Operator: string(o.ID), Total: total})
@@ -223,7 +223,7 @@ func (c *publisher) resume(totals []checkpoint.SinkSnapshot) error {
 			err = guard(func() error { return t.Resume(of[o.ID]) })
 		}
 		if err != nil {
-			return c.failure(o.ID, fmt.Errorf("resuming the total of what is committed: %w", err))
+			return c.failure(o.ID, fmt.Errorf("restoring the committer's state: %w", err))
 		}
 	}
 	return nil
@@ -252,7 +252,7 @@ func (c *publisher) clear(again bool) {
 			err = guard(func() error { return cl.Clear(c.ctx, again) })
 		}
 		if err != nil {
-			c.opt.Log.Warn("clearing up for an operator", "operator", o.Name, "err", err)
+			c.opt.Log.Warn("cleaning up an operator's uncommitted output", "operator", o.Name, "err", err)
 		}
 	}
 }
@@ -271,11 +271,11 @@ func (c *publisher) recover(epoch flow.Epoch) error {
 		if !ok {
 			continue
 		}
-		err = c.patiently(fmt.Sprintf("clearing up for operator %q", o.Name), func() error {
+		err = c.patiently(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error {
 			return guard(func() error { return rec.Recover(c.ctx, epoch) })
 		})
 		if err != nil {
-			return c.failure(o.ID, fmt.Errorf("clearing up what older attempts left: %w", err))
+			return c.failure(o.ID, fmt.Errorf("cleaning up the uncommitted output of earlier attempts: %w", err))
 		}
 	}
 	return nil

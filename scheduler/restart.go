@@ -41,7 +41,7 @@ func (p *Budgeted) Decide(failures int, cause *flow.Failure) job.Decision {
 	case cause == nil:
 	case p.same(cause):
 		return job.Decision{Why: "the same record failed in the same way before the restart: " +
-			"the job cannot get past it; mend the function or the record, or let the operator skip bad records"}
+			"the job cannot get past it; fix the function or the record, or configure the operator to skip bad records"}
 	case cause.Domain == flow.DomainUser && cause.Record != "" && !errors.Is(cause, operator.ErrBadRecord):
 		p.poison, p.poisoned = cause, p.Now()
 		retry := *cause
@@ -60,7 +60,7 @@ func (p *Budgeted) Decide(failures int, cause *flow.Failure) job.Decision {
 		p.restarts = p.restarts[1:]
 	}
 	if p.Most > 0 && len(p.restarts) >= p.Most {
-		return job.Decision{Why: fmt.Sprintf("it was restarted %d times within %s, which is all that is allowed", p.Most, p.Window)}
+		return job.Decision{Why: fmt.Sprintf("it reached its limit of %d restarts within %s", p.Most, p.Window)}
 	}
 	p.restarts = append(p.restarts, now)
 	if p.Jitter != nil && d.Delay > 1 {

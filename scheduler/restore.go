@@ -90,7 +90,7 @@ func (c *committers) restore() (*restored, error) {
 	if s.opt.Storage != nil && c.a.number != s.first {
 		var err error
 		if claimed, err = s.opt.Storage.Claim(ctx, c.a.number, false); err != nil {
-			return nil, storageFailure("beginning the next attempt", err)
+			return nil, storageFailure("starting the next attempt", err)
 		}
 	}
 	r := &restored{manifest: claimed.Manifest, sources: map[flow.OperatorID]*restoredSource{}}
@@ -100,7 +100,7 @@ func (c *committers) restore() (*restored, error) {
 	if r.manifest == nil && s.opt.From != nil {
 		var err error
 		if r.manifest, err = s.opt.From(ctx); err != nil {
-			return nil, storageFailure("reading what the job starts from", err)
+			return nil, storageFailure("reading the checkpoint to restore", err)
 		}
 		r.savepoint, r.first = true, max(r.first, flow.Epoch(r.manifest.Epoch)+1)
 	}
@@ -127,12 +127,12 @@ func (c *committers) restore() (*restored, error) {
 	if res != nil {
 		c.republish = len(res.Committables) > 0
 		if err := c.publish(res.Committables); err != nil {
-			return nil, fmt.Errorf("committing the restored epoch %d once more: %w", res.Epoch, err)
+			return nil, fmt.Errorf("retrying the commit of the restored checkpoint %d: %w", res.Epoch, err)
 		}
 	}
 	if r.final {
 		if err := c.end(true); err != nil {
-			return nil, fmt.Errorf("ending with epoch %d once more: %w", res.Epoch, err)
+			return nil, fmt.Errorf("retrying the finalization of checkpoint %d: %w", res.Epoch, err)
 		}
 	}
 	if err := c.recover(r.first - 1); err != nil {
@@ -156,7 +156,7 @@ func (c *committers) deal(r *restored, res *checkpoint.Restore) error {
 	for op, sr := range res.Sources {
 		src := c.a.sources[op]
 		if src == nil {
-			return &flow.Failure{Operator: op, Message: "the snapshot was resolved to a source that the plan lacks"}
+			return &flow.Failure{Operator: op, Message: "the snapshot was assigned to a source that is not in the plan"}
 		}
 		rs, err := src.restoreSource(sr)
 		if err != nil {
@@ -164,7 +164,7 @@ func (c *committers) deal(r *restored, res *checkpoint.Restore) error {
 				other.drop()
 			}
 			f := *flow.FailureOf(err)
-			f.Operator, f.Name, f.Message, f.Cause = op, src.op.Name, "restoring what was found of the input: "+f.Text(), err
+			f.Operator, f.Name, f.Message, f.Cause = op, src.op.Name, "restoring the split enumerator: "+f.Text(), err
 			return &f
 		}
 		r.sources[op] = rs
@@ -181,7 +181,7 @@ func (s *Scheduler) told(r *restored) {
 		s.opt.Log.Info("restored", "epoch", r.epoch, "attempt", s.cur.number, "written", t.Created.Std(), "savepoint", t.Savepoint)
 	}
 	for _, d := range r.dropped {
-		s.opt.Log.Warn("state is left out", "operator", d.Operator, "what", d.What)
+		s.opt.Log.Warn("dropping state", "operator", d.Operator, "what", d.What)
 	}
 	for op, rs := range r.sources {
 		left := RestoredSource{Complete: rs.Done}
@@ -200,7 +200,7 @@ func (s *Scheduler) toldRead() {
 	if r.Local+r.Storage == 0 {
 		return
 	}
-	s.opt.Log.Info("state is read", "epoch", r.Epoch, "attempt", r.Attempt, "local bytes", r.Local, "storage bytes", r.Storage)
+	s.opt.Log.Info("state loaded", "epoch", r.Epoch, "attempt", r.Attempt, "local bytes", r.Local, "storage bytes", r.Storage)
 	s.opt.Listener.Read(r)
 }
 

@@ -18,10 +18,10 @@ func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (*check
 	if len(m.Graph) > 0 && flow.BarrierKind(m.Kind) != flow.BarrierFinal {
 		last, err := graph.Unmarshal(m.Graph)
 		if err != nil {
-			return nil, fmt.Errorf("the program that wrote epoch %d: %w", m.Epoch, err)
+			return nil, fmt.Errorf("the program that wrote checkpoint %d: %w", m.Epoch, err)
 		}
 		if o.Anew, err = graph.Compare(last, plan.Graph, m.Keeps(), allowDropped); err != nil {
-			return nil, fmt.Errorf("the program can't go on from epoch %d as it is: %w", m.Epoch, err)
+			return nil, fmt.Errorf("the program cannot resume from checkpoint %d: %w", m.Epoch, err)
 		}
 		lost = lostStates(last, plan.Graph, m)
 	}
@@ -45,6 +45,6 @@ func CheckResume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) er
 
 // errStreamed refuses a job in batch mode that was begun in streaming mode.
 func errStreamed(epoch uint64) error {
-	return fmt.Errorf("the job has a checkpoint of streaming mode (epoch %d), and batch mode begins at the beginning: "+
-		"go on in streaming mode, or begin anew (--fresh)", epoch)
+	return fmt.Errorf("the job has a checkpoint from streaming mode (checkpoint %d), which batch mode cannot restore: "+
+		"resume in streaming mode, or start from scratch (--fresh)", epoch)
 }

@@ -238,7 +238,7 @@ func (s *Scheduler) step(e job.Event) {
 			s.cur.startEpochs()
 			acts, err := s.cur.epochs.Trigger(flow.BarrierFinal, s.opt.Now())
 			if err != nil {
-				s.opt.Log.Error("final epoch refused", "err", err)
+				s.opt.Log.Error("final checkpoint rejected", "err", err)
 			}
 			s.do(acts)
 		case job.FinishTasks:
@@ -341,7 +341,7 @@ func stops(c *graph.Chain) bool {
 func implOf(o *graph.Operator) (*operator.Impl, error) {
 	impl, ok := o.Impl.(*operator.Impl)
 	if !ok {
-		return nil, fmt.Errorf("operator %q (%s) has no implementation here but %T", o.Name, o.ID, o.Impl)
+		return nil, fmt.Errorf("operator %q (%s) has no usable implementation in this process: found %T", o.Name, o.ID, o.Impl)
 	}
 	return impl, nil
 }

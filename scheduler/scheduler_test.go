@@ -436,16 +436,16 @@ func TestConnectorsFail(t *testing.T) {
 		op   string
 		says string
 	}{
-		{"enumerator", setup{source: operator.SourceImpl{Enumerator: func() (operator.Enumerator, error) { return nil, wrong }}}, "src", "finding input: wrong"},
-		{"enumerator panics", setup{source: operator.SourceImpl{Enumerator: func() (operator.Enumerator, error) { panic(wrong) }}}, "src", "finding input: panic: wrong"},
-		{"discovery", setup{discover: func(context.Context, int) (operator.Discovery, error) { return operator.Discovery{}, wrong }}, "src", "finding input: wrong"},
-		{"discovery panics", setup{discover: func(context.Context, int) (operator.Discovery, error) { panic(wrong) }}, "src", "finding input: panic: wrong"},
+		{"enumerator", setup{source: operator.SourceImpl{Enumerator: func() (operator.Enumerator, error) { return nil, wrong }}}, "src", "discovering splits: wrong"},
+		{"enumerator panics", setup{source: operator.SourceImpl{Enumerator: func() (operator.Enumerator, error) { panic(wrong) }}}, "src", "discovering splits: panic: wrong"},
+		{"discovery", setup{discover: func(context.Context, int) (operator.Discovery, error) { return operator.Discovery{}, wrong }}, "src", "discovering splits: wrong"},
+		{"discovery panics", setup{discover: func(context.Context, int) (operator.Discovery, error) { panic(wrong) }}, "src", "discovering splits: panic: wrong"},
 		{"discovery, later", setup{discover: func(_ context.Context, n int) (operator.Discovery, error) {
 			if n == 3 {
 				return operator.Discovery{}, wrong
 			}
 			return operator.Discovery{After: time.Hour}, nil
-		}}, "src", "finding input: wrong"},
+		}}, "src", "discovering splits: wrong"},
 		{"commit", setup{discover: all(), commit: func(context.Context, flow.Epoch) error { return wrong }}, "sink", "committing final 1: wrong"},
 		{"commit panics", setup{discover: all(), commit: func(context.Context, flow.Epoch) error { panic(wrong) }}, "sink", "committing final 1: panic: wrong"},
 		{"commit with a failure of its own", setup{discover: all(), commit: func(context.Context, flow.Epoch) error {

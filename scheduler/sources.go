@@ -61,7 +61,7 @@ func (a *attempt) addSource(c *graph.Chain) error {
 		return err
 	}
 	if impl.Source == nil {
-		return fmt.Errorf("operator %q (%s) has no input and is no source", op.Name, op.ID)
+		return fmt.Errorf("operator %q (%s) has no input and is not a source", op.Name, op.ID)
 	}
 	policy := split.OnDemand
 	if impl.Source.Assign == operator.AssignSpread {
@@ -128,7 +128,7 @@ func (src *source) discover(ctx context.Context) {
 	if en == nil {
 		var err error
 		if en, err = src.newEnumerator(); err != nil {
-			fail("finding input", err)
+			fail("discovering splits", err)
 			return
 		}
 	}
@@ -137,12 +137,12 @@ func (src *source) discover(ctx context.Context) {
 		var d operator.Discovery
 		err := guard(func() (err error) { d, err = en.Discover(ctx); return err })
 		if err != nil {
-			fail("finding input", err)
+			fail("discovering splits", err)
 			return
 		}
 		at, err := src.save(en)
 		if err != nil {
-			fail("saving what was found", err)
+			fail("saving the split enumerator's state", err)
 			return
 		}
 		src.a.post(func() {
@@ -153,7 +153,7 @@ func (src *source) discover(ctx context.Context) {
 			return
 		}
 		if err := src.finished.rest(ctx, d.After, func(ids []string) error { return src.tell(en, ids) }); err != nil {
-			fail("telling what was read", err)
+			fail("reporting finished splits", err)
 			return
 		}
 	}

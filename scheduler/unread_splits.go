@@ -29,8 +29,8 @@ func (src *source) tellUnread() {
 		src.unread = nil // splits that are found later are looked at again
 		return
 	}
-	text := fmt.Sprintf("%d of %d splits have waited for %s and are not read: a subtask reads one at a time and then asks for the next, and none has come to its end; "+
-		"the source of splits without an end says operator.AssignSpread in its SourceInfo", n, found, unreadAfter)
+	text := fmt.Sprintf("%d of %d splits have been unassigned for %s: each subtask reads one split at a time, and none has finished its split; "+
+		"a source with unbounded splits must set operator.AssignSpread in its SourceInfo", n, found, unreadAfter)
 	src.s.opt.Log.Warn(text, "source", src.op.Name)
 	src.s.opt.Listener.Told(src.op.ID, text)
 }
@@ -64,9 +64,9 @@ func (src *source) choose(r *restoredSource, en operator.Enumerator) error {
 	n := len(gone)
 	gone = gone[:min(n, 10)]
 	if !src.s.opt.AllowDroppedState {
-		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("the program does not read %d of the splits any more that it had begun with, such as %q: "+
-			"name what they are of again, or go on without their positions (--allow-dropped-state)", n, gone)}
+		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("the program no longer reads %d of the splits in the checkpoint, such as %q: "+
+			"add their input to the source again, or drop their positions (--allow-dropped-state)", n, gone)}
 	}
-	src.s.opt.Log.Warn("positions are left out: the program does not read these any more", "operator", src.op.ID, "number", n, "such as", gone)
+	src.s.opt.Log.Warn("dropping the positions of splits that the program no longer reads", "operator", src.op.ID, "number", n, "such as", gone)
 	return nil
 }

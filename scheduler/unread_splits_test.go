@@ -35,7 +35,7 @@ func TestUnreadSplits(t *testing.T) {
 			for len(said) > 0 {
 				told = append(told, <-said)
 			}
-			if ends && len(told) > 0 || !ends && (len(told) != 1 || !strings.HasPrefix(told[0], "src: 2 of 4 splits have waited for 1m0s") || !strings.Contains(told[0], "operator.AssignSpread")) {
+			if ends && len(told) > 0 || !ends && (len(told) != 1 || !strings.HasPrefix(told[0], "src: 2 of 4 splits have been unassigned for 1m0s") || !strings.Contains(told[0], "operator.AssignSpread")) {
 				t.Errorf("told %q", told)
 			}
 			c.Cancel()

@@ -115,7 +115,7 @@ func TestBadPut(t *testing.T) {
 		want   error
 	}{
 		{name: "too large", reader: bytes.NewReader(make([]byte, 2000)), want: ErrTooLarge},
-		{name: "above the budget", reader: bytes.NewReader(make([]byte, 900)), o: Options{Budget: 800}, want: ErrNoRoom},
+		{name: "exceed the budget", reader: bytes.NewReader(make([]byte, 900)), o: Options{Budget: 800}, want: ErrNoRoom},
 		{name: "reader fails", reader: io.MultiReader(strings.NewReader("part"), iotest.ErrReader(full)), want: full},
 		{name: "empty", reader: strings.NewReader("")},
 		{name: "disk full", reader: strings.NewReader("content"), o: Options{FS: fullDisk{vfs.NewMem()}, Dir: "d"}, want: ErrNoRoom},

@@ -29,7 +29,7 @@ func (s *Store) GC() ([]Hash, error) {
 // their room until leave is called.
 func (s *Store) makeRoom(h Hash, size int64) (leave func(), err error) {
 	if _, err := s.collect(h, size); err != nil {
-		return nil, fmt.Errorf("make room: %w", err)
+		return nil, fmt.Errorf("free space: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +38,7 @@ func (s *Store) makeRoom(h Hash, size int64) (leave func(), err error) {
 		others -= e.size
 	}
 	if others+size > s.o.Budget {
-		return nil, fmt.Errorf("%w: %d bytes beside %d that are in use, wanted or younger than %v are above the budget of %d bytes",
+		return nil, fmt.Errorf("%w: %d bytes, plus %d that are in use, needed by a job or newer than %v, exceed the budget of %d bytes",
 			ErrNoRoom, size, others, s.o.Keep, s.o.Budget)
 	}
 	s.mu.coming += size

@@ -17,11 +17,11 @@ const prefix = "sha256:"
 func ParseHash(s string) (Hash, error) {
 	digits, ok := strings.CutPrefix(s, prefix)
 	if !ok {
-		return Hash{}, fmt.Errorf("artifact: %.80q is no hash of a program: it does not begin with %q", s, prefix)
+		return Hash{}, fmt.Errorf("artifact: %.80q is not a program hash: it does not begin with %q", s, prefix)
 	}
 	h, err := parseName(digits)
 	if err != nil {
-		return Hash{}, fmt.Errorf("artifact: %.80q is no hash of a program: want %q and 64 digits 0-9a-f", s, prefix)
+		return Hash{}, fmt.Errorf("artifact: %.80q is not a program hash: expected %q and 64 digits 0-9a-f", s, prefix)
 	}
 	return h, nil
 }

@@ -40,7 +40,7 @@ func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want *Hash) (
 			return
 		}
 		if rerr := s.o.FS.Remove(temp); rerr != nil && !errors.Is(rerr, os.ErrNotExist) {
-			err = fmt.Errorf("%w (and its file stays until the next start: %w)", err, rerr)
+			err = fmt.Errorf("%w (its file remains until the next start: %w)", err, rerr)
 		}
 	}()
 	h, size, err = s.write(ctx, temp, r, limit)
@@ -48,7 +48,7 @@ func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want *Hash) (
 		return h, 0, noRoom(err, s.o.Dir)
 	}
 	if want != nil && h != *want {
-		return h, 0, fmt.Errorf("%w: the bytes are those of %v", ErrCorrupt, h)
+		return h, 0, fmt.Errorf("%w: the contents have the hash %v", ErrCorrupt, h)
 	}
 	leave, err := s.makeRoom(h, size)
 	if err != nil {
@@ -149,7 +149,7 @@ func (s *Store) syncDir() error {
 // noRoom says what to do about a disk that is full.
 func noRoom(err error, dir string) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("%w: make room on the disk of %s, or lower the budget of programs: %w", ErrNoRoom, dir, err)
+		return fmt.Errorf("%w: free space on the disk of %s, or lower the storage budget for programs: %w", ErrNoRoom, dir, err)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ var (
 	// ErrTooLarge is for programs above the limit.
 	ErrTooLarge = errors.New("too large")
 	// ErrNoRoom is for programs that neither the budget nor the disk has room for.
-	ErrNoRoom = errors.New("no room")
+	ErrNoRoom = errors.New("out of space")
 	// ErrCorrupt is for bytes that are not those of the hash.
 	ErrCorrupt = errors.New("corrupt")
 	// ErrClosed is for all that is asked after Close.
@@ -51,7 +51,7 @@ type Options struct {
 	}
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Budget == 0 {
 		o.Budget = 4 << 30
@@ -79,7 +79,7 @@ func (o *Options) Validate() error {
 	case o.Dir == "":
 		return errors.New("artifact: no directory given")
 	case o.Budget < 0 || o.MaxSize < 0 || o.Keep < 0 || o.Parallel < 0:
-		return fmt.Errorf("artifact: budget %d, largest program %d, time to keep %v and parallel fetches %d must not be below 0",
+		return fmt.Errorf("artifact: budget %d, maximum program size %d, retention %v and parallel fetches %d must not be negative",
 			o.Budget, o.MaxSize, o.Keep, o.Parallel)
 	}
 	return nil
@@ -147,7 +147,7 @@ func Open(o Options) (*Store, error) {
 		path := filepath.Join(o.Dir, name)
 		if strings.HasPrefix(name, tempPrefix) {
 			if err := o.FS.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return nil, fmt.Errorf("artifact: remove what an earlier process left: %w", err)
+				return nil, fmt.Errorf("artifact: remove files left by an earlier process: %w", err)
 			}
 			continue
 		}
@@ -157,7 +157,7 @@ func Open(o Options) (*Store, error) {
 		}
 		info, err := o.FS.Stat(path)
 		if err != nil {
-			return nil, fmt.Errorf("artifact: look at %s: %w", path, err)
+			return nil, fmt.Errorf("artifact: stat %s: %w", path, err)
 		}
 		s.mu.entries[h] = &entry{size: info.Size(), used: info.ModTime()}
 		s.mu.total += info.Size()

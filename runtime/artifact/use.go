@@ -88,7 +88,7 @@ func (s *Store) verify(ctx context.Context, h Hash) error {
 		f, err := s.o.FS.Open(s.path(h))
 		if errors.Is(err, os.ErrNotExist) {
 			s.drop(h, e)
-			return fmt.Errorf("artifact: %v: %w: there is no file of it", h, ErrCorrupt)
+			return fmt.Errorf("artifact: %v: %w: its file is missing", h, ErrCorrupt)
 		}
 		if err != nil {
 			return fmt.Errorf("artifact: verify %v: %w", h, err)
@@ -103,7 +103,7 @@ func (s *Store) verify(ctx context.Context, h Hash) error {
 		}
 		if got := Hash(sum.Sum(nil)); got != h {
 			s.drop(h, e)
-			return fmt.Errorf("artifact: %v: %w: its file held %d bytes of %v and was removed", h, ErrCorrupt, n, got)
+			return fmt.Errorf("artifact: %v: %w: its file had %d bytes with the hash %v, and was removed", h, ErrCorrupt, n, got)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -152,7 +152,7 @@ func (s *Store) Fetch(ctx context.Context, h Hash, from ...Source) error {
 		return nil
 	}
 	if len(from) == 0 {
-		return fmt.Errorf("artifact: %v: %w here, and nobody to fetch it from", h, ErrNotFound)
+		return fmt.Errorf("artifact: %v: %w here, and there is no server to fetch it from", h, ErrNotFound)
 	}
 	return s.single(ctx, flightKey{h, false}, func(ctx context.Context) error {
 		if s.Has(h) {

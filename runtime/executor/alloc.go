@@ -98,7 +98,7 @@ func (x *alloc) open(l *lifecycle) {
 		l.want(now, *m.want)
 	}
 	if m.stop {
-		l.stop(now, "it is not wanted any more")
+		l.stop(now, "stopped by the scheduler")
 	}
 	if m.renew {
 		l.renew(now)
@@ -163,7 +163,7 @@ func (x *alloc) end(l *lifecycle) {
 	}
 	if log := x.log.Load(); log != nil {
 		if err := log.close(); err != nil {
-			x.m.o.Log.Warn("a log was not closed", "alloc", x.id, "error", err)
+			x.m.o.Log.Warn("cannot close a log", "alloc", x.id, "error", err)
 		}
 	}
 	dir := ""
@@ -171,7 +171,7 @@ func (x *alloc) end(l *lifecycle) {
 		x.process.closeInput()
 		dir = x.process.dir
 		if n := endProcesses(dir); n > 0 {
-			x.m.o.Log.Warn("ended processes that an executor has left", "alloc", x.id, "processes", n)
+			x.m.o.Log.Warn("killed processes left by an executor", "alloc", x.id, "processes", n)
 		}
 		x.process.cgroup.remove()
 	}
@@ -184,7 +184,7 @@ func (x *alloc) end(l *lifecycle) {
 	k := x.m.keep(x.first.Alloc)
 	close(x.gone)
 	if err := logsBudget(x.m.logRoot(), x.m.o.LogBudget, x.m.logLives); err != nil {
-		x.m.o.Log.Warn("old logs stay", "error", err)
+		x.m.o.Log.Warn("cannot remove old logs", "error", err)
 	}
 	if k != nil {
 		x.m.discard(k)
@@ -246,7 +246,7 @@ func (x *alloc) perform(todo []action) {
 func (x *alloc) trust() {
 	c := api.ExecutorConfig{Alloc: x.first.Alloc, Job: x.first.Job}
 	if err := x.m.o.Configure(&c); err != nil {
-		x.m.o.Log.Error("an executor keeps its old certificates", "alloc", x.id, "error", err)
+		x.m.o.Log.Error("cannot renew an executor's certificates", "alloc", x.id, "error", err)
 		x.sent <- true // has room, as below
 		return
 	}
@@ -261,9 +261,9 @@ func (x *alloc) line(v any, err error) {
 		b, err = json.Marshal(v)
 	}
 	if err != nil {
-		x.m.o.Log.Error("an executor cannot be told", "alloc", x.id, "error", err)
+		x.m.o.Log.Error("cannot send a message to an executor", "alloc", x.id, "error", err)
 		if log := x.log.Load(); log != nil {
-			log.note("not told what it is to do: " + err.Error())
+			log.note("cannot send the executor its configuration: " + err.Error())
 		}
 		x.process.closeInput()
 		x.sent <- false

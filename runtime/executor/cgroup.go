@@ -67,7 +67,7 @@ func leaveRoot(root string) error {
 	}
 	b, err := os.ReadFile(filepath.Join(root, "cgroup.procs"))
 	if err != nil {
-		return fmt.Errorf("executor: look who is in %s: %w", root, err)
+		return fmt.Errorf("executor: list the processes in %s: %w", root, err)
 	}
 	for _, text := range strings.Fields(string(b)) {
 		if pid, err := strconv.Atoi(text); err == nil {
@@ -94,7 +94,7 @@ func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 	}
 	has, err := os.ReadFile(filepath.Join(c.parent, "cgroup.subtree_control"))
 	if err != nil {
-		return nil, fmt.Errorf("executor: look for controllers: %w", err)
+		return nil, fmt.Errorf("executor: list cgroup controllers: %w", err)
 	}
 	controllers := strings.Fields(string(has))
 	c.memory, c.cpu = slices.Contains(controllers, "memory"), slices.Contains(controllers, "cpu")
@@ -107,7 +107,7 @@ func openCgroups(root, dir string, memory int64) (*cgroups, error) {
 	}
 	left, err := os.ReadDir(c.parent)
 	if err != nil {
-		return nil, fmt.Errorf("executor: look for cgroups: %w", err)
+		return nil, fmt.Errorf("executor: list cgroups: %w", err)
 	}
 	for _, e := range left {
 		if e.IsDir() {

@@ -106,7 +106,7 @@ func (m *Manager) startLocal(ctx context.Context, c Command, in *cgroup) (_ *Chi
 	if in != nil && !into {
 		m.noCgroupStart.Store(true)
 		if err := in.add(l.p.Pid); err != nil {
-			m.o.Log.Warn("an executor runs without the limits of a cgroup", "alloc", c.Alloc.ID, "error", err)
+			m.o.Log.Warn("an executor runs without cgroup limits", "alloc", c.Alloc.ID, "error", err)
 		}
 	}
 	noCoreDumps(l.p.Pid)

@@ -35,7 +35,7 @@ var (
 // checkName refuses what must not be part of a path.
 func checkName(what, name string) error {
 	if !nameForm().MatchString(name) {
-		return fmt.Errorf("executor: %.80q is no %s name: want at most 128 letters, digits, dashes, dots and underscores, and no dot in front", name, what)
+		return fmt.Errorf("executor: %.80q is not a valid %s name: use at most 128 letters, digits, dashes, dots and underscores, with no leading dot", name, what)
 	}
 	return nil
 }
@@ -77,13 +77,13 @@ func environment(job api.JobSpec, dir string, agent func(string) (string, bool),
 	env, size := make([]string, 0, len(vars)), 0
 	for k, v := range vars {
 		if strings.ContainsRune(v, 0) {
-			return nil, fmt.Errorf("executor: the value of the variable %s has a byte 0 in it, which no environment can hold", k)
+			return nil, fmt.Errorf("executor: the value of the variable %s contains a NUL byte, which is not allowed in an environment", k)
 		}
 		env = append(env, k+"="+v)
 		size += len(k) + len(v) + 2
 	}
 	if size > maxEnv {
-		return nil, fmt.Errorf("executor: an environment of %d bytes: at most %d are taken; put large values into files", size, maxEnv)
+		return nil, fmt.Errorf("executor: the environment has %d bytes, and the limit is %d; put large values into files", size, maxEnv)
 	}
 	slices.Sort(env)
 	return env, nil
@@ -92,9 +92,9 @@ func environment(job api.JobSpec, dir string, agent func(string) (string, bool),
 func checkVariable(name string) error {
 	switch {
 	case !variableForm().MatchString(name):
-		return fmt.Errorf("executor: %.80q is no name of a variable: want letters, digits and underscores", name)
+		return fmt.Errorf("executor: %.80q is not a valid variable name: use letters, digits and underscores", name)
 	case strings.HasPrefix(name, api.ExecutorEnv):
-		return fmt.Errorf("executor: the variable %s is the agent's own; choose another name", name)
+		return fmt.Errorf("executor: the variable %s is reserved for the agent; choose another name", name)
 	}
 	return nil
 }

@@ -39,10 +39,10 @@ func (m *Manager) Fetch(id api.AllocID, name string, limit int64) (_ io.ReadClos
 	}
 	info, err := f.file.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("executor: look at %s of %s: %w", name, id, err)
+		return nil, fmt.Errorf("executor: stat %s of %s: %w", name, id, err)
 	}
 	if !info.Mode().IsRegular() || info.Size() > limit {
-		return nil, fmt.Errorf("executor: %s of %s is no file of at most %d bytes", name, id, limit)
+		return nil, fmt.Errorf("executor: %s of %s is not a regular file of at most %d bytes", name, id, limit)
 	}
 	f.Reader = io.LimitReader(f.file, limit)
 	return f, nil

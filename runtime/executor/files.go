@@ -101,7 +101,7 @@ func (m *Manager) discard(k *keptFiles) {
 // removeDir removes a directory of an executor's, and its job's if it was the last there.
 func (m *Manager) removeDir(dir string) {
 	if err := os.RemoveAll(dir); err != nil {
-		m.o.Log.Warn("a directory of an executor stays until the next start", "dir", dir, "error", err)
+		m.o.Log.Warn("cannot remove an executor's directory until the next start", "dir", dir, "error", err)
 	}
 	m.dirs.Lock()
 	_ = os.Remove(filepath.Dir(dir)) // others are there, most often

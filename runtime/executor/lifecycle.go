@@ -161,7 +161,7 @@ func (l *lifecycle) tick(now time.Duration) {
 	}
 	switch {
 	case l.stage == wanted:
-		l.end(fmt.Sprintf("it did not say within %v that it listens", l.o.start), true)
+		l.end(fmt.Sprintf("it did not become ready within %v", l.o.start), true)
 	case l.phase == preparing: // whoever prepares sees that it is given up
 		l.due = 0
 	case l.stage == asked:
@@ -177,7 +177,7 @@ func (l *lifecycle) tick(now time.Duration) {
 func (l *lifecycle) want(now time.Duration, a api.Assignment) {
 	l.tick(now)
 	if a.Alloc.Stop {
-		l.stop(now, "it is not wanted any more")
+		l.stop(now, "stopped by the scheduler")
 		return
 	}
 	if term(a) < term(l.a) { // of an older coordinator
@@ -218,10 +218,10 @@ func (l *lifecycle) ask(now time.Duration, r api.Request) {
 		l.do(action{verb: doAnswer, answer: l.answers[i]})
 		return
 	case l.phase == ended || l.stage != wanted || r.Ask == "" && wish(l.a) != api.WishRun:
-		refuse = "the executor is ending"
+		refuse = "the executor is shutting down"
 	case len(l.pending)+len(l.waiting) < maxRequests:
 	case !l.giveUp():
-		refuse = fmt.Sprintf("%d requests wait for an answer already", maxRequests)
+		refuse = fmt.Sprintf("%d requests are already waiting for a response", maxRequests)
 	}
 	if refuse != "" {
 		l.do(action{verb: doAnswer, answer: api.Answer{ID: r.ID, Error: refuse}})
@@ -243,7 +243,7 @@ func (l *lifecycle) giveUp() bool {
 		if i := slices.IndexFunc(*rs, func(r api.Request) bool { return r.Ask != "" }); i >= 0 {
 			r := (*rs)[i]
 			*rs = slices.Delete(*rs, i, i+1)
-			l.answer(api.Answer{ID: r.ID, Error: fmt.Sprintf("the executor does not say its %.32s: is its program of an older release?", r.Ask)})
+			l.answer(api.Answer{ID: r.ID, Error: fmt.Sprintf("the executor did not respond to the %.32s request: its program may be built with an older release", r.Ask)})
 			return true
 		}
 	}
@@ -381,7 +381,7 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 	}
 	if e.Ready != nil && l.status.State == api.AllocPending {
 		if err := addresses(*e.Ready); err != nil {
-			l.do(action{verb: doNote, note: "says that it is ready, but " + err.Error()})
+			l.do(action{verb: doNote, note: "reported that it is ready, but " + err.Error()})
 		} else {
 			l.status.State, l.status.Data, l.status.Control = api.AllocRunning, e.Ready.Data, e.Ready.Control
 			if l.stage == wanted {
@@ -413,7 +413,7 @@ func (l *lifecycle) event(now time.Duration, e api.ExecutorEvent) {
 		case l.waiting[i].Ask == "":
 			a.Answer = clip(e.Answer)
 		case len(e.Answer) > api.MaxExecutorEvent: // a part of it says nothing
-			a.Answer, a.Error = "", fmt.Sprintf("an answer of %d bytes: at most %d are passed on", len(e.Answer), api.MaxExecutorEvent)
+			a.Answer, a.Error = "", fmt.Sprintf("the response has %d bytes, and the limit is %d", len(e.Answer), api.MaxExecutorEvent)
 		}
 		l.waiting = slices.Delete(l.waiting, i, i+1)
 		l.answer(a)
@@ -445,7 +445,7 @@ func addresses(r api.ExecutorReady) error {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(a); err != nil || len(a) > maxAddress {
-			return fmt.Errorf("%.80q is no address", a)
+			return fmt.Errorf("%.80q is not a valid address", a)
 		}
 	}
 	return nil
@@ -470,9 +470,9 @@ func (l *lifecycle) exited(now time.Duration, e exit) {
 	how := fmt.Sprintf("exit code %d", e.code)
 	switch {
 	case e.oom:
-		how = fmt.Sprintf("killed: it needed more than the %d bytes of memory of its job", l.a.Job.Memory)
+		how = fmt.Sprintf("killed: it exceeded the job's memory limit of %d bytes", l.a.Job.Memory)
 	case e.signal == "SIGKILL" && l.stage != killed:
-		how = "killed by SIGKILL, which its agent had not sent: by hand, or by the system for want of memory"
+		how = "killed by SIGKILL, which its agent did not send: by a user, or by the kernel's out-of-memory killer"
 	case e.signal != "":
 		how = "killed by " + e.signal
 	}

@@ -330,7 +330,7 @@ func TestLifeAsks(t *testing.T) {
 		l.ask(0, api.Request{ID: id, Savepoint: "s"})
 		settle()
 	}
-	if got := answers[119]; len(got) != 1 || !strings.Contains(got[0].Error, "16 requests wait") {
+	if got := answers[119]; len(got) != 1 || !strings.Contains(got[0].Error, "16 requests are already waiting") {
 		t.Errorf("%+v", got)
 	}
 	l.event(0, api.ExecutorEvent{Request: 4, Answer: strings.Repeat("x", maxReason+1)})
@@ -347,7 +347,7 @@ func TestLifeAsks(t *testing.T) {
 		perform()
 		got := answers[id]
 		if len(got) != 1 || n <= api.MaxExecutorEvent && (got[0].Answer != text || got[0].Error != "") ||
-			n > api.MaxExecutorEvent && (got[0].Answer != "" || !strings.Contains(got[0].Error, "at most")) {
+			n > api.MaxExecutorEvent && (got[0].Answer != "" || !strings.Contains(got[0].Error, "the limit is")) {
 			t.Errorf("%d bytes: %d answers", n, len(got))
 		}
 		size := 0

@@ -67,7 +67,7 @@ func newLog(dir string, o logOptions, now func() time.Time) (*outputLog, error) 
 	}
 	seqs, err := logFiles(dir)
 	if err != nil {
-		return nil, fmt.Errorf("executor: look for the files of a log: %w", err)
+		return nil, fmt.Errorf("executor: list log files: %w", err)
 	}
 	l := &outputLog{dir: dir, o: o, now: now}
 	if len(seqs) > 0 {
@@ -107,7 +107,7 @@ func (l *outputLog) rotateLocked() error {
 	seq := l.mu.seq + 1
 	f, err := os.OpenFile(filepath.Join(l.dir, logName(seq)), os.O_CREATE|os.O_WRONLY|os.O_APPEND|os.O_EXCL, 0o640)
 	if err != nil {
-		return fmt.Errorf("executor: begin a file of a log: %w", err)
+		return fmt.Errorf("executor: create a log file: %w", err)
 	}
 	if l.mu.f != nil {
 		_ = l.mu.f.Close() // what was written counts, and nothing is buffered
@@ -152,7 +152,7 @@ func (l *outputLog) write(stream byte, open bool, lines ...[]byte) {
 	at := l.now().UTC().Format(logTime)
 	b := l.mu.buf[:0]
 	if l.mu.missed > 0 {
-		b = l.line(b, at, streamNote, false, fmt.Appendf(nil, "%d lines are missing here: the disk did not take them", l.mu.missed))
+		b = l.line(b, at, streamNote, false, fmt.Appendf(nil, "%d lines are missing here: they could not be written to disk", l.mu.missed))
 	}
 	for i, text := range lines {
 		b = l.line(b, at, stream, open && i == len(lines)-1, text)
@@ -275,7 +275,7 @@ func logsBudget(root string, budget int64, live func(name string) bool) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("executor: look for logs: %w", err)
+		return fmt.Errorf("executor: list logs: %w", err)
 	}
 	type found struct {
 		path string

@@ -330,7 +330,7 @@ func TestLogDiskFull(t *testing.T) {
 	for line := range strings.Lines(string(b)) {
 		got = append(got, strings.TrimSpace(line[len(logTime)+1:]))
 	}
-	if diff := cmp.Diff([]string{"O before", "A 3 lines are missing here: the disk did not take them", "O after"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"O before", "A 3 lines are missing here: they could not be written to disk", "O after"}, got); diff != "" {
 		t.Fatal(diff)
 	}
 }

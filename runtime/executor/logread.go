@@ -40,7 +40,7 @@ func (m *Manager) Logs(ctx context.Context, id api.AllocID, o LogOptions) (io.Re
 		return nil, err
 	}
 	if o.Tail < -1 || o.Tail > maxTail {
-		return nil, fmt.Errorf("executor: a tail of %d lines: want -1 to %d", o.Tail, maxTail)
+		return nil, fmt.Errorf("executor: a tail of %d lines: it must be from -1 to %d", o.Tail, maxTail)
 	}
 	r := &logReader{ctx: ctx, dir: m.logDir(id), follow: o.Follow, done: make(chan struct{})}
 	m.mu.Lock()
@@ -50,7 +50,7 @@ func (m *Manager) Logs(ctx context.Context, id api.AllocID, o LogOptions) (io.Re
 	m.mu.Unlock()
 	marks, ok := marksOf[o.Stream]
 	if !ok {
-		return nil, fmt.Errorf("executor: the stream %q: want stdout or stderr", o.Stream)
+		return nil, fmt.Errorf("executor: the stream %q: it must be stdout or stderr", o.Stream)
 	}
 	if err := r.begin(o.Tail, marks); err != nil {
 		return nil, err

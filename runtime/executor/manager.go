@@ -61,13 +61,13 @@ func New(o Options) (*Manager, error) {
 	}
 	var err error
 	if m.lock, err = vfs.Default.Lock(filepath.Join(o.Dir, "lock")); err != nil {
-		return nil, fmt.Errorf("executor: %s is another agent's: %w", o.Dir, err)
+		return nil, fmt.Errorf("executor: %s is in use by another agent: %w", o.Dir, err)
 	}
 	if err := m.takeOver(); err != nil {
 		return nil, errors.Join(err, m.lock.Close())
 	}
 	if err := m.findCgroups(); err != nil {
-		o.Log.Info("memory and CPU of executors are limited by the Go runtime alone", "reason", err)
+		o.Log.Info("executors' memory and CPU are limited only by the Go runtime", "reason", err)
 	}
 	m.spawner = spawn.NewThread()
 	return m, nil
@@ -76,7 +76,7 @@ func New(o Options) (*Manager, error) {
 // findCgroups looks whether there are any, and says what they cannot do.
 func (m *Manager) findCgroups() (err error) {
 	if m.o.Cgroup == "none" {
-		return errors.New("cgroups are off")
+		return errors.New("cgroups are disabled")
 	}
 	root := m.o.Cgroup
 	if root == "" {
@@ -94,7 +94,7 @@ func (m *Manager) findCgroups() (err error) {
 		return err
 	}
 	if !m.cgroups.memory || !m.cgroups.cpu {
-		return fmt.Errorf("below %s, memory can be limited: %v, CPU: %v; in a service of systemd they can be with Delegate=yes", root, m.cgroups.memory, m.cgroups.cpu)
+		return fmt.Errorf("cgroup %s can limit memory: %v, CPU: %v; in a systemd service, enable both with Delegate=yes", root, m.cgroups.memory, m.cgroups.cpu)
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func (m *Manager) takeOver() error {
 	local := m.localRoot()
 	jobs, err := os.ReadDir(local)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("executor: look for what is left: %w", err)
+		return fmt.Errorf("executor: list leftover executors: %w", err)
 	}
 	for _, job := range jobs {
 		allocs, err := os.ReadDir(filepath.Join(local, job.Name()))
@@ -117,10 +117,10 @@ func (m *Manager) takeOver() error {
 		}
 	}
 	if n := endProcesses(local); n > 0 {
-		m.o.Log.Warn("ended processes that an earlier agent has left", "processes", n)
+		m.o.Log.Warn("killed processes left by a previous agent process", "processes", n)
 	}
 	if err := errors.Join(os.RemoveAll(local), os.RemoveAll(m.filesRoot())); err != nil {
-		return fmt.Errorf("executor: remove what is left of executors: %w", err)
+		return fmt.Errorf("executor: remove leftover executor files: %w", err)
 	}
 	if err := os.MkdirAll(local, 0o750); err != nil {
 		return fmt.Errorf("executor: make the directory of executors: %w", err)
@@ -163,7 +163,7 @@ func (m *Manager) Apply(wanted []api.Assignment) error {
 		case a.Alloc.Stop:
 			m.lostLocked(id, "it does not run on this agent")
 		case live >= m.o.MaxExecutors:
-			m.lostLocked(id, fmt.Sprintf("this agent has %d executors already, as many as it may", live))
+			m.lostLocked(id, fmt.Sprintf("this agent already has %d executors, which is its limit", live))
 		default:
 			live++
 			m.startLocked(a)
@@ -225,7 +225,7 @@ func (m *Manager) Ask(r api.Request) {
 			return
 		}
 		if len(b.asks) == maxRequests {
-			refuse = fmt.Sprintf("%d requests wait already", maxRequests)
+			refuse = fmt.Sprintf("%d requests are already waiting", maxRequests)
 			return
 		}
 		b.asks = append(b.asks, r)
@@ -297,14 +297,14 @@ func (m *Manager) Close() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closePatience)
 	defer cancel()
-	if err := m.Kill(ctx, "the agent ends"); err != nil {
+	if err := m.Kill(ctx, "the agent is shutting down"); err != nil {
 		return fmt.Errorf("executor: close: %w", err)
 	}
 	m.wg.Wait()
 	m.spawner.Close()
 	m.cgroups.close()
 	if err := m.lock.Close(); err != nil {
-		return fmt.Errorf("executor: give the directory back: %w", err)
+		return fmt.Errorf("executor: unlock the directory: %w", err)
 	}
 	return nil
 }

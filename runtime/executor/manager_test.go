@@ -215,10 +215,10 @@ O command {"wish":"run","savepoint":"s1","request":1}
 O command {"wish":"run","savepoint":"s2","request":2}
 O command {"wish":"run","savepoint":"s3","request":3}
 O command {"request":4,"ask":"stats"}
-A ended: it is not wanted any more: exit code 0
+A ended: stopped by the scheduler: exit code 0
 `, dir)
 	// The agent's note comes before or behind what the executor has printed last.
-	if got := strings.Replace(r.logOf("a1"), "A being stopped: it is not wanted any more\n", "", 1); got != want {
+	if got := strings.Replace(r.logOf("a1"), "A being stopped: stopped by the scheduler\n", "", 1); got != want {
 		t.Fatalf("got\n%swant\n%s", got, want)
 	}
 	r.apply(a) // it has ended, and is not started again
@@ -259,13 +259,13 @@ func TestEnds(t *testing.T) {
 		exit  string
 		log   string
 	}{
-		{"deaf", api.AllocRunning, api.AllocFailed, 137, "it is not wanted any more: killed by SIGKILL", ""},
-		{"silent", api.AllocRunning, api.AllocFailed, 137, "it is not wanted any more: killed by SIGKILL", ""},
-		{"garbage", api.AllocRunning, api.AllocEnded, 0, "it is not wanted any more: exit code 0", "A wrote an event of 1048577 bytes"},
+		{"deaf", api.AllocRunning, api.AllocFailed, 137, "stopped by the scheduler: killed by SIGKILL", ""},
+		{"silent", api.AllocRunning, api.AllocFailed, 137, "stopped by the scheduler: killed by SIGKILL", ""},
+		{"garbage", api.AllocRunning, api.AllocEnded, 0, "stopped by the scheduler: exit code 0", "A wrote an event of 1048577 bytes"},
 		{"exit", "", api.AllocFailed, 3, "exit code 3: cannot go on", "E cannot go on"},
 		{"panic", "", api.AllocFailed, 2, "exit code 2: panic: boom", "E goroutine 1 [running]:"},
-		{"flood", api.AllocRunning, api.AllocEnded, 0, "it is not wanted any more: exit code 0", ""},
-		{"last", api.AllocRunning, api.AllocEnded, 0, "it is not wanted any more: exit code 0", "O no end of line\n"},
+		{"flood", api.AllocRunning, api.AllocEnded, 0, "stopped by the scheduler: exit code 0", ""},
+		{"last", api.AllocRunning, api.AllocEnded, 0, "stopped by the scheduler: exit code 0", "O no end of line\n"},
 	} {
 		t.Run(c.mode, func(t *testing.T) {
 			id, r := api.AllocID("a-"+c.mode), patient
@@ -302,7 +302,7 @@ func TestEnds(t *testing.T) {
 func TestNeverReady(t *testing.T) {
 	r := newRig(t, Options{StartTimeout: 50 * time.Millisecond, StopGrace: 10 * time.Millisecond, TermGrace: 10 * time.Millisecond})
 	r.apply(assignment("a1", "never"))
-	if s := r.state("a1", api.AllocFailed); !strings.HasPrefix(s.Exit, "it did not say within 50ms that it listens: killed by SIG") {
+	if s := r.state("a1", api.AllocFailed); !strings.HasPrefix(s.Exit, "it did not become ready within 50ms: killed by SIG") {
 		t.Fatalf("%+v", s) // by which signal is a matter of how fast it was
 	}
 }
@@ -345,15 +345,15 @@ func TestNotStarted(t *testing.T) {
 		exit   string
 	}{
 		{"unknown artifact", func(a *api.Assignment) { a.Job.Artifact = artifact.Hash{}.String() }, "not found here"},
-		{"no hash", func(a *api.Assignment) { a.Job.Artifact = "../../bin/sh" }, "no hash"},
+		{"no hash", func(a *api.Assignment) { a.Job.Artifact = "../../bin/sh" }, "not a program hash"},
 		{"no program", func(a *api.Assignment) { a.Job.Artifact = h.String() }, "exec format error"},
-		{"job's name", func(a *api.Assignment) { a.Alloc.Job = "../../etc" }, "no job name"},
-		{"alloc's name", func(a *api.Assignment) { a.Alloc.ID = "../../etc/x" }, "no allocation name"},
-		{"secret's name", func(a *api.Assignment) { a.Job.Secrets = map[string]string{"X": "../x"} }, "no secret name"},
-		{"no secret", func(a *api.Assignment) { a.Job.Secrets = map[string]string{"X": "x"} }, "not known to this agent"},
-		{"variable", func(a *api.Assignment) { a.Job.Env["A=B"] = "x" }, "no name of a variable"},
-		{"our variable", func(a *api.Assignment) { a.Job.Env[DirEnv] = "/" }, "agent's own"},
-		{"NUL", func(a *api.Assignment) { a.Job.Args = []string{"a\x00b"} }, "byte 0"},
+		{"job's name", func(a *api.Assignment) { a.Alloc.Job = "../../etc" }, "not a valid job name"},
+		{"alloc's name", func(a *api.Assignment) { a.Alloc.ID = "../../etc/x" }, "not a valid allocation name"},
+		{"secret's name", func(a *api.Assignment) { a.Job.Secrets = map[string]string{"X": "../x"} }, "not a valid secret name"},
+		{"no secret", func(a *api.Assignment) { a.Job.Secrets = map[string]string{"X": "x"} }, "does not exist on this agent"},
+		{"variable", func(a *api.Assignment) { a.Job.Env["A=B"] = "x" }, "not a valid variable name"},
+		{"our variable", func(a *api.Assignment) { a.Job.Env[DirEnv] = "/" }, "reserved for the agent"},
+		{"NUL", func(a *api.Assignment) { a.Job.Args = []string{"a\x00b"} }, "NUL byte"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := assignment("n-"+strings.Map(func(r rune) rune {
@@ -399,7 +399,7 @@ func TestStopWhileFetched(t *testing.T) {
 	r.apply(a)
 	<-begun
 	r.apply()
-	if s := r.state("a1", api.AllocFailed); s.Exit != "not started: it is not wanted any more" {
+	if s := r.state("a1", api.AllocFailed); s.Exit != "not started: stopped by the scheduler" {
 		t.Fatal(s.Exit)
 	}
 }
@@ -630,7 +630,7 @@ func TestAgentKilled(t *testing.T) {
 	if len(executors) != 4 || len(others) != 2 {
 		t.Fatal(executors, others)
 	}
-	if _, err := New(Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "another agent's") {
+	if _, err := New(Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), "in use by another agent") {
 		t.Fatalf("two agents in one directory: %v", err)
 	}
 	if err := agent.Process.Kill(); err != nil {

@@ -88,7 +88,7 @@ type Options struct {
 	}
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	set := func(d *time.Duration, v time.Duration) {
 		if *d == 0 {
@@ -143,9 +143,9 @@ func (o *Options) Validate() error {
 	case o.Dir == "":
 		return errors.New("executor: no directory given")
 	case o.StartTimeout < 0 || o.StopGrace < 0 || o.TermGrace < 0 || o.ReportEvery < 0 || o.KeepFiles < 0:
-		return errors.New("executor: a time below 0 is given")
+		return errors.New("executor: a duration is negative")
 	case o.MaxExecutors < 0 || o.LogFile < 0 || o.LogFiles < 0 || o.LogLine < 0 || o.LogBudget < 0 || o.MaxEvent < 0 || o.FilesBudget < 0 || o.Memory < 0 || o.Slots < 0:
-		return errors.New("executor: a size or number below 0 is given")
+		return errors.New("executor: a size or count is negative")
 	}
 	return nil
 }

@@ -101,11 +101,11 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 	args = append(args, a.Job.Args...)
 	for _, arg := range args {
 		if strings.ContainsRune(arg, 0) {
-			return nil, fmt.Errorf("executor: the argument %.80q has a byte 0 in it", arg)
+			return nil, fmt.Errorf("executor: the argument %.80q contains a NUL byte", arg)
 		}
 	}
 	if p.cgroup, err = m.cgroups.create(a); err != nil {
-		m.o.Log.Warn("an executor runs without the limits of a cgroup", "alloc", a.Alloc.ID, "error", err)
+		m.o.Log.Warn("an executor runs without cgroup limits", "alloc", a.Alloc.ID, "error", err)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
@@ -135,7 +135,7 @@ func (x *alloc) program(ctx context.Context) ([]string, error) {
 	o, job := &x.m.o, x.first.Job
 	own := func(more ...string) ([]string, error) {
 		if o.Program == "" {
-			return nil, fmt.Errorf("executor: job %s names no program, and this agent has none of its own", job.Name)
+			return nil, fmt.Errorf("executor: job %s names no program, and this agent has no built-in one", job.Name)
 		}
 		return append([]string{o.Program}, more...), nil
 	}
@@ -143,7 +143,7 @@ func (x *alloc) program(ctx context.Context) ([]string, error) {
 		return own()
 	}
 	if o.Artifacts == nil {
-		return nil, fmt.Errorf("executor: this agent keeps no programs, and job %s needs %.80q", job.Name, job.Artifact)
+		return nil, fmt.Errorf("executor: this agent has no program store, and job %s needs %.80q", job.Name, job.Artifact)
 	}
 	h, err := artifact.ParseHash(job.Artifact)
 	if err != nil {
@@ -169,7 +169,7 @@ func (x *alloc) program(ctx context.Context) ([]string, error) {
 func isDocument(path string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return false, fmt.Errorf("executor: look at the program: %w", err)
+		return false, fmt.Errorf("executor: inspect the program: %w", err)
 	}
 	b := make([]byte, len(api.DocumentMagic))
 	n, err := io.ReadFull(f, b)
@@ -177,7 +177,7 @@ func isDocument(path string) (bool, error) {
 		err = nil // a program that is shorter is none
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return false, fmt.Errorf("executor: look at the program: %w", err)
+		return false, fmt.Errorf("executor: inspect the program: %w", err)
 	}
 	return string(b[:n]) == api.DocumentMagic, nil
 }
@@ -217,7 +217,7 @@ func exitOf(how Ended, c *cgroup, last, printed *lastOutput) exit {
 		e.lines, e.head = printed.lines()
 	}
 	if how.Err != nil {
-		e.head = "nobody knows how it ended: " + how.Err.Error()
+		e.head = "exit status unknown: " + how.Err.Error()
 	}
 	e.oom = how.Signal == signalName(syscall.SIGKILL) && c.outOfMemory()
 	return e
@@ -267,11 +267,11 @@ func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 		var e api.ExecutorEvent
 		switch {
 		case size > x.m.o.MaxEvent:
-			note("wrote an event of %d bytes, at most %d are read", size, x.m.o.MaxEvent)
+			note("wrote an event of %d bytes; the limit is %d", size, x.m.o.MaxEvent)
 		case len(bytes.TrimSpace(b)) == 0:
 		default:
 			if jerr := json.Unmarshal(b, &e); jerr != nil {
-				note("wrote what is no event: %v: %.100q", jerr, secrets.String(string(b)))
+				note("wrote an invalid event: %v: %.100q", jerr, secrets.String(string(b)))
 			} else {
 				maskEvent(secrets, &e)
 				x.events <- e
@@ -286,7 +286,7 @@ func (x *alloc) hear(log *outputLog, r io.Reader, secrets *mask.Set) {
 		}
 	}
 	if bad > maxBad {
-		log.note(fmt.Sprintf("wrote %d events that could not be read, in all", bad))
+		log.note(fmt.Sprintf("wrote %d unreadable events in total", bad))
 	}
 }
 

@@ -33,7 +33,7 @@ func readSecret(dir, name, submitter string) (_ string, err error) {
 	}
 	root, err := os.OpenRoot(dir) // links cannot lead out of it
 	if err != nil {
-		return "", fmt.Errorf("open the agent's directory of secrets: %w", err)
+		return "", fmt.Errorf("open the agent's secrets directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, root.Close()) }()
 	if _, err := root.Lstat(name + tokensSuffix); !errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +53,7 @@ func readSecret(dir, name, submitter string) (_ string, err error) {
 func readSecretFile(root *os.Root, name string) (_ string, err error) {
 	info, err := root.Stat(name)
 	if err != nil {
-		return "", fmt.Errorf("%q is not known to this agent: %w", name, err)
+		return "", fmt.Errorf("%q does not exist on this agent: %w", name, err)
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxSecret {
 		return "", fmt.Errorf("%q must be a file of at most %d bytes", name, maxSecret)

@@ -145,7 +145,7 @@ func delegated(dir string) bool {
 func checkCgroup2(root string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(root, &fs); err != nil {
-		return fmt.Errorf("executor: look at %s: %w", root, err)
+		return fmt.Errorf("executor: stat %s: %w", root, err)
 	}
 	if fs.Type != unix.CGROUP2_SUPER_MAGIC {
 		return fmt.Errorf("executor: %s is not cgroup version 2", root)

@@ -44,7 +44,7 @@ func signalName(s syscall.Signal) string {
 // has not left its process group was ended with it.
 func endProcesses(string) int { return 0 }
 
-func checkCgroup2(string) error { return errors.New("executor: cgroups are of Linux") }
+func checkCgroup2(string) error { return errors.New("executor: cgroups require Linux") }
 
 func delegated(string) bool { return false }
 

@@ -15,7 +15,7 @@ type Options struct {
 	Every time.Duration
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Margin == 0 {
 		o.Margin = 500 * time.Millisecond
@@ -28,7 +28,7 @@ func (o *Options) EnsureDefaults() {
 // Validate refuses what cannot work.
 func (o *Options) Validate() error {
 	if o.Margin < 0 || o.Every < 0 {
-		return fmt.Errorf("lease: margin %v and time between reports %v must be above 0", o.Margin, o.Every)
+		return fmt.Errorf("lease: the margin %v and the heartbeat interval %v must be positive", o.Margin, o.Every)
 	}
 	return nil
 }
@@ -97,9 +97,9 @@ func New(o Options) (*Lease, error) {
 func (l *Lease) advance(now time.Duration) {
 	l.now = max(l.now, now)
 	if l.state == Held && l.now >= l.end() {
-		reason := fmt.Sprintf("the agent's lease ends in %v and was not renewed", l.until-l.now)
+		reason := fmt.Sprintf("the agent's lease expires in %v and was not renewed", l.until-l.now)
 		if l.now > l.until {
-			reason = fmt.Sprintf("the agent's lease ended %v ago, while it was suspended or its clock jumped", l.now-l.until)
+			reason = fmt.Sprintf("the agent's lease expired %v ago, while the agent was suspended or its clock jumped", l.now-l.until)
 		}
 		l.lose(reason)
 	}
@@ -157,7 +157,7 @@ func (l *Lease) Answered(now time.Duration, seq uint64, d time.Duration) bool {
 func (l *Lease) Refused(now time.Duration, reason string) {
 	l.advance(now)
 	if l.state == Held {
-		l.lose("the leader has ended the agent's lease: " + reason)
+		l.lose("the leader revoked the agent's lease: " + reason)
 	}
 }
 

@@ -97,7 +97,7 @@ func (t *Task) freeze(b flow.Barrier, began time.Time) (*snapshot, error) {
 	}
 	z, err := t.store.Freeze(form)
 	if err != nil {
-		return nil, t.keyedFailure(fmt.Errorf("freezing it for epoch %d: %w", b.Epoch, err))
+		return nil, t.keyedFailure(fmt.Errorf("taking a snapshot for checkpoint %d: %w", b.Epoch, err))
 	}
 	s.frozen = z
 	t.storePending.Store(true)
@@ -159,11 +159,11 @@ func (t *Task) restoreOperators() error {
 		t.enter(n)
 		k, ok := n.op.(operator.Keeper)
 		if !ok {
-			return t.failure(n, fmt.Errorf("%w: epoch %d holds state %q of it, and it keeps none in this program: "+
+			return t.failure(n, fmt.Errorf("%w: checkpoint %d has state %q for this operator, which is stateless in this program: "+
 				"give the operator another id, or drop its state", operator.ErrUser, t.cfg.Restore.Epoch, mine[0].Name))
 		}
 		if err := k.Restore(mine); err != nil {
-			return t.failure(n, fmt.Errorf("restoring what it kept in epoch %d: %w", t.cfg.Restore.Epoch, err))
+			return t.failure(n, fmt.Errorf("restoring its state from checkpoint %d: %w", t.cfg.Restore.Epoch, err))
 		}
 	}
 	return nil

@@ -312,7 +312,7 @@ func TestWritesThatFail(t *testing.T) {
 		synctest.Wait()
 		s.store.writes <- func() error { panic("broken") }
 		var f *flow.Failure
-		if err := <-s.done; !errors.As(err, &f) || f.Stack == "" || !strings.Contains(err.Error(), "panic while epoch 1 was saved: broken") {
+		if err := <-s.done; !errors.As(err, &f) || f.Stack == "" || !strings.Contains(err.Error(), "panic while saving checkpoint 1: broken") {
 			t.Error(err)
 		}
 	})
@@ -320,7 +320,7 @@ func TestWritesThatFail(t *testing.T) {
 		s := newSaving(t, "a", nil, 1)
 		s.store.freeze = full
 		s.control(0, 0, barrier(1))
-		if err := <-s.done; err == nil || !strings.Contains(err.Error(), "keyed state: freezing it for epoch 1: disk full") {
+		if err := <-s.done; err == nil || !strings.Contains(err.Error(), "keyed state: taking a snapshot for checkpoint 1: disk full") {
 			t.Error(err)
 		}
 	})
@@ -472,7 +472,7 @@ func TestOperatorStateIsKept(t *testing.T) {
 		r.run()
 		k.fail = nil
 		var f *flow.Failure
-		if err := <-r.done; !errors.As(err, &f) || f.Domain != flow.DomainUser || f.Name != "source" || !strings.Contains(f.Text(), "restoring what it kept in epoch 4") {
+		if err := <-r.done; !errors.As(err, &f) || f.Domain != flow.DomainUser || f.Name != "source" || !strings.Contains(f.Text(), "restoring its state from checkpoint 4") {
 			t.Error(err)
 		}
 		if got := r.take(); strings.Contains(got, "running") {
@@ -481,7 +481,7 @@ func TestOperatorStateIsKept(t *testing.T) {
 	})
 	inBubble(t, "of one that keeps nothing", func(t *testing.T) {
 		r := restore(t, "b").run()
-		if err := <-r.done; err == nil || !strings.Contains(err.Error(), `epoch 4 holds state "k" of it, and it keeps none`) {
+		if err := <-r.done; err == nil || !strings.Contains(err.Error(), `checkpoint 4 has state "k" for this operator, which is stateless`) {
 			t.Error(err)
 		}
 	})

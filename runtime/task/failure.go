@@ -76,7 +76,7 @@ func (t *Task) culprit() (*node, string) {
 func describe(f func() string) (s string) {
 	defer func() {
 		if p := recover(); p != nil {
-			s = fmt.Sprintf("(a place that cannot be told: %v)", p)
+			s = fmt.Sprintf("(position unavailable: %v)", p)
 		}
 	}()
 	return f()

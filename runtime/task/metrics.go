@@ -50,7 +50,7 @@ func (t *Task) sampleState() {
 // warnLate tells of operators for which many records come too late. It is called at barriers and at the end; how many they
 // are by then is counted with them.
 func (t *Task) warnLate() {
-	const few, text = 10, "more than a tenth of the records come too late, and are in no result: let the source wait for older records (sdk.OutOfOrder), or the operator (sdk.AllowedLateness)"
+	const few, text = 10, "more than a tenth of the records are late and are dropped: increase the watermark delay (sdk.OutOfOrder) or the allowed lateness (sdk.AllowedLateness)"
 	for _, n := range t.nodes {
 		m := n.ctx.Metrics
 		if late := m.Late.Load(); late >= few && 10*late > m.RecordsIn.Load() && m.Remark("late", text) {

@@ -28,7 +28,7 @@ const maxOvertaken = 128 << 20
 
 // errLost is why the snapshot of an epoch is given up of which a channel will not
 // bring the barrier.
-var errLost = errors.New("task: a newer barrier came where that of the epoch was missing")
+var errLost = errors.New("task: a newer barrier arrived before the barrier of this checkpoint")
 
 // overtakes reports whether epochs may overtake here.
 func (t *Task) overtakes() bool {
@@ -106,7 +106,7 @@ func (t *Task) barrier(channel int, b flow.Barrier) error {
 func (t *Task) apply(channel int, d checkpoint.Decision) error {
 	for _, e := range []flow.Epoch{d.Aborted, d.Dropped} {
 		if e != 0 {
-			t.cfg.Listener.Decline(e, "a newer barrier overtook it")
+			t.cfg.Listener.Decline(e, "a newer barrier superseded it")
 		}
 	}
 	if d.Dropped != 0 {
@@ -175,7 +175,7 @@ func (t *Task) takeRecords(f *inFlight, channel int) error {
 	c := channel - g.first
 	in, err := g.Gate.Take(c, f.epoch)
 	if err != nil {
-		return fmt.Errorf("records that it overtook: %w", err)
+		return fmt.Errorf("in-flight records: %w", err)
 	}
 	if in.Records == 0 {
 		return nil
@@ -200,8 +200,8 @@ func (t *Task) boundOvertaken() {
 		n += t.gates[i].Gate.Logged()
 	}
 	if n > maxOvertaken {
-		t.decline(t.overtaken.epoch, fmt.Errorf("it has overtaken more than %d MB of records and goes on: "+
-			"the task is far behind, or a barrier does not come", maxOvertaken>>20))
+		t.decline(t.overtaken.epoch, fmt.Errorf("the unaligned checkpoint has more than %d MB of in-flight records and is still growing: "+
+			"the task has a large backlog, or a barrier is missing", maxOvertaken>>20))
 	}
 }
 
@@ -209,7 +209,7 @@ func (t *Task) boundOvertaken() {
 func (t *Task) decline(e flow.Epoch, why error) {
 	t.aligner.Abort(e)
 	t.dropOvertaken(e, why)
-	t.cfg.Log.Warn("epoch is given up", "epoch", uint64(e), "err", why)
+	t.cfg.Log.Warn("checkpoint declined", "epoch", uint64(e), "err", why)
 	t.cfg.Listener.Decline(e, fmt.Sprintf("task %s: %v", t.cfg.ID, why))
 }
 

@@ -300,7 +300,7 @@ func TestOvertakenEpochIsGivenUp(t *testing.T) {
 
 		overtake(2)
 		l.control(0, 1, barrier(3))
-		l.want("decline 2: a newer barrier overtook it")
+		l.want("decline 2: a newer barrier superseded it")
 		if l.overtaken != nil || l.gates[0].Gate.Logged() != 0 {
 			t.Error("it is logged on")
 		}
@@ -310,7 +310,7 @@ func TestOvertakenEpochIsGivenUp(t *testing.T) {
 		c.fail = io.ErrShortWrite
 		overtake(4)
 		l.control(0, 1, barrier(4))
-		l.want("decline 4: task c/0: saving its snapshot: records that it overtook: short write")
+		l.want("decline 4: task c/0: saving its snapshot: in-flight records: short write")
 		c.fail = nil
 
 		overtake(5)

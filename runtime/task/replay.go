@@ -42,7 +42,7 @@ func (t *Task) openReplays() error {
 				domain = flow.DomainExternal
 			}
 			return t.failed(&flow.Failure{Domain: domain, Cause: err,
-				Message: fmt.Sprintf("records under way to %s in epoch %d: %v", in.Channel.Edge(), t.cfg.Restore.Epoch, err)})
+				Message: fmt.Sprintf("in-flight records for %s in checkpoint %d: %v", in.Channel.Edge(), t.cfg.Restore.Epoch, err)})
 		}
 		t.replays = append(t.replays, r)
 	}
@@ -94,7 +94,7 @@ func (t *Task) replayTo(c checkpoint.Channel, data []byte, keep func(flow.Hash) 
 			from := t.nodes[slices.IndexFunc(t.nodes, func(n *node) bool { return n.spec.ID == l.From })]
 			e, ok := from.spec.Outputs[l.Output].Impl.(operator.Edge)
 			if !ok {
-				return nil, fmt.Errorf("output %d of %s has no type here but %T", l.Output, from.spec, from.spec.Outputs[l.Output].Impl)
+				return nil, fmt.Errorf("output %d of %s has no record type in this process; its implementation is %T", l.Output, from.spec, from.spec.Outputs[l.Output].Impl)
 			}
 			r, err := e.NewReplay(n.op.Inlet(l.Port), data, keep, operator.EdgeOptions{Hashes: t.cfg.Hashes})
 			return &replay{c, n, r}, err
@@ -165,7 +165,7 @@ func (t *Task) stepReplay() (bool, error) {
 func (f *inFlight) write(ctx context.Context, to SnapshotFiles) error {
 	w, err := to.Create(inFlightFile)
 	if err != nil {
-		return fmt.Errorf("records that it overtook: %w", err)
+		return fmt.Errorf("in-flight records: %w", err)
 	}
 	for _, s := range f.sections {
 		if err == nil {
@@ -176,7 +176,7 @@ func (f *inFlight) write(ctx context.Context, to SnapshotFiles) error {
 		}
 	}
 	if err = errors.Join(err, w.Close()); err != nil {
-		return fmt.Errorf("records that it overtook: %w", err)
+		return fmt.Errorf("in-flight records: %w", err)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (t *Task) dropStates() error {
 		drops, can := t.store.(state.Dropper)
 		dropped := func(s checkpoint.StateName) bool { return s.Covers(d.Operator, d.Name) }
 		if !can || t.cfg.Restore == nil || !slices.ContainsFunc(t.cfg.Restore.Dropped, dropped) {
-			t.cfg.Log.Warn("saved state is of no use: the operator has none of that name any more", "operator", d.Operator, "state", d.Name)
+			t.cfg.Log.Warn("dropping saved state: the operator no longer declares a state with this name", "operator", d.Operator, "state", d.Name)
 			continue
 		}
 		if err := drops.Drop(d); err != nil {

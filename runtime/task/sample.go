@@ -119,7 +119,7 @@ type keptRecord struct {
 func (s *sampler) attach(out operator.Attacher) error {
 	tap, ok := out.(tappable)
 	if !ok {
-		return fmt.Errorf("output %d of operator %s can't be looked at", s.most.Output, s.most.Operator)
+		return fmt.Errorf("output %d of operator %s cannot be sampled", s.most.Output, s.most.Operator)
 	}
 	if err := tap.Tap(s); err != nil {
 		s.mu.Lock()
@@ -164,7 +164,7 @@ func (s *sampler) Take(b *flow.Rows) error {
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			s.endLocked(fmt.Errorf("a record of type %s can't be encoded: %v", s.mu.of.Go(), r))
+			s.endLocked(fmt.Errorf("a record of type %s cannot be encoded: %v", s.mu.of.Go(), r))
 		}
 	}()
 	n := b.Values.Len

@@ -76,7 +76,7 @@ func TestSample(t *testing.T) {
 		for _, c := range []struct {
 			out  operator.Attacher
 			want string
-		}{{&operator.Output[func()]{}, "func()"}, {nil, "can't be looked at"}} {
+		}{{&operator.Output[func()]{}, "func()"}, {nil, "cannot be sampled"}} {
 			s := &sampler{most: obs.Sampling{Records: 1, Bytes: 1}, full: make(chan struct{})}
 			if err := s.attach(c.out); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%T: %v", c.out, err)

@@ -38,7 +38,7 @@ func (s *snapshot) drop(why error) {
 }
 
 // errAborted is why the writing of a snapshot ends whose epoch was given up.
-var errAborted = errors.New("task: the epoch was aborted")
+var errAborted = errors.New("task: the checkpoint was aborted")
 
 // snapshotWriter writes the task's snapshots, one after the other and in order, on a goroutine
 // that lives while there is one to write.
@@ -148,7 +148,7 @@ func (v *snapshotWriter) save(s *snapshot) {
 func (v *snapshotWriter) guard(s *snapshot) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			f := &flow.Failure{Task: v.t.cfg.ID, Message: fmt.Sprintf("panic while epoch %d was saved: %v", s.barrier.Epoch, p), Stack: string(debug.Stack())}
+			f := &flow.Failure{Task: v.t.cfg.ID, Message: fmt.Sprintf("panic while saving checkpoint %d: %v", s.barrier.Epoch, p), Stack: string(debug.Stack())}
 			f.Cause, _ = p.(error)
 			err = f
 		}

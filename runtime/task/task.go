@@ -130,7 +130,7 @@ func (t *Task) build() error {
 	for _, spec := range t.cfg.Chain.Operators {
 		impl, ok := spec.Impl.(*operator.Impl)
 		if !ok {
-			return fmt.Errorf("operator %q (%s) has no implementation here but %T", spec.Name, spec.ID, spec.Impl)
+			return fmt.Errorf("operator %q (%s) has no usable implementation in this process: found %T", spec.Name, spec.ID, spec.Impl)
 		}
 		n := &node{op: impl.New(), spec: spec, in: flow.MinTime, out: flow.MinTime, wakeAt: flow.MaxTime}
 		n.ctx = t.context(n)
@@ -174,7 +174,7 @@ func (t *Task) build() error {
 	if len(t.gates) == 0 {
 		src, ok := head.op.(operator.SplitReceiver)
 		if !ok {
-			return fmt.Errorf("%s has no input and is no source", head.spec)
+			return fmt.Errorf("%s has no input and is not a source", head.spec)
 		}
 		t.source = src
 	}
@@ -188,7 +188,7 @@ func (t *Task) build() error {
 
 func attach(out operator.Attacher, receiver any, clock *obs.OperatorClock) error {
 	if out == nil {
-		return errors.New("there is no such outlet")
+		return errors.New("there is no such output port")
 	}
 	if receiver == nil {
 		return errors.New("there is no such input port")

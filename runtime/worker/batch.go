@@ -55,8 +55,8 @@ func (b *Batch) Wait() { b.w.Wait() }
 // wrong with it is told by its end.
 func (b *Batch) Deploy(m *api.Deploy) error {
 	if len(m.Tasks) != 1 || m.Final == 0 {
-		return fmt.Errorf("worker: attempt %d has %d tasks and ends with epoch %d: in batch mode each task is deployed alone, with the epoch that ends it: "+
-			"is the coordinator's program another one?", m.Attempt, len(m.Tasks), m.Final)
+		return fmt.Errorf("worker: attempt %d has %d tasks and final checkpoint %d, but batch mode deploys one task at a time, with its final checkpoint: "+
+			"the coordinator may be running a different program", m.Attempt, len(m.Tasks), m.Final)
 	}
 	u := &unit{b: b, m: m, attempt: flow.Attempt(m.Attempt), id: taskID(m.Tasks[0])}
 	u.ctx, u.cancel = context.WithCancel(b.w.ctx)
@@ -64,7 +64,7 @@ func (b *Batch) Deploy(m *api.Deploy) error {
 	defer b.mu.Unlock()
 	if b.mu.units[u.attempt] != nil {
 		u.cancel()
-		return fmt.Errorf("worker: attempt %d is deployed already", m.Attempt)
+		return fmt.Errorf("worker: attempt %d is already deployed", m.Attempt)
 	}
 	b.mu.units[u.attempt] = u
 	b.w.done.Add(1)
@@ -250,7 +250,7 @@ func (u *unit) finish() (all []api.Output, err error) {
 	for _, o := range u.outputs {
 		s, err := o.written.Finish()
 		if err != nil {
-			return nil, failed(fmt.Errorf("finishing what it has written: %w", err))
+			return nil, failed(fmt.Errorf("finishing its shuffle output: %w", err))
 		}
 		all = append(all, api.Output{Edge: apiEdge(o.edge), Producer: u.id.Subtask, Attempt: uint64(u.attempt), Records: s.Records, Bytes: s.FileBytes,
 			Sizes: spill.Sizes([]spill.Summary{s})})
@@ -289,7 +289,7 @@ func (u *unit) listener() task.Listener {
 func (u *unit) OpenRange(ctx context.Context, id spill.ID, r spill.Range) (io.ReadCloser, error) {
 	in, ok := u.at[id]
 	if !ok {
-		return nil, fmt.Errorf("worker: %w: %s is no input of %s", spill.ErrUnknown, id, u.id)
+		return nil, fmt.Errorf("worker: %w: %s is not an input of %s", spill.ErrUnknown, id, u.id)
 	}
 	return in.from.OpenRange(ctx, id, r)
 }

@@ -45,7 +45,7 @@ type end struct {
 
 func (b *builder) build(d *api.Deploy) error {
 	if n := len(d.Restore); n > 0 && n != len(d.Tasks) {
-		return fmt.Errorf("%d tasks are to be restored from %d snapshots", len(d.Tasks), n)
+		return fmt.Errorf("cannot restore %d tasks from %d snapshots", len(d.Tasks), n)
 	}
 	b.remote.places(d)
 	chains := make([]*graph.Chain, len(d.Tasks))
@@ -66,7 +66,7 @@ func (b *builder) build(d *api.Deploy) error {
 		if len(d.Restore) > 0 && d.Restore[i] != nil {
 			var err error
 			if r, err = checkpoint.DecodeTaskRestore(d.Restore[i]); err != nil {
-				return fmt.Errorf("task %s: what it is to be restored from: %w", taskID(m), err)
+				return fmt.Errorf("task %s: decoding the snapshot to restore: %w", taskID(m), err)
 			}
 		}
 		if err := b.task(chains[i], m.Subtask, i, r); err != nil {
@@ -81,7 +81,7 @@ func (b *builder) edgeOf(from flow.OperatorID, out flow.Outlet) (operator.Edge, 
 	o := b.w.opt.Plan.Graph.Operator(from)
 	e, ok := o.Outputs[out].Impl.(operator.Edge)
 	if !ok {
-		return nil, fmt.Errorf("output %d of %s has no type here but %T", out, o, o.Outputs[out].Impl)
+		return nil, fmt.Errorf("output %d of %s has no record type in this process; its implementation is %T", out, o, o.Outputs[out].Impl)
 	}
 	return e, nil
 }

@@ -103,7 +103,7 @@ func (f *schemaCheck) Register(r state.Resident) error {
 func (*schemaCheck) Restore(context.Context, []state.Saved) error { return nil }
 
 func (*schemaCheck) Freeze(state.Form) (state.Snapshot, error) {
-	return nil, errors.New("worker: nothing is kept here")
+	return nil, errors.New("worker: state is not available during validation")
 }
 func (*schemaCheck) Step() bool                    { return false }
 func (*schemaCheck) Notify(func())                 {}
@@ -115,12 +115,14 @@ func (*schemaCheck) Close() error                  { return nil }
 // idleTask is a task in which nothing happens.
 type idleTask struct{ ctx context.Context }
 
-func (t idleTask) Context() context.Context                         { return t.ctx }
-func (idleTask) Now() flow.Time                                     { return 0 }
-func (idleTask) WakeAt(operator.Operator, flow.Time)                {}
-func (idleTask) Mail(func() error) bool                             { return false }
-func (idleTask) Wake()                                              {}
-func (idleTask) Yield(func() bool) error                            { return errors.New("worker: nothing happens here") }
+func (t idleTask) Context() context.Context          { return t.ctx }
+func (idleTask) Now() flow.Time                      { return 0 }
+func (idleTask) WakeAt(operator.Operator, flow.Time) {}
+func (idleTask) Mail(func() error) bool              { return false }
+func (idleTask) Wake()                               {}
+func (idleTask) Yield(func() bool) error {
+	return errors.New("worker: tasks do not run during validation")
+}
 func (idleTask) Advance(operator.Operator, flow.Time) error         { return nil }
 func (idleTask) RequestSplit(flow.OperatorID)                       {}
 func (idleTask) FinishedSplit(flow.OperatorID, string)              {}

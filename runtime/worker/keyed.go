@@ -77,7 +77,7 @@ func (k *keyed) goesOn(store state.Store) error {
 	for _, link := range l.Linked() {
 		f, ok := stored[link.From][link.Name]
 		if !ok {
-			return fmt.Errorf("worker: the state goes on with %s, which is none of the snapshot's files", link.Name)
+			return fmt.Errorf("worker: the state refers to %s, which is not one of the snapshot's files", link.Name)
 		}
 		f.Name = link.As
 		k.linked = append(k.linked, f)
@@ -102,7 +102,7 @@ func (k *keyed) restore(ctx context.Context, store state.Store) error {
 		return nil
 	}
 	if k.w.opt.Storage == nil {
-		return fmt.Errorf("worker: epoch %d is to be restored, and there is no storage to read it from", k.from.Epoch)
+		return fmt.Errorf("worker: cannot restore checkpoint %d: no checkpoint storage is configured", k.from.Epoch)
 	}
 	saved := make([]state.Saved, len(k.from.Keyed))
 	for i := range k.from.Keyed {
@@ -117,7 +117,7 @@ func (k *keyed) restore(ctx context.Context, store state.Store) error {
 		}
 	}
 	if err := store.Restore(ctx, saved); err != nil {
-		return fmt.Errorf("restoring it from epoch %d: %w", k.from.Epoch, err)
+		return fmt.Errorf("restoring it from checkpoint %d: %w", k.from.Epoch, err)
 	}
 	return k.goesOn(store)
 }

@@ -70,11 +70,11 @@ func (b *builder) attach(e operator.Edge, in graph.ChainInput, subtask int, send
 		}
 		at, err := b.endpoint()
 		if err != nil {
-			return fmt.Errorf("what comes from task %s: %w", from, err)
+			return fmt.Errorf("input from task %s: %w", from, err)
 		}
 		detach, err := e.AttachRemote(at, b.partition(in.Edge, from.Subtask, subtask), s, opt)
 		if err != nil {
-			return fmt.Errorf("what comes from task %s: %w", from, err)
+			return fmt.Errorf("input from task %s: %w", from, err)
 		}
 		b.remote.ends = append(b.remote.ends, detach)
 	}
@@ -85,15 +85,15 @@ func (b *builder) attach(e operator.Edge, in graph.ChainInput, subtask int, send
 func (b *builder) remoteSender(e operator.Edge, out graph.ChainOutput, subtask int, to flow.TaskID) (shuffle.Sender, error) {
 	at, err := b.endpoint()
 	if err != nil {
-		return nil, fmt.Errorf("what goes to task %s: %w", to, err)
+		return nil, fmt.Errorf("output to task %s: %w", to, err)
 	}
 	peer := b.remote.at[to]
 	if peer == "" {
-		return nil, fmt.Errorf("what goes to task %s: the deployment does not say where it runs", to)
+		return nil, fmt.Errorf("output to task %s: the deployment has no address for it", to)
 	}
 	s, err := e.NewRemoteSender(at, peer, b.partition(out.Edge, subtask, to.Subtask), b.options(subtask))
 	if err != nil {
-		return nil, fmt.Errorf("what goes to task %s: %w", to, err)
+		return nil, fmt.Errorf("output to task %s: %w", to, err)
 	}
 	b.remote.ends = append(b.remote.ends, s.Close)
 	return s, nil

@@ -187,7 +187,7 @@ func TestProcessThatDies(t *testing.T) {
 
 func TestNoWayToOtherProcesses(t *testing.T) {
 	c := newCluster(t, graph.Rebalance, 0, 0, 1, 1)
-	for i, want := range []string{"what goes to task sum/0", "what comes from task src/0"} {
+	for i, want := range []string{"output to task sum/0", "input from task src/0"} {
 		c.workers[i].opt.Endpoint = nil
 		err := c.workers[i].Deploy(&api.Deploy{Job: "job", Attempt: 1, Tasks: c.tasks[i], Places: c.places})
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "has no endpoint") {
@@ -196,7 +196,7 @@ func TestNoWayToOtherProcesses(t *testing.T) {
 	}
 	c = newCluster(t, graph.Rebalance, 0, 0, 1, 1)
 	err := c.workers[0].Deploy(&api.Deploy{Job: "job", Attempt: 1, Tasks: c.tasks[0], Places: c.places[:2]})
-	if err == nil || !strings.Contains(err.Error(), "does not say where it runs") {
+	if err == nil || !strings.Contains(err.Error(), "has no address for it") {
 		t.Error(err)
 	}
 }

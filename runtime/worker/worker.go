@@ -130,7 +130,7 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if at := w.mu.attempt; flow.Attempt(m.Attempt) <= at {
-		return fmt.Errorf("worker: attempt %d is deployed already; %d is not newer", at, m.Attempt)
+		return fmt.Errorf("worker: attempt %d is already deployed; %d is not newer", at, m.Attempt)
 	}
 	if n := w.mu.living; n > 0 {
 		return fmt.Errorf("worker: attempt %d cannot be deployed: %d tasks of attempt %d have not ended", m.Attempt, n, w.mu.attempt)

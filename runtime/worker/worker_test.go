@@ -185,7 +185,7 @@ func TestWorkerRunsAJob(t *testing.T) {
 			if err := r.deploy(); err != nil {
 				t.Fatal(err)
 			}
-			if err := r.deploy(); err == nil || !strings.Contains(err.Error(), "attempt 3 is deployed already") {
+			if err := r.deploy(); err == nil || !strings.Contains(err.Error(), "attempt 3 is already deployed") {
 				t.Error(err)
 			}
 			r.want(t, began)
@@ -252,7 +252,7 @@ func TestDeployThatFailsLeavesNothing(t *testing.T) {
 		}
 		r.tasks = r.tasks[:4]
 		err := r.Deploy(&api.Deploy{Attempt: 3, Tasks: r.tasks, Restore: [][]byte{nil, nil, nil, []byte("rubbish")}})
-		if err == nil || !strings.Contains(err.Error(), "task sum/1: what it is to be restored from") {
+		if err == nil || !strings.Contains(err.Error(), "task sum/1: decoding the snapshot to restore") {
 			t.Error(err)
 		}
 		if err := r.Deploy(&api.Deploy{Attempt: 3, Tasks: r.tasks, Restore: make([][]byte, 3)}); err == nil {

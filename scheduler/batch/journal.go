@@ -11,7 +11,7 @@ import (
 
 // ErrJournal says that something is no part of a journal, or a damaged one. Callers may
 // use errors.Is.
-var ErrJournal = errors.New("batch: not a part of a journal, or a damaged one")
+var ErrJournal = errors.New("batch: the journal segment is invalid or corrupt")
 
 // journalMagic begins a part; its last byte is the version. The form is
 // docs/format/journal.md.
@@ -23,7 +23,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func AppendPart(dst []byte, entries []Entry) ([]byte, error) {
 	body, err := msgpack.Marshal(entries)
 	if err != nil {
-		return dst, fmt.Errorf("batch: a part of the journal: %w", err)
+		return dst, fmt.Errorf("batch: a journal segment: %w", err)
 	}
 	return append(dst, sealed(body)...), nil
 }
@@ -41,7 +41,7 @@ func DecodePart(b []byte) ([]Entry, error) {
 		return nil, fmt.Errorf("%w: %d bytes", ErrJournal, len(b))
 	}
 	if got, want := crc32.Checksum(b[:n], castagnoli), binary.LittleEndian.Uint32(b[n:]); got != want {
-		return nil, fmt.Errorf("%w: its sum is %08x and should be %08x", ErrJournal, got, want)
+		return nil, fmt.Errorf("%w: its checksum is %08x, expected %08x", ErrJournal, got, want)
 	}
 	var entries []Entry
 	if err := msgpack.Unmarshal(b[len(journalMagic):n], &entries); err != nil {

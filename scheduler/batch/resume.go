@@ -129,7 +129,7 @@ func (m *Machine) replay(e *Entry) error {
 func (m *Machine) replaySized(w *Width) error {
 	c := m.byID[w.Chain]
 	if c == nil || c.together == nil || len(w.Ranges) == 0 || len(w.Ranges) > c.planned {
-		return fmt.Errorf("chain %s has %d units: the plan has another number", w.Chain, len(w.Ranges))
+		return fmt.Errorf("chain %s has %d tasks in the journal, and a different number in the plan", w.Chain, len(w.Ranges))
 	}
 	if c.ranges != nil {
 		return nil
@@ -137,13 +137,13 @@ func (m *Machine) replaySized(w *Width) error {
 	end := 0
 	for _, r := range w.Ranges {
 		if r.First != end || r.End <= r.First {
-			return fmt.Errorf("chain %s: its units read %v", w.Chain, w.Ranges)
+			return fmt.Errorf("chain %s: its tasks read the invalid ranges %v", w.Chain, w.Ranges)
 		}
 		end = r.End
 	}
 	for _, x := range c.together {
 		if x.finished > 0 {
-			return fmt.Errorf("chain %s has units that have run before their number was chosen", x.id)
+			return fmt.Errorf("chain %s has tasks that ran before its parallelism was chosen", x.id)
 		}
 	}
 	c.narrow(w.Ranges)

@@ -47,7 +47,7 @@ func (m *Machine) rerunLost() (again bool) {
 	for i := len(m.chains) - 1; i >= 0; i-- {
 		for _, u := range m.chains[i].units {
 			if u.state == finished && (u.lost || u.dropped) && u.wanted() {
-				m.rerun(u, "its output is lost, and there is a task that wants it")
+				m.rerun(u, "its output is lost, and a downstream task needs it")
 				m.rerunReaders(u)
 				again = true
 			}
@@ -80,7 +80,7 @@ func (m *Machine) rerunReaders(u *unit) {
 			if v.state != running && v.state != finished {
 				return
 			}
-			m.rerun(v, fmt.Sprintf("its input from %s is made again", u.id))
+			m.rerun(v, fmt.Sprintf("its input from %s is being recomputed", u.id))
 			m.rerunReaders(v)
 		})
 	}

@@ -88,7 +88,7 @@ func (s *Splits) Resume(all []string, own map[int][]string) error {
 		r.own, r.closed = ids, true
 		for _, id := range ids {
 			if !known[id] || s.seen[id] {
-				return fmt.Errorf("subtask %d has read the split %.100q, which is not there, or another has read it", subtask, id)
+				return fmt.Errorf("subtask %d has read the split %.100q, which does not exist or was read by another subtask", subtask, id)
 			}
 			s.seen[id] = true
 		}
@@ -104,7 +104,7 @@ func (s *Splits) Resume(all []string, own map[int][]string) error {
 			continue
 		}
 		if len(open) == 0 {
-			return fmt.Errorf("nobody has read the split %.100q, and all subtasks have finished", id)
+			return fmt.Errorf("all subtasks have finished, but none has read the split %.100q", id)
 		}
 		s.seen[id] = true
 		if s.spread {

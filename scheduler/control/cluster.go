@@ -129,7 +129,7 @@ type Options struct {
 	Keep time.Duration
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	for _, d := range []struct {
 		d    *time.Duration

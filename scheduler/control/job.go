@@ -38,12 +38,12 @@ func (r *round) job(j *Job, ch *JobChange) {
 	}
 	if (j.Wish == api.WishStop || j.Wish == api.WishSave) && !started {
 		r.stopAll(ch, old)
-		r.status(j, ch, api.JobStopped, "it had not started")
+		r.status(j, ch, api.JobStopped, "it was stopped before it started")
 		return
 	}
 	if len(old) > 0 {
 		r.stopAll(ch, old)
-		r.status(j, ch, api.JobPending, fmt.Sprintf("version %d waits for %s of the version before to end",
+		r.status(j, ch, api.JobPending, fmt.Sprintf("version %d is waiting for %s of the previous version to exit",
 			j.Spec.Version, executors(len(old))))
 		return
 	}
@@ -71,7 +71,7 @@ func (r *round) back(j *Job, ch *JobChange) bool {
 		return false
 	}
 	ch.Back, ch.From = j.Before, j.Spec.Version
-	ch.Reason = fmt.Sprintf("version %d could not start, and version %d runs again: %s", j.Spec.Version, j.Before.Version, reason)
+	ch.Reason = fmt.Sprintf("version %d could not start, and version %d was restored: %s", j.Spec.Version, j.Before.Version, reason)
 	return true
 }
 
@@ -92,7 +92,7 @@ func (r *round) cancel(j *Job, ch *JobChange, live []*Alloc) {
 		return
 	}
 	r.stopAll(ch, live)
-	r.status(j, ch, api.JobStopping, fmt.Sprintf("waits for %s to end", executors(len(live))))
+	r.status(j, ch, api.JobStopping, fmt.Sprintf("waiting for %s to exit", executors(len(live))))
 }
 
 // coordinator is the job's, nil if it has none.
@@ -250,7 +250,7 @@ func (r *round) lacks(j *Job, ch *JobChange, here []*Alloc, co *Alloc, plan plac
 	// goes to the oldest job that it is enough for.
 	if len(here) > 0 && r.waiting > 1 && !plan.Soon && r.over(j.Since, r.o.Hold) {
 		r.stopAll(ch, here)
-		ch.Events = append(ch.Events, fmt.Sprintf("gives back %s that it holds: it waits for more, as others do", slots(slotsOf(here))))
+		ch.Events = append(ch.Events, fmt.Sprintf("releasing %s to avoid a deadlock: this job and others are waiting for more", slots(slotsOf(here))))
 	}
 }
 
@@ -316,7 +316,7 @@ func (r *round) failures(j *Job, all []*Alloc) *failures {
 func (f *failures) hopeless(most int) string {
 	switch {
 	case f.last != nil && f.last.Status.State == api.AllocFailed && f.last.Status.ExitCode == api.ExitMisuse:
-		return f.ended() + "; the program does not run as it was submitted, and no restart helps"
+		return f.ended() + "; the program cannot run as submitted, so it is not restarted"
 	case f.tries > most:
 		return f.text(most)
 	}
@@ -340,14 +340,14 @@ func (f *failures) again() string {
 		s += fmt.Sprintf(" (%d in a row)", f.tries)
 	}
 	if f.wait > 0 {
-		return s + fmt.Sprintf("; another is started after %s", f.wait)
+		return s + fmt.Sprintf("; a replacement starts in %s", f.wait)
 	}
-	return s + "; another is started"
+	return s + "; starting a replacement"
 }
 
 // text says why the job has failed.
 func (f *failures) text(most int) string {
-	s := fmt.Sprintf("%s; %d in a row have failed, %d may", f.ended(), f.tries, most)
+	s := fmt.Sprintf("%s; %d in a row have failed, and the limit is %d", f.ended(), f.tries, most)
 	lines := f.last.Status.Lines
 	if len(lines) > 5 {
 		lines = lines[len(lines)-5:]

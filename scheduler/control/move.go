@@ -65,7 +65,7 @@ func (r *round) move(j *Job, ch *JobChange) {
 	if !plan.Fits {
 		for _, a := range here {
 			if r.draining(a) {
-				r.d.Notes = append(r.d.Notes, Note{a.Node, name, "to leave the node it " + plan.Reason})
+				r.d.Notes = append(r.d.Notes, Note{a.Node, name, "to move off the node, the job " + plan.Reason})
 				break
 			}
 		}
@@ -76,11 +76,11 @@ func (r *round) move(j *Job, ch *JobChange) {
 		r.stop(ch, co)
 		r.left(ch, co)
 		r.start(j, ch, plan.Start, true, 0)
-		r.status(j, ch, api.JobStarting, fmt.Sprintf("its coordinator leaves %s, which is draining", co.Node))
+		r.status(j, ch, api.JobStarting, fmt.Sprintf("moving its coordinator off %s, which is draining", co.Node))
 		return
 	}
 	r.start(j, ch, plan.Start, false, 0)
-	ch.Events = append(ch.Events, fmt.Sprintf("%s started, to take the place of those on draining nodes", executors(len(plan.Start))))
+	ch.Events = append(ch.Events, fmt.Sprintf("%s started, to replace those on draining nodes", executors(len(plan.Start))))
 }
 
 // left tells once of a node that a job leaves because it is drained.
@@ -103,7 +103,7 @@ func (r *round) expire(j *Job, ch *JobChange) {
 		}
 		if r.next(by); by <= r.c.Now {
 			r.stop(ch, a)
-			ch.Events = append(ch.Events, fmt.Sprintf("executor %s is ended: the time to drain %s is over", a.ID, a.Node))
+			ch.Events = append(ch.Events, fmt.Sprintf("stopping executor %s: the drain deadline of %s has passed", a.ID, a.Node))
 		}
 	}
 }

@@ -107,7 +107,7 @@ func TestRegistry(t *testing.T) {
 	l.now += 4e6
 	l.heard = map[api.NodeID]Heard{"b": {At: l.now}}
 	l.decide()
-	l.want(api.JobPending, 2, "wants 2 more slots (has 2 of 4), none is free; node-a is lost, node-c is lost")
+	l.want(api.JobPending, 2, "needs 2 more slots (has 2 of 4), none is free; node-a is lost, node-c is lost")
 
 	// They are back, one is drained, and the job is given fewer slots.
 	for _, id := range []api.NodeID{"a", "c"} {
@@ -134,7 +134,7 @@ func TestRegistry(t *testing.T) {
 	l.up()
 	l.apply(&registry.SubmitJob{Spec: api.JobSpec{Name: "w", Parallelism: 2}})
 	l.decide()
-	l.want(api.JobPending, len(l.r.View().AllocsOn("a"))+len(l.r.View().AllocsOn("c")), "version 2 waits for")
+	l.want(api.JobPending, len(l.r.View().AllocsOn("a"))+len(l.r.View().AllocsOn("c")), "version 2 is waiting for")
 	l.up()
 	l.up()
 	l.want(api.JobRunning, 2, "")
@@ -231,7 +231,7 @@ func TestBack(t *testing.T) {
 				said = e.Text
 			}
 		}
-		if said != "version 2 could not start, and version 1 runs again: no such topic" {
+		if said != "version 2 could not start, and version 1 was restored: no such topic" {
 			t.Errorf("%q is said", said)
 		}
 	}

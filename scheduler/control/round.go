@@ -111,13 +111,13 @@ func (r *round) leases() {
 		}
 		switch silent := r.since(n.Heard) > r.o.Lease; {
 		case n.Leaves:
-			r.node(n, api.NodeLeft, "it has said so")
+			r.node(n, api.NodeLeft, "it announced its departure")
 			continue
 		case n.Dead:
-			r.node(n, api.NodeLost, "its agent has ended")
+			r.node(n, api.NodeLost, "its agent has exited")
 			continue
 		case silent:
-			r.node(n, api.NodeLost, fmt.Sprintf("nothing was heard of it for %s", r.o.Lease))
+			r.node(n, api.NodeLost, fmt.Sprintf("no heartbeat for %s", r.o.Lease))
 			continue
 		}
 		r.next(min(n.Heard, r.c.Now) + r.o.Lease.Microseconds() + 1)
@@ -157,7 +157,7 @@ func (r *round) count() {
 		case n.Status != api.NodeReady:
 			p.Closed = string(n.Status)
 		case skewed(n.Version, r.c.Version):
-			p.Closed = fmt.Sprintf("of release %s, too far from the leader's %s", n.Version, r.c.Version)
+			p.Closed = fmt.Sprintf("on release %s, which is incompatible with the leader's %s", n.Version, r.c.Version)
 		}
 		nodes = append(nodes, p)
 	}

@@ -63,7 +63,7 @@ func (f *Fleet) Join(w api.Worker, h api.Hello) (ID, api.Scheduler) {
 	old := f.mu.roster.Named(h.Alloc)
 	f.mu.Unlock()
 	for _, id := range old {
-		f.Leave(id, errors.New("it has come again"))
+		f.Leave(id, errors.New("it has reconnected"))
 	}
 	f.mu.Lock()
 	id := f.mu.roster.Join(h)
@@ -90,10 +90,10 @@ func (f *Fleet) Leave(id ID, why error) {
 	s := f.mu.scheduler
 	f.changedLocked()
 	f.mu.Unlock()
-	f.opt.Log.Warn("an executor is gone", "gone", name, "why", why, "tasks", len(lost))
+	f.opt.Log.Warn("an executor was lost", "gone", name, "why", why, "tasks", len(lost))
 	for _, t := range lost {
 		s.TaskState(&api.TaskState{Attempt: attempt, Task: t, State: api.Failed, Failure: &api.Failure{
-			Domain: uint8(flow.DomainExternal), Retryable: true, Message: fmt.Sprintf("%s is gone: %v", name, why), Cause: why}})
+			Domain: uint8(flow.DomainExternal), Retryable: true, Message: fmt.Sprintf("%s was lost: %v", name, why), Cause: why}})
 	}
 }
 
@@ -123,7 +123,7 @@ func (f *Fleet) Await(ctx context.Context, need int) error {
 			return nil
 		}
 		waited = true
-		f.opt.Waiting(fmt.Sprintf("waits for %d of %d slots", need-have, need))
+		f.opt.Waiting(fmt.Sprintf("waiting for %d of %d slots", need-have, need))
 		select {
 		case <-change:
 		case <-ctx.Done():

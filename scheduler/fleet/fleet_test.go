@@ -116,7 +116,7 @@ func TestFleet(t *testing.T) {
 
 	f.Leave(idB, errors.New("no pulse"))
 	f.Leave(idB, errors.New("no pulse"))
-	want(t, job, "{c 1} is 4; external failure, retry true: executor b on node n2 is gone: no pulse")
+	want(t, job, "{c 1} is 4; external failure, retry true: executor b on node n2 was lost: no pulse")
 	fromB.TaskState(&api.TaskState{Attempt: 2, Task: one, State: api.Cancelled})
 	f.CancelTasks(&api.CancelTasks{Attempt: 2, Tasks: tasks("c", 2)})
 	fromA.TaskState(&api.TaskState{Attempt: 2, Task: api.Task{Chain: "c"}, State: api.Cancelled})
@@ -147,18 +147,18 @@ func TestAwait(t *testing.T) {
 			t.Errorf("%q, not %q", r, want)
 		}
 	}
-	expect("waits for 3 of 3 slots")
+	expect("waiting for 3 of 3 slots")
 	id, _ := f.Join(&tape{}, api.Hello{Alloc: "a", Slots: 2})
-	expect("waits for 1 of 3 slots")
+	expect("waiting for 1 of 3 slots")
 	f.Leave(id, errors.New("gone"))
-	expect("waits for 3 of 3 slots")
+	expect("waiting for 3 of 3 slots")
 	f.Join(&tape{}, api.Hello{Alloc: "b", Slots: 3})
 	expect("")
 	if err := <-ended; err != nil || f.Slots() != 3 {
 		t.Fatal(err)
 	}
 	go func() { ended <- f.Await(ctx, 4) }()
-	expect("waits for 1 of 4 slots")
+	expect("waiting for 1 of 4 slots")
 	cancel(context.DeadlineExceeded)
 	if err := <-ended; !errors.Is(err, context.DeadlineExceeded) {
 		t.Error(err)

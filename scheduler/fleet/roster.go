@@ -99,11 +99,11 @@ func Need(tasks []api.Task) (n int) {
 // order of their ids.
 func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 	if n := len(m.Restore); n > 0 && n != len(m.Tasks) {
-		return nil, fmt.Errorf("fleet: %d tasks are to be restored from %d snapshots", len(m.Tasks), n)
+		return nil, fmt.Errorf("fleet: cannot restore %d tasks from %d snapshots", len(m.Tasks), n)
 	}
 	need := Need(m.Tasks)
 	if have := r.Slots(); have < need {
-		return nil, fmt.Errorf("%w: the deployment takes %d, and there are %d on %d executors", ErrSlots, need, have, len(r.here))
+		return nil, fmt.Errorf("%w: the deployment needs %d, and there are %d on %d executors", ErrSlots, need, have, len(r.here))
 	}
 	slots := r.seat(m.Tasks, need)
 	r.attempt, r.owner, r.known = m.Attempt, map[api.Task]ID{}, map[api.Task]bool{}

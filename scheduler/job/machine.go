@@ -51,14 +51,14 @@ func New(job flow.JobID, attempt flow.Attempt, tasks []TaskInfo, restart Restart
 	source := false
 	for i, t := range tasks {
 		if _, twice := m.index[t.ID]; twice {
-			return nil, fmt.Errorf("job %s: task %s is there twice", job, t.ID)
+			return nil, fmt.Errorf("job %s: task %s is listed twice", job, t.ID)
 		}
 		m.index[t.ID] = i
 		m.tasks = append(m.tasks, task{TaskInfo: t})
 		source = source || t.Source
 	}
 	if !source {
-		return nil, errors.New("job " + string(job) + ": it has no source task, so that it would never end")
+		return nil, errors.New("job " + string(job) + ": it has no source task, so it would never end")
 	}
 	return m, nil
 }
@@ -119,7 +119,7 @@ func (m *Machine) Step(e Event) []Action {
 		if e.Attempt == m.attempt {
 			f := e.Failure
 			if f == nil {
-				f = &flow.Failure{Message: fmt.Sprintf("epoch %d can't be committed; no reason was given", e.Epoch)}
+				f = &flow.Failure{Message: fmt.Sprintf("checkpoint %d cannot be committed; no reason was given", e.Epoch)}
 			}
 			s.fail(f)
 		}

@@ -64,11 +64,11 @@ func (s *step) taskUpdate(e TaskUpdate) {
 		s.fail(f)
 	case TaskFinished:
 		if !m.final {
-			s.fail(&flow.Failure{Task: e.Task, Message: "it finished before the final epoch was committed"})
+			s.fail(&flow.Failure{Task: e.Task, Message: "it finished before the final checkpoint was committed"})
 		}
 	case TaskCancelled:
 		if !m.final {
-			s.fail(&flow.Failure{Task: e.Task, Retryable: true, Message: "it was cancelled, and not by the job"})
+			s.fail(&flow.Failure{Task: e.Task, Retryable: true, Message: "it was cancelled, but not by the job's scheduler"})
 		}
 	}
 }

@@ -31,7 +31,7 @@ func ParsePolicy(s string) (Policy, error) {
 	case Spread, Pack, Zone:
 		return p, nil
 	}
-	return "", fmt.Errorf("place: no policy is called %q: take spread, pack or zone", s)
+	return "", fmt.Errorf("place: unknown policy %q: use spread, pack or zone", s)
 }
 
 // Node is an agent with slots.

@@ -78,11 +78,11 @@ func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
 			soon = append(soon, n.label())
 		}
 	}
-	why := fmt.Sprintf("wants %s", slots(j.Slots))
+	why := fmt.Sprintf("needs %s", slots(j.Slots))
 	if has := j.Slots - need; has > 0 {
-		why = fmt.Sprintf("wants %d more slots (has %d of %d)", need, has, j.Slots)
+		why = fmt.Sprintf("needs %d more slots (has %d of %d)", need, has, j.Slots)
 		if need == 1 {
-			why = fmt.Sprintf("wants 1 more slot (has %d of %d)", has, j.Slots)
+			why = fmt.Sprintf("needs 1 more slot (has %d of %d)", has, j.Slots)
 		}
 	}
 	if j.Zone != "" {
@@ -99,11 +99,11 @@ func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
 	}
 	if ending > 0 {
 		nodes := list(soon, 5, func(left []string) string { return fmt.Sprintf("%d others", len(left)) })
-		why += fmt.Sprintf("; %s will be when executors on %s have ended", slots(ending), nodes)
+		why += fmt.Sprintf("; %s will be free when executors on %s have exited", slots(ending), nodes)
 	}
 	if len(closed) > 0 {
 		why += "; " + list(closed, 3, func(left []string) string {
-			return fmt.Sprintf("%d more take nothing new", len(left))
+			return fmt.Sprintf("%d more are unschedulable", len(left))
 		})
 	}
 	return Plan{Keep: all, Missing: need - room, Soon: room+ending >= need, Reason: why}

@@ -57,7 +57,7 @@ func Tasks(chains []Chain, hosts []Host) ([]Placed, error) {
 	index := make(map[string]int, len(chains))
 	for i, c := range chains {
 		if c.Parallelism < 1 {
-			return nil, fmt.Errorf("place: chain %s has parallelism %d; it is at least 1", c.ID, c.Parallelism)
+			return nil, fmt.Errorf("place: chain %s has parallelism %d; it must be at least 1", c.ID, c.Parallelism)
 		}
 		if _, ok := index[c.ID]; ok {
 			return nil, fmt.Errorf("place: two chains are called %s", c.ID)
@@ -113,9 +113,9 @@ func groups(chains []Chain, index map[string]int) ([]int, error) {
 			j, ok := index[id]
 			switch {
 			case !ok:
-				return nil, fmt.Errorf("place: chain %s is fed by %s, which is not there", c.ID, id)
+				return nil, fmt.Errorf("place: chain %s has the input %s, which does not exist", c.ID, id)
 			case chains[j].Parallelism != c.Parallelism:
-				return nil, fmt.Errorf("place: the forward exchange from %s to %s joins %d and %d subtasks; both sides need as many",
+				return nil, fmt.Errorf("place: the forward exchange from %s to %s connects %d and %d subtasks; both sides must have the same parallelism",
 					id, c.ID, chains[j].Parallelism, c.Parallelism)
 			}
 			a, b := find(i), find(j)

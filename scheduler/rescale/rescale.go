@@ -61,7 +61,7 @@ type Options struct {
 	DryRun bool
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	o.Min = max(o.Min, 1)
 	for _, f := range []struct {
@@ -87,15 +87,15 @@ func (o *Options) EnsureDefaults() {
 func (o *Options) Validate() error {
 	switch {
 	case o.Max < o.Min:
-		return fmt.Errorf("rescale: at most %d subtasks and at least %d: the maximum is not less than the minimum", o.Max, o.Min)
+		return fmt.Errorf("rescale: the maximum of %d subtasks is less than the minimum of %d", o.Max, o.Min)
 	case !(o.Utilisation > 0 && o.Utilisation <= 1):
-		return fmt.Errorf("rescale: utilisation %g is not above 0 and at most 1", o.Utilisation)
+		return fmt.Errorf("rescale: utilisation %g must be above 0 and at most 1", o.Utilisation)
 	case !(o.Least >= 0 && o.Least < 1):
-		return fmt.Errorf("rescale: a least change of %g is not from 0 to below 1", o.Least)
+		return fmt.Errorf("rescale: the minimum change %g must be at least 0 and below 1", o.Least)
 	case !(o.Skew > 1):
 		return fmt.Errorf("rescale: skew %g is not above 1", o.Skew)
 	case min(o.UpAfter, o.DownAfter, o.Settle, o.CatchUp, o.MaxWait) < 0:
-		return fmt.Errorf("rescale: a time is negative")
+		return fmt.Errorf("rescale: a duration is negative")
 	}
 	return nil
 }
@@ -116,9 +116,9 @@ type Decision struct {
 func (d Decision) String() string {
 	switch {
 	case d.Change && d.DryRun:
-		return fmt.Sprintf("would go to %d: %s", d.Parallelism, d.Reason)
+		return fmt.Sprintf("would rescale to %d: %s", d.Parallelism, d.Reason)
 	case d.Change:
-		return fmt.Sprintf("go to %d: %s", d.Parallelism, d.Reason)
+		return fmt.Sprintf("rescale to %d: %s", d.Parallelism, d.Reason)
 	}
 	return fmt.Sprintf("stay at %d: %s", d.Parallelism, d.Reason)
 }
@@ -146,13 +146,13 @@ func check(s *Sample) error {
 		}
 		for _, in := range l.Inputs {
 			if !seen[in] {
-				return fmt.Errorf("load %s is fed by %s, which is not before it", l.ID, in)
+				return fmt.Errorf("load %s has the input %s, which does not precede it", l.ID, in)
 			}
 		}
 		seen[l.ID] = true
 		for _, v := range []float64{l.In, l.Out, l.Busy, l.Busiest, l.Backpressured, l.Backlog} {
 			if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
-				return fmt.Errorf("load %s has a figure of %g", l.ID, v)
+				return fmt.Errorf("load %s has the invalid measurement %g", l.ID, v)
 			}
 		}
 		if math.IsNaN(l.Growth) || math.IsInf(l.Growth, 0) || l.Subtasks < 0 {
@@ -181,7 +181,7 @@ func measure(s *Sample, o *Options) need {
 			f = sourceFactor(l, o)
 			if f > 1 && l.Backpressured > 0.1 && busiest < 0.5 {
 				f = 1
-				n.stuck = fmt.Sprintf("%s waits for %.0f%% of the time, and nobody behind it is busy: something else holds the job back",
+				n.stuck = fmt.Sprintf("%s is backpressured %.0f%% of the time, but no downstream operator is busy: the bottleneck is elsewhere",
 					l.ID, 100*min(l.Backpressured, 1))
 			}
 		} else {
@@ -211,8 +211,8 @@ func measure(s *Sample, o *Options) need {
 			line += fmt.Sprintf(", its busiest subtask %.0f%%", 100*most)
 			if f*most > o.Utilisation {
 				useful = min(f, 1/most)
-				n.skewed = fmt.Sprintf("one subtask of %s is busy for %.0f%% of the time, on average they are for %.0f%%: "+
-					"few keys have most of the records, and more subtasks do not help them", l.ID, 100*most, 100*busy)
+				n.skewed = fmt.Sprintf("one subtask of %s is busy %.0f%% of the time, and the average is %.0f%%: "+
+					"a few hot keys have most of the records, so more subtasks would not help", l.ID, 100*most, 100*busy)
 			}
 		}
 		load := float64(p) * busy * useful / o.Utilisation
@@ -220,7 +220,7 @@ func measure(s *Sample, o *Options) need {
 		if load < float64(math.MaxInt32) {
 			wants = max(1, int(math.Ceil(load-1e-9)))
 		}
-		n.lines = append(n.lines, fmt.Sprintf("%s: %s up to %s; %s are wanted: %d at %.0f%%",
+		n.lines = append(n.lines, fmt.Sprintf("%s: %s up to %s; the target of %s needs %d at %.0f%%",
 			line, doing(p), rate(l.In/busy), rate(l.In*f), wants, 100*o.Utilisation))
 		// What has fewer subtasks than the job has them for another reason.
 		if (l.Subtasks == 0 || l.Subtasks >= s.Parallelism) && wants > n.subtasks {
@@ -245,9 +245,9 @@ func sourceFactor(l *Load, o *Options) float64 {
 
 func doing(n int) string {
 	if n == 1 {
-		return "1 subtask does"
+		return "1 subtask handles"
 	}
-	return fmt.Sprintf("%d subtasks do", n)
+	return fmt.Sprintf("%d subtasks handle", n)
 }
 
 func subtasks(n int) string {

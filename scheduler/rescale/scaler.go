@@ -60,7 +60,7 @@ func (s *Scaler) Observe(sample Sample) Decision {
 		return d
 	}
 	if sample.At <= s.last && s.parallelism > 0 {
-		d.Reason = "the sample is older than the one before"
+		d.Reason = "the sample is older than the previous one"
 		return d
 	}
 	s.last = sample.At
@@ -76,7 +76,7 @@ func (s *Scaler) Observe(sample Sample) Decision {
 		return s.change(d, n, s.o.Max, fmt.Sprintf("the maximum is %d", s.o.Max))
 	}
 	if settled := s.since + s.o.Settle.Microseconds(); sample.At < settled {
-		d.Reason = fmt.Sprintf("it runs with %d for %s, and is looked at after %s",
+		d.Reason = fmt.Sprintf("the job has run at parallelism %d for %s, and is evaluated after %s",
 			s.parallelism, ago(sample.At-s.since), s.o.Settle)
 		return d
 	}
@@ -152,7 +152,7 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 	switch most := slices.Max(down); {
 	case n.subtasks >= p+worth:
 		if p == s.o.Max {
-			d.Reason = fmt.Sprintf("%s wants %d, and the maximum is %d", n.load, n.subtasks, s.o.Max)
+			d.Reason = fmt.Sprintf("%s needs %d, but the maximum is %d", n.load, n.subtasks, s.o.Max)
 			return d
 		}
 		if now < s.noUpUntil {
@@ -160,14 +160,14 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 			return d
 		}
 		if !upFull || up[0] < p+worth {
-			d.Reason = fmt.Sprintf("%s wants %d, but not for %s yet", n.load, n.subtasks, s.o.UpAfter)
+			d.Reason = fmt.Sprintf("%s needs %d, but has not done so for %s yet", n.load, n.subtasks, s.o.UpAfter)
 			return d
 		}
 		if b := s.before; b.to == p && n.rate < b.rate*(1+0.2*(float64(b.to)/float64(b.from)-1)) {
 			// The last change did not do a fifth of what it should have done.
 			s.noUpUntil = now + s.upWait.Microseconds()
-			s.noUpWhy = fmt.Sprintf("going from %d to %d has changed %s to %s only: something else holds the job back, "+
-				"more subtasks are not tried for %s", b.from, b.to, rate(b.rate), rate(n.rate), s.upWait)
+			s.noUpWhy = fmt.Sprintf("rescaling from %d to %d only changed the throughput from %s to %s: the bottleneck is elsewhere, "+
+				"so scaling up is paused for %s", b.from, b.to, rate(b.rate), rate(n.rate), s.upWait)
 			s.upWait = min(2*s.upWait, max(s.o.MaxWait, s.upWait))
 			s.before = step{}
 			d.Reason = s.noUpWhy
@@ -175,9 +175,9 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 		}
 		// The middle of what was wanted: a single sample says too much or too little.
 		to := max(p+worth, up[len(up)/2])
-		why := fmt.Sprintf("%s has wanted %s or more for %s", n.load, subtasks(up[0]), s.o.UpAfter)
+		why := fmt.Sprintf("%s has needed %s or more for %s", n.load, subtasks(up[0]), s.o.UpAfter)
 		if more := p + (p+3)/4; s.ups >= 2 && more > to {
-			to, why = more, why+", and the load goes on growing"
+			to, why = more, why+", and the load is still growing"
 		}
 		if to > s.o.Max {
 			why += fmt.Sprintf("; the maximum is %d", s.o.Max)
@@ -188,18 +188,18 @@ func (s *Scaler) decide(d Decision, n need, now int64) Decision {
 	case n.stuck != "":
 		d.Reason = n.stuck
 	case n.subtasks > p:
-		d.Reason = fmt.Sprintf("%s wants %d, which is not worth a restart", n.load, n.subtasks)
+		d.Reason = fmt.Sprintf("%s needs %d, which is not worth a restart", n.load, n.subtasks)
 	case n.subtasks == p:
-		d.Reason = "it is what is needed"
+		d.Reason = "the parallelism matches the load"
 	case p == s.o.Min:
-		d.Reason = fmt.Sprintf("%d would do, and the minimum is %d", n.subtasks, s.o.Min)
+		d.Reason = fmt.Sprintf("%d would be enough, but the minimum is %d", n.subtasks, s.o.Min)
 	case most > p-worth:
-		d.Reason = fmt.Sprintf("%d would do now, and %d were needed within %s", n.subtasks, most, s.downAfter)
+		d.Reason = fmt.Sprintf("%d would be enough now, but %d were needed within the last %s", n.subtasks, most, s.downAfter)
 		if n.subtasks > p-worth {
-			d.Reason = fmt.Sprintf("%d would do, which is not worth a restart", n.subtasks)
+			d.Reason = fmt.Sprintf("%d would be enough, which is not worth a restart", n.subtasks)
 		}
 	case !downFull:
-		d.Reason = fmt.Sprintf("%d would do, but not for %s yet", most, s.downAfter)
+		d.Reason = fmt.Sprintf("%d would be enough, but has not been for %s yet", most, s.downAfter)
 	default:
 		return s.change(d, n, max(most, s.o.Min), fmt.Sprintf("%s would have been enough for %s", subtasks(most), s.downAfter))
 	}

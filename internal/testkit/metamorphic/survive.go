@@ -367,7 +367,7 @@ func Survive(ctx context.Context, p *Pipeline, in *Input, f Faults, patience tim
 // otherIDs reports whether a program is told that its operators have other ids than the state. Where nobody can tell which of them a state was meant for, it is
 // one without an operator.
 func otherIDs(err error) bool {
-	return strings.Contains(err.Error(), "can't go on from epoch") || strings.Contains(err.Error(), "holds state for which the program has no operator")
+	return strings.Contains(err.Error(), "cannot resume from checkpoint") || strings.Contains(err.Error(), "holds state for which the program has no operator")
 }
 
 // live runs one life. It returns errKilled when it was killed, or has become a zombie.

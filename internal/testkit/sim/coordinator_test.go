@@ -28,7 +28,7 @@ func (c *child) coordinate(plan *graph.Plan, o node.Options, m node.Member, say 
 				return
 			}
 			if cmd.Coordinator != "" && cmd.Term > c.alloc.Term {
-				c.cancel(fmt.Errorf("there is a coordinator of term %d, and this one is of %d", cmd.Term, c.alloc.Term))
+				c.cancel(fmt.Errorf("a coordinator with term %d has replaced this one, which has term %d", cmd.Term, c.alloc.Term))
 				return
 			}
 			if cmd.Parallelism > 0 {

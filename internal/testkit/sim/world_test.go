@@ -85,7 +85,7 @@ func run(s *Schedule, dir string) *outcome {
 		}
 	}
 	for c := range w.children {
-		w.wrong("%s goes on when its agent has ended", c.name)
+		w.wrong("%s goes on when its agent has exited", c.name)
 	}
 	for _, c := range w.ledger.chunks {
 		o.epochs = max(o.epochs, uint64(c.epoch))

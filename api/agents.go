@@ -9,102 +9,101 @@ import (
 // What agents and the leader say to each other, on one stream that the agent opens to any
 // server: a server that does not lead says who does.
 
-// Report is what an agent tells the leader: when something has changed, and every so often.
-// Each holds all there is, so that one that is lost does no harm.
+// Report is an agent's heartbeat to the leader, sent periodically and whenever something changes. Each report holds the
+// agent's complete state, so losing one is harmless.
 type Report struct {
-	// Seq counts an agent's reports; the answer names it.
+	// Seq is the report's sequence number, which the response repeats.
 	Seq uint64
-	// Life counts the agent's starts, which Seq begins anew with. What it ran in an earlier one
-	// is gone. 0: it does not count them.
+	// Life is the agent's incarnation number, which increases at each start; Seq restarts with it. Executors of an
+	// earlier incarnation no longer exist. It is 0 if the agent does not count its starts.
 	Life uint64
 	Node Node
-	// Leaving says that the agent ends on purpose, after this.
+	// Leaving reports that the agent shuts down deliberately after this report.
 	Leaving bool
-	// Allocs are all executors that it has, and those that have ended of which the leader has
-	// not said yet that it knows.
+	// Allocs lists all of the agent's executors, including exited ones that the leader has not acknowledged yet.
 	Allocs []AllocStatus
-	// Answers are to requests in earlier Orders.
+	// Answers holds the responses to requests in earlier Orders.
 	Answers []Answer
-	// Outputs are the jobs that have something in its store of outputs.
+	// Outputs lists the jobs that have shuffle outputs on the agent.
 	Outputs []string
-	// Have is the Sum of the orders that it has. While there are no others, the leader may wait
-	// with its answer, for Wait microseconds at most.
+	// Have is the Sum of the agent's current orders. While the orders are unchanged, the leader may delay its response
+	// for up to Wait microseconds.
 	Have uint64
 	Wait int64
-	// Brief lets the leader leave Allocs and Requests out of orders whose Sum is Have.
+	// Brief allows the leader to omit Allocs and Requests from orders whose Sum equals Have.
 	Brief bool `json:",omitempty" msgpack:",omitempty"`
 }
 
-// Orders is what the leader tells an agent: all that it is to have. What is not in
-// it is to end.
+// Orders is the leader's response to a heartbeat: the complete desired state of the agent. Executors that it does not
+// list must be stopped.
 type Orders struct {
-	// Seq is that of the newest report that was read.
+	// Seq is the sequence number of the latest report that the leader has read.
 	Seq uint64
-	// Leader is the address of another server that leads; nothing else counts then.
+	// Leader is set to the leader's address if another server is the leader. All other fields must then be ignored.
 	Leader string
-	// Lease is for how long the agent may go on, in microseconds from when it sent the report Seq.
+	// Lease is how long the agent may keep running executors, in microseconds from when it sent the report Seq.
 	Lease int64
-	// Index is the raft index that the orders were made at: of two the higher one counts.
+	// Index is the Raft index at which the orders were computed. Orders with a higher index supersede those with a
+	// lower one.
 	Index  uint64
 	Allocs []Assignment
-	// Known are ended allocations that need not be reported any more.
+	// Known lists the ended allocations that the agent no longer needs to report.
 	Known    []AllocID
 	Requests []Request
-	// Clear are those of the report's Outputs that are over: what they have is of no use.
+	// Clear lists the jobs in the report's Outputs that have ended, whose shuffle outputs can be deleted.
 	Clear []string
-	// Sum tells these orders from others: of all but Seq, Leader and Lease.
+	// Sum is a hash that identifies these orders. It covers all fields except Seq, Leader and Lease.
 	Sum uint64
 }
 
-// Assignment is an allocation with what its executor needs to know.
+// Assignment is an allocation together with its executor's configuration.
 type Assignment struct {
 	Alloc Alloc
-	// Job is as it was submitted, but for its parallelism, which is the one wanted now.
+	// Job is the submitted specification, with its parallelism replaced by the currently desired one.
 	Job JobSpec
-	// Coordinator is where the job's coordinator is dialled, empty where nobody knows
-	// yet; Term is the coordinator's.
+	// Coordinator is the address of the job's coordinator, or empty if it is not known yet. Term is the coordinator's
+	// term.
 	Coordinator string
 	Term        uint64
 	Wish        Wish
-	// Savepoint is where WishSave leaves one; what came of it is the Answer to Save.
+	// Savepoint is the location that WishSave writes to. The outcome is reported in the Answer to Save.
 	Savepoint string
 	Save      uint64
 }
 
-// Request is something that one executor is asked: a savepoint while the job goes on, or
-// what Ask says.
+// Request is a request to one executor: a savepoint that does not stop the job, or the query named by Ask.
 type Request struct {
 	ID        uint64
 	Alloc     AllocID
 	Savepoint string
-	// Ask is one of those below; empty: a savepoint.
+	// Ask is one of the Ask constants, or empty for a savepoint.
 	Ask string
 }
 
-// What a running executor can be asked.
+// The queries that a running executor supports.
 const (
-	// AskGraph is for a coordinator: the answer is its job's JobGraph, as JSON.
+	// AskGraph is sent to a coordinator. The response is its job's JobGraph, as JSON.
 	AskGraph = "graph"
-	// AskStats is for any executor: the answer is a JobStats, as JSON, of the tasks that
-	// run in it. MergeStats makes one of those of a job's executors.
+	// AskStats is sent to any executor. The response is the JobStats of its tasks, as JSON. MergeStats combines the
+	// responses of a job's executors.
 	AskStats = "stats"
-	// AskMetrics is for any executor: the answer is all that it has for Prometheus, packed.
+	// AskMetrics is sent to any executor. The response holds all its Prometheus metrics, serialized and compressed.
 	AskMetrics = "metrics"
-	// AskCounts is for the executors of Beam jobs: the answer is what their workers have counted,
-	// packed. That of the coordinator has what is committed.
+	// AskCounts is sent to the executors of Beam jobs. The response holds the metrics of their SDK workers, serialized
+	// and compressed. The coordinator's response holds the committed values.
 	AskCounts = "counts"
 )
 
-// Profiles of an executor come in a file of its directory that has this name and the number of
-// the request: they are too long for an answer, which is their size.
+// ProfileFile, followed by the request's number, names the file in an executor's directory to which it writes a
+// profile. Profiles are too large for a response, which holds only the file's size.
 const ProfileFile = "profile-"
 
-// AskProfile is the question for a profile of a kind, over a time where the kind has one.
+// AskProfile returns the query for a profile of the given kind. over is the duration, for kinds that have one.
 func AskProfile(kind string, over time.Duration) string {
 	return fmt.Sprintf("profile %s %s", kind, over)
 }
 
-// AsksProfile reads what AskProfile says; ok is false where something else is asked.
+// AsksProfile parses a query made by AskProfile. ok is false for any other query.
 func AsksProfile(ask string) (kind string, over time.Duration, ok bool) {
 	words := strings.Fields(ask)
 	if len(words) != 3 || words[0] != "profile" {
@@ -114,13 +113,13 @@ func AsksProfile(ask string) (kind string, over time.Duration, ok bool) {
 	return words[1], over, err == nil
 }
 
-// Answer is what came of a Request.
+// Answer is the response to a Request.
 type Answer struct {
 	ID     uint64
 	Answer string
 	Error  string
 }
 
-// SavepointAnswer is the form of the answer to who has asked for a savepoint: its epoch, and
-// where it is.
+// SavepointAnswer is the format of the response to a savepoint request: the savepoint's checkpoint number (epoch) and
+// its location.
 const SavepointAnswer = "savepoint of epoch %d at %s"

@@ -13,108 +13,108 @@ package api
 // executors run, and how many; nothing of theirs is on the way of a record or an epoch,
 // so a job does not notice who leads.
 
-// NodeID names an agent for as long as its data directory lives.
+// NodeID identifies an agent for the lifetime of its data directory.
 type NodeID string
 
-// Node is an agent as the cluster knows it.
+// Node describes an agent of the cluster.
 type Node struct {
 	ID      NodeID            `json:"id"`
 	Name    string            `json:"name"`
 	Zone    string            `json:"zone,omitempty"`
-	Server  bool              `json:"server"` // takes part in raft
-	Slots   int               `json:"slots"`  // for tasks: 0 runs none
-	RPC     string            `json:"rpc"`    // host:port of servers and agents
+	Server  bool              `json:"server"` // takes part in Raft
+	Slots   int               `json:"slots"`  // task slots; with 0 it runs no tasks
+	RPC     string            `json:"rpc"`    // host:port for RPC between servers and agents
 	HTTP    string            `json:"http,omitempty"`
 	Version string            `json:"version"`
 	Tags    map[string]string `json:"tags,omitempty"`
 }
 
-// NodeStatus is how the leader sees an agent.
+// NodeStatus is the status of an agent, as the leader sees it.
 type NodeStatus string
 
-// Those of agents.
+// The statuses of agents.
 const (
 	NodeReady    NodeStatus = "ready"
-	NodeDraining NodeStatus = "draining" // takes nothing new, and is being emptied
+	NodeDraining NodeStatus = "draining" // unschedulable, and its executors are being moved
 	NodeDrained  NodeStatus = "drained"
-	NodeLost     NodeStatus = "lost" // its lease has ended
-	NodeLeft     NodeStatus = "left" // it said so
+	NodeLost     NodeStatus = "lost" // its lease has expired
+	NodeLeft     NodeStatus = "left" // it announced its departure
 )
 
-// JobSpec is a job as it was submitted. It does not change; a new one with the same name is a
-// new version.
+// JobSpec is the specification of a job, as submitted. It is immutable: submitting another specification with the same
+// name creates a new version.
 type JobSpec struct {
-	// Name is the job's id: of letters, digits, dash, dot and underscore.
+	// Name is the job's id. It consists of letters, digits, dashes, dots and underscores.
 	Name    string `json:"name"`
 	Version uint64 `json:"version"` // set by the leader: 1, 2, ...
-	// Artifact is the content hash of the program, "sha256:" and 64 hex digits; empty
-	// for programs that are part of weir.
+	// Artifact is the content hash of the program: "sha256:" and 64 hex digits. It is empty for programs that are built
+	// into weir.
 	Artifact string   `json:"artifact,omitempty"`
 	Args     []string `json:"args,omitempty"`
-	// Env holds no secrets: see Secrets.
+	// Env holds the program's environment variables. Do not put secrets here; use Secrets.
 	Env map[string]string `json:"env,omitempty"`
-	// Secrets maps a variable of the program's environment to the name under which agents
-	// hold its value.
+	// Secrets maps an environment variable of the program to the name of a secret that is stored on the agents.
 	Secrets map[string]string `json:"secrets,omitempty"`
-	// Parallelism is that of operators that set none, at least 1: a submission that leaves it out
-	// is refused, since a cluster has no number that would be right for all jobs.
+	// Parallelism is the parallelism of operators that do not set their own, at least 1. It is required, because no
+	// default would suit all jobs on a cluster.
 	Parallelism int `json:"parallelism"`
-	// SlotsPerExecutor is how many tasks of each chain one executor takes at most; 0
-	// is as many as the agent has slots.
+	// SlotsPerExecutor is the maximum number of tasks of each chain in one executor. With 0 the limit is the agent's
+	// number of slots.
 	SlotsPerExecutor int `json:"slots_per_executor,omitempty"`
-	// State is the directory or URL of checkpoints. A job without begins anew after a failure, has
-	// no checkpoints to list, and a savepoint of it needs a place of its own.
+	// State is the directory or URL for checkpoints. A job without one restarts from scratch after a failure, has no
+	// checkpoints to list, and needs an explicit location for each savepoint.
 	State string `json:"state,omitempty"`
 	// From is the savepoint that the job starts from if it has no checkpoint of its own.
 	From   string `json:"from,omitempty"`
 	Memory int64  `json:"memory,omitempty"`
 	CPUs   int    `json:"cpus,omitempty"`
-	Zone   string `json:"zone,omitempty"`   // only there
+	Zone   string `json:"zone,omitempty"`   // run only in this zone
 	Spread string `json:"spread,omitempty"` // spread (default), pack, zone
-	// Autoscale lets the leader choose Parallelism from then on; nil: it stays.
+	// Autoscale enables the autoscaler, which adjusts Parallelism after the start. If it is nil, the parallelism is
+	// fixed.
 	Autoscale *Autoscale `json:"autoscale,omitempty"`
-	// Fresh, of a job that is submitted, has it begin anew, whatever versions before have kept.
+	// Fresh, in a submission, starts the job with empty state and ignores the checkpoints of earlier versions.
 	Fresh bool `json:"fresh,omitempty"`
-	// Unchecked, of a job that is submitted, has its program not started beside what runs first.
+	// Unchecked, in a submission, skips the validation run of the program.
 	Unchecked bool   `json:"unchecked,omitempty"`
 	Submitted int64  `json:"submitted"` // microseconds since 1970
 	By        string `json:"by,omitempty"`
 }
 
-// Autoscale is between what bounds the leader may choose a job's parallelism by what it measures,
-// and how. Figures that are 0 are the default.
+// Autoscale configures the autoscaler: the bounds within which the leader adjusts a job's parallelism from its metrics,
+// and how it does so. Fields that are 0 use their defaults.
 type Autoscale struct {
 	Min int `json:"min"`
 	Max int `json:"max"`
-	// Utilization is the share of the time in which subtasks should be busy. Default 0.7.
+	// Utilization is the target fraction of time that subtasks are busy. Default 0.7.
 	Utilization float64 `json:"utilization,omitempty"`
-	// UpAfter is for how long more must have been wanted, DownAfter for how long less would
-	// have been enough, Settle how long nothing is measured after a change. In microseconds;
-	// defaults 15 s, 5 min and 30 s.
+	// UpAfter is how long a higher parallelism must be needed before scaling up, DownAfter how long a lower one must be
+	// sufficient before scaling down, and Settle how long metrics are ignored after a change. All are in microseconds;
+	// the defaults are 15 s, 5 min and 30 s.
 	UpAfter   int64 `json:"up_after,omitempty"`
 	DownAfter int64 `json:"down_after,omitempty"`
 	Settle    int64 `json:"settle,omitempty"`
-	// DryRun has the leader only say, as events, what it would do.
+	// DryRun makes the autoscaler report its decisions as events without applying them.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Wish is what is wanted of a job.
+// Wish is the desired state of a job.
 type Wish string
 
-// Those that a user may have.
+// The desired states that a user can request.
 const (
 	WishRun    Wish = "run"
-	WishStop   Wish = "stop"   // end sources, finish, commit
-	WishSave   Wish = "save"   // with a savepoint, and end
-	WishCancel Wish = "cancel" // end as it is
+	WishStop   Wish = "stop"   // drain: stop the sources, process the remaining records, commit
+	WishSave   Wish = "save"   // stop with a savepoint
+	WishCancel Wish = "cancel" // stop immediately
 )
 
-// JobStatus is what a job has come to, as servers know it.
+// JobStatus is the status of a job, as the servers know it.
 type JobStatus string
 
-// Those of jobs.
+// The statuses of jobs.
 const (
-	JobPending   JobStatus = "pending" // waits for slots
+	JobPending   JobStatus = "pending" // waiting for slots
 	JobStarting  JobStatus = "starting"
 	JobRunning   JobStatus = "running"
 	JobStopping  JobStatus = "stopping"
@@ -124,185 +124,182 @@ const (
 	JobFailed    JobStatus = "failed"
 )
 
-// Ended reports whether nothing more happens to a job.
+// Ended reports whether the status is terminal.
 func (s JobStatus) Ended() bool {
 	return s == JobFinished || s == JobStopped || s == JobCancelled || s == JobFailed
 }
 
-// AllocID names an allocation.
+// AllocID identifies an allocation.
 type AllocID string
 
-// Alloc is one executor.
+// Alloc is an allocation: one executor that is assigned to an agent.
 type Alloc struct {
 	ID   AllocID `json:"id"`
 	Job  string  `json:"job"`
 	Node NodeID  `json:"node"`
-	// Version is the job's.
+	// Version is the version of the job.
 	Version     uint64 `json:"version"`
 	Coordinator bool   `json:"coordinator"`
 	Slots       int    `json:"slots"`
-	// Term counts up with each new coordinator of the job: who has heard of a higher
-	// one refuses a lower.
+	// Term increases with each new coordinator of the job. It is a fencing token: a process that has seen a higher term
+	// rejects a lower one.
 	Term uint64 `json:"term"`
-	// Try is how many of the job's executors had failed in a row when it was started: who
-	// starts the next one waits the longer for it, and in the end gives up.
+	// Try is the number of consecutive executor failures of the job when this executor was started. It determines the
+	// backoff before the next one is started, and when the scheduler gives up.
 	Try int `json:"try,omitempty"`
-	// Stop asks the agent to end it.
+	// Stop asks the agent to stop the executor.
 	Stop bool `json:"stop,omitempty"`
 }
 
-// AllocState is how far an executor is.
+// AllocState is the lifecycle state of an executor.
 type AllocState string
 
-// Those of allocations.
+// The states of allocations.
 const (
 	AllocPending AllocState = "pending"
 	AllocRunning AllocState = "running"
 	AllocEnded   AllocState = "ended"  // exit code 0
-	AllocFailed  AllocState = "failed" // by anything else
-	AllocLost    AllocState = "lost"   // with its agent
+	AllocFailed  AllocState = "failed" // any other exit
+	AllocLost    AllocState = "lost"   // lost with its agent
 )
 
-// Ended reports whether the process is gone.
+// Ended reports whether the process has exited or was lost.
 func (s AllocState) Ended() bool { return s == AllocEnded || s == AllocFailed || s == AllocLost }
 
-// AllocStatus is what an agent tells of one.
+// AllocStatus is an executor's status, as reported by its agent.
 type AllocStatus struct {
 	Alloc AllocID    `json:"alloc"`
 	State AllocState `json:"state"`
 	PID   int        `json:"pid,omitempty"`
-	// Data is where its partitions are served, Control where a coordinator is dialled.
+	// Data is the address of the executor's shuffle service, and Control is the RPC address of a coordinator.
 	Data    string `json:"data,omitempty"`
 	Control string `json:"control,omitempty"`
-	// Exit says how it ended, for people: code or signal, with its last lines.
+	// Exit is a human-readable description of how the executor exited: its exit code or signal, and its last output.
 	Exit     string   `json:"exit,omitempty"`
 	ExitCode int      `json:"exit_code,omitempty"`
 	Lines    []string `json:"lines,omitempty"`
-	// Job is what a coordinator tells of its job, nil where nothing has changed.
+	// Job is a coordinator's report on its job, or nil if nothing has changed.
 	Job *JobReport `json:"job_report,omitempty"`
 	// Summary is the ended executor's part of the job's JobSummary, as JSON. Only agents send it; responses never contain it.
 	Summary string `json:"summary,omitempty" msgpack:",omitempty"`
 }
 
-// JobReport is what a coordinator knows of its job.
+// JobReport is a coordinator's report on its job.
 type JobReport struct {
 	Status  JobStatus `json:"status"`
 	Attempt uint64    `json:"attempt"`
 	Epoch   uint64    `json:"epoch"`
-	// Reason says why it is where it is: what it waits for, what failed.
+	// Reason explains the status: what the job is waiting for, or what failed.
 	Reason string `json:"reason,omitempty"`
-	// Slots is how many it wants in all.
+	// Slots is the total number of slots that the job needs.
 	Slots int `json:"slots"`
-	// Restarts is how often this coordinator has begun another attempt after a failure.
+	// Restarts is the number of times this coordinator has restarted the job after a failure.
 	Restarts int `json:"restarts,omitempty"`
-	// Notes are the newest things that have happened to its tasks, a line each; Noted counts
-	// all there were. They become events of the job.
+	// Notes holds the latest events of the job's tasks, one per line, and Noted counts all such events so far. They
+	// become job events.
 	Notes string `json:"notes,omitempty"`
 	Noted uint64 `json:"noted,omitempty"`
-	// Result is what a job that has ended leaves for those who ask for it: text of its program's,
-	// of at most MaxResult bytes.
+	// Result is the result of a job that has ended: text produced by its program, of at most MaxResult bytes.
 	Result string `json:"result,omitempty"`
 }
 
-// MaxResult is the length of a JobReport's Result. A longer one is left out.
+// MaxResult is the maximum length of a JobReport's Result. A longer result is dropped.
 const MaxResult = 64 << 10
 
-// ExecutorConfig is what an executor is started with: one line of JSON on its standard
-// input. Lines that follow are ExecutorCommands; the end of the input is the end of its
-// agent, and with it of the executor.
+// ExecutorConfig is the configuration of an executor, sent as one line of JSON on its standard input. The following
+// lines are ExecutorCommands. The end of the input means that the agent has exited, and the executor then exits too.
 type ExecutorConfig struct {
 	Alloc Alloc   `json:"alloc"`
 	Job   JobSpec `json:"job"`
-	// Coordinator is where it is dialled, empty where the executor is it or nobody knows
-	// yet: a command says later.
+	// Coordinator is the coordinator's address. It is empty if this executor is the coordinator, or if the address is
+	// not known yet and follows in a command.
 	Coordinator string `json:"coordinator,omitempty"`
 	Node        Node   `json:"node"`
-	Dir         string `json:"dir"` // its own, for local files
-	// Files is the folder of its job's on this host, in which each executor keeps files of
-	// checkpoints in a folder with the name of its allocation, of FilesBudget bytes at most.
-	// Empty: it keeps none.
+	Dir         string `json:"dir"` // the executor's own directory for local files
+	// Files is the job's directory on this host for local recovery. Each executor keeps up to FilesBudget bytes of
+	// checkpoint files there, in a subdirectory named after its allocation. If Files is empty, no local copies are
+	// kept.
 	Files       string `json:"files,omitempty"`
 	FilesBudget int64  `json:"files_budget,omitempty"`
-	// Listen is the host to listen at.
+	// Listen is the host to listen on.
 	Listen string `json:"listen"`
-	// Outputs is where the agent keeps what tasks write to blocking exchanges.
+	// Outputs is the address at which the agent stores the output of blocking exchanges.
 	Outputs string `json:"outputs,omitempty"`
-	// Traces is the URL of a collector of traces; empty where there is none.
+	// Traces is the URL of a trace collector, or empty if there is none.
 	Traces string `json:"traces,omitempty"`
 	ExecutorTrust
 }
 
-// ExecutorTrust is PEM, for mutual TLS: the cluster's CA, and an executor's own pair. Empty: there
-// is none.
+// ExecutorTrust holds the PEM data for mutual TLS: the cluster's CA, and the executor's certificate and key. It is
+// empty if TLS is disabled.
 type ExecutorTrust struct {
 	CA   []byte `json:"ca,omitempty"`
 	Cert []byte `json:"cert,omitempty"`
 	Key  []byte `json:"key,omitempty"`
 }
 
-// ExecutorEnv is the variable that tells a program that it was started as an executor. Its
-// value is the version of this protocol.
+// ExecutorEnv is the environment variable that tells a program that it was started as an executor. Its value is the
+// version of this protocol.
 const (
 	ExecutorEnv      = "WEIR_EXECUTOR"
 	ExecutorProtocol = "1"
 )
 
-// DocumentMagic begins a program that is no executable, but a document that weir itself runs: the
-// rest of its first line says by which of its parts. An agent starts its own weir for it, with the
-// path of the document as the first argument, as a system does with a script.
+// DocumentMagic begins a program that is not an executable but a document that weir interprets. The rest of the first
+// line names the interpreter. The agent starts its own weir binary with the document's path as the first argument, as
+// an operating system does for a script.
 const DocumentMagic = "#!weir "
 
-// ExitMisuse is the exit code of an executor whose program or arguments are wrong: it
-// would end in the same way again. It is not 2, as on a command line: with that a Go
-// program ends that has panicked, and may do better when it is started again.
+// ExitMisuse is the exit code of an executor whose program or arguments are invalid, so that a restart would fail in
+// the same way. It differs from the command line's code 2, because a Go program also exits with 2 after a panic, which
+// a restart may fix.
 const ExitMisuse = 64
 
-// ExecutorCommand is what an agent tells an executor.
+// ExecutorCommand is a message from an agent to an executor.
 type ExecutorCommand struct {
-	// Coordinator is a new one, in the term.
+	// Coordinator is the address of a new coordinator, whose term is Term.
 	Coordinator string `json:"coordinator,omitempty"`
 	Term        uint64 `json:"term,omitempty"`
-	// Wish is what is wanted of the job, for its coordinator; Savepoint where it goes, for
-	// WishSave and, with WishRun, for a job that goes on.
+	// Wish is the job's desired state, and is sent to its coordinator. Savepoint is the savepoint location, for
+	// WishSave or, with WishRun, for a savepoint that does not stop the job.
 	Wish      Wish   `json:"wish,omitempty"`
 	Savepoint string `json:"savepoint,omitempty"`
-	// Request numbers what wants an answer.
+	// Request is the id of a command that expects a response.
 	Request uint64 `json:"request,omitempty"`
-	// Ask is AskGraph, AskStats, AskMetrics or AskProfile, with a Request and nothing else.
+	// Ask is AskGraph, AskStats, AskMetrics or AskProfile. It is sent with Request and no other field.
 	Ask string `json:"ask,omitempty"`
-	// Parallelism is what is wanted of the job from now on, for its coordinator.
+	// Parallelism is the job's new desired parallelism, and is sent to its coordinator.
 	Parallelism int `json:"parallelism,omitempty"`
-	// Trust is for all connections from now on, in the place of what the executor was started with.
+	// Trust replaces the executor's certificates for all new connections.
 	Trust *ExecutorTrust `json:"trust,omitempty"`
 }
 
-// MaxExecutorEvent is the longest line of an ExecutorEvent, in bytes. Agents pass over
-// longer ones.
+// MaxExecutorEvent is the maximum length of an ExecutorEvent line, in bytes. Agents skip longer lines.
 const MaxExecutorEvent = 256 << 10
 
-// ExecutorEvent is what an executor tells its agent: lines of JSON on file descriptor 3.
+// ExecutorEvent is a message from an executor to its agent, sent as a line of JSON on file descriptor 3.
 type ExecutorEvent struct {
-	// Ready: it listens.
+	// Ready reports that the executor is listening.
 	Ready *ExecutorReady `json:"ready,omitempty"`
 	Job   *JobReport     `json:"job,omitempty"`
 	// Summary is the executor's part of the job's JobSummary, as JSON. It is the last event.
 	Summary string `json:"summary,omitempty"`
-	// Answer to the command with that number.
+	// Request is the id of the command that this event responds to.
 	Request uint64 `json:"request,omitempty"`
 	Answer  string `json:"answer,omitempty"`
 	Error   string `json:"error,omitempty"`
 }
 
-// ExecutorReady says where an executor listens.
+// ExecutorReady holds the addresses on which an executor listens.
 type ExecutorReady struct {
 	Data    string `json:"data"`
 	Control string `json:"control,omitempty"`
 }
 
-// Place is where a task of an attempt runs.
+// Place is the location of a task in an attempt.
 type Place struct {
 	Task Task   `json:"task"`
-	Data string `json:"data"` // address of its executor's partitions
+	Data string `json:"data"` // address of its executor's shuffle service
 }
 
 // Hello is the first message of an executor to its coordinator.
@@ -314,9 +311,9 @@ type Hello struct {
 	Slots int
 	Data  string
 	Zone  string
-	// Store is where the outputs lie that it writes to blocking exchanges: the address of its
-	// agent. They outlive it.
+	// Store is the address of the agent that stores the executor's output for blocking exchanges. That output outlives
+	// the executor.
 	Store string `msgpack:",omitempty"`
-	// Fingerprint is that of the graph which its program has built.
+	// Fingerprint is the hash of the graph that the executor's program built.
 	Fingerprint string
 }

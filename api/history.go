@@ -2,16 +2,16 @@ package api
 
 import "math"
 
-// JobHistory is how a job has done, as the server that leads has seen it.
+// JobHistory is a time series of a job's metrics, as collected by the leader.
 type JobHistory struct {
 	Job string `json:"job"`
-	// Every is the usual time between two points, in microseconds.
+	// Every is the usual interval between two points, in microseconds.
 	Every int64 `json:"every"`
-	// Points are those of the last hour, oldest first.
+	// Points covers the last hour, oldest first.
 	Points []JobPoint `json:"points"`
 }
 
-// JobPoint is what a job did in the time before.
+// JobPoint holds a job's metrics for the interval that ends at Time.
 type JobPoint struct {
 	// Time is in microseconds since 1970.
 	Time    int64  `json:"time"`
@@ -19,14 +19,15 @@ type JobPoint struct {
 	Epoch   uint64 `json:"epoch"`
 	// Restarts counts the restarts of the job's current version after failures. Upgrades and rescales are not included.
 	Restarts int `json:"restarts,omitempty"`
-	// RateIn is how many records a second its sources gave, RateOut how many went into its sinks.
+	// RateIn is the number of records per second that the sources emitted, and RateOut the number that the sinks
+	// received.
 	RateIn  float64 `json:"rate_in"`
 	RateOut float64 `json:"rate_out"`
-	// Lag is how far the time of its slowest sink is behind the clock, in microseconds; nothing without
-	// event time, and at the end of all input.
+	// Lag is the event-time lag of the slowest sink, in microseconds: the wall-clock time minus its watermark. It is
+	// absent without event time and after the end of all input.
 	Lag *int64 `json:"lag,omitempty"`
-	// Busiest is the share of its time that the busiest subtask worked, Backpressured the greatest share that tasks waited
-	// for others.
+	// Busiest is the fraction of time that the busiest subtask was busy, and Backpressured is the highest fraction of
+	// time that tasks were backpressured.
 	Busiest       float64 `json:"busiest"`
 	Backpressured float64 `json:"backpressured"`
 	StateBytes    int64   `json:"state_bytes"`
@@ -43,7 +44,7 @@ type JobPoint struct {
 // endOfTime is the watermark at the end of all input.
 const endOfTime = math.MaxInt64
 
-// PointOf makes a point of a job's figures and those of the point before, nil without one.
+// PointOf computes a point from a job's current metrics and the previous ones, which are nil for the first point.
 func PointOf(g *JobGraph, s, before *JobStats) JobPoint {
 	p := JobPoint{Time: s.Time, Attempt: s.Attempt, Epoch: s.Epoch}
 	fed, feeds := map[string]bool{}, map[string]bool{}

@@ -9,65 +9,66 @@ import (
 // serves them, api/client asks for them, and web/openapi.yaml is made from the types and
 // comments here. Names of fields are stable: new ones come, none goes.
 
-// JobInfo is a job as servers know it.
+// JobInfo describes a job, as the servers know it.
 type JobInfo struct {
 	Spec   JobSpec   `json:"spec"`
 	Status JobStatus `json:"status"`
-	// Wish is what is wanted of the job: run, stop, save or cancel.
+	// Wish is the desired state of the job: run, stop, save or cancel.
 	Wish Wish `json:"wish"`
-	// Reason says why it is where it is: what it waits for, what failed.
+	// Reason explains the status: what the job is waiting for, or what failed.
 	Reason string `json:"reason,omitempty"`
-	// Attempt counts the runs of the job's tasks.
+	// Attempt is the job's execution attempt, which increases each time its tasks are started.
 	Attempt uint64 `json:"attempt"`
-	// Epoch is that of the newest checkpoint, 0 without one.
+	// Epoch is the number of the latest checkpoint, or 0 if there is none.
 	Epoch uint64 `json:"epoch"`
-	// Slots is how many the job wants in all.
+	// Slots is the total number of slots that the job needs.
 	Slots int `json:"slots"`
-	// Restarts counts how often the job was started again after a failure.
+	// Restarts is the number of times the job was restarted after a failure.
 	Restarts int `json:"restarts"`
-	// Autoscale is what the leader last decided about its parallelism, in the answer about one
-	// job only, if the leader chooses.
+	// Autoscale is the autoscaler's latest decision, if autoscaling is enabled. It is set only in the response for a
+	// single job.
 	Autoscale *AutoscaleInfo `json:"autoscale,omitempty"`
-	// Result is what a job that has ended has left: text of its program's, in the answer about one
-	// job only.
+	// Result is the text that the program of an ended job produced as its result. It is set only in the response for a
+	// single job.
 	Result string `json:"result,omitempty"`
-	// Versions are the newest ones of its program and arguments, oldest first, in the answer about one job only.
+	// Versions lists the latest versions of the job's program and arguments, oldest first. It is set only in the
+	// response for a single job.
 	Versions []JobVersion `json:"versions,omitempty"`
-	// Allocs are its executors, in the answer about one job only.
+	// Allocs lists the job's executors. It is set only in the response for a single job.
 	Allocs []AllocInfo `json:"allocs,omitempty"`
-	// Newest is what the job did when the leader looked last; nothing where it has not.
+	// Newest holds the metrics that the leader collected last. It is absent if none have been collected.
 	Newest *JobPoint `json:"newest,omitempty"`
-	// Findings are what is wrong with it though it runs, as the leader sees it.
+	// Findings lists the problems that the leader has diagnosed in the running job.
 	Findings []Finding `json:"findings,omitempty"`
 	// Started is when the first executor of this version was placed, in microseconds since 1970. The duration of an ended
 	// job is Changed minus Started.
 	Started int64 `json:"started,omitempty"`
 	// Summary is the graph and the record counts of an ended job, in the response about one job only.
 	Summary *JobSummary `json:"summary,omitempty"`
-	// Changed is when its status changed, in microseconds since 1970.
+	// Changed is when the status last changed, in microseconds since 1970.
 	Changed int64 `json:"changed"`
-	// Index is that of the job's last change: ask with wait=index for a newer one.
+	// Index is the index of the job's last change. Pass it as wait=index to wait for the next change.
 	Index uint64 `json:"index"`
 }
 
-// JobVersion is a job as it was handed in at some time.
+// JobVersion is one submitted version of a job.
 type JobVersion struct {
 	Spec JobSpec `json:"spec"`
-	// Ran says that it has begun to work: one that has not is no version to roll back to.
+	// Ran reports whether the version began processing. A version that did not is not a rollback target.
 	Ran bool `json:"ran"`
 }
 
-// AutoscaleInfo is what was decided about a job's parallelism, and why.
+// AutoscaleInfo is a decision of the autoscaler, with its reason.
 type AutoscaleInfo struct {
-	// Time is when that was, in microseconds since 1970.
+	// Time is when the decision was made, in microseconds since 1970.
 	Time int64 `json:"time"`
-	// Decision is a line for people: stay, go or would go, to what, and why.
+	// Decision is a human-readable line that states whether the job is rescaled, to which parallelism, and why.
 	Decision string `json:"decision"`
-	// Figures are what was measured of each chain. A server that does not lead has none.
+	// Figures holds the measurements of each chain. Only the leader returns them.
 	Figures []string `json:"figures,omitempty"`
 }
 
-// AllocInfo is one executor of a job, with what its agent tells of it.
+// AllocInfo is one executor of a job, with the status that its agent reports.
 type AllocInfo struct {
 	Alloc    Alloc       `json:"alloc"`
 	Status   AllocStatus `json:"status"`
@@ -76,35 +77,35 @@ type AllocInfo struct {
 	Created int64 `json:"created"`
 }
 
-// JobList is a page of jobs, in the order of their names.
+// JobList is a page of jobs, sorted by name.
 type JobList struct {
 	Items []JobInfo `json:"items"`
-	// Next is the cursor of the next page, empty behind the last one.
+	// Next is the cursor of the next page, or empty on the last page.
 	Next string `json:"next,omitempty"`
-	// Index is that of the last change of any job: ask with wait=index for a newer one.
+	// Index is the index of the last change to any job. Pass it as wait=index to wait for the next change.
 	Index uint64 `json:"index"`
 }
 
-// Submitted is the answer to a job that was handed in.
+// Submitted is the response to a job submission.
 type Submitted struct {
 	Job     string `json:"job"`
 	Version uint64 `json:"version"`
-	// DryRun says that nothing was changed.
+	// DryRun reports that nothing was changed.
 	DryRun bool `json:"dry_run"`
-	// Notes say for people what happens, or would: what is replaced, what it waits for.
+	// Notes holds human-readable remarks on what happens or would happen, such as which version is replaced and what
+	// the job waits for.
 	Notes []string `json:"notes,omitempty"`
 	Index uint64   `json:"index"`
 }
 
-// ArtifactInfo is a program that the cluster has.
+// ArtifactInfo describes an uploaded program.
 type ArtifactInfo struct {
 	// Hash is "sha256:" and 64 hex digits.
 	Hash string `json:"hash"`
 	Size int64  `json:"size"`
 }
 
-// JobGraph is the plan that a job runs: chains of operators and the exchanges between
-// them.
+// JobGraph is a job's execution plan: its operator chains and the exchanges between them.
 type JobGraph struct {
 	Job            string `json:"job"`
 	MaxParallelism int    `json:"max_parallelism"`
@@ -113,11 +114,11 @@ type JobGraph struct {
 	Tasks     int             `json:"tasks"`
 	Chains    []GraphChain    `json:"chains"`
 	Exchanges []GraphExchange `json:"exchanges"`
-	// Regions are the ids of chains that are scheduled, failed and restarted together.
+	// Regions lists the failover regions: the ids of the chains that are scheduled, fail and restart together.
 	Regions [][]string `json:"regions"`
 }
 
-// GraphChain is operators fused into one task for each subtask.
+// GraphChain is an operator chain: operators that are fused into one task per subtask.
 type GraphChain struct {
 	ID          string          `json:"id"`
 	Parallelism int             `json:"parallelism"`
@@ -130,9 +131,9 @@ type GraphOperator struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Kind string `json:"kind"`
-	// From is the operator of the same chain that calls it; the first one has none.
+	// From is the upstream operator in the same chain. It is empty for the first operator.
 	From string `json:"from,omitempty"`
-	// Edge is the one by which it gets its records from there.
+	// Edge is the id of the edge from that operator.
 	Edge string `json:"edge,omitempty"`
 }
 
@@ -145,27 +146,27 @@ type GraphExchange struct {
 	From      string `json:"from"`
 	ToChain   string `json:"to_chain"`
 	To        string `json:"to"`
-	// Blocking says that the consumers start when the producers have ended.
+	// Blocking reports that the consumers start only when the producers have finished.
 	Blocking bool `json:"blocking,omitempty"`
 }
 
-// JobEvent is something that happened to a job.
+// JobEvent is an entry in a job's event log.
 type JobEvent struct {
-	// Seq counts a job's events, from 1; the oldest are forgotten.
+	// Seq is the event's sequence number within the job, starting at 1. The oldest events are discarded.
 	Seq uint64 `json:"seq"`
 	// Time is in microseconds since 1970.
 	Time int64 `json:"time"`
 	// Kind is one word: submitted, placed, started, failed, restarted, rescaled, ended.
 	Kind string `json:"kind"`
-	// Message is for people.
+	// Message is a human-readable description.
 	Message string  `json:"message"`
 	Attempt uint64  `json:"attempt,omitempty"`
 	Epoch   uint64  `json:"epoch,omitempty"`
 	Alloc   AllocID `json:"alloc,omitempty"`
 	Node    NodeID  `json:"node,omitempty"`
-	// Task is chain/subtask, where it is about one.
+	// Task is chain/subtask, if the event concerns one task.
 	Task string `json:"task,omitempty"`
-	// By is who asked for it, where somebody did.
+	// By is the user who requested the change, if any.
 	By string `json:"by,omitempty"`
 }
 
@@ -175,13 +176,13 @@ type JobEventList struct {
 	Next  string     `json:"next,omitempty"`
 }
 
-// LogLine is a line that an executor wrote.
+// LogLine is a line of an executor's log.
 type LogLine struct {
-	// Alloc is empty where a server tells of a log that it can't read.
+	// Alloc is the executor. It is empty in a line in which the server reports that it cannot read a log.
 	Alloc AllocID `json:"alloc"`
 	// Stream is stdout or stderr.
 	Stream string `json:"stream"`
-	// Time is when the agent read it, in microseconds since 1970; 0 where it is not known.
+	// Time is when the agent read the line, in microseconds since 1970, or 0 if that is unknown.
 	Time int64  `json:"time,omitempty"`
 	Text string `json:"text"`
 }
@@ -195,51 +196,54 @@ type CheckpointInfo struct {
 	Attempt uint64 `json:"attempt"`
 	// Created is in microseconds since 1970.
 	Created int64 `json:"created"`
-	// Location is where a savepoint is.
+	// Location is the directory or URL of a savepoint.
 	Location string `json:"location,omitempty"`
-	// Tasks are those whose state is in it. Of a savepoint neither they nor its size are known.
+	// Tasks is the number of tasks whose state is included. For a savepoint, neither this nor the size is known.
 	Tasks int   `json:"tasks,omitempty"`
 	Files int   `json:"files,omitempty"`
 	Bytes int64 `json:"bytes,omitempty"`
-	// AddedBytes is what was not in storage before.
+	// AddedBytes is the incremental size: the bytes that were not already in storage.
 	AddedBytes int64 `json:"added_bytes,omitempty"`
 	// Duration is the end-to-end duration from the trigger to the commit, in microseconds. It is known while the
 	// checkpoint is in the job's CheckpointHistory.
 	Duration int64 `json:"duration,omitempty"`
 	// StartDelay is the longest time that a task waited for the barrier, in microseconds. It is known when Duration is.
 	StartDelay int64 `json:"start_delay,omitempty"`
-	// Parts are what it is made of; of a savepoint's place they are not known.
+	// Parts is the breakdown by operator chain. It is not known for a savepoint in a separate location.
 	Parts *CheckpointParts `json:"parts,omitempty"`
 }
 
-// CheckpointParts are those of a checkpoint, by whose tasks have written them.
+// CheckpointParts breaks a checkpoint down by the tasks that wrote it.
 type CheckpointParts struct {
 	Chains []CheckpointChain `json:"chains"`
-	// Books are what its operators had counted by then, since the job began. There is no checkpoint where they do not fit together.
+	// Books holds the record counts of each operator at the checkpoint, since the job first started. A checkpoint is
+	// not committed if the counts do not reconcile.
 	Books []CheckpointBook `json:"books,omitempty"`
 }
 
-// CheckpointBook is the records of one operator, over all its subtasks.
+// CheckpointBook holds the record counts of one operator, summed over its subtasks.
 type CheckpointBook struct {
 	Operator string `json:"operator"`
-	// Read is what a source read; In and Out what came into others, and out of them.
+	// Read is the number of records that a source read. In and Out are the numbers that other operators received and
+	// emitted.
 	Read int64 `json:"read,omitempty"`
 	In   int64 `json:"in,omitempty"`
 	Out  int64 `json:"out,omitempty"`
-	// Prepared is what a sink had ready to be made visible, Committed what its outside has confirmed, where it can.
+	// Prepared is the number of records that a sink pre-committed. Committed is the number that the external system
+	// confirmed, if it can confirm them.
 	Prepared  int64 `json:"prepared,omitempty"`
 	Committed int64 `json:"committed,omitempty"`
 }
 
-// CheckpointChain is what the tasks of one chain have put into a checkpoint.
+// CheckpointChain describes the part of a checkpoint that the tasks of one chain wrote.
 type CheckpointChain struct {
-	// Chain is its id, which is that of its first operator.
+	// Chain is the chain's id, which is the id of its first operator.
 	Chain string `json:"chain"`
-	// Bytes is the size of its state, AddedBytes what was not in storage before.
+	// Bytes is the size of the chain's state, and AddedBytes is its incremental size.
 	Bytes      int64 `json:"bytes"`
 	AddedBytes int64 `json:"added_bytes"`
-	// Took is from the barrier until the slowest subtask had stored its state, Pause how long one stood still for it at most; in
-	// microseconds.
+	// Took is the time from the barrier until the slowest subtask had stored its state. Pause is the longest
+	// synchronous snapshot time of a subtask. Both are in microseconds.
 	Took  int64 `json:"took"`
 	Pause int64 `json:"pause"`
 }
@@ -250,64 +254,65 @@ type CheckpointList struct {
 	Next  string           `json:"next,omitempty"`
 }
 
-// SaveRequest asks for a savepoint.
+// SaveRequest requests a savepoint.
 type SaveRequest struct {
-	// Location is the URL, or the directory on the agents, that the savepoint goes to;
-	// empty for one beside the job's checkpoints.
+	// Location is the URL, or the directory on the agents, to which the savepoint is written. If it is empty, the
+	// savepoint is written next to the job's checkpoints.
 	Location string `json:"location,omitempty"`
-	// Stop ends the job with it.
+	// Stop stops the job with the savepoint.
 	Stop bool `json:"stop,omitempty"`
 }
 
-// RescaleRequest asks for another parallelism.
+// RescaleRequest requests a change of parallelism.
 type RescaleRequest struct {
 	Parallelism int `json:"parallelism"`
-	// DryRun only says what would happen.
+	// DryRun reports what would happen without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// RollbackRequest asks for an earlier version of a job.
+// RollbackRequest requests a rollback to an earlier version of a job.
 type RollbackRequest struct {
-	// Version is which; 0 is the newest that ran before and differs from the one that there is.
+	// Version is the version to restore. With 0 it is the most recent version that has run and differs from the current
+	// one.
 	Version uint64 `json:"version,omitempty"`
-	// DryRun only says what would happen.
+	// DryRun reports what would happen without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Done is the answer to a request that changed something.
+// Done is the response to a request that changed something.
 type Done struct {
-	// Message says for people what happens now.
+	// Message is a human-readable description of what happens next.
 	Message string `json:"message"`
-	// Location is that of a savepoint.
+	// Location is the location of the savepoint, if one was taken.
 	Location string `json:"location,omitempty"`
-	// Version is the job's new one, where there is one.
+	// Version is the job's new version, if one was created.
 	Version uint64 `json:"version,omitempty"`
-	// Index is that of the change: a read with wait=index-1 sees it.
+	// Index is the index of the change. A read with wait=index-1 reflects the change.
 	Index uint64 `json:"index"`
 }
 
-// NodeInfo is an agent as the leader sees it.
+// NodeInfo describes an agent, as the leader sees it.
 type NodeInfo struct {
 	Node   Node       `json:"node"`
 	Status NodeStatus `json:"status"`
 	Leader bool       `json:"leader"`
-	// SlotsUsed is how many are given to executors.
+	// SlotsUsed is the number of slots that are allocated to executors.
 	SlotsUsed int `json:"slots_used"`
-	// Allocs counts its executors.
+	// Allocs is the number of executors on the agent.
 	Allocs int `json:"allocs"`
-	// Seen is when it was heard of last, in microseconds since 1970.
+	// Seen is the time of the agent's last heartbeat, in microseconds since 1970.
 	Seen  int64  `json:"seen"`
 	Index uint64 `json:"index"`
 }
 
-// NodeList is a page of nodes, in the order of their ids.
+// NodeList is a page of nodes, sorted by id.
 type NodeList struct {
 	Items []NodeInfo `json:"items"`
 	Next  string     `json:"next,omitempty"`
 	Index uint64     `json:"index"`
 }
 
-// Member is an agent as gossip sees it.
+// Member describes an agent as a gossip member.
 type Member struct {
 	ID      NodeID `json:"id"`
 	Name    string `json:"name"`
@@ -321,64 +326,64 @@ type Member struct {
 	Tags    map[string]string `json:"tags,omitempty"`
 }
 
-// MemberList is a page of members, in the order of their names.
+// MemberList is a page of members, sorted by name.
 type MemberList struct {
 	Items []Member `json:"items"`
 	Next  string   `json:"next,omitempty"`
 }
 
-// Health says whether a server can do its work.
+// Health reports whether a server can serve requests.
 type Health struct {
-	// Status is ok, or starting, or no_leader.
+	// Status is ok, starting or no_leader.
 	Status  string `json:"status"`
 	Version string `json:"version"`
 }
 
-// Login is what a browser is let in by.
+// Login holds the credentials with which a browser logs in.
 type Login struct {
 	Token string `json:"token"`
 }
 
-// Caller is who asks.
+// Caller identifies the sender of a request.
 type Caller struct {
-	// Name is that of the token, empty on a server without tokens.
+	// Name is the name of the token. It is empty on a server without tokens.
 	Name string `json:"name,omitempty"`
-	// Role is what the caller may do: read, data, submit or admin. Each includes those before it.
+	// Role is the caller's role: read, data, submit or admin. Each role includes the permissions of those before it.
 	Role string `json:"role"`
-	// Version is the server's.
+	// Version is the server's version.
 	Version string `json:"version"`
 }
 
-// LeaderInfo says who leads.
+// LeaderInfo identifies the leader.
 type LeaderInfo struct {
 	ID NodeID `json:"id"`
-	// HTTP is the URL of its HTTP API.
+	// HTTP is the URL of the leader's HTTP API.
 	HTTP string `json:"http"`
-	// Self says that the server that answers is it.
+	// Self reports whether the responding server is the leader.
 	Self bool `json:"self"`
 }
 
-// ErrorCode is what went wrong, for programs.
+// ErrorCode is the machine-readable class of an error.
 type ErrorCode string
 
-// Those of the HTTP API.
+// The error codes of the HTTP API.
 const (
-	CodeInvalid         ErrorCode = "invalid"         // the request has a mistake
-	CodeUnauthenticated ErrorCode = "unauthenticated" // no token, or one that nobody knows
+	CodeInvalid         ErrorCode = "invalid"         // the request is invalid
+	CodeUnauthenticated ErrorCode = "unauthenticated" // the token is missing or unknown
 	CodeForbidden       ErrorCode = "forbidden"       // the token's role does not allow it
 	CodeNotFound        ErrorCode = "not_found"
 	CodeMethod          ErrorCode = "method_not_allowed"
-	CodeConflict        ErrorCode = "conflict" // as things are now
+	CodeConflict        ErrorCode = "conflict" // the request conflicts with the current state
 	CodeTooLarge        ErrorCode = "too_large"
 	CodeMediaType       ErrorCode = "unsupported_media_type"
 	CodeTooMany         ErrorCode = "too_many_requests"
 	CodeInternal        ErrorCode = "internal"
-	CodeUnavailable     ErrorCode = "unavailable" // for now
-	CodeNoLeader        ErrorCode = "no_leader"   // for now
+	CodeUnavailable     ErrorCode = "unavailable" // temporary
+	CodeNoLeader        ErrorCode = "no_leader"   // temporary
 	CodeTimeout         ErrorCode = "timeout"
 )
 
-// Status is the HTTP status that goes with a code.
+// Status returns the HTTP status for the code.
 func (c ErrorCode) Status() int {
 	switch c {
 	case CodeInvalid:
@@ -407,19 +412,18 @@ func (c ErrorCode) Status() int {
 	return http.StatusInternalServerError
 }
 
-// Error is why a request was refused or did not work.
+// Error describes why a request was rejected or failed.
 type Error struct {
 	Code ErrorCode `json:"code"`
-	// Message says what happened.
+	// Message describes what happened.
 	Message string `json:"message"`
-	// Hint says what to do about it.
+	// Hint suggests a remedy.
 	Hint string `json:"hint,omitempty"`
-	// Retryable says that the same request may succeed later, and that nothing was changed by
-	// this one.
+	// Retryable reports that this request changed nothing, and that the same request may succeed later.
 	Retryable bool `json:"retryable"`
 }
 
-// Error is the message with the hint.
+// Error returns the message followed by the hint.
 func (e *Error) Error() string {
 	if e.Hint == "" {
 		return e.Message
@@ -427,18 +431,18 @@ func (e *Error) Error() string {
 	return e.Message + " (" + e.Hint + ")"
 }
 
-// ErrorBody is the body of every answer that is not a success.
+// ErrorBody is the body of every unsuccessful response.
 type ErrorBody struct {
 	Error Error `json:"error"`
 }
 
-// Errorf makes an Error. Those of CodeUnavailable, CodeNoLeader and CodeTooMany are retryable.
+// Errorf returns a new Error. Errors with CodeUnavailable, CodeNoLeader and CodeTooMany are retryable.
 func Errorf(code ErrorCode, format string, args ...any) *Error {
 	again := code == CodeUnavailable || code == CodeNoLeader || code == CodeTooMany
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Retryable: again}
 }
 
-// WithHint says in addition what to do.
+// WithHint adds a suggested remedy.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	f := *e
 	f.Hint = fmt.Sprintf(format, args...)

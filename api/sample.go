@@ -11,43 +11,43 @@ import (
 	"time"
 )
 
-// Sample is some of the records that passed an edge of a job's graph while somebody looked.
+// Sample holds some of the records that passed an edge of a job's graph during a sampling period.
 type Sample struct {
 	Job string `json:"job"`
-	// Edge is its id, From and To the operators that it joins.
+	// Edge is the edge's id; From and To are the operators that it connects.
 	Edge string `json:"edge"`
 	From string `json:"from"`
 	To   string `json:"to"`
-	// Type is that of the records in Go; nothing where no task has sent any.
+	// Type is the Go type of the records. It is absent if no task sent any.
 	Type string `json:"type,omitempty"`
-	// Passed is how many records passed in that time, as far as tasks still looked.
+	// Passed is the number of records that passed while the tasks were sampling.
 	Passed  int64          `json:"passed"`
 	Records []SampleRecord `json:"records"`
 }
 
-// SampleRecord is one record.
+// SampleRecord is one sampled record.
 type SampleRecord struct {
-	// Task is the subtask that sent it.
+	// Task is the subtask that sent the record.
 	Task int `json:"task"`
-	// Time is its event time in microseconds since 1970; nothing without one.
+	// Time is the record's event time in microseconds since 1970, if it has one.
 	Time *int64 `json:"time,omitempty"`
-	// Value is the record, unless it is too long: then Start is how its JSON begins.
+	// Value is the record. If the record is too long, Value is absent and Start holds the beginning of its JSON.
 	Value json.RawMessage `json:"value,omitempty"`
 	Start string          `json:"start,omitempty"`
-	// Bytes is the length of its JSON, or of what it takes in memory where that is too much to be read.
+	// Bytes is the length of the record's JSON, or its size in memory if it is too large to encode.
 	Bytes int `json:"bytes"`
 }
 
-// SampleQuery says which records somebody wants to see.
+// SampleQuery selects the records to sample.
 type SampleQuery struct {
 	Edge string
-	// Records is how many at most; 0 is 20.
+	// Records is the maximum number of records; 0 means 20.
 	Records int
-	// Over is for how long to look, if there are not as many before; 0 is two seconds.
+	// Over is the maximum sampling time; 0 means two seconds.
 	Over time.Duration
 }
 
-// SampleQueryOf reads what a request asks for.
+// SampleQueryOf parses the query parameters of a request.
 func SampleQueryOf(v url.Values) (q SampleQuery, err error) {
 	number := func(name string, usual, most int) int {
 		text := v.Get(name)
@@ -64,12 +64,12 @@ func SampleQueryOf(v url.Values) (q SampleQuery, err error) {
 	q.Records = number("records", 20, MaxSampleRecords)
 	q.Over = time.Duration(number("seconds", 2, int(MaxSampleTime/time.Second))) * time.Second
 	if err == nil && (q.Edge == "" || len(q.Edge) > maxEdge) {
-		err = Errorf(CodeInvalid, "the parameter edge must be the id of one").WithHint("the job's graph has the ids of all")
+		err = Errorf(CodeInvalid, "the parameter edge must be an edge id").WithHint("the job's graph lists all ids")
 	}
 	return q, err
 }
 
-// Values are those of a request.
+// Values returns q as the query parameters of a request.
 func (q SampleQuery) Values() url.Values {
 	v := url.Values{"edge": {q.Edge}}
 	if q.Records > 0 {
@@ -81,10 +81,10 @@ func (q SampleQuery) Values() url.Values {
 	return v
 }
 
-// GraphEdge is a way that records take: between chains, or from operator to operator within one.
+// GraphEdge is a connection between two operators, either in different chains or in the same chain.
 type GraphEdge struct{ ID, From, To string }
 
-// Edges are all of a job's, by which samples are asked for.
+// Edges returns all edges of the job, whose ids are used to request samples.
 func (g *JobGraph) Edges() (all []GraphEdge) {
 	for _, c := range g.Chains {
 		for _, o := range c.Operators {
@@ -99,24 +99,25 @@ func (g *JobGraph) Edges() (all []GraphEdge) {
 	return all
 }
 
-// Bounds of samples.
+// Limits of samples.
 const (
 	maxEdge          = 1024
 	MaxSampleRecords = 200
 	MaxSampleTime    = time.Minute
 	// SampleGrace is how much longer than requested sampling waits for the next batch of a backpressured or slow task.
 	SampleGrace = 20 * time.Second
-	// SampleBytes bounds the records of one executor. Its answer fits into an ExecutorEvent even if each byte needs six there.
+	// SampleBytes limits the size of the records from one executor, so that its response fits into an ExecutorEvent
+	// even if every byte is escaped as six.
 	SampleBytes = 32 << 10
 )
 
-// AskSample is the question for a sample of so many records of an edge, to any executor: the answer is a Sample, as JSON,
-// of the tasks that run in it.
+// AskSample returns the query for a sample of the given number of records of an edge. It can be sent to any executor;
+// the response is a Sample of that executor's tasks, as JSON.
 func AskSample(edge string, records int, over time.Duration) string {
 	return fmt.Sprintf("sample %d %s %s", records, over, edge)
 }
 
-// AsksSample reads what AskSample says; ok is false where something else is asked.
+// AsksSample parses a query made by AskSample. ok is false for any other query.
 func AsksSample(ask string) (edge string, records int, over time.Duration, ok bool) {
 	words := strings.SplitN(ask, " ", 4)
 	if len(words) != 4 || words[0] != "sample" {
@@ -128,14 +129,15 @@ func AsksSample(ask string) (edge string, records int, over time.Duration, ok bo
 	return words[3], records, over, ok
 }
 
-// Add adds what another part of the job has seen.
+// Add merges the sample of another part of the job into s.
 func (s *Sample) Add(part *Sample) {
 	s.Edge, s.From, s.To, s.Type = cmp.Or(s.Edge, part.Edge), cmp.Or(s.From, part.From), cmp.Or(s.To, part.To), cmp.Or(s.Type, part.Type)
 	s.Passed += part.Passed
 	s.Records = append(s.Records, part.Records...)
 }
 
-// Keep leaves as many records as are wanted, of each task as many as of any other if it has them, and in their order.
+// Keep reduces the sample to the given limits. It takes records evenly from all tasks that have them, and preserves
+// their order.
 func (s *Sample) Keep(records, bytes int) {
 	of := map[int]int{}
 	turn := make(map[*SampleRecord]int, len(s.Records)) // the how manieth of its task each one is

@@ -1,60 +1,61 @@
 package api
 
-// SQLRequest is a text of SQL for a server to run: statements that define tables and views, and at most one more behind them. Nothing is written: of
-// an INSERT the rows are shown.
+// SQLRequest is a SQL script for a server to run: statements that define tables and views, followed by at most one
+// other statement. Nothing is written: for an INSERT, the rows are returned instead.
 type SQLRequest struct {
 	Text string `json:"text"`
-	// Job asks for the job that the last statement makes, in place of its rows.
+	// Job requests the job specification for the last statement instead of its rows.
 	Job bool `json:"job,omitempty"`
-	// Into is the table that this job writes to, where the last statement is a query.
+	// Into is the table that this job writes to, if the last statement is a query.
 	Into string `json:"into,omitempty"`
 }
 
-// SQLView is what there is of a text's result so far. Each one replaces the one before.
+// SQLView is a snapshot of a script's result so far. Each snapshot replaces the previous one.
 type SQLView struct {
-	// Tables are those that the text defines, and the files that it names.
+	// Tables lists the tables that the script defines and the files that it refers to.
 	Tables  []SQLTable  `json:"tables"`
 	Columns []SQLColumn `json:"columns"`
-	// Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest.
+	// Rows holds at most 1,000 rows, formatted as by weir sql: the first rows, or the latest ones of an append-only
+	// stream.
 	Rows [][]string `json:"rows"`
 	// Nulls has the row and column index of each cell that is NULL. Rows has "NULL" there, as it has for that string.
 	Nulls [][]int `json:"nulls,omitempty"`
-	// Count is how many rows the result has.
+	// Count is the total number of rows in the result.
 	Count int64 `json:"count"`
-	// Live says that the input has no end.
+	// Live reports that the input is unbounded.
 	Live bool `json:"live,omitempty"`
-	// Inserts says that the last statement is an INSERT.
+	// Inserts reports that the last statement is an INSERT.
 	Inserts bool `json:"inserts,omitempty"`
-	// Notes are what people should know beside the rows.
+	// Notes holds human-readable remarks about the result.
 	Notes []string `json:"notes,omitempty"`
-	// Job is the one that was asked for, to be submitted once it has a place for its state.
+	// Job is the requested job specification. Set its state location before you submit it.
 	Job *JobSpec `json:"job,omitempty"`
-	// Mistake says why there is no result, or no more of it.
+	// Mistake is the error that prevented or ended the result.
 	Mistake *SQLMistake `json:"mistake,omitempty"`
-	// Done says that this view is the last one.
+	// Done reports that this is the final snapshot.
 	Done bool `json:"done,omitempty"`
 }
 
-// SQLTable is a table, a view or some files.
+// SQLTable is a table, a view or a set of files.
 type SQLTable struct {
-	// Name is as a query writes it.
+	// Name is the name as written in a query.
 	Name string `json:"name"`
-	// Columns are empty where they cannot be found.
+	// Columns is empty if the schema cannot be determined.
 	Columns []SQLColumn `json:"columns"`
-	// Writable says that it has a connector, and columns to write.
+	// Writable reports that the table has a connector and columns, so that it can be written to.
 	Writable bool `json:"writable,omitempty"`
 }
 
-// SQLColumn is one of a table or of a result.
+// SQLColumn is a column of a table or a result.
 type SQLColumn struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
 }
 
-// SQLMistake is what is wrong with a text, or has gone wrong with its query.
+// SQLMistake is an error in a script, or in the execution of its query.
 type SQLMistake struct {
 	Message string `json:"message"`
-	// Line and Column count from 1, the second one in characters. They are 0 where no place is to blame.
+	// Line and Column start at 1, and Column counts characters. Both are 0 if the error has no position.
 	Line   int `json:"line,omitempty"`
 	Column int `json:"column,omitempty"`
 }

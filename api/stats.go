@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// JobStats is what a job does just now.
+// JobStats holds the current metrics of a job.
 type JobStats struct {
 	Job string `json:"job"`
-	// Time is when it was measured, in microseconds since 1970.
+	// Time is when the metrics were collected, in microseconds since 1970.
 	Time      int64           `json:"time"`
 	Attempt   uint64          `json:"attempt"`
 	Epoch     uint64          `json:"epoch"`
@@ -24,25 +24,25 @@ type JobStats struct {
 	Counters map[string]uint64 `json:"counters,omitempty"`
 }
 
-// OperatorStats is what one operator does, over all its subtasks.
+// OperatorStats holds the metrics of one operator, aggregated over its subtasks.
 type OperatorStats struct {
 	ID          string `json:"id"`
 	Name        string `json:"name"`
 	Parallelism int    `json:"parallelism"`
-	// RecordsIn and RecordsOut count since the attempt began.
+	// RecordsIn and RecordsOut are counted from the start of the attempt.
 	RecordsIn  int64 `json:"records_in"`
 	RecordsOut int64 `json:"records_out"`
-	// RateIn and RateOut are records a second since the figures were asked for last, the
-	// first time since the attempt began.
+	// RateIn and RateOut are in records per second since the metrics were last requested or, for the first request,
+	// since the attempt started.
 	RateIn  float64 `json:"rate_in"`
 	RateOut float64 `json:"rate_out"`
-	// Busy, Idle and Backpressured are shares of the same time, from 0 to 1: of work, of
-	// waiting for something to do, and of waiting for consumers to take what was made.
-	// Operators of one chain have the same, those of their tasks.
+	// Busy, Idle and Backpressured are the fractions of the same interval, from 0 to 1, spent processing, waiting for
+	// input, and waiting for downstream tasks. They are measured per task, so all operators of a chain have the same
+	// values.
 	Busy          float64 `json:"busy"`
 	Idle          float64 `json:"idle"`
 	Backpressured float64 `json:"backpressured"`
-	// Busiest is what Busy is of the subtask where it is most.
+	// Busiest is the highest Busy value of any subtask.
 	Busiest float64 `json:"busiest"`
 	// SelfBusy is the share of time spent in this operator without the rest of its chain, over at least the last 5
 	// seconds. Programs built with older releases do not report it.
@@ -50,11 +50,11 @@ type OperatorStats struct {
 	// InCall is the longest time that a subtask has spent in its current call of this operator, in microseconds, if that
 	// is a second or more.
 	InCall int64 `json:"in_call,omitempty"`
-	// Watermark is the least of all subtasks, in microseconds since 1970; nothing while that
-	// of a subtask is not known, and 9223372036854775807 at the end of all input.
+	// Watermark is the minimum watermark of all subtasks, in microseconds since 1970. It is absent while the watermark
+	// of any subtask is unknown, and 9223372036854775807 after the end of all input.
 	Watermark *int64 `json:"watermark,omitempty"`
-	// StateBytes is what the operator's keyed state took at the last barrier, of memory and
-	// local disk; what is in both counts twice.
+	// StateBytes is the size of the operator's keyed state at the last barrier, in memory plus on local disk. Data that
+	// is in both is counted twice.
 	StateBytes int64 `json:"state_bytes"`
 	// LateRecords counts the records that arrived after the watermark and any allowed lateness, since the attempt began.
 	LateRecords int64 `json:"late_records,omitempty"`
@@ -66,23 +66,22 @@ type OperatorStats struct {
 	// BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot
 	// lag. It is absent if the source does not measure its backlog in bytes.
 	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
-	// Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it.
+	// Kind is the type of the operator, and Chain is the id of the chain that contains it.
 	Kind  string `json:"kind,omitempty"`
 	Chain string `json:"chain,omitempty"`
 	// Bottleneck reports that the operator limits the job's throughput: its chain is saturated or causes backpressure,
 	// and this operator uses most of the chain's time.
 	Bottleneck bool `json:"bottleneck,omitempty"`
-	// HeldBy is the id of the source whose watermark is the least of those that this operator's
-	// comes from; where a job has one source, it is not said.
+	// HeldBy is the id of the upstream source with the lowest watermark, which holds back this operator's watermark. It
+	// is empty if the job has only one source.
 	HeldBy string `json:"held_by,omitempty"`
 }
 
-// MergeStats makes one JobStats of what a job's executors have answered, in any order.
-// Counts, rates, parallelism and sizes are sums, shares are weighted by parallelism, of
-// watermarks the least counts, of the busiest the most. An executor that still is at an older attempt is left out: it
-// has none of the newest attempt's tasks.
+// MergeStats combines the JobStats of a job's executors, given in any order. Counts, rates, parallelism and sizes are
+// summed, time fractions are weighted by parallelism, watermarks take the minimum, and Busiest takes the maximum. An
+// executor that is still on an older attempt is ignored, because it has none of the latest attempt's tasks.
 //
-// Operators come in the order of whoever names the most of them. A coordinator names all.
+// Operators are in the order of the executor that lists the most. A coordinator lists all.
 func MergeStats(of []JobStats) JobStats {
 	var m JobStats
 	for i := range of {

@@ -2,8 +2,8 @@ package api
 
 import "unicode/utf8"
 
-// Shorten returns a text of at most n bytes, between characters. Of a longer one it keeps the first quarter and the
-// end: an error begins with where it was, and a program's stack ends with what it was.
+// Shorten returns s cut to at most n bytes, at character boundaries. It keeps the first quarter and the end, because an
+// error begins with its location, and a program's output ends with the cause.
 func Shorten(s string, n int) string {
 	const gap = " ... "
 	if len(s) <= n {

@@ -12,36 +12,38 @@ import (
 //
 // What a Trial refuses never takes the place of what runs.
 
-// AskFit is for an executor that was started for a trial: the answer is a Trial, as JSON. Programs
-// of older releases don't know it.
+// AskFit is sent to an executor that was started to validate a program. The response is a Trial, as JSON. Programs of
+// older releases do not support it.
 const AskFit = "fit"
 
-// Trial is what came of starting a job's program to see whether it can run.
+// Trial is the result of a validation run, in which a job's program is started to check whether it can run.
 type Trial struct {
-	// Refused says why it can't, empty: it can. Lines are the last that it has printed, if it has ended.
+	// Refused is the reason why the program cannot run, or empty if it can. Lines holds its last output if it has
+	// exited.
 	Refused string   `json:"refused,omitempty"`
 	Lines   []string `json:"lines,omitempty"`
-	// Looked says that the program has compared itself with what the job has kept; the rest is of that.
+	// Looked reports that the program checked itself against the job's checkpoints. The remaining fields are the
+	// results of that check.
 	Looked bool `json:"looked,omitempty"`
-	// Pipeline is what the program calls its pipeline: the name of a job of `weir run`.
+	// Pipeline is the name of the program's pipeline, which is the job's name under `weir run`.
 	Pipeline string `json:"pipeline,omitempty"`
-	// Epoch is that from which the job would go on, 0: it would begin anew; Written is when it was
-	// committed, in microseconds since 1970.
+	// Epoch is the checkpoint from which the job would resume, or 0 if it would start with empty state. Written is when
+	// that checkpoint was committed, in microseconds since 1970.
 	Epoch   uint64 `json:"epoch,omitempty"`
 	Written int64  `json:"written,omitempty"`
-	// Finished says that the epoch was the job's last: there would be nothing left to do.
+	// Finished reports that the checkpoint was the job's final one, so that there would be nothing to do.
 	Finished bool `json:"finished,omitempty"`
-	// Others says that nothing was kept under the job's name, but under the pipeline's.
+	// Others reports that there are no checkpoints under the job's name, but there are under the pipeline's name.
 	Others bool `json:"others,omitempty"`
 	// StoredVersion is the highest version of the job in its checkpoint storage. Older programs omit it.
 	StoredVersion uint64 `json:"stored_version,omitempty"`
 }
 
-// FreshEnv is the variable that tells a program from which version on what a job has kept counts: a
-// number. That way it goes through agents of any release.
+// FreshEnv is the environment variable that tells a program the first job version whose checkpoints it may restore. It
+// is a variable so that agents of every release pass it on.
 const FreshEnv = "WEIR_FRESH_SINCE"
 
-// FreshSince is the version from which on what the job has kept counts; 0: all of it does.
+// FreshSince returns the first version whose checkpoints the job may restore, or 0 if it may restore all.
 func (s *JobSpec) FreshSince() uint64 {
 	n, err := strconv.ParseUint(s.Env[FreshEnv], 10, 64)
 	if err != nil {
@@ -50,8 +52,8 @@ func (s *JobSpec) FreshSince() uint64 {
 	return n
 }
 
-// Again is a specification to be submitted once more, of a version that has run: what that has kept
-// counts.
+// Again returns the specification with which to resubmit a version that has run, so that it resumes from its
+// checkpoints.
 func (s *JobSpec) Again() JobSpec {
 	a := *s
 	a.Version, a.Submitted, a.By = 0, 0, ""

@@ -1,68 +1,65 @@
-// Package api is what the parts of a cluster say to each other: the messages
-// between a job's scheduler and the workers that run its tasks.
+// Package api defines the messages of a cluster: those between a job's scheduler and the workers that run its tasks,
+// those between agents and servers, and the types of the HTTP API.
 //
-// Every message carries the attempt it belongs to; who gets one of an older
-// attempt refuses it. In one process the messages go by call; what they hold is
-// plain data, so that they can go over a wire as they are.
+// Every message between scheduler and worker carries its attempt, and the receiver rejects messages of an older
+// attempt. Within one process the messages are passed by function calls. They are plain data, so they can also be sent
+// over the network unchanged.
 //
-// Nothing of the engine is imported here: whoever reads this package knows all
-// that passes between the two sides.
+// The package imports nothing from the engine, so it is a complete description of what passes between the two sides.
 package api
 
-// Task names one subtask of a chain.
+// Task identifies one subtask of a chain.
 type Task struct {
 	Chain   string
 	Subtask int
 }
 
-// Worker is the side that runs tasks. Its methods return when the message has been
-// taken, not when it has been acted upon; repeats do no harm. They may be called
-// from any goroutine.
+// Worker runs tasks. Its methods return when the message has been accepted, not when it has been acted on. They are
+// idempotent and safe for concurrent use.
 type Worker interface {
-	// Deploy makes the tasks and starts them. The scheduler sends it once for each
-	// attempt; a repeat is refused with an error. Of a job in streaming mode one attempt
-	// runs at a time; in batch mode each task has its own.
+	// Deploy creates and starts tasks. The scheduler sends it once per attempt; a duplicate is rejected with an error.
+	// In streaming mode one attempt of a job runs at a time; in batch mode each task has its own attempt.
 	Deploy(*Deploy) error
-	// InjectBarrier puts a barrier behind what source tasks have read so far.
+	// InjectBarrier inserts a checkpoint barrier after the records that source tasks have read so far.
 	InjectBarrier(*InjectBarrier)
-	// AbortEpoch makes tasks that align for the epoch go on without it.
+	// AbortEpoch aborts a checkpoint: tasks stop aligning its barriers and continue.
 	AbortEpoch(*AbortEpoch)
-	// Committed tells that an epoch is committed.
+	// Committed notifies tasks that a checkpoint is complete.
 	Committed(*Committed)
-	// AddSplits gives splits to a source's subtask.
+	// AddSplits assigns splits to a source subtask.
 	AddSplits(*AddSplits)
-	// NoMoreSplits tells a source's subtask that none will come.
+	// NoMoreSplits tells a source subtask that it will receive no more splits.
 	NoMoreSplits(*NoMoreSplits)
-	// NoSplitYet tells a source's subtask that has asked for one that there is none
-	// for now: it need not hold others back.
+	// NoSplitYet tells a source subtask that requested a split that none is available yet, so that it can become idle
+	// and not hold back the watermark.
 	NoSplitYet(*NoSplitYet)
-	// Align tells the source tasks of an alignment group its least watermark.
+	// Align sends the source tasks of a watermark alignment group the group's minimum watermark.
 	Align(*Align)
-	// StopSources makes sources end before their time.
+	// StopSources stops sources before the end of their input.
 	StopSources(*StopSources)
-	// FinishTasks ends tasks that have nothing left to do, after the last epoch.
+	// FinishTasks ends drained tasks, after the final checkpoint.
 	FinishTasks(*FinishTasks)
-	// CancelTasks ends tasks at once.
+	// CancelTasks stops tasks immediately.
 	CancelTasks(*CancelTasks)
 }
 
-// Scheduler is the job's side. Its methods may be called from any goroutine and do
-// not block on the job.
+// Scheduler receives the workers' messages for a job. Its methods are safe for concurrent use and do not block on the
+// job.
 type Scheduler interface {
-	// TaskState tells that a task has come to a state.
+	// TaskState reports a task's state transition.
 	TaskState(*TaskState)
-	// Ack tells that a task has handled the barrier of an epoch.
+	// Ack acknowledges that a task has processed a checkpoint's barrier.
 	Ack(*Ack)
-	// Decline tells that a task cannot take part in an epoch.
+	// Decline reports that a task cannot take part in a checkpoint.
 	Decline(*Decline)
-	// RequestSplit asks for one more split.
+	// RequestSplit requests another split.
 	RequestSplit(*RequestSplit)
-	// FinishedSplit tells that a split was read to its end.
+	// FinishedSplit reports that a split was read completely.
 	FinishedSplit(*FinishedSplit)
-	// SourceWatermark tells how far a source's subtask has come.
+	// SourceWatermark reports the watermark of a source subtask.
 	SourceWatermark(*SourceWatermark)
-	// Settle asks for an epoch behind what a source's subtask has read, which then waits for
-	// its commit.
+	// Settle requests a checkpoint after the records that a source subtask has read. The subtask then waits for it to
+	// complete.
 	Settle(*Settle)
 }
 
@@ -71,79 +68,76 @@ type Deploy struct {
 	Job     string
 	Attempt uint64
 	Tasks   []Task
-	// Epoch is the epoch that the attempt was restored from, 0 if it starts anew.
+	// Epoch is the checkpoint from which the attempt is restored, or 0 if it starts with empty state.
 	Epoch uint64
-	// Restore is what each of Tasks starts from: checkpoint.TaskRestore, encoded; nil
-	// where there is nothing. It is empty or as long as Tasks.
+	// Restore holds an encoded checkpoint.TaskRestore for each of Tasks, or nil for a task with nothing to restore. It
+	// is either empty or as long as Tasks.
 	Restore [][]byte
-	// Places says where all tasks of the attempt run. Empty: all run here.
+	// Places holds the locations of all tasks of the attempt. If it is empty, all tasks run on this worker.
 	Places []Place
-	// Parallelism is that of operators that set none. 0: that with which the worker was
-	// made.
+	// Parallelism is the parallelism of operators that do not set their own. With 0 the worker's initial parallelism is
+	// used.
 	Parallelism int `msgpack:",omitempty"`
-	// Clock is the processing time at which the job's clock stands, in microseconds. 0: it
-	// passes.
+	// Clock is the processing time at which the job's clock is frozen, in microseconds. With 0 the clock runs normally.
 	Clock int64 `msgpack:",omitempty"`
-	// Final is for a task of a job in batch mode, which is deployed alone, in an attempt of its
-	// own: it reads Inputs, then the barrier of that epoch, and is finished. 0: the task is
-	// told when it is finished.
+	// Final is the final checkpoint of a task in batch mode, which is deployed alone in its own attempt. The task reads
+	// Inputs, processes that checkpoint's barrier, and finishes. With 0 the task finishes when it is told to.
 	Final uint64 `msgpack:",omitempty"`
-	// Width is how many tasks its chain has then. 0: as many as the plan has.
+	// Width is the parallelism of that task's chain. With 0 the plan's parallelism is used.
 	Width int `msgpack:",omitempty"`
-	// Inputs are the outputs that it reads: for each edge in order those of all its
-	// producers by subtask, or that of the one of a forward exchange.
+	// Inputs lists the outputs that the task reads. For each edge in order, it has the outputs of all producers by
+	// subtask, or the single output of a forward exchange.
 	Inputs []Output
 }
 
-// BatchAttemptBits are those of an attempt's number, in batch mode, that count the attempts
-// of one run of the job. Those above are the job's own attempt.
+// BatchAttemptBits is the number of low bits of an attempt number that, in batch mode, count task attempts within one
+// run of the job. The higher bits hold the job's own attempt.
 const BatchAttemptBits = 20
 
-// Edge names an exchange: by the operator where it ends.
+// Edge identifies an exchange by its consuming operator.
 type Edge struct {
 	To    string
 	Port  int
 	Index int
 }
 
-// Output is what an attempt of a task has written to disk for a blocking exchange.
+// Output is the data that a task attempt wrote to disk for a blocking exchange.
 type Output struct {
 	Edge     Edge
 	Producer int // subtask
 	Attempt  uint64
-	// Node is where it lies: the address of an agent, "" in a process without one.
+	// Node is the address of the agent that stores the output, or "" in a process without an agent.
 	Node    string
 	Records int64
 	Bytes   int64
-	// Sizes are those of its sub-partitions, in bytes before compression, where it is told of as
-	// finished.
+	// Sizes holds the uncompressed sizes of the sub-partitions in bytes, when the output is reported as finished.
 	Sizes []int64 `msgpack:",omitempty"`
-	// First and End are the sub-partitions that a consumer is to read, in a Deploy. Both 0: what
-	// its plan says.
+	// First and End are, in a Deploy, the range of sub-partitions that a consumer reads. If both are 0, the plan
+	// determines the range.
 	First int `msgpack:",omitempty"`
 	End   int `msgpack:",omitempty"`
 }
 
-// InjectBarrier starts an epoch at source tasks.
+// InjectBarrier starts a checkpoint at source tasks.
 type InjectBarrier struct {
 	Attempt uint64
 	Epoch   uint64
 	Kind    uint8 // flow.BarrierKind
 	Tasks   []Task
-	// Hold has sources read nothing behind the barrier, until the epoch is aborted: the job is
-	// to end with it.
+	// Hold pauses the sources after the barrier until the checkpoint is aborted, because the job is to stop with this
+	// checkpoint.
 	Hold bool `msgpack:",omitempty"`
-	// Clock is as in a Deploy, from the barrier on.
+	// Clock has the same meaning as in Deploy, and applies from the barrier on.
 	Clock int64 `msgpack:",omitempty"`
 }
 
-// AbortEpoch ends an epoch that will not be committed, or lets sources go on that it holds.
+// AbortEpoch aborts a checkpoint that will not complete, or resumes the sources that it has paused.
 type AbortEpoch struct {
 	Attempt uint64
 	Epoch   uint64
 }
 
-// Committed ends an epoch that was committed.
+// Committed reports that a checkpoint is complete.
 type Committed struct {
 	Attempt uint64
 	Epoch   uint64
@@ -157,12 +151,11 @@ type Split struct {
 	Reached int64 // see operator.Split
 }
 
-// AddSplits assigns splits. Those that were found together and go to one subtask are
-// in one message: it must know them all before it reads, since its event time is
-// that of the one that has come the least far.
+// AddSplits assigns splits. Splits that were discovered together and go to the same subtask are sent in one message.
+// The subtask must know them all before it reads, because its watermark is the minimum over its splits.
 //
-// Without splits it tells a subtask that was told NoSplitYet that some were found: it holds back
-// event time again and requests one again.
+// A message without splits tells a subtask that received NoSplitYet that new splits were discovered. The subtask then
+// holds back the watermark again and requests a split.
 type AddSplits struct {
 	Attempt  uint64
 	Task     Task
@@ -170,24 +163,23 @@ type AddSplits struct {
 	Splits   []Split
 }
 
-// NoMoreSplits ends the assignment to a subtask.
+// NoMoreSplits ends the assignment of splits to a subtask.
 type NoMoreSplits struct {
 	Attempt  uint64
 	Task     Task
 	Operator string
 }
 
-// NoSplitYet answers a request that has to wait.
+// NoSplitYet is the response to a split request that has to wait.
 type NoSplitYet struct {
 	Attempt  uint64
 	Task     Task
 	Operator string
-	// Reached is how far in event time the source had come before the job was restarted, 0
-	// where it had announced nothing.
+	// Reached is the source's watermark before the job was restarted, or 0 if it had not emitted one.
 	Reached int64
 }
 
-// Align carries the least watermark of a group, in microseconds.
+// Align carries the minimum watermark of an alignment group, in microseconds.
 type Align struct {
 	Attempt uint64
 	Group   string
@@ -197,13 +189,13 @@ type Align struct {
 // StopSources stops all sources of the job on the worker.
 type StopSources struct{ Attempt uint64 }
 
-// FinishTasks ends tasks in order.
+// FinishTasks ends tasks gracefully.
 type FinishTasks struct {
 	Attempt uint64
 	Tasks   []Task
 }
 
-// CancelTasks ends tasks at once.
+// CancelTasks stops tasks immediately.
 type CancelTasks struct {
 	Attempt uint64
 	Tasks   []Task
@@ -213,38 +205,38 @@ type CancelTasks struct {
 type State uint8
 
 const (
-	// Running: opened, and taking input.
+	// Running means that the task is open and processing input.
 	Running State = iota + 1
-	// Drained: all inputs have ended and their end was handled.
+	// Drained means that all inputs have ended and the task has processed their end.
 	Drained
-	// Finished: ended in order.
+	// Finished means that the task ended normally.
 	Finished
-	// Failed: ended by a failure.
+	// Failed means that the task ended with a failure.
 	Failed
-	// Cancelled: ended at once, as it was told.
+	// Cancelled means that the task was stopped on request.
 	Cancelled
 )
 
-// TaskState is sent once for each state that a task comes to.
+// TaskState is sent once for each state that a task enters.
 type TaskState struct {
 	Attempt uint64
 	Task    Task
 	State   State
 	Failure *Failure // for Failed
-	// Outputs are what a finished task has written to blocking exchanges.
+	// Outputs lists the data that a finished task wrote for blocking exchanges.
 	Outputs []Output
-	// Restored is what was read to restore it, of a task that runs.
+	// Restored is, for a running task, the amount of data read to restore it.
 	Restored *RestoredBytes `msgpack:",omitempty"`
 }
 
-// RestoredBytes is what a task's state was restored from.
+// RestoredBytes is the amount of data read to restore a task's state.
 type RestoredBytes struct {
-	// Local are bytes of files that its host has kept, Storage those of the job's state
-	// location.
+	// Local is the number of bytes read from local files on the task's host, and Storage the number read from the job's
+	// checkpoint location.
 	Local, Storage int64
 }
 
-// Failure is why a task failed.
+// Failure describes why a task failed.
 type Failure struct {
 	Operator  string
 	Name      string
@@ -254,23 +246,21 @@ type Failure struct {
 	Record    string
 	Position  string
 	Stack     string
-	// Lost is an output that could not be read, where the task has ended because of that.
+	// Lost is set if the task failed because it could not read an upstream output.
 	Lost *Lost `msgpack:",omitempty"`
-	// Cause is the error itself, for a scheduler in the same process. It does not
-	// travel.
+	// Cause is the original error, for a scheduler in the same process. It is not serialized.
 	Cause error `msgpack:"-"`
 }
 
 // Lost is an output that could not be read.
 type Lost struct {
 	Output Output
-	// Gone says that the agent that has it cannot be reached: nothing that lies there can be
-	// read.
+	// Gone reports that the agent that stores the output is unreachable, so that none of its outputs can be read.
 	Gone bool
 }
 
-// Prepared is what one operator's subtask has prepared for an epoch. An Ack holds
-// all that was prepared and not yet told to be committed.
+// Prepared is the output that one subtask of an operator has pre-committed for a checkpoint. An Ack holds all
+// pre-committed output whose commit the task has not been notified of.
 type Prepared struct {
 	Operator string
 	Epoch    uint64
@@ -287,18 +277,17 @@ type File struct {
 	CRC  uint32
 }
 
-// Ack is sent once for each task and epoch.
+// Ack is sent once for each task and checkpoint.
 type Ack struct {
 	Attempt  uint64
 	Task     Task
 	Epoch    uint64
 	Prepared []Prepared
-	// Snapshot is what the task saved: checkpoint.TaskSnapshot, encoded; nil where
-	// nothing is saved.
+	// Snapshot is the task's encoded checkpoint.TaskSnapshot, or nil if no state is saved.
 	Snapshot []byte
 }
 
-// Decline is sent when an epoch can no longer be aligned at a task.
+// Decline is sent when a task can no longer align the barriers of a checkpoint.
 type Decline struct {
 	Attempt uint64
 	Task    Task
@@ -306,7 +295,7 @@ type Decline struct {
 	Reason  string
 }
 
-// RequestSplit is sent by a source's subtask that has room for one more.
+// RequestSplit is sent by a source subtask that can accept another split.
 type RequestSplit struct {
 	Attempt  uint64
 	Task     Task
@@ -321,7 +310,7 @@ type FinishedSplit struct {
 	Split    string
 }
 
-// SourceWatermark is sent from time to time by sources in an alignment group.
+// SourceWatermark is sent periodically by the sources of a watermark alignment group.
 type SourceWatermark struct {
 	Attempt  uint64
 	Task     Task
@@ -330,9 +319,9 @@ type SourceWatermark struct {
 	Time     int64
 }
 
-// Settle is sent by a source's subtask that reads nothing until all that it has read has gone
-// through the job, and may be repeated. From the epoch's barrier on the job's clock stands at
-// Clock, in microseconds; 0 lets time pass again.
+// Settle is sent by a source subtask that pauses until all records it has read have passed through the job. It may be
+// sent repeatedly. From the checkpoint's barrier on, the job's clock is frozen at Clock, in microseconds; 0 lets it run
+// again.
 type Settle struct {
 	Attempt uint64
 	Task    Task

@@ -45,7 +45,7 @@ func (j *Job) Get(ctx context.Context, q *api.StateQuery) (a api.StateAnswer, er
 		n += len(q.Get[i].Keys)
 	}
 	if n == 0 || n > MaxKeys {
-		return a, api.Errorf(api.CodeInvalid, "%d keys: a request asks for 1 to %d", n, MaxKeys)
+		return a, api.Errorf(api.CodeInvalid, "%d keys: a request must have 1 to %d", n, MaxKeys)
 	}
 	return j.answer(ctx, q.At, func(t *Table) ([]Keys, error) {
 		all := make([]Keys, len(q.Get))
@@ -84,7 +84,7 @@ func (j *Job) GetOne(ctx context.Context, at, name, key, part string) (api.State
 }
 
 func errNoPart(k *Known) error {
-	return api.Errorf(api.CodeInvalid, "state %s has one value for each key, and so neither map keys nor namespaces", k.id())
+	return api.Errorf(api.CodeInvalid, "state %s has one value per key, so it has no map keys or namespaces", k.id())
 }
 
 func keysOf(t *Table, g *api.StateGet) (all Keys, err error) {
@@ -107,7 +107,7 @@ func keysOf(t *Table, g *api.StateGet) (all Keys, err error) {
 		if k.part == nil {
 			return all, errNoPart(k)
 		}
-		return all, api.Errorf(api.CodeInvalid, "state %s is a %s: it has map keys if it is a map, otherwise namespaces", k.id(), k.Types.Kind)
+		return all, api.Errorf(api.CodeInvalid, "state %s is a %s: use map keys for map state, and namespaces for other state", k.id(), k.Types.Kind)
 	case len(parts) == 0:
 		return all, nil
 	case len(parts) != len(g.Keys):
@@ -233,7 +233,7 @@ var (
 func (j *Job) Call(ctx context.Context, dst, call []byte, spend func(keys int) error) ([]byte, error) {
 	var c api.StateCall
 	if rest, err := calls.Decode(call, &c); err != nil || len(rest) > 0 {
-		return dst, api.Errorf(api.CodeInvalid, "the call can't be read: %v, %d bytes behind it", err, len(rest))
+		return dst, api.Errorf(api.CodeInvalid, "cannot decode the call: %v, %d trailing bytes", err, len(rest))
 	}
 	if err := spend(len(c.Keys)); err != nil {
 		return dst, err
@@ -247,7 +247,7 @@ func (j *Job) Call(ctx context.Context, dst, call []byte, spend func(keys int) e
 
 func (j *Job) call(ctx context.Context, c *api.StateCall) (*api.StateReply, error) {
 	if len(c.Keys) == 0 || len(c.Keys) > MaxKeys || len(c.Parts) > 0 && len(c.Parts) != len(c.Keys) {
-		return nil, api.Errorf(api.CodeInvalid, "%d keys and %d parts of them: a request asks for 1 to %d keys", len(c.Keys), len(c.Parts), MaxKeys)
+		return nil, api.Errorf(api.CodeInvalid, "%d keys and %d map keys or namespaces: a request must have 1 to %d keys", len(c.Keys), len(c.Parts), MaxKeys)
 	}
 	when, err := moment(c.At)
 	if err != nil {

@@ -25,7 +25,7 @@ const helloWithin = 5 * time.Second
 func Preamble() []byte { return binary.LittleEndian.AppendUint32([]byte(Magic), version) }
 
 // ErrProtocol says that the other side is none that can be asked, or of another release.
-var ErrProtocol = errors.New("serve: the program can't be asked for its state: build it with this release of Weir, and submit it again")
+var ErrProtocol = errors.New("serve: the program does not support state queries: build it with this release of Weir, and submit it again")
 
 // errNoAnswer is the error of a lookup that timed out at an executor that is still connected.
 var errNoAnswer = errors.New("the lookup timed out: the task that owns the state is busy or blocked, or its executor is not responding")
@@ -41,7 +41,7 @@ func Answer(ctx context.Context, c net.Conn, by Executor) error {
 		q := &Request{}
 		if rest, err := requests.Decode(r.Body, q); err != nil || len(rest) > 0 {
 			r.Reply(func(dst []byte) []byte {
-				return replies.AppendNamed(dst, &Reply{Problem: Invalid, Text: fmt.Sprintf("the request can't be read: %v, %d bytes behind it", err, len(rest))})
+				return replies.AppendNamed(dst, &Reply{Problem: Invalid, Text: fmt.Sprintf("cannot decode the request: %v, %d trailing bytes", err, len(rest))})
 			})
 			return
 		}
@@ -59,7 +59,7 @@ func Answer(ctx context.Context, c net.Conn, by Executor) error {
 		})
 	})
 	if err != nil {
-		return fmt.Errorf("serve: answering for keyed state: %w", err)
+		return fmt.Errorf("serve: serving state queries: %w", err)
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func Answer(ctx context.Context, c net.Conn, by Executor) error {
 func appendReply(dst []byte, r *Reply) []byte {
 	at := len(dst)
 	if dst = replies.AppendNamed(dst, r); len(dst)-at > frames.MaxReply {
-		return replies.AppendNamed(dst[:at], &Reply{Problem: TooLarge, Text: fmt.Sprintf("the answer has %d bytes: ask for less at once", len(dst))})
+		return replies.AppendNamed(dst[:at], &Reply{Problem: TooLarge, Text: fmt.Sprintf("the response has %d bytes: request less at a time", len(dst))})
 	}
 	return dst
 }
@@ -93,7 +93,7 @@ func greet(c net.Conn, in io.Reader) error {
 	}
 	hello := make([]byte, len(Preamble()))
 	if _, err := io.ReadFull(in, hello); err != nil {
-		return fmt.Errorf("serve: waiting for its greeting: %w", err) // it ends: one of another release greets otherwise
+		return fmt.Errorf("serve: waiting for the handshake: %w", err) // it ends: one of another release greets otherwise
 	}
 	if string(hello) != string(Preamble()) {
 		return ErrProtocol
@@ -105,7 +105,7 @@ func greet(c net.Conn, in io.Reader) error {
 func (p *Peer) Do(ctx context.Context, q *Request) (*Reply, error) {
 	data, err := p.Call(ctx, func(dst []byte) []byte { return requests.AppendNamed(dst, q) })
 	if errors.Is(err, frames.ErrTooLarge) {
-		return &Reply{Problem: TooLarge, Text: "the keys have too many bytes: ask for fewer at once"}, nil
+		return &Reply{Problem: TooLarge, Text: "the keys are too large in total: request fewer at a time"}, nil
 	}
 	if errors.Is(err, frames.ErrFull) {
 		return &Reply{Problem: Busy, Text: err.Error()}, nil
@@ -114,11 +114,11 @@ func (p *Peer) Do(ctx context.Context, q *Request) (*Reply, error) {
 		return nil, errNoAnswer
 	}
 	if err != nil {
-		return nil, fmt.Errorf("serve: the executor is gone: %w", err)
+		return nil, fmt.Errorf("serve: the connection to the executor was lost: %w", err)
 	}
 	r := &Reply{}
 	if rest, err := replies.Decode(data, r); err != nil || len(rest) > 0 {
-		return nil, fmt.Errorf("%w: an answer that can't be read: %w", ErrProtocol, errors.Join(err, p.Close()))
+		return nil, fmt.Errorf("%w: cannot decode the response: %w", ErrProtocol, errors.Join(err, p.Close()))
 	}
 	return r, nil
 }

@@ -103,7 +103,7 @@ func (j *Job) try(ctx context.Context, f func(context.Context, *Table) error) er
 			done()
 		}
 		if s, ok := errors.AsType[*stall](err); ok {
-			return api.Errorf(api.CodeUnavailable, "the state of job %q can't be read now: %v", j.name, s).
+			return api.Errorf(api.CodeUnavailable, "the state of job %q is temporarily unavailable: %v", j.name, s).
 				WithHint("lookups are answered between batches; weir job flame shows where the operator is blocked")
 		}
 		var retry *again
@@ -138,7 +138,7 @@ func (j *Job) try(ctx context.Context, f func(context.Context, *Table) error) er
 			if last == nil {
 				last = context.Cause(ctx)
 			}
-			return api.Errorf(api.CodeUnavailable, "the state of job %q can't be read now: %v", j.name, last).WithHint("try again in a moment")
+			return api.Errorf(api.CodeUnavailable, "the state of job %q is temporarily unavailable: %v", j.name, last).WithHint("try again in a moment")
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (j *Job) ask(ctx context.Context) (*Table, error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, &again{stale: true, why: "it has no executor that runs"}
+		return nil, &again{stale: true, why: "it has no running executor"}
 	}
 	replies := make([]*Reply, len(all))
 	errs := make([]error, len(all))
@@ -226,7 +226,7 @@ func (j *Job) ask(ctx context.Context) (*Table, error) {
 		if err := errors.Join(errs...); err != nil {
 			return nil, &again{stale: true, why: strings.ReplaceAll(err.Error(), "\n", "; ")}
 		}
-		return nil, &again{stale: true, why: "none of its tasks runs: it starts, or begins again"}
+		return nil, &again{stale: true, why: "none of its tasks is running: it is starting or restarting"}
 	}
 	return newTable(newest, at, plans)
 }
@@ -254,7 +254,7 @@ func (j *Job) do(ctx context.Context, addr string, q *Request) (*Reply, error) {
 	case Busy, Unkept:
 		return nil, &again{why: r.Text}
 	case Epochs:
-		return nil, api.Errorf(api.CodeConflict, "job %q has no epochs that could be read: it has no state directory", j.name).WithHint("ask for its state as it is now")
+		return nil, api.Errorf(api.CodeConflict, "job %q has no checkpoints to read: it has no state directory", j.name).WithHint("query its current state instead")
 	case Invalid:
 		return nil, api.Errorf(api.CodeInvalid, "%s", r.Text)
 	case TooLarge:
@@ -264,7 +264,7 @@ func (j *Job) do(ctx context.Context, addr string, q *Request) (*Reply, error) {
 }
 
 func tooLarge(format string, args ...any) error {
-	return api.Errorf(api.CodeTooLarge, format, args...).WithHint("ask for fewer keys, for parts of them, or scan")
+	return api.Errorf(api.CodeTooLarge, format, args...).WithHint("request fewer keys, request single map keys or namespaces, or use a scan")
 }
 
 // Found is the entries of states, and what they are of.
@@ -315,7 +315,7 @@ func (j *Job) look(ctx context.Context, t *Table, at int64, keys []Keys, strays 
 	}
 	if len(more) > 0 {
 		if strays != nil {
-			return nil, &again{stale: true, why: "its tasks disagree on who has a key"}
+			return nil, &again{stale: true, why: "its tasks disagree on which of them owns a key"}
 		}
 		for at, group := range more {
 			if group < 0 || group >= t.MaxParallelism {
@@ -343,16 +343,16 @@ func (f *Found) take(parts []*routed, replies []*Reply) error {
 	size := 0
 	for i, r := range replies {
 		if r.Problem != "" || len(r.Strays) > 0 || r.Epoch != f.Epoch {
-			return &again{why: "its tasks have different epochs"}
+			return &again{why: "its tasks are at different checkpoints"}
 		}
 		f.Time = min(f.Time, r.Time)
 		for _, e := range r.Entries {
 			if e.Get >= len(parts[i].from) || e.Key >= len(parts[i].from[e.Get].numbers) {
-				return api.Errorf(api.CodeInternal, "an executor answers what it was not asked for")
+				return api.Errorf(api.CodeInternal, "an executor's response does not match the request")
 			}
 			from := parts[i].from[e.Get]
 			if size += len(e.Part) + len(e.Value); size > maxFound {
-				return tooLarge("what was asked for has more than %d MB", maxFound>>20)
+				return tooLarge("the result is larger than %d MB", maxFound>>20)
 			}
 			e.Key = from.numbers[e.Key]
 			f.Entries[from.keys] = append(f.Entries[from.keys], e)

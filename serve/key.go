@@ -97,20 +97,20 @@ func (k *keyType) hashOf(key []byte) (h flow.Hash, ok bool) {
 // encode turns a key in JSON into its stored form.
 func (k *keyType) encode(text []byte) ([]byte, error) {
 	if k.goType == nil {
-		return nil, fmt.Errorf("keys of type %s have an encoding of their own: ask by the Go client, which knows the type", k.schema)
+		return nil, fmt.Errorf("keys of type %s have a custom encoding: use the Go client, which knows the type", k.schema)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var v any
 	if err := d.Decode(&v); err != nil {
-		return nil, fmt.Errorf("%.100s is no JSON: %w", text, err)
+		return nil, fmt.Errorf("%.100s is not valid JSON: %w", text, err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%.100s is more than one value", text)
 	}
 	to := reflect.New(k.goType)
 	if err := set(to.Elem(), &k.schema, v); err != nil {
-		return nil, fmt.Errorf("%.100s is no key of type %s: %w", text, k.schema, err)
+		return nil, fmt.Errorf("%.100s is not a key of type %s: %w", text, k.schema, err)
 	}
 	return k.codec.Append(nil, unsafe.Pointer(to.Pointer())), nil
 }

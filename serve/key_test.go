@@ -133,10 +133,10 @@ func TestOtherKeys(t *testing.T) {
 		k          *keyType
 		text, want string
 	}{
-		{number, `"7"`, "not a int8"}, {number, `300`, "not a int8"}, {number, `1.5`, "not a int8"}, {number, `1 2`, "more than one value"}, {number, `x`, "no JSON"},
+		{number, `"7"`, "not a int8"}, {number, `300`, "not a int8"}, {number, `1.5`, "not a int8"}, {number, `1 2`, "more than one value"}, {number, `x`, "not valid JSON"},
 		{shop, `7`, "an object with fields {id uint16, day string}"}, {shop, `{"id":1}`, `no field "day"`}, {shop, `{"id":-1,"day":""}`, `field "id"`},
 		{shop, `{"id":1,"day":"","more":1}`, "3 fields"},
-		{newKeyType(codec.Schema{Kind: codec.KindCustom, Name: "uuid.UUID"}), `""`, "encoding of their own"},
+		{newKeyType(codec.Schema{Kind: codec.KindCustom, Name: "uuid.UUID"}), `""`, "custom encoding"},
 	} {
 		if got, err := c.k.encode([]byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s as %s: %x, %v; want %q", c.text, c.k.schema, got, err, c.want)

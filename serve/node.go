@@ -54,13 +54,13 @@ var (
 	// ErrEnded says that the task has ended, or is about to. Another one is there soon, or the job is over.
 	ErrEnded = errors.New("serve: the task has ended")
 	// ErrBusy says that too many wait for the task already.
-	ErrBusy = errors.New("serve: too many ask the task at one time")
+	ErrBusy = errors.New("serve: the task has too many concurrent queries")
 	// ErrStalled reports that the task has been in one call of an operator for so long that a lookup should not wait.
 	ErrStalled = errors.New("the task is stalled")
 	// ErrNoEpoch says that the state of an epoch is not kept: not yet, or not any more.
-	ErrNoEpoch = errors.New("serve: the epoch is not kept: any more, or before the next checkpoint")
+	ErrNoEpoch = errors.New("serve: the checkpoint is not available: it is no longer retained, or the next one has not completed yet")
 	// ErrNoEpochs says that the job keeps none at all.
-	ErrNoEpochs = errors.New("serve: the job keeps no epochs, since it has no state directory")
+	ErrNoEpochs = errors.New("serve: the job takes no checkpoints, because it has no state directory")
 )
 
 // Bounds of one request.
@@ -204,7 +204,7 @@ func (run *Running) tell(ctx context.Context, r *Reply) error {
 }
 
 // errWaits says that something has to be waited for.
-var errWaits = errors.New("serve: the task has to be asked first")
+var errWaits = errors.New("serve: the query has to wait for the task")
 
 // statesOf are a task's states that can be looked up. They are asked for once; without a ctx they are not.
 func (run *Running) statesOf(ctx context.Context, t Task) (residents, error) {
@@ -218,7 +218,7 @@ func (run *Running) statesOf(ctx context.Context, t Task) (residents, error) {
 	err := t.Ask(ctx, func(s state.Store) error {
 		l, ok := s.(state.Lister)
 		if !ok {
-			return fmt.Errorf("a %T does not tell its states", s)
+			return fmt.Errorf("a %T cannot list its states", s)
 		}
 		for _, r := range l.Residents() {
 			if d := r.Descriptor(); d.Kind != state.KindTimers {
@@ -286,7 +286,7 @@ func (run *Running) prepare(ctx context.Context, q *Request, r *Reply) (all []*a
 	for i := range q.Gets {
 		g := &q.Gets[i]
 		if keys += len(g.Keys); keys > MaxKeys || len(g.Parts) > 0 && len(g.Parts) != len(g.Keys) {
-			return nil, refuse(Invalid, "a request has at most %d keys, and as many parts as keys or none", MaxKeys)
+			return nil, refuse(Invalid, "a request can have at most %d keys, and either one map key or namespace per key or none", MaxKeys)
 		}
 		t, s, err := run.find(ctx, g.Chain, g.Subtask, g.Operator, g.Name)
 		if err != nil {
@@ -333,7 +333,7 @@ func collect(all []*asked, r *Reply) error {
 		if i == 0 {
 			r.Epoch, r.Time = uint64(a.epoch), a.at
 		} else if r.Time = min(r.Time, a.at); r.Epoch != uint64(a.epoch) {
-			return refuse(Unkept, "tasks have epoch %d and epoch %d", r.Epoch, a.epoch)
+			return refuse(Unkept, "tasks are at checkpoint %d and checkpoint %d", r.Epoch, a.epoch)
 		}
 		for _, l := range a.lookups {
 			r.Entries = slices.Grow(r.Entries, l.keys)

@@ -19,7 +19,7 @@ func scan(ctx context.Context, run *Running, q *Request, r *Reply) error {
 	case t == nil:
 		return refuse(Moved, "task %s/%d does not run here", s.Chain, s.Subtask)
 	case q.At == Now:
-		return refuse(Invalid, "a state is scanned at an epoch")
+		return refuse(Invalid, "a scan must read a checkpoint")
 	case s.Limit < 0 || s.Limit > MaxKeys:
 		return refuse(Invalid, "a page has at most %d entries", MaxKeys)
 	}

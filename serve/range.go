@@ -24,7 +24,7 @@ type span struct {
 // newSpan reads the ends, of which nil is none.
 func newSpan(k *keyType, from, to []byte) (*span, error) {
 	if k.goType == nil {
-		return nil, refuse(Invalid, "keys of type %s have an encoding of their own, and so no order that is known: scan without a range", k.schema)
+		return nil, refuse(Invalid, "keys of type %s have a custom encoding, so their order is unknown: scan without a range", k.schema)
 	}
 	s := &span{k: k, order: orderOf(k.goType), one: reflect.New(k.goType).UnsafePointer()}
 	for _, end := range []struct {
@@ -36,7 +36,7 @@ func newSpan(k *keyType, from, to []byte) (*span, error) {
 		}
 		*end.to = reflect.New(k.goType).UnsafePointer()
 		if rest, err := k.codec.Decode(end.stored, *end.to); err != nil || len(rest) > 0 {
-			return nil, refuse(Invalid, "an end of the range is no key of type %s", k.schema)
+			return nil, refuse(Invalid, "a bound of the range is not a key of type %s", k.schema)
 		}
 	}
 	return s, nil
@@ -100,7 +100,7 @@ func (k *Known) ends(r api.KeyRange) (from, to []byte, err error) {
 			continue
 		}
 		if *end.to, err = k.key.encodeWord(end.word); err != nil {
-			return nil, nil, api.Errorf(api.CodeInvalid, "state %s: an end of the range: %v", k.id(), err)
+			return nil, nil, api.Errorf(api.CodeInvalid, "state %s: a bound of the range: %v", k.id(), err)
 		}
 	}
 	return from, to, nil

@@ -36,7 +36,7 @@ func parseCursor(text string) (*cursor, error) {
 		err = json.Unmarshal(data, c)
 	}
 	if err != nil || c.Epoch == 0 || c.Subtask < 0 || c.Group < 0 {
-		return nil, api.Errorf(api.CodeInvalid, "the cursor %.40q is none: it is the next of a page before", text)
+		return nil, api.Errorf(api.CodeInvalid, "the cursor %.40q is invalid: use the next field of the previous page", text)
 	}
 	return c, nil
 }
@@ -79,7 +79,7 @@ func (j *Job) page(ctx context.Context, t *Table, k *Known, keys api.KeyRange, l
 			return nil, "", err
 		}
 	}
-	gone := api.Errorf(api.CodeConflict, "epoch %d of job %q is not kept any more", at.Epoch, j.name).WithHint("begin the scan anew: without a cursor")
+	gone := api.Errorf(api.CodeConflict, "checkpoint %d of job %q is no longer retained", at.Epoch, j.name).WithHint("restart the scan without a cursor")
 	if at.Attempt != t.Attempt || at.Subtask >= len(k.places) {
 		return nil, "", gone
 	}

@@ -48,7 +48,7 @@ type Known struct {
 func newTable(attempt uint64, at []string, plans []*Plan) (*Table, error) {
 	t := &Table{Attempt: attempt, MaxParallelism: plans[0].MaxParallelism, made: time.Now()}
 	if t.MaxParallelism < 1 || t.MaxParallelism > flow.MaxMaxParallelism {
-		return nil, fmt.Errorf("%w: it tells of %d key groups", ErrProtocol, t.MaxParallelism)
+		return nil, fmt.Errorf("%w: it reports %d key groups", ErrProtocol, t.MaxParallelism)
 	}
 	for i, p := range plans {
 		for _, c := range p.Chains {
@@ -60,7 +60,7 @@ func newTable(attempt uint64, at []string, plans []*Plan) (*Table, error) {
 			}
 			c := slices.IndexFunc(p.Chains, func(c Chain) bool { return c.ID == s.Chain })
 			if c < 0 {
-				return nil, fmt.Errorf("%w: state %q is of the chain %q, which it does not tell of", ErrProtocol, s.Name, s.Chain)
+				return nil, fmt.Errorf("%w: state %q belongs to the chain %q, which it does not report", ErrProtocol, s.Name, s.Chain)
 			}
 			k, err := known(s, &p.Chains[c], at[i])
 			if err != nil {
@@ -178,7 +178,7 @@ func Choose(all []Name, name string) (int, error) {
 		case len(found) == 1:
 			return at, nil
 		case len(found) > 1:
-			return 0, api.Errorf(api.CodeInvalid, "%q may be one of several states: %s", name, list(found)).WithHint("name the operator and the state, with a slash between")
+			return 0, api.Errorf(api.CodeInvalid, "%q matches several states: %s", name, list(found)).WithHint("write the state as OPERATOR/NAME")
 		}
 	}
 	if len(all) == 0 {

@@ -25,7 +25,7 @@ func (s *Server) addGossipKey(c *call) (any, error) {
 		return nil, err
 	}
 	if r.Name != "" || len(r.Key) == 0 {
-		return nil, invalid("a key is added by itself, in base64, and not by a name")
+		return nil, invalid("to add a key, send the key itself in base64, not its name")
 	}
 	sum := sha256.Sum256(r.Key)
 	c.about = hex.EncodeToString(sum[:8]) // as gossip.KeyName has it
@@ -44,7 +44,7 @@ func changeKey(do func(Backend, context.Context, string) (api.GossipKeyList, err
 			return nil, err
 		}
 		if len(r.Key) != 0 {
-			return nil, invalid("a key that is there is called by its name")
+			return nil, invalid("refer to an existing key by its name")
 		}
 		return do(s.backend, c.ctx, r.Name)
 	}

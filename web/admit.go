@@ -17,7 +17,7 @@ func (c *call) admit() error {
 	s := c.server
 	now := s.opts.Now()
 	if err := s.sites.Check(c.asSent()); err != nil {
-		return api.Errorf(api.CodeForbidden, "a page of another site can't do this")
+		return api.Errorf(api.CodeForbidden, "cross-site requests are not allowed")
 	}
 	address := c.address()
 	if s.opts.Tokens == nil {
@@ -27,7 +27,7 @@ func (c *call) admit() error {
 			host = h
 		}
 		if c.r.TLS == nil && !loopback(strings.Trim(host, "[]")) {
-			return api.Errorf(api.CodeForbidden, "a server without tokens answers on loopback only, and was asked as %q", c.r.Host)
+			return api.Errorf(api.CodeForbidden, "a server without tokens accepts only loopback host names, but the request was for %q", c.r.Host)
 		}
 		c.who = token.Entry{Role: token.Admin}
 	}
@@ -51,7 +51,7 @@ func (c *call) admit() error {
 		return tooMany()
 	}
 	if !c.who.Role.Allows(c.route.role) {
-		return api.Errorf(api.CodeForbidden, "the token %q has the role %s, and this takes %s", c.who.Name, c.who.Role, c.route.role)
+		return api.Errorf(api.CodeForbidden, "the token %q has the role %s, but this request requires %s", c.who.Name, c.who.Role, c.route.role)
 	}
 	return nil
 }
@@ -75,12 +75,12 @@ func (c *call) identify(text string) error {
 	case !s.strange.take(c.address(), s.opts.Now()):
 		return tooMany() // who guesses is slowed down; who has a token is let in from there, too
 	case text == "":
-		return api.Errorf(api.CodeUnauthenticated, "this takes a token").
-			WithHint("send Authorization: Bearer weir_...; weir context set --token-file names one for the command line")
+		return api.Errorf(api.CodeUnauthenticated, "this request requires a token").
+			WithHint("send Authorization: Bearer weir_...; on the command line, configure it with weir context set --token-file")
 	case who.Name != "":
-		return api.Errorf(api.CodeUnauthenticated, "the token %q was good until %s", who.Name, who.Ends.Format(time.RFC3339)).WithHint("weir token create makes another")
+		return api.Errorf(api.CodeUnauthenticated, "the token %q expired at %s", who.Name, who.Ends.Format(time.RFC3339)).WithHint("create a new one with weir token create")
 	}
-	return api.Errorf(api.CodeUnauthenticated, "the token is not known here").WithHint("weir token list shows, on a server, which there are")
+	return api.Errorf(api.CodeUnauthenticated, "unknown token").WithHint("run weir token list on a server to list the valid tokens")
 }
 
 func tooMany() *api.Error {
@@ -132,7 +132,7 @@ func (c *call) forward() (bool, error) {
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
 			// It may have got there, so only reads can be tried again.
-			e := api.Errorf(api.CodeUnavailable, "the leader at %s does not answer: %v", l.HTTP, err).WithHint("try again in a moment")
+			e := api.Errorf(api.CodeUnavailable, "the leader at %s does not respond: %v", l.HTTP, err).WithHint("try again in a moment")
 			e.Retryable = !c.route.changes()
 			c.refuse(e)
 		},

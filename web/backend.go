@@ -119,7 +119,7 @@ type Admin interface {
 	RemoveGossipKey(ctx context.Context, name string) (api.GossipKeyList, error)
 }
 
-// Page is a part of a list.
+// Page selects a page of a list.
 type Page struct {
 	// Cursor is the Next of the page before, empty for the first one.
 	Cursor string
@@ -157,12 +157,12 @@ type LogQuery struct {
 	Follow bool
 }
 
-// ProfileQuery says which profile.
+// ProfileQuery selects a profile.
 type ProfileQuery struct {
 	Kind string
 	// Over is for how long those are sampled that are.
 	Over  time.Duration
-	Alloc api.AllocID // empty: of the job's coordinator
+	Alloc api.AllocID // empty selects the job's coordinator
 }
 
 // Observer shows what goes on in an agent, whether it is a server or not. Its methods may be

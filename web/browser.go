@@ -23,7 +23,7 @@ func (s *Server) serveBrowser(w http.ResponseWriter, r *http.Request) bool {
 	case !strings.HasPrefix(r.URL.Path, ui.Root):
 		return false
 	case !s.running.take():
-		writeError(w, api.Errorf(api.CodeUnavailable, "too many requests at one time").WithHint("try again in a moment"))
+		writeError(w, api.Errorf(api.CodeUnavailable, "too many concurrent requests").WithHint("try again in a moment"))
 	default:
 		defer s.running.free()
 		s.page.ServeHTTP(w, r)

@@ -69,7 +69,7 @@ func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if len(allowed) == 0 && s.backend == nil {
-		writeError(w, api.Errorf(api.CodeNotFound, "there is no such path here: this agent is no server").WithHint("weir members shows which are"))
+		writeError(w, api.Errorf(api.CodeNotFound, "there is no such path here: this agent is not a server").WithHint("weir members lists the servers"))
 		return
 	}
 	if len(allowed) == 0 {
@@ -77,7 +77,7 @@ func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
-	writeError(w, api.Errorf(api.CodeMethod, "this path takes %s", strings.Join(allowed, " or ")))
+	writeError(w, api.Errorf(api.CodeMethod, "this path supports only %s", strings.Join(allowed, " or ")))
 }
 
 // serve answers a request of a route.
@@ -122,7 +122,7 @@ func (s *Server) serve(route *route, w http.ResponseWriter, r *http.Request) {
 func (c *call) do() (any, error) {
 	s := c.server
 	if !s.running.take() {
-		return nil, api.Errorf(api.CodeUnavailable, "too many requests at one time").WithHint("try again in a moment")
+		return nil, api.Errorf(api.CodeUnavailable, "too many concurrent requests").WithHint("try again in a moment")
 	}
 	defer s.running.free()
 	if err := c.admit(); err != nil {
@@ -144,11 +144,11 @@ func (c *call) do() (any, error) {
 func (c *call) parseQuery() error {
 	q, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil {
-		return invalid("the query can't be read: %v", err)
+		return invalid("cannot parse the query string: %v", err)
 	}
 	for name, values := range q {
 		if !slices.ContainsFunc(c.route.query, func(p param) bool { return p.name == name }) {
-			return invalid("there is no parameter %q here", name).WithHint("%s", c.parameters())
+			return invalid("unknown parameter %q", name).WithHint("%s", c.parameters())
 		}
 		if len(values) > 1 {
 			return invalid("the parameter %q is given twice", name)
@@ -160,13 +160,13 @@ func (c *call) parseQuery() error {
 
 func (c *call) parameters() string {
 	if len(c.route.query) == 0 {
-		return "this request takes none"
+		return "this request has no parameters"
 	}
 	var names []string
 	for _, p := range c.route.query {
 		names = append(names, p.name)
 	}
-	return "it takes " + strings.Join(names, ", ")
+	return "the parameters are " + strings.Join(names, ", ")
 }
 
 // body reads the request's JSON.
@@ -181,10 +181,10 @@ func (c *call) body(v any) error {
 		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			return api.Errorf(api.CodeTooLarge, "the body is larger than %d bytes", c.server.opts.MaxBody)
 		}
-		return invalid("the body can't be read as JSON: %v", err)
+		return invalid("the request body is not valid JSON: %v", err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return invalid("there is more behind the JSON in the body")
+		return invalid("the request body has data after the JSON value")
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (c *call) answer(v any) {
 	e := json.NewEncoder(&body)
 	e.SetEscapeHTML(false) // it is for people, too, and no page
 	if err := e.Encode(v); err != nil {
-		c.refuse(fmt.Errorf("encoding the answer: %w", err))
+		c.refuse(fmt.Errorf("encoding the response: %w", err))
 		return
 	}
 	if c.status == 0 {
@@ -234,22 +234,22 @@ func (s *Server) errorOf(c *call, err error) (e *api.Error, told bool) {
 		e.Retryable = !c.route.changes() // it may have been done
 		return e, true
 	case c.r.Context().Err() != nil:
-		return api.Errorf(api.CodeUnavailable, "the request was given up"), false
+		return api.Errorf(api.CodeUnavailable, "the request was cancelled"), false
 	case errors.Is(err, context.DeadlineExceeded):
-		return api.Errorf(api.CodeTimeout, "it took too long").WithHint("it may have been done: look before you try again"), true
+		return api.Errorf(api.CodeTimeout, "the request timed out").WithHint("it may have taken effect: check before you retry"), true
 	}
-	s.opts.Log.Error("a request did not work", "request", c.serial, "route", c.route.id, "about", api.Shorten(c.about, maxAbout), "err", err)
-	return api.Errorf(api.CodeInternal, "something is wrong in the server").WithHint("its log says more about request %d", c.serial), true
+	s.opts.Log.Error("a request failed", "request", c.serial, "route", c.route.id, "about", api.Shorten(c.about, maxAbout), "err", err)
+	return api.Errorf(api.CodeInternal, "internal server error").WithHint("see request %d in the server's log", c.serial), true
 }
 
 func noLeader() *api.Error {
-	return api.Errorf(api.CodeNoLeader, "no server leads just now").WithHint("try again in a moment; weir members shows who is there")
+	return api.Errorf(api.CodeNoLeader, "the cluster currently has no leader").WithHint("try again in a moment; weir members lists the servers")
 }
 
 func writeError(w http.ResponseWriter, e *api.Error) {
 	data, err := json.Marshal(api.ErrorBody{Error: *e})
 	if err != nil {
-		panic("web: an error that is no JSON: " + err.Error())
+		panic("web: cannot encode an error as JSON: " + err.Error())
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(e.Code.Status())

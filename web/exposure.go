@@ -29,12 +29,12 @@ func Exposure(l Listen) error {
 	}
 	var missing, todo []string
 	if !l.TLS {
-		missing, todo = append(missing, "TLS"), append(todo, "make certificates with weir tls ca and weir tls cert and name them under tls")
+		missing, todo = append(missing, "TLS"), append(todo, "create certificates with weir tls ca and weir tls cert and configure them under tls")
 	}
 	if !l.Tokens && !l.NoTokens {
-		missing, todo = append(missing, "tokens"), append(todo, "make a token with weir token create and name its file as token_file")
+		missing, todo = append(missing, "tokens"), append(todo, "create a token with weir token create and set token_file to the token file")
 	}
-	return fmt.Errorf("listening on %s without %s would let strangers run code here: listen on 127.0.0.1, or %s",
+	return fmt.Errorf("listening on %s without %s would let anyone run code on this host: listen on 127.0.0.1, or %s",
 		l.Address, strings.Join(missing, " and "), strings.Join(todo, ", and "))
 }
 

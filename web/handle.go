@@ -115,7 +115,7 @@ func watch[T any](s *Server, c *call, index func(T) uint64, read func() (T, erro
 	limit := usualWait
 	if text := c.query.Get("wait_for"); text != "" {
 		if limit, err = time.ParseDuration(text); err != nil || limit < 0 || limit > longestWait {
-			return nil, invalid("wait_for %q must be a time from 0s to %s", text, longestWait)
+			return nil, invalid("wait_for %q must be a duration from 0s to %s", text, longestWait)
 		}
 	}
 	ctx, stop := context.WithTimeout(c.ctx, limit)
@@ -213,7 +213,7 @@ func (s *Server) drain(c *call) (any, error) {
 	if c.query.Has("deadline") {
 		within, err = time.ParseDuration(c.query.Get("deadline"))
 		if err != nil || within <= 0 || within > maxDeadline {
-			return nil, invalid("deadline %q must be a duration of at most %s, as 90s or 10m", c.query.Get("deadline"), maxDeadline)
+			return nil, invalid("deadline %q must be a duration of at most %s, such as 90s or 10m", c.query.Get("deadline"), maxDeadline)
 		}
 	}
 	return s.backend.Drain(c.ctx, id, within)
@@ -306,10 +306,10 @@ func (s *Server) putArtifact(c *call) (any, error) {
 	size := c.r.ContentLength
 	switch {
 	case size <= 0:
-		return nil, invalid("an upload says its length, and is not empty").WithHint("send a Content-Length")
+		return nil, invalid("an upload must declare its length, and must not be empty").WithHint("send a Content-Length")
 	case size > s.opts.MaxArtifact:
-		return nil, api.Errorf(api.CodeTooLarge, "a program of %d bytes is larger than %d", size, s.opts.MaxArtifact).
-			WithHint("build it with -ldflags='-s -w', or raise limits.artifact of the servers")
+		return nil, api.Errorf(api.CodeTooLarge, "a program of %d bytes exceeds the limit of %d", size, s.opts.MaxArtifact).
+			WithHint("build it with -ldflags='-s -w', or raise limits.artifact on the servers")
 	}
 	if have, err := s.backend.Artifact(c.ctx, hash); err == nil {
 		return have, nil // the body is not read
@@ -317,7 +317,7 @@ func (s *Server) putArtifact(c *call) (any, error) {
 		return nil, err
 	}
 	if !s.uploads.take() {
-		return nil, api.Errorf(api.CodeUnavailable, "too many uploads at one time").WithHint("try again in a moment")
+		return nil, api.Errorf(api.CodeUnavailable, "too many concurrent uploads").WithHint("try again in a moment")
 	}
 	defer s.uploads.free()
 	body := &verified{from: io.LimitReader(c.r.Body, size+1), sum: sha256.New(), want: hash, left: size}
@@ -343,12 +343,12 @@ func (v *verified) Read(p []byte) (int, error) {
 	v.left -= int64(n)
 	switch got := ""; {
 	case v.left < 0:
-		err = invalid("the upload is longer than its Content-Length says")
+		err = invalid("the upload is longer than its Content-Length")
 	case errors.Is(err, io.EOF) && v.left > 0:
-		err = invalid("the upload ended %d bytes before its end", v.left)
+		err = invalid("the upload is %d bytes shorter than its Content-Length", v.left)
 	case errors.Is(err, io.EOF):
 		if got = "sha256:" + hex.EncodeToString(v.sum.Sum(nil)); got != v.want {
-			err = invalid("what came has the hash %s, not %s", got, v.want).WithHint("upload it again, under the hash of its content")
+			err = invalid("the upload has the hash %s, not %s", got, v.want).WithHint("upload it again, under the hash of its content")
 		}
 	}
 	v.err = err
@@ -378,7 +378,7 @@ func (c *call) page() (Page, error) {
 		p.Limit = int(n)
 	}
 	if !cursorForm().MatchString(p.Cursor) {
-		return p, invalid("cursor %q is none that a list gave", p.Cursor)
+		return p, invalid("cursor %q is invalid: use the next field of the previous page", p.Cursor)
 	}
 	return p, nil
 }

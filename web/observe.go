@@ -17,7 +17,7 @@ const metricsType = "text/plain; version=0.0.4; charset=utf-8"
 
 func (s *Server) observer() (Observer, error) {
 	if s.opts.Observer == nil {
-		return nil, api.Errorf(api.CodeNotFound, "this server shows nothing of itself")
+		return nil, api.Errorf(api.CodeNotFound, "this server does not serve metrics or profiles")
 	}
 	return s.opts.Observer, nil
 }
@@ -110,7 +110,7 @@ func (s *Server) flame(c *call) (any, error) {
 	}
 	operator := c.query.Get("operator")
 	if operator == "" || len(operator) > maxAbout {
-		return nil, invalid("the parameter operator must be the id of one").WithHint("GET /v1/jobs/%s/graph has them", name)
+		return nil, invalid("the parameter operator must be an operator id").WithHint("GET /v1/jobs/%s/graph lists the ids", name)
 	}
 	over, err := c.over(o, "cpu")
 	if err != nil {
@@ -148,7 +148,7 @@ func (c *call) download(name string, write func(io.Writer) error) error {
 		return err
 	}
 	if context.Cause(c.ctx) == nil {
-		c.server.opts.Log.Warn("a download broke", "request", c.serial, "route", c.route.id, "err", err)
+		c.server.opts.Log.Warn("a download failed", "request", c.serial, "route", c.route.id, "err", err)
 	}
 	panic(http.ErrAbortHandler) // which is how the library breaks a connection
 }

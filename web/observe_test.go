@@ -133,7 +133,7 @@ func TestAgentOnly(t *testing.T) {
 	}
 	for _, path := range []string{"/v1/jobs", "/v1/leader", "/v1/members", "/v1/jobs/a/profile", "/v1/nodes"} {
 		w := ask("GET", path)
-		if got := w.Body.String(); codeOf(t, w) != api.CodeNotFound || !strings.Contains(got, "no server") {
+		if got := w.Body.String(); codeOf(t, w) != api.CodeNotFound || !strings.Contains(got, "not a server") {
 			t.Errorf("%s: %s", path, got)
 		}
 	}

@@ -1,16 +1,16 @@
-# Made from the routes in this folder and the types in api; see openapi_test.go.
+# Generated from the routes in this folder and the types in api; see openapi_test.go.
 openapi: 3.1.0
 info:
   title: Weir
   version: v1
-  description: "The HTTP API of a cluster. Fields may be added to answers; none goes or changes its meaning. Times are microseconds since 1970. Every error has the form of ErrorBody. A server that does not lead sends requests on to the leader, or says where it is by 307."
+  description: "The HTTP API of a cluster. Fields may be added to responses, but none is removed or changes its meaning. Times are microseconds since 1970. Every error has the form of ErrorBody. A follower forwards requests to the leader, or redirects to it with status 307."
 security:
   - token: []
 paths:
   /v1/health:
     get:
       operationId: health
-      summary: "Whether this server can do its work"
+      summary: "Check whether this server is healthy"
       security: []
       responses:
         "200":
@@ -24,7 +24,7 @@ paths:
   /v1/openapi.yaml:
     get:
       operationId: openapi
-      summary: "This document"
+      summary: "Get this OpenAPI document"
       security: []
       responses:
         "200":
@@ -35,7 +35,7 @@ paths:
   /v1/login:
     post:
       operationId: logIn
-      summary: "Have a browser send a token from then on, in a cookie that no page can read"
+      summary: "Log in: store a token in an HttpOnly cookie, which the browser sends with later requests"
       security: []
       requestBody:
         required: true
@@ -49,8 +49,8 @@ paths:
   /v1/logout:
     post:
       operationId: logOut
-      summary: "Have a browser forget its token"
-      description: "Takes a token with the role read."
+      summary: "Log out: remove the token cookie"
+      description: "Requires a token with the role read."
       responses:
         "200":
           description: OK
@@ -60,8 +60,8 @@ paths:
   /v1/caller:
     get:
       operationId: getCaller
-      summary: "Who asks, and what they may do"
-      description: "Takes a token with the role read."
+      summary: "Get the caller's name and role"
+      description: "Requires a token with the role read."
       responses:
         "200":
           description: OK
@@ -71,8 +71,8 @@ paths:
   /v1/leader:
     get:
       operationId: leader
-      summary: "Who leads"
-      description: "Takes a token with the role read."
+      summary: "Get the current leader"
+      description: "Requires a token with the role read."
       responses:
         "200":
           description: OK
@@ -82,11 +82,11 @@ paths:
   /v1/members:
     get:
       operationId: listMembers
-      summary: "The agents that gossip knows"
-      description: "Takes a token with the role read."
+      summary: "List the gossip members"
+      description: "Requires a token with the role read."
       parameters:
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
       responses:
         "200":
           description: OK
@@ -96,29 +96,29 @@ paths:
   /v1/jobs:
     get:
       operationId: listJobs
-      summary: "The jobs, those that have ended too"
-      description: "Takes a token with the role read."
+      summary: "List jobs, including those that have ended"
+      description: "Requires a token with the role read."
       parameters:
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
-        - {name: wait, in: query, description: "answer when the index is above this one, or after the time of wait_for", schema: {type: integer}}
-        - {name: wait_for, in: query, description: "how long to wait, such as 10s; 30s if it is not given, at most 60s", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+        - {name: wait, in: query, description: "long polling: respond when the index is greater than this value, or after wait_for", schema: {type: integer}}
+        - {name: wait_for, in: query, description: "how long to wait, such as 10s; default 30s, at most 60s", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/JobList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
     post:
       operationId: submitJob
-      summary: "Hand in a job, or a new version of one"
-      description: "Takes a token with the role submit."
+      summary: "Submit a job, or a new version of a job"
+      description: "Requires a token with the role submit."
       parameters:
-        - {name: dry_run, in: query, description: "only say what would happen", schema: {type: boolean}}
-        - {name: request, in: query, description: "a name for this submission, for who may have to send it again: with the same one it is taken once", schema: {type: string}}
+        - {name: dry_run, in: query, description: "report what would happen without changing anything", schema: {type: boolean}}
+        - {name: request, in: query, description: "an idempotency key: a submission that is sent again with the same key is applied only once", schema: {type: string}}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/JobSpec"}}}
@@ -127,31 +127,31 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Submitted"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}:
     get:
       operationId: getJob
-      summary: "A job with its executors"
-      description: "Takes a token with the role read."
+      summary: "Get a job and its executors"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: wait, in: query, description: "answer when the index is above this one, or after the time of wait_for", schema: {type: integer}}
-        - {name: wait_for, in: query, description: "how long to wait, such as 10s; 30s if it is not given, at most 60s", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: wait, in: query, description: "long polling: respond when the index is greater than this value, or after wait_for", schema: {type: integer}}
+        - {name: wait_for, in: query, description: "how long to wait, such as 10s; default 30s, at most 60s", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/JobInfo"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
     delete:
       operationId: deleteJob
       summary: "Delete an ended job; its checkpoints and savepoints remain"
-      description: "Takes a token with the role submit."
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -159,90 +159,90 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/graph:
     get:
       operationId: getGraph
-      summary: "The plan that a job runs"
-      description: "Takes a token with the role read."
+      summary: "Get a job's execution plan"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/JobGraph"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/stats:
     get:
       operationId: getStats
-      summary: "What a job does just now"
-      description: "Takes a token with the role read."
+      summary: "Get a job's current metrics"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/JobStats"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/history:
     get:
       operationId: getHistory
-      summary: "How a job has done in the last hour"
-      description: "Takes a token with the role read."
+      summary: "Get a job's metrics for the last hour"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/JobHistory"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/events:
     get:
       operationId: listEvents
-      summary: "What happened to a job"
-      description: "Takes a token with the role read."
+      summary: "List a job's events"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/JobEventList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/events/stream:
     get:
       operationId: streamEvents
-      summary: "What happened to a job, and what happens, until it has ended"
-      description: "Takes a token with the role read."
+      summary: "Stream a job's past and new events until it has ended"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: cursor, in: query, description: "the sequence number behind which to begin", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: cursor, in: query, description: "start after this sequence number", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
-          description: "A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line"
+          description: "One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line"
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/JobEvent"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/logs:
@@ -252,54 +252,54 @@ paths:
       description: "Takes a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: alloc, in: query, description: "only of this executor", schema: {type: string}}
+        - {name: alloc, in: query, description: "only the log of this executor", schema: {type: string}}
         - {name: stream, in: query, description: "only stdout or stderr", schema: {type: string}}
-        - {name: tail, in: query, description: "how many lines of each executor at most, 0 to 10000; 200 if it is not given", schema: {type: integer}}
-        - {name: follow, in: query, description: "go on with lines that come, until the job has ended", schema: {type: boolean}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: tail, in: query, description: "maximum number of lines per executor, 0 to 10000; default 200", schema: {type: integer}}
+        - {name: follow, in: query, description: "follow new lines until the job has ended", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
-          description: "A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line"
+          description: "One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line"
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/LogLine"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/profile:
     get:
       operationId: profileJob
-      summary: "A profile of an executor of a job, for go tool pprof"
-      description: "Takes a token with the role admin."
+      summary: "Profile an executor of a job, for go tool pprof"
+      description: "Requires a token with the role admin."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: kind, in: query, description: "cpu, trace, heap, allocs, goroutine, mutex, block or threadcreate; cpu if it is not given", schema: {type: string}}
-        - {name: seconds, in: query, description: "for how long what is sampled is, 1 to 120; 10 if it is not given", schema: {type: integer}}
-        - {name: alloc, in: query, description: "of this executor; of the job's coordinator if it is not given", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: kind, in: query, description: "cpu, trace, heap, allocs, goroutine, mutex, block or threadcreate; default cpu", schema: {type: string}}
+        - {name: seconds, in: query, description: "sampling duration in seconds, 1 to 120; default 10", schema: {type: integer}}
+        - {name: alloc, in: query, description: "the executor to profile; default the job's coordinator", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/octet-stream: {schema: {type: string, format: binary}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/flame:
     get:
       operationId: getFlame
-      summary: "Where the tasks of an operator spend their time, by function"
-      description: "Takes a token with the role admin."
+      summary: "Get a flame graph of an operator's tasks"
+      description: "Requires a token with the role admin."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
         - {name: operator, in: query, description: "the id of the operator", schema: {type: string}}
-        - {name: seconds, in: query, description: "for how long what is sampled is, 1 to 120; 10 if it is not given", schema: {type: integer}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: seconds, in: query, description: "sampling duration in seconds, 1 to 120; default 10", schema: {type: integer}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Flame"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/subtasks:
@@ -338,8 +338,8 @@ paths:
   /v1/jobs/{job}/states:
     get:
       operationId: listStates
-      summary: "The keyed states of a job that runs, with their types"
-      description: "Takes a token with the role read."
+      summary: "List the keyed states of a running job, with their types"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -351,15 +351,15 @@ paths:
   /v1/jobs/{job}/state:
     get:
       operationId: getState
-      summary: "What a state of a job that runs has for a key"
-      description: "Takes a token with the role data."
+      summary: "Get the value of one key from a running job's state"
+      description: "Requires a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: state, in: query, description: "OPERATOR/NAME, as listStates shows it, or one of them where that is enough", schema: {type: string}}
-        - {name: key, in: query, description: "the key: text as it is, all else as JSON", schema: {type: string}}
-        - {name: map_key, in: query, description: "of a map, only the value of this key; all if it is not given", schema: {type: string}}
-        - {name: namespace, in: query, description: "of a state with several values for each key, only the one of this namespace, such as a window", schema: {type: string}}
-        - {name: at, in: query, description: "now, or epoch: as it was at the newest one that is committed; now if it is not given", schema: {type: string}}
+        - {name: state, in: query, description: "OPERATOR/NAME as returned by listStates, or either part if that is unambiguous", schema: {type: string}}
+        - {name: key, in: query, description: "the key: a string as plain text, any other type as JSON", schema: {type: string}}
+        - {name: map_key, in: query, description: "for map state, return only the value of this map key; default all", schema: {type: string}}
+        - {name: namespace, in: query, description: "for state with several values per key, return only the value in this namespace, such as a window", schema: {type: string}}
+        - {name: at, in: query, description: "now (the default) for the current value, or epoch for the value as of the latest completed checkpoint", schema: {type: string}}
       responses:
         "200":
           description: OK
@@ -368,8 +368,8 @@ paths:
           $ref: "#/components/responses/Error"
     post:
       operationId: getStates
-      summary: "What states of a job that runs have for many keys, all of one epoch if that is wanted"
-      description: "Takes a token with the role data."
+      summary: "Get the values of many keys from a running job's states, optionally all as of one checkpoint"
+      description: "Requires a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -384,8 +384,8 @@ paths:
   /v1/jobs/{job}/state/calls:
     get:
       operationId: callStates
-      summary: "A connection for many look-ups in a second, as package client has them"
-      description: "Takes a token with the role data."
+      summary: "Open a connection for high-rate state queries, as used by the Go client"
+      description: "Requires a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -397,15 +397,15 @@ paths:
   /v1/jobs/{job}/state/scan:
     get:
       operationId: scanState
-      summary: "The entries of a state at the newest epoch, page by page"
-      description: "Takes a token with the role data."
+      summary: "Scan the entries of a state as of the latest checkpoint, page by page"
+      description: "Requires a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: state, in: query, description: "OPERATOR/NAME, as listStates shows it, or one of them where that is enough", schema: {type: string}}
-        - {name: limit, in: query, description: "how many entries at most, 1 to 10000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before, which all pages are of one epoch with", schema: {type: string}}
-        - {name: from, in: query, description: "only keys from this one on, in the order of their type: text as it is, all else as JSON; all pages have the range of the first", schema: {type: string}}
-        - {name: to, in: query, description: "only keys before this one", schema: {type: string}}
+        - {name: state, in: query, description: "OPERATOR/NAME as returned by listStates, or either part if that is unambiguous", schema: {type: string}}
+        - {name: limit, in: query, description: "maximum number of entries, 1 to 10000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page; all pages then read the same checkpoint", schema: {type: string}}
+        - {name: from, in: query, description: "inclusive lower bound, in the sort order of the key type: a string as plain text, any other type as JSON; later pages use the range of the first", schema: {type: string}}
+        - {name: to, in: query, description: "exclusive upper bound of the keys", schema: {type: string}}
       responses:
         "200":
           description: OK
@@ -415,63 +415,63 @@ paths:
   /v1/jobs/{job}/sample:
     get:
       operationId: sampleRecords
-      summary: "Some of the records that pass an edge of a job's graph"
-      description: "Takes a token with the role data."
+      summary: "Sample the records on an edge of a job's graph"
+      description: "Requires a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: edge, in: query, description: "the id of the edge, as the graph has it", schema: {type: string}}
-        - {name: records, in: query, description: "how many at most, 1 to 200; 20 if it is not given", schema: {type: integer}}
-        - {name: seconds, in: query, description: "for how long to look if fewer come, 1 to 60; 2 if it is not given", schema: {type: integer}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: edge, in: query, description: "the id of the edge in the job's graph", schema: {type: string}}
+        - {name: records, in: query, description: "maximum number of records, 1 to 200; default 20", schema: {type: integer}}
+        - {name: seconds, in: query, description: "maximum sampling time in seconds, 1 to 60; default 2", schema: {type: integer}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Sample"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/checkpoints:
     get:
       operationId: listCheckpoints
-      summary: "The checkpoints of a job that are kept"
-      description: "Takes a token with the role read."
+      summary: "List a job's retained checkpoints"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/CheckpointList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/savepoints:
     get:
       operationId: listSavepoints
-      summary: "The savepoints of a job"
-      description: "Takes a token with the role read."
+      summary: "List a job's savepoints"
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/CheckpointList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/stop:
     post:
       operationId: stopJob
-      summary: "End the sources of a job, and let it finish"
-      description: "Takes a token with the role submit."
+      summary: "Stop a job's sources and let it drain"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -479,14 +479,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/cancel:
     post:
       operationId: cancelJob
-      summary: "End a job as it is"
-      description: "Takes a token with the role submit."
+      summary: "Cancel a job immediately"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -494,14 +494,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/save:
     post:
       operationId: saveJob
-      summary: "Take a savepoint; with stop, end the job with it"
-      description: "Takes a token with the role submit."
+      summary: "Take a savepoint; with stop, also stop the job"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -512,14 +512,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/restart:
     post:
       operationId: restartJob
-      summary: "Start a job again from its newest checkpoint"
-      description: "Takes a token with the role submit."
+      summary: "Restart a job from its latest checkpoint"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -527,14 +527,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/rollback:
     post:
       operationId: rollbackJob
-      summary: "Have an earlier version of a job go on from its newest checkpoint"
-      description: "Takes a token with the role submit."
+      summary: "Roll back a job to an earlier version, which resumes from the latest checkpoint"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -545,14 +545,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/rescale:
     post:
       operationId: rescaleJob
-      summary: "Give a job another parallelism"
-      description: "Takes a token with the role submit."
+      summary: "Change the parallelism of a job"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -563,30 +563,30 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/schedules:
     get:
       operationId: listSchedules
       summary: "List the cron schedules, each with its latest run"
-      description: "Takes a token with the role read."
+      description: "Requires a token with the role read."
       parameters:
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
     post:
       operationId: setSchedule
       summary: "Create or replace the cron schedule of a job"
-      description: "Takes a token with the role submit."
+      description: "Requires a token with the role submit."
       parameters:
         - {name: dry_run, in: query, description: "validate the request without changing anything", schema: {type: boolean}}
       requestBody:
@@ -597,31 +597,31 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Scheduled"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/schedules/{job}:
     get:
       operationId: getSchedule
       summary: "Get a schedule and its run history"
-      description: "Takes a token with the role read."
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: wait, in: query, description: "answer when the index is above this one, or after the time of wait_for", schema: {type: integer}}
-        - {name: wait_for, in: query, description: "how long to wait, such as 10s; 30s if it is not given, at most 60s", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: wait, in: query, description: "long polling: respond when the index is greater than this value, or after wait_for", schema: {type: integer}}
+        - {name: wait_for, in: query, description: "how long to wait, such as 10s; default 30s, at most 60s", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleInfo"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
     delete:
       operationId: deleteSchedule
       summary: "Delete a schedule and its run history"
-      description: "Takes a token with the role submit."
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -629,14 +629,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/schedules/{job}/pause:
     post:
       operationId: pauseSchedule
       summary: "Pause a schedule"
-      description: "Takes a token with the role submit."
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -644,14 +644,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/schedules/{job}/resume:
     post:
       operationId: resumeSchedule
       summary: "Resume a paused schedule"
-      description: "Takes a token with the role submit."
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       responses:
@@ -659,14 +659,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/schedules/{job}/run:
     post:
       operationId: runSchedule
       summary: "Start a run of a schedule now"
-      description: "Takes a token with the role submit."
+      description: "Requires a token with the role submit."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -677,43 +677,43 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/sql:
     post:
       operationId: runSQL
-      summary: "Run a text of SQL on this server while the request lasts, and show its result"
-      description: "Takes a token with the role submit."
+      summary: "Run SQL on this server for the duration of the request, and return the result"
+      description: "Requires a token with the role submit."
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/SQLRequest"}}}
       responses:
         "200":
-          description: "A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line"
+          description: "One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line"
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/SQLView"}}}
         default:
           $ref: "#/components/responses/Error"
   /v1/artifacts/{hash}:
     get:
       operationId: getArtifact
-      summary: "Whether a program is there"
-      description: "Takes a token with the role read."
+      summary: "Check whether a program has been uploaded"
+      description: "Requires a token with the role read."
       parameters:
         - {name: hash, in: path, required: true, schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/ArtifactInfo"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
     put:
       operationId: putArtifact
-      summary: "Upload a program; its hash is that of the body"
-      description: "Takes a token with the role submit."
+      summary: "Upload a program; the hash in the path must be the hash of the body"
+      description: "Requires a token with the role submit."
       parameters:
         - {name: hash, in: path, required: true, schema: {type: string}}
       requestBody:
@@ -724,67 +724,67 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/ArtifactInfo"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/nodes:
     get:
       operationId: listNodes
-      summary: "The agents, as the leader sees them"
-      description: "Takes a token with the role read."
+      summary: "List the agents, as the leader sees them"
+      description: "Requires a token with the role read."
       parameters:
-        - {name: limit, in: query, description: "how many items at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
-        - {name: cursor, in: query, description: "the next of the page before", schema: {type: string}}
-        - {name: wait, in: query, description: "answer when the index is above this one, or after the time of wait_for", schema: {type: integer}}
-        - {name: wait_for, in: query, description: "how long to wait, such as 10s; 30s if it is not given, at most 60s", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+        - {name: wait, in: query, description: "long polling: respond when the index is greater than this value, or after wait_for", schema: {type: integer}}
+        - {name: wait_for, in: query, description: "how long to wait, such as 10s; default 30s, at most 60s", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/NodeList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/nodes/{node}:
     get:
       operationId: getNode
-      summary: "An agent"
-      description: "Takes a token with the role read."
+      summary: "Get an agent"
+      description: "Requires a token with the role read."
       parameters:
         - {name: node, in: path, required: true, schema: {type: string}}
-        - {name: wait, in: query, description: "answer when the index is above this one, or after the time of wait_for", schema: {type: integer}}
-        - {name: wait_for, in: query, description: "how long to wait, such as 10s; 30s if it is not given, at most 60s", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: wait, in: query, description: "long polling: respond when the index is greater than this value, or after wait_for", schema: {type: integer}}
+        - {name: wait_for, in: query, description: "how long to wait, such as 10s; default 30s, at most 60s", schema: {type: string}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/NodeInfo"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/nodes/{node}/drain:
     post:
       operationId: drainNode
-      summary: "Give an agent nothing new, and empty it"
-      description: "Takes a token with the role admin."
+      summary: "Drain an agent: stop scheduling on it and move its jobs"
+      description: "Requires a token with the role admin."
       parameters:
         - {name: node, in: path, required: true, schema: {type: string}}
-        - {name: deadline, in: query, description: "end executors that have no other place after this long, as 90s or 10m; never if it is not given", schema: {type: string}}
+        - {name: deadline, in: query, description: "after this long, such as 90s or 10m, stop executors that could not be moved; default never", schema: {type: string}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/nodes/{node}/undrain:
     post:
       operationId: undrainNode
-      summary: "Give work to an agent again"
-      description: "Takes a token with the role admin."
+      summary: "Allow scheduling on a drained agent again"
+      description: "Requires a token with the role admin."
       parameters:
         - {name: node, in: path, required: true, schema: {type: string}}
       responses:
@@ -792,14 +792,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /metrics:
     get:
       operationId: metrics
-      summary: "What goes on in this agent and its executors, for Prometheus"
-      description: "Takes a token with the role read."
+      summary: "Get the metrics of this agent and its executors, for Prometheus"
+      description: "Requires a token with the role read."
       responses:
         "200":
           description: OK
@@ -809,8 +809,8 @@ paths:
   /debug/pprof:
     get:
       operationId: profiles
-      summary: "The profiles that can be taken of this agent"
-      description: "Takes a token with the role admin."
+      summary: "List the available profiles of this agent"
+      description: "Requires a token with the role admin."
       responses:
         "200":
           description: OK
@@ -820,12 +820,12 @@ paths:
   /debug/pprof/{kind}:
     get:
       operationId: profile
-      summary: "A profile of this agent, for go tool pprof: profile is that of the CPU"
-      description: "Takes a token with the role admin."
+      summary: "Profile this agent, for go tool pprof; the kind profile is the CPU profile"
+      description: "Requires a token with the role admin."
       parameters:
         - {name: kind, in: path, required: true, schema: {type: string}}
-        - {name: seconds, in: query, description: "for how long what is sampled is, 1 to 120; 10 if it is not given", schema: {type: integer}}
-        - {name: debug, in: query, description: "taken and passed over: there is one form", schema: {type: integer}}
+        - {name: seconds, in: query, description: "sampling duration in seconds, 1 to 120; default 10", schema: {type: integer}}
+        - {name: debug, in: query, description: "accepted and ignored: there is only one format", schema: {type: integer}}
       responses:
         "200":
           description: OK
@@ -835,10 +835,10 @@ paths:
   /v1/audit:
     get:
       operationId: readAudit
-      summary: "The newest requests that changed something or were refused, as all servers have written them down"
-      description: "Takes a token with the role admin."
+      summary: "Read the audit log of all servers: the latest requests that changed something or were rejected"
+      description: "Requires a token with the role admin."
       parameters:
-        - {name: limit, in: query, description: "how many at most, 1 to 1000; 100 if it is not given", schema: {type: integer}}
+        - {name: limit, in: query, description: "maximum number of entries, 1 to 1000; default 100", schema: {type: integer}}
       responses:
         "200":
           description: OK
@@ -848,23 +848,23 @@ paths:
   /v1/gossip/keys:
     get:
       operationId: listGossipKeys
-      summary: "The names of the keys that gossip is sealed with, and who has them"
-      description: "Takes a token with the role admin."
+      summary: "List the gossip encryption keys and the agents that have them"
+      description: "Requires a token with the role admin."
       parameters:
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/gossip/keys/add:
     post:
       operationId: addGossipKey
-      summary: "Have all agents open what is sealed with a key"
-      description: "Takes a token with the role admin."
+      summary: "Add a gossip key to all agents, so that they can decrypt with it"
+      description: "Requires a token with the role admin."
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyRequest"}}}
@@ -873,14 +873,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/gossip/keys/use:
     post:
       operationId: useGossipKey
-      summary: "Have all agents seal with a key that all have"
-      description: "Takes a token with the role admin."
+      summary: "Make all agents encrypt with a gossip key that they all have"
+      description: "Requires a token with the role admin."
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyRequest"}}}
@@ -889,14 +889,14 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/gossip/keys/remove:
     post:
       operationId: removeGossipKey
-      summary: "Have all agents forget a key that none uses"
-      description: "Takes a token with the role admin."
+      summary: "Remove an unused gossip key from all agents"
+      description: "Requires a token with the role admin."
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyRequest"}}}
@@ -905,7 +905,7 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
 components:
@@ -913,14 +913,14 @@ components:
     token:
       type: http
       scheme: bearer
-      description: "weir token create makes one. A role includes those before it: read, data, submit, admin."
+      description: "Create a token with weir token create. Each role includes the permissions of those before it: read, data, submit, admin."
   responses:
     Error:
-      description: "It did not work: the status goes with the code"
+      description: "The request failed; the HTTP status corresponds to the error code"
       content: {application/json: {schema: {$ref: "#/components/schemas/ErrorBody"}}}
   schemas:
     AgentProblem:
-      description: "AgentProblem is what is wrong with an agent."
+      description: "AgentProblem is an error on one agent."
       type: object
       properties:
         agent:
@@ -929,7 +929,7 @@ components:
           type: string
       required: [agent, error]
     Alloc:
-      description: "Alloc is one executor."
+      description: "Alloc is an allocation: one executor that is assigned to an agent."
       type: object
       properties:
         id:
@@ -939,24 +939,24 @@ components:
         node:
           type: string
         version:
-          description: "Version is the job's."
+          description: "Version is the version of the job."
           type: integer
         coordinator:
           type: boolean
         slots:
           type: integer
         term:
-          description: "Term counts up with each new coordinator of the job: who has heard of a higher one refuses a lower."
+          description: "Term increases with each new coordinator of the job. It is a fencing token: a process that has seen a higher term rejects a lower one."
           type: integer
         try:
-          description: "Try is how many of the job's executors had failed in a row when it was started: who starts the next one waits the longer for it, and in the end gives up."
+          description: "Try is the number of consecutive executor failures of the job when this executor was started. It determines the backoff before the next one is started, and when the scheduler gives up."
           type: integer
         stop:
-          description: "Stop asks the agent to end it."
+          description: "Stop asks the agent to stop the executor."
           type: boolean
       required: [id, job, node, version, coordinator, slots, term]
     AllocInfo:
-      description: "AllocInfo is one executor of a job, with what its agent tells of it."
+      description: "AllocInfo is one executor of a job, with the status that its agent reports."
       type: object
       properties:
         alloc:
@@ -970,7 +970,7 @@ components:
           type: integer
       required: [alloc, status, node_name, created]
     AllocStatus:
-      description: "AllocStatus is what an agent tells of one."
+      description: "AllocStatus is an executor's status, as reported by its agent."
       type: object
       properties:
         alloc:
@@ -981,12 +981,12 @@ components:
         pid:
           type: integer
         data:
-          description: "Data is where its partitions are served, Control where a coordinator is dialled."
+          description: "Data is the address of the executor's shuffle service, and Control is the RPC address of a coordinator."
           type: string
         control:
           type: string
         exit:
-          description: "Exit says how it ended, for people: code or signal, with its last lines."
+          description: "Exit is a human-readable description of how the executor exited: its exit code or signal, and its last output."
           type: string
         exit_code:
           type: integer
@@ -994,14 +994,14 @@ components:
           type: array
           items: {type: string}
         job_report:
-          description: "Job is what a coordinator tells of its job, nil where nothing has changed."
+          description: "Job is a coordinator's report on its job, or nil if nothing has changed."
           $ref: "#/components/schemas/JobReport"
         summary:
           description: "Summary is the ended executor's part of the job's JobSummary, as JSON. Only agents send it; responses never contain it."
           type: string
       required: [alloc, state]
     ArtifactInfo:
-      description: "ArtifactInfo is a program that the cluster has."
+      description: "ArtifactInfo describes an uploaded program."
       type: object
       properties:
         hash:
@@ -1011,38 +1011,38 @@ components:
           type: integer
       required: [hash, size]
     AuditEntry:
-      description: "AuditEntry is a request that changed something, or was refused for who sent it, as a server has written it down."
+      description: "AuditEntry is an entry of a server's audit log: a request that changed something, or that failed authentication or authorization."
       type: object
       properties:
         time:
           description: "in microseconds since 1970"
           type: integer
         server:
-          description: "the name of the one that wrote it"
+          description: "the name of the server that recorded it"
           type: string
         request:
-          description: "Request counts the server's."
+          description: "Request is the request's sequence number on that server."
           type: integer
         what:
           description: "What is the operationId of the request."
           type: string
         about:
-          description: "About is the job, agent or program; Detail what was wanted of it."
+          description: "About is the job, agent or program that the request concerns; Detail describes what was requested."
           type: string
         detail:
           type: string
         who:
-          description: "Who is the name of the token, Role what it may; empty for one that is not known."
+          description: "Who is the name of the token, and Role is its role. Both are empty for an unknown token."
           type: string
         role:
           type: string
         from:
-          description: "From is the address that it came from, Certificate the name in its certificate."
+          description: "From is the client's address, and Certificate is the name in its certificate."
           type: string
         certificate:
           type: string
         forwarded_for:
-          description: "ForwardedFor is the address that another server has told, if the request came from one; ForwardedTo is the server that it was sent on to."
+          description: "ForwardedFor is the client address reported by the server that forwarded the request, if any. ForwardedTo is the server to which the request was forwarded."
           type: string
         forwarded_to:
           type: string
@@ -1053,19 +1053,19 @@ components:
           type: string
       required: [time, server, request, what, from, result]
     AuditList:
-      description: "AuditList is the newest entries of all servers, oldest first."
+      description: "AuditList holds the latest audit log entries of all servers, oldest first."
       type: object
       properties:
         items:
           type: array
           items: {$ref: "#/components/schemas/AuditEntry"}
         missing:
-          description: "Missing are the names of servers that could not be asked."
+          description: "Missing lists the servers that could not be reached."
           type: array
           items: {type: string}
       required: [items]
     Autoscale:
-      description: "Autoscale is between what bounds the leader may choose a job's parallelism by what it measures, and how. Figures that are 0 are the default."
+      description: "Autoscale configures the autoscaler: the bounds within which the leader adjusts a job's parallelism from its metrics, and how it does so. Fields that are 0 use their defaults."
       type: object
       properties:
         min:
@@ -1073,81 +1073,81 @@ components:
         max:
           type: integer
         utilization:
-          description: "Utilization is the share of the time in which subtasks should be busy. Default 0.7."
+          description: "Utilization is the target fraction of time that subtasks are busy. Default 0.7."
           type: number
         up_after:
-          description: "UpAfter is for how long more must have been wanted, DownAfter for how long less would have been enough, Settle how long nothing is measured after a change. In microseconds; defaults 15 s, 5 min and 30 s."
+          description: "UpAfter is how long a higher parallelism must be needed before scaling up, DownAfter how long a lower one must be sufficient before scaling down, and Settle how long metrics are ignored after a change. All are in microseconds; the defaults are 15 s, 5 min and 30 s."
           type: integer
         down_after:
           type: integer
         settle:
           type: integer
         dry_run:
-          description: "DryRun has the leader only say, as events, what it would do."
+          description: "DryRun makes the autoscaler report its decisions as events without applying them."
           type: boolean
       required: [min, max]
     AutoscaleInfo:
-      description: "AutoscaleInfo is what was decided about a job's parallelism, and why."
+      description: "AutoscaleInfo is a decision of the autoscaler, with its reason."
       type: object
       properties:
         time:
-          description: "Time is when that was, in microseconds since 1970."
+          description: "Time is when the decision was made, in microseconds since 1970."
           type: integer
         decision:
-          description: "Decision is a line for people: stay, go or would go, to what, and why."
+          description: "Decision is a human-readable line that states whether the job is rescaled, to which parallelism, and why."
           type: string
         figures:
-          description: "Figures are what was measured of each chain. A server that does not lead has none."
+          description: "Figures holds the measurements of each chain. Only the leader returns them."
           type: array
           items: {type: string}
       required: [time, decision]
     Caller:
-      description: "Caller is who asks."
+      description: "Caller identifies the sender of a request."
       type: object
       properties:
         name:
-          description: "Name is that of the token, empty on a server without tokens."
+          description: "Name is the name of the token. It is empty on a server without tokens."
           type: string
         role:
-          description: "Role is what the caller may do: read, data, submit or admin. Each includes those before it."
+          description: "Role is the caller's role: read, data, submit or admin. Each role includes the permissions of those before it."
           type: string
         version:
-          description: "Version is the server's."
+          description: "Version is the server's version."
           type: string
       required: [role, version]
     CheckpointBook:
-      description: "CheckpointBook is the records of one operator, over all its subtasks."
+      description: "CheckpointBook holds the record counts of one operator, summed over its subtasks."
       type: object
       properties:
         operator:
           type: string
         read:
-          description: "Read is what a source read; In and Out what came into others, and out of them."
+          description: "Read is the number of records that a source read. In and Out are the numbers that other operators received and emitted."
           type: integer
         in:
           type: integer
         out:
           type: integer
         prepared:
-          description: "Prepared is what a sink had ready to be made visible, Committed what its outside has confirmed, where it can."
+          description: "Prepared is the number of records that a sink pre-committed. Committed is the number that the external system confirmed, if it can confirm them."
           type: integer
         committed:
           type: integer
       required: [operator]
     CheckpointChain:
-      description: "CheckpointChain is what the tasks of one chain have put into a checkpoint."
+      description: "CheckpointChain describes the part of a checkpoint that the tasks of one chain wrote."
       type: object
       properties:
         chain:
-          description: "Chain is its id, which is that of its first operator."
+          description: "Chain is the chain's id, which is the id of its first operator."
           type: string
         bytes:
-          description: "Bytes is the size of its state, AddedBytes what was not in storage before."
+          description: "Bytes is the size of the chain's state, and AddedBytes is its incremental size."
           type: integer
         added_bytes:
           type: integer
         took:
-          description: "Took is from the barrier until the slowest subtask had stored its state, Pause how long one stood still for it at most; in microseconds."
+          description: "Took is the time from the barrier until the slowest subtask had stored its state. Pause is the longest synchronous snapshot time of a subtask. Both are in microseconds."
           type: integer
         pause:
           type: integer
@@ -1210,17 +1210,17 @@ components:
           description: "Created is in microseconds since 1970."
           type: integer
         location:
-          description: "Location is where a savepoint is."
+          description: "Location is the directory or URL of a savepoint."
           type: string
         tasks:
-          description: "Tasks are those whose state is in it. Of a savepoint neither they nor its size are known."
+          description: "Tasks is the number of tasks whose state is included. For a savepoint, neither this nor the size is known."
           type: integer
         files:
           type: integer
         bytes:
           type: integer
         added_bytes:
-          description: "AddedBytes is what was not in storage before."
+          description: "AddedBytes is the incremental size: the bytes that were not already in storage."
           type: integer
         duration:
           description: "Duration is the end-to-end duration from the trigger to the commit, in microseconds. It is known while the checkpoint is in the job's CheckpointHistory."
@@ -1229,7 +1229,7 @@ components:
           description: "StartDelay is the longest time that a task waited for the barrier, in microseconds. It is known when Duration is."
           type: integer
         parts:
-          description: "Parts are what it is made of; of a savepoint's place they are not known."
+          description: "Parts is the breakdown by operator chain. It is not known for a savepoint in a separate location."
           $ref: "#/components/schemas/CheckpointParts"
       required: [job, epoch, kind, attempt, created]
     CheckpointList:
@@ -1243,14 +1243,14 @@ components:
           type: string
       required: [items]
     CheckpointParts:
-      description: "CheckpointParts are those of a checkpoint, by whose tasks have written them."
+      description: "CheckpointParts breaks a checkpoint down by the tasks that wrote it."
       type: object
       properties:
         chains:
           type: array
           items: {$ref: "#/components/schemas/CheckpointChain"}
         books:
-          description: "Books are what its operators had counted by then, since the job began. There is no checkpoint where they do not fit together."
+          description: "Books holds the record counts of each operator at the checkpoint, since the job first started. A checkpoint is not committed if the counts do not reconcile."
           type: array
           items: {$ref: "#/components/schemas/CheckpointBook"}
       required: [chains]
@@ -1296,41 +1296,41 @@ components:
           items: {$ref: "#/components/schemas/CheckpointChainStats"}
       required: [epoch, attempt, kind, status, triggered, duration, start_delay, acknowledged, tasks, added_bytes]
     Done:
-      description: "Done is the answer to a request that changed something."
+      description: "Done is the response to a request that changed something."
       type: object
       properties:
         message:
-          description: "Message says for people what happens now."
+          description: "Message is a human-readable description of what happens next."
           type: string
         location:
-          description: "Location is that of a savepoint."
+          description: "Location is the location of the savepoint, if one was taken."
           type: string
         version:
-          description: "Version is the job's new one, where there is one."
+          description: "Version is the job's new version, if one was created."
           type: integer
         index:
-          description: "Index is that of the change: a read with wait=index-1 sees it."
+          description: "Index is the index of the change. A read with wait=index-1 reflects the change."
           type: integer
       required: [message, index]
     Error:
-      description: "Error is why a request was refused or did not work."
+      description: "Error describes why a request was rejected or failed."
       type: object
       properties:
         code:
           type: string
           enum: [invalid, unauthenticated, forbidden, not_found, method_not_allowed, conflict, too_large, unsupported_media_type, too_many_requests, internal, unavailable, no_leader, timeout]
         message:
-          description: "Message says what happened."
+          description: "Message describes what happened."
           type: string
         hint:
-          description: "Hint says what to do about it."
+          description: "Hint suggests a remedy."
           type: string
         retryable:
-          description: "Retryable says that the same request may succeed later, and that nothing was changed by this one."
+          description: "Retryable reports that this request changed nothing, and that the same request may succeed later."
           type: boolean
       required: [code, message, retryable]
     ErrorBody:
-      description: "ErrorBody is the body of every answer that is not a success."
+      description: "ErrorBody is the body of every unsuccessful response."
       type: object
       properties:
         error:
@@ -1392,13 +1392,13 @@ components:
           items: {$ref: "#/components/schemas/FlameFrame"}
       required: [name, cpu]
     GossipKey:
-      description: "GossipKey is a key that gossip is sealed with. Its name is the beginning of its hash: the key itself is never told."
+      description: "GossipKey describes a gossip encryption key. Its name is a prefix of its hash; the key itself is never returned."
       type: object
       properties:
         name:
           type: string
         agents:
-          description: "Agents have it and open what is sealed with it; Users seal with it."
+          description: "Agents lists the agents that have the key and can decrypt with it; Users lists those that encrypt with it."
           type: array
           items: {type: string}
         users:
@@ -1406,19 +1406,19 @@ components:
           items: {type: string}
       required: [name, agents, users]
     GossipKeyList:
-      description: "GossipKeyList is the keys of all agents that are here."
+      description: "GossipKeyList holds the gossip keys of all live agents."
       type: object
       properties:
         items:
           type: array
           items: {$ref: "#/components/schemas/GossipKey"}
         problems:
-          description: "Problems are agents that could not be asked, or could not do it, by name."
+          description: "Problems lists, by name, the agents that could not be reached or on which the operation failed."
           type: array
           items: {$ref: "#/components/schemas/AgentProblem"}
       required: [items]
     GossipKeyRequest:
-      description: "GossipKeyRequest says which key. To add one takes the key itself, 32 bytes in base64; to use or remove one its name."
+      description: "GossipKeyRequest identifies a gossip key. Adding a key requires the key itself, 32 bytes in base64; using or removing a key requires its name."
       type: object
       properties:
         name:
@@ -1427,7 +1427,7 @@ components:
           type: string
           contentEncoding: base64
     GraphChain:
-      description: "GraphChain is operators fused into one task for each subtask."
+      description: "GraphChain is an operator chain: operators that are fused into one task per subtask."
       type: object
       properties:
         id:
@@ -1459,7 +1459,7 @@ components:
         to:
           type: string
         blocking:
-          description: "Blocking says that the consumers start when the producers have ended."
+          description: "Blocking reports that the consumers start only when the producers have finished."
           type: boolean
       required: [edge, kind, from_chain, from, to_chain, to]
     GraphOperator:
@@ -1473,28 +1473,28 @@ components:
         kind:
           type: string
         from:
-          description: "From is the operator of the same chain that calls it; the first one has none."
+          description: "From is the upstream operator in the same chain. It is empty for the first operator."
           type: string
         edge:
-          description: "Edge is the one by which it gets its records from there."
+          description: "Edge is the id of the edge from that operator."
           type: string
       required: [id, name, kind]
     Health:
-      description: "Health says whether a server can do its work."
+      description: "Health reports whether a server can serve requests."
       type: object
       properties:
         status:
-          description: "Status is ok, or starting, or no_leader."
+          description: "Status is ok, starting or no_leader."
           type: string
         version:
           type: string
       required: [status, version]
     JobEvent:
-      description: "JobEvent is something that happened to a job."
+      description: "JobEvent is an entry in a job's event log."
       type: object
       properties:
         seq:
-          description: "Seq counts a job's events, from 1; the oldest are forgotten."
+          description: "Seq is the event's sequence number within the job, starting at 1. The oldest events are discarded."
           type: integer
         time:
           description: "Time is in microseconds since 1970."
@@ -1503,7 +1503,7 @@ components:
           description: "Kind is one word: submitted, placed, started, failed, restarted, rescaled, ended."
           type: string
         message:
-          description: "Message is for people."
+          description: "Message is a human-readable description."
           type: string
         attempt:
           type: integer
@@ -1514,10 +1514,10 @@ components:
         node:
           type: string
         task:
-          description: "Task is chain/subtask, where it is about one."
+          description: "Task is chain/subtask, if the event concerns one task."
           type: string
         by:
-          description: "By is who asked for it, where somebody did."
+          description: "By is the user who requested the change, if any."
           type: string
       required: [seq, time, kind, message]
     JobEventList:
@@ -1531,7 +1531,7 @@ components:
           type: string
       required: [items]
     JobGraph:
-      description: "JobGraph is the plan that a job runs: chains of operators and the exchanges between them."
+      description: "JobGraph is a job's execution plan: its operator chains and the exchanges between them."
       type: object
       properties:
         job:
@@ -1550,26 +1550,26 @@ components:
           type: array
           items: {$ref: "#/components/schemas/GraphExchange"}
         regions:
-          description: "Regions are the ids of chains that are scheduled, failed and restarted together."
+          description: "Regions lists the failover regions: the ids of the chains that are scheduled, fail and restart together."
           type: array
           items: {type: array, items: {type: string}}
       required: [job, max_parallelism, mode, tasks, chains, exchanges, regions]
     JobHistory:
-      description: "JobHistory is how a job has done, as the server that leads has seen it."
+      description: "JobHistory is a time series of a job's metrics, as collected by the leader."
       type: object
       properties:
         job:
           type: string
         every:
-          description: "Every is the usual time between two points, in microseconds."
+          description: "Every is the usual interval between two points, in microseconds."
           type: integer
         points:
-          description: "Points are those of the last hour, oldest first."
+          description: "Points covers the last hour, oldest first."
           type: array
           items: {$ref: "#/components/schemas/JobPoint"}
       required: [job, every, points]
     JobInfo:
-      description: "JobInfo is a job as servers know it."
+      description: "JobInfo describes a job, as the servers know it."
       type: object
       properties:
         spec:
@@ -1578,43 +1578,43 @@ components:
           type: string
           enum: [pending, starting, running, stopping, finished, stopped, cancelled, failed]
         wish:
-          description: "Wish is what is wanted of the job: run, stop, save or cancel."
+          description: "Wish is the desired state of the job: run, stop, save or cancel."
           type: string
           enum: [run, stop, save, cancel]
         reason:
-          description: "Reason says why it is where it is: what it waits for, what failed."
+          description: "Reason explains the status: what the job is waiting for, or what failed."
           type: string
         attempt:
-          description: "Attempt counts the runs of the job's tasks."
+          description: "Attempt is the job's execution attempt, which increases each time its tasks are started."
           type: integer
         epoch:
-          description: "Epoch is that of the newest checkpoint, 0 without one."
+          description: "Epoch is the number of the latest checkpoint, or 0 if there is none."
           type: integer
         slots:
-          description: "Slots is how many the job wants in all."
+          description: "Slots is the total number of slots that the job needs."
           type: integer
         restarts:
-          description: "Restarts counts how often the job was started again after a failure."
+          description: "Restarts is the number of times the job was restarted after a failure."
           type: integer
         autoscale:
-          description: "Autoscale is what the leader last decided about its parallelism, in the answer about one job only, if the leader chooses."
+          description: "Autoscale is the autoscaler's latest decision, if autoscaling is enabled. It is set only in the response for a single job."
           $ref: "#/components/schemas/AutoscaleInfo"
         result:
-          description: "Result is what a job that has ended has left: text of its program's, in the answer about one job only."
+          description: "Result is the text that the program of an ended job produced as its result. It is set only in the response for a single job."
           type: string
         versions:
-          description: "Versions are the newest ones of its program and arguments, oldest first, in the answer about one job only."
+          description: "Versions lists the latest versions of the job's program and arguments, oldest first. It is set only in the response for a single job."
           type: array
           items: {$ref: "#/components/schemas/JobVersion"}
         allocs:
-          description: "Allocs are its executors, in the answer about one job only."
+          description: "Allocs lists the job's executors. It is set only in the response for a single job."
           type: array
           items: {$ref: "#/components/schemas/AllocInfo"}
         newest:
-          description: "Newest is what the job did when the leader looked last; nothing where it has not."
+          description: "Newest holds the metrics that the leader collected last. It is absent if none have been collected."
           $ref: "#/components/schemas/JobPoint"
         findings:
-          description: "Findings are what is wrong with it though it runs, as the leader sees it."
+          description: "Findings lists the problems that the leader has diagnosed in the running job."
           type: array
           items: {$ref: "#/components/schemas/Finding"}
         started:
@@ -1624,28 +1624,28 @@ components:
           description: "Summary is the graph and the record counts of an ended job, in the response about one job only."
           $ref: "#/components/schemas/JobSummary"
         changed:
-          description: "Changed is when its status changed, in microseconds since 1970."
+          description: "Changed is when the status last changed, in microseconds since 1970."
           type: integer
         index:
-          description: "Index is that of the job's last change: ask with wait=index for a newer one."
+          description: "Index is the index of the job's last change. Pass it as wait=index to wait for the next change."
           type: integer
       required: [spec, status, wish, attempt, epoch, slots, restarts, changed, index]
     JobList:
-      description: "JobList is a page of jobs, in the order of their names."
+      description: "JobList is a page of jobs, sorted by name."
       type: object
       properties:
         items:
           type: array
           items: {$ref: "#/components/schemas/JobInfo"}
         next:
-          description: "Next is the cursor of the next page, empty behind the last one."
+          description: "Next is the cursor of the next page, or empty on the last page."
           type: string
         index:
-          description: "Index is that of the last change of any job: ask with wait=index for a newer one."
+          description: "Index is the index of the last change to any job. Pass it as wait=index to wait for the next change."
           type: integer
       required: [items, index]
     JobPoint:
-      description: "JobPoint is what a job did in the time before."
+      description: "JobPoint holds a job's metrics for the interval that ends at Time."
       type: object
       properties:
         time:
@@ -1659,15 +1659,15 @@ components:
           description: "Restarts counts the restarts of the job's current version after failures. Upgrades and rescales are not included."
           type: integer
         rate_in:
-          description: "RateIn is how many records a second its sources gave, RateOut how many went into its sinks."
+          description: "RateIn is the number of records per second that the sources emitted, and RateOut the number that the sinks received."
           type: number
         rate_out:
           type: number
         lag:
-          description: "Lag is how far the time of its slowest sink is behind the clock, in microseconds; nothing without event time, and at the end of all input."
+          description: "Lag is the event-time lag of the slowest sink, in microseconds: the wall-clock time minus its watermark. It is absent without event time and after the end of all input."
           type: integer
         busiest:
-          description: "Busiest is the share of its time that the busiest subtask worked, Backpressured the greatest share that tasks waited for others."
+          description: "Busiest is the fraction of time that the busiest subtask was busy, and Backpressured is the highest fraction of time that tasks were backpressured."
           type: number
         backpressured:
           type: number
@@ -1687,7 +1687,7 @@ components:
           type: integer
       required: [time, attempt, epoch, rate_in, rate_out, busiest, backpressured, state_bytes]
     JobReport:
-      description: "JobReport is what a coordinator knows of its job."
+      description: "JobReport is a coordinator's report on its job."
       type: object
       properties:
         status:
@@ -1698,55 +1698,55 @@ components:
         epoch:
           type: integer
         reason:
-          description: "Reason says why it is where it is: what it waits for, what failed."
+          description: "Reason explains the status: what the job is waiting for, or what failed."
           type: string
         slots:
-          description: "Slots is how many it wants in all."
+          description: "Slots is the total number of slots that the job needs."
           type: integer
         restarts:
-          description: "Restarts is how often this coordinator has begun another attempt after a failure."
+          description: "Restarts is the number of times this coordinator has restarted the job after a failure."
           type: integer
         notes:
-          description: "Notes are the newest things that have happened to its tasks, a line each; Noted counts all there were. They become events of the job."
+          description: "Notes holds the latest events of the job's tasks, one per line, and Noted counts all such events so far. They become job events."
           type: string
         noted:
           type: integer
         result:
-          description: "Result is what a job that has ended leaves for those who ask for it: text of its program's, of at most MaxResult bytes."
+          description: "Result is the result of a job that has ended: text produced by its program, of at most MaxResult bytes."
           type: string
       required: [status, attempt, epoch, slots]
     JobSpec:
-      description: "JobSpec is a job as it was submitted. It does not change; a new one with the same name is a new version."
+      description: "JobSpec is the specification of a job, as submitted. It is immutable: submitting another specification with the same name creates a new version."
       type: object
       properties:
         name:
-          description: "Name is the job's id: of letters, digits, dash, dot and underscore."
+          description: "Name is the job's id. It consists of letters, digits, dashes, dots and underscores."
           type: string
         version:
           description: "set by the leader: 1, 2, ..."
           type: integer
         artifact:
-          description: "Artifact is the content hash of the program, \"sha256:\" and 64 hex digits; empty for programs that are part of weir."
+          description: "Artifact is the content hash of the program: \"sha256:\" and 64 hex digits. It is empty for programs that are built into weir."
           type: string
         args:
           type: array
           items: {type: string}
         env:
-          description: "Env holds no secrets: see Secrets."
+          description: "Env holds the program's environment variables. Do not put secrets here; use Secrets."
           type: object
           additionalProperties: {type: string}
         secrets:
-          description: "Secrets maps a variable of the program's environment to the name under which agents hold its value."
+          description: "Secrets maps an environment variable of the program to the name of a secret that is stored on the agents."
           type: object
           additionalProperties: {type: string}
         parallelism:
-          description: "Parallelism is that of operators that set none, at least 1: a submission that leaves it out is refused, since a cluster has no number that would be right for all jobs."
+          description: "Parallelism is the parallelism of operators that do not set their own, at least 1. It is required, because no default would suit all jobs on a cluster."
           type: integer
         slots_per_executor:
-          description: "SlotsPerExecutor is how many tasks of each chain one executor takes at most; 0 is as many as the agent has slots."
+          description: "SlotsPerExecutor is the maximum number of tasks of each chain in one executor. With 0 the limit is the agent's number of slots."
           type: integer
         state:
-          description: "State is the directory or URL of checkpoints. A job without begins anew after a failure, has no checkpoints to list, and a savepoint of it needs a place of its own."
+          description: "State is the directory or URL for checkpoints. A job without one restarts from scratch after a failure, has no checkpoints to list, and needs an explicit location for each savepoint."
           type: string
         from:
           description: "From is the savepoint that the job starts from if it has no checkpoint of its own."
@@ -1756,19 +1756,19 @@ components:
         cpus:
           type: integer
         zone:
-          description: "only there"
+          description: "run only in this zone"
           type: string
         spread:
           description: "spread (default), pack, zone"
           type: string
         autoscale:
-          description: "Autoscale lets the leader choose Parallelism from then on; nil: it stays."
+          description: "Autoscale enables the autoscaler, which adjusts Parallelism after the start. If it is nil, the parallelism is fixed."
           $ref: "#/components/schemas/Autoscale"
         fresh:
-          description: "Fresh, of a job that is submitted, has it begin anew, whatever versions before have kept."
+          description: "Fresh, in a submission, starts the job with empty state and ignores the checkpoints of earlier versions."
           type: boolean
         unchecked:
-          description: "Unchecked, of a job that is submitted, has its program not started beside what runs first."
+          description: "Unchecked, in a submission, skips the validation run of the program."
           type: boolean
         submitted:
           description: "microseconds since 1970"
@@ -1777,13 +1777,13 @@ components:
           type: string
       required: [name, parallelism]
     JobStats:
-      description: "JobStats is what a job does just now."
+      description: "JobStats holds the current metrics of a job."
       type: object
       properties:
         job:
           type: string
         time:
-          description: "Time is when it was measured, in microseconds since 1970."
+          description: "Time is when the metrics were collected, in microseconds since 1970."
           type: integer
         attempt:
           type: integer
@@ -1823,53 +1823,53 @@ components:
           type: boolean
       required: [attempt, operators]
     JobVersion:
-      description: "JobVersion is a job as it was handed in at some time."
+      description: "JobVersion is one submitted version of a job."
       type: object
       properties:
         spec:
           $ref: "#/components/schemas/JobSpec"
         ran:
-          description: "Ran says that it has begun to work: one that has not is no version to roll back to."
+          description: "Ran reports whether the version began processing. A version that did not is not a rollback target."
           type: boolean
       required: [spec, ran]
     LeaderInfo:
-      description: "LeaderInfo says who leads."
+      description: "LeaderInfo identifies the leader."
       type: object
       properties:
         id:
           type: string
         http:
-          description: "HTTP is the URL of its HTTP API."
+          description: "HTTP is the URL of the leader's HTTP API."
           type: string
         self:
-          description: "Self says that the server that answers is it."
+          description: "Self reports whether the responding server is the leader."
           type: boolean
       required: [id, http, self]
     LogLine:
-      description: "LogLine is a line that an executor wrote."
+      description: "LogLine is a line of an executor's log."
       type: object
       properties:
         alloc:
-          description: "Alloc is empty where a server tells of a log that it can't read."
+          description: "Alloc is the executor. It is empty in a line in which the server reports that it cannot read a log."
           type: string
         stream:
           description: "Stream is stdout or stderr."
           type: string
         time:
-          description: "Time is when the agent read it, in microseconds since 1970; 0 where it is not known."
+          description: "Time is when the agent read the line, in microseconds since 1970, or 0 if that is unknown."
           type: integer
         text:
           type: string
       required: [alloc, stream, text]
     Login:
-      description: "Login is what a browser is let in by."
+      description: "Login holds the credentials with which a browser logs in."
       type: object
       properties:
         token:
           type: string
       required: [token]
     Member:
-      description: "Member is an agent as gossip sees it."
+      description: "Member describes an agent as a gossip member."
       type: object
       properties:
         id:
@@ -1894,7 +1894,7 @@ components:
           additionalProperties: {type: string}
       required: [id, name, address, status, server, leader, version]
     MemberList:
-      description: "MemberList is a page of members, in the order of their names."
+      description: "MemberList is a page of members, sorted by name."
       type: object
       properties:
         items:
@@ -1904,7 +1904,7 @@ components:
           type: string
       required: [items]
     Node:
-      description: "Node is an agent as the cluster knows it."
+      description: "Node describes an agent of the cluster."
       type: object
       properties:
         id:
@@ -1914,13 +1914,13 @@ components:
         zone:
           type: string
         server:
-          description: "takes part in raft"
+          description: "takes part in Raft"
           type: boolean
         slots:
-          description: "for tasks: 0 runs none"
+          description: "task slots; with 0 it runs no tasks"
           type: integer
         rpc:
-          description: "host:port of servers and agents"
+          description: "host:port for RPC between servers and agents"
           type: string
         http:
           type: string
@@ -1931,7 +1931,7 @@ components:
           additionalProperties: {type: string}
       required: [id, name, server, slots, rpc, version]
     NodeInfo:
-      description: "NodeInfo is an agent as the leader sees it."
+      description: "NodeInfo describes an agent, as the leader sees it."
       type: object
       properties:
         node:
@@ -1942,19 +1942,19 @@ components:
         leader:
           type: boolean
         slots_used:
-          description: "SlotsUsed is how many are given to executors."
+          description: "SlotsUsed is the number of slots that are allocated to executors."
           type: integer
         allocs:
-          description: "Allocs counts its executors."
+          description: "Allocs is the number of executors on the agent."
           type: integer
         seen:
-          description: "Seen is when it was heard of last, in microseconds since 1970."
+          description: "Seen is the time of the agent's last heartbeat, in microseconds since 1970."
           type: integer
         index:
           type: integer
       required: [node, status, leader, slots_used, allocs, seen, index]
     NodeList:
-      description: "NodeList is a page of nodes, in the order of their ids."
+      description: "NodeList is a page of nodes, sorted by id."
       type: object
       properties:
         items:
@@ -1982,7 +1982,7 @@ components:
           type: integer
       required: [id, name, subtasks, records_in, records_out]
     OperatorStats:
-      description: "OperatorStats is what one operator does, over all its subtasks."
+      description: "OperatorStats holds the metrics of one operator, aggregated over its subtasks."
       type: object
       properties:
         id:
@@ -1992,24 +1992,24 @@ components:
         parallelism:
           type: integer
         records_in:
-          description: "RecordsIn and RecordsOut count since the attempt began."
+          description: "RecordsIn and RecordsOut are counted from the start of the attempt."
           type: integer
         records_out:
           type: integer
         rate_in:
-          description: "RateIn and RateOut are records a second since the figures were asked for last, the first time since the attempt began."
+          description: "RateIn and RateOut are in records per second since the metrics were last requested or, for the first request, since the attempt started."
           type: number
         rate_out:
           type: number
         busy:
-          description: "Busy, Idle and Backpressured are shares of the same time, from 0 to 1: of work, of waiting for something to do, and of waiting for consumers to take what was made. Operators of one chain have the same, those of their tasks."
+          description: "Busy, Idle and Backpressured are the fractions of the same interval, from 0 to 1, spent processing, waiting for input, and waiting for downstream tasks. They are measured per task, so all operators of a chain have the same values."
           type: number
         idle:
           type: number
         backpressured:
           type: number
         busiest:
-          description: "Busiest is what Busy is of the subtask where it is most."
+          description: "Busiest is the highest Busy value of any subtask."
           type: number
         self_busy:
           description: "SelfBusy is the share of time spent in this operator without the rest of its chain, over at least the last 5 seconds. Programs built with older releases do not report it."
@@ -2018,10 +2018,10 @@ components:
           description: "InCall is the longest time that a subtask has spent in its current call of this operator, in microseconds, if that is a second or more."
           type: integer
         watermark:
-          description: "Watermark is the least of all subtasks, in microseconds since 1970; nothing while that of a subtask is not known, and 9223372036854775807 at the end of all input."
+          description: "Watermark is the minimum watermark of all subtasks, in microseconds since 1970. It is absent while the watermark of any subtask is unknown, and 9223372036854775807 after the end of all input."
           type: integer
         state_bytes:
-          description: "StateBytes is what the operator's keyed state took at the last barrier, of memory and local disk; what is in both counts twice."
+          description: "StateBytes is the size of the operator's keyed state at the last barrier, in memory plus on local disk. Data that is in both is counted twice."
           type: integer
         late_records:
           description: "LateRecords counts the records that arrived after the watermark and any allowed lateness, since the attempt began."
@@ -2036,7 +2036,7 @@ components:
           description: "BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot lag. It is absent if the source does not measure its backlog in bytes."
           type: integer
         kind:
-          description: "Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it."
+          description: "Kind is the type of the operator, and Chain is the id of the chain that contains it."
           type: string
         chain:
           type: string
@@ -2044,28 +2044,28 @@ components:
           description: "Bottleneck reports that the operator limits the job's throughput: its chain is saturated or causes backpressure, and this operator uses most of the chain's time."
           type: boolean
         held_by:
-          description: "HeldBy is the id of the source whose watermark is the least of those that this operator's comes from; where a job has one source, it is not said."
+          description: "HeldBy is the id of the upstream source with the lowest watermark, which holds back this operator's watermark. It is empty if the job has only one source."
           type: string
       required: [id, name, parallelism, records_in, records_out, rate_in, rate_out, busy, idle, backpressured, busiest, state_bytes]
     RescaleRequest:
-      description: "RescaleRequest asks for another parallelism."
+      description: "RescaleRequest requests a change of parallelism."
       type: object
       properties:
         parallelism:
           type: integer
         dry_run:
-          description: "DryRun only says what would happen."
+          description: "DryRun reports what would happen without changing anything."
           type: boolean
       required: [parallelism]
     RollbackRequest:
-      description: "RollbackRequest asks for an earlier version of a job."
+      description: "RollbackRequest requests a rollback to an earlier version of a job."
       type: object
       properties:
         version:
-          description: "Version is which; 0 is the newest that ran before and differs from the one that there is."
+          description: "Version is the version to restore. With 0 it is the most recent version that has run and differs from the current one."
           type: integer
         dry_run:
-          description: "DryRun only says what would happen."
+          description: "DryRun reports what would happen without changing anything."
           type: boolean
     RunRequest:
       description: "RunRequest starts a run of a schedule immediately."
@@ -2075,7 +2075,7 @@ components:
           description: "Time is the scheduled time that the job is given, in microseconds since 1970. Set it to backfill a past run. The default is the current time."
           type: integer
     SQLColumn:
-      description: "SQLColumn is one of a table or of a result."
+      description: "SQLColumn is a column of a table or a result."
       type: object
       properties:
         name:
@@ -2084,58 +2084,58 @@ components:
           type: string
       required: [name, type]
     SQLMistake:
-      description: "SQLMistake is what is wrong with a text, or has gone wrong with its query."
+      description: "SQLMistake is an error in a script, or in the execution of its query."
       type: object
       properties:
         message:
           type: string
         line:
-          description: "Line and Column count from 1, the second one in characters. They are 0 where no place is to blame."
+          description: "Line and Column start at 1, and Column counts characters. Both are 0 if the error has no position."
           type: integer
         column:
           type: integer
       required: [message]
     SQLRequest:
-      description: "SQLRequest is a text of SQL for a server to run: statements that define tables and views, and at most one more behind them. Nothing is written: of an INSERT the rows are shown."
+      description: "SQLRequest is a SQL script for a server to run: statements that define tables and views, followed by at most one other statement. Nothing is written: for an INSERT, the rows are returned instead."
       type: object
       properties:
         text:
           type: string
         job:
-          description: "Job asks for the job that the last statement makes, in place of its rows."
+          description: "Job requests the job specification for the last statement instead of its rows."
           type: boolean
         into:
-          description: "Into is the table that this job writes to, where the last statement is a query."
+          description: "Into is the table that this job writes to, if the last statement is a query."
           type: string
       required: [text]
     SQLTable:
-      description: "SQLTable is a table, a view or some files."
+      description: "SQLTable is a table, a view or a set of files."
       type: object
       properties:
         name:
-          description: "Name is as a query writes it."
+          description: "Name is the name as written in a query."
           type: string
         columns:
-          description: "Columns are empty where they cannot be found."
+          description: "Columns is empty if the schema cannot be determined."
           type: array
           items: {$ref: "#/components/schemas/SQLColumn"}
         writable:
-          description: "Writable says that it has a connector, and columns to write."
+          description: "Writable reports that the table has a connector and columns, so that it can be written to."
           type: boolean
       required: [name, columns]
     SQLView:
-      description: "SQLView is what there is of a text's result so far. Each one replaces the one before."
+      description: "SQLView is a snapshot of a script's result so far. Each snapshot replaces the previous one."
       type: object
       properties:
         tables:
-          description: "Tables are those that the text defines, and the files that it names."
+          description: "Tables lists the tables that the script defines and the files that it refers to."
           type: array
           items: {$ref: "#/components/schemas/SQLTable"}
         columns:
           type: array
           items: {$ref: "#/components/schemas/SQLColumn"}
         rows:
-          description: "Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest."
+          description: "Rows holds at most 1,000 rows, formatted as by weir sql: the first rows, or the latest ones of an append-only stream."
           type: array
           items: {type: array, items: {type: string}}
         nulls:
@@ -2143,78 +2143,78 @@ components:
           type: array
           items: {type: array, items: {type: integer}}
         count:
-          description: "Count is how many rows the result has."
+          description: "Count is the total number of rows in the result."
           type: integer
         live:
-          description: "Live says that the input has no end."
+          description: "Live reports that the input is unbounded."
           type: boolean
         inserts:
-          description: "Inserts says that the last statement is an INSERT."
+          description: "Inserts reports that the last statement is an INSERT."
           type: boolean
         notes:
-          description: "Notes are what people should know beside the rows."
+          description: "Notes holds human-readable remarks about the result."
           type: array
           items: {type: string}
         job:
-          description: "Job is the one that was asked for, to be submitted once it has a place for its state."
+          description: "Job is the requested job specification. Set its state location before you submit it."
           $ref: "#/components/schemas/JobSpec"
         mistake:
-          description: "Mistake says why there is no result, or no more of it."
+          description: "Mistake is the error that prevented or ended the result."
           $ref: "#/components/schemas/SQLMistake"
         done:
-          description: "Done says that this view is the last one."
+          description: "Done reports that this is the final snapshot."
           type: boolean
       required: [tables, columns, rows, count]
     Sample:
-      description: "Sample is some of the records that passed an edge of a job's graph while somebody looked."
+      description: "Sample holds some of the records that passed an edge of a job's graph during a sampling period."
       type: object
       properties:
         job:
           type: string
         edge:
-          description: "Edge is its id, From and To the operators that it joins."
+          description: "Edge is the edge's id; From and To are the operators that it connects."
           type: string
         from:
           type: string
         to:
           type: string
         type:
-          description: "Type is that of the records in Go; nothing where no task has sent any."
+          description: "Type is the Go type of the records. It is absent if no task sent any."
           type: string
         passed:
-          description: "Passed is how many records passed in that time, as far as tasks still looked."
+          description: "Passed is the number of records that passed while the tasks were sampling."
           type: integer
         records:
           type: array
           items: {$ref: "#/components/schemas/SampleRecord"}
       required: [job, edge, from, to, passed, records]
     SampleRecord:
-      description: "SampleRecord is one record."
+      description: "SampleRecord is one sampled record."
       type: object
       properties:
         task:
-          description: "Task is the subtask that sent it."
+          description: "Task is the subtask that sent the record."
           type: integer
         time:
-          description: "Time is its event time in microseconds since 1970; nothing without one."
+          description: "Time is the record's event time in microseconds since 1970, if it has one."
           type: integer
         value:
-          description: "Value is the record, unless it is too long: then Start is how its JSON begins."
+          description: "Value is the record. If the record is too long, Value is absent and Start holds the beginning of its JSON."
         start:
           type: string
         bytes:
-          description: "Bytes is the length of its JSON, or of what it takes in memory where that is too much to be read."
+          description: "Bytes is the length of the record's JSON, or its size in memory if it is too large to encode."
           type: integer
       required: [task, bytes]
     SaveRequest:
-      description: "SaveRequest asks for a savepoint."
+      description: "SaveRequest requests a savepoint."
       type: object
       properties:
         location:
-          description: "Location is the URL, or the directory on the agents, that the savepoint goes to; empty for one beside the job's checkpoints."
+          description: "Location is the URL, or the directory on the agents, to which the savepoint is written. If it is empty, the savepoint is written next to the job's checkpoints."
           type: string
         stop:
-          description: "Stop ends the job with it."
+          description: "Stop stops the job with the savepoint."
           type: boolean
     ScheduleInfo:
       description: "ScheduleInfo is a schedule and its run history."
@@ -2322,7 +2322,7 @@ components:
           type: integer
       required: [time, status]
     StateAnswer:
-      description: "StateAnswer is entries of states, and what they are of."
+      description: "StateAnswer holds state entries, and the point in time at which they were read."
       type: object
       properties:
         job:
@@ -2330,21 +2330,21 @@ components:
         attempt:
           type: integer
         epoch:
-          description: "Epoch is the one that all entries are of; 0: they are as the tasks had them when they were asked."
+          description: "Epoch is the checkpoint from which all entries were read, or 0 if they are the tasks' current values."
           type: integer
         time:
-          description: "Time is when the first task was asked, in microseconds since 1970."
+          description: "Time is when the first task was queried, in microseconds since 1970."
           type: integer
         states:
-          description: "States are in the order in which they were asked for."
+          description: "States is in the order of the request."
           type: array
           items: {$ref: "#/components/schemas/StateEntries"}
         next:
-          description: "Next is the cursor of the next page of a scan; empty: there is none."
+          description: "Next is the cursor of the next page of a scan, or empty on the last page."
           type: string
       required: [job, attempt, time, states]
     StateEntries:
-      description: "StateEntries is what one state has of the keys that were asked for. A key without an entry has none here."
+      description: "StateEntries holds the entries of one state for the requested keys. Keys without a value are omitted."
       type: object
       properties:
         operator:
@@ -2358,7 +2358,7 @@ components:
           items: {$ref: "#/components/schemas/StateEntry"}
       required: [operator, name, kind, entries]
     StateEntry:
-      description: "StateEntry is one value of a key. Fields of structs have their names; bytes are in base64, times in RFC 3339."
+      description: "StateEntry is one value of a key. Struct fields appear under their names, bytes in base64, and times in RFC 3339."
       type: object
       properties:
         key: {}
@@ -2366,21 +2366,21 @@ components:
         namespace: {}
         value: {}
         expires:
-          description: "Expires is when the value is there no more, in RFC 3339."
+          description: "Expires is when the value expires, in RFC 3339."
           type: string
       required: [key, value]
     StateGet:
-      description: "StateGet is keys of one state."
+      description: "StateGet lists the keys to look up in one state."
       type: object
       properties:
         state:
           type: string
         keys:
-          description: "Keys are as in the answer: text is a string, a struct an object of its fields."
+          description: "Keys are encoded as in the response: a string as a JSON string, and a struct as an object with its fields."
           type: array
           items: {}
         map_keys:
-          description: "MapKeys and Namespaces choose one value for each of Keys, where a key has several."
+          description: "MapKeys and Namespaces select one value for each of Keys, if keys have several values."
           type: array
           items: {}
         namespaces:
@@ -2388,11 +2388,11 @@ components:
           items: {}
       required: [state, keys]
     StateInfo:
-      description: "StateInfo is a keyed state of a job that runs, with what is needed to ask for it."
+      description: "StateInfo describes a queryable keyed state of a running job."
       type: object
       properties:
         state:
-          description: "State names it in requests: the operator's id and the state's name, with a slash between. The operator's name will do too, and either part alone where no other state has it."
+          description: "State is the name to use in requests: the operator's id, a slash, and the state's name. The operator's name can replace its id, and either part alone is accepted if it is unambiguous."
           type: string
         operator:
           type: string
@@ -2404,21 +2404,21 @@ components:
           description: "Kind is value, list or map."
           type: string
         key:
-          description: "Key and Value are types, written close to Go: \"{shop int64, day string}\"."
+          description: "Key and Value are types, in a notation similar to Go: \"{shop int64, day string}\"."
           type: string
         value:
           type: string
         map_key:
-          description: "MapKey is the type of the keys within a map, Namespace that of what a key has several values by, such as windows."
+          description: "MapKey is the key type of map state. Namespace is the type that distinguishes several values of one key, such as windows."
           type: string
         namespace:
           type: string
         life:
-          description: "Life is for how long values are kept, in microseconds; 0: for good."
+          description: "Life is the TTL of values in microseconds, or 0 if they never expire."
           type: integer
       required: [state, operator, operator_name, name, kind, key, value]
     StateList:
-      description: "StateList is the states of a job."
+      description: "StateList lists the states of a job."
       type: object
       properties:
         items:
@@ -2426,18 +2426,18 @@ components:
           items: {$ref: "#/components/schemas/StateInfo"}
       required: [items]
     StateQuery:
-      description: "StateQuery asks for keys of one state or several. They are of one epoch, where an epoch is asked for."
+      description: "StateQuery looks up keys in one or more states. With AtEpoch, all values come from the same checkpoint."
       type: object
       properties:
         at:
-          description: "At is AtNow or AtEpoch; AtNow if it is empty."
+          description: "At is AtNow (the default) or AtEpoch."
           type: string
         get:
           type: array
           items: {$ref: "#/components/schemas/StateGet"}
       required: [get]
     Submitted:
-      description: "Submitted is the answer to a job that was handed in."
+      description: "Submitted is the response to a job submission."
       type: object
       properties:
         job:
@@ -2445,10 +2445,10 @@ components:
         version:
           type: integer
         dry_run:
-          description: "DryRun says that nothing was changed."
+          description: "DryRun reports that nothing was changed."
           type: boolean
         notes:
-          description: "Notes say for people what happens, or would: what is replaced, what it waits for."
+          description: "Notes holds human-readable remarks on what happens or would happen, such as which version is replaced and what the job waits for."
           type: array
           items: {type: string}
         index:

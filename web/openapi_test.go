@@ -159,13 +159,13 @@ func (w *writer) about(text string) {
 }
 
 func (w *writer) document() []byte {
-	w.line("# Made from the routes in this folder and the types in api; see openapi_test.go.")
+	w.line("# Generated from the routes in this folder and the types in api; see openapi_test.go.")
 	w.line("openapi: 3.1.0")
 	w.in("info", func() {
 		w.line("title: Weir")
 		w.line("version: v1")
-		w.line("description: %s", strconv.Quote("The HTTP API of a cluster. Fields may be added to answers; none goes or changes its meaning. "+
-			"Times are microseconds since 1970. Every error has the form of ErrorBody. A server that does not lead sends requests on to the leader, or says where it is by 307."))
+		w.line("description: %s", strconv.Quote("The HTTP API of a cluster. Fields may be added to responses, but none is removed or changes its meaning. "+
+			"Times are microseconds since 1970. Every error has the form of ErrorBody. A follower forwards requests to the leader, or redirects to it with status 307."))
 	})
 	w.in("security", func() { w.line("- token: []") })
 	w.in("paths", func() {
@@ -186,12 +186,12 @@ func (w *writer) document() []byte {
 			w.in("token", func() {
 				w.line("type: http")
 				w.line("scheme: bearer")
-				w.line(`description: "weir token create makes one. A role includes those before it: read, data, submit, admin."`)
+				w.line(`description: "Create a token with weir token create. Each role includes the permissions of those before it: read, data, submit, admin."`)
 			})
 		})
 		w.in("responses", func() {
 			w.in("Error", func() {
-				w.line(`description: "It did not work: the status goes with the code"`)
+				w.line(`description: "The request failed; the HTTP status corresponds to the error code"`)
 				w.content("application/json", api.ErrorBody{})
 			})
 		})
@@ -233,7 +233,7 @@ func (w *writer) operation(r *route) {
 	if r.role == "" {
 		w.line("security: []")
 	} else {
-		w.line("description: %s", strconv.Quote("Takes a token with the role "+string(r.role)+"."))
+		w.line("description: %s", strconv.Quote("Requires a token with the role "+string(r.role)+"."))
 	}
 	var inPath []string
 	for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(r.path, -1) {
@@ -263,7 +263,7 @@ func (w *writer) operation(r *route) {
 		w.in(`"200"`, func() {
 			switch {
 			case r.stream:
-				w.line(`description: "A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line"`)
+				w.line(`description: "One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line"`)
 				w.content("application/x-ndjson", r.response)
 			case r.response != nil:
 				w.line("description: OK")
@@ -283,7 +283,7 @@ func (w *writer) operation(r *route) {
 			})
 		}
 		if !r.local {
-			w.in(`"307"`, func() { w.line("description: The leader is at the Location") })
+			w.in(`"307"`, func() { w.line("description: Redirect to the leader, whose URL is in the Location header") })
 		}
 		w.in("default", func() { w.line(`$ref: "#/components/responses/Error"`) })
 	})

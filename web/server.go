@@ -144,7 +144,7 @@ func New(b Backend, o Options) *Server {
 
 // errStops is why the requests end that wait when a server does: they are told so, and take it for no
 // answer.
-var errStops = errors.New("web: the server stops")
+var errStops = errors.New("web: the server is stopping")
 
 // Serve answers on the listener until the context ends, and closes it. It refuses a listener
 // that strangers could reach.

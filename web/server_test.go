@@ -185,7 +185,7 @@ func TestRefused(t *testing.T) {
 			t.Error(got)
 		}
 	})
-	t.Run("page of another site", func(t *testing.T) {
+	t.Run("cross-site requests", func(t *testing.T) {
 		r := httptest.NewRequest("POST", "/v1/jobs", strings.NewReader(wordcount))
 		r.Header.Set("Sec-Fetch-Site", "cross-site")
 		w := httptest.NewRecorder()
@@ -413,7 +413,7 @@ func TestEnded(t *testing.T) {
 	}
 	now = now.Add(time.Hour)
 	w := b.ask(token.Read, "GET", "/v1/jobs", "")
-	if !strings.Contains(w.Body.String(), `the token \"ada\" was good until 2026-01-02T04:04:05Z`) || codeOf(t, w) != api.CodeUnauthenticated {
+	if !strings.Contains(w.Body.String(), `the token \"ada\" expired at 2026-01-02T04:04:05Z`) || codeOf(t, w) != api.CodeUnauthenticated {
 		t.Error(w.Body)
 	}
 }
@@ -570,7 +570,7 @@ func TestServe(t *testing.T) {
 	if l, err = net.Listen("tcp", "0.0.0.0:0"); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Serve(t.Context(), l); err == nil || !strings.Contains(err.Error(), "strangers") {
+	if err := s.Serve(t.Context(), l); err == nil || !strings.Contains(err.Error(), "would let anyone run code") {
 		t.Errorf("listening everywhere: %v", err)
 	}
 }

@@ -21,10 +21,10 @@ func (s *Server) sql(c *call) (any, error) {
 		return nil, err
 	}
 	if len(r.Text)+len(r.Into) > maxSQL {
-		return nil, api.Errorf(api.CodeTooLarge, "the text has more than %d bytes", maxSQL).WithHint("run it by weir sql")
+		return nil, api.Errorf(api.CodeTooLarge, "the SQL is longer than %d bytes", maxSQL).WithHint("run it with weir sql")
 	}
 	if s.opts.SQL == nil {
-		return nil, api.Errorf(api.CodeNotFound, "no SQL runs here").WithHint("ask a server of a cluster")
+		return nil, api.Errorf(api.CodeNotFound, "this process does not run SQL").WithHint("send the query to a server of a cluster")
 	}
 	c.auditStatement(r.Text)
 	out := newLines(c.w)

@@ -54,7 +54,7 @@ func (s *Server) getState(c *call) (any, error) {
 		return nil, err
 	}
 	if !c.query.Has("key") {
-		return nil, invalid("which key is asked for is missing").WithHint("add key=, or read all by /v1/jobs/JOB/state/scan")
+		return nil, invalid("the key parameter is missing").WithHint("add key=, or read all keys with /v1/jobs/JOB/state/scan")
 	}
 	return k.GetOne(c.ctx, c.query.Get("at"), c.query.Get("state"), c.query.Get("key"), cmp.Or(c.query.Get("map_key"), c.query.Get("namespace")))
 }
@@ -90,7 +90,7 @@ func (c *call) callState(k KeyedState) error {
 		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			return api.Errorf(api.CodeTooLarge, "the body is larger than %d bytes", c.server.opts.MaxBody)
 		}
-		return invalid("the body can't be read: %v", err)
+		return invalid("cannot read the request body: %v", err)
 	}
 	answer, err := k.Call(c.ctx, nil, body, c.spend)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *Server) callStates(c *call) (any, error) {
 		})
 	})
 	if err != nil {
-		return nil, invalid("this is for package client: it takes Upgrade: %s, over HTTP/1.1", api.StateProtocol).WithHint("POST /v1/jobs/JOB/state looks up many keys")
+		return nil, invalid("this route is only for the Go client: it requires Upgrade: %s, over HTTP/1.1", api.StateProtocol).WithHint("POST /v1/jobs/JOB/state looks up many keys")
 	}
 	return nil, nil
 }
@@ -149,7 +149,7 @@ func (s *Server) scanState(c *call) (any, error) {
 // spend counts keys that are looked up.
 func (c *call) spend(keys int) error {
 	if !c.server.keys.meter(c.meter(), c.server.opts.Now()).AllowN(c.server.opts.Now(), keys) {
-		return api.Errorf(api.CodeTooMany, "too many keys in a second").WithHint("wait a second; limits.keys_per_second of the server allows more")
+		return api.Errorf(api.CodeTooMany, "too many keys per second").WithHint("wait a second, or raise limits.keys_per_second on the server")
 	}
 	return nil
 }

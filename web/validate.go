@@ -37,7 +37,7 @@ func invalid(format string, args ...any) *api.Error {
 
 func checkName(what, s string) error {
 	if !nameForm().MatchString(s) {
-		return invalid("%s %q: it must be of 1 to 128 letters, digits, dashes, dots and underscores, and begin with a letter or digit", what, s)
+		return invalid("%s %q: it must consist of 1 to 128 letters, digits, dashes, dots and underscores, and begin with a letter or digit", what, s)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func CheckSpec(s *api.JobSpec, locations []string) error {
 		return invalid("job %q: parallelism %d must be from 1 to %d", s.Name, s.Parallelism, maxParallelism)
 	}
 	if s.SlotsPerExecutor < 0 || s.Memory < 0 || s.CPUs < 0 {
-		return invalid("job %q: slots_per_executor, memory and cpus can't be negative", s.Name)
+		return invalid("job %q: slots_per_executor, memory and cpus cannot be negative", s.Name)
 	}
 	switch s.Spread {
 	case "", "spread", "pack", "zone":
@@ -86,7 +86,7 @@ func CheckSpec(s *api.JobSpec, locations []string) error {
 		return err
 	}
 	if s.From != "" && s.State == "" {
-		return invalid("job %q: what starts from a savepoint needs a state", s.Name).WithHint("name a place for its checkpoints")
+		return invalid("job %q: starting from a savepoint requires a state location", s.Name).WithHint("set a location for the job's checkpoints")
 	}
 	if err := checkLocation("state", s.State, locations); err != nil {
 		return err
@@ -103,15 +103,15 @@ func checkAutoscale(s *api.JobSpec) error {
 	switch {
 	case a == nil:
 	case a.Min < 1 || a.Max < a.Min || a.Max > maxParallelism:
-		return invalid("job %q: autoscale from %d to %d: it must be from at least 1 to at least that, and at most %d", s.Name, a.Min, a.Max, maxParallelism)
+		return invalid("job %q: autoscale from %d to %d: the minimum must be at least 1, and the maximum must be between the minimum and %d", s.Name, a.Min, a.Max, maxParallelism)
 	case s.Parallelism < a.Min || s.Parallelism > a.Max:
-		return invalid("job %q: parallelism %d is not from %d to %d, as autoscale says", s.Name, s.Parallelism, a.Min, a.Max)
+		return invalid("job %q: parallelism %d is outside the autoscale range of %d to %d", s.Name, s.Parallelism, a.Min, a.Max)
 	case !(a.Utilization >= 0 && a.Utilization <= 1):
 		return invalid("job %q: autoscale utilization %g must be from 0, the default, to 1", s.Name, a.Utilization)
 	case min(a.UpAfter, a.DownAfter, a.Settle) < 0:
-		return invalid("job %q: the times of autoscale can't be negative", s.Name)
+		return invalid("job %q: autoscale durations must not be negative", s.Name)
 	case max(a.UpAfter, a.DownAfter, a.Settle) > maxAutoscaleTime:
-		return invalid("job %q: the times of autoscale must not be longer than a day", s.Name)
+		return invalid("job %q: autoscale durations must not be longer than a day", s.Name)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func checkProcess(s *api.JobSpec) error {
 		}
 	}
 	if len(s.Args) > maxArgs || total > maxArgBytes {
-		return invalid("job %q: %d arguments of %d bytes are more than %d of %d", s.Name, len(s.Args), total, maxArgs, maxArgBytes)
+		return invalid("job %q: %d arguments with %d bytes exceed the limit of %d with %d", s.Name, len(s.Args), total, maxArgs, maxArgBytes)
 	}
 	total = 0
 	for k, v := range s.Env {
@@ -150,22 +150,22 @@ func checkProcess(s *api.JobSpec) error {
 			return invalid("job %q: the variable %s is in env and in secrets", s.Name, k)
 		}
 		if !nameForm().MatchString(name) {
-			return invalid("job %q: the secret for %s must be a name by which agents hold it, of letters, digits, dashes, dots and underscores", s.Name, k).
-				WithHint("a secret's value never goes into a job: put it into a file of that name in secrets_dir on the agents")
+			return invalid("job %q: the secret for %s must be the name of a secret on the agents, consisting of letters, digits, dashes, dots and underscores", s.Name, k).
+				WithHint("never put a secret's value into a job: store it in a file of that name in secrets_dir on the agents")
 		}
 	}
 	if len(s.Env)+len(s.Secrets) > maxEnv || total > maxEnvBytes {
-		return invalid("job %q: %d variables of %d bytes are more than %d of %d", s.Name, len(s.Env)+len(s.Secrets), total, maxEnv, maxEnvBytes)
+		return invalid("job %q: %d variables with %d bytes exceed the limit of %d with %d", s.Name, len(s.Env)+len(s.Secrets), total, maxEnv, maxEnvBytes)
 	}
 	return nil
 }
 
 func checkVariable(job, name string) error {
 	if !envForm().MatchString(name) {
-		return invalid("job %q: %q is no name of a variable", job, name)
+		return invalid("job %q: %q is not a valid variable name", job, name)
 	}
 	if name == api.ExecutorEnv {
-		return invalid("job %q: the variable %s is the engine's", job, name)
+		return invalid("job %q: the variable %s is reserved for the engine", job, name)
 	}
 	return nil
 }
@@ -186,8 +186,8 @@ func checkLocation(what, s string, locations []string) error {
 		}
 	}
 	if len(locations) > 0 {
-		return invalid("%s %q is in no place where jobs may keep what they save", what, s).
-			WithHint("take one below %s", strings.Join(locations, " or "))
+		return invalid("%s %q is outside the locations where jobs may store checkpoints and savepoints", what, s).
+			WithHint("use a location below %s", strings.Join(locations, " or "))
 	}
 	return nil
 }
@@ -201,18 +201,18 @@ func checkPath(what, s string) error {
 		rest, _, _ = strings.Cut(rest, "?")
 		rest, err := url.PathUnescape(rest) // whoever opens it may, too
 		if err != nil {
-			return invalid("%s %q is no URL: %v", what, s, err)
+			return invalid("%s %q is not a valid URL: %v", what, s, err)
 		}
 		for part := range strings.SplitSeq(rest, "/") {
 			if part == ".." {
-				return invalid("%s %q: a location can't go up by ..", what, s)
+				return invalid("%s %q: a location must not contain ..", what, s)
 			}
 		}
 		if !envForm().MatchString(scheme) || rest == "" {
-			return invalid("%s %q is no URL", what, s)
+			return invalid("%s %q is not a valid URL", what, s)
 		}
 		if strings.Contains(rest, "@") {
-			return invalid("%s: a location holds no user and password", what).WithHint("hand them over as secrets of the job")
+			return invalid("%s: a location must not contain a user name or password", what).WithHint("pass them as secrets of the job")
 		}
 		return nil
 	}

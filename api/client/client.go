@@ -1,12 +1,11 @@
-// Package client asks the HTTP API of a cluster.
+// Package client is a client for the HTTP API of a cluster.
 //
-// A [Client] knows the addresses of servers and asks the first one that answers. What only
-// reads, and uploads and submissions, which are known to the server when they come twice, it tries
-// again; another request that changes something only where it has not reached a server, or the server says that nothing
-// was changed. Errors that a server told are *api.Error, with errors.As.
+// A [Client] has a list of server addresses and uses the first server that responds. It retries reads, and also uploads
+// and submissions, which servers deduplicate. It retries other changes only if the request did not reach a server, or
+// if the server reports that nothing was changed. Errors returned by a server are of type *api.Error; use errors.As.
 //
-// A Client may be used from any goroutine; it starts none that outlives a call, other than the
-// connections that are kept until CloseIdle.
+// A Client is safe for concurrent use. It starts no goroutine that outlives a call, except for its connections, which
+// stay open until CloseIdle.
 package client
 
 import (
@@ -29,24 +28,23 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Config is where a cluster is, and who asks.
+// Config holds a cluster's addresses and the client's credentials.
 type Config struct {
 	// Addresses are URLs of servers, such as https://10.0.0.1:7470.
 	Addresses []string
-	// TLS is for https addresses; nil for what the system trusts.
+	// TLS configures https connections. If it is nil, the system's root certificates are used.
 	TLS *tls.Config
-	// Token is sent with each request; empty for none. It goes nowhere over plain HTTP but to
-	// loopback.
+	// Token, if not empty, is sent with each request. It is never sent over plain HTTP, except to a loopback address.
 	Token string
-	// Rounds is how often all addresses are tried; default 3. It is three times more while servers
-	// elect a leader, and 15 times more for reads that wait, see [Wait]: who waits has been answered
-	// before, and servers are started again.
+	// Rounds is the number of times that all addresses are tried; default 3. It is multiplied by 3 during a leader
+	// election, and by 15 for long-polling reads (see [Wait]), whose caller has reached the cluster before and should
+	// outlast a server restart.
 	Rounds int
-	// Pause is between rounds, and doubles up to 2 s; default 200 ms.
+	// Pause is the initial delay between rounds, and doubles up to 2 s; default 200 ms.
 	Pause time.Duration
 }
 
-// Client asks a cluster.
+// Client sends requests to a cluster.
 type Client struct {
 	config    Config
 	addresses []*url.URL
@@ -56,11 +54,11 @@ type Client struct {
 	calls     sync.Map     // *stateCalls by job
 }
 
-// ErrUnreachable is wrapped by errors that no server has told: none could be asked.
+// ErrUnreachable is wrapped by the error of a request for which no server could be reached.
 var ErrUnreachable = errors.New("no server could be reached")
 
 // errBroken is wrapped by errors of streams that have begun and ended before their time.
-var errBroken = errors.New("the stream has ended too soon")
+var errBroken = errors.New("the stream ended unexpectedly")
 
 // Bounds of what is read.
 const (
@@ -77,7 +75,7 @@ const (
 	electionRounds = 3
 )
 
-// New makes a client. It connects to nothing.
+// New returns a client. It does not connect until the first request.
 func New(c Config) (*Client, error) {
 	if len(c.Addresses) == 0 {
 		return nil, errors.New("client: name the address of a server")
@@ -114,7 +112,7 @@ func New(c Config) (*Client, error) {
 	return cl, nil
 }
 
-// CloseIdle closes connections that are not used, and those for look-ups.
+// CloseIdle closes idle connections and the connections used for state queries.
 func (c *Client) CloseIdle() {
 	c.transport.CloseIdleConnections()
 	c.calls.Range(func(_, s any) bool {
@@ -132,7 +130,7 @@ func (c *Client) safe(u *url.URL) error {
 	if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("client: %s is plain HTTP to another host, which a token must not go over: use https", u)
+	return fmt.Errorf("client: %s is plain HTTP to a remote host, over which a token is never sent: use https", u)
 }
 
 // request is one call, that can be sent several times.
@@ -222,7 +220,7 @@ func (c *Client) send(ctx context.Context, to *url.URL, r request) (*http.Respon
 				return nil, fmt.Errorf("client: %s: %w", u.Host, err)
 			}
 			if u.Scheme == "https" && next.Scheme != "https" {
-				return nil, fmt.Errorf("client: %s sends on from https to %s: it is not asked", u.Host, next)
+				return nil, fmt.Errorf("client: %s redirects from https to %s, which is not followed", u.Host, next)
 			}
 			if err := c.safe(next); err != nil {
 				return nil, err
@@ -234,7 +232,7 @@ func (c *Client) send(ctx context.Context, to *url.URL, r request) (*http.Respon
 			return nil, errorOf(response, u.Host)
 		}
 	}
-	return nil, &api.Error{Code: api.CodeNoLeader, Message: "servers send each other's requests around", Hint: "try again in a moment", Retryable: true}
+	return nil, &api.Error{Code: api.CodeNoLeader, Message: "the servers redirect the request in a loop", Hint: "try again in a moment", Retryable: true}
 }
 
 func (c *Client) once(ctx context.Context, u *url.URL, r request) (*http.Response, error) {
@@ -279,7 +277,7 @@ func errorOf(r *http.Response, host string) error {
 	data, err := io.ReadAll(io.LimitReader(r.Body, maxLine))
 	var b api.ErrorBody
 	if err != nil || json.Unmarshal(data, &b) != nil || b.Error.Code == "" {
-		return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("%s answers %s, which is not what a Weir server says", host, r.Status)}
+		return &api.Error{Code: api.CodeInternal, Message: fmt.Sprintf("%s responded with %s, which is not a response of a Weir server", host, r.Status)}
 	}
 	return &b.Error
 }
@@ -310,7 +308,7 @@ func (c *Client) call(ctx context.Context, r request, in, out any) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return fmt.Errorf("client: reading the answer of %s: %w", response.Request.URL.Host, err)
+		return fmt.Errorf("client: reading the response of %s: %w", response.Request.URL.Host, err)
 	}
 	return nil
 }

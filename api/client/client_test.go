@@ -234,7 +234,7 @@ func TestLeaderElsewhere(t *testing.T) {
 	}
 	// The token goes to no other host in the clear.
 	s = newScript(t, sendTo("http://192.0.2.1:1"))
-	if _, err := newClient(t, s.URL).Submit(t.Context(), api.JobSpec{Name: "a"}, true); err == nil || !strings.Contains(err.Error(), "must not go") {
+	if _, err := newClient(t, s.URL).Submit(t.Context(), api.JobSpec{Name: "a"}, true); err == nil || !strings.Contains(err.Error(), "a token is never sent") {
 		t.Errorf("%v", err)
 	}
 	if _, err := New(Config{Addresses: []string{"http://192.0.2.1:1"}, Token: "x"}); err == nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Proxy passes requests on to the cluster as this client's: with its certificate and its token, to the
-// server that answered last, and to another one where that cannot be reached. Who may use it is for the
-// caller to decide.
+// Proxy returns a handler that forwards requests to the cluster with this client's certificate and token. It uses the
+// server that responded last, and fails over to another one if that is unreachable. The caller is responsible for
+// access control.
 func (c *Client) Proxy() http.Handler {
 	return &httputil.ReverseProxy{
 		Transport:     proxied{c},

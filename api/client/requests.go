@@ -13,10 +13,10 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// Page is a part of a list.
+// Page selects a page of a list.
 type Page struct {
-	Cursor string // the Next of the page before
-	Limit  int    // 0 is the server's
+	Cursor string // the Next field of the previous page
+	Limit  int    // 0 uses the server's default
 }
 
 func (p Page) query() url.Values {
@@ -30,11 +30,11 @@ func (p Page) query() url.Values {
 	return q
 }
 
-// Wait has a read answer when what it reads is newer than the index, or after the time. The zero
-// Wait waits for nothing.
+// Wait enables long polling: a read returns when its data is newer than the index, or when the time has passed. With
+// the zero Wait a read returns immediately.
 type Wait struct {
 	Index uint64
-	For   time.Duration // 0 is the server's
+	For   time.Duration // 0 uses the server's default
 }
 
 // waitParam is on requests that wait.
@@ -58,7 +58,7 @@ func post[T any](ctx context.Context, c *Client, path string, q url.Values, in a
 	return v, c.call(ctx, request{method: http.MethodPost, path: path, query: q}, in, &v)
 }
 
-// All reads the pages of a list to its end.
+// All reads all pages of a list.
 func All[T any](read func(Page) (items []T, next string, err error)) ([]T, error) {
 	all := []T{}
 	for p := (Page{Limit: 1000}); ; {
@@ -82,17 +82,17 @@ func nodePath(id api.NodeID, rest string) string { return "/v1/nodes/" + inPlace
 
 func inPlace(name string) string { return strings.ReplaceAll(name, "/", "%2F") }
 
-// Health asks any server.
+// Health returns the health of the first server that responds.
 func (c *Client) Health(ctx context.Context) (api.Health, error) {
 	return get[api.Health](ctx, c, "/v1/health", nil)
 }
 
-// Leader says who leads.
+// Leader returns the current leader.
 func (c *Client) Leader(ctx context.Context) (api.LeaderInfo, error) {
 	return get[api.LeaderInfo](ctx, c, "/v1/leader", nil)
 }
 
-// Members lists agents by gossip.
+// Members lists the gossip members.
 func (c *Client) Members(ctx context.Context, p Page) (api.MemberList, error) {
 	return get[api.MemberList](ctx, c, "/v1/members", p.query())
 }
@@ -102,37 +102,37 @@ func (c *Client) Jobs(ctx context.Context, p Page, w Wait) (api.JobList, error) 
 	return get[api.JobList](ctx, c, "/v1/jobs", w.add(p.query()))
 }
 
-// Job is one with its executors.
+// Job returns a job and its executors.
 func (c *Client) Job(ctx context.Context, name string, w Wait) (api.JobInfo, error) {
 	return get[api.JobInfo](ctx, c, jobPath(name, ""), w.add(url.Values{}))
 }
 
-// Graph is what a job runs.
+// Graph returns a job's execution plan.
 func (c *Client) Graph(ctx context.Context, name string) (api.JobGraph, error) {
 	return get[api.JobGraph](ctx, c, jobPath(name, "/graph"), nil)
 }
 
-// Stats is what a job does.
+// Stats returns a job's current metrics.
 func (c *Client) Stats(ctx context.Context, name string) (api.JobStats, error) {
 	return get[api.JobStats](ctx, c, jobPath(name, "/stats"), nil)
 }
 
-// Events lists what happened to a job.
+// Events lists a job's events.
 func (c *Client) Events(ctx context.Context, name string, p Page) (api.JobEventList, error) {
 	return get[api.JobEventList](ctx, c, jobPath(name, "/events"), p.query())
 }
 
-// Checkpoints lists a job's.
+// Checkpoints lists a job's retained checkpoints.
 func (c *Client) Checkpoints(ctx context.Context, name string, p Page) (api.CheckpointList, error) {
 	return get[api.CheckpointList](ctx, c, jobPath(name, "/checkpoints"), p.query())
 }
 
-// Savepoints lists a job's.
+// Savepoints lists a job's savepoints.
 func (c *Client) Savepoints(ctx context.Context, name string, p Page) (api.CheckpointList, error) {
 	return get[api.CheckpointList](ctx, c, jobPath(name, "/savepoints"), p.query())
 }
 
-// Submit hands in a job, once, though it may have to ask more than once.
+// Submit submits a job. The submission is applied only once, even if the request has to be retried.
 func (c *Client) Submit(ctx context.Context, spec api.JobSpec, dry bool) (done api.Submitted, err error) {
 	q := url.Values{}
 	if dry {
@@ -143,12 +143,12 @@ func (c *Client) Submit(ctx context.Context, spec api.JobSpec, dry bool) (done a
 	return done, c.call(ctx, request{method: http.MethodPost, path: "/v1/jobs", query: q, repeatable: true}, spec, &done)
 }
 
-// Stop ends a job's sources.
+// Stop drains a job: its sources stop, and the records already read are processed and committed.
 func (c *Client) Stop(ctx context.Context, name string) (api.Done, error) {
 	return post[api.Done](ctx, c, jobPath(name, "/stop"), nil, nil)
 }
 
-// Cancel ends a job as it is.
+// Cancel stops a job immediately.
 func (c *Client) Cancel(ctx context.Context, name string) (api.Done, error) {
 	return post[api.Done](ctx, c, jobPath(name, "/cancel"), nil, nil)
 }
@@ -158,17 +158,17 @@ func (c *Client) Save(ctx context.Context, name string, r api.SaveRequest) (api.
 	return post[api.Done](ctx, c, jobPath(name, "/save"), nil, r)
 }
 
-// Restart starts a job again.
+// Restart restarts a job from its latest checkpoint.
 func (c *Client) Restart(ctx context.Context, name string) (api.Done, error) {
 	return post[api.Done](ctx, c, jobPath(name, "/restart"), nil, nil)
 }
 
-// Rollback has an earlier version of a job go on.
+// Rollback replaces a job's current version with an earlier one.
 func (c *Client) Rollback(ctx context.Context, name string, r api.RollbackRequest) (api.Done, error) {
 	return post[api.Done](ctx, c, jobPath(name, "/rollback"), nil, r)
 }
 
-// Rescale gives a job another parallelism.
+// Rescale changes a job's parallelism.
 func (c *Client) Rescale(ctx context.Context, name string, r api.RescaleRequest) (api.Done, error) {
 	return post[api.Done](ctx, c, jobPath(name, "/rescale"), nil, r)
 }
@@ -178,13 +178,13 @@ func (c *Client) Nodes(ctx context.Context, p Page, w Wait) (api.NodeList, error
 	return get[api.NodeList](ctx, c, "/v1/nodes", w.add(p.query()))
 }
 
-// Node is one of them.
+// Node returns one agent.
 func (c *Client) Node(ctx context.Context, id api.NodeID, w Wait) (api.NodeInfo, error) {
 	return get[api.NodeInfo](ctx, c, nodePath(id, ""), w.add(url.Values{}))
 }
 
-// Drain empties an agent. Executors that have no other place are ended after the time within,
-// 0 being never.
+// Drain stops scheduling on an agent and moves its executors elsewhere. Executors that cannot be moved are stopped
+// after the duration within, or never if it is 0.
 func (c *Client) Drain(ctx context.Context, id api.NodeID, within time.Duration) (api.Done, error) {
 	q := url.Values{}
 	if within != 0 {
@@ -193,56 +193,57 @@ func (c *Client) Drain(ctx context.Context, id api.NodeID, within time.Duration)
 	return post[api.Done](ctx, c, nodePath(id, "/drain"), q, nil)
 }
 
-// Undrain gives it work again.
+// Undrain allows scheduling on an agent again.
 func (c *Client) Undrain(ctx context.Context, id api.NodeID) (api.Done, error) {
 	return post[api.Done](ctx, c, nodePath(id, "/undrain"), nil, nil)
 }
 
-// Audit reads the newest entries of the audit log.
+// Audit returns the latest entries of the audit log.
 func (c *Client) Audit(ctx context.Context, limit int) (api.AuditList, error) {
 	return get[api.AuditList](ctx, c, "/v1/audit", Page{Limit: limit}.query())
 }
 
-// GossipKeys lists the keys that gossip is sealed with.
+// GossipKeys lists the gossip encryption keys.
 func (c *Client) GossipKeys(ctx context.Context) (api.GossipKeyList, error) {
 	return get[api.GossipKeyList](ctx, c, "/v1/gossip/keys", nil)
 }
 
-// AddGossipKey has all agents open what is sealed with a key.
+// AddGossipKey adds a key to all agents, so that they can decrypt gossip with it.
 func (c *Client) AddGossipKey(ctx context.Context, key []byte) (api.GossipKeyList, error) {
 	return post[api.GossipKeyList](ctx, c, "/v1/gossip/keys/add", nil, api.GossipKeyRequest{Key: key})
 }
 
-// UseGossipKey has all agents seal with a key.
+// UseGossipKey makes all agents encrypt gossip with a key.
 func (c *Client) UseGossipKey(ctx context.Context, name string) (api.GossipKeyList, error) {
 	return post[api.GossipKeyList](ctx, c, "/v1/gossip/keys/use", nil, api.GossipKeyRequest{Name: name})
 }
 
-// RemoveGossipKey has all agents forget a key.
+// RemoveGossipKey removes a key from all agents.
 func (c *Client) RemoveGossipKey(ctx context.Context, name string) (api.GossipKeyList, error) {
 	return post[api.GossipKeyList](ctx, c, "/v1/gossip/keys/remove", nil, api.GossipKeyRequest{Name: name})
 }
 
-// Artifact says whether a program is there: an *api.Error of CodeNotFound if it is not.
+// Artifact describes an uploaded program. It returns an *api.Error with CodeNotFound if the program has not been
+// uploaded.
 func (c *Client) Artifact(ctx context.Context, hash string) (api.ArtifactInfo, error) {
 	return get[api.ArtifactInfo](ctx, c, "/v1/artifacts/"+hash, nil)
 }
 
-// Upload brings a program. open is called for each try.
+// Upload uploads a program. open is called once for each attempt.
 func (c *Client) Upload(ctx context.Context, hash string, size int64, open func() (io.ReadCloser, error)) (info api.ArtifactInfo, err error) {
 	r := request{method: http.MethodPut, path: "/v1/artifacts/" + hash, kind: "application/octet-stream", size: size, body: open, repeatable: true}
 	return info, c.call(ctx, r, nil, &info)
 }
 
-// ProfileQuery says which profile.
+// ProfileQuery selects a profile.
 type ProfileQuery struct {
 	Kind    string
 	Seconds int         // for kinds that are sampled
-	Alloc   api.AllocID // empty: of the job's coordinator
+	Alloc   api.AllocID // empty selects the job's coordinator
 }
 
-// Profile takes a profile of an executor of a job, and gives it as go tool pprof reads it. The
-// reader must be closed; it ends with an error if it is not whole.
+// Profile profiles an executor of a job, and returns the profile in the format of go tool pprof. The caller must close
+// the reader, which returns an error if the profile is truncated.
 func (c *Client) Profile(ctx context.Context, name string, p ProfileQuery) (io.ReadCloser, error) {
 	q := url.Values{"kind": {p.Kind}, "seconds": {strconv.Itoa(p.Seconds)}}
 	if p.Alloc != "" {

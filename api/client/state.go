@@ -18,20 +18,20 @@ import (
 	"github.com/weirflow/weir/flow/codec"
 )
 
-// States lists the keyed states of a job that runs.
+// States lists the keyed states of a running job.
 func (c *Client) States(ctx context.Context, job string) (api.StateList, error) {
 	return get[api.StateList](ctx, c, jobPath(job, "/states"), nil)
 }
 
-// GetStates looks up keys of one state or several. A program that knows the types had better use a [State].
+// GetStates looks up keys in one or more states. A program that knows the types should use a [State] instead.
 func (c *Client) GetStates(ctx context.Context, job string, q *api.StateQuery) (a api.StateAnswer, err error) {
 	return a, c.call(ctx, request{method: http.MethodPost, path: jobPath(job, "/state"), repeatable: true}, q, &a)
 }
 
-// KeyQuery asks for one key as people write it: text as it is, all else as JSON.
+// KeyQuery selects one key. A string key is written as plain text, and any other key as JSON.
 type KeyQuery struct {
 	State, Key string
-	// MapKey and Namespace choose one of several values. Default: all.
+	// MapKey and Namespace select one of a key's values. Default: all.
 	MapKey, Namespace string
 	// At is api.AtNow or api.AtEpoch. Default: api.AtNow.
 	At string
@@ -48,13 +48,14 @@ func (c *Client) GetState(ctx context.Context, job string, k KeyQuery) (api.Stat
 	return get[api.StateAnswer](ctx, c, jobPath(job, "/state"), q)
 }
 
-// ScanState reads a page of a state's entries at the newest epoch; all pages are of one.
+// ScanState returns a page of a state's entries as of the latest checkpoint. All pages of a scan read the same
+// checkpoint.
 func (c *Client) ScanState(ctx context.Context, job, state string, p Page) (api.StateAnswer, error) {
 	return c.ScanRange(ctx, job, state, api.KeyRange{}, p)
 }
 
-// ScanRange is ScanState for the keys of a range, in no order. The job looks at all keys for it, so a page may have few entries, or none,
-// and a Next all the same.
+// ScanRange is like ScanState, but returns only the keys in a range, unsorted. The job filters all its keys, so a page
+// can have few entries or none and still have a Next cursor.
 func (c *Client) ScanRange(ctx context.Context, job, state string, keys api.KeyRange, p Page) (api.StateAnswer, error) {
 	q := p.query()
 	q.Set("state", state)
@@ -66,30 +67,30 @@ func (c *Client) ScanRange(ctx context.Context, job, state string, keys api.KeyR
 	return get[api.StateAnswer](ctx, c, jobPath(job, "/state/scan"), q)
 }
 
-// State looks up keys of a state whose types the program knows: K is that of keys, V that of values, a slice for lists.
-// It may know other types than the job, as long as they can be read as those: fields go by their names. States
-// with several values for each key are not for it; see [Client.GetStates].
+// State is a typed client for queryable state. K is the key type and V the value type, which is a slice for list state.
+// The types can differ from the job's as long as they are compatible; struct fields are matched by name. State does not
+// support states with several values per key; use [Client.GetStates] for those.
 //
-// It may be used from any goroutine.
+// A State is safe for concurrent use.
 type State[K comparable, V any] struct{ s untypedState }
 
-// NewState makes one; see api.StateInfo for how states are named. It connects to nothing.
+// NewState returns a State. See api.StateInfo for how states are named. It does not connect until the first query.
 func NewState[K comparable, V any](c *Client, job, state string) (*State[K, V], error) {
 	s := &State[K, V]{}
 	return s, s.s.init(c, job, state, reflect.TypeFor[K](), reflect.TypeFor[V]())
 }
 
-// Moment is what an answer is of.
+// Moment identifies the point in a job's execution at which values were read.
 type Moment struct {
-	// Attempt counts how often the job has begun, again or for the first time.
+	// Attempt is the job's execution attempt, which increases at each start and restart.
 	Attempt uint64
-	// Epoch is the one that all values are of; 0: they are as the tasks had them when they were asked.
+	// Epoch is the checkpoint from which all values were read, or 0 if they are the tasks' current values.
 	Epoch uint64
-	// Time is when the first task was asked.
+	// Time is when the first task was queried.
 	Time time.Time
 }
 
-// Get looks up a key as it is now; ok is false where there is no value.
+// Get returns the current value of a key. ok is false if the key has no value.
 func (s *State[K, V]) Get(ctx context.Context, key K) (v V, ok bool, err error) {
 	_, err = s.s.get(ctx, api.AtNow, unsafe.Pointer(&key), 1, func(int) unsafe.Pointer {
 		ok = true
@@ -98,7 +99,8 @@ func (s *State[K, V]) Get(ctx context.Context, key K) (v V, ok bool, err error) 
 	return v, ok, err
 }
 
-// GetAll looks up keys at api.AtNow or api.AtEpoch, and calls found with the number of each that has a value.
+// GetAll looks up keys at api.AtNow or api.AtEpoch, and calls found with the index and value of each key that has a
+// value.
 func (s *State[K, V]) GetAll(ctx context.Context, at string, keys []K, found func(i int, v V)) (Moment, error) {
 	values, there := make([]V, len(keys)), make([]bool, len(keys))
 	m, err := s.s.get(ctx, at, unsafe.Pointer(unsafe.SliceData(keys)), len(keys), func(i int) unsafe.Pointer {
@@ -173,7 +175,7 @@ func (s *untypedState) get(ctx context.Context, at string, keys unsafe.Pointer, 
 	}
 	var r api.StateReply
 	if rest, err := replies.Decode(data, &r); err != nil || len(rest) > 0 {
-		return m, fmt.Errorf("client: what is told of state %s can't be read: %w", s.state, errors.Join(err, errors.New("or has more behind it")))
+		return m, fmt.Errorf("client: cannot decode the response for state %s: %w", s.state, errors.Join(err, errors.New("it is malformed or has trailing data")))
 	}
 	k, err := s.types(&r)
 	if err != nil {
@@ -181,10 +183,10 @@ func (s *untypedState) get(ctx context.Context, at string, keys unsafe.Pointer, 
 	}
 	for _, e := range r.Entries {
 		if e.Key < 0 || e.Key >= n {
-			return m, fmt.Errorf("client: there is an answer of state %s to what was not asked", s.state)
+			return m, fmt.Errorf("client: the response for state %s contains a key that was not requested", s.state)
 		}
 		if rest, err := k.read.Decode(e.Value, to(e.Key)); err != nil || len(rest) > 0 {
-			return m, fmt.Errorf("client: state %s of job %s: a value can't be read: %w", s.state, s.job, err)
+			return m, fmt.Errorf("client: state %s of job %s: a value cannot be read: %w", s.state, s.job, err)
 		}
 	}
 	return Moment{r.Attempt, r.Epoch, time.UnixMicro(r.Time)}, nil
@@ -200,7 +202,7 @@ func (s *untypedState) post(ctx context.Context, call []byte) ([]byte, error) {
 	defer response.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	if err != nil {
-		return nil, fmt.Errorf("client: reading the answer of %s: %w", response.Request.URL.Host, err)
+		return nil, fmt.Errorf("client: reading the response of %s: %w", response.Request.URL.Host, err)
 	}
 	return data, nil
 }
@@ -218,7 +220,7 @@ func (s *untypedState) types(r *api.StateReply) (*knownTypes, error) {
 		return nil, fmt.Errorf("client: state %s of job %s has keys of type %s, and not %s", s.state, s.job, has.Key, own)
 	}
 	if has.Part.Kind != "" {
-		return nil, fmt.Errorf("client: state %s of job %s has several values for each key, by %s: use Client.GetStates", s.state, s.job, has.Part)
+		return nil, fmt.Errorf("client: state %s of job %s has several values per key, by %s: use Client.GetStates", s.state, s.job, has.Part)
 	}
 	read, err := s.value.Reading(has.Value, codec.ForValue)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/weirflow/weir/api"
 )
 
-// FollowEvents calls emit with a job's events behind the sequence number, until the job has
-// ended. Where a server goes it reads on from the next.
+// FollowEvents calls emit for each of a job's events after the given sequence number, until the job has ended. If the
+// server becomes unavailable, it resumes on another one.
 func (c *Client) FollowEvents(ctx context.Context, name string, after uint64, emit func(api.JobEvent) error) error {
 	return c.follow(ctx, func(patient bool, heard func()) error {
 		r := request{path: jobPath(name, "/events/stream"), query: url.Values{"cursor": {strconv.FormatUint(after, 10)}}, patient: patient}
@@ -28,15 +28,16 @@ func (c *Client) FollowEvents(ctx context.Context, name string, after uint64, em
 	})
 }
 
-// LogQuery says which lines; see the API.
+// LogQuery selects log lines; see the HTTP API for its fields.
 type LogQuery struct {
 	Alloc  api.AllocID
 	Stream string
-	Tail   int // below 0 is the server's
+	Tail   int // a negative value uses the server's default
 	Follow bool
 }
 
-// Logs calls emit with each line. Where it follows them and a server goes, it reads on from the next.
+// Logs calls emit for each log line. If it is following the logs and the server becomes unavailable, it resumes on
+// another one.
 func (c *Client) Logs(ctx context.Context, name string, l LogQuery, emit func(api.LogLine) error) error {
 	if !l.Follow {
 		return c.logs(ctx, name, l, false, emit)
@@ -183,7 +184,7 @@ func stream[T any](ctx context.Context, c *Client, r request, emit func(T) error
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return fmt.Errorf("%w: reading on from %s: %w", errBroken, response.Request.URL.Host, err)
+		return fmt.Errorf("%w: reading from %s: %w", errBroken, response.Request.URL.Host, err)
 	}
 	return nil
 }

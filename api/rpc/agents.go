@@ -170,7 +170,7 @@ func (s *NodeServer) read(stream grpc.ServerStream) error {
 	}
 	q := new(Read)
 	if err := unpack(b, q); err != nil {
-		return status.Error(codes.InvalidArgument, "what is to be read: "+cut(err.Error()))
+		return status.Error(codes.InvalidArgument, "invalid read request: "+cut(err.Error()))
 	}
 	r, err := s.node.Open(stream.Context(), q)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 // maxDepth is how deep a message may be nested. None of ours is deeper than 6.
 const maxDepth = 16
 
-var errCut = errors.New("it is cut short")
+var errCut = errors.New("it is truncated")
 
 // check walks through a msgpack value and refuses what is not one whole value, or is
 // nested too deeply: a decoder recurses into what it skips, and a stack that has no end
@@ -22,7 +22,7 @@ func check(data []byte) error {
 		for left[depth] == 0 {
 			if depth == 0 {
 				if len(data) > 0 {
-					return fmt.Errorf("%d bytes follow it", len(data))
+					return fmt.Errorf("%d trailing bytes", len(data))
 				}
 				return nil
 			}
@@ -84,7 +84,7 @@ func head(data []byte) (size int, inner uint64, err error) {
 	case c == 0xde || c == 0xdf:
 		width, per = 2<<(c-0xde), 2
 	default:
-		return 0, 0, fmt.Errorf("the byte %#x begins no value", c)
+		return 0, 0, fmt.Errorf("the byte %#x is not a valid type code", c)
 	}
 	if len(data) < 1+width {
 		return 0, 0, errCut

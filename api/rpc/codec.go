@@ -18,7 +18,7 @@ func (codec) Name() string { return "weir" }
 func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	b, ok := v.(*[]byte)
 	if !ok {
-		return nil, fmt.Errorf("rpc: %T is not encoded here", v)
+		return nil, fmt.Errorf("rpc: cannot encode %T", v)
 	}
 	return mem.BufferSlice{mem.SliceBuffer(*b)}, nil
 }
@@ -27,7 +27,7 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	b, ok := v.(*[]byte)
 	if !ok {
-		return fmt.Errorf("rpc: %T is not decoded here", v)
+		return fmt.Errorf("rpc: cannot decode %T", v)
 	}
 	*b = data.Materialize()
 	return nil

@@ -75,9 +75,9 @@ func (l *Link) greet(ctx context.Context, h api.Hello, opt Options) error {
 	w, ok := m.(*welcome)
 	switch {
 	case !ok:
-		return fmt.Errorf("rpc: its first message is %T, no welcome", m)
+		return fmt.Errorf("rpc: its first message is %T, not a welcome", m)
 	case w.Term != h.Term:
-		return fmt.Errorf("%w: the coordinator is of term %d, the executor of %d", ErrTerm, w.Term, h.Term)
+		return fmt.Errorf("%w: the coordinator has term %d, and the executor has term %d", ErrTerm, w.Term, h.Term)
 	}
 	return nil
 }

@@ -219,9 +219,9 @@ func TestRefused(t *testing.T) {
 		want   string
 	}{
 		{func(h *api.Hello) { h.Job = "k" }, ErrRefused, `coordinator of job "j", not of "k"`},
-		{func(h *api.Hello) { h.Term = 2 }, ErrTerm, "is of term 3, the executor knows of 2"},
-		{func(h *api.Hello) { h.Term = 4 }, ErrTerm, "is of term 3, and there is one of term 4"},
-		{func(h *api.Hello) { h.Fingerprint = "g" }, ErrRefused, "builds another graph: its fingerprint is g, that of the coordinator's is f"},
+		{func(h *api.Hello) { h.Term = 2 }, ErrTerm, "has term 3, and the executor has the older term 2"},
+		{func(h *api.Hello) { h.Term = 4 }, ErrTerm, "has term 3, and has been replaced by one with term 4"},
+		{func(h *api.Hello) { h.Fingerprint = "g" }, ErrRefused, "builds a different graph: its fingerprint is g, and the coordinator's is f"},
 		{func(h *api.Hello) { h.Alloc = "" }, ErrRefused, "has no name"},
 		{func(h *api.Hello) { h.Slots = -1 }, ErrRefused, "-1 slots"},
 	} {
@@ -332,7 +332,7 @@ func TestBehind(t *testing.T) {
 	}
 	run(t, l, newTape())
 	(<-c.joined).AddSplits(&api.AddSplits{Splits: []api.Split{{Data: make([]byte, 3<<20)}}})
-	if err := within(t, c.left); err == nil || !strings.Contains(err.Error(), "larger than the 2097152 that are allowed") {
+	if err := within(t, c.left); err == nil || !strings.Contains(err.Error(), "exceeds the limit of 2097152") {
 		t.Error(err)
 	}
 }

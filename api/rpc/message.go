@@ -53,7 +53,7 @@ var (
 func (k kinds) encode(m any) ([]byte, error) {
 	name, ok := k.name[reflect.TypeOf(m).Elem()]
 	if !ok {
-		panic(fmt.Sprintf("rpc: %T is no message of this direction", m))
+		panic(fmt.Sprintf("rpc: %T cannot be sent in this direction", m))
 	}
 	var b bytes.Buffer
 	e := msgpack.NewEncoder(&b)
@@ -80,7 +80,7 @@ func (k kinds) decode(data []byte) (any, error) {
 	d := msgpack.NewDecoder(r)
 	n, err := d.DecodeMapLen()
 	if err != nil || n != 1 {
-		return nil, fmt.Errorf("rpc: a message of %d bytes is not one kind and its body", len(data))
+		return nil, fmt.Errorf("rpc: a message of %d bytes does not consist of one kind and its body", len(data))
 	}
 	name, err := d.DecodeString()
 	if err != nil {
@@ -116,7 +116,7 @@ func deliverUp(m any, s api.Scheduler) error {
 	case *api.Settle:
 		s.Settle(m)
 	default:
-		return fmt.Errorf("rpc: %T has no place here", m)
+		return fmt.Errorf("rpc: unexpected message %T", m)
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func deliverDown(m any, w api.Worker) error {
 	case *api.CancelTasks:
 		w.CancelTasks(m)
 	default:
-		return fmt.Errorf("rpc: %T has no place here", m)
+		return fmt.Errorf("rpc: unexpected message %T", m)
 	}
 	return nil
 }

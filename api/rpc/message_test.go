@@ -137,19 +137,19 @@ func TestGarbage(t *testing.T) {
 		data []byte
 		want string
 	}{
-		"nothing":      {nil, "cut short"},
-		"a number":     {[]byte{7}, "is not one kind"},
-		"two kinds":    {[]byte("\x82\xa4ping\x80\xa4ping\x80"), "is not one kind"},
+		"nothing":      {nil, "truncated"},
+		"a number":     {[]byte{7}, "does not consist of one kind"},
+		"two kinds":    {[]byte("\x82\xa4ping\x80\xa4ping\x80"), "does not consist of one kind"},
 		"unknown":      {[]byte("\x81\xa4pang\x80"), `"pang", which this release does not know`},
 		"no text":      {[]byte{0x81, 1, 0x80}, "the kind of a message"},
 		"other bodies": {[]byte("\x81\xa9committed\x01"), "decoding committed"},
-		"more bytes":   {append(bytes.Clone(ok), 1), "1 bytes follow it"},
-		"unused byte":  {[]byte{0xc1}, "begins no value"},
+		"more bytes":   {append(bytes.Clone(ok), 1), "1 trailing bytes"},
+		"unused byte":  {[]byte{0xc1}, "is not a valid type code"},
 		"deep":         {bytes.Repeat([]byte{0x91}, 1<<20), "nested deeper"},
 		"deep, unread": {append([]byte("\x81\xa9committed\x81\xa1x"), bytes.Repeat([]byte{0x91}, 1<<20)...), "nested deeper"},
-		"long list":    {[]byte{0xdd, 0xff, 0xff, 0xff, 0xff}, "cut short"},
-		"long map":     {[]byte{0xdf, 0xff, 0xff, 0xff, 0xff, 1}, "cut short"},
-		"long bytes":   {[]byte{0xc6, 0xff, 0xff, 0xff, 0xff, 1}, "cut short"},
+		"long list":    {[]byte{0xdd, 0xff, 0xff, 0xff, 0xff}, "truncated"},
+		"long map":     {[]byte{0xdf, 0xff, 0xff, 0xff, 0xff, 1}, "truncated"},
+		"long bytes":   {[]byte{0xc6, 0xff, 0xff, 0xff, 0xff, 1}, "truncated"},
 	} {
 		if m, err := down.decode(c.data); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v; not %q", what, m, err, c.want)

@@ -16,16 +16,16 @@ import (
 var (
 	// ErrRefused is wrapped by the error of an executor that the coordinator does not want,
 	// and will not want when it comes again: it is of another job, or has built another graph.
-	ErrRefused = errors.New("the coordinator refuses this executor")
+	ErrRefused = errors.New("the coordinator rejected this executor")
 	// ErrTerm is wrapped by the error of an executor and a coordinator that are of different
 	// terms: one of them is out of date.
-	ErrTerm = errors.New("coordinator and executor are of different terms")
+	ErrTerm = errors.New("the coordinator and the executor have different terms")
 	// ErrOver is wrapped by the error of a link whose job has ended.
 	ErrOver = errors.New("the job has ended")
 	// ErrSilent is wrapped by the error of a peer that was not heard for too long.
-	ErrSilent = errors.New("it is silent")
+	ErrSilent = errors.New("it is not responding")
 	// ErrBehind is wrapped by the error of a peer that does not take what it is sent.
-	ErrBehind = errors.New("it does not take its messages")
+	ErrBehind = errors.New("it is not reading its messages")
 )
 
 // Options are those of both sides. The zero value works.
@@ -43,7 +43,7 @@ type Options struct {
 	Log  *slog.Logger // default: nothing is logged
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Ping <= 0 {
 		o.Ping = time.Second
@@ -75,12 +75,12 @@ func (i Identity) Admit(h *api.Hello) error {
 	case h.Job != i.Job:
 		return fmt.Errorf("%w: this is the coordinator of job %q, not of %q", ErrRefused, i.Job, h.Job)
 	case h.Term < i.Term:
-		return fmt.Errorf("%w: the coordinator is of term %d, the executor knows of %d only", ErrTerm, i.Term, h.Term)
+		return fmt.Errorf("%w: the coordinator has term %d, and the executor has the older term %d", ErrTerm, i.Term, h.Term)
 	case h.Term > i.Term:
-		return fmt.Errorf("%w: the coordinator is of term %d, and there is one of term %d by now", ErrTerm, i.Term, h.Term)
+		return fmt.Errorf("%w: the coordinator has term %d, and has been replaced by one with term %d", ErrTerm, i.Term, h.Term)
 	case h.Fingerprint != i.Fingerprint:
-		return fmt.Errorf("%w: the program on this agent builds another graph: its fingerprint is %.16s, that of the coordinator's is %.16s; "+
-			"a pipeline must depend on nothing but its arguments (not on the host, the time, or the order of a map)",
+		return fmt.Errorf("%w: the program on this agent builds a different graph: its fingerprint is %.16s, and the coordinator's is %.16s; "+
+			"a pipeline must depend only on its arguments (not on the host, the time, or map iteration order)",
 			ErrRefused, h.Fingerprint, i.Fingerprint)
 	case h.Alloc == "":
 		return fmt.Errorf("%w: it has no name", ErrRefused)

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrUnreachable says that an agent does not answer. Callers may use errors.Is.
-var ErrUnreachable = errors.New("rpc: the agent does not answer")
+var ErrUnreachable = errors.New("rpc: the agent does not respond")
 
 // What an executor can ask an agent to do with outputs; see OutputCall.
 const (
@@ -95,18 +95,18 @@ func NewOutputServer(o Outputs, conf *tls.Config, allowed func(*tls.ConnectionSt
 func (s *OutputServer) asked(ctx context.Context, b []byte) (*OutputCall, error) {
 	q := new(OutputCall)
 	if err := unpack(b, q); err != nil {
-		return nil, status.Error(codes.InvalidArgument, "a call for outputs: "+cut(err.Error()))
+		return nil, status.Error(codes.InvalidArgument, "invalid request for shuffle outputs: "+cut(err.Error()))
 	}
 	if s.allowed == nil {
 		return q, nil
 	}
 	p, _ := grpcpeer.FromContext(ctx)
 	if p == nil {
-		return nil, status.Error(codes.PermissionDenied, "nobody knows who asks for outputs")
+		return nil, status.Error(codes.PermissionDenied, "the request for shuffle outputs is not authenticated")
 	}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok {
-		return nil, status.Error(codes.PermissionDenied, "who asks for outputs has no certificate")
+		return nil, status.Error(codes.PermissionDenied, "the request for shuffle outputs has no client certificate")
 	}
 	if err := s.allowed(&info.State, q.Job); err != nil {
 		return nil, status.Error(codes.PermissionDenied, cut(err.Error()))
@@ -200,7 +200,7 @@ func (c *OutputClient) Call(ctx context.Context, q *OutputCall) (a OutputAnswer,
 		return a, reached(err)
 	}
 	if err := unpack(answer, &a); err != nil {
-		return a, fmt.Errorf("rpc: what %s answers about outputs: %w", c.conn.Target(), err)
+		return a, fmt.Errorf("rpc: the response of %s about shuffle outputs: %w", c.conn.Target(), err)
 	}
 	return a, nil
 }

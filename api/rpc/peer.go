@@ -61,7 +61,7 @@ func (p *peer) send(m any) {
 	}
 	b, err := p.out.encode(m)
 	if err == nil && len(b) > p.opt.MaxMessage {
-		err = fmt.Errorf("rpc: a message of %d bytes (%T) is larger than the %d that are allowed", len(b), m, p.opt.MaxMessage)
+		err = fmt.Errorf("rpc: a message of %d bytes (%T) exceeds the limit of %d", len(b), m, p.opt.MaxMessage)
 	}
 	if err == nil {
 		err = p.queue.put(b)
@@ -147,7 +147,7 @@ func (p *peer) watching() {
 			woke = now
 			silent := time.Since(p.began) - time.Duration(p.lastHeard.Load())
 			if silent > p.opt.Patience && !late && !p.delivering.Load() {
-				p.end(fmt.Errorf("%w: nothing was heard of it for %v", ErrSilent, silent.Round(time.Millisecond)))
+				p.end(fmt.Errorf("%w: no heartbeat for %v", ErrSilent, silent.Round(time.Millisecond)))
 			}
 		}
 	}

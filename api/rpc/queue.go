@@ -24,7 +24,7 @@ func (q *queue) put(b []byte) error {
 	q.mu.Lock()
 	if n := q.mu.bytes; n > 0 && n+len(b) > q.most {
 		q.mu.Unlock()
-		return fmt.Errorf("%w: %d bytes wait to be sent, and %d more are too many", ErrBehind, n, len(b))
+		return fmt.Errorf("%w: %d bytes are queued, and %d more would exceed the limit", ErrBehind, n, len(b))
 	}
 	q.mu.items = append(q.mu.items, b)
 	q.mu.bytes += len(b)

@@ -112,7 +112,7 @@ func (s *Server) Over(reason string) {
 func (s *Server) Close() {
 	s.mu.Lock()
 	for e := range s.mu.conns {
-		e.peer.end(errors.New("the coordinator ends"))
+		e.peer.end(errors.New("the coordinator is shutting down"))
 	}
 	s.mu.Unlock()
 	s.grpc.Stop()
@@ -180,12 +180,12 @@ func (s *Server) hello(stream grpc.ServerStream) (*Executor, error) {
 	case a := <-first:
 		h, ok := a.m.(*api.Hello)
 		if a.err != nil || !ok {
-			return nil, fmt.Errorf("%w: its first message is no hello: %v", ErrRefused, a.err) //nolint:errorlint // not its condition
+			return nil, fmt.Errorf("%w: its first message is not a hello: %v", ErrRefused, a.err) //nolint:errorlint // not its condition
 		}
 		e.Hello = *h
 		return e, s.opt.Identity.Admit(h)
 	case <-patience.C:
-		return nil, fmt.Errorf("%w: no hello came within %v", ErrRefused, s.opt.Patience)
+		return nil, fmt.Errorf("%w: no hello arrived within %v", ErrRefused, s.opt.Patience)
 	}
 }
 
@@ -196,7 +196,7 @@ func (s *Server) add(e *Executor) error {
 	case s.mu.over != "":
 		return fmt.Errorf("%w: %s", ErrOver, s.mu.over)
 	case len(s.mu.conns) >= s.opt.MaxExecutors:
-		return fmt.Errorf("%d executors are connected, which is all that is allowed", len(s.mu.conns))
+		return fmt.Errorf("%d executors are connected, which is the limit", len(s.mu.conns))
 	}
 	s.mu.conns[e] = true
 	return nil

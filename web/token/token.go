@@ -52,7 +52,7 @@ func ParseRole(s string) (Role, error) {
 	if r := Role(s); slices.Contains(roles, r) {
 		return r, nil
 	}
-	return "", fmt.Errorf("token: %q is no role: it must be one of read, data, submit, admin", s)
+	return "", fmt.Errorf("token: %q is not a role: it must be one of read, data, submit, admin", s)
 }
 
 // Allows reports whether the role includes another.
@@ -92,7 +92,7 @@ type content struct {
 // time. It returns the token.
 func Create(file, name string, role Role, now, ends time.Time) (string, error) {
 	if !nameForm().MatchString(name) {
-		return "", fmt.Errorf("token: the name %q must be of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
+		return "", fmt.Errorf("token: the name %q must consist of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
 	}
 	if _, err := ParseRole(string(role)); err != nil {
 		return "", err
@@ -102,10 +102,10 @@ func Create(file, name string, role Role, now, ends time.Time) (string, error) {
 	text := prefix + base64.RawURLEncoding.EncodeToString(secret[:])
 	err := change(file, func(c *content) error {
 		if slices.ContainsFunc(c.Tokens, func(e Entry) bool { return e.Name == name }) {
-			return fmt.Errorf("token: %s has a token %q: revoke it first, or take another name", file, name)
+			return fmt.Errorf("token: %s already has a token %q: revoke it first, or use another name", file, name)
 		}
 		if len(c.Tokens) >= maxTokens {
-			return fmt.Errorf("token: %s is full with %d tokens: revoke some", file, maxTokens)
+			return fmt.Errorf("token: %s has reached the limit of %d tokens: revoke some", file, maxTokens)
 		}
 		sum := sha256.Sum256([]byte(text))
 		c.Tokens = append(c.Tokens, Entry{name, role, hex.EncodeToString(sum[:]), now.UTC().Truncate(time.Second), ends.UTC().Truncate(time.Second)})
@@ -142,7 +142,7 @@ func change(file string, do func(*content) error) (err error) {
 	temporary := file + ".new"
 	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("token: %s is there: somebody changes the tokens just now; if nobody does, remove it", temporary)
+		return fmt.Errorf("token: %s exists: another process is changing the tokens; if none is, remove the file", temporary)
 	}
 	if err != nil {
 		return fmt.Errorf("token: %w", err)
@@ -186,7 +186,7 @@ func read(file string) (c content, err error) {
 		return c, fmt.Errorf("token: %w", err)
 	}
 	if info.Mode().Perm()&0o022 != 0 {
-		return c, fmt.Errorf("token: %s can be written by others (mode %04o): chmod 600 it", file, info.Mode().Perm())
+		return c, fmt.Errorf("token: %s is writable by other users (mode %04o): run chmod 600 on it", file, info.Mode().Perm())
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
 	if err != nil {
@@ -216,7 +216,7 @@ func parse(data []byte) (c content, err error) {
 		sum, sumErr := hex.DecodeString(e.SHA256)
 		switch {
 		case !nameForm().MatchString(e.Name) || seen[e.Name]:
-			return content{}, fmt.Errorf("token %d has a bad or repeated name %q", i+1, e.Name)
+			return content{}, fmt.Errorf("token %d has an invalid or duplicate name %q", i+1, e.Name)
 		case roleErr != nil:
 			return content{}, roleErr
 		case sumErr != nil || len(sum) != sha256.Size:

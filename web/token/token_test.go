@@ -129,7 +129,7 @@ func TestRefused(t *testing.T) {
 	if err := os.WriteFile(file+".new", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Create(file, "a", Read, day, time.Time{}); err == nil || !strings.Contains(err.Error(), "somebody changes") {
+	if _, err := Create(file, "a", Read, day, time.Time{}); err == nil || !strings.Contains(err.Error(), "another process is changing") {
 		t.Errorf("got %v", err)
 	}
 	if err := os.WriteFile(file, []byte(`{"tokens":[]}`), 0o666); err != nil {

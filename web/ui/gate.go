@@ -44,9 +44,9 @@ func (g *Gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	switch {
 	case r.Host != g.host:
-		http.Error(w, "This is "+g.host+".", http.StatusMisdirectedRequest)
+		http.Error(w, "This server accepts requests only for "+g.host+".", http.StatusMisdirectedRequest)
 	case g.sites.Check(r) != nil:
-		http.Error(w, "A page of another site can't do this.", http.StatusForbidden)
+		http.Error(w, "Cross-site requests are not allowed.", http.StatusForbidden)
 	case r.URL.Path == enter:
 		g.enter(w, r)
 	case strings.HasPrefix(r.URL.Path, Root):
@@ -56,7 +56,7 @@ func (g *Gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !g.known(r):
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusUnauthorized)
-		_, _ = w.Write([]byte(`{"error":{"code":"unauthenticated","message":"this browser was not let in","hint":"weir ui prints a link that works once","retryable":false}}` + "\n"))
+		_, _ = w.Write([]byte(`{"error":{"code":"unauthenticated","message":"this browser is not logged in","hint":"weir ui prints a link that works once","retryable":false}}` + "\n"))
 	default:
 		g.cluster.ServeHTTP(w, r)
 	}
@@ -71,7 +71,7 @@ func (g *Gate) enter(w http.ResponseWriter, r *http.Request) {
 	}
 	g.mu.Unlock()
 	if !ok && !g.known(r) {
-		http.Error(w, "This link has been used, or is none: start weir ui again for another.", http.StatusForbidden)
+		http.Error(w, "This link has been used or is invalid: run weir ui again for a new one.", http.StatusForbidden)
 		return
 	}
 	http.SetCookie(w, &http.Cookie{Name: g.cookie(), Value: g.session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})

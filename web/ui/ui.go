@@ -49,7 +49,7 @@ func Handler() http.Handler {
 		return nil
 	})
 	if err != nil {
-		panic("ui: what is built in can be read: " + err.Error())
+		panic("ui: cannot read the embedded files: " + err.Error())
 	}
 	return h
 }

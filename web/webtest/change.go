@@ -18,7 +18,7 @@ import (
 func (c *Cluster) Submit(ctx context.Context, spec *api.JobSpec, _ string, dry bool) (r api.Submitted, err error) {
 	c.Update(func(s *State, index uint64) {
 		if _, ok := s.Artifacts[spec.Artifact]; !ok && spec.Artifact != "" && !dry {
-			err = api.Errorf(api.CodeConflict, "the program %s is not here", spec.Artifact).WithHint("upload it first")
+			err = api.Errorf(api.CodeConflict, "the program %s has not been uploaded", spec.Artifact).WithHint("upload it first")
 			return
 		}
 		r = api.Submitted{Job: spec.Name, Version: 1, DryRun: dry, Index: index}
@@ -62,7 +62,7 @@ func (c *Cluster) Submit(ctx context.Context, spec *api.JobSpec, _ string, dry b
 			j.end(s, api.WishRun, api.JobFinished, "")
 		}
 		if slices.Contains(spec.Args, "--fail") {
-			j.Info.Reason = "it was told to"
+			j.Info.Reason = "requested by a user"
 			j.end(s, api.WishRun, api.JobFailed, "")
 		}
 	})
@@ -104,7 +104,7 @@ func (j *Job) end(s *State, wish api.Wish, status api.JobStatus, by string) {
 // Stop ends a job in order.
 func (c *Cluster) Stop(ctx context.Context, name string) (api.Done, error) {
 	return c.act(ctx, name, func(s *State, j *Job, d *api.Done) {
-		d.Message = "its sources end"
+		d.Message = "stopping: the sources end"
 		j.end(s, api.WishStop, api.JobStopped, web.Caller(ctx))
 	})
 }
@@ -112,7 +112,7 @@ func (c *Cluster) Stop(ctx context.Context, name string) (api.Done, error) {
 // Cancel ends a job.
 func (c *Cluster) Cancel(ctx context.Context, name string) (api.Done, error) {
 	return c.act(ctx, name, func(s *State, j *Job, d *api.Done) {
-		d.Message = "it ends as it is"
+		d.Message = "cancelling"
 		j.end(s, api.WishCancel, api.JobCancelled, web.Caller(ctx))
 	})
 }
@@ -137,7 +137,7 @@ func (c *Cluster) Save(ctx context.Context, name string, r api.SaveRequest) (api
 func (c *Cluster) Restart(ctx context.Context, name string) (api.Done, error) {
 	return c.act(ctx, name, func(s *State, j *Job, d *api.Done) {
 		j.Info.Attempt++
-		d.Message = fmt.Sprintf("attempt %d begins with epoch %d", j.Info.Attempt, j.Info.Epoch)
+		d.Message = fmt.Sprintf("attempt %d starts from checkpoint %d", j.Info.Attempt, j.Info.Epoch)
 		j.event(s, api.JobEvent{Kind: "restarted", Message: d.Message, Attempt: j.Info.Attempt, By: web.Caller(ctx)})
 	})
 }
@@ -146,7 +146,7 @@ func (c *Cluster) Restart(ctx context.Context, name string) (api.Done, error) {
 func (c *Cluster) Rollback(ctx context.Context, name string, r api.RollbackRequest) (api.Done, error) {
 	return c.act(ctx, name, func(s *State, j *Job, d *api.Done) {
 		to := cmp.Or(r.Version, j.Info.Spec.Version-1)
-		if d.Message = fmt.Sprintf("version %d takes the place of version %d", to, j.Info.Spec.Version); r.DryRun {
+		if d.Message = fmt.Sprintf("version %d replaces version %d", to, j.Info.Spec.Version); r.DryRun {
 			return
 		}
 		j.Info.Spec.Version++
@@ -198,14 +198,14 @@ func (c *Cluster) Node(_ context.Context, id api.NodeID) (api.NodeInfo, error) {
 // Drain empties an agent at once.
 func (c *Cluster) Drain(_ context.Context, id api.NodeID, within time.Duration) (api.Done, error) {
 	if within > 0 {
-		return c.mark(id, api.NodeDrained, "it takes nothing new, and what has no other place is ended in "+within.String())
+		return c.mark(id, api.NodeDrained, "draining; executors that cannot be moved are stopped in "+within.String())
 	}
-	return c.mark(id, api.NodeDrained, "it takes nothing new")
+	return c.mark(id, api.NodeDrained, "draining")
 }
 
 // Undrain takes that back.
 func (c *Cluster) Undrain(_ context.Context, id api.NodeID) (api.Done, error) {
-	return c.mark(id, api.NodeReady, "it takes work again")
+	return c.mark(id, api.NodeReady, "scheduling is enabled again")
 }
 
 func (c *Cluster) mark(id api.NodeID, status api.NodeStatus, message string) (d api.Done, err error) {

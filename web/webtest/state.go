@@ -44,7 +44,7 @@ func (l lengths) Get(_ context.Context, q *api.StateQuery) (a api.StateAnswer, e
 	for _, k := range q.Get[0].Keys {
 		var text string
 		if err := json.Unmarshal(k, &text); err != nil {
-			return a, api.Errorf(api.CodeInvalid, "%s is no string", k)
+			return a, api.Errorf(api.CodeInvalid, "%s is not a string", k)
 		}
 		keys = append(keys, text)
 	}

@@ -119,7 +119,7 @@ func (a *Agent) Registry() *registry.Registry {
 // Decide puts a command into the log, by whom it may say. Only the leader can.
 func (a *Agent) Decide(ctx context.Context, c registry.Command, by string) (registry.Result, error) {
 	if a.raft == nil {
-		return registry.Result{}, errors.New("agent: this one is no server")
+		return registry.Result{}, errors.New("agent: this agent is not a server")
 	}
 	return a.raft.Apply(ctx, c, by)
 }
@@ -184,7 +184,7 @@ func (a *Agent) openTraces() (err error) {
 		Lookup: os.LookupEnv, Log: a.log})
 	a.onClose(func() error {
 		if err := a.traces.Close(); err != nil {
-			a.log.Warn("traces are lost", "err", err) // which is no failure of the agent
+			a.log.Warn("cannot export traces", "err", err) // which is no failure of the agent
 		}
 		return nil
 	})
@@ -328,7 +328,7 @@ func (a *Agent) openRaft() error {
 	}
 	a.onClose(a.raft.Close)
 	if c.Server.BootstrapExpect == 0 && !a.raft.Started() {
-		a.log.Info("this server waits for a cluster to take it in; the first servers of one need server.bootstrap_expect")
+		a.log.Info("this server is waiting to join a cluster; the first servers of a new cluster need server.bootstrap_expect")
 	}
 	a.leader = newLeader(a.raft, control.Options{Lease: time.Duration(c.Lease)})
 	if a.o.Host.Dial != nil {
@@ -370,7 +370,7 @@ func portAbove(addr, asked string) (string, error) {
 	}
 	n, err := strconv.Atoi(port)
 	if err != nil || n >= 1<<16-1 {
-		return "", fmt.Errorf("listen.rpc: there is no port above %s for raft", port)
+		return "", fmt.Errorf("listen.rpc: Raft uses the next port, and there is none above %s", port)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(n+1)), nil
 }
@@ -464,7 +464,7 @@ func nextLife(file string) (uint64, error) {
 		was, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 	}
 	if err != nil && !os.IsNotExist(err) {
-		return 0, fmt.Errorf("reading how often this agent was started, which %s holds: %w; remove the agent's directory if it is broken", file, err)
+		return 0, fmt.Errorf("reading the agent's start count from %s: %w; if the file is corrupt, remove the agent's data directory", file, err)
 	}
 	return was + 1, writeLine(file, strconv.FormatUint(was+1, 10))
 }

@@ -336,7 +336,7 @@ func TestOrders(t *testing.T) {
 	v = g.until("the job has another coordinator", func(v *registry.View) bool {
 		return v.Node(on).Status == api.NodeLost && v.Job("clicks").Term > j.Term && running(v, "clicks")
 	})
-	if r := v.Node(on).Reason; !strings.Contains(r, "nothing was heard") {
+	if r := v.Node(on).Reason; !strings.Contains(r, "no heartbeat for") {
 		t.Errorf("an agent that lives and is cut off is lost because %q", r)
 	}
 	if c := coordinatorOf(v, v.Job("clicks")); c == first || c == "" {
@@ -398,7 +398,7 @@ func TestEnded(t *testing.T) {
 	}
 	a.way.cut()
 	v := g.until("the agent is lost", func(v *registry.View) bool { return v.Node("a").Status == api.NodeLost })
-	if r := v.Node("a").Reason; r != "its agent has ended" {
+	if r := v.Node("a").Reason; r != "its agent has exited" {
 		t.Errorf("it is lost because %q", r)
 	}
 	g.stop("a")

@@ -238,7 +238,7 @@ func (b *backend) Audit(ctx context.Context, limit int) (l api.AuditList, err er
 	}) {
 		if a.err != nil {
 			l.Missing = append(l.Missing, a.name)
-			b.a.log.Debug("a server does not say what it has written down", "server", a.name, "err", a.err)
+			b.a.log.Debug("cannot read a server's audit log", "server", a.name, "err", a.err)
 		}
 		for _, e := range a.of {
 			// The server that it was sent on to has written more about it.

@@ -189,7 +189,7 @@ func (f *scaledJob) look(ctx context.Context) {
 	sample, err := f.measure(ctx, j)
 	if err != nil {
 		if ctx.Err() == nil {
-			f.say("stay: it cannot be measured: "+err.Error(), nil)
+			f.say("no change: cannot measure the job: "+err.Error(), nil)
 		}
 		return
 	}
@@ -235,19 +235,19 @@ func (f *scaledJob) change(ctx context.Context, sample *rescale.Sample, d *resca
 			return
 		}
 		if err := f.s.of.note(ctx, f.name, "would rescale "+text); err != nil {
-			f.s.log.Warn("an event about a job's parallelism is lost", "job", f.name, "err", err)
+			f.s.log.Warn("cannot record an autoscaler event", "job", f.name, "err", err)
 			return
 		}
 		f.lastReported, f.lastReportedAt = to, now
 		return
 	}
-	f.s.log.Info("a job gets another parallelism", "job", f.name, "from", sample.Parallelism, "to", d.Parallelism, "why", d.Reason)
+	f.s.log.Info("autoscaler rescaled a job", "job", f.name, "from", sample.Parallelism, "to", d.Parallelism, "why", d.Reason)
 	if _, err := f.s.of.Rescale(ctx, f.name, api.RescaleRequest{Parallelism: d.Parallelism}); err != nil {
-		f.s.log.Warn("a job does not get another parallelism", "job", f.name, "to", d.Parallelism, "err", err)
-		f.say(fmt.Sprintf("%s; that was refused: %v", d, err), d.Lines)
+		f.s.log.Warn("autoscaler cannot rescale a job", "job", f.name, "to", d.Parallelism, "err", err)
+		f.say(fmt.Sprintf("%s; the request was rejected: %v", d, err), d.Lines)
 		return
 	}
 	if err := f.s.of.note(ctx, f.name, "rescales "+text); err != nil {
-		f.s.log.Warn("an event about a job's parallelism is lost", "job", f.name, "err", err)
+		f.s.log.Warn("cannot record an autoscaler event", "job", f.name, "err", err)
 	}
 }

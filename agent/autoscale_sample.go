@@ -34,7 +34,7 @@ func sampleOf(parallelism int, now time.Time, g *api.JobGraph, stats *api.JobSta
 			if first != nil {
 				n = first.Parallelism
 			}
-			return s, fmt.Errorf("%d of %d subtasks of %s have told what they do", n, c.Parallelism, c.Operators[0].Name)
+			return s, fmt.Errorf("only %d of %d subtasks of %s have reported metrics", n, c.Parallelism, c.Operators[0].Name)
 		}
 		l := rescale.Load{ID: names[c.ID], Subtasks: first.Parallelism, In: first.RateIn,
 			Busy: first.Busy, Busiest: first.Busiest, Backpressured: first.Backpressured}
@@ -53,7 +53,7 @@ func sampleOf(parallelism int, now time.Time, g *api.JobGraph, stats *api.JobSta
 		s.Loads = append(s.Loads, l)
 	}
 	if len(s.Loads) == 0 {
-		return s, errors.New("its graph is empty")
+		return s, errors.New("the job's graph is empty")
 	}
 	return s, nil
 }
@@ -123,7 +123,7 @@ func bounded(d *rescale.Decision, s *rescale.Sample, free int) {
 	if d.Parallelism <= s.Parallelism+free {
 		return
 	}
-	d.Reason += fmt.Sprintf("; there are slots for %d", s.Parallelism+free)
+	d.Reason += fmt.Sprintf("; the available slots allow %d", s.Parallelism+free)
 	d.Parallelism = s.Parallelism + free
 	d.Change = free > 0
 }

@@ -193,7 +193,7 @@ func pass(d time.Duration) {
 func TestAutoscaleFollowsTheLoad(t *testing.T) {
 	inWorld(t, api.Autoscale{Min: 1, Max: 8}, func(w *world, s *autoscaler) {
 		pass(2 * time.Minute)
-		if i := s.told(w.job()); i == nil || i.Decision != "stay at 1: it is what is needed" || len(i.Figures) != 2 {
+		if i := s.told(w.job()); i == nil || i.Decision != "stay at 1: the parallelism matches the load" || len(i.Figures) != 2 {
 			t.Errorf("told %+v", i)
 		}
 		w.offer(2500)
@@ -222,7 +222,7 @@ func TestAutoscaleFollowsTheLoad(t *testing.T) {
 		w.offered, w.broken = 9000, errors.New("nobody answers")
 		w.mu.Unlock()
 		pass(5 * time.Minute)
-		if i := s.told(w.job()); len(w.steps) != before || i == nil || !strings.Contains(i.Decision, "cannot be measured: nobody answers") {
+		if i := s.told(w.job()); len(w.steps) != before || i == nil || !strings.Contains(i.Decision, "cannot measure the job: nobody answers") {
 			t.Errorf("told %+v, steps %v", i, w.steps)
 		}
 	})
@@ -232,10 +232,10 @@ func TestAutoscaleDryRun(t *testing.T) {
 	inWorld(t, api.Autoscale{Min: 1, Max: 8, UpAfter: 2_000_000, Settle: 1_000_000, DryRun: true}, func(w *world, s *autoscaler) {
 		w.offer(2500)
 		pass(time.Minute)
-		if n := w.notes(); len(w.steps) != 0 || len(n) != 1 || !strings.HasPrefix(n[0], "would rescale from 1 to 4: sum has wanted") {
+		if n := w.notes(); len(w.steps) != 0 || len(n) != 1 || !strings.HasPrefix(n[0], "would rescale from 1 to 4: sum has needed") {
 			t.Errorf("went %v, events %q", w.steps, n)
 		}
-		if i := s.told(w.job()); i == nil || !strings.HasPrefix(i.Decision, "would go to 4") {
+		if i := s.told(w.job()); i == nil || !strings.HasPrefix(i.Decision, "would rescale to 4") {
 			t.Errorf("told %+v", i)
 		}
 		pass(15 * time.Minute)
@@ -258,7 +258,7 @@ func TestAutoscaleWaitsForSlots(t *testing.T) {
 		w.apply(&registry.PutAllocs{Job: "other", At: w.r.Index(), Place: []api.Alloc{place}})
 		w.offer(2500)
 		pass(3 * time.Minute)
-		if i := s.told(w.job()); len(w.steps) != 0 || i == nil || !strings.Contains(i.Decision, "there are slots for 1") {
+		if i := s.told(w.job()); len(w.steps) != 0 || i == nil || !strings.Contains(i.Decision, "the available slots allow 1") {
 			t.Errorf("went %v, told %+v", w.steps, i)
 		}
 		// Another server knows what the newest event says.

@@ -136,16 +136,16 @@ func (b *backend) node(v *registry.View, n *registry.Node) api.NodeInfo {
 // Drain has an agent take nothing new, and empties it.
 func (b *backend) Drain(ctx context.Context, id api.NodeID, within time.Duration) (api.Done, error) {
 	if within <= 0 {
-		return b.setNode(ctx, id, api.NodeDraining, 0, "it takes nothing new, and is being emptied")
+		return b.setNode(ctx, id, api.NodeDraining, 0, "draining: no new executors are scheduled on it")
 	}
 	by := b.a.leader.now().Add(within)
 	return b.setNode(ctx, id, api.NodeDraining, by.UnixMicro(),
-		fmt.Sprintf("it takes nothing new, and is being emptied; what has no other place is ended at %s", by.UTC().Format(time.RFC3339)))
+		fmt.Sprintf("draining: no new executors are scheduled on it; executors that cannot be moved are stopped at %s", by.UTC().Format(time.RFC3339)))
 }
 
 // Undrain takes that back.
 func (b *backend) Undrain(ctx context.Context, id api.NodeID) (api.Done, error) {
-	return b.setNode(ctx, id, api.NodeReady, 0, "it takes executors again")
+	return b.setNode(ctx, id, api.NodeReady, 0, "scheduling is enabled again")
 }
 
 func (b *backend) setNode(ctx context.Context, id api.NodeID, to api.NodeStatus, by int64, message string) (api.Done, error) {
@@ -181,7 +181,7 @@ func (b *backend) decide(ctx context.Context, c registry.Command) (registry.Resu
 	case err == nil:
 		return r, nil
 	case errors.As(err, &other):
-		return r, api.Errorf(api.CodeNoLeader, "this server does not lead any more")
+		return r, api.Errorf(api.CodeNoLeader, "this server is no longer the leader")
 	case errors.Is(err, registry.ErrNotFound):
 		return r, api.Errorf(api.CodeNotFound, "%s", plain(err))
 	case errors.Is(err, registry.ErrConflict):
@@ -191,9 +191,9 @@ func (b *backend) decide(ctx context.Context, c registry.Command) (registry.Resu
 	case errors.Is(err, registry.ErrRefused), errors.Is(err, registry.ErrForm):
 		return r, api.Errorf(api.CodeInvalid, "%s", plain(err))
 	case errors.Is(err, raft.ErrBusy):
-		return r, api.Errorf(api.CodeTooMany, "the server has too much to decide")
+		return r, api.Errorf(api.CodeTooMany, "the server has too many pending changes")
 	case errors.Is(err, raft.ErrUncertain):
-		return r, api.Errorf(api.CodeTimeout, "it is not known whether that was decided").WithHint("look, and ask again")
+		return r, api.Errorf(api.CodeTimeout, "it is unknown whether the change was committed").WithHint("check the current state before you retry")
 	}
 	return r, err
 }

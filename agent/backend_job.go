@@ -100,7 +100,7 @@ func live(v *registry.View, name string) (all []*registry.Alloc, err error) {
 		}
 	}
 	if len(all) == 0 || !all[0].Alloc.Coordinator {
-		return nil, api.Errorf(api.CodeUnavailable, "nobody can be asked about job %q: it is %s", name, j.Status)
+		return nil, api.Errorf(api.CodeUnavailable, "job %q has no running executors: it is %s", name, j.Status)
 	}
 	return all, nil
 }
@@ -175,7 +175,7 @@ func (b *backend) Profile(ctx context.Context, name string, q web.ProfileQuery) 
 	if q.Alloc != "" {
 		i := slices.IndexFunc(all, func(a *registry.Alloc) bool { return a.Alloc.ID == q.Alloc })
 		if i < 0 {
-			return nil, api.Errorf(api.CodeNotFound, "job %q has no executor %q that runs", name, q.Alloc).WithHint("weir job status %s lists them", name)
+			return nil, api.Errorf(api.CodeNotFound, "job %q has no running executor %q", name, q.Alloc).WithHint("weir job status %s lists them", name)
 		}
 		of = all[i]
 	}
@@ -244,20 +244,20 @@ func (b *backend) wish(ctx context.Context, w *registry.SetWish, message string)
 
 // Stop has sources end.
 func (b *backend) Stop(ctx context.Context, name string) (api.Done, error) {
-	return b.wish(ctx, &registry.SetWish{Job: name, Wish: api.WishStop}, "its sources end, and what was read is finished")
+	return b.wish(ctx, &registry.SetWish{Job: name, Wish: api.WishStop}, "stopping: the sources end, and the records already read are processed")
 }
 
 // Cancel ends the job as it is.
 func (b *backend) Cancel(ctx context.Context, name string) (api.Done, error) {
-	return b.wish(ctx, &registry.SetWish{Job: name, Wish: api.WishCancel}, "it ends as it is")
+	return b.wish(ctx, &registry.SetWish{Job: name, Wish: api.WishCancel}, "cancelling")
 }
 
 // begins says from where a job goes on.
 func begins(s *api.JobSpec) string {
 	if s.State == "" {
-		return "from the beginning, for it keeps no checkpoints"
+		return "from the beginning, because it has no checkpoint location"
 	}
-	return "from its newest checkpoint"
+	return "from its latest checkpoint"
 }
 
 // Rescale gives the job another parallelism.
@@ -267,11 +267,11 @@ func (b *backend) Rescale(ctx context.Context, name string, r api.RescaleRequest
 	case err != nil:
 		return api.Done{}, err
 	case r.Parallelism < 1 || r.Parallelism > flow.MaxMaxParallelism:
-		return api.Done{}, api.Errorf(api.CodeInvalid, "a parallelism of %d: it must be 1 to %d", r.Parallelism, flow.MaxMaxParallelism)
+		return api.Done{}, api.Errorf(api.CodeInvalid, "parallelism %d must be from 1 to %d", r.Parallelism, flow.MaxMaxParallelism)
 	}
 	if s := j.Spec().Autoscale; s != nil && (r.Parallelism < s.Min || r.Parallelism > s.Max) {
-		return api.Done{}, api.Errorf(api.CodeConflict, "a parallelism of %d: the job's is chosen from %d to %d by what it needs", r.Parallelism, s.Min, s.Max).
-			WithHint("submit it with other bounds, or without --autoscale")
+		return api.Done{}, api.Errorf(api.CodeConflict, "parallelism %d is outside the job's autoscaling range of %d to %d", r.Parallelism, s.Min, s.Max).
+			WithHint("submit the job with other bounds, or without --autoscale")
 	}
 	if err := b.keyGroups(ctx, name, r.Parallelism); err != nil {
 		return api.Done{}, err
@@ -279,7 +279,7 @@ func (b *backend) Rescale(ctx context.Context, name string, r api.RescaleRequest
 	was := cmp.Or(j.Scale.Parallelism, j.Spec().Parallelism)
 	message := fmt.Sprintf("from %d to %d slots, %s", was, r.Parallelism, begins(j.Spec()))
 	if r.DryRun {
-		return api.Done{Message: "would go " + message, Index: b.Index()}, nil
+		return api.Done{Message: "would rescale " + message, Index: b.Index()}, nil
 	}
 	began := time.Now()
 	set := &registry.SetScale{Job: name, Scale: j.Scale, Reason: requestedBy(ctx)}
@@ -302,8 +302,8 @@ func (b *backend) keyGroups(ctx context.Context, name string, parallelism int) e
 		return err
 	}
 	if g.MaxParallelism > 0 && parallelism > g.MaxParallelism {
-		return api.Errorf(api.CodeConflict, "a parallelism of %d: job %q has %d key groups, and no more tasks can share its state", parallelism, name, g.MaxParallelism).
-			WithHint("the program's --max-parallelism sets them before the job has state")
+		return api.Errorf(api.CodeConflict, "parallelism %d exceeds the maximum parallelism of job %q, which has %d key groups", parallelism, name, g.MaxParallelism).
+			WithHint("the program's --max-parallelism flag sets the number of key groups, and only before the job has state")
 	}
 	return nil
 }
@@ -430,7 +430,7 @@ func (b *backend) PutArtifact(ctx context.Context, hash string, size int64, r io
 	case err != nil:
 		return i, err
 	case got != h || n != size:
-		return i, errors.Join(api.Errorf(api.CodeInvalid, "the program is %s, of %d bytes, and not %s, of %d", got, n, hash, size), b.a.artifacts.Delete(got))
+		return i, errors.Join(api.Errorf(api.CodeInvalid, "the uploaded program has hash %s and %d bytes; expected %s and %d", got, n, hash, size), b.a.artifacts.Delete(got))
 	}
 	if _, err = b.decide(ctx, &registry.PutArtifact{Hash: hash, Size: size}); err == nil {
 		b.a.spread(ctx, h)

@@ -29,7 +29,7 @@ func TestRescaleAbove(t *testing.T) {
 			t.Errorf("dry run %v: %v", dry, err)
 		}
 	}
-	if d, err := b.Rescale(t.Context(), "clicks", api.RescaleRequest{Parallelism: 2}); err != nil || !strings.Contains(d.Message, "it keeps no checkpoints") {
+	if d, err := b.Rescale(t.Context(), "clicks", api.RescaleRequest{Parallelism: 2}); err != nil || !strings.Contains(d.Message, "it has no checkpoint location") {
 		t.Errorf("%+v %v", d, err)
 	}
 	// What runs is told as it is now, wherever it is asked for.

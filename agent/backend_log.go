@@ -157,7 +157,7 @@ func (l *jobLogs) follow(ctx context.Context, id api.AllocID, tail int) error {
 func (l *jobLogs) read(ctx context.Context, v *registry.View, a *registry.Alloc, tail int) (begun bool, err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("the log of %s on %s can't be read: %w", a.Alloc.ID, nodeName(v, a), err)
+			err = fmt.Errorf("cannot read the log of %s on %s: %w", a.Alloc.ID, nodeName(v, a), err)
 		}
 	}()
 	r, err := l.b.a.openAt(ctx, v, a, &rpc.Read{Log: a.Alloc.ID, Tail: tail, Stream: l.q.Stream, Follow: l.q.Follow && a.Live()})
@@ -200,7 +200,7 @@ func scan(r io.Reader, f func(api.LogLine) error) error {
 func (a *Agent) openAt(ctx context.Context, v *registry.View, x *registry.Alloc, q *rpc.Read) (io.ReadCloser, error) {
 	n := v.Node(x.Alloc.Node)
 	if n == nil {
-		return nil, errors.New("its agent is not known any more")
+		return nil, errors.New("its agent is no longer in the cluster")
 	}
 	return a.openNode(ctx, n.Info.ID, n.Info.RPC, q)
 }
@@ -279,7 +279,7 @@ func (a *Agent) ask(ctx context.Context, id api.AllocID, what string, within tim
 		}
 		return number, x.Answer, nil
 	case <-timer.C:
-		return number, "", errors.New("the executor does not answer")
+		return number, "", errors.New("the executor does not respond")
 	case <-ctx.Done():
 		return number, "", context.Cause(ctx)
 	}

@@ -86,7 +86,7 @@ func TestLogs(t *testing.T) {
 			return nil
 		})
 		slices.Sort(all) // those that are followed are read side by side
-		if err != nil || !slices.Equal(all, []string{"here is clicks.2", "the log of clicks.1 on alone can't be read: executor: no log"}) {
+		if err != nil || !slices.Equal(all, []string{"cannot read the log of clicks.1 on alone: executor: no log", "here is clicks.2"}) {
 			t.Errorf("%q, %v", all, err)
 		}
 	}

@@ -20,7 +20,7 @@ func (b *backend) Save(ctx context.Context, name string, r api.SaveRequest) (d a
 	d = api.Done{Message: "saved", Location: r.Location}
 	if d.Location == "" {
 		if j.Spec().State == "" {
-			return d, api.Errorf(api.CodeInvalid, "job %q has no place for checkpoints, so a savepoint needs one", name).WithHint("name a directory or URL")
+			return d, api.Errorf(api.CodeInvalid, "job %q has no checkpoint location, so the savepoint needs an explicit location", name).WithHint("name a directory or URL")
 		}
 		d.Location = fmt.Sprintf("%s/savepoints/%s-%s", strings.TrimRight(j.Spec().State, "/"), name, time.Now().UTC().Format("20060102-150405.000"))
 	}
@@ -46,7 +46,7 @@ func (b *backend) idle(ctx context.Context, name string) (*registry.Job, error) 
 			return j, err
 		}
 		if err := b.Wait(ctx, at); err != nil {
-			return nil, api.Errorf(api.CodeTimeout, "another savepoint of job %q is being made in %s", name, j.Save.Where).WithHint("try again when it is there")
+			return nil, api.Errorf(api.CodeTimeout, "another savepoint of job %q is being written to %s", name, j.Save.Where).WithHint("try again when it has completed")
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (b *backend) saved(ctx context.Context, name string, asked registry.Result,
 		}
 		*where = j.Save.Where
 		if err := b.Wait(ctx, v.Index()); err != nil {
-			return api.Errorf(api.CodeTimeout, "the savepoint at %s is not there yet", *where).WithHint("weir job events %s tells when it is", name)
+			return api.Errorf(api.CodeTimeout, "the savepoint at %s has not completed yet", *where).WithHint("weir job events %s reports when it completes", name)
 		}
 	}
 }
@@ -77,9 +77,9 @@ func outcome(j *registry.Job, since uint64) error {
 			continue
 		}
 		if why, failed := strings.CutPrefix(e.Text, registry.NoSavepoint); failed {
-			return api.Errorf(api.CodeConflict, "there is no savepoint of job %q: %s", j.Name, why)
+			return api.Errorf(api.CodeConflict, "the savepoint of job %q failed: %s", j.Name, why)
 		}
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "there is no savepoint of job %q: it is %s", j.Name, j.Status)
+	return api.Errorf(api.CodeConflict, "the savepoint of job %q failed: the job is %s", j.Name, j.Status)
 }

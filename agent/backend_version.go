@@ -38,9 +38,9 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 			}
 		}
 	}
-	s.Notes = append(s.Notes, fmt.Sprintf("wants %d slots, %d are free", set.Parallelism, freeSlots(v, set.Zone)))
+	s.Notes = append(s.Notes, fmt.Sprintf("needs %d slots, %d are free", set.Parallelism, freeSlots(v, set.Zone)))
 	if set.State == "" {
-		s.Notes = append(s.Notes, "has no place for checkpoints (--state): after a failure it begins anew, and gives the results that it had given once more")
+		s.Notes = append(s.Notes, "has no checkpoint location (--state): after a failure it restarts from scratch and emits its results again")
 	}
 	set.Fresh, set.Unchecked = false, false // they are about the submission
 	if spec.Fresh {
@@ -49,9 +49,9 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	here := set.Artifact == "" || v.Artifact(set.Artifact) != nil
 	switch {
 	case !here && !dry:
-		return s, api.Errorf(api.CodeConflict, "the program %s is not here", set.Artifact).WithHint("upload it first")
+		return s, api.Errorf(api.CodeConflict, "the program %s has not been uploaded", set.Artifact).WithHint("upload it first")
 	case !here:
-		s.Notes = append(s.Notes, "its program is not here, and was not tried")
+		s.Notes = append(s.Notes, "the program has not been uploaded, so it was not validated")
 	case !again && !spec.Unchecked:
 		tried := set
 		tried.Version = s.Version
@@ -93,31 +93,31 @@ func (b *backend) try(ctx context.Context, v *registry.View, spec *api.JobSpec, 
 // judge turns the result of a trial, or the error that prevented it, into notes or a rejection.
 func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Trial, err error) ([]string, error) {
 	if ctx.Err() != nil {
-		return nil, api.Errorf(api.CodeTimeout, "the program of job %q was not tried to its end, and nothing was changed", spec.Name)
+		return nil, api.Errorf(api.CodeTimeout, "validation of the program of job %q did not finish, and nothing was changed", spec.Name)
 	}
 	switch {
 	case err != nil && spec.FreshSince() > 0:
-		return nil, api.Errorf(api.CodeUnavailable, "nobody can tell whether the program of job %q would begin anew: %v", spec.Name, err)
+		return nil, api.Errorf(api.CodeUnavailable, "cannot determine whether the program of job %q supports a fresh start: %v", spec.Name, err)
 	case err != nil:
-		return []string{fmt.Sprintf("its program was not tried before: %v", err)}, nil
+		return []string{fmt.Sprintf("the program was not validated: %v", err)}, nil
 	case t.Refused != "":
-		e := api.Errorf(api.CodeConflict, "version %d of job %q can't run: %s", spec.Version, spec.Name, refusal(&t))
+		e := api.Errorf(api.CodeConflict, "version %d of job %q cannot run: %s", spec.Version, spec.Name, refusal(&t))
 		if old != nil && !old.Status.Ended() {
-			return nil, e.WithHint("version %d goes on", old.Spec().Version)
+			return nil, e.WithHint("version %d keeps running", old.Spec().Version)
 		}
 		return nil, e
 	case !t.Looked && spec.FreshSince() > 0:
-		return nil, api.Errorf(api.CodeConflict, "the program of job %q was built with a release that can't begin anew on a cluster", spec.Name).
-			WithHint("build it again, or remove what it has kept: weir checkpoint delete --state %s %s --all", cmp.Or(spec.State, "DIR"), spec.Name)
+		return nil, api.Errorf(api.CodeConflict, "the program of job %q was built with a release that does not support --fresh on a cluster", spec.Name).
+			WithHint("rebuild the program, or delete the job's checkpoints: weir checkpoint delete --state %s %s --all", cmp.Or(spec.State, "DIR"), spec.Name)
 	case !t.Looked:
-		return []string{"its program starts; whether it can go on from what the job has kept is not known: it was built with an older release; " +
-			"what that writes to relative paths is lost when it ends"}, nil
+		return []string{"the program starts, but it was built with an older release, so it is unknown whether it can restore the job's checkpoints; " +
+			"files that it writes to relative paths are lost when it exits"}, nil
 	case t.Finished:
-		return []string{fmt.Sprintf("the job has come to its end already, with epoch %d at %s: nothing is left to do; submitted with --fresh it begins anew", t.Epoch, moment(t.Written))}, nil
+		return []string{fmt.Sprintf("the job already finished with checkpoint %d at %s: there is nothing to do; submit it with --fresh to run it again from scratch", t.Epoch, moment(t.Written))}, nil
 	case t.Others:
-		return []string{fmt.Sprintf("nothing was kept of a job %q, but of %q, which is what `weir run` calls it: submitted with --job %s it goes on from that", spec.Name, t.Pipeline, t.Pipeline)}, nil
+		return []string{fmt.Sprintf("job %q has no checkpoints, but %q does, which is its name under `weir run`: submit it with --job %s to resume from them", spec.Name, t.Pipeline, t.Pipeline)}, nil
 	case t.Epoch > 0:
-		return []string{fmt.Sprintf("goes on from epoch %d or a later one", t.Epoch)}, nil
+		return []string{fmt.Sprintf("resumes from checkpoint %d or a later one", t.Epoch)}, nil
 	}
 	return nil, nil
 }
@@ -130,7 +130,7 @@ func refusal(t *api.Trial) string {
 	if len(lines) < 2 {
 		return t.Refused
 	}
-	return t.Refused + "; it has printed: " + strings.Join(lines, " / ")
+	return t.Refused + "; its output: " + strings.Join(lines, " / ")
 }
 
 // maxLines is how many lines of a program that can't run are told.
@@ -172,7 +172,7 @@ func (b *backend) anywhere(ctx context.Context, v *registry.View, spec *api.JobS
 func (b *backend) tryAnywhere(ctx context.Context, v *registry.View, spec *api.JobSpec) (t api.Trial, err error) {
 	v, all := b.anywhere(ctx, v, spec)
 	if len(all) == 0 {
-		return t, errors.New("there is no agent for it")
+		return t, errors.New("no agent is available to run it")
 	}
 	room := func(n *registry.Node) int { return n.Info.Slots - v.Used(n.Info.ID) }
 	slices.SortStableFunc(all, func(x, y *registry.Node) int { return cmp.Compare(room(y), room(x)) })
@@ -207,7 +207,7 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 	if newest.Ran {
 		set = set.Again()
 	}
-	message := "it starts again " + begins(&set)
+	message := "restarting " + begins(&set)
 	if len(set.Secrets) > 0 && j.Spec().By != web.Caller(ctx) {
 		// The new version belongs to the caller, who may not be allowed to use its secrets. Find that out while the
 		// current version still runs.
@@ -218,7 +218,7 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 		}
 	}
 	if before := differs(j, 0); j.Status == api.JobFailed && before != nil {
-		hint := fmt.Sprintf("weir job rollback %s goes back to version %d", name, before.Spec.Version)
+		hint := fmt.Sprintf("weir job rollback %s restores version %d", name, before.Spec.Version)
 		if _, err := b.try(ctx, v, j.Spec(), j); err != nil {
 			if e, ok := errors.AsType[*api.Error](err); ok {
 				return api.Done{}, e.WithHint("%s", hint)
@@ -266,11 +266,11 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 	now := j.Spec().Version
 	to := differs(j, r.Version)
 	if to == nil {
-		e := api.Errorf(api.CodeConflict, "job %q has no version before %d that runs something else", name, now)
+		e := api.Errorf(api.CodeConflict, "job %q has no version before %d that differs from it", name, now)
 		if r.Version != 0 {
-			e = api.Errorf(api.CodeConflict, "job %q has no version %d to go back to", name, r.Version)
+			e = api.Errorf(api.CodeConflict, "job %q has no version %d to roll back to", name, r.Version)
 		}
-		return api.Done{}, e.WithHint("the versions %d to %d are remembered; submit what it is to run", j.Versions[0].Spec.Version, now)
+		return api.Done{}, e.WithHint("versions %d to %d are retained; submit the program that you want to run", j.Versions[0].Spec.Version, now)
 	}
 	set := to.Spec.Again()
 	set.Version, set.By = to.Spec.Version, web.Caller(ctx)
@@ -278,17 +278,17 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 	if err != nil {
 		if e, ok := errors.AsType[*api.Error](err); ok {
 			if s := savedBy(j, to.Spec.Version); s != "" {
-				return api.Done{}, e.WithHint("it can begin anew from its savepoint: submit it by another name with --from %s; what came since then comes again", s)
+				return api.Done{}, e.WithHint("to restore it from its savepoint, submit it under another name with --from %s; input since the savepoint is then processed again", s)
 			}
 		}
 		return api.Done{}, err
 	}
-	message := fmt.Sprintf("version %d takes the place of version %d, which is %s, and goes on %s", set.Version, now, j.Status, begins(&set))
+	message := fmt.Sprintf("version %d replaces version %d, which is %s, and starts %s", set.Version, now, j.Status, begins(&set))
 	if len(notes) > 0 {
 		message += "; " + strings.Join(notes, "; ")
 	}
 	if r.DryRun {
-		return api.Done{Message: "would go back: " + message, Index: b.Index()}, nil
+		return api.Done{Message: "would roll back: " + message, Index: b.Index()}, nil
 	}
 	set.Submitted, set.By = time.Now().UnixMicro(), web.Caller(ctx)
 	done, err := b.decide(ctx, &registry.SubmitJob{Spec: set, If: now})

@@ -35,7 +35,7 @@ func (a *Agent) openBeam() error {
 	}
 	l, err := a.o.Host.At(c.Listen.Beam)
 	if errors.Is(err, syscall.EADDRINUSE) && c.Listen.Beam == config.Default().Listen.Beam {
-		a.log.Warn("this server takes no pipelines of Beam's: give it an address of its own for them", "key", "listen.beam", "err", err)
+		a.log.Warn("this server does not accept Beam pipelines: configure a separate address for them", "key", "listen.beam", "err", err)
 		return nil
 	}
 	if err != nil {
@@ -116,8 +116,8 @@ func (c *beamCluster) Upload(ctx context.Context, hash string, size int64, open 
 		return nil
 	}
 	if most := int64(c.a.o.Config.Limits.Artifact); size > most {
-		return api.Errorf(api.CodeTooLarge, "the pipeline and its artifacts have %d bytes, %d are allowed", size, most).
-			WithHint("limits.artifact says how many")
+		return api.Errorf(api.CodeTooLarge, "the pipeline and its artifacts have %d bytes; the limit is %d", size, most).
+			WithHint("limits.artifact sets the limit")
 	}
 	r, err := open()
 	if err != nil {
@@ -140,7 +140,7 @@ func (c *beamCluster) Program(ctx context.Context, hash string) (gateway.Program
 	at, ok := r.(readerAt)
 	a := c.view().Artifact(hash)
 	if !ok || a == nil {
-		return nil, errors.Join(fmt.Errorf("the program %s can't be read just now", hash), r.Close())
+		return nil, errors.Join(fmt.Errorf("the program %s is temporarily unreadable", hash), r.Close())
 	}
 	return &uploaded{at, a.Size}, nil
 }

@@ -22,7 +22,7 @@ func (a *Agent) reloaded() func(error) {
 			a.certsChanged.Store(true)
 		case err.Error() != said:
 			said = err.Error()
-			a.log.Error("certificates were changed, and are of no use", "err", err)
+			a.log.Error("the certificate files changed, and the new ones are invalid", "err", err)
 		}
 	}
 }

@@ -30,8 +30,8 @@ func (a *Agent) collectPrograms(ctx context.Context) {
 		}
 		for _, c := range surplusPrograms(a.raft.Registry().View(), a.leader.wall(), int64(a.o.Config.Limits.Artifacts)) {
 			// One that was refused has been named meanwhile.
-			if _, err := a.raft.Apply(ctx, c, "the leader, for room"); err != nil && ctx.Err() == nil {
-				a.log.Debug("a program stays", "err", err)
+			if _, err := a.raft.Apply(ctx, c, "the leader, to free space"); err != nil && ctx.Err() == nil {
+				a.log.Debug("cannot delete an unused program", "err", err)
 			}
 		}
 	}

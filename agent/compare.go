@@ -41,7 +41,7 @@ func sum(o api.Orders) uint64 {
 	o.Seq, o.Leader, o.Lease, o.Index, o.Sum = 0, "", 0, 0, 0
 	b, err := json.Marshal(&o)
 	if err != nil {
-		panic("agent: orders are no plain data: " + err.Error())
+		panic("agent: cannot encode orders: " + err.Error())
 	}
 	h := fnv.New64a()
 	_, _ = h.Write(b) // never fails

@@ -27,11 +27,11 @@ func (a *Agent) passOn(ctx context.Context, c registry.Command, leader string) (
 	}
 	answer, err := a.openNode(ctx, api.NodeID(leader), m.Node.RPC, &rpc.Read{Decide: &rpc.Decision{Entry: entry}})
 	if err != nil {
-		return r, fmt.Errorf("%w: asking the leader: %w", raft.ErrUncertain, err)
+		return r, fmt.Errorf("%w: forwarding to the leader: %w", raft.ErrUncertain, err)
 	}
 	err = json.NewDecoder(io.LimitReader(answer, registry.MaxEntry)).Decode(&r)
 	if err = errors.Join(err, answer.Close()); err != nil {
-		return r, fmt.Errorf("%w: asking the leader: %w", raft.ErrUncertain, err)
+		return r, fmt.Errorf("%w: forwarding to the leader: %w", raft.ErrUncertain, err)
 	}
 	if err := r.Err(); err != nil {
 		return r, err
@@ -42,7 +42,7 @@ func (a *Agent) passOn(ctx context.Context, c registry.Command, leader string) (
 // decideFor decides what another server passes on. What is refused is an answer, too.
 func (a *Agent) decideFor(ctx context.Context, d *rpc.Decision) (io.ReadCloser, error) {
 	if a.raft == nil {
-		return nil, errors.New("this agent is no server")
+		return nil, errors.New("this agent is not a server")
 	}
 	r, err := a.raft.ApplyEntry(ctx, d.Entry)
 	if err != nil && r.Code == "" {

@@ -34,7 +34,7 @@ func (a *Agent) fromServer(ctx context.Context) error {
 			}
 		}
 	}
-	return errors.New("only servers may ask for that")
+	return errors.New("only servers may make this request")
 }
 
 // changeKeys does to the keys of gossip what a server wants, and answers with their names, the
@@ -42,7 +42,7 @@ func (a *Agent) fromServer(ctx context.Context) error {
 func (a *Agent) changeKeys(c *rpc.KeyChange) (io.ReadCloser, error) {
 	ring := a.gossip.Load().Keys()
 	if ring == nil && c.Do != rpc.KeysList {
-		return nil, errors.New("gossip has no key here: name a file of keys as gossip.key_file, and start the agent again")
+		return nil, errors.New("gossip encryption is not enabled on this agent: set gossip.key_file and restart the agent")
 	}
 	var err error
 	switch c.Do {
@@ -54,18 +54,18 @@ func (a *Agent) changeKeys(c *rpc.KeyChange) (io.ReadCloser, error) {
 		switch {
 		case !ok && c.Do == rpc.KeysRemove: // as it was before, perhaps
 		case !ok:
-			err = fmt.Errorf("there is no key %q here", c.Name)
+			err = fmt.Errorf("this agent has no key %q", c.Name)
 		case c.Do == rpc.KeysUse:
 			err = ring.Use(key)
 		default:
 			err = ring.Remove(key)
 		}
 	default:
-		err = fmt.Errorf("nobody here knows how to %.20q keys", c.Do)
+		err = fmt.Errorf("unknown key operation %.20q", c.Do)
 	}
 	if err == nil && c.Do != rpc.KeysList {
 		if err = a.writeKeys(ring); err != nil {
-			err = fmt.Errorf("done, but a restart would undo it: %w", err)
+			err = fmt.Errorf("the change was applied but not saved, so a restart would undo it: %w", err)
 		}
 	}
 	if err != nil {
@@ -106,7 +106,7 @@ func (b *backend) GossipKeys(ctx context.Context) (api.GossipKeyList, error) {
 // AddGossipKey has all agents open what is sealed with the key.
 func (b *backend) AddGossipKey(ctx context.Context, key []byte) (api.GossipKeyList, error) {
 	if len(key) != gossip.KeySize {
-		return api.GossipKeyList{}, api.Errorf(api.CodeInvalid, "a key of gossip has %d bytes, not %d", gossip.KeySize, len(key)).WithHint("weir gossip keys create makes one")
+		return api.GossipKeyList{}, api.Errorf(api.CodeInvalid, "a gossip key must have %d bytes, not %d", gossip.KeySize, len(key)).WithHint("weir gossip keys create generates one")
 	}
 	return b.changed(ctx, &rpc.KeyChange{Do: rpc.KeysAdd, Key: key})
 }
@@ -118,7 +118,7 @@ func (b *backend) UseGossipKey(ctx context.Context, name string) (api.GossipKeyL
 		return now, err
 	}
 	if lacking := len(b.here()) - len(k.Agents); lacking > 0 {
-		return now, api.Errorf(api.CodeConflict, "%d agents have no key %s, and would not hear the others", lacking, name).WithHint("add it first; weir gossip keys list -o wide shows who has it")
+		return now, api.Errorf(api.CodeConflict, "%d agents do not have the key %s, and could not decrypt gossip", lacking, name).WithHint("add the key first; weir gossip keys list -o wide shows which agents have it")
 	}
 	return b.changed(ctx, &rpc.KeyChange{Do: rpc.KeysUse, Name: name})
 }
@@ -130,7 +130,7 @@ func (b *backend) RemoveGossipKey(ctx context.Context, name string) (api.GossipK
 		return now, err
 	}
 	if len(k.Users) > 0 {
-		return now, api.Errorf(api.CodeConflict, "the key %s is in use by %s", name, strings.Join(k.Users, ", ")).WithHint("use another one first")
+		return now, api.Errorf(api.CodeConflict, "the key %s is in use by %s", name, strings.Join(k.Users, ", ")).WithHint("switch to another key first")
 	}
 	return b.changed(ctx, &rpc.KeyChange{Do: rpc.KeysRemove, Name: name})
 }
@@ -140,7 +140,7 @@ func (b *backend) key(ctx context.Context, name string) (now api.GossipKeyList, 
 	now = b.onAll(ctx, &rpc.KeyChange{Do: rpc.KeysList})
 	if len(now.Problems) > 0 {
 		p := now.Problems[0]
-		return now, k, api.Errorf(api.CodeUnavailable, "the keys of %s are not known: %s", p.Agent, p.Error)
+		return now, k, api.Errorf(api.CodeUnavailable, "cannot list the keys of %s: %s", p.Agent, p.Error)
 	}
 	i := slices.IndexFunc(now.Items, func(k api.GossipKey) bool { return k.Name == name })
 	if i < 0 {

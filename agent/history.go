@@ -97,7 +97,7 @@ func (h *historian) look(ctx context.Context) {
 			ctx, stop := context.WithTimeout(ctx, historyEvery/2)
 			defer stop()
 			if err := h.add(ctx, j, p); err != nil && ctx.Err() == nil {
-				h.log.Debug("a job does not tell what it does", "job", j.Name, "err", err)
+				h.log.Debug("cannot collect a job's metrics", "job", j.Name, "err", err)
 			}
 		})
 	}

@@ -23,7 +23,7 @@ func (a *Agent) openHTTP() error {
 	}
 	l, err := a.o.Host.At(c.Listen.HTTP)
 	if errors.Is(err, syscall.EADDRINUSE) && !c.Server.Enabled {
-		a.log.Warn("nobody can look at this agent: give it an address of its own for /metrics", "key", "listen.http", "err", err)
+		a.log.Warn("this agent serves no metrics: configure a separate HTTP address for /metrics", "key", "listen.http", "err", err)
 		return nil
 	}
 	if err != nil {
@@ -52,7 +52,7 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	if c.TokenFile != "" {
 		set, err := token.Open(c.TokenFile, nil, func(err error) {
 			if err != nil {
-				a.log.Error("nobody is let in: the file of tokens is of no use", "err", err)
+				a.log.Error("the token file is invalid, so all requests are rejected", "err", err)
 			}
 		})
 		if err != nil {

@@ -103,7 +103,7 @@ func (l *leader) lead(ctx context.Context, term uint64) {
 		due := now.Sub(reasons) >= reasonsEvery
 		err := l.carryOut(ctx, &d, v.Index(), due)
 		if err != nil && ctx.Err() == nil {
-			l.log.Debug("a decision was not carried out", "err", err)
+			l.log.Debug("a scheduling decision was not applied", "err", err)
 		}
 		told = l.tellWaits(ctx, d.Notes, told)
 		wait := time.Minute
@@ -192,7 +192,7 @@ func (l *leader) carryOut(ctx context.Context, d *control.Decision, at uint64, r
 // Report takes what an agent tells, and answers with what it is to have.
 func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error) {
 	if r.Node.ID == "" {
-		return nil, errors.New("a report of an agent without an id")
+		return nil, errors.New("the agent's report has no id")
 	}
 	term, ok := l.raft.Leading()
 	l.mu.Lock()
@@ -201,7 +201,7 @@ func (l *leader) Report(ctx context.Context, r *api.Report) (*api.Orders, error)
 	if !ok {
 		id, _ := l.raft.Leader()
 		if id == "" {
-			return nil, errors.New("nobody leads just now")
+			return nil, errors.New("the cluster currently has no leader")
 		}
 		return &api.Orders{Seq: r.Seq, Leader: l.rpc(id)}, nil
 	}

@@ -133,7 +133,7 @@ func TestDrainWaits(t *testing.T) {
 	g.apply(&registry.SetNodeStatus{Node: "a", Status: api.NodeDraining})
 	waits := func(v *registry.View) (n int) {
 		for _, e := range v.Job("clicks").Events {
-			if e.Node == "a" && strings.Contains(e.Text, "to leave the node") {
+			if e.Node == "a" && strings.Contains(e.Text, "to move off the node") {
 				n++
 			}
 		}

@@ -194,7 +194,7 @@ func (l *link) leave(ctx context.Context) {
 
 // kill ends all executors, beside the loop.
 func (l *link) kill(ctx context.Context, why string) {
-	l.opt.Log.Warn("ending all executors", "why", why)
+	l.opt.Log.Warn("stopping all executors", "why", why)
 	l.have, l.index = 0, 0
 	done := make(chan struct{})
 	l.ended = done
@@ -255,7 +255,7 @@ func (l *link) connect(addr string) bool {
 	l.forget()
 	c, err := rpc.NewNodeClient(addr, l.opt.TLS, rpc.Options{Dial: l.opt.Dial})
 	if err != nil {
-		l.opt.Log.Warn("a server cannot be dialled", "server", addr, "err", err)
+		l.opt.Log.Warn("cannot connect to a server", "server", addr, "err", err)
 		return false
 	}
 	l.client, l.addr = c, addr
@@ -274,7 +274,7 @@ func (l *link) take(a reportResult) {
 	now := l.opt.Clock()
 	switch {
 	case a.err != nil:
-		l.opt.Log.Debug("no orders", "server", a.from, "err", a.err)
+		l.opt.Log.Debug("heartbeat failed", "server", a.from, "err", a.err)
 		if a.from == l.addr {
 			l.forget() // the next report goes to another
 		}
@@ -303,7 +303,7 @@ func (l *link) take(a reportResult) {
 		return
 	}
 	if err := l.opt.Runs.Apply(a.orders.Allocs); err != nil {
-		l.opt.Log.Error("orders cannot be obeyed", "err", err)
+		l.opt.Log.Error("cannot apply the leader's instructions", "err", err)
 		return
 	}
 	l.have, l.index = a.orders.Sum, a.orders.Index

@@ -48,7 +48,7 @@ func (l *leader) Lost(id api.NodeID) {
 		}
 		l.mu.Unlock()
 		if dead {
-			l.log.Warn("an agent's process has ended", "node", id, "rpc", n.Info.RPC)
+			l.log.Warn("an agent's process has exited", "node", id, "rpc", n.Info.RPC)
 			l.nudge()
 		}
 	})

@@ -92,7 +92,7 @@ func (o observer) Metrics(ctx context.Context, w io.Writer) error {
 		}
 		var b bytes.Buffer
 		if err := metrics.Write(&b, all...); err != nil {
-			o.a.log.Debug("some metrics were left out", "err", err)
+			o.a.log.Debug("some metrics were skipped", "err", err)
 		}
 		s.mu.at, s.mu.text = time.Now(), b.Bytes()
 	}
@@ -119,7 +119,7 @@ func (a *Agent) scrapeExecutors(ctx context.Context) []prometheus.Gatherer {
 			if err != nil {
 				answered = 0
 				if !errors.Is(err, context.Canceled) {
-					a.log.Debug("an executor does not tell its figures", "alloc", string(id), "job", job, "err", err)
+					a.log.Debug("cannot collect an executor's metrics", "alloc", string(id), "job", job, "err", err)
 				}
 			}
 			mu.Lock()

@@ -163,7 +163,7 @@ func TestObserve(t *testing.T) {
 			t.Errorf("%s: %s", p.Metric, p.Text)
 		}
 	}
-	if code, text := get(t, w, "/v1/jobs"); code != 404 || !strings.Contains(text, "no server") {
+	if code, text := get(t, w, "/v1/jobs"); code != 404 || !strings.Contains(text, "not a server") {
 		t.Errorf("%d %s", code, text)
 	}
 	// Members come in pages, too.

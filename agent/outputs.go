@@ -42,10 +42,10 @@ func (a *Agent) openOutputs() error {
 	a.onClose(store.Close)
 	o := &outputs{store: store}
 	for _, err := range store.Broken() {
-		a.log.Warn("an output that an earlier agent has left is damaged, and was removed", "err", err)
+		a.log.Warn("removed a corrupt shuffle output left by a previous agent process", "err", err)
 	}
 	if jobs := o.jobs(); len(jobs) > 0 {
-		a.log.Info("outputs of an earlier agent are there", "jobs", jobs, "bytes", store.Used())
+		a.log.Info("found shuffle outputs of a previous agent process", "jobs", jobs, "bytes", store.Used())
 	}
 	l, err := o.listen(a.o.Host.At, c.Listen.Executors, a.dir("outputs.port"))
 	if err != nil {
@@ -99,7 +99,7 @@ func (o *outputs) close() {
 func ofJob(cs *tls.ConnectionState, job string) error {
 	of, err := certs.JobOf(cs)
 	if err == nil && (of == "" || of != job) {
-		err = fmt.Errorf("an executor of the job %q has nothing to do with the outputs of %q", of, job)
+		err = fmt.Errorf("an executor of job %q may not access the shuffle outputs of %q", of, job)
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func (o *outputs) jobs() (all []string) {
 func (o *outputs) clear(jobs []string, log *slog.Logger) {
 	for _, job := range jobs {
 		if err := o.store.RemoveJob(flow.JobID(job)); err != nil {
-			log.Warn("removing the outputs of a job that is over", "job", job, "err", err)
+			log.Warn("cannot remove the shuffle outputs of an ended job", "job", job, "err", err)
 		}
 	}
 }

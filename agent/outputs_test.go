@@ -96,7 +96,7 @@ func TestOutputsOfAnother(t *testing.T) {
 	for _, do := range []string{rpc.OutputBegin, rpc.OutputDone, rpc.OutputRemove, rpc.OutputClear, rpc.OutputList, rpc.OutputPing} {
 		theirs := q
 		theirs.Do, theirs.Job = do, "theirs"
-		if _, err := c.Call(ctx, &theirs); err == nil || !strings.Contains(err.Error(), `has nothing to do with the outputs of "theirs"`) {
+		if _, err := c.Call(ctx, &theirs); err == nil || !strings.Contains(err.Error(), `may not access the shuffle outputs of "theirs"`) {
 			t.Errorf("%s: %v", do, err)
 		}
 		if r, err := c.Open(ctx, &theirs); err == nil {

@@ -32,7 +32,7 @@ func (a *Agent) spread(ctx context.Context, h artifact.Hash) {
 		all.Go(func() {
 			e := &remoteServer{addr: m.Node.RPC, tls: a.clientTLS(certs.Server), dial: a.o.Host.Dial}
 			if err := e.keep(ctx, h); err != nil {
-				a.log.Warn("a server does not have a program yet", "server", m.Node.Name, "hash", h, "err", err)
+				a.log.Warn("cannot replicate a program to a server yet", "server", m.Node.Name, "hash", h, "err", err)
 			}
 		})
 	}
@@ -58,7 +58,7 @@ func (e *remoteServer) keep(ctx context.Context, h artifact.Hash) (err error) {
 func (a *Agent) keep(ctx context.Context, h artifact.Hash) error {
 	switch {
 	case a.raft == nil:
-		return errors.New("this agent is no server")
+		return errors.New("this agent is not a server")
 	case a.artifacts.Has(h):
 		return nil
 	}

@@ -18,7 +18,7 @@ func (b *backend) Sample(ctx context.Context, name string, q api.SampleQuery) (s
 	edges := g.Edges()
 	i := slices.IndexFunc(edges, func(e api.GraphEdge) bool { return e.ID == q.Edge })
 	if i < 0 {
-		return s, api.Errorf(api.CodeNotFound, "job %q has no edge %q", name, q.Edge).WithHint("the job's graph has the ids of all")
+		return s, api.Errorf(api.CodeNotFound, "job %q has no edge %q", name, q.Edge).WithHint("the job's graph lists all ids")
 	}
 	s = api.Sample{Job: name, Edge: q.Edge, From: edges[i].From, To: edges[i].To, Records: []api.SampleRecord{}}
 	v := b.view()

@@ -47,7 +47,7 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 		defer func() { qs.free <- i }()
 		o.Dir = filepath.Join(o.Dir, strconv.Itoa(i))
 	default:
-		return api.Errorf(api.CodeTooMany, "%d queries run on this server already", maxQueries).WithHint("stop one, or make a job of it")
+		return api.Errorf(api.CodeTooMany, "%d queries are already running on this server", maxQueries).WithHint("stop a query, or submit this one as a job")
 	}
 	q := &viewed{answers: make(chan api.Answer, 1), ended: make(chan api.AllocStatus, 1)}
 	o.Answer = func(a api.Answer) { offer(q.answers, a) }
@@ -57,7 +57,7 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 		}
 	}
 	if q.runs, err = executor.New(o); err != nil {
-		return fmt.Errorf("a place for a query: %w", err)
+		return fmt.Errorf("creating a directory for a query: %w", err)
 	}
 	defer func() { err = errors.Join(err, q.runs.Close(), os.RemoveAll(o.Dir)) }()
 	job := query.Viewing(r)
@@ -95,7 +95,7 @@ func (q *viewed) follow(ctx context.Context, show func(*api.SQLView) error) erro
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case s := <-q.ended:
-			return api.Errorf(api.CodeInvalid, "the process of the query has ended: %s", refused(&s, true).Refused)
+			return api.Errorf(api.CodeInvalid, "the query's process exited: %s", refused(&s, true).Refused)
 		case <-next.C:
 			asked++
 			q.runs.Ask(api.Request{ID: asked, Alloc: q.id, Ask: api.AskView})

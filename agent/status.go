@@ -24,7 +24,7 @@ type pendingStatus struct {
 	err  error // when done
 }
 
-var errLeadsNoMore = errors.New("this server leads no longer")
+var errLeadsNoMore = errors.New("this server is no longer the leader")
 
 // knows reports whether the registry has these statuses, but for what can wait.
 func (c *contact) knows(all []api.AllocStatus, now time.Time) bool {

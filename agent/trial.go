@@ -128,7 +128,7 @@ func (ts *trials) run(ctx context.Context, spec *api.JobSpec) (out api.Trial, er
 func refused(s *api.AllocStatus, ran bool) api.Trial {
 	t := api.Trial{Refused: s.Exit, Lines: s.Lines}
 	if !ran && s.State == api.AllocEnded {
-		t.Refused = "it has ended without a word to its agent, so it is no program of Weir's: its main function must be run.Main"
+		t.Refused = "it exited without contacting its agent, so it is not a Weir program: its main function must call run.Main"
 	}
 	if n := len(t.Lines); n > 0 && !strings.Contains(t.Refused, t.Lines[n-1]) {
 		t.Refused += "; its last line: " + t.Lines[n-1]

@@ -43,7 +43,7 @@ func (a *asked) answer(ctx context.Context, start []byte, c net.Conn) (bool, err
 		state := t.ConnectionState()
 		role, name, err := certs.PeerOf(&state)
 		if err == nil && role != certs.Server {
-			err = fmt.Errorf("%s of role %s asks for keyed state: only servers may", name, role)
+			err = fmt.Errorf("%s with role %s requested keyed state, which only servers may do", name, role)
 		}
 		if err != nil {
 			return true, err

@@ -26,7 +26,7 @@ func (d *durable) openBackend() error {
 	}
 	env, err := lsm.NewEnv(lsm.EnvOptions{Memory: memory})
 	if err != nil {
-		return fmt.Errorf("making room for state on disk: %w", err)
+		return fmt.Errorf("creating the directory for on-disk state: %w", err)
 	}
 	d.backend = onDisk{env}
 	return nil
@@ -57,6 +57,6 @@ func (d *durable) telling(g *graph.Graph, id flow.TaskID) func(state.Descriptor,
 		if op := g.Operator(s.Operator); op != nil {
 			name = op.Name
 		}
-		d.opt.Log.Warn("a state is heavy: "+text, "operator", name, "state", s.Name, "subtask", id.Subtask)
+		d.opt.Log.Warn("large state: "+text, "operator", name, "state", s.Name, "subtask", id.Subtask)
 	}
 }

@@ -65,7 +65,7 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 		return t, nil // nothing of it will be restored
 	}
 	if err := errors.Join(scheduler.CheckResume(plan, m, o.AllowDropped), worker.CheckStates(ctx, plan, m)); err != nil {
-		t.Refused = fmt.Sprintf("it can't go on from epoch %d of job %q: %v", m.Epoch, opt.Job, err)
+		t.Refused = fmt.Sprintf("it cannot resume from checkpoint %d of job %q: %v", m.Epoch, opt.Job, err)
 	}
 	return t, nil
 }

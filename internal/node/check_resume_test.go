@@ -85,8 +85,8 @@ func TestFit(t *testing.T) {
 		want   string
 	}{
 		{"the same program", same, asIs, "goes on"},
-		{"one that keeps texts", greatest(t, func(int) string { return "" }, "last"), asIs, `it can't go on from epoch`},
-		{"one without the operator", greatest(t, func(i int) int { return i }, "other"), asIs, `it can't go on from epoch`},
+		{"one that keeps texts", greatest(t, func(int) string { return "" }, "last"), asIs, `it cannot resume from checkpoint`},
+		{"one without the operator", greatest(t, func(i int) int { return i }, "other"), asIs, `it cannot resume from checkpoint`},
 		{"a fresh start", same, func(s *node.State) { s.Fresh = true }, "anew"},
 		{"a version that begins anew", same, func(s *node.State) { s.Since = 3 }, "anew"},
 		{"that version, when it has begun", same, func(s *node.State) { s.Since = 2 }, "goes on"},

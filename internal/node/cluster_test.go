@@ -142,10 +142,10 @@ func TestCluster(t *testing.T) {
 			cl := coordinate(t.Context(), t, &c, t.TempDir(), 0)
 			at := <-cl.at
 			cl.until(func(r api.JobReport) bool {
-				return r.Status == api.JobPending && r.Reason == "waits for 4 of 4 slots" && r.Slots == 4
+				return r.Status == api.JobPending && r.Reason == "waiting for 4 of 4 slots" && r.Slots == 4
 			})
 			a := cl.execute("a", 2, at)
-			cl.until(func(r api.JobReport) bool { return r.Reason == "waits for 2 of 4 slots" })
+			cl.until(func(r api.JobReport) bool { return r.Reason == "waiting for 2 of 4 slots" })
 			b := cl.execute("b", 3, at)
 			if err := cl.wait(); err != nil {
 				t.Fatal(err)
@@ -201,7 +201,7 @@ func TestExecutorGone(t *testing.T) {
 			}
 			// The first is to have tasks: where one is to spare, whoever comes last may have none.
 			all := []execution{cl.execute("e0", 1, at)}
-			cl.until(func(r api.JobReport) bool { return r.Reason == "waits for 1 of 3 slots" })
+			cl.until(func(r api.JobReport) bool { return r.Reason == "waiting for 1 of 3 slots" })
 			for i := 1; i < n; i++ {
 				all = append(all, cl.execute(fmt.Sprint("e", i), 1, at))
 			}
@@ -215,7 +215,7 @@ func TestExecutorGone(t *testing.T) {
 				t.Error(err)
 			}
 			if !spare {
-				cl.until(func(r api.JobReport) bool { return r.Reason == "waits for 1 of 3 slots" && r.Attempt == 2 })
+				cl.until(func(r api.JobReport) bool { return r.Reason == "waiting for 1 of 3 slots" && r.Attempt == 2 })
 				cl.execute("another", 1, at)
 			}
 			cl.until(func(r api.JobReport) bool { return r.Attempt == 2 && r.Restarts == 1 })
@@ -294,7 +294,7 @@ func TestWishes(t *testing.T) {
 	}
 	where := make(chan node.Address, 1)
 	where <- node.Address{Control: at, Term: 1}
-	if err := e.Run(ctx, where); !errors.Is(err, rpc.ErrRefused) || !strings.Contains(err.Error(), "builds another graph") {
+	if err := e.Run(ctx, where); !errors.Is(err, rpc.ErrRefused) || !strings.Contains(err.Error(), "builds a different graph") {
 		t.Error(err)
 	}
 	a := cl.execute("a", 1, at)
@@ -330,7 +330,7 @@ func TestRescale(t *testing.T) {
 			<-w.third
 			cl.co.Rescale(3)
 			cl.until(func(r api.JobReport) bool {
-				return r.Status == api.JobRunning && r.Reason == "waits for 2 of 3 slots" && r.Slots == 1
+				return r.Status == api.JobRunning && r.Reason == "waiting for 2 of 3 slots" && r.Slots == 1
 			})
 			a := cl.execute("a", 2, at)
 			cl.until(func(r api.JobReport) bool { return r.Status == api.JobRunning && r.Slots == 3 })

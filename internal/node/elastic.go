@@ -40,7 +40,7 @@ func planAt(p *graph.Plan, parallelism int, check func(*graph.Plan) error) (*gra
 		err = check(next)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("a parallelism of %d: %w", parallelism, err)
+		return nil, fmt.Errorf("parallelism %d: %w", parallelism, err)
 	}
 	return next, nil
 }

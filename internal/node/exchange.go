@@ -30,14 +30,14 @@ func newExchange(m *Member, log *slog.Logger) (*exchange, error) {
 	e := wire.New(wire.Options{
 		Guest:    asked.answer,
 		Listener: l, Dial: m.Network.Dial, Job: m.Hello.Job, Name: "executor " + string(m.Hello.Alloc), ServerTLS: m.ServerTLS, ClientTLS: m.ClientTLS,
-		Refused: func(peer string, err error) { log.Warn("a connection of partitions ended", "peer", peer, "why", err) },
+		Refused: func(peer string, err error) { log.Warn("a shuffle connection ended", "peer", peer, "why", err) },
 	})
 	return &exchange{e, l.Addr().String(), asked}, nil
 }
 
 func (x *exchange) closeOr(log *slog.Logger) {
 	if err := x.Close(); err != nil {
-		log.Warn("closing the exchange of partitions", "err", err)
+		log.Warn("closing the shuffle service", "err", err)
 	}
 }
 

@@ -79,7 +79,7 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, rpc.ErrOver):
-			e.opt.Log.Info("the executor ends", "why", err)
+			e.opt.Log.Info("the executor is exiting", "why", err)
 			return nil
 		case errors.Is(err, rpc.ErrRefused):
 			return err
@@ -92,7 +92,7 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 			at.Control = ""
 			continue
 		}
-		e.opt.Log.Warn("the coordinator is dialled again", "after", wait, "why", err)
+		e.opt.Log.Warn("reconnecting to the coordinator", "after", wait, "why", err)
 		t := time.NewTimer(wait)
 		select {
 		case <-t.C:
@@ -131,7 +131,7 @@ func (e *Executor) session(ctx context.Context, d *durable, x *exchange, at Addr
 			case a := <-coordinators:
 				if n := newer(at, a); n != at {
 					next = n
-					cancel(fmt.Errorf("there is a coordinator of term %d", n.Term))
+					cancel(fmt.Errorf("there is a new coordinator with term %d", n.Term))
 					return
 				}
 			case <-sctx.Done():

@@ -97,7 +97,7 @@ func TestLocalExecutor(t *testing.T) {
 			if !same {
 				host = "h3"
 			}
-			cl.until(func(r api.JobReport) bool { return r.Reason == "waits for 1 of 2 slots" && r.Attempt == 2 })
+			cl.until(func(r api.JobReport) bool { return r.Reason == "waiting for 1 of 2 slots" && r.Attempt == 2 })
 			if reads.Load() != 0 {
 				t.Fatal("something was read before there was a failure")
 			}

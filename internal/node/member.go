@@ -80,11 +80,11 @@ func (m *Member) ensureDefaults() {
 func (m *Member) validate() error {
 	switch {
 	case m.Hello.Job == "" || m.Hello.Alloc == "":
-		return errors.New("a process of a job with several needs the job's name and one of its own")
+		return errors.New("each process of a distributed job needs the job's name and its own name")
 	case m.Dir == "":
-		return errors.New("a process of a job with several needs a directory of its own")
+		return errors.New("each process of a distributed job needs its own directory")
 	case m.Hello.Slots < 0:
-		return fmt.Errorf("%d slots: there cannot be fewer than none", m.Hello.Slots)
+		return fmt.Errorf("%d slots: the number must not be negative", m.Hello.Slots)
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ type Options struct {
 	sorting int // bytes for each task of batch mode, 0 in others
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Job == "" {
 		o.Job = "embedded"

@@ -48,7 +48,7 @@ func (a *agents) closeOr(log *slog.Logger) {
 	defer a.mu.Unlock()
 	for addr, c := range a.mu.clients {
 		if err := c.Close(); err != nil {
-			log.Warn("closing the connection to an agent's outputs", "agent", addr, "err", err)
+			log.Warn("closing the connection to an agent's shuffle outputs", "agent", addr, "err", err)
 		}
 	}
 	clear(a.mu.clients)
@@ -56,7 +56,7 @@ func (a *agents) closeOr(log *slog.Logger) {
 
 func (a *agents) client(addr string) (*rpc.OutputClient, error) {
 	if addr == "" {
-		return nil, errors.New("the agent has told no address of its outputs: is it of an older release?")
+		return nil, errors.New("the agent did not provide an address for shuffle outputs: it may run an older release")
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -108,7 +108,7 @@ func (a *agents) call(ctx context.Context, addr string, q *rpc.OutputCall) (ans 
 func (a *agents) mine(do string, id spill.ID, bytes int64) (rpc.OutputAnswer, error) {
 	ans, err := a.call(a.ctx, a.own, &rpc.OutputCall{Do: do, Output: apiOutput(id), Bytes: bytes})
 	if err != nil {
-		return ans, fmt.Errorf("the agent's outputs (%s): %w", do, err)
+		return ans, fmt.Errorf("the agent's shuffle outputs (%s): %w", do, err)
 	}
 	return ans, nil
 }
@@ -230,7 +230,7 @@ type localStore struct{ s *spill.Store }
 // Call does what an executor asks for.
 func (v localStore) Call(_ context.Context, q *rpc.OutputCall) (a rpc.OutputAnswer, err error) {
 	if q.Job == "" {
-		return a, errors.New("a call for outputs of no job")
+		return a, errors.New("the request for shuffle outputs names no job")
 	}
 	id := outputID(flow.JobID(q.Job), q.Output)
 	switch q.Do {
@@ -239,7 +239,7 @@ func (v localStore) Call(_ context.Context, q *rpc.OutputCall) (a rpc.OutputAnsw
 		a.Path, err = v.s.Begin(id)
 	case rpc.OutputReserve:
 		if q.Bytes < 0 {
-			return a, fmt.Errorf("%d bytes to reserve", q.Bytes)
+			return a, fmt.Errorf("cannot reserve %d bytes", q.Bytes)
 		}
 		err = v.s.Reserve(id, q.Bytes)
 	case rpc.OutputDone:
@@ -253,7 +253,7 @@ func (v localStore) Call(_ context.Context, q *rpc.OutputCall) (a rpc.OutputAnsw
 	case rpc.OutputClear:
 		err = v.s.RemoveJob(id.Job)
 	default:
-		err = fmt.Errorf("%.40q is not known to this release: update the agent", q.Do)
+		err = fmt.Errorf("%.40q is not supported by this release: upgrade the agent", q.Do)
 	}
 	return a, err
 }

@@ -27,7 +27,7 @@ func CheckTypes(plan *graph.Plan) error {
 			if e, ok := o.Outputs[out.Output].Impl.(operator.Edge); ok {
 				if err := e.Check(); err != nil {
 					errs = append(errs, &graph.Error{Operator: o.ID, Name: o.Name, Kind: o.Kind,
-						What: err.Error(), Do: "records that go from task to task must be encodable"})
+						What: err.Error(), Do: "records that are sent between tasks must be serializable"})
 				}
 			}
 		}

@@ -36,7 +36,7 @@ func (d *durable) tellRenamed(ctx context.Context, plan *graph.Plan, l *schedule
 			if other, err := d.sameElsewhere(ctx, plan.Graph); err != nil {
 				d.opt.Log.Debug("looking for the job under another name", "err", err)
 			} else if other != "" {
-				d.opt.Log.Warn("the job begins anew, and another one has kept state of the same operators: to go on from that, run it under that name (--job)",
+				d.opt.Log.Warn("the job starts with empty state, but another job has checkpoints of the same operators: to resume from them, use that job's name (--job)",
 					slog.String("job", string(d.opt.Job)), slog.String("other", string(other)))
 			}
 		})

@@ -50,7 +50,7 @@ func (r *reporter) update(change func()) {
 	now.Status = jobStatus[r.mu.state]
 	now.Reason = cmp.Or(r.mu.cause, r.mu.before)
 	if r.mu.rescales && (r.mu.state == job.Cancelling || r.mu.state == job.Stopped || r.mu.state == job.Cancelled) {
-		now.Status, now.Reason = api.JobStarting, "it gets another parallelism"
+		now.Status, now.Reason = api.JobStarting, "rescaling"
 	}
 	if r.mu.waiting != "" && !r.mu.state.Terminal() {
 		now.Reason = r.mu.waiting
@@ -165,13 +165,13 @@ func (r *reporter) listener() scheduler.Listener {
 			r.update(func() {
 				r.mu.now.Attempt, r.mu.now.Epoch = uint64(x.Attempt), uint64(x.Epoch)
 				if x.Finished {
-					r.mu.before = fmt.Sprintf("it had come to its end already, with epoch %d: nothing was left to do; submitted with --fresh it begins anew", x.Epoch)
+					r.mu.before = fmt.Sprintf("the job had already finished with checkpoint %d, so there was nothing to do; submit it with --fresh to run it again from scratch", x.Epoch)
 				}
 			})
 		},
 		Read: func(x scheduler.Read) {
 			r.update(func() {
-				r.note(fmt.Sprintf("attempt %d: epoch %d restored, %s from files of its hosts, %s from storage", x.Attempt, x.Epoch, size(x.Local), size(x.Storage)))
+				r.note(fmt.Sprintf("attempt %d: checkpoint %d restored, %s from local files, %s from storage", x.Attempt, x.Epoch, size(x.Local), size(x.Storage)))
 			})
 		},
 		Told: func(_ flow.OperatorID, text string) { r.update(func() { r.note(text) }) },

@@ -59,7 +59,7 @@ func (c *Coordinator) rescales(ctx context.Context, s *scheduler.Scheduler, plan
 			}
 			next, err := planAt(plan, wanted, c.opt.Check)
 			if err != nil {
-				c.opt.Log.Error("the job stays as it is", "err", err)
+				c.opt.Log.Error("cannot rescale; the job keeps its parallelism", "err", err)
 				refused = wanted
 				return
 			}
@@ -89,7 +89,7 @@ func (c *Coordinator) end(s *scheduler.Scheduler, next *graph.Plan) {
 	}
 	r.mu.of = s
 	c.report.between(true)
-	c.opt.Log.Info("the job gets another parallelism", "now", next.Options.Parallelism)
+	c.opt.Log.Info("rescaling the job", "now", next.Options.Parallelism)
 	if c.opt.State.durable() {
 		s.Suspend("")
 	} else {

@@ -46,7 +46,7 @@ func (s *scratch) job() (*store.Job, error) {
 // noStaging is the staging of a job that keeps nothing and has several processes.
 type noStaging struct{}
 
-var errNoStaging = errors.New("a sink that stages files needs a place that all processes of the job reach: give the job a state location")
+var errNoStaging = errors.New("a sink that stages files needs a location that all of the job's processes can reach: set a state location for the job")
 
 func (noStaging) Create(context.Context, string) (operator.StagedWriter, error) {
 	return nil, errNoStaging

@@ -43,7 +43,7 @@ type State struct {
 	// From is the location of a savepoint, from which a job starts that has no
 	// checkpoint of its own.
 	From string
-	// Fresh gives up the checkpoints that the job has, and starts it anew.
+	// Fresh discards the job's checkpoints and starts it with empty state.
 	Fresh bool
 	// Replace has sinks remove what the job has written before it is started anew.
 	Replace bool
@@ -52,7 +52,7 @@ type State struct {
 	Version, Since uint64
 	// AllowDropped goes on without state of which the program has no operator.
 	AllowDropped bool
-	// Retain is how many checkpoints are kept. Default 3.
+	// Retain is the number of checkpoints to retain. Default 3.
 	Retain int
 	// Backend is where the state of running tasks is. Default LSM where Location is
 	// set, otherwise Memory.
@@ -94,9 +94,9 @@ func (s *State) Validate() error {
 	case s.Retain < 0:
 		return errors.New("at least 1 checkpoint must be retained")
 	case s.Memory < 0:
-		return errors.New("the memory of state must be positive")
+		return errors.New("the memory limit for state must be positive")
 	case !s.durable() && (s.From != "" || s.Fresh):
-		return errors.New("a savepoint to start from, and a fresh start, are for jobs with a state directory")
+		return errors.New("starting from a savepoint and a fresh start both require a state directory")
 	}
 	return nil
 }
@@ -253,7 +253,7 @@ func (d *durable) workDir() (string, error) {
 	if d.opt.State.Work == "" && !isDir {
 		dir, err := os.MkdirTemp("", "weir-work-")
 		if err != nil {
-			return "", fmt.Errorf("making a directory for working files: %w", err)
+			return "", fmt.Errorf("creating a directory for working files: %w", err)
 		}
 		d.work = dir
 	} else {
@@ -267,7 +267,7 @@ func (d *durable) workDir() (string, error) {
 			return "", fmt.Errorf("removing the working files of an earlier run: %w", err)
 		}
 		if err := os.MkdirAll(d.work, 0o777); err != nil {
-			return "", fmt.Errorf("making a directory for working files: %w", err)
+			return "", fmt.Errorf("creating a directory for working files: %w", err)
 		}
 	}
 	d.closers = append(d.closers, func() error { return os.RemoveAll(d.work) })

@@ -15,7 +15,7 @@ import (
 
 // errAgentGone ends an executor whose agent has closed its input: it has ended, or wants
 // the executor to end.
-var errAgentGone = errors.New("the agent has closed the input: the executor ends with it")
+var errAgentGone = errors.New("the agent closed standard input, so the executor exits")
 
 // maxAgentLine bounds what an agent says in one line.
 const maxAgentLine = 4 << 20
@@ -31,7 +31,7 @@ func (in *agentInput) next(v any) error {
 		line = append(line, part...)
 		switch {
 		case len(line) > maxAgentLine:
-			return fmt.Errorf("the agent says more than %d bytes in one line", maxAgentLine)
+			return fmt.Errorf("the agent sent a line of more than %d bytes", maxAgentLine)
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue
 		case err != nil && !errors.Is(err, io.EOF):
@@ -43,7 +43,7 @@ func (in *agentInput) next(v any) error {
 			continue
 		}
 		if err := json.Unmarshal(line, v); err != nil {
-			return fmt.Errorf("what the agent says is not understood: %w", err)
+			return fmt.Errorf("cannot decode the agent's message: %w", err)
 		}
 		return nil
 	}

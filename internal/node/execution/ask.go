@@ -53,12 +53,12 @@ func (a *askable) answer(ask string, now time.Time) (string, error) {
 		return metrics.Pack(a.metrics)
 	default:
 		// Servers recognise the first words of this message.
-		return "", fmt.Errorf("this program does not know what %.32q asks for: it is of an older release, or the question is wrong; it knows %s, %s, %s, %q and %q",
+		return "", fmt.Errorf("this program does not support the request %.32q: it was built with an older release, or the request is invalid; it supports %s, %s, %s, %q and %q",
 			ask, api.AskGraph, api.AskStats, api.AskMetrics, api.AskProfile("KIND", time.Second), api.AskSample("EDGE", 20, time.Second))
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
-		return "", fmt.Errorf("the answer to %s: %w", ask, err)
+		return "", fmt.Errorf("the response to %s: %w", ask, err)
 	}
 	return string(b), nil
 }

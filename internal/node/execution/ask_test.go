@@ -139,7 +139,7 @@ func TestAskTooMuch(t *testing.T) {
 	x := &Execution{events: newAgentEvents(out), asked: newAskable("j", plan, &obs.Registry{}, true)}
 	x.ask(t.Context(), api.ExecutorCommand{Request: 7, Ask: api.AskGraph})
 	x.events.close()
-	if got := out.String(); !strings.HasPrefix(got, `{"request":7,"error":"the answer to graph is too long: `) || len(got) > 200 {
+	if got := out.String(); !strings.HasPrefix(got, `{"request":7,"error":"the response to graph is too long: `) || len(got) > 200 {
 		t.Errorf("%.300s", got)
 	}
 	if len(out.String()) >= api.MaxExecutorEvent {

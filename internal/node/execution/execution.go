@@ -26,7 +26,7 @@ import (
 
 // ErrToldToEnd ends an executor that got a signal: its agent has closed the input before, and
 // waits no more.
-var ErrToldToEnd = errors.New("a signal has told the executor to end")
+var ErrToldToEnd = errors.New("the executor received a termination signal")
 
 // Execution is a process's part of a job, as its agent wants it.
 type Execution struct {
@@ -69,12 +69,12 @@ func Heed() (_ context.Context, stop func()) {
 // Read reads from the agent what it wants. protocol is what it has put into the environment.
 func Read(protocol string, in io.Reader) (*Execution, error) {
 	if protocol != api.ExecutorProtocol {
-		return nil, fmt.Errorf("environment variable %s=%q: this program knows version %s of the protocol between agent and executor; "+
-			"build it with a release of Weir that the agent knows", api.ExecutorEnv, protocol, api.ExecutorProtocol)
+		return nil, fmt.Errorf("environment variable %s=%q: this program uses version %s of the protocol between agent and executor; "+
+			"build it with a release of Weir that the agent supports", api.ExecutorEnv, protocol, api.ExecutorProtocol)
 	}
 	x := &Execution{in: &agentInput{bufio.NewReader(in)}}
 	if err := x.in.next(&x.Config); err != nil {
-		return nil, fmt.Errorf("reading what to run: %w", err)
+		return nil, fmt.Errorf("reading the executor's configuration: %w", err)
 	}
 	return x, nil
 }
@@ -100,7 +100,7 @@ func (x *Execution) Run(ctx context.Context, events io.WriteCloser, plan *graph.
 		return err
 	}
 	if n.Log != nil {
-		n.Log.Info("the executor ends", "why", err)
+		n.Log.Info("the executor is exiting", "why", err)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 	}
 	defer func() {
 		if err := t.Close(); err != nil && n.Log != nil {
-			n.Log.Warn("traces are lost", "err", err) // which is no failure of the job
+			n.Log.Warn("cannot export traces", "err", err) // which is no failure of the job
 		}
 	}()
 	n.Traces = t.Job(traces.Version{Job: spec.Name, Number: spec.Version, Submitted: spec.Submitted})
@@ -139,7 +139,7 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 	}
 	x.trust = func(t *api.ExecutorTrust) {
 		if err := member.Trust(t.CA, t.Cert, t.Key); err != nil && n.Log != nil {
-			n.Log.Error("the agent's new certificates are of no use, and the old ones stay", "err", err)
+			n.Log.Error("the agent's new certificates are invalid, so the old ones remain in use", "err", err)
 		}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -250,7 +250,7 @@ func (x *Execution) ask(ctx context.Context, c api.ExecutorCommand) {
 	text, err := x.asked.answer(c.Ask, time.Now())
 	ev := api.ExecutorEvent{Request: c.Request, Answer: text}
 	if line, jerr := json.Marshal(&ev); err == nil && (jerr != nil || len(line) >= api.MaxExecutorEvent) {
-		text, err = "", fmt.Errorf("the answer to %s is too long: %d bytes, and an event has at most %d", c.Ask, len(line), api.MaxExecutorEvent)
+		text, err = "", fmt.Errorf("the response to %s is too long: %d bytes, and the limit is %d", c.Ask, len(line), api.MaxExecutorEvent)
 	}
 	x.answer(c.Request, text, err)
 }

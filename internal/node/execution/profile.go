@@ -17,7 +17,7 @@ import (
 // hears it: the profile of some time takes that time. One is taken at a time.
 func (x *Execution) profile(ctx context.Context, request uint64, kind string, over time.Duration) {
 	if !x.profiling.CompareAndSwap(false, true) {
-		x.answer(request, "", errors.New("a profile of this executor is being taken already: ask again when it is done"))
+		x.answer(request, "", errors.New("this executor is already being profiled: try again when that has finished"))
 		return
 	}
 	x.side.Go(func() {
@@ -31,7 +31,7 @@ func (x *Execution) profile(ctx context.Context, request uint64, kind string, ov
 func profileTo(ctx context.Context, file, kind string, over time.Duration) (size int64, err error) {
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return 0, fmt.Errorf("making room for a profile: %w", err)
+		return 0, fmt.Errorf("creating a file for the profile: %w", err)
 	}
 	size, err = profile.Write(ctx, f, kind, over)
 	if err = errors.Join(err, f.Close()); err != nil {

@@ -22,7 +22,7 @@ const maxSamples = 4
 func (x *Execution) sample(ctx context.Context, request uint64, edge string, records int, over time.Duration) {
 	if x.sampling.Add(1) > maxSamples {
 		x.sampling.Add(-1)
-		x.answer(request, "", fmt.Errorf("%d samples are being taken already: ask again in a moment", maxSamples))
+		x.answer(request, "", fmt.Errorf("%d samples are already being taken: try again in a moment", maxSamples))
 		return
 	}
 	x.side.Go(func() {

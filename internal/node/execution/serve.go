@@ -24,7 +24,7 @@ func (x *Execution) Serve(events io.WriteCloser) error {
 		if text, ok := x.Answer(c.Ask); ok {
 			x.answer(c.Request, text, nil)
 		} else {
-			x.answer(c.Request, "", fmt.Errorf("this executor runs no job, and knows nothing of %q", c.Ask))
+			x.answer(c.Request, "", fmt.Errorf("this executor runs no job, so it cannot handle the request %q", c.Ask))
 		}
 	}
 }

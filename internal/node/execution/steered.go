@@ -35,7 +35,7 @@ func (s *steered) listen() {
 			return
 		}
 		if c.Coordinator != "" && c.Term > s.x.Config.Alloc.Term {
-			s.cancel(fmt.Errorf("there is a coordinator of term %d, and this one is of %d", c.Term, s.x.Config.Alloc.Term))
+			s.cancel(fmt.Errorf("a coordinator with term %d has replaced this one, which has term %d", c.Term, s.x.Config.Alloc.Term))
 			return
 		}
 		if c.Parallelism > 0 {
@@ -67,7 +67,7 @@ func (s *steered) wish(c api.ExecutorCommand) {
 	case c.Wish == api.WishRun:
 		s.x.answer(c.Request, "running", nil)
 	default:
-		s.x.answer(c.Request, "", fmt.Errorf("%q is no wish: it must be %s, %s, %s or %s", c.Wish, api.WishRun, api.WishStop, api.WishSave, api.WishCancel))
+		s.x.answer(c.Request, "", fmt.Errorf("%q is not a valid desired state: it must be %s, %s, %s or %s", c.Wish, api.WishRun, api.WishStop, api.WishSave, api.WishCancel))
 	}
 }
 
@@ -82,7 +82,7 @@ func (s *steered) savepoint(c api.ExecutorCommand) {
 	select {
 	case s.room <- struct{}{}:
 	default:
-		s.x.answer(c.Request, "", fmt.Errorf("%d savepoints are being taken: ask again when one is done", maxWishes))
+		s.x.answer(c.Request, "", fmt.Errorf("%d savepoints are in progress: try again when one has completed", maxWishes))
 		return
 	}
 	s.wishes.Go(func() {

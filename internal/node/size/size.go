@@ -27,7 +27,7 @@ func Parse(text string, thousand int64) (int64, error) {
 	end := strings.LastIndexAny(v, "0123456789.") + 1
 	n, err := strconv.ParseFloat(v[:end], 64)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no size, such as 512MiB", text)
+		return 0, fmt.Errorf("%q is not a size such as 512MiB", text)
 	}
 	unit := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(v[end:])), "b")
 	if u, ok := strings.CutSuffix(unit, "i"); ok && u != "" {
@@ -43,7 +43,7 @@ func Parse(text string, thousand int64) (int64, error) {
 		n *= float64(thousand)
 	}
 	if !(n >= 0 && n <= 1<<60) {
-		return 0, fmt.Errorf("%q is no size that anything here can have", text)
+		return 0, fmt.Errorf("%q is out of range for a size", text)
 	}
 	return int64(n), nil
 }

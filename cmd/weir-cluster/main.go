@@ -24,10 +24,10 @@ import (
 const startWithin = 2 * time.Minute
 
 func main() {
-	weir := flag.String("weir", "bin/weir", "`PATH` of weir")
-	servers := flag.Int("servers", 3, "`N` agents that decide: 1, 3 or 5")
-	workers := flag.Int("workers", 2, "`N` agents that run jobs")
-	slots := flag.Int("slots", 4, "`N` slots of each worker")
+	weir := flag.String("weir", "bin/weir", "`PATH` of the weir command")
+	servers := flag.Int("servers", 3, "number `N` of servers: 1, 3 or 5")
+	workers := flag.Int("workers", 2, "number `N` of worker agents, which run jobs")
+	slots := flag.Int("slots", 4, "number `N` of slots per worker")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
@@ -57,7 +57,7 @@ func run(ctx context.Context, w io.Writer, o rig.Options) (err error) {
 	}
 	defer func() {
 		err = errors.Join(err, c.Close())
-		fmt.Fprintln(w, "all processes are gone")
+		fmt.Fprintln(w, "all processes have exited")
 	}()
 	if err := say(ctx, w, c, time.Since(began)); err != nil {
 		return err
@@ -81,7 +81,7 @@ func watch(ctx context.Context, w io.Writer, n *rig.Node) {
 		case <-ctx.Done():
 			return
 		case <-n.Ended():
-			fmt.Fprintf(w, "%s has ended, and is started again in %s\n", n.Name, downFor)
+			fmt.Fprintf(w, "%s has exited and will be restarted in %s\n", n.Name, downFor)
 		}
 		select {
 		case <-ctx.Done():
@@ -106,7 +106,7 @@ func say(ctx context.Context, w io.Writer, c *rig.Cluster, took time.Duration) e
 		victim = workers[0]
 	}
 	fmt.Fprintf(w, `
-A cluster of %d agents is ready after %.1f s, and is closed to strangers. %s leads. In another terminal, here:
+A cluster of %d agents is ready after %.1f s, and requires TLS and tokens. %s is the leader. In another terminal, in this directory:
 
   export WEIR_CONFIG=%s
   %[5]s members
@@ -114,15 +114,15 @@ A cluster of %d agents is ready after %.1f s, and is closed to strangers. %s lea
   %[5]s job status clickstream
   %[5]s job top clickstream
   %[5]s job events clickstream
-  kill -9 %[7]d     # %[8]s, which comes back 15 s later; look at the job's events again
-  kill -9 %[9]d     # %[10]s, which leads: the job does not notice
+  kill -9 %[7]d     # %[8]s, which is restarted 15 s later; check the job's events again
+  kill -9 %[9]d     # %[10]s, the leader: the job is not affected
   %[5]s job rescale clickstream 2
   %[5]s job save clickstream
   %[5]s job stop clickstream
   %[5]s audit log
-  %[5]s submit ./examples/clickstream --context read     # is refused
+  %[5]s submit ./examples/clickstream --context read     # is rejected
 
-All of it is in %[6]s until Ctrl-C.
+The cluster's files are in %[6]s until you press Ctrl-C.
 `, len(c.Nodes()), took.Seconds(), leader.Name, c.Contexts(), "bin/weir", c.Dir(), victim.PID(), victim.Name, leader.PID(), leader.Name)
 	return nil
 }

@@ -23,23 +23,23 @@ func newAgentCmd() *cobra.Command {
 	var file string
 	var dev bool
 	cmd := &cobra.Command{
-		Use: "agent [flags]", Short: "Run the daemon of a cluster on this host", Args: atMost(0),
-		Long: `Agent runs jobs' executors on this host. One, three or five agents of a cluster are servers too: they
-decide where executors run, and answer the commands below weir jobs, job and node.
+		Use: "agent [flags]", Short: "Run a cluster agent on this host", Args: atMost(0),
+		Long: `Agent is the cluster daemon. It runs the executors of jobs on this host. One, three or five agents of a
+cluster are also servers: they schedule executors and serve the HTTP API that weir jobs, weir job and weir node use.
 
-With --dev it is a whole cluster by itself, on loopback, and keeps nothing: its data directory is
-removed at the end, unless --data-dir names one.
+With --dev the agent is a single-node cluster that listens on loopback. Its data directory is temporary and is
+removed on exit, unless you set --data-dir.
 
-What it is told comes from the file, from variables that begin with WEIR_AGENT_, and from flags, see
-weir config print. Without TLS and tokens it listens on loopback only.`,
+The configuration comes from the file, from environment variables that begin with WEIR_AGENT_, and from flags; see
+weir config print. Without TLS and tokens the agent listens only on loopback.`,
 		Example: `  weir agent --dev
   weir agent --config agent.yaml
   weir agent --server-enabled --server-bootstrap-expect 3 --join 10.0.0.1:7471 --config agent.yaml`,
 	}
 	config.Register(cmd.Flags())
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&file, "config", "", "`FILE` of the agent")
-	cmd.Flags().BoolVar(&dev, "dev", false, "be a cluster of one, which is gone at the end")
+	cmd.Flags().StringVar(&file, "config", "", "the agent's configuration `FILE`")
+	cmd.Flags().BoolVar(&dev, "dev", false, "run a temporary single-node cluster for development")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		l, err := config.Load(config.Inputs{File: file, Environ: os.Environ(), Flags: cmd.Flags()})
 		if err != nil {
@@ -93,7 +93,7 @@ func runAgent(ctx context.Context, c *config.Config) error {
 	defer done()
 	side.Go(func() {
 		if err := idle.Forget(small, startsWithin); err != nil {
-			log.Debug("memory that only the start needed stays", "err", err)
+			log.Debug("cannot release memory that was needed only at startup", "err", err)
 		}
 	})
 	return a.Run(ctx)

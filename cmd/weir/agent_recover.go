@@ -14,24 +14,24 @@ func newAgentRecoverCmd() *cobra.Command {
 	var file, dir string
 	var dry bool
 	cmd := &cobra.Command{
-		Use: "recover", Short: "Let this server go on alone when most servers are lost for good", Args: atMost(0),
-		Long: `Recover is for a cluster of which more than half of the servers will not come back: those that are
-left decide nothing without them. It makes of what one server has stored a cluster of that server
-alone, with its jobs, which go on from their checkpoints.
+		Use: "recover", Short: "Restore a cluster from this server after quorum is permanently lost", Args: atMost(0),
+		Long: `Recover restores a cluster that has permanently lost quorum: when more than half of the servers are gone, the
+remaining ones cannot commit any change. It turns the data of one server into a single-server cluster
+with the same jobs, which resume from their checkpoints.
 
-  1. End the agents of all servers. With --dry-run see which of them has the most entries.
-  2. Run weir agent recover there, with the file of its agent, and start the agent.
-  3. Remove the data directories of all other servers before you start them, also of lost ones
-     that come back. They join as new servers.
+  1. Stop the agents of all servers. Use --dry-run to find the server with the most log entries.
+  2. Run weir agent recover on that server, with its configuration file, and start its agent.
+  3. Remove the data directories of all other servers before you start them, including lost servers
+     that return. They join as new servers.
 
-What only lost servers knew is lost with them. A server that keeps its old data directory could make
-a second cluster with others that do.`,
+Changes that only the lost servers had stored are lost. Servers that keep their old data directories could form
+a second cluster (split brain).`,
 		Example: `  weir agent recover --config agent.yaml --dry-run
   weir agent recover --config agent.yaml`,
 	}
-	cmd.Flags().StringVar(&file, "config", "", "`FILE` of the agent")
-	cmd.Flags().StringVar(&dir, "data-dir", "", "`DIR` of the agent's data, in place of the one that the file names (WEIR_AGENT_DATA_DIR)")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would happen")
+	cmd.Flags().StringVar(&file, "config", "", "the agent's configuration `FILE`")
+	cmd.Flags().StringVar(&dir, "data-dir", "", "the agent's data `DIR`; overrides the configuration file (WEIR_AGENT_DATA_DIR)")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "report what would happen without changing anything")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		l, err := config.Load(config.Inputs{File: file, Environ: os.Environ(), Flags: cmd.Flags()})
 		if err != nil {
@@ -43,12 +43,12 @@ a second cluster with others that do.`,
 		}
 		out := cmd.OutOrStdout()
 		would := map[bool]string{true: "would be ", false: "is "}[dry]
-		fmt.Fprintf(out, "%s %sa cluster of one server, with %d entries\n", l.DataDir, would, r.Entries-r.Lost)
+		fmt.Fprintf(out, "%s %sa single-server cluster with %d log entries\n", l.DataDir, would, r.Entries-r.Lost)
 		if r.Lost > 0 {
-			fmt.Fprintf(out, "%d entries after them %sleft out: %s\n", r.Lost, would, r.Why)
+			fmt.Fprintf(out, "the remainder of the log (%d entries) %sdiscarded: %s\n", r.Lost, would, r.Why)
 		}
 		for _, s := range r.Others {
-			fmt.Fprintf(out, "%s at %s %sno part of it: remove its data directory before it is started again\n", s.ID, s.Addr, would)
+			fmt.Fprintf(out, "%s at %s %sno longer a member: remove its data directory before you restart it\n", s.ID, s.Addr, would)
 		}
 		return nil
 	}

@@ -18,15 +18,15 @@ import (
 func newAuditCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit --state DIR [JOB] | audit log",
-		Short: "Check that a job has neither lost nor doubled a record; audit log shows who changed what in a cluster",
-		Long: `Audit looks for records that a job has lost or doubled. Every checkpoint contains the job's books: how
-many records each operator has read, sent, received and written. Audit compares these numbers in all
-checkpoints that are kept, and prints the totals since the job began.
+		Short: "Check that a job has not lost or duplicated records; audit log shows who changed a cluster",
+		Long: `Audit checks whether a job has lost or duplicated records. Every checkpoint contains record counts: how
+many records each operator has read, sent, received and written. Audit reconciles these counts in all
+retained checkpoints, and prints the totals since the job first started.
 
-If the books do not balance it names the first epoch and operator where they differ, and exits with 1.
+If the counts do not match, it reports the first checkpoint and operator with a difference, and exits with code 1.
 
-It reads the job's checkpoints and asks no cluster. The command weir audit log is about people: it
-shows who has changed what in a cluster.`,
+Audit reads the job's checkpoints and does not contact a cluster. The subcommand weir audit log is unrelated to
+records: it shows who made which change to a cluster.`,
 		Example: `  weir audit --state ./state clickstream
   weir audit --state ./state clickstream -o json
   weir audit log`,
@@ -161,7 +161,7 @@ func targetOf(m *checkpoint.Manifest) (checkpoint.Target, error) {
 	p := checkpoint.Target{MaxParallelism: m.MaxParallelism}
 	g, err := graph.Unmarshal(m.Graph)
 	if err != nil {
-		return p, fmt.Errorf("the graph in epoch %d of job %s: %w", m.Epoch, m.Job, err)
+		return p, fmt.Errorf("the graph in checkpoint %d of job %s: %w", m.Epoch, m.Job, err)
 	}
 	chains := map[flow.OperatorID]int{} // position in p.Chains
 	ready := func(o *graph.Operator) bool {
@@ -189,7 +189,7 @@ func targetOf(m *checkpoint.Manifest) (checkpoint.Target, error) {
 				chains[o.ID] = len(p.Chains)
 				p.Chains = append(p.Chains, checkpoint.TargetChain{ID: flow.ChainID(o.ID), Parallelism: m.Tasks[i].Parallelism})
 			case len(t.Inputs) == 0:
-				return p, fmt.Errorf("epoch %d of job %s has no task of the source %s", m.Epoch, m.Job, o.ID)
+				return p, fmt.Errorf("checkpoint %d of job %s has no task of the source %s", m.Epoch, m.Job, o.ID)
 			default:
 				chains[o.ID] = chains[t.Inputs[0].From]
 			}
@@ -197,7 +197,7 @@ func targetOf(m *checkpoint.Manifest) (checkpoint.Target, error) {
 			at.Operators = append(at.Operators, t)
 		}
 		if len(later) == len(left) {
-			return p, fmt.Errorf("the graph in epoch %d of job %s has a cycle", m.Epoch, m.Job)
+			return p, fmt.Errorf("the graph in checkpoint %d of job %s has a cycle", m.Epoch, m.Job)
 		}
 		left = later
 	}
@@ -220,11 +220,11 @@ func printAudit(w io.Writer, a *audit) error {
 	for _, o := range a.Operators {
 		names[o.ID] = o.Name
 	}
-	fmt.Fprintf(w, "job %q: epochs %d", a.Job, a.Epochs)
+	fmt.Fprintf(w, "job %q: checkpoints %d", a.Job, a.Epochs)
 	if a.Balanced {
-		fmt.Fprint(w, ": the books balance\n\n")
+		fmt.Fprint(w, ": the record counts match\n\n")
 	} else {
-		fmt.Fprint(w, ": the books do NOT balance\n\n")
+		fmt.Fprint(w, ": the record counts do NOT match\n\n")
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	count := func(n int64) {
@@ -242,7 +242,7 @@ func printAudit(w io.Writer, a *audit) error {
 		fmt.Fprintf(t, "  %s\n", o.Name)
 	}
 	fmt.Fprintln(t, "\t\t\t\t\t")
-	fmt.Fprintln(t, "sent\treceived\treplayed\tunder way\t\t  edge")
+	fmt.Fprintln(t, "sent\treceived\treplayed\tin flight\t\t  edge")
 	for _, e := range a.Edges {
 		fmt.Fprintf(t, "%d\t%d\t%d\t%d\t\t  %s → %s\n", e.Sent, e.Received, e.Replayed, e.Queued, names[e.From], names[e.To])
 	}

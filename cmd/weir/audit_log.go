@@ -22,22 +22,22 @@ func newAuditLogCmd() *cobra.Command {
 	var who string
 	var refused bool
 	cmd := &cobra.Command{
-		Use: "log", Short: "Show who has changed what in a cluster, and who was refused", Args: atMost(0),
-		Long: `Log shows the newest entries of a cluster's audit log: requests that changed something, or were meant
-to, and requests that were refused because of who sent them. It asks all servers; each keeps the requests
-that it received, up to the size limits.audit. --who and --refused choose among the newest 1000 entries.
-With -w new entries follow as they come. With -o json each entry is a line.
+		Use: "log", Short: "Show a cluster's audit log: changes and rejected requests", Args: atMost(0),
+		Long: `Log shows the latest entries of a cluster's audit log: requests that changed something or tried to, and
+requests that failed authentication or authorization. It queries all servers; each one retains the requests
+that it received, up to the size limits.audit. --who and --refused filter the latest 1000 entries.
+-w prints new entries as they arrive. -o json prints one entry per line.
 
-It takes a token with the role admin. The command weir audit, without log, is about the records of a job.`,
+The command requires a token with the admin role. To check a job's record counts, use weir audit without log.`,
 		Example: `  weir audit log
   weir audit log --who ada --limit 1000
   weir audit log --refused -o json
   weir audit log -w`,
 	}
 	c := addClusterFlags(cmd).formats(cmd).watches(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 100, "`N` entries at most, 1 to 1000")
-	cmd.Flags().StringVar(&who, "who", "", "only what came with the token of that `NAME`")
-	cmd.Flags().BoolVar(&refused, "refused", false, "only what was not done")
+	cmd.Flags().IntVar(&limit, "limit", 100, "show at most `N` entries, 1 to 1000")
+	cmd.Flags().StringVar(&who, "who", "", "show only requests made with the token `NAME`")
+	cmd.Flags().BoolVar(&refused, "refused", false, "show only requests that were rejected or failed")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
 		if limit < 1 || limit > maxAudit {
 			return misuse("--limit %d: it must be from 1 to %d", limit, maxAudit)
@@ -75,7 +75,7 @@ func missing(l api.AuditList) error {
 	if len(l.Missing) == 0 {
 		return nil
 	}
-	return fmt.Errorf("what these servers have written down is missing, for they do not answer: %s", strings.Join(l.Missing, ", "))
+	return fmt.Errorf("the entries of these servers are missing because they did not respond: %s", strings.Join(l.Missing, ", "))
 }
 
 // auditEvery is how often a log that is followed is read: servers write it on their own, and

@@ -26,10 +26,10 @@ func parseAutoscale(text string) (*api.Autoscale, error) {
 	a := &api.Autoscale{}
 	var err error
 	if a.Min, err = strconv.Atoi(low); err != nil || !ok {
-		return nil, wrong("%q is no range", bounds)
+		return nil, wrong("%q is not a range", bounds)
 	}
 	if a.Max, err = strconv.Atoi(high); err != nil || a.Min < 1 || a.Max < a.Min {
-		return nil, wrong("%q is no range from 1 or more up", bounds)
+		return nil, wrong("%q is not an ascending range that starts at 1 or more", bounds)
 	}
 	for more {
 		var word string
@@ -48,10 +48,10 @@ func parseAutoscale(text string) (*api.Autoscale, error) {
 			a.Utilization, err = strconv.ParseFloat(value, 64)
 			ok = err == nil && a.Utilization > 0 && a.Utilization <= 1
 		default:
-			return nil, wrong("%q is not known", name)
+			return nil, wrong("%q is not a known option", name)
 		}
 		if !ok {
-			return nil, wrong("%q is no value of %s", value, name)
+			return nil, wrong("%q is not a valid value for %s", value, name)
 		}
 	}
 	return a, nil
@@ -75,7 +75,7 @@ func printAutoscale(w io.Writer, j *api.JobInfo, wide bool) {
 	}
 	i := j.Autoscale
 	if i == nil {
-		fmt.Fprintln(w, ": nothing is measured yet")
+		fmt.Fprintln(w, ": no measurements yet")
 		return
 	}
 	fmt.Fprintf(w, ": %s (%s)\n", i.Decision, moment(i.Time))

@@ -21,20 +21,20 @@ func newBeamCmd() *cobra.Command {
 	var dev bool
 	var memory, format, level string
 	cmd := &cobra.Command{
-		Use: "beam --dev [flags]", Short: "Run Apache Beam's pipelines in this process", Args: atMost(0),
-		Long: `Beam is a runner for Apache Beam's portable pipelines, whatever SDK they are written with: their
-programs submit them to the port where it listens, and start the workers that run their code, or have them
-started. It says in one line when it is ready. What it cannot run it refuses when a pipeline is submitted.
+		Use: "beam --dev [flags]", Short: "Run Apache Beam pipelines in this process", Args: atMost(0),
+		Long: `Beam starts a portable runner for Apache Beam pipelines written with any SDK. Programs submit pipelines
+to its job service port. The SDK workers that run user code are started by the program or by the runner. The
+command prints one line when it is ready. Pipelines with unsupported features are rejected at submission.
 
-Pipelines whose input has an end run in batch mode, others as streams; the pipeline option weir_mode says
-it otherwise. Other options are parallelism, sdk_worker_parallelism, weir_epoch_interval, weir_state and
-weir_savepoint. Python's client learns their names from here; a program in Go defines flags of these names.
+Bounded pipelines run in batch mode and unbounded ones in streaming mode; the pipeline option weir_mode overrides
+this. Other options are parallelism, sdk_worker_parallelism, weir_checkpoint_interval, weir_state and
+weir_savepoint. The Python client discovers these options; a Go program must define flags with these names.
 
-With --state jobs keep their epochs there, go on from the last one after failures, and can be updated by
-a pipeline with the option update. Ctrl-C cancels all jobs and ends.
+With --state, jobs store checkpoints there, resume from the latest one after a failure, and can be updated by
+a pipeline with the option update. Ctrl-C cancels all jobs and exits.
 
-It has neither TLS nor tokens, and a pipeline may run any command: let it listen on loopback only, unless
-you trust all who reach it.`,
+The runner has no TLS or authentication, and a pipeline can run any command. Listen only on loopback, unless
+you trust everyone who can reach the port.`,
 		Example: `  weir beam --dev
   weir beam --dev --listen 127.0.0.1:8099 --memory 1GB --state ./state
 
@@ -44,20 +44,20 @@ you trust all who reach it.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.BoolVar(&dev, "dev", false, "be a runner of one process, whose jobs end with it")
+	f.BoolVar(&dev, "dev", false, "run a single-process runner, whose jobs end when it exits")
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:8099", "`HOST:PORT` for clients and SDK workers")
-	f.StringVar(&o.Advertise, "advertise", "", "`HOST:PORT` that workers are told (default: that of --listen)")
-	f.StringVar(&memory, "memory", "", "what the process may take, such as 512MiB (default: no limit)")
-	f.StringVar(&o.State, "state", "", "`DIR` or URL where jobs keep their epochs (default: they keep nothing)")
-	f.StringVar(&o.Data, "data", "", "`DIR` for artifacts and working files, which are gone at the end (default: that for temporary files)")
-	f.IntVar(&o.Parallelism, "parallelism", 0, "number of subtasks of each operator, for jobs that do not say (default: CPUs)")
+	f.StringVar(&o.Advertise, "advertise", "", "`HOST:PORT` advertised to SDK workers (default: the --listen address)")
+	f.StringVar(&memory, "memory", "", "memory limit of the process, such as 512MiB (default: no limit)")
+	f.StringVar(&o.State, "state", "", "`DIR` or URL where jobs store checkpoints (default: no checkpoints)")
+	f.StringVar(&o.Data, "data", "", "`DIR` for artifacts and working files, which are removed on exit (default: the temporary directory)")
+	f.IntVar(&o.Parallelism, "parallelism", 0, "parallelism of jobs that do not set one (default: the number of CPUs)")
 	f.DurationVar(&o.Epoch, intervalFlag, 0, "checkpoint interval of jobs that do not set one (default 1s; alias --epoch)")
 	addAlias(f, intervalFlag, olderIntervalFlag)
-	f.StringVar(&level, "log-level", "info", "least level of what is logged: debug, info, warn or error")
-	f.StringVarP(&format, "format", "o", "text", "text or json: how it says that it is ready, and logs")
+	f.StringVar(&level, "log-level", "info", "minimum log level: debug, info, warn or error")
+	f.StringVarP(&format, "format", "o", "text", "format of the ready message and the log: text or json")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !dev {
-			return misuse("weir beam runs pipelines in one process, whose jobs end with it: say so with --dev")
+			return misuse("weir beam requires --dev: it runs pipelines in a single process, and its jobs end when it exits")
 		}
 		if err := oneOf("-o", format, "text", "json"); err != nil {
 			return err
@@ -101,10 +101,10 @@ func runBeam(ctx context.Context, cmd *cobra.Command, o beam.Options, format str
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "weir beam is ready: submit pipelines to %s\n", s.Addr())
 	}
 	if err != nil {
-		o.Log.Warn("nobody hears that the runner is ready", "error", err)
+		o.Log.Warn("cannot print the ready message", "error", err)
 	}
 	if web.Exposure(web.Listen{Address: s.Addr()}) != nil {
-		o.Log.Warn("whoever reaches this address may run any command here: there are neither TLS nor tokens", "address", s.Addr())
+		o.Log.Warn("anyone who can reach this address can run any command on this host: there is no TLS or authentication", "address", s.Addr())
 	}
 	return s.Serve(ctx)
 }

@@ -21,22 +21,22 @@ func newBenchCmd() *cobra.Command {
 	var format, memory, audit, mode, cpuProfile, allocProfile string
 	cmd := &cobra.Command{
 		Use:   "bench CASE...|all|list",
-		Short: "Measure the engine against programs written by hand",
-		Long: `Bench runs benchmark cases in this process: a pipeline, and beside it the same
-work as a program written by hand, without any engine ("the floor"). The ratio of
-the two is what to compare between machines; both are measured in one run.
+		Short: "Benchmark the engine against hand-written programs",
+		Long: `Bench runs benchmarks in this process. Each one runs a pipeline and a hand-written
+program that does the same work without an engine (the baseline, or "floor"). Both are
+measured in one run; compare their ratio between machines.
 
-Cases whose names begin with cluster- start agents of this program on loopback, in a
-temporary directory, and end them.
+Benchmarks whose names begin with cluster- start agents on loopback, in a temporary
+directory, and stop them afterwards.
 
-With --checkpoint or --state the pipeline keeps its state on disk and takes a
-checkpoint each so often; what these cost is shown too.`,
+With --checkpoint-interval or --state the pipeline stores its state on disk and takes
+periodic checkpoints, whose cost is also reported.`,
 		Example: `  weir bench list
   weir bench keyed
   weir bench keyed --events 100000000 --keys 1000000 -o json
   weir bench wordcount --input ./texts --parallelism 2 --runs 3
   weir bench latency --rate 10000
-  weir bench keyed --keys 10000000 --checkpoint 1s --memory 512MB -o json
+  weir bench keyed --keys 10000000 --checkpoint-interval 1s --memory 512MB -o json
   weir bench restart --keys 2000000
   weir bench cluster-keyed -o json
   weir bench cluster-recovery
@@ -45,7 +45,7 @@ checkpoint each so often; what these cost is shown too.`,
   weir bench shuffle
   weir bench lookups
   weir bench nexmark --query q5 --events 10000000 -o json
-  weir bench nexmark --query all --checkpoint 10s --memory 512MB
+  weir bench nexmark --query all --checkpoint-interval 10s --memory 512MB
   weir bench nexmark --events 10000000 --write ./events --as parquet
   weir bench nexmark --query q5 --input ./events
   weir bench files --query group --write ./rows --as csv --events 10000000
@@ -80,7 +80,7 @@ checkpoint each so often; what these cost is shown too.`,
 				return err
 			}
 			if len(chosen) > 1 && o.Input != "" {
-				return misuse("--input means texts to wordcount, events to nexmark and rows to files: name one of them")
+				return misuse("--input holds text for wordcount, events for nexmark and rows for files: name one of these benchmarks")
 			}
 			stop, err := profile(cpuProfile, allocProfile)
 			if err != nil {
@@ -106,31 +106,31 @@ checkpoint each so often; what these cost is shown too.`,
 		},
 	}
 	f := cmd.Flags()
-	f.Int64Var(&o.Events, "events", 0, "number of records (default: the case's)")
-	f.Int64Var(&o.Keys, "keys", 0, "number of keys (default: the case's)")
-	f.IntVar(&o.Value, "value", 0, "bytes of state of each key, for cluster-recovery and cluster-rescale")
+	f.Int64Var(&o.Events, "events", 0, "number of records (default: depends on the benchmark)")
+	f.Int64Var(&o.Keys, "keys", 0, "number of keys (default: depends on the benchmark)")
+	f.IntVar(&o.Value, "value", 0, "bytes of state per key, for cluster-recovery and cluster-rescale")
 	f.IntVar(&o.Parallelism, "parallelism", 2, "number of subtasks of each operator")
-	f.Float64Var(&o.Rate, "rate", 0, "records per second, for latency; events in a second of event time, for nexmark (default 10000)")
+	f.Float64Var(&o.Rate, "rate", 0, "records per second, for latency; events per second of event time, for nexmark (default 10000)")
 	f.StringVar(&o.Query, "query", "all", "for nexmark: q0 to q22; for files: group, window, sort, copy-numbers or copy-records; or all")
 	f.StringVar(&o.Input, "input", "", "directory of text files, for wordcount (default: 100 MB are generated); of events, for nexmark; of rows, for files")
 	f.StringVar(&o.Write, "write", "", "for nexmark and files: write the events or rows to this directory, and run no query")
-	f.StringVar(&o.As, "as", "jsonl", "format of --write: jsonl, avro, csv or parquet; --input tells it by the files' names")
+	f.StringVar(&o.As, "as", "jsonl", "format for --write: jsonl, avro, csv or parquet; --input detects it from the file names")
 	f.StringVar(&mode, "mode", "streaming", "streaming or batch")
-	f.IntVar(&o.Runs, "runs", 1, "take the best of so many runs")
+	f.IntVar(&o.Runs, "runs", 1, "number of runs, of which the best is reported")
 	f.DurationVar(&o.Checkpoint, intervalFlag, 0, "time between checkpoints, such as 1s (default: no checkpoints, or 1s with --state; alias --checkpoint)")
 	addAlias(f, intervalFlag, "checkpoint")
-	f.StringVar(&o.State, "state", "", "directory or URL of the checkpoints (default: a directory that is removed)")
-	f.StringVar(&o.Backend, "backend", "", "where state is while the job runs: lsm or memory (default: lsm with checkpoints)")
-	f.StringVar(&memory, "memory", "", "what the process may take, such as 512MiB (default: no limit)")
-	f.StringVar(&audit, "audit", "", "what the books are for: stop, hashes, warn or off (default stop)")
-	f.StringVar(&cpuProfile, "cpu-profile", "", "file for a profile of where the time went")
-	f.StringVar(&allocProfile, "alloc-profile", "", "file for a profile of what was allocated")
+	f.StringVar(&o.State, "state", "", "directory or URL for checkpoints (default: a temporary directory)")
+	f.StringVar(&o.Backend, "backend", "", "state backend: lsm or memory (default: lsm with checkpoints)")
+	f.StringVar(&memory, "memory", "", "memory limit of the process, such as 512MiB (default: no limit)")
+	f.StringVar(&audit, "audit", "", "action when record counts do not match: stop, hashes, warn or off (default stop)")
+	f.StringVar(&cpuProfile, "cpu-profile", "", "write a CPU profile to this file")
+	f.StringVar(&allocProfile, "alloc-profile", "", "write an allocation profile to this file")
 	f.IntVar(&o.Agents, "agents", 0, "number of simulated agents, for scale (default 1000)")
-	f.IntVar(&o.Tasks, "tasks", 0, "number of tasks of all of them (default 10 for each)")
+	f.IntVar(&o.Tasks, "tasks", 0, "total number of simulated tasks (default 10 per agent)")
 	f.StringVar(&o.Redis, "redis", "", "`PATH` of redis-server, for lookups (default: the one on PATH, or none)")
-	f.StringVar(&o.Profile, "executor-profiles", "", "directory for profiles of the executors of cluster cases")
-	f.BoolVar(&o.SQL, "sql", false, "for nexmark: run the queries as SQL, in place of the pipelines in Go")
-	f.BoolVar(&o.NoFloor, "no-floor", false, "leave out the program written by hand")
+	f.StringVar(&o.Profile, "executor-profiles", "", "directory for executor profiles, for cluster benchmarks")
+	f.BoolVar(&o.SQL, "sql", false, "for nexmark: run the SQL queries instead of the Go pipelines")
+	f.BoolVar(&o.NoFloor, "no-floor", false, "skip the hand-written baseline")
 	f.StringVarP(&format, "format", "o", "text", "text or json")
 	return cmd
 }
@@ -242,7 +242,7 @@ func printResult(w io.Writer, r bench.Result, format string) error {
 			c.Count, c.P50MS, c.P99MS, float64(c.Bytes)/1e6, r.BarrierPauseP99MS)
 	}
 	if s := r.Restart; s != nil {
-		fmt.Fprintf(t, "\t%.1f MB of state, loaded in %.1f s\tfirst result after %.1f ms\t%.2f MB changed\t%.2f MB in an epoch",
+		fmt.Fprintf(t, "\t%.1f MB of state, loaded in %.1f s\tfirst result after %.1f ms\t%.2f MB changed\t%.2f MB per checkpoint",
 			float64(s.StateBytes)/1e6, s.LoadS, s.FirstResultMS, float64(s.ChangedBytes)/1e6, float64(s.EpochBytes)/1e6)
 	}
 	fmt.Fprintln(t)

@@ -59,7 +59,7 @@ func find(given string) (*binary, error) {
 	case info.Mode().IsRegular() && info.Mode()&0o111 != 0:
 		return &binary{given: given, path: abs}, nil
 	}
-	return nil, misuse("%s is neither a folder with a Go package, a .go file nor a program", given)
+	return nil, misuse("%s is not a Go package directory, a .go file or an executable", given)
 }
 
 // newBuild is a binary to be built from target, an absolute path in folder, or an
@@ -82,7 +82,7 @@ func newBuild(given, target, folder string) (*binary, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return nil, fmt.Errorf("finding a place for what is built: %w", err)
+		return nil, fmt.Errorf("locating the build cache: %w", err)
 	}
 	sum := sha256.Sum256([]byte(b.dir + "\x00" + b.pkg))
 	name := strings.TrimSuffix(filepath.Base(target), ".go")
@@ -112,16 +112,16 @@ func (b *binary) build(ctx context.Context, stderr io.Writer) error {
 	}
 	folder := filepath.Dir(b.path)
 	if err := os.MkdirAll(folder, 0o777); err != nil {
-		return fmt.Errorf("making a place for what is built: %w", err)
+		return fmt.Errorf("creating the build cache: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(folder, "lock"), os.O_CREATE|os.O_RDWR, 0o666)
 	if err != nil {
-		return fmt.Errorf("locking what is built: %w", err)
+		return fmt.Errorf("locking the build cache: %w", err)
 	}
 	b.locked = f
 	if err := lock(f); err != nil {
 		b.release()
-		return fmt.Errorf("locking what is built: %w", err)
+		return fmt.Errorf("locking the build cache: %w", err)
 	}
 	now := time.Now()
 	if err := os.Chtimes(f.Name(), now, now); err == nil {
@@ -146,7 +146,7 @@ func (b *binary) compile(ctx context.Context, stderr io.Writer) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, exec.ErrNotFound):
-		return misuse("building %s takes the go command, which is not in PATH: install Go, or name a program that is built", b.given)
+		return misuse("building %s requires the go command, which is not in PATH: install Go, or pass a compiled program", b.given)
 	case err != nil:
 		if _, ok := errors.AsType[*exec.ExitError](err); ok {
 			return &exitError{code: 2} // the compiler has said it

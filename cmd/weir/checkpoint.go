@@ -14,9 +14,9 @@ import (
 func newCheckpointCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "checkpoint list|inspect|verify|delete",
-		Short: "List, check and remove checkpoints",
-		Long: `Checkpoint shows, checks and removes the checkpoints that jobs have written to a state
-directory, or to a bucket. The jobs need not run, and may.`,
+		Short: "List, verify and delete checkpoints",
+		Long: `Checkpoint lists, inspects, verifies and deletes the checkpoints that jobs have written to a state
+directory or a bucket. It works whether or not the jobs are running.`,
 		Example: `  weir checkpoint list --state ./state
   weir checkpoint inspect --state ./state clickstream
   weir checkpoint inspect --state ./state clickstream 17 -o json
@@ -40,7 +40,7 @@ func unknownBelow(cmd *cobra.Command, args []string) error {
 func newCheckpointListCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list --state DIR [JOB]",
-		Short: "List the checkpoints that are kept, of one job or of all",
+		Short: "List the retained checkpoints of one job or of all jobs",
 		Example: `  weir checkpoint list --state ./state
   weir checkpoint list --state s3://bucket/weir?region=eu-central-1 clickstream -o json`,
 		Args: atMost(1),
@@ -91,8 +91,8 @@ func newCheckpointListCmd() *cobra.Command {
 
 func newCheckpointInspectCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "inspect --state DIR [JOB] [EPOCH]",
-		Short: "Show the content of a checkpoint, by default the newest",
+		Use:   "inspect --state DIR [JOB] [CHECKPOINT]",
+		Short: "Show the contents of a checkpoint, by default the latest",
 		Example: `  weir checkpoint inspect --state ./state
   weir checkpoint inspect --state ./state clickstream 17 -o json`,
 		Args: atMost(2),
@@ -125,11 +125,11 @@ func newCheckpointInspectCmd() *cobra.Command {
 
 func newCheckpointVerifyCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "verify --state DIR [JOB] [EPOCH]",
-		Short: "Read the files of a job's checkpoints and compare their checksums",
-		Long: `Verify reads every file of the checkpoints that are kept, or of the one of EPOCH, and
-compares length and checksum with what the checkpoint says. Exit code 1 says that a
-file is damaged or gone.`,
+		Use:   "verify --state DIR [JOB] [CHECKPOINT]",
+		Short: "Verify the checksums of a job's checkpoint files",
+		Long: `Verify reads every file of the retained checkpoints, or of the given CHECKPOINT, and
+compares its length and checksum with the checkpoint's manifest. Exit code 1 means that a
+file is corrupt or missing.`,
 		Example: `  weir checkpoint verify --state ./state clickstream
   weir checkpoint verify --state ./state clickstream 17 -o json`,
 		Args: atMost(2),
@@ -164,7 +164,7 @@ file is damaged or gone.`,
 		for _, m := range ms {
 			v, err := job.Verify(ctx, m)
 			if err != nil {
-				return fmt.Errorf("verifying epoch %d of job %s: %w", m.Epoch, m.Job, err)
+				return fmt.Errorf("verifying checkpoint %d of job %s: %w", m.Epoch, m.Job, err)
 			}
 			outcome = append(outcome, verification{Job: m.Job, Epoch: m.Epoch, Verified: v})
 		}
@@ -176,28 +176,28 @@ file is damaged or gone.`,
 func newCheckpointDeleteCmd() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "delete --state DIR JOB EPOCH|--all",
-		Short: "Remove a checkpoint, or all that a job has stored",
-		Long: `Delete removes the checkpoint of one epoch and the files that no other checkpoint needs.
-The newest one is refused: the job goes on from it when it is started again.
+		Use:   "delete --state DIR JOB CHECKPOINT|--all",
+		Short: "Delete a checkpoint, or all of a job's stored state",
+		Long: `Delete removes one checkpoint and the files that no other checkpoint needs. The latest
+checkpoint cannot be deleted by itself, because the job resumes from it when it is restarted.
 
-With --all everything that the job has stored goes, its newest checkpoint too. A run of
-the job that is under way fails. Savepoints elsewhere stay.`,
+--all deletes all of the job's stored state, including the latest checkpoint. If the job
+is running, it fails. Savepoints stored elsewhere are not affected.`,
 		Example: `  weir checkpoint delete --state ./state clickstream 15
   weir checkpoint delete --state ./state clickstream --all`,
 		Args: atMost(2),
 	}
 	location := addStateFlag(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "remove all that the job has stored")
+	cmd.Flags().BoolVar(&all, "all", false, "delete all of the job's stored state")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		epoch, err := epochArg(args, 1)
 		switch {
 		case err != nil:
 			return err
 		case len(args) == 0:
-			return misuse("name the job and the epoch (%s --help)", cmd.CommandPath())
+			return misuse("name the job and the checkpoint (%s --help)", cmd.CommandPath())
 		case all == (epoch != 0):
-			return misuse("name an epoch, or give --all to remove all that job %s has stored", args[0])
+			return misuse("name a checkpoint, or pass --all to delete all stored state of job %s", args[0])
 		}
 		job, done, err := openJob(cmd.Context(), *location, args[0])
 		if err != nil {
@@ -208,16 +208,16 @@ the job that is under way fails. Savepoints elsewhere stay.`,
 			if err := job.Remove(cmd.Context()); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "removed all that job %s had stored\n", job.ID())
+			fmt.Fprintf(cmd.OutOrStdout(), "removed all stored state of job %s\n", job.ID())
 			return nil
 		}
 		if err := job.Delete(cmd.Context(), epoch); err != nil {
 			if errors.Is(err, store.ErrInUse) {
-				return fmt.Errorf("%w; --all removes all that the job has stored", err)
+				return fmt.Errorf("%w; --all deletes all of the job's stored state", err)
 			}
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "removed epoch %d of job %s\n", epoch, job.ID())
+		fmt.Fprintf(cmd.OutOrStdout(), "removed checkpoint %d of job %s\n", epoch, job.ID())
 		return nil
 	}
 	return cmd

@@ -22,18 +22,18 @@ import (
 
 // addStateFlag adds the flag that says where a job's checkpoints are.
 func addStateFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("state", os.Getenv("WEIR_STATE"), "`DIR` or URL that the job was run with (WEIR_STATE)")
+	return cmd.Flags().String("state", os.Getenv("WEIR_STATE"), "state `DIR` or URL that the job was run with (WEIR_STATE)")
 }
 
 // addOutputFlag adds -o text|json.
 func addOutputFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().StringP("format", "o", "text", "`FORMAT` text or json")
+	return cmd.Flags().StringP("format", "o", "text", "output `FORMAT`: text or json")
 }
 
 // openStorage opens a place that is there already: to look at a place makes none.
 func openStorage(ctx context.Context, location string) (store.Storage, error) {
 	if location == "" {
-		return nil, misuse("name the place of the checkpoints: --state DIR")
+		return nil, misuse("specify the checkpoint location with --state DIR")
 	}
 	if path, local := localPath(location); local {
 		switch info, err := os.Stat(path); {
@@ -108,7 +108,7 @@ func epochArg(args []string, at int) (flow.Epoch, error) {
 	}
 	n, err := strconv.ParseUint(args[at], 10, 64)
 	if err != nil || n == 0 {
-		return 0, misuse("%q is not the number of an epoch", args[at])
+		return 0, misuse("%q is not a checkpoint number", args[at])
 	}
 	return flow.Epoch(n), nil
 }

@@ -43,7 +43,7 @@ func printLines(w io.Writer, lines []checkpointLine) error {
 	if place {
 		fmt.Fprint(t, "LOCATION\t")
 	}
-	fmt.Fprintln(t, "JOB\tEPOCH\tKIND\tCREATED\tATTEMPT\tTASKS\tFILES\tSIZE\tADDED")
+	fmt.Fprintln(t, "JOB\tCHECKPOINT\tKIND\tCREATED\tATTEMPT\tTASKS\tFILES\tSIZE\tADDED")
 	for _, l := range lines {
 		if place {
 			fmt.Fprintf(t, "%s\t", l.Location)
@@ -200,11 +200,11 @@ func printManifest(w io.Writer, m *checkpoint.Manifest) error {
 	if len(n.Sources) > 0 {
 		fmt.Fprintln(w, "\nsources")
 		for _, s := range n.Sources {
-			more := "more may come"
+			more := "more splits may be discovered"
 			if s.Done {
-				more = "no more will come"
+				more = "all splits are discovered"
 			}
-			fmt.Fprintf(t, "  %s\t%d splits being read, %d not begun, %s\n", called(n.Names, s.Operator), len(s.Reading), len(s.Unassigned), more)
+			fmt.Fprintf(t, "  %s\t%d splits being read, %d unassigned, %s\n", called(n.Names, s.Operator), len(s.Reading), len(s.Unassigned), more)
 		}
 		t.Flush()
 	}
@@ -225,15 +225,15 @@ func printManifest(w io.Writer, m *checkpoint.Manifest) error {
 			records += c.Records
 		}
 		if records > 0 {
-			fmt.Fprintf(t, ", %d records under way", records)
+			fmt.Fprintf(t, ", %d records in flight", records)
 		}
 		fmt.Fprintln(t)
 	}
 	t.Flush()
 	if len(n.Committables) > 0 {
-		fmt.Fprintln(w, "\noutput that this epoch commits")
+		fmt.Fprintln(w, "\noutput that this checkpoint commits")
 		for _, c := range n.Committables {
-			fmt.Fprintf(t, "  %s/%d\tprepared for epoch %d\t%d records\n", called(n.Names, c.Operator), c.Subtask, c.Epoch, c.Records)
+			fmt.Fprintf(t, "  %s/%d\tprepared for checkpoint %d\t%d records\n", called(n.Names, c.Operator), c.Subtask, c.Epoch, c.Records)
 		}
 	}
 	return t.Flush()
@@ -260,19 +260,19 @@ func reportVerified(w io.Writer, outcome []verification, format string) error {
 		}
 	} else {
 		for _, v := range outcome {
-			fmt.Fprintf(w, "job %s, epoch %d: %d files, %s: ", v.Job, v.Epoch, v.Files, size(v.Bytes))
+			fmt.Fprintf(w, "job %s, checkpoint %d: %d files, %s: ", v.Job, v.Epoch, v.Files, size(v.Bytes))
 			if len(v.Problems) == 0 {
-				fmt.Fprintln(w, "all as they should be")
+				fmt.Fprintln(w, "OK")
 				continue
 			}
-			fmt.Fprintf(w, "%d damaged\n", len(v.Problems))
+			fmt.Fprintf(w, "%d corrupt or missing\n", len(v.Problems))
 			for _, p := range v.Problems {
 				fmt.Fprintf(w, "  %s\n", p.Text)
 			}
 		}
 	}
 	if bad > 0 {
-		return fmt.Errorf("%d files are damaged or gone", bad)
+		return fmt.Errorf("corrupt or missing files: %d", bad)
 	}
 	return nil
 }

@@ -36,20 +36,20 @@ var tables = []string{"text", "wide", "json"}
 // addClusterFlags adds the flags of a command that speaks to a cluster.
 func addClusterFlags(cmd *cobra.Command) *cluster {
 	c := &cluster{format: "text"}
-	cmd.Flags().StringVar(&c.context, "context", os.Getenv("WEIR_CONTEXT"), "`NAME` of the cluster, see weir context (WEIR_CONTEXT)")
-	cmd.Flags().StringVar(&c.address, "address", os.Getenv("WEIR_ADDRESS"), "`URL` of a server, in place of the context's (WEIR_ADDRESS)")
+	cmd.Flags().StringVar(&c.context, "context", os.Getenv("WEIR_CONTEXT"), "`NAME` of the cluster's context, see weir context (WEIR_CONTEXT)")
+	cmd.Flags().StringVar(&c.address, "address", os.Getenv("WEIR_ADDRESS"), "`URL` of a server; overrides the context's address (WEIR_ADDRESS)")
 	return c
 }
 
 // formats adds -o text|wide|json.
 func (c *cluster) formats(cmd *cobra.Command) *cluster {
-	cmd.Flags().StringVarP(&c.format, "format", "o", "text", "`FORMAT` text, wide or json")
+	cmd.Flags().StringVarP(&c.format, "format", "o", "text", "output `FORMAT`: text, wide or json")
 	return c
 }
 
 // watches adds -w.
 func (c *cluster) watches(cmd *cobra.Command) *cluster {
-	cmd.Flags().BoolVarP(&c.watch, "watch", "w", false, "show again what changes, until Ctrl-C; with -o json a line each time")
+	cmd.Flags().BoolVarP(&c.watch, "watch", "w", false, "refresh the output on every change, until Ctrl-C; with -o json, print one line per change")
 	return c
 }
 
@@ -101,7 +101,7 @@ func (x *clusterContext) client() (*client.Client, error) {
 			return nil, fmt.Errorf("reading the token: %w", err)
 		}
 		if config.Token = strings.TrimSpace(string(data)); config.Token == "" || len(config.Token) > 1024 || strings.ContainsAny(config.Token, " \n") {
-			return nil, fmt.Errorf("%s holds no token: weir token create prints one", x.TokenFile)
+			return nil, fmt.Errorf("%s does not contain a token: create one with weir token create", x.TokenFile)
 		}
 	}
 	cl, err := client.New(config)
@@ -114,7 +114,7 @@ func (x *clusterContext) client() (*client.Client, error) {
 // explained says in addition what to do where no server could be reached.
 func explained(err error) error {
 	if errors.Is(err, client.ErrUnreachable) {
-		return fmt.Errorf("%w (is it running? weir context list shows where it is looked for)", err)
+		return fmt.Errorf("%w (is the agent running? weir context list shows the configured addresses)", err)
 	}
 	return err
 }

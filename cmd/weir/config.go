@@ -26,16 +26,16 @@ func newConfigPrintCmd() *cobra.Command {
 	var file, format string
 	cmd := &cobra.Command{
 		Use: "print [flags]", Short: "Show the configuration that an agent would use, and where each value comes from", Args: atMost(0),
-		Long: `Print reads what weir agent would read: the file, variables that begin with WEIR_AGENT_, and
-flags. Flags go before variables, those before the file, that before defaults. What it prints is a
-file that an agent reads.`,
+		Long: `Print shows the configuration that weir agent would use. In order of precedence, values come from flags,
+environment variables that begin with WEIR_AGENT_, the file, and defaults. The output is a valid
+configuration file.`,
 		Example: `  weir config print --config agent.yaml
   WEIR_AGENT_ZONE=b weir config print --slots 8 -o json`,
 	}
 	config.Register(cmd.Flags())
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringVar(&file, "config", "", "`FILE` of the agent")
-	cmd.Flags().StringVarP(&format, "format", "o", "yaml", "`FORMAT` yaml or json")
+	cmd.Flags().StringVar(&file, "config", "", "the agent's configuration `FILE`")
+	cmd.Flags().StringVarP(&format, "format", "o", "yaml", "output `FORMAT`: yaml or json")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := oneOf("-o", format, "yaml", "json"); err != nil {
 			return err
@@ -54,9 +54,9 @@ file that an agent reads.`,
 
 func newConfigCheckCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "check FILE", Short: "Check an agent's configuration for mistakes and security gaps", Args: exactly(1, "a file"),
-		Long: `Check reads the file alone, without environment and flags, and says all that is wrong, a line
-for each. Exit code 2 says that there is something. What an agent would go on with, with a warning, is said too.`,
+		Use: "check FILE", Short: "Check an agent's configuration for errors and insecure settings", Args: exactly(1, "a file"),
+		Long: `Check validates the file alone, ignoring the environment and flags, and prints one line per error. It exits with
+code 2 if there are errors. It also prints the warnings that an agent would log at startup.`,
 		Example: "  weir config check agent.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l, err := config.Load(config.Inputs{File: args[0]})
@@ -71,7 +71,7 @@ for each. Exit code 2 says that there is something. What an agent would go on wi
 				fmt.Fprintf(cmd.ErrOrStderr(), "weir: %s: %s\n", args[0], text)
 			}
 			if len(warnings) == 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: all as it should be\n", args[0])
+				fmt.Fprintf(cmd.OutOrStdout(), "%s: the configuration is valid\n", args[0])
 			}
 			return nil
 		},

@@ -46,7 +46,7 @@ func contextsFile() (string, error) {
 	}
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return "", fmt.Errorf("finding a place for contexts: %w; set WEIR_CONFIG", err)
+		return "", fmt.Errorf("locating the contexts file: %w; set WEIR_CONFIG", err)
 	}
 	return filepath.Join(dir, "weir", "contexts.yaml"), nil
 }
@@ -100,10 +100,10 @@ func writeContexts(f contexts) error {
 func newContextCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context list|use|set|remove",
-		Short: "Name clusters, and choose the one that commands use",
-		Long: `Context keeps the clusters that you know, in ~/.config/weir/contexts.yaml or the file
-that WEIR_CONFIG names: the addresses of their servers, and where certificate and token
-are. Without any, commands look for an agent on this host.`,
+		Short: "Manage cluster connections, and select the one that commands use",
+		Long: `Context manages named cluster connections: the addresses of the servers and the paths of the
+certificate and token. Contexts are stored in ~/.config/weir/contexts.yaml, or in the file named by
+WEIR_CONFIG. Without a context, commands connect to an agent on this host.`,
 		Example: `  weir context set test --address http://127.0.0.1:7470
   weir context set prod --address https://10.0.0.1:7470,https://10.0.0.2:7470 \
       --ca ca.pem --cert ada.pem --key ada-key.pem --token-file ada.token
@@ -118,7 +118,7 @@ are. Without any, commands look for an agent on this host.`,
 
 func newContextListCmd() *cobra.Command {
 	c := &cluster{}
-	cmd := &cobra.Command{Use: "list", Short: "List the clusters that have a name", Args: atMost(0), Example: "  weir context list -o json"}
+	cmd := &cobra.Command{Use: "list", Short: "List the contexts", Args: atMost(0), Example: "  weir context list -o json"}
 	c.formats(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := c.checkFormat(); err != nil {
@@ -138,7 +138,7 @@ func newContextListCmd() *cobra.Command {
 		}
 		return c.show(cmd.OutOrStdout(), lines, func(t *tabwriter.Writer, wide bool) {
 			if len(lines) == 0 {
-				fmt.Fprintf(t, "no contexts: commands look for an agent at %s\n", defaultAddress)
+				fmt.Fprintf(t, "no contexts: commands connect to the agent at %s\n", defaultAddress)
 				return
 			}
 			fmt.Fprint(t, "CURRENT\tNAME\tADDRESSES")
@@ -164,7 +164,7 @@ func newContextListCmd() *cobra.Command {
 
 func newContextUseCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "use NAME", Short: "Choose the cluster that commands use", Args: exactly(1, "a context"), Example: "  weir context use prod",
+		Use: "use NAME", Short: "Select the cluster that commands use", Args: exactly(1, "a context"), Example: "  weir context use prod",
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readContexts()
 			if err != nil {
@@ -184,19 +184,19 @@ var contextForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 func newContextSetCmd() *cobra.Command {
 	var x clusterContext
 	cmd := &cobra.Command{
-		Use: "set NAME [flags]", Short: "Add a cluster, or change its settings", Args: exactly(1, "a context"),
+		Use: "set NAME [flags]", Short: "Add a context, or change its settings", Args: exactly(1, "a context"),
 		Example: `  weir context set test --address http://127.0.0.1:7470
   weir context set prod --token-file ada.token`,
 	}
 	fs := cmd.Flags()
 	fs.StringSliceVar(&x.Addresses, "address", nil, "`URLS` of servers")
-	fs.StringVar(&x.CA, "ca", "", "`FILE` with the cluster's CA")
-	fs.StringVar(&x.Cert, "cert", "", "`FILE` with a certificate of the role client")
-	fs.StringVar(&x.Key, "key", "", "`FILE` with its key")
+	fs.StringVar(&x.CA, "ca", "", "`FILE` with the cluster's CA certificate")
+	fs.StringVar(&x.Cert, "cert", "", "`FILE` with a client certificate")
+	fs.StringVar(&x.Key, "key", "", "`FILE` with the certificate's private key")
 	fs.StringVar(&x.TokenFile, "token-file", "", "`FILE` with a token")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !contextForm.MatchString(args[0]) {
-			return misuse("%q is no name: it must be of letters, digits, dashes, dots and underscores", args[0])
+			return misuse("%q is not a valid name: use letters, digits, dashes, dots and underscores", args[0])
 		}
 		f, err := readContexts()
 		if err != nil {
@@ -235,7 +235,7 @@ func newContextSetCmd() *cobra.Command {
 
 func newContextRemoveCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove NAME", Short: "Remove a cluster from the list; the cluster itself is not changed", Args: exactly(1, "a context"), Example: "  weir context remove test",
+		Use: "remove NAME", Short: "Remove a context; the cluster itself is not changed", Args: exactly(1, "a context"), Example: "  weir context remove test",
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := readContexts()
 			if err != nil {

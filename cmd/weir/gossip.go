@@ -20,21 +20,21 @@ import (
 func newGossipCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gossip keys",
-		Short: "Change the key that encrypts gossip",
+		Short: "Rotate the gossip encryption key",
 		Args:  cobra.ArbitraryArgs, RunE: unknownBelow,
 		Example: `  weir gossip keys list
   weir gossip keys create > new.key`,
 	}
 	keys := &cobra.Command{
 		Use:   "keys list|create|add|use|remove",
-		Short: "Change the key that encrypts gossip",
-		Long: `Keys changes the key by which the agents of a running cluster seal what they tell each other
-(gossip.key_file), in three steps: a new one is added everywhere, then used everywhere, and then the
-old one is removed. Each step asks all agents that are here, which change their files too. An agent
-that is away meanwhile needs the new file before it can come back.
+		Short: "Rotate the gossip encryption key",
+		Long: `Keys rotates the key that encrypts gossip between the agents of a running cluster (gossip.key_file).
+Rotation has three steps: add the new key, use it, and then remove the old key. Each step is applied to all
+reachable agents, which also update their key files. An agent that is offline during a rotation needs the new
+key file before it can rejoin.
 
-A key is shown once, when it is made; after that it is called by the beginning of its hash.
-It takes a token with the role admin.`,
+A key is printed only once, when it is created; after that it is identified by a prefix of its hash.
+These commands require a token with the admin role.`,
 		Example: `  weir gossip keys create > new.key
   weir gossip keys add new.key
   weir gossip keys use 3f5c0e1d2b4a6978
@@ -43,14 +43,14 @@ It takes a token with the role admin.`,
 		Args: cobra.ArbitraryArgs, RunE: unknownBelow,
 	}
 	keys.AddCommand(newKeysListCmd(), newKeysCreateCmd(), newKeysAddCmd(),
-		newKeysActCmd("use", "Make all agents encrypt with a key that they all accept", (*client.Client).UseGossipKey),
+		newKeysActCmd("use", "Make all agents encrypt with a key that has been added to all of them", (*client.Client).UseGossipKey),
 		newKeysActCmd("remove", "Remove a key that is no longer used from all agents", (*client.Client).RemoveGossipKey))
 	cmd.AddCommand(keys)
 	return cmd
 }
 
 func newKeysListCmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Short: "List the names of the keys, and who has them", Args: atMost(0), Example: "  weir gossip keys list -o wide"}
+	cmd := &cobra.Command{Use: "list", Short: "List the keys and the agents that have them", Args: atMost(0), Example: "  weir gossip keys list -o wide"}
 	c := addClusterFlags(cmd).formats(cmd)
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
 		l, err := cl.GossipKeys(ctx)
@@ -64,7 +64,7 @@ func newKeysListCmd() *cobra.Command {
 
 func newKeysCreateCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "create", Short: "Make a key and print it", Args: atMost(0), Example: "  weir gossip keys create > new.key",
+		Use: "create", Short: "Generate a key and print it", Args: atMost(0), Example: "  weir gossip keys create > new.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), base64.StdEncoding.EncodeToString(gossip.NewKey()))
 			return err
@@ -74,7 +74,7 @@ func newKeysCreateCmd() *cobra.Command {
 
 func newKeysAddCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add FILE", Short: "Make all agents accept another key", Args: exactly(1, "a file with the key, or - for the standard input"),
+		Use: "add FILE", Short: "Add a key to all agents", Args: exactly(1, "a file with the key, or - for the standard input"),
 		Example: `  weir gossip keys add new.key`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
@@ -108,7 +108,7 @@ func readKey(in io.Reader, name string) ([]byte, error) {
 	}
 	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(data)))
 	if err != nil || len(key) != gossip.KeySize {
-		return nil, fmt.Errorf("%s holds no key of %d bytes in base64 (weir gossip keys create makes one)", name, gossip.KeySize)
+		return nil, fmt.Errorf("%s does not contain a base64 key of %d bytes (weir gossip keys create generates one)", name, gossip.KeySize)
 	}
 	return key, nil
 }

@@ -19,12 +19,12 @@ func newGraphCmd() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "graph PKG|FILE.go|BINARY [flags] [-- ARGS]",
-		Short: "Show what a pipeline's program would run",
-		Long: `Graph builds a pipeline's program as weir run does, asks it for its graph, and shows
-the plan that would run: chains of operators, the exchanges between them, and how
-many tasks each has. Nothing is run, no input is read.
+		Short: "Show the execution plan of a program",
+		Long: `Graph builds a program as weir run does and shows its execution plan: the operator chains,
+the exchanges between them, and the number of tasks of each chain. It does not run the
+pipeline or read any input.
 
-The plan depends on the flags here and on the program's own, which come after --.`,
+The plan depends on the flags below and on the program's own flags, which follow --.`,
 		Example: `  weir graph ./examples/wordcount
   weir graph ./examples/wordcount --parallelism 4 --no-chaining
   weir graph ./examples/wordcount -o dot | dot -Tsvg > wordcount.svg
@@ -33,7 +33,7 @@ The plan depends on the flags here and on the program's own, which come after --
 		Args: cobra.ArbitraryArgs, // program knows what must come before --
 	}
 	flags := addEngineFlags(cmd, "parallelism", "max-parallelism", "no-chaining", "mode")
-	cmd.Flags().StringVarP(&format, "format", "o", "text", "`FORMAT` text, dot (for Graphviz) or json")
+	cmd.Flags().StringVarP(&format, "format", "o", "text", "output `FORMAT`: text, dot (for Graphviz) or json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		target, own, err := program(cmd, args)
 		if err != nil {
@@ -72,11 +72,11 @@ func askGraph(cmd *cobra.Command, target string, args []string) (*graph.Graph, e
 	}
 	defer b.release()
 	if err := exportEngineFlags(cmd); err != nil {
-		return nil, fmt.Errorf("handing the flags to %s: %w", target, err)
+		return nil, fmt.Errorf("passing the flags to %s: %w", target, err)
 	}
 	folder, err := os.MkdirTemp("", "weir-graph-")
 	if err != nil {
-		return nil, fmt.Errorf("making a place for the graph: %w", err)
+		return nil, fmt.Errorf("creating a temporary directory for the graph: %w", err)
 	}
 	defer os.RemoveAll(folder)
 	out := filepath.Join(folder, "graph")
@@ -85,7 +85,7 @@ func askGraph(cmd *cobra.Command, target string, args []string) (*graph.Graph, e
 	}
 	data, err := os.ReadFile(out)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s ended without giving its graph: its main function must be run.Main", target)
+		return nil, fmt.Errorf("%s exited without writing its graph: its main function must call run.Main", target)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the graph of %s: %w", target, err)

@@ -26,29 +26,29 @@ func newJobActCmd(use, shortText, long string, do func(*client.Client, context.C
 }
 
 func newJobCancelCmd() *cobra.Command {
-	return newJobActCmd("cancel", "End a job as it is", `Cancel ends a job at once. What its newest checkpoint holds stays: submitted again it goes
-on from there.`, (*client.Client).Cancel)
+	return newJobActCmd("cancel", "Cancel a job immediately", `Cancel stops a job immediately, without taking a checkpoint. Its latest checkpoint is retained: if you
+submit the job again, it resumes from there.`, (*client.Client).Cancel)
 }
 
 func newJobRestartCmd() *cobra.Command {
-	return newJobActCmd("restart", "Start a job again from its newest checkpoint", "", (*client.Client).Restart)
+	return newJobActCmd("restart", "Restart a job from its latest checkpoint", "", (*client.Client).Restart)
 }
 
 func newJobRollbackCmd() *cobra.Command {
 	var r api.RollbackRequest
 	cmd := &cobra.Command{
-		Use: "rollback NAME", Short: "Go back to the previous version of a job", Args: exactly(1, "a job"),
-		Long: `Rollback has the version before take the place of the one that there is: the newest that has run and
-differs from it, or the one that --to names. It goes on from the newest checkpoint. Where its program can't do that, it
-is refused, and nothing changes. The command ends when the job runs, as weir submit does.`,
+		Use: "rollback NAME", Short: "Roll back a job to a previous version", Args: exactly(1, "a job"),
+		Long: `Rollback replaces the current version with the most recent different version that has run, or with the version
+given by --to. That version resumes from the latest checkpoint. If it cannot restore the checkpoint, the rollback
+is rejected and nothing changes. Like weir submit, the command exits when the job is running.`,
 		Example: `  weir job rollback clicks --dry-run
   weir job rollback clicks
   weir job rollback clicks --to 3`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	cmd.Flags().Uint64Var(&r.Version, "to", 0, "the `VERSION` to go back to")
-	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only say what would happen")
-	noWait := cmd.Flags().Bool("no-wait", false, "don't wait until the job runs")
+	cmd.Flags().Uint64Var(&r.Version, "to", 0, "the `VERSION` to roll back to")
+	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "report what would happen without changing anything")
+	noWait := cmd.Flags().Bool("no-wait", false, "do not wait until the job is running")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		d, err := cl.Rollback(ctx, args[0], r)
 		if err != nil {
@@ -65,10 +65,10 @@ is refused, and nothing changes. The command ends when the job runs, as weir sub
 func newJobStopCmd() *cobra.Command {
 	var savepoint string
 	cmd := &cobra.Command{
-		Use: "stop NAME [--savepoint [LOCATION]]", Short: "End the sources of a job, and let it finish",
-		Long: `Stop ends the sources of a job; what they have read is finished and committed, and open
-windows close with what they have. With --savepoint the job is not finished: it is saved as it
-is, and ends. A job that is submitted with that savepoint goes on with it.`,
+		Use: "stop NAME [--savepoint [LOCATION]]", Short: "Stop a job's sources and let it drain",
+		Long: `Stop drains a job: the sources stop, the records already read are processed and committed, and open
+windows fire with their current contents. With --savepoint the job is not drained: its state is written to a
+savepoint, and then it stops. A job that is submitted with that savepoint resumes from there.`,
 		Example: `  weir job stop clicks
   weir job stop clicks --savepoint
   weir job stop clicks --savepoint s3://bucket/saved/clicks-1`,
@@ -80,7 +80,7 @@ is, and ends. A job that is submitted with that savepoint goes on with it.`,
 		return exactly(1, "a job")(cmd, args)
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	cmd.Flags().StringVar(&savepoint, "savepoint", "", "end it with a savepoint, at a `LOCATION` or beside its checkpoints")
+	cmd.Flags().StringVar(&savepoint, "savepoint", "", "stop with a savepoint, written to `LOCATION` or next to the job's checkpoints")
 	cmd.Flags().Lookup("savepoint").NoOptDefVal = beside
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		var d api.Done
@@ -135,11 +135,11 @@ func newJobRescaleCmd() *cobra.Command {
   weir job rescale clicks 8`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would happen")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "report what would happen without changing anything")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 1 {
-			return misuse("%q is no parallelism: it must be a whole number of at least 1", args[1])
+			return misuse("%q is not a valid parallelism: it must be a whole number of at least 1", args[1])
 		}
 		d, err := cl.Rescale(ctx, args[0], api.RescaleRequest{Parallelism: n, DryRun: dry})
 		if err != nil {

@@ -19,19 +19,19 @@ func newJobProfileCmd() *cobra.Command {
 	var q client.ProfileQuery
 	var alloc, file string
 	cmd := &cobra.Command{
-		Use: "profile NAME", Short: "Take a profile of an executor of a job", Args: exactly(1, "a job"),
-		Long: `Profile has an executor of the job look at itself, and keeps what it has seen in a file for go tool pprof, or
+		Use: "profile NAME", Short: "Profile an executor of a job", Args: exactly(1, "a job"),
+		Long: `Profile records a profile of one of the job's executors and writes it to a file for go tool pprof or
 go tool trace. Samples have the labels job, operator and subtask: go tool pprof -tagfocus operator=NAME shows one
-operator. It takes the role admin, because profiles show what is in memory.`,
+operator. The command requires the admin role, because profiles can reveal memory contents.`,
 		Example: `  weir job profile clicks
   weir job profile clicks --kind heap --file heap.pprof
   weir job profile clicks --seconds 30 --executor clicks.7 && go tool pprof -http : clicks-cpu.pprof`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	cmd.Flags().StringVar(&q.Kind, "kind", "cpu", "`KIND` cpu, trace, heap, allocs, goroutine, mutex, block or threadcreate")
-	cmd.Flags().IntVar(&q.Seconds, "seconds", 10, "look for `N` seconds, with cpu and trace")
-	cmd.Flags().StringVar(&alloc, "executor", "", "`ID` of the executor, see weir job status; the job's coordinator if it is not given")
-	cmd.Flags().StringVar(&file, "file", "", "`FILE` to keep it in, NAME-KIND.pprof if it is not given")
+	cmd.Flags().StringVar(&q.Kind, "kind", "cpu", "`KIND` of profile: cpu, trace, heap, allocs, goroutine, mutex, block or threadcreate")
+	cmd.Flags().IntVar(&q.Seconds, "seconds", 10, "record for `N` seconds, for cpu and trace")
+	cmd.Flags().StringVar(&alloc, "executor", "", "`ID` of the executor, see weir job status (default: the job's coordinator)")
+	cmd.Flags().StringVar(&file, "file", "", "output `FILE` (default NAME-KIND.pprof)")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if q.Seconds < 1 || q.Seconds > 120 {
 			return misuse("--seconds %d: it must be from 1 to 120", q.Seconds)

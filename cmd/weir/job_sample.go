@@ -17,18 +17,18 @@ import (
 
 func newJobSampleCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "sample NAME FROM [TO]", Short: "Show some of the records that an operator sends", Args: between(2, 3, "a job, an operator, and which one it sends to if there are several"),
-		Long: `Sample shows records on their way from one operator of a running job to the next. It looks until there are enough, and for a few
-seconds at most. Operators are called by their names, or by their ids where two have the same; weir job top shows both.
+		Use: "sample NAME FROM [TO]", Short: "Sample the records that an operator emits", Args: between(2, 3, "a job, an operator, and the downstream operator if there are several"),
+		Long: `Sample shows records that pass from one operator of a running job to the next. It stops when it has enough records, or after a few
+seconds. Identify operators by name, or by id if two have the same name; weir job top shows both.
 
-It takes the role data, because it shows what the job works on.`,
+The command requires the data role, because it shows record contents.`,
 		Example: `  weir job sample clicks parse
   weir job sample clicks parse "late clicks"
   weir job sample clicks parse --records 100 --seconds 30 -o json`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	records := cmd.Flags().Int("records", 20, "show `N` records at most, of all subtasks")
-	seconds := cmd.Flags().Int("seconds", 2, "look for `N` seconds at most")
+	records := cmd.Flags().Int("records", 20, "show at most `N` records, across all subtasks")
+	seconds := cmd.Flags().Int("seconds", 2, "sample for at most `N` seconds")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if *records < 1 || *records > api.MaxSampleRecords {
 			return misuse("--records %d: it must be from 1 to %d", *records, api.MaxSampleRecords)
@@ -53,7 +53,7 @@ It takes the role data, because it shows what the job works on.`,
 			return err
 		}
 		if len(s.Records) == 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "No record came by in %d s: --seconds looks for longer.\n", *seconds)
+			fmt.Fprintf(cmd.ErrOrStderr(), "No records were sampled in %d s: increase --seconds to wait longer.\n", *seconds)
 		}
 		return c.show(cmd.OutOrStdout(), s, func(t *tabwriter.Writer, wide bool) {
 			fmt.Fprint(t, "TIME\t")
@@ -106,11 +106,11 @@ func edgeOf(g *api.JobGraph, from, to string) (string, error) {
 	case !known:
 		return "", fmt.Errorf("job %q has no operator %q: weir job top %s lists them", g.Job, from, g.Job)
 	case len(next) == 0:
-		return "", fmt.Errorf("%q sends nothing to others: name the operator before it", from)
+		return "", fmt.Errorf("%q has no downstream operator: name the operator upstream of it", from)
 	case len(found) == 0:
-		return "", fmt.Errorf("%q sends nothing to %q, but to %s", from, to, strings.Join(next, ", "))
+		return "", fmt.Errorf("%q does not send records to %q; its downstream operators are %s", from, to, strings.Join(next, ", "))
 	case len(found) > 1:
-		return "", fmt.Errorf("%q sends to several operators: name one of %s behind it, or an id that weir job top -o wide shows", from, strings.Join(next, ", "))
+		return "", fmt.Errorf("%q has several downstream operators: add one of %s as the next argument, or an id from weir job top -o wide", from, strings.Join(next, ", "))
 	}
 	return found[0], nil
 }

@@ -31,21 +31,21 @@ func newNewCmd() *cobra.Command {
 	var module, checkout string
 	cmd := &cobra.Command{
 		Use:   "new DIR [flags]",
-		Short: "Start a project: a pipeline with a test and sample data",
-		Long: `New makes the folder DIR with a Go module: a pipeline that runs, its test, sample
-data and a README. The folder's name is that of the program and its job.`,
+		Short: "Create a project: a pipeline with a test and sample data",
+		Long: `New creates the directory DIR with a Go module that contains a working pipeline, its test, sample
+data and a README. The program and its job are named after the directory.`,
 		Example: `  weir new visits && cd visits && go run .
   weir new visits --module example.org/shop/visits`,
 		Args: atMost(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return misuse("name one folder to make: weir new visits")
+				return misuse("name one directory to create: weir new visits")
 			}
 			return newProject(cmd.Context(), args[0], module, checkout, cmd.ErrOrStderr())
 		},
 	}
-	cmd.Flags().StringVar(&module, "module", "", "`PATH` of the module (default the folder's name)")
-	cmd.Flags().StringVar(&checkout, "checkout", "", "use the source of Weir in `DIR` (default the one that this is called in, if any, or else the version of this weir)")
+	cmd.Flags().StringVar(&module, "module", "", "module `PATH` (default: the directory's name)")
+	cmd.Flags().StringVar(&checkout, "checkout", "", "use the Weir source tree in `DIR` (default: the checkout that contains the current directory, or else this command's version)")
 	return cmd
 }
 
@@ -56,22 +56,22 @@ func newProject(ctx context.Context, dir, module, checkout string, stderr io.Wri
 	}
 	name := filepath.Base(dir)
 	if !projectName.MatchString(name) {
-		return misuse("%q can't be the name of a program and its job: take up to 40 small letters, digits, - and _, a letter first", name)
+		return misuse("%q is not a valid program and job name: use up to 40 lower-case letters, digits, - and _, starting with a letter", name)
 	}
 	if _, err := exec.LookPath("go"); err != nil {
-		return misuse("there is no go command: install Go from https://go.dev/dl")
+		return misuse("the go command was not found: install Go from https://go.dev/dl")
 	}
 	entries, err := os.ReadDir(dir)
 	existed := err == nil
 	if len(entries) > 0 {
-		return misuse("%s is there, and is not empty", dir)
+		return misuse("%s already exists and is not empty", dir)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return misuse("%w", err)
 	}
 	if checkout == "" {
 		checkout = checkoutHere()
 	} else if checkout, err = filepath.Abs(checkout); err != nil || !isCheckout(checkout) {
-		return misuse("--checkout: %s is not the source of Weir", checkout)
+		return misuse("--checkout: %s is not a Weir source tree", checkout)
 	}
 	if module == "" {
 		module = name

@@ -16,7 +16,7 @@ import (
 func newNodeCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node list|drain|undrain",
-		Short: "List the agents of a cluster, and drain them",
+		Short: "List and drain the agents of a cluster",
 		Example: `  weir node list
   weir node drain n2
   weir node drain n2 --deadline 10m
@@ -26,7 +26,7 @@ func newNodeCmd() *cobra.Command {
 	}
 	cmd.AddCommand(newNodeListCmd(),
 		newNodeDrainCmd(),
-		newNodeActCmd("undrain", "Let an agent run jobs again", (*client.Client).Undrain))
+		newNodeActCmd("undrain", "Allow scheduling on a drained agent again", (*client.Client).Undrain))
 	return cmd
 }
 
@@ -72,17 +72,17 @@ func (c *cluster) showNodes(w io.Writer, all []api.NodeInfo) error {
 
 func newNodeDrainCmd() *cobra.Command {
 	var deadline time.Duration
-	cmd := newNodeActCmd("drain", "Move all jobs away from an agent, and give it no new ones", func(cl *client.Client, ctx context.Context, id api.NodeID) (api.Done, error) {
+	cmd := newNodeActCmd("drain", "Stop scheduling on an agent and move its jobs elsewhere", func(cl *client.Client, ctx context.Context, id api.NodeID) (api.Done, error) {
 		if deadline < 0 {
 			return api.Done{}, misuse("--deadline %s: it must be more than 0", deadline)
 		}
 		return cl.Drain(ctx, id, deadline)
 	})
-	cmd.Long = `Give an agent nothing new, and move what runs there: one job at a time, which starts beside
-itself elsewhere, restarts once, and leaves. A job for which there is no other place stays, and
-weir job events says what it lacks, until there is one or the deadline is over.`
+	cmd.Long = `Drain stops scheduling on the agent and moves its jobs, one at a time. Replacement executors start on other agents
+first, and each job restarts once. A job that does not fit elsewhere stays on the agent until capacity becomes available or
+the deadline passes; weir job events reports what it is waiting for.`
 	cmd.Example += "\n  weir node drain n2 --deadline 10m"
-	cmd.Flags().DurationVar(&deadline, "deadline", 0, "end what has no other place after this long (default: never)")
+	cmd.Flags().DurationVar(&deadline, "deadline", 0, "after this long, stop executors that could not be moved (default: never)")
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func newNodeActCmd(use, text string, do func(*client.Client, context.Context, ap
 
 func newMembersCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "members", Short: "List the agents that gossip knows, as one server sees them", Args: atMost(0),
+		Use: "members", Short: "List the gossip members, as one server sees them", Args: atMost(0),
 		Example: `  weir members
   weir members --address http://10.0.0.2:7470 -o wide`,
 	}

@@ -42,9 +42,9 @@ func TestReference(t *testing.T) {
 
 <!-- made by WEIR_UPDATE=1 go test ./cmd/weir -run TestReference -->
 
-Every command explains itself with `+"`--help`"+`, which has examples too. Below its name stand its arguments, and flags that are explained with another command. Exit codes: 0 done, 1 failed, 2 a wrong command line or a program that doesn't compile, 130 stopped by a signal.
+Run any command with `+"`--help`"+` to see its description and examples. The line below each heading shows the command's arguments, and links to flags that are described under another command. Exit codes: 0 success, 1 failure, 2 an invalid command line or a program that does not compile, 130 stopped by a signal.
 
-These commands ask a cluster: `+strings.Join(asking, ", ")+`. They all take `+"`--context NAME`, the name of a cluster, see [weir context](#weir-context) (`WEIR_CONTEXT`), and `--address URL`, of a server in place of the context's (`WEIR_ADDRESS`)"+`.
+These commands connect to a cluster: `+strings.Join(asking, ", ")+`. They all accept `+"`--context NAME`, which selects a cluster, see [weir context](#weir-context) (`WEIR_CONTEXT`), and `--address URL`, which overrides the context's server address (`WEIR_ADDRESS`)"+`.
 
 `+index.String()+body.String())
 }
@@ -81,7 +81,7 @@ func section(b *strings.Builder, c *cobra.Command, explained map[string]*cobra.C
 		fmt.Fprintf(b, "\n%s", strings.Join(own, ""))
 	}
 	if configured {
-		b.WriteString("\nEach key of [the configuration](configuration.md) is a flag too: `tls.ca` is `--tls-ca`.\n")
+		b.WriteString("\nEach key of [the configuration](configuration.md) is also a flag: `tls.ca` is `--tls-ca`.\n")
 	}
 }
 

@@ -39,9 +39,9 @@ var commands = []func() *cobra.Command{
 func newRootCmd() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weir",
-		Short: "One engine for streams and batches",
-		Long: `Weir runs pipelines over data with or without an end. A pipeline is a Go program
-whose main function is run.Main; weir builds it, runs it and shows what it does.`,
+		Short: "One engine for stream and batch processing",
+		Long: `Weir runs pipelines over bounded and unbounded data. A pipeline is a Go program whose
+main function calls run.Main; the weir command builds, runs and monitors it.`,
 		Example: `  weir run ./examples/wordcount -- --input ./texts --output ./counts
   weir run ./examples/wordcount --parallelism 1 -o json -- --input ./texts --output ./counts
   weir graph ./examples/wordcount
@@ -53,7 +53,7 @@ whose main function is run.Main; weir builds it, runs it and shows what it does.
 		Args:          cobra.ArbitraryArgs,
 	}
 	// Cobra would make the flag, and print it by a template. With one, the linker keeps all methods of all types.
-	version := root.Flags().BoolP("version", "v", false, "show which version of weir this is")
+	version := root.Flags().BoolP("version", "v", false, "print the version of weir")
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if *version {
 			fmt.Fprintln(cmd.OutOrStdout(), readVersion())
@@ -111,17 +111,17 @@ func program(cmd *cobra.Command, args []string) (target string, own []string, er
 		return "", nil, misuse("name a Go package, a .go file or a program: %s ./examples/wordcount", cmd.CommandPath())
 	}
 	if hint := switchHint(cmd, before[1]); hint != "" {
-		return "", nil, misuse("one program at a time, not also %q: %s", before[1], hint)
+		return "", nil, misuse("expected one program, but also got %q: %s", before[1], hint)
 	}
-	return "", nil, misuse("one program at a time, not also %q: arguments of the program come after --", before[1])
+	return "", nil, misuse("expected one program, but also got %q: arguments of the program come after --", before[1])
 }
 
 // tooMuch refuses a word for which the command has no use.
 func tooMuch(cmd *cobra.Command, word string) error {
 	if hint := switchHint(cmd, word); hint != "" {
-		return misuse("%q is too much: %s", word, hint)
+		return misuse("unexpected argument %q: %s", word, hint)
 	}
-	return misuse("%q is too much (%s --help)", word, cmd.CommandPath())
+	return misuse("unexpected argument %q (%s --help)", word, cmd.CommandPath())
 }
 
 // switchHint says what to write where a word is the value of a switch that stands apart from it, "" where it is none.

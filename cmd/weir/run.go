@@ -10,24 +10,24 @@ func newRunCmd() *cobra.Command {
 	var ui *bool
 	cmd := &cobra.Command{
 		Use:   "run PKG|FILE.go|BINARY [flags] [-- ARGS]",
-		Short: "Build a pipeline's program and run it",
-		Long: `Run builds a Go program whose main function is run.Main, if it is given a package
-or a .go file, and runs it in this process's place: the same standard input and
-outputs, the same signals, the program's exit code.
+		Short: "Build a pipeline program and run it",
+		Long: `Run executes a Go program whose main function calls run.Main, and builds it first if
+it is given as a package or a .go file. The program replaces this process: it has the
+same standard input and output, receives the signals, and sets the exit code.
 
-The flags here are the engine's; what comes after -- are the program's own, among
-which it takes the engine's flags too. What was built is kept in the user's cache
-directory and built again when its sources change.
+The flags below configure the engine. Arguments after -- are passed to the program,
+which also accepts the engine's flags. Binaries are cached in the user's cache
+directory and rebuilt when their sources change.
 
-Ctrl-C ends the sources; what was accepted is finished and committed. Once more
-cancels the job at once.
+Ctrl-C drains the job: the sources stop, and the records already read are processed
+and committed. A second Ctrl-C cancels the job immediately.
 
-With --state the job keeps checkpoints: it restarts after failures, and the same
-command goes on where the last one ended, however that ended. Ctrl-C then takes a
-checkpoint and ends the job as it is.
+With --state the job takes checkpoints: it restarts after failures, and the same
+command resumes from the latest checkpoint, however the previous run ended. Ctrl-C
+then takes a checkpoint and stops the job without draining it.
 
-Exit code: 0 finished, 1 failed, 2 wrong flags, a compile error or a pipeline with
-mistakes, 130 stopped by a signal.`,
+Exit code: 0 finished, 1 failed, 2 invalid flags, a compile error or an invalid
+pipeline, 130 stopped by a signal.`,
 		Example: `  weir run ./examples/wordcount -- --input ./texts --output ./counts
   weir run ./examples/wordcount --parallelism 1 -o json -- --input ./texts --output ./counts
   weir run ./examples/wordcount --state ./state -- --input ./texts --output ./counts
@@ -49,7 +49,7 @@ mistakes, 130 stopped by a signal.`,
 			}
 			defer b.release()
 			if err := exportEngineFlags(cmd); err != nil {
-				return fmt.Errorf("handing the flags to %s: %w", target, err)
+				return fmt.Errorf("passing the flags to %s: %w", target, err)
 			}
 			if *ui {
 				if err := showInBrowser(cmd.Context()); err != nil {
@@ -60,6 +60,6 @@ mistakes, 130 stopped by a signal.`,
 		},
 	}
 	addEngineFlags(cmd)
-	ui = cmd.Flags().Bool("ui", false, "print a link that shows the job in the browser, as long as it runs")
+	ui = cmd.Flags().Bool("ui", false, "print a link to the web UI, which is available while the job runs")
 	return cmd
 }

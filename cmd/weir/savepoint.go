@@ -17,10 +17,10 @@ import (
 func newSavepointCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "savepoint list|inspect|verify|delete",
-		Short: "List, check and remove savepoints",
-		Long: `Savepoint shows, checks and removes savepoints. A savepoint is a folder that holds all
-that it needs: it can be moved to another machine or bucket as it is. A job is started
-from one with weir run --from.`,
+		Short: "List, verify and delete savepoints",
+		Long: `Savepoint lists, inspects, verifies and deletes savepoints. A savepoint is a self-contained
+directory, so you can move it to another machine or bucket. To start a job from a
+savepoint, use weir run --from.`,
 		Example: `  weir savepoint list ./savepoints
   weir savepoint inspect ./savepoints/clickstream-17
   weir savepoint verify s3://bucket/savepoints/clickstream-17
@@ -112,13 +112,13 @@ func savepointArg(state string, args []string) (string, error) {
 
 // addPlaceFlag is addStateFlag for savepoints, which need it not.
 func addPlaceFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("state", "", "`DIR` or URL below which the savepoint is")
+	return cmd.Flags().String("state", "", "`DIR` or URL that contains the savepoint")
 }
 
 func newSavepointListCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list DIR|URL",
-		Short: "List the savepoints at a place and below",
+		Short: "List the savepoints in a location, recursively",
 		Example: `  weir savepoint list ./savepoints
   weir savepoint list s3://bucket/savepoints -o json`,
 		Args: atMost(1),
@@ -160,7 +160,7 @@ func newSavepointListCmd() *cobra.Command {
 func newSavepointInspectCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "inspect DIR|URL",
-		Short:   "Show the content of a savepoint",
+		Short:   "Show the contents of a savepoint",
 		Example: `  weir savepoint inspect ./savepoints/clickstream-17 -o json`,
 		Args:    atMost(1),
 	}
@@ -184,9 +184,9 @@ func newSavepointInspectCmd() *cobra.Command {
 func newSavepointVerifyCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify DIR|URL",
-		Short: "Read the files of a savepoint and compare their checksums",
-		Long: `Verify reads every file of a savepoint and compares length and checksum with what the
-savepoint says. Exit code 1 says that a file is damaged or gone.`,
+		Short: "Verify the checksums of a savepoint's files",
+		Long: `Verify reads every file of a savepoint and compares its length and checksum with the
+savepoint's manifest. Exit code 1 means that a file is corrupt or missing.`,
 		Example: `  weir savepoint verify ./savepoints/clickstream-17`,
 		Args:    atMost(1),
 	}
@@ -209,9 +209,9 @@ savepoint says. Exit code 1 says that a file is damaged or gone.`,
 func newSavepointDeleteCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete DIR|URL",
-		Short: "Remove a savepoint",
-		Long: `Delete removes the files of a savepoint: those that it names, and then itself. What else
-lies in its folder stays.`,
+		Short: "Delete a savepoint",
+		Long: `Delete removes the files that a savepoint's manifest lists, and then the manifest. Other files
+in its directory are not removed.`,
 		Example: `  weir savepoint delete ./savepoints/clickstream-17`,
 		Args:    atMost(1),
 	}
@@ -226,7 +226,7 @@ lies in its folder stays.`,
 					return fmt.Errorf("removing savepoint %s: %w", location, err)
 				}
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "removed savepoint %s, epoch %d of job %s\n", location, m.Epoch, m.Job)
+			fmt.Fprintf(cmd.OutOrStdout(), "removed savepoint %s, checkpoint %d of job %s\n", location, m.Epoch, m.Job)
 			return nil
 		})
 	}

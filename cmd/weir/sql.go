@@ -23,10 +23,10 @@ func newSQLCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sql [FILE]",
 		Short: "Run SQL over files and streams",
-		Long: `SQL runs queries over files of CSV, JSON Lines and Parquet: where a table is named, the path of a
-file, a folder or a pattern stands between single quotes. docs/reference/sql.md has the language, and streams.
+		Long: `SQL runs queries over CSV, JSON Lines and Parquet files. In place of a table name, write the path of a file or
+directory, or a glob pattern, in single quotes. docs/reference/sql.md describes the language and streaming queries.
 
-Statements come from -e, from a file, or from the standard input. On a terminal, weir sql without a text asks for them.`,
+Statements are read from -e, a file, or standard input. On a terminal, weir sql without statements starts an interactive shell.`,
 		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
   weir sql -e "DESCRIBE 'orders.parquet'"
   weir sql report.sql -o csv > report.csv`,
@@ -49,7 +49,7 @@ Statements come from -e, from a file, or from the standard input. On a terminal,
 			from := "-e"
 			switch given := cmd.Flags().Changed("execute"); {
 			case given && len(args) > 0:
-				return misuse("the text comes from -e or from %s, not from both", args[0])
+				return misuse("pass the statements either with -e or in %s, not both", args[0])
 			case !given && len(args) == 0 && isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()):
 				return newSQLPrompt(&session, format).run(cmd.Context())
 			case !given:
@@ -80,10 +80,10 @@ Statements come from -e, from a file, or from the standard input. On a terminal,
 	cmd.Flags().StringVarP(&text, "execute", "e", "", "run `TEXT`")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", strings.Join(query.Formats, ", "))
 	c = addClusterFlags(cmd)
-	cmd.Flags().BoolVar(&submit, "submit", false, "run the INSERT INTO of the text as a job on a cluster")
-	cmd.Flags().StringVar(&session.State, "state", "", "where INSERT INTO keeps its checkpoints, a `DIR`: the same statement goes on from there")
-	cmd.Flags().StringVar(&memory, "memory", "", "what the process may take, such as 512MiB; what queries keep is on disk beyond a part of it (default: half of what there is)")
-	cmd.Flags().IntVar(&session.Parallelism, "parallelism", 0, "how many tasks share the work; 0: as many as there are CPUs")
+	cmd.Flags().BoolVar(&submit, "submit", false, "submit the INSERT INTO statement as a job on a cluster")
+	cmd.Flags().StringVar(&session.State, "state", "", "`DIR` for the checkpoints of INSERT INTO; running the same statement again resumes from there")
+	cmd.Flags().StringVar(&memory, "memory", "", "memory limit of the process, such as 512MiB; queries spill to disk when they exceed a share of it (default: half of the available memory)")
+	cmd.Flags().IntVar(&session.Parallelism, "parallelism", 0, "number of parallel tasks; 0 uses the number of CPUs")
 	return cmd
 }
 
@@ -108,7 +108,7 @@ func readSQL(in io.Reader, args []string) (text []byte, name string, err error) 
 		return text, args[0], err
 	}
 	if isTerminal(in) {
-		return nil, "", misuse("there is no text: write weir sql -e \"SELECT …\", or name a file")
+		return nil, "", misuse("no statements were given: use weir sql -e \"SELECT …\", or name a file")
 	}
 	text, err = io.ReadAll(io.LimitReader(in, parse.MaxSize+1))
 	return text, "the standard input", err

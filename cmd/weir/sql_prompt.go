@@ -33,13 +33,13 @@ type sqlPrompt struct {
 	names   completer
 }
 
-const sqlHelp = `  SELECT … ;            runs a query; it may have several lines, and ends in a semicolon
-  \d                    tables and views
-  \d NAME, \d 'FILE'    the columns of one
-  \o table|json|csv     how results are shown
-  \?                    this help
-  \q, Ctrl-D            the end
-Tab completes words, tables, columns and files. Ctrl-C ends a query, or forgets what was typed.
+const sqlHelp = `  SELECT … ;            run a query; it can span several lines, and ends with a semicolon
+  \d                    list tables and views
+  \d NAME, \d 'FILE'    list the columns of a table, view or file
+  \o table|json|csv     set the output format
+  \?                    show this help
+  \q, Ctrl-D            quit
+Tab completes keywords, tables, columns and files. Ctrl-C cancels a query, or clears the input.
 `
 
 // newSQLPrompt is for the terminal that this process has.
@@ -112,7 +112,7 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 func (p *sqlPrompt) line(t *term.Terminal, prompt string) (string, error) {
 	undo, err := p.raw()
 	if err != nil {
-		return "", fmt.Errorf("the terminal cannot be read key by key: %w", err)
+		return "", fmt.Errorf("cannot switch the terminal to raw mode: %w", err)
 	}
 	defer undo()
 	ended := make(chan os.Signal, 1)
@@ -152,12 +152,12 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 		}
 	case `\o`:
 		if !slices.Contains(query.Formats, arg) {
-			fmt.Fprintf(p.out, "%q is no form of results: there are %s\n", arg, strings.Join(query.Formats, ", "))
+			fmt.Fprintf(p.out, "%q is not an output format: use one of %s\n", arg, strings.Join(query.Formats, ", "))
 			return false
 		}
 		p.format = arg
 	default:
-		fmt.Fprintf(p.out, "%s is no command: \\? shows those that there are\n", name)
+		fmt.Fprintf(p.out, "%s is not a command: \\? lists the commands\n", name)
 	}
 	return false
 }
@@ -255,10 +255,10 @@ func (h *history) save() error {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(h.path), 0o700); err != nil {
-		return fmt.Errorf("the history is not kept: %w", err)
+		return fmt.Errorf("cannot save the history: %w", err)
 	}
 	if err := os.WriteFile(h.path, []byte(strings.Join(h.lines, "\n")+"\n"), 0o600); err != nil {
-		return fmt.Errorf("the history is not kept: %w", err)
+		return fmt.Errorf("cannot save the history: %w", err)
 	}
 	return nil
 }

@@ -27,17 +27,17 @@ import (
 func newStateCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state list|get|scan|export",
-		Short: "Read the state of a job that runs, or out of a checkpoint or savepoint",
-		Long: `State asks a running job for its keyed state: list says what there is, get and scan take the
-job and a state, as OPERATOR/NAME or either of them where that is enough. The job is one of a cluster, or
-runs in one process with --ui or --metrics and has --address.
+		Short: "Query the state of a running job, a checkpoint or a savepoint",
+		Long: `State queries the keyed state of a running job. list shows the available states. get and scan take the
+job and a state, written as OPERATOR/NAME, or as either part if that is unambiguous. The job runs on a cluster, or
+in a single process started with --ui or --metrics, which you reach with --address.
 
-With --state or --savepoint it reads keyed state and timers out of a checkpoint or savepoint: without the program
-that wrote them, whose types are stored beside the values, and without a running job.
+With --state or --savepoint the command reads keyed state and timers from a checkpoint or savepoint. This needs
+neither a running job nor its program, because the types are stored with the values.
 
-An entry has operator, name, kind, key_group, key and value; windows have a namespace, maps
-a map_key, timers a time, and what has a time to live has expires. Fields of structs have
-their names. weir checkpoint inspect lists the states.`,
+Each entry has the fields operator, name, kind, key_group, key and value. Window entries add namespace, map entries
+map_key, timers time, and entries with a TTL expires. Struct fields appear under their names.
+weir checkpoint inspect lists the states of a checkpoint.`,
 		Example: `  weir state list clickstream
   weir state get clickstream sessions user-7
   weir state scan --state ./state clickstream --limit 10
@@ -64,8 +64,8 @@ func addStateFlags(cmd *cobra.Command) *stateFlags {
 	cmd.Flags().StringVar(&f.savepoint, "savepoint", "", "read the savepoint at this `DIR` or URL")
 	cmd.Flags().Uint64Var(&f.epoch, "checkpoint", 0, "read checkpoint `N` (default the latest; alias --epoch)")
 	addAlias(cmd.Flags(), "checkpoint", "epoch")
-	cmd.Flags().StringVar(&f.operator, "operator", "", "only state of this operator, by `ID` or name")
-	cmd.Flags().StringVar(&f.name, "name", "", "only the state of this `NAME`")
+	cmd.Flags().StringVar(&f.operator, "operator", "", "read only the state of this operator, by `ID` or name")
+	cmd.Flags().StringVar(&f.name, "name", "", "read only the state with this `NAME`")
 	return f
 }
 
@@ -111,9 +111,9 @@ func (f *stateFlags) choose(m *checkpoint.Manifest) (chosen []stateLine, wanted 
 	}
 	switch {
 	case len(all) == 0:
-		err = fmt.Errorf("epoch %d of job %s has no keyed state", m.Epoch, m.Job)
+		err = fmt.Errorf("checkpoint %d of job %s has no keyed state", m.Epoch, m.Job)
 	case len(chosen) == 0:
-		err = fmt.Errorf("epoch %d of job %s has no such state, it has: %s", m.Epoch, m.Job, strings.Join(has, "; "))
+		err = fmt.Errorf("checkpoint %d of job %s has no such state, it has: %s", m.Epoch, m.Job, strings.Join(has, "; "))
 	}
 	return chosen, wanted, err
 }
@@ -123,9 +123,9 @@ func newStateScanCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scan JOB STATE | scan --state DIR [JOB [STATE]]",
 		Short: "Print the entries of states as JSON Lines",
-		Long: `Scan prints the entries of a running job's state, as they were at its newest epoch, or those of
-a checkpoint or savepoint. The entries of a running job may be those of a range of keys, in the order of
-the keys' type; they are printed in no order.`,
+		Long: `Scan prints the entries of a running job's state as of its latest checkpoint, or the entries of a stored
+checkpoint or savepoint. For a running job, --from and --to select a key range, using the sort order of the
+key type. The output is not sorted.`,
 		Example: `  weir state scan clickstream sessions --limit 10
   weir state scan clickstream sessions --from user-7 --to user-8
   weir state scan --state ./state clickstream --limit 10
@@ -133,15 +133,15 @@ the keys' type; they are printed in no order.`,
 		Args: atMost(2),
 	}
 	flags, live := addStateFlags(cmd), addLiveFlags(cmd)
-	cmd.Flags().Int64Var(&limit, "limit", 0, "print `N` entries at most (default all)")
-	cmd.Flags().StringVar(&live.keys.From, "from", "", "of a running job, only keys from this `KEY` on")
-	cmd.Flags().StringVar(&live.keys.To, "to", "", "of a running job, only keys before this `KEY`")
+	cmd.Flags().Int64Var(&limit, "limit", 0, "print at most `N` entries (default all)")
+	cmd.Flags().StringVar(&live.keys.From, "from", "", "for a running job, only keys greater than or equal to `KEY`")
+	cmd.Flags().StringVar(&live.keys.To, "to", "", "for a running job, only keys less than `KEY`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 2 && !stored(cmd) {
 			return live.scan(cmd, args, limit)
 		}
 		if live.keys != (api.KeyRange{}) {
-			return misuse("a range of keys is for a job that runs: %s", cmd.UseLine())
+			return misuse("a key range is supported only for a running job: %s", cmd.UseLine())
 		}
 		if len(args) == 2 {
 			if err := flags.named(cmd.Context(), args[:1], args[1]); err != nil {
@@ -159,20 +159,20 @@ func newStateGetCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get JOB STATE KEY | get --state DIR [JOB] --key KEY",
 		Short: "Print the entries of one key as JSON Lines",
-		Long: `Get prints what a running job has for one key, as it is now or, with --at epoch, as it was at the
-newest epoch; or what the states of a checkpoint or savepoint hold for it. The key is JSON, as weir state scan
-shows it; what is no JSON is taken as text.`,
+		Long: `Get prints the state of one key. For a running job it reads the current value or, with --at checkpoint, the value as of the
+latest checkpoint. It can also read a stored checkpoint or savepoint. Write the key as JSON, as weir state scan
+prints it; a key that is not valid JSON is treated as a string.`,
 		Example: `  weir state get clickstream sessions user-7
-  weir state get clickstream sums/sum '{"shop":3,"day":"mon"}' --at epoch
+  weir state get clickstream sums/sum '{"shop":3,"day":"mon"}' --at checkpoint
   weir state get --state ./state clickstream --key user-7
   weir state get --state ./state clickstream --operator sums --name sum --key '{"shop":3,"day":"mon"}'`,
 		Args: atMost(3),
 	}
 	flags, live := addStateFlags(cmd), addLiveFlags(cmd)
-	cmd.Flags().StringVar(&key, "key", "", "the `KEY`, in JSON or as text")
+	cmd.Flags().StringVar(&key, "key", "", "the `KEY`, as JSON or a plain string")
 	cmd.Flags().StringVar(&live.at, "at", "", "for a running job, `WHEN` to read: now, or checkpoint for the latest completed one (default now)")
-	cmd.Flags().StringVar(&live.mapKey, "map-key", "", "of a running job's map, only the value of this `KEY`")
-	cmd.Flags().StringVar(&live.namespace, "namespace", "", "of a running job's state with several values for each key, only the one of this `NAMESPACE`")
+	cmd.Flags().StringVar(&live.mapKey, "map-key", "", "for map state of a running job, only the value of this map `KEY`")
+	cmd.Flags().StringVar(&live.namespace, "namespace", "", "for a running job's state with several values per key, such as windows, only the value in this `NAMESPACE`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 3 && !stored(cmd) {
 			return live.get(cmd, args)
@@ -286,12 +286,12 @@ func newStateExportCmd() *cobra.Command {
 	var output, format string
 	cmd := &cobra.Command{
 		Use:   "export --state DIR [JOB] --output FILE",
-		Short: "Write the entries of a state to a file of JSON Lines or Parquet",
-		Long: `Export writes entries to a file. JSON Lines take any number of states; a Parquet file has
-the columns of one: key_group, key, namespace or map_key, value, and time or expires. Structs
-are columns within columns, maps are maps; what has no fixed shape is JSON in a string.
+		Short: "Export the entries of a state to a JSON Lines or Parquet file",
+		Long: `Export writes state entries to a file. A JSON Lines file can hold any number of states. A Parquet file holds one
+state, with the columns key_group, key, namespace or map_key, value, and time or expires. Structs
+become nested columns and maps become Parquet maps; values without a fixed schema become JSON strings.
 
-Without --output, or with -, it writes to the standard output.`,
+Without --output, or with --output -, the entries are written to standard output.`,
 		Example: `  weir state export --state ./state clickstream --operator sessions --output sessions.jsonl
   weir state export --state ./state clickstream --operator sums --name sum --output sums.parquet
   weir state export --savepoint ./savepoints/clickstream-17 --name sum --format parquet > sums.parquet`,
@@ -299,7 +299,7 @@ Without --output, or with -, it writes to the standard output.`,
 	}
 	flags := addStateFlags(cmd)
 	cmd.Flags().StringVar(&output, "output", "-", "write to `FILE`")
-	cmd.Flags().StringVar(&format, "format", "", "`FORMAT` jsonl or parquet (default by the file's name, jsonl where it says nothing)")
+	cmd.Flags().StringVar(&format, "format", "", "output `FORMAT`: jsonl or parquet (default: by the file extension, or else jsonl)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if format == "" {
 			format = "jsonl"
@@ -320,7 +320,7 @@ Without --output, or with -, it writes to the standard output.`,
 			return err
 		}
 		if format == "parquet" && len(chosen) > 1 {
-			return misuse("a Parquet file holds one state, and these are %d: choose one with --operator and --name", len(chosen))
+			return misuse("a Parquet file holds one state, but %d are selected: choose one with --operator and --name", len(chosen))
 		}
 		return toFile(output, cmd.OutOrStdout(), func(w io.Writer) error {
 			if format == "parquet" {

@@ -68,7 +68,7 @@ func (j *entryJSON) append(dst []byte, e portable.Entry) (out []byte, own []byte
 	key := e.Key
 	if j.timed {
 		if len(key) < timeSize {
-			return dst, nil, j.damaged("key", errors.New("it ends before the timer's time does"))
+			return dst, nil, j.damaged("key", errors.New("the timer's timestamp is truncated"))
 		}
 		at := flow.Time(bits.BigEndian.Uint64(key) ^ 1<<63)
 		dst, key = j.appendTime(append(dst, `,"time":`...), at), key[timeSize:]
@@ -87,7 +87,7 @@ func (j *entryJSON) append(dst []byte, e portable.Entry) (out []byte, own []byte
 		}
 	}
 	if len(rest) > 0 {
-		return dst, nil, j.damaged("key", fmt.Errorf("%d bytes too many", len(rest)))
+		return dst, nil, j.damaged("key", fmt.Errorf("%d trailing bytes", len(rest)))
 	}
 	if dst, err = j.appendValue(dst, e.Value); err != nil {
 		return dst, nil, err
@@ -109,17 +109,17 @@ func (j *entryJSON) appendValue(dst, src []byte) ([]byte, error) {
 	var err error
 	if j.expires {
 		if len(src) == 0 || src[0] != pair {
-			return dst, j.damaged("value", errors.New("it should begin with a time of expiry"))
+			return dst, j.damaged("value", errors.New("it does not begin with an expiry time"))
 		}
 		var at int64
 		if src, err = microsCodec.Decode(src[1:], &at); err != nil {
-			return dst, j.damaged("time of expiry", err)
+			return dst, j.damaged("expiry time", err)
 		}
 		dst = j.appendTime(append(dst, `,"expires":`...), flow.Time(at))
 	}
 	dst, src, err = j.value.Append(append(dst, `,"value":`...), src)
 	if err == nil && len(src) > 0 {
-		err = fmt.Errorf("%d bytes too many", len(src))
+		err = fmt.Errorf("%d trailing bytes", len(src))
 	}
 	if err != nil {
 		return dst, j.damaged("value", err)

@@ -77,7 +77,7 @@ func (l *liveFlags) get(cmd *cobra.Command, args []string) error {
 		}
 		n, err := printLive(cmd.OutOrStdout(), &a, 0)
 		if err == nil && n == 0 {
-			err = fmt.Errorf("job %s has nothing for the key %s in %s", args[0], args[2], args[1])
+			err = fmt.Errorf("job %s has no entry for the key %s in %s", args[0], args[2], args[1])
 		}
 		return err
 	})(cmd, args)
@@ -108,9 +108,9 @@ func (l *liveFlags) scan(cmd *cobra.Command, args []string, limit int64) error {
 func newStateListCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list JOB",
-		Short: "List the keyed states of a job that runs",
-		Long: `List shows what a running job can be asked for: each state with the types of its keys and
-values. weir checkpoint inspect lists the states of a checkpoint.`,
+		Short: "List the keyed states of a running job",
+		Long: `List shows the queryable states of a running job, with their key and value types.
+weir checkpoint inspect lists the states of a checkpoint.`,
 		Example: `  weir state list clickstream
   weir state list clickstream -o json`,
 		Args: exactly(1, "the job"),

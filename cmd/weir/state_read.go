@@ -56,7 +56,7 @@ func (s *stateSource) each(ctx context.Context, wanted func(operator, name strin
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("reading the state of task %s in epoch %d of job %s: %w", t.Task(), s.m.Epoch, s.m.Job, err)
+			return fmt.Errorf("reading the state of task %s in checkpoint %d of job %s: %w", t.Task(), s.m.Epoch, s.m.Job, err)
 		}
 	}
 	return nil
@@ -192,5 +192,5 @@ type pipeFiles struct{ out *io.PipeWriter }
 func (p pipeFiles) Create(string) (io.WriteCloser, error) { return p.out, nil }
 
 func (pipeFiles) Link(name, _ string) error {
-	return fmt.Errorf("a file %q in the portable form, which has but one", name)
+	return fmt.Errorf("unexpected file %q: the portable format has only one file", name)
 }

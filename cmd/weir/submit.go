@@ -35,25 +35,25 @@ func newSubmitCmd() *cobra.Command {
 	s := &submission{}
 	cmd := &cobra.Command{
 		Use:   "submit PROGRAM|PKG [flags] [-- ARGS]",
-		Short: "Run a pipeline's program on a cluster",
-		Long: `Submit brings a program whose main function is run.Main to a cluster and has it run there. A
-Go package or file is built first, without cgo, for this system unless GOOS and GOARCH say another.
-A program that the cluster has already is not sent again.
+		Short: "Run a pipeline program on a cluster",
+		Long: `Submit uploads a program whose main function calls run.Main to a cluster and runs it as a job. A
+Go package or file is built first, without cgo, for this platform unless GOOS and GOARCH are set.
+A program that the cluster already has is not uploaded again.
 
-What comes after -- are the program's own arguments. A job of the same name is replaced by a
-new version. Before that the program is started beside what runs, without work, and compared with the
-newest checkpoint: one that can't run is refused, and what runs goes on. A new version that then can't start
-all the same gives its place back to the one that ran.
+Arguments after -- are passed to the program. If a job with the same name exists, it is replaced by a
+new version. First the cluster validates the program: it starts it without processing data and checks it against the
+latest checkpoint. A program that fails validation is rejected, and the current version keeps running. If a new version
+passes validation but cannot start, the job is rolled back to the previous version.
 
-The command ends when the job runs and has taken its first records, or its first epoch: exit code 0. It is 1 if the
-job was refused or has failed. While there is no room for the job it waits some seconds, says so, and ends with 0.
-With --no-wait it ends as soon as the job is accepted, with --wait when the job has ended: exit code 0 if it has finished or was stopped,
-1 if it has failed or was cancelled. Ctrl-C ends the waiting, not the job.
+The command exits with code 0 when the job is running and has read its first records or completed its first checkpoint, and with 1 if the
+job was rejected or has failed. If the cluster has too few free slots, it waits a few seconds, reports this, and exits with 0.
+With --no-wait it exits as soon as the job is accepted. With --wait it exits when the job has ended: with 0 if the job finished or was stopped,
+and with 1 if it failed or was cancelled. Ctrl-C stops waiting and does not affect the job.
 
-A job goes on from its newest checkpoint; with --fresh it begins anew.
+A job resumes from its latest checkpoint; with --fresh it starts with empty state.
 
-Secrets are named, not sent: --secret PASSWORD=db-password gives the program the variable
-PASSWORD with what the agents keep as db-password.
+Secrets are passed by name, and their values are never sent: --secret PASSWORD=db-password sets the program's
+environment variable PASSWORD to the secret that the agents store as db-password.
 
 With --schedule the job does not start now. The cluster runs it on a cron schedule, each time with empty state. See
 weir schedule.
@@ -72,27 +72,27 @@ With --autoscale 1..8 the cluster measures the job and gives it the parallelism 
 	c := addClusterFlags(cmd).formats(cmd)
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVar(&s.spec.Name, "job", "", "`NAME` of the job; that of the program, if it is not given")
-	fs.IntVar(&s.spec.Parallelism, "parallelism", 1, "`N` tasks for each chain")
-	fs.StringVar(&s.autoscale, "autoscale", "", "let the cluster choose the parallelism: "+strings.Replace(autoscaleForm, "MIN..MAX", "`MIN..MAX`", 1))
-	fs.StringVar(&s.spec.State, "state", "", "`DIR` or URL for checkpoints, the same on all agents")
+	fs.StringVar(&s.spec.Name, "job", "", "`NAME` of the job (default: the program's name)")
+	fs.IntVar(&s.spec.Parallelism, "parallelism", 1, "run `N` parallel tasks for each operator chain")
+	fs.StringVar(&s.autoscale, "autoscale", "", "let the autoscaler choose the parallelism: "+strings.Replace(autoscaleForm, "MIN..MAX", "`MIN..MAX`", 1))
+	fs.StringVar(&s.spec.State, "state", "", "`DIR` or URL for checkpoints, which must be the same on all agents")
 	fs.Func(intervalFlag, "commit sink output and, with --state, take a checkpoint every `DURATION` (default 1s)", s.setInterval)
 	addAlias(fs, intervalFlag, olderIntervalFlag)
 	fs.StringVar(&s.spec.From, "from", "", "start from the savepoint at `DIR` or URL, if the job has no checkpoint of its own")
-	fs.BoolVar(&s.spec.Fresh, "fresh", false, "begin anew, and give up what the job has kept")
-	fs.IntVar(&s.spec.SlotsPerExecutor, "slots-per-executor", 0, "`N` slots at most of one executor; 0 is as many as there are")
-	fs.StringVar(&s.memory, "memory", "0", "`SIZE` of each executor, such as 512MiB; 0 is no limit")
-	fs.IntVar(&s.spec.CPUs, "cpus", 0, "`N` CPUs of each executor; 0 is no limit")
-	fs.StringVar(&s.spec.Zone, "zone", "", "run in the `ZONE` only")
-	fs.StringVar(&s.spec.Spread, "spread", "", "`HOW` executors are placed: spread, pack or zone")
-	fs.BoolFunc(droppedState, "go on without saved state of which the program has no operator", s.engineFlag(droppedState))
-	fs.StringArrayVar(&s.env, "env", nil, "`NAME=VALUE` for the program's environment; may be repeated")
-	fs.StringArrayVar(&s.secrets, "secret", nil, "`NAME=SECRET` a variable with what agents keep under that name; may be repeated")
+	fs.BoolVar(&s.spec.Fresh, "fresh", false, "discard the job's checkpoints and start with empty state")
+	fs.IntVar(&s.spec.SlotsPerExecutor, "slots-per-executor", 0, "use at most `N` slots per executor; 0 is no limit")
+	fs.StringVar(&s.memory, "memory", "0", "memory limit (`SIZE`) per executor, such as 512MiB; 0 is no limit")
+	fs.IntVar(&s.spec.CPUs, "cpus", 0, "limit each executor to `N` CPUs; 0 is no limit")
+	fs.StringVar(&s.spec.Zone, "zone", "", "run only in this `ZONE`")
+	fs.StringVar(&s.spec.Spread, "spread", "", "placement `POLICY` for executors: spread, pack or zone")
+	fs.BoolFunc(droppedState, "restore even if the checkpoint has state that no operator of the program uses; that state is dropped", s.engineFlag(droppedState))
+	fs.StringArrayVar(&s.env, "env", nil, "set an environment variable of the program, as `NAME=VALUE`; can be repeated")
+	fs.StringArrayVar(&s.secrets, "secret", nil, "set an environment variable to a secret stored on the agents, as `NAME=SECRET`; can be repeated")
 	s.schedule.add(fs)
-	fs.BoolVar(&s.dry, "dry-run", false, "try the program, and only say what would happen")
-	fs.BoolVar(&s.spec.Unchecked, "unchecked", false, "don't try the program beside what runs; for one that can't run twice on a host")
+	fs.BoolVar(&s.dry, "dry-run", false, "validate the program and report what would happen, without changing the job")
+	fs.BoolVar(&s.spec.Unchecked, "unchecked", false, "skip validation, for a program that cannot run twice on the same host")
 	fs.BoolVar(&s.wait, "wait", false, "wait until the job has ended")
-	fs.BoolVar(&s.noWait, "no-wait", false, "don't wait until the job runs")
+	fs.BoolVar(&s.noWait, "no-wait", false, "do not wait until the job is running")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		return s.run(ctx, c, cl, cmd, args)
 	})
@@ -105,7 +105,7 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 		return err
 	}
 	if s.wait && s.noWait {
-		return misuse("--wait and --no-wait: give one of them")
+		return misuse("--wait and --no-wait cannot be combined")
 	}
 	if err := s.schedule.check(cmd.Flags()); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 		return err
 	default:
 		if s.dry {
-			fmt.Fprintf(cmd.ErrOrStderr(), "the program is uploaded, to be tried: %s\n", size(bytes))
+			fmt.Fprintf(cmd.ErrOrStderr(), "uploading the program for validation: %s\n", size(bytes))
 		}
 		if _, err := cl.Upload(ctx, s.spec.Artifact, bytes, func() (io.ReadCloser, error) { return os.Open(b.path) }); err != nil {
 			return err
@@ -202,7 +202,7 @@ func variables(flag string, pairs []string) (map[string]string, error) {
 			return nil, misuse("%s %q must be NAME=...", flag, p)
 		}
 		if _, twice := all[name]; twice {
-			return nil, misuse("%s gives %s twice", flag, name)
+			return nil, misuse("%s sets %s twice", flag, name)
 		}
 		all[name] = value
 	}

@@ -124,7 +124,7 @@ func waitUntilRuns(ctx context.Context, cl *client.Client, w io.Writer, job stri
 		case status == api.JobRunning && (j.Epoch > epoch || so > quietWithin || so > readWithin && hasRead(ctx, cl, job, attempt)):
 			return nil
 		case status == api.JobPending && so > roomWithin:
-			fmt.Fprintf(w, "job %q is accepted, and runs when there is room for it: weir job status %s\n", job, job)
+			fmt.Fprintf(w, "job %q is accepted, and will run when enough slots are free: weir job status %s\n", job, job)
 			return nil
 		}
 		select {

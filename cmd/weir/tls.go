@@ -16,13 +16,13 @@ import (
 func newTLSCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tls ca|cert",
-		Short: "Make a cluster's CA and certificates",
-		Long: `TLS makes the certificates by which agents, servers and users of a cluster know
-each other: a CA once, and from it a certificate for each host and each user. A
-certificate says in which role it is good; the files with keys can be read by their owner
-only, and nothing is overwritten.
+		Short: "Create a cluster's CA and certificates",
+		Long: `TLS creates the certificates with which the agents, servers and users of a cluster authenticate
+each other (mTLS). Create a CA once, and then one certificate for each host and each user. Each
+certificate is valid for one role. Key files are readable only by their owner, and existing
+files are never overwritten.
 
-The key of the CA makes anybody a server: keep it away from the cluster's hosts.`,
+Anyone who has the CA's key can create a server certificate: do not store it on the cluster's hosts.`,
 		Example: `  weir tls ca --dir pki
   weir tls cert --dir pki --role server --name host1 --host 10.0.0.1 --host host1.internal
   weir tls cert --dir pki --role client --name ada --ttl 90d`,
@@ -36,7 +36,7 @@ The key of the CA makes anybody a server: keep it away from the cluster's hosts.
 func newTLSCACmd() *cobra.Command {
 	var dir, name, ttl string
 	cmd := &cobra.Command{
-		Use: "ca", Short: "Make a CA: ca.pem and ca-key.pem", Args: atMost(0),
+		Use: "ca", Short: "Create a CA: ca.pem and ca-key.pem", Args: atMost(0),
 		Example: "  weir tls ca --dir pki --name prod --ttl 3650d",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := parseDays(ttl)
@@ -54,13 +54,13 @@ func newTLSCACmd() *cobra.Command {
 			if err := pair.Write(cert, key); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s goes to every host and user; %s stays with you\n", cert, key)
+			fmt.Fprintf(cmd.OutOrStdout(), "copy %s to every host and user; keep %s private\n", cert, key)
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", ".", "`DIR` for the files")
 	cmd.Flags().StringVar(&name, "name", "weir", "`NAME` of the CA")
-	cmd.Flags().StringVar(&ttl, "ttl", "3650d", "`TIME` it is good for")
+	cmd.Flags().StringVar(&ttl, "ttl", "3650d", "validity period (`TIME`) of the certificate")
 	return cmd
 }
 
@@ -68,16 +68,16 @@ func newTLSCertCmd() *cobra.Command {
 	var dir, name, role, ttl string
 	var hosts []string
 	cmd := &cobra.Command{
-		Use: "cert", Short: "Make a certificate: NAME.pem and NAME-key.pem", Args: atMost(0),
-		Long: `Cert makes a certificate from the CA in the directory. The role is one of
+		Use: "cert", Short: "Create a certificate: NAME.pem and NAME-key.pem", Args: atMost(0),
+		Long: `Cert creates a certificate signed by the CA in the directory. The role is one of
 
-  server  an agent that takes part in raft
-  agent   one that does not
-  client  a user or a program that asks the HTTP API; it needs a token too
+  server  an agent that takes part in Raft
+  agent   an agent that does not
+  client  a user or program that calls the HTTP API; it also needs a token
 
-Agents sign the certificates of the executors that they start, which are good for one job.
+Agents sign the certificates of the executors that they start; each is valid for one job.
 
-Weir compares roles and not hosts; --host is for other clients of the HTTP API, such as
+Weir verifies roles, not host names. --host is for other clients of the HTTP API, such as
 browsers.`,
 		Example: `  weir tls cert --dir pki --role agent --name host4 --host 10.0.0.4
   weir tls cert --dir pki --role client --name ada --ttl 90d`,
@@ -91,14 +91,14 @@ browsers.`,
 				return misuse("--role: %w", err)
 			}
 			if r == certs.Executor {
-				return misuse("--role executor: agents make those of the executors that they start")
+				return misuse("--role executor is not allowed: agents issue the certificates of their executors")
 			}
 			if !contextForm.MatchString(name) || name == "ca" {
-				return misuse("--name %q: it must be of letters, digits, dashes, dots and underscores, for the files are called by it, and not ca", name)
+				return misuse("--name %q: the name is used for the files, so it must consist of letters, digits, dashes, dots and underscores, and must not be ca", name)
 			}
 			ca, err := certs.LoadAuthority(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem"))
 			if err != nil {
-				return fmt.Errorf("%w (weir tls ca makes one)", err)
+				return fmt.Errorf("%w (weir tls ca creates one)", err)
 			}
 			pair, err := ca.Issue(certs.Wanted{Role: r, Name: name, Hosts: hosts, TTL: d}, time.Now())
 			if err != nil {
@@ -112,11 +112,11 @@ browsers.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", ".", "`DIR` of the CA, and for the files")
-	cmd.Flags().StringVar(&role, "role", "", "`ROLE` server, agent or client")
+	cmd.Flags().StringVar(&dir, "dir", ".", "`DIR` that contains the CA, and receives the new files")
+	cmd.Flags().StringVar(&role, "role", "", "`ROLE` of the certificate: server, agent or client")
 	cmd.Flags().StringVar(&name, "name", "", "`NAME` of the host or user")
-	cmd.Flags().StringArrayVar(&hosts, "host", nil, "`HOST` or address; may be repeated")
-	cmd.Flags().StringVar(&ttl, "ttl", "365d", "`TIME` it is good for")
+	cmd.Flags().StringArrayVar(&hosts, "host", nil, "`HOST` name or IP address; can be repeated")
+	cmd.Flags().StringVar(&ttl, "ttl", "365d", "validity period (`TIME`) of the certificate")
 	return cmd
 }
 
@@ -129,5 +129,5 @@ func parseDays(s string) (time.Duration, error) {
 	} else if d, err := time.ParseDuration(s); err == nil && d > 0 {
 		return d, nil
 	}
-	return 0, misuse("--ttl %q must be a positive time with its unit, such as 12h or 365d", s)
+	return 0, misuse("--ttl %q must be a positive duration with a unit, such as 12h or 365d", s)
 }

@@ -13,13 +13,13 @@ import (
 func newTokenCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token create|list|revoke",
-		Short: "Say who may use a cluster's HTTP API",
-		Long: `Token changes the file that servers know tokens by (token_file). It holds no tokens but
-their hashes; a token is shown once, when it is made. Servers read the file again when it
-changes; each needs the same one.
+		Short: "Manage the access tokens of a cluster's HTTP API",
+		Long: `Token edits the file that servers use to authenticate tokens (token_file). The file stores only
+hashes; a token is printed once, when it is created. Servers reload the file when it
+changes, and all servers need the same file.
 
-Roles: read looks at jobs and agents; data looks at jobs' state and records, too; submit runs
-programs, too; admin drains agents, too. Servers of a release without the role data refuse a file that has it.`,
+Each role includes the permissions of the previous one: read views jobs and agents; data reads state and records; submit runs
+programs; admin drains agents. Servers of a release without the data role reject a file that uses it.`,
 		Example: `  weir token create ada --role submit --file tokens.json > ada.token
   weir token list --file tokens.json
   weir token revoke ada --file tokens.json`,
@@ -37,13 +37,13 @@ func addTokenFile(cmd *cobra.Command) *string {
 func newTokenCreateCmd() *cobra.Command {
 	var role, ttl string
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Make a token and print it, once", Args: exactly(1, "who it is for"),
+		Use: "create NAME", Short: "Create a token and print it once", Args: exactly(1, "the token's owner"),
 		Example: `  weir token create ada --role submit --file tokens.json > ada.token
   weir token create build --role submit --ttl 90d > build.token`,
 	}
 	file := addTokenFile(cmd)
-	cmd.Flags().StringVar(&role, "role", "read", "`ROLE` read, data, submit or admin")
-	cmd.Flags().StringVar(&ttl, "ttl", "", "`TIME` it is good for, such as 90d (default: until it is revoked); all servers must know the option")
+	cmd.Flags().StringVar(&role, "role", "read", "`ROLE` of the token: read, data, submit or admin")
+	cmd.Flags().StringVar(&ttl, "ttl", "", "validity period (`TIME`), such as 90d (default: until revoked); all servers must run a release that supports expiry")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := token.ParseRole(role)
 		if err != nil {
@@ -69,7 +69,7 @@ func newTokenCreateCmd() *cobra.Command {
 
 func newTokenListCmd() *cobra.Command {
 	c := &cluster{}
-	cmd := &cobra.Command{Use: "list", Short: "List who has a token", Args: atMost(0), Example: "  weir token list --file tokens.json -o json"}
+	cmd := &cobra.Command{Use: "list", Short: "List the tokens' names and roles", Args: atMost(0), Example: "  weir token list --file tokens.json -o json"}
 	file := addTokenFile(cmd)
 	c.formats(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -105,7 +105,7 @@ func newTokenListCmd() *cobra.Command {
 }
 
 func newTokenRevokeCmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token", Args: exactly(1, "whose token"), Example: "  weir token revoke ada --file tokens.json"}
+	cmd := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token", Args: exactly(1, "the token to revoke"), Example: "  weir token revoke ada --file tokens.json"}
 	file := addTokenFile(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return token.Revoke(*file, args[0]) }
 	return cmd

@@ -20,14 +20,14 @@ import (
 func newUICmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "See a cluster in the browser",
-		Long: `UI prints a link to the cluster's page, which works once, and answers that browser until
-Ctrl-C. It asks the cluster as you: with the certificate and the token of the context.
+		Short: "Open the web UI of a cluster",
+		Long: `UI prints a single-use link to the cluster's web UI, and serves the browser that opens it until
+Ctrl-C. It forwards requests to the cluster with the certificate and token of your context.
 
-A server on this host that wants neither has the same page at its own address, such as
+A server on this host that requires neither serves the web UI directly at its own address, such as
 http://127.0.0.1:7470.
 
-It shows a job that runs in one process, too, if that was started with --metrics; weir run --ui does both.`,
+The web UI can also show a single-process job that was started with --metrics; weir run --ui does both steps.`,
 		Example: `  weir ui
   weir ui --open
   weir ui --context prod --listen 127.0.0.1:8070
@@ -35,13 +35,13 @@ It shows a job that runs in one process, too, if that was started with --metrics
 		Args: atMost(0),
 	}
 	c := addClusterFlags(cmd)
-	listen := cmd.Flags().String("listen", "127.0.0.1:0", "`ADDRESS` of this host to answer on; port 0 is any that is free")
+	listen := cmd.Flags().String("listen", "127.0.0.1:0", "loopback `ADDRESS` to listen on; port 0 picks a free port")
 	open := cmd.Flags().Bool("open", false, "open the link in the browser")
-	job := cmd.Flags().Bool("job", false, "the address is that of a job in one process (--metrics): wait until it answers, and end when it does not")
+	job := cmd.Flags().Bool("job", false, "the address belongs to a single-process job (--metrics): wait until it responds, and exit when it stops responding")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
 		host, _, err := net.SplitHostPort(*listen)
 		if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
-			return misuse("--listen %s: it must be an address and port that only this host reaches, such as 127.0.0.1:8070", *listen)
+			return misuse("--listen %s: it must be a loopback address and port, such as 127.0.0.1:8070", *listen)
 		}
 		answers := func() error {
 			_, err := cl.Members(ctx, client.Page{Limit: 1})
@@ -72,10 +72,10 @@ It shows a job that runs in one process, too, if that was started with --metrics
 		gate := ui.NewGate(l.Addr().String(), cl.Proxy())
 		link := gate.Link()
 		fmt.Fprintln(cmd.OutOrStdout(), link)
-		fmt.Fprintln(cmd.ErrOrStderr(), "The link works once. Ctrl-C ends it.")
+		fmt.Fprintln(cmd.ErrOrStderr(), "The link works once. Press Ctrl-C to exit.")
 		if *open {
 			if err := browse(ctx, link); err != nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), "No browser could be started:", err)
+				fmt.Fprintln(cmd.ErrOrStderr(), "Cannot start a browser:", err)
 			}
 		}
 		return answer(ctx, l, gate)
@@ -95,7 +95,7 @@ func answer(ctx context.Context, l net.Listener, h http.Handler) error {
 	go func() { done <- s.Serve(l) }()
 	select {
 	case err := <-done:
-		return fmt.Errorf("answering the browser: %w", err)
+		return fmt.Errorf("serving the web UI: %w", err)
 	case <-ctx.Done():
 	}
 	end() // streams go on for ever otherwise

@@ -27,7 +27,7 @@ func newVersionCmd() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Show which version of weir this is",
+		Short: "Print the version of weir",
 		Example: `  weir version
   weir version -o json`,
 		Args: atMost(0),
@@ -43,7 +43,7 @@ func newVersionCmd() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVarP(&format, "format", "o", "text", "`FORMAT` text or json")
+	cmd.Flags().StringVarP(&format, "format", "o", "text", "output `FORMAT`: text or json")
 	return cmd
 }
 

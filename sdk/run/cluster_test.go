@@ -285,7 +285,7 @@ func TestProcesses(t *testing.T) {
 	co := ps.start("co", 1, "")
 	at := co.ready().Control
 	co.until("waiting", func(e api.ExecutorEvent) bool {
-		return e.Job != nil && e.Job.Status == api.JobPending && e.Job.Reason == "waits for 2 of 3 slots" && e.Job.Slots == 3
+		return e.Job != nil && e.Job.Status == api.JobPending && e.Job.Reason == "waiting for 2 of 3 slots" && e.Job.Slots == 3
 	})
 	// Another program is told why it cannot take part.
 	other := ps.start("other", 1, at, "--more=1")
@@ -293,7 +293,7 @@ func TestProcesses(t *testing.T) {
 	case <-other.ended:
 	case <-time.After(time.Minute):
 	}
-	if got := other.text(); !strings.Contains(got, "the program on this agent builds another graph") {
+	if got := other.text(); !strings.Contains(got, "the program on this agent builds a different graph") {
 		t.Errorf("another program: %v\n%s", other.err, got)
 	}
 	a, b := ps.start("a", 1, at), ps.start("b", 1, at)
@@ -345,7 +345,7 @@ func TestProcessesWish(t *testing.T) {
 		return co.until("an answer", func(e api.ExecutorEvent) bool { return e.Request == n })
 	}
 	co.command(api.ExecutorCommand{Wish: "fly", Request: 1})
-	if e := answer(1); !strings.Contains(e.Error, `"fly" is no wish`) {
+	if e := answer(1); !strings.Contains(e.Error, `"fly" is not a valid desired state`) {
 		t.Errorf("%+v", e)
 	}
 	a.command(api.ExecutorCommand{Wish: api.WishStop, Request: 1})

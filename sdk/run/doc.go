@@ -1,25 +1,22 @@
-// Package run runs pipelines in this process: the same scheduler and the same
-// worker as in a cluster, joined by calls.
+// Package run runs pipelines in this process. It uses the same scheduler and worker as a cluster, connected by function
+// calls.
 //
-// [Main] is the body of a program that is a pipeline: flags, progress, signals,
-// exit codes. [Run] is the function below it, for programs of another make and for
-// tests.
+// [Main] is the entry point of a pipeline program: it handles flags, progress output, signals and exit codes. [Run] is
+// the underlying function, for tests and for programs with their own command line.
 //
-// A program that an agent of a cluster has started is an executor: Main finds that in the
-// environment, reads what to run from the standard input (api.ExecutorConfig, then
-// api.ExecutorCommands), tells on file descriptor 3 what becomes of it, and ends when
-// its input does. The pipeline is built as ever, from the arguments of the submission;
-// processes that have built different graphs refuse each other.
+// A program started by a cluster agent is an executor. Main detects this from the environment, reads its instructions
+// from standard input (api.ExecutorConfig, then api.ExecutorCommands), reports its status on file descriptor 3, and
+// exits when standard input is closed. The pipeline is built as usual, from the arguments of the submission; processes
+// that have built different graphs reject each other.
 //
-// It is apart from package sdk because a pipeline knows no driver: sdk ends in a
+// The package is separate from package sdk because a pipeline is independent of how it is run: sdk only produces a
 // graph.
 //
 // Invariants:
 //
-//  1. Run neither reads flags, environment and signals nor prints; Main does. Of the
-//     environment Run looks at one variable, to refuse what must not be.
-//  2. What Main shows is read from counters while the job runs: showing it takes
-//     nothing from the records' way but the counters' cache lines.
-//  3. The standard output is the job's. Main writes there only the report that
-//     `-o json` asks for, after the job's own output.
+//  1. Run does not read flags, handle signals or print; Main does. Run reads only one environment variable, to return
+//     an error if it is called in an executor.
+//  2. Main reads its progress output from counters while the job runs, so the only cost to record processing is sharing
+//     the counters' cache lines.
+//  3. Standard output belongs to the job. Main writes only the `-o json` report there, after the job's own output.
 package run

@@ -16,65 +16,63 @@ import (
 	"github.com/weirflow/weir/scheduler/job"
 )
 
-// Durable says what of a job outlives its process. The zero value is nothing: a job
-// that fails has failed, and one that is started again starts anew.
+// Durable configures checkpointing and recovery. The zero value disables both: a failure ends the job, and each run
+// starts with empty state.
 //
-// With a State, each epoch is a checkpoint. A job that fails is restarted from the
-// newest one; a process that starts the job again, under the same name and with the
-// same State, goes on from there.
+// If State is set, the job takes a checkpoint at every checkpoint interval ([Options.Epoch]). A job that fails is
+// restarted from the latest checkpoint, and a new process that starts the job with the same name and State resumes from
+// it.
 type Durable struct {
-	// State is a directory, or the URL of a bucket: s3://, gs:// and azblob:// need
-	// their package of checkpoint/store imported.
+	// State is the checkpoint location: a directory or the URL of a bucket. For s3://, gs:// and azblob:// the program
+	// must import the matching package of checkpoint/store.
 	State string
-	// Job is the name under which the job is in State. Default: the pipeline's name.
+	// Job is the name under which the job's checkpoints are stored in State. Default: the pipeline's name.
 	Job string
-	// From is the place of a savepoint. A job that has no checkpoint of its own starts
-	// from it; one that has goes on from its own.
+	// From is the location of a savepoint to start from. It is ignored if the job has a checkpoint of its own.
 	From string
-	// Fresh gives up the checkpoints that the job has, and starts it anew.
+	// Fresh discards the job's checkpoints and starts it with empty state.
 	Fresh bool
-	// ReplaceResults removes what the job has written before a Fresh start, where its sinks can: as soon
-	// as there are new results.
+	// ReplaceResults removes the output that the job wrote before a Fresh start, as soon as there is new output. It
+	// applies only to sinks that support it.
 	ReplaceResults bool
-	// AllowDroppedState goes on without state of which the program has no operator.
+	// AllowDroppedState allows a restore that drops state which no operator of the program uses.
 	AllowDroppedState bool
-	// Retain is how many checkpoints are kept. Default 3.
+	// Retain is the number of checkpoints to retain. Default 3.
 	Retain int
-	// Backend is where the state of running tasks is: BackendLSM or BackendMemory.
-	// Default: BackendLSM with a State, otherwise BackendMemory.
+	// Backend is the state backend: BackendLSM or BackendMemory. Default: BackendLSM if State is set, otherwise
+	// BackendMemory.
 	Backend string
-	// Restart says how often a failed job is restarted.
+	// Restart is the restart strategy.
 	Restart Restart
-	// OnStop says what a stop does. Default: StopCheckpoint with a State, otherwise
-	// StopDrain.
+	// OnStop selects how the job is stopped. Default: StopCheckpoint if State is set, otherwise StopDrain.
 	OnStop OnStop
-	// Savepoint is where the savepoint of StopSavepoint goes.
+	// Savepoint is the location that StopSavepoint writes to.
 	Savepoint string
 }
 
-// Where the state of running tasks is.
+// The state backends, which hold the state of running tasks.
 const (
-	BackendLSM    = string(node.LSM)    // on disk, behind a cache
+	BackendLSM    = string(node.LSM)    // on disk, with an in-memory cache
 	BackendMemory = string(node.Memory) // in memory
 )
 
-// OnStop says what a stop does with a job.
+// OnStop selects how a job is stopped.
 type OnStop string
 
 const (
-	// StopDrain ends the sources. What was accepted is finished and committed: all windows
-	// close with what they have. The job is over: started again, it has nothing left to do.
+	// StopDrain stops the sources, then processes and commits the records already read. All windows fire with their
+	// current contents. The job is then finished: if it is started again, it has nothing to do.
 	StopDrain OnStop = "drain"
-	// StopCheckpoint takes a checkpoint and ends the job where it is. Started again, it
-	// goes on as if it had not been stopped.
+	// StopCheckpoint takes a checkpoint and stops the job without draining it. If it is started again, it resumes as if
+	// it had not been stopped.
 	StopCheckpoint OnStop = "checkpoint"
-	// StopSavepoint is StopCheckpoint with a savepoint.
+	// StopSavepoint is like StopCheckpoint, but also writes a savepoint.
 	StopSavepoint OnStop = "savepoint"
 )
 
-// Restart says how often a failed job is restarted: at most Most times within Window,
-// after 1 second at first, and after twice as long with each failure in a row, up to 1
-// minute. Default: 20 times in 10 minutes with a State, and never without.
+// Restart is a restart strategy: a failed job is restarted at most Most times within Window. The delay starts at 1
+// second and doubles with each consecutive failure, up to 1 minute. Default: 20 restarts in 10 minutes if State is set,
+// otherwise none.
 type Restart struct {
 	Never  bool
 	Most   int
@@ -100,24 +98,24 @@ func parseRestart(v string) (Restart, error) {
 	n, err := strconv.Atoi(most)
 	d, derr := time.ParseDuration(window)
 	if !ok || err != nil || derr != nil || n < 1 || d <= 0 {
-		return Restart{}, errors.New("it must be none, or a number of restarts and a time, such as 20/10m")
+		return Restart{}, errors.New("it must be none, or a number of restarts and a duration, such as 20/10m")
 	}
 	return Restart{Most: n, Window: d}, nil
 }
 
-// Audit says what is done when the books do not balance: more or fewer records went
-// out of a part of the job than came in.
+// Audit selects the action when record-count reconciliation fails, that is, when more or fewer records left a part of
+// the job than entered it.
 type Audit string
 
 const (
-	// AuditStop fails the job, before anything of the epoch is committed.
+	// AuditStop fails the job before any output of the affected checkpoint is committed.
 	AuditStop Audit = "stop"
-	// AuditHashes is AuditStop that compares sums of hashes beside counts: slower, and
-	// finds records that were changed.
+	// AuditHashes is like AuditStop, but also compares sums of record hashes. It is slower, and detects altered
+	// records.
 	AuditHashes Audit = "hashes"
-	// AuditWarn logs it.
+	// AuditWarn logs the mismatch and continues.
 	AuditWarn Audit = "warn"
-	// AuditOff does not look.
+	// AuditOff disables the check.
 	AuditOff Audit = "off"
 )
 
@@ -154,27 +152,27 @@ func (d *Durable) validate() error {
 	if d.State == "" {
 		for what, set := range map[string]bool{
 			"a savepoint to start from (--from)": d.From != "", "a fresh start (--fresh)": d.Fresh,
-			"restarts (--restart)":                  d.Restart.Most > 0 || d.Restart.Window > 0,
-			"a stop with a checkpoint":              d.OnStop == StopCheckpoint,
-			"a stop with a savepoint":               d.OnStop == StopSavepoint,
-			"dropped state (--allow-dropped-state)": d.AllowDroppedState,
+			"restarts (--restart)":                   d.Restart.Most > 0 || d.Restart.Window > 0,
+			"a stop with a checkpoint":               d.OnStop == StopCheckpoint,
+			"a stop with a savepoint":                d.OnStop == StopSavepoint,
+			"dropping state (--allow-dropped-state)": d.AllowDroppedState,
 		} {
 			if set {
-				return fmt.Errorf("%s is for jobs that keep their state: say where (--state)", what)
+				return fmt.Errorf("%s requires a checkpoint location: set --state", what)
 			}
 		}
 	}
 	switch {
 	case d.ReplaceResults && !d.Fresh:
-		return errors.New("the results of the job (--replace-results) are replaced where it starts anew: say --fresh, too")
+		return errors.New("--replace-results requires --fresh: output is replaced only when the job starts with empty state")
 	case d.OnStop == StopSavepoint && d.Savepoint == "":
-		return errors.New("a stop with a savepoint needs a place for it (--savepoint)")
+		return errors.New("a stop with a savepoint requires a savepoint location (--savepoint)")
 	case d.Savepoint != "" && d.OnStop != StopSavepoint:
-		return errors.New("a place for a savepoint is for a stop with one (--on-stop savepoint)")
+		return errors.New("a savepoint location (--savepoint) requires --on-stop savepoint")
 	case d.Retain < 0:
 		return errors.New("at least 1 checkpoint must be retained")
 	case d.Restart.Most < 0 || d.Restart.Window < 0:
-		return errors.New("the number of restarts and their time cannot be negative")
+		return errors.New("the number of restarts and their time window must not be negative")
 	}
 	return nil
 }
@@ -218,8 +216,8 @@ func (d *Durable) stop(e *node.Embedded) {
 	}
 }
 
-// Control steers a job while it runs, from any goroutine. The zero value is ready to
-// be set in [Options]; it is for one run.
+// Control controls a running job, and is safe for concurrent use. The zero value is ready to be set in [Options]. A
+// Control can be used for only one run.
 type Control struct {
 	mu struct {
 		sync.Mutex
@@ -245,8 +243,8 @@ func (c *Control) set(e *node.Embedded) {
 	close(made)
 }
 
-// Savepoint takes a savepoint, copies it to a directory or URL, and returns its epoch.
-// It waits for the job to run; the job goes on.
+// Savepoint takes a savepoint, copies it to a directory or URL, and returns its checkpoint number (epoch). It waits
+// until the job is running, and does not stop the job.
 func (c *Control) Savepoint(ctx context.Context, to string) (uint64, error) {
 	select {
 	case <-c.ready():

@@ -8,16 +8,16 @@ import (
 	"github.com/weirflow/weir/scheduler"
 )
 
-// EpochStats is what an epoch has cost.
+// EpochStats holds the duration and size of one checkpoint (epoch).
 type EpochStats struct {
 	Epoch uint64
-	// Took is from the barrier's start at the sources to the commit.
+	// Took is the end-to-end duration, from injecting the barrier at the sources to the commit.
 	Took time.Duration
-	// Acknowledged is the part of it until all tasks had saved what they held.
+	// Acknowledged is the part of Took until all tasks had saved their snapshots.
 	Acknowledged time.Duration
-	// Pauses is for how long each task stood still for it.
+	// Pauses holds the synchronous snapshot time of each task, during which it processed no records.
 	Pauses []time.Duration
-	// Bytes were added to storage, but for the manifest.
+	// Bytes is the incremental size: the bytes added to storage, excluding the manifest.
 	Bytes int64
 }
 

@@ -46,7 +46,7 @@ func (m *program) execution(ctx context.Context, protocol string, in io.Reader, 
 	o := asDecided(m.flags.Options, job)
 	if o.Fresh {
 		// The program is started with these arguments again and again, whenever its coordinator is lost.
-		return m.refuse(fmt.Errorf("--fresh would give up the state of job %q at each of its starts: give it to weir submit, before --", job.Name))
+		return m.refuse(fmt.Errorf("--fresh as a program argument would discard the state of job %q at every restart: pass it to weir submit, before --", job.Name))
 	}
 	// Whether the job begins anew is said for a version, and the program's arguments stay the same after it.
 	replace := o.ReplaceResults
@@ -87,7 +87,7 @@ func answerFit(ctx context.Context, ask string, plan *graph.Plan, n node.Options
 	}
 	t, err := node.CheckResume(ctx, plan, n)
 	if err != nil {
-		t.Refused = fmt.Sprintf("what the job has kept at %s can't be read: %v", n.State.Location, err)
+		t.Refused = fmt.Sprintf("cannot read the job's checkpoints at %s: %v", n.State.Location, err)
 	}
 	text, err := json.Marshal(&t)
 	return string(text), err == nil

@@ -63,7 +63,7 @@ func failed(w io.Writer, job string, err error, everything bool) {
 			text = fmt.Sprintf("operator %q: %s", name, text)
 		}
 		if f.Stack != "" && f.Domain == flow.DomainInternal {
-			text += " (this is a fault of Weir itself: please report it with the stack below)"
+			text += " (this is a bug in Weir: please report it with the stack trace below)"
 		}
 	}
 	fmt.Fprintf(w, "weir: job %q failed: %s\n", job, text)

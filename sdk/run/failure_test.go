@@ -269,7 +269,7 @@ func (w *failingWriter) Write(b *flow.Batch[int64]) error {
 func TestEnumeratorFailure(t *testing.T) {
 	p := sdk.New("p")
 	sdk.Write(sdk.Read(p, failingSource{}, sdk.Name("lost")), collect.New[int64]())
-	wants(t, run.Run(t.Context(), p, run.Options{}), flow.DomainExternal, `operator "lost"`, "finding input", "no such topic")
+	wants(t, run.Run(t.Context(), p, run.Options{}), flow.DomainExternal, `operator "lost"`, "discovering splits", "no such topic")
 }
 
 type failingSource struct{}

@@ -14,22 +14,19 @@ import (
 	sizes "github.com/weirflow/weir/internal/node/size"
 )
 
-// Flags are the settings of a run that its user makes, on the command line or in
-// the environment. [Main] offers them beside the program's own flags; programs
-// with a command line of another make can [Flags.Register] them too.
+// Flags holds the settings that a user passes on the command line or in the environment. [Main] adds them to the
+// program's own flags; programs with their own command line can call [Flags.Register].
 type Flags struct {
-	// Options are the settings of the engine among the flags: all that are plain
-	// values, but Credit.
+	// Options holds the engine's settings. Every field with a plain value has a flag, except Credit.
 	Options Options
-	// MaxParallelism replaces the pipeline's own; 0 leaves it.
+	// MaxParallelism overrides the pipeline's maximum parallelism; 0 leaves it unchanged.
 	MaxParallelism int
-	// JSON asks for a report on the standard output, as one JSON object, and
-	// for no progress.
+	// JSON prints a report to standard output as one JSON object, and disables progress output.
 	JSON bool
-	// Quiet asks for no progress and no summary.
+	// Quiet disables progress output and the summary.
 	Quiet bool
-	// LogLevel is the least level of the engine's log that is shown; nil means
-	// warnings, or errors where Quiet or JSON ask for silence.
+	// LogLevel is the minimum level of the engine's log. If it is nil, the level is warn, or error if Quiet or JSON is
+	// set.
 	LogLevel *slog.Level
 }
 
@@ -100,47 +97,47 @@ func (s *setting) fromEnv(lookup func(string) (string, bool)) error {
 func (f *Flags) settings() []*setting {
 	cpus := fmt.Sprintf("%d, the number of CPUs", runtime.GOMAXPROCS(0))
 	return []*setting{
-		{name: "parallelism", usage: "`N` subtasks of each operator that sets no number itself", def: cpus, set: whole(&f.Options.Parallelism)},
-		{name: "max-parallelism", usage: "`N` key groups: the upper limit of the parallelism for the life of the job's state",
+		{name: "parallelism", usage: "run `N` subtasks of each operator that does not set its own parallelism", def: cpus, set: whole(&f.Options.Parallelism)},
+		{name: "max-parallelism", usage: "use `N` key groups, which limits the parallelism for the lifetime of the job's state",
 			set: whole(&f.MaxParallelism)},
-		{name: "no-chaining", usage: "give each operator tasks of its own: slower, but shows what each one costs",
+		{name: "no-chaining", usage: "disable operator chaining: slower, but shows the cost of each operator",
 			toggle: true, set: truth(&f.Options.NoChaining)},
-		{name: "mode", usage: "`HOW` tasks run: streaming (beside each other), batch (one after the other, for input that ends: each result once, as it is in the end) or auto (batch if all input ends)",
+		{name: "mode", usage: "execution `MODE`: streaming (all tasks run concurrently), batch (stage by stage, for bounded input; emits only final results) or auto (batch if all input is bounded)",
 			def: "streaming", set: oneOf(&f.Options.Mode, ModeStreaming, ModeBatch, ModeAuto)},
-		{name: "batch-size", usage: "send a batch on after `N` records", def: "1024", set: whole(&f.Options.BatchSize)},
+		{name: "batch-size", usage: "send a batch downstream after `N` records", def: "1024", set: whole(&f.Options.BatchSize)},
 		{name: "checkpoint-interval", alias: "epoch", usage: "commit sink output and, with --state, take a checkpoint every `DURATION`",
 			def: "1s", set: duration(&f.Options.Epoch)},
 		{name: "checkpoint-timeout", usage: "abort a checkpoint that takes longer than `DURATION`; with --state, also restart the job", def: "10m",
 			yields: true, set: duration(&f.Options.CheckpointTimeout)},
-		{name: "state", usage: "keep checkpoints in `DIR` or at a URL: the job restarts after failures, and started again it goes on where it was",
+		{name: "state", usage: "store checkpoints in `DIR` or at a URL; the job then restarts after failures, and resumes when it is started again",
 			set: text(&f.Options.State)},
 		{name: "job", usage: "`NAME` of the job in --state", def: "the pipeline's name", set: text(&f.Options.Job)},
 		{name: "from", usage: "start from the savepoint at `DIR` or URL, if the job has no checkpoint of its own", set: text(&f.Options.From)},
-		{name: "fresh", usage: "give up the checkpoints that the job has and start it anew", toggle: true, set: truth(&f.Options.Fresh)},
-		{name: "replace-results", usage: "with --fresh, remove the files that the job has written before, as soon as there are new ones", toggle: true,
+		{name: "fresh", usage: "discard the job's checkpoints and start with empty state", toggle: true, set: truth(&f.Options.Fresh)},
+		{name: "replace-results", usage: "with --fresh, remove the job's earlier output files as soon as there are new ones", toggle: true,
 			set: truth(&f.Options.ReplaceResults)},
-		{name: "allow-dropped-state", usage: "go on without saved state of which the program has no operator", toggle: true,
+		{name: "allow-dropped-state", usage: "restore even if the checkpoint has state that no operator of the program uses; that state is dropped", toggle: true,
 			set: truth(&f.Options.AllowDroppedState)},
-		{name: "retain", usage: "keep the newest `N` checkpoints", def: "3", set: whole(&f.Options.Retain)},
-		{name: "backend", usage: "have state `WHERE`: lsm (on disk, behind a cache) or memory", def: "lsm with --state", set: oneOf(&f.Options.Backend, BackendLSM, BackendMemory)},
-		{name: "memory", usage: "let the process take `SIZE` of memory, such as 512MiB", def: "1GiB for the cache of state, no limit for the process", set: memory(&f.Options.Memory)},
-		{name: "on-stop", usage: "let Ctrl-C `DO`: drain (end the sources, finish what was accepted), checkpoint (take one, end, go on another time) or savepoint",
+		{name: "retain", usage: "retain the latest `N` checkpoints", def: "3", set: whole(&f.Options.Retain)},
+		{name: "backend", usage: "state `BACKEND`: lsm (on disk, with a cache) or memory", def: "lsm with --state", set: oneOf(&f.Options.Backend, BackendLSM, BackendMemory)},
+		{name: "memory", usage: "limit the process to `SIZE` of memory, such as 512MiB", def: "1GiB for the state cache, no limit for the process", set: memory(&f.Options.Memory)},
+		{name: "on-stop", usage: "`ACTION` on Ctrl-C: drain (stop the sources and process the remaining records), checkpoint (take a checkpoint and stop, to resume later) or savepoint",
 			def: "checkpoint with --state, otherwise drain", set: oneOf(&f.Options.OnStop, StopDrain, StopCheckpoint, StopSavepoint)},
 		{name: "savepoint", usage: "`DIR` or URL for the savepoint of --on-stop savepoint", set: text(&f.Options.Savepoint)},
-		{name: "restart", usage: "restart after failures at most `N/TIME`, or none", def: "20/10m with --state, otherwise none", set: f.setRestart},
-		{name: "align-timeout", usage: "let an epoch overtake records under way after `DURATION`", def: "never", set: duration(&f.Options.AlignTimeout)},
-		{name: "audit", usage: "when records are lost or doubled on the way `DO`: stop, warn, off; hashes is stop, and compares contents too",
+		{name: "restart", usage: "allow at most N restarts within TIME after failures, written `N/TIME`, or none", def: "20/10m with --state, otherwise none", set: f.setRestart},
+		{name: "align-timeout", usage: "switch to an unaligned checkpoint if barrier alignment takes longer than `DURATION`", def: "never", set: duration(&f.Options.AlignTimeout)},
+		{name: "audit", usage: "`ACTION` if records are lost or duplicated between operators: stop, warn or off; hashes is like stop, and also compares contents",
 			def: "stop", set: oneOf(&f.Options.Audit, AuditStop, AuditHashes, AuditWarn, AuditOff)},
-		{name: "metrics", usage: "show the job's figures at `HOST:PORT`: to Prometheus, path /metrics, and to weir ui --address", def: "nowhere", set: text(&f.Options.Metrics)},
-		{name: "o", usage: "`FORMAT` text: progress and a summary for people; json: no progress, and a report on the standard output at the end",
+		{name: "metrics", usage: "serve the job's metrics at `HOST:PORT`, for Prometheus (path /metrics) and weir ui --address", def: "nowhere", set: text(&f.Options.Metrics)},
+		{name: "o", usage: "output `FORMAT`: text (progress and a summary) or json (no progress, and a final report on standard output)",
 			def: "text", set: f.setFormat},
 		{name: "quiet", usage: "show errors only", toggle: true, set: truth(&f.Quiet)},
-		{name: "log-level", usage: "show the engine's log from this `LEVEL` on: debug, info, warn or error", def: "warn", set: f.setLevel},
+		{name: "log-level", usage: "minimum `LEVEL` of the engine's log: debug, info, warn or error", def: "warn", set: f.setLevel},
 	}
 }
 
-// EnvName is the environment variable with the default of an engine's flag:
-// WEIR_ and its name in capitals, WEIR_FORMAT for -o.
+// EnvName returns the environment variable that sets the default of an engine flag: WEIR_ followed by the flag's name
+// in upper case, or WEIR_FORMAT for -o.
 func EnvName(name string) string {
 	if name == "o" {
 		return "WEIR_FORMAT"
@@ -148,9 +145,9 @@ func EnvName(name string) string {
 	return "WEIR_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// Register adds the engine's flags to fs, with the defaults that the environment
-// sets: lookup is os.LookupEnv, or nil for none. It refuses environment variables
-// with wrong values, and flags of fs that have an engine's flag's name.
+// Register adds the engine's flags to fs, with defaults from the environment. lookup is os.LookupEnv, or nil to ignore
+// the environment. Register returns an error if an environment variable has an invalid value, or if fs already has a
+// flag with the name of an engine flag.
 func (f *Flags) Register(fs *flag.FlagSet, lookup func(string) (string, bool)) error {
 	var errs []error
 	for _, s := range f.settings() {
@@ -166,7 +163,7 @@ func (f *Flags) Register(fs *flag.FlagSet, lookup func(string) (string, bool)) e
 			continue
 		}
 		if fs.Lookup(s.name) != nil {
-			errs = append(errs, fmt.Errorf("the program's flag %s has the name of a flag of the engine: give it another", dashed(s.name)))
+			errs = append(errs, fmt.Errorf("the program's flag %s has the same name as an engine flag: rename it", dashed(s.name)))
 			continue
 		}
 		if lookup != nil {
@@ -228,8 +225,8 @@ func memory(to *int64) func(string) error {
 	}
 }
 
-// ParseSize reads a number of bytes with a unit: k, M, G, T by thousands, Ki and so on
-// by 1024, with or without a B.
+// ParseSize parses a number of bytes with a unit and an optional B. The units k, M, G and T are powers of 1000; Ki, Mi,
+// Gi and Ti are powers of 1024.
 func ParseSize(v string) (int64, error) { return sizes.Parse(v, sizes.Decimal) }
 
 func (f *Flags) setRestart(v string) (err error) {
@@ -252,7 +249,7 @@ func duration(to *time.Duration) func(string) error {
 	return func(v string) error {
 		d, err := time.ParseDuration(v)
 		if err != nil || d <= 0 {
-			return errors.New("it must be a positive time with its unit, such as 500ms or 10s")
+			return errors.New("it must be a positive duration with a unit, such as 500ms or 10s")
 		}
 		*to = d
 		return nil

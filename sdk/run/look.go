@@ -72,7 +72,7 @@ func showJob(mux *http.ServeMux, job string, plan *graph.Plan, look *execution.L
 		tell(w, http.StatusOK, s)
 	})
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, api.CodeNotFound, api.Errorf(api.CodeNotFound, "a job in one process does not tell this").WithHint("a cluster does: weir agent --dev is one"))
+		refuse(w, api.CodeNotFound, api.Errorf(api.CodeNotFound, "this is not available for a single-process job").WithHint("run the job on a cluster, such as weir agent --dev"))
 	})
 }
 

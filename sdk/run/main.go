@@ -27,15 +27,15 @@ import (
 const (
 	ExitFinished = 0
 	ExitFailed   = 1
-	ExitUsage    = 2   // wrong flags, or a pipeline with mistakes
-	ExitStopped  = 130 // by Ctrl-C or SIGTERM, before the input's end
+	ExitUsage    = 2   // invalid flags or an invalid pipeline
+	ExitStopped  = 130 // by Ctrl-C or SIGTERM, before the end of the input
 )
 
 // exit ends the process. Main is the one place of the engine that may: it is the
 // body of the user's own main.
 var exit = os.Exit
 
-// Main is the body of a program that is a pipeline:
+// Main is the entry point of a pipeline program:
 //
 //	var input = flag.String("input", "", "directory `DIR` of text files")
 //
@@ -47,24 +47,20 @@ var exit = os.Exit
 //		})
 //	}
 //
-// It adds the engine's flags to those of package flag, parses, calls build, runs the
-// pipeline with progress on the standard error, and ends the process with one of
-// the exit codes above. Do not call flag.Parse before it.
+// Main adds the engine's flags to those of package flag, parses the command line, calls build, runs the pipeline with
+// progress output on standard error, and exits with one of the exit codes above. Do not call flag.Parse before it.
 //
-// Flags come before other words: what follows such a word is left to the program, which finds it
-// in flag.Args (see [Arguments]). Where that would lose a flag of the program, as in
-// `--watch true --output DIR`, Main refuses it.
+// Flags must precede positional arguments: everything from the first positional argument on is left to the program, in
+// flag.Args (see [Arguments]). If a flag would be ignored as a result, as in `--watch true --output DIR`, Main reports
+// an error.
 //
-// The first Ctrl-C or SIGTERM stops the job: the sources end, and what was accepted is
-// finished and committed; or, where the job keeps its state, a checkpoint is taken from
-// which it goes on another time (see [OnStop]). The second cancels the job; a third
-// ends the process.
+// The first Ctrl-C or SIGTERM stops the job. By default the sources stop, and the records already read are processed
+// and committed; a job with a checkpoint location takes a checkpoint instead, from which it can resume (see [OnStop]).
+// The second signal cancels the job, and the third terminates the process.
 //
-// Where the environment says WEIR_ROLE=graph, Main runs nothing but writes the
-// pipeline's graph to the file that WEIR_GRAPH_OUT names: that is how `weir graph`
-// asks for it. Where it says WEIR_EXECUTOR, the program was started by an agent of a
-// cluster: it runs its part of the job, with the arguments that the job was submitted
-// with.
+// If the environment has WEIR_ROLE=graph, Main does not run the pipeline but writes its graph to the file named by
+// WEIR_GRAPH_OUT; `weir graph` uses this. If WEIR_EXECUTOR is set, the program was started by a cluster agent, and runs
+// its part of the job with the arguments of the submission.
 func Main(name string, build func(p *sdk.Pipeline) error) {
 	m := &program{
 		job: name, build: build, fs: flag.CommandLine, args: os.Args[1:], lookup: os.LookupEnv,
@@ -201,13 +197,13 @@ func (m *program) writeGraph() int {
 	err := func() error {
 		to, _ := m.lookup("WEIR_GRAPH_OUT")
 		if to == "" {
-			return errors.New("WEIR_ROLE=graph wants the name of a file in WEIR_GRAPH_OUT")
+			return errors.New("WEIR_ROLE=graph requires a file name in WEIR_GRAPH_OUT")
 		}
 		// weir graph makes the plan, and hands its own flags on in the environment.
 		var misplaced error
 		m.fs.Visit(func(f *flag.Flag) {
 			if slices.Contains([]string{"parallelism", "no-chaining", "mode"}, f.Name) {
-				misplaced = fmt.Errorf("%s changes the plan: give it to weir graph, before --", dashed(f.Name))
+				misplaced = fmt.Errorf("%s changes the plan: pass it to weir graph, before --", dashed(f.Name))
 			}
 		})
 		if misplaced != nil {
@@ -278,7 +274,7 @@ func (m *program) narrator() scheduler.Listener {
 			first = false
 		},
 		Restarting: func(_ flow.Attempt, delay time.Duration, cause *flow.Failure) {
-			m.say(fmt.Sprintf("weir: job %q failed and is restarted in %s: %s", m.job, elapsed(delay), oneLine(cause.Error())))
+			m.say(fmt.Sprintf("weir: job %q failed and will restart in %s: %s", m.job, elapsed(delay), oneLine(cause.Error())))
 		},
 	}
 }
@@ -288,12 +284,12 @@ func restoredLine(job string, r scheduler.Restored) string {
 	written := r.Created.Std().Local().Format("2006-01-02 15:04:05")
 	switch {
 	case r.Finished:
-		return fmt.Sprintf("weir: job %q has come to its end already, with epoch %d at %s: nothing is left to do (--fresh starts it anew)",
+		return fmt.Sprintf("weir: job %q already finished with checkpoint %d at %s: there is nothing to do (--fresh runs it again from scratch)",
 			job, r.Epoch, written)
 	case r.Savepoint:
-		return fmt.Sprintf("weir: job %q starts from the savepoint of epoch %d, taken at %s", job, r.Epoch, written)
+		return fmt.Sprintf("weir: job %q starts from savepoint %d, taken at %s", job, r.Epoch, written)
 	case r.Epoch > 0:
-		return fmt.Sprintf("weir: job %q goes on from epoch %d of %s", job, r.Epoch, written)
+		return fmt.Sprintf("weir: job %q resumes from checkpoint %d of %s", job, r.Epoch, written)
 	}
 	return ""
 }
@@ -312,9 +308,9 @@ func (m *program) heed(cancel context.CancelFunc) (done func()) {
 			switch n {
 			case 1:
 				close(m.stopping)
-				m.say("weir: stopping: " + stopping[m.flags.Options.onStop()] + "; once more cancels the job")
+				m.say("weir: stopping: " + stopping[m.flags.Options.onStop()] + "; press Ctrl-C again to cancel the job")
 			case 2:
-				m.say("weir: cancelling: what is not committed is given up" + m.again() + "; once more ends the process")
+				m.say("weir: cancelling: uncommitted output is discarded" + m.again() + "; press Ctrl-C again to terminate the process")
 				m.cancelled.Store(true)
 				cancel()
 			case 3:
@@ -331,9 +327,9 @@ func (m *program) heed(cancel context.CancelFunc) (done func()) {
 
 // stopping says what a stop does.
 var stopping = map[OnStop]string{
-	StopDrain:      "the sources end, what was accepted is finished and committed",
-	StopCheckpoint: "a checkpoint is taken, from which the job goes on when it is started again",
-	StopSavepoint:  "a savepoint is taken, and the job goes on from it when it is started again",
+	StopDrain:      "the sources stop, and the records already read are processed and committed",
+	StopCheckpoint: "taking a checkpoint, from which the job resumes when it is started again",
+	StopSavepoint:  "taking a savepoint, from which the job resumes when it is started again",
 }
 
 // again says that a job which ends now can go on.
@@ -341,7 +337,7 @@ func (m *program) again() string {
 	if m.flags.Options.State == "" {
 		return ""
 	}
-	return "; started again, the job goes on from its newest checkpoint"
+	return "; the job resumes from its latest checkpoint when it is started again"
 }
 
 // say tells people something, unless they want silence.

@@ -32,7 +32,7 @@ func showMetrics(addr, job string, m *metrics.Job, add func(*http.ServeMux), log
 	s := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10}
 	if log != nil {
-		log.Info("figures for Prometheus", "url", "http://"+l.Addr().String()+"/metrics")
+		log.Info("serving metrics for Prometheus", "url", "http://"+l.Addr().String()+"/metrics")
 	}
 	over := make(chan struct{})
 	go func() {

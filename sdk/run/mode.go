@@ -7,19 +7,18 @@ import (
 	"github.com/weirflow/weir/internal/node"
 )
 
-// Mode says how the tasks of a job run.
+// Mode is the execution mode of a job.
 type Mode string
 
 const (
-	// ModeStreaming runs all tasks beside each other: what one sends, the next reads at once. It
-	// is for input with an end or without, and gives results while there is input.
+	// ModeStreaming runs all tasks concurrently, with pipelined exchanges between them. It supports bounded and
+	// unbounded input, and emits results while the input is being read.
 	ModeStreaming Mode = "streaming"
-	// ModeBatch runs tasks one after the other, with what they send on disk in between. All
-	// input must have an end. Each result is given once, as it is in the end; what is
-	// sorted and grouped may be larger than memory, and a failure repeats only what
-	// is lost.
+	// ModeBatch runs tasks stage by stage, with blocking exchanges on disk between them. All input must be bounded.
+	// Only final results are emitted, sorted and grouped data can be larger than memory, and a failure reruns only the
+	// tasks whose output is lost.
 	ModeBatch Mode = "batch"
-	// ModeAuto is ModeBatch if all input has an end, otherwise ModeStreaming.
+	// ModeAuto selects ModeBatch if all input is bounded, otherwise ModeStreaming.
 	ModeAuto Mode = "auto"
 )
 
@@ -31,7 +30,7 @@ func (m Mode) validate() error {
 	return fmt.Errorf("mode %q: it must be streaming, batch or auto", string(m))
 }
 
-// Of is the mode in which a graph runs.
+// Of returns the mode in which g runs.
 func (m Mode) Of(g *graph.Graph) graph.Mode {
 	switch m {
 	case ModeBatch:
@@ -54,5 +53,5 @@ func (o *Options) mode(g *graph.Graph) (graph.Mode, error) {
 	if o.Mode == ModeAuto {
 		return graph.Streaming, nil
 	}
-	return m, fmt.Errorf("a job cannot start from the savepoint %s in batch mode, which has no state to go on from: use --mode streaming", o.From)
+	return m, fmt.Errorf("a job cannot start from the savepoint %s in batch mode, which does not restore state: use --mode streaming", o.From)
 }

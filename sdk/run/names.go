@@ -26,5 +26,5 @@ func elsewhereLine(ctx context.Context, o *Options, program string) string {
 	if kept, err := node.Kept(ctx, o.State, flow.JobID(name)); err != nil || !kept {
 		return "" // the job's own state is read too, and says what is wrong
 	}
-	return fmt.Sprintf("weir: nothing was kept under this name, but of a job %q, as a cluster calls this program: --job %s goes on from that", name, name)
+	return fmt.Sprintf("weir: this job name has no checkpoints, but job %q does, which is this program's name on a cluster: use --job %s to resume from them", name, name)
 }

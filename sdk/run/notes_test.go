@@ -50,7 +50,7 @@ func TestOddDataIsTold(t *testing.T) {
 		want  []string
 	}{
 		{misspelt, []string{`in rides: the field "startd" occurs in no record of ` + input, `in rides: records have the time 0001-01-01T00:00:00Z`}},
-		{late, []string{`"counts": more than a tenth of the records come too late`}},
+		{late, []string{`"counts": more than a tenth of the records are late`}},
 	} {
 		fs := flag.NewFlagSet("p", flag.ContinueOnError)
 		m := &program{job: "p", fs: fs, args: []string{"--batch-size", "1", "--parallelism", "1"}, lookup: func(string) (string, bool) { return "", false }, restore: func() {}, build: c.build}

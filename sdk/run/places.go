@@ -21,8 +21,8 @@ func checkPlaces(g *graph.Graph) error {
 			if o.Kind == graph.KindSink {
 				does = "writes to"
 			}
-			errs = append(errs, fmt.Errorf("%s %q %s %q: on a cluster a relative path is in the executor's own folder, which is removed when it ends; "+
-				"give an absolute one that all agents have, such as \"$PWD/%s\"", o.Kind, o.Name, does, a.Value, filepath.ToSlash(filepath.Clean(a.Value))))
+			errs = append(errs, fmt.Errorf("%s %q %s %q: on a cluster a relative path refers to the executor's working directory, which is removed when it exits; "+
+				"use an absolute path that exists on all agents, such as \"$PWD/%s\"", o.Kind, o.Name, does, a.Value, filepath.ToSlash(filepath.Clean(a.Value))))
 		}
 	}
 	return errors.Join(errs...)

@@ -15,8 +15,8 @@ func TestPlacesOnACluster(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ from, to, want string }{
 		{"/in", "/out", ""},
-		{"/in", "out/day", `sink "out" writes to "out/day": on a cluster a relative path is in the executor's own folder, which is removed when it ends; ` +
-			`give an absolute one that all agents have, such as "$PWD/out/day"`},
+		{"/in", "out/day", `sink "out" writes to "out/day": on a cluster a relative path refers to the executor's working directory, which is removed when it exits; ` +
+			`use an absolute path that exists on all agents, such as "$PWD/out/day"`},
 		{"in/*.txt", "/out", `source "in" reads from "in/*.txt"`},
 	} {
 		p := sdk.New("copy")
@@ -42,7 +42,7 @@ func TestElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := &Options{Durable: Durable{State: dir}}
-	if got := elsewhereLine(t.Context(), o, "bikes-main"); !strings.Contains(got, "--job bikes-main goes on from that") {
+	if got := elsewhereLine(t.Context(), o, "bikes-main"); !strings.Contains(got, "--job bikes-main to resume from them") {
 		t.Errorf("%q", got)
 	}
 	if got := elsewhereLine(t.Context(), o, "other"); got != "" {

@@ -15,7 +15,7 @@ import (
 func block(v view, width, height int) []string {
 	head := fmt.Sprintf("%s  %s %s", display.Line(v.Job), state(v), elapsed(v.Elapsed))
 	if v.Epoch > 0 {
-		head += fmt.Sprintf("  epoch %d", v.Epoch)
+		head += fmt.Sprintf("  checkpoint %d", v.Epoch)
 	}
 	head += history(v, "  ")
 	head += troubles(v, "  ")
@@ -151,7 +151,7 @@ func separator(i int) string {
 func ending(v view) string {
 	s := ""
 	if v.Epochs > 0 {
-		s = fmt.Sprintf("; epochs %d", v.Epochs)
+		s = fmt.Sprintf("; checkpoints %d", v.Epochs)
 	}
 	return s + history(v, "; ") + troubles(v, "; ")
 }
@@ -163,7 +163,7 @@ func history(v view, before string) string {
 	case v.Restored > 0 && v.Savepoint:
 		s = fmt.Sprintf("%sfrom savepoint %d", before, v.Restored)
 	case v.Restored > 0:
-		s = fmt.Sprintf("%sfrom epoch %d", before, v.Restored)
+		s = fmt.Sprintf("%sfrom checkpoint %d", before, v.Restored)
 	}
 	if v.Restarts > 0 {
 		s += fmt.Sprintf("%srestarts %d", before, v.Restarts)

@@ -20,56 +20,52 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// ErrStopped is returned by Run when the job was stopped before its input ended.
-// Callers may use errors.Is.
+// ErrStopped is returned by Run when the job was stopped before the end of its input. Test for it with errors.Is.
 var ErrStopped = scheduler.ErrStopped
 
-// Options configure a run; the zero value works.
+// Options configures a run. The zero value is valid.
 type Options struct {
-	// Parallelism is the number of subtasks of operators that set none. Default:
-	// the number of CPUs that the process may use.
+	// Parallelism is the number of subtasks of each operator that does not set its own. Default: the number of CPUs
+	// available to the process.
 	Parallelism int
-	// NoChaining gives each operator tasks of its own.
+	// NoChaining disables operator chaining, so that each operator runs in its own tasks.
 	NoChaining bool
-	// Mode says whether tasks run beside each other or one after the other. Default
-	// ModeStreaming.
+	// Mode is the execution mode. Default ModeStreaming.
 	Mode Mode
 	// BatchSize is the number of records after which a batch is sent. Default 1024.
 	BatchSize int
-	// Credit is the number of bytes that may wait between two tasks. Default 512 KiB.
+	// Credit is the number of bytes that can be in flight between two tasks before the sender is backpressured. Default
+	// 512 KiB.
 	Credit int
-	// Epoch is the time between epochs: how often sinks commit. Default 1 s.
+	// Epoch is the checkpoint interval. Sinks commit at this interval even if State is not set. Default 1 s.
 	Epoch time.Duration
-	// Log takes the engine's log. Default: none.
+	// Log receives the engine's log. Default: none.
 	Log *slog.Logger
-	// Stop, where set, stops the job when it is closed, in the way of OnStop, and Run
-	// returns ErrStopped.
+	// Stop, if set, stops the job when it is closed, as selected by OnStop. Run then returns ErrStopped.
 	Stop <-chan struct{}
 
-	// Durable says what of the job outlives the process.
+	// Durable configures checkpointing and recovery.
 	Durable
-	// Memory is what the process may take, in bytes: a part of it is the cache of state
-	// on disk, and Go's garbage collector is told to stay below, and to come round less
-	// often while there is room, where GOGC says nothing else. It is a setting of the whole
-	// process, until Run returns. Default 0: 1 GiB for the cache, and no limit for the process.
+	// Memory is the memory limit of the process in bytes. A part of it is used for the cache of on-disk state. It is
+	// also set as the limit of Go's garbage collector, which runs less often while memory is available, unless GOGC is
+	// set. The limit applies to the whole process until Run returns. Default 0: 1 GiB for the cache, and no limit for
+	// the process.
 	Memory int64
-	// Audit says what is done when more or fewer records went out than came in. Default
-	// AuditStop.
+	// Audit selects the action when record counts show that records were lost or duplicated. Default AuditStop.
 	Audit Audit
-	// AlignTimeout is how long a task waits for an epoch's barriers of all inputs before
-	// the epoch overtakes the records under way, which are saved with it. Default 0:
-	// for as long as it takes.
+	// AlignTimeout is how long a task waits for barrier alignment before it switches to an unaligned checkpoint, which
+	// also stores the in-flight records. Default 0: checkpoints are always aligned.
 	AlignTimeout time.Duration
 	// CheckpointTimeout is how long a checkpoint may take before it is aborted. A job with a State location is then
 	// restarted; a job without one fails after four timeouts in a row. The default is 10 minutes.
 	CheckpointTimeout time.Duration
-	// Control, where set, steers the job while it runs.
+	// Control, if set, controls the job while it runs.
 	Control *Control
-	// Metrics is host:port at which the job's figures are shown: to Prometheus, at /metrics, and to weir ui --address.
-	// Default: nowhere.
+	// Metrics is the host:port at which the job serves its metrics, for Prometheus (at /metrics) and weir ui --address.
+	// Default: none.
 	Metrics string
-	// OnEpoch, where set, is called for each epoch that was committed, on a goroutine of
-	// the engine: it must return soon.
+	// OnEpoch, if set, is called for each completed checkpoint (epoch). It runs on one of the engine's goroutines and
+	// must return quickly.
 	OnEpoch func(EpochStats)
 }
 
@@ -80,7 +76,7 @@ type watch struct {
 	stuck    func(error) // see node.Options.Stuck
 }
 
-// EnsureDefaults fills what is not set.
+// EnsureDefaults sets unset fields to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Parallelism == 0 {
 		o.Parallelism = runtime.GOMAXPROCS(0)
@@ -90,7 +86,7 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-// Validate refuses what makes no sense.
+// Validate returns an error if the options are invalid.
 func (o *Options) Validate() error {
 	switch {
 	case o.Parallelism < 1:
@@ -98,13 +94,13 @@ func (o *Options) Validate() error {
 	case o.BatchSize < 0:
 		return errors.New("the batch size must be at least 1 record")
 	case o.Epoch < 0:
-		return errors.New("the time between epochs must be positive")
+		return errors.New("the checkpoint interval must be positive")
 	case o.Memory < 0 || o.Memory > 0 && o.Memory < leastMemory:
-		return errors.New("the memory must be at least 64 MB")
+		return errors.New("the memory limit must be at least 64 MB")
 	case o.CheckpointTimeout < 0:
 		return errors.New("the checkpoint timeout must be positive")
 	case o.AlignTimeout < 0:
-		return errors.New("the time for alignment must be positive")
+		return errors.New("the alignment timeout must be positive")
 	}
 	if err := o.Mode.validate(); err != nil {
 		return err
@@ -115,7 +111,7 @@ func (o *Options) Validate() error {
 	return o.Durable.validate()
 }
 
-// Plan is what Run would run.
+// Plan returns the execution plan that Run would use.
 func Plan(p *sdk.Pipeline, o Options) (*graph.Plan, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -132,15 +128,15 @@ func Plan(p *sdk.Pipeline, o Options) (*graph.Plan, error) {
 	return node.Build(g, graph.PlanOptions{Parallelism: o.Parallelism, Chaining: !o.NoChaining, Mode: mode})
 }
 
-// Run runs the pipeline in this process, to the end of its input. It returns nil
-// then, ErrStopped when it was stopped, ctx's error when that ended first, and
-// otherwise a *flow.Failure that says which operator failed and why.
+// Run runs the pipeline in this process until the end of its input, and then returns nil. It returns ErrStopped if the
+// job was stopped, ctx's error if ctx ended first, and otherwise a *flow.Failure that identifies the failed operator
+// and the cause.
 //
-// In a program that an agent of a cluster has started it is refused: each of the job's
-// processes would run the whole job. Main knows what to do there.
+// Run returns an error in a program that was started by a cluster agent, because each of the job's processes would run
+// the whole job. Use Main in such programs.
 func Run(ctx context.Context, p *sdk.Pipeline, o Options) error {
 	if os.Getenv(api.ExecutorEnv) != "" {
-		return errors.New("this program was started as an executor of a cluster, which run.Run cannot be: let its main call run.Main")
+		return errors.New("this program was started as a cluster executor, which run.Run does not support: call run.Main instead")
 	}
 	plan, err := Plan(p, o)
 	if err != nil {
@@ -230,18 +226,18 @@ func (o *Options) sayGuarantees(plan *graph.Plan) {
 		for i, op := range ops {
 			names[i] = op.Kind + " " + op.Name
 		}
-		o.Log.Warn("these operators keep something and have no id by which a changed program finds it: give them one (sdk.ID) before it changes",
+		o.Log.Warn("these stateful operators have no id, so a changed program may not find their state: set one with sdk.ID before you change the program",
 			"operators", strings.Join(names, ", "))
 	}
 	for _, op := range plan.Graph.Operators {
 		switch {
 		case op.Kind != graph.KindSink:
 		case op.Guarantee == graph.AtLeastOnce:
-			o.Log.Warn("after a failure this sink may show records again", "sink", op.Name, "guarantee", op.Guarantee)
+			o.Log.Warn("this sink may write duplicate records after a failure", "sink", op.Name, "guarantee", op.Guarantee)
 		case op.Guarantee == graph.ExactlyOnce:
 			o.Log.Info("sink", "sink", op.Name, "guarantee", op.Guarantee)
 		case op.Guarantee != "":
-			o.Log.Warn("this sink promises neither "+graph.ExactlyOnce+" nor "+graph.AtLeastOnce+" (SinkInfo.Guarantee)", "sink", op.Name, "guarantee", op.Guarantee)
+			o.Log.Warn("this sink guarantees neither "+graph.ExactlyOnce+" nor "+graph.AtLeastOnce+" (SinkInfo.Guarantee)", "sink", op.Name, "guarantee", op.Guarantee)
 		}
 	}
 }

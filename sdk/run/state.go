@@ -52,14 +52,14 @@ func answerState(mux *http.ServeMux, job string, of serve.Process) {
 			q := r.URL.Query()
 			limit, err := strconv.Atoi(cmp.Or(q.Get("limit"), "0"))
 			if err != nil {
-				return nil, api.Errorf(api.CodeInvalid, "the limit %.40q is no number", q.Get("limit"))
+				return nil, api.Errorf(api.CodeInvalid, "the limit %.40q is not a number", q.Get("limit"))
 			}
 			return j.Page(r.Context(), q.Get("state"), api.KeyRange{From: q.Get("from"), To: q.Get("to")}, limit, q.Get("cursor"))
 		},
 		"POST /v1/jobs/{job}/state": func(w http.ResponseWriter, r *http.Request) (any, error) {
 			body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuery))
 			if err != nil {
-				return nil, api.Errorf(api.CodeTooLarge, "the body can't be read: %v", err)
+				return nil, api.Errorf(api.CodeTooLarge, "cannot read the request body: %v", err)
 			}
 			if r.Header.Get("Content-Type") == api.StateMedia {
 				answer, err := j.Call(r.Context(), nil, body, free)
@@ -71,7 +71,7 @@ func answerState(mux *http.ServeMux, job string, of serve.Process) {
 			}
 			var q api.StateQuery
 			if err := json.Unmarshal(body, &q); err != nil {
-				return nil, api.Errorf(api.CodeInvalid, "the body can't be read as JSON: %v", err)
+				return nil, api.Errorf(api.CodeInvalid, "the request body is not valid JSON: %v", err)
 			}
 			return j.Get(r.Context(), &q)
 		},
@@ -81,7 +81,7 @@ func answerState(mux *http.ServeMux, job string, of serve.Process) {
 			err := checkNear(r)
 			// A job that keeps nothing has another name in each run, which begins with the pipeline's.
 			if name := r.PathValue("job"); err == nil && name != job && !strings.HasPrefix(job, name+"-") {
-				err = api.Errorf(api.CodeNotFound, "there is no job %q here, but %s", r.PathValue("job"), job)
+				err = api.Errorf(api.CodeNotFound, "there is no job %q here; this process runs %s", r.PathValue("job"), job)
 			}
 			if err == nil {
 				v, err = answer(w, r)
@@ -104,7 +104,7 @@ func told(err error) *api.Error {
 		return e
 	}
 	if errors.Is(err, frames.ErrNoUpgrade) {
-		return api.Errorf(api.CodeInvalid, "this is for package client")
+		return api.Errorf(api.CodeInvalid, "this route is only for the Go client (package client)")
 	}
 	return api.Errorf(api.CodeInternal, "%v", err)
 }
@@ -121,7 +121,7 @@ func checkNear(r *http.Request) error {
 		return host == "" || host == "localhost" || ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
 	}
 	if !near(r.RemoteAddr) || !near(r.Host) || http.NewCrossOriginProtection().Check(r) != nil {
-		return api.Errorf(api.CodeForbidden, "a job in one process shows its records and its state on its own host only").WithHint("run it on a cluster, which has tokens for that")
+		return api.Errorf(api.CodeForbidden, "a single-process job serves its records and state only to its own host").WithHint("run the job on a cluster, which authenticates remote clients with tokens")
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func (o *Options) trace(n *node.Options, endpoint, service, instance string, v t
 	n.Traces = t.Job(v)
 	return func() {
 		if err := t.Close(); err != nil && o.Log != nil {
-			o.Log.Warn("traces are lost", "err", err) // which is no failure of the job
+			o.Log.Warn("cannot export traces", "err", err) // which is no failure of the job
 		}
 	}, nil
 }

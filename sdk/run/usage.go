@@ -27,7 +27,7 @@ func usage(w io.Writer, program, job string, fs *flag.FlagSet) {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s runs the pipeline %q in this process, to the end of its input or until Ctrl-C.\n\n", program, job)
+	fmt.Fprintf(&b, "%s runs the pipeline %q in this process, until the end of its input or Ctrl-C.\n\n", program, job)
 	fmt.Fprintf(&b, "usage: %s\n", strings.TrimSpace(program+" [flags] "+arguments))
 	if len(own) > 0 {
 		b.WriteString("\nflags of the pipeline:\n")
@@ -37,17 +37,17 @@ func usage(w io.Writer, program, job string, fs *flag.FlagSet) {
 	list(&b, engine)
 	fmt.Fprintf(&b, `
 examples:
-  %[1]s --parallelism 1             all in order, for a look at what happens
+  %[1]s --parallelism 1             one subtask per operator, for debugging
   %[1]s --quiet -o json             for scripts: one JSON object at the end
-  %[1]s --checkpoint-interval 10s   commit less often
-  %[1]s --state ./state             go on after failures, and when it is started again
-  weir graph %[1]s                  show what would run
+  %[1]s --checkpoint-interval 10s   take checkpoints less often
+  %[1]s --state ./state             resume after failures and restarts
+  weir graph %[1]s                  show the execution plan
 
-Ctrl-C (or SIGTERM) ends the sources; what was accepted is finished and committed.
-With --state it takes a checkpoint, and the same command goes on from there (--on-stop).
-Once more cancels the job at once.
+Ctrl-C (or SIGTERM) stops the sources; the records already read are processed and committed.
+With --state it takes a checkpoint instead, and the same command resumes from it (--on-stop).
+A second Ctrl-C cancels the job immediately.
 
-exit code: 0 finished, 1 failed, 2 wrong flags or a pipeline with mistakes, 130 stopped
+exit code: 0 finished, 1 failed, 2 invalid flags or an invalid pipeline, 130 stopped
 `, program)
 	io.WriteString(w, b.String())
 }

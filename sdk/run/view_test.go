@@ -28,7 +28,7 @@ func exampleView() view {
 
 func TestBlock(t *testing.T) {
 	want := []string{
-		`clicks  running 12.4s  epoch 12  bad 2  late 1,234`,
+		`clicks  running 12.4s  checkpoint 12  bad 2  late 1,234`,
 		`  source  history         12,345,678  1.23M/s  84.1 MB/s  ███████████░░░░░░░░░  57%  ETA 9.0s  at 2026-01-02 03:04:05  bad 2`,
 		`  source  live                   950     95/s             lag 1.2s`,
 		`  sink    "files\x1b[2J"   1,000,000   100k/s`,
@@ -66,8 +66,8 @@ func TestLines(t *testing.T) {
 	v := exampleView()
 	for _, c := range []struct{ got, want string }{
 		{progressLine(v), `weir: job "clicks" running 12.4s: in history 12,345,678 (1.23M/s, 57%, ETA 9.0s, at 2026-01-02 03:04:05), ` +
-			`in live 950 (95/s, lag 1.2s), out "files\x1b[2J" 1,000,000 (100k/s); epochs 12; bad 2; late 1,234`},
-		{summary(v), `weir: job "clicks" running 12.4s: in history 12,345,678 (1.50 GB), in live 950, out "files\x1b[2J" 1,000,000; epochs 12; bad 2; late 1,234`},
+			`in live 950 (95/s, lag 1.2s), out "files\x1b[2J" 1,000,000 (100k/s); checkpoints 12; bad 2; late 1,234`},
+		{summary(v), `weir: job "clicks" running 12.4s: in history 12,345,678 (1.50 GB), in live 950, out "files\x1b[2J" 1,000,000; checkpoints 12; bad 2; late 1,234`},
 	} {
 		if c.got != c.want {
 			t.Errorf("got  %s\nwant %s", c.got, c.want)
@@ -210,7 +210,7 @@ func TestFlags(t *testing.T) {
 	fs.String("o", "", "the program's own")
 	err := new(Flags).Register(fs, lookup)
 	want := []string{`environment variable WEIR_BATCH_SIZE="0": it must be a whole number of at least 1`,
-		"the program's flag -o has the name of a flag of the engine: give it another"}
+		"the program's flag -o has the same name as an engine flag: rename it"}
 	if diff := cmp.Diff(want, mistakes(err)); diff != "" {
 		t.Error(diff)
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Arguments says that the program reads the words behind its flags itself (flag.Args), and how help
-// shows them: run.Arguments("FILE..."). A program that is given such words and has not said so
-// tells its user that they may be ignored. Call it before Main.
+// Arguments declares that the program reads positional arguments (flag.Args), and sets how the help shows them:
+// run.Arguments("FILE..."). A program that receives positional arguments without this declaration warns that they may
+// be ignored. Call it before Main.
 func Arguments(usage string) { arguments = usage }
 
 // arguments is what Arguments was told: it is of the process, as the flags are.
@@ -41,7 +41,7 @@ func (w words) value() error {
 	}
 	word := w.rest[0]
 	if f := w.flag(w.before); f != nil && isSwitch(f) && (strings.EqualFold(word, "true") || strings.EqualFold(word, "false")) {
-		return fmt.Errorf("%q belongs to no flag, and what follows it would be ignored: write %s=%s", word, dashed(f.Name), strings.ToLower(word))
+		return fmt.Errorf("%q is a positional argument, so the flags after it would be ignored: write %s=%s", word, dashed(f.Name), strings.ToLower(word))
 	}
 	return nil
 }
@@ -58,14 +58,14 @@ func (w words) check() (remark string, err error) {
 			break
 		}
 		if f := w.flag(word); f != nil {
-			return "", fmt.Errorf("%s comes after %q, which belongs to no flag, and would be ignored: flags come first (-- before %[2]q if the program itself reads all that follows)",
+			return "", fmt.Errorf("%s follows the positional argument %q and would be ignored: put flags first (or put -- before %[2]q if the program reads the remaining arguments itself)",
 				dashed(f.Name), w.rest[0])
 		}
 	}
 	if arguments != "" {
 		return "", nil
 	}
-	return fmt.Sprintf("%q belongs to no flag: it is ignored, unless the program reads its arguments itself", w.rest[0]), nil
+	return fmt.Sprintf("%q is a positional argument: it is ignored unless the program reads its arguments itself", w.rest[0]), nil
 }
 
 // flag is the one that a word sets, nil if it is none.

@@ -26,11 +26,11 @@ func TestWords(t *testing.T) {
 	}{
 		{args: "--watch --output x"},
 		{args: "--watch=true --output true"},
-		{args: "--watch true --output x", err: `"true" belongs to no flag, and what follows it would be ignored: write --watch=true`},
+		{args: "--watch true --output x", err: `"true" is a positional argument, so the flags after it would be ignored: write --watch=true`},
 		{args: "-watch FALSE", err: "write --watch=false"},
-		{args: "in --output x", err: `--output comes after "in"`},
-		{args: "in out -output=x", err: `--output comes after "in"`},
-		{args: "in --parallelism 2", err: `--parallelism comes after "in"`},
+		{args: "in --output x", err: `--output follows the positional argument "in"`},
+		{args: "in out -output=x", err: `--output follows the positional argument "in"`},
+		{args: "in --parallelism 2", err: `--parallelism follows the positional argument "in"`},
 		{args: "in out", remark: true},
 		{args: "--output true false", remark: true},
 		{args: "in -5 --unknown", remark: true},
@@ -64,7 +64,7 @@ func TestWords(t *testing.T) {
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: got %v, want %q", c.args, err, c.err)
 		}
-		if remarked := strings.Contains(said.String(), "belongs to no flag: it is ignored, unless"); remarked != c.remark {
+		if remarked := strings.Contains(said.String(), "is a positional argument: it is ignored unless"); remarked != c.remark {
 			t.Errorf("%s: it was said: %q", c.args, said.String())
 		}
 	}

@@ -46,8 +46,12 @@ func Findings(s *JobStats, points []JobPoint) (all []Finding) {
 	last := &points[len(points)-1]
 	recent := points[slices.IndexFunc(points, func(p JobPoint) bool { return last.Time-p.Time <= lately }):]
 	first := &recent[0]
-	if last.Attempt >= first.Attempt+manyRestarts { // Attempts count from 1 again with another checkpoint location.
-		all = append(all, Finding{Kind: "restarts", Text: fmt.Sprintf("The job has restarted %d times in %s.", last.Attempt-first.Attempt, span(last.Time-first.Time)),
+	restarts := 0
+	for i := 1; i < len(recent); i++ {
+		restarts += max(0, recent[i].Restarts-recent[i-1].Restarts) // Each version of the job counts from 0.
+	}
+	if restarts >= manyRestarts {
+		all = append(all, Finding{Kind: "restarts", Text: fmt.Sprintf("The job has restarted %d times in %s.", restarts, span(last.Time-first.Time)),
 			Hint: "The job's events show the cause of each restart."})
 	}
 	// Each of these three causes the symptoms of the following ones.

@@ -29,7 +29,7 @@ func TestFindings(t *testing.T) {
 		{name: "join", from: []string{"payments", "orders"}, watermark: 85 * minute}}
 	restarts := at(31, steady, each)
 	for i := range restarts {
-		restarts[i].Attempt = uint64(i/10) + 1
+		restarts[i].Attempt, restarts[i].Restarts = uint64(i/10)+1, i/10
 	}
 	// The job has no event time, and a task is busy all the time.
 	loaded := func(change func(i int, p *api.JobPoint)) []api.JobPoint {
@@ -41,7 +41,7 @@ func TestFindings(t *testing.T) {
 		return points
 	}
 	anew := at(31, steady, each)
-	anew[0].Attempt = 7
+	anew[0].Attempt, anew[0].Restarts = 7, 6
 	for _, c := range []struct {
 		name   string
 		lines  []line

@@ -97,7 +97,7 @@ func (a *Agent) watch(ctx context.Context) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	events, asked := a.gossip.Load().Events(), a.gossip.Load().Asked()
-	started := false
+	started, lowered := false, uint64(0)
 	for {
 		if a.raft != nil {
 			seen := a.seen()
@@ -110,6 +110,7 @@ func (a *Agent) watch(ctx context.Context) {
 				}
 			}
 			a.replicate(ctx)
+			lowered = a.snapshotIfLowered(ctx, lowered)
 			if now := a.raft.Started(); now != started {
 				started = now
 				a.tell(ctx)

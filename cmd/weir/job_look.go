@@ -105,9 +105,9 @@ func newJobLogsCmd() *cobra.Command {
 			case "json":
 				return each.Encode(l)
 			case "wide":
-				_, err = fmt.Fprintf(out, "%s %s %s %s\n", moment(l.Time), dash(string(l.Alloc)), l.Stream, l.Text)
+				_, err = fmt.Fprintf(out, "%s %s %s %s\n", moment(l.Time), dash(string(l.Alloc)), l.Stream, escapeLog(l.Text))
 			default:
-				_, err = fmt.Fprintln(out, l.Text)
+				_, err = fmt.Fprintln(out, escapeLog(l.Text))
 			}
 			return err
 		})
@@ -173,7 +173,7 @@ func newJobTopCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.again(cmd.OutOrStdout(), first, func(w io.Writer) error { return c.showStats(w, &s) }); err != nil || !c.watch {
+			if err := c.again(cmd.OutOrStdout(), first, func(w io.Writer) error { return c.showStats(w, &s) }); err != nil || !c.watch || s.Final {
 				return err
 			}
 			if err := pause(ctx, time.Second); err != nil {
@@ -186,6 +186,10 @@ func newJobTopCmd() *cobra.Command {
 
 func (c *cluster) showStats(w io.Writer, s *api.JobStats) error {
 	return c.show(w, s, func(t *tabwriter.Writer, wide bool) {
+		if s.Final {
+			printFinalStats(t, s)
+			return
+		}
 		fmt.Fprintf(t, "job %q at %s: attempt %d, epoch %d\n", s.Job, moment(s.Time), s.Attempt, s.Epoch)
 		fmt.Fprint(t, "OPERATOR\tTASKS\tIN/S\tOUT/S\tBUSY\tIDLE\tBACKPRESSURED\tLAG\tSTATE")
 		if wide {

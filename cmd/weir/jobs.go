@@ -66,7 +66,7 @@ func short(hash string) string {
 
 func newJobCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "job status|graph|logs|events|top|history|sample|flame|checkpoints|stop|cancel|save|restart|rescale|rollback NAME",
+		Use:   "job status|graph|logs|events|top|history|sample|flame|checkpoints|stop|cancel|save|restart|rescale|rollback|delete NAME",
 		Short: "Show and change a job of a cluster",
 		Example: `  weir job status clicks
   weir job logs clicks -f
@@ -78,7 +78,7 @@ func newJobCmd() *cobra.Command {
 		RunE: unknownBelow,
 	}
 	cmd.AddCommand(newJobStatusCmd(), newJobGraphCmd(), newJobLogsCmd(), newJobEventsCmd(), newJobTopCmd(), newJobHistoryCmd(), newJobSampleCmd(), newJobFlameCmd(), newJobProfileCmd(), newJobCheckpointsCmd(),
-		newJobStopCmd(), newJobCancelCmd(), newJobSaveCmd(), newJobRestartCmd(), newJobRescaleCmd(), newJobRollbackCmd())
+		newJobStopCmd(), newJobCancelCmd(), newJobSaveCmd(), newJobRestartCmd(), newJobRescaleCmd(), newJobRollbackCmd(), newJobDeleteCmd())
 	return cmd
 }
 
@@ -119,6 +119,7 @@ func (c *cluster) showJob(w io.Writer, j api.JobInfo) error {
 		fmt.Fprintf(t, "\nattempt %d, epoch %d, %d restarts, since %s\n", j.Attempt, j.Epoch, j.Restarts, moment(j.Changed))
 		fmt.Fprintf(t, "parallelism %d, program %s, state %s\n", cmp.Or(j.Slots, j.Spec.Parallelism), short(j.Spec.Artifact), dash(j.Spec.State))
 		printAutoscale(t, &j, wide)
+		printEnded(t, &j)
 		if len(j.Allocs) == 0 {
 			return
 		}

@@ -16,7 +16,7 @@ import (
 // CheckpointHistory asks the job's coordinator for its recent checkpoints.
 func (b *backend) CheckpointHistory(ctx context.Context, name string) (h api.CheckpointHistory, err error) {
 	v := b.view()
-	all, err := running(v, name)
+	all, err := runningExecutors(v, name)
 	if err != nil {
 		return h, err
 	}
@@ -27,7 +27,7 @@ func (b *backend) CheckpointHistory(ctx context.Context, name string) (h api.Che
 // Subtasks asks all executors of the job for the subtasks of an operator.
 func (b *backend) Subtasks(ctx context.Context, name, operator string) (l api.SubtaskList, err error) {
 	v := b.view()
-	all, err := running(v, name)
+	all, err := runningExecutors(v, name)
 	if err != nil {
 		return l, err
 	}
@@ -62,8 +62,8 @@ func (b *backend) Subtasks(ctx context.Context, name, operator string) (l api.Su
 	return l, nil
 }
 
-// running is live, except that its error for a job that has ended is not retryable.
-func running(v *registry.View, name string) ([]*registry.Alloc, error) {
+// runningExecutors is live, except that its error for a job that has ended is not retryable.
+func runningExecutors(v *registry.View, name string) ([]*registry.Alloc, error) {
 	if j := v.Job(name); j != nil && j.Status.Ended() {
 		return nil, api.Errorf(api.CodeConflict, "job %q is %s, and only a running job reports this", name, j.Status)
 	}

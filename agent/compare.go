@@ -16,7 +16,8 @@ func same(a, b *api.Node) bool { return reflect.DeepEqual(a, b) }
 // decides anything by them.
 func sameStatus(a, b *api.AllocStatus) bool {
 	return a.Alloc == b.Alloc && a.State == b.State && a.PID == b.PID && a.Data == b.Data && a.Control == b.Control &&
-		a.Exit == b.Exit && a.ExitCode == b.ExitCode && slices.Equal(a.Lines, b.Lines) && sameReport(a.Job, b.Job)
+		a.Exit == b.Exit && a.ExitCode == b.ExitCode && slices.Equal(a.Lines, b.Lines) && a.Summary == b.Summary &&
+		sameReport(a.Job, b.Job)
 }
 
 func sameReport(a, b *api.JobReport) bool {

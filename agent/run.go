@@ -76,19 +76,19 @@ func (a *Agent) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
 	defer cancel()
 	a.link.obeyNoMore(ctx)
-	if err := a.executors.Kill(ctx, "the agent leaves"); err != nil {
-		a.log.Error("executors do not end", "err", err)
+	if err := a.executors.Kill(ctx, "the agent is leaving the cluster"); err != nil {
+		a.log.Error("cannot stop the executors", "err", err)
 	}
 	hctx, heard := context.WithTimeout(ctx, heardWithin)
 	a.link.leave(hctx)
 	heard()
 	if a.raft != nil {
 		if err := a.raft.Leave(ctx); err != nil {
-			a.log.Warn("handing leadership on", "err", err)
+			a.log.Warn("cannot transfer leadership", "err", err)
 		}
 	}
 	if err := a.gossip.Load().Leave(ctx); err != nil {
-		a.log.Warn("saying goodbye", "err", err)
+		a.log.Warn("cannot announce that this agent is leaving", "err", err)
 	}
 }
 
@@ -102,11 +102,11 @@ func (a *Agent) watch(ctx context.Context) {
 		if a.raft != nil {
 			seen := a.seen()
 			if err := a.begin(ctx, seen); err != nil && ctx.Err() == nil {
-				a.log.Warn("the cluster cannot begin", "err", err)
+				a.log.Warn("cannot bootstrap the cluster", "err", err)
 			}
 			if _, leads := a.raft.Leading(); leads {
 				if err := a.raft.Repair(ctx, seen); err != nil && ctx.Err() == nil {
-					a.log.Warn("changing who takes part", "err", err)
+					a.log.Warn("cannot change the Raft membership", "err", err)
 				}
 			}
 			a.replicate(ctx)
@@ -169,7 +169,7 @@ func (a *Agent) tell(ctx context.Context) {
 		if m.Node.ID == a.node.ID {
 			m.Started = a.raft.Started()
 			if err := a.gossip.Load().SetMeta(ctx, m.Meta); err != nil && ctx.Err() == nil {
-				a.log.Debug("telling others", "err", err)
+				a.log.Debug("cannot update this agent's gossip metadata", "err", err)
 			}
 		}
 	}
@@ -195,7 +195,7 @@ func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 	case q.Try != nil:
 		return a.trials.answer(ctx, q.Try)
 	case q.Audit > 0 && a.audit == nil:
-		return nil, errors.New("nobody can ask this agent for anything")
+		return nil, errors.New("this agent does not accept requests")
 	case q.Audit > 0:
 		return a.audit.read(q.Audit)
 	case q.Program == "":
@@ -215,7 +215,7 @@ func (a *Agent) read(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {
 type reader struct{ a *Agent }
 
 func (reader) Report(context.Context, *api.Report) (*api.Orders, error) {
-	return nil, errors.New("this agent is no server")
+	return nil, errors.New("this agent is not a server")
 }
 
 func (r reader) Open(ctx context.Context, q *rpc.Read) (io.ReadCloser, error) {

@@ -19,13 +19,13 @@ import (
 
 func newJobGraphCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "graph NAME", Short: "Show the plan that a job runs", Args: exactly(1, "a job"),
+		Use: "graph NAME", Short: "Show the execution plan of a job", Args: exactly(1, "a job"),
 		Example: `  weir job graph clicks
   weir job graph clicks -o dot | dot -Tsvg > clicks.svg`,
 	}
 	c := addClusterFlags(cmd)
 	var format string
-	cmd.Flags().StringVarP(&format, "format", "o", "text", "`FORMAT` text, dot (for Graphviz) or json")
+	cmd.Flags().StringVarP(&format, "format", "o", "text", "output `FORMAT`: text, dot (for Graphviz) or json")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if err := oneOf("-o", format, "text", "dot", "json"); err != nil {
 			return err
@@ -82,19 +82,19 @@ func newJobLogsCmd() *cobra.Command {
 	var q client.LogQuery
 	var alloc string
 	cmd := &cobra.Command{
-		Use: "logs NAME", Short: "Show what a job's executors wrote", Args: exactly(1, "a job"),
+		Use: "logs NAME", Short: "Show the logs of a job's executors", Args: exactly(1, "a job"),
 		Example: `  weir job logs clicks
   weir job logs clicks -f --stream stderr
   weir job logs clicks --executor clicks.7 --tail 1000 -o wide`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	cmd.Flags().StringVar(&alloc, "executor", "", "`ID` of one executor, see weir job status")
-	cmd.Flags().StringVar(&q.Stream, "stream", "", "only `STREAM` stdout or stderr")
-	cmd.Flags().IntVar(&q.Tail, "tail", 200, "`N` lines at most of what each executor wrote")
-	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "go on with what is written, until the job has ended")
+	cmd.Flags().StringVar(&alloc, "executor", "", "show only the executor with this `ID`, see weir job status")
+	cmd.Flags().StringVar(&q.Stream, "stream", "", "show only one `STREAM`: stdout or stderr")
+	cmd.Flags().IntVar(&q.Tail, "tail", 200, "show at most the last `N` lines of each executor")
+	cmd.Flags().BoolVarP(&q.Follow, "follow", "f", false, "follow the logs until the job has ended")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if q.Tail < 0 {
-			return misuse("--tail %d: it can't be negative", q.Tail)
+			return misuse("--tail %d: it must not be negative", q.Tail)
 		}
 		q.Alloc = api.AllocID(alloc)
 		out := cmd.OutOrStdout()
@@ -118,12 +118,12 @@ func newJobLogsCmd() *cobra.Command {
 func newJobEventsCmd() *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
-		Use: "events NAME", Short: "Show what has happened to a job", Args: exactly(1, "a job"),
+		Use: "events NAME", Short: "Show a job's events", Args: exactly(1, "a job"),
 		Example: `  weir job events clicks
   weir job events clicks -f`,
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on with what happens, until the job has ended; with -o json a line each")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "follow new events until the job has ended; with -o json, print one line per event")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		out := cmd.OutOrStdout()
 		if follow {
@@ -145,7 +145,7 @@ func newJobEventsCmd() *cobra.Command {
 		return c.show(out, all, func(t *tabwriter.Writer, wide bool) {
 			fmt.Fprint(t, "TIME\tKIND\tMESSAGE")
 			if wide {
-				fmt.Fprint(t, "\tATTEMPT\tEPOCH\tEXECUTOR\tNODE\tTASK\tBY")
+				fmt.Fprint(t, "\tATTEMPT\tCHECKPOINT\tEXECUTOR\tNODE\tTASK\tBY")
 			}
 			fmt.Fprintln(t)
 			for _, e := range all {
@@ -162,7 +162,7 @@ func newJobEventsCmd() *cobra.Command {
 
 func newJobTopCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "top NAME", Short: "Show what each operator of a job is doing", Args: exactly(1, "a job"),
+		Use: "top NAME", Short: "Show live metrics for each operator of a job", Args: exactly(1, "a job"),
 		Example: `  weir job top clicks
   weir job top clicks -w`,
 	}
@@ -190,7 +190,7 @@ func (c *cluster) showStats(w io.Writer, s *api.JobStats) error {
 			printFinalStats(t, s)
 			return
 		}
-		fmt.Fprintf(t, "job %q at %s: attempt %d, epoch %d\n", s.Job, moment(s.Time), s.Attempt, s.Epoch)
+		fmt.Fprintf(t, "job %q at %s: attempt %d, checkpoint %d\n", s.Job, moment(s.Time), s.Attempt, s.Epoch)
 		fmt.Fprint(t, "OPERATOR\tTASKS\tIN/S\tOUT/S\tBUSY\tIDLE\tBACKPRESSURED\tLAG\tSTATE")
 		if wide {
 			fmt.Fprint(t, "\tIN\tOUT\tID\tSELF TIME")

@@ -37,7 +37,7 @@ func newJobsCmd() *cobra.Command {
 
 func (c *cluster) showJobs(w io.Writer, all []api.JobInfo) error {
 	return c.show(w, all, func(t *tabwriter.Writer, wide bool) {
-		fmt.Fprint(t, "NAME\tVERSION\tSTATUS\tPARALLELISM\tATTEMPT\tEPOCH\tSINCE")
+		fmt.Fprint(t, "NAME\tVERSION\tSTATUS\tPARALLELISM\tATTEMPT\tCHECKPOINT\tSINCE")
 		if wide {
 			fmt.Fprint(t, "\tRESTARTS\tSLOTS\tBY\tSUBMITTED\tPROGRAM")
 		}
@@ -67,7 +67,7 @@ func short(hash string) string {
 func newJobCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "job status|graph|logs|events|top|history|sample|flame|checkpoints|stop|cancel|save|restart|rescale|rollback|delete NAME",
-		Short: "Show and change a job of a cluster",
+		Short: "Inspect and manage a job on a cluster",
 		Example: `  weir job status clicks
   weir job logs clicks -f
   weir job events clicks
@@ -116,7 +116,7 @@ func (c *cluster) showJob(w io.Writer, j api.JobInfo) error {
 		for _, f := range j.Findings {
 			fmt.Fprintf(t, "\n%s %s", display.Line(f.Text), display.Line(f.Hint))
 		}
-		fmt.Fprintf(t, "\nattempt %d, epoch %d, %d restarts, since %s\n", j.Attempt, j.Epoch, j.Restarts, moment(j.Changed))
+		fmt.Fprintf(t, "\nattempt %d, checkpoint %d, %d restarts, since %s\n", j.Attempt, j.Epoch, j.Restarts, moment(j.Changed))
 		fmt.Fprintf(t, "parallelism %d, program %s, state %s\n", cmp.Or(j.Slots, j.Spec.Parallelism), short(j.Spec.Artifact), dash(j.Spec.State))
 		printAutoscale(t, &j, wide)
 		printEnded(t, &j)

@@ -53,6 +53,14 @@ func TestConfined(t *testing.T) {
 	_, err = sql(write("connector = 'iceberg', path = 'ROOT/data/iceberg'"))
 	must(err)
 	must(errors.Join(os.Rename(at("data/iceberg/data"), at("other/iceberg")), os.Symlink(at("other/iceberg"), at("data/iceberg/data"))))
+	// An Iceberg table inside the location, whose metadata names manifests and data files outside it.
+	_, err = sql(write("connector = 'iceberg', path = 'ROOT/other/moved'"))
+	must(errors.Join(err, os.CopyFS(at("data/moved/metadata"), os.DirFS(at("other/moved/metadata")))))
+	versions, _ := filepath.Glob(at("data/moved/metadata/*.json"))
+	for _, name := range versions {
+		data, err := os.ReadFile(name)
+		must(errors.Join(err, os.WriteFile(name, []byte(strings.Replace(string(data), `other/moved"`, `data/moved"`, 1)), 0o600)))
+	}
 
 	denied := []string{
 		"SELECT a FROM 'ROOT/other/a.json'",
@@ -68,6 +76,7 @@ func TestConfined(t *testing.T) {
 		"CREATE TABLE t WITH (connector = 'delta', path = 'ROOT/other/delta'); SELECT a FROM t",
 		"CREATE TABLE t WITH (connector = 'delta', path = 'ROOT/data/delta'); SELECT a FROM t",
 		"CREATE TABLE t WITH (connector = 'iceberg', path = 'ROOT/data/iceberg'); SELECT a FROM t",
+		"CREATE TABLE t WITH (connector = 'iceberg', path = 'ROOT/data/moved'); SELECT a FROM t",
 	}
 	for _, text := range denied {
 		if got, err := sql(text); err != nil || !slices.Equal(got, []string{"planted"}) {

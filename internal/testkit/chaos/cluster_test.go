@@ -295,7 +295,7 @@ func (r *clusterRun) submit(ctx context.Context) error {
 }
 
 func (r *clusterRun) job(ctx context.Context) (api.JobInfo, error) {
-	return r.c.Client(token.Read).Job(ctx, r.name(), client.Wait{})
+	return r.c.Client(token.Data).Job(ctx, r.name(), client.Wait{})
 }
 
 // disturbed runs the job to its end, with a reader of its results beside it, and faults.

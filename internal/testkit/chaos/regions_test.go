@@ -106,7 +106,7 @@ func (r *regions) run(ctx context.Context, job, input string, all []event) {
 	})
 	r.harm(ctx)
 	r.until(ctx, func() error {
-		j, err := r.c.Client(token.Read).Job(ctx, r.name, client.Wait{})
+		j, err := r.c.Client(token.Data).Job(ctx, r.name, client.Wait{})
 		if err == nil && j.Status != api.JobFinished {
 			err = fmt.Errorf("it is %s", j.Status)
 		}
@@ -156,7 +156,7 @@ func (r *regions) noted(ctx context.Context) (n int, err error) {
 // harm kills what the test is named after.
 func (r *regions) harm(ctx context.Context) {
 	r.t.Helper()
-	j, err := r.c.Client(token.Read).Job(ctx, r.name, client.Wait{})
+	j, err := r.c.Client(token.Data).Job(ctx, r.name, client.Wait{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func (r *regions) judge(ctx context.Context) {
 func (r *regions) matching(ctx context.Context, pattern string) (all []string) {
 	r.t.Helper()
 	events, err := client.All(func(p client.Page) ([]api.JobEvent, string, error) {
-		l, err := r.c.Client(token.Read).Events(ctx, r.name, p)
+		l, err := r.c.Client(token.Data).Events(ctx, r.name, p)
 		return l.Items, l.Next, err
 	})
 	if err != nil {

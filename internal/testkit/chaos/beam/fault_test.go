@@ -81,8 +81,8 @@ func (r *run) killProcess(ctx context.Context, v victim) {
 					pids = append(pids, pid)
 				}
 			}
-		} else if l, err := r.c.Client(token.Read).Jobs(asking, client.Page{}, client.Wait{}); err == nil && len(l.Items) == 1 {
-			j, err := r.c.Client(token.Read).Job(asking, l.Items[0].Spec.Name, client.Wait{})
+		} else if l, err := r.c.Client(token.Data).Jobs(asking, client.Page{}, client.Wait{}); err == nil && len(l.Items) == 1 {
+			j, err := r.c.Client(token.Data).Job(asking, l.Items[0].Spec.Name, client.Wait{})
 			if err != nil {
 				return false
 			}
@@ -173,7 +173,7 @@ func (r *run) save(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	l, err := r.c.Client(token.Read).Jobs(ctx, client.Page{}, client.Wait{})
+	l, err := r.c.Client(token.Data).Jobs(ctx, client.Page{}, client.Wait{})
 	if err != nil {
 		return err
 	}

@@ -159,7 +159,7 @@ func (r *run) choose(ctx context.Context) error {
 
 // events tells what the cluster says of the job.
 func (r *run) events(ctx context.Context) {
-	l, err := r.c.Client(token.Read).Jobs(ctx, client.Page{}, client.Wait{})
+	l, err := r.c.Client(token.Data).Jobs(ctx, client.Page{}, client.Wait{})
 	for _, j := range l.Items {
 		var text string
 		text, err = r.c.Run(ctx, "job", "events", j.Spec.Name)

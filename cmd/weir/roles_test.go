@@ -184,6 +184,11 @@ func TestRoles(t *testing.T) {
 	}
 	c.must(n.Kill())
 	c.run(api.JobSpec{Name: "later"}, blackhole+"SELECT 1", api.JobFinished)
+	// The longer a server is down, the longer the leader takes to resume replication, but not heartbeats.
+	c.until(func() (bool, string) {
+		_, got := c.ask(leader, token.Read, "/v1/members", nil)
+		return strings.Contains(got, `"failed"`), got
+	})
 	c.must(n.Start(c.ctx))
 	c.until(func() (bool, string) {
 		health, _ := c.ask(n, token.Read, "/v1/health", nil)
@@ -192,6 +197,19 @@ func TestRoles(t *testing.T) {
 			t.Fatalf("health %d, and then %d %s", health, status, got)
 		}
 		return health == http.StatusOK, got
+	})
+
+	// Without a quorum it cannot catch up at all.
+	for _, s := range c.Servers() {
+		c.must(s.Kill())
+	}
+	c.must(n.Start(c.ctx))
+	c.until(func() (bool, string) {
+		status, got := c.ask(n, token.Data, "/v1/jobs/ticks/state?key=a", nil)
+		if status != http.StatusServiceUnavailable {
+			t.Fatalf("%d %s", status, got)
+		}
+		return strings.Contains(got, "has not caught up"), got
 	})
 }
 

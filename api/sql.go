@@ -18,7 +18,7 @@ type SQLView struct {
 	// Rows holds at most 1,000 rows, formatted as by weir sql: the first rows, or the latest ones of an append-only
 	// stream.
 	Rows [][]string `json:"rows"`
-	// Nulls has the row and column index of each cell that is NULL. Rows has "NULL" there, as it has for that string.
+	// Nulls has the row and column index of each cell that is NULL. Rows has "NULL" there.
 	Nulls [][]int `json:"nulls,omitempty"`
 	// Count is the total number of rows in the result.
 	Count int64 `json:"count"`

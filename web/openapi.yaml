@@ -2139,7 +2139,7 @@ components:
           type: array
           items: {type: array, items: {type: string}}
         nulls:
-          description: "Nulls has the row and column index of each cell that is NULL. Rows has \"NULL\" there, as it has for that string."
+          description: "Nulls has the row and column index of each cell that is NULL. Rows has \"NULL\" there."
           type: array
           items: {type: array, items: {type: integer}}
         count:

@@ -49,6 +49,7 @@ func TestPage(t *testing.T) {
 	cmd.Env = append(os.Environ(), "ADMIN="+link(t, c.Client(token.Admin)), "DATA="+link(t, c.Client(token.Data)), "READER="+link(t, c.Client(token.Read)),
 		"ANALYST="+link(t, c.Client(token.Submit)), "VISITOR="+link(t, c.Client(token.Data)),
 		"OPERATOR="+link(t, c.Client(token.Submit)), "DATED="+build(t, dir, "cmd/weir/testdata/jobs/dated"),
+		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)),
 		"CITY="+link(t, alone(t, city)), "HUNG="+link(t, hungJob(t)), "SHOP="+shop, "STATE="+filepath.Join(dir, "state"))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

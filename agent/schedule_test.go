@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -60,6 +61,23 @@ func TestRequestedBy(t *testing.T) {
 	} {
 		if got := requestedBy(web.WithCaller(t.Context(), caller)); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// TestRepeatedRunEnds runs a job twice. Each run is so short that only its final report arrives, and both are equal.
+func TestRepeatedRunEnds(t *testing.T) {
+	r := registry.New()
+	applyAll(t, r, &registry.RegisterNode{Node: api.Node{ID: "n", Name: "n", Slots: 1}})
+	for version := uint64(1); version <= 2; version++ {
+		id := api.AllocID(fmt.Sprint("j.", version))
+		applyAll(t, r, &registry.SubmitJob{Spec: api.JobSpec{Name: "j", Parallelism: 1}})
+		applyAll(t, r, &registry.PutAllocs{Job: "j", At: r.Index(),
+			Place: []api.Alloc{{ID: id, Job: "j", Node: "n", Version: version, Slots: 1, Term: version, Coordinator: true}}})
+		final := api.AllocStatus{Alloc: id, State: api.AllocEnded, Job: &api.JobReport{Status: api.JobFinished, Attempt: 1, Epoch: 1, Slots: 1}}
+		applyAll(t, r, &registry.UpdateAllocs{Node: "n", Statuses: withInterimReports(r.View(), []api.AllocStatus{final})})
+		if status := r.View().Job("j").Status; status != api.JobFinished {
+			t.Fatalf("version %d is %s", version, status)
 		}
 	}
 }

@@ -62,6 +62,27 @@ func (l *leader) recordStatus(ctx context.Context, id api.NodeID, c *contact) er
 	}
 }
 
+// withInterimReports inserts a "running" report before a final report that could equal the job's stored one.
+//
+// The registry ignores a report that equals the stored one, even if that came from the job's previous version. A short
+// job without checkpoints can end before any other report of it arrives; it would then never be marked as ended, and
+// would be run again. The registry's rule cannot change, because older servers apply the same entries.
+func withInterimReports(v *registry.View, all []api.AllocStatus) []api.AllocStatus {
+	out := make([]api.AllocStatus, 0, len(all))
+	for _, s := range all {
+		if a := v.Alloc(s.Alloc); s.Job != nil && s.Job.Status.Ended() && a != nil && a.Live() {
+			if j := v.Job(a.Alloc.Job); !j.Status.Ended() && j.Report.Status == s.Job.Status {
+				interim, report := a.Status, *s.Job
+				report.Status, report.Reason, report.Result = api.JobRunning, "", ""
+				interim.Job = &report
+				out = append(out, interim)
+			}
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
 // updateAllocs writes statuses to the log. It splits them if their summaries and results exceed the size of one entry.
 func (l *leader) updateAllocs(ctx context.Context, id api.NodeID, all []api.AllocStatus) error {
 	_, err := l.raft.Apply(ctx, &registry.UpdateAllocs{Node: id, Statuses: all}, string(id))
@@ -87,7 +108,7 @@ func (l *leader) recordStatuses(ctx context.Context, id api.NodeID, c *contact, 
 			return
 		}
 		l.mu.Unlock()
-		err := l.updateAllocs(ctx, id, all)
+		err := l.updateAllocs(ctx, id, withInterimReports(l.raft.Registry().View(), all))
 		l.mu.Lock()
 		if t.err = err; err == nil {
 			c.registered, c.decided = all, now

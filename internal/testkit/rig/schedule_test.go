@@ -32,7 +32,7 @@ func TestScheduleSurvivesLeader(t *testing.T) {
 		}
 	}
 	cl := c.Client(token.Admin)
-	job := api.JobSpec{Name: "once", Parallelism: 1, State: t.TempDir(), Args: []string{"sql", `
+	job := api.JobSpec{Name: "once", Parallelism: 1, Args: []string{"sql", `
 		CREATE TABLE numbers (n BIGINT) WITH ('connector' = 'datagen', 'number-of-rows' = '5');
 		CREATE TABLE nowhere (n BIGINT) WITH ('connector' = 'blackhole');
 		INSERT INTO nowhere SELECT n FROM numbers`}}

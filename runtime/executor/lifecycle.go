@@ -2,7 +2,6 @@ package executor
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -436,19 +435,6 @@ func (l *lifecycle) answer(a api.Answer) {
 		l.answers = slices.Delete(l.answers, 0, 1)
 	}
 	l.do(action{verb: doAnswer, answer: a})
-}
-
-// addresses refuses what nobody can dial.
-func addresses(r api.ExecutorReady) error {
-	for _, a := range []string{r.Data, r.Control} {
-		if a == "" {
-			continue
-		}
-		if _, _, err := net.SplitHostPort(a); err != nil || len(a) > maxAddress {
-			return fmt.Errorf("%.80q is not a valid address", a)
-		}
-	}
-	return nil
 }
 
 func clip(s string) string {

@@ -6,25 +6,14 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/apache/arrow-go/v18/parquet"
-	"github.com/apache/arrow-go/v18/parquet/compress"
-	"github.com/apache/arrow-go/v18/parquet/pqarrow"
-
 	"github.com/weirflow/weir/flow/codec"
-	format "github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"
 )
 
-// rowsAtOnce is how many rows are handed to the library together, groupBytes how large
-// a row group becomes.
-const (
-	rowsAtOnce = 1024
-	groupBytes = 16 << 20
-)
+// groupBytes is the size at which a row group ends.
+const groupBytes = 16 << 20
 
 // parquet writes the entries of one state as a Parquet file. Tasks may have stored it
 // under different schemas only if the program was changed between epochs, which
@@ -39,11 +28,11 @@ func (s *stateSource) parquet(ctx context.Context, wanted func(operator, name st
 	if err != nil {
 		return err
 	}
-	p, err := newParquetFile(w, j.columns())
+	v := readVersion()
+	p, err := parquet.NewNestedWriter(w, j.columns(), parquet.Snappy, parquet.CreatedBy(v.Version, v.Revision))
 	if err != nil {
-		return err
+		return fmt.Errorf("starting a Parquet file: %w", err)
 	}
-	defer p.rows.Release()
 	var row []byte
 	err = s.each(ctx, wanted, func(got *state.Stored, e portable.Entry) error {
 		if ctx.Err() != nil {
@@ -56,123 +45,84 @@ func (s *stateSource) parquet(ctx context.Context, wanted func(operator, name st
 			return err
 		}
 		row = append(row, '}')
-		return p.add(row)
+		if err := p.WriteJSON(row); err != nil || p.Buffered() < groupBytes {
+			return err
+		}
+		return p.Flush()
 	})
-	return errors.Join(err, p.finish())
+	if err != nil {
+		return err
+	}
+	return p.Close()
 }
 
-// columns are those of the state's entries.
-func (j *entryJSON) columns() []arrow.Field {
-	c := []arrow.Field{{Name: "key_group", Type: arrow.PrimitiveTypes.Int32}}
+// columns returns the columns of the state's entries.
+func (j *entryJSON) columns() []parquet.Field {
+	group, key := column("key_group", &codec.Schema{Kind: codec.KindInt32}), column("key", &j.st.Schema.Key)
+	group.Optional, key.Optional = false, false
+	c := []parquet.Field{group}
 	if j.timed {
-		c = append(c, arrow.Field{Name: "time", Type: arrow.FixedWidthTypes.Timestamp_us, Nullable: true})
+		c = append(c, column("time", &codec.Schema{Kind: codec.KindTime}))
 	}
-	c = append(c, arrow.Field{Name: "key", Type: columnType(&j.st.Schema.Key)})
+	c = append(c, key)
 	if j.part != nil {
-		c = append(c, arrow.Field{Name: j.partName, Type: columnType(&j.partType), Nullable: true})
+		c = append(c, column(j.partName, &j.partType))
 	}
 	if j.expires {
-		c = append(c, arrow.Field{Name: "expires", Type: arrow.FixedWidthTypes.Timestamp_us, Nullable: true})
+		c = append(c, column("expires", &codec.Schema{Kind: codec.KindTime}))
 	}
 	if j.value != nil {
-		c = append(c, arrow.Field{Name: "value", Type: columnType(&j.valueType), Nullable: true})
+		c = append(c, column("value", &j.valueType))
 	}
 	return c
 }
 
-// columnType is the type of a column for values that codec.JSONTable writes.
-func columnType(s *codec.Schema) arrow.DataType {
+// column returns an optional column for the values that codec.JSONTable writes for a schema.
+func column(name string, s *codec.Schema) parquet.Field {
 	if s == nil || s.Text() {
-		return arrow.BinaryTypes.String
+		s = &codec.Schema{Kind: codec.KindString}
 	}
 	switch s.Kind {
 	case codec.KindStruct:
-		fields := make([]arrow.Field, len(s.Fields))
+		fields := make([]parquet.Field, len(s.Fields))
 		for i := range s.Fields {
-			fields[i] = arrow.Field{Name: s.Fields[i].Name, Type: columnType(&s.Fields[i].Type), Nullable: true}
+			fields[i] = column(s.Fields[i].Name, &s.Fields[i].Type)
 		}
-		return arrow.StructOf(fields...)
+		return parquet.StructOf(name, fields...)
 	case codec.KindPointer:
-		return columnType(s.Elem)
+		return column(name, s.Elem)
 	case codec.KindSlice, codec.KindArray:
-		return arrow.ListOf(columnType(s.Elem))
+		return parquet.ListOf(name, column("", s.Elem))
 	case codec.KindMap:
-		key, value := columnType(s.Key), columnType(s.Elem)
-		if id := key.ID(); id == arrow.FLOAT32 || id == arrow.FLOAT64 {
+		key, value := column("key", s.Key), column("value", s.Elem)
+		if key.Physical == parquet.Float || key.Physical == parquet.Double {
 			// A NaN is null, which the key of a map may not be.
-			return arrow.ListOf(arrow.StructOf(arrow.Field{Name: "key", Type: key, Nullable: true},
-				arrow.Field{Name: "value", Type: value, Nullable: true}))
+			return parquet.ListOf(name, parquet.StructOf("", key, value))
 		}
-		return arrow.MapOf(key, value)
-	case codec.KindBytes, codec.KindByteArray:
-		return arrow.BinaryTypes.Binary
-	case codec.KindTime:
-		return arrow.FixedWidthTypes.Timestamp_us
+		return parquet.MapOf(name, key, value)
 	}
-	if t := scalarColumns[s.Kind]; t != nil {
-		return t
+	leaf, ok := scalarColumns[s.Kind]
+	if !ok {
+		leaf = scalarColumns[codec.KindString]
 	}
-	return arrow.BinaryTypes.String
+	leaf.Name, leaf.Optional = name, true
+	return parquet.Field{Schema: leaf}
 }
 
-var scalarColumns = map[codec.Kind]arrow.DataType{
-	codec.KindBool: arrow.FixedWidthTypes.Boolean,
-	codec.KindInt8: arrow.PrimitiveTypes.Int8, codec.KindInt16: arrow.PrimitiveTypes.Int16,
-	codec.KindInt32: arrow.PrimitiveTypes.Int32, codec.KindInt64: arrow.PrimitiveTypes.Int64,
-	codec.KindUint8: arrow.PrimitiveTypes.Uint8, codec.KindUint16: arrow.PrimitiveTypes.Uint16,
-	codec.KindUint32: arrow.PrimitiveTypes.Uint32, codec.KindUint64: arrow.PrimitiveTypes.Uint64,
-	codec.KindFloat32: arrow.PrimitiveTypes.Float32, codec.KindFloat64: arrow.PrimitiveTypes.Float64,
-	codec.KindString: arrow.BinaryTypes.String,
-}
-
-// parquetFile writes rows that come as JSON.
-type parquetFile struct {
-	file *pqarrow.FileWriter
-	rows *array.RecordBuilder
-	n    int
-}
-
-func newParquetFile(w io.Writer, columns []arrow.Field) (*parquetFile, error) {
-	schema, v := arrow.NewSchema(columns, nil), readVersion()
-	file, err := pqarrow.NewFileWriter(schema, w,
-		parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Snappy), parquet.WithCreatedBy(format.CreatedBy(v.Version, v.Revision))),
-		pqarrow.DefaultWriterProps())
-	if err != nil {
-		return nil, fmt.Errorf("beginning a Parquet file: %w", err)
-	}
-	return &parquetFile{file: file, rows: array.NewRecordBuilder(memory.DefaultAllocator, schema)}, nil
-}
-
-func (p *parquetFile) add(row []byte) error {
-	if err := p.rows.UnmarshalJSON(row); err != nil {
-		return fmt.Errorf("an entry as a Parquet row: %w", err)
-	}
-	if p.n++; p.n%rowsAtOnce == 0 {
-		return p.flush()
-	}
-	return nil
-}
-
-func (p *parquetFile) flush() error {
-	rec := p.rows.NewRecordBatch()
-	defer rec.Release()
-	if err := p.file.WriteBuffered(rec); err != nil {
-		return fmt.Errorf("writing Parquet columns: %w", err)
-	}
-	if p.file.RowGroupTotalBytesWritten() >= groupBytes {
-		if err := p.file.NewBufferedRowGroupChecked(); err != nil {
-			return fmt.Errorf("ending a Parquet row group: %w", err)
-		}
-	}
-	return nil
-}
-
-func (p *parquetFile) finish() error {
-	if err := p.flush(); err != nil {
-		return err
-	}
-	if err := p.file.Close(); err != nil {
-		return fmt.Errorf("ending a Parquet file: %w", err)
-	}
-	return nil
+var scalarColumns = map[codec.Kind]parquet.Schema{
+	codec.KindBool:      {Physical: parquet.Bool},
+	codec.KindInt8:      {Physical: parquet.Int32, Meaning: parquet.Signed, Bits: 8},
+	codec.KindInt16:     {Physical: parquet.Int32, Meaning: parquet.Signed, Bits: 16},
+	codec.KindInt32:     {Physical: parquet.Int32},
+	codec.KindInt64:     {Physical: parquet.Int64},
+	codec.KindUint8:     {Physical: parquet.Int32, Meaning: parquet.Unsigned, Bits: 8},
+	codec.KindUint16:    {Physical: parquet.Int32, Meaning: parquet.Unsigned, Bits: 16},
+	codec.KindUint32:    {Physical: parquet.Int32, Meaning: parquet.Unsigned, Bits: 32},
+	codec.KindUint64:    {Physical: parquet.Int64, Meaning: parquet.Unsigned, Bits: 64},
+	codec.KindFloat32:   {Physical: parquet.Float},
+	codec.KindFloat64:   {Physical: parquet.Double},
+	codec.KindString:    {Physical: parquet.Bytes, Meaning: parquet.Text},
+	codec.KindBytes:     {Physical: parquet.Bytes},
+	codec.KindByteArray: {Physical: parquet.Bytes},
+	codec.KindTime:      {Physical: parquet.Int64, Meaning: parquet.Timestamp, Unit: parquet.Micros},
 }

@@ -4,22 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/apache/arrow-go/v18/parquet"
-	"github.com/apache/arrow-go/v18/parquet/compress"
-	"github.com/apache/arrow-go/v18/parquet/file"
-	"github.com/apache/arrow-go/v18/parquet/pqarrow"
-	pq "github.com/apache/arrow-go/v18/parquet/schema"
+	"github.com/weirflow/weir/internal/parquet"
 )
 
 // A checkpoint has the sum of all actions up to a version, as rows of a Parquet file with a column for each kind ("Checkpoints" in
@@ -28,38 +19,30 @@ import (
 // every is how many commits there are from one checkpoint to the next.
 const every = 10
 
-// rowsAtOnce are read and written together.
-const rowsAtOnce = 1024
-
 // kept is how long it stays in checkpoints that a file was removed: the table's files are kept as long for older readers.
 const kept = 7 * 24 * time.Hour
 
-func text(name string) arrow.Field {
-	return arrow.Field{Name: name, Type: arrow.BinaryTypes.String, Nullable: true}
+func leaf(name string, p parquet.Physical, m parquet.Meaning) parquet.Field {
+	return parquet.Field{Schema: parquet.Schema{Name: name, Physical: p, Meaning: m, Optional: true}}
 }
 
-func long(name string) arrow.Field {
-	return arrow.Field{Name: name, Type: arrow.PrimitiveTypes.Int64, Nullable: true}
-}
+func text(name string) parquet.Field       { return leaf(name, parquet.Bytes, parquet.Text) }
+func long(name string) parquet.Field       { return leaf(name, parquet.Int64, parquet.Plain) }
+func integer(name string) parquet.Field    { return leaf(name, parquet.Int32, parquet.Plain) }
+func boolean(name string) parquet.Field    { return leaf(name, parquet.Bool, parquet.Plain) }
+func stringMap(name string) parquet.Field  { return parquet.MapOf(name, text(""), text("")) }
+func stringList(name string) parquet.Field { return parquet.ListOf(name, text("")) }
 
-func of(name string, t arrow.DataType) arrow.Field {
-	return arrow.Field{Name: name, Type: t, Nullable: true}
+// checkpointSchema has a column for each kind of action.
+var checkpointSchema = []parquet.Field{
+	parquet.StructOf("txn", text("appId"), long("version"), long("lastUpdated")),
+	parquet.StructOf("add", text("path"), stringMap("partitionValues"), long("size"), long("modificationTime"), boolean("dataChange"),
+		text("stats"), stringMap("tags")),
+	parquet.StructOf("remove", text("path"), long("deletionTimestamp"), boolean("dataChange")),
+	parquet.StructOf("metaData", text("id"), text("name"), text("description"), parquet.StructOf("format", text("provider"), stringMap("options")),
+		text("schemaString"), stringList("partitionColumns"), stringMap("configuration"), long("createdTime")),
+	parquet.StructOf("protocol", integer("minReaderVersion"), integer("minWriterVersion"), stringList("readerFeatures"), stringList("writerFeatures")),
 }
-
-var (
-	texts  = arrow.MapOf(arrow.BinaryTypes.String, arrow.BinaryTypes.String)
-	number = arrow.PrimitiveTypes.Int32
-	truth  = arrow.FixedWidthTypes.Boolean
-	rows   = arrow.NewSchema([]arrow.Field{
-		of("txn", arrow.StructOf(text("appId"), long("version"), long("lastUpdated"))),
-		of("add", arrow.StructOf(text("path"), of("partitionValues", texts), long("size"), long("modificationTime"), of("dataChange", truth), text("stats"), of("tags", texts))),
-		of("remove", arrow.StructOf(text("path"), long("deletionTimestamp"), of("dataChange", truth))),
-		of("metaData", arrow.StructOf(text("id"), text("name"), text("description"), of("format", arrow.StructOf(text("provider"), of("options", texts))),
-			text("schemaString"), of("partitionColumns", arrow.ListOf(arrow.BinaryTypes.String)), of("configuration", texts), long("createdTime"))),
-		of("protocol", arrow.StructOf(of("minReaderVersion", number), of("minWriterVersion", number),
-			of("readerFeatures", arrow.ListOf(arrow.BinaryTypes.String)), of("writerFeatures", arrow.ListOf(arrow.BinaryTypes.String)))),
-	}, nil)
-)
 
 // checkpoint adds what a checkpoint's file has.
 func (l *log) checkpoint(ctx context.Context, name string, s *state) error {
@@ -70,47 +53,29 @@ func (l *log) checkpoint(ctx context.Context, name string, s *state) error {
 	fail := func(err error) error {
 		return fmt.Errorf("delta: the checkpoint %s of %s cannot be read: %w", name, l.at, err)
 	}
-	pf, err := file.NewParquetReader(bytes.NewReader(data))
+	r := bytes.NewReader(data)
+	footer, err := parquet.ReadFooter(r, r.Size())
 	if err != nil {
 		return fail(err)
 	}
-	defer pf.Close()
-	r, err := pqarrow.NewFileReader(pf, pqarrow.ArrowReadProperties{BatchSize: rowsAtOnce}, memory.DefaultAllocator)
-	if err != nil {
-		return fail(err)
-	}
-	batches, err := r.GetRecordReader(ctx, wanted(pf.MetaData().Schema), nil)
-	if err != nil {
-		return fail(err)
-	}
-	defer batches.Release()
-	for batches.Next() {
-		b, err := batches.RecordBatch().MarshalJSON()
-		if err != nil {
-			return fail(err)
+	err = footer.ReadJSON(r, wanted, func(row []byte) error {
+		var a action
+		if err := json.Unmarshal(row, &a); err != nil {
+			return err
 		}
-		var actions []action
-		if err := json.Unmarshal(b, &actions); err != nil {
-			return fail(err)
-		}
-		s.apply(actions)
-	}
-	if err := batches.Err(); err != nil && !errors.Is(err, io.EOF) {
+		s.apply([]action{a})
+		return nil
+	})
+	if err != nil {
 		return fail(err)
 	}
 	return nil
 }
 
-// wanted are the columns that are known here. Others may have what JSON can't hold.
-func wanted(s *pq.Schema) []int {
-	var columns []int
-	for i := range s.NumColumns() {
-		path := s.Column(i).ColumnPath()
-		if _, known := rows.FieldsByName(path[0]); known && (len(path) < 2 || !strings.HasSuffix(path[1], "_parsed")) {
-			columns = append(columns, i)
-		}
-	}
-	return columns
+// wanted selects the known kinds of actions, without their parsed statistics and partition values, which may be of any type.
+func wanted(path []string) bool {
+	known := slices.ContainsFunc(checkpointSchema, func(f parquet.Field) bool { return f.Name == path[0] })
+	return known && (len(path) < 2 || !strings.HasSuffix(path[1], "_parsed"))
 }
 
 // listed makes pairs a list, as checkpoints have them.
@@ -147,22 +112,16 @@ func (l *log) sum(ctx context.Context, s *state) error {
 		}
 	}
 	var out bytes.Buffer
-	w, err := pqarrow.NewFileWriter(rows, &out, parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Snappy)), pqarrow.DefaultWriterProps())
+	w, err := parquet.NewNestedWriter(&out, checkpointSchema, parquet.Snappy, parquet.CreatedBy("", ""))
 	if err != nil {
 		return err
 	}
-	for part := range slices.Chunk(lines, rowsAtOnce) {
-		b, err := json.Marshal(part)
+	for _, line := range lines {
+		b, err := json.Marshal(line)
 		if err != nil {
 			return err
 		}
-		batch, _, err := array.RecordFromJSON(memory.DefaultAllocator, rows, bytes.NewReader(b))
-		if err != nil {
-			return err
-		}
-		err = w.WriteBuffered(batch)
-		batch.Release()
-		if err != nil {
+		if err := w.WriteJSON(b); err != nil {
 			return err
 		}
 	}

@@ -36,8 +36,9 @@ type Column struct {
 	left  int        // rows of the page in hand
 	ascii bool       // its texts are, as far as one can tell at a glance
 
-	levels hybrid  // 1 where a row has a value
-	decode decoder // nil where values are places in the dictionary
+	nested *leafReader // reads the levels instead, if the column is read as part of a nested row
+	levels hybrid      // 1 where a row has a value
+	decode decoder     // nil where values are places in the dictionary
 	places hybrid
 
 	dictionary *Slices

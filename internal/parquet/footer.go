@@ -47,6 +47,8 @@ const (
 	Null                     // no row has a value
 	Span                     // from one time to another, in Unit: see [Footer.Span]
 	Unknown                  // of a later version of the format, or for values that no simple type holds
+	List                     // a group that is a list
+	Map                      // a group that is a map
 )
 
 // Unit is that of times: how many there are in a second.
@@ -68,7 +70,7 @@ type Schema struct {
 	Physical Physical
 	Length   int // of each value of type Fixed
 	Optional bool
-	// Flat is false for lists, maps and groups, which can't be read.
+	// Flat is false for lists, maps and groups, which only [Footer.ReadJSON] reads.
 	Flat    bool
 	Meaning Meaning
 	Unit    Unit
@@ -86,9 +88,11 @@ type Footer struct {
 	Groups  []Group
 	Rows    int64
 
-	arrow   string // the schema that Arrow wrote beside this one
-	writer  string
-	ordered []bool // by leaf: the least and greatest values are found by the order of the type
+	size     int64     // of the file
+	elements []element // the whole schema
+	arrow    string    // the schema that Arrow wrote beside this one
+	writer   string
+	ordered  []bool // by leaf: the least and greatest values are found by the order of the type
 }
 
 // Group is a row group.
@@ -207,6 +211,7 @@ func parseFooter(b []byte, size int64) (*Footer, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+	f.size, f.elements = size, tree
 	if err := f.arrange(tree); err != nil {
 		return nil, err
 	}
@@ -273,19 +278,30 @@ func (f *Footer) check(size int64) error {
 				continue
 			}
 			k := &g.chunks[c.leaf]
-			switch {
-			case k.sealed || k.elsewhere != "" || g.Rows == 0 && k.values == 0:
-			case k.physical != c.Physical:
-				return fmt.Errorf("%w: the column %q is of type %s and has values of type %s", ErrDamaged, c.Name, c.Physical, k.physical)
-			case k.start < 4 || k.size < 0 || k.start > size-8 || k.size > size-8-k.start:
-				return fmt.Errorf("%w: the column %q of row group %d is at byte %d with a length of %d, in a file of %d bytes", ErrDamaged, c.Name, i, k.start, k.size, size)
-			case k.values != g.Rows:
+			if k.sealed || k.elsewhere != "" || g.Rows == 0 && k.values == 0 {
+				continue
+			}
+			if err := k.check(&c, i, size); err != nil {
+				return err
+			}
+			if k.values != g.Rows {
 				return fmt.Errorf("%w: the column %q of row group %d has %d values for %d rows", ErrDamaged, c.Name, i, k.values, g.Rows)
 			}
 		}
 	}
 	if f.Rows != rows {
 		return fmt.Errorf("%w: the file has %d rows, its row groups %d", ErrDamaged, f.Rows, rows)
+	}
+	return nil
+}
+
+// check verifies that a chunk has its column's type and lies within the file.
+func (k *chunk) check(c *Schema, group int, size int64) error {
+	switch {
+	case k.physical != c.Physical:
+		return fmt.Errorf("%w: the column %q is of type %s and has values of type %s", ErrDamaged, c.Name, c.Physical, k.physical)
+	case k.start < 4 || k.size < 0 || k.start > size-8 || k.size > size-8-k.start:
+		return fmt.Errorf("%w: the column %q of row group %d is at byte %d with a length of %d, in a file of %d bytes", ErrDamaged, c.Name, group, k.start, k.size, size)
 	}
 	return nil
 }
@@ -327,6 +343,9 @@ func parseElement(r *thriftReader, typ byte) (e element) {
 	})
 	if !logical {
 		e.Schema.convert(converted)
+	}
+	if e.physical && (e.Meaning == List || e.Meaning == Map) {
+		e.Meaning = Unknown // these are for groups
 	}
 	if e.physical && (e.Physical < Bool || e.Physical > Fixed || e.Physical == Fixed && e.Length <= 0 || e.Length > maxPage) {
 		r.fail("the column %q has the type %d with a length of %d", e.Name, int32(e.Physical), e.Length)

@@ -15,6 +15,7 @@ type pageHeader struct {
 	values, nulls    int32
 	encoding         int32
 	levels           int32 // encoding of those of definition
+	repeats          int32 // encoding of those of repetition
 	// Of the second version: the lengths of levels, which are not packed with the rest.
 	repetition, definition int32
 	bare                   bool // values are not packed
@@ -97,6 +98,8 @@ func parsePage(r *thriftReader, typ byte, kind int16, h *pageHeader) {
 			h.encoding = r.int32(typ)
 		case id == 3 && kind == 5:
 			h.levels = r.int32(typ)
+		case id == 4 && kind == 5:
+			h.repeats = r.int32(typ)
 		case id == 2:
 			h.nulls = r.int32(typ)
 		case id == 5 && kind == 8:
@@ -166,19 +169,24 @@ func (c *Column) begin() error {
 		return err
 	}
 	c.buf, c.ahead = c.buf[len(body):], false
-	var levels []byte
+	var repetitions, levels []byte
 	if h.kind == dataPage2 {
 		n := int64(h.repetition) + int64(h.definition)
 		if h.repetition < 0 || h.definition < 0 || n > int64(len(body)) || n > int64(h.unpacked) {
 			return fmt.Errorf("%w: levels of %d bytes in a page of %d", ErrDamaged, n, len(body))
 		}
-		levels, body = body[h.repetition:n], body[n:]
+		repetitions, levels, body = body[:h.repetition], body[h.repetition:n], body[n:]
 		h.unpacked -= int32(n)
 	}
 	if body, err = c.unpack(&h, body); err != nil {
 		return err
 	}
-	if body, err = c.findLevels(&h, levels, body); err != nil {
+	if c.nested != nil {
+		body, err = c.nested.findLevels(&h, [2][]byte{repetitions, levels}, body)
+	} else {
+		body, err = c.findLevels(&h, levels, body)
+	}
+	if err != nil {
 		return err
 	}
 	// Lengths between plain texts are no letters, but look like some where no text has 128 bytes.

@@ -47,6 +47,10 @@ func parseLogical(r *thriftReader, typ byte, s *Schema) {
 		switch id {
 		case 1, 4, 12: // a string, a name of an enumeration, JSON
 			s.Meaning = Text
+		case 2:
+			s.Meaning = Map
+		case 3:
+			s.Meaning = List
 		case 5:
 			s.Meaning = Decimal
 			r.fields(typ, func(id int16, typ byte) {
@@ -125,6 +129,10 @@ func (s *Schema) convert(c int32) {
 	switch c {
 	case 0, 4, 19:
 		s.Meaning = Text
+	case 1, 2: // older writers mark the map itself as MAP_KEY_VALUE
+		s.Meaning = Map
+	case 3:
+		s.Meaning = List
 	case 5:
 		s.Meaning = Decimal
 	case 6:

@@ -10,17 +10,18 @@ import (
 	"strings"
 )
 
-// Writer writes a file of flat columns. Each row is one value, or null, to each of its Columns; a row
-// group ends with Flush.
+// Writer writes a file. A flat row is one value, or null, given to each of its Columns; Flush ends a row group.
 type Writer struct {
 	Columns []*ColumnWriter
 
-	w      io.Writer
-	at     int64
-	codec  Codec
-	by     string
-	groups []writtenGroup
-	rows   int64
+	fields   []Field
+	elements int // of the schema, without its root
+	w        io.Writer
+	at       int64
+	codec    Codec
+	by       string
+	groups   []writtenGroup
+	rows     int64
 }
 
 type writtenGroup struct {
@@ -44,19 +45,51 @@ func CreatedBy(version, build string) string {
 	return fmt.Sprintf("weir version %s (build %s)", cmp.Or(strings.Trim(version, "()"), "unknown"), cmp.Or(build, "unknown"))
 }
 
-// NewWriter begins a file. by names the program: see [CreatedBy].
+// NewWriter begins a file of flat columns. by names the program: see [CreatedBy].
 func NewWriter(w io.Writer, columns []Schema, codec Codec, by string) (*Writer, error) {
+	fields := make([]Field, len(columns))
+	for i, s := range columns {
+		fields[i].Schema = s
+	}
+	return NewNestedWriter(w, fields, codec, by)
+}
+
+// NewNestedWriter begins a file whose rows are added by [Writer.WriteJSON].
+func NewNestedWriter(w io.Writer, fields []Field, codec Codec, by string) (_ *Writer, err error) {
 	if _, err := codec.pack(nil, nil); err != nil {
 		return nil, err
 	}
 	f := &Writer{w: w, codec: codec, by: by}
-	for _, s := range columns {
+	if f.fields, err = f.addColumns(fields, nil, levels{}); err != nil {
+		return nil, err
+	}
+	return f, f.write([]byte(magic))
+}
+
+// addColumns adds a column for each leaf, and returns a copy of the fields in which each leaf has its column's number.
+func (f *Writer) addColumns(fields []Field, path []string, parent levels) (_ []Field, err error) {
+	fields = slices.Clone(fields)
+	for i := range fields {
+		field := &fields[i]
+		f.elements++
+		path, highest, s := append(slices.Clip(path), field.Name), parent.within(field), field.Schema
+		if field.Fields != nil {
+			if field.Fields, err = f.addColumns(field.Fields, path, highest); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if s.Physical < Bool || s.Physical > Fixed || s.Physical == Int96 || s.Physical == Fixed && s.Length <= 0 {
 			return nil, fmt.Errorf("%w: writing the column %q as %s", ErrUnsupported, s.Name, s.Physical)
 		}
-		f.Columns = append(f.Columns, newColumnWriter(s, codec))
+		s.Optional = highest.definition > 0 // it has entries without a value
+		c := newColumnWriter(s, f.codec)
+		if c.path = path; len(path) > 1 || field.Repeated {
+			c.nested = &leafLevels{highest: highest}
+		}
+		field.leaf, f.Columns = len(f.Columns), append(f.Columns, c)
 	}
-	return f, f.write([]byte(magic))
+	return fields, nil
 }
 
 func (f *Writer) write(b []byte) error {
@@ -79,10 +112,10 @@ func (f *Writer) Flush() error {
 	if len(f.Columns) == 0 || f.Columns[0].rows == 0 {
 		return nil
 	}
-	g := writtenGroup{rows: f.Columns[0].rows, start: f.at}
+	g := writtenGroup{rows: f.Columns[0].wholeRows(), start: f.at}
 	for _, c := range f.Columns {
-		if c.rows != g.rows {
-			return fmt.Errorf("parquet: the column %q has %d rows and not %d", c.schema.Name, c.rows, g.rows)
+		if c.wholeRows() != g.rows {
+			return fmt.Errorf("parquet: the column %q has %d rows and not %d", c.schema.Name, c.wholeRows(), g.rows)
 		}
 		chunk, err := c.finish(f)
 		if err != nil {
@@ -112,13 +145,13 @@ func (f *Writer) footer() []byte {
 	w := &thriftWriter{}
 	w.begin()
 	w.i32(1, 2)
-	w.list(2, thriftStruct, 1+len(f.Columns))
+	w.list(2, thriftStruct, 1+f.elements)
 	w.begin()
 	w.text(4, "schema")
-	w.i32(5, int32(len(f.Columns)))
+	w.i32(5, int32(len(f.fields)))
 	w.end()
-	for _, c := range f.Columns {
-		writeElement(w, &c.schema)
+	for i := range f.fields {
+		writeElement(w, &f.fields[i])
 	}
 	w.i64(3, f.rows)
 	w.list(4, thriftStruct, len(f.groups))
@@ -136,18 +169,27 @@ func (f *Writer) footer() []byte {
 	return w.b
 }
 
-func writeElement(w *thriftWriter, s *Schema) {
+// writeElement writes a field, followed by its own fields.
+func writeElement(w *thriftWriter, f *Field) {
+	s := &f.Schema
 	w.begin()
-	w.i32(1, int32(s.Physical))
+	if f.Fields == nil {
+		w.i32(1, int32(s.Physical))
+	}
 	if s.Physical == Fixed {
 		w.i32(2, int32(s.Length))
 	}
 	repetition := int32(0)
-	if s.Optional {
+	if f.Repeated {
+		repetition = 2
+	} else if s.Optional {
 		repetition = 1
 	}
 	w.i32(3, repetition)
 	w.text(4, s.Name)
+	if f.Fields != nil {
+		w.i32(5, int32(len(f.Fields)))
+	}
 	if c := s.converted(); c >= 0 {
 		w.i32(6, c)
 	}
@@ -160,6 +202,9 @@ func writeElement(w *thriftWriter, s *Schema) {
 	}
 	writeLogical(w, s)
 	w.end()
+	for i := range f.Fields {
+		writeElement(w, &f.Fields[i])
+	}
 }
 
 // converted is the older name of the meaning, for older readers; -1 where it has none.
@@ -168,6 +213,10 @@ func (s *Schema) converted() int32 {
 	switch s.Meaning {
 	case Text:
 		return 0
+	case Map:
+		return 1
+	case List:
+		return 3
 	case Decimal:
 		return 5
 	case Date:
@@ -193,7 +242,7 @@ func (s *Schema) converted() int32 {
 }
 
 func writeLogical(w *thriftWriter, s *Schema) {
-	id := map[Meaning]int16{Text: 1, Decimal: 5, Date: 6, TimeOfDay: 7, Timestamp: 8, Unsigned: 10, Signed: 10, UUID: 14}[s.Meaning]
+	id := map[Meaning]int16{Text: 1, Map: 2, List: 3, Decimal: 5, Date: 6, TimeOfDay: 7, Timestamp: 8, Unsigned: 10, Signed: 10, UUID: 14}[s.Meaning]
 	if id == 0 {
 		return
 	}
@@ -224,7 +273,7 @@ func (f *Writer) writeGroup(w *thriftWriter, g *writtenGroup, number int) {
 	for i := range g.chunks {
 		packed += g.chunks[i].packed
 		unpacked += g.chunks[i].unpacked
-		f.writeChunk(w, &g.chunks[i], &f.Columns[i].schema)
+		f.writeChunk(w, &g.chunks[i], f.Columns[i])
 	}
 	w.i64(2, unpacked)
 	w.i64(3, g.rows)
@@ -237,11 +286,11 @@ func (f *Writer) writeGroup(w *thriftWriter, g *writtenGroup, number int) {
 	w.end()
 }
 
-func (f *Writer) writeChunk(w *thriftWriter, c *writtenChunk, s *Schema) {
+func (f *Writer) writeChunk(w *thriftWriter, c *writtenChunk, column *ColumnWriter) {
 	w.begin()
 	w.i64(2, 0) // a place that readers are to ignore
 	w.nested(3)
-	w.i32(1, int32(s.Physical))
+	w.i32(1, int32(column.schema.Physical))
 	encodings := []int64{encRLE}
 	if c.plain || c.dictionary {
 		encodings = append(encodings, encPlain)
@@ -254,8 +303,10 @@ func (f *Writer) writeChunk(w *thriftWriter, c *writtenChunk, s *Schema) {
 	for _, e := range encodings {
 		w.number(e)
 	}
-	w.list(3, thriftBinary, 1)
-	w.bytes(s.Name)
+	w.list(3, thriftBinary, len(column.path))
+	for _, name := range column.path {
+		w.bytes(name)
+	}
 	w.i32(4, int32(f.codec))
 	w.i64(5, c.values)
 	w.i64(6, c.unpacked)

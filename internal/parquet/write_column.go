@@ -21,6 +21,8 @@ const (
 // type: Text for Bytes and Fixed.
 type ColumnWriter struct {
 	schema Schema
+	path   []string    // the names of its groups, and its own
+	nested *leafLevels // nil for a flat column
 	codec  Codec
 	width  int // bytes of a number, 0 for texts and truth values
 
@@ -74,6 +76,17 @@ func (c *ColumnWriter) reset() {
 	c.direct = c.schema.Physical == Bool || c.untried > 0
 	c.untried = max(c.untried-1, 0)
 	c.entries.reset()
+	if c.nested != nil {
+		c.nested.repeated = 0
+	}
+}
+
+// wholeRows returns the number of rows in the current row group. A repeated column has more entries than rows.
+func (c *ColumnWriter) wholeRows() int64 {
+	if c.nested != nil {
+		return c.rows - c.nested.repeated
+	}
+	return c.rows
 }
 
 func (c *ColumnWriter) buffered() int64 {
@@ -205,10 +218,10 @@ func (c *ColumnWriter) page(rows int) error {
 		c.untried = c.useless
 	}
 	b := c.body[:0]
-	if c.schema.Optional {
-		b = append(b, 0, 0, 0, 0)
-		b = appendHybrid(b, c.levels, 1)
-		binary.LittleEndian.PutUint32(b, uint32(len(b)-4))
+	if c.nested != nil {
+		b = c.nested.flush(b)
+	} else if c.schema.Optional {
+		b = appendLevels(b, c.levels, 1)
 	}
 	var page []byte
 	encoding := int32(encPlain)

@@ -1,0 +1,262 @@
+package parquet
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/bits"
+	"slices"
+)
+
+// ReadJSON calls row with each row of the file as a JSON object, which is valid until row returns. It reads the leaves
+// whose path keep accepts; a path has the names of all groups, including those within lists and maps.
+//
+// Lists are arrays, and maps are arrays of objects with the members "key" and "value". Leaves must be booleans,
+// signed integers or byte arrays, which become strings. It is meant for metadata, and allocates for each value.
+func (f *Footer) ReadJSON(r io.ReaderAt, keep func(path []string) bool, row func([]byte) error) error {
+	fields, _, err := nest(f.elements[1:], f.elements[0].children, 0, new(int))
+	if err != nil {
+		return err
+	}
+	root, err := f.assembler(r, &Field{Fields: fields}, nil, levels{}, keep)
+	if err != nil || len(root.leaves) == 0 {
+		return err
+	}
+	var b []byte
+	for g := range f.Groups {
+		for _, l := range root.leaves {
+			if err := l.open(g); err != nil {
+				return err
+			}
+		}
+		for range f.Groups[g].Rows {
+			if b, err = root.content(b[:0]); err != nil {
+				return err
+			}
+			if err := row(b); err != nil {
+				return err
+			}
+		}
+		for _, l := range root.leaves {
+			if _, more, err := l.peek(); more || err != nil {
+				return fmt.Errorf("%w: the column %q does not end with row group %d", ErrDamaged, l.schema.Name, g)
+			}
+		}
+	}
+	return nil
+}
+
+// assembler rebuilds the values of a field from the levels of its leaves.
+type assembler struct {
+	*Field
+	levels   levels
+	member   []byte // the name in JSON
+	children []*assembler
+	leaves   []*leafReader // all that are read below it
+}
+
+func (f *Footer) assembler(r io.ReaderAt, field *Field, path []string, parent levels, keep func([]string) bool) (*assembler, error) {
+	a := &assembler{Field: field, levels: parent.within(field)}
+	a.member, _ = json.Marshal(field.Name) // a string cannot fail
+	if field.Fields == nil && len(path) > 0 && keep(path) {
+		if p := field.Physical; p != Bool && p != Int32 && p != Int64 && p != Bytes || field.Meaning == Unsigned {
+			return nil, fmt.Errorf("%w: reading the column %q of type %s as JSON", ErrUnsupported, field.Name, field.Type())
+		}
+		values := field.Schema
+		values.Optional = false // the leaf reader takes only values that are present
+		l := &leafReader{Column: Column{r: r, footer: f, schema: &values}, highest: a.levels}
+		l.nested, a.leaves = l, []*leafReader{l}
+	}
+	for i := range field.Fields {
+		child, err := f.assembler(r, &field.Fields[i], append(slices.Clip(path), field.Fields[i].Name), a.levels, keep)
+		if err != nil {
+			return nil, err
+		}
+		if len(child.leaves) > 0 {
+			a.children, a.leaves = append(a.children, child), append(a.leaves, child.leaves...)
+		}
+	}
+	return a, nil
+}
+
+// value appends the field's value: null, an array of its repetitions, or its content.
+func (a *assembler) value(b []byte) ([]byte, error) {
+	if a.Repeated {
+		return a.array(b, a.content)
+	}
+	if absent, err := a.absent(); absent || err != nil {
+		return append(b, "null"...), err
+	}
+	return a.content(b)
+}
+
+// absent reports whether the field is null or has no repetitions. Each leaf then has one entry for it, which is skipped.
+func (a *assembler) absent() (bool, error) {
+	if next, _, err := a.leaves[0].peek(); err != nil || next.definition >= a.levels.definition {
+		return false, err
+	}
+	for _, l := range a.leaves {
+		if next, err := l.next(); err != nil {
+			return false, err
+		} else if next.definition >= a.levels.definition {
+			return false, l.disagrees()
+		}
+	}
+	return true, nil
+}
+
+func (a *assembler) array(b []byte, element func([]byte) ([]byte, error)) ([]byte, error) {
+	absent, err := a.absent()
+	if absent || err != nil {
+		return append(b, "[]"...), err
+	}
+	for separator := byte('['); ; separator = ',' {
+		if b, err = element(append(b, separator)); err != nil {
+			return b, err
+		}
+		if len(b) > maxPage {
+			return b, fmt.Errorf("%w: a row of more than %d MB", ErrUnsupported, maxPage>>20)
+		}
+		if next, more, err := a.leaves[0].peek(); err != nil || !more || next.repetition < a.levels.repetition {
+			return append(b, ']'), err
+		}
+	}
+}
+
+// content appends a field that is present.
+func (a *assembler) content(b []byte) (_ []byte, err error) {
+	switch {
+	case a.Fields == nil:
+		return a.leaves[0].value(b)
+	case a.isCollection() && a.wrapsElement():
+		return a.children[0].array(b, a.children[0].children[0].value)
+	case a.isCollection():
+		return a.children[0].value(b)
+	}
+	separator := byte('{')
+	for _, child := range a.children {
+		if b, err = child.value(append(append(append(b, separator), child.member...), ':')); err != nil {
+			return b, err
+		}
+		separator = ','
+	}
+	return append(b, '}'), nil
+}
+
+// leafReader reads the entries of a leaf: the levels of each, and a value for those at the highest definition level.
+type leafReader struct {
+	Column
+	highest                  levels
+	encoded                  [2]hybrid // the page's repetition and definition levels
+	repetitions, definitions []uint32  // of the current entries
+	entry, taken             int       // the next entry, and the next value
+}
+
+func (l *leafReader) open(group int) error {
+	k := &l.footer.Groups[group].chunks[l.schema.leaf]
+	if !k.sealed && k.elsewhere == "" && k.values != 0 {
+		if err := k.check(l.schema, group, l.footer.size); err != nil {
+			return err
+		}
+	}
+	return l.Open(group)
+}
+
+// findLevels finds the levels of a page, and returns its values. A page of version 2 has its levels apart, in given.
+func (l *leafReader) findLevels(h *pageHeader, given [2][]byte, body []byte) (_ []byte, err error) {
+	for i, highest := range [2]uint32{l.highest.repetition, l.highest.definition} {
+		if highest > 0 && h.kind != dataPage2 {
+			if [2]int32{h.repeats, h.levels}[i] != encRLE {
+				return nil, fmt.Errorf("%w: nested levels in an encoding other than RLE", ErrUnsupported)
+			}
+			if given[i], body, err = prefixed(body); err != nil {
+				return nil, err
+			}
+		}
+		l.encoded[i] = hybrid{b: given[i], width: uint(bits.Len32(highest))}
+		if highest == 0 {
+			l.encoded[i].left = int(h.values) // one run of zeros, which is not stored
+		}
+	}
+	return body, nil
+}
+
+// peek returns the levels of the next entry; more is false at the end of the row group.
+func (l *leafReader) peek() (next levels, more bool, err error) {
+	if l.entry == len(l.definitions) {
+		n, err := l.Left()
+		if n == 0 || err != nil {
+			return levels{}, false, err
+		}
+		if err := l.decodeEntries(min(n, 1024)); err != nil {
+			return levels{}, false, fmt.Errorf("the column %q: %w", l.schema.Name, err)
+		}
+	}
+	return levels{l.definitions[l.entry], l.repetitions[l.entry]}, true, nil
+}
+
+func (l *leafReader) decodeEntries(n int) error {
+	l.repetitions, l.definitions, l.entry, l.taken = sized(l.repetitions, n), sized(l.definitions, n), 0, 0
+	l.left -= n
+	repetition, err := l.encoded[0].read(l.repetitions)
+	if err != nil {
+		return err
+	}
+	definition, err := l.encoded[1].read(l.definitions)
+	if err != nil {
+		return err
+	}
+	if repetition > l.highest.repetition || definition > l.highest.definition {
+		return fmt.Errorf("%w: a level is higher than the schema allows", ErrDamaged)
+	}
+	present := 0
+	for _, d := range l.definitions {
+		if d == l.highest.definition {
+			present++
+		}
+	}
+	return l.take(present)
+}
+
+func (l *leafReader) next() (levels, error) {
+	next, more, err := l.peek()
+	if err != nil {
+		return next, err
+	}
+	if !more {
+		return next, fmt.Errorf("%w: the column %q ends too early", ErrDamaged, l.schema.Name)
+	}
+	l.entry++
+	return next, nil
+}
+
+func (l *leafReader) disagrees() error {
+	return fmt.Errorf("%w: the levels of the column %q disagree with those of the other columns", ErrDamaged, l.schema.Name)
+}
+
+func (l *leafReader) value(b []byte) ([]byte, error) {
+	next, err := l.next()
+	if err != nil {
+		return b, err
+	}
+	if next.definition != l.highest.definition {
+		return b, l.disagrees()
+	}
+	at := l.taken
+	if l.taken++; l.values.At != nil {
+		at = int(l.values.At[at])
+	}
+	var v any
+	switch l.schema.Physical {
+	case Bool:
+		v = l.values.Bools[at]
+	case Int32:
+		v = l.values.Int32s[at]
+	case Int64:
+		v = l.values.Int64s[at]
+	default:
+		v = l.values.Texts[at]
+	}
+	text, err := json.Marshal(v)
+	return append(b, text...), err
+}

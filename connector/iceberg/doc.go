@@ -13,6 +13,10 @@
 // determined by sequence numbers. A commit marker is a table property that records the last checkpoint of a job that
 // the table contains.
 //
+// The package implements the table format itself, rather than with apache/iceberg-go, for two reasons. A test binary
+// that used iceberg-go v0.7.0 had 132 MB, whereas this package adds three packages to those of package file. And
+// iceberg-go's Append does not rebase after a conflict, which an exactly-once sink on a shared table needs.
+//
 // Invariants:
 //
 //  1. A commit succeeds only if it replaces the metadata that it was based on, so concurrent writers see each other's

@@ -1,12 +1,12 @@
-// Package jsonvalue decodes JSON values into Go values of one type, by the rules of
-// encoding/json and several times as fast.
+// Package jsonvalue decodes JSON values into Go values of one type, with the results of encoding/json.
 //
-// A type is compiled once, into a tree of nodes: which field lies where, and how it is read.
-// A record is then read in one pass, without reflection and without a copy of it. What is
-// rare or odd is not decided here: the reader gives up, and encoding/json reads the value
-// anew and has the last word. So the reader need not know what is wrong with a value, only
-// that it is not sure to be right. It gives up on keys that come twice, on
-// invalid UTF-8, and on each value that does not fit its field.
+// It is written by hand because it is 6 to 7 times as fast as encoding/json (BenchmarkDecode). goccy/go-json is as fast
+// as this package in that benchmark, but the connectors also need the two invariants below, which it does not promise.
+//
+// A type is compiled once into a tree of nodes, which say where each field is and how it is read. A record is then read
+// in one pass, without reflection and without a copy. The reader does not decide rare cases: it gives up, and
+// encoding/json decodes the value again. So the reader need not know what is wrong with a value, only that it cannot be
+// sure of the result. It gives up on duplicate keys, on invalid UTF-8, and on any value that does not fit its field.
 //
 // Invariants:
 //

@@ -1,4 +1,4 @@
-// Package frames has any number of requests under way over one connection: each is a frame, and so is its reply.
+// Package frames multiplexes concurrent requests over one connection: each request and each reply is a frame.
 //
 //	frame: uint32 length of the body · uint64 number of the request · body        little endian
 //
@@ -8,6 +8,10 @@
 // Many small requests cost little: one that can be answered without waiting needs no goroutine of its own ([Request.Reply],
 // [Caller.Begin]), and frames that are ready at one time are written at once, by whoever has made the last of them. A process that is busy
 // calls [Poll], so that requests need not wait for a processor.
+//
+// Queryable state uses this package rather than gRPC, which carries all other calls, because a lookup is little more
+// than its round trip. Over loopback a call of 64 bytes takes 0.41 of the time of a unary gRPC call with one caller,
+// and 0.23 with 64 callers (BenchmarkCall).
 //
 // Invariants:
 //

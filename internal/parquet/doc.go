@@ -1,9 +1,13 @@
-// Package parquet reads and writes the flat columns of Parquet files.
+// Package parquet reads and writes Parquet files. It is the only Parquet implementation that Weir links.
 //
-// Words are those of the format: a file has row groups, a row group a chunk for each column, a
-// chunk pages. A column is flat if each row has one value of it, or none; others are known by name
-// and can't be read. Values come as they are stored: what a number means, such as a day or an
-// amount, is the column's [Meaning].
+// It is written by hand because reading Parquet dominates many jobs. On the same files, package file decodes rows into
+// structs with it 2.6 to 3.3 times as fast as arrow-go v18 decodes them into Arrow arrays (BenchmarkRead in
+// bench/nexmark). The tests use arrow-go as an independent reader and writer.
+//
+// The terms are those of the format: a file has row groups, a row group has a chunk for each column, and a chunk has
+// pages. A column is flat if each row has at most one value of it. Flat columns are read page by page, with values as
+// they are stored; the column's [Meaning] is its logical type. Nested columns are read and written row by row, as JSON:
+// see [Footer.ReadJSON].
 //
 //	footer, err := parquet.ReadFooter(r, size)
 //	c := footer.Open(r, group, column)
@@ -17,7 +21,7 @@
 //  1. No input makes it panic, or take much more memory than a page and its dictionary have.
 //  2. What is read is what was written: a length, a count or an encoding that does not fit is an
 //     error that wraps [ErrDamaged]. What is sound and not known here wraps [ErrUnsupported].
-//  3. Nothing is allocated for a value. Texts are lent: see [Values].
+//  3. Nothing is allocated for a value of a flat column. Strings are borrowed: see [Values].
 //
 // A [Column] and a [Writer] belong to one goroutine; a [Footer] does not change.
 package parquet

@@ -130,7 +130,7 @@ chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for l
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
 	printf '==> kills of processes\n'; \
 	WEIR_CHAOS=1 WEIR_KAFKA=127.0.0.1:19092 \
-		go test -count=1 -v -timeout 15m -tags integration,$(tags) -skip '^TestClusters$$' ./internal/testkit/chaos
+		go test -count=1 -v -timeout 15m -tags integration,$(tags) -skip '^TestClusters$$' ./internal/systemtest/chaos
 
 SIM_SEEDS ?= 500
 
@@ -150,7 +150,7 @@ chaos-cluster: ## CHAOS_SEEDS schedules of faults over clusters of five agents, 
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
 	printf '==> $(CHAOS_SEEDS) schedules over real clusters\n'; \
 	WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_CLUSTERS=$(CHAOS_SEEDS) WEIR_CHAOS_FAULTS=$(CHAOS_FAULTS) WEIR_KAFKA=127.0.0.1:19092 \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestClusters$$' ./internal/testkit/chaos
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestClusters$$' ./internal/systemtest/chaos
 	$(if $(CHAOS_FAULTS),,$(call stage,$(SIM_SEEDS) schedules over simulated clusters,$(MAKE) sim))
 
 # A schedule has two kills, and runs once for each language.
@@ -159,7 +159,7 @@ BEAM_SEEDS ?= 5
 chaos-beam: ## BEAM_SEEDS schedules of kills while Beam's pipelines run, in Go and in Python
 	$(call stage,fetch the Python SDK of Beam,scripts/beam/suites install $(BEAM_DIR) python)
 	@WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_BEAM=$(BEAM_SEEDS) WEIR_BEAM_PYTHON=$(BEAM_DIR)/venv/bin/python \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) ./internal/testkit/chaos/beam
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) ./internal/systemtest/chaos/beam
 
 # SOAK_TIME=4m only shows that it works.
 SOAK_TIME ?= 1h
@@ -170,7 +170,7 @@ soak: ## run the clickstream example on a cluster for SOAK_TIME; fail if epochs 
 # Two seconds of it are part of make test.
 .PHONY: fuzz-ports
 fuzz-ports: ## send garbage to every port of a cluster with TLS and tokens, for FUZZ_TIME
-	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/testkit/rig
+	@WEIR_FUZZ_TIME=$(FUZZ_TIME) go test -count=1 -v -timeout 30m -run '^TestPorts$$' ./internal/localcluster
 
 # The tests that compare with the releases record a new one instead. Only tests and docs may differ from COMMIT.
 COMMIT ?= $(shell git rev-parse --short=8 HEAD)
@@ -178,7 +178,7 @@ COMMIT ?= $(shell git rev-parse --short=8 HEAD)
 .PHONY: released
 released: ## record COMMIT as a release: its API, names and stored jobs, against which later versions are tested
 	@git diff --stat --exit-code $(COMMIT) -- '*.go' go.mod ':!*_test.go' ':!internal/testkit' || { echo 'the source differs from $(COMMIT)'; exit 1; }
-	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored|StoredSQL)$$' ./internal/testkit/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
+	@WEIR_RELEASED=$(COMMIT) $(gotest) -count=1 -run '^Test(API|Released|Stored|StoredSQL)$$' ./internal/systemtest/upgrade ./cmd/weir ./sdk/run ./agent/config ./web
 
 # The first run for a platform compiles everything for it.
 VERSION   ?=
@@ -197,7 +197,7 @@ release-check: ## make a release for this platform, install it, and use it witho
 lint: $(GOLANGCI) ## format, go.mod, linters and type checkers, the rules of the tree
 	$(call stage,gofmt,unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [[ -n $$unformatted ]]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi)
 	$(call stage,go mod tidy,go mod tidy -diff)
-	$(call stage,golangci-lint,$(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/invariants)
+	$(call stage,golangci-lint,$(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/base/invariants)
 	$(call stage,shell$(comma) Python and TypeScript,scripts/lint/run .cache/lint)
 	$(call stage,rules of the tree,go test ./internal/lint)
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/web"
 )
 
@@ -21,7 +21,7 @@ type keyedStates struct {
 	a  *Agent
 	mu struct {
 		sync.Mutex
-		jobs   map[string]*serve.Job
+		jobs   map[string]*queryable.Job
 		peers  map[string]*statePeer
 		closed bool
 	}
@@ -30,7 +30,7 @@ type keyedStates struct {
 // statePeer is a connection that is made once.
 type statePeer struct {
 	made chan struct{} // closed when it is, or could not be
-	*serve.Peer
+	*queryable.Peer
 	err error
 }
 
@@ -50,9 +50,9 @@ func (b *backend) KeyedState(name string) (web.KeyedState, error) {
 	j := k.mu.jobs[name]
 	if j == nil {
 		if k.mu.jobs == nil {
-			k.mu.jobs, k.mu.peers = map[string]*serve.Job{}, map[string]*statePeer{}
+			k.mu.jobs, k.mu.peers = map[string]*queryable.Job{}, map[string]*statePeer{}
 		}
-		j = serve.NewJob(name, &stateExecutors{k, name})
+		j = queryable.NewJob(name, &stateExecutors{k, name})
 		k.mu.jobs[name] = j
 	}
 	return j, nil
@@ -89,7 +89,7 @@ func (e *stateExecutors) List() ([]string, error) {
 const reachWithin = 2 * time.Second
 
 // At is the connection to an executor, made by the first who wants it.
-func (e *stateExecutors) At(ctx context.Context, addr string) (serve.Executor, error) {
+func (e *stateExecutors) At(ctx context.Context, addr string) (queryable.Executor, error) {
 	k := e.k
 	k.mu.Lock()
 	p := k.mu.peers[addr]
@@ -122,7 +122,7 @@ func (e *stateExecutors) At(ctx context.Context, addr string) (serve.Executor, e
 }
 
 // Ready is the connection to an executor if it is made.
-func (e *stateExecutors) Ready(addr string) serve.Beginner {
+func (e *stateExecutors) Ready(addr string) queryable.Beginner {
 	e.k.mu.Lock()
 	defer e.k.mu.Unlock()
 	p := e.k.mu.peers[addr]
@@ -155,7 +155,7 @@ func (p *statePeer) gone() bool {
 	}
 }
 
-func (k *keyedStates) dial(addr string) (*serve.Peer, error) {
+func (k *keyedStates) dial(addr string) (*queryable.Peer, error) {
 	ctx, stop := context.WithTimeout(context.Background(), reachWithin)
 	defer stop()
 	dial := k.a.o.Host.Dial
@@ -176,7 +176,7 @@ func (k *keyedStates) dial(addr string) (*serve.Peer, error) {
 		}
 		c = t
 	}
-	p, err := serve.NewPeer(c)
+	p, err := queryable.NewPeer(c)
 	if err != nil {
 		return nil, fmt.Errorf("an executor at %s: %w", addr, err)
 	}

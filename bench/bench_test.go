@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/bench/text"
-	"github.com/weirflow/weir/internal/invariants"
-	"github.com/weirflow/weir/internal/testkit/rig"
+	"github.com/weirflow/weir/internal/base/invariants"
+	"github.com/weirflow/weir/internal/localcluster"
 	"github.com/weirflow/weir/sdk/run"
 )
 
@@ -56,7 +56,7 @@ func TestCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds weir")
 	}
-	weir, err := rig.Build(t.Context(), t.TempDir(), "cmd/weir")
+	weir, err := localcluster.Build(t.Context(), t.TempDir(), "cmd/weir")
 	if err != nil {
 		t.Fatal(err)
 	}

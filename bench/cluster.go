@@ -9,7 +9,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
-	"github.com/weirflow/weir/internal/testkit/rig"
+	"github.com/weirflow/weir/internal/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -22,7 +22,7 @@ type rigged struct {
 
 // cluster is one of real processes, of this same program.
 type cluster struct {
-	*rig.Cluster
+	*localcluster.Cluster
 }
 
 // onCluster runs f beside a cluster in a temporary directory, and ends it.
@@ -37,7 +37,7 @@ func onCluster(ctx context.Context, o rigged, f func(context.Context, *cluster) 
 		return fmt.Errorf("a place for a cluster: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	c, err := rig.Start(ctx, rig.Options{Binary: o.weir, Dir: dir, Servers: max(1, o.servers), Workers: o.workers, Slots: o.slots})
+	c, err := localcluster.Start(ctx, localcluster.Options{Binary: o.weir, Dir: dir, Servers: max(1, o.servers), Workers: o.workers, Slots: o.slots})
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 )
 
 // chained is the inlet of a chain such as most jobs have: a map, a filter, a function that does

@@ -6,7 +6,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/keyhash"
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/shuffle/local"
 	"github.com/weirflow/weir/shuffle/shuffletest"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/layout"
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 )
 
 // Ahead prefetches the lists for the given hashes; grows indicates that they will be appended to. It affects only

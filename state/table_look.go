@@ -5,7 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 )
 
 // AtOnce is the number of entries that are looked up together: enough for their cache misses to overlap, and few enough

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/frames"
+	"github.com/weirflow/weir/internal/base/frames"
 )
 
 // KeyedState answers for the keyed state of one job that runs.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/frames"
+	"github.com/weirflow/weir/internal/base/frames"
 )
 
 // stateCalls is a connection for look-ups in a job's state, which cost a part of what requests of HTTP do. It is made

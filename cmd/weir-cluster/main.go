@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/weirflow/weir/internal/testkit/rig"
+	"github.com/weirflow/weir/internal/localcluster"
 )
 
 // startWithin is how long a host that is slow may take.
@@ -31,13 +31,13 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	if err := run(ctx, os.Stdout, rig.Options{Binary: *weir, Servers: *servers, Workers: *workers, Slots: *slots, Secure: true}); err != nil {
+	if err := run(ctx, os.Stdout, localcluster.Options{Binary: *weir, Servers: *servers, Workers: *workers, Slots: *slots, Secure: true}); err != nil {
 		fmt.Fprintln(os.Stderr, "weir-cluster:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, w io.Writer, o rig.Options) (err error) {
+func run(ctx context.Context, w io.Writer, o localcluster.Options) (err error) {
 	if o.Dir, err = os.MkdirTemp("", "weir-cluster-"); err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func run(ctx context.Context, w io.Writer, o rig.Options) (err error) {
 	starting, cancel := context.WithTimeout(ctx, startWithin)
 	defer cancel()
 	began := time.Now()
-	c, err := rig.Start(starting, o)
+	c, err := localcluster.Start(starting, o)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil // it was not wanted any more
@@ -75,7 +75,7 @@ func run(ctx context.Context, w io.Writer, o rig.Options) (err error) {
 const downFor = 15 * time.Second
 
 // watch starts a node again some time after it was killed.
-func watch(ctx context.Context, w io.Writer, n *rig.Node) {
+func watch(ctx context.Context, w io.Writer, n *localcluster.Node) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -96,7 +96,7 @@ func watch(ctx context.Context, w io.Writer, n *rig.Node) {
 }
 
 // say prints what to try. What is typed works in any directory of the repository's.
-func say(ctx context.Context, w io.Writer, c *rig.Cluster, took time.Duration) error {
+func say(ctx context.Context, w io.Writer, c *localcluster.Cluster, took time.Duration) error {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return err

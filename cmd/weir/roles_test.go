@@ -15,19 +15,19 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/testkit/rig"
+	"github.com/weirflow/weir/internal/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
 
 // rolesCluster is a cluster of real agents with tokens, where SQL may access dir, which contains the cluster's files.
 type rolesCluster struct {
-	*rig.Cluster
+	*localcluster.Cluster
 	t   *testing.T
 	ctx context.Context
 	dir string
 }
 
-func startRolesCluster(t *testing.T, o rig.Options, executorUser string) *rolesCluster {
+func startRolesCluster(t *testing.T, o localcluster.Options, executorUser string) *rolesCluster {
 	if testing.Short() {
 		t.Skip("it starts a real cluster")
 	}
@@ -48,7 +48,7 @@ func startRolesCluster(t *testing.T, o rig.Options, executorUser string) *rolesC
 			m["executor_user"], m["data_dir"] = executorUser, filepath.Join(c.dir, "agent-data")
 		}
 	}
-	c.Cluster, err = rig.Start(ctx, o)
+	c.Cluster, err = localcluster.Start(ctx, o)
 	c.must(err)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
@@ -73,7 +73,7 @@ func (c *rolesCluster) plant(name, content string, mode os.FileMode) string {
 }
 
 // ask sends one request, without retries: a POST if there is a body.
-func (c *rolesCluster) ask(n *rig.Node, role token.Role, path string, body any) (status int, response string) {
+func (c *rolesCluster) ask(n *localcluster.Node, role token.Role, path string, body any) (status int, response string) {
 	method, data := http.MethodGet, []byte(nil)
 	if body != nil {
 		method = http.MethodPost
@@ -129,7 +129,7 @@ func selectFrom(path string) api.SQLRequest {
 }
 
 func TestRoles(t *testing.T) {
-	c := startRolesCluster(t, rig.Options{Servers: 3, ServerSlots: 2}, "")
+	c := startRolesCluster(t, localcluster.Options{Servers: 3, ServerSlots: 2}, "")
 	const blackhole = "CREATE TABLE out (n int) WITH (connector = 'blackhole'); INSERT INTO out "
 
 	// SQL reads below its locations, but not elsewhere, and not the agent's files that are there.
@@ -217,7 +217,7 @@ func TestExecutorUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can start a process as another user")
 	}
-	c := startRolesCluster(t, rig.Options{}, "54321:54321")
+	c := startRolesCluster(t, localcluster.Options{}, "54321:54321")
 	c.wants("permission denied", token.Submit, "/v1/sql", selectFrom(c.plant("private.csv", "n\n1\n", 0o600)))
 	out := filepath.Join(c.dir, "out")
 	c.must(errors.Join(os.Mkdir(out, 0o700), os.Chown(out, 54321, 54321)))

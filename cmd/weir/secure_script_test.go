@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/weirflow/weir/internal/testkit/rig"
+	"github.com/weirflow/weir/internal/localcluster"
 )
 
 // TestSecureScripts runs testdata/secure: all commands against a cluster of real processes,
@@ -28,7 +28,7 @@ func TestSecureScripts(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c, err := rig.Start(ctx, rig.Options{Binary: weir, Dir: t.TempDir(), Servers: 3, Workers: 2, Slots: 8, Secure: true,
+	c, err := localcluster.Start(ctx, localcluster.Options{Binary: weir, Dir: t.TempDir(), Servers: 3, Workers: 2, Slots: 8, Secure: true,
 		Configure: func(_ int, c map[string]any) {
 			// 20 MB are more than the job here, and less than what is to be refused.
 			c["limits"] = map[string]any{"artifact": "64MB"}

@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 )
 
 // liveFlags are for the state of jobs that run.
@@ -153,14 +153,14 @@ func (f *stateFlags) named(ctx context.Context, args []string, name string) erro
 		return err
 	}
 	defer src.close()
-	var all []serve.Name
+	var all []queryable.Name
 	names := namesOf(src.m)
 	for _, s := range statesOf(src.m) {
 		if s.Kind != "timers" {
-			all = append(all, serve.Name{Operator: s.Operator, OperatorName: names[s.Operator], State: s.Name})
+			all = append(all, queryable.Name{Operator: s.Operator, OperatorName: names[s.Operator], State: s.Name})
 		}
 	}
-	i, err := serve.Choose(all, name)
+	i, err := queryable.Choose(all, name)
 	if told := (*api.Error)(nil); errors.As(err, &told) {
 		return errors.New(told.Error())
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/octets"
+	"github.com/weirflow/weir/internal/base/octets"
 )
 
 // usual reads rows as nearly all are, in one pass: each in one line, with the columns that the header has, and with quotes only around whole

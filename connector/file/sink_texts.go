@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/octets"
+	"github.com/weirflow/weir/internal/base/octets"
 )
 
 // validText reports whether a text is in UTF-8. Most are ASCII, which is told sooner.

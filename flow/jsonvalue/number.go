@@ -5,7 +5,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/octets"
+	"github.com/weirflow/weir/internal/base/octets"
 )
 
 // digits reads a number without sign and fraction, of up to 19 digits.

@@ -11,7 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow/layout"
-	"github.com/weirflow/weir/internal/octets"
+	"github.com/weirflow/weir/internal/base/octets"
 )
 
 // reader reads one value. Its methods report false where they give up.

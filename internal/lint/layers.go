@@ -11,24 +11,24 @@ import (
 // folder belongs to the longest member that it is in: sdk/run to sdk/run, sdk/x
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
-	{"flow", "table", "api", "internal/frames", "internal/invariants", "obs", "internal/lint", "internal/octets", "internal/prefetch"},
+	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet"},
-	{"operator", "serve"},
+	{"operator", "internal/queryable"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
 	{"internal/node"},
 	{"agent"},
-	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/testkit"},
-	{"cmd", "examples", "bench", "docs", "internal/testkit/browser", "internal/testkit/chaos", "internal/testkit/upgrade", "scripts/release"},
+	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/localcluster", "internal/testkit"},
+	{"cmd", "examples", "bench", "docs", "internal/systemtest", "scripts/release"},
 }
 
 // neighbours are the imports along one line that are allowed after all.
 var neighbours = map[[2]string]string{
-	{"cmd", "bench"}:            "`weir bench` runs the cases of bench and compares them with their floors",
-	{"flow", "internal/octets"}: "flow/jsonvalue reads numbers as connector/file does",
+	{"cmd", "bench"}:                 "`weir bench` runs the cases of bench and compares them with their floors",
+	{"flow", "internal/base/octets"}: "flow/jsonvalue reads numbers as connector/file does",
 }
 
 // forTests are the members that any test file may import: they exist for that.
-var forTests = []string{"internal/testkit", "bench/text"}
+var forTests = []string{"internal/testkit", "internal/localcluster", "bench/text"}
 
 // asUser is what the tests of a member may import in addition, if they are in an
 // external test package: the member's examples are programs as users write them.
@@ -37,7 +37,7 @@ var asUser = map[string][]string{"sdk": {"sdk/run", "connector"}, "connector": {
 // only says of a member what it may import of the tree, where that is less than
 // all the lower lines.
 var only = map[string][]string{
-	"web": {"api", "internal/frames"}, // the UI can do what any client can, and no more
+	"web": {"api", "internal/base/frames"}, // the UI can do what any client can, and no more
 }
 
 // memberOf finds the member that dir belongs to and its layer, from 1.

@@ -9,24 +9,24 @@ import (
 	"sync/atomic"
 
 	"github.com/weirflow/weir/cluster/certs"
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 )
 
 // asked answers servers of the cluster that ask for the keyed state of the tasks that run here. They connect to the
 // port to which other executors send records.
 type asked struct {
 	of   atomic.Pointer[elastic]
-	node *serve.Node
+	node *queryable.Node
 }
 
 func newAsked() *asked {
 	a := &asked{}
-	a.node = serve.NewNode(a)
+	a.node = queryable.NewNode(a)
 	return a
 }
 
-// Running is of serve.Process.
-func (a *asked) Running() *serve.Running {
+// Running is of queryable.Process.
+func (a *asked) Running() *queryable.Running {
 	if w := a.of.Load(); w != nil {
 		return w.Running()
 	}
@@ -36,7 +36,7 @@ func (a *asked) Running() *serve.Running {
 // answer takes a connection that begins as those of servers do. With TLS its certificate must be that of one: an
 // executor runs users' code.
 func (a *asked) answer(ctx context.Context, start []byte, c net.Conn) (bool, error) {
-	if !bytes.Equal(start, serve.Preamble()) {
+	if !bytes.Equal(start, queryable.Preamble()) {
 		return false, nil
 	}
 	if t, ok := c.(*tls.Conn); ok {
@@ -49,5 +49,5 @@ func (a *asked) answer(ctx context.Context, start []byte, c net.Conn) (bool, err
 			return true, err
 		}
 	}
-	return true, serve.Answer(ctx, c, a.node)
+	return true, queryable.Answer(ctx, c, a.node)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 )
 
 // elastic is a worker whose plan follows the job's parallelism: a deployment with another one
@@ -53,8 +53,8 @@ func (e *elastic) worker() waitable {
 }
 
 // Running is what the newest worker runs: nil in batch mode, whose tasks come and go.
-func (e *elastic) Running() *serve.Running {
-	if w, ok := e.worker().(serve.Process); ok {
+func (e *elastic) Running() *queryable.Running {
+	if w, ok := e.worker().(queryable.Process); ok {
 		return w.Running()
 	}
 	return nil

@@ -33,6 +33,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/obs/metrics"
 	"github.com/weirflow/weir/obs/traces"
@@ -41,7 +42,6 @@ import (
 	"github.com/weirflow/weir/runtime/worker"
 	"github.com/weirflow/weir/scheduler"
 	"github.com/weirflow/weir/scheduler/job"
-	"github.com/weirflow/weir/serve"
 	"github.com/weirflow/weir/shuffle"
 )
 
@@ -147,8 +147,8 @@ type Embedded struct {
 	worker atomic.Pointer[worker.Worker]
 }
 
-// Running is what can be asked for its keyed state; nil for nothing. It is of serve.Process.
-func (e *Embedded) Running() *serve.Running {
+// Running is what can be asked for its keyed state; nil for nothing. It is of queryable.Process.
+func (e *Embedded) Running() *queryable.Running {
 	if w := e.worker.Load(); w != nil {
 		return w.Running()
 	}

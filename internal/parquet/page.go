@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/weirflow/weir/internal/octets"
+	"github.com/weirflow/weir/internal/base/octets"
 )
 
 // pageHeader is what stands before a page.

@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/flow/keyhash"
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 )
 
 // flat is a table whose groups lie in its slots: a hash alone says which memory a record needs, so one wait serves it, and

@@ -10,7 +10,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/shuffle/spill"

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle/spill"
 )

@@ -4,7 +4,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 )
 
 // index says where groups are: 8 bytes a slot, with half of the mixed hash and the number

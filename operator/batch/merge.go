@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/shuffle/spill"
 )
 

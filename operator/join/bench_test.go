@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/window"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/state"
 )
 
@@ -40,7 +40,7 @@ func (t *Task) Ask(ctx context.Context, f func(state.Store) error) error {
 		wanted.Store(nil)
 		return context.Cause(ctx)
 	case <-t.ctx.Done():
-		return serve.ErrEnded
+		return queryable.ErrEnded
 	}
 }
 
@@ -60,7 +60,7 @@ func (t *Task) Post(f func(state.Store) error, done func(error), flush func()) e
 	// Who gives up still counts until the task gets there: a task that is held up would collect questions otherwise.
 	if t.asks.Add(1) > maxAsks {
 		t.asks.Add(-1)
-		return serve.ErrBusy
+		return queryable.ErrBusy
 	}
 	// It is not mail: an operator that yields is in the middle of using the state.
 	if !t.questions.put(func() error {
@@ -74,7 +74,7 @@ func (t *Task) Post(f func(state.Store) error, done func(error), flush func()) e
 		return nil
 	}) {
 		t.asks.Add(-1)
-		return serve.ErrEnded
+		return queryable.ErrEnded
 	}
 	t.signal()
 	return nil
@@ -140,7 +140,7 @@ func (t *Task) flushAnswers() {
 // answer calls f. A value of the user's that can't be encoded is no failure of the task here.
 func (t *Task) answer(f func(state.Store) error) (err error) {
 	if t.deaf {
-		return serve.ErrEnded
+		return queryable.ErrEnded
 	}
 	defer func() {
 		if r := recover(); r != nil {
@@ -253,7 +253,7 @@ func (v *epochViews) close() {
 // until a newer epoch is committed: then reads end with state.ErrViewClosed.
 func (t *Task) View(e flow.Epoch, hold time.Duration) (flow.Epoch, state.View, error) {
 	if t.cfg.Snapshots == nil {
-		return 0, nil, serve.ErrNoEpochs
+		return 0, nil, queryable.ErrNoEpochs
 	}
 	v := &t.views
 	v.asked.Store(time.Now().UnixNano())
@@ -265,9 +265,9 @@ func (t *Task) View(e flow.Epoch, hold time.Duration) (flow.Epoch, state.View, e
 	}
 	switch {
 	case v.mu.closed:
-		return 0, nil, serve.ErrEnded
+		return 0, nil, queryable.ErrEnded
 	case i < 0:
-		return v.mu.committed, nil, serve.ErrNoEpoch
+		return v.mu.committed, nil, queryable.ErrNoEpoch
 	}
 	one := &v.mu.all[i]
 	if hold > 0 {

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/obs"
-	"github.com/weirflow/weir/serve"
 	"github.com/weirflow/weir/state"
 )
 
@@ -30,7 +30,7 @@ func TestAskInVain(t *testing.T) {
 	for range 2 * maxAsks {
 		err = task.Ask(gone, func(state.Store) error { called++; return nil })
 	}
-	if n := task.questions.count.Load(); n != maxAsks || !errors.Is(err, serve.ErrBusy) {
+	if n := task.questions.count.Load(); n != maxAsks || !errors.Is(err, queryable.ErrBusy) {
 		t.Errorf("%d questions wait, and the last one was told %v", n, err)
 	}
 	for task.questions.pending() {
@@ -46,7 +46,7 @@ func TestAskTooLate(t *testing.T) {
 	task := bareTask(t)
 	task.questions.close()
 	for range 2 * maxAsks {
-		if err := task.Ask(t.Context(), nil); !errors.Is(err, serve.ErrEnded) {
+		if err := task.Ask(t.Context(), nil); !errors.Is(err, queryable.ErrEnded) {
 			t.Fatal(err)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 )
 
 // enter records that the task calls an operator, or with nil that it does work of its own.
@@ -25,7 +25,7 @@ const stalledAfter = 5 * time.Second
 // stalled returns an error that wraps serve.ErrStalled if the task has been in one call of an operator for too long.
 func (t *Task) stalled() error {
 	if o, d := t.times.Call(time.Now()); d >= stalledAfter {
-		return fmt.Errorf("%w: operator %q (subtask %d) has been processing one batch for %s", serve.ErrStalled, o.Name, o.Subtask, d.Round(time.Second))
+		return fmt.Errorf("%w: operator %q (subtask %d) has been processing one batch for %s", queryable.ErrStalled, o.Name, o.Subtask, d.Round(time.Second))
 	}
 	return nil
 }

@@ -27,10 +27,10 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/runtime/task"
-	"github.com/weirflow/weir/serve"
 	"github.com/weirflow/weir/shuffle/wire"
 	"github.com/weirflow/weir/state"
 )
@@ -87,7 +87,7 @@ type Worker struct {
 		order   []*task.Task
 		living  int // tasks that have not ended
 		remote  remote
-		running *serve.Running // what is told to those who ask
+		running *queryable.Running // what is told to those who ask
 	}
 }
 
@@ -112,7 +112,7 @@ func New(ctx context.Context, opt Options) *Worker {
 }
 
 // Running is what can be asked for its state now; nil for nothing.
-func (w *Worker) Running() *serve.Running {
+func (w *Worker) Running() *queryable.Running {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.living == 0 {
@@ -142,7 +142,7 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 	}
 	w.mu.attempt, w.mu.tasks, w.mu.order = b.attempt, map[flow.TaskID]*task.Task{}, b.tasks
 	w.mu.living, w.mu.remote = len(b.tasks), b.remote
-	w.mu.running = &serve.Running{Attempt: b.attempt, Plan: w.opt.Plan, Tasks: map[flow.TaskID]serve.Task{}, Places: b.remote.at}
+	w.mu.running = &queryable.Running{Attempt: b.attempt, Plan: w.opt.Plan, Tasks: map[flow.TaskID]queryable.Task{}, Places: b.remote.at}
 	for _, t := range b.tasks {
 		w.mu.tasks[t.ID()], w.mu.running.Tasks[t.ID()] = t, t
 	}

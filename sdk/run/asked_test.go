@@ -19,10 +19,10 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/connector/blackhole"
 	"github.com/weirflow/weir/connector/datagen"
-	"github.com/weirflow/weir/internal/frames"
+	"github.com/weirflow/weir/internal/base/frames"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
-	"github.com/weirflow/weir/serve"
 )
 
 // askedEnv has executors run askedNumbers.
@@ -53,7 +53,7 @@ func askedNumbers() { run.Main("numbers", countNumbers) }
 type reached struct {
 	mu    sync.Mutex
 	at    map[string]string // by process
-	peers map[string]*serve.Peer
+	peers map[string]*queryable.Peer
 }
 
 func (r *reached) set(name, addr string) {
@@ -75,7 +75,7 @@ func (r *reached) List() (all []string, _ error) {
 	return all, nil
 }
 
-func (r *reached) At(_ context.Context, addr string) (serve.Executor, error) {
+func (r *reached) At(_ context.Context, addr string) (queryable.Executor, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p := r.peers[addr]; p != nil {
@@ -89,14 +89,14 @@ func (r *reached) At(_ context.Context, addr string) (serve.Executor, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := serve.NewPeer(c)
+	p, err := queryable.NewPeer(c)
 	if err == nil {
 		r.peers[addr] = p
 	}
 	return p, err
 }
 
-func (r *reached) Ready(addr string) serve.Beginner {
+func (r *reached) Ready(addr string) queryable.Beginner {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p := r.peers[addr]; p != nil {
@@ -142,7 +142,7 @@ func values(a *api.StateAnswer) (map[string]map[int64]int64, error) {
 }
 
 // ask asks for some keys of all three states, and says what is wrong with the answer.
-func (m *model) ask(ctx context.Context, j *serve.Job, r *rand.Rand) error {
+func (m *model) ask(ctx context.Context, j *queryable.Job, r *rand.Rand) error {
 	keys := []json.RawMessage{}
 	for k := range askedKeys {
 		if r.IntN(3) > 0 || len(keys) == 0 {
@@ -228,7 +228,7 @@ func (m *model) look(ctx context.Context, state *client.State[int64, int64], r *
 }
 
 // served has a server answer for the job as web does.
-func served(t *testing.T, j *serve.Job) *client.Client {
+func served(t *testing.T, j *queryable.Job) *client.Client {
 	free := func(int) error { return nil }
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -271,7 +271,7 @@ func TestAsked(t *testing.T) {
 	t.Logf("seed %d", seed)
 	ps := newProcesses(t, 0, 2)
 	ps.spec.Args = []string{"--epoch=50ms"}
-	at := &reached{at: map[string]string{}, peers: map[string]*serve.Peer{}}
+	at := &reached{at: map[string]string{}, peers: map[string]*queryable.Peer{}}
 	defer at.close()
 	start := func(name string, term uint64, control string) (*process, string) {
 		p := ps.start(name, term, control)
@@ -281,7 +281,7 @@ func TestAsked(t *testing.T) {
 	}
 	co, control := start("co", 1, "")
 	a, _ := start("a", 1, control)
-	j := serve.NewJob("numbers", at)
+	j := queryable.NewJob("numbers", at)
 	m := &model{read: map[uint64]int64{}}
 	ctx, stop := context.WithCancel(t.Context())
 	var asking sync.WaitGroup

@@ -13,16 +13,16 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/frames"
+	"github.com/weirflow/weir/internal/base/frames"
 	"github.com/weirflow/weir/internal/node"
-	"github.com/weirflow/weir/serve"
+	"github.com/weirflow/weir/internal/queryable"
 )
 
 // askedJob is a job that can be asked for its keyed state as soon as it is made.
 type askedJob struct{ atomic.Pointer[node.Embedded] }
 
 // Running is of serve.Process.
-func (a *askedJob) Running() *serve.Running {
+func (a *askedJob) Running() *queryable.Running {
 	if e := a.Load(); e != nil {
 		return e.Running()
 	}
@@ -34,8 +34,8 @@ const maxQuery = 1 << 20
 
 // answerState answers look-ups in the job's keyed state as a server of a cluster does. There are no tokens here, so it
 // answers programs of this host only, also where everybody may have the figures.
-func answerState(mux *http.ServeMux, job string, of serve.Process) {
-	j := serve.Alone(job, of)
+func answerState(mux *http.ServeMux, job string, of queryable.Process) {
+	j := queryable.Alone(job, of)
 	free := func(int) error { return nil }
 	for path, answer := range map[string]func(w http.ResponseWriter, r *http.Request) (any, error){
 		"GET /v1/jobs/{job}/states": func(_ http.ResponseWriter, r *http.Request) (any, error) { return j.States(r.Context()) },

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/shuffle/local"
 	"github.com/weirflow/weir/shuffle/shuffletest"

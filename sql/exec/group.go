@@ -6,7 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/plan"
 	"github.com/weirflow/weir/state"

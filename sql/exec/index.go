@@ -3,7 +3,7 @@ package exec
 import (
 	"strings"
 
-	"github.com/weirflow/weir/internal/prefetch"
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/table"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/keyhash"
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/memory"
 	"github.com/weirflow/weir/state/statetest"

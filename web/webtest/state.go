@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/weirflow/weir/api"
-	"github.com/weirflow/weir/internal/frames"
+	"github.com/weirflow/weir/internal/base/frames"
 	"github.com/weirflow/weir/web"
 )
 

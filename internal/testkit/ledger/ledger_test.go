@@ -14,10 +14,10 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/internal/node/execution"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/internal/testkit/ledger"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/sdk"
-	"github.com/weirflow/weir/serve"
 )
 
 // These tests run real jobs on the fake clock of a synctest bubble, and watch them as the leader of a cluster does.
@@ -199,7 +199,7 @@ func TestHang(t *testing.T) {
 		}
 
 		began := time.Now()
-		_, err := serve.Alone("ledger", j.embedded).GetOne(t.Context(), "", "balance", "a0", "")
+		_, err := queryable.Alone("ledger", j.embedded).GetOne(t.Context(), "", "balance", "a0", "")
 		if err == nil || !strings.Contains(err.Error(), `operator "book" (subtask 0) has been processing one batch for 2m30s`) || time.Since(began) > 0 {
 			t.Errorf("the lookup returned after %s: %v", time.Since(began), err)
 		}

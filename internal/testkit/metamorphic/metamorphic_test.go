@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 )
 
 // TestSurvives kills the processes of a job, and wants the result of one that was left

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weirflow/weir/internal/invariants"
+	"github.com/weirflow/weir/internal/base/invariants"
 )
 
 var (

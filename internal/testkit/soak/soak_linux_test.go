@@ -15,7 +15,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
-	"github.com/weirflow/weir/internal/testkit/rig"
+	"github.com/weirflow/weir/internal/localcluster"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -58,7 +58,7 @@ type soak struct {
 	say     func(format string, args ...any)
 	dir     string
 	load    Load
-	c       *rig.Cluster
+	c       *localcluster.Cluster
 	minutes int // that were written
 	all     []Sample
 }
@@ -70,17 +70,17 @@ func (s *soak) input() string { return filepath.Join(s.dir, "clicks") }
 func (s *soak) state() string { return filepath.Join(s.dir, "state") }
 
 func (s *soak) run(ctx context.Context, lasts time.Duration) (rows []Row, err error) {
-	weir, err := rig.Build(ctx, s.dir, "cmd/weir")
+	weir, err := localcluster.Build(ctx, s.dir, "cmd/weir")
 	if err != nil {
 		return nil, err
 	}
-	example, err := rig.Build(ctx, s.dir, "examples/clickstream")
+	example, err := localcluster.Build(ctx, s.dir, "examples/clickstream")
 	if err != nil {
 		return nil, err
 	}
 	starting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if s.c, err = rig.Start(starting, rig.Options{Binary: weir, Dir: filepath.Join(s.dir, "cluster"), Workers: 1, Configure: limits}); err != nil {
+	if s.c, err = localcluster.Start(starting, localcluster.Options{Binary: weir, Dir: filepath.Join(s.dir, "cluster"), Workers: 1, Configure: limits}); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.c.Close()) }()

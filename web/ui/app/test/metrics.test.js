@@ -1,4 +1,4 @@
-// Tests of the backlog, record counts and counters of a real job. See internal/testkit/browser/metrics_test.go.
+// Tests of the backlog, record counts and counters of a real job. See internal/systemtest/browser/metrics_test.go.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { accessible, enter, launch, shot } from "./chromium.js";

@@ -11,7 +11,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whether this server can do its work */
+        /** Check whether this server is healthy */
         get: operations["health"];
         put?: never;
         post?: never;
@@ -28,7 +28,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** This document */
+        /** Get this OpenAPI document */
         get: operations["openapi"];
         put?: never;
         post?: never;
@@ -47,7 +47,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Have a browser send a token from then on, in a cookie that no page can read */
+        /** Log in: store a token in an HttpOnly cookie, which the browser sends with later requests */
         post: operations["logIn"];
         delete?: never;
         options?: never;
@@ -65,8 +65,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Have a browser forget its token
-         * @description Takes a token with the role read.
+         * Log out: remove the token cookie
+         * @description Requires a token with the role read.
          */
         post: operations["logOut"];
         delete?: never;
@@ -83,8 +83,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Who asks, and what they may do
-         * @description Takes a token with the role read.
+         * Get the caller's name and role
+         * @description Requires a token with the role read.
          */
         get: operations["getCaller"];
         put?: never;
@@ -103,8 +103,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Who leads
-         * @description Takes a token with the role read.
+         * Get the current leader
+         * @description Requires a token with the role read.
          */
         get: operations["leader"];
         put?: never;
@@ -123,8 +123,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The agents that gossip knows
-         * @description Takes a token with the role read.
+         * List the gossip members
+         * @description Requires a token with the role read.
          */
         get: operations["listMembers"];
         put?: never;
@@ -143,14 +143,14 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The jobs, those that have ended too
-         * @description Takes a token with the role read.
+         * List jobs, including those that have ended
+         * @description Requires a token with the role read.
          */
         get: operations["listJobs"];
         put?: never;
         /**
-         * Hand in a job, or a new version of one
-         * @description Takes a token with the role submit.
+         * Submit a job, or a new version of a job
+         * @description Requires a token with the role submit.
          */
         post: operations["submitJob"];
         delete?: never;
@@ -167,13 +167,17 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * A job with its executors
-         * @description Takes a token with the role read.
+         * Get a job and its executors
+         * @description Requires a token with the role read.
          */
         get: operations["getJob"];
         put?: never;
         post?: never;
-        delete?: never;
+        /**
+         * Delete an ended job; its checkpoints and savepoints remain
+         * @description Requires a token with the role submit.
+         */
+        delete: operations["deleteJob"];
         options?: never;
         head?: never;
         patch?: never;
@@ -187,8 +191,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The plan that a job runs
-         * @description Takes a token with the role read.
+         * Get a job's execution plan
+         * @description Requires a token with the role read.
          */
         get: operations["getGraph"];
         put?: never;
@@ -207,8 +211,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * What a job does just now
-         * @description Takes a token with the role read.
+         * Get a job's current metrics
+         * @description Requires a token with the role read.
          */
         get: operations["getStats"];
         put?: never;
@@ -227,8 +231,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * How a job has done in the last hour
-         * @description Takes a token with the role read.
+         * Get a job's metrics for the last hour
+         * @description Requires a token with the role read.
          */
         get: operations["getHistory"];
         put?: never;
@@ -247,8 +251,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * What happened to a job
-         * @description Takes a token with the role read.
+         * List a job's events
+         * @description Requires a token with the role read.
          */
         get: operations["listEvents"];
         put?: never;
@@ -267,8 +271,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * What happened to a job, and what happens, until it has ended
-         * @description Takes a token with the role read.
+         * Stream a job's past and new events until it has ended
+         * @description Requires a token with the role read.
          */
         get: operations["streamEvents"];
         put?: never;
@@ -288,7 +292,7 @@ export interface paths {
         };
         /**
          * What a job's executors wrote
-         * @description Takes a token with the role read.
+         * @description Takes a token with the role data.
          */
         get: operations["readLogs"];
         put?: never;
@@ -307,8 +311,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * A profile of an executor of a job, for go tool pprof
-         * @description Takes a token with the role admin.
+         * Profile an executor of a job, for go tool pprof
+         * @description Requires a token with the role admin.
          */
         get: operations["profileJob"];
         put?: never;
@@ -327,10 +331,50 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Where the tasks of an operator spend their time, by function
-         * @description Takes a token with the role admin.
+         * Get a flame graph of an operator's tasks
+         * @description Requires a token with the role admin.
          */
         get: operations["getFlame"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/jobs/{job}/subtasks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * The metrics of each subtask of an operator
+         * @description Takes a token with the role read.
+         */
+        get: operations["listSubtasks"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/jobs/{job}/checkpoints/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * The recent checkpoints of a running job with their timing, including pending and aborted ones
+         * @description Takes a token with the role read.
+         */
+        get: operations["getCheckpointHistory"];
         put?: never;
         post?: never;
         delete?: never;
@@ -347,8 +391,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The keyed states of a job that runs, with their types
-         * @description Takes a token with the role read.
+         * List the keyed states of a running job, with their types
+         * @description Requires a token with the role read.
          */
         get: operations["listStates"];
         put?: never;
@@ -367,14 +411,14 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * What a state of a job that runs has for a key
-         * @description Takes a token with the role data.
+         * Get the value of one key from a running job's state
+         * @description Requires a token with the role data.
          */
         get: operations["getState"];
         put?: never;
         /**
-         * What states of a job that runs have for many keys, all of one epoch if that is wanted
-         * @description Takes a token with the role data.
+         * Get the values of many keys from a running job's states, optionally all as of one checkpoint
+         * @description Requires a token with the role data.
          */
         post: operations["getStates"];
         delete?: never;
@@ -391,8 +435,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * A connection for many look-ups in a second, as package client has them
-         * @description Takes a token with the role data.
+         * Open a connection for high-rate state queries, as used by the Go client
+         * @description Requires a token with the role data.
          */
         get: operations["callStates"];
         put?: never;
@@ -411,8 +455,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The entries of a state at the newest epoch, page by page
-         * @description Takes a token with the role data.
+         * Scan the entries of a state as of the latest checkpoint, page by page
+         * @description Requires a token with the role data.
          */
         get: operations["scanState"];
         put?: never;
@@ -431,8 +475,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Some of the records that pass an edge of a job's graph
-         * @description Takes a token with the role data.
+         * Sample the records on an edge of a job's graph
+         * @description Requires a token with the role data.
          */
         get: operations["sampleRecords"];
         put?: never;
@@ -451,8 +495,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The checkpoints of a job that are kept
-         * @description Takes a token with the role read.
+         * List a job's retained checkpoints
+         * @description Requires a token with the role read.
          */
         get: operations["listCheckpoints"];
         put?: never;
@@ -471,8 +515,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The savepoints of a job
-         * @description Takes a token with the role read.
+         * List a job's savepoints
+         * @description Requires a token with the role read.
          */
         get: operations["listSavepoints"];
         put?: never;
@@ -493,8 +537,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * End the sources of a job, and let it finish
-         * @description Takes a token with the role submit.
+         * Stop a job's sources and let it drain
+         * @description Requires a token with the role submit.
          */
         post: operations["stopJob"];
         delete?: never;
@@ -513,8 +557,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * End a job as it is
-         * @description Takes a token with the role submit.
+         * Cancel a job immediately
+         * @description Requires a token with the role submit.
          */
         post: operations["cancelJob"];
         delete?: never;
@@ -533,8 +577,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Take a savepoint; with stop, end the job with it
-         * @description Takes a token with the role submit.
+         * Take a savepoint; with stop, also stop the job
+         * @description Requires a token with the role submit.
          */
         post: operations["saveJob"];
         delete?: never;
@@ -553,8 +597,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Start a job again from its newest checkpoint
-         * @description Takes a token with the role submit.
+         * Restart a job from its latest checkpoint
+         * @description Requires a token with the role submit.
          */
         post: operations["restartJob"];
         delete?: never;
@@ -573,8 +617,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Have an earlier version of a job go on from its newest checkpoint
-         * @description Takes a token with the role submit.
+         * Roll back a job to an earlier version, which resumes from the latest checkpoint
+         * @description Requires a token with the role submit.
          */
         post: operations["rollbackJob"];
         delete?: never;
@@ -593,10 +637,118 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Give a job another parallelism
-         * @description Takes a token with the role submit.
+         * Change the parallelism of a job
+         * @description Requires a token with the role submit.
          */
         post: operations["rescaleJob"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/schedules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the cron schedules, each with its latest run
+         * @description Requires a token with the role read.
+         */
+        get: operations["listSchedules"];
+        put?: never;
+        /**
+         * Create or replace the cron schedule of a job
+         * @description Requires a token with the role submit.
+         */
+        post: operations["setSchedule"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/schedules/{job}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a schedule and its run history
+         * @description Requires a token with the role read.
+         */
+        get: operations["getSchedule"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete a schedule and its run history
+         * @description Requires a token with the role submit.
+         */
+        delete: operations["deleteSchedule"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/schedules/{job}/pause": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Pause a schedule
+         * @description Requires a token with the role submit.
+         */
+        post: operations["pauseSchedule"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/schedules/{job}/resume": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Resume a paused schedule
+         * @description Requires a token with the role submit.
+         */
+        post: operations["resumeSchedule"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/schedules/{job}/run": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Start a run of a schedule now
+         * @description Requires a token with the role submit.
+         */
+        post: operations["runSchedule"];
         delete?: never;
         options?: never;
         head?: never;
@@ -613,8 +765,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Run a text of SQL on this server while the request lasts, and show its result
-         * @description Takes a token with the role submit.
+         * Run SQL on this server for the duration of the request, and return the result
+         * @description Requires a token with the role submit.
          */
         post: operations["runSQL"];
         delete?: never;
@@ -631,13 +783,13 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Whether a program is there
-         * @description Takes a token with the role read.
+         * Check whether a program has been uploaded
+         * @description Requires a token with the role read.
          */
         get: operations["getArtifact"];
         /**
-         * Upload a program; its hash is that of the body
-         * @description Takes a token with the role submit.
+         * Upload a program; the hash in the path must be the hash of the body
+         * @description Requires a token with the role submit.
          */
         put: operations["putArtifact"];
         post?: never;
@@ -655,8 +807,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The agents, as the leader sees them
-         * @description Takes a token with the role read.
+         * List the agents, as the leader sees them
+         * @description Requires a token with the role read.
          */
         get: operations["listNodes"];
         put?: never;
@@ -675,8 +827,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * An agent
-         * @description Takes a token with the role read.
+         * Get an agent
+         * @description Requires a token with the role read.
          */
         get: operations["getNode"];
         put?: never;
@@ -697,8 +849,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Give an agent nothing new, and empty it
-         * @description Takes a token with the role admin.
+         * Drain an agent: stop scheduling on it and move its jobs
+         * @description Requires a token with the role admin.
          */
         post: operations["drainNode"];
         delete?: never;
@@ -717,8 +869,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Give work to an agent again
-         * @description Takes a token with the role admin.
+         * Allow scheduling on a drained agent again
+         * @description Requires a token with the role admin.
          */
         post: operations["undrainNode"];
         delete?: never;
@@ -735,8 +887,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * What goes on in this agent and its executors, for Prometheus
-         * @description Takes a token with the role read.
+         * Get the metrics of this agent and its executors, for Prometheus
+         * @description Requires a token with the role read.
          */
         get: operations["metrics"];
         put?: never;
@@ -755,8 +907,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The profiles that can be taken of this agent
-         * @description Takes a token with the role admin.
+         * List the available profiles of this agent
+         * @description Requires a token with the role admin.
          */
         get: operations["profiles"];
         put?: never;
@@ -775,8 +927,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * A profile of this agent, for go tool pprof: profile is that of the CPU
-         * @description Takes a token with the role admin.
+         * Profile this agent, for go tool pprof; the kind profile is the CPU profile
+         * @description Requires a token with the role admin.
          */
         get: operations["profile"];
         put?: never;
@@ -795,8 +947,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The newest requests that changed something or were refused, as all servers have written them down
-         * @description Takes a token with the role admin.
+         * Read the audit log of all servers: the latest requests that changed something or were rejected
+         * @description Requires a token with the role admin.
          */
         get: operations["readAudit"];
         put?: never;
@@ -815,8 +967,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The names of the keys that gossip is sealed with, and who has them
-         * @description Takes a token with the role admin.
+         * List the gossip encryption keys and the agents that have them
+         * @description Requires a token with the role admin.
          */
         get: operations["listGossipKeys"];
         put?: never;
@@ -837,8 +989,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Have all agents open what is sealed with a key
-         * @description Takes a token with the role admin.
+         * Add a gossip key to all agents, so that they can decrypt with it
+         * @description Requires a token with the role admin.
          */
         post: operations["addGossipKey"];
         delete?: never;
@@ -857,8 +1009,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Have all agents seal with a key that all have
-         * @description Takes a token with the role admin.
+         * Make all agents encrypt with a gossip key that they all have
+         * @description Requires a token with the role admin.
          */
         post: operations["useGossipKey"];
         delete?: never;
@@ -877,8 +1029,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Have all agents forget a key that none uses
-         * @description Takes a token with the role admin.
+         * Remove an unused gossip key from all agents
+         * @description Requires a token with the role admin.
          */
         post: operations["removeGossipKey"];
         delete?: never;
@@ -891,28 +1043,28 @@ export interface paths {
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
-        /** @description AgentProblem is what is wrong with an agent. */
+        /** @description AgentProblem is an error on one agent. */
         AgentProblem: {
             agent: string;
             error: string;
         };
-        /** @description Alloc is one executor. */
+        /** @description Alloc is an allocation: one executor that is assigned to an agent. */
         Alloc: {
             id: string;
             job: string;
             node: string;
-            /** @description Version is the job's. */
+            /** @description Version is the version of the job. */
             version: number;
             coordinator: boolean;
             slots: number;
-            /** @description Term counts up with each new coordinator of the job: who has heard of a higher one refuses a lower. */
+            /** @description Term increases with each new coordinator of the job. It is a fencing token: a process that has seen a higher term rejects a lower one. */
             term: number;
-            /** @description Try is how many of the job's executors had failed in a row when it was started: who starts the next one waits the longer for it, and in the end gives up. */
+            /** @description Try is the number of consecutive executor failures of the job when this executor was started. It determines the backoff before the next one is started, and when the scheduler gives up. */
             try?: number;
-            /** @description Stop asks the agent to end it. */
+            /** @description Stop asks the agent to stop the executor. */
             stop?: boolean;
         };
-        /** @description AllocInfo is one executor of a job, with what its agent tells of it. */
+        /** @description AllocInfo is one executor of a job, with the status that its agent reports. */
         AllocInfo: {
             alloc: components["schemas"]["Alloc"];
             status: components["schemas"]["AllocStatus"];
@@ -920,112 +1072,139 @@ export interface components {
             /** @description Created is in microseconds since 1970. */
             created: number;
         };
-        /** @description AllocStatus is what an agent tells of one. */
+        /** @description AllocStatus is an executor's status, as reported by its agent. */
         AllocStatus: {
             alloc: string;
             /** @enum {string} */
             state: "pending" | "running" | "ended" | "failed" | "lost";
             pid?: number;
-            /** @description Data is where its partitions are served, Control where a coordinator is dialled. */
+            /** @description Data is the address of the executor's shuffle service, and Control is the RPC address of a coordinator. */
             data?: string;
             control?: string;
-            /** @description Exit says how it ended, for people: code or signal, with its last lines. */
+            /** @description Exit is a human-readable description of how the executor exited: its exit code or signal, and its last output. */
             exit?: string;
             exit_code?: number;
             lines?: string[];
-            /** @description Job is what a coordinator tells of its job, nil where nothing has changed. */
+            /** @description Job is a coordinator's report on its job, or nil if nothing has changed. */
             job_report?: components["schemas"]["JobReport"];
+            /** @description Summary is the ended executor's part of the job's JobSummary, as JSON. Only agents send it; responses never contain it. */
+            summary?: string;
         };
-        /** @description ArtifactInfo is a program that the cluster has. */
+        /** @description ArtifactInfo describes an uploaded program. */
         ArtifactInfo: {
             /** @description Hash is "sha256:" and 64 hex digits. */
             hash: string;
             size: number;
         };
-        /** @description AuditEntry is a request that changed something, or was refused for who sent it, as a server has written it down. */
+        /** @description AuditEntry is an entry of a server's audit log: a request that changed something, or that failed authentication or authorization. */
         AuditEntry: {
             /** @description in microseconds since 1970 */
             time: number;
-            /** @description the name of the one that wrote it */
+            /** @description the name of the server that recorded it */
             server: string;
-            /** @description Request counts the server's. */
+            /** @description Request is the request's sequence number on that server. */
             request: number;
             /** @description What is the operationId of the request. */
             what: string;
-            /** @description About is the job, agent or program; Detail what was wanted of it. */
+            /** @description About is the job, agent or program that the request concerns; Detail describes what was requested. */
             about?: string;
             detail?: string;
-            /** @description Who is the name of the token, Role what it may; empty for one that is not known. */
+            /** @description Who is the name of the token, and Role is its role. Both are empty for an unknown token. */
             who?: string;
             role?: string;
-            /** @description From is the address that it came from, Certificate the name in its certificate. */
+            /** @description From is the client's address, and Certificate is the name in its certificate. */
             from: string;
             certificate?: string;
-            /** @description ForwardedFor is the address that another server has told, if the request came from one; ForwardedTo is the server that it was sent on to. */
+            /** @description ForwardedFor is the client address reported by the server that forwarded the request, if any. ForwardedTo is the server to which the request was forwarded. */
             forwarded_for?: string;
             forwarded_to?: string;
             /** @description Result is ok, or the code of an error; Error is its message. */
             result: string;
             error?: string;
         };
-        /** @description AuditList is the newest entries of all servers, oldest first. */
+        /** @description AuditList holds the latest audit log entries of all servers, oldest first. */
         AuditList: {
             items: components["schemas"]["AuditEntry"][];
-            /** @description Missing are the names of servers that could not be asked. */
+            /** @description Missing lists the servers that could not be reached. */
             missing?: string[];
         };
-        /** @description Autoscale is between what bounds the leader may choose a job's parallelism by what it measures, and how. Figures that are 0 are the default. */
+        /** @description Autoscale configures the autoscaler: the bounds within which the leader adjusts a job's parallelism from its metrics, and how it does so. Fields that are 0 use their defaults. */
         Autoscale: {
             min: number;
             max: number;
-            /** @description Utilization is the share of the time in which subtasks should be busy. Default 0.7. */
+            /** @description Utilization is the target fraction of time that subtasks are busy. Default 0.7. */
             utilization?: number;
-            /** @description UpAfter is for how long more must have been wanted, DownAfter for how long less would have been enough, Settle how long nothing is measured after a change. In microseconds; defaults 15 s, 5 min and 30 s. */
+            /** @description UpAfter is how long a higher parallelism must be needed before scaling up, DownAfter how long a lower one must be sufficient before scaling down, and Settle how long metrics are ignored after a change. All are in microseconds; the defaults are 15 s, 5 min and 30 s. */
             up_after?: number;
             down_after?: number;
             settle?: number;
-            /** @description DryRun has the leader only say, as events, what it would do. */
+            /** @description DryRun makes the autoscaler report its decisions as events without applying them. */
             dry_run?: boolean;
         };
-        /** @description AutoscaleInfo is what was decided about a job's parallelism, and why. */
+        /** @description AutoscaleInfo is a decision of the autoscaler, with its reason. */
         AutoscaleInfo: {
-            /** @description Time is when that was, in microseconds since 1970. */
+            /** @description Time is when the decision was made, in microseconds since 1970. */
             time: number;
-            /** @description Decision is a line for people: stay, go or would go, to what, and why. */
+            /** @description Decision is a human-readable line that states whether the job is rescaled, to which parallelism, and why. */
             decision: string;
-            /** @description Figures are what was measured of each chain. A server that does not lead has none. */
+            /** @description Figures holds the measurements of each chain. Only the leader returns them. */
             figures?: string[];
         };
-        /** @description Caller is who asks. */
+        /** @description Caller identifies the sender of a request. */
         Caller: {
-            /** @description Name is that of the token, empty on a server without tokens. */
+            /** @description Name is the name of the token. It is empty on a server without tokens. */
             name?: string;
-            /** @description Role is what the caller may do: read, data, submit or admin. Each includes those before it. */
+            /** @description Role is the caller's role: read, data, submit or admin. Each role includes the permissions of those before it. */
             role: string;
-            /** @description Version is the server's. */
+            /** @description Version is the server's version. */
             version: string;
         };
-        /** @description CheckpointBook is the records of one operator, over all its subtasks. */
+        /** @description CheckpointBook holds the record counts of one operator, summed over its subtasks. */
         CheckpointBook: {
             operator: string;
-            /** @description Read is what a source read; In and Out what came into others, and out of them. */
+            /** @description Read is the number of records that a source read. In and Out are the numbers that other operators received and emitted. */
             read?: number;
             in?: number;
             out?: number;
-            /** @description Prepared is what a sink had ready to be made visible, Committed what its outside has confirmed, where it can. */
+            /** @description Prepared is the number of records that a sink pre-committed. Committed is the number that the external system confirmed, if it can confirm them. */
             prepared?: number;
             committed?: number;
         };
-        /** @description CheckpointChain is what the tasks of one chain have put into a checkpoint. */
+        /** @description CheckpointChain describes the part of a checkpoint that the tasks of one chain wrote. */
         CheckpointChain: {
-            /** @description Chain is its id, which is that of its first operator. */
+            /** @description Chain is the chain's id, which is the id of its first operator. */
             chain: string;
-            /** @description Bytes is the size of its state, AddedBytes what was not in storage before. */
+            /** @description Bytes is the size of the chain's state, and AddedBytes is its incremental size. */
             bytes: number;
             added_bytes: number;
-            /** @description Took is from the barrier until the slowest subtask had stored its state, Pause how long one stood still for it at most; in microseconds. */
+            /** @description Took is the time from the barrier until the slowest subtask had stored its state. Pause is the longest synchronous snapshot time of a subtask. Both are in microseconds. */
             took: number;
             pause: number;
+        };
+        /** @description CheckpointChainStats describes one chain's part in a checkpoint. Each duration is the maximum over the subtasks that have acknowledged it, in microseconds. */
+        CheckpointChainStats: {
+            /** @description Chain is the ID of the chain, which is that of its first operator. */
+            chain: string;
+            acknowledged: number;
+            tasks: number;
+            /** @description Duration is the time from the trigger to the acknowledgement. */
+            duration: number;
+            /** @description StartDelay is the time from the trigger to the start of the snapshot: the barrier's time in queues, and alignment. */
+            start_delay: number;
+            /** @description Snapshot is the time to take and store the snapshot. */
+            snapshot: number;
+            /** @description Sync is the synchronous part of the snapshot, during which the task processed no records. */
+            sync: number;
+        };
+        /** @description CheckpointHistory lists the recent checkpoints of a running job, including pending and aborted ones. The job's coordinator keeps it in memory, so a new coordinator starts with an empty history. */
+        CheckpointHistory: {
+            job: string;
+            /** @description Completed is the number of checkpoints that the coordinator has completed. */
+            completed: number;
+            /** @description Aborted is the number of checkpoints that the coordinator has aborted. */
+            aborted: number;
+            /** @description Items are the pending checkpoints and the latest completed and aborted ones, oldest first. */
+            items: components["schemas"]["CheckpointStats"][];
         };
         /** @description CheckpointInfo is a checkpoint or savepoint of a job. */
         CheckpointInfo: {
@@ -1036,15 +1215,19 @@ export interface components {
             attempt: number;
             /** @description Created is in microseconds since 1970. */
             created: number;
-            /** @description Location is where a savepoint is. */
+            /** @description Location is the directory or URL of a savepoint. */
             location?: string;
-            /** @description Tasks are those whose state is in it. Of a savepoint neither they nor its size are known. */
+            /** @description Tasks is the number of tasks whose state is included. For a savepoint, neither this nor the size is known. */
             tasks?: number;
             files?: number;
             bytes?: number;
-            /** @description AddedBytes is what was not in storage before. */
+            /** @description AddedBytes is the incremental size: the bytes that were not already in storage. */
             added_bytes?: number;
-            /** @description Parts are what it is made of; of a savepoint's place they are not known. */
+            /** @description Duration is the end-to-end duration from the trigger to the commit, in microseconds. It is known while the checkpoint is in the job's CheckpointHistory. */
+            duration?: number;
+            /** @description StartDelay is the longest time that a task waited for the barrier, in microseconds. It is known when Duration is. */
+            start_delay?: number;
+            /** @description Parts is the breakdown by operator chain. It is not known for a savepoint in a separate location. */
             parts?: components["schemas"]["CheckpointParts"];
         };
         /** @description CheckpointList is a page of checkpoints or savepoints, oldest first. */
@@ -1052,85 +1235,115 @@ export interface components {
             items: components["schemas"]["CheckpointInfo"][];
             next?: string;
         };
-        /** @description CheckpointParts are those of a checkpoint, by whose tasks have written them. */
+        /** @description CheckpointParts breaks a checkpoint down by the tasks that wrote it. */
         CheckpointParts: {
             chains: components["schemas"]["CheckpointChain"][];
-            /** @description Books are what its operators had counted by then, since the job began. There is no checkpoint where they do not fit together. */
+            /** @description Books holds the record counts of each operator at the checkpoint, since the job first started. A checkpoint is not committed if the counts do not reconcile. */
             books?: components["schemas"]["CheckpointBook"][];
         };
-        /** @description Done is the answer to a request that changed something. */
+        /** @description CheckpointStats describes the progress and timing of one checkpoint. Durations are in microseconds. */
+        CheckpointStats: {
+            /** @description Epoch is the checkpoint's ID. */
+            epoch: number;
+            attempt: number;
+            /** @description Kind is checkpoint, savepoint or final. */
+            kind: string;
+            /** @description Status is pending, completed or aborted. */
+            status: string;
+            /** @description Triggered is when the coordinator sent the barrier to the sources, in microseconds since 1970. */
+            triggered: number;
+            /** @description Duration is the end-to-end duration from the trigger to the commit or abort, or until now if it is pending. */
+            duration: number;
+            /** @description StartDelay is the longest start delay of the tasks that have acknowledged the checkpoint. */
+            start_delay: number;
+            /** @description Acknowledged is the number of tasks that have acknowledged the checkpoint. */
+            acknowledged: number;
+            /** @description Tasks is the number of tasks that must acknowledge it. */
+            tasks: number;
+            /** @description AddedBytes is the incremental size: the bytes that these tasks have added to storage. */
+            added_bytes: number;
+            /** @description Reason says why the checkpoint was aborted. */
+            reason?: string;
+            /** @description Chains has the details by chain. In a large job they are omitted for older checkpoints. */
+            chains?: components["schemas"]["CheckpointChainStats"][];
+        };
+        /** @description Done is the response to a request that changed something. */
         Done: {
-            /** @description Message says for people what happens now. */
+            /** @description Message is a human-readable description of what happens next. */
             message: string;
-            /** @description Location is that of a savepoint. */
+            /** @description Location is the location of the savepoint, if one was taken. */
             location?: string;
-            /** @description Version is the job's new one, where there is one. */
+            /** @description Version is the job's new version, if one was created. */
             version?: number;
-            /** @description Index is that of the change: a read with wait=index-1 sees it. */
+            /** @description Index is the index of the change. A read with wait=index-1 reflects the change. */
             index: number;
         };
-        /** @description Error is why a request was refused or did not work. */
+        /** @description Error describes why a request was rejected or failed. */
         Error: {
             /** @enum {string} */
             code: "invalid" | "unauthenticated" | "forbidden" | "not_found" | "method_not_allowed" | "conflict" | "too_large" | "unsupported_media_type" | "too_many_requests" | "internal" | "unavailable" | "no_leader" | "timeout";
-            /** @description Message says what happened. */
+            /** @description Message describes what happened. */
             message: string;
-            /** @description Hint says what to do about it. */
+            /** @description Hint suggests a remedy. */
             hint?: string;
-            /** @description Retryable says that the same request may succeed later, and that nothing was changed by this one. */
+            /** @description Retryable reports that this request changed nothing, and that the same request may succeed later. */
             retryable: boolean;
         };
-        /** @description ErrorBody is the body of every answer that is not a success. */
+        /** @description ErrorBody is the body of every unsuccessful response. */
         ErrorBody: {
             error: components["schemas"]["Error"];
         };
-        /** @description Finding is something that is wrong with a job though it runs, with what to do about it. */
+        /** @description Finding is a problem of a running job, with a remedy. */
         Finding: {
-            /** @description Kind is slow, held, unsaved or restarts. */
+            /** @description Kind is slow (a bottleneck), stalled (an operator is blocked), held (a source holds back the watermark), unsaved (checkpoints do not complete) or restarts. */
             kind: string;
-            /** @description Text says what is wrong, and why; Hint what to do. */
+            /** @description Text describes the problem and its cause, and Hint the remedy. */
             text: string;
             hint: string;
-            /** @description Operator is the id of the one that causes it, where that is known. */
+            /** @description Operator is the ID of the operator that causes the problem, if that is known. */
             operator?: string;
         };
-        /** @description Flame is where the tasks of an operator have spent their time. */
+        /** @description Flame is a flame graph of the chain that runs an operator, summed over all subtasks. It has both the time on the CPU and the time spent waiting inside operators. The time in which a task is idle or backpressured is not part of it. */
         Flame: {
             job: string;
-            /** @description Operators are the names of those that share the tasks. */
+            /** @description Operators are the names of the chain's operators. */
             operators: string[];
-            /** @description Over is for how long was looked, in microseconds. */
+            /** @description Over is the profiling period, in microseconds. */
             over: number;
-            /** @description Frames are the functions that were called first. */
+            /** @description Frames are the outermost functions. */
             frames: components["schemas"]["FlameFrame"][];
+            /** @description Notes name the executors that could not be profiled, and whose subtasks are therefore missing. */
+            notes?: string[];
         };
-        /** @description FlameFrame is a function with those that it called. */
+        /** @description FlameFrame is a function with its callees. */
         FlameFrame: {
             name: string;
-            /** @description CPU is the time on the CPU in it and in what it called, in microseconds, over all subtasks. */
+            /** @description CPU is the on-CPU time of the function and its callees, in microseconds. */
             cpu: number;
-            /** @description Below are the functions that it called, those with the most time first. */
+            /** @description Waiting is their off-CPU time in microseconds: sleeping, or waiting for I/O, a lock or a channel. It is estimated from stack samples. */
+            waiting?: number;
+            /** @description Below are the callees, in descending order of total time. */
             below?: components["schemas"]["FlameFrame"][];
         };
-        /** @description GossipKey is a key that gossip is sealed with. Its name is the beginning of its hash: the key itself is never told. */
+        /** @description GossipKey describes a gossip encryption key. Its name is a prefix of its hash; the key itself is never returned. */
         GossipKey: {
             name: string;
-            /** @description Agents have it and open what is sealed with it; Users seal with it. */
+            /** @description Agents lists the agents that have the key and can decrypt with it; Users lists those that encrypt with it. */
             agents: string[];
             users: string[];
         };
-        /** @description GossipKeyList is the keys of all agents that are here. */
+        /** @description GossipKeyList holds the gossip keys of all live agents. */
         GossipKeyList: {
             items: components["schemas"]["GossipKey"][];
-            /** @description Problems are agents that could not be asked, or could not do it, by name. */
+            /** @description Problems lists, by name, the agents that could not be reached or on which the operation failed. */
             problems?: components["schemas"]["AgentProblem"][];
         };
-        /** @description GossipKeyRequest says which key. To add one takes the key itself, 32 bytes in base64; to use or remove one its name. */
+        /** @description GossipKeyRequest identifies a gossip key. Adding a key requires the key itself, 32 bytes in base64; using or removing a key requires its name. */
         GossipKeyRequest: {
             name?: string;
             key?: string;
         };
-        /** @description GraphChain is operators fused into one task for each subtask. */
+        /** @description GraphChain is an operator chain: operators that are fused into one task per subtask. */
         GraphChain: {
             id: string;
             parallelism: number;
@@ -1146,7 +1359,7 @@ export interface components {
             from: string;
             to_chain: string;
             to: string;
-            /** @description Blocking says that the consumers start when the producers have ended. */
+            /** @description Blocking reports that the consumers start only when the producers have finished. */
             blocking?: boolean;
         };
         /** @description GraphOperator is one operator of a chain. */
@@ -1154,34 +1367,34 @@ export interface components {
             id: string;
             name: string;
             kind: string;
-            /** @description From is the operator of the same chain that calls it; the first one has none. */
+            /** @description From is the upstream operator in the same chain. It is empty for the first operator. */
             from?: string;
-            /** @description Edge is the one by which it gets its records from there. */
+            /** @description Edge is the id of the edge from that operator. */
             edge?: string;
         };
-        /** @description Health says whether a server can do its work. */
+        /** @description Health reports whether a server can serve requests. */
         Health: {
-            /** @description Status is ok, or starting, or no_leader. */
+            /** @description Status is ok, starting or no_leader. */
             status: string;
             version: string;
         };
-        /** @description JobEvent is something that happened to a job. */
+        /** @description JobEvent is an entry in a job's event log. */
         JobEvent: {
-            /** @description Seq counts a job's events, from 1; the oldest are forgotten. */
+            /** @description Seq is the event's sequence number within the job, starting at 1. The oldest events are discarded. */
             seq: number;
             /** @description Time is in microseconds since 1970. */
             time: number;
             /** @description Kind is one word: submitted, placed, started, failed, restarted, rescaled, ended. */
             kind: string;
-            /** @description Message is for people. */
+            /** @description Message is a human-readable description. */
             message: string;
             attempt?: number;
             epoch?: number;
             alloc?: string;
             node?: string;
-            /** @description Task is chain/subtask, where it is about one. */
+            /** @description Task is chain/subtask, if the event concerns one task. */
             task?: string;
-            /** @description By is who asked for it, where somebody did. */
+            /** @description By is the user who requested the change, if any. */
             by?: string;
         };
         /** @description JobEventList is a page of a job's events, oldest first. */
@@ -1189,7 +1402,7 @@ export interface components {
             items: components["schemas"]["JobEvent"][];
             next?: string;
         };
-        /** @description JobGraph is the plan that a job runs: chains of operators and the exchanges between them. */
+        /** @description JobGraph is a job's execution plan: its operator chains and the exchanges between them. */
         JobGraph: {
             job: string;
             max_parallelism: number;
@@ -1198,175 +1411,208 @@ export interface components {
             tasks: number;
             chains: components["schemas"]["GraphChain"][];
             exchanges: components["schemas"]["GraphExchange"][];
-            /** @description Regions are the ids of chains that are scheduled, failed and restarted together. */
+            /** @description Regions lists the failover regions: the ids of the chains that are scheduled, fail and restart together. */
             regions: string[][];
         };
-        /** @description JobHistory is how a job has done, as the server that leads has seen it. */
+        /** @description JobHistory is a time series of a job's metrics, as collected by the leader. */
         JobHistory: {
             job: string;
-            /** @description Every is the usual time between two points, in microseconds. */
+            /** @description Every is the usual interval between two points, in microseconds. */
             every: number;
-            /** @description Points are those of the last hour, oldest first. */
+            /** @description Points covers the last hour, oldest first. */
             points: components["schemas"]["JobPoint"][];
         };
-        /** @description JobInfo is a job as servers know it. */
+        /** @description JobInfo describes a job, as the servers know it. */
         JobInfo: {
             spec: components["schemas"]["JobSpec"];
             /** @enum {string} */
             status: "pending" | "starting" | "running" | "stopping" | "finished" | "stopped" | "cancelled" | "failed";
             /**
-             * @description Wish is what is wanted of the job: run, stop, save or cancel.
+             * @description Wish is the desired state of the job: run, stop, save or cancel.
              * @enum {string}
              */
             wish: "run" | "stop" | "save" | "cancel";
-            /** @description Reason says why it is where it is: what it waits for, what failed. */
+            /** @description Reason explains the status: what the job is waiting for, or what failed. */
             reason?: string;
-            /** @description Attempt counts the runs of the job's tasks. */
+            /** @description Attempt is the job's execution attempt, which increases each time its tasks are started. */
             attempt: number;
-            /** @description Epoch is that of the newest checkpoint, 0 without one. */
+            /** @description Epoch is the number of the latest checkpoint, or 0 if there is none. */
             epoch: number;
-            /** @description Slots is how many the job wants in all. */
+            /** @description Slots is the total number of slots that the job needs. */
             slots: number;
-            /** @description Restarts counts how often the job was started again after a failure. */
+            /** @description Restarts is the number of times the job was restarted after a failure. */
             restarts: number;
-            /** @description Autoscale is what the leader last decided about its parallelism, in the answer about one job only, if the leader chooses. */
+            /** @description Autoscale is the autoscaler's latest decision, if autoscaling is enabled. It is set only in the response for a single job. */
             autoscale?: components["schemas"]["AutoscaleInfo"];
-            /** @description Result is what a job that has ended has left: text of its program's, in the answer about one job only. */
+            /** @description Result is the text that the program of an ended job produced as its result. It is set only in the response for a single job. */
             result?: string;
-            /** @description Versions are the newest ones of its program and arguments, oldest first, in the answer about one job only. */
+            /** @description Versions lists the latest versions of the job's program and arguments, oldest first. It is set only in the response for a single job. */
             versions?: components["schemas"]["JobVersion"][];
-            /** @description Allocs are its executors, in the answer about one job only. */
+            /** @description Allocs lists the job's executors. It is set only in the response for a single job. */
             allocs?: components["schemas"]["AllocInfo"][];
-            /** @description Newest is what the job did when the leader looked last; nothing where it has not. */
+            /** @description Newest holds the metrics that the leader collected last. It is absent if none have been collected. */
             newest?: components["schemas"]["JobPoint"];
-            /** @description Findings are what is wrong with it though it runs, as the leader sees it. */
+            /** @description Findings lists the problems that the leader has diagnosed in the running job. */
             findings?: components["schemas"]["Finding"][];
-            /** @description Changed is when its status changed, in microseconds since 1970. */
+            /** @description Started is when the first executor of this version was placed, in microseconds since 1970. The duration of an ended job is Changed minus Started. */
+            started?: number;
+            /** @description Summary is the graph and the record counts of an ended job, in the response about one job only. */
+            summary?: components["schemas"]["JobSummary"];
+            /** @description Changed is when the status last changed, in microseconds since 1970. */
             changed: number;
-            /** @description Index is that of the job's last change: ask with wait=index for a newer one. */
+            /** @description Index is the index of the job's last change. Pass it as wait=index to wait for the next change. */
             index: number;
         };
-        /** @description JobList is a page of jobs, in the order of their names. */
+        /** @description JobList is a page of jobs, sorted by name. */
         JobList: {
             items: components["schemas"]["JobInfo"][];
-            /** @description Next is the cursor of the next page, empty behind the last one. */
+            /** @description Next is the cursor of the next page, or empty on the last page. */
             next?: string;
-            /** @description Index is that of the last change of any job: ask with wait=index for a newer one. */
+            /** @description Index is the index of the last change to any job. Pass it as wait=index to wait for the next change. */
             index: number;
         };
-        /** @description JobPoint is what a job did in the time before. */
+        /** @description JobPoint holds a job's metrics for the interval that ends at Time. */
         JobPoint: {
             /** @description Time is in microseconds since 1970. */
             time: number;
             attempt: number;
             epoch: number;
-            /** @description RateIn is how many records a second its sources gave, RateOut how many went into its sinks. */
+            /** @description Restarts counts the restarts of the job's current version after failures. Upgrades and rescales are not included. */
+            restarts?: number;
+            /** @description RateIn is the number of records per second that the sources emitted, and RateOut the number that the sinks received. */
             rate_in: number;
             rate_out: number;
-            /** @description Lag is how far the time of its slowest sink is behind the clock, in microseconds; nothing without event time, and at the end of all input. */
+            /** @description Lag is the event-time lag of the slowest sink, in microseconds: the wall-clock time minus its watermark. It is absent without event time and after the end of all input. */
             lag?: number;
-            /** @description Busiest is the share of its time that the busiest subtask worked, Backpressured the greatest share that tasks waited for others. */
+            /** @description Busiest is the fraction of time that the busiest subtask was busy, and Backpressured is the highest fraction of time that tasks were backpressured. */
             busiest: number;
             backpressured: number;
             state_bytes: number;
+            /** @description LateRecords is the number of late records of all operators since the attempt began. */
+            late_records?: number;
+            /** @description BadRecords is the number of bad records of all operators since the attempt began. */
+            bad_records?: number;
+            /** @description BacklogRecords is the total backlog of the sources that measure it in records. It is absent if none does. */
+            backlog_records?: number;
+            /** @description BacklogBytes is the total backlog of the sources that measure it in bytes. It is absent if none does. */
+            backlog_bytes?: number;
         };
-        /** @description JobReport is what a coordinator knows of its job. */
+        /** @description JobReport is a coordinator's report on its job. */
         JobReport: {
             /** @enum {string} */
             status: "pending" | "starting" | "running" | "stopping" | "finished" | "stopped" | "cancelled" | "failed";
             attempt: number;
             epoch: number;
-            /** @description Reason says why it is where it is: what it waits for, what failed. */
+            /** @description Reason explains the status: what the job is waiting for, or what failed. */
             reason?: string;
-            /** @description Slots is how many it wants in all. */
+            /** @description Slots is the total number of slots that the job needs. */
             slots: number;
-            /** @description Restarts is how often this coordinator has begun another attempt after a failure. */
+            /** @description Restarts is the number of times this coordinator has restarted the job after a failure. */
             restarts?: number;
-            /** @description Notes are the newest things that have happened to its tasks, a line each; Noted counts all there were. They become events of the job. */
+            /** @description Notes holds the latest events of the job's tasks, one per line, and Noted counts all such events so far. They become job events. */
             notes?: string;
             noted?: number;
-            /** @description Result is what a job that has ended leaves for those who ask for it: text of its program's, of at most MaxResult bytes. */
+            /** @description Result is the result of a job that has ended: text produced by its program, of at most MaxResult bytes. */
             result?: string;
         };
-        /** @description JobSpec is a job as it was submitted. It does not change; a new one with the same name is a new version. */
+        /** @description JobSpec is the specification of a job, as submitted. It is immutable: submitting another specification with the same name creates a new version. */
         JobSpec: {
-            /** @description Name is the job's id: of letters, digits, dash, dot and underscore. */
+            /** @description Name is the job's id. It consists of letters, digits, dashes, dots and underscores. */
             name: string;
             /** @description set by the leader: 1, 2, ... */
             version?: number;
-            /** @description Artifact is the content hash of the program, "sha256:" and 64 hex digits; empty for programs that are part of weir. */
+            /** @description Artifact is the content hash of the program: "sha256:" and 64 hex digits. It is empty for programs that are built into weir. */
             artifact?: string;
             args?: string[];
-            /** @description Env holds no secrets: see Secrets. */
+            /** @description Env holds the program's environment variables. Do not put secrets here; use Secrets. */
             env?: {
                 [key: string]: string;
             };
-            /** @description Secrets maps a variable of the program's environment to the name under which agents hold its value. */
+            /** @description Secrets maps an environment variable of the program to the name of a secret that is stored on the agents. */
             secrets?: {
                 [key: string]: string;
             };
-            /** @description Parallelism is that of operators that set none, at least 1: a submission that leaves it out is refused, since a cluster has no number that would be right for all jobs. */
+            /** @description Parallelism is the parallelism of operators that do not set their own, at least 1. It is required, because no default would suit all jobs on a cluster. */
             parallelism: number;
-            /** @description SlotsPerExecutor is how many tasks of each chain one executor takes at most; 0 is as many as the agent has slots. */
+            /** @description SlotsPerExecutor is the maximum number of tasks of each chain in one executor. With 0 the limit is the agent's number of slots. */
             slots_per_executor?: number;
-            /** @description State is the directory or URL of checkpoints. A job without begins anew after a failure, has no checkpoints to list, and a savepoint of it needs a place of its own. */
+            /** @description State is the directory or URL for checkpoints. A job without one restarts from scratch after a failure, has no checkpoints to list, and needs an explicit location for each savepoint. */
             state?: string;
             /** @description From is the savepoint that the job starts from if it has no checkpoint of its own. */
             from?: string;
             memory?: number;
             cpus?: number;
-            /** @description only there */
+            /** @description run only in this zone */
             zone?: string;
             /** @description spread (default), pack, zone */
             spread?: string;
-            /** @description Autoscale lets the leader choose Parallelism from then on; nil: it stays. */
+            /** @description Autoscale enables the autoscaler, which adjusts Parallelism after the start. If it is nil, the parallelism is fixed. */
             autoscale?: components["schemas"]["Autoscale"];
-            /** @description Fresh, of a job that is submitted, has it begin anew, whatever versions before have kept. */
+            /** @description Fresh, in a submission, starts the job with empty state and ignores the checkpoints of earlier versions. */
             fresh?: boolean;
-            /** @description Unchecked, of a job that is submitted, has its program not started beside what runs first. */
+            /** @description Unchecked, in a submission, skips the validation run of the program. */
             unchecked?: boolean;
             /** @description microseconds since 1970 */
             submitted?: number;
             by?: string;
         };
-        /** @description JobStats is what a job does just now. */
+        /** @description JobStats holds the current metrics of a job. */
         JobStats: {
             job: string;
-            /** @description Time is when it was measured, in microseconds since 1970. */
+            /** @description Time is when the metrics were collected, in microseconds since 1970. */
             time: number;
             attempt: number;
             epoch: number;
             operators: components["schemas"]["OperatorStats"][];
+            /** @description Final is true for an ended job. Only the record counts are set then, and Time is when the job ended. */
+            final?: boolean;
+            /** @description Mode is streaming or batch. */
+            mode?: string;
+            /** @description CheckpointPending is the age of the oldest pending checkpoint, in microseconds. */
+            checkpoint_pending?: number;
+            /** @description Counters are the user-defined counters by name, summed over the job's current executors. Each executor counts from its start. */
+            counters?: {
+                [key: string]: number;
+            };
         };
-        /** @description JobVersion is a job as it was handed in at some time. */
+        /** @description JobSummary is the graph and the record counts of a job's last attempt. Each executor reports its part when it exits, and the servers store the sum. */
+        JobSummary: {
+            attempt: number;
+            /** @description Graph is reported by the coordinator. It is absent if the coordinator was killed. */
+            graph?: components["schemas"]["JobGraph"];
+            operators: components["schemas"]["OperatorCounts"][];
+            /** @description Partial is true if the counts are too low because an executor was lost before it reported its part. */
+            partial?: boolean;
+        };
+        /** @description JobVersion is one submitted version of a job. */
         JobVersion: {
             spec: components["schemas"]["JobSpec"];
-            /** @description Ran says that it has begun to work: one that has not is no version to roll back to. */
+            /** @description Ran reports whether the version began processing. A version that did not is not a rollback target. */
             ran: boolean;
         };
-        /** @description LeaderInfo says who leads. */
+        /** @description LeaderInfo identifies the leader. */
         LeaderInfo: {
             id: string;
-            /** @description HTTP is the URL of its HTTP API. */
+            /** @description HTTP is the URL of the leader's HTTP API. */
             http: string;
-            /** @description Self says that the server that answers is it. */
+            /** @description Self reports whether the responding server is the leader. */
             self: boolean;
         };
-        /** @description LogLine is a line that an executor wrote. */
+        /** @description LogLine is a line of an executor's log. */
         LogLine: {
-            /** @description Alloc is empty where a server tells of a log that it can't read. */
+            /** @description Alloc is the executor. It is empty in a line in which the server reports that it cannot read a log. */
             alloc: string;
             /** @description Stream is stdout or stderr. */
             stream: string;
-            /** @description Time is when the agent read it, in microseconds since 1970; 0 where it is not known. */
+            /** @description Time is when the agent read the line, in microseconds since 1970, or 0 if that is unknown. */
             time?: number;
             text: string;
         };
-        /** @description Login is what a browser is let in by. */
+        /** @description Login holds the credentials with which a browser logs in. */
         Login: {
             token: string;
         };
-        /** @description Member is an agent as gossip sees it. */
+        /** @description Member describes an agent as a gossip member. */
         Member: {
             id: string;
             name: string;
@@ -1381,21 +1627,21 @@ export interface components {
                 [key: string]: string;
             };
         };
-        /** @description MemberList is a page of members, in the order of their names. */
+        /** @description MemberList is a page of members, sorted by name. */
         MemberList: {
             items: components["schemas"]["Member"][];
             next?: string;
         };
-        /** @description Node is an agent as the cluster knows it. */
+        /** @description Node describes an agent of the cluster. */
         Node: {
             id: string;
             name: string;
             zone?: string;
-            /** @description takes part in raft */
+            /** @description takes part in Raft */
             server: boolean;
-            /** @description for tasks: 0 runs none */
+            /** @description task slots; with 0 it runs no tasks */
             slots: number;
-            /** @description host:port of servers and agents */
+            /** @description host:port for RPC between servers and agents */
             rpc: string;
             http?: string;
             version: string;
@@ -1403,230 +1649,349 @@ export interface components {
                 [key: string]: string;
             };
         };
-        /** @description NodeInfo is an agent as the leader sees it. */
+        /** @description NodeInfo describes an agent, as the leader sees it. */
         NodeInfo: {
             node: components["schemas"]["Node"];
             /** @enum {string} */
             status: "ready" | "draining" | "drained" | "lost" | "left";
             leader: boolean;
-            /** @description SlotsUsed is how many are given to executors. */
+            /** @description SlotsUsed is the number of slots that are allocated to executors. */
             slots_used: number;
-            /** @description Allocs counts its executors. */
+            /** @description Allocs is the number of executors on the agent. */
             allocs: number;
-            /** @description Seen is when it was heard of last, in microseconds since 1970. */
+            /** @description Seen is the time of the agent's last heartbeat, in microseconds since 1970. */
             seen: number;
             index: number;
         };
-        /** @description NodeList is a page of nodes, in the order of their ids. */
+        /** @description NodeList is a page of nodes, sorted by id. */
         NodeList: {
             items: components["schemas"]["NodeInfo"][];
             next?: string;
             index: number;
         };
-        /** @description OperatorStats is what one operator does, over all its subtasks. */
+        /** @description OperatorCounts is the number of records that the subtasks of an operator processed. */
+        OperatorCounts: {
+            id: string;
+            name: string;
+            /** @description Subtasks is the number of subtasks that are included in the counts. */
+            subtasks: number;
+            records_in: number;
+            records_out: number;
+        };
+        /** @description OperatorStats holds the metrics of one operator, aggregated over its subtasks. */
         OperatorStats: {
             id: string;
             name: string;
             parallelism: number;
-            /** @description RecordsIn and RecordsOut count since the attempt began. */
+            /** @description RecordsIn and RecordsOut are counted from the start of the attempt. */
             records_in: number;
             records_out: number;
-            /** @description RateIn and RateOut are records a second since the figures were asked for last, the first time since the attempt began. */
+            /** @description RateIn and RateOut are in records per second since the metrics were last requested or, for the first request, since the attempt started. */
             rate_in: number;
             rate_out: number;
-            /** @description Busy, Idle and Backpressured are shares of the same time, from 0 to 1: of work, of waiting for something to do, and of waiting for consumers to take what was made. Operators of one chain have the same, those of their tasks. */
+            /** @description Busy, Idle and Backpressured are the fractions of the same interval, from 0 to 1, spent processing, waiting for input, and waiting for downstream tasks. They are measured per task, so all operators of a chain have the same values. */
             busy: number;
             idle: number;
             backpressured: number;
-            /** @description Busiest is what Busy is of the subtask where it is most. */
+            /** @description Busiest is the highest Busy value of any subtask. */
             busiest: number;
-            /** @description Watermark is the least of all subtasks, in microseconds since 1970; nothing while that of a subtask is not known, and 9223372036854775807 at the end of all input. */
+            /** @description SelfBusy is the share of time spent in this operator without the rest of its chain, over at least the last 5 seconds. Programs built with older releases do not report it. */
+            self_busy?: number;
+            /** @description InCall is the longest time that a subtask has spent in its current call of this operator, in microseconds, if that is a second or more. */
+            in_call?: number;
+            /** @description Watermark is the minimum watermark of all subtasks, in microseconds since 1970. It is absent while the watermark of any subtask is unknown, and 9223372036854775807 after the end of all input. */
             watermark?: number;
-            /** @description StateBytes is what the operator's keyed state took at the last barrier, of memory and local disk; what is in both counts twice. */
+            /** @description StateBytes is the size of the operator's keyed state at the last barrier, in memory plus on local disk. Data that is in both is counted twice. */
             state_bytes: number;
-            /** @description Kind is what kind of operator it is, and Chain the id of the chain whose tasks run it. */
+            /** @description LateRecords counts the records that arrived after the watermark and any allowed lateness, since the attempt began. */
+            late_records?: number;
+            /** @description BadRecords counts the records that were skipped or sent to the dead-letter output, since the attempt began. */
+            bad_records?: number;
+            /** @description BacklogRecords is the number of records that a source has not processed yet, such as Kafka's consumer lag. It is absent if the source does not measure its backlog in records. */
+            backlog_records?: number;
+            /** @description BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot lag. It is absent if the source does not measure its backlog in bytes. */
+            backlog_bytes?: number;
+            /** @description Kind is the type of the operator, and Chain is the id of the chain that contains it. */
             kind?: string;
             chain?: string;
-            /** @description Bottleneck says that operators before its task wait for it, and that it waits for none itself. */
+            /** @description Bottleneck reports that the operator limits the job's throughput: its chain is saturated or causes backpressure, and this operator uses most of the chain's time. */
             bottleneck?: boolean;
-            /** @description HeldBy is the id of the source whose watermark is the least of those that this operator's comes from; where a job has one source, it is not said. */
+            /** @description HeldBy is the id of the upstream source with the lowest watermark, which holds back this operator's watermark. It is empty if the job has only one source. */
             held_by?: string;
         };
-        /** @description RescaleRequest asks for another parallelism. */
+        /** @description RescaleRequest requests a change of parallelism. */
         RescaleRequest: {
             parallelism: number;
-            /** @description DryRun only says what would happen. */
+            /** @description DryRun reports what would happen without changing anything. */
             dry_run?: boolean;
         };
-        /** @description RollbackRequest asks for an earlier version of a job. */
+        /** @description RollbackRequest requests a rollback to an earlier version of a job. */
         RollbackRequest: {
-            /** @description Version is which; 0 is the newest that ran before and differs from the one that there is. */
+            /** @description Version is the version to restore. With 0 it is the most recent version that has run and differs from the current one. */
             version?: number;
-            /** @description DryRun only says what would happen. */
+            /** @description DryRun reports what would happen without changing anything. */
             dry_run?: boolean;
         };
-        /** @description SQLColumn is one of a table or of a result. */
+        /** @description RunRequest starts a run of a schedule immediately. */
+        RunRequest: {
+            /** @description Time is the scheduled time that the job is given, in microseconds since 1970. Set it to backfill a past run. The default is the current time. */
+            time?: number;
+        };
+        /** @description SQLColumn is a column of a table or a result. */
         SQLColumn: {
             name: string;
             type: string;
         };
-        /** @description SQLMistake is what is wrong with a text, or has gone wrong with its query. */
+        /** @description SQLMistake is an error in a script, or in the execution of its query. */
         SQLMistake: {
             message: string;
-            /** @description Line and Column count from 1, the second one in characters. They are 0 where no place is to blame. */
+            /** @description Line and Column start at 1, and Column counts characters. Both are 0 if the error has no position. */
             line?: number;
             column?: number;
         };
-        /** @description SQLRequest is a text of SQL for a server to run: statements that define tables and views, and at most one more behind them. Nothing is written: of an INSERT the rows are shown. */
+        /** @description SQLRequest is a SQL script for a server to run: statements that define tables and views, followed by at most one other statement. Nothing is written: for an INSERT, the rows are returned instead. */
         SQLRequest: {
             text: string;
-            /** @description Job asks for the job that the last statement makes, in place of its rows. */
+            /** @description Job requests the job specification for the last statement instead of its rows. */
             job?: boolean;
-            /** @description Into is the table that this job writes to, where the last statement is a query. */
+            /** @description Into is the table that this job writes to, if the last statement is a query. */
             into?: string;
         };
-        /** @description SQLTable is a table, a view or some files. */
+        /** @description SQLTable is a table, a view or a set of files. */
         SQLTable: {
-            /** @description Name is as a query writes it. */
+            /** @description Name is the name as written in a query. */
             name: string;
-            /** @description Columns are empty where they cannot be found. */
+            /** @description Columns is empty if the schema cannot be determined. */
             columns: components["schemas"]["SQLColumn"][];
-            /** @description Writable says that it has a connector, and columns to write. */
+            /** @description Writable reports that the table has a connector and columns, so that it can be written to. */
             writable?: boolean;
         };
-        /** @description SQLView is what there is of a text's result so far. Each one replaces the one before. */
+        /** @description SQLView is a snapshot of a script's result so far. Each snapshot replaces the previous one. */
         SQLView: {
-            /** @description Tables are those that the text defines, and the files that it names. */
+            /** @description Tables lists the tables that the script defines and the files that it refers to. */
             tables: components["schemas"]["SQLTable"][];
             columns: components["schemas"]["SQLColumn"][];
-            /** @description Rows are at most 1,000, as weir sql prints them: the first ones, or of a stream that only grows the newest. */
+            /** @description Rows holds at most 1,000 rows, formatted as by weir sql: the first rows, or the latest ones of an append-only stream. */
             rows: string[][];
-            /** @description Count is how many rows the result has. */
+            /** @description Nulls has the row and column index of each cell that is NULL. Rows has "NULL" there. */
+            nulls?: number[][];
+            /** @description Count is the total number of rows in the result. */
             count: number;
-            /** @description Live says that the input has no end. */
+            /** @description Live reports that the input is unbounded. */
             live?: boolean;
-            /** @description Inserts says that the last statement is an INSERT. */
+            /** @description Inserts reports that the last statement is an INSERT. */
             inserts?: boolean;
-            /** @description Notes are what people should know beside the rows. */
+            /** @description Notes holds human-readable remarks about the result. */
             notes?: string[];
-            /** @description Job is the one that was asked for, to be submitted once it has a place for its state. */
+            /** @description Job is the requested job specification. Set its state location before you submit it. */
             job?: components["schemas"]["JobSpec"];
-            /** @description Mistake says why there is no result, or no more of it. */
+            /** @description Mistake is the error that prevented or ended the result. */
             mistake?: components["schemas"]["SQLMistake"];
-            /** @description Done says that this view is the last one. */
+            /** @description Done reports that this is the final snapshot. */
             done?: boolean;
         };
-        /** @description Sample is some of the records that passed an edge of a job's graph while somebody looked. */
+        /** @description Sample holds some of the records that passed an edge of a job's graph during a sampling period. */
         Sample: {
             job: string;
-            /** @description Edge is its id, From and To the operators that it joins. */
+            /** @description Edge is the edge's id; From and To are the operators that it connects. */
             edge: string;
             from: string;
             to: string;
-            /** @description Type is that of the records in Go; nothing where no task has sent any. */
+            /** @description Type is the Go type of the records. It is absent if no task sent any. */
             type?: string;
-            /** @description Passed is how many records passed in that time, as far as tasks still looked. */
+            /** @description Passed is the number of records that passed while the tasks were sampling. */
             passed: number;
             records: components["schemas"]["SampleRecord"][];
         };
-        /** @description SampleRecord is one record. */
+        /** @description SampleRecord is one sampled record. */
         SampleRecord: {
-            /** @description Task is the subtask that sent it. */
+            /** @description Task is the subtask that sent the record. */
             task: number;
-            /** @description Time is its event time in microseconds since 1970; nothing without one. */
+            /** @description Time is the record's event time in microseconds since 1970, if it has one. */
             time?: number;
-            /** @description Value is the record, unless it is too long: then Start is how its JSON begins. */
+            /** @description Value is the record. If the record is too long, Value is absent and Start holds the beginning of its JSON. */
             value?: unknown;
             start?: string;
-            /** @description Bytes is the length of its JSON, or of what it takes in memory where that is too much to be read. */
+            /** @description Bytes is the length of the record's JSON, or its size in memory if it is too large to encode. */
             bytes: number;
         };
-        /** @description SaveRequest asks for a savepoint. */
+        /** @description SaveRequest requests a savepoint. */
         SaveRequest: {
-            /** @description Location is the URL, or the directory on the agents, that the savepoint goes to; empty for one beside the job's checkpoints. */
+            /** @description Location is the URL, or the directory on the agents, to which the savepoint is written. If it is empty, the savepoint is written next to the job's checkpoints. */
             location?: string;
-            /** @description Stop ends the job with it. */
+            /** @description Stop stops the job with the savepoint. */
             stop?: boolean;
         };
-        /** @description StateAnswer is entries of states, and what they are of. */
+        /** @description ScheduleInfo is a schedule and its run history. */
+        ScheduleInfo: {
+            spec: components["schemas"]["ScheduleSpec"];
+            paused: boolean;
+            /** @description Next is the next scheduled time, in microseconds since 1970. It is absent while the schedule is paused. */
+            next?: number;
+            /** @description Runs is the run history, oldest first. A list of schedules contains only the latest run that was started. */
+            runs: components["schemas"]["ScheduledRun"][];
+            /** @description Index is the index of the schedule's last change. */
+            index: number;
+        };
+        /** @description ScheduleList is a page of schedules, ordered by name. */
+        ScheduleList: {
+            items: components["schemas"]["ScheduleInfo"][];
+            /** @description Next is the cursor of the next page. It is absent on the last page. */
+            next?: string;
+        };
+        /** @description ScheduleSpec is a job that the cluster runs on a cron schedule. The schedule has the name of the job, and each run is a new version of that job. */
+        ScheduleSpec: {
+            /** @description Cron is a cron expression with five fields, such as "30 2 * * *", or a descriptor such as "@daily" or "@every 10m". */
+            cron: string;
+            /** @description TimeZone is the IANA name of the time zone in which Cron is evaluated. The default is UTC. */
+            time_zone?: string;
+            /** @description Job is submitted for each run. A run never resumes from the checkpoints of an earlier run. */
+            job: components["schemas"]["JobSpec"];
+        };
+        /** @description Scheduled is the response to creating or replacing a schedule. */
+        Scheduled: {
+            schedule: string;
+            /** @description DryRun is true if nothing was changed. */
+            dry_run: boolean;
+            /** @description Next holds the next scheduled times, in microseconds since 1970. */
+            next: number[];
+            /** @description Notes are messages for the user. */
+            notes?: string[];
+            index: number;
+        };
+        /** @description ScheduledRun is an entry in the run history of a schedule. Times are in microseconds since 1970. */
+        ScheduledRun: {
+            /** @description Time is the scheduled time. */
+            time: number;
+            /** @description Status is the status of the job, or "skipped" or "missed" if no run was started. */
+            status: string;
+            /** @description Reason explains the status, for example with the cause of a failure. */
+            reason?: string;
+            /** @description Count is the number of consecutive scheduled times that a skipped or missed entry stands for. */
+            count?: number;
+            /** @description Until is the last of these scheduled times. */
+            until?: number;
+            /** @description Version is the version of the job that executes the run. */
+            version?: number;
+            /** @description Manual is true if a user started the run. */
+            manual?: boolean;
+            /** @description By is the name of the token that started a manual run. */
+            by?: string;
+            /** @description Started is when the run was submitted. */
+            started?: number;
+            /** @description Ended is when the run ended. */
+            ended?: number;
+            /** @description RecordsIn is the number of records that the sources of an ended run read. */
+            records_in?: number;
+            /** @description RecordsOut is the number of records that the sinks of an ended run received. */
+            records_out?: number;
+        };
+        /** @description StateAnswer holds state entries, and the point in time at which they were read. */
         StateAnswer: {
             job: string;
             attempt: number;
-            /** @description Epoch is the one that all entries are of; 0: they are as the tasks had them when they were asked. */
+            /** @description Epoch is the checkpoint from which all entries were read, or 0 if they are the tasks' current values. */
             epoch?: number;
-            /** @description Time is when the first task was asked, in microseconds since 1970. */
+            /** @description Time is when the first task was queried, in microseconds since 1970. */
             time: number;
-            /** @description States are in the order in which they were asked for. */
+            /** @description States is in the order of the request. */
             states: components["schemas"]["StateEntries"][];
-            /** @description Next is the cursor of the next page of a scan; empty: there is none. */
+            /** @description Next is the cursor of the next page of a scan, or empty on the last page. */
             next?: string;
         };
-        /** @description StateEntries is what one state has of the keys that were asked for. A key without an entry has none here. */
+        /** @description StateEntries holds the entries of one state for the requested keys. Keys without a value are omitted. */
         StateEntries: {
             operator: string;
             name: string;
             kind: string;
             entries: components["schemas"]["StateEntry"][];
         };
-        /** @description StateEntry is one value of a key. Fields of structs have their names; bytes are in base64, times in RFC 3339. */
+        /** @description StateEntry is one value of a key. Struct fields appear under their names, bytes in base64, and times in RFC 3339. */
         StateEntry: {
             key: unknown;
             map_key?: unknown;
             namespace?: unknown;
             value: unknown;
-            /** @description Expires is when the value is there no more, in RFC 3339. */
+            /** @description Expires is when the value expires, in RFC 3339. */
             expires?: string;
         };
-        /** @description StateGet is keys of one state. */
+        /** @description StateGet lists the keys to look up in one state. */
         StateGet: {
             state: string;
-            /** @description Keys are as in the answer: text is a string, a struct an object of its fields. */
+            /** @description Keys are encoded as in the response: a string as a JSON string, and a struct as an object with its fields. */
             keys: unknown[];
-            /** @description MapKeys and Namespaces choose one value for each of Keys, where a key has several. */
+            /** @description MapKeys and Namespaces select one value for each of Keys, if keys have several values. */
             map_keys?: unknown[];
             namespaces?: unknown[];
         };
-        /** @description StateInfo is a keyed state of a job that runs, with what is needed to ask for it. */
+        /** @description StateInfo describes a queryable keyed state of a running job. */
         StateInfo: {
-            /** @description State names it in requests: the operator's id and the state's name, with a slash between. The operator's name will do too, and either part alone where no other state has it. */
+            /** @description State is the name to use in requests: the operator's id, a slash, and the state's name. The operator's name can replace its id, and either part alone is accepted if it is unambiguous. */
             state: string;
             operator: string;
             operator_name: string;
             name: string;
             /** @description Kind is value, list or map. */
             kind: string;
-            /** @description Key and Value are types, written close to Go: "{shop int64, day string}". */
+            /** @description Key and Value are types, in a notation similar to Go: "{shop int64, day string}". */
             key: string;
             value: string;
-            /** @description MapKey is the type of the keys within a map, Namespace that of what a key has several values by, such as windows. */
+            /** @description MapKey is the key type of map state. Namespace is the type that distinguishes several values of one key, such as windows. */
             map_key?: string;
             namespace?: string;
-            /** @description Life is for how long values are kept, in microseconds; 0: for good. */
+            /** @description Life is the TTL of values in microseconds, or 0 if they never expire. */
             life?: number;
         };
-        /** @description StateList is the states of a job. */
+        /** @description StateList lists the states of a job. */
         StateList: {
             items: components["schemas"]["StateInfo"][];
         };
-        /** @description StateQuery asks for keys of one state or several. They are of one epoch, where an epoch is asked for. */
+        /** @description StateQuery looks up keys in one or more states. With AtEpoch, all values come from the same checkpoint. */
         StateQuery: {
-            /** @description At is AtNow or AtEpoch; AtNow if it is empty. */
+            /** @description At is AtNow (the default) or AtEpoch. */
             at?: string;
             get: components["schemas"]["StateGet"][];
         };
-        /** @description Submitted is the answer to a job that was handed in. */
+        /** @description Submitted is the response to a job submission. */
         Submitted: {
             job: string;
             version: number;
-            /** @description DryRun says that nothing was changed. */
+            /** @description DryRun reports that nothing was changed. */
             dry_run: boolean;
-            /** @description Notes say for people what happens, or would: what is replaced, what it waits for. */
+            /** @description Notes holds human-readable remarks on what happens or would happen, such as which version is replaced and what the job waits for. */
             notes?: string[];
             index: number;
         };
+        /** @description SubtaskList has the metrics of each subtask of one operator, ordered by index. */
+        SubtaskList: {
+            job: string;
+            /** @description Operator is the operator's ID. */
+            operator: string;
+            attempt: number;
+            items: components["schemas"]["SubtaskStats"][];
+        };
+        /** @description SubtaskStats has the metrics of one subtask of an operator. Rates and shares cover at least the last 5 seconds. */
+        SubtaskStats: {
+            /** @description Subtask is the index, from 0. */
+            subtask: number;
+            /** @description Alloc is the executor that runs the subtask. */
+            alloc?: string;
+            /** @description RecordsIn and RecordsOut count from the start of the attempt. */
+            records_in: number;
+            records_out: number;
+            /** @description RateIn and RateOut are in records per second. */
+            rate_in: number;
+            rate_out: number;
+            /** @description Busy and Backpressured are shares of the time of the subtask's chain, from 0 to 1. */
+            busy: number;
+            backpressured: number;
+            /** @description Watermark is in microseconds since 1970. It is absent until the subtask has one. */
+            watermark?: number;
+            state_bytes: number;
+        };
     };
     responses: {
-        /** @description It did not work: the status goes with the code */
+        /** @description The request failed; the HTTP status corresponds to the error code */
         Error: {
             headers: {
                 [name: string]: unknown;
@@ -1785,9 +2150,9 @@ export interface operations {
     listMembers: {
         parameters: {
             query?: {
-                /** @description how many items at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of items, 1 to 1000; default 100 */
                 limit?: number;
-                /** @description the next of the page before */
+                /** @description the next field of the previous page */
                 cursor?: string;
             };
             header?: never;
@@ -1811,15 +2176,15 @@ export interface operations {
     listJobs: {
         parameters: {
             query?: {
-                /** @description how many items at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of items, 1 to 1000; default 100 */
                 limit?: number;
-                /** @description the next of the page before */
+                /** @description the next field of the previous page */
                 cursor?: string;
-                /** @description answer when the index is above this one, or after the time of wait_for */
+                /** @description long polling: respond when the index is greater than this value, or after wait_for */
                 wait?: number;
-                /** @description how long to wait, such as 10s; 30s if it is not given, at most 60s */
+                /** @description how long to wait, such as 10s; default 30s, at most 60s */
                 wait_for?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -1837,7 +2202,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -1850,9 +2215,9 @@ export interface operations {
     submitJob: {
         parameters: {
             query?: {
-                /** @description only say what would happen */
+                /** @description report what would happen without changing anything */
                 dry_run?: boolean;
-                /** @description a name for this submission, for who may have to send it again: with the same one it is taken once */
+                /** @description an idempotency key: a submission that is sent again with the same key is applied only once */
                 request?: string;
             };
             header?: never;
@@ -1874,7 +2239,7 @@ export interface operations {
                     "application/json": components["schemas"]["Submitted"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -1887,11 +2252,11 @@ export interface operations {
     getJob: {
         parameters: {
             query?: {
-                /** @description answer when the index is above this one, or after the time of wait_for */
+                /** @description long polling: respond when the index is greater than this value, or after wait_for */
                 wait?: number;
-                /** @description how long to wait, such as 10s; 30s if it is not given, at most 60s */
+                /** @description how long to wait, such as 10s; default 30s, at most 60s */
                 wait_for?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -1911,7 +2276,37 @@ export interface operations {
                     "application/json": components["schemas"]["JobInfo"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    deleteJob: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -1924,7 +2319,7 @@ export interface operations {
     getGraph: {
         parameters: {
             query?: {
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -1944,7 +2339,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobGraph"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -1957,7 +2352,7 @@ export interface operations {
     getStats: {
         parameters: {
             query?: {
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -1977,7 +2372,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobStats"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -1990,7 +2385,7 @@ export interface operations {
     getHistory: {
         parameters: {
             query?: {
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2010,7 +2405,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobHistory"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2023,11 +2418,11 @@ export interface operations {
     listEvents: {
         parameters: {
             query?: {
-                /** @description how many items at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of items, 1 to 1000; default 100 */
                 limit?: number;
-                /** @description the next of the page before */
+                /** @description the next field of the previous page */
                 cursor?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2047,7 +2442,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobEventList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2060,9 +2455,9 @@ export interface operations {
     streamEvents: {
         parameters: {
             query?: {
-                /** @description the sequence number behind which to begin */
+                /** @description start after this sequence number */
                 cursor?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2073,7 +2468,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line */
+            /** @description One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -2082,7 +2477,7 @@ export interface operations {
                     "application/x-ndjson": components["schemas"]["JobEvent"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2095,15 +2490,15 @@ export interface operations {
     readLogs: {
         parameters: {
             query?: {
-                /** @description only of this executor */
+                /** @description only the log of this executor */
                 alloc?: string;
                 /** @description only stdout or stderr */
                 stream?: string;
-                /** @description how many lines of each executor at most, 0 to 10000; 200 if it is not given */
+                /** @description maximum number of lines per executor, 0 to 10000; default 200 */
                 tail?: number;
-                /** @description go on with lines that come, until the job has ended */
+                /** @description follow new lines until the job has ended */
                 follow?: boolean;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2114,7 +2509,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line */
+            /** @description One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -2123,7 +2518,7 @@ export interface operations {
                     "application/x-ndjson": components["schemas"]["LogLine"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2136,13 +2531,13 @@ export interface operations {
     profileJob: {
         parameters: {
             query?: {
-                /** @description cpu, trace, heap, allocs, goroutine, mutex, block or threadcreate; cpu if it is not given */
+                /** @description cpu, trace, heap, allocs, goroutine, mutex, block or threadcreate; default cpu */
                 kind?: string;
-                /** @description for how long what is sampled is, 1 to 120; 10 if it is not given */
+                /** @description sampling duration in seconds, 1 to 120; default 10 */
                 seconds?: number;
-                /** @description of this executor; of the job's coordinator if it is not given */
+                /** @description the executor to profile; default the job's coordinator */
                 alloc?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2162,7 +2557,7 @@ export interface operations {
                     "application/octet-stream": string;
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2177,9 +2572,9 @@ export interface operations {
             query?: {
                 /** @description the id of the operator */
                 operator?: string;
-                /** @description for how long what is sampled is, 1 to 120; 10 if it is not given */
+                /** @description sampling duration in seconds, 1 to 120; default 10 */
                 seconds?: number;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2197,6 +2592,74 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Flame"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    listSubtasks: {
+        parameters: {
+            query?: {
+                /** @description the ID of the operator */
+                operator?: string;
+                /** @description answer from what this server knows, though it may not lead */
+                stale?: boolean;
+            };
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SubtaskList"];
+                };
+            };
+            /** @description The leader is at the Location */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getCheckpointHistory: {
+        parameters: {
+            query?: {
+                /** @description answer from what this server knows, though it may not lead */
+                stale?: boolean;
+            };
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CheckpointHistory"];
                 };
             };
             /** @description The leader is at the Location */
@@ -2235,15 +2698,15 @@ export interface operations {
     getState: {
         parameters: {
             query?: {
-                /** @description OPERATOR/NAME, as listStates shows it, or one of them where that is enough */
+                /** @description OPERATOR/NAME as returned by listStates, or either part if that is unambiguous */
                 state?: string;
-                /** @description the key: text as it is, all else as JSON */
+                /** @description the key: a string as plain text, any other type as JSON */
                 key?: string;
-                /** @description of a map, only the value of this key; all if it is not given */
+                /** @description for map state, return only the value of this map key; default all */
                 map_key?: string;
-                /** @description of a state with several values for each key, only the one of this namespace, such as a window */
+                /** @description for state with several values per key, return only the value in this namespace, such as a window */
                 namespace?: string;
-                /** @description now, or epoch: as it was at the newest one that is committed; now if it is not given */
+                /** @description now (the default) for the current value, or epoch for the value as of the latest completed checkpoint */
                 at?: string;
             };
             header?: never;
@@ -2319,15 +2782,15 @@ export interface operations {
     scanState: {
         parameters: {
             query?: {
-                /** @description OPERATOR/NAME, as listStates shows it, or one of them where that is enough */
+                /** @description OPERATOR/NAME as returned by listStates, or either part if that is unambiguous */
                 state?: string;
-                /** @description how many entries at most, 1 to 10000; 100 if it is not given */
+                /** @description maximum number of entries, 1 to 10000; default 100 */
                 limit?: number;
-                /** @description the next of the page before, which all pages are of one epoch with */
+                /** @description the next field of the previous page; all pages then read the same checkpoint */
                 cursor?: string;
-                /** @description only keys from this one on, in the order of their type: text as it is, all else as JSON; all pages have the range of the first */
+                /** @description inclusive lower bound, in the sort order of the key type: a string as plain text, any other type as JSON; later pages use the range of the first */
                 from?: string;
-                /** @description only keys before this one */
+                /** @description exclusive upper bound of the keys */
                 to?: string;
             };
             header?: never;
@@ -2353,13 +2816,13 @@ export interface operations {
     sampleRecords: {
         parameters: {
             query?: {
-                /** @description the id of the edge, as the graph has it */
+                /** @description the id of the edge in the job's graph */
                 edge?: string;
-                /** @description how many at most, 1 to 200; 20 if it is not given */
+                /** @description maximum number of records, 1 to 200; default 20 */
                 records?: number;
-                /** @description for how long to look if fewer come, 1 to 60; 2 if it is not given */
+                /** @description maximum sampling time in seconds, 1 to 60; default 2 */
                 seconds?: number;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2379,7 +2842,7 @@ export interface operations {
                     "application/json": components["schemas"]["Sample"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2392,11 +2855,11 @@ export interface operations {
     listCheckpoints: {
         parameters: {
             query?: {
-                /** @description how many items at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of items, 1 to 1000; default 100 */
                 limit?: number;
-                /** @description the next of the page before */
+                /** @description the next field of the previous page */
                 cursor?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2416,7 +2879,7 @@ export interface operations {
                     "application/json": components["schemas"]["CheckpointList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2429,11 +2892,11 @@ export interface operations {
     listSavepoints: {
         parameters: {
             query?: {
-                /** @description how many items at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of items, 1 to 1000; default 100 */
                 limit?: number;
-                /** @description the next of the page before */
+                /** @description the next field of the previous page */
                 cursor?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2453,7 +2916,7 @@ export interface operations {
                     "application/json": components["schemas"]["CheckpointList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2483,7 +2946,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2513,7 +2976,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2547,7 +3010,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2577,7 +3040,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2611,7 +3074,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2645,7 +3108,238 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    listSchedules: {
+        parameters: {
+            query?: {
+                /** @description maximum number of items, 1 to 1000; default 100 */
+                limit?: number;
+                /** @description the next field of the previous page */
+                cursor?: string;
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ScheduleList"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    setSchedule: {
+        parameters: {
+            query?: {
+                /** @description validate the request without changing anything */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ScheduleSpec"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Scheduled"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getSchedule: {
+        parameters: {
+            query?: {
+                /** @description long polling: respond when the index is greater than this value, or after wait_for */
+                wait?: number;
+                /** @description how long to wait, such as 10s; default 30s, at most 60s */
+                wait_for?: string;
+                /** @description allow a stale read from this server, even if it is not the leader */
+                stale?: boolean;
+            };
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ScheduleInfo"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    deleteSchedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    pauseSchedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    resumeSchedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
+            307: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    runSchedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                job: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RunRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2668,7 +3362,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description A line of JSON for each; empty lines say that the server is there; an error after the first line is the last line */
+            /** @description One line of JSON per item. Empty lines are keep-alives. An error that occurs after the first line is sent as the last line */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -2683,7 +3377,7 @@ export interface operations {
     getArtifact: {
         parameters: {
             query?: {
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2703,7 +3397,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArtifactInfo"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2737,7 +3431,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArtifactInfo"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2750,15 +3444,15 @@ export interface operations {
     listNodes: {
         parameters: {
             query?: {
-                /** @description how many items at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of items, 1 to 1000; default 100 */
                 limit?: number;
-                /** @description the next of the page before */
+                /** @description the next field of the previous page */
                 cursor?: string;
-                /** @description answer when the index is above this one, or after the time of wait_for */
+                /** @description long polling: respond when the index is greater than this value, or after wait_for */
                 wait?: number;
-                /** @description how long to wait, such as 10s; 30s if it is not given, at most 60s */
+                /** @description how long to wait, such as 10s; default 30s, at most 60s */
                 wait_for?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2776,7 +3470,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodeList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2789,11 +3483,11 @@ export interface operations {
     getNode: {
         parameters: {
             query?: {
-                /** @description answer when the index is above this one, or after the time of wait_for */
+                /** @description long polling: respond when the index is greater than this value, or after wait_for */
                 wait?: number;
-                /** @description how long to wait, such as 10s; 30s if it is not given, at most 60s */
+                /** @description how long to wait, such as 10s; default 30s, at most 60s */
                 wait_for?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2813,7 +3507,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodeInfo"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2826,7 +3520,7 @@ export interface operations {
     drainNode: {
         parameters: {
             query?: {
-                /** @description end executors that have no other place after this long, as 90s or 10m; never if it is not given */
+                /** @description after this long, such as 90s or 10m, stop executors that could not be moved; default never */
                 deadline?: string;
             };
             header?: never;
@@ -2846,7 +3540,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2876,7 +3570,7 @@ export interface operations {
                     "application/json": components["schemas"]["Done"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2931,9 +3625,9 @@ export interface operations {
     profile: {
         parameters: {
             query?: {
-                /** @description for how long what is sampled is, 1 to 120; 10 if it is not given */
+                /** @description sampling duration in seconds, 1 to 120; default 10 */
                 seconds?: number;
-                /** @description taken and passed over: there is one form */
+                /** @description accepted and ignored: there is only one format */
                 debug?: number;
             };
             header?: never;
@@ -2959,7 +3653,7 @@ export interface operations {
     readAudit: {
         parameters: {
             query?: {
-                /** @description how many at most, 1 to 1000; 100 if it is not given */
+                /** @description maximum number of entries, 1 to 1000; default 100 */
                 limit?: number;
             };
             header?: never;
@@ -2983,7 +3677,7 @@ export interface operations {
     listGossipKeys: {
         parameters: {
             query?: {
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -3001,7 +3695,7 @@ export interface operations {
                     "application/json": components["schemas"]["GossipKeyList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -3033,7 +3727,7 @@ export interface operations {
                     "application/json": components["schemas"]["GossipKeyList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -3065,7 +3759,7 @@ export interface operations {
                     "application/json": components["schemas"]["GossipKeyList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -3097,7 +3791,7 @@ export interface operations {
                     "application/json": components["schemas"]["GossipKeyList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;

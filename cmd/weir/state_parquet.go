@@ -39,7 +39,7 @@ func (s *stateSource) parquet(ctx context.Context, wanted func(operator, name st
 			return ctx.Err()
 		}
 		if !got.Schema.Value.Same(st.Schema.Value) || !got.Schema.Key.Same(st.Schema.Key) || !got.Schema.Namespace.Same(st.Schema.Namespace) {
-			return errors.New("the tasks have stored it with different types; export it as JSON Lines")
+			return errors.New("the tasks stored the state with different types; export it as JSON Lines")
 		}
 		if row, _, err = j.append(append(row[:0], '{'), e); err != nil {
 			return err

@@ -41,7 +41,8 @@ stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$
 race_list  = sed -nE 's,^($(1)) +([^ ]+) .*,github.com/weirflow/weir/\2,p' .ci/race-exceptions
 race_test  = $(race_cgo) $(gotest) -timeout 30m $(race) -tags invariants$(comma)$(tags)
 
-# make test runs every package, with -short. make system runs in full the packages that have a short form.
+# make test runs these packages with -short, and make system runs them in full. The others must not get the flag: it also cuts the
+# cases of every property test.
 shortened = $$(grep -rl --include='*_test.go' --exclude-dir='.?*' 'testing\.Short()' . | xargs -n1 dirname | sort -u | grep -vx ./cmd/weir)
 
 # These tests of the command start clusters, or compile the engine for a new project; make system runs them.
@@ -76,7 +77,8 @@ build: ## build bin/weir
 test: ## the tests of every package that need no external server; slow suites run in a short form
 	@printf '==> compile\n'
 	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' ./...)
-	$(call stage,tests,$(gotest) -timeout 15m -short -skip '$(commands)' ./...)
+	$(call stage,tests,$(gotest) -timeout 15m -skip '$(commands)' $$(go list ./... | grep -vxFf <(go list $(shortened))))
+	$(call stage,slow suites in their short form,$(gotest) -timeout 10m -short $(shortened))
 
 .PHONY: system
 system: ## the slow suites in full: jobs and clusters that are killed and restored, and the benchmarks

@@ -36,7 +36,7 @@ func (c *Config) checkBeam(wrong func(key, format string, args ...any)) {
 	}
 }
 
-// Warnings are what an agent goes on with that people should know, a line for each.
+// Warnings returns one line for each risky setting that the user should know about.
 func (c *Config) Warnings() (all []string) {
 	if text := c.strangers(); text != "" {
 		all = append(all, "listen.beam: "+text)

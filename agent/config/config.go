@@ -1,20 +1,20 @@
-// Package config is what an agent is told: by a YAML file, the environment and flags.
+// Package config loads an agent's configuration from a YAML file, the environment and flags.
 //
-// Its words: a key is a place in the file, such as "tls.ca"; the same key is the variable
-// WEIR_AGENT_TLS_CA and the flag --tls-ca. The source of a value is where it came from. A flag
-// goes before the environment, that before the file, and that before the default.
+// A key is a path in the file, such as "tls.ca", and corresponds to the variable WEIR_AGENT_TLS_CA and the flag
+// --tls-ca. The source of a value is where it was set. Flags override the environment, which overrides the file, which
+// overrides the default.
 //
 // Invariants:
 //
-//  1. What is not known is refused, with its line and the key that was meant, perhaps; so are
-//     variables that begin with WEIR_AGENT_. All mistakes are told at once.
-//  2. Sizes and times have units: "512MiB", "3s".
-//  3. Check refuses what would let strangers in, before anything listens.
+//  1. Unknown keys, and unknown variables that begin with WEIR_AGENT_, are rejected, with the line and a suggestion
+//     where possible. All errors are reported together.
+//  2. Sizes and durations have units: "512MiB", "3s".
+//  3. Check rejects settings that would allow unauthenticated remote access, before the agent listens.
 //
-// Variables begin with WEIR_AGENT_ and not with WEIR_ alone because programs that an agent
-// starts read WEIR_ variables of their own, such as WEIR_MEMORY.
+// Variables begin with WEIR_AGENT_, not just WEIR_, because the programs that an agent starts read their own WEIR_
+// variables, such as WEIR_MEMORY.
 //
-// Nothing here starts goroutines; a [Config] is plain data.
+// This package starts no goroutines; a [Config] is plain data.
 package config
 
 import (
@@ -36,7 +36,7 @@ import (
 	"github.com/weirflow/weir/web"
 )
 
-// Config is an agent's.
+// Config is an agent's configuration.
 type Config struct {
 	Name    string            `yaml:"name" about:"name of this agent; defaults to the host name"`
 	DataDir string            `yaml:"data_dir" about:"directory for the Raft log, uploaded programs, executor logs and shuffle partitions"`
@@ -74,11 +74,11 @@ type Listen struct {
 	Gossip    string `yaml:"gossip" about:"host:port for gossip, by which agents discover each other (TCP and UDP)"`
 	RPC       string `yaml:"rpc" about:"host:port for RPC between agents; servers also use the next port for Raft"`
 	Executors string `yaml:"executors" about:"host that executors listen on; the operating system chooses their ports"`
-	// Beam is empty by default where there are tokens: who comes there has none.
+	// Beam is empty by default if the agent requires tokens, because Beam clients cannot send one.
 	Beam string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
 }
 
-// Beam is about jobs of Apache Beam's clients that do not say these things themselves.
+// Beam configures Apache Beam jobs, including the defaults for options that their clients do not set.
 type Beam struct {
 	Parallelism int    `yaml:"parallelism" about:"parallelism of Beam pipelines that do not set the parallelism option"`
 	State       string `yaml:"state" about:"checkpoint directory or URL, the same on all agents, for Beam pipelines that do not set the weir_state option; if empty, those pipelines take no checkpoints"`
@@ -99,7 +99,7 @@ func (c *Config) SQLLocations() []string {
 	return c.SQL.Locations
 }
 
-// Server is about agents that form the control plane.
+// Server configures agents that form the control plane.
 type Server struct {
 	Enabled         bool `yaml:"enabled" about:"makes this agent a server, which takes part in Raft"`
 	BootstrapExpect int  `yaml:"bootstrap_expect" about:"number of servers that form a new cluster: 1, 3 or 5; if unset, the server waits to be added to an existing cluster"`
@@ -112,26 +112,26 @@ type TLS struct {
 	Key  string `yaml:"key" about:"file with the private key of this agent's certificate"`
 }
 
-// Files are those of the agent.
+// Files returns the agent's certificate files.
 func (t TLS) Files() certs.Files { return certs.Files{CA: t.CA, Cert: t.Cert, Key: t.Key} }
 
-// Gossip is about finding each other.
+// Gossip configures the membership protocol.
 type Gossip struct {
 	KeyFile string `yaml:"key_file" about:"file with one or two base64-encoded 32-byte keys, one per line; the first encrypts outgoing gossip"`
 }
 
-// Log is about the agent's own log.
+// Log configures the agent's own log.
 type Log struct {
 	Level  string `yaml:"level" about:"log level: debug, info, warn or error"`
 	Format string `yaml:"format" about:"log format: text or json"`
 }
 
-// Traces is about who is told what took how long.
+// Traces configures the export of OpenTelemetry traces.
 type Traces struct {
 	Endpoint string `yaml:"endpoint" about:"URL of an OpenTelemetry collector (OTLP over HTTP) that receives the traces of this agent and its executors"`
 }
 
-// Limits bound what others can make the agent keep or do.
+// Limits bound the storage and work that clients and jobs can demand of the agent.
 type Limits struct {
 	Artifact          Size `yaml:"artifact" about:"maximum size of one uploaded program"`
 	Artifacts         Size `yaml:"artifacts" about:"maximum total size of stored programs; programs that no job needs are deleted first"`
@@ -143,7 +143,7 @@ type Limits struct {
 	KeysPerSecond     int  `yaml:"keys_per_second" about:"rate limit for keys in state lookups, per token"`
 }
 
-// Default is what holds where nothing is given.
+// Default returns the default configuration.
 func Default() Config {
 	name, err := os.Hostname()
 	if err != nil || !nameForm().MatchString(name) {
@@ -166,7 +166,7 @@ func Default() Config {
 // letters.
 var nameForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,79}$`) })
 
-// Check says all that is wrong, one line each; each names the key.
+// Check returns an error with one line per invalid setting. Each line names the key.
 func (c *Config) Check() error {
 	var all []error
 	wrong := func(key, format string, args ...any) { all = append(all, fmt.Errorf(key+": "+format, args...)) }

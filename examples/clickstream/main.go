@@ -50,13 +50,13 @@ func main() {
 	})
 }
 
-// endless reports whether the input has no end.
+// endless reports whether the input is unbounded.
 func (c config) endless() bool { return c.watch || c.brokers != "" && c.until == "" }
 
-// source is where the clicks come from. The pipeline is the same for all.
+// source returns the source of clicks. The pipeline is the same for every source.
 //
-// Files that are added to a folder are read by one subtask, in their order: what
-// stands in the next one happened later.
+// One subtask reads the files of a watched directory in order, because each file has later events than the previous
+// one.
 func (c config) source() (operator.Source[Click], []sdk.SourceOption, error) {
 	if c.brokers == "" {
 		if c.until != "" {
@@ -82,7 +82,7 @@ func (c config) source() (operator.Source[Click], []sdk.SourceOption, error) {
 	return kafka.Source(strings.Split(c.brokers, ","), []string{c.topic}, kafka.JSON[Click](), opts...), nil, nil
 }
 
-// write sends each result to files in a folder of its own.
+// write writes each result to its own directory.
 func (r results) write(dir string) {
 	sdk.Write(r.minutes, file.JSONLinesSink[PageMinute](filepath.Join(dir, "minutes")))
 	sdk.Write(r.hours, file.JSONLinesSink[PageHour](filepath.Join(dir, "hours")))

@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// Click is one click, as it stands in the input.
+// Click is one record of the input.
 type Click struct {
 	Time time.Time `json:"time"`
 	User string    `json:"user"`
@@ -38,7 +38,7 @@ type Visit struct {
 	Start  time.Time `json:"start"`
 	End    time.Time `json:"end"` // the last click
 	Clicks int       `json:"clicks"`
-	Path   string    `json:"path"` // the pages in their order, of the first maxPath clicks
+	Path   string    `json:"path"` // the pages of the first maxPath clicks, in order
 }
 
 // PathHour is a path that was among the most common ones of the visits that ended
@@ -51,13 +51,13 @@ type PathHour struct {
 }
 
 const (
-	disorder = 5 * time.Second // clicks arrive at most so much out of order
-	silence  = time.Minute     // of a Kafka partition that the others do not wait for
+	disorder = 5 * time.Second // the maximum out-of-orderness of clicks
+	silence  = time.Minute     // the idle timeout of a Kafka partition
 	visitGap = 5 * time.Minute
 	topPaths = 10
 )
 
-// results are the streams that the pipeline ends in.
+// results are the output streams of the pipeline.
 type results struct {
 	minutes *sdk.Stream[PageMinute]
 	hours   *sdk.Stream[PageHour]
@@ -65,8 +65,7 @@ type results struct {
 	paths   *sdk.Stream[PathHour]
 }
 
-// build is the pipeline, whatever the source is. One click in a hundred may be
-// broken; with more the job fails.
+// build builds the pipeline for any source. The job fails if more than 1% of the clicks are bad records.
 func build(p *sdk.Pipeline, source operator.Source[Click], opts ...sdk.SourceOption) (r results) {
 	times := sdk.OutOfOrder(disorder, func(c Click) sdk.Time { return sdk.TimeOf(c.Time) })
 	opts = append(opts, sdk.SkipBad(0, 0.01), sdk.Name("clicks"))
@@ -95,8 +94,8 @@ func build(p *sdk.Pipeline, source operator.Source[Click], opts ...sdk.SourceOpt
 	return r
 }
 
-// rankPaths counts the paths of the visits that ended in an hour, in parallel, and
-// then ranks the counts of the hour in one place.
+// rankPaths counts the paths of the visits that ended in an hour, in parallel, and then ranks the counts of each hour
+// in one subtask.
 func rankPaths(visits *sdk.Stream[Visit]) *sdk.Stream[PathHour] {
 	type counted = sdk.WindowResult[string, int64]
 	byPath := sdk.KeyBy(visits, func(v Visit) string { return v.Path })
@@ -116,7 +115,7 @@ func rankPaths(visits *sdk.Stream[Visit]) *sdk.Stream[PathHour] {
 	})
 }
 
-// views is what is kept of a page in an hour.
+// views is the accumulator of a page for one hour.
 type views struct {
 	Clicks int64
 	Users  map[string]bool
@@ -131,15 +130,15 @@ var countViews = sdk.Aggregator[Click, views, PageHour]{
 	Result: func(v *views) PageHour { return PageHour{Views: v.Clicks, Visitors: len(v.Users)} },
 }
 
-// step is a click of a visit, or all those whose pages are not kept.
+// step is one click of a visit, or a summary of all clicks after the first maxPath.
 type step struct {
-	Time time.Time `json:"time"` // of the last one
+	Time time.Time `json:"time"` // the time of the last click
 	Page string    `json:"page"`
-	Rest int       `json:"rest"` // how many they are; 0 for a click with its page
+	Rest int       `json:"rest"` // the number of summarised clicks; 0 for a single click
 }
 
-// followPath keeps the first clicks of a visit: they may come out of order, and parts of
-// a visit are merged when a click closes the gap between them.
+// followPath keeps the first clicks of a visit. Clicks may arrive out of order, and two sessions are merged when a
+// click closes the gap between them.
 var followPath = sdk.Aggregator[Click, []step, Visit]{
 	Add:   func(visit *[]step, c Click) { *visit = keep(*visit, step{Time: c.Time, Page: c.Page}) },
 	Merge: func(into, from *[]step) { *into = keep(*into, *from...) },
@@ -158,8 +157,8 @@ var followPath = sdk.Aggregator[Click, []step, Visit]{
 	},
 }
 
-// maxPath is of how many clicks of a visit the pages are kept. A visit lasts as long as its user
-// clicks, and all of it is written at each epoch in which it changes.
+// maxPath limits the number of pages stored per visit. A visit grows for as long as its user clicks, and is written in
+// full at each checkpoint in which it has changed.
 const maxPath = 100
 
 func keep(visit []step, more ...step) []step {
@@ -170,7 +169,7 @@ func keep(visit []step, more ...step) []step {
 	return shorten(visit)
 }
 
-// shorten sorts a visit and leaves its first maxPath clicks, with one step for all behind them.
+// shorten sorts a visit, keeps its first maxPath clicks, and summarises the rest in one step.
 func shorten(visit []step) []step {
 	slices.SortFunc(visit, func(a, b step) int {
 		return cmp.Or(cmp.Compare(min(a.Rest, 1), min(b.Rest, 1)), a.Time.Compare(b.Time), cmp.Compare(a.Page, b.Page))

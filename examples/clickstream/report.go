@@ -9,11 +9,11 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// row is a result as people read it.
+// row is a result, formatted for display.
 type row struct {
 	Table string
 	Cells string
-	Rank  int64 // those with the largest come first
+	Rank  int64 // rows are sorted by descending rank
 }
 
 // headings are the tables' headings, in their order.
@@ -26,9 +26,8 @@ var headings = []struct{ table, columns string }{
 
 const shown = 8 // rows of each table
 
-// report is all results for the terminal. Where the input ends, they are tables,
-// the largest figures first; where it does not, each is a line as soon as it is
-// known.
+// report formats all results for the terminal. Bounded input produces tables, sorted in descending order. Unbounded
+// input produces one line per result, as soon as it is emitted.
 func (r results) report(endless bool) *sdk.Stream[string] {
 	rows := sdk.Union(
 		sdk.Map(r.minutes, func(m PageMinute) row {
@@ -54,7 +53,7 @@ func (r results) report(endless bool) *sdk.Stream[string] {
 	return tables
 }
 
-// cut leaves of a path what fits on a line.
+// cut truncates a path to fit on a line.
 func cut(path string) string {
 	if len(path) > 64 {
 		return path[:64] + "..."

@@ -17,16 +17,16 @@ type Payment struct {
 	Amount int64
 }
 
-// Hour is what the stream keeps of a card: its last hour, minute by minute.
+// Hour is the state of a card: its payments in the last hour, per minute.
 type Hour struct {
 	Minutes [60]Minute // minute m of the clock is at m modulo 60
-	Last    sdk.Time   // the newest payment
+	Last    sdk.Time   // the time of the latest payment
 }
 
 // Minute is the payments of one minute.
 type Minute struct{ Number, Payments, Amount int64 }
 
-// add takes a payment in.
+// add adds a payment to its minute.
 func (h *Hour) add(p Payment) {
 	number := p.Time.Std().Unix() / 60
 	m := &h.Minutes[number%60]
@@ -41,13 +41,13 @@ func (h *Hour) add(p Payment) {
 	h.Last = max(h.Last, p.Time)
 }
 
-// Features is what a payment is judged by.
+// Features are the inputs for scoring a payment.
 type Features struct {
 	Payments, Amount int64 // in the last hour
 	Recent           int64 // payments in the last minute or two
 }
 
-// Features sums up the hour before now. The stream need not do anything for a minute to be forgotten.
+// Features aggregates the hour before now. It ignores older minutes, so the job does not have to expire them.
 func (h *Hour) Features(now time.Time) (f Features) {
 	number := now.Unix() / 60
 	for _, m := range h.Minutes {
@@ -62,7 +62,7 @@ func (h *Hour) Features(now time.Time) (f Features) {
 	return f
 }
 
-// cardOf is the card of payment i: of the first cards some are used much more than others.
+// cardOf returns the card of payment i. The first ten cards are hot keys.
 func cardOf(i int64, cards int) string {
 	n := datagen.Hash(1, i) % uint64(cards)
 	if i%4 == 0 {
@@ -71,14 +71,14 @@ func cardOf(i int64, cards int) string {
 	return fmt.Sprintf("card-%d", n)
 }
 
-// payments come at a rate, and have the time at which they are made.
+// payments generates payments at the given rate, with the current time as their timestamp.
 func payments(rate float64, cards int) operator.Source[Payment] {
 	return datagen.New(func(i int64) Payment {
 		return Payment{Time: sdk.TimeOf(time.Now()), Card: cardOf(i, cards), Amount: int64(datagen.Hash(2, i) % 20_000)}
 	}, datagen.Rate(rate))
 }
 
-// keep declares the state that the scoring service asks for: "hour" of the operator "features".
+// keep declares the state that the scoring service queries: "hour" of the operator "features".
 func keep(s *sdk.Setup[string]) sdk.Processor[string, Payment, string] {
 	hour := sdk.NewValue[Hour](s, "hour", sdk.ExpireAfter(time.Hour))
 	return sdk.Processor[string, Payment, string]{Each: func(_ *sdk.Context[string], p Payment, _ *sdk.Out[string]) {
@@ -88,7 +88,7 @@ func keep(s *sdk.Setup[string]) sdk.Processor[string, Payment, string] {
 	}}
 }
 
-// build is the pipeline. It has no result but its state.
+// build builds the pipeline. Its only result is its state.
 func build(from *sdk.Stream[Payment]) {
 	byCard := sdk.KeyBy(from, func(p Payment) string { return p.Card })
 	sdk.Write(sdk.Process(byCard, keep, sdk.ID("features")), blackhole.New[string]())

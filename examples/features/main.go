@@ -1,5 +1,5 @@
-// Command features is a feature store: a stream keeps what happened to each payment card in the last hour, and
-// a scoring service looks it up while the stream goes on. See README.md.
+// Command features is a feature store: a streaming job keeps the last hour of each payment card in keyed state, and a
+// scoring service queries that state while the job runs. See README.md.
 package main
 
 import (
@@ -24,7 +24,7 @@ func main() {
 	ask := flag.String("ask", "", "run no stream, but ask the job \"features\" at this `URL`")
 	over := flag.Duration("for", 10*time.Second, "end after this `TIME`")
 	if os.Getenv(api.ExecutorEnv) != "" {
-		// An agent has started the program: a cluster runs only the stream, and its servers answer the lookups.
+		// An agent has started the program. A cluster runs only the job, and its servers answer the state lookups.
 		run.Main("features", func(p *sdk.Pipeline) error {
 			build(sdk.Read(p, payments(*rate, *cards)))
 			return nil
@@ -42,7 +42,7 @@ func main() {
 	}
 }
 
-// both runs the stream and the service, which could as well be on other hosts.
+// both runs the job and the scoring service in one process. They could also run on different hosts.
 func both(ctx context.Context, rate float64, cards int, address, ask string, out io.Writer) error {
 	stream := make(chan error, 1)
 	if ask == "" {

@@ -12,8 +12,8 @@ import (
 	"github.com/weirflow/weir/api/client"
 )
 
-// scorer judges payments by the features of their cards, which it asks the job for. It knows the job by nothing
-// but an address, a name and the type Hour.
+// scorer scores payments by the features of their cards, which it reads from the job's state. It needs only the job's
+// address, its name and the type Hour.
 type scorer struct {
 	hours *client.State[string, Hour]
 	cards int
@@ -28,22 +28,22 @@ func newScorer(address, job string, cards int) (*scorer, error) {
 	return &scorer{hours, cards}, err
 }
 
-// suspicious is a payment of far more than the card's mean, or one of many in a minute.
+// suspicious reports whether a payment is far above the card's mean, or one of many in a minute.
 func suspicious(f Features, amount int64) bool {
 	return f.Recent > 30 || f.Payments > 10 && amount > 5*f.Amount/f.Payments
 }
 
-// second is what came of one second's payments.
+// second holds the statistics of one second of scoring.
 type second struct {
 	took    []time.Duration
 	refused int
-	newest  time.Time // payment that an answer knew of
+	newest  time.Time // the latest payment in any response
 	of      client.Moment
 }
 
-// judge scores payments, a batch at a time, until a second is over.
+// judge scores batches of payments for one second.
 func (s *scorer) judge(ctx context.Context, first int64) (r second, next int64, err error) {
-	const batch = 20 // payments that came together
+	const batch = 20 // payments per lookup
 	for began := time.Now(); time.Since(began) < time.Second; first += batch {
 		cards := make([]string, batch)
 		for i := range cards {
@@ -72,7 +72,7 @@ func (s *scorer) judge(ctx context.Context, first int64) (r second, next int64, 
 	return r, first + batch, nil
 }
 
-// run judges payments until ctx ends, and tells each second how.
+// run scores payments until ctx is cancelled, and prints statistics every second.
 func (s *scorer) run(ctx context.Context, out io.Writer) error {
 	fmt.Fprintln(out, "scored/s  refused        median lookup latency  p99 latency  latest payment seen")
 	for next := int64(0); ; {
@@ -81,7 +81,7 @@ func (s *scorer) run(ctx context.Context, out io.Writer) error {
 			return nil
 		}
 		if told := (*api.Error)(nil); errors.Is(err, client.ErrUnreachable) || errors.As(err, &told) && told.Retryable {
-			fmt.Fprintln(out, "waiting:", err) // a job that starts, or begins again, is there soon
+			fmt.Fprintln(out, "waiting:", err) // the job is starting or restarting
 			continue
 		}
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// Sink adds events to the table events, each once. The table marks says which of them are there:
+// Sink inserts events into the table events exactly once. The table marks holds the commit markers:
 //
 //	CREATE TABLE marks (name varchar(300) PRIMARY KEY, mark varchar(100) NOT NULL)
 func Sink(db *sql.DB) operator.Sink[Event] {
@@ -19,7 +19,7 @@ func Sink(db *sql.DB) operator.Sink[Event] {
 	}}
 }
 
-// transaction writes an epoch's events, and a mark of it.
+// transaction writes the events of one checkpoint together with its commit marker.
 type transaction struct{ *sql.Tx }
 
 func (t transaction) Mark(ctx context.Context, name string) (mark string, err error) {

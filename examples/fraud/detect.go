@@ -8,7 +8,7 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// Payment is one payment, as it stands in the input. Amounts are in cents.
+// Payment is one record of the input. Amounts are in cents.
 type Payment struct {
 	Time   time.Time `json:"time"`
 	ID     int64     `json:"id"`
@@ -16,37 +16,35 @@ type Payment struct {
 	Amount int64     `json:"amount"`
 }
 
-// Rules are what is suspicious from a time on, until the next rules say else.
+// Rules define suspicious activity, from their start time until later rules replace them.
 type Rules struct {
 	From      time.Time `json:"from"`
-	Small     int64     `json:"small"`      // a payment of at most so much tries a card out
-	Large     int64     `json:"large"`      // and one of at least so much, within a minute, uses it
-	PerMinute int       `json:"per_minute"` // more payments than that in a minute are too many
+	Small     int64     `json:"small"`      // a payment of at most this amount tests a card
+	Large     int64     `json:"large"`      // a payment of at least this amount, within the next minute, is suspicious
+	PerMinute int       `json:"per_minute"` // the maximum number of payments per minute
 }
 
-// Alert is a suspicion.
+// Alert reports suspicious activity on a card.
 type Alert struct {
 	Time    time.Time `json:"time"`
 	Card    string    `json:"card"`
 	Kind    string    `json:"kind"`
-	Payment int64     `json:"payment"` // that raised it
+	Payment int64     `json:"payment"` // the payment that raised the alert
 	Why     string    `json:"why"`
 }
 
 const (
-	disorder = 10 * time.Second // payments arrive at most so much out of order
-	memory   = time.Minute      // what is older is forgotten
+	disorder = 10 * time.Second // the maximum out-of-orderness of payments
+	memory   = time.Minute      // how long payments stay in state
 )
 
 func (p Payment) time() sdk.Time { return sdk.TimeOf(p.Time) }
 func (r Rules) from() sdk.Time   { return sdk.TimeOf(r.From) }
 
-// detect declares the state of a card and says what is done with payments, rules
-// and timers.
+// detect declares the state of a card, and the handlers of payments, rules and timers.
 //
-// A payment is not looked at when it arrives but when event time has reached its
-// time, by a timer: then all payments and all rules of earlier times are there, and
-// it makes no difference in which order they came.
+// A payment is not evaluated on arrival, but by an event-time timer at its timestamp. By then all earlier payments and
+// rules have arrived, so the result does not depend on their order of arrival.
 func detect(s *sdk.Setup[string]) sdk.BroadcastProcessor[string, Payment, Rules, Alert] {
 	waiting := sdk.NewMap[sdk.Time, []Payment](s, "waiting")
 	recent := sdk.NewValue[[]Payment](s, "recent")
@@ -58,7 +56,7 @@ func detect(s *sdk.Setup[string]) sdk.BroadcastProcessor[string, Payment, Rules,
 		},
 		Each: func(c *sdk.Context[string], p Payment, _ *sdk.Out[Alert]) {
 			if p.time() <= c.Watermark() {
-				return // later than payments can be: what came after it has been judged
+				return // a late record: later payments have already been evaluated
 			}
 			same, _ := waiting.Get(p.time())
 			waiting.Set(p.time(), append(slices.Clip(same), p))
@@ -77,7 +75,7 @@ func detect(s *sdk.Setup[string]) sdk.BroadcastProcessor[string, Payment, Rules,
 				past = append(past, p)
 			}
 			if len(past) == 0 {
-				recent.Clear() // nothing is kept of a card that is not used
+				recent.Clear() // an inactive card has no state
 				return
 			}
 			recent.Set(past)
@@ -91,7 +89,7 @@ func forget(past []Payment, upTo sdk.Time) []Payment {
 	return slices.DeleteFunc(slices.Clone(past), func(p Payment) bool { return p.time() <= upTo })
 }
 
-// valid are the newest rules that are not from after t.
+// valid returns the latest rules whose start time is not after t.
 func valid(rules *sdk.BroadcastState[sdk.Time, Rules], t sdk.Time) (newest Rules, ok bool) {
 	rules.Each(func(from sdk.Time, r Rules) bool {
 		if from <= t && (!ok || from > newest.from()) {
@@ -102,7 +100,7 @@ func valid(rules *sdk.BroadcastState[sdk.Time, Rules], t sdk.Time) (newest Rules
 	return newest, ok
 }
 
-// judge looks at a payment and those of the minute before it.
+// judge checks a payment against the payments of the preceding minute.
 func (r Rules) judge(past []Payment, p Payment, out *sdk.Out[Alert]) {
 	tried := slices.IndexFunc(past, func(q Payment) bool { return q.Amount <= r.Small })
 	if p.Amount >= r.Large && tried >= 0 {

@@ -35,14 +35,14 @@ func main() {
 	})
 }
 
-// build is the pipeline: payments by card, and rules that all subtasks get.
+// build builds the pipeline: payments are keyed by card, and rules are broadcast to all subtasks.
 func build(p *sdk.Pipeline, c config) *sdk.Stream[Alert] {
 	var opts []file.JSONOption
 	if c.watch {
 		opts = append(opts, file.Watch(time.Second))
 	}
-	// Files of payments follow one another in time. Rules have no watermark: event
-	// time waits while some are being read, and otherwise goes by payments alone.
+	// The payment files are in event-time order. Rules have no watermark: they hold back event time while a rule file
+	// is being read, and otherwise only payments determine it.
 	payments := sdk.ReadTimed(p, file.JSONLines[Payment](c.payments, opts...),
 		sdk.OutOfOrder(disorder, Payment.time).InOrder(), sdk.Name("payments"), sdk.Parallelism(1))
 	rules := sdk.Read(p, file.JSONLines[Rules](c.rules, opts...), sdk.Name("rules"), sdk.Parallelism(1))

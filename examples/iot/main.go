@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/sdk/run"
 )
 
-// Reading is one measurement, as it stands in the input.
+// Reading is one measurement of the input.
 type Reading struct {
 	Time    time.Time `csv:"time" json:"time"`
 	Sensor  string    `csv:"sensor" json:"sensor"`
@@ -32,7 +32,7 @@ type Climate struct {
 	Readings int64     `json:"readings"`
 }
 
-// LateCount is how many readings of an hour came too late from a sensor.
+// LateCount is the number of late readings of a sensor in an hour.
 type LateCount struct {
 	Sensor string    `json:"sensor"`
 	Hour   time.Time `json:"hour"`
@@ -42,7 +42,7 @@ type LateCount struct {
 const (
 	span     = time.Minute
 	every    = 10 * time.Second
-	disorder = 20 * time.Second // the radio delivers readings so much out of order
+	disorder = 20 * time.Second // the maximum out-of-orderness of readings
 )
 
 type config struct {
@@ -69,16 +69,15 @@ func main() {
 	})
 }
 
-// results are the streams that the pipeline ends in.
+// results are the output streams of the pipeline.
 type results struct {
 	climate    *sdk.Stream[Climate]
 	late       *sdk.Stream[Reading]
 	lateCounts *sdk.Stream[LateCount]
 }
 
-// build is the pipeline. The gateway writes one file after the other, so event time
-// may advance while they are read, by one subtask in this order: what is late in a
-// run over the live folder is late in a run over last month's files too.
+// build builds the pipeline. The gateway writes files in event-time order and one subtask reads them in that order, so
+// the watermark can advance meanwhile. The same readings are therefore late in a live run and in a backfill.
 func build(p *sdk.Pipeline, c config) results {
 	var opts []file.CSVOption
 	if c.watch {
@@ -90,8 +89,8 @@ func build(p *sdk.Pipeline, c config) results {
 	bySensor := sdk.KeyBy(readings, Reading.sensor)
 	minutes, late := sdk.AggregateWindow(sdk.Window(bySensor, sdk.Sliding(span, every)), climate, sdk.Name("climate"))
 
-	// A late reading would be late for other windows in event time too: all of them
-	// are counted in one window that does not end.
+	// A late reading would also be late for any other event-time window, so late readings are counted in a global
+	// window.
 	lateness := sdk.Window(sdk.KeyBy(late, Reading.lateKey), sdk.Global(), lateTrigger(c.watch)...)
 	lateCounts, _ := sdk.AggregateWindow(lateness, sdk.Count[Reading](), sdk.Name("count late"))
 
@@ -108,8 +107,8 @@ func build(p *sdk.Pipeline, c config) results {
 	}
 }
 
-// lateTrigger says when late readings are told: at the end, where there is one, and
-// otherwise every ten seconds of the clock.
+// lateTrigger sets when the counts of late readings are emitted: at the end of bounded input, and otherwise every ten
+// seconds of processing time.
 func lateTrigger(watch bool) []sdk.WindowOption {
 	if !watch {
 		return nil
@@ -117,8 +116,8 @@ func lateTrigger(watch bool) []sdk.WindowOption {
 	return []sdk.WindowOption{sdk.TriggerOn(sdk.Every(10 * time.Second))}
 }
 
-// climate keeps sums and not readings. Sliding windows are put together from
-// pieces of ten seconds, which is why there is a Merge.
+// climate accumulates sums instead of storing readings. Sliding windows are assembled from ten-second slices, which
+// requires Merge.
 var climate = sdk.Aggregator[Reading, sums, Climate]{
 	Add:   func(s *sums, r Reading) { s.merge(sums{1, r.Celsius, r.Celsius}) },
 	Merge: func(into, from *sums) { into.merge(*from) },
@@ -140,7 +139,7 @@ func (s *sums) merge(o sums) {
 	s.Celsius += o.Celsius
 }
 
-// lateKey is by what late readings are counted.
+// lateKey is the key by which late readings are counted.
 type lateKey struct {
 	Sensor string
 	Hour   sdk.Time

@@ -1,5 +1,5 @@
-// Command lake keeps the orders of a shop as an Iceberg table, each with the campaign by which its customer came. Other programs read the
-// table while it grows. See README.md.
+// Command lake maintains a shop's orders as an Iceberg table, each joined with the campaign that referred its customer.
+// Other programs can read the table while it grows. See README.md.
 package main
 
 import (
@@ -21,11 +21,11 @@ func main() {
 	flag.StringVar(&c.topic, "topic", "clicks", "the `TOPIC` with the clicks")
 	flag.Int64Var(&c.count, "count", 0, "end after `N` changes that are made up; 0 goes on until it is stopped")
 	run.Main("lake", func(p *sdk.Pipeline) error {
-		// Reading the table gets no slower with time: what is small is merged, and what is old goes.
+		// Compaction and snapshot expiry keep reads of the table from slowing down over time.
 		sdk.Write(build(p, c), iceberg.ChangeSink[Sale](c.table, iceberg.Key("id"), iceberg.MergeFiles(mergeFiles), iceberg.ExpireAfter(keepSnapshots)))
 		return nil
 	})
 }
 
-// brokers are those of --kafka.
+// brokers returns the addresses given with --kafka.
 func (c config) brokers() []string { return strings.Split(c.kafka, ",") }

@@ -22,7 +22,7 @@ type Order struct {
 	State    string `pg:"state"`
 }
 
-// Click is a message of the topic: a customer has come by a campaign.
+// Click is a message of the topic: a campaign has referred a customer.
 type Click struct {
 	Time     time.Time `json:"time"`
 	Customer string    `json:"customer"`
@@ -35,24 +35,25 @@ type Sale struct {
 	Customer string  `parquet:"customer"`
 	Cents    int64   `parquet:"cents"`
 	State    string  `parquet:"state"`
-	Campaign *string `parquet:"campaign"` // nil if the customer came by himself
+	Campaign *string `parquet:"campaign"` // nil if no campaign referred the customer
 }
 
 const (
 	keepSnapshots = time.Hour
 	mergeFiles    = 30
-	disorder      = time.Second // changes and clicks come at most so much out of order
+	disorder      = time.Second // the maximum out-of-orderness of changes and clicks
 	silence       = 2 * time.Second
 )
 
-// build joins each order with the newest click of its customer before it.
+// build joins each order with its customer's latest preceding click.
 func build(p *sdk.Pipeline, c config) *sdk.Stream[sdk.Change[Sale]] {
 	orders, clicks := c.sources()
-	// Both sources say when something happened.
+	// Both sources provide event times.
 	changes := sdk.ReadTimed(p, orders, sdk.OutOfOrder[sdk.Change[Order]](disorder, nil).WithIdle(silence), sdk.Name("orders"))
 	seen := sdk.ReadTimed(p, clicks, sdk.OutOfOrder(disorder, func(c Click) sdk.Time { return sdk.TimeOf(c.Time) }).WithIdle(silence), sdk.Name("clicks"))
 
-	// Of an order that was deleted a database tells the key. Newest adds the customer.
+	// For a deleted order, the database sends only the key. Newest fills in the rest of the row, including the
+	// customer.
 	whole := sdk.Newest(sdk.KeyBy(changes, func(c sdk.Change[Order]) int64 { return c.Row.ID }))
 	sales, late, _ := sdk.TemporalJoin(
 		sdk.KeyBy(whole, func(c sdk.Change[Order]) string { return c.Row.Customer }),

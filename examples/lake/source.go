@@ -11,16 +11,16 @@ import (
 	"github.com/weirflow/weir/sdk"
 )
 
-// What is made up, in a second.
+// The number of generated records per second.
 const (
 	changesEach = 20
 	clicksEach  = 50
 )
 
-// sources are those of the orders and the clicks. The pipeline is the same for all.
+// sources returns the sources of orders and clicks. The pipeline is the same for every source.
 func (c config) sources() (operator.Source[sdk.Change[Order]], operator.Source[Click]) {
 	start := time.Now()
-	if c.count > 0 { // as fast as they are taken, and the same each time
+	if c.count > 0 { // no rate limit, and the same records in every run
 		start = time.Date(2026, 5, 6, 0, 0, 0, 0, time.UTC)
 	}
 	at := func(i int64, each int) time.Time {
@@ -44,10 +44,10 @@ func (c config) sources() (operator.Source[sdk.Change[Order]], operator.Source[C
 	return orders, clicks
 }
 
-// behind is how many orders come before one is paid or cancelled.
+// behind is the number of new orders between the creation of an order and its payment or cancellation.
 const behind = 10
 
-// change makes every other one a new order. The others say what has become of an older one.
+// change generates change i. Even changes insert a new order, and odd ones update or delete an older order.
 func change(i int64) sdk.Change[Order] {
 	id := i / 2
 	o := Order{ID: id, Customer: customer(id), Cents: 100 + id*7919%9900, State: "open"}
@@ -66,7 +66,7 @@ func change(i int64) sdk.Change[Order] {
 
 func customer(n int64) string { return fmt.Sprintf("c%02d", n*31%40) }
 
-// click is by one of the first thirty customers: the others come by themselves.
+// click generates a click by one of the first thirty customers. No campaign refers the others.
 func click(i int64, at time.Time) Click {
 	return Click{Time: at, Customer: fmt.Sprintf("c%02d", i*17%30), Campaign: []string{"spring", "newsletter", "search"}[i%7%3]}
 }

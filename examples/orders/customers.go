@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// Customer is what the service knows of one.
+// Customer is a record of the customer service.
 type Customer struct {
 	Name   string `json:"name"`
 	Region string `json:"region"`
 }
 
-// directory stands for a service elsewhere. Its lookup is called by many goroutines.
+// directory simulates a remote service. Its lookup method is called concurrently.
 type directory struct {
 	customers map[string]Customer
 	latency   time.Duration
@@ -34,7 +34,7 @@ func openDirectory(name string, latency time.Duration) (*directory, error) {
 	return d, nil
 }
 
-// lookup answers after a while; false means that there is no such customer.
+// lookup returns a customer after the simulated latency, or false if the customer does not exist.
 func (d *directory) lookup(ctx context.Context, id string) (Customer, bool, error) {
 	d.asked.Add(1)
 	if d.latency > 0 {

@@ -12,13 +12,13 @@ import (
 
 // figure is a number on the dashboard.
 type figure struct {
-	Rank  int // of a product; 0 is a region
+	Rank  int // the rank of a product, or 0 for a region
 	Name  string
 	Cents int64
 }
 
-// dashboard is a line for each minute, when it is complete, and one more when there
-// is a new ranking of products. It is made in one place, so that lines are in order.
+// dashboard emits a line for each complete minute, and another for each new ranking of products. It runs in one
+// subtask, so that the lines are in order.
 func dashboard(revenue *sdk.Stream[Revenue], sellers *sdk.Stream[Seller]) *sdk.Stream[string] {
 	figures := sdk.Union(
 		sdk.Map(revenue, func(r Revenue) figure { return figure{0, r.Region, r.Cents} }),

@@ -1,7 +1,6 @@
-// Command orders keeps the dashboard of a shop that sells in several currencies:
-// revenue by region and minute, and the products that sell best. The same pipeline
-// runs over last month's files, over a folder that orders come to, and over the
-// first and then the second. See README.md.
+// Command orders computes the dashboard of a shop that sells in several currencies: revenue by region and minute, and
+// the best-selling products. The same pipeline runs over last month's files, over a watched directory, or over the
+// files and then the directory. See README.md.
 package main
 
 import (

@@ -32,14 +32,14 @@ type Order struct {
 	Currency string    `json:"currency"`
 }
 
-// Rate is what a currency is worth from a time on: its smallest unit, in euro cents.
+// Rate is an exchange rate and its start time: the value of the currency's smallest unit, in euro cents.
 type Rate struct {
 	Time     time.Time `json:"time"`
 	Currency string    `json:"currency"`
 	Cents    float64   `json:"cents"`
 }
 
-// Sale is an order with what the dimension tables say of it.
+// Sale is an order enriched from the dimension tables.
 type Sale struct {
 	Order
 	Region string `json:"region"`
@@ -47,15 +47,14 @@ type Sale struct {
 	Cents  int64  `json:"cents"` // EUR
 }
 
-// Revenue is what a region bought in a minute.
+// Revenue is the revenue of a region in one minute.
 type Revenue struct {
 	Minute time.Time `json:"minute"`
 	Region string    `json:"region"`
 	Cents  int64     `json:"cents"`
 }
 
-// Seller is one of the products that brought most, from the start of an hour to
-// some minutes later.
+// Seller is one of the products with the highest revenue in a cumulative window that starts on the hour.
 type Seller struct {
 	Hour    time.Time `json:"hour"`
 	Until   time.Time `json:"until"`
@@ -64,17 +63,17 @@ type Seller struct {
 	Cents   int64     `json:"cents"`
 }
 
-// Missed is an order that is in no figure.
+// Missed is an order that is not included in any result.
 type Missed struct {
 	Order
 	Why string `json:"why"`
 }
 
 const (
-	disorder = 10 * time.Second // orders come at most so much out of order
+	disorder = 10 * time.Second // the maximum out-of-orderness of orders
 
-	// How far event time has come is for the orders to say: rates are a day behind.
-	// While there are some to read, orders wait for them, and then no longer.
+	// The orders drive event time. The rates' watermark lags by a day, so orders wait while rates are being read, and
+	// continue once the rate source is idle.
 	rateDisorder = 24 * time.Hour
 	rateSilence  = 2 * time.Second
 
@@ -82,7 +81,7 @@ const (
 	topSellers = 3
 )
 
-// build is the pipeline: orders, sales, figures.
+// build builds the pipeline, which enriches orders to sales and aggregates them.
 func build(p *sdk.Pipeline, c config) error {
 	customers, err := openDirectory(c.customers, c.latency)
 	if err != nil {
@@ -103,7 +102,7 @@ func build(p *sdk.Pipeline, c config) error {
 	return nil
 }
 
-// source reads the files of a kind that are in the history, then those that come.
+// source reads the historical files of one kind, and then watches for new ones.
 func source[T any](c config, kind string) operator.Source[T] {
 	history := file.JSONLines[T](filepath.Join(c.history, kind))
 	live := file.JSONLines[T](filepath.Join(c.live, kind), file.Watch(time.Second))
@@ -116,9 +115,8 @@ func source[T any](c config, kind string) operator.Source[T] {
 	return hybrid.New(history, hybrid.Then(live))
 }
 
-// reading are the options of a source. Files that are all there are read side by
-// side. Of those that come, one subtask reads one after the other: no other can
-// be ahead of it.
+// reading returns the options of a source. Historical files are read in parallel. With a watched directory, one subtask
+// reads the files in order, so that no subtask is ahead of another.
 func (c config) reading(name string) []sdk.SourceOption {
 	opts := []sdk.SourceOption{sdk.Name(name)}
 	if c.live != "" {
@@ -142,7 +140,7 @@ func enrich(orders *sdk.Stream[Order], rates *sdk.Stream[Rate], customers *direc
 			CacheSize: 10_000, CacheTTL: 10 * time.Minute,
 		}, sdk.Name("customers"))
 
-	// A version that comes late still holds for the orders behind it.
+	// A rate that arrives late still applies to subsequent orders.
 	priced, late, _ := sdk.TemporalJoin(
 		sdk.KeyBy(located, func(s Sale) string { return s.Currency }),
 		sdk.KeyBy(rates, func(r Rate) string { return r.Currency }),
@@ -163,7 +161,7 @@ func enrich(orders *sdk.Stream[Order], rates *sdk.Stream[Rate], customers *direc
 
 func cents(s Sale) int64 { return s.Cents }
 
-// revenue is the sum of each region and minute.
+// revenue sums the sales per region and minute.
 func revenue(sales *sdk.Stream[Sale]) *sdk.Stream[Revenue] {
 	byRegion := sdk.KeyBy(sales, func(s Sale) string { return s.Region })
 	sums, _ := sdk.AggregateWindow(sdk.Window(byRegion, sdk.Tumbling(time.Minute)), sdk.Sum(cents), sdk.Name("revenue"))
@@ -172,8 +170,8 @@ func revenue(sales *sdk.Stream[Sale]) *sdk.Stream[Revenue] {
 	})
 }
 
-// sellers adds up each product since the start of the hour, in parallel, and then
-// ranks the sums in one place.
+// sellers sums the sales of each product since the start of the hour, in parallel, and then ranks the sums of each
+// window in one subtask.
 func sellers(sales *sdk.Stream[Sale]) *sdk.Stream[Seller] {
 	type sum = sdk.WindowResult[string, int64]
 	byProduct := sdk.KeyBy(sales, func(s Sale) string { return s.Product })
@@ -185,8 +183,8 @@ func sellers(sales *sdk.Stream[Sale]) *sdk.Stream[Seller] {
 		}
 		return a.Key < b.Key
 	})
-	// A sum has the time of its window's last instant: the sums of one span meet in
-	// one window here.
+	// A sum's timestamp is the last instant of its window, so all sums of one cumulative window fall into the same
+	// tumbling window.
 	top, _ := sdk.AggregateWindow(sdk.Window(bySpan, sdk.Tumbling(topEvery)), most, sdk.Name("rank products"))
 	return sdk.FlatMap(top, func(w sdk.WindowResult[sdk.WindowSpan, []sum], out *sdk.Out[Seller]) {
 		for i, s := range w.Value {

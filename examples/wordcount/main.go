@@ -1,5 +1,4 @@
-// Command wordcount counts the words of text files: the smallest pipeline that is
-// of use. See README.md.
+// Command wordcount counts the words of text files. It is the smallest useful pipeline. See README.md.
 package main
 
 import (
@@ -44,8 +43,8 @@ func build(p *sdk.Pipeline, c config) error {
 	return nil
 }
 
-// split emits the words of a line. They are parts of the line's own memory. White
-// space is that of ASCII, as for tr and wc in the C locale.
+// split emits the words of a line as substrings, without copying. It splits at ASCII whitespace, as tr and wc do in the
+// C locale.
 func split(line string, out *sdk.Out[string]) {
 	start := 0
 	for i := range len(line) {

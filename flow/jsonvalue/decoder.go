@@ -3,19 +3,20 @@
 // It is written by hand because it is 6 to 7 times as fast as encoding/json (BenchmarkDecode). goccy/go-json is as fast
 // as this package in that benchmark, but the connectors also need the two invariants below, which it does not promise.
 //
-// A type is compiled once into a tree of nodes, which say where each field is and how it is read. A record is then read
-// in one pass, without reflection and without a copy. The reader does not decide rare cases: it gives up, and
-// encoding/json decodes the value again. So the reader need not know what is wrong with a value, only that it cannot be
-// sure of the result. It gives up on duplicate keys, on invalid UTF-8, and on any value that does not fit its field.
+// A type is compiled once into a tree of nodes, which hold each field's offset and how to read it. A record is then
+// read in one pass, without reflection and without a copy. In rare cases the reader falls back to encoding/json, which
+// decodes the value again, so the reader never has to diagnose an error. It falls back on duplicate keys, on invalid
+// UTF-8, and on any value that does not fit its field.
 //
 // Invariants:
 //
-//  1. What the reader accepts, encoding/json accepts, with the same result; but for times, see [Decoder.Times].
-//  2. A value holds no part of the bytes that it was read from. All strings of a value are
-//     parts of one allocation, which is as large as they are together.
+//  1. encoding/json accepts all input that the reader accepts, with the same result, except for times; see
+//     [Decoder.Times].
+//  2. A value does not reference the input bytes. All strings of a value share one allocation of exactly their total
+//     size.
 //
-// What it does not know, encoding/json reads, value by value: types with an UnmarshalJSON, arrays,
-// maps by anything but texts, types that hold themselves, and fields of odd tags.
+// encoding/json also decodes the individual values of unsupported types: types with an UnmarshalJSON method, arrays,
+// maps whose keys are not strings, recursive types, and fields with unusual tags.
 package jsonvalue
 
 import (
@@ -28,7 +29,7 @@ import (
 	"time"
 )
 
-// Decoder decodes values of one type. It is for one goroutine at a time.
+// Decoder decodes values of one type. It is not safe for concurrent use.
 type Decoder struct {
 	typ     reflect.Type
 	pointer reflect.Type // to typ
@@ -38,14 +39,16 @@ type Decoder struct {
 	sure    bool // of the last value: the reader has read it
 }
 
-// Times has f read the texts that stand for times, in place of encoding/json, which takes RFC 3339 only. What f refuses
-// encoding/json decides. f keeps no part of the text. It is not asked for times within types that encoding/json reads.
+// Times sets f as the parser of timestamps, instead of encoding/json, which accepts only RFC 3339. Strings that f
+// rejects are passed to encoding/json. f must not retain the string. It is not called for times inside types that
+// encoding/json decodes.
 func (d *Decoder) Times(f func(text string) (time.Time, bool)) { d.r.times = f }
 
-// KnownOnly refuses objects with keys for which their struct has no field, as [json.Decoder.DisallowUnknownFields] does.
+// KnownOnly makes the decoder reject objects with keys that match no struct field, as
+// [json.Decoder.DisallowUnknownFields] does.
 func (d *Decoder) KnownOnly() { d.r.strict = true }
 
-// Text reports whether all that the last value was read from is sure to be UTF-8.
+// Text reports whether the input of the last value is known to be valid UTF-8.
 func (d *Decoder) Text() bool { return d.sure }
 
 // New makes a decoder of values of type t.
@@ -58,9 +61,8 @@ func New(t reflect.Type) *Decoder {
 	return d
 }
 
-// Decode reads the JSON value that data is, with white space around it, into the zero value at
-// v, a pointer to the decoder's type. After an error, which is one of encoding/json, the value
-// holds anything.
+// Decode decodes data, one JSON value with optional surrounding whitespace, into the zero value at v, which must be a
+// pointer to the decoder's type. Errors are those of encoding/json. After an error, the value is unspecified.
 func (d *Decoder) Decode(data []byte, v any) error {
 	p := reflect.ValueOf(v)
 	if p.Type() != d.pointer {

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// Field is a field of the decoder's type, and whether a value has had it.
+// Field describes a field of the decoder's type, and whether it has occurred in the input.
 type Field struct {
-	Name string // as in JSON; with those of the structs that it lies in: "station.name"
-	// Optional says that values may lack it: it is a pointer, or its tag says omitempty or omitzero.
+	Name string // the JSON name, with those of the enclosing structs: "station.name"
+	// Optional indicates that the field may be absent: it is a pointer, or is tagged omitempty or omitzero.
 	Optional bool
 	Had      bool
 }
 
-// Fields tells which fields the values had that were read before its first call. It is empty where the decoder's
-// type is no struct.
+// Fields reports which fields occurred in the values that were decoded before its first call. The result is empty if
+// the decoder's type is not a struct.
 func (d *Decoder) Fields() []Field {
 	d.look.ended = true
 	if d.look.fields == nil {

@@ -2,19 +2,18 @@ package jsonvalue
 
 import "encoding/json"
 
-// Members finds the values of some keys in objects, and leaves them as they are: for whoever knows only at run time
-// what is in them.
+// Members finds the raw values of selected keys in JSON objects, for callers whose schema is known only at run time.
 type Members struct {
 	r     reader
 	names []string
 	order []int // by place in the last object: which name it was, or -1
 }
 
-// MembersOf looks for these keys, as they are written.
+// MembersOf returns a Members that matches these keys exactly.
 func MembersOf(names ...string) *Members { return &Members{names: names} }
 
-// Find sets values, of which there is one for each name, to parts of data; nil where the object has no such key. Of equal
-// keys the last counts. It reports false where data is no object in JSON.
+// Find sets each element of values, one per name, to a subslice of data, or to nil if the object lacks that key. If a
+// key is repeated, the last occurrence wins. Find returns false if data is not a JSON object.
 func (m *Members) Find(data []byte, values [][]byte) bool {
 	clear(values)
 	place := 0
@@ -41,14 +40,14 @@ func (m *Members) Find(data []byte, values [][]byte) bool {
 	})
 }
 
-// EachMember calls f for each key of an object, in their order, with its value as it is written. It reports false where data is no object
-// in JSON.
+// EachMember calls f with each key of an object and its raw value, in order. It returns false if data is not a JSON
+// object.
 func EachMember(data []byte, f func(key string, value []byte)) bool {
 	var r reader
 	return r.members(data, func(key, value []byte) { f(string(key), value) })
 }
 
-// TextOf is the text that a string in JSON means. It shares memory with the string where that has no escapes.
+// TextOf returns the contents of a JSON string. The result shares memory with value if the string has no escapes.
 func TextOf(value []byte) (text string, ok bool) {
 	if len(value) < 2 || value[0] != '"' {
 		return "", false

@@ -14,9 +14,9 @@ import (
 // TypeError says why a type cannot be a key.
 type TypeError struct {
 	Key    reflect.Type // the key type
-	Path   string       // the way from there to the part; empty for the key itself
+	Path   string       // the path to the offending part; empty for the key itself
 	Part   reflect.Type // the part's type
-	Reason string       // what is wrong with it and what to do
+	Reason string       // the problem and its remedy
 }
 
 // Error names the key type, the part and the reason.

@@ -1,27 +1,21 @@
-// Package keyhash makes the hash functions that turn keys into [flow.Hash].
+// Package keyhash builds the functions that hash keys to a [flow.Hash].
 //
-// State is stored by key group, and a key group is chosen by a key's hash. So the
-// hash of a value is part of the format of stored state: it is the same in every
-// process, on every platform and in every release, and golden tests hold it.
+// State is stored by key group, and a key's hash determines its key group. The hash of a value is therefore part of the
+// storage format: it is the same in every process, on every platform and in every release, which golden tests verify.
 //
-// What is hashed is the value, not the type: a number has one hash in all integer
-// types, and a named type the hash of its underlying type. Two keys that are equal
-// by == have equal hashes.
+// The hash depends on the value, not on the type: a number has the same hash in all integer types, and a named type has
+// the hash of its underlying type. Two keys that are equal by == have equal hashes.
 //
-//   - integers and bool: a bijective mixer of 64 bits, so that distinct integers
-//     never collide.
-//   - floats: their bits as a float64; both zeros are one, all NaNs are one, for
-//     [Type] Equal too.
-//   - strings and arrays of bytes: XXH3-64 of the bytes.
-//   - structs and other arrays: the hashes of their parts, combined in order;
-//     nesting does not matter. Blank fields do not count, as they do not for ==.
+//   - Integers and bool: a bijective 64-bit mixer, so that distinct integers never collide.
+//   - Floats: their bits as a float64. Both zeros are one key and all NaNs are one key, also for [Type.Equal].
+//   - Strings and byte arrays: XXH3-64 of the bytes.
+//   - Structs and other arrays: the hashes of their parts, combined in order, regardless of nesting. Blank fields are
+//     ignored, as they are by ==.
 //
-// Refused, with the field that is at fault, is what has no value that means the
-// same in another process: pointers, channels, interfaces; and time.Time, which ==
-// compares by more than its instant.
+// Types whose values have no meaning in another process (pointers, channels and interfaces) are rejected with an error
+// that names the field. So is time.Time, because == compares more than its instant.
 //
-// Both halves of a hash are as good as any: key groups are taken from the high 32
-// bits, hash tables use the low ones.
+// Both halves of a hash are uniformly distributed: key groups use the high 32 bits, and hash tables use the low bits.
 //
-// The functions made here are pure and may be called by any goroutine.
+// The returned functions are pure and may be called from any goroutine.
 package keyhash

@@ -13,7 +13,7 @@ import (
 // Floats reports whether there are floats in keys of the type.
 func (t *Type) Floats() bool { return t.floats }
 
-// Settle gives the floats in the key at p the bits that stand for all that are equal to them.
+// Settle normalises the floats in the key at p, so that equal floats have identical bits.
 func (t *Type) Settle(p unsafe.Pointer) {
 	if t.floats {
 		settle(t.leaves, p)

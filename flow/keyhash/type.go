@@ -11,8 +11,8 @@ import (
 	"github.com/weirflow/weir/flow/layout"
 )
 
-// Type hashes and compares keys of a type that the compiler does not know where that is done:
-// it takes their addresses. Hashes are those of [For].
+// Type hashes and compares keys whose type is unknown at compile time, given their addresses. Its hashes equal those of
+// [For].
 type Type struct {
 	hasher
 	size   uintptr
@@ -40,7 +40,7 @@ func Of(t reflect.Type) (*Type, error) {
 	return known.(*Type), nil
 }
 
-// Layout is how keys lie in memory.
+// Layout returns the memory layout of the keys.
 func (t *Type) Layout() *layout.Type { return t.layout }
 
 // Hash is the hash of the key at p.
@@ -63,7 +63,7 @@ func (t *Type) IsWord() bool { return t.word }
 // OfWord is the hash of an integer of 8 bytes.
 func OfWord(v uint64) flow.Hash { return hashUint(v) }
 
-// Equal is == of the keys at a and b, but that a NaN equals every other: as a key it is one.
+// Equal compares the keys at a and b as == does, except that all NaNs are equal.
 func (t *Type) Equal(a, b unsafe.Pointer) bool {
 	if t.plain {
 		return equalBytes(a, b, t.size)
@@ -116,7 +116,7 @@ func (l *leaf) equal(a, b unsafe.Pointer) bool {
 	return true
 }
 
-// Plain reports whether two values of a type are equal just when all their bits are.
+// Plain reports whether two values of a type are equal exactly when all their bits are equal.
 func Plain(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Bool, reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,

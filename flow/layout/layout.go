@@ -1,22 +1,18 @@
-// Package layout handles values of types that the compiler does not know where they are
-// handled: by their size, and by which of their words are pointers.
+// Package layout handles values whose types are unknown at compile time, using only their size and the positions of
+// their pointers.
 //
-// Go compiles generic code anew for each type that it is used with, in the package of whoever
-// uses it. What holds, moves or clears values without looking into them does not need that: it
-// takes addresses and a [Type]. Package operator says why.
+// Go compiles generic code again for each type argument, in the package that uses it. Code that only stores, moves or
+// clears values avoids that cost by taking addresses and a [Type]. Package operator explains why this matters.
 //
-// Words:
-//
-//   - type: what memory knows of a Go type ([Type]).
-//   - slice: the header of a []T, whatever T is ([Slice]).
+// A [Type] is the memory layout of a Go type. A [Slice] is the header of a []T for any T.
 //
 // Invariants:
 //
-//  1. An address that is passed to a Type's method is that of a value of its type, or of as
-//     many as the call says, one behind the other.
-//  2. Memory that a Type makes has its type for the garbage collector too.
+//  1. An address passed to a method of a Type points to a value of that type, or to as many consecutive values as the
+//     call specifies.
+//  2. Memory that a Type allocates has that type for the garbage collector too.
 //
-// Types do not change, and may be used by any goroutine.
+// Types are immutable, and may be used from any goroutine.
 package layout
 
 import (
@@ -25,9 +21,9 @@ import (
 	"unsafe"
 )
 
-// Type is how values of a Go type lie in memory.
+// Type is the memory layout of a Go type.
 type Type struct {
-	// Size is that of a value.
+	// Size is the size of a value in bytes.
 	Size uintptr
 	// Pointerless says that the garbage collector finds no pointer in a value.
 	Pointerless bool
@@ -39,7 +35,7 @@ type Type struct {
 	slice reflect.Type
 }
 
-// Slice is a slice as it lies in memory.
+// Slice is a slice header.
 type Slice struct {
 	Data     unsafe.Pointer
 	Len, Cap int
@@ -90,7 +86,7 @@ func (l *Type) mark(t reflect.Type, at uintptr) {
 	}
 }
 
-// Strings are the offsets of the strings in a value of type t; not of those behind pointers.
+// Strings returns the offsets of the strings in a value of type t. It does not follow pointers.
 func Strings(t reflect.Type) []uintptr { return appendStrings(nil, t, 0) }
 
 func appendStrings(offsets []uintptr, t reflect.Type, at uintptr) []uintptr {
@@ -109,8 +105,8 @@ func appendStrings(offsets []uintptr, t reflect.Type, at uintptr) []uintptr {
 	return offsets
 }
 
-// At is value i of those at p. It is always computed from the first: an address behind the
-// last could be one of memory that is free, which the garbage collector does not forgive.
+// At returns the address of value i of the array at p. It is always computed from the first value, because an address
+// past the last one could point into free memory, which would crash the garbage collector.
 func (l *Type) At(p unsafe.Pointer, i int) unsafe.Pointer { return unsafe.Add(p, uintptr(i)*l.Size) }
 
 // Make makes n values, all zero.
@@ -169,8 +165,8 @@ func (l *Type) Clear(p unsafe.Pointer, n int) {
 	}
 }
 
-// Forget clears n values that will not be read again if they have pointers, so that what these
-// point to can be freed.
+// Forget clears n values that will not be read again, if they contain pointers, so that the memory they reference can
+// be freed.
 func (l *Type) Forget(p unsafe.Pointer, n int) {
 	if !l.Pointerless {
 		l.Clear(p, n)
@@ -191,7 +187,7 @@ func (l *Type) of(s *Slice) reflect.Value {
 	return reflect.NewAt(l.slice, NoEscape(unsafe.Pointer(s))).Elem()
 }
 
-// Grow makes room for n values behind those of a slice, as slices.Grow does.
+// Grow increases the capacity of a slice for n more values, as slices.Grow does.
 func (l *Type) Grow(s *Slice, n int) {
 	if n > s.Cap-s.Len {
 		l.grow(s, n)

@@ -10,9 +10,9 @@ import (
 	"github.com/weirflow/weir/obs"
 )
 
-// Job is a collector of what one process knows of its job. Its other methods are told what
-// happens to the job, by the process that runs its scheduler; elsewhere they are not called,
-// and the families that they fill are not shown.
+// Job is a Prometheus collector for one process's metrics of its job. The process that runs the job's scheduler calls
+// the other methods to report job events. Other processes do not call them, and do not export the families that they
+// update.
 type Job struct {
 	registry *obs.Registry
 	now      func() time.Time
@@ -45,20 +45,20 @@ type epoch struct {
 	snapshot        Snapshot
 }
 
-// Snapshot is what all tasks have handed over at a barrier.
+// Snapshot summarises the snapshots that all tasks took for one checkpoint.
 type Snapshot struct {
-	// Bytes is what the checkpoint's files come to, Added what was not in storage before,
-	// Overtaken what of them is records under way.
+	// Bytes is the total size of the checkpoint's files, Added is the incremental size, and Overtaken is the size of
+	// the in-flight records.
 	Bytes, Added, Overtaken int64
-	// Took and Paused are of each task, from the barrier to the acknowledgement, and for how
-	// long it stood still.
+	// Took and Paused have one entry per task: the time from the barrier to the acknowledgement, and the time for which
+	// the task stopped processing records.
 	Took, Paused []time.Duration
 }
 
 // Fine from a millisecond to a minute: what a checkpoint takes, and a recovery.
 var seconds = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}
 
-// NewJob makes the collector of a job. states are all that it may be in.
+// NewJob returns the collector of a job. states lists all possible job states.
 func NewJob(r *obs.Registry, states []string) *Job {
 	j := &Job{registry: r, now: time.Now, states: states}
 	j.mu.open = map[uint64]epoch{}
@@ -144,8 +144,8 @@ func (j *Job) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// State is told that the job is in a state: one of those it was made with. starting, running
-// and failing say what that means for whoever waits for results.
+// State records the job's current state, which must be one of those passed to [NewJob]. starting, running and failing
+// classify the state for the start and recovery durations.
 func (j *Job) State(state string, starting, running, failing bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -171,7 +171,7 @@ func (j *Job) State(state string, starting, running, failing bool) {
 	}
 }
 
-// Restored is told what an attempt starts from; epoch is 0 where it starts anew.
+// Restored records the checkpoint that an attempt restores; epoch is 0 if it starts with empty state.
 func (j *Job) Restored(attempt, epoch uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -181,13 +181,13 @@ func (j *Job) Restored(attempt, epoch uint64) {
 	}
 }
 
-// Restarting is told that another attempt follows a failed one.
+// Restarting records a restart after a failure.
 func (j *Job) Restarting() { j.restarts.Inc() }
 
 // maxEpochs bounds the epochs that are remembered. The coordinator has far fewer under way.
 const maxEpochs = 64
 
-// Injected is told that an epoch's barrier goes to the sources.
+// Injected records that a checkpoint's barrier was sent to the sources.
 func (j *Job) Injected(number uint64, kind string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -196,13 +196,13 @@ func (j *Job) Injected(number uint64, kind string) {
 	}
 }
 
-// Read is told where the state of an attempt was read from, in bytes.
+// Read records how many bytes of state an attempt restored from local files and from storage.
 func (j *Job) Read(local, storage int64) {
 	j.read.WithLabelValues("local").Add(float64(local))
 	j.read.WithLabelValues("storage").Add(float64(storage))
 }
 
-// Acknowledged is told that all tasks have handed over what they held at the barrier.
+// Acknowledged records that all tasks have acknowledged a checkpoint.
 func (j *Job) Acknowledged(number uint64, s Snapshot) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -212,7 +212,7 @@ func (j *Job) Acknowledged(number uint64, s Snapshot) {
 	}
 }
 
-// Committed is told that an epoch is committed.
+// Committed records that a checkpoint was committed.
 func (j *Job) Committed(number uint64, kind string) {
 	j.mu.Lock()
 	e, ok := j.mu.open[number]
@@ -241,7 +241,7 @@ func (j *Job) Committed(number uint64, kind string) {
 	}
 }
 
-// Aborted is told that an epoch came to nothing.
+// Aborted records that a checkpoint was aborted.
 func (j *Job) Aborted(number uint64, kind string) {
 	j.mu.Lock()
 	delete(j.mu.open, number)

@@ -1,14 +1,14 @@
-// Package profile takes profiles of this process, as go tool pprof reads them.
+// Package profile takes profiles of this process in the format of go tool pprof.
 //
-// Its words: a kind is what is looked at (cpu, heap, goroutine ...); kinds that look for a
-// time are sampled, the others are of the moment.
+// A kind is a profile type, such as cpu, heap or goroutine. Sampled kinds record for a duration; the others are
+// snapshots.
 //
 // Invariants:
 //
-//  1. A profile is never longer than [Most] bytes, nor takes longer than [Longest].
-//  2. One CPU profile or trace is taken at a time in a process; a second is refused.
+//  1. A profile has at most [Most] bytes and takes at most [Longest].
+//  2. A process takes one CPU profile or trace at a time, and rejects a concurrent request.
 //
-// Everything may be called from any goroutine.
+// All functions may be called from any goroutine.
 package profile
 
 import (
@@ -24,19 +24,19 @@ import (
 )
 
 const (
-	// Most is the largest profile, in bytes.
+	// Most is the maximum size of a profile, in bytes.
 	Most = 64 << 20
-	// Longest is for how long one is sampled at most.
+	// Longest is the maximum sampling duration.
 	Longest = 2 * time.Minute
 )
 
-// Kinds are those that there are, those that are sampled first.
+// Kinds lists the supported profile types, the sampled ones first.
 var Kinds = []string{"cpu", "trace", "heap", "allocs", "goroutine", "mutex", "block", "threadcreate"}
 
-// Sampled reports whether a kind looks for a time.
+// Sampled reports whether a profile type records for a duration.
 func Sampled(kind string) bool { return kind == "cpu" || kind == "trace" }
 
-// Check refuses a profile that cannot be taken.
+// Check returns an error if the profile type or duration is invalid.
 func Check(kind string, over time.Duration) error {
 	switch {
 	case !slices.Contains(Kinds, kind):
@@ -50,7 +50,7 @@ func Check(kind string, over time.Duration) error {
 // errLong ends what writes too much.
 var errLong = fmt.Errorf("the profile is larger than %d bytes: use a shorter duration", Most)
 
-// Write takes a profile and returns how long it is. It ends early with ctx.
+// Write takes a profile and returns its size in bytes. It stops early if ctx is cancelled.
 func Write(ctx context.Context, w io.Writer, kind string, over time.Duration) (int64, error) {
 	if err := Check(kind, over); err != nil {
 		return 0, err

@@ -1,24 +1,24 @@
-// Package traces tells an OpenTelemetry collector what took how long: a job's submission, the
-// start of its attempts, recoveries, checkpoints with their phases. It is off unless somebody
-// names a collector, in the agent's configuration or by the variables that OpenTelemetry has for it.
+// Package traces exports spans to an OpenTelemetry collector: a job's submission, the start of its attempts,
+// recoveries, and checkpoints with their phases. Tracing is disabled unless the agent's configuration or
+// OpenTelemetry's environment variables name a collector.
 //
-//	submit or restart      by the server that was asked; one trace for each version of a job
-//	 ├ start or restore    from deployment until all tasks run
-//	 ├ rescale             by the server that was asked
-//	 └ recovery            from a failure until all tasks run again, around the next start
-//	checkpoint             a trace of its own
+//	submit or restart      recorded by the server that got the request; one trace per job version
+//	 ├ start or restore    from deployment until all tasks are running
+//	 ├ rescale             recorded by the server that got the request
+//	 └ recovery            from a failure until all tasks are running again; contains the next start
+//	checkpoint             a separate trace
 //	 ├ tasks               until all tasks have acknowledged; an event for each of the slowest
-//	 └ commit              until sinks have published
+//	 └ commit              until the sinks have committed
 //
-// Server and executors do not hand a trace from one to the other: its id is made of the job's name,
-// version and time of submission, which all of them know.
+// Servers and executors do not propagate a trace context. Each derives the trace id from the job's name, version and
+// submission time.
 //
 // Invariants:
 //
-//  1. Nothing here is called for a record.
-//  2. Without a collector a [Tracer] and its [Job] are nil, and their methods do nothing.
-//  3. Spans that a collector does not take in time are dropped: nobody waits for it but Close, and
-//     that for a bounded time.
+//  1. Nothing in this package is called per record.
+//  2. Without a collector, a [Tracer] and its [Job] are nil, and their methods do nothing.
+//  3. Spans that the collector does not accept in time are dropped. Only Close waits for the collector, and only for a
+//     bounded time.
 //
-// Everything may be called from any goroutine.
+// All functions and methods may be called from any goroutine.
 package traces

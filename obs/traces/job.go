@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/obs/mask"
 )
 
-// Job tells what happens to a job, as the process sees it that runs the job's scheduler.
+// Job records the spans of a job in the process that runs the job's scheduler.
 type Job struct {
 	tracer  trace.Tracer
 	secrets *mask.Set
@@ -34,7 +34,7 @@ type epoch struct {
 	whole, part trace.Span
 }
 
-// Task is what a task says of an epoch.
+// Task is one task's acknowledgement of a checkpoint.
 type Task struct {
 	Name         string // chain/subtask
 	Took, Paused time.Duration
@@ -47,7 +47,7 @@ const (
 	maxTasks  = 32 // events of one span, the slowest
 )
 
-// Job tells of a version of a job, in whose trace its attempts are.
+// Job returns the recorder for a job version. The version's trace contains all its attempts.
 func (t *Tracer) Job(v Version) *Job {
 	if t == nil {
 		return nil
@@ -64,7 +64,7 @@ func (j *Job) begin(ctx context.Context, name string, more ...attribute.KeyValue
 	return j.tracer.Start(ctx, name, trace.WithAttributes(j.attrs...), trace.WithAttributes(more...))
 }
 
-// Starting tells that tasks are being started.
+// Starting records that tasks are being started.
 func (j *Job) Starting() {
 	if j == nil {
 		return
@@ -81,7 +81,7 @@ func (j *Job) Starting() {
 	_, j.mu.start = j.begin(ctx, "start")
 }
 
-// Restored tells what an attempt starts from; epoch is 0 where it starts anew.
+// Restored records the checkpoint that an attempt restores; from is 0 if it starts with empty state.
 func (j *Job) Restored(attempt, from uint64) {
 	if j == nil {
 		return
@@ -100,7 +100,7 @@ func (j *Job) Restored(attempt, from uint64) {
 	s.AddEvent("restored: the latest checkpoint is loaded and its state is assigned to tasks")
 }
 
-// Running tells that all tasks run.
+// Running records that all tasks are running.
 func (j *Job) Running() {
 	if j == nil {
 		return
@@ -110,7 +110,7 @@ func (j *Job) Running() {
 	j.endLocked("")
 }
 
-// Failing tells that something has failed.
+// Failing records a failure.
 func (j *Job) Failing(why string) {
 	if j == nil {
 		return
@@ -126,7 +126,7 @@ func (j *Job) Failing(why string) {
 	j.mu.recovery.AddEvent("failed", trace.WithAttributes(attribute.String("weir.cause", j.clip(why))))
 }
 
-// Ended tells that nothing more happens to the job; why is "" unless it has failed.
+// Ended records the end of the job; why is empty unless the job failed.
 func (j *Job) Ended(why string) {
 	if j == nil {
 		return
@@ -155,7 +155,7 @@ func (j *Job) endLocked(why string) {
 	}
 }
 
-// Injected tells that an epoch's barrier goes to the sources.
+// Injected records that a checkpoint's barrier was sent to the sources.
 func (j *Job) Injected(number uint64, kind string) {
 	if j == nil {
 		return
@@ -172,7 +172,7 @@ func (j *Job) Injected(number uint64, kind string) {
 	j.mu.open[number] = e
 }
 
-// Acknowledged tells what the tasks have handed over, the slowest first.
+// Acknowledged records the tasks' acknowledgements of a checkpoint, the slowest first.
 func (j *Job) Acknowledged(number uint64, tasks []Task) {
 	if j == nil {
 		return
@@ -197,7 +197,7 @@ func (j *Job) Acknowledged(number uint64, tasks []Task) {
 	_, e.part = j.begin(e.ctx, "commit")
 }
 
-// Committed tells that an epoch is committed.
+// Committed records that a checkpoint was committed.
 func (j *Job) Committed(number uint64) {
 	if j == nil {
 		return
@@ -207,7 +207,7 @@ func (j *Job) Committed(number uint64) {
 	j.closeLocked(number, "")
 }
 
-// Aborted tells that an epoch came to nothing.
+// Aborted records that a checkpoint was aborted.
 func (j *Job) Aborted(number uint64, why string) {
 	if j == nil {
 		return

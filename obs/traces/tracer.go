@@ -25,13 +25,13 @@ import (
 
 // Options configure a Tracer.
 type Options struct {
-	// Endpoint is the collector's URL for OTLP over HTTP, such as http://127.0.0.1:4318. Where it
-	// is empty, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_EXPORTER_OTLP_ENDPOINT name it; where
-	// they do not, there are no traces.
+	// Endpoint is the collector's URL for OTLP over HTTP, such as http://127.0.0.1:4318. If it is empty,
+	// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_EXPORTER_OTLP_ENDPOINT is used. If neither is set, tracing is
+	// disabled.
 	Endpoint string
-	// Service is what spans are of, unless OTEL_SERVICE_NAME says.
+	// Service is the service name of the spans, unless OTEL_SERVICE_NAME is set.
 	Service string
-	// Instance tells processes of one service apart.
+	// Instance distinguishes the processes of one service.
 	Instance string
 	// Lookup is os.LookupEnv.
 	Lookup func(string) (string, bool)
@@ -44,7 +44,7 @@ type Options struct {
 	}
 }
 
-// CheckEndpoint refuses what is no collector's URL; "" is none.
+// CheckEndpoint returns an error if endpoint is neither empty nor a valid collector URL.
 func CheckEndpoint(endpoint string) error {
 	if endpoint == "" {
 		return nil
@@ -63,8 +63,8 @@ type Tracer struct {
 	secrets  *mask.Set
 }
 
-// Open makes a Tracer, nil where no collector is named. It starts a goroutine, which Close ends. It
-// does not look whether the collector is there.
+// Open returns a Tracer, or nil if no collector is configured. It starts a goroutine, which Close stops. It does not
+// check that the collector is reachable.
 func Open(ctx context.Context, o Options) (*Tracer, error) {
 	exporter := o.testing.exporter
 	if o.Endpoint == "" {
@@ -136,7 +136,7 @@ func (o *Options) wanted() (bool, error) {
 // closeWithin is how long Close waits for a collector.
 const closeWithin = 2 * time.Second
 
-// Close sends what is left, and ends what Open has started.
+// Close exports the remaining spans and stops the goroutine that Open started.
 func (t *Tracer) Close() error {
 	if t == nil {
 		return nil
@@ -149,7 +149,7 @@ func (t *Tracer) Close() error {
 	return nil
 }
 
-// Version names a version of a job, whose trace all processes know.
+// Version identifies a job version, and thereby its trace in all processes.
 type Version struct {
 	Job       string
 	Number    uint64
@@ -163,15 +163,14 @@ func (v Version) span() trace.SpanContext {
 		TraceFlags: trace.FlagsSampled, Remote: true})
 }
 
-// Asked tells of a request that has made a version of a job: submit or restart. It began at
-// some time and is over now.
+// Asked records a span, from began until now, for a request that created a job version: submit or restart.
 func (t *Tracer) Asked(what string, v Version, began time.Time, by string, parallelism int) {
 	if t != nil {
 		t.asked(context.WithValue(context.Background(), idKey{}, v.span()), what, v, began, by, parallelism, trace.WithNewRoot())
 	}
 }
 
-// Rescaled tells of a request for another parallelism of a version.
+// Rescaled records a span for a request to change the parallelism of a job version.
 func (t *Tracer) Rescaled(v Version, began time.Time, by string, parallelism int) {
 	if t != nil {
 		t.asked(trace.ContextWithRemoteSpanContext(context.Background(), v.span()), "rescale", v, began, by, parallelism)

@@ -64,7 +64,7 @@ help: ## list the targets
 
 # Without inlining it compiles sooner, and runs slower: measure nothing with it.
 .PHONY: demo
-demo: ## run the clickstream example on the data that comes with it
+demo: ## run the clickstream example on its sample data
 	@scripts/compile -o bin/demo -gcflags='all=-l -dwarf=false' -ldflags=-w ./examples/clickstream
 	@bin/demo
 
@@ -74,23 +74,23 @@ build: ## build bin/weir
 
 # Programs are left out of what is compiled first, since go build would link them too.
 .PHONY: test
-test: ## the tests of every package that need no external server; slow suites run in a short form
+test: ## run all tests that need no external server, with the slow suites shortened
 	@printf '==> compile\n'
 	@scripts/compile $$(go list -f '{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}' ./...)
 	$(call stage,tests,$(gotest) -timeout 15m -skip '$(commands)' $$(go list ./... | grep -vxFf <(go list $(shortened))))
 	$(call stage,slow suites in their short form,$(gotest) -timeout 10m -short $(shortened))
 
 .PHONY: system
-system: ## the slow suites in full: jobs and clusters that are killed and restored, and the benchmarks
+system: ## run the slow suites in full: crash recovery of jobs and clusters, and the benchmarks
 	$(call stage,slow suites,$(gotest) -timeout 15m $(shortened))
 	$(call stage,commands,$(gotest) -timeout 10m -run '$(commands)' ./cmd/weir)
 
 .PHONY: race
-race: ## the tests with invariants and the race detector, but for the packages in .ci/race-exceptions
+race: ## run the tests with assertions and the race detector, except for the packages in .ci/race-exceptions
 	$(call stage,tests with invariants$(race_note),$(race_test) $$(go list ./... | grep -vxFf <($(call race_list,nightly|never))))
 
 .PHONY: race-nightly
-race-nightly: ## the same for the packages that are too slow for make race
+race-nightly: ## like make race, for the packages that are too slow for it
 	$(call stage,slow tests with invariants$(race_note),$(race_test) $$($(call race_list,nightly)))
 
 # Packages that set their own number of cases keep it; those that set their own seed yield to the flag alone.
@@ -98,7 +98,7 @@ race-nightly: ## the same for the packages that are too slow for make race
 CASES ?= 1000
 
 .PHONY: properties
-properties: ## the property tests with new seeds and CASES cases each, and random SQL queries with a new seed
+properties: ## run the property tests with new seeds and CASES cases each, and random SQL queries with a new seed
 	$(call stage,properties,RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }') -rapid.seed=0)
 	$(call stage,random queries,WEIR_SEED=$$RANDOM$$RANDOM WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
@@ -107,17 +107,17 @@ properties: ## the property tests with new seeds and CASES cases each, and rando
 FUZZ_TIME ?= 60s
 
 .PHONY: fuzz
-fuzz: ## each fuzz function for FUZZ_TIME
+fuzz: ## run each fuzz function for FUZZ_TIME
 	$(call stage,fuzzing,scripts/fuzz $(FUZZ_TIME))
 
 # Loopback only, in a temporary directory; Ctrl-C ends it.
 .PHONY: cluster
-cluster: build ## a cluster to try: 3 servers and 2 workers with TLS and tokens, until Ctrl-C
+cluster: build ## start a local cluster of 3 servers and 2 workers with TLS and tokens, until Ctrl-C
 	@go build -o bin/weir-cluster ./cmd/weir-cluster
 	@exec bin/weir-cluster -weir bin/weir
 
 .PHONY: planted
-planted: ## plant bugs in the engine and in the cluster, one by one, and see that tests find each
+planted: ## inject bugs into the engine and the cluster, one at a time, and check that the tests detect each
 	@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/metamorphic
 	@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/sim
 
@@ -137,7 +137,7 @@ chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for l
 SIM_SEEDS ?= 500
 
 .PHONY: sim
-sim: ## SIM_SEEDS schedules of faults over whole clusters in one process, with fake time
+sim: ## simulate clusters in one process under SIM_SEEDS fault schedules, with a fake clock
 	@SIM_SEEDS=$(SIM_SEEDS) go test -count=1 -v -timeout 2h -run '^TestSim$$' ./internal/testkit/sim 2>&1 | grep --line-buffered -vE '^ *(=== |--- PASS)'
 
 # Schedules with networks of their own or small disks want Linux and root, and are skipped
@@ -147,7 +147,7 @@ CHAOS_SEEDS  ?= 50
 CHAOS_FAULTS ?=
 
 .PHONY: chaos-cluster
-chaos-cluster: ## CHAOS_SEEDS schedules of faults over clusters of five agents, and make sim
+chaos-cluster: ## run CHAOS_SEEDS fault schedules against clusters of five agents, and run make sim
 	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR)' EXIT; \
 	printf '==> $(CHAOS_SEEDS) schedules over real clusters\n'; \
@@ -158,7 +158,7 @@ chaos-cluster: ## CHAOS_SEEDS schedules of faults over clusters of five agents, 
 # A schedule has two kills, and runs once for each language.
 BEAM_SEEDS ?= 5
 .PHONY: chaos-beam
-chaos-beam: ## BEAM_SEEDS schedules of kills while Beam's pipelines run, in Go and in Python
+chaos-beam: ## run BEAM_SEEDS schedules of process kills against Beam pipelines in Go and Python
 	$(call stage,fetch the Python SDK of Beam,scripts/beam/suites install $(BEAM_DIR) python)
 	@WEIR_CHAOS_SEED=$(CHAOS_FIRST) WEIR_CHAOS_BEAM=$(BEAM_SEEDS) WEIR_BEAM_PYTHON=$(BEAM_DIR)/venv/bin/python \
 		go test -count=1 -v -timeout 2h -tags integration,$(tags) ./internal/systemtest/chaos/beam
@@ -166,7 +166,7 @@ chaos-beam: ## BEAM_SEEDS schedules of kills while Beam's pipelines run, in Go a
 # SOAK_TIME=4m only shows that it works.
 SOAK_TIME ?= 1h
 .PHONY: soak
-soak: ## run the clickstream example on a cluster for SOAK_TIME; fail if epochs cost more and more
+soak: ## run the clickstream example on a cluster for SOAK_TIME; fail if the cost of checkpoints keeps growing
 	@WEIR_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/testkit/soak
 
 # Two seconds of it are part of make test.
@@ -188,15 +188,15 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 RELEASE   ?= bin/release
 
 .PHONY: release
-release: ## archives, Debian packages, images and checksums in bin/release: make release VERSION=v0.1.0
+release: ## build archives, Debian packages, images and checksums in bin/release: make release VERSION=v0.1.0
 	@go -C scripts/release run . -root $(CURDIR) -out $(abspath $(RELEASE)) -version "$(VERSION)" -platforms "$(PLATFORMS)"
 
 .PHONY: release-check
-release-check: ## make a release for this platform, install it, and use it without this folder
+release-check: ## build a release for this platform, install it, and use it outside the checkout
 	@scripts/release/check
 
 .PHONY: lint
-lint: $(GOLANGCI) ## format, go.mod, linters and type checkers, the rules of the tree
+lint: $(GOLANGCI) ## check formatting, go.mod and the rules of the source tree, and run linters and type checkers
 	$(call stage,gofmt,unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); if [[ -n $$unformatted ]]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi)
 	$(call stage,go mod tidy,go mod tidy -diff)
 	$(call stage,golangci-lint,$(GOLANGCI) run ./...; $(GOLANGCI) run --build-tags invariants$(comma)$(tags) ./internal/base/invariants)
@@ -204,7 +204,7 @@ lint: $(GOLANGCI) ## format, go.mod, linters and type checkers, the rules of the
 	$(call stage,rules of the tree,go test ./internal/lint)
 
 .PHONY: tools
-tools: $(GOLANGCI) ## fetch ahead what takes lint and integration longest to get
+tools: $(GOLANGCI) ## prefetch the slowest downloads of make lint and make integration
 	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
 	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
 
@@ -215,7 +215,7 @@ $(GOLANGCI):
 # The tests find their neighbours by WEIR_KAFKA, WEIR_POSTGRES, WEIR_MYSQL, WEIR_REDIS, WEIR_OPENSEARCH and WEIR_STORES, and restart the first
 # four by running WEIR_KAFKA_RESTART, WEIR_POSTGRES_RESTART, WEIR_MYSQL_RESTART and WEIR_REDIS_RESTART.
 .PHONY: integration
-integration: ## tests against real neighbours: Kafka, PostgreSQL, MariaDB and MySQL, Redis, OpenSearch, four kinds of storage, tables, Beam's SDKs
+integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB and MySQL, Redis, OpenSearch, four kinds of storage, tables, Beam's SDKs
 	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
 	$(call stage,start PostgreSQL,scripts/postgres/server start $(POSTGRES_DIR))
 	$(call stage,start MariaDB and MySQL,scripts/mysql/server start $(MYSQL_DIR))
@@ -247,28 +247,28 @@ BEAM_RUNS     ?= go.loopback go.process $(if $(BEAM_SUITES),go.external) \
 DIR ?= $(SQL_SUITES)
 
 .PHONY: sql-suites
-sql-suites: ## run DIR, a folder of sqllogictest files, and list the kinds of differences
+sql-suites: ## run the sqllogictest files in DIR, and list the kinds of differences
 	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./internal/node/query | grep -vE '^ *(=== |--- PASS)'
 
 # The floors are the numbers of statements that pass today. Raise them when more do.
 SQL_SUITES ?= .cache/sql
 
 .PHONY: sql-floors
-sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fail if fewer pass than their floors
+sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fail if fewer pass than the recorded minimum
 	$(call stage,fetch the SQL suites,scripts/sql/suites $(SQL_SUITES))
 	$(call stage,SQLite,$(MAKE) sql-suites DIR=$(SQL_SUITES)/sqllogictest LEAST=5413)
 	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1540)
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=649)
 
 .PHONY: beam
-beam: build ## Beam's own tests in Go, Python and Java against weir beam, and docs/beam.md from the results
+beam: build ## run Beam's own tests in Go, Python and Java against weir beam, and update docs/beam.md
 	$(call stage,fetch the tests of Beam,scripts/beam/suites install $(BEAM_DIR) $(if $(BEAM_SUITES),,go) python java)
 	@rm -rf $(BEAM_DIR)/results
 	@BEAM_SUITES=$(BEAM_SUITES) scripts/beam/suites run $(BEAM_DIR) $(or $(BEAM_ENDPOINT),bin/weir) $(BEAM_RUNS)
 	@scripts/beam/suites table $(BEAM_DIR) docs/beam.md
 
 .PHONY: bench
-bench: build ## the benchmark cases and their floors, one JSON line each
+bench: build ## run the benchmarks and their hand-written baselines, and print one JSON line for each
 	@for case in $(BENCH_CASES); do bin/weir bench $$case -o json; done
 
 # QUERIES names rows or sections of the page, such as "q0 q5 keyed" or "nexmark beam"; EVENTS are
@@ -278,13 +278,13 @@ QUERIES ?= all
 EVENTS  ?= 5000000
 
 .PHONY: bench-report
-bench-report: .cache/bin/bench-report ## Weir and its peers in turn, and docs/benchmarks.md; QUERIES, EVENTS, RUNS
+bench-report: .cache/bin/bench-report ## benchmark Weir and the other engines, and update docs/benchmarks.md; QUERIES, EVENTS, RUNS
 	@$< -runs $(RUNS) -rows "$(QUERIES)" -events $(EVENTS)
 
 # CASE names rows or sections too.
 CASE ?=
 .PHONY: bench-peers
-bench-peers: .cache/bin/bench-report ## only print what a row measures: make bench-peers CASE=group-1M RUNS=3
+bench-peers: .cache/bin/bench-report ## measure one row of docs/benchmarks.md and print the result: make bench-peers CASE=group-1M RUNS=3
 	@if [[ -z "$(CASE)" ]]; then echo 'say which row of docs/benchmarks.md, such as CASE=group-1M'; exit 2; fi
 	@$< -output "" -results .cache/bench/last.jsonl -runs $(if $(filter file,$(origin RUNS)),1,$(RUNS)) -rows "$(CASE)" -events $(EVENTS)
 
@@ -299,7 +299,7 @@ HOT ?= ./flow/codec ./flow/jsonvalue ./flow/keyhash ./operator ./operator/batch 
 	./shuffle ./shuffle/wire ./state ./state/lsm:Hot ./beam/coder
 
 .PHONY: bench-compare
-bench-compare: $(BENCHSTAT) ## the Go benchmarks of HOT packages, against those of REV: make bench-compare REV=HEAD~10
+bench-compare: $(BENCHSTAT) ## compare the Go benchmarks of the HOT packages with those of REV: make bench-compare REV=HEAD~10
 	@if [[ -z "$(REV)" ]]; then echo 'say which revision to compare with, such as REV=HEAD~10'; exit 2; fi
 	@scripts/bench/compare $(BENCHSTAT) $(REV) $(HOT)
 
@@ -308,11 +308,11 @@ $(BENCHSTAT):
 	@mv .cache/bin/benchstat $@
 
 .PHONY: floor
-floor: ## the programs without an engine that the benchmarks are measured by
+floor: ## run the hand-written baselines of the benchmarks
 	@go test -run '^$$' -bench . -benchtime 3x ./bench/floor
 
 .PHONY: clean
-clean: ## remove what was built, the tools, the broker and the server with their data
+clean: ## remove build outputs, tools, and the test servers with their data
 	@[[ ! -d $(KAFKA_DIR) ]] || scripts/kafka/broker stop $(KAFKA_DIR)
 	@[[ ! -d $(POSTGRES_DIR) ]] || scripts/postgres/server clear $(POSTGRES_DIR)
 	@[[ ! -d .cache/peers/postgres ]] || scripts/postgres/server clear .cache/peers/postgres

@@ -16,7 +16,7 @@ import (
 
 var clusterKeyed = Case{
 	Name: "cluster-keyed",
-	What: "keyed on a cluster: two executor processes, half of the records go from one to the other, exactly-once epochs of 1 s",
+	What: "the keyed benchmark on a cluster: two executors exchange half of the records, with a checkpoint every second",
 	run:  runClusterKeyed,
 }
 

@@ -15,7 +15,7 @@ import (
 
 var clusterStartup = Case{
 	Name: "cluster-startup",
-	What: "an agent that is a cluster by itself, from its start until it is ready, and its memory; a job from its submission to its first result",
+	What: "startup time and memory of a single-node cluster, and the time from submitting a job to its first result",
 	run:  runClusterStartup,
 }
 

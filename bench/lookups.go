@@ -20,7 +20,7 @@ import (
 
 var lookups = Case{
 	Name: "lookups",
-	What: "a program looks up keys of a job on a cluster, which runs at half load, beside the same in Redis: one by one, and 100 in a call",
+	What: "state lookups against a cluster job at half load, compared with Redis: 1 key and 100 keys per request",
 	run:  runLookups,
 }
 
@@ -195,10 +195,10 @@ func (l *looked) load(ctx context.Context, r *Result, calls, keys int, p50, p99,
 		}
 		r.Figures = append(r.Figures, f)
 	}
-	note("keys in a second", ours.perSecond()*float64(keys), float64(calls*keys), theirs.perSecond()*float64(keys), "")
-	note("half of the calls take", ours.at(0.5), p50, theirs.at(0.5), "ms")
-	note("99 % of the calls take", ours.at(0.99), p99, theirs.at(0.99), "ms")
-	note("the job loses", max(0, 100*(1-during/alone)), 5, 0, "%")
+	note("keys per second", ours.perSecond()*float64(keys), float64(calls*keys), theirs.perSecond()*float64(keys), "")
+	note("p50 latency", ours.at(0.5), p50, theirs.at(0.5), "ms")
+	note("p99 latency", ours.at(0.99), p99, theirs.at(0.99), "ms")
+	note("loss of job throughput", max(0, 100*(1-during/alone)), 5, 0, "%")
 	return nil
 }
 

@@ -119,7 +119,7 @@ func buildNexmark(p *sdk.Pipeline, o Options, n int64, dir string) (sums, error)
 	query, isCompared := compared[o.Query]
 	if o.SQL {
 		if o.Input != "" || o.Write != "" {
-			return nil, errors.New("SQL is measured over events that are made as it runs: leave out --input and --write")
+			return nil, errors.New("the SQL benchmark generates its events while it runs: omit --input and --write")
 		}
 		rows, _, err := nexmark.SQL(p, nexmark.Source(p, nexmark.Config{Rate: o.Rate, Live: true}, datagen.Count(n), datagen.Splits(o.Parallelism)), o.Query)
 		if err == nil {

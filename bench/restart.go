@@ -21,7 +21,7 @@ import (
 
 var restart = Case{
 	Name: "restart",
-	What: "state of 1 KB for each key on disk: time from a start to the first result, and the bytes of an epoch in which 1 % of it changed",
+	What: "1 KB of on-disk state per key: time from a restart to the first result, and the incremental checkpoint size after 1 % has changed",
 	run:  runRestart,
 }
 

@@ -15,7 +15,7 @@ import (
 
 var scale = Case{
 	Name: "scale",
-	What: "1,000 simulated agents and 10,000 tasks: decisions in this process, then their reports to a real leader over loopback",
+	What: "1,000 simulated agents and 10,000 tasks: scheduling decisions in this process, then heartbeats to a real leader over loopback",
 	run:  runScale,
 }
 

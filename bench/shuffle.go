@@ -17,7 +17,7 @@ import (
 
 var shuffling = Case{
 	Name: "shuffle",
-	What: "one partition from process to process over loopback, with credit and checksums, beside a bare TCP stream of the same frames",
+	What: "one partition from process to process over loopback, with flow control and checksums, compared with a plain TCP stream of the same frames",
 	run:  runShuffle,
 }
 

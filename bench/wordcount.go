@@ -15,7 +15,7 @@ import (
 
 var wordcount = Case{
 	Name: "wordcount",
-	What: "count the words of a directory of text; without --input 100 MB of Zipf text are made",
+	What: "count the words of a directory of text; without --input, 100 MB of Zipf-distributed text are generated",
 	run:  runWordCount,
 }
 

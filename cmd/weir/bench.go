@@ -196,7 +196,7 @@ func listCases(w io.Writer, cases []bench.Case) error {
 
 // printFigures prints what a case of clusters has measured, a line each.
 func printFigures(w io.Writer, r bench.Result) error {
-	fmt.Fprintf(w, "%s\t%d beats\t%.1f s\n", r.Case, r.Events, r.WallS)
+	fmt.Fprintf(w, "%s\t%d events\t%.1f s\n", r.Case, r.Events, r.WallS)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, f := range r.Figures {
 		fmt.Fprintf(t, "  %s\t%.4g %s\tgoal %.4g", f.What, f.Value, f.Unit, f.Goal)
@@ -226,7 +226,7 @@ func printResult(w io.Writer, r bench.Result, format string) error {
 		return printFigures(w, r)
 	}
 	if s := r.Scale; s != nil {
-		fmt.Fprintf(t, "\t%d agents, %d jobs, %d tasks\tdecisions: new %.1f ms, idle %.1f ms, ten lost %.1f ms\tlog: %.0f bytes an agent, %.0f a task, %d entries",
+		fmt.Fprintf(t, "\t%d agents, %d jobs, %d tasks\tdecisions: new %.1f ms, idle %.1f ms, ten lost %.1f ms\tlog: %.0f bytes per agent, %.0f per task, %d entries",
 			s.Agents, s.Jobs, s.Tasks, s.DecideNewMS, s.DecideIdleMS, s.DecideLostMS, s.LogBytesPerAgent, s.LogBytesPerTask, s.LogEntries)
 		fmt.Fprintf(t, "\tjoined in %.1f s, started in %.1f s\t%.0f heartbeats/s\tleader %.2f CPU, %.0f MB\tlate p99 %.1f ms",
 			s.JoinS, s.StartS, s.HeartbeatsPerS, s.LeaderCPU, s.LeaderRSSMB, s.LateP99MS)

@@ -138,5 +138,5 @@ func (a *Agent) scrapeExecutors(ctx context.Context) []prometheus.Gatherer {
 
 func newExecutorUp() *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "weir_executor_up",
-		Help: "1 for an executor of this agent that was asked for its figures and has answered, otherwise 0."}, []string{"job_name", "alloc"})
+		Help: "1 if the executor responded to its agent's request for metrics, otherwise 0."}, []string{"job_name", "alloc"})
 }

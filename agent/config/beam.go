@@ -20,8 +20,8 @@ func (c *Config) strangers() string {
 	if !c.Server.Enabled || c.Listen.Beam == "" || c.Beam.Open || web.Exposure(web.Listen{Address: c.Listen.Beam}) == nil {
 		return ""
 	}
-	return fmt.Sprintf("whoever reaches %s may run any command in the cluster, as Beam's clients have neither certificate nor token: "+
-		"listen on 127.0.0.1, which others reach by ssh -L 8099:127.0.0.1:8099 HOST, or say by beam.open: true that it is meant", c.Listen.Beam)
+	return fmt.Sprintf("anyone who can reach %s can run any command in the cluster, because Beam clients have no certificates or tokens: "+
+		"listen on 127.0.0.1 and connect with ssh -L 8099:127.0.0.1:8099 HOST, or set beam.open: true to accept the risk", c.Listen.Beam)
 }
 
 // ran reports whether there is something of a server that has run.
@@ -43,7 +43,7 @@ func (c *Config) Warnings() (all []string) {
 	}
 	if c.Server.Enabled && c.Listen.Beam != "" && !c.Beam.Open && c.TokenFile != "" && len(all) == 0 {
 		all = append(all, fmt.Sprintf("listen.beam: users of this host need no token at %s, and may run any command in the cluster: "+
-			"leave it empty, or say by beam.open: true that it is meant", c.Listen.Beam))
+			"leave it empty, or set beam.open: true to accept the risk", c.Listen.Beam))
 	}
 	return all
 }

@@ -10,7 +10,7 @@ import (
 // TestBeamPort: a port where anybody may run anything is one that only this host reaches, or is meant. A server that has
 // run with it before there was a way to say so goes on, and says what to do.
 func TestBeamPort(t *testing.T) {
-	const strangers = "listen.beam: whoever reaches 0.0.0.0:8099 may run any command"
+	const strangers = "listen.beam: anyone who can reach 0.0.0.0:8099 can run any command"
 	for _, c := range []struct {
 		name           string
 		address        string
@@ -23,11 +23,11 @@ func TestBeamPort(t *testing.T) {
 		{name: "nowhere", tokens: true},
 		{name: "everywhere", address: "0.0.0.0:8099", wrong: strangers, warns: strangers},
 		{name: "everywhere, beside tokens", address: "0.0.0.0:8099", tokens: true, wrong: strangers, warns: strangers},
-		{name: "a name", address: "host1:8099", wrong: "whoever reaches host1:8099", warns: "whoever reaches host1:8099"},
+		{name: "a name", address: "host1:8099", wrong: "anyone who can reach host1:8099", warns: "anyone who can reach host1:8099"},
 		{name: "meant", address: "0.0.0.0:8099", tokens: true, open: true},
 		{name: "has run before", address: "0.0.0.0:8099", tokens: true, ran: true, warns: strangers},
 		{name: "a worker does not listen", address: "0.0.0.0:8099", worker: true},
-		{name: "no port", address: "0.0.0.0", wrong: `listen.beam: "0.0.0.0" is not host:port`, warns: "whoever"},
+		{name: "no port", address: "0.0.0.0", wrong: `listen.beam: "0.0.0.0" is not host:port`, warns: "anyone who can reach"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := Default()

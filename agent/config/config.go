@@ -171,10 +171,10 @@ func (c *Config) Check() error {
 	var all []error
 	wrong := func(key, format string, args ...any) { all = append(all, fmt.Errorf(key+": "+format, args...)) }
 	if !nameForm().MatchString(c.Name) {
-		wrong("name", "%q must be of 1 to 80 letters, digits, dashes, dots and underscores, and begin with a letter or digit", c.Name)
+		wrong("name", "%q must consist of 1 to 80 letters, digits, dashes, dots and underscores, and begin with a letter or digit", c.Name)
 	}
 	if c.Zone != "" && !nameForm().MatchString(c.Zone) {
-		wrong("zone", "%q must be of letters, digits, dashes, dots and underscores", c.Zone)
+		wrong("zone", "%q must consist of letters, digits, dashes, dots and underscores", c.Zone)
 	}
 	if c.DataDir == "" {
 		wrong("data_dir", "name a directory")
@@ -183,13 +183,13 @@ func (c *Config) Check() error {
 		wrong("slots", "%d must be from 0 to 4096", c.Slots)
 	}
 	if n := c.Server.BootstrapExpect; c.Server.Enabled && n != 0 && n != 1 && n != 3 && n != 5 {
-		wrong("server.bootstrap_expect", "%d must be 1, 3 or 5: an even number of servers survives no more failures than one less", n)
+		wrong("server.bootstrap_expect", "%d must be 1, 3 or 5: an even number of servers tolerates no more failures than the odd number below it", n)
 	}
 	if !c.Server.Enabled && c.Server.BootstrapExpect != 0 {
-		wrong("server.bootstrap_expect", "this agent is no server: set server.enabled")
+		wrong("server.bootstrap_expect", "this agent is not a server: set server.enabled")
 	}
 	if c.Server.BootstrapExpect != 1 && len(c.Join) == 0 {
-		wrong("join", "name where others are; or, for a cluster with one server, server.enabled and server.bootstrap_expect: 1")
+		wrong("join", "list the gossip addresses of other agents, or, for a cluster with one server, set server.enabled and server.bootstrap_expect: 1")
 	}
 	if slices.Contains(c.Join, "") {
 		wrong("join", "an entry is empty")
@@ -211,7 +211,7 @@ func (c *Config) Check() error {
 		}
 	}
 	if c.Memory < 0 || c.Limits.Spill < 0 || c.Limits.LocalFiles < 0 {
-		wrong("memory", "it, limits.spill and limits.local_files can't be negative")
+		wrong("memory", "memory, limits.spill and limits.local_files must not be negative")
 	}
 	if n := c.Beam.Parallelism; n < 0 || n > flow.MaxMaxParallelism {
 		wrong("beam.parallelism", "%d must be from 1 to %d", n, flow.MaxMaxParallelism)
@@ -253,19 +253,19 @@ func (c *Config) checkTrust(wrong func(key, format string, args ...any)) {
 		if _, _, split := net.SplitHostPort(c.Listen.Gossip); split != nil {
 			wrong("listen.gossip", "%q is not host:port", c.Listen.Gossip)
 		} else {
-			wrong("gossip.key_file", "gossip on %s without a key would let strangers join: listen on 127.0.0.1, or make a key with openssl rand -base64 32 and name its file", c.Listen.Gossip)
+			wrong("gossip.key_file", "gossip on %s without a key would let anyone join the cluster: listen on 127.0.0.1, or set this to a file with a key from weir gossip keys create", c.Listen.Gossip)
 		}
 	}
 	if ip := net.ParseIP(c.Advertise); c.Advertise != "" && (ip == nil || ip.IsUnspecified()) {
-		wrong("advertise", "%q is no IP address by which others reach this host", c.Advertise)
+		wrong("advertise", "%q is not an IP address at which other hosts can reach this one", c.Advertise)
 	}
 	if host, _, err := net.SplitHostPort(c.Listen.Gossip); err == nil && net.ParseIP(host) == nil {
-		wrong("listen.gossip", "%q: gossip takes an IP address in front of the port, 0.0.0.0 for all that this host has", c.Listen.Gossip)
+		wrong("listen.gossip", "%q: gossip requires an IP address before the port; use 0.0.0.0 for all interfaces", c.Listen.Gossip)
 	}
 	for _, a := range []string{c.Listen.HTTP, c.Listen.Gossip, c.Listen.RPC, net.JoinHostPort(c.Listen.Executors, "0")} {
 		if host, _, err := net.SplitHostPort(a); err == nil && c.Advertise == "" {
 			if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-				wrong("advertise", "this agent listens on all addresses (%s): say by which host others reach it", a)
+				wrong("advertise", "this agent listens on all addresses (%s): set the IP address at which other hosts can reach it", a)
 				break
 			}
 		}

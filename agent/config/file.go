@@ -40,7 +40,7 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 		return // a section without keys
 	}
 	if n.Kind != yaml.MappingNode {
-		w.at(n, "%s holds keys and their values", either(strings.TrimSuffix(prefix, "."), "the file"))
+		w.at(n, "%s must be a mapping of keys to values", either(strings.TrimSuffix(prefix, "."), "the file"))
 		return
 	}
 	lines := map[string]int{}
@@ -48,7 +48,7 @@ func (w *walk) mapping(n *yaml.Node, prefix string) {
 		k, v := n.Content[i], n.Content[i+1]
 		name := prefix + k.Value
 		if line, twice := lines[k.Value]; twice {
-			w.at(k, "%s stands in line %d already", name, line)
+			w.at(k, "%s is already set on line %d", name, line)
 			continue
 		}
 		lines[k.Value] = k.Line
@@ -83,7 +83,7 @@ func (w *walk) one(k key, n *yaml.Node) {
 		var list []string
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode {
-				w.at(item, "%s must be a list of words", k.name)
+				w.at(item, "%s must be a list of strings", k.name)
 				return
 			}
 			list = append(list, item.Value)
@@ -91,13 +91,13 @@ func (w *walk) one(k key, n *yaml.Node) {
 		v.Set(reflect.ValueOf(list))
 	case map[string]string:
 		if n.Kind != yaml.MappingNode {
-			w.at(n, "%s must be names and their values", k.name)
+			w.at(n, "%s must be a mapping of names to values", k.name)
 			return
 		}
 		tags := map[string]string{}
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			if n.Content[i].Kind != yaml.ScalarNode || n.Content[i+1].Kind != yaml.ScalarNode {
-				w.at(n.Content[i], "%s must be names and their values", k.name)
+				w.at(n.Content[i], "%s must be a mapping of names to values", k.name)
 				return
 			}
 			tags[n.Content[i].Value] = n.Content[i+1].Value

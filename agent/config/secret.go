@@ -33,7 +33,7 @@ func GossipKeys(file string) ([][]byte, error) {
 		}
 		k, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || len(k) != gossipKeySize {
-			return nil, fmt.Errorf("config: gossip.key_file: line %d of %s is not %d bytes in base64: openssl rand -base64 32 makes one", number, file, gossipKeySize)
+			return nil, fmt.Errorf("config: gossip.key_file: line %d of %s is not %d bytes in base64: weir gossip keys create generates a key", number, file, gossipKeySize)
 		}
 		all = append(all, k)
 	}

@@ -22,9 +22,10 @@ func newAuditLogCmd() *cobra.Command {
 	var who string
 	var refused bool
 	cmd := &cobra.Command{
-		Use: "log", Short: "Show a cluster's audit log: changes and rejected requests", Args: atMost(0),
-		Long: `Log shows the latest entries of a cluster's audit log: requests that changed something or tried to, and
-requests that failed authentication or authorization. It queries all servers; each one retains the requests
+		Use: "log", Short: "Show a cluster's audit log: changes, data access and rejected requests", Args: atMost(0),
+		Long: `Log shows the latest entries of a cluster's audit log: requests that changed something or tried to,
+SQL statements, reads of job data (state, samples, logs and profiles), and requests that failed
+authentication or authorization. It queries all servers; each one retains the requests
 that it received, up to the size limits.audit. --who and --refused filter the latest 1000 entries.
 -w prints new entries as they arrive. -o json prints one entry per line.
 

@@ -72,7 +72,7 @@ func newTLSCertCmd() *cobra.Command {
 		Long: `Cert creates a certificate signed by the CA in the directory. The role is one of
 
   server  an agent that takes part in Raft
-  agent   an agent that does not
+  agent   an agent that is not a server
   client  a user or program that calls the HTTP API; it also needs a token
 
 Agents sign the certificates of the executors that they start; each is valid for one job.

@@ -31,10 +31,10 @@ type config struct {
 func main() {
 	var c config
 	flag.StringVar(&c.input, "input", "examples/clickstream/testdata/clicks", "read clicks from the JSON Lines files in `DIR`")
-	flag.BoolVar(&c.watch, "watch", false, "go on with files that are added to the input")
+	flag.BoolVar(&c.watch, "watch", false, "watch the input for new files")
 	flag.StringVar(&c.brokers, "kafka", "", "read clicks from Kafka, not from files: `BROKERS` as host:port,host:port")
 	flag.StringVar(&c.topic, "topic", "clicks", "the `TOPIC` to read")
-	flag.StringVar(&c.until, "until", "", "end at `TIME`, as in 2026-01-15T11:00:00Z, or at \"latest\", which is what the topic holds now; without it, never")
+	flag.StringVar(&c.until, "until", "", "stop at `TIME`, such as 2026-01-15T11:00:00Z, or at the current end offsets with \"latest\" (default: never)")
 	flag.StringVar(&c.output, "output", "", "also write the results to `DIR`, as JSON Lines")
 	run.Main("clickstream", func(p *sdk.Pipeline) error {
 		clicks, opts, err := c.source()
@@ -60,7 +60,7 @@ func (c config) endless() bool { return c.watch || c.brokers != "" && c.until ==
 func (c config) source() (operator.Source[Click], []sdk.SourceOption, error) {
 	if c.brokers == "" {
 		if c.until != "" {
-			return nil, nil, errors.New("--until is for --kafka: files have an end, unless --watch is given")
+			return nil, nil, errors.New("--until requires --kafka: file input is already bounded, unless --watch is set")
 		}
 		if c.watch {
 			return file.JSONLines[Click](c.input, file.Watch(time.Second)), []sdk.SourceOption{sdk.Parallelism(1)}, nil

@@ -18,11 +18,11 @@ import (
 )
 
 func main() {
-	rate := flag.Float64("rate", 5_000, "`N` payments in a second")
+	rate := flag.Float64("rate", 5_000, "generate `N` payments per second")
 	cards := flag.Int("cards", 10_000, "`N` cards")
-	address := flag.String("listen", "127.0.0.1:7480", "answer for the state at this `ADDRESS`")
-	ask := flag.String("ask", "", "run no stream, but ask the job \"features\" at this `URL`")
-	over := flag.Duration("for", 10*time.Second, "end after this `TIME`")
+	address := flag.String("listen", "127.0.0.1:7480", "serve state lookups at `ADDRESS`")
+	ask := flag.String("ask", "", "query the job \"features\" at `URL` instead of running it")
+	over := flag.Duration("for", 10*time.Second, "exit after `TIME`")
 	if os.Getenv(api.ExecutorEnv) != "" {
 		// An agent has started the program. A cluster runs only the job, and its servers answer the state lookups.
 		run.Main("features", func(p *sdk.Pipeline) error {

@@ -24,7 +24,7 @@ func main() {
 	flag.StringVar(&c.payments, "payments", "examples/fraud/testdata/payments", "read payments from the JSON Lines files in `DIR`")
 	flag.StringVar(&c.rules, "rules", "examples/fraud/testdata/rules", "read rules from the JSON Lines files in `DIR`")
 	flag.StringVar(&c.output, "output", "", "also write alerts to `DIR`, as JSON Lines")
-	flag.BoolVar(&c.watch, "watch", false, "go on with payments and rules that are added")
+	flag.BoolVar(&c.watch, "watch", false, "watch for new files of payments and rules")
 	run.Main("fraud", func(p *sdk.Pipeline) error {
 		alerts := build(p, c)
 		sdk.Write(alerts, console.Print(nil, Alert.String))

@@ -55,8 +55,8 @@ func main() {
 	var c config
 	flag.StringVar(&c.input, "input", "examples/iot/testdata/readings", "read the CSV files in `DIR`")
 	flag.StringVar(&c.output, "output", "", "also write all results and all late readings to `DIR`, as JSON Lines")
-	flag.BoolVar(&c.watch, "watch", false, "go on with files that are added to the input")
-	flag.Float64Var(&c.hot, "hot", 30.4, "print minutes with a mean of at least so many `DEGREES`")
+	flag.BoolVar(&c.watch, "watch", false, "watch the input for new files")
+	flag.Float64Var(&c.hot, "hot", 30.4, "print windows whose mean temperature is at least `DEGREES`")
 	run.Main("iot", func(p *sdk.Pipeline) error {
 		r := build(p, c)
 		sdk.Write(sdk.Filter(r.climate, func(m Climate) bool { return m.Mean >= c.hot }), console.Print(nil, Climate.String))

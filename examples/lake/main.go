@@ -16,10 +16,10 @@ import (
 func main() {
 	var c config
 	flag.StringVar(&c.table, "table", filepath.Join(os.TempDir(), "shop", "orders"), "the `FOLDER` or URL of the table")
-	flag.StringVar(&c.postgres, "postgres", "", "take the orders from the table orders of the database at `URL`, and follow its changes; without it they are made up")
-	flag.StringVar(&c.kafka, "kafka", "", "take the clicks from Kafka: `BROKERS` as host:port,host:port; without it they are made up")
+	flag.StringVar(&c.postgres, "postgres", "", "capture the table orders and its changes from the database at `URL` (default: generated orders)")
+	flag.StringVar(&c.kafka, "kafka", "", "read clicks from Kafka `BROKERS`, as host:port,host:port (default: generated clicks)")
 	flag.StringVar(&c.topic, "topic", "clicks", "the `TOPIC` with the clicks")
-	flag.Int64Var(&c.count, "count", 0, "end after `N` changes that are made up; 0 goes on until it is stopped")
+	flag.Int64Var(&c.count, "count", 0, "stop after `N` generated changes; 0 is no limit")
 	run.Main("lake", func(p *sdk.Pipeline) error {
 		// Compaction and snapshot expiry keep reads of the table from slowing down over time.
 		sdk.Write(build(p, c), iceberg.ChangeSink[Sale](c.table, iceberg.Key("id"), iceberg.MergeFiles(mergeFiles), iceberg.ExpireAfter(keepSnapshots)))

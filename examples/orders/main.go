@@ -13,10 +13,10 @@ import (
 
 func main() {
 	var c config
-	flag.StringVar(&c.history, "history", "", "read the orders and rates that are in `DIR`; without --live too, those of examples/orders/testdata/february")
-	flag.StringVar(&c.live, "live", "", "go on with those that come to `DIR`")
-	flag.StringVar(&c.customers, "customers", "examples/orders/testdata/customers.json", "the `FILE` that stands for the service which knows the customers")
-	flag.DurationVar(&c.latency, "latency", 5*time.Millisecond, "how long this service takes for an answer")
+	flag.StringVar(&c.history, "history", "", "read historical orders and rates from `DIR` (default without --live: examples/orders/testdata/february)")
+	flag.StringVar(&c.live, "live", "", "watch `DIR` for new orders and rates")
+	flag.StringVar(&c.customers, "customers", "examples/orders/testdata/customers.json", "`FILE` with the data of the simulated customer service")
+	flag.DurationVar(&c.latency, "latency", 5*time.Millisecond, "latency of the simulated customer service")
 	flag.StringVar(&c.output, "output", "", "also write the results to `DIR`, as JSON Lines")
 	run.Main("orders", func(p *sdk.Pipeline) error {
 		if c.history == "" && c.live == "" {

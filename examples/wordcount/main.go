@@ -21,14 +21,14 @@ func main() {
 	var c config
 	flag.StringVar(&c.input, "input", "examples/wordcount/testdata/input", "count the words of the files in `DIR`, or of one file or glob")
 	flag.StringVar(&c.output, "output", "", "write lines of word, tab, count to files in `DIR`")
-	flag.BoolVar(&c.watch, "watch", false, "go on with files that are added to the input; every second, write the new counts of words that changed")
+	flag.BoolVar(&c.watch, "watch", false, "watch the input for new files; every second, write the new counts of words that changed")
 	run.Main("wordcount", func(p *sdk.Pipeline) error { return build(p, c) })
 }
 
 // build is the whole pipeline: lines, words, counts, lines.
 func build(p *sdk.Pipeline, c config) error {
 	if c.output == "" {
-		return errors.New("say where the counts go: --output DIR")
+		return errors.New("an output directory is required: set --output DIR")
 	}
 	var source []file.TextOption
 	var window []sdk.WindowOption

@@ -143,7 +143,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 				return nil
 			}
 		}
-		return errors.New("nobody leads")
+		return errors.New("the cluster has no leader")
 	})
 	return leader, err
 }

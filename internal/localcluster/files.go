@@ -38,7 +38,7 @@ func (c *Cluster) write() error {
 		return fmt.Errorf("localcluster: %w", err)
 	}
 	if c.o.Secure {
-		c.say("making a CA, certificates, tokens and a key for gossip")
+		c.say("creating a CA, certificates, tokens and a gossip key")
 		if err := errors.Join(c.writeCertificates(), c.writeTokens(),
 			os.WriteFile(c.gossipKey(), []byte(base64.StdEncoding.EncodeToString(gossip.NewKey())+"\n"), 0o600)); err != nil {
 			return fmt.Errorf("localcluster: %w", err)

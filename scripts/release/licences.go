@@ -69,7 +69,7 @@ func (m *maker) licences(p platform) ([]byte, error) {
 		}
 	}
 	var out bytes.Buffer
-	fmt.Fprintln(&out, "These libraries are part of weir. Each text holds for those above it.")
+	fmt.Fprintln(&out, "These libraries are part of weir. Each licence applies to the libraries listed above it.")
 	for _, text := range texts {
 		fmt.Fprintf(&out, "\n%s\n%s\n\n%s\n", strings.Repeat("=", 80), strings.Join(names[text], "\n"), text)
 	}

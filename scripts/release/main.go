@@ -42,7 +42,7 @@ var versions = regexp.MustCompile(`^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
 func release(root, out, version string, platforms []string) error {
 	if !versions.MatchString(version) {
-		return fmt.Errorf("%q is no version: make release VERSION=v0.1.0", version)
+		return fmt.Errorf("%q is not a valid version: make release VERSION=v0.1.0", version)
 	}
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -55,7 +55,7 @@ func release(root, out, version string, platforms []string) error {
 	for _, p := range platforms {
 		system, arch, ok := strings.Cut(p, "/")
 		if !ok {
-			return fmt.Errorf("%q is no platform: write linux/amd64", p)
+			return fmt.Errorf("%q is not a valid platform: write linux/amd64", p)
 		}
 		if err := m.platform(platform{system, arch}); err != nil {
 			return fmt.Errorf("%s: %w", p, err)

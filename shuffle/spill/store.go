@@ -220,7 +220,7 @@ func (s *Store) Reserve(id ID, bytes int64) error {
 		return err
 	}
 	if s.opt.Budget > 0 && s.mu.used+bytes > s.opt.Budget {
-		return fmt.Errorf("%w: %s needs %d more bytes, and %d of %d are in use: give the agent a larger budget, or end jobs that have outputs here",
+		return fmt.Errorf("%w: %s needs %d more bytes, and %d of %d are in use: raise the agent's limits.spill, or stop batch jobs that store shuffle outputs on it",
 			ErrBudget, id, bytes, s.mu.used, s.opt.Budget)
 	}
 	s.mu.used += bytes

@@ -165,7 +165,7 @@ func (a *accepted) frame(in *inbound, h header, body []byte) error {
 			return nil
 		}
 		if to == nil {
-			return protocol("%s: a control record before there is credit", in.id)
+			return protocol("%s: a control record arrived before any credit was granted", in.id)
 		}
 		if c.Kind == flow.ControlBarrier && c.Barrier.Kind == flow.BarrierFinal {
 			in.final = true
@@ -182,7 +182,7 @@ func (a *accepted) batch(in *inbound, h header, body []byte) (err error) {
 		return nil
 	}
 	if to == nil {
-		return protocol("%s: a batch before there is credit", in.id)
+		return protocol("%s: a batch arrived before any credit was granted", in.id)
 	}
 	if z := Compression(h.flags & flagCompression); z != None {
 		if body, err = a.x.expand(z, body); err != nil {

@@ -2,8 +2,8 @@ package api
 
 // What the HTTP API tells administrators about the cluster itself.
 
-// AuditEntry is an entry of a server's audit log: a request that changed something, or that failed authentication or
-// authorization.
+// AuditEntry is an entry of a server's audit log: a request that changed something, ran SQL or read data, or that failed
+// authentication or authorization.
 type AuditEntry struct {
 	Time   int64  `json:"time"`   // in microseconds since 1970
 	Server string `json:"server"` // the name of the server that recorded it

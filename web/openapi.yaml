@@ -835,7 +835,7 @@ paths:
   /v1/audit:
     get:
       operationId: readAudit
-      summary: "Read the audit log of all servers: the latest requests that changed something or were rejected"
+      summary: "Read the audit log of all servers: the latest changes, SQL statements, data access and rejected requests"
       description: "Requires a token with the role admin."
       parameters:
         - {name: limit, in: query, description: "maximum number of entries, 1 to 1000; default 100", schema: {type: integer}}

@@ -134,7 +134,7 @@ func TestCheck(t *testing.T) {
 		{"advertises a name", one(func(c *Config) { safe(c); c.Advertise = "host1" }), `advertise: "host1" is not an IP address`},
 		{"gossip without an address", one(func(c *Config) { safe(c); c.Listen.Gossip = ":2" }), `listen.gossip: ":2": gossip requires an IP address`},
 		{"no advertise", one(func(c *Config) { safe(c); c.Advertise = "" }), "advertise: "},
-		{"half a pair", one(func(c *Config) { c.TLS.CA = "x" }), "tls: certs: a CA"},
+		{"half a pair", one(func(c *Config) { c.TLS.CA = "x" }), "tls: certs: the CA, certificate and key must be set together"},
 		{"two servers", one(func(c *Config) { c.Server.BootstrapExpect = 2 }), "server.bootstrap_expect: 2"},
 		{"alone", one(func(c *Config) { c.Server = Server{} }), "join: "},
 		{"slow heartbeat", one(func(c *Config) { c.Heartbeat = c.Lease }), "heartbeat: 3s"},

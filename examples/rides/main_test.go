@@ -20,7 +20,7 @@ func TestPerHour(t *testing.T) {
 
 		rides.Push(Ride{Station: "h"}, at(5))
 		rides.Push(Ride{Station: "h"}, at(40))
-		sdktest.Equal(t, busy.Take(), nil) // the hour is not over
+		sdktest.Equal(t, busy.Take(), nil) // the window is still open
 		rides.Watermark(at(60))
 		sdktest.Equal(t, busy.Take(), []Busy{{Hour: eight, Station: "h", Rides: 2}})
 	})

@@ -947,7 +947,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Read the audit log of all servers: the latest requests that changed something or were rejected
+         * Read the audit log of all servers: the latest changes, SQL statements, data access and rejected requests
          * @description Requires a token with the role admin.
          */
         get: operations["readAudit"];

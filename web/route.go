@@ -225,7 +225,7 @@ var routes = []route{
 	{method: "GET", path: "/debug/pprof/{kind}", id: "profile", summary: "Profile this agent, for go tool pprof; the kind profile is the CPU profile", role: token.Admin,
 		query: with(sampling, []param{{"debug", integer, "accepted and ignored: there is only one format"}}), limit: profileLimit,
 		local: true, every: true, raw: "application/octet-stream", handle: (*Server).profile},
-	{method: "GET", path: "/v1/audit", id: "readAudit", summary: "Read the audit log of all servers: the latest requests that changed something or were rejected", role: token.Admin,
+	{method: "GET", path: "/v1/audit", id: "readAudit", summary: "Read the audit log of all servers: the latest changes, SQL statements, data access and rejected requests", role: token.Admin,
 		local: true, query: []param{{"limit", integer, "maximum number of entries, 1 to 1000; default 100"}}, response: api.AuditList{}, handle: (*Server).readAudit},
 	{method: "GET", path: "/v1/gossip/keys", id: "listGossipKeys", summary: "List the gossip encryption keys and the agents that have them", role: token.Admin,
 		response: api.GossipKeyList{}, handle: (*Server).gossipKeys},

@@ -81,14 +81,19 @@ func (s *Schedule) Next(t time.Time) time.Time {
 		return s.In(s.times.Next(s.In(t)))
 	}
 	// The library alone would skip 02:30 on the day when clocks go forward, and fire twice when they go back.
-	for wall := t.UTC().Add(s.offset(t)); ; {
-		if wall = s.times.Next(wall); wall.IsZero() {
-			return wall
+	// Times in the gap are shifted forward. They can therefore be still to come although the wall clock has passed them,
+	// and can come after times that follow them on the wall clock.
+	var first time.Time
+	from := t.UTC().Add(min(s.offset(t), s.offset(t.Add(-24*time.Hour))))
+	for wall := s.times.Next(from); !wall.IsZero(); wall = s.times.Next(wall) {
+		if !first.IsZero() && wall.After(first.Add(s.offset(first))) {
+			break
 		}
-		if next := s.instant(wall); next.After(t) {
-			return s.In(next)
+		if next := s.instant(wall); next.After(t) && (first.IsZero() || next.Before(first)) {
+			first = next
 		}
 	}
+	return s.In(first)
 }
 
 // instant converts a wall clock time, given as UTC, to an instant. A time that occurs twice maps to its first

@@ -38,6 +38,8 @@ tests:
       - {series: 'weir_cluster_job_restarts_total{job_name="ledger",instance="s1"}', values: '7+0x9 stale'}
       - {series: 'weir_cluster_job_restarts_total{job_name="ledger",instance="s2"}', values: '_ _ _ _ _ _ _ _ _ _ 7+0x10 8+1x10'}
       - {series: 'weir_job_restarts_total{job_name="other"}', values: '0+0x20 1+0x10'}
+      # A coordinator also counts the restarts that draining causes.
+      - {series: 'weir_job_restarts_total{job_name="drained",alloc="drained.1"}', values: '0+1x30'}
     alert_rule_test:
       - {alertname: WeirJobRestartLoop, eval_time: 20m, exp_alerts: []}
       - alertname: WeirJobRestartLoop

@@ -133,8 +133,10 @@ func (s *state) used(n *Node) (slots int) {
 
 // put does what was checked, and reports whether anything has changed.
 func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
+	moves := slices.ContainsFunc(cmd.Stop, c.isDrainedWorker)
 	stopped := c.stop(cmd.Stop)
 	j := c.s.jobs[cmd.Job].clone()
+	j.Moving = term == j.Term && (j.Moving || moves && j.Status == api.JobRunning)
 	reason := api.Shorten(cmd.Reason, MaxText)
 	status := cmd.Status != "" && cmd.Status != j.Status
 	if status || reason != "" && reason != j.Reason && !j.Status.Ended() {
@@ -145,7 +147,7 @@ func (c *change) put(cmd *PutAllocs, term uint64) (changed bool) {
 		return false
 	}
 	if term != j.Term {
-		j.Restarted, j.Report.Restarts = j.Restarts(j.Report), 0 // another coordinator counts from 0
+		j.Restarted, j.Report.Restarts = j.Restarted+j.Report.Restarts, 0 // another coordinator counts from 0
 		if c.lostCoordinator(j) {
 			j.Restarted++
 		}
@@ -187,6 +189,16 @@ func (c *change) lostCoordinator(j *Job) bool {
 		a := &c.s.allocs[id].Alloc
 		return a.Coordinator && !a.Stop && a.Term == j.Term && a.Version == j.Spec().Version
 	})
+}
+
+// isDrainedWorker reports whether an allocation is a worker on a draining node that has not been told to stop yet.
+func (c *change) isDrainedWorker(id api.AllocID) bool {
+	a := c.s.allocs[id]
+	if a == nil || !a.Live() || a.Alloc.Stop || a.Alloc.Coordinator {
+		return false
+	}
+	n := c.s.nodes[a.Alloc.Node]
+	return n != nil && n.Status == api.NodeDraining
 }
 
 // sortMade sorts a job's allocations by their making, which a snapshot can tell: j.9 comes before j.10.

@@ -92,7 +92,7 @@ func (cmd *SubmitJob) submit(c *change, minVersion uint64) error {
 	if was != nil && was.Spec().Parallelism != spec.Parallelism {
 		j.Scale.Parallelism = 0 // whoever submits another parallelism means it
 	}
-	j.Restarted, j.Report.Restarts = 0, 0
+	j.Restarted, j.Report.Restarts, j.Moved, j.Moving = 0, 0, 0, false
 	j.Started, j.Summary = 0, nil
 	j.Wish, j.Index = api.WishRun, c.index
 	j.Status, j.Since, j.Reason, j.Save = api.JobPending, c.time, "", Save{}
@@ -264,6 +264,9 @@ func (c *change) report(a *Alloc, report *api.JobReport) bool {
 	was := j
 	j = j.clone()
 	j.Report, j.Reported = news, c.time
+	if j.Moved = was.moved(news); j.Moved > was.Moved {
+		j.Moving = false
+	}
 	if was.ran(news, c.time) {
 		j.Versions[len(j.Versions)-1].Ran = true // a clone's
 	}

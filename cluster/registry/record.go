@@ -92,6 +92,10 @@ type Job struct {
 	Reported int64         `json:"reported,omitempty"`
 	// Restarted counts the restarts of the newest version before the coordinator of Report.
 	Restarted int `json:"restarted,omitempty"`
+	// Moved counts those restarts of the newest version that were caused by moving a worker off a draining node, which the
+	// coordinator cannot tell from a failure. Moving is true while such a restart is expected. Older releases omit both.
+	Moved  int  `json:"moved,omitempty"`
+	Moving bool `json:"moving,omitempty"`
 	// Term is that of the newest coordinator.
 	Term uint64 `json:"term"`
 	// Since is when it came to its status.
@@ -113,7 +117,15 @@ type Job struct {
 
 // Restarts is how often tasks of the job's newest version were started again after a failure, by a
 // report of its newest coordinator.
-func (j *Job) Restarts(r api.JobReport) int { return j.Restarted + r.Restarts }
+func (j *Job) Restarts(r api.JobReport) int { return j.Restarted + r.Restarts - j.moved(r) }
+
+// moved returns the value of Moved after a report.
+func (j *Job) moved(r api.JobReport) int {
+	if j.Moving && r.Restarts > j.Report.Restarts {
+		return j.Moved + 1
+	}
+	return j.Moved
+}
 
 // Spec is the newest specification.
 func (j *Job) Spec() *api.JobSpec { return &j.Versions[len(j.Versions)-1].Spec }

@@ -19,12 +19,12 @@ groups:
           summary: Job {{ $labels.job_name }} has been pending or starting for 15 minutes
           description: Run "weir job status {{ $labels.job_name }}" to see what it is waiting for.
 
-      # The second half covers jobs that run in a single process.
+      # The second half covers jobs that run in a single process, whose metrics have no alloc label.
       - alert: WeirJobRestartLoop
         expr: |
           sum by (job_name) (increase(weir_cluster_job_restarts_total[15m])) >= 3
           or
-          sum by (job_name) (increase(weir_job_restarts_total[15m])) >= 3
+          sum by (job_name) (increase(weir_job_restarts_total{alloc=""}[15m])) >= 3
         labels: {severity: critical}
         annotations:
           summary: Job {{ $labels.job_name }} has restarted at least 3 times in 15 minutes

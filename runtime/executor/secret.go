@@ -36,6 +36,11 @@ func readSecret(dir, name, submitter string) (_ string, err error) {
 		return "", fmt.Errorf("open the agent's secrets directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, root.Close()) }()
+	if secret, ok := strings.CutSuffix(name, tokensSuffix); ok {
+		if _, err := root.Lstat(secret); err == nil {
+			return "", fmt.Errorf("%q is not a secret: it lists the tokens that may use the secret %q", name, secret)
+		}
+	}
 	if _, err := root.Lstat(name + tokensSuffix); !errors.Is(err, fs.ErrNotExist) {
 		tokens, err := readSecretFile(root, name+tokensSuffix)
 		if err != nil {

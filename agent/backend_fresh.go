@@ -2,11 +2,16 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"strconv"
+	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/cluster/registry"
+	"github.com/weirflow/weir/flow"
 )
 
 // withEnv returns a copy of spec with an additional environment variable.
@@ -35,4 +40,41 @@ func (b *backend) tryFresh(ctx context.Context, v *registry.View, spec *api.JobS
 			WithHint("rebuild the program, or run weir checkpoint delete --state %s %s --all", spec.State, spec.Name)
 	}
 	return judge(ctx, spec, old, t, err)
+}
+
+// storageWait bounds how long storedVersion waits for the checkpoint storage.
+const storageWait = 10 * time.Second
+
+// storedVersion returns the highest version in the checkpoint storage of a job whose program is not validated. This
+// server may lack the job's credentials for the storage; it then returns a note for the user instead.
+func storedVersion(ctx context.Context, spec *api.JobSpec) (version uint64, notes []string) {
+	if spec.State == "" {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storageWait)
+	defer cancel()
+	st, err := store.Open(ctx, spec.State)
+	if err == nil {
+		version, err = store.OpenJob(st, flow.JobID(spec.Name), store.JobOptions{}).HighestVersion(ctx)
+		err = errors.Join(err, st.Close())
+	}
+	if err != nil {
+		return 0, []string{fmt.Sprintf("the server cannot read the checkpoint location, so with --unchecked the job resumes from the checkpoints "+
+			"of a deleted job with this name if there are any: %v", err)}
+	}
+	return version, nil
+}
+
+// checkFresh rejects a version that must start with empty state but would not, without starting its program.
+//
+// It does not raise [api.FreshEnv] above the version as tryFresh does, because a program of an older release would then
+// discard its state at every restart.
+func checkFresh(ctx context.Context, spec *api.JobSpec) ([]string, error) {
+	stored, notes := storedVersion(ctx, spec)
+	if stored >= spec.FreshSince() {
+		return nil, api.Errorf(api.CodeConflict, "job %q cannot start with empty state without validation: %s has checkpoints of a deleted job with this name",
+			spec.Name, spec.State).
+			WithHint("submit it without --unchecked, or run weir checkpoint delete --state %s %s --all", spec.State, spec.Name)
+	}
+	return notes, nil
 }

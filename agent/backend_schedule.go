@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -90,7 +91,11 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		return s, api.Errorf(api.CodeConflict, "the cluster does not have the program %s", spec.Job.Artifact).WithHint("upload it first")
 	case !here:
 		s.Notes = append(s.Notes, "the program was not checked, because the cluster does not have it")
-	case !spec.Job.Unchecked:
+	case spec.Job.Unchecked:
+		var notes []string
+		cmd.Version, notes = storedVersion(ctx, &spec.Job)
+		s.Notes = append(s.Notes, notes...)
+	default:
 		trial := withEnv(cmd.Spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))
 		trial.Version, trial.By = 1, web.Caller(ctx)
 		if j := v.Job(name); j != nil {
@@ -168,7 +173,8 @@ func (b *backend) DeleteSchedule(ctx context.Context, name string) (api.Done, er
 
 // RunSchedule starts a run now.
 func (b *backend) RunSchedule(ctx context.Context, name string, r api.RunRequest) (api.Done, error) {
-	s := b.view().Schedule(name)
+	v := b.view()
+	s := v.Schedule(name)
 	if s == nil {
 		return api.Done{}, web.NoSchedule(name)
 	}
@@ -178,5 +184,17 @@ func (b *backend) RunSchedule(ctx context.Context, name string, r api.RunRequest
 	}
 	at := times.In(time.UnixMicro(cmp.Or(r.Time, b.a.leader.wall().UnixMicro())).Truncate(time.Second))
 	c := &registry.RunSchedule{Name: name, Time: at.UnixMicro(), Local: at.Format(time.RFC3339)}
+	if len(s.Spec.Job.Secrets) > 0 && s.Spec.Job.By != web.Caller(ctx) {
+		// The run belongs to the caller, who may not be allowed to use its secrets. Such a run would be retried for
+		// minutes, during which the scheduled runs are skipped.
+		trial := withEnv(s.Spec.Job, api.ScheduledTimeEnv, c.Local)
+		trial.Version, trial.By = s.Version+1, web.Caller(ctx)
+		if trial.State != "" {
+			trial = withEnv(trial, api.FreshEnv, strconv.FormatUint(trial.Version, 10))
+		}
+		if _, err := b.try(ctx, v, &trial, nil); err != nil {
+			return api.Done{}, err
+		}
+	}
 	return b.changeSchedule(ctx, name, c, "started the run for "+c.Local)
 }

@@ -65,6 +65,12 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		}
 		set.Env = tried.Env
 		s.Notes = append(s.Notes, notes...)
+	case !again && spec.Fresh:
+		notes, err := checkFresh(ctx, &set)
+		if err != nil {
+			return s, err
+		}
+		s.Notes = append(s.Notes, notes...)
 	}
 	if dry {
 		return s, nil

@@ -198,7 +198,7 @@ var routes = []route{
 	{method: "POST", path: "/v1/schedules/{job}/resume", id: "resumeSchedule", summary: "Resume a paused schedule", role: token.Submit,
 		response: api.Done{}, handle: act(Backend.ResumeSchedule)},
 	{method: "POST", path: "/v1/schedules/{job}/run", id: "runSchedule", summary: "Start a run of a schedule now", role: token.Submit,
-		request: api.RunRequest{}, response: api.Done{}, handle: (*Server).runSchedule},
+		limit: trialLimit, request: api.RunRequest{}, response: api.Done{}, handle: (*Server).runSchedule},
 
 	{method: "POST", path: "/v1/sql", id: "runSQL", summary: "Run SQL on this server for the duration of the request, and return the result", role: token.Submit,
 		local: true, stream: true, request: api.SQLRequest{}, response: api.SQLView{}, handle: (*Server).sql},

@@ -158,6 +158,10 @@ func TestRoles(t *testing.T) {
 	c.run(api.JobSpec{Name: "ticks", Secrets: map[string]string{"RATE": "RATE"}}, generated+blackhole+"SELECT n FROM t", api.JobRunning)
 	c.wants("may not use the secret", token.Admin, "/v1/jobs/ticks/restart", struct{}{})
 	c.wants(`"version":1`, token.Read, "/v1/jobs/ticks", nil)
+	c.wants(`"schedule":"leap"`, token.Submit, "/v1/schedules", api.ScheduleSpec{Cron: "0 0 29 2 *", Job: api.JobSpec{Name: "leap", Parallelism: 1,
+		Secrets: map[string]string{"RATE": "RATE"}, Args: []string{"sql", generated + blackhole + "SELECT n FROM t"}}})
+	c.wants("may not use the secret", token.Admin, "/v1/schedules/leap/run", api.RunRequest{})
+	c.wants("not_found", token.Read, "/v1/jobs/leap", nil)
 
 	// A failure quotes a record to the role data, and not to the role read.
 	c.run(api.JobSpec{Name: "cards"}, blackhole+"SELECT card::int FROM '"+cards+"'", api.JobFailed)

@@ -223,7 +223,7 @@ func (b *backend) Restart(ctx context.Context, name string) (api.Done, error) {
 			return api.Done{}, err
 		}
 	}
-	if before := differs(j, 0); j.Status == api.JobFailed && before != nil {
+	if before := differs(j, 0); j.Status == api.JobFailed && before != nil && sameRun(&before.Spec, j.Spec()) {
 		hint := fmt.Sprintf("weir job rollback %s restores version %d", name, before.Spec.Version)
 		if _, err := b.try(ctx, v, j.Spec(), j); err != nil {
 			if e, ok := errors.AsType[*api.Error](err); ok {
@@ -253,13 +253,26 @@ func differs(j *registry.Job, number uint64) *registry.Version {
 	for _, ran := range []bool{true, false} {
 		for i := last - 1; i >= 0; i-- {
 			o := &before[i]
-			if o.Same(now) || ran && !slices.ContainsFunc(before, func(v registry.Version) bool { return v.Ran && v.Same(o) }) {
+			if sameProgram(o, now) || ran && !slices.ContainsFunc(before, func(v registry.Version) bool { return v.Ran && sameProgram(&v, o) }) {
 				continue
 			}
 			return o
 		}
 	}
 	return nil
+}
+
+// sameProgram reports whether two versions run the same program with the same options, apart from a fresh start.
+func sameProgram(x, y *registry.Version) bool {
+	return (&registry.Version{Spec: x.Spec.Again()}).Same(&registry.Version{Spec: y.Spec.Again()})
+}
+
+// sameRun reports whether two versions have the same scheduled time, or none. Otherwise they read different input, and
+// one must not resume from the checkpoint of the other.
+func sameRun(x, y *api.JobSpec) bool {
+	a, _ := x.ScheduledTime()
+	b, _ := y.ScheduledTime()
+	return a.Equal(b)
 }
 
 // Rollback submits an earlier version once more, if it can go on from the newest checkpoint.
@@ -277,6 +290,11 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 			e = api.Errorf(api.CodeConflict, "job %q has no version %d to roll back to", name, r.Version)
 		}
 		return api.Done{}, e.WithHint("versions %d to %d are retained; submit the program that you want to run", j.Versions[0].Spec.Version, now)
+	}
+	if !sameRun(&to.Spec, j.Spec()) {
+		return api.Done{}, api.Errorf(api.CodeConflict, "job %q cannot roll back to version %d, which does not have the scheduled time of version %d and "+
+			"would continue another run", name, to.Spec.Version, now).
+			WithHint("submit the earlier program with --schedule, and repeat the run with weir schedule run %s --time TIME", name)
 	}
 	set := to.Spec.Again()
 	set.Version, set.By = to.Spec.Version, web.Caller(ctx)

@@ -38,7 +38,7 @@ export RAPID_SEED ?= 1
 stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$(1)' $$((SECONDS - s))
 
 # make race covers every package but those that a list names, with a reason for each; make race-nightly covers the list's slow ones.
-race_list  = sed -nE 's,^($(1)) +([^ ]+) .*,github.com/weirflow/weir/\2,p' .ci/race-exceptions
+race_list  = go list $$(sed -nE 's,^($(1)) +([^ ]+) .*,./\2,p' .ci/race-exceptions)
 race_test  = $(race_cgo) $(gotest) -timeout 30m $(race) -tags invariants$(comma)$(tags)
 
 # make test runs these packages with -short, and make system runs them in full. The others must not get the flag: it also cuts the

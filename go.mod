@@ -187,3 +187,6 @@ require (
 	gopkg.in/ini.v1 v1.67.3 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 )
+
+// An npm package of the web UI contains Go source.
+ignore ./web/ui/app/node_modules

@@ -248,8 +248,8 @@ paths:
   /v1/jobs/{job}/logs:
     get:
       operationId: readLogs
-      summary: "What a job's executors wrote"
-      description: "Takes a token with the role data."
+      summary: "Read the logs of a job's executors"
+      description: "Requires a token with the role data."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
         - {name: alloc, in: query, description: "only the log of this executor", schema: {type: string}}
@@ -306,33 +306,33 @@ paths:
     get:
       operationId: listSubtasks
       summary: "The metrics of each subtask of an operator"
-      description: "Takes a token with the role read."
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
         - {name: operator, in: query, description: "the ID of the operator", schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/SubtaskList"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/checkpoints/history:
     get:
       operationId: getCheckpointHistory
       summary: "The recent checkpoints of a running job with their timing, including pending and aborted ones"
-      description: "Takes a token with the role read."
+      description: "Requires a token with the role read."
       parameters:
         - {name: job, in: path, required: true, schema: {type: string}}
-        - {name: stale, in: query, description: "answer from what this server knows, though it may not lead", schema: {type: boolean}}
+        - {name: stale, in: query, description: "allow a stale read from this server, even if it is not the leader", schema: {type: boolean}}
       responses:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/CheckpointHistory"}}}
         "307":
-          description: The leader is at the Location
+          description: Redirect to the leader, whose URL is in the Location header
         default:
           $ref: "#/components/responses/Error"
   /v1/jobs/{job}/states:
@@ -1011,7 +1011,7 @@ components:
           type: integer
       required: [hash, size]
     AuditEntry:
-      description: "AuditEntry is an entry of a server's audit log: a request that changed something, or that failed authentication or authorization."
+      description: "AuditEntry is an entry of a server's audit log: a request that changed something, ran SQL or read data, or that failed authentication or authorization."
       type: object
       properties:
         time:

@@ -291,8 +291,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * What a job's executors wrote
-         * @description Takes a token with the role data.
+         * Read the logs of a job's executors
+         * @description Requires a token with the role data.
          */
         get: operations["readLogs"];
         put?: never;
@@ -352,7 +352,7 @@ export interface paths {
         };
         /**
          * The metrics of each subtask of an operator
-         * @description Takes a token with the role read.
+         * @description Requires a token with the role read.
          */
         get: operations["listSubtasks"];
         put?: never;
@@ -372,7 +372,7 @@ export interface paths {
         };
         /**
          * The recent checkpoints of a running job with their timing, including pending and aborted ones
-         * @description Takes a token with the role read.
+         * @description Requires a token with the role read.
          */
         get: operations["getCheckpointHistory"];
         put?: never;
@@ -1096,7 +1096,7 @@ export interface components {
             hash: string;
             size: number;
         };
-        /** @description AuditEntry is an entry of a server's audit log: a request that changed something, or that failed authentication or authorization. */
+        /** @description AuditEntry is an entry of a server's audit log: a request that changed something, ran SQL or read data, or that failed authentication or authorization. */
         AuditEntry: {
             /** @description in microseconds since 1970 */
             time: number;
@@ -2609,7 +2609,7 @@ export interface operations {
             query?: {
                 /** @description the ID of the operator */
                 operator?: string;
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2629,7 +2629,7 @@ export interface operations {
                     "application/json": components["schemas"]["SubtaskList"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;
@@ -2642,7 +2642,7 @@ export interface operations {
     getCheckpointHistory: {
         parameters: {
             query?: {
-                /** @description answer from what this server knows, though it may not lead */
+                /** @description allow a stale read from this server, even if it is not the leader */
                 stale?: boolean;
             };
             header?: never;
@@ -2662,7 +2662,7 @@ export interface operations {
                     "application/json": components["schemas"]["CheckpointHistory"];
                 };
             };
-            /** @description The leader is at the Location */
+            /** @description Redirect to the leader, whose URL is in the Location header */
             307: {
                 headers: {
                     [name: string]: unknown;

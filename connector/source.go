@@ -215,7 +215,7 @@ func (s Source[T, P]) open(ctx context.Context, id string, at []byte) (connectio
 	}
 	stream, err := s.Open(ctx, from)
 	if err == nil && stream == nil {
-		err = errors.New("Open returned no stream")
+		err = errors.New("Open returned no stream") //nolint:staticcheck // Open is the name of the function
 	}
 	if err != nil {
 		return connection{}, err

@@ -58,10 +58,10 @@ var (
 
 // keep returns the beginning of text that a form matches, and marks the rest as withheld.
 func keep(public *regexp.Regexp, text string) string {
-	switch kept := public.FindString(text); {
-	case kept == text:
+	switch kept := public.FindString(text); kept {
+	case text:
 		return text
-	case kept == "":
+	case "":
 		return withheld
 	default:
 		return strings.TrimSuffix(kept, ": ") + ": " + withheld

@@ -234,7 +234,7 @@ integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB a
 	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \
 	WEIR_OPENSEARCH=http://127.0.0.1:19650 \
 	WEIR_STORES="127.0.0.1:19600 127.0.0.1:19601 127.0.0.1:19602 127.0.0.1:19603" WEIR_BEAM=$(BEAM_DIR) WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 \
-		scripts/tagged integration $(gotest) -count=1 -timeout 10m -tags integration,$(tags)
+		scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
 
 # BEAM_SUITES names a directory with harnesses for Go's and Python's tests (see scripts/beam/suites),
 # which run more of them; BEAM_ENDPOINT a runner that is there already, such as a cluster.

@@ -199,7 +199,7 @@ func (n *Node) watchLeadership() {
 
 // lead catches up and then leads until ctx ends.
 func (n *Node) lead(ctx context.Context) {
-	for n.raft.Barrier(rpcTime).Error() != nil {
+	for n.Sync(ctx) != nil {
 		select {
 		case <-ctx.Done():
 			return
@@ -208,7 +208,7 @@ func (n *Node) lead(ctx context.Context) {
 	}
 	if err := n.o.Registry.Behind(); err != nil {
 		n.o.Logger.Error("raft: this server cannot apply a committed entry, and is transferring leadership", "error", err)
-		if err := n.raft.LeadershipTransfer().Error(); err != nil {
+		if err := n.do(ctx, func() error { return n.raft.LeadershipTransfer().Error() }); err != nil {
 			n.o.Logger.Error("raft: no server can take over leadership: upgrade a server", "error", err)
 		}
 		return

@@ -554,6 +554,35 @@ func TestCloseAnswers(t *testing.T) {
 	}
 }
 
+// TestCloseWhenElected closes a new leader while it applies its log. Its barrier is then committed but not applied, and
+// the library never answers such a call after a shutdown.
+func TestCloseWhenElected(t *testing.T) {
+	c := newServers(t, func(o *Options) { o.Heartbeat, o.Alone = 50*time.Millisecond, 50*time.Millisecond })
+	n := c.start("a")
+	var filling sync.WaitGroup
+	for range 100 {
+		filling.Go(func() {
+			for range 20 {
+				if _, err := n.Apply(t.Context(), &registry.AddEvent{Kind: "k"}, ""); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	filling.Wait()
+	c.kill("a")
+	for range 5 {
+		barrier := n.raft.LastIndex() + 2 // it follows the new leader's first entry
+		for n = c.open("a", nil); n.raft.CommitIndex() < barrier; {
+			runtime.Gosched()
+		}
+		// The test cannot fail in the usual way, because its cleanup would wait for Close too.
+		hung := time.AfterFunc(20*time.Second, func() { panic("Close does not return") })
+		c.kill("a")
+		hung.Stop()
+	}
+}
+
 // TestAlone: a server that was alone is as patient as others when it is started with some.
 func TestAlone(t *testing.T) {
 	c := newServers(t, func(o *Options) { o.Alone = 50 * time.Millisecond })

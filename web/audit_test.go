@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/weirflow/weir/web"
@@ -35,4 +36,22 @@ func TestAuditLines(t *testing.T) {
 			t.Errorf("a line of %d bytes: %.300s", len(l), l)
 		}
 	}
+}
+
+// lockedBuffer holds an audit log, which the server also writes from timers while a test reads it.
+type lockedBuffer struct {
+	mu  sync.Mutex
+	buf strings.Builder
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buf.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buf.String()
 }

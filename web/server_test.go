@@ -2,7 +2,6 @@ package web_test
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -38,14 +37,14 @@ type bench struct {
 	*web.Server
 	cluster *webtest.Cluster
 	tokens  map[token.Role]string
-	audit   *bytes.Buffer
+	audit   *lockedBuffer
 	options web.Options
 }
 
 func newBench(t *testing.T, set func(*web.Options)) *bench {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "tokens.json")
-	b := &bench{cluster: webtest.New(), tokens: map[token.Role]string{}, audit: &bytes.Buffer{}}
+	b := &bench{cluster: webtest.New(), tokens: map[token.Role]string{}, audit: &lockedBuffer{}}
 	for _, r := range []token.Role{token.Read, token.Submit, token.Admin} {
 		text, err := token.Create(file, "the-"+string(r), r, day, time.Time{})
 		if err != nil {
@@ -288,7 +287,7 @@ func (b *bench) audited(t *testing.T) {
 	t.Helper()
 	type line struct{ Msg, What, About, Who, Role, From, Result, Detail string }
 	var all []line
-	for d := json.NewDecoder(b.audit); ; {
+	for d := json.NewDecoder(strings.NewReader(b.audit.String())); ; {
 		var l line
 		err := d.Decode(&l)
 		if errors.Is(err, io.EOF) {

@@ -205,6 +205,7 @@ lint: $(GOLANGCI) ## check formatting, go.mod and the rules of the source tree, 
 
 .PHONY: tools
 tools: $(GOLANGCI) ## prefetch the slowest downloads of make lint and make integration
+	$(call stage,fetch the linters for shell and Python,scripts/lint/run .cache/lint install)
 	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
 	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
 

@@ -29,7 +29,10 @@ benchmark. The rows are six of its 22 queries: the simplest one, q0, and five wi
 state on disk and take an exactly-once checkpoint every 10 s. Weir may use 512 MB of memory, Flink's TaskManager 4 GB; Flink's peak
 memory follows from that setting, and is not the least that it could run in. Flink uses RocksDB, the settings that Nexmark recommends,
 and object reuse, which makes it faster. Its JVMs are warmed up on the query for 20 CPU seconds first. Generating the events is part
-of the measured work. Memory is that of all processes of an engine. The results are discarded, not compared.`},
+of the measured work. Memory is that of all processes of an engine. The results are discarded, not compared.
+
+q5 and q7 join rows with the maximum of their window. Weir's optimizer recognises that shape and stores only the leading rows, so these
+rows measure a rule of the optimizer as much as the engine. q7 raises the geometric mean considerably; the worst row is the safer guide.`},
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
 			Headline: page.Headline{Workload: "SQL over files: TPC-H and SSB", Peers: "DuckDB", Speed: "CPU time"},
 			Text: "Each engine [runs all queries](../bench/peers/sql/run) of TPC-H and of the Star Schema Benchmark in turn, over Parquet at scale factor 1, with two\n" +

@@ -73,7 +73,7 @@ func content(o *Operator) (c []byte) {
 		c = append(c, s...)
 	}
 	add(o.Kind)
-	add(o.Name)
+	add(cmp.Or(o.IDName, o.Name))
 	c = binary.AppendUvarint(c, uint64(len(o.Inputs)))
 	for i := range o.Inputs {
 		if len(o.Inputs[i].Edges) == 0 {
@@ -114,7 +114,7 @@ const maxPrefixPart = 32
 // prefix is "kind-name-" in small letters, digits and single hyphens.
 func prefix(o *Operator) string {
 	var b strings.Builder
-	for _, part := range []string{o.Kind, o.Name} {
+	for _, part := range []string{o.Kind, cmp.Or(o.IDName, o.Name)} {
 		n := 0
 		hyphen := false
 		for _, r := range strings.ToLower(part) {

@@ -42,6 +42,9 @@ type Operator struct {
 	UserID bool `msgpack:"user_id,omitempty"`
 	// Name is for people, and one of the things a derived id depends on.
 	Name string `msgpack:"name,omitempty"`
+	// IDName, if set, is used instead of Name to derive the id, so that Name can change without changing any id. It is
+	// not serialised.
+	IDName string `msgpack:"-"`
 	// Kind is "source", "map", "process", "sink", ...: see [KindSource] and
 	// [KindSink] for those that have a meaning here.
 	Kind string `msgpack:"kind,omitempty"`

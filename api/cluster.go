@@ -75,6 +75,9 @@ type JobSpec struct {
 	Autoscale *Autoscale `json:"autoscale,omitempty"`
 	// Fresh, in a submission, starts the job with empty state and ignores the checkpoints of earlier versions.
 	Fresh bool `json:"fresh,omitempty"`
+	// Replace, in the submission of a SQL job, allows it to replace a job of the same name that reads or writes other
+	// tables.
+	Replace bool `json:"replace,omitempty" msgpack:",omitempty"`
 	// Unchecked, in a submission, skips the validation run of the program.
 	Unchecked bool   `json:"unchecked,omitempty"`
 	Submitted int64  `json:"submitted"` // microseconds since 1970

@@ -92,6 +92,8 @@ type Submitted struct {
 	Version uint64 `json:"version"`
 	// DryRun reports that nothing was changed.
 	DryRun bool `json:"dry_run"`
+	// Finished reports that the job's latest checkpoint is its final one, so that the new version processes no input.
+	Finished bool `json:"finished,omitempty"`
 	// Notes holds human-readable remarks on what happens or would happen, such as which version is replaced and what
 	// the job waits for.
 	Notes []string `json:"notes,omitempty"`

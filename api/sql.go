@@ -1,5 +1,16 @@
 package api
 
+// SQLProgram is the first argument of a SQL job, which has no artifact. The second argument is the script.
+const SQLProgram = "sql"
+
+// SQL returns the script of a SQL job, and false for any other job.
+func (s *JobSpec) SQL() (script string, ok bool) {
+	if s.Artifact != "" || len(s.Args) != 2 || s.Args[0] != SQLProgram {
+		return "", false
+	}
+	return s.Args[1], true
+}
+
 // SQLRequest is a SQL script for a server to run: statements that define tables and views, followed by at most one
 // other statement. Nothing is written: for an INSERT, the rows are returned instead.
 type SQLRequest struct {

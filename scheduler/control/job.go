@@ -54,6 +54,7 @@ func (r *round) job(j *Job, ch *JobChange) {
 		return
 	}
 	r.expire(j, ch)
+	r.upgrade(j, ch)
 	if r.repair(j, ch, f) {
 		r.move(j, ch)
 	}
@@ -132,6 +133,7 @@ func (r *round) wants(j *Job, here []*Alloc, f *failures) place.Job {
 	}
 	w := place.Job{
 		Name: j.Spec.Name, Slots: j.wanted(), PerExecutor: j.Spec.SlotsPerExecutor, Zone: j.Spec.Zone, Policy: policy,
+		Release: r.releaseFor(j, here),
 	}
 	co := coordinator(j, here)
 	for _, a := range here {

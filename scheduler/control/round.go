@@ -152,7 +152,7 @@ func (r *round) count() {
 		if n.Slots <= 0 {
 			continue
 		}
-		p := place.Node{ID: n.ID, Name: n.Name, Zone: n.Zone, Free: max(0, n.Slots-used[n.ID]), Ending: ending[n.ID]}
+		p := place.Node{ID: n.ID, Name: n.Name, Zone: n.Zone, Release: n.Version, Free: max(0, n.Slots-used[n.ID]), Ending: ending[n.ID]}
 		switch {
 		case n.Status != api.NodeReady:
 			p.Closed = string(n.Status)

@@ -19,7 +19,7 @@ import (
 //	at 5s                     the clock; nodes that are not silent are heard of then
 //	node ID SLOTS [zone=Z] [version=V]   it registers, for the first time or again
 //	silent NODE.., dead NODE, leaves NODE, drain NODE [by=10s], ready NODE
-//	job NAME SLOTS [per=N] [spread=P] [zone=Z]   submitted, or a new version; with "over" of one that runs
+//	job NAME SLOTS [per=N] [spread=P] [zone=Z] [sql]   submitted, or a new version; with "over" of one that runs
 //	wish NAME WISH, scale NAME SLOTS, restarts NAME N
 //	up ALLOC..                the executors run
 //	failed ALLOC EXIT.., ended ALLOC..
@@ -224,6 +224,8 @@ func (s *script) job(args []string) error {
 			j.Spec.Spread = v
 		case "zone":
 			j.Spec.Zone = v
+		case "sql":
+			j.Spec.Args = []string{api.SQLProgram, "INSERT INTO t VALUES (1)"}
 		}
 	}
 	return err

@@ -39,6 +39,8 @@ type Node struct {
 	ID   api.NodeID
 	Name string // for people; empty: the ID
 	Zone string
+	// Release is the version of the node's weir binary.
+	Release string
 	// Free is how many slots nobody has.
 	Free int
 	// Ending is how many slots those executors have that were told to end and have not yet.
@@ -75,6 +77,8 @@ type Job struct {
 	PerExecutor int
 	Zone        string // only nodes of that zone. Default "": any
 	Policy      Policy // Default "": Spread
+	// Release restricts new executors to nodes of that release. Default "": any.
+	Release string
 	// Now are its executors, without those that were told to end.
 	Now []Executor
 	// Was are executors that have ended and whose local files are of use, the last that ended
@@ -85,6 +89,9 @@ type Job struct {
 	// Move are those of Now that shall be replaced by others on nodes that are open.
 	Move []api.AllocID
 }
+
+// hasRelease reports whether a node has the release that the job requires.
+func (j *Job) hasRelease(n *Node) bool { return j.Release == "" || n.Release == j.Release }
 
 // Start is an executor to be.
 type Start struct {

@@ -26,7 +26,7 @@ func (f *Fleet) gather(j Job, keep []Executor) (room int) {
 	f.candidates = f.candidates[:0]
 	for i := range f.nodes {
 		f.where[i] = -1
-		if n := &f.nodes[i]; n.Closed == "" && (j.Zone == "" || n.Zone == j.Zone) {
+		if n := &f.nodes[i]; n.Closed == "" && (j.Zone == "" || n.Zone == j.Zone) && j.hasRelease(n) {
 			f.where[i] = len(f.candidates)
 			f.candidates = append(f.candidates, candidate{node: i, room: max(0, n.Free)})
 			room += max(0, n.Free)

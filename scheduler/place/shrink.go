@@ -70,6 +70,10 @@ func (f *Fleet) refusal(j Job, all []Executor, need, room int) Plan {
 			closed = append(closed, n.label()+" is "+n.Closed)
 			continue
 		}
+		if !j.hasRelease(n) {
+			closed = append(closed, fmt.Sprintf("%s is on release %s instead of %s", n.label(), n.Release, j.Release))
+			continue
+		}
 		if c := f.candidate(n.ID); c.room > 0 {
 			free = append(free, fmt.Sprintf("%d on %s", c.room, n.label()))
 		}

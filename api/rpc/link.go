@@ -27,11 +27,9 @@ type Link struct {
 // it may help to dial again. Run, or Close, must follow.
 func Dial(ctx context.Context, addr string, conf *tls.Config, h api.Hello, opt Options) (*Link, error) {
 	opt.EnsureDefaults()
-	conn, err := Connect("passthrough:///"+addr, conf, opt.dialer(), grpc.WithDisableServiceConfig(),
-		grpc.WithMaxHeaderListSize(16<<10), grpc.WithInitialWindowSize(1<<20), grpc.WithInitialConnWindowSize(1<<20),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(opt.MaxMessage), grpc.MaxCallSendMsgSize(opt.MaxMessage)))
+	conn, err := connectCoordinator(addr, conf, opt)
 	if err != nil {
-		return nil, fmt.Errorf("dialling the coordinator at %s: %w", addr, err)
+		return nil, err
 	}
 	l := &Link{conn: conn}
 	// The stream outlives ctx, which is for dialling.
@@ -50,6 +48,16 @@ func Dial(ctx context.Context, addr string, conf *tls.Config, h api.Hello, opt O
 		return nil, fmt.Errorf("the coordinator at %s: %w", addr, refused(err))
 	}
 	return l, nil
+}
+
+func connectCoordinator(addr string, conf *tls.Config, opt Options) (*grpc.ClientConn, error) {
+	conn, err := Connect("passthrough:///"+addr, conf, opt.dialer(), grpc.WithDisableServiceConfig(),
+		grpc.WithMaxHeaderListSize(16<<10), grpc.WithInitialWindowSize(1<<20), grpc.WithInitialConnWindowSize(1<<20),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(opt.MaxMessage), grpc.MaxCallSendMsgSize(opt.MaxMessage)))
+	if err != nil {
+		return nil, fmt.Errorf("dialling the coordinator at %s: %w", addr, err)
+	}
+	return conn, nil
 }
 
 func (l *Link) greet(ctx context.Context, h api.Hello, opt Options) error {

@@ -29,6 +29,8 @@ type ServerOptions struct {
 	Join func(*Executor) (api.Scheduler, error)
 	// Left is told of each that had joined, and why it is gone.
 	Left func(*Executor, error)
+	// Plan is what [FetchPlan] returns: the serialised plan of a job whose executors do not build the graph themselves.
+	Plan []byte
 	// MaxExecutors is how many may be connected at once. Default 4096.
 	MaxExecutors int
 }
@@ -68,8 +70,12 @@ func NewServer(opt ServerOptions) *Server {
 	)
 	s.grpc.RegisterService(&grpc.ServiceDesc{
 		ServiceName: service, HandlerType: (*any)(nil),
-		Streams: []grpc.StreamDesc{{StreamName: method, ServerStreams: true, ClientStreams: true,
-			Handler: func(_ any, stream grpc.ServerStream) error { return s.work(stream) }}},
+		Streams: []grpc.StreamDesc{
+			{StreamName: method, ServerStreams: true, ClientStreams: true,
+				Handler: func(_ any, stream grpc.ServerStream) error { return s.work(stream) }},
+			{StreamName: planMethod, ServerStreams: true, ClientStreams: true,
+				Handler: func(_ any, stream grpc.ServerStream) error { return s.sendPlan(stream) }},
+		},
 	}, s)
 	return s
 }
@@ -122,6 +128,9 @@ func (s *Server) Close() {
 // work is one executor's stream, from its hello to its end.
 func (s *Server) work(stream grpc.ServerStream) error {
 	e, err := s.hello(stream)
+	if err == nil {
+		err = s.opt.Identity.Admit(&e.Hello)
+	}
 	if err != nil {
 		return refusal(err)
 	}
@@ -183,7 +192,7 @@ func (s *Server) hello(stream grpc.ServerStream) (*Executor, error) {
 			return nil, fmt.Errorf("%w: its first message is not a hello: %v", ErrRefused, a.err) //nolint:errorlint // not its condition
 		}
 		e.Hello = *h
-		return e, s.opt.Identity.Admit(h)
+		return e, nil
 	case <-patience.C:
 		return nil, fmt.Errorf("%w: no hello arrived within %v", ErrRefused, s.opt.Patience)
 	}

@@ -62,10 +62,12 @@ func distributed(plan *graph.Plan, opt Options, m *Member) (_ Options, err error
 	if err := m.validate(); err != nil {
 		return opt, err
 	}
-	if m.Hello.Fingerprint, err = Fingerprint(plan); err != nil {
-		return opt, err
+	if plan != nil {
+		if m.Hello.Fingerprint, err = Fingerprint(plan); err != nil {
+			return opt, err
+		}
+		opt.inBatch(plan, m.Hello.Slots)
 	}
-	opt.inBatch(plan, m.Hello.Slots)
 	soon := opt.Restart == nil && opt.State.durable()
 	opt.EnsureDefaults()
 	if soon {
@@ -247,7 +249,7 @@ func (c *Coordinator) serve(f members) (*rpc.Server, <-chan error, error) {
 	}
 	var ids sync.Map // *rpc.Executor to fleet.ID
 	server := rpc.NewServer(rpc.ServerOptions{
-		Options: c.member.RPC, TLS: c.member.ServerTLS,
+		Options: c.member.RPC, TLS: c.member.ServerTLS, Plan: c.opt.Shipped,
 		Identity: rpc.Identity{Job: h.Job, Term: h.Term, Fingerprint: h.Fingerprint},
 		Join: func(e *rpc.Executor) (api.Scheduler, error) {
 			if e.Hello.Alloc == h.Alloc {

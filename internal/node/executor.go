@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ type Executor struct {
 	opt    Options
 	member Member
 	plan   *graph.Plan
+	loaded []byte // from which Options.Load built the plan
 }
 
 // Address is where a coordinator is dialled, in its term.
@@ -27,7 +29,7 @@ type Address struct {
 	Term    uint64
 }
 
-// NewExecutor makes an executor that Run runs. It does no I/O.
+// NewExecutor makes an executor that Run runs. It does no I/O. The plan is nil if Options.Load is set.
 func NewExecutor(plan *graph.Plan, opt Options, m Member) (*Executor, error) {
 	opt, err := distributed(plan, opt, &m)
 	if err != nil {
@@ -81,7 +83,7 @@ func (e *Executor) Run(ctx context.Context, coordinators <-chan Address) error {
 		case errors.Is(err, rpc.ErrOver):
 			e.opt.Log.Info("the executor is exiting", "why", err)
 			return nil
-		case errors.Is(err, rpc.ErrRefused):
+		case errors.Is(err, rpc.ErrRefused), errors.Is(err, errLoad):
 			return err
 		case next != at:
 			at, wait = next, firstDial
@@ -145,8 +147,40 @@ func (e *Executor) session(ctx context.Context, d *durable, x *exchange, at Addr
 	return next, err
 }
 
+var errLoad = errors.New("cannot load the coordinator's plan")
+
+// load replaces the executor's plan with the coordinator's. No task is running.
+func (e *Executor) load(ctx context.Context, d *durable, at Address, h api.Hello) error {
+	shipped, err := rpc.FetchPlan(ctx, at.Control, e.member.ClientTLS, h, e.member.RPC)
+	if err != nil || e.plan != nil && bytes.Equal(shipped, e.loaded) {
+		return err
+	}
+	plan, err := e.opt.Load(ctx, shipped)
+	if err == nil {
+		e.member.Hello.Fingerprint, err = Fingerprint(plan)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return fmt.Errorf("%w: %w", errLoad, err)
+	}
+	e.plan, e.loaded = plan, shipped
+	d.opt.inBatch(plan, h.Slots)
+	if e.opt.Planned != nil {
+		e.opt.Planned(plan)
+	}
+	return nil
+}
+
 // work joins a coordinator and does what it says.
 func (e *Executor) work(ctx context.Context, d *durable, x *exchange, at Address, h api.Hello) error {
+	if e.opt.Load != nil {
+		if err := e.load(ctx, d, at, h); err != nil {
+			return err
+		}
+		h.Fingerprint = e.member.Hello.Fingerprint
+	}
 	l, err := rpc.Dial(ctx, at.Control, e.member.ClientTLS, h, e.member.RPC)
 	if err != nil {
 		return err

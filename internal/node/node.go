@@ -87,8 +87,13 @@ type Options struct {
 	// Check, where set, refuses plans that cannot run, when a job is to have another
 	// parallelism.
 	Check func(*graph.Plan) error
-	// Planned, where set, is told by a coordinator of the plan that its job gets then.
+	// Planned, where set, is called with the new plan after a coordinator has rescaled its job, and after an executor
+	// has loaded a plan.
 	Planned func(*graph.Plan)
+	// Shipped is the serialised plan that a coordinator sends to its executors. An executor that is created without a
+	// plan fetches it from each new coordinator, and passes it to Load.
+	Shipped []byte
+	Load    func(ctx context.Context, shipped []byte) (*graph.Plan, error)
 	// Result, where set, is asked by a coordinator at the job's end for what the job leaves; see
 	// api.JobReport.
 	Result func() string

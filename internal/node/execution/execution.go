@@ -2,6 +2,7 @@ package execution
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -81,7 +82,8 @@ func Read(protocol string, in io.Reader) (*Execution, error) {
 
 // Run runs the job's plan as the agent wants it: as the coordinator, or as one of the others.
 // It is nil when the job is over, as somebody has wished or by itself, and when the agent wants no
-// such executor any more. The events are closed when all was told. It is called once.
+// such executor any more. The events are closed when all was told. It is called once. An executor that is not the
+// coordinator may have node.Options.Load instead of a plan.
 //
 // If an operator does not return after its task was cancelled, Run returns an error without waiting for it. The caller
 // must then end the process, which the agent replaces.
@@ -129,7 +131,7 @@ func (x *Execution) run(ctx context.Context, events io.WriteCloser, plan *graph.
 		}
 	}()
 	n.Traces = t.Job(traces.Version{Job: spec.Name, Number: spec.Version, Submitted: spec.Submitted})
-	x.asked = newAskable(spec.Name, plan, n.Registry, alloc.Coordinator)
+	x.asked = newAskable(spec.Name, cmp.Or(plan, &graph.Plan{}), n.Registry, alloc.Coordinator)
 	x.asked.metrics = metrics.Of(n.Metrics)
 	defer func() { x.events.tell(api.ExecutorEvent{Summary: x.asked.summary()}) }()
 	defer x.side.Wait()

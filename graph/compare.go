@@ -217,7 +217,7 @@ func (c *comparer) move(drop bool) {
 func (c *comparer) renamed(gone, news []*Operator) {
 	for _, o := range gone {
 		may := func(o, n *Operator) bool {
-			return c.was[n.ID] == nil && o.Kind == n.Kind && len(o.Inputs) == len(n.Inputs) && slices.Equal(o.States, n.States) && incompatible(o, n) == nil
+			return c.was[n.ID] == nil && o.Kind == n.Kind && len(o.Inputs) == len(n.Inputs) && sameStates(o, n) && incompatible(o, n) == nil
 		}
 		to := slices.DeleteFunc(slices.Clone(news), func(n *Operator) bool { return !may(o, n) })
 		if len(to) != 1 || c.is[o.ID] != nil || slices.ContainsFunc(gone, func(m *Operator) bool { return m != o && may(m, to[0]) }) {

@@ -2,6 +2,7 @@ package graph
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs"
@@ -126,6 +127,17 @@ type State struct {
 	Value string `msgpack:"value,omitempty"`
 	// Was is another name under which an older program may have stored it.
 	Was string `msgpack:"was,omitempty"`
+	// Layout describes the columns in the keys and values of a SQL operator's state, for tools that display it. It does
+	// not affect whether the state can be restored.
+	Layout string `msgpack:"layout,omitempty"`
+}
+
+// sameStates reports whether two operators declare the same states.
+func sameStates(a, b *Operator) bool {
+	return slices.EqualFunc(a.States, b.States, func(x, y State) bool {
+		x.Layout, y.Layout = "", ""
+		return x == y
+	})
 }
 
 // Exchange says how an edge spreads records over the consumer's subtasks.

@@ -20,6 +20,6 @@ func (g *Graph) KeepsAs(last *Graph) bool {
 	was, is := slices.DeleteFunc(slices.Clone(last.Operators), keepsNone), slices.DeleteFunc(slices.Clone(g.Operators), keepsNone)
 	return len(was) == len(is) && !slices.ContainsFunc(was, func(o *Operator) bool {
 		n := g.Operator(o.ID)
-		return n == nil || incompatible(o, n) != nil || !slices.Equal(o.States, n.States)
+		return n == nil || incompatible(o, n) != nil || !sameStates(o, n)
 	})
 }

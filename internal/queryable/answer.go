@@ -66,11 +66,14 @@ func (j *Job) GetOne(ctx context.Context, at, name, key, part string) (api.State
 			return nil, err
 		}
 		all := Keys{Of: k, Keys: make([][]byte, 1)}
-		if all.Keys[0], err = k.key.encodeWord(key); err != nil {
+		if all.Keys[0], err = k.encodeKeyWord(key); err != nil {
 			return nil, api.Errorf(api.CodeInvalid, "state %s: %v", k.id(), err)
 		}
 		if part == "" {
 			return []Keys{all}, nil
+		}
+		if k.layout != nil {
+			return nil, errWholeKeys(k)
 		}
 		if k.part == nil {
 			return nil, errNoPart(k)
@@ -94,7 +97,7 @@ func keysOf(t *Table, g *api.StateGet) (all Keys, err error) {
 	}
 	all = Keys{Of: k, Keys: make([][]byte, len(g.Keys))}
 	for i, text := range g.Keys {
-		if all.Keys[i], err = k.key.encode(text); err != nil {
+		if all.Keys[i], err = k.encodeKey(text); err != nil {
 			return all, api.Errorf(api.CodeInvalid, "state %s: %v", k.id(), err)
 		}
 	}
@@ -103,6 +106,8 @@ func keysOf(t *Table, g *api.StateGet) (all Keys, err error) {
 		parts, other = other, parts
 	}
 	switch {
+	case k.layout != nil && len(parts)+len(other) > 0:
+		return all, errWholeKeys(k)
 	case len(other) > 0 || len(parts) > 0 && k.part == nil:
 		if k.part == nil {
 			return all, errNoPart(k)
@@ -183,7 +188,12 @@ func (j *Job) Page(ctx context.Context, name string, keys api.KeyRange, limit in
 
 // entries turns entries into JSON. What is behind the key that keyOf gives is their part.
 func (k *Known) entries(all []Entry, keyOf func(*Entry) []byte) (s api.StateEntries, err error) {
-	s = api.StateEntries{Operator: k.Operator, Name: k.Name, Kind: k.Types.Kind.String(), Entries: make([]api.StateEntry, len(all))}
+	s = api.StateEntries{Operator: k.Operator, Name: k.Name, Kind: k.Types.Kind.String()}
+	if k.layout != nil {
+		s.Entries, err = k.rows(all, keyOf)
+		return s, err
+	}
+	s.Entries = make([]api.StateEntry, len(all))
 	var text []byte // of all
 	// cut appends the JSON of a value, and returns it.
 	cut := func(j interface {

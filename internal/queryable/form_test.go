@@ -19,7 +19,7 @@ func TestForm(t *testing.T) {
 		Gets: []Get{{Chain: "c", Subtask: 1, Operator: "o", Name: "n", Keys: [][]byte{{5}}, Parts: [][]byte{{6}}}},
 		Scan: &Scan{Chain: "c", Subtask: 1, Operator: "o", Name: "n", Group: 7, After: []byte{8}, Limit: 9}}
 	reply := &Reply{Problem: Busy, Text: "t", Attempt: 2, Epoch: 3, Time: 4,
-		Plan:    &Plan{MaxParallelism: 5, Chains: []Chain{{ID: "c", Operators: [][2]string{{"o", "name"}}, Places: []string{"p"}}}, States: []State{{"c", "o", "n", []byte("{}")}}},
+		Plan:    &Plan{MaxParallelism: 5, Chains: []Chain{{ID: "c", Operators: [][2]string{{"o", "name"}}, Places: []string{"p"}}}, States: []State{{Chain: "c", Operator: "o", Name: "n", Schema: []byte("{}")}}},
 		Entries: []Entry{{Get: 1, Key: 2, Group: 3, Stored: []byte{4}, Part: []byte{5}, Value: []byte{6}, Expires: 7}},
 		Strays:  []Stray{{Get: 1, Key: 2, Group: 3}}, More: true}
 	call := &api.StateCall{At: api.AtNow, State: "s", Keys: [][]byte{{1}}, Parts: [][]byte{{2}}, Known: "k"}

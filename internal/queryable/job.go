@@ -42,9 +42,10 @@ func Alone(name string, of Process) *Job { return NewJob(name, alone{NewNode(of)
 
 // Job asks a job that runs for its keyed state.
 type Job struct {
-	name string
-	at   Executors
-	mu   struct {
+	name    string
+	at      Executors
+	layouts Layouts
+	mu      struct {
 		sync.Mutex
 		table    *Table
 		fetching *fetch
@@ -228,7 +229,11 @@ func (j *Job) ask(ctx context.Context) (*Table, error) {
 		}
 		return nil, &again{stale: true, why: "none of its tasks is running: it is starting or restarting"}
 	}
-	return newTable(newest, at, plans)
+	t, err := newTable(newest, at, plans)
+	if err == nil {
+		t.applyLayouts(j.layouts)
+	}
+	return t, err
 }
 
 // do asks one executor. Its problems are errors.

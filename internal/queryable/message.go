@@ -131,6 +131,8 @@ type State struct {
 	Name     string `msgpack:"name"`
 	// Schema is a state.Schema, as JSON.
 	Schema []byte `msgpack:"schema"`
+	// Layout is that of the graph.State.
+	Layout string `msgpack:"layout,omitempty"`
 }
 
 var (

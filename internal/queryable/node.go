@@ -194,7 +194,9 @@ func (run *Running) tell(ctx context.Context, r *Reply) error {
 			if err != nil {
 				return fmt.Errorf("the schema of %s: %w", s.Descriptor(), err)
 			}
-			r.Plan.States = append(r.Plan.States, State{Chain: one.ID, Operator: string(s.Descriptor().Operator), Name: s.Descriptor().Name, Schema: schema})
+			d := s.Descriptor()
+			r.Plan.States = append(r.Plan.States,
+				State{Chain: one.ID, Operator: string(d.Operator), Name: d.Name, Schema: schema, Layout: LayoutOf(run.Plan.Graph, d)})
 		}
 	}
 	slices.SortFunc(r.Plan.States, func(a, b State) int {

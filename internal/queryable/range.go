@@ -92,6 +92,9 @@ func orderOf(t reflect.Type) func(a, b unsafe.Pointer) int {
 
 // ends are those of a range as people type them, in the form in which keys are stored.
 func (k *Known) ends(r api.KeyRange) (from, to []byte, err error) {
+	if k.layout != nil && r != (api.KeyRange{}) {
+		return nil, nil, errWholeKeys(k)
+	}
 	for _, end := range []struct {
 		word string
 		to   *[]byte

@@ -42,6 +42,7 @@ type Known struct {
 	keys   *codec.JSON
 	parts  *codec.JSON
 	values *codec.JSON
+	layout Layout // nil unless the state stores encoded rows
 }
 
 // newTable puts together what executors tell, who have the addresses at. All are of one attempt.
@@ -131,6 +132,9 @@ func (k *Known) Info() api.StateInfo {
 		i.MapKey = k.Types.Namespace.String()
 	default:
 		i.Namespace = k.Types.Namespace.String()
+	}
+	if k.layout != nil {
+		k.layout.Describe(&i)
 	}
 	return i
 }

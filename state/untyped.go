@@ -48,6 +48,12 @@ func (c *Untyped) Ahead(hashes []flow.Hash, n unsafe.Pointer) { c.c.t.ahead(hash
 // Delete removes the value and reports whether there was one.
 func (c *Untyped) Delete(h flow.Hash, k, n unsafe.Pointer) bool { return c.c.t.remove(h, k, n) }
 
+// Each calls f for every value, in any order, until f returns false. See [Cells.Each].
+func (c *Untyped) Each(f func(h flow.Hash, k, n, v unsafe.Pointer) bool) {
+	t := &c.c.t
+	t.each(func(h flow.Hash, e unsafe.Pointer) bool { return f(h, e, t.nameOf(e), t.valueOf(e)) })
+}
+
 // Empty calls f for every value, in any order, and removes all values. f must not use c. If again is true, the memory
 // is retained for reuse by the same number of values. With a disk-backed store, Empty scans the whole state on disk.
 func (c *Untyped) Empty(again bool, f func(h flow.Hash, k, n, v unsafe.Pointer)) {

@@ -136,7 +136,15 @@ func (s *untypedSubject[K, N]) check(t *rapid.T, maxParallelism int, groups flow
 			t.Fatalf("%v is not %d", e, v)
 		}
 	}
-	if s.c.Len() != n || s.t.Len() < n {
-		t.Fatalf("%d values, %d timers; want %d", s.c.Len(), s.t.Len(), n)
+	visited := 0
+	s.c.Each(func(h flow.Hash, k, ns, v unsafe.Pointer) bool {
+		if e := (kn[K, N]{*(*K)(k), *(*N)(ns)}); h != hashOf(e.k) || s.m[e] != *(*int64)(v) {
+			t.Fatalf("Each visits %v with %d, want %d", e, *(*int64)(v), s.m[e])
+		}
+		visited++
+		return true
+	})
+	if s.c.Len() != n || visited != n || s.t.Len() < n {
+		t.Fatalf("%d values, %d visited, %d timers; want %d", s.c.Len(), visited, s.t.Len(), n)
 	}
 }

@@ -59,8 +59,19 @@ func (m *Multisets) Pages() int { return m.roots.Len() + m.pages.Len() }
 // Accesses returns the number of page reads and writes so far. It measures the cost of an algorithm without a clock.
 func (m *Multisets) Accesses() int64 { return m.accesses }
 
-// Drain calls f for the multiset of each key, in any order, and removes all of them. f must only read the multiset.
-// After f has returned an error it is not called again.
+// Each calls f for the multiset of each key, in any order, until f returns an error. f must only read that multiset,
+// and must not access another key of m.
+func (m *Multisets) Each(f func(*Set) error) (err error) {
+	var s Set
+	m.roots.Each(func(h flow.Hash, key, _, root unsafe.Pointer) bool {
+		s = Set{m: m, hash: h, key: *(*string)(key), root: *(*page)(root)}
+		err = f(&s)
+		return err == nil
+	})
+	return err
+}
+
+// Drain is like [Multisets.Each], but also removes all multisets.
 func (m *Multisets) Drain(f func(*Set) error) (err error) {
 	var s Set
 	m.roots.Empty(false, func(h flow.Hash, key, _, root unsafe.Pointer) {

@@ -13,6 +13,9 @@ type Set struct {
 	root page // nil until it is loaded
 }
 
+// Key returns the key of the set, and its hash.
+func (s *Set) Key() (flow.Hash, string) { return s.hash, s.key }
+
 // Empty reports whether the set has no values.
 func (s *Set) Empty() bool { return s.load(rootNumber).len() == 0 }
 

@@ -3,6 +3,7 @@ package ordered
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -156,16 +157,17 @@ func TestModel(t *testing.T) {
 		reachable, stored := 0, 0
 		for _, m := range sets {
 			stored += m.Pages()
-			err := m.Drain(func(s *Set) error {
-				reachable += checkSet(t, s, models[s.key[0]-'0'])
+			visit := func(s *Set) error {
+				_, key := s.Key()
+				reachable += checkSet(t, s, models[key[0]-'0'])
 				return nil
-			})
-			if err != nil || m.Pages() != 0 {
+			}
+			if err := errors.Join(m.Each(visit), m.Drain(visit)); err != nil || m.Pages() != 0 {
 				t.Errorf("Drain left %d pages: %v", m.Pages(), err)
 			}
 		}
-		if reachable != stored || stored == 0 {
-			t.Errorf("%d pages are stored, and %d are reachable", stored, reachable)
+		if reachable != 2*stored || stored == 0 {
+			t.Errorf("%d pages are stored, and two scans reached %d", stored, reachable)
 		}
 	})
 }

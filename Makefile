@@ -102,7 +102,7 @@ properties: ## run the property tests with new seeds and CASES cases each, and r
 	$(call stage,properties,RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }') -rapid.seed=0)
 	$(call stage,random queries,WEIR_SEED=$$RANDOM$$RANDOM WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
-		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB)?$$' ./internal/node/query)
+		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB)?$$' ./sql/session)
 
 FUZZ_TIME ?= 60s
 
@@ -249,7 +249,7 @@ DIR ?= $(SQL_SUITES)
 
 .PHONY: sql-suites
 sql-suites: ## run the sqllogictest files in DIR, and list the kinds of differences
-	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./internal/node/query | grep -vE '^ *(=== |--- PASS)'
+	@WEIR_SUITES=$(abspath $(DIR)) WEIR_SUITES_LEAST=$(LEAST) $(gotest) -count=1 -v -timeout 1h -tags integration,$(tags) -run '^TestSuites$$' ./sql/session | grep -vE '^ *(=== |--- PASS)'
 
 # The floors are the numbers of statements that pass today. Raise them when more do.
 SQL_SUITES ?= .cache/sql

@@ -9,14 +9,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/weirflow/weir/internal/node/query"
 	"github.com/weirflow/weir/sdk/run"
-	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/session"
 )
 
 func newSQLCmd() *cobra.Command {
 	var text, format string
-	var session query.Session
+	var session session.Session
 	var submit bool
 	var memory string
 	var c *cluster
@@ -32,7 +31,7 @@ Statements are read from -e, a file, or standard input. On a terminal, weir sql 
   weir sql report.sql -o csv > report.csv`,
 		Args: atMost(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := oneOf("-o", format, query.Formats...); err != nil {
+			if err := oneOf("-o", format, session.Formats...); err != nil {
 				return err
 			}
 			if session.Parallelism < 0 {
@@ -59,7 +58,7 @@ Statements are read from -e, a file, or standard input. On a terminal, weir sql 
 				}
 				text, from = string(b), name
 			}
-			all, err := parse.Parse(text)
+			all, err := session.Parse(text)
 			if err != nil {
 				return misuse("%s: %w", from, err)
 			}
@@ -78,7 +77,7 @@ Statements are read from -e, a file, or standard input. On a terminal, weir sql 
 		},
 	}
 	cmd.Flags().StringVarP(&text, "execute", "e", "", "run `TEXT`")
-	cmd.Flags().StringVarP(&format, "output", "o", "table", strings.Join(query.Formats, ", "))
+	cmd.Flags().StringVarP(&format, "output", "o", "table", strings.Join(session.Formats, ", "))
 	c = addClusterFlags(cmd)
 	cmd.Flags().BoolVar(&submit, "submit", false, "submit the INSERT INTO statement as a job on a cluster")
 	cmd.Flags().StringVar(&session.State, "state", "", "`DIR` for the checkpoints of INSERT INTO; running the same statement again resumes from there")
@@ -88,11 +87,11 @@ Statements are read from -e, a file, or standard input. On a terminal, weir sql 
 }
 
 // sqlOutput keeps tables up to date on a terminal.
-func sqlOutput(w io.Writer, format string) query.Output {
+func sqlOutput(w io.Writer, format string) session.Output {
 	if format != "table" || !isTerminal(w) {
-		return query.Print(w, format)
+		return session.Print(w, format)
 	}
-	return query.Screen(w, func() (width, height int) {
+	return session.Screen(w, func() (width, height int) {
 		width, height, err := term.GetSize(int(w.(*os.File).Fd()))
 		if err != nil || width == 0 {
 			return 80, 24
@@ -110,7 +109,7 @@ func readSQL(in io.Reader, args []string) (text []byte, name string, err error) 
 	if isTerminal(in) {
 		return nil, "", misuse("no statements were given: use weir sql -e \"SELECT …\", or name a file")
 	}
-	text, err = io.ReadAll(io.LimitReader(in, parse.MaxSize+1))
+	text, err = io.ReadAll(io.LimitReader(in, session.MaxSize+1))
 	return text, "the standard input", err
 }
 

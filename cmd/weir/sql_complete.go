@@ -10,14 +10,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/weirflow/weir/internal/node/query"
-	"github.com/weirflow/weir/sql/parse"
-	"github.com/weirflow/weir/sql/plan"
+	"github.com/weirflow/weir/sql/session"
 )
 
 // completer finds words for what was begun.
 type completer struct {
-	session *query.Session
+	session *session.Session
 	say     func(string)
 	before  string              // the lines of the statement before this one
 	known   map[string][]string // the columns of tables that were asked for
@@ -95,7 +93,7 @@ func (c *completer) words(ctx context.Context, line, begun string) []string {
 		add(c.columns(ctx, m[1]), "")
 	}
 	add(c.session.Names(), "")
-	keywords := parse.Keywords()
+	keywords := session.Keywords()
 	if begun != strings.ToLower(begun) {
 		for i, k := range keywords {
 			keywords[i] = strings.ToUpper(k)
@@ -103,7 +101,7 @@ func (c *completer) words(ctx context.Context, line, begun string) []string {
 	}
 	add(keywords, "")
 	if len(all) == 0 {
-		add(plan.Functions(), "(")
+		add(session.Functions(), "(")
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -117,8 +115,8 @@ func (c *completer) columns(ctx context.Context, name string) []string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	var all []string
-	if s, err := parse.Parse("describe " + name); err == nil && len(s) == 1 {
-		if d, ok := s[0].(*parse.Describe); ok {
+	if s, err := session.Parse("describe " + name); err == nil && len(s) == 1 {
+		if d, ok := s[0].(*session.Describe); ok {
 			columns, _ := c.session.Columns(ctx, d) // a table that is not there has none
 			for _, column := range columns {
 				all = append(all, column.Name)

@@ -15,13 +15,12 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/weirflow/weir/internal/node/query"
-	"github.com/weirflow/weir/sql/parse"
+	"github.com/weirflow/weir/sql/session"
 )
 
 // sqlPrompt reads statements from a terminal and runs them, one after the other.
 type sqlPrompt struct {
-	session *query.Session
+	session *session.Session
 	format  string
 	out     io.Writer // results and messages
 	// keys are what people type, and their echo. raw has them come one by one until it is undone.
@@ -43,7 +42,7 @@ Tab completes keywords, tables, columns and files. Ctrl-C cancels a query, or cl
 `
 
 // newSQLPrompt is for the terminal that this process has.
-func newSQLPrompt(s *query.Session, format string) *sqlPrompt {
+func newSQLPrompt(s *session.Session, format string) *sqlPrompt {
 	in := int(os.Stdin.Fd())
 	p := &sqlPrompt{session: s, format: format, out: os.Stdout, size: func() (int, int, error) { return term.GetSize(in) },
 		keys: struct {
@@ -100,7 +99,7 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 		if text += line + "\n"; strings.TrimSpace(text) == "" {
 			text = ""
 		}
-		if parse.Ended(text) {
+		if session.Complete(text) {
 			p.statements(ctx, text)
 			text = ""
 		}
@@ -151,8 +150,8 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 			p.statements(ctx, "DESCRIBE "+arg)
 		}
 	case `\o`:
-		if !slices.Contains(query.Formats, arg) {
-			fmt.Fprintf(p.out, "%q is not an output format: use one of %s\n", arg, strings.Join(query.Formats, ", "))
+		if !slices.Contains(session.Formats, arg) {
+			fmt.Fprintf(p.out, "%q is not an output format: use one of %s\n", arg, strings.Join(session.Formats, ", "))
 			return false
 		}
 		p.format = arg
@@ -166,7 +165,7 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 func (p *sqlPrompt) statements(ctx context.Context, text string) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
-	all, err := parse.Parse(text)
+	all, err := session.Parse(text)
 	for _, s := range all {
 		if err == nil {
 			err = p.session.Run(ctx, s, sqlOutput(p.out, p.format))
@@ -178,14 +177,14 @@ func (p *sqlPrompt) statements(ctx context.Context, text string) {
 		fmt.Fprintln(p.out, "stopped")
 	case err != nil:
 		fmt.Fprintln(p.out, err)
-		if at, ok := errors.AsType[*parse.Error](err); ok {
+		if at, ok := errors.AsType[*session.Error](err); ok {
 			fmt.Fprint(p.out, pointed(text, at.Place))
 		}
 	}
 }
 
 // pointed shows where in a text a mistake is.
-func pointed(text string, at parse.Place) string {
+func pointed(text string, at session.Position) string {
 	lines := strings.Split(text, "\n")
 	if at.Line < 1 || at.Line > len(lines) || strings.TrimSpace(lines[at.Line-1]) == "" {
 		return ""

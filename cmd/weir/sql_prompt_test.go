@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weirflow/weir/internal/node/query"
+	"github.com/weirflow/weir/sql/session"
 )
 
 // typed gives what people type a piece at a time, as keys come, and takes the echo.
@@ -47,7 +47,7 @@ func TestSQLPrompt(t *testing.T) {
 		"select nothing;\r", "\\nope\r", "\\?\r", // mistakes end nothing
 		"create table t (a int); insert into t values (7); select a from t;\r",
 		"\\d\r", "\\d t\r", "\\q\r", "select 99;\r"}}
-	p := &sqlPrompt{session: &query.Session{Options: query.Options{Parallelism: 1}}, format: "table", out: &out, keys: keys,
+	p := &sqlPrompt{session: &session.Session{Options: session.Options{Parallelism: 1}}, format: "table", out: &out, keys: keys,
 		raw: func() (func(), error) { return func() {}, nil }, size: func() (int, int, error) { return 200, 50, nil }, history: history{path: filepath.Join(dir, "h", "history")}}
 	if err := p.run(t.Context()); err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestSQLComplete(t *testing.T) {
 		}
 	}
 	said := ""
-	c := &completer{session: &query.Session{}, say: func(s string) { said += s }}
+	c := &completer{session: &session.Session{}, say: func(s string) { said += s }}
 	for line, want := range map[string]string{
 		"sel": "select ", "SEL": "SELECT ", "select * from 'peo": "select * from 'people.csv'", "select birth| from 'people.csv'": "select birthday | from 'people.csv'",
 		"select * from 'ca": "select * from 'caf", "select regexp_rep": "select regexp_replace(", "select zzz": "select zzz",

@@ -18,8 +18,8 @@ import (
 	"github.com/weirflow/weir/connector/opensearch"
 	"github.com/weirflow/weir/connector/postgres"
 	"github.com/weirflow/weir/connector/redis"
-	"github.com/weirflow/weir/internal/node/query"
 	"github.com/weirflow/weir/obs/display"
+	"github.com/weirflow/weir/sql/session"
 )
 
 // sqlDrivers are the connectors that tables of SQL may have besides files.
@@ -29,8 +29,8 @@ func sqlDrivers() []connector.Driver {
 }
 
 // submitSQL hands a text in as a job of a cluster, whose agents have the program: it is weir.
-func submitSQL(c *cluster, cmd *cobra.Command, o query.Options, text string) error {
-	job, notes, err := (&query.Session{Options: o}).Job(cmd.Context(), text)
+func submitSQL(c *cluster, cmd *cobra.Command, o session.Options, text string) error {
+	job, notes, err := (&session.Session{Options: o}).Job(cmd.Context(), text)
 	if err != nil {
 		return err
 	}

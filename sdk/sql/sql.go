@@ -23,11 +23,8 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/node/query"
 	"github.com/weirflow/weir/sdk"
-	"github.com/weirflow/weir/sql/exec"
-	"github.com/weirflow/weir/sql/parse"
-	"github.com/weirflow/weir/sql/plan"
+	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/table"
 )
 
@@ -35,7 +32,7 @@ import (
 // several queries.
 type Option struct {
 	stream sdk.AnyStream // nil unless it is a table
-	add    func(s *query.Session, g *graph.Graph, edges []graph.Edge) error
+	add    func(s *session.Session, g *graph.Graph, edges []graph.Edge) error
 }
 
 // Table registers a stream as an append-only table. The table is bounded if the stream's sources are.
@@ -55,12 +52,12 @@ func ChangeTable[K comparable, T any](name string, changes *sdk.Keyed[K, sdk.Cha
 }
 
 func fed[T, R any](name string, s *sdk.Stream[T], time string, changes bool, row func(*T) (*R, bool)) Option {
-	return Option{s, func(n *query.Session, g *graph.Graph, edges []graph.Edge) error {
-		t, err := exec.FeedOf(g, edges, time, changes, row)
+	return Option{s, func(n *session.Session, g *graph.Graph, edges []graph.Edge) error {
+		t, err := session.StreamTable(g, edges, time, changes, row)
 		if err != nil {
 			return fmt.Errorf("the table %s: %w", name, err)
 		}
-		return once[plan.Table](n.Given, "tables", name, t)
+		return once[session.Table](n.Given, "tables", name, t)
 	}}
 }
 
@@ -76,7 +73,7 @@ func once[V any](all map[string]V, what, name string, v V) error {
 
 // Connectors registers connectors that CREATE TABLE can use in addition to file, for example kafka.Driver().
 func Connectors(drivers ...connector.Driver) Option {
-	return Option{add: func(n *query.Session, _ *graph.Graph, _ []graph.Edge) error {
+	return Option{add: func(n *session.Session, _ *graph.Graph, _ []graph.Edge) error {
 		n.Drivers = append(n.Drivers, drivers...)
 		return nil
 	}}
@@ -102,22 +99,22 @@ func Function2[A, B, Out any](name string, f func(A, B) Out) Option {
 
 // TryFunction is like [Function], for a function that can fail. An error fails the job.
 func TryFunction[In, Out any](name string, f func(In) (Out, error)) Option {
-	return function(exec.Function(name, f))
+	return function(session.NewUDF(name, f))
 }
 
 // Aggregate registers a user-defined aggregate function. The aggregator must have a Merge function. In is interpreted
 // as for [Function]; rows in which a non-pointer argument is NULL are skipped, and the result for no rows is NULL. If
 // the input has retractions, the query stores all values of each group and recomputes the aggregate from them.
 func Aggregate[In, Acc, Out any](name string, a sdk.Aggregator[In, Acc, Out]) Option {
-	return function(exec.Aggregate(name, a))
+	return function(session.NewUDAF(name, a))
 }
 
-func function(f *plan.Function, err error) Option {
-	return Option{add: func(n *query.Session, _ *graph.Graph, _ []graph.Edge) error {
+func function(f *session.Function, err error) Option {
+	return Option{add: func(n *session.Session, _ *graph.Graph, _ []graph.Edge) error {
 		switch {
 		case err != nil:
 			return err
-		case slices.Contains(plan.Functions(), strings.ToLower(f.Name)):
+		case slices.Contains(session.Functions(), strings.ToLower(f.Name)):
 			return fmt.Errorf("SQL already has a function %s; give yours another name", f.Name)
 		}
 		return once(n.Functions, "functions", f.Name, f)
@@ -150,7 +147,7 @@ func Chunks(p *sdk.Pipeline, text string, opts ...Option) (s *sdk.Stream[table.C
 			return nil, err
 		}
 		columns = steps.Columns()
-		return exec.Chunks(g, steps, streams)
+		return session.Chunks(g, steps, streams)
 	})
 	return s, columns
 }
@@ -165,8 +162,8 @@ func streamsOf(opts []Option) (in []sdk.AnyStream) {
 }
 
 // planned plans a text whose rows are to have some columns, or their own. edges are those of the options that are tables.
-func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, columns []table.Column) (plan.Node, *plan.Streams, error) {
-	n := &query.Session{Options: query.Options{Given: map[string]plan.Table{}, Functions: map[string]*plan.Function{}}}
+func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, columns []table.Column) (session.Node, *session.Analysis, error) {
+	n := &session.Session{Options: session.Options{Given: map[string]session.Table{}, Functions: map[string]*session.Function{}}}
 	for _, o := range opts {
 		var own []graph.Edge
 		if o.stream != nil {
@@ -189,16 +186,16 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 			return nil, err
 		}
 		there, kinds := flow.Inserted, flow.Appends
-		if r.streams.Of(r.steps).Changes {
+		if r.streams.Of(r.steps).Retracting {
 			if !changes {
-				what, at := r.streams.Cause(r.steps)
-				return nil, parse.Errorf(at, "", "%s emits rows and retracts them later", what).Instead("group by a window, or call sql.Changes instead of sql.Query")
+				what, at := r.streams.RetractionCause(r.steps)
+				return nil, session.Errorf(at, "", "%s emits rows and retracts them later", what).Instead("group by a window, or call sql.Changes instead of sql.Query")
 			}
 			if kinds |= 1 << flow.Deleted; len(r.schema.Key) > 0 {
 				there, kinds = flow.UpdatedTo, flow.AllChanges
 			}
 		}
-		last, err := exec.Into(g, r.steps, r.streams, &r.schema, func(c *table.Chunk, i int, to *T) error {
+		last, err := session.Into(g, r.steps, r.streams, &r.schema, func(c *table.Chunk, i int, to *T) error {
 			if c.Back(i) {
 				return r.fill(c, i, reflect.ValueOf(row(to, flow.Deleted)).Elem())
 			}
@@ -213,8 +210,8 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 
 // result is a query that was planned for a type of rows.
 type result struct {
-	steps   plan.Node
-	streams *plan.Streams
+	steps   session.Node
+	streams *session.Analysis
 	schema  table.Schema
 	fill    func(c *table.Chunk, i int, row reflect.Value) error
 }

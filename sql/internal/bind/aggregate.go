@@ -1,0 +1,268 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// aggregates are all names of aggregates.
+var aggregates = func() map[string]bool {
+	all := map[string]bool{}
+	for _, n := range []string{"count", "sum", "avg", "min", "max", "bool_and", "bool_or", "every", "string_agg", "listagg", "array_agg", "stddev", "stddev_samp", "stddev_pop", "variance",
+		"var_samp", "var_pop", "bit_and", "bit_or", "bit_xor", "first_value", "last_value", "any_value", "arg_min", "arg_max", "min_by", "max_by", "jsonb_agg", "jsonb_object_agg",
+		"percentile_cont", "percentile_disc", "mode", "approx_count_distinct"} {
+		all[n] = true
+	}
+	return all
+}()
+
+// meant are the names of aggregates that others are, too.
+var meant = map[string]string{"every": "bool_and", "stddev": "stddev_samp", "variance": "var_samp", "listagg": "string_agg", "min_by": "arg_min", "max_by": "arg_max",
+	"approx_count_distinct": "count"}
+
+// packArguments makes one argument of several values. It is not NULL.
+func packArguments(a *logical.AggregateCall, all ...logical.Expr) *logical.AggregateCall {
+	a.Arg, a.ArgTypes = &logical.Call{Name: "pack", Args: all, DataType: table.Bytes.Of()}, nil
+	for _, e := range all {
+		a.ArgTypes = append(a.ArgTypes, e.Type())
+	}
+	return a
+}
+
+// grouping collects the aggregates of a query.
+type grouping struct {
+	aggregates []*logical.AggregateCall
+	// inner binds their arguments, in which there are no aggregates.
+	inner *scope
+	// marked says that something asks by what is grouped.
+	marked bool
+}
+
+// aggregateColumn stands for the result of an aggregate, until it is known where that is.
+type aggregateColumn struct {
+	parse.Place
+	index int
+	of    *logical.AggregateCall
+}
+
+func (c *aggregateColumn) Type() table.Type { return c.of.DataType }
+func (c *aggregateColumn) String() string   { return c.of.String() }
+
+func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
+	if s.grouped == nil {
+		return nil, parse.Errorf(e.Place, e.Name, "is an aggregate, which %s cannot have", s.refusing).Instead("compute it in a query behind FROM, or write the condition behind HAVING")
+	}
+	a, filter, err := s.newAggregate(e, s.grouped.inner)
+	if err != nil {
+		return nil, err
+	}
+	if a.Arg != nil && has[*outer](a.Arg) && !has[*logical.Column](a.Arg) { // PostgreSQL takes it for one of the outer query
+		return nil, parse.Errorf(e.Place, e.Name, "has only what is of the query around this one").Instead("write the aggregate there, or name a column of this query")
+	}
+	a.Filter = filter
+	for i, other := range s.grouped.aggregates {
+		if other.String() == a.String() {
+			return &aggregateColumn{e.Place, i, other}, nil
+		}
+	}
+	s.grouped.aggregates = append(s.grouped.aggregates, a)
+	return &aggregateColumn{e.Place, len(s.grouped.aggregates) - 1, a}, nil
+}
+
+// newAggregate binds one whose arguments are expressions of in.
+func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall, filter logical.Expr, err error) {
+	a = &logical.AggregateCall{Place: e.Place, Name: e.Name, Distinct: e.Distinct || e.Name == "approx_count_distinct"}
+	if other := meant[a.Name]; other != "" {
+		a.Name = other
+	}
+	if e.Filter != nil {
+		if filter, err = in.condition(e.Filter, "FILTER"); err != nil {
+			return nil, nil, err
+		}
+	}
+	if e.Star {
+		if a.Name != "count" || a.Distinct {
+			return nil, nil, parse.Errorf(e.Place, e.Name, "does not take *").Instead("write %s(column)", e.Name)
+		}
+		a.DataType = table.Int64.Of()
+		return a, filter, nil
+	}
+	args, err := in.binds(e.Args)
+	if err != nil {
+		return nil, nil, err
+	}
+	if f := s.user(e.Name); f != nil {
+		return a, filter, bindUDAF(f, a, e, args)
+	}
+	for i := range args {
+		if a.Name != "string_agg" || i == 0 {
+			args[i] = settled(args[i])
+		}
+	}
+	if collected[a.Name] != ([2]int{}) {
+		return a, filter, typeCollecting(a, in, e, args)
+	}
+	if len(args) != 1 {
+		return nil, nil, parse.Errorf(e.Place, e.Name, "takes one argument").Instead("write %s(column)", e.Name)
+	}
+	if len(e.Within) > 0 {
+		return nil, nil, parse.Errorf(e.Place, e.Name, "has no WITHIN GROUP").Instead("leave it out")
+	}
+	a.Arg = args[0] // in which order does not matter
+	return a, filter, typeAggregate(a)
+}
+
+// collected are the aggregates that look at several values of a row, or at an order, with how many arguments they have at least and at most.
+var collected = map[string][2]int{"string_agg": {1, 2}, "array_agg": {1, 1}, "first_value": {1, 1}, "last_value": {1, 1}, "any_value": {1, 1}, "arg_min": {2, 2}, "arg_max": {2, 2},
+	"jsonb_agg": {1, 1}, "jsonb_object_agg": {2, 2}, "percentile_cont": {1, 1}, "percentile_disc": {1, 1}, "mode": {-1, 0}}
+
+// typeCollecting packs what one of collected needs of each row.
+func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []logical.Expr) error {
+	by := e.OrderBy
+	within := a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode"
+	switch want := collected[a.Name]; {
+	case len(args) < want[0] || len(args) > want[1]:
+		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %d", want[1])
+	case within && (len(e.Within) != 1 || by != nil || a.Distinct):
+		return parse.Errorf(e.Place, e.Name, "lacks its order").Instead("write %s(…) WITHIN GROUP (ORDER BY column)", e.Name)
+	case within:
+		by = e.Within
+	case len(e.Within) > 0:
+		by = append(by, e.Within...)
+	}
+	var keys []logical.Expr
+	for i, o := range by {
+		x, err := in.bind(o.Expr)
+		if err != nil {
+			return err
+		}
+		if x = settled(x); x.Type().Kind == table.JSON {
+			return parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which has no order").Instead("cast it to text")
+		}
+		keys, a.OrderBy = append(keys, x), append(a.OrderBy, sortKey(i, o))
+	}
+	constant := func(x logical.Expr, t table.Type) (err error) {
+		if x, err = as(x, t); err != nil {
+			return err
+		}
+		c, ok := x.(*logical.Const)
+		if a.DirectArg = c; !ok || c.Null() {
+			return parse.Errorf(logical.PlaceOf(x), "", "%s wants a value here that is the same for all rows", e.Name)
+		}
+		return nil
+	}
+	var values []logical.Expr
+	switch a.Name {
+	case "string_agg":
+		a.DataType = table.Text.Of()
+		values = []logical.Expr{textual(args[0])}
+		if len(args) > 1 {
+			if err := constant(args[1], a.DataType); err != nil {
+				return err
+			}
+		}
+	case "array_agg":
+		if a.DataType = table.ArrayOf(args[0].Type()); args[0].Type().Kind == table.Array {
+			return parse.Errorf(e.Place, e.Name, "makes an array of arrays, which is not supported")
+		}
+		values = args
+	case "jsonb_agg", "jsonb_object_agg":
+		a.DataType = table.JSON.Of()
+		for i, x := range args {
+			if i == 0 && len(args) == 2 {
+				values = append(values, textual(x))
+			} else {
+				values = append(values, &logical.Call{Place: e.Place, Name: "to_jsonb", Args: []logical.Expr{x}, DataType: a.DataType})
+			}
+		}
+	case "percentile_cont", "percentile_disc":
+		if err := constant(args[0], table.Float64.Of()); err != nil {
+			return err
+		}
+		if f := a.DirectArg.Value.Floats[0]; !(f >= 0 && f <= 1) {
+			return parse.Errorf(logical.PlaceOf(args[0]), "", "%v is no fraction", f).Instead("write a number from 0 to 1")
+		}
+		if a.DataType = keys[0].Type(); a.Name == "percentile_cont" {
+			x, err := convert(keys[0], table.Float64.Of())
+			if err != nil || !isNumber(a.DataType) {
+				return parse.Errorf(e.Place, e.Name, "is computed of numbers, and this is a %s", a.DataType).Instead("write percentile_disc")
+			}
+			keys[0], a.DataType = x, table.Float64.Of()
+		}
+	case "mode":
+		a.DataType = keys[0].Type()
+	default:
+		a.DataType, values = args[0].Type(), args[:1]
+		if len(args) == 2 {
+			keys, a.OrderBy = args[1:], []logical.SortKey{{Descending: a.Name == "arg_max"}}
+		}
+	}
+	if a.Distinct {
+		for _, k := range keys {
+			if !slices.ContainsFunc(args, func(x logical.Expr) bool { return x.String() == k.String() }) {
+				return parse.Errorf(e.Place, e.Name, "has DISTINCT, and the order of something else").Instead("sort by the argument")
+			}
+		}
+	}
+	for i := range a.OrderBy {
+		a.OrderBy[i].Column = len(values) + i
+	}
+	packArguments(a, append(values, keys...)...)
+	return nil
+}
+
+// typeAggregate finds the type of the result, as PostgreSQL has it.
+func typeAggregate(a *logical.AggregateCall) error {
+	t := a.Arg.Type()
+	switch a.Name {
+	case "count":
+		if a.Distinct && t.Kind == table.JSON {
+			return parse.Errorf(a.Place, "distinct", "stands before JSON, of which nobody can tell whether two are alike").Instead("cast it to text")
+		}
+		a.DataType = table.Int64.Of()
+		return nil
+	case "min", "max":
+		if t.Kind != table.Bool && t.Kind != table.JSON && t.Kind != table.UUID && t.Kind.Store() != 0 {
+			a.DataType, a.Distinct = t, false
+			return nil
+		}
+	case "bool_and", "bool_or":
+		if t.Kind == table.Bool {
+			a.DataType, a.Distinct = t, false
+			return nil
+		}
+	case "sum":
+		switch t.Kind {
+		case table.Int16, table.Int32:
+			a.DataType = table.Int64.Of()
+		case table.Int64, table.Decimal:
+			a.DataType = table.Decimal.Of()
+		case table.Float32, table.Float64:
+			a.DataType = t
+		}
+	case "avg":
+		switch {
+		case numeric[t.Kind] > 4:
+			a.DataType = table.Float64.Of()
+		case isNumber(t):
+			a.DataType = table.Decimal.Of()
+		}
+	case "bit_and", "bit_or", "bit_xor":
+		if isInteger(t) {
+			a.DataType = t
+		}
+	case "stddev_samp", "stddev_pop", "var_samp", "var_pop":
+		if isNumber(t) {
+			x, err := convert(a.Arg, table.Float64.Of())
+			a.Arg, a.DataType = x, table.Float64.Of()
+			return err
+		}
+	}
+	if a.DataType.Kind == 0 {
+		return parse.Errorf(a.Place, a.Name, "does not take a %s", t).Instead("cast it")
+	}
+	return nil
+}

@@ -1,0 +1,487 @@
+package bind
+
+import (
+	"errors"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// unnested is an inner query that is computed for all rows of the outer one at once: its rows have, behind their own columns, the values of the outer
+// query for which they are rows. So the outer query is joined with it, and nothing is computed again for each row.
+type unnested struct {
+	logical.Node
+	// keys are the outer query's expressions for these values.
+	keys []logical.Expr
+	// width is how many columns the inner query has itself.
+	width int
+	// exact says that NULL is a value like others there.
+	exact bool
+	// empty is set where the inner query has one row, whatever the values, and the node lacks it for those without input: what it has then.
+	empty []logical.Expr
+}
+
+var (
+	// errExact says that rows of the inner query depend on more than equalities.
+	errExact = errors.New("the values of the outer query have to be known")
+	errStep  = errors.New("a step that cannot be lifted")
+)
+
+// unnest is for a query within one of a level, whose rows are n's. above makes the outer query's expressions ones over n. With complete there is a
+// row wherever the inner query has one.
+//
+// Where all that the inner query says of the outer one are equalities in one place, its own values stand for those of the outer query:
+//
+//	(SELECT avg(quantity) FROM items i WHERE i.part = p.part)   becomes   SELECT avg(quantity), part FROM items GROUP BY part
+//
+// Else each combination of the outer query's values is joined with the tables of the inner one (T. Neumann and A. Kemper, Unnesting Arbitrary Queries, 2015).
+func (p *binder) unnest(inner, n logical.Node, level int, complete bool, above func(logical.Expr) (logical.Expr, error)) (*unnested, error) {
+	of := outers(inner, level)
+	l := &lift{unnested: unnested{width: len(inner.Columns())}, level: level}
+	if len(of) == 0 {
+		l.Node = inner
+		return &l.unnested, nil
+	}
+	at := of[0].At()
+	if l.simple(inner) {
+		err := l.all(inner)
+		if err == nil && !(complete && l.empty != nil) {
+			return &l.unnested, nil
+		}
+		if err != nil && !errors.Is(err, errExact) {
+			return nil, err
+		}
+	}
+	if p.selects += count(n); p.selects > maxNodes {
+		return nil, tooLarge(at)
+	}
+	values := &logical.Project{Input: n}
+	l = &lift{unnested: unnested{width: l.width, exact: true}, level: level, of: of}
+	for _, o := range of {
+		x, err := above(o.Expr)
+		if err != nil {
+			return nil, err
+		}
+		l.keys = append(l.keys, o.Expr)
+		values.Items = append(values.Items, logical.Item{Expr: settled(x), Name: "value"})
+	}
+	l.domain = &logical.Aggregate{Input: values, Keys: logical.Identity(values.Columns())}
+	if err := l.all(inner); err != nil {
+		return nil, parse.Errorf(at, "", "what is of the outer query cannot be used in this part of the inner one").Instead("write a join")
+	}
+	return &l.unnested, nil
+}
+
+// join joins the rows of n, which are those of the outer query, with the inner one.
+func (u *unnested) join(kind logical.JoinKind, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (*logical.Join, error) {
+	j := &logical.Join{Kind: kind, Left: n, Right: u.Node}
+	columns := logical.Identity(u.Columns())
+	for i, k := range u.keys {
+		x, err := above(k)
+		if err != nil {
+			return nil, err
+		}
+		if u.exact {
+			addNullSafeKey(j, settled(x), columns[u.width+i].Expr)
+		} else if err := addEquality(j, settled(x), columns[u.width+i].Expr); err != nil {
+			return nil, err
+		}
+	}
+	if len(j.LeftKeys) == 0 {
+		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
+	}
+	return j, nil
+}
+
+// lift brings the outer query's values up through the steps of the inner one.
+type lift struct {
+	unnested
+	level int
+	// at is the one filter that compares with the outer query, by equalities of keys with own.
+	at  *logical.Filter
+	own []logical.Expr
+	// Or else domain has each combination of the values of of once.
+	of     []*outer
+	domain logical.Node
+}
+
+func (l *lift) all(n logical.Node) (err error) {
+	l.Node, err = l.node(n)
+	return err
+}
+
+// simple finds out whether one filter has all that the inner query says of the outer one, and that by equalities.
+func (l *lift) simple(n logical.Node) bool {
+	ok := true
+	var visit func(logical.Node)
+	visit = func(n logical.Node) {
+		f, isFilter := n.(*logical.Filter)
+		var keys, own []logical.Expr
+		expressions(n, func(e logical.Expr) {
+			parts := []logical.Expr{e}
+			if isFilter {
+				parts = logical.Conjuncts(e)
+			}
+			for _, part := range parts {
+				if theirs, _ := outward(part, l.level); !theirs {
+					continue
+				}
+				k, o := across(part, l.level)
+				if ok = ok && isFilter && k != nil; ok {
+					keys, own = append(keys, returned(k, l.level)), append(own, o)
+				}
+			}
+		})
+		if keys != nil {
+			ok = ok && l.at == nil
+			l.at, l.keys, l.own = f, keys, own
+		}
+		for _, in := range n.Children() {
+			visit(*in)
+		}
+	}
+	visit(n)
+	return ok
+}
+
+// across are the sides of an equality of what the outer query has and what the inner one has; nil where it is none.
+func across(e logical.Expr, level int) (theirs, own logical.Expr) {
+	c, ok := e.(*logical.Call)
+	if !ok || c.Name != "=" {
+		return nil, nil
+	}
+	for i, x := range c.Args {
+		y := c.Args[1-i]
+		xo, xi := outward(x, level)
+		yo, _ := outward(y, level)
+		if xo && !xi && !yo {
+			return x, y
+		}
+	}
+	return nil, nil
+}
+
+// in makes an expression over n one over the lifted n, whose own columns are first.
+func (l *lift) in(e logical.Expr, width int) logical.Expr {
+	if e == nil {
+		return nil
+	}
+	return logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
+		if o, ok := e.(*outer); ok && o.level == l.level {
+			for i, known := range l.of {
+				if known.String() == o.String() {
+					return l.value(width+i, i), true
+				}
+			}
+		}
+		return e, false
+	})
+}
+
+// value is the column with the i-th value of the outer query.
+func (l *lift) value(at, i int) *logical.Column {
+	return &logical.Column{Index: at, Name: "value", DataType: settled(l.of[i]).Type(), Optional: true}
+}
+
+func (l *lift) touches(n logical.Node) bool {
+	return n == logical.Node(l.at) || len(outers(n, l.level)) > 0
+}
+
+// node lifts one step. The result has the step's columns, and then one for each key.
+func (l *lift) node(n logical.Node) (logical.Node, error) {
+	if !l.touches(n) {
+		if l.domain == nil {
+			return nil, errExact
+		}
+		return &logical.Join{Left: n, Right: l.domain, LeftKeys: logical.ConstantKey(), RightKeys: logical.ConstantKey()}, nil
+	}
+	if f, ok := n.(*logical.Filter); ok && !l.touches(f.Input) {
+		return l.filter(f), nil
+	}
+	if j, ok := n.(*logical.Join); ok {
+		return l.join(j)
+	}
+	if u, ok := n.(*logical.Union); ok {
+		out := &logical.Union{}
+		for _, in := range u.Inputs {
+			lifted, err := l.side(in)
+			if err != nil {
+				return nil, err
+			}
+			out.Inputs = append(out.Inputs, lifted)
+		}
+		return out, nil
+	}
+	inputs := n.Children()
+	if len(inputs) != 1 {
+		return nil, errStep
+	}
+	width := len((*inputs[0]).Columns())
+	in, err := l.node(*inputs[0])
+	if err != nil {
+		return nil, err
+	}
+	if p, ok := n.(*logical.Project); ok {
+		return l.project(p, in, width), nil
+	}
+	if l.empty != nil {
+		return nil, errExact
+	}
+	// The outer values stand behind the input's columns: they go to the end.
+	values := make([]int, len(l.keys))
+	for i := range values {
+		values[i] = width + i
+	}
+	var out logical.Node
+	own := len(n.Columns())
+	switch n := n.(type) {
+	case *logical.Filter:
+		return &logical.Filter{Input: in, Predicate: l.in(n.Predicate, width)}, nil
+	case *logical.Aggregate:
+		return l.group(n, in, width)
+	case *logical.Rank:
+		r := *n
+		r.Input, r.Partition = in, append(append([]int(nil), n.Partition...), values...)
+		out = &r
+	case *logical.Over:
+		o := *n
+		o.Input, o.Partition = in, append(append([]int(nil), n.Partition...), values...)
+		out = &o
+	case *logical.TimeWindow:
+		w := *n
+		w.Input = in
+		out = &w
+	case *logical.Expand:
+		s := *n
+		s.Input, s.Keys = in, nil
+		for _, k := range n.Keys {
+			s.Keys = append(s.Keys, logical.Item{Expr: l.in(k.Expr, width), Name: k.Name})
+		}
+		out = &s
+	case *logical.ProjectSet:
+		e := *n
+		e.Input, e.Functions = in, nil
+		for _, s := range n.Functions {
+			c := *s
+			c.Args = nil
+			for _, a := range s.Args {
+				c.Args = append(c.Args, l.in(a, width))
+			}
+			e.Functions = append(e.Functions, &c)
+		}
+		out = &e
+	default:
+		return nil, errStep
+	}
+	return last(out, width, len(values), own), nil
+}
+
+// side lifts one of several inputs, which may lack no rows.
+func (l *lift) side(n logical.Node) (logical.Node, error) {
+	out, err := l.node(n)
+	if err == nil && l.empty != nil {
+		err = errExact
+	}
+	return out, err
+}
+
+// last moves some columns, from at on, behind the others, of which there are own.
+func last(n logical.Node, at, some, own int) logical.Node {
+	all := logical.Identity(n.Columns())
+	items := append(append([]logical.Item(nil), all[:at]...), all[at+some:own+some]...)
+	return &logical.Project{Input: n, Items: append(items, all[at:at+some]...)}
+}
+
+// filter lifts one whose input says nothing of the outer query.
+func (l *lift) filter(f *logical.Filter) logical.Node {
+	width := len(f.Input.Columns())
+	var rest []logical.Expr
+	if l.domain == nil {
+		for _, c := range logical.Conjuncts(f.Predicate) {
+			if theirs, _ := outward(c, l.level); !theirs {
+				rest = append(rest, c)
+			}
+		}
+		p := &logical.Project{Input: logical.WithFilter(f.Input, rest), Items: logical.Identity(f.Columns())}
+		for _, o := range l.own {
+			p.Items = append(p.Items, logical.Item{Expr: o, Name: "value"})
+		}
+		return p
+	}
+	j := &logical.Join{Left: f.Input, Right: l.domain}
+	for _, c := range logical.Conjuncts(f.Predicate) {
+		if k, own := across(c, l.level); k != nil {
+			if _, some := outward(own, l.level); some {
+				j.LeftKeys, j.RightKeys = append(j.LeftKeys, own), append(j.RightKeys, l.in(k, 0))
+				continue
+			}
+		}
+		rest = append(rest, l.in(c, width))
+	}
+	if j.LeftKeys == nil {
+		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
+	}
+	return logical.WithFilter(j, rest)
+}
+
+func (l *lift) project(p *logical.Project, in logical.Node, width int) logical.Node {
+	out := &logical.Project{Input: in}
+	for _, i := range p.Items {
+		out.Items = append(out.Items, logical.Item{Expr: l.in(i.Expr, width), Name: i.Name})
+	}
+	out.Items = append(out.Items, logical.Identity(in.Columns())[width:width+len(l.keys)]...)
+	if l.empty != nil {
+		given := make([]logical.Item, len(l.empty))
+		for i, e := range l.empty {
+			given[i] = logical.Item{Expr: e}
+		}
+		l.empty = nil
+		for _, i := range p.Items {
+			l.empty = append(l.empty, logical.Substitute(i.Expr, given))
+		}
+	}
+	return out
+}
+
+// group lifts one: there are groups for each value of the outer query.
+func (l *lift) group(n *logical.Aggregate, in logical.Node, width int) (logical.Node, error) {
+	g := *n
+	g.Input, g.Keys, g.Aggregates = in, nil, nil
+	for _, k := range n.Keys {
+		g.Keys = append(g.Keys, logical.Item{Expr: l.in(k.Expr, width), Name: k.Name})
+	}
+	g.Keys = append(g.Keys, logical.Identity(in.Columns())[width:width+len(l.keys)]...)
+	for _, a := range n.Aggregates {
+		c := *a
+		c.Arg, c.Filter = l.in(a.Arg, width), l.in(a.Filter, width)
+		g.Aggregates = append(g.Aggregates, &c)
+	}
+	out := last(&g, len(n.Keys), len(l.keys), len(n.Columns()))
+	if len(n.Keys) > 0 {
+		return out, nil
+	}
+	// Without keys there is a group also of no rows.
+	var empty []logical.Expr
+	for _, a := range n.Aggregates {
+		e := &logical.Const{Value: table.NewVector(a.DataType.Kind.Store(), 1), DataType: a.DataType}
+		if a.Name != "count" {
+			e.Value.SetNull(0, 1)
+		}
+		empty = append(empty, e)
+	}
+	if l.domain == nil {
+		l.empty = empty
+		return out, nil
+	}
+	j := &logical.Join{Kind: logical.Left, Left: l.domain, Right: out}
+	values, found := logical.Identity(l.domain.Columns()), logical.Identity(out.Columns())
+	for i := range values {
+		addNullSafeKey(j, values[i].Expr, found[len(empty)+i].Expr)
+	}
+	p, all := &logical.Project{Input: j}, logical.Identity(j.Columns())
+	for i, e := range empty {
+		item := all[len(values)+i]
+		if !e.(*logical.Const).Null() {
+			item.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{item.Expr, e}, DataType: e.Type()}
+		}
+		p.Items = append(p.Items, item)
+	}
+	p.Items = append(p.Items, all[:len(values)]...)
+	return p, nil
+}
+
+// join lifts one side where that is enough, and else both, which are joined by the values then, too.
+func (l *lift) join(n *logical.Join) (logical.Node, error) {
+	some := func(all ...logical.Expr) bool {
+		for _, e := range all {
+			if e != nil {
+				if theirs, _ := outward(e, l.level); theirs {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	left, right := l.touches(n.Left) || some(n.LeftKeys...), l.touches(n.Right) || some(n.RightKeys...)
+	if some(n.Residual) && !left && !right {
+		left = true
+	}
+	// A side that may lack a partner has to be there for each value.
+	switch n.Kind {
+	case logical.Left, logical.Semi, logical.Anti:
+		left = true
+	case logical.Right:
+		right = true
+	case logical.Full:
+		left, right = true, true
+	}
+	j, widths, keys := *n, [2]int{len(n.Left.Columns()), len(n.Right.Columns())}, len(l.keys)
+	var err error
+	if left {
+		if j.Left, err = l.side(n.Left); err != nil {
+			return nil, err
+		}
+	}
+	if right {
+		if j.Right, err = l.side(n.Right); err != nil {
+			return nil, err
+		}
+	}
+	j.LeftKeys, j.RightKeys = nil, nil
+	for i := range n.LeftKeys {
+		j.LeftKeys, j.RightKeys = append(j.LeftKeys, l.in(n.LeftKeys[i], widths[0])), append(j.RightKeys, l.in(n.RightKeys[i], widths[1]))
+	}
+	if left && right {
+		if l.domain == nil {
+			return nil, errExact
+		}
+		for i, v := range logical.Identity(j.Left.Columns())[widths[0]:] {
+			addNullSafeKey(&j, v.Expr, logical.Identity(j.Right.Columns())[widths[1]+i].Expr)
+		}
+	}
+	// Where the columns of n are now.
+	places, moved0 := map[int]int{}, 0
+	if left {
+		moved0 = keys
+	}
+	for i := range widths[0] + widths[1] {
+		if places[i] = i; i >= widths[0] {
+			places[i] = i + moved0
+		}
+	}
+	at := widths[0]
+	if !left {
+		at = widths[0] + widths[1]
+	}
+	if n.Residual != nil {
+		j.Residual = logical.Transform(n.Residual, func(e logical.Expr) (logical.Expr, bool) {
+			switch e := e.(type) {
+			case *outer:
+				if x := l.in(e, at); x != logical.Expr(e) {
+					return x, true
+				}
+			case *logical.Column:
+				c := *e
+				c.Index = places[e.Index]
+				return &c, true
+			}
+			return e, false
+		})
+	}
+	all := logical.Identity(j.Columns())
+	p := &logical.Project{Input: &j}
+	for i := range n.Columns() {
+		p.Items = append(p.Items, all[places[i]])
+	}
+	for i := range keys {
+		v := all[at+i]
+		if n.Kind == logical.Full {
+			v.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{v.Expr, all[widths[0]+keys+widths[1]+i].Expr}, DataType: v.Type()}
+		} else if n.Kind == logical.Right && left {
+			v = all[widths[0]+keys+widths[1]+i]
+		}
+		p.Items = append(p.Items, v)
+	}
+	return p, nil
+}

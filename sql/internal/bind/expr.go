@@ -1,0 +1,414 @@
+package bind
+
+import (
+	"strconv"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// bind gives an expression its columns and types.
+func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
+	switch e := e.(type) {
+	case *parse.Name:
+		return s.find(e)
+	case *parse.Number:
+		return number(e, "")
+	case *parse.String:
+		c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InTexts, 1)}
+		c.Value.Texts[0] = e.Text
+		return c, nil
+	case *parse.Null:
+		c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InTexts, 1)}
+		c.Value.SetNull(0, 1)
+		return c, nil
+	case *parse.Bool:
+		return boolean(e.Place, e.True), nil
+	case *parse.Interval:
+		return interval(e)
+	case *parse.Unary:
+		return s.unary(e)
+	case *parse.Binary:
+		return s.binary(e)
+	case *parse.Is:
+		return s.is(e)
+	case *parse.Between:
+		return s.between(e)
+	case *parse.In:
+		return s.in(e)
+	case *parse.Like:
+		return s.like(e)
+	case *parse.Case:
+		return s.cases(e)
+	case *parse.Cast:
+		return s.cast(e)
+	case *parse.Call:
+		return s.call(e)
+	case *parse.Subquery:
+		return s.value(e)
+	case *parse.Exists:
+		return s.exists(e)
+	case *parse.Quantified:
+		return s.quantified(e)
+	case *parse.Array:
+		return s.array(e)
+	case *parse.Index:
+		return s.index(e)
+	case *parse.Star:
+		return nil, parse.Errorf(e.Place, parse.Print(e), "is not expected here").Instead("name the columns")
+	}
+	return nil, parse.Errorf(e.At(), parse.Print(e), "is not supported")
+}
+
+func (s *scope) binds(all []parse.Expr) ([]logical.Expr, error) {
+	out := make([]logical.Expr, len(all))
+	for i, e := range all {
+		var err error
+		if out[i], err = s.bind(e); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// condition is an expression that is true or false.
+func (s *scope) condition(e parse.Expr, where string) (logical.Expr, error) {
+	x, err := s.bind(e)
+	if err != nil {
+		return nil, err
+	}
+	return truth(x, where)
+}
+
+func truth(x logical.Expr, where string) (logical.Expr, error) {
+	if k := x.Type().Kind; k != table.Bool && k != 0 {
+		return nil, parse.Errorf(logical.PlaceOf(x), "", "%s needs what is true or false, and this is a %s", where, x.Type()).Instead("compare it with something")
+	}
+	return as(x, table.Bool.Of())
+}
+
+func boolean(at parse.Place, is bool) *logical.Const {
+	c := &logical.Const{Place: at, Value: table.NewVector(table.InBools, 1), DataType: table.Bool.Of()}
+	c.Value.Bools[0] = is
+	return c
+}
+
+// number has the least type that holds it: integer, bigint, numeric.
+func number(e *parse.Number, sign string) (logical.Expr, error) {
+	text := sign + e.Text
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		c := logical.Integer(e.Place, n)
+		if n != int64(int32(n)) {
+			c.DataType = table.Int64.Of()
+		}
+		return c, nil
+	}
+	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InNumbers, 1), DataType: table.Decimal.Of()}
+	if err := c.Value.SetText(c.DataType, 0, text); err != nil {
+		return nil, parse.Errorf(e.Place, text, "is no number that is supported: %v", err).Instead("write it as '%s'::double precision", text)
+	}
+	return c, nil
+}
+
+func interval(e *parse.Interval) (logical.Expr, error) {
+	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InIntervals, 1), DataType: table.Interval.Of()}
+	span, ok := table.ParseSpan(e.Text, e.Unit)
+	if !ok {
+		return nil, parse.Errorf(e.Place, parse.Print(e), "is no interval that is known").Instead("write one such as INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'")
+	}
+	c.Value.Intervals[0] = span
+	return c, nil
+}
+
+func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
+	if n, ok := e.X.(*parse.Number); ok && e.Op == "-" {
+		return number(n, "-")
+	}
+	x, err := s.bind(e.X)
+	if err != nil {
+		return nil, err
+	}
+	if e.Op == "~" {
+		if !isInteger(x.Type()) {
+			return nil, parse.Errorf(e.Place, e.Op, "stands before a %s, which has no bits", name(x.Type()))
+		}
+		return &logical.Call{Place: e.Place, Name: "inverse", Args: []logical.Expr{x}, DataType: x.Type()}, nil
+	}
+	if e.Op == "not" {
+		if x, err = truth(x, "NOT"); err != nil {
+			return nil, err
+		}
+		return &logical.Call{Place: e.Place, Name: "not", Args: []logical.Expr{x}, DataType: table.Bool.Of()}, nil
+	}
+	t := x.Type()
+	switch {
+	case !isNumber(t) && (t.Kind != table.Interval || e.Op == "+"):
+		return nil, parse.Errorf(e.Place, e.Op, "stands before a %s, which has no sign", name(t))
+	case e.Op == "+":
+		return x, nil
+	}
+	t.Digits, t.Scale = 0, 0
+	return &logical.Call{Place: e.Place, Name: "negative", Args: []logical.Expr{x}, DataType: t}, nil
+}
+
+// name is a type for messages.
+func name(t table.Type) string {
+	if t.Kind == 0 {
+		return "text"
+	}
+	return t.String()
+}
+
+func (s *scope) binary(e *parse.Binary) (logical.Expr, error) {
+	// Of a long row of operators the first comes first.
+	chain := []*parse.Binary{e}
+	for {
+		l, ok := chain[len(chain)-1].Left.(*parse.Binary)
+		if !ok {
+			break
+		}
+		chain = append(chain, l)
+	}
+	if first := chain[len(chain)-1]; first.Op == "=" || first.Op == "<>" {
+		l, lok := first.Left.(*parse.Row)
+		if r, ok := first.Right.(*parse.Row); ok && lok {
+			x, err := s.rows(first, l, r)
+			return s.chained(chain[:len(chain)-1], x, err)
+		}
+	}
+	x, err := s.bind(chain[len(chain)-1].Left)
+	return s.chained(chain, x, err)
+}
+
+// rows compares two rows, value by value.
+func (s *scope) rows(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err error) {
+	if len(l.Parts) != len(r.Parts) {
+		return nil, parse.Errorf(e.Place, e.Op, "compares rows of %d and %d values", len(l.Parts), len(r.Parts))
+	}
+	for i := range l.Parts {
+		pair, err := s.binds([]parse.Expr{l.Parts[i], r.Parts[i]})
+		if err != nil {
+			return nil, err
+		}
+		equal, err := operator(e.Place, "=", pair[0], pair[1])
+		if err != nil {
+			return nil, err
+		}
+		if out == nil {
+			out = equal
+		} else {
+			out = logical.BoolCall(e.Place, "and", out, equal)
+		}
+	}
+	return inverted(out, e.Op == "<>"), nil
+}
+
+// chained adds operators, the last one of which comes first.
+func (s *scope) chained(chain []*parse.Binary, x logical.Expr, err error) (logical.Expr, error) {
+	for i := len(chain) - 1; i >= 0 && err == nil; i-- {
+		var y logical.Expr
+		if y, err = s.bind(chain[i].Right); err == nil {
+			x, err = operator(chain[i].Place, chain[i].Op, x, y)
+		}
+	}
+	return x, err
+}
+
+func (s *scope) is(e *parse.Is) (logical.Expr, error) {
+	x, err := s.bind(e.X)
+	if err != nil {
+		return nil, err
+	}
+	var out logical.Expr
+	switch e.What {
+	case "true", "false":
+		if x, err = truth(x, "IS"); err != nil {
+			return nil, err
+		}
+		out = &logical.Call{Place: e.Place, Name: "is not distinct from", Args: []logical.Expr{x, boolean(e.Place, e.What == "true")}, DataType: table.Bool.Of()}
+	default:
+		out = &logical.Call{Place: e.Place, Name: "is null", Args: []logical.Expr{settled(x)}, DataType: table.Bool.Of()}
+	}
+	return inverted(out, e.Not), nil
+}
+
+func inverted(e logical.Expr, not bool) logical.Expr {
+	if !not {
+		return e
+	}
+	return &logical.Call{Place: logical.PlaceOf(e), Name: "not", Args: []logical.Expr{e}, DataType: table.Bool.Of()}
+}
+
+func (s *scope) between(e *parse.Between) (logical.Expr, error) {
+	all, err := s.binds([]parse.Expr{e.X, e.From, e.To})
+	if err != nil {
+		return nil, err
+	}
+	from, err := operator(e.Place, ">=", all[0], all[1])
+	if err != nil {
+		return nil, err
+	}
+	to, err := operator(e.Place, "<=", all[0], all[2])
+	if err != nil {
+		return nil, err
+	}
+	out, err := operator(e.Place, "and", from, to)
+	return inverted(out, e.Not), err
+}
+
+// in is x = a OR x = b, in one call.
+func (s *scope) in(e *parse.In) (logical.Expr, error) {
+	if e.Query != nil {
+		in, err := s.among(e.Place, e.X, e.Query)
+		return inverted(in, e.Not), err
+	}
+	if l, ok := e.X.(*parse.Row); ok {
+		var out logical.Expr
+		for _, x := range e.List {
+			r, ok := x.(*parse.Row)
+			if !ok {
+				return nil, parse.Errorf(x.At(), parse.Print(x), "is no row of %d values", len(l.Parts)).Instead("write (a, b) IN ((1, 2), (3, 4))")
+			}
+			equal, err := s.rows(&parse.Binary{Place: e.Place, Op: "="}, l, r)
+			if err != nil {
+				return nil, err
+			}
+			if out == nil {
+				out = equal
+			} else {
+				out = logical.BoolCall(e.Place, "or", out, equal)
+			}
+		}
+		return inverted(out, e.Not), nil
+	}
+	all, err := s.binds(append([]parse.Expr{e.X}, e.List...))
+	if err != nil {
+		return nil, err
+	}
+	t := all[0].Type()
+	for _, x := range all[1:] {
+		var ok bool
+		if t, ok = common(t, x.Type()); !ok {
+			return nil, mismatch(logical.PlaceOf(x), "in", all[0], x, "write values of one type")
+		}
+	}
+	if t.Kind == 0 {
+		t = table.Text.Of()
+	}
+	for i := range all {
+		if all[i], err = convert(all[i], plain(t)); err != nil {
+			return nil, err
+		}
+	}
+	return inverted(&logical.Call{Place: e.Place, Name: "in", Args: all, DataType: table.Bool.Of()}, e.Not), nil
+}
+
+func (s *scope) like(e *parse.Like) (logical.Expr, error) {
+	all := []parse.Expr{e.X, e.Pattern}
+	if e.Esc != nil {
+		all = append(all, e.Esc)
+	}
+	args, err := s.binds(all)
+	if err != nil {
+		return nil, err
+	}
+	for i := range args {
+		if k := args[i].Type().Kind; k != 0 && k != table.Text {
+			return nil, parse.Errorf(logical.PlaceOf(args[i]), "", "LIKE compares texts, and this is a %s", args[i].Type()).Instead("cast it to text")
+		}
+		args[i] = settled(args[i])
+	}
+	if len(args) > 2 && !logical.IsConst(args[2]) {
+		return nil, parse.Errorf(logical.PlaceOf(args[2]), "", "the character behind ESCAPE has to be the same for all rows")
+	}
+	name := "like"
+	switch {
+	case e.AnyCase:
+		name = "ilike"
+	case e.Similar:
+		name = "similar"
+	}
+	return inverted(&logical.Call{Place: e.Place, Name: name, Args: args, DataType: table.Bool.Of()}, e.Not), nil
+}
+
+func (s *scope) cases(e *parse.Case) (logical.Expr, error) {
+	c := &logical.Case{Place: e.Place}
+	var of logical.Expr
+	var err error
+	if e.Of != nil {
+		if of, err = s.bind(e.Of); err != nil {
+			return nil, err
+		}
+	}
+	for _, w := range e.When {
+		var when logical.When
+		if when.If, err = s.bind(w.If); err == nil {
+			if of != nil {
+				when.If, err = operator(w.If.At(), "=", of, when.If)
+			} else {
+				when.If, err = truth(when.If, "WHEN")
+			}
+		}
+		if err == nil {
+			when.Then, err = s.bind(w.Then)
+		}
+		if err != nil {
+			return nil, err
+		}
+		c.When = append(c.When, when)
+	}
+	results := make([]*logical.Expr, 0, len(c.When)+1)
+	for i := range c.When {
+		results = append(results, &c.When[i].Then)
+	}
+	if e.Else != nil {
+		if c.Else, err = s.bind(e.Else); err != nil {
+			return nil, err
+		}
+		results = append(results, &c.Else)
+	}
+	c.DataType, err = alike("CASE", results)
+	return c, err
+}
+
+// alike makes expressions all of the one type that they can have.
+func alike(what string, all []*logical.Expr) (t table.Type, err error) {
+	for _, e := range all {
+		next, ok := common(t, (*e).Type())
+		if !ok {
+			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s gives a %s here, and a %s before", what, name((*e).Type()), name(t)).Instead("cast one of them")
+		}
+		t = next
+	}
+	if t.Kind == 0 {
+		t = table.Text.Of()
+	}
+	for _, e := range all {
+		if *e, err = convert(*e, t); err != nil {
+			return t, err
+		}
+	}
+	return t, nil
+}
+
+func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
+	x, err := s.bind(e.X)
+	if err != nil {
+		return nil, err
+	}
+	t, err := typeOf(e.Type)
+	if err != nil {
+		return nil, err
+	}
+	if x.Type().Kind == 0 {
+		return as(x, t)
+	}
+	if !castable(x.Type().Kind, t.Kind) {
+		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be made of a %s", x.Type())
+	}
+	if x.Type().Equal(t) {
+		return x, nil
+	}
+	return &logical.Call{Place: e.Place, Name: "cast", Args: []logical.Expr{x}, DataType: t}, nil
+}

@@ -1,0 +1,177 @@
+package bind
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// from plans what stands behind FROM and WHERE, with the names by which it is known.
+func (p *binder) from(all []parse.From, where parse.Expr) (logical.Node, *scope, error) {
+	conditions := written(where)
+	if len(all) == 0 {
+		s := p.open(&scope{refusing: "WHERE"})
+		n, err := p.where(&logical.Values{Rows: [][]logical.Expr{{}}}, s, conditions)
+		return n, s, err
+	}
+	n, s, err := p.relation(all[0])
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(all) > 1 {
+		for _, c := range conditions {
+			conditions = append(conditions, shared(c)...)
+		}
+		if n, s, conditions, err = p.product(all[1:], n, s, conditions); err != nil {
+			return nil, nil, err
+		}
+	}
+	p.open(s).refusing = "WHERE"
+	n, err = p.where(n, s, conditions)
+	return n, s, err
+}
+
+func (p *binder) relation(f parse.From) (logical.Node, *scope, error) {
+	switch f := f.(type) {
+	case *parse.Table:
+		return p.table(f)
+	case *parse.Derived:
+		n, err := p.unsorted(f.Query)
+		if err != nil {
+			return nil, nil, err
+		}
+		return called(f.Place, n, f.Alias)
+	case *parse.Join:
+		return p.join(f)
+	case *parse.Function:
+		return p.function(f)
+	}
+	return nil, nil, fmt.Errorf("plan: no plan for %T", f)
+}
+
+func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
+	if t.AsOf != nil {
+		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "is a time of a table that stands alone, which is not supported").Instead("write it behind JOIN, or leave it out")
+	}
+	if len(t.Name) == 1 {
+		if w := p.with[t.Name[0]]; w != nil {
+			return p.named(t, w.Query, w, parse.Alias{Name: w.Name, Columns: w.Columns})
+		}
+	}
+	if t.Name != nil {
+		if v := p.catalog.View(t.Name); v != nil {
+			return p.view(t, v)
+		}
+	}
+	var got logical.Table
+	var err error
+	name, word := dotted(t.Name), dotted(t.Name)
+	a := t.Alias
+	if t.Name == nil {
+		name, word = "'"+t.Path+"'", t.Path
+		var key any = t.Path
+		if t.Of != nil {
+			key = t
+		}
+		if got = p.files[key]; got == nil {
+			got, err = p.catalog.Files(p.ctx, t.Path, declared(t.Of))
+			p.files[key] = got
+		}
+	} else {
+		got, err = p.catalog.Table(p.ctx, t.Name)
+		if a.Name == "" {
+			a.Name = t.Name[len(t.Name)-1]
+		}
+	}
+	if errors.Is(err, ErrNoTable) {
+		return nil, nil, parse.Errorf(t.Place, word, "is no table that is known").Instead("write the path of files between single quotes: 'folder/*.parquet'")
+	}
+	if err != nil {
+		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error()}
+	}
+	n := &logical.Scan{Place: t.Place, Name: name, Table: got, From: t}
+	s := got.Schema()
+	for i := range s.Columns {
+		n.Projection = append(n.Projection, i)
+	}
+	if s.Time != "" && logical.HasUnboundedInput(n) { // whose rows come with their watermarks
+		return called(t.Place, &logical.Watermark{Place: t.Place, Input: n, Column: s.Find(s.Time)}, a)
+	}
+	return called(t.Place, n, a)
+}
+
+// declared are the columns whose values would lose something if their type was found in the files: a text its zeros before a number, a numeric digits.
+func declared(columns []parse.ColumnDefinition) map[string]table.Kind {
+	known := map[string]table.Kind{}
+	for _, c := range columns {
+		if t, err := typeOf(c.Type); err == nil && (t.Kind == table.Text || t.Kind == table.Decimal) {
+			known[c.Name] = t.Kind
+		}
+	}
+	return known
+}
+
+// view plans a query that has a name in the catalog. What is wrong with it is told where it is used.
+func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope, error) {
+	if slices.Contains(p.views, v) {
+		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "is a view that reads itself")
+	}
+	p.views = append(p.views, v)
+	defer func() { p.views = p.views[:len(p.views)-1] }()
+	n, s, err := p.named(t, v.Query, &withQuery{}, parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns})
+	if err == nil {
+		n, err = p.timed(n, v)
+	}
+	if inner, ok := errors.AsType[*parse.Error](err); ok {
+		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "cannot be read: in its own text, %v", inner)
+	}
+	return n, s, err
+}
+
+// named plans a query that has a name, in which is known what was where it got it.
+func (p *binder) named(t *parse.Table, q *parse.Query, in *withQuery, a parse.Alias) (logical.Node, *scope, error) {
+	with, around, level := p.with, p.around, p.level
+	p.with, p.around, p.level = in.with, in.around, in.level
+	n, err := p.unsorted(q)
+	p.with, p.around, p.level = with, around, level
+	if err != nil {
+		return nil, nil, err
+	}
+	if t.Alias.Name != "" {
+		a.Name = t.Alias.Name
+	}
+	if t.Columns != nil {
+		a.Columns = t.Columns
+	}
+	return called(t.Place, n, a)
+}
+
+// called gives a table and its columns other names.
+func called(at parse.Place, n logical.Node, a parse.Alias) (logical.Node, *scope, error) {
+	columns := slices.Clone(n.Columns())
+	if len(a.Columns) > len(columns) {
+		return nil, nil, parse.Errorf(at, a.Name, "has names for %d columns, and there are %d", len(a.Columns), len(columns))
+	}
+	for i, c := range a.Columns {
+		columns[i].Name = c
+	}
+	return n, scopeOf(a.Name, columns), nil
+}
+
+// Table resolves the table that a scan reads, from the name or path that the query gave.
+func Table(ctx context.Context, c Catalog, from *parse.Table) (logical.Table, error) {
+	n, _, err := newBinder(ctx, c).table(from)
+	if err != nil {
+		return nil, err
+	}
+	scan, ok := n.(*logical.Scan)
+	if !ok {
+		return nil, parse.Errorf(from.Place, dotted(from.Name), "is a view now, and the stored plan reads it as a table")
+	}
+	return scan.Table, nil
+}

@@ -1,0 +1,392 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+var joinKinds = map[string]logical.JoinKind{"inner": logical.Inner, "cross": logical.Inner, "left": logical.Left, "right": logical.Right, "full": logical.Full}
+
+func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
+	left, ls, err := p.relation(f.Left)
+	if err != nil {
+		return nil, nil, err
+	}
+	if lateral(f.Right) {
+		return p.joinLateral(f, left, ls)
+	}
+	if t, ok := f.Right.(*parse.Table); ok && t.AsOf != nil {
+		return p.joinAsOf(f, t, left, ls)
+	}
+	right, rs, err := p.relation(f.Right)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p.joined(f, left, right, ls, rs, false)
+}
+
+// joined joins two tables whose names are known. For now see [Join].
+func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, now bool) (logical.Node, *scope, error) {
+	if err := twice(f.Right, ls, rs); err != nil {
+		return nil, nil, err
+	}
+	j := &logical.Join{Place: f.Place, Kind: joinKinds[f.Kind], Left: left, Right: right, Lookup: now}
+	width := len(ls.names)
+	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), refusing: "ON"})
+	using, err := p.using(f, j, ls, rs)
+	if err != nil {
+		return nil, nil, err
+	}
+	var rest []logical.Expr
+	var asking []parse.Expr
+	for _, part := range written(f.On) {
+		if parse.HasQuery(part) {
+			if j.Kind != logical.Inner {
+				return nil, nil, parse.Errorf(part.At(), "", "a query within the condition of an outer join is not supported").Instead("join with the query before")
+			}
+			asking = append(asking, part)
+			continue
+		}
+		on, err := s.condition(part, "ON")
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, c := range logical.Conjuncts(on) {
+			l, r := sides(c, width)
+			if l == nil {
+				rest = append(rest, c)
+			} else if err := addEquality(j, l, r); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	if len(j.LeftKeys) == 0 {
+		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
+	}
+	columns := j.Columns()
+	for i := range s.names {
+		s.names[i].Column.Optional = columns[i].Optional
+	}
+	n := addResidual(j, rest, width)
+	if n, err = p.where(n, s, asking); err != nil || len(using) == 0 {
+		return n, s, err
+	}
+	n, s = usingFirst(n, s, using, j.Kind, width)
+	return n, p.open(s), nil
+}
+
+// pair is where a column of USING is on both sides.
+type pair struct{ left, right int }
+
+// using adds the equalities of USING and NATURAL.
+func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []pair, err error) {
+	names := f.Using
+	if f.Natural {
+		for _, l := range ls.names {
+			if !l.hidden && slices.ContainsFunc(rs.names, func(r named) bool { return strings.EqualFold(r.Name, l.Name) && !r.hidden }) {
+				names = append(names, l.Name)
+			}
+		}
+	}
+	for _, name := range names {
+		word := &parse.Name{Place: f.Place, Parts: []string{name}}
+		l, err := ls.column(word)
+		if err != nil {
+			return nil, err
+		}
+		r, err := rs.column(word)
+		if err != nil {
+			return nil, err
+		}
+		if err := addEquality(j, l, r); err != nil {
+			return nil, err
+		}
+		pairs = append(pairs, pair{l.Index, len(ls.names) + r.Index})
+	}
+	return pairs, nil
+}
+
+// usingFirst puts the columns of USING before the others, each once. Those of the tables are found by table.name alone.
+func usingFirst(n logical.Node, s *scope, using []pair, kind logical.JoinKind, width int) (logical.Node, *scope) {
+	all := logical.Identity(n.Columns())
+	p, out := &logical.Project{Input: n}, &scope{}
+	for _, u := range using {
+		x, l, r := all[u.left], all[u.left].Expr, all[u.right].Expr
+		switch kind {
+		case logical.Right:
+			x = all[u.right]
+		case logical.Full:
+			t, _ := common(l.Type(), r.Type()) // they were compared
+			l, r, _ = both(l, r, t)
+			x.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{l, r}, DataType: t}
+		}
+		x.Name = s.names[u.left].Name
+		p.Items = append(p.Items, x)
+		out.names = append(out.names, named{Column: table.Column{Name: x.Name, Type: x.Type(), Optional: logical.Nullable(x.Expr)}})
+	}
+	for i, c := range s.names {
+		c.hidden = c.hidden || slices.ContainsFunc(using, func(u pair) bool { return u.left == i || u.right == i })
+		p.Items, out.names = append(p.Items, all[i]), append(out.names, c)
+	}
+	return p, out
+}
+
+// addResidual adds conditions that are no equality. For inner joins they are filters behind it. Of outer ones, those on the side that need not be there are filters
+// before it: rows that don't meet them are no partners. The others are decided for each pair.
+func addResidual(j *logical.Join, rest []logical.Expr, width int) logical.Node {
+	if j.Kind == logical.Inner {
+		return logical.WithFilter(j, rest)
+	}
+	var pairs []logical.Expr
+	for _, c := range rest {
+		left, right := false, false
+		logical.VisitColumns(c, func(c *logical.Column) { left, right = left || c.Index < width, right || c.Index >= width })
+		switch {
+		case j.Kind == logical.Left && !left && right:
+			j.Right = &logical.Filter{Input: j.Right, Predicate: logical.Shift(c, -width)}
+		case j.Kind == logical.Right && !right && left:
+			j.Left = &logical.Filter{Input: j.Left, Predicate: c}
+		default:
+			pairs = append(pairs, c)
+		}
+	}
+	j.Residual = logical.And(pairs)
+	return j
+}
+
+// lateral reports whether a table may name columns of those before it.
+func lateral(f parse.From) bool {
+	switch f := f.(type) {
+	case *parse.Derived:
+		return f.Lateral
+	case *parse.Function:
+		return f.Name != "session" && !slices.Contains(logical.WindowNames[:], f.Name)
+	case *parse.Join:
+		return lateral(f.Left) || lateral(f.Right)
+	}
+	return false
+}
+
+// joinLateral joins a table with one that is computed for each of its rows.
+func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logical.Node, *scope, error) {
+	if f.Using != nil || f.Natural {
+		return nil, nil, parse.Errorf(f.Place, "join", "with LATERAL takes a condition").Instead("write ON")
+	}
+	around, level := p.around, p.level
+	p.open(ls)
+	p.around, p.level = ls, ls.level+1
+	right, rs, err := p.relation(f.Right)
+	p.around, p.level = around, level
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := twice(f.Right, ls, rs); err != nil {
+		return nil, nil, err
+	}
+	if kind := joinKinds[f.Kind]; kind != logical.Inner && kind != logical.Left {
+		return nil, nil, parse.Errorf(f.Place, f.Kind, "is no join with a query that names columns of the other side").Instead("write LEFT JOIN LATERAL or JOIN LATERAL")
+	}
+	width := len(ls.names)
+	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), refusing: "ON"})
+	var on []logical.Expr
+	if f.On != nil {
+		c, err := s.condition(f.On, "ON")
+		if err != nil {
+			return nil, nil, err
+		}
+		on = logical.Conjuncts(c)
+		if len(on) == 1 && isTrue(on[0]) {
+			on = nil
+		}
+	}
+	// A function of the left side's columns needs no join.
+	if e, ok := right.(*logical.ProjectSet); ok && joinKinds[f.Kind] == logical.Inner {
+		if v, ok := e.Input.(*logical.Values); ok && len(v.Schema) == 0 && len(v.Rows) == 1 {
+			over := *e
+			over.Input, over.Functions = left, nil
+			for _, series := range e.Functions {
+				c := *series
+				c.Args = nil
+				for _, a := range series.Args {
+					c.Args = append(c.Args, returned(a, ls.level))
+				}
+				over.Functions = append(over.Functions, &c)
+			}
+			return logical.WithFilter(&over, on), s, nil
+		}
+	}
+	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
+	u, err := p.unnest(right, left, ls.level, true, same)
+	if err != nil {
+		return nil, nil, err
+	}
+	j, err := u.join(joinKinds[f.Kind], left, same)
+	if err != nil {
+		return nil, nil, err
+	}
+	j.Place = f.Place
+	columns := j.Columns()
+	for i := range s.names {
+		s.names[i].Column.Optional = columns[i].Optional
+	}
+	return &logical.Project{Input: addResidual(j, on, width), Items: logical.Identity(columns)[:len(s.names)]}, s, nil
+}
+
+func isTrue(e logical.Expr) bool {
+	c, ok := e.(*logical.Const)
+	return ok && c.DataType.Kind == table.Bool && !c.Null() && c.Value.Bools[0]
+}
+
+// sides are those of an equality between the first width columns and the others, the second one counted from there. They are nil where it is none.
+func sides(e logical.Expr, width int) (left, right logical.Expr) {
+	c, ok := e.(*logical.Call)
+	if !ok || c.Name != "=" {
+		return nil, nil
+	}
+	of := func(e logical.Expr) (left, right bool) {
+		logical.VisitColumns(e, func(c *logical.Column) { left, right = left || c.Index < width, right || c.Index >= width })
+		return left, right
+	}
+	al, ar := of(c.Args[0])
+	bl, br := of(c.Args[1])
+	switch {
+	case al && !ar && br && !bl:
+		return c.Args[0], logical.Shift(c.Args[1], -width)
+	case ar && !al && bl && !br:
+		return c.Args[1], logical.Shift(c.Args[0], -width)
+	}
+	return nil, nil
+}
+
+// addEquality adds a pair of keys.
+func addEquality(j *logical.Join, left, right logical.Expr) error {
+	t, ok := common(left.Type(), right.Type())
+	if !ok || t.Kind == table.JSON {
+		return mismatch(j.Place, "=", left, right, "cast one of them")
+	}
+	left, right, err := both(left, right, plain(t))
+	j.LeftKeys, j.RightKeys = append(j.LeftKeys, left), append(j.RightKeys, right)
+	return err
+}
+
+// product joins tables with commas between them, by the equalities of the WHERE: each time the first table that has one with those before, or else the next one. It
+// returns the conditions that are left.
+func (p *binder) product(all []parse.From, n logical.Node, s *scope, conditions []parse.Expr) (logical.Node, *scope, []parse.Expr, error) {
+	for len(all) > 0 {
+		if lateral(all[0]) {
+			var err error
+			f := &parse.Join{Place: all[0].At(), Kind: "cross", Right: all[0]}
+			if n, s, err = p.joinLateral(f, n, s); err != nil {
+				return nil, nil, nil, err
+			}
+			all = all[1:]
+			continue
+		}
+		together := slices.IndexFunc(all, lateral)
+		if together < 0 {
+			together = len(all)
+		}
+		var err error
+		if n, s, conditions, err = p.tables(all[:together], n, s, conditions); err != nil {
+			return nil, nil, nil, err
+		}
+		all = all[together:]
+	}
+	return n, s, conditions, nil
+}
+
+func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditions []parse.Expr) (logical.Node, *scope, []parse.Expr, error) {
+	parts := []logical.JoinInput{{Node: first, From: 0, To: len(s.names)}}
+	whole := p.open(&scope{names: slices.Clone(s.names), refusing: "WHERE"})
+	for _, f := range all {
+		n, t, err := p.relation(f)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		if err := twice(f, whole, t); err != nil {
+			return nil, nil, nil, err
+		}
+		parts = append(parts, logical.JoinInput{Node: n, From: len(whole.names), To: len(whole.names) + len(t.names)})
+		whole.names = append(whole.names, t.names...)
+	}
+	equalities, taken := map[int]*logical.Call{}, map[int]bool{}
+	for i, c := range conditions {
+		if b, ok := c.(*parse.Binary); ok && b.Op == "=" && !parse.HasQuery(c) {
+			if x, err := whole.condition(c, "WHERE"); err == nil { // else it is told where all tables are known
+				if e, ok := x.(*logical.Call); ok && e.Name == "=" { // (a, b) = (c, d) is no single one
+					equalities[i] = e
+				}
+			}
+		}
+	}
+	n, places := parts[0].Node, map[int]int{}
+	for i := range parts[0].To {
+		places[i] = i
+	}
+	joined := func(e logical.Expr) bool {
+		some, all := false, true
+		logical.VisitColumns(e, func(c *logical.Column) {
+			_, ok := places[c.Index]
+			some, all = true, all && ok
+		})
+		return some && all
+	}
+	for left := parts[1:]; len(left) > 0; {
+		next, j := 0, &logical.Join{}
+		for i, t := range left {
+			j = &logical.Join{Place: all[0].At(), Left: n, Right: t.Node}
+			for k := range conditions {
+				if equalities[k] == nil {
+					continue
+				}
+				a, b := equalities[k].Args[0], equalities[k].Args[1]
+				if logical.Within(a, t.From, t.To) {
+					a, b = b, a
+				}
+				if joined(a) && logical.Within(b, t.From, t.To) {
+					taken[k] = true
+					j.LeftKeys, j.RightKeys = append(j.LeftKeys, logical.Remap(a, places)), append(j.RightKeys, logical.Shift(b, -t.From))
+				}
+			}
+			if next = i; j.LeftKeys != nil {
+				break
+			}
+		}
+		if j.LeftKeys == nil {
+			next = 0
+			j = &logical.Join{Place: all[0].At(), Left: n, Right: left[0].Node, LeftKeys: logical.ConstantKey(), RightKeys: logical.ConstantKey()}
+		}
+		width, t := len(n.Columns()), left[next]
+		for c := t.From; c < t.To; c++ {
+			places[c] = width + c - t.From
+		}
+		n, left = j, slices.Delete(slices.Clone(left), next, next+1)
+	}
+	var rest []parse.Expr
+	for i, c := range conditions {
+		if !taken[i] {
+			rest = append(rest, c)
+		}
+	}
+	// In the order in which the tables are written.
+	columns := n.Columns()
+	order := &logical.Project{Input: n}
+	for i, c := range whole.names {
+		order.Items = append(order.Items, logical.Item{Expr: &logical.Column{Index: places[i], Name: c.Name, DataType: c.Type, Optional: columns[places[i]].Optional}, Name: c.Name})
+	}
+	return order, whole, rest, nil
+}
+
+// twice refuses a table that has the name of another one.
+func twice(f parse.From, s, t *scope) error {
+	for _, r := range t.names {
+		if r.table != "" && slices.ContainsFunc(s.names, func(l named) bool { return l.table == r.table }) {
+			return parse.Errorf(f.At(), r.table, "is the name of two tables").Instead("give one another name: %s AS other", r.table)
+		}
+	}
+	return nil
+}

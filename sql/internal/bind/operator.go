@@ -1,0 +1,220 @@
+package bind
+
+import (
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// operator is x op y, both made the types that it wants.
+func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error) {
+	of := table.Bool.Of()
+	var err error
+	switch op {
+	case "and", "or":
+		if x, err = truth(x, op); err == nil {
+			y, err = truth(y, op)
+		}
+		if err != nil {
+			return nil, err
+		}
+	case "=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from":
+		t, ok := common(x.Type(), y.Type())
+		if t.Kind == 0 {
+			t = table.Text.Of()
+		}
+		if !ok || t.Kind == table.JSON || t.Kind.Store() == 0 {
+			return nil, mismatch(at, op, x, y, "cast one of them")
+		}
+		if x, y, err = both(x, y, plain(t)); err != nil {
+			return nil, err
+		}
+	case "||":
+		if x.Type().Kind == table.Array || y.Type().Kind == table.Array {
+			return joinedArrays(at, x, y)
+		}
+		if x.Type().Kind == table.Bytes && y.Type().Kind == table.Bytes {
+			of = table.Bytes.Of()
+			break
+		}
+		of = table.Text.Of()
+		if k := x.Type().Kind; k != table.Text && k != 0 && y.Type().Kind != table.Text && y.Type().Kind != 0 {
+			return nil, mismatch(at, op, x, y, "cast one of them to text")
+		}
+		x, y = textual(x), textual(y)
+	case "->", "->>":
+		if of = table.JSON.Of(); op == "->>" {
+			of = table.Text.Of()
+		}
+		to := table.Text.Of()
+		if isInteger(y.Type()) {
+			to = table.Int64.Of()
+		}
+		if x.Type().Kind != table.JSON || !takes(to, y.Type()) {
+			return nil, mismatch(at, op, x, y, "write it between JSON and a key or the place of an element")
+		}
+		if y, err = convert(y, to); err != nil {
+			return nil, err
+		}
+	case "~", "!~", "~*", "!~*":
+		args := []logical.Expr{x, y}
+		if strings.HasSuffix(op, "*") {
+			args = append(args, text(at, "i"))
+		}
+		found, err := function(&parse.Call{Place: at, Name: "regexp_like"}, args)
+		return inverted(found, op[0] == '!'), err
+	case "&", "|", "#", "<<", ">>":
+		t, _ := common(x.Type(), y.Type())
+		if !isInteger(x.Type()) || !isInteger(y.Type()) {
+			return nil, mismatch(at, op, x, y, "write it between whole numbers")
+		}
+		if op == "<<" || op == ">>" {
+			t = x.Type()
+			y, err = convert(y, table.Int64.Of())
+		} else {
+			x, y, err = both(x, y, t)
+		}
+		return &logical.Call{Place: at, Name: op, Args: []logical.Expr{x, y}, DataType: t}, err
+	case "@>", "<@", "&&":
+		if op == "<@" {
+			x, y = y, x
+		}
+		t, ok := common(x.Type(), y.Type())
+		if !ok || t.Kind != table.Array && (t.Kind != table.JSON || op == "&&") {
+			return nil, mismatch(at, op, x, y, "write it between arrays")
+		}
+		if x, y, err = both(x, y, t); err != nil {
+			return nil, err
+		}
+		return &logical.Call{Place: at, Name: map[bool]string{true: "overlaps", false: "contains"}[op == "&&"], Args: []logical.Expr{x, y}, DataType: of}, nil
+	case "#>", "#>>":
+		if of = table.JSON.Of(); op == "#>>" {
+			of = table.Text.Of()
+		}
+		if x.Type().Kind != table.JSON {
+			return nil, mismatch(at, op, x, y, "write it between JSON and an array of keys")
+		}
+		if y, err = as(y, table.ArrayOf(table.Text.Of())); err != nil {
+			return nil, err
+		}
+	case "?":
+		if x.Type().Kind != table.JSON || y.Type().Kind != 0 && y.Type().Kind != table.Text {
+			return nil, mismatch(at, op, x, y, "write it between JSON and a key")
+		}
+		y = settled(y)
+	default:
+		return arithmetic(at, op, x, y)
+	}
+	return &logical.Call{Place: at, Name: op, Args: []logical.Expr{x, y}, DataType: of}, nil
+}
+
+// textual is an expression as a text.
+func textual(e logical.Expr) logical.Expr {
+	if k := e.Type().Kind; k == 0 {
+		return settled(e)
+	} else if k == table.Text {
+		return e
+	}
+	return &logical.Call{Place: logical.PlaceOf(e), Name: "cast", Args: []logical.Expr{e}, DataType: table.Text.Of()}
+}
+
+// plain is a type without the number of its digits: what is compared or computed is not rounded.
+func plain(t table.Type) table.Type {
+	t.Digits, t.Scale = 0, 0
+	return t
+}
+
+func both(x, y logical.Expr, t table.Type) (logical.Expr, logical.Expr, error) {
+	x, err := convert(x, t)
+	if err != nil {
+		return nil, nil, err
+	}
+	y, err = convert(y, t)
+	return x, y, err
+}
+
+// convert is as, but that a decimal stays as it is where another decimal is wanted.
+func convert(e logical.Expr, t table.Type) (logical.Expr, error) {
+	if t.Digits == 0 && e.Type().Kind == t.Kind && t.Kind != table.Array {
+		return e, nil
+	}
+	return as(e, t)
+}
+
+func mismatch(at parse.Place, op string, x, y logical.Expr, advice string) error {
+	return parse.Errorf(at, op, "stands between a %s and a %s, for which it means nothing", name(x.Type()), name(y.Type())).Instead("%s", advice)
+}
+
+// arithmetic is for + - * / % and ^ of numbers and times.
+func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error) {
+	a, b := x.Type(), y.Type()
+	call := func(of table.Kind, x, y logical.Expr, err error) (logical.Expr, error) {
+		if err != nil {
+			return nil, err
+		}
+		return &logical.Call{Place: at, Name: op, Args: []logical.Expr{x, y}, DataType: of.Of()}, nil
+	}
+	switch {
+	case op == "^":
+		x, y, err := both(x, y, table.Float64.Of())
+		if isNumber(a) && isNumber(b) {
+			return call(table.Float64, x, y, err)
+		}
+	case (isNumber(a) || a.Kind == 0) && (isNumber(b) || b.Kind == 0) && a.Kind+b.Kind > 0:
+		t, _ := common(a, b)
+		if op == "%" && numeric[t.Kind] > 4 {
+			return nil, mismatch(at, op, x, y, "cast both to numeric")
+		}
+		x, y, err := both(x, y, plain(t))
+		return call(t.Kind, x, y, err)
+	case (op == "+" || op == "-") && isTime(a) && b.Kind == table.Interval:
+		if a.Kind == table.Date {
+			a.Kind = table.Timestamp
+		}
+		x, err := as(x, a)
+		return call(a.Kind, x, y, err)
+	case op == "+" && (a.Kind == table.Interval && (isTime(b) || b.Kind == table.TimeOfDay) || isInteger(a) && b.Kind == table.Date || a.Kind == table.TimeOfDay && b.Kind == table.Date),
+		op == "*" && isNumber(a) && b.Kind == table.Interval:
+		return arithmetic(at, op, y, x)
+	case (op == "*" || op == "/") && a.Kind == table.Interval && isNumber(b):
+		y, err := convert(y, table.Float64.Of())
+		return call(table.Interval, x, y, err)
+	case (op == "+" || op == "-") && a.Kind == table.TimeOfDay && b.Kind == table.Interval:
+		return call(table.TimeOfDay, x, y, nil)
+	case op == "-" && a.Kind == table.TimeOfDay && b.Kind == table.TimeOfDay:
+		return call(table.Interval, x, y, nil)
+	case op == "+" && a.Kind == table.Date && b.Kind == table.TimeOfDay:
+		x, err := as(x, table.Timestamp.Of())
+		if err != nil {
+			return nil, err
+		}
+		y, err := as(y, table.Interval.Of())
+		return call(table.Timestamp, x, y, err)
+	case (op == "+" || op == "-") && a.Kind == table.Date && isInteger(b):
+		return call(table.Date, x, y, nil)
+	case op == "-" && a.Kind == table.Date && (b.Kind == table.Date || b.Kind == 0):
+		y, err := as(y, a)
+		return call(table.Int32, x, y, err)
+	case op == "-" && (isTime(a) || a.Kind == 0) && (isTime(b) || b.Kind == 0) && a.Kind+b.Kind > 0:
+		t, _ := common(a, b)
+		x, y, err := both(x, y, t)
+		return call(table.Interval, x, y, err)
+	case (op == "+" || op == "-") && a.Kind == table.Interval && b.Kind == table.Interval:
+		return call(table.Interval, x, y, nil)
+	}
+	return nil, mismatch(at, op, x, y, "cast what is no number to one")
+}
+
+// joinedArrays is || where one side is an array at least: the other one may be an element.
+func joinedArrays(at parse.Place, x, y logical.Expr) (logical.Expr, error) {
+	name := "array_cat"
+	switch a, b := x.Type(), y.Type(); {
+	case b.Kind != table.Array && b.Kind != 0:
+		name = "array_append"
+	case a.Kind != table.Array && a.Kind != 0:
+		name = "array_prepend"
+	}
+	return arrayCall(&parse.Call{Place: at, Name: name}, []logical.Expr{x, y})
+}

@@ -1,0 +1,327 @@
+package bind
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// overCall is a function with OVER in a query, whose expressions are not placed yet.
+type overCall struct {
+	ranked
+	logical.WindowFunction
+	args   []logical.Expr
+	filter logical.Expr
+	// bounds are the values of a range's ends.
+	bounds [2]logical.Expr
+}
+
+// windowColumn stands for what a overCall gives.
+type windowColumn struct {
+	parse.Place
+	index int
+	of    table.Type
+}
+
+func (c *windowColumn) Type() table.Type { return c.of }
+func (c *windowColumn) String() string   { return fmt.Sprintf("window %d", c.index) }
+
+// windowFunctions are those that are no aggregates, with how many arguments they have at least and at most.
+var windowFunctions = map[string][2]int{"lag": {1, 3}, "lead": {1, 3}, "first_value": {1, 1}, "last_value": {1, 1}, "nth_value": {2, 2}, "ntile": {1, 1},
+	"percent_rank": {0, 0}, "cume_dist": {0, 0}}
+
+// over binds a function with OVER.
+func (s *scope) over(e *parse.Call) (logical.Expr, error) {
+	defined, err := s.defined(e.Over)
+	if err != nil {
+		return nil, err
+	}
+	call := *e
+	if call.Over = defined; e.Name == "row_number" || e.Name == "rank" || e.Name == "dense_rank" {
+		return s.rank(&call)
+	}
+	e = &call
+	if s.windows == nil {
+		return nil, parse.Errorf(e.Place, e.Name, "with OVER looks at the rows of a result, and stands only behind SELECT and ORDER BY").Instead("select it in a query behind FROM, and write the condition around it")
+	}
+	w := overCall{ranked: ranked{Place: e.Place, name: e.Name}, WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name}}
+	if err := s.window(e, &w.ranked); err != nil {
+		return nil, err
+	}
+	if s.aggregates(e.Name) && windowFunctions[e.Name] == ([2]int{}) {
+		if e.Distinct || e.OrderBy != nil {
+			return nil, parse.Errorf(e.Place, e.Name, "takes neither DISTINCT nor ORDER BY with OVER").Instead("compute it in a query with GROUP BY, and join with the result")
+		}
+		plain := *e
+		plain.Over = nil
+		if w.Aggregate, w.filter, err = s.newAggregate(&plain, s); err != nil {
+			return nil, err
+		}
+		w.DataType = w.Aggregate.DataType
+	} else {
+		err = s.windowFunction(e, &w)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := s.frame(e.Over, &w); err != nil {
+		return nil, err
+	}
+	of := append([]logical.Expr{w.filter}, w.args...)
+	if w.Aggregate != nil {
+		of = append(of, w.Aggregate.Arg)
+	}
+	if err := known(e.Place, e.Name, of...); err != nil {
+		return nil, err
+	}
+	*s.windows = append(*s.windows, w)
+	return &windowColumn{e.Place, len(*s.windows) - 1, w.DataType}, nil
+}
+
+// defined is a window with what the one says that it names.
+func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
+	if o.Name == "" {
+		return o, nil
+	}
+	for i, w := range s.named {
+		if w.Name != o.Name {
+			continue
+		}
+		base, err := (&scope{named: s.named[:i]}).defined(w.Window)
+		if err != nil {
+			return nil, err
+		}
+		out := *base
+		if len(o.PartitionBy) > 0 || len(o.OrderBy) > 0 && len(base.OrderBy) > 0 {
+			return nil, parse.Errorf(o.Place, o.Name, "says by what the rows are parted and sorted already").Instead("leave it out here")
+		}
+		if len(o.OrderBy) > 0 {
+			out.OrderBy = o.OrderBy
+		}
+		if o.Frame != "" {
+			out.Frame, out.From, out.To = o.Frame, o.From, o.To
+		}
+		return &out, nil
+	}
+	return nil, parse.Errorf(o.Place, o.Name, "is no window that is known").Instead("write WINDOW %s AS (PARTITION BY …) behind the tables", o.Name)
+}
+
+// window binds PARTITION BY and ORDER BY.
+func (s *scope) window(e *parse.Call, r *ranked) (err error) {
+	if r.partition, err = s.binds(e.Over.PartitionBy); err != nil {
+		return err
+	}
+	for _, o := range e.Over.OrderBy {
+		x, err := s.bind(o.Expr)
+		if err != nil {
+			return err
+		}
+		r.by, r.keys = append(r.by, settled(x)), append(r.keys, sortKey(0, o))
+	}
+	for _, x := range append(slices.Clone(r.partition), r.by...) {
+		if x.Type().Kind == table.JSON {
+			return parse.Errorf(logical.PlaceOf(x), "", "JSON has no order").Instead("cast it to text")
+		}
+	}
+	return known(e.Place, e.Name, append(slices.Clone(r.partition), r.by...)...)
+}
+
+// known refuses expressions in which there is a function that looks at several rows, or gives some, where its result is not known yet.
+func known(at parse.Place, word string, all ...logical.Expr) error {
+	for _, x := range all {
+		if x != nil && (has[*rankColumn](x) || has[*windowColumn](x) || has[*seriesColumn](x)) {
+			return parse.Errorf(at, word, "depends on a function with OVER, or on one that gives rows, whose results come later").Instead("select them in a query behind FROM")
+		}
+	}
+	return nil
+}
+
+func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
+	want, known := windowFunctions[e.Name]
+	switch {
+	case !known:
+		return parse.Errorf(e.Place, e.Name, "is no function that is known with OVER").Instead("there are row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist and the aggregates")
+	case len(e.Args) < want[0] || len(e.Args) > want[1] || e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil:
+		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", want[0], want[1])
+	}
+	if w.args, err = s.binds(e.Args); err != nil {
+		return err
+	}
+	whole := func(i int) error {
+		if len(w.args) <= i {
+			return nil
+		}
+		if !takes(table.Int64.Of(), w.args[i].Type()) {
+			return parse.Errorf(logical.PlaceOf(w.args[i]), "", "%s wants a whole number here", e.Name)
+		}
+		w.args[i], err = convert(w.args[i], table.Int64.Of())
+		return err
+	}
+	switch e.Name {
+	case "ntile":
+		w.DataType = table.Int32.Of()
+		return whole(0)
+	case "percent_rank", "cume_dist":
+		w.DataType = table.Float64.Of()
+		return nil
+	case "lag", "lead":
+		if len(w.args) == 3 {
+			if w.DataType, err = alike(e.Name, []*logical.Expr{&w.args[0], &w.args[2]}); err != nil {
+				return err
+			}
+		}
+	}
+	w.args[0] = settled(w.args[0])
+	w.DataType = w.args[0].Type()
+	return whole(1)
+}
+
+// frame binds the rows that a function looks at.
+func (s *scope) frame(o *parse.Window, w *overCall) error {
+	w.Frame = logical.Frame{Kind: o.Frame, From: logical.FrameBound{Unbounded: true, Column: -1}, To: logical.FrameBound{Unbounded: len(o.OrderBy) == 0, Column: -1}}
+	if o.Frame == "" { // all rows before this one, and its equals
+		w.Frame.Kind = "range"
+		return nil
+	}
+	for i, b := range []parse.Bound{o.From, o.To} {
+		edge := []*logical.FrameBound{&w.Frame.From, &w.Frame.To}[i]
+		*edge = logical.FrameBound{Unbounded: strings.HasPrefix(b.Kind, "unbounded"), Column: -1}
+		if edge.Unbounded && (b.Kind == "unbounded following") != (i == 1) {
+			return parse.Errorf(o.Place, b.Kind, "is the wrong end of a frame").Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING")
+		}
+		if b.By == nil {
+			continue
+		}
+		x, err := s.bind(b.By)
+		if err != nil {
+			return err
+		}
+		if o.Frame == "range" {
+			if len(w.by) != 1 {
+				return parse.Errorf(o.Place, o.Frame, "with a distance needs an ORDER BY of one expression").Instead("write ROWS")
+			}
+			op := "+"
+			if (b.Kind == "preceding") != w.keys[0].Descending {
+				op = "-"
+			}
+			at, err := arithmetic(b.By.At(), op, w.by[0], x)
+			if err == nil {
+				at, err = ofKey(b.By.At(), at, w.by[0])
+			}
+			if err != nil {
+				return err
+			}
+			w.bounds[i] = at
+			continue
+		}
+		c, ok := x.(*logical.Const)
+		if !ok || c.Null() || !isInteger(c.DataType) || c.Value.Integers[0] < 0 {
+			return parse.Errorf(b.By.At(), parse.Print(b.By), "is no distance in rows").Instead("write a whole number")
+		}
+		if edge.Offset = min(c.Value.Integers[0], mostRows); b.Kind == "preceding" {
+			edge.Offset = -edge.Offset
+		}
+	}
+	return nil
+}
+
+// ofKey makes the bound of a range one of the type of its key.
+func ofKey(at parse.Place, bound, key logical.Expr) (logical.Expr, error) {
+	if key.Type().Kind == table.Date && bound.Type().Kind == table.Timestamp {
+		return nil, parse.Errorf(at, "", "a range of days has a distance in whole days").Instead("cast the key to timestamp")
+	}
+	if !takes(plain(key.Type()), bound.Type()) {
+		return nil, mismatch(at, "range", key, bound, "cast the distance")
+	}
+	return convert(bound, plain(key.Type()))
+}
+
+// windowsOver puts the steps above n that compute functions with OVER, and their columns into items. above makes expressions of the query ones over n.
+func windowsOver(n logical.Node, all []overCall, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+	if len(all) == 0 {
+		return n, nil
+	}
+	at := make([]logical.Expr, len(all))
+	for i := 0; i < len(all); {
+		// Those with the same window are one step.
+		spec, end := all[i].spec(), i+1
+		for end < len(all) && all[end].spec() == spec {
+			end++
+		}
+		p := &logical.Project{Input: n, Items: logical.Identity(n.Columns())}
+		over := &logical.Over{Place: all[i].ranked.Place, Input: p}
+		add := func(e logical.Expr) (int, error) { return projectColumn(p, e, above) }
+		var err error
+		if over.Partition, over.Keys, err = all[i].order(add); err != nil {
+			return nil, err
+		}
+		for _, w := range all[i:end] {
+			f, err := w.placed(add, p)
+			if err != nil {
+				return nil, err
+			}
+			over.Functions = append(over.Functions, f)
+		}
+		n = over
+		columns := logical.Identity(n.Columns())
+		for j := i; j < end; j++ {
+			at[j] = columns[len(p.Items)+j-i].Expr
+		}
+		i = end
+	}
+	for i := range items {
+		items[i].Expr = logical.Transform(items[i].Expr, func(e logical.Expr) (logical.Expr, bool) {
+			if c, ok := e.(*windowColumn); ok {
+				return at[c.index], true
+			}
+			return e, false
+		})
+	}
+	return n, nil
+}
+
+func (w *overCall) spec() string {
+	return logical.List(w.partition) + "|" + logical.List(w.by) + fmt.Sprint(w.keys)
+}
+
+// placed puts what a function needs into columns of p.
+func (w *overCall) placed(add func(logical.Expr) (int, error), p *logical.Project) (*logical.WindowFunction, error) {
+	f := w.WindowFunction
+	column := func(e logical.Expr) (logical.Expr, error) {
+		if e == nil {
+			return nil, nil //nolint:nilnil // count(*) has no argument
+		}
+		c, err := add(e)
+		if err != nil {
+			return nil, err
+		}
+		i := p.Items[c]
+		return &logical.Column{Place: logical.PlaceOf(e), Index: c, Name: i.Name, DataType: i.Type(), Optional: logical.Nullable(i.Expr)}, nil
+	}
+	for _, a := range w.args {
+		c, err := add(a)
+		if err != nil {
+			return nil, err
+		}
+		f.Args = append(f.Args, c)
+	}
+	var err error
+	if w.Aggregate != nil {
+		a := *w.Aggregate
+		if a.Arg, err = column(a.Arg); err == nil {
+			a.Filter, err = column(w.filter)
+		}
+		f.Aggregate = &a
+	}
+	for i, b := range w.bounds {
+		if b != nil && err == nil {
+			edge := []*logical.FrameBound{&f.Frame.From, &f.Frame.To}[i]
+			edge.Column, err = add(b)
+		}
+	}
+	return &f, err
+}

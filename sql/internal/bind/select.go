@@ -1,0 +1,329 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// selection is a SELECT that is being planned: what stands in its expressions until there are the steps for it.
+type selection struct {
+	*parse.Select
+	grouping
+	ranks   []ranked
+	windows []overCall
+	series  []*logical.TableFunction
+	asked   []subquery // of the result
+	inner   []subquery // of what is grouped
+	items   []logical.Item
+	visible int
+}
+
+// selected plans SELECT … FROM … WHERE … GROUP BY … HAVING …, with the columns that by wants behind the others.
+func (p *binder) selected(q *parse.Select, by []parse.Order) (logical.Node, order, error) {
+	var o order
+	q, err := windowed(q)
+	if err != nil {
+		return nil, o, err
+	}
+	n, s, err := p.from(q.From, q.Where)
+	if err != nil {
+		return nil, o, err
+	}
+	sel := &selection{Select: q}
+	sel.grouping.inner = s
+	s.refusing, s.asked = "an aggregate", &sel.inner
+	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series, asked: &sel.asked, named: q.Windows})
+	if err := sel.bind(s, outer); err != nil {
+		return nil, o, err
+	}
+	if o, sel.items, err = outer.ordered(by, sel.items); err != nil {
+		return nil, o, err
+	}
+	var first []int
+	for _, e := range q.On {
+		x, err := outer.item(e, sel.items[:sel.visible])
+		if err != nil {
+			return nil, o, err
+		}
+		at := sel.place(x)
+		if at == len(sel.items) {
+			sel.items = append(sel.items, logical.Item{Expr: x, Name: nameOf(e)})
+			o.added++
+		}
+		first = append(first, at)
+	}
+	n, above, err := sel.grouped(p, n, s, outer)
+	if err != nil {
+		return nil, o, err
+	}
+	if n, err = sel.computed(p, n, above); err != nil {
+		return nil, o, err
+	}
+	n = &logical.Project{Input: n, Items: sel.items}
+	switch {
+	case q.On != nil:
+		n = sel.first(n, o, by, first)
+	case q.Distinct && o.added > 0:
+		err = parse.Errorf(by[0].At(), parse.Print(by[0].Expr), "is no column of a SELECT DISTINCT").Instead("select it, or sort by what is selected")
+	case q.Distinct:
+		n, err = distinct(q.Place, n)
+	}
+	return n, o, err
+}
+
+// bind binds what is selected.
+func (sel *selection) bind(s, outer *scope) error {
+	for _, i := range sel.Items {
+		if star, ok := i.Expr.(*parse.Star); ok {
+			all, err := s.star(star)
+			if err != nil {
+				return err
+			}
+			sel.items = append(sel.items, all...)
+			continue
+		}
+		x, err := outer.bind(i.Expr)
+		if err != nil {
+			return err
+		}
+		name := i.Name
+		if name == "" {
+			name = nameOf(i.Expr)
+		}
+		sel.items = append(sel.items, logical.Item{Expr: settled(x), Name: name})
+	}
+	sel.visible = len(sel.items)
+	return nil
+}
+
+// grouped adds GROUP BY and HAVING. It returns what makes expressions over the tables ones over the result.
+func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logical.Node, func(logical.Expr) (logical.Expr, error), error) {
+	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
+	var having logical.Expr
+	var err error
+	if sel.Having != nil {
+		outer.ranks, outer.windows, outer.series = nil, nil, nil
+		if having, err = outer.condition(sel.Having, "HAVING"); err != nil {
+			return nil, nil, err
+		}
+	}
+	if sel.GroupBy == nil && len(sel.aggregates) == 0 && having == nil && !sel.marked {
+		return n, same, nil
+	}
+	s.refusing = "GROUP BY"
+	keys, sets, err := s.sets(sel.GroupBy, sel.items[:sel.visible])
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(sel.inner) > 0 {
+		var answers func(logical.Expr) logical.Expr
+		if n, answers, err = p.answered(n, sel.inner, same); err != nil {
+			return nil, nil, err
+		}
+		for i := range keys {
+			keys[i].Expr = answers(keys[i].Expr)
+		}
+		for _, a := range sel.aggregates {
+			a.Arg, a.Filter = answers(a.Arg), answers(a.Filter)
+		}
+	}
+	g := group(sel.Place, n, keys, sets, sel.aggregates)
+	if having == nil {
+		return g.Aggregate, g.above, nil
+	}
+	if having, err = g.above(having); err != nil {
+		return nil, nil, err
+	}
+	// The queries of HAVING are those of the whole result: it is joined with them here.
+	n, answers, err := p.answered(g.Aggregate, sel.asked, g.above)
+	if err != nil {
+		return nil, nil, err
+	}
+	sel.asked = nil
+	above := func(e logical.Expr) (logical.Expr, error) {
+		x, err := g.above(e)
+		return answers(x), err
+	}
+	return logical.WithFilter(n, []logical.Expr{answers(having)}), above, nil
+}
+
+// computed adds what the selected expressions need besides: queries, and functions over several rows.
+func (sel *selection) computed(p *binder, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+	var err error
+	if len(sel.asked) > 0 {
+		var answers func(logical.Expr) logical.Expr
+		if n, answers, err = p.answered(n, sel.asked, above); err != nil {
+			return nil, err
+		}
+		before := above
+		above = func(e logical.Expr) (logical.Expr, error) {
+			x, err := before(e)
+			return answers(x), err
+		}
+	}
+	for i := range sel.items {
+		if sel.items[i].Expr, err = above(sel.items[i].Expr); err != nil {
+			return nil, err
+		}
+	}
+	if n, err = numbered(n, sel.ranks, sel.items, above); err != nil {
+		return nil, err
+	}
+	if n, err = windowsOver(n, sel.windows, sel.items, above); err != nil {
+		return nil, err
+	}
+	return eachOf(n, sel.series, sel.items, above)
+}
+
+// place is that of the column which has an expression, or behind all of them.
+func (sel *selection) place(x logical.Expr) int {
+	if at := slices.IndexFunc(sel.items, func(i logical.Item) bool { return i.Expr.String() == x.String() }); at >= 0 {
+		return at
+	}
+	return len(sel.items)
+}
+
+// first leaves the first row, in the order of by, of those for which the columns of DISTINCT ON are equal.
+func (sel *selection) first(n logical.Node, o order, by []parse.Order, on []int) logical.Node {
+	r := &logical.Rank{Place: sel.Place, Input: n, Name: "row_number", Partition: on}
+	for i, key := range by {
+		r.Keys = append(r.Keys, sortKey(o.keys[i], key))
+	}
+	all := logical.Identity(r.Columns())
+	rows := logical.WithFilter(r, []logical.Expr{logical.BoolCall(sel.Place, "<=", all[len(all)-1].Expr, logical.Bigint(sel.Place, 1))})
+	return &logical.Project{Input: rows, Items: all[:len(all)-1]}
+}
+
+// nameOf is the name of a column that was given none.
+func nameOf(e parse.Expr) string {
+	switch e := e.(type) {
+	case *parse.Name:
+		return e.Parts[len(e.Parts)-1]
+	case *parse.Call:
+		return e.Name
+	case *parse.Exists:
+		return "exists"
+	case *parse.Array:
+		return "array"
+	case *parse.Subquery:
+		if s, ok := e.Query.Body.(*parse.Select); ok && len(s.Items) == 1 {
+			if s.Items[0].Name != "" {
+				return s.Items[0].Name
+			}
+			return nameOf(s.Items[0].Expr)
+		}
+	case *parse.Case:
+		if n := e.Else; n != nil {
+			if name := nameOf(n); name != "?column?" {
+				return name
+			}
+		}
+		return "case"
+	case *parse.Cast:
+		if name := nameOf(e.X); name != "?column?" {
+			return name
+		}
+		return e.Type.Name
+	}
+	return "?column?"
+}
+
+// item is an expression behind ORDER BY or DISTINCT ON: the number or the name of a result counts before a column.
+func (s *scope) item(e parse.Expr, items []logical.Item) (logical.Expr, error) {
+	if i, ok, err := ordinal(e, len(items)); ok || err != nil {
+		if err != nil {
+			return nil, err
+		}
+		return items[i].Expr, nil
+	}
+	if n, ok := e.(*parse.Name); ok && len(n.Parts) == 1 {
+		if i := slices.IndexFunc(items, func(i logical.Item) bool { return i.Name == n.Parts[0] }); i >= 0 {
+			return items[i].Expr, nil
+		}
+	}
+	x, err := s.bind(e)
+	if err != nil {
+		return nil, err
+	}
+	return settled(x), nil
+}
+
+// ordered finds the columns that a query is sorted by, and adds those that are not selected.
+func (s *scope) ordered(by []parse.Order, items []logical.Item) (o order, _ []logical.Item, err error) {
+	visible := len(items)
+	for _, key := range by {
+		if i, ok, err := ordinal(key.Expr, visible); ok || err != nil {
+			if err != nil {
+				return o, nil, err
+			}
+			o.keys = append(o.keys, i)
+			continue
+		}
+		if n, ok := key.Expr.(*parse.Name); ok && len(n.Parts) == 1 {
+			if i := slices.IndexFunc(items[:visible], func(i logical.Item) bool { return i.Name == n.Parts[0] }); i >= 0 {
+				o.keys = append(o.keys, i)
+				continue
+			}
+		}
+		x, err := s.item(key.Expr, items[:visible])
+		if err != nil {
+			return o, nil, err
+		}
+		i := slices.IndexFunc(items, func(i logical.Item) bool { return i.Expr.String() == x.String() })
+		if i < 0 {
+			i = len(items)
+			items = append(items, logical.Item{Expr: x, Name: nameOf(key.Expr)})
+			o.added++
+		}
+		o.keys = append(o.keys, i)
+	}
+	return o, items, nil
+}
+
+// arrayOfQuery is ARRAY(query), whose elements have the query's order.
+func (s *scope) arrayOfQuery(at parse.Place, q *parse.Query) (logical.Expr, error) {
+	if err := s.askable(at, "array"); err != nil {
+		return nil, err
+	}
+	n, err := s.p.placed(s, q)
+	if err != nil {
+		return nil, err
+	}
+	return s.elements(at, n)
+}
+
+// elements makes an array of the first column of n, in the order of the second one.
+func (s *scope) elements(at parse.Place, n logical.Node) (logical.Expr, error) {
+	columns := logical.Identity(n.Columns())
+	if len(columns) != 2 {
+		return nil, parse.Errorf(at, "array", "is made of a query with %d columns", len(columns)-1).Instead("select one")
+	}
+	if columns[0].Type().Kind == table.Array {
+		return nil, parse.Errorf(at, "array", "is made of arrays, which is not supported").Instead("select what is no array")
+	}
+	a := &logical.AggregateCall{Place: at, Name: "array_agg", OrderBy: []logical.SortKey{{Column: 1}}, DataType: table.ArrayOf(columns[0].Type())}
+	packArguments(a, columns[0].Expr, columns[1].Expr)
+	none := &logical.Const{Place: at, Value: table.NewVector(table.InTexts, 1), DataType: a.DataType}
+	none.Value.Texts[0] = "{}"
+	return &logical.Call{Place: at, Name: "coalesce", Args: []logical.Expr{s.ask(at, summed(at, n, a))[0], none}, DataType: a.DataType}, nil
+}
+
+// placed plans an inner query whose last column is the place of a row in its order.
+func (p *binder) placed(s *scope, q *parse.Query) (logical.Node, error) {
+	around, level := p.around, p.level
+	defer func() { p.around, p.level = around, level }()
+	p.around, p.level = s, s.level+1
+	n, err := p.query(q)
+	if err != nil {
+		return nil, err
+	}
+	sort, ok := n.(*logical.Sort)
+	if !ok {
+		sort = &logical.Sort{Place: q.Place, Input: n, Limit: -1, Visible: len(n.Columns())}
+	}
+	rows, number := numberRows(sort)
+	return &logical.Project{Input: rows, Items: append(logical.Identity(sort.Columns()), number)}, nil
+}

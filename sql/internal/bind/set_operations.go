@@ -1,0 +1,149 @@
+package bind
+
+import (
+	"fmt"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+func (p *binder) values(v *parse.Values) (logical.Node, error) {
+	n := &logical.Values{}
+	s := p.open(&scope{refusing: "VALUES"})
+	theirs := false
+	for _, row := range v.Rows {
+		out, err := s.binds(row)
+		if err != nil {
+			return nil, err
+		}
+		if len(n.Rows) > 0 && len(out) != len(n.Rows[0]) {
+			return nil, parse.Errorf(logical.PlaceOf(out[0]), "", "the row has %d values, and the first one has %d", len(out), len(n.Rows[0]))
+		}
+		for _, e := range out {
+			theirs = theirs || has[*outer](e)
+		}
+		n.Rows = append(n.Rows, out)
+	}
+	for i := range n.Rows[0] {
+		column := make([]*logical.Expr, len(n.Rows))
+		null := false
+		for j, row := range n.Rows {
+			column[j] = &row[i]
+		}
+		t, err := alike("VALUES", column)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range column {
+			null = null || logical.Nullable(*e)
+		}
+		n.Schema = append(n.Schema, table.Column{Name: fmt.Sprintf("column%d", i+1), Type: t, Optional: null})
+	}
+	if !theirs {
+		return n, nil
+	}
+	// What depends on another query is computed of a row without columns.
+	u := &logical.Union{}
+	for _, row := range n.Rows {
+		one := &logical.Project{Input: &logical.Values{Rows: [][]logical.Expr{{}}}}
+		for i, e := range row {
+			one.Items = append(one.Items, logical.Item{Expr: e, Name: n.Schema[i].Name})
+		}
+		u.Inputs = append(u.Inputs, one)
+	}
+	return u, nil
+}
+
+func (p *binder) combined(c *parse.Combined) (logical.Node, error) {
+	var inputs []logical.Node
+	for _, b := range []parse.Body{c.Left, c.Right} {
+		n, _, err := p.body(b, nil)
+		if err != nil {
+			return nil, err
+		}
+		inputs = append(inputs, n)
+	}
+	left, right := inputs[0].Columns(), inputs[1].Columns()
+	retyped(inputs[0], left, right)
+	retyped(inputs[1], right, left)
+	if len(left) != len(right) {
+		return nil, parse.Errorf(c.Place, c.Kind, "stands between queries with %d and %d columns", len(left), len(right)).Instead("select as many in both")
+	}
+	sides := [2]*logical.Project{{Input: inputs[0]}, {Input: inputs[1]}}
+	for i := range left {
+		t, ok := common(left[i].Type, right[i].Type)
+		if !ok {
+			return nil, parse.Errorf(c.Place, c.Kind, "has a %s in column %d on the left, and a %s on the right", left[i].Type, i+1, right[i].Type).Instead("cast one of them")
+		}
+		for side, from := range []table.Column{left[i], right[i]} {
+			x, err := as(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)
+			if err != nil {
+				return nil, err
+			}
+			sides[side].Items = append(sides[side].Items, logical.Item{Expr: x, Name: left[i].Name})
+		}
+	}
+	switch {
+	case c.Kind != "union":
+		return sharedRows(c, sides)
+	case c.All:
+		return &logical.Union{Inputs: []logical.Node{sides[0], sides[1]}}, nil
+	}
+	return distinct(c.Place, &logical.Union{Inputs: []logical.Node{sides[0], sides[1]}})
+}
+
+// retyped gives the texts without a type that a query selects those of the other query's columns, if they are such.
+func retyped(n logical.Node, own, other []table.Column) {
+	p, ok := n.(*logical.Project)
+	if !ok || len(own) != len(other) {
+		return
+	}
+	for i := range own {
+		if c, ok := p.Items[i].Expr.(*logical.Const); ok && c.Untyped && own[i].Type.Kind == table.Text {
+			bare := *c
+			if bare.DataType = (table.Type{}); c.Null() {
+				bare.Value = table.NewVector(table.InTexts, 1)
+				bare.Value.SetNull(0, 1)
+			}
+			if x, err := as(&bare, other[i].Type); err == nil {
+				p.Items[i].Expr, own[i].Type = x, other[i].Type
+			}
+		}
+	}
+}
+
+// sharedRows is INTERSECT and EXCEPT: rows are grouped, and those of both sides counted. With ALL the first row of several equal ones on one side
+// meets the first one on the other, and so on.
+func sharedRows(c *parse.Combined, sides [2]*logical.Project) (logical.Node, error) {
+	width := len(sides[0].Items)
+	u := &logical.Union{}
+	for i, side := range sides {
+		var n logical.Node = side
+		if c.All {
+			r := &logical.Rank{Place: c.Place, Input: n, Name: "row_number"}
+			for k := range width {
+				r.Partition = append(r.Partition, k)
+			}
+			n = r
+		}
+		u.Inputs = append(u.Inputs, &logical.Project{Input: n, Items: append(logical.Identity(n.Columns()), logical.Item{Expr: boolean(c.Place, i == 0), Name: "left"})})
+	}
+	keys, err := distinct(c.Place, u)
+	if err != nil {
+		return nil, err
+	}
+	g, all := keys.(*logical.Aggregate), logical.Identity(u.Columns())
+	left := all[len(all)-1].Expr
+	g.Keys = all[:len(all)-1]
+	mine, theirs := counted(c.Place, nil), counted(c.Place, nil)
+	mine.Filter, theirs.Filter = left, logical.BoolCall(c.Place, "not", left)
+	g.Aggregates = []*logical.AggregateCall{mine, theirs}
+	counts, op := logical.Identity(g.Columns())[len(g.Keys):], ">"
+	if c.Kind == "except" {
+		op = "="
+	}
+	zero := logical.Bigint(c.Place, 0)
+	rows := logical.WithFilter(g, []logical.Expr{logical.BoolCall(c.Place, ">", counts[0].Expr, zero), logical.BoolCall(c.Place, op, counts[1].Expr, zero)})
+	return &logical.Project{Input: rows, Items: logical.Identity(g.Columns())[:width]}, nil
+}

@@ -1,0 +1,247 @@
+package bind
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// series are the functions that give rows. The columns of some depend on their arguments.
+var series = map[string]bool{"generate_series": true, "range": true, "unnest": true, "regexp_split_to_table": true, "string_to_table": true, "generate_subscripts": true,
+	"jsonb_array_elements": true, "jsonb_array_elements_text": true, "jsonb_each": true, "jsonb_each_text": true, "jsonb_object_keys": true, "regexp_matches": true}
+
+// newSeries binds one.
+func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*logical.TableFunction, error) {
+	out := &logical.TableFunction{Name: name, Args: args}
+	column := func(name string, t table.Type) {
+		out.Columns = append(out.Columns, table.Column{Name: name, Type: t, Optional: true})
+	}
+	wants := func(kinds ...table.Kind) error {
+		for i := range args {
+			if len(args) > len(kinds) || !takes(kinds[i].Of(), args[i].Type()) {
+				return parse.Errorf(at, name, "does not take (%s)", typesOf(args)).Instead("write %s(%s)", name, kindNames(kinds))
+			}
+			var err error
+			if args[i], err = convert(args[i], kinds[i].Of()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	few := func(least int) error {
+		if len(args) < least {
+			return parse.Errorf(at, name, "has %d arguments", len(args)).Instead("write %d at least", least)
+		}
+		return nil
+	}
+	switch name {
+	case "generate_series", "range":
+		if err := few(2); err != nil || len(args) > 3 {
+			if err == nil {
+				err = parse.Errorf(at, name, "has %d arguments", len(args)).Instead("write the first number, the last one, and the step")
+			}
+			return nil, err
+		}
+		t, ok := common(args[0].Type(), args[1].Type())
+		if t.Kind == 0 || t.Kind == table.Date {
+			t = table.Timestamp.Of()
+		}
+		step := t.Kind
+		switch {
+		case ok && isTime(t):
+			if step = table.Interval; len(args) < 3 {
+				return nil, parse.Errorf(at, name, "has no step between two times").Instead("write %s(from, to, INTERVAL '1 day')", name)
+			}
+		case ok && isNumber(t):
+			if len(args) == 3 {
+				t, ok = common(t, args[2].Type())
+			}
+			if t = plain(t); numeric[t.Kind] > 4 {
+				t = table.Decimal.Of()
+			}
+			step = t.Kind
+		}
+		if !ok || step == t.Kind && !isNumber(t) {
+			return nil, parse.Errorf(at, name, "does not take (%s)", typesOf(args)).Instead("write two numbers, or two times and an interval")
+		}
+		column(name, t)
+		return out, wants([]table.Kind{t.Kind, t.Kind, step}[:len(args)]...)
+	case "unnest":
+		if err := few(1); err != nil {
+			return nil, err
+		}
+		for i, a := range args {
+			if a.Type().Kind != table.Array {
+				return nil, parse.Errorf(at, name, "takes arrays, and this is a %s", typeName(args[i]))
+			}
+			column(name, *a.Type().Element)
+		}
+		return out, nil
+	case "generate_subscripts":
+		if len(args) < 2 || args[0].Type().Kind != table.Array {
+			return nil, parse.Errorf(at, name, "does not take (%s)", typesOf(args)).Instead("write generate_subscripts(array, 1)")
+		}
+		column(name, table.Int32.Of())
+		args = args[1:]
+		return out, wants(table.Int32, table.Bool)
+	case "regexp_split_to_table", "string_to_table":
+		column(name, table.Text.Of())
+		return out, first(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
+	case "regexp_matches":
+		column(name, table.ArrayOf(table.Text.Of()))
+		return out, first(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
+	case "jsonb_array_elements":
+		column("value", table.JSON.Of())
+	case "jsonb_array_elements_text":
+		column("value", table.Text.Of())
+	case "jsonb_object_keys":
+		column(name, table.Text.Of())
+	case "jsonb_each", "jsonb_each_text":
+		column("key", table.Text.Of())
+		column("value", map[bool]table.Type{true: table.JSON.Of(), false: table.Text.Of()}[name == "jsonb_each"])
+	}
+	return out, first(few(1), func() error { return wants(table.JSON) })
+}
+
+func first(err error, next func() error) error {
+	if err != nil {
+		return err
+	}
+	return next()
+}
+
+func typesOf(args []logical.Expr) string {
+	var all []string
+	for _, a := range args {
+		all = append(all, typeName(a))
+	}
+	return strings.Join(all, ", ")
+}
+
+func kindNames(kinds []table.Kind) string {
+	var all []string
+	for _, k := range kinds {
+		all = append(all, k.String())
+	}
+	return strings.Join(all, ", ")
+}
+
+// plainly reads TUMBLE(clicks, at, …) as TUMBLE(TABLE clicks, DESCRIPTOR(at), …).
+func plainly(f *parse.Function) *parse.Function {
+	if len(f.Args) < 2 {
+		return f
+	}
+	t, isTable := f.Args[0].Expr.(*parse.Name)
+	c, isColumn := f.Args[1].Expr.(*parse.Name)
+	if !isTable || !isColumn {
+		return f
+	}
+	out := *f
+	out.Args = slices.Clone(f.Args)
+	out.Args[0] = parse.Arg{Table: &parse.Table{Place: t.Place, Name: t.Parts}}
+	out.Args[1] = parse.Arg{Columns: c.Parts}
+	return &out
+}
+
+// function plans one that stands in place of a table.
+func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
+	if slices.Contains(logical.WindowNames[:], f.Name) || f.Name == "session" {
+		return p.windows(plainly(f))
+	}
+	s := p.open(&scope{refusing: "a table function"})
+	var args []parse.Expr
+	for _, a := range f.Args {
+		if a.Expr == nil || a.Name != "" {
+			return nil, nil, parse.Errorf(f.Place, f.Name, "takes only values")
+		}
+		args = append(args, a.Expr)
+	}
+	e := &logical.ProjectSet{Place: f.Place, Input: &logical.Values{Rows: [][]logical.Expr{{}}}, Ordinality: f.Numbered}
+	name := f.Alias
+	if name.Name == "" {
+		name.Name = f.Name
+	}
+	values, err := s.binds(args)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !series[f.Name] { // a function with one row
+		x, err := s.call(&parse.Call{Place: f.Place, Name: f.Name, Args: args})
+		if err != nil {
+			return nil, nil, err
+		}
+		return called(f.Place, &logical.Project{Input: e.Input, Items: []logical.Item{{Expr: settled(x), Name: f.Name}}}, name)
+	}
+	of, err := s.newSeries(f.Place, f.Name, values)
+	if err != nil {
+		return nil, nil, err
+	}
+	e.Functions = []*logical.TableFunction{of}
+	if len(of.Columns) == 1 && f.Alias.Name != "" && f.Alias.Columns == nil {
+		name.Columns = []string{f.Alias.Name} // as PostgreSQL names the one column
+	}
+	return called(f.Place, e, name)
+}
+
+// seriesColumn stands for what a function with rows gives behind SELECT.
+type seriesColumn struct {
+	parse.Place
+	index int
+	of    table.Type
+}
+
+func (c *seriesColumn) Type() table.Type { return c.of }
+func (c *seriesColumn) String() string   { return fmt.Sprintf("series %d", c.index) }
+
+// rowsOf binds a function with rows behind SELECT.
+func (s *scope) rowsOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	if s.series == nil {
+		return nil, parse.Errorf(e.Place, e.Name, "gives rows, and stands behind SELECT or FROM").Instead("write it behind FROM")
+	}
+	of, err := s.newSeries(e.Place, e.Name, args)
+	if err != nil {
+		return nil, err
+	}
+	if len(of.Columns) != 1 {
+		return nil, parse.Errorf(e.Place, e.Name, "gives %d columns", len(of.Columns)).Instead("write it behind FROM")
+	}
+	if err := known(e.Place, e.Name, of.Args...); err != nil {
+		return nil, err
+	}
+	*s.series = append(*s.series, of)
+	return &seriesColumn{e.Place, len(*s.series) - 1, of.Columns[0].Type}, nil
+}
+
+// eachOf puts the step above n that gives the rows of functions behind SELECT, and their columns into items.
+func eachOf(n logical.Node, all []*logical.TableFunction, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+	if len(all) == 0 {
+		return n, nil
+	}
+	e, width := &logical.ProjectSet{Input: n}, len(n.Columns())
+	for _, s := range all {
+		c := *s
+		c.Args = nil
+		for _, a := range s.Args {
+			x, err := above(a)
+			if err != nil {
+				return nil, err
+			}
+			c.Args = append(c.Args, x)
+		}
+		e.Functions = append(e.Functions, &c)
+	}
+	columns := logical.Identity(e.Columns())
+	for i := range items {
+		items[i].Expr = logical.Transform(items[i].Expr, func(e logical.Expr) (logical.Expr, bool) {
+			if c, ok := e.(*seriesColumn); ok {
+				return columns[width+c.index].Expr, true
+			}
+			return e, false
+		})
+	}
+	return e, nil
+}

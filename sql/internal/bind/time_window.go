@@ -1,0 +1,105 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// maxWindows is how many windows a row may be in.
+const maxWindows = 10_000
+
+// windows plans TUMBLE(TABLE t, DESCRIPTOR(time), size), HOP(…, step, size) and CUMULATE(…, step, size).
+func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
+	kind := slices.Index(logical.WindowNames[:], f.Name)
+	if kind < 0 && f.Name != "session" {
+		return nil, nil, parse.Errorf(f.Place, f.Name, "is no table function that is supported").Instead("there are TUMBLE, HOP, CUMULATE and SESSION")
+	}
+	names := []string{"data", "timecol", "size"}
+	switch {
+	case kind < 0:
+		names = []string{"data", "timecol", "gap", "partition"}
+	case logical.WindowKind(kind) == logical.Hop:
+		names = []string{"data", "timecol", "slide", "size"}
+	case logical.WindowKind(kind) == logical.Cumulate:
+		names = []string{"data", "timecol", "step", "size"}
+	}
+	args := map[string]*parse.Arg{}
+	for i := range f.Args {
+		a := &f.Args[i]
+		name := a.Name
+		if name == "" && i < len(names) {
+			name = names[i]
+		}
+		if !slices.Contains(names, name) {
+			return nil, nil, parse.Errorf(f.Place, f.Name, "has an argument %d that is not supported", i+1).Instead("there are %s", names)
+		}
+		args[name] = a
+	}
+	for _, name := range names {
+		a := args[name]
+		if name == "partition" {
+			continue // without it all rows are one
+		}
+		if a == nil || name == "data" && a.Table == nil || name == "timecol" && len(a.Columns) != 1 || len(names) > 2 && slices.Index(names, name) > 1 && a.Expr == nil {
+			return nil, nil, parse.Errorf(f.Place, f.Name, "lacks its argument %s", name).Instead("write one such as TUMBLE(TABLE name, DESCRIPTOR(time), INTERVAL '10' SECOND)")
+		}
+	}
+	in, s, err := p.relation(args["data"].Table)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := s.column(&parse.Name{Place: f.Place, Parts: args["timecol"].Columns})
+	if err != nil {
+		return nil, nil, err
+	}
+	if c.DataType.Kind != table.Timestamp && c.DataType.Kind != table.Instant {
+		return nil, nil, parse.Errorf(f.Place, c.Name, "is a %s, and windows go by a timestamp", c.DataType).Instead("cast it in a query: TABLE (SELECT …)")
+	}
+	if kind < 0 {
+		n := &logical.SessionWindow{Place: f.Place, Input: in, Column: c.Index}
+		if by := args["partition"]; by != nil {
+			for _, name := range by.Columns {
+				key, err := s.column(&parse.Name{Place: f.Place, Parts: []string{name}})
+				if err != nil {
+					return nil, nil, err
+				}
+				n.Partition = append(n.Partition, key.Index)
+			}
+		}
+		if n.Gap, err = length(args["gap"].Expr); err != nil {
+			return nil, nil, err
+		}
+		return called(f.Place, n, f.Alias)
+	}
+	n := &logical.TimeWindow{Place: f.Place, Input: in, Kind: logical.WindowKind(kind), Column: c.Index}
+	if n.Size, err = length(args["size"].Expr); err != nil {
+		return nil, nil, err
+	}
+	n.Step = n.Size
+	if len(names) > 3 {
+		if n.Step, err = length(args[names[2]].Expr); err != nil {
+			return nil, nil, err
+		}
+	}
+	if n.Step > n.Size || n.Kind == logical.Cumulate && n.Size%n.Step != 0 || n.Size/n.Step > maxWindows {
+		return nil, nil, parse.Errorf(f.Place, f.Name, "has a size of %s and a step of %s", table.Span{Micros: n.Size}, table.Span{Micros: n.Step}).
+			Instead("write the step first, and a size that is a multiple of it, up to %d times", maxWindows)
+	}
+	return called(f.Place, n, f.Alias)
+}
+
+// length reads an interval of one length, in microseconds.
+func length(e parse.Expr) (int64, error) {
+	x, err := (&scope{refusing: "a window"}).bind(e)
+	if err != nil {
+		return 0, err
+	}
+	c, ok := x.(*logical.Const)
+	if !ok || c.Null() || c.DataType.Kind != table.Interval || c.Value.Intervals[0].Months != 0 || c.Value.Intervals[0].Order() <= 0 {
+		return 0, parse.Errorf(e.At(), parse.Print(e), "is no length of a window").Instead("write one such as INTERVAL '10' SECOND, without months")
+	}
+	return c.Value.Intervals[0].Order(), nil
+}

@@ -1,0 +1,166 @@
+package bind
+
+import (
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// numeric are the kinds of numbers, each of which takes those before it.
+var numeric = map[table.Kind]int{table.Int16: 1, table.Int32: 2, table.Int64: 3, table.Decimal: 4, table.Float32: 5, table.Float64: 6}
+
+func isNumber(t table.Type) bool  { return numeric[t.Kind] > 0 }
+func isInteger(t table.Type) bool { n := numeric[t.Kind]; return n > 0 && n <= 3 }
+func isTime(t table.Type) bool {
+	return t.Kind == table.Date || t.Kind == table.Timestamp || t.Kind == table.Instant
+}
+
+// common is the type that the values of two types can both have without being asked for: of operators, CASE, UNION.
+func common(a, b table.Type) (table.Type, bool) {
+	switch {
+	case a.Equal(b) || b.Kind == 0:
+		return a, true
+	case a.Kind == 0:
+		return b, true
+	case isNumber(a) && isNumber(b):
+		switch x, y := numeric[a.Kind], numeric[b.Kind]; {
+		case a.Kind == table.Decimal && b.Kind == table.Decimal:
+			return table.Decimal.Of(), true // each value keeps its digits
+		case x > 4 && y > 4 || x <= 4 && y <= 4:
+			if x < y {
+				a = b
+			}
+			return table.Type{Kind: a.Kind}, true
+		default:
+			return table.Float64.Of(), true // a Float32 beside an integer, too
+		}
+	case a.Kind == table.Array && b.Kind == table.Array:
+		element, ok := common(*a.Element, *b.Element)
+		return table.ArrayOf(element), ok
+	case isTime(a) && isTime(b):
+		return max(a.Kind, b.Kind).Of(), true // a day is its midnight, a clock one in UTC
+	}
+	return table.Type{}, false
+}
+
+// takes reports whether a value of type from is one of type to without being asked for.
+func takes(to, from table.Type) bool {
+	c, ok := common(to, from)
+	return ok && (c.Kind == to.Kind || to.Kind == table.Float32 && numeric[from.Kind] > 0 && numeric[from.Kind] < 5)
+}
+
+// as makes an expression one of a type that it can have. Constants are converted here, and texts read.
+func as(e logical.Expr, t table.Type) (logical.Expr, error) {
+	from := e.Type()
+	if from.Equal(t) {
+		return e, nil
+	}
+	c, ok := e.(*logical.Const)
+	if !ok {
+		return &logical.Call{Place: logical.PlaceOf(e), Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil
+	}
+	to := &logical.Const{Place: c.Place, Value: table.NewVector(t.Kind.Store(), 1), DataType: t}
+	switch {
+	case t.Kind.Store() == 0:
+		return nil, parse.Errorf(c.Place, "", "a constant of type %s is not supported", t)
+	case c.Null():
+		to.Value.SetNull(0, 1)
+		return to, nil
+	case from.Kind == 0 || isNumber(from) && isNumber(t) && numeric[from.Kind] < numeric[t.Kind]:
+		text := ""
+		if from.Kind == 0 {
+			text = c.Value.Texts[0]
+		} else {
+			text = c.Value.Text(from, 0)
+		}
+		if err := to.Value.SetText(t, 0, text); err != nil {
+			return nil, parse.Errorf(c.Place, "", "%v", err)
+		}
+		return to, nil
+	}
+	return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil
+}
+
+// settled gives a type to what has none yet: it is a text.
+func settled(e logical.Expr) logical.Expr {
+	if e.Type().Kind != 0 {
+		return e
+	}
+	e, _ = as(e, table.Text.Of()) // each text is one
+	if c, ok := e.(*logical.Const); ok {
+		c.Untyped = true
+	}
+	return e
+}
+
+// castable reports whether CAST makes values of one type those of another.
+func castable(from, to table.Kind) bool {
+	text := func(k table.Kind) bool { return k == table.Text }
+	switch {
+	case from == table.Array || to == table.Array:
+		return from == to || text(from) || text(to)
+	case from == table.JSON && (numeric[to] > 0 || to == table.Bool):
+		return true
+	case from == to || text(from) || text(to):
+		return from.Store() != 0 && to.Store() != 0
+	case numeric[from] > 0 && numeric[to] > 0:
+		return true
+	case from == table.Bool || to == table.Bool:
+		return from == table.Int32 || to == table.Int32
+	case from == table.Timestamp || from == table.Instant:
+		return to == table.Date || to == table.Timestamp || to == table.Instant || to == table.TimeOfDay
+	case from == table.Date:
+		return to == table.Timestamp || to == table.Instant
+	case from == table.TimeOfDay:
+		return to == table.Interval
+	}
+	return false
+}
+
+var typeNames = map[string]table.Kind{
+	"boolean": table.Bool, "bool": table.Bool, "smallint": table.Int16, "int2": table.Int16, "integer": table.Int32, "int": table.Int32, "int4": table.Int32,
+	"bigint": table.Int64, "int8": table.Int64, "real": table.Float32, "float4": table.Float32, "double precision": table.Float64, "double": table.Float64, "float8": table.Float64,
+	"float": table.Float64, "numeric": table.Decimal, "decimal": table.Decimal, "dec": table.Decimal, "text": table.Text, "string": table.Text, "varchar": table.Text,
+	"character varying": table.Text, "bytea": table.Bytes, "bytes": table.Bytes, "uuid": table.UUID, "date": table.Date, "time": table.TimeOfDay, "timestamp": table.Timestamp,
+	"timestamptz": table.Instant, "timestamp with time zone": table.Instant, "timestamp_ltz": table.Instant, "interval": table.Interval, "json": table.JSON, "jsonb": table.JSON,
+}
+
+// TypeOf is the type that is written.
+func TypeOf(t *parse.Type) (table.Type, error) { return typeOf(t) }
+
+// typeOf is the type that is written.
+func typeOf(t *parse.Type) (table.Type, error) {
+	k := typeNames[t.Name]
+	word := parse.Print(t)
+	if t.Name == "array" && len(t.Fields) == 1 {
+		element, err := typeOf(t.Fields[0].Type)
+		if err == nil && element.Kind == table.Array {
+			err = parse.Errorf(t.Place, word, "is an array of arrays, which is not supported").Instead("write an array of one dimension")
+		}
+		return table.ArrayOf(element), err
+	}
+	switch {
+	case k == 0 && (t.Name == "char" || t.Name == "character"):
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, as it is filled with blanks").Instead("write text")
+	case k == 0 && t.Name == "tinyint":
+		return table.Type{}, parse.Errorf(t.Place, word, "is no type of PostgreSQL").Instead("write smallint")
+	case k == 0 && len(t.Fields) > 0:
+		return table.Type{}, parse.Errorf(t.Place, word, "is a type that is not supported here")
+	case k == 0:
+		return table.Type{}, parse.Errorf(t.Place, word, "is no type that is known").Instead("write one such as bigint, numeric(12,2), text or timestamp")
+	case k == table.Decimal && len(t.Args) > 0:
+		d := table.Type{Kind: k, Digits: t.Args[0]}
+		if len(t.Args) > 1 {
+			d.Scale = t.Args[1]
+		}
+		if len(t.Args) > 2 || d.Digits < 1 || d.Digits > table.MaxDigits || d.Scale > d.Digits {
+			return d, parse.Errorf(t.Place, word, "has no such digits").Instead("write 1 to %d, and how many of them are behind the point", table.MaxDigits)
+		}
+		return d, nil
+	case k == table.Text && len(t.Args) > 0:
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, as longer texts would be cut off").Instead("write text, and left(…, %d) if they are to be", t.Args[0])
+	case len(t.Args) > 0 && !(isTime(k.Of()) && t.Args[0] >= 6):
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported: times have 6 digits behind the second").Instead("leave out the digits")
+	}
+	return k.Of(), nil
+}

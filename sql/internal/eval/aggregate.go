@@ -1,0 +1,355 @@
+package eval
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// Partial is what is known of an aggregate after some rows of a group. It goes through exchanges, and lies in state.
+type Partial struct {
+	// Rows is how many have counted: those with a value, or all for count(*).
+	Rows int64
+	// Of these one has the sum, or the least or greatest value, by its type. An interval is in Number, an integer in its lower half.
+	Number table.Number
+	Float  float64
+	Text   string
+	// Values are those that count once, packed, and were not counted yet.
+	Values []string
+}
+
+// The bits that tell which fields of a packed partial are not zero. Its rows are counted above them.
+const (
+	hasNumber = 1 << iota
+	hasFloat
+	hasText
+	hasValues
+	fieldBits = iota
+)
+
+// Append packs a partial.
+func (p *Partial) Append(b []byte) []byte {
+	float := math.Float64bits(p.Float)
+	has := hasNumber*Bit(p.Number != table.Number{}) | hasFloat*Bit(float != 0) | hasText*Bit(p.Text != "") | hasValues*Bit(len(p.Values) > 0)
+	if b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has)); has&hasNumber != 0 {
+		b = rowenc.AppendNumber(b, p.Number)
+	}
+	if has&hasFloat != 0 {
+		b = binary.LittleEndian.AppendUint64(b, float)
+	}
+	if has&hasText != 0 {
+		b = rowenc.AppendText(b, p.Text)
+	}
+	if has&hasValues != 0 {
+		b = binary.AppendUvarint(b, uint64(len(p.Values)))
+		for _, v := range p.Values {
+			b = rowenc.AppendText(b, v)
+		}
+	}
+	return b
+}
+
+// Read reads what append has written, and returns what is left behind it. Texts are parts of s, and the memory of Values is used again.
+func (p *Partial) Read(s string) string {
+	has := rowenc.Varint(&s)
+	p.Rows, p.Number, p.Float = has>>fieldBits, table.Number{}, 0
+	if p.Text != "" || len(p.Values) > 0 {
+		clear(p.Values)
+		p.Text, p.Values = "", p.Values[:0]
+	}
+	if has&hasNumber != 0 {
+		p.Number, s = rowenc.CutNumber(s)
+	}
+	if has&hasFloat != 0 {
+		p.Float, s = rowenc.CutFloat(s)
+	}
+	if has&hasText != 0 {
+		p.Text, s = rowenc.CutText(s)
+	}
+	if has&hasValues != 0 {
+		p.Values = Sized(p.Values, int(rowenc.Uvarint(&s)))
+		for i := range p.Values {
+			p.Values[i], s = rowenc.CutText(s)
+		}
+	}
+	return s
+}
+
+// AggregateFunction adds rows to partials.
+type AggregateFunction struct {
+	*logical.AggregateCall
+	ArgType table.Type // of count(*) it has no kind
+	Store   table.Store
+	Compare Comparator
+	want    int // how a better value compares with the one there is
+	Own     *steps
+	kept    [2]table.Vector // for the values of two partials
+}
+
+func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
+	g := &AggregateFunction{AggregateCall: a}
+	if a.Arg != nil {
+		g.ArgType = a.Arg.Type()
+		g.Store, g.Compare = g.ArgType.Kind.Store(), ComparatorOf(g.ArgType)
+	}
+	g.want = 1
+	if a.Name == "min" || a.Name == "bool_and" {
+		g.want = -1
+	}
+	if f := OwnKernel[a.Name]; f != nil {
+		g.Own = f(a)
+	} else if a.UDF != nil {
+		g.Own = a.UDF.Impl.(func(*logical.AggregateCall) *steps)(a)
+	}
+	return g
+}
+
+// AddAll adds rows to their groups. The partial of row i's group is at[i*step].
+func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32) error {
+	if a.Arg == nil {
+		for _, p := range at {
+			p.Rows++
+		}
+		return nil
+	}
+	sum := a.Name == "sum" || a.Name == "avg"
+	switch {
+	case a.Own != nil && a.Own.addAll != nil:
+		return a.Own.addAll(at, v, rows)
+	case v.Nulls != nil:
+	case a.Name == "count":
+		for _, p := range at {
+			p.Rows++
+		}
+		return nil
+	case sum && a.Store == table.InFloats:
+		for i, p := range at {
+			p.Rows++
+			p.Float += v.Floats[rows[i]]
+		}
+		return nil
+	case a.Own == nil && !sum && a.Store == table.InIntegers: // the least or the greatest
+		for i, p := range at {
+			if x := v.Integers[rows[i]]; p.Rows == 0 || cmp.Compare(x, int64(p.Number.Low)) == a.want {
+				p.Number.Low = uint64(x)
+			}
+			p.Rows++
+		}
+		return nil
+	case sum && a.Store == table.InNumbers:
+		for i, p := range at {
+			if err := p.AddNumber(&v.Numbers[rows[i]]); err != nil {
+				return err
+			}
+		}
+		return nil
+	case sum && a.Store == table.InIntegers:
+		for i, p := range at {
+			p.Rows++
+			addInteger(&p.Number, v.Integers[rows[i]])
+		}
+		return nil
+	}
+	for i, p := range at {
+		if row := int(rows[i]); !v.Null(row) {
+			if err := a.Add(p, v, row); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// AddNumber adds to a sum. One below 2¹²⁰ has room for a number of 64 bits within its 38 digits.
+func (p *Partial) AddNumber(x *table.Number) (err error) {
+	p.Rows++
+	if n := &p.Number; n.Scale == x.Scale && x.High == int64(x.Low)>>63 && uint64(n.High+1<<56) < 1<<57 {
+		addInteger(n, int64(x.Low))
+		return nil
+	}
+	p.Number, err = p.Number.Add(*x)
+	return err
+}
+
+// addInteger adds to the units of a number. 2⁶³ integers can't make it too large.
+func addInteger(n *table.Number, x int64) {
+	low, carry := bits.Add64(n.Low, uint64(x), 0)
+	n.Low = low
+	n.High += x>>63 + int64(carry)
+}
+
+// Add adds one value.
+func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) {
+	if a.Own != nil {
+		return a.Own.Add(p, v, i)
+	}
+	p.Rows++
+	switch a.Name {
+	case "count":
+	case "sum", "avg":
+		switch a.Store {
+		case table.InFloats:
+			p.Float += v.Floats[i]
+		case table.InIntegers:
+			addInteger(&p.Number, v.Integers[i])
+		default:
+			p.Number, err = p.Number.Add(v.Numbers[i])
+		}
+	default:
+		if p.Rows > 1 && a.Compare(v, i, a.Best(p), 0)*a.want <= 0 {
+			return nil
+		}
+		a.keep(p, v, i)
+	}
+	return err
+}
+
+// Best is the value that keep has kept, as a vector that is lent until the next call.
+func (a *AggregateFunction) Best(p *Partial) *table.Vector { return a.into(p, &a.kept[0]) }
+
+func (a *AggregateFunction) into(p *Partial, v *table.Vector) *table.Vector {
+	rowenc.Empty(v)
+	a.value(p, v, v.Grow(a.Store))
+	return v
+}
+
+// keep makes a value the one of p.
+func (a *AggregateFunction) keep(p *Partial, v *table.Vector, i int) {
+	switch a.Store {
+	case table.InBools:
+		p.Number = table.Number{}
+		if v.Bools[i] {
+			p.Number.Low = 1
+		}
+	case table.InIntegers:
+		p.Number.Low = uint64(v.Integers[i])
+	case table.InFloats:
+		p.Float = v.Floats[i]
+	case table.InTexts:
+		p.Text = strings.Clone(v.Texts[i]) // it may be a part of a file's block, or of many rows
+	case table.InNumbers:
+		p.Number = v.Numbers[i]
+	case table.InIntervals:
+		s := v.Intervals[i]
+		p.Number = table.Number{High: int64(s.Months)<<32 | int64(uint32(s.Days)), Low: uint64(s.Micros)}
+	}
+}
+
+// value sets row i to the value that keep has kept.
+func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
+	switch a.Store {
+	case table.InBools:
+		to.Bools[i] = p.Number.Low == 1
+	case table.InIntegers:
+		to.Integers[i] = int64(p.Number.Low)
+	case table.InFloats:
+		to.Floats[i] = p.Float
+	case table.InTexts:
+		to.Texts[i] = p.Text
+	case table.InNumbers:
+		to.Numbers[i] = p.Number
+	case table.InIntervals:
+		to.Intervals[i] = table.Span{Months: int32(p.Number.High >> 32), Days: int32(p.Number.High), Micros: int64(p.Number.Low)}
+	}
+}
+
+// Change adds a value to a sum, a mean or a count, or takes it off again; v is nil for count(*). Infinity and NaN would stay in a sum for good: they are counted apart,
+// in Number, for which sums of floats have no other use.
+func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, gone bool) error {
+	one := Partial{Rows: 1}
+	if v != nil {
+		one.Rows = 0
+		if err := a.Add(&one, v, i); err != nil {
+			return err
+		}
+	}
+	switch f := one.Float; {
+	case math.IsNaN(f):
+		one.Float, one.Number.High = 0, 1
+	case math.IsInf(f, 1):
+		one.Float, one.Number.Low = 0, 1
+	case math.IsInf(f, -1):
+		one.Float, one.Number.Scale = 0, 1
+	}
+	if gone {
+		one.Rows, one.Float = -one.Rows, -one.Float
+		if n := one.Number; a.Store == table.InFloats {
+			one.Number = table.Number{High: -n.High, Low: -n.Low, Scale: -n.Scale}
+		} else {
+			one.Number = n.Negative()
+		}
+	}
+	return a.Merge(p, &one)
+}
+
+// FloatValue is a sum of floats.
+func (p *Partial) FloatValue() float64 {
+	switch n := &p.Number; {
+	case n.High != 0 || n.Low != 0 && n.Scale != 0:
+		return math.NaN()
+	case n.Low != 0:
+		return math.Inf(1)
+	case n.Scale != 0:
+		return math.Inf(-1)
+	}
+	return p.Float
+}
+
+// Merge adds what is known of other rows.
+func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
+	switch {
+	case a.Name == "count":
+		p.Rows += other.Rows
+	case a.Name == "sum" || a.Name == "avg": // also of no rows, where some were taken back
+		p.Rows += other.Rows
+		p.Float += other.Float
+		if n := &p.Number; a.Store != table.InFloats {
+			p.Number, err = n.Add(other.Number)
+		} else { // see change
+			n.High, n.Low, n.Scale = n.High+other.Number.High, n.Low+other.Number.Low, n.Scale+other.Number.Scale
+		}
+	case other.Rows == 0:
+	case a.Own != nil:
+		err = a.Own.Merge(p, other)
+	default:
+		err = a.Add(p, a.into(other, &a.kept[1]), 0)
+		p.Rows += other.Rows - 1
+	}
+	return err
+}
+
+// Finish sets row i, which is the last one, to the result.
+func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err error) {
+	switch {
+	case a.Own != nil:
+		return a.Own.finish(p, to, i)
+	case a.Name == "count":
+		to.Integers[i] = p.Rows
+	case p.Rows == 0:
+		to.SetNull(i, i+1)
+	case a.Name == "sum" && a.DataType.Kind.Store() == table.InIntegers:
+		n, ok := p.Number.Integer()
+		if to.Integers[i] = n; !ok {
+			return Locate(&logical.Call{Place: a.Place}, outOf(a.DataType.Kind))
+		}
+	case a.Name == "sum" && a.DataType.Kind == table.Decimal:
+		to.Numbers[i] = p.Number
+	case a.Name == "sum" && a.DataType.Kind == table.Float32:
+		to.Floats[i] = float64(float32(p.FloatValue()))
+	case a.Name == "sum":
+		to.Floats[i] = p.FloatValue()
+	case a.Name == "avg" && a.DataType.Kind == table.Decimal:
+		to.Numbers[i], err = p.Number.Divide(table.NumberOf(p.Rows))
+	case a.Name == "avg":
+		to.Floats[i] = p.FloatValue() / float64(p.Rows)
+	default:
+		a.value(p, to, i)
+	}
+	return err
+}

@@ -1,0 +1,272 @@
+package eval
+
+import (
+	"errors"
+	"math"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"unsafe"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// steps are those of an aggregate that knows itself how rows are added. A value that comes to add is not NULL.
+type steps struct {
+	Add func(p *Partial, v *table.Vector, i int) error
+	// addAll, where it is set, is cheaper than add for each row.
+	addAll func(at []*Partial, v *table.Vector, rows []int32) error
+	Merge  func(p, other *Partial) error
+	// finish sets row i, and leaves p as it is.
+	finish func(p *Partial, to *table.Vector, i int) error
+}
+
+// OwnKernel are the aggregates with steps of their own.
+var OwnKernel = map[string]func(*logical.AggregateCall) *steps{
+	"var_samp": variance, "var_pop": variance, "stddev_samp": variance, "stddev_pop": variance, "bit_and": bits64, "bit_or": bits64, "bit_xor": bits64,
+	"string_agg": collect, "array_agg": collect, "jsonb_agg": collect, "jsonb_object_agg": collect, "percentile_cont": collect, "percentile_disc": collect, "mode": collect,
+	"first_value": extremeRow, "last_value": extremeRow, "any_value": extremeRow, "arg_min": extremeRow, "arg_max": extremeRow, "single": extremeRow,
+}
+
+// variance keeps the mean of the values in Float, and the sum of their squared distances from it in the bits of Number.Low.
+func variance(a *logical.AggregateCall) *steps {
+	squares := func(p *Partial) float64 { return math.Float64frombits(p.Number.Low) }
+	return &steps{
+		Add: func(p *Partial, v *table.Vector, i int) error {
+			x, sum := v.Floats[i], squares(p)
+			p.Rows++
+			before := x - p.Float
+			p.Float += before / float64(p.Rows)
+			p.Number.Low = math.Float64bits(sum + before*(x-p.Float))
+			return nil
+		},
+		Merge: func(p, other *Partial) error {
+			n, m := float64(p.Rows), float64(other.Rows)
+			d := other.Float - p.Float
+			p.Number.Low = math.Float64bits(squares(p) + squares(other) + d*d*n*m/(n+m))
+			p.Float += d * m / (n + m)
+			p.Rows += other.Rows
+			return nil
+		},
+		finish: func(p *Partial, to *table.Vector, i int) error {
+			n := p.Rows
+			if strings.HasSuffix(a.Name, "samp") {
+				n--
+			}
+			if n < 1 {
+				to.SetNull(i, i+1)
+				return nil
+			}
+			to.Floats[i] = squares(p) / float64(n)
+			if strings.HasPrefix(a.Name, "stddev") {
+				to.Floats[i] = math.Sqrt(to.Floats[i])
+			}
+			return nil
+		},
+	}
+}
+
+func bits64(a *logical.AggregateCall) *steps {
+	add := func(p *Partial, x uint64, rows int64) {
+		switch {
+		case p.Rows == 0:
+			p.Number.Low = x
+		case a.Name == "bit_and":
+			p.Number.Low &= x
+		case a.Name == "bit_or":
+			p.Number.Low |= x
+		default:
+			p.Number.Low ^= x
+		}
+		p.Rows += rows
+	}
+	return &steps{
+		Add:   func(p *Partial, v *table.Vector, i int) error { add(p, uint64(v.Integers[i]), 1); return nil },
+		Merge: func(p, other *Partial) error { add(p, other.Number.Low, other.Rows); return nil },
+		finish: func(p *Partial, to *table.Vector, i int) error {
+			if to.Integers[i] = int64(p.Number.Low); p.Rows == 0 {
+				to.SetNull(i, i+1)
+			}
+			return nil
+		},
+	}
+}
+
+// packs reads what the function pack has made of the values of a row.
+type packs struct {
+	types   []table.Type
+	sorted  bool
+	compare func(c *table.Chunk, a, b int32) int
+}
+
+func packsOf(a *logical.AggregateCall) packs {
+	keys := a.OrderBy
+	if a.Distinct && keys == nil { // so that the result is the same each time
+		keys = []logical.SortKey{{}}
+	}
+	return packs{types: a.ArgTypes, sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
+}
+
+func (p *packs) read(all ...string) table.Chunk {
+	b := rowenc.NewBuilder(p.types)
+	for _, row := range all {
+		b.Read(row, 0, len(p.types))
+		b.Rows++
+	}
+	return b.Take()
+}
+
+// extremeRow keeps the first row in an order, or the last one: the first value of that is the result.
+func extremeRow(a *logical.AggregateCall) *steps {
+	p, last := packsOf(a), a.Name == "last_value"
+	add := func(to *Partial, row string, rows int64) error {
+		c := p.read(row)
+		if (a.Name == "any_value" || a.Name == "arg_min" || a.Name == "arg_max") && (c.Columns[0].Null(0) || c.Columns[len(c.Columns)-1].Null(0)) {
+			return nil
+		}
+		if to.Rows += rows; to.Rows == rows {
+			to.Text = row
+			return nil
+		}
+		if a.Name == "single" {
+			return errSeveral(a.Place)
+		}
+		both := p.read(to.Text, row)
+		if order := p.compare(&both, 1, 0); order < 0 && !last || order >= 0 && last {
+			to.Text = row
+		}
+		return nil
+	}
+	return &steps{
+		Add:   func(to *Partial, v *table.Vector, i int) error { return add(to, v.Texts[i], 1) },
+		Merge: func(to, other *Partial) error { return add(to, other.Text, other.Rows) },
+		finish: func(from *Partial, to *table.Vector, i int) error {
+			if from.Rows == 0 {
+				to.SetNull(i, i+1)
+				return nil
+			}
+			c := p.read(from.Text)
+			if c.Columns[0].Null(0) {
+				to.SetNull(i, i+1)
+			} else {
+				Copy(a.DataType.Kind.Store(), to, i, &c.Columns[0], 0)
+			}
+			return nil
+		},
+	}
+}
+
+// collect keeps all rows, and computes the result of them in their order. A group may have a quarter of what the process may take.
+func collect(a *logical.AggregateCall) *steps {
+	most := int64(1 << 30)
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+		most = limit / 4
+	}
+	return CollectUpTo(a, most)
+}
+
+// CollectUpTo refuses groups whose values take more than some bytes, of which Number.Low counts those that are there.
+func CollectUpTo(a *logical.AggregateCall, most int64) *steps {
+	const each = int64(unsafe.Sizeof(""))
+	take := func(to *Partial, bytes int64) error {
+		if to.Number.Low += uint64(bytes); to.Number.Low > uint64(most) {
+			return parse.Errorf(a.Place, a.Name, "keeps all values of a group, and those of one take more than %d MB", most>>20).Instead("group by more columns, or leave out rows before")
+		}
+		return nil
+	}
+	p := packsOf(a)
+	skip := a.Name == "string_agg" || a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode" // NULLs
+	return &steps{
+		Add: func(to *Partial, v *table.Vector, i int) error {
+			row := v.Texts[i]
+			if skip && row[0] != 1 {
+				return nil
+			}
+			to.Rows, to.Values = to.Rows+1, append(to.Values, row)
+			return take(to, int64(len(row))+each)
+		},
+		Merge: func(to, other *Partial) error {
+			to.Rows, to.Values = to.Rows+other.Rows, append(to.Values, other.Values...)
+			return take(to, int64(other.Number.Low))
+		},
+		finish: func(from *Partial, to *table.Vector, i int) error {
+			if len(from.Values) == 0 {
+				to.SetNull(i, i+1)
+				return nil
+			}
+			c := p.read(from.Values...)
+			rows := AllRows(c.Rows)
+			if p.sorted {
+				slices.SortStableFunc(rows, func(x, y int32) int { return p.compare(&c, x, y) })
+			}
+			return collected(a, &c, rows, p.types[0], to, i)
+		},
+	}
+}
+
+// collected computes an aggregate of rows in their order.
+func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.Type, to *table.Vector, i int) error {
+	v := &c.Columns[0]
+	switch a.Name {
+	case "string_agg":
+		var b strings.Builder
+		for j, row := range rows {
+			if j > 0 && a.DirectArg != nil {
+				b.WriteString(a.DirectArg.Value.Texts[0])
+			}
+			if b.WriteString(v.Texts[row]); b.Len() > maxText {
+				return errors.New("the text becomes too long")
+			}
+		}
+		to.Texts[i] = b.String()
+	case "array_agg":
+		elements := make([]table.Element, len(rows))
+		for j, row := range rows {
+			if elements[j].Null = v.Null(int(row)); !elements[j].Null {
+				elements[j].Text = v.ElementText(t, int(row))
+			}
+		}
+		to.Texts[i] = table.ArrayText(elements)
+	case "jsonb_agg":
+		var b strings.Builder
+		for j, row := range rows {
+			b.WriteString([]string{"[", ", "}[min(j, 1)])
+			b.WriteString(orNull(v, int(row)))
+		}
+		to.Texts[i] = b.String() + "]"
+	case "jsonb_object_agg":
+		var o object
+		for _, row := range rows {
+			if v.Null(int(row)) {
+				return errors.New("a key of JSON cannot be NULL")
+			}
+			o.set(v.Texts[row], orNull(&c.Columns[1], int(row)))
+		}
+		to.Texts[i] = o.String()
+	case "percentile_cont":
+		at := a.DirectArg.Value.Floats[0] * float64(len(rows)-1)
+		low, high := v.Floats[rows[int(math.Floor(at))]], v.Floats[rows[int(math.Ceil(at))]]
+		to.Floats[i] = low + (high-low)*(at-math.Floor(at))
+	case "percentile_disc":
+		at := max(int(math.Ceil(a.DirectArg.Value.Floats[0]*float64(len(rows))))-1, 0)
+		Copy(t.Kind.Store(), to, i, v, int(rows[at]))
+	case "mode":
+		best, most := rows[0], 0
+		compare := ComparatorOf(t)
+		for j := 0; j < len(rows); {
+			end := j
+			for end < len(rows) && compare(v, int(rows[j]), v, int(rows[end])) == 0 {
+				end++
+			}
+			if end-j > most {
+				best, most = rows[j], end-j
+			}
+			j = end
+		}
+		Copy(t.Kind.Store(), to, i, v, int(best))
+	}
+	return nil
+}

@@ -1,0 +1,251 @@
+package eval
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/bits"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+var errRange = errors.New("a result is out of range")
+
+// outOf is the error of a number that its type does not hold.
+func outOf(t table.Kind) error {
+	return fmt.Errorf("%w for %s: cast to a wider type before", errRange, t)
+}
+
+// MaxOf is the greatest number of an integer type.
+func MaxOf(k table.Kind) int64 {
+	switch k {
+	case table.Int16:
+		return math.MaxInt16
+	case table.Int32:
+		return math.MaxInt32
+	}
+	return math.MaxInt64
+}
+
+func Fits(n int64, k table.Kind) bool { return n <= MaxOf(k) && n >= -MaxOf(k)-1 }
+
+// loopOf is the quick way for what queries do most, nil for the rest.
+func loopOf(e *logical.Call) loopFunc {
+	if len(e.Args) != 2 || e.Args[0].Type().Kind == table.Array || e.Args[0].Type().Kind.Store() != e.Args[1].Type().Kind.Store() {
+		return nil
+	}
+	store, op := e.Args[0].Type().Kind.Store(), e.Name
+	if meets[op] != nil {
+		switch store {
+		case table.InIntegers:
+			return func(a []*table.Vector, to *table.Vector, n int) bool {
+				compared(op, a[0].Integers, a[1].Integers, to.Bools[:n])
+				return true
+			}
+		case table.InTexts:
+			return func(a []*table.Vector, to *table.Vector, n int) bool {
+				compared(op, a[0].Texts, a[1].Texts, to.Bools[:n])
+				return true
+			}
+		}
+		return nil
+	}
+	switch {
+	case store == table.InNumbers && (op == "+" || op == "-" || op == "*"):
+		return func(a []*table.Vector, to *table.Vector, n int) bool {
+			return NumberLoop(op, a[0].Numbers, a[1].Numbers, to.Numbers[:n])
+		}
+	case store == table.InFloats && e.DataType.Kind == table.Float64 && (op == "+" || op == "-" || op == "*"):
+		return func(a []*table.Vector, to *table.Vector, n int) bool {
+			return floatLoop(op, a[0].Floats, a[1].Floats, to.Floats[:n])
+		}
+	case store == table.InIntegers && (op == "+" || op == "-" || op == "*") && (e.DataType.Kind == table.Int32 || e.DataType.Kind == table.Int64 || e.DataType.Kind == table.Int16):
+		limit := MaxOf(e.DataType.Kind)
+		return func(a []*table.Vector, to *table.Vector, n int) bool {
+			return integerLoop(op, a[0].Integers, a[1].Integers, to.Integers[:n], limit)
+		}
+	}
+	return nil
+}
+
+func floatLoop(op string, a, b, to []float64) bool {
+	a, b = a[:len(to)], b[:len(to)]
+	sum := 0.0 // infinite or NaN if a result is: then it may be an overflow
+	switch op {
+	case "+":
+		for i := range to {
+			to[i] = a[i] + b[i]
+			sum += 0 * to[i]
+		}
+	case "-":
+		for i := range to {
+			to[i] = a[i] - b[i]
+			sum += 0 * to[i]
+		}
+	case "*":
+		for i := range to {
+			to[i] = a[i] * b[i]
+			sum += 0 * to[i]
+		}
+	}
+	return sum == 0
+}
+
+// NumberLoop reports whether all numbers and results have had 64 bits at most.
+func NumberLoop(op string, a, b, to []table.Number) bool {
+	a, b = a[:len(to)], b[:len(to)]
+	if op == "*" {
+		for i := range to {
+			x, y := a[i].Low, b[i].Low
+			high, low := bits.Mul64(x, y)
+			high -= uint64(a[i].High)&y + uint64(b[i].High)&x // as signed numbers
+			if a[i].High != int64(x)>>63 || b[i].High != int64(y)>>63 || int64(high) != int64(low)>>63 {
+				return false
+			}
+			to[i] = table.Number{High: int64(high), Low: low, Scale: a[i].Scale + b[i].Scale}
+		}
+		return true
+	}
+	sign := int64(1 - 2*Bit(op == "-"))
+	for i := range to {
+		x, y, ok := aligned(&a[i], &b[i])
+		if !ok {
+			return false
+		}
+		x += sign * y
+		to[i] = table.Number{High: x >> 63, Low: uint64(x), Scale: max(a[i].Scale, b[i].Scale)}
+	}
+	return true
+}
+
+// integerLoop reports whether no result was out of range.
+func integerLoop(op string, a, b, to []int64, limit int64) bool {
+	a, b = a[:len(to)], b[:len(to)]
+	wrong := int64(0) // negative if one was
+	switch op {
+	case "+":
+		for i := range to {
+			r := a[i] + b[i]
+			wrong |= (a[i] ^ r) & (b[i] ^ r)
+			to[i] = r
+		}
+	case "-":
+		for i := range to {
+			r := a[i] - b[i]
+			wrong |= (a[i] ^ b[i]) & (a[i] ^ r)
+			to[i] = r
+		}
+	case "*":
+		for i := range to {
+			high, low := bits.Mul64(uint64(a[i]), uint64(b[i]))
+			high -= uint64(a[i]>>63)&uint64(b[i]) + uint64(b[i]>>63)&uint64(a[i]) // as signed numbers
+			if int64(high) != int64(low)>>63 {
+				wrong = -1
+			}
+			to[i] = int64(low)
+		}
+	}
+	if limit != math.MaxInt64 {
+		for _, r := range to {
+			wrong |= (limit - r) | (r + limit + 1)
+		}
+	}
+	return wrong >= 0
+}
+
+// IntegerOf computes one result.
+func IntegerOf(op string, a, b int64) (r int64, ok bool, err error) {
+	switch op {
+	case "+":
+		r = a + b
+		return r, (a^r)&(b^r) >= 0, nil
+	case "-":
+		r = a - b
+		return r, (a^b)&(a^r) >= 0, nil
+	case "*":
+		r = a * b
+		return r, a == 0 || r/a == b && !(a == -1 && b == math.MinInt64), nil
+	}
+	if b == 0 {
+		return 0, true, table.ErrZero
+	}
+	if op == "/" {
+		return a / b, !(a == math.MinInt64 && b == -1), nil
+	}
+	return a % b, true, nil
+}
+
+func floatOf(op string, a, b float64) (float64, error) {
+	r := 0.0
+	switch op {
+	case "+":
+		r = a + b
+	case "-":
+		r = a - b
+	case "*":
+		r = a * b
+	case "/":
+		if b == 0 {
+			return 0, table.ErrZero
+		}
+		r = a / b
+	case "^":
+		if a < 0 && b != math.Trunc(b) {
+			return 0, errors.New("a negative number has no such power")
+		}
+		if a == 0 && b < 0 {
+			return 0, errors.New("zero has no negative power")
+		}
+		r = math.Pow(a, b)
+	}
+	if math.IsInf(r, 0) && !math.IsInf(a, 0) && !math.IsInf(b, 0) {
+		return 0, outOf(table.Float64)
+	}
+	return r, nil
+}
+
+func NumberOf(op string, a, b table.Number) (table.Number, error) {
+	switch op {
+	case "+":
+		return a.Add(b)
+	case "-":
+		return a.Subtract(b)
+	case "*":
+		return a.Multiply(b)
+	case "/":
+		return a.Divide(b)
+	}
+	return a.Remainder(b)
+}
+
+// computes is for + - * / % ^ of two numbers.
+func computes(e *logical.Call) rowFunc {
+	op, kind := e.Name, e.DataType.Kind
+	switch kind.Store() {
+	case table.InFloats:
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			r, err := floatOf(op, a[0].Floats[i], a[1].Floats[i])
+			if kind == table.Float32 {
+				if r = float64(float32(r)); math.IsInf(r, 0) && !math.IsInf(a[0].Floats[i], 0) && !math.IsInf(a[1].Floats[i], 0) {
+					err = outOf(kind)
+				}
+			}
+			to.Floats[i] = r
+			return err
+		}
+	case table.InNumbers:
+		return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			to.Numbers[i], err = NumberOf(op, a[0].Numbers[i], a[1].Numbers[i])
+			return err
+		}
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		r, ok, err := IntegerOf(op, a[0].Integers[i], a[1].Integers[i])
+		if err == nil && (!ok || !Fits(r, kind)) {
+			err = outOf(kind)
+		}
+		to.Integers[i] = r
+		return err
+	}
+}

@@ -1,0 +1,123 @@
+package eval
+
+import (
+	"math"
+
+	"github.com/weirflow/weir/table"
+)
+
+// casts makes values of one type those of another, as PostgreSQL does.
+func casts(from, to table.Type) rowFunc {
+	switch {
+	case to.Kind == table.Text || to.Kind == table.JSON && from.Kind != table.Text:
+		return func(a []*table.Vector, out *table.Vector, i int) error {
+			out.Texts[i] = a[0].Text(from, i)
+			return nil
+		}
+	case from.Kind == table.Text || from.Kind == table.Array || from.Kind == table.JSON:
+		return func(a []*table.Vector, out *table.Vector, i int) error { return out.SetText(to, i, a[0].Texts[i]) }
+	}
+	switch to.Kind {
+	case table.Int16, table.Int32, table.Int64:
+		return toInteger(from, to.Kind)
+	case table.Float32, table.Float64:
+		return toFloat(from, to.Kind)
+	case table.Decimal:
+		return func(a []*table.Vector, out *table.Vector, i int) (err error) {
+			var n table.Number
+			switch from.Kind.Store() {
+			case table.InIntegers:
+				n = table.NumberOf(a[0].Integers[i])
+			case table.InFloats:
+				n, err = numberOfFloat(a[0].Floats[i], from.Kind)
+			default:
+				n = a[0].Numbers[i]
+			}
+			if err == nil {
+				n, err = n.Fit(to)
+			}
+			out.Numbers[i] = n
+			return err
+		}
+	case table.Bool:
+		return func(a []*table.Vector, out *table.Vector, i int) error {
+			out.Bools[i] = a[0].Integers[i] != 0
+			return nil
+		}
+	case table.Interval:
+		return func(a []*table.Vector, out *table.Vector, i int) error {
+			out.Intervals[i] = table.Span{Micros: a[0].Integers[i]}
+			return nil
+		}
+	}
+	return func(a []*table.Vector, out *table.Vector, i int) error {
+		n := a[0].Integers[i]
+		switch {
+		case from.Kind == table.Date:
+			n *= day
+		case to.Kind == table.Date:
+			n = FloorDiv(n, day)
+		case to.Kind == table.TimeOfDay:
+			n -= FloorDiv(n, day) * day
+		}
+		out.Integers[i] = n
+		return nil
+	}
+}
+
+func numberOfFloat(f float64, kind table.Kind) (table.Number, error) {
+	if math.IsNaN(f) || math.IsInf(f, 0) {
+		return table.Number{}, outOf(table.Decimal)
+	}
+	if kind == table.Float32 { // of which 6 digits are sure
+		v := table.Vector{Floats: []float64{f}}
+		return table.ParseNumber(v.Text(kind.Of(), 0))
+	}
+	return table.NumberOfFloat(f)
+}
+
+func toInteger(from table.Type, to table.Kind) rowFunc {
+	return func(a []*table.Vector, out *table.Vector, i int) error {
+		n, ok := int64(0), true
+		switch from.Kind.Store() {
+		case table.InBools:
+			if a[0].Bools[i] {
+				n = 1
+			}
+		case table.InIntegers:
+			n = a[0].Integers[i]
+		case table.InFloats:
+			f := math.RoundToEven(a[0].Floats[i])
+			n, ok = int64(f), f >= -1<<63 && f < 1<<63
+		case table.InNumbers:
+			n, ok = a[0].Numbers[i].Integer()
+		}
+		if out.Integers[i] = n; !ok || !Fits(n, to) {
+			return outOf(to)
+		}
+		return nil
+	}
+}
+
+func toFloat(from table.Type, to table.Kind) rowFunc {
+	return func(a []*table.Vector, out *table.Vector, i int) error {
+		f := 0.0
+		switch from.Kind.Store() {
+		case table.InIntegers:
+			f = float64(a[0].Integers[i])
+		case table.InFloats:
+			f = a[0].Floats[i]
+		case table.InNumbers:
+			f = a[0].Numbers[i].Float()
+		}
+		if to == table.Float32 {
+			narrow := float64(float32(f))
+			if math.IsInf(narrow, 0) && !math.IsInf(f, 0) {
+				return outOf(to)
+			}
+			f = narrow
+		}
+		out.Floats[i] = f
+		return nil
+	}
+}

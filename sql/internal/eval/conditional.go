@@ -1,0 +1,306 @@
+package eval
+
+import (
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// special are the functions for which NULL is an argument as others are, or that do not compute all of their arguments.
+var special = map[string]func(*logical.Call, bool) (Program, error){}
+
+func init() {
+	for name, f := range map[string]func(*logical.Call, bool) (Program, error){
+		"among": runtimeFilter, "and": both, "or": both, "is null": isNull, "is distinct from": distinct, "is not distinct from": distinct, "in": in,
+		"coalesce": coalesce, "greatest": extreme, "least": extreme, "nullif": nullif, "concat": concat, "single": single,
+	} {
+		special[name] = f
+	}
+}
+
+// both is AND and OR. The right side is computed only where the left one does not decide.
+func both(e *logical.Call, sent bool) (Program, error) {
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	decides := e.Name == "or" // the value that needs no other
+	out := output{store: table.InBools, sent: sent}
+	var open []int32
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		l, err := args[0](c, rows)
+		if err != nil {
+			return nil, err
+		}
+		rows, open = orAll(rows, c.Rows), open[:0]
+		for _, i := range rows {
+			if l.Null(int(i)) || l.Bools[i] != decides {
+				open = append(open, i)
+			}
+		}
+		to := out.of(c.Rows)
+		for _, i := range rows {
+			to.Bools[i] = decides
+		}
+		if len(open) == 0 {
+			return to, nil
+		}
+		r, err := args[1](c, open)
+		if err != nil {
+			return nil, err
+		}
+		for _, i := range open {
+			switch right := r.Null(int(i)); {
+			case !right && r.Bools[i] == decides:
+			case right || l.Null(int(i)):
+				to.SetNull(int(i), c.Rows)
+			default:
+				to.Bools[i] = !decides
+			}
+		}
+		return to, nil
+	}, nil
+}
+
+func isNull(e *logical.Call, sent bool) (Program, error) {
+	arg, err := Compile(e.Args[0], false)
+	if err != nil {
+		return nil, err
+	}
+	out := output{store: table.InBools, sent: sent}
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		v, err := arg(c, rows)
+		if err != nil {
+			return nil, err
+		}
+		to := out.of(c.Rows)
+		clear(to.Bools[:c.Rows])
+		copy(to.Bools, v.Nulls)
+		return to, nil
+	}, nil
+}
+
+func distinct(e *logical.Call, sent bool) (Program, error) {
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	compare := ComparatorOf(e.Args[0].Type())
+	out, same := output{store: table.InBools, sent: sent}, e.Name == "is not distinct from"
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		a, err := args[0](c, rows)
+		if err != nil {
+			return nil, err
+		}
+		b, err := args[1](c, rows)
+		if err != nil {
+			return nil, err
+		}
+		to := out.of(c.Rows)
+		return to, EachRow(rows, c.Rows, func(i int) error {
+			equal := a.Null(i) == b.Null(i) && (a.Null(i) || compare(a, i, b, i) == 0)
+			to.Bools[i] = equal == same
+			return nil
+		})
+	}, nil
+}
+
+// in is true if a value of the list is equal, and else NULL if one is, or the argument.
+func in(e *logical.Call, sent bool) (Program, error) {
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	t := e.Args[0].Type()
+	compare := ComparatorOf(t)
+	out := output{store: table.InBools, sent: sent}
+	known, null := constants(e.Args[1:], t)
+	vectors := make([]*table.Vector, len(args))
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		var err error
+		if vectors[0], err = args[0](c, rows); err != nil {
+			return nil, err
+		}
+		to := out.of(c.Rows)
+		if known != nil {
+			var key []byte
+			return to, EachRow(rows, c.Rows, func(i int) error {
+				if vectors[0].Null(i) {
+					to.SetNull(i, c.Rows)
+					return nil
+				}
+				key = rowenc.AppendKey(key[:0], t, vectors[0], i)
+				if to.Bools[i] = known[string(key)]; !to.Bools[i] && null {
+					to.SetNull(i, c.Rows)
+				}
+				return nil
+			})
+		}
+		for j, a := range args[1:] {
+			if vectors[j+1], err = a(c, rows); err != nil {
+				return nil, err
+			}
+		}
+		return to, EachRow(rows, c.Rows, func(i int) error {
+			to.Bools[i] = false
+			null := vectors[0].Null(i)
+			for _, v := range vectors[1:] {
+				switch {
+				case vectors[0].Null(i) || v.Null(i):
+					null = true
+				case compare(vectors[0], i, v, i) == 0:
+					to.Bools[i] = true
+					return nil
+				}
+			}
+			if null {
+				to.SetNull(i, c.Rows)
+			}
+			return nil
+		})
+	}, nil
+}
+
+// constants are the keys of a list in which all values are known; nil where one is not.
+func constants(list []logical.Expr, t table.Type) (known map[string]bool, null bool) {
+	known = map[string]bool{}
+	for _, e := range list {
+		c, ok := e.(*logical.Const)
+		if !ok {
+			return nil, false
+		}
+		if c.Null() {
+			null = true
+			continue
+		}
+		known[string(rowenc.AppendKey(nil, t, &c.Value, 0))] = true
+	}
+	return known, null
+}
+
+// coalesce computes each argument only for the rows in which those before are NULL.
+func coalesce(e *logical.Call, sent bool) (Program, error) {
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	store := e.DataType.Kind.Store()
+	out := output{store: store, sent: sent}
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		to := out.of(c.Rows)
+		rows = orAll(rows, c.Rows)
+		for _, a := range args {
+			v, err := a(c, rows)
+			if err != nil {
+				return nil, err
+			}
+			var open []int32
+			for _, i := range rows {
+				if v.Null(int(i)) {
+					open = append(open, i)
+				} else {
+					Copy(store, to, int(i), v, int(i))
+				}
+			}
+			if rows = open; len(rows) == 0 {
+				return to, nil
+			}
+		}
+		for _, i := range rows {
+			to.SetNull(int(i), c.Rows)
+		}
+		return to, nil
+	}, nil
+}
+
+// several computes all arguments, and has f make a value of each row's.
+func several(e *logical.Call, sent bool, f func(all []*table.Vector, to *table.Vector, i, n int) error) (Program, error) {
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	out := output{store: e.DataType.Kind.Store(), sent: sent}
+	vectors := make([]*table.Vector, len(args))
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		for i, a := range args {
+			var err error
+			if vectors[i], err = a(c, rows); err != nil {
+				return nil, err
+			}
+		}
+		to := out.of(c.Rows)
+		err := EachRow(rows, c.Rows, func(i int) error { return f(vectors, to, i, c.Rows) })
+		if err != nil {
+			return nil, Locate(e, err)
+		}
+		return to, nil
+	}, nil
+}
+
+// extreme is greatest and least, which pass over NULLs.
+func extreme(e *logical.Call, sent bool) (Program, error) {
+	compare, want := ComparatorOf(e.DataType), 1
+	if e.Name == "least" {
+		want = -1
+	}
+	store := e.DataType.Kind.Store()
+	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, n int) error {
+		var best *table.Vector
+		for _, v := range all {
+			if !v.Null(i) && (best == nil || compare(v, i, best, i)*want > 0) {
+				best = v
+			}
+		}
+		if best == nil {
+			to.SetNull(i, n)
+		} else {
+			Copy(store, to, i, best, i)
+		}
+		return nil
+	})
+}
+
+// single is the value that a query has given, unless there were several.
+func single(e *logical.Call, sent bool) (Program, error) {
+	store := e.DataType.Kind.Store()
+	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, n int) error {
+		if all[1].Integers[i] > 1 && !all[1].Null(i) {
+			return errSeveral(e.Place)
+		}
+		set(store, to, all[0], i, n)
+		return nil
+	})
+}
+
+// errSeveral is for a query that stands at a place for one value.
+func errSeveral(at parse.Place) error {
+	return parse.Errorf(at, "(", "begins a query that stands for one value, and has several rows").Instead("select an aggregate such as max(column), or write LIMIT 1")
+}
+
+func nullif(e *logical.Call, sent bool) (Program, error) {
+	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()
+	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, n int) error {
+		if all[0].Null(i) || !all[1].Null(i) && compare(all[0], i, all[1], i) == 0 {
+			to.SetNull(i, n)
+		} else {
+			Copy(store, to, i, all[0], i)
+		}
+		return nil
+	})
+}
+
+func concat(e *logical.Call, sent bool) (Program, error) {
+	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, _ int) error {
+		var b strings.Builder
+		for _, v := range all {
+			if !v.Null(i) {
+				b.WriteString(v.Texts[i])
+			}
+		}
+		to.Texts[i] = b.String()
+		return nil
+	})
+}

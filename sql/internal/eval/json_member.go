@@ -1,0 +1,47 @@
+package eval
+
+import (
+	"encoding/json"
+
+	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/table"
+)
+
+// member is what JSON has under a key, or at a place from 0 on, or from -1 backwards: as JSON, or as the text that it means. It is NULL where
+// there is nothing.
+func member(asText, byKey bool) rowFunc {
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		value, found := []byte(a[0].Texts[i]), []byte(nil)
+		if byKey {
+			key := a[1].Texts[i]
+			jsonvalue.EachMember(value, func(k string, v []byte) {
+				if k == key {
+					found = v // of equal keys the last counts
+				}
+			})
+		} else {
+			var list []json.RawMessage
+			at := a[1].Integers[i]
+			if json.Unmarshal(value, &list) == nil { // else it is no array, and has no elements
+				if at < 0 {
+					at += int64(len(list))
+				}
+				if at >= 0 && at < int64(len(list)) {
+					found = list[at]
+				}
+			}
+		}
+		text := string(found)
+		if found == nil || asText && text == "null" {
+			to.SetNull(i, len(to.Texts))
+			return nil
+		}
+		if asText {
+			if s, ok := jsonvalue.TextOf(found); ok {
+				text = s
+			}
+		}
+		to.Texts[i] = text
+		return nil
+	}
+}

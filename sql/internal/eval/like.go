@@ -1,0 +1,198 @@
+package eval
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// like matches a text with a pattern, in which % stands for any characters and _ for one.
+func like(e *logical.Call) (rowFunc, error) {
+	pattern, same := e.Args[1].(*logical.Const)
+	if same && pattern.Null() {
+		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // no row has one
+	}
+	escape := '\\'
+	if len(e.Args) > 2 {
+		c := e.Args[2].(*logical.Const)
+		if c.Null() {
+			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil
+		}
+		switch s := c.Value.Texts[0]; utf8.RuneCountInString(s) {
+		case 0:
+			escape = -1
+		case 1:
+			escape, _ = utf8.DecodeRuneInString(s)
+		default:
+			return nil, parse.Errorf(e.At(), s, "is no escape for LIKE").Instead("write one character")
+		}
+	}
+	fold := e.Name == "ilike"
+	last, known := "", [][]rune(nil)
+	if same {
+		var err error
+		if last = pattern.Value.Texts[0]; last != "" {
+			known, err = LikeParts(last, escape, fold)
+		}
+		if err != nil {
+			return nil, parse.Errorf(e.At(), "", "%v", err)
+		}
+	}
+	if texts := plainParts(known); texts != nil && !fold {
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			to.Bools[i] = matchesPlain(a[0].Texts[i], texts)
+			return nil
+		}, nil
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if p := a[1].Texts[i]; known == nil || p != last {
+			var err error
+			if known, err = LikeParts(p, escape, fold); err != nil {
+				return err
+			}
+			last = p
+		}
+		s := a[0].Texts[i]
+		if fold {
+			s = strings.ToLower(s)
+		}
+		to.Bools[i] = MatchesLike(s, known)
+		return nil
+	}, nil
+}
+
+// anyOne stands for _ in a part of a pattern. It is no character of a text.
+const anyOne = rune(-2)
+
+// LikeParts are what stands between the % of a pattern.
+func LikeParts(pattern string, escape rune, fold bool) ([][]rune, error) {
+	if fold {
+		pattern = strings.ToLower(pattern)
+	}
+	all := [][]rune{nil}
+	taken := false
+	for _, r := range pattern {
+		last := &all[len(all)-1]
+		switch {
+		case taken:
+			*last, taken = append(*last, r), false
+		case r == escape:
+			taken = true
+		case r == '%':
+			all = append(all, nil)
+		case r == '_':
+			*last = append(*last, anyOne)
+		default:
+			*last = append(*last, r)
+		}
+	}
+	if taken {
+		return nil, fmt.Errorf("the pattern %q ends in its escape character", pattern)
+	}
+	return all, nil
+}
+
+// plainParts are the parts of a pattern as texts; nil unless it has a %, and no _.
+func plainParts(parts [][]rune) (texts []string) {
+	for _, p := range parts {
+		if len(parts) == 1 || slices.Contains(p, anyOne) || slices.Contains(p, utf8.RuneError) {
+			return nil
+		}
+		texts = append(texts, string(p))
+	}
+	return texts
+}
+
+// matchesPlain is matches for these.
+func matchesPlain(s string, parts []string) bool {
+	s, ok := strings.CutPrefix(s, parts[0])
+	for _, p := range parts[1 : len(parts)-1] {
+		if !ok {
+			break
+		}
+		_, s, ok = strings.Cut(s, p)
+	}
+	return ok && strings.HasSuffix(s, parts[len(parts)-1])
+}
+
+// MatchesLike finds the parts one after the other, each as early as it is: where a later place would do an earlier one does.
+func MatchesLike(s string, parts [][]rune) bool {
+	n := begins(s, parts[0])
+	if n < 0 {
+		return false
+	}
+	s = s[n:]
+	if len(parts) == 1 {
+		return s == ""
+	}
+	for _, p := range parts[1 : len(parts)-1] {
+		for {
+			if n = begins(s, p); n >= 0 {
+				s = s[n:]
+				break
+			}
+			if s == "" {
+				return false
+			}
+			_, n = utf8.DecodeRuneInString(s)
+			s = s[n:]
+		}
+	}
+	last := parts[len(parts)-1]
+	at := len(s)
+	for range last {
+		if at == 0 {
+			return false
+		}
+		_, n := utf8.DecodeLastRuneInString(s[:at])
+		at -= n
+	}
+	return begins(s[at:], last) >= 0
+}
+
+// begins is how many bytes of s a part takes at its beginning, -1 if it is not there.
+func begins(s string, part []rune) int {
+	at := 0
+	for _, want := range part {
+		if at == len(s) {
+			return -1
+		}
+		r, n := utf8.DecodeRuneInString(s[at:])
+		if want != anyOne && r != want {
+			return -1
+		}
+		at += n
+	}
+	return at
+}
+
+// extracts is Flink's REGEXP_EXTRACT: the group of the first match, NULL where there is none.
+func extracts(e *logical.Call) (rowFunc, error) {
+	pattern := e.Args[1].(*logical.Const)
+	re, err := regexp.Compile(pattern.Value.Texts[0])
+	if err != nil {
+		return nil, parse.Errorf(pattern.At(), "", "%v", err)
+	}
+	search := needleOf(re)
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		group := int64(0)
+		if len(a) > 2 {
+			group = a[2].Integers[i]
+		}
+		if group < 0 || group > int64(re.NumSubexp()) {
+			return fmt.Errorf("the pattern %q has no group %d", re, group)
+		}
+		if s, m := search.find(a[0].Texts[i]); m != nil && m[2*group] >= 0 {
+			to.Texts[i] = s[m[2*group]:m[2*group+1]]
+			return nil
+		}
+		to.SetNull(i, len(to.Texts))
+		return nil
+	}, nil
+}

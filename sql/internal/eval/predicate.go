@@ -1,0 +1,195 @@
+package eval
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// Predicate is a compiled condition: it gives those of some rows for which it is true. They are good until the next call. Loops write each row's place and
+// count it only if it is chosen, as a processor cannot guess which are.
+type Predicate func(c *table.Chunk, rows []int32) ([]int32, error)
+
+// FirstRows are the places of a chunk's rows, to be read only.
+var FirstRows = AllRows(RowsPerChunk)
+
+// Selection are the places of the rows that a chunk means, to be read only.
+func Selection(c *table.Chunk) []int32 { return orAll(c.Chosen, c.Rows) }
+
+func orAll(rows []int32, n int) []int32 {
+	switch {
+	case rows != nil:
+		return rows
+	case n <= len(FirstRows):
+		return FirstRows[:n:n]
+	}
+	return AllRows(n)
+}
+
+func Bit(is bool) int {
+	if is {
+		return 1
+	}
+	return 0
+}
+
+// Sized has n elements, in the memory of s if that is enough. It is not nil.
+func Sized[T any](s []T, n int) []T {
+	if s == nil || cap(s) < n {
+		return make([]T, n)
+	}
+	return s[:n]
+}
+
+func CompilePredicate(e logical.Expr) (Predicate, error) {
+	if c, ok := e.(*logical.Call); ok && c.UDF == nil {
+		switch {
+		case c.Name == "and":
+			return bothChoices(c)
+		case c.BuildSide != nil:
+			return runtimeFilterPredicate(c)
+		case meets[c.Name] != nil && loopCompares(c):
+			return comparing(c)
+		}
+	}
+	is, err := Compile(e, false)
+	var to []int32
+	return func(c *table.Chunk, rows []int32) ([]int32, error) {
+		v, err := is(c, rows)
+		if err != nil {
+			return nil, err
+		}
+		to = Sized(to, len(rows))
+		n := 0
+		for _, i := range rows {
+			to[n] = i
+			n += Bit(v.Bools[i])
+		}
+		return NonNull(v, to[:n], to), nil
+	}, err
+}
+
+// NonNull are those of some rows that have a value: in to, which may be their own memory, if there are others.
+func NonNull(v *table.Vector, rows, to []int32) []int32 {
+	if v.Nulls == nil {
+		return rows
+	}
+	n := 0
+	for _, i := range rows {
+		to[n] = i
+		n += Bit(!v.Nulls[i])
+	}
+	return to[:n]
+}
+
+func bothChoices(e *logical.Call) (Predicate, error) {
+	first, err := CompilePredicate(e.Args[0])
+	if err != nil {
+		return nil, err
+	}
+	second, err := CompilePredicate(e.Args[1])
+	return func(c *table.Chunk, rows []int32) ([]int32, error) {
+		rows, err := first(c, rows)
+		if err != nil || len(rows) == 0 {
+			return rows, err
+		}
+		return second(c, rows)
+	}, err
+}
+
+// loopCompares reports whether there is a loop for the arguments of a comparison.
+func loopCompares(e *logical.Call) bool {
+	t := e.Args[0].Type()
+	s := t.Kind.Store()
+	return t.Kind != table.Array && s == e.Args[1].Type().Kind.Store() && (s == table.InIntegers || s == table.InNumbers || s == table.InTexts)
+}
+
+// comparing is for = <> < <= > >=.
+func comparing(e *logical.Call) (Predicate, error) {
+	args, err := CompileAll(e.Args)
+	var wants [3]int // by how the values compare, from 0 on
+	for i := range wants {
+		wants[i] = Bit(meets[e.Name](i - 1))
+	}
+	store := e.Args[0].Type().Kind.Store()
+	var to []int32
+	return func(c *table.Chunk, rows []int32) ([]int32, error) {
+		a, err := args[0](c, rows)
+		if err != nil {
+			return nil, err
+		}
+		b, err := args[1](c, rows)
+		if err != nil {
+			return nil, err
+		}
+		to = Sized(to, len(rows))
+		rows = NonNull(b, NonNull(a, rows, to), to)
+		switch store {
+		case table.InIntegers:
+			return compareIntegers(a.Integers, b.Integers, wants, rows, to), nil
+		case table.InNumbers:
+			return CompareNumbers(a.Numbers, b.Numbers, wants, rows, to), nil
+		}
+		return compareTexts(a.Texts, b.Texts, wants, rows, to), nil
+	}, err
+}
+
+func compareIntegers(a, b []int64, wants [3]int, rows, to []int32) []int32 {
+	n := 0
+	for _, i := range rows {
+		to[n] = i
+		n += wants[Bit(a[i] >= b[i])+Bit(a[i] > b[i])]
+	}
+	return to[:n]
+}
+
+func CompareNumbers(a, b []table.Number, wants [3]int, rows, to []int32) []int32 {
+	n := 0
+	for _, i := range rows {
+		to[n] = i
+		if x, y, ok := aligned(&a[i], &b[i]); ok {
+			n += wants[Bit(x >= y)+Bit(x > y)]
+		} else {
+			n += wants[a[i].Compare(b[i])+1]
+		}
+	}
+	return to[:n]
+}
+
+func compareTexts(a, b []string, wants [3]int, rows, to []int32) []int32 {
+	n := 0
+	if wants[0] == wants[2] {
+		for _, i := range rows {
+			to[n] = i
+			n += wants[Bit(a[i] == b[i])]
+		}
+		return to[:n]
+	}
+	for _, i := range rows {
+		to[n] = i
+		n += wants[cmp.Compare(a[i], b[i])+1]
+	}
+	return to[:n]
+}
+
+// tens are the powers of ten by which a number of 32 bits can be multiplied in 62.
+var tens = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
+
+// aligned are the units of two decimals at the greater of their scales, if they have 62 bits at most.
+func aligned(a, b *table.Number) (x, y int64, ok bool) {
+	x, y = int64(a.Low), int64(b.Low)
+	by := int(a.Scale - b.Scale)
+	switch {
+	case a.High != x>>63 || b.High != y>>63 || x != x<<2>>2 || y != y<<2>>2:
+		return 0, 0, false
+	case by == 0:
+		return x, y, true
+	case by > 0 && by < len(tens):
+		return x, y * tens[by], y >= math.MinInt32 && y <= math.MaxInt32
+	case by < 0 && -by < len(tens):
+		return x * tens[-by], y, x >= math.MinInt32 && x <= math.MaxInt32
+	}
+	return 0, 0, false
+}

@@ -1,0 +1,324 @@
+package eval
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// Program computes a vector of the rows of a chunk that are in rows; nil: of all. What it returns for others means nothing. It is good until the
+// next call; the values stay for good if the program was compiled for them to be sent.
+type Program func(c *table.Chunk, rows []int32) (*table.Vector, error)
+
+// Compile makes a program. With sent its results are never written again.
+func Compile(e logical.Expr, sent bool) (Program, error) {
+	switch e := e.(type) {
+	case *logical.Column:
+		i := e.Index
+		return func(c *table.Chunk, _ []int32) (*table.Vector, error) { return &c.Columns[i], nil }, nil
+	case *logical.Const:
+		return constant(e), nil
+	case *logical.Case:
+		return cases(e, sent)
+	case *logical.Call:
+		return call(e, sent)
+	}
+	return nil, fmt.Errorf("exec: no program for %T", e)
+}
+
+func CompileAll(all []logical.Expr) ([]Program, error) {
+	out := make([]Program, len(all))
+	for i, e := range all {
+		var err error
+		if out[i], err = Compile(e, false); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// EvaluateAll is what programs make of a chunk's chosen rows; nil makes nothing.
+func EvaluateAll(all []Program, c *table.Chunk) ([]*table.Vector, error) {
+	out := make([]*table.Vector, len(all))
+	for i, p := range all {
+		if p == nil {
+			continue
+		}
+		var err error
+		if out[i], err = p(c, c.Chosen); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// Must is what was made of an expression that has been compiled before.
+func Must[T any](made T, err error) T {
+	if err != nil {
+		panic("exec: a program that was compiled before cannot be compiled again: " + err.Error())
+	}
+	return made
+}
+
+// constant repeats a value. The vector is made once for as many rows as there were at most.
+func constant(e *logical.Const) Program {
+	store := e.DataType.Kind.Store()
+	var all table.Vector
+	have := 0
+	return func(c *table.Chunk, _ []int32) (*table.Vector, error) {
+		if have < c.Rows {
+			have = c.Rows
+			all = e.Value.Pick(make([]int32, have))
+			if store == 0 {
+				all = table.NewVector(table.InTexts, have)
+			}
+		}
+		return &all, nil
+	}
+}
+
+// output is the vector that a program computes into.
+type output struct {
+	v     table.Vector
+	store table.Store
+	sent  bool
+	have  int
+}
+
+// of is a vector for n rows, without NULLs.
+func (r *output) of(n int) *table.Vector {
+	if r.sent || r.have < n {
+		r.v, r.have = table.NewVector(r.store, n), n
+	}
+	r.v.Nulls = nil
+	return &r.v
+}
+
+// rowFunc computes row i. No argument is NULL there.
+type rowFunc func(args []*table.Vector, to *table.Vector, i int) error
+
+// loopFunc computes rows [0, n) at once. It reports false where it found what only a rowFunc can tell from a mistake in a row that
+// nobody asked for.
+type loopFunc func(args []*table.Vector, to *table.Vector, n int) bool
+
+// call compiles a function or an operator.
+func call(e *logical.Call, sent bool) (Program, error) {
+	if e.UDF != nil {
+		return userCall(e, sent)
+	}
+	if f := special[e.Name]; f != nil {
+		return f(e, sent)
+	}
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	row, err := rowOf(e)
+	if err != nil {
+		return nil, err
+	}
+	loop := loopOf(e)
+	out := output{store: e.DataType.Kind.Store(), sent: sent}
+	vectors := make([]*table.Vector, len(args))
+	var nulls []bool
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		none := true
+		for i, a := range args {
+			v, err := a(c, rows)
+			if err != nil {
+				return nil, err
+			}
+			vectors[i] = v
+			none = none && v.Nulls == nil
+		}
+		to := out.of(c.Rows)
+		if !none {
+			if sent || len(nulls) < c.Rows {
+				nulls = make([]bool, c.Rows)
+			}
+			to.Nulls = nulls[:c.Rows]
+			merge(to.Nulls, vectors)
+		}
+		if loop != nil && (rows == nil || len(rows) > c.Rows/4) && loop(vectors, to, c.Rows) {
+			return to, nil
+		}
+		err := EachRow(rows, c.Rows, func(i int) error {
+			if to.Null(i) {
+				return nil
+			}
+			return row(vectors, to, i)
+		})
+		if err != nil {
+			return nil, Locate(e, err)
+		}
+		return to, nil
+	}, nil
+}
+
+// Locate says in which expression of the query something went wrong: as a [*parse.Error], as if the text was to blame.
+func Locate(e *logical.Call, err error) error {
+	if e.At() == (parse.Place{}) {
+		return err
+	}
+	if _, ok := errors.AsType[*parse.Error](err); ok {
+		return err
+	}
+	return parse.Errorf(e.At(), "", "%v", err)
+}
+
+// merge sets the rows for which one of some vectors has no value.
+func merge(to []bool, all []*table.Vector) {
+	clear(to)
+	for _, v := range all {
+		for i, null := range v.Nulls[:min(len(v.Nulls), len(to))] {
+			to[i] = to[i] || null
+		}
+	}
+}
+
+func EachRow(rows []int32, n int, f func(i int) error) error {
+	if rows == nil {
+		for i := range n {
+			if err := f(i); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for _, i := range rows {
+		if err := f(int(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AllRows are the places of n rows.
+func AllRows(n int) []int32 {
+	rows := make([]int32, n)
+	for i := range rows {
+		rows[i] = int32(i)
+	}
+	return rows
+}
+
+// set copies a value, which may be NULL, to row i of n.
+func set(s table.Store, to, from *table.Vector, i, n int) {
+	if from.Null(i) {
+		to.SetNull(i, n)
+		return
+	}
+	Copy(s, to, i, from, i)
+}
+
+// Copy copies a value that there is.
+func Copy(s table.Store, to *table.Vector, i int, from *table.Vector, j int) {
+	switch s {
+	case table.InBools:
+		to.Bools[i] = from.Bools[j]
+	case table.InIntegers:
+		to.Integers[i] = from.Integers[j]
+	case table.InFloats:
+		to.Floats[i] = from.Floats[j]
+	case table.InTexts:
+		to.Texts[i] = from.Texts[j]
+	case table.InNumbers:
+		to.Numbers[i] = from.Numbers[j]
+	case table.InIntervals:
+		to.Intervals[i] = from.Intervals[j]
+	}
+}
+
+// Chosen are the rows of some for which a condition is true, appended to to.
+func Chosen(v *table.Vector, rows []int32, n int, to []int32) []int32 {
+	if rows == nil {
+		for i, is := range v.Bools[:n] {
+			if is && !v.Null(i) {
+				to = append(to, int32(i))
+			}
+		}
+		return to
+	}
+	for _, i := range rows {
+		if v.Bools[i] && !v.Null(int(i)) {
+			to = append(to, i)
+		}
+	}
+	return to
+}
+
+// cases computes each result only for the rows whose condition is true, so that a division by zero elsewhere does not matter.
+func cases(e *logical.Case, sent bool) (Program, error) {
+	branches := slices.Clone(e.When)
+	if e.Else != nil {
+		branches = append(branches, logical.When{Then: e.Else})
+	}
+	ifs, thens := make([]Program, len(branches)), make([]Program, len(branches))
+	for i, b := range branches {
+		var err error
+		if b.If != nil {
+			if ifs[i], err = Compile(b.If, false); err != nil {
+				return nil, err
+			}
+		}
+		if thens[i], err = Compile(b.Then, false); err != nil {
+			return nil, err
+		}
+	}
+	store := e.DataType.Kind.Store()
+	out := output{store: store, sent: sent}
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		to := out.of(c.Rows)
+		rows = orAll(rows, c.Rows)
+		for i := range branches {
+			take := rows
+			if ifs[i] != nil {
+				v, err := ifs[i](c, rows)
+				if err != nil {
+					return nil, err
+				}
+				take = Chosen(v, rows, c.Rows, nil)
+				rows = without(rows, take)
+			} else {
+				rows = nil
+			}
+			if len(take) == 0 {
+				continue
+			}
+			v, err := thens[i](c, take)
+			if err != nil {
+				return nil, err
+			}
+			for _, row := range take {
+				set(store, to, v, int(row), c.Rows)
+			}
+		}
+		for _, row := range rows {
+			to.SetNull(int(row), c.Rows)
+		}
+		return to, nil
+	}, nil
+}
+
+// without are the rows that are not in some, which are of them.
+func without(rows, some []int32) []int32 {
+	if len(some) == 0 {
+		return rows
+	}
+	out := make([]int32, 0, len(rows)-len(some))
+	for _, r := range rows {
+		if len(some) > 0 && some[0] == r {
+			some = some[1:]
+			continue
+		}
+		out = append(out, r)
+	}
+	return out
+}
+
+// RowsPerChunk is how many rows a chunk has at most that is made here.
+const RowsPerChunk = 4096

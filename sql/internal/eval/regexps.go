@@ -1,0 +1,262 @@
+package eval
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// Patterns has the regular expression that was needed last: as a rule it is the same for all rows.
+type Patterns struct {
+	text, flags string
+	re          *regexp.Regexp
+}
+
+// Compile makes a regular expression with PostgreSQL's flags.
+func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
+	if p.re != nil && p.text == text && p.flags == flags {
+		return p.re, nil
+	}
+	modes := "s" // a point is any character, a line's end too
+	for _, f := range flags {
+		switch f {
+		case 'i':
+			modes += "i"
+		case 'c', 's':
+		case 'n', 'm':
+			modes = strings.ReplaceAll(modes, "s", "") + "m"
+		default:
+			return nil, fmt.Errorf("%q is no flag of a regular expression that is supported: there are g, i, c, n and s", string(f))
+		}
+	}
+	re, err := regexp.Compile("(?" + modes + ")" + text)
+	if err != nil {
+		return nil, fmt.Errorf("%.40q is no regular expression: %w", text, err)
+	}
+	p.text, p.flags, p.re = text, flags, re
+	return re, nil
+}
+
+// flagsAt are those in an argument that may be missing.
+func flagsAt(a []*table.Vector, at, i int) string {
+	if at < len(a) {
+		return a[at].Texts[i]
+	}
+	return ""
+}
+
+// expressions are the functions that take a regular expression.
+func expressions(e *logical.Call) (rowFunc, error) {
+	var p Patterns
+	if c, ok := e.Args[1].(*logical.Const); ok && !c.Null() { // what is wrong with it is told at once
+		if _, err := p.Compile(c.Value.Texts[0], ""); err != nil {
+			return nil, parse.Errorf(c.At(), "", "%v", err)
+		}
+	}
+	switch e.Name {
+	case "regexp_like":
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 2, i))
+			if err == nil {
+				to.Bools[i] = re.MatchString(a[0].Texts[i])
+			}
+			return err
+		}, nil
+	case "regexp_count":
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			s := a[0].Texts[i]
+			if len(a) > 2 {
+				if a[2].Integers[i] < 1 {
+					return fmt.Errorf("regexp_count counts characters from 1 on, and not from %d", a[2].Integers[i])
+				}
+				s = part(s, a[2].Integers[i]-1, int64(len(s)))
+			}
+			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 3, i))
+			if err == nil {
+				to.Integers[i] = int64(len(re.FindAllStringIndex(s, -1)))
+			}
+			return err
+		}, nil
+	case "regexp_substr":
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			re, err := p.Compile(a[1].Texts[i], "")
+			if err != nil {
+				return err
+			}
+			if m := re.FindStringIndex(a[0].Texts[i]); m != nil {
+				to.Texts[i] = a[0].Texts[i][m[0]:m[1]]
+			} else {
+				to.SetNull(i, len(to.Texts))
+			}
+			return nil
+		}, nil
+	case "regexp_match":
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 2, i))
+			if err != nil {
+				return err
+			}
+			if m := re.FindStringSubmatchIndex(a[0].Texts[i]); m != nil {
+				to.Texts[i] = GroupsOf(re, a[0].Texts[i], m)
+			} else {
+				to.SetNull(i, len(to.Texts))
+			}
+			return nil
+		}, nil
+	case "regexp_split_to_array":
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			re, err := p.Compile(a[1].Texts[i], "")
+			if err == nil {
+				to.Texts[i] = arrayOf(SplitBy(re, a[0].Texts[i]))
+			}
+			return err
+		}, nil
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error { // regexp_replace
+		flags := flagsAt(a, 3, i)
+		most := 1
+		if strings.Contains(flags, "g") {
+			most, flags = -1, strings.ReplaceAll(flags, "g", "")
+		}
+		re, err := p.Compile(a[1].Texts[i], flags)
+		if err != nil {
+			return err
+		}
+		s, by, from := a[0].Texts[i], a[2].Texts[i], 0
+		var b strings.Builder
+		for _, m := range re.FindAllStringSubmatchIndex(s, most) {
+			b.WriteString(s[from:m[0]])
+			if from = m[1]; b.Len() > maxText {
+				return errLong
+			}
+			expand(&b, by, s, m)
+		}
+		b.WriteString(s[from:])
+		to.Texts[i] = b.String()
+		return nil
+	}, nil
+}
+
+// expand writes what takes the place of a match, in which \1 stands for its first group, and \& for all of it.
+func expand(b *strings.Builder, by, s string, m []int) {
+	for len(by) > 0 {
+		before, after, found := strings.Cut(by, `\`)
+		if b.WriteString(before); !found || after == "" {
+			return
+		}
+		group := -1
+		switch c := after[0]; {
+		case c == '&':
+			group = 0
+		case c >= '1' && c <= '9':
+			group = int(c - '0')
+		case c == '\\':
+			b.WriteByte('\\')
+		default:
+			b.WriteString(after[:1])
+		}
+		if by = after[1:]; group >= 0 && 2*group < len(m) && m[2*group] >= 0 {
+			b.WriteString(s[m[2*group]:m[2*group+1]])
+		}
+	}
+}
+
+// SplitBy are the parts between the matches. One of no character parts characters.
+func SplitBy(re *regexp.Regexp, s string) []string {
+	var parts []string
+	from := 0
+	for _, m := range re.FindAllStringIndex(s, -1) {
+		if m[1] == 0 || m[0] == len(s) && m[0] == m[1] {
+			continue
+		}
+		parts, from = append(parts, s[from:m[0]]), m[1]
+	}
+	return append(parts, s[from:])
+}
+
+// Split are the parts of a text between those that are equal to by.
+func Split(s, by string) []string {
+	switch {
+	case s == "":
+		return nil
+	case by == "":
+		return []string{s}
+	}
+	return strings.Split(s, by)
+}
+
+// similar makes a regular expression of a pattern of SIMILAR TO.
+func similar(e *logical.Call) (rowFunc, error) {
+	escape := '\\'
+	if len(e.Args) > 2 {
+		c := e.Args[2].(*logical.Const)
+		if c.Null() {
+			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // no row has one
+		}
+		switch s := c.Value.Texts[0]; utf8.RuneCountInString(s) {
+		case 0:
+			escape = -1
+		case 1:
+			escape, _ = utf8.DecodeRuneInString(s)
+		default:
+			return nil, parse.Errorf(e.At(), s, "is no escape for SIMILAR TO").Instead("write one character")
+		}
+	}
+	var p Patterns
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		var b strings.Builder
+		b.WriteString("^(?:")
+		taken, within := false, false
+		for _, r := range a[1].Texts[i] {
+			switch {
+			case taken && r == '"' && !within: // It marks what substring would give.
+				taken = false
+			case taken:
+				b.WriteString(regexp.QuoteMeta(string(r)))
+				taken = false
+			case r == escape:
+				taken = true
+			case within:
+				b.WriteRune(r)
+				within = r != ']'
+			case r == '[':
+				b.WriteRune(r)
+				within = true
+			case r == '%':
+				b.WriteString(".*")
+			case r == '_':
+				b.WriteByte('.')
+			case strings.ContainsRune(`.^$\`, r):
+				b.WriteString(regexp.QuoteMeta(string(r)))
+			default:
+				b.WriteRune(r)
+			}
+		}
+		re, err := p.Compile(b.String()+")$", "")
+		if err == nil {
+			to.Bools[i] = re.MatchString(a[0].Texts[i])
+		}
+		return err
+	}, nil
+}
+
+func GroupsOf(re *regexp.Regexp, s string, m []int) string {
+	from := 1
+	if re.NumSubexp() == 0 {
+		from = 0
+	}
+	var all []table.Element
+	for g := from; g <= re.NumSubexp(); g++ {
+		if m[2*g] < 0 {
+			all = append(all, table.Element{Null: true})
+			continue
+		}
+		all = append(all, table.Element{Text: s[m[2*g]:m[2*g+1]]})
+	}
+	return table.ArrayText(all)
+}

@@ -1,0 +1,184 @@
+package eval
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirflow/weir/table"
+)
+
+func init() {
+	for name, f := range map[string]rowFunc{
+		"age": func(a []*table.Vector, to *table.Vector, i int) error {
+			to.Intervals[i] = between(a[0].Integers[i], a[1].Integers[i])
+			return nil
+		},
+		"justify_hours": justified(true, false), "justify_days": justified(false, true), "justify_interval": justified(true, true),
+		"date_bin": func(a []*table.Vector, to *table.Vector, i int) error {
+			s, at, from := a[0].Intervals[i], a[1].Integers[i], a[2].Integers[i]
+			size := int64(s.Days)*day + s.Micros
+			if s.Months != 0 || size <= 0 {
+				return errors.New("the steps of date_bin have a length above zero, and no months")
+			}
+			to.Integers[i] = from + FloorDiv(at-from, size)*size
+			return nil
+		},
+		"make_date": func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			at, err := moment(a, i, 0, 0, 0)
+			to.Integers[i] = FloorDiv(at, day)
+			return err
+		},
+		"make_time": func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			to.Integers[i], err = clock(a[0].Integers[i], a[1].Integers[i], a[2].Floats[i])
+			return err
+		},
+		"make_timestamptz": func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			if to.Integers[i], err = moment(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i]); err != nil || len(a) < 7 {
+				return err
+			}
+			l, err := zones{}.find(a[6].Texts[i])
+			if err == nil {
+				to.Integers[i] = shownIn(l, to.Integers[i])
+			}
+			return err
+		},
+		"make_timestamp": func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			to.Integers[i], err = moment(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i])
+			return err
+		},
+	} {
+		rowFuncs[name] = f
+	}
+}
+
+func clock(hour, minute int64, seconds float64) (int64, error) {
+	if hour < 0 || hour > 24 || minute < 0 || minute > 59 || !(seconds >= 0 && seconds < 61) || hour == 24 && (minute > 0 || seconds > 0) {
+		return 0, fmt.Errorf("there is no time %d:%02d:%v", hour, minute, seconds)
+	}
+	return (hour*60+minute)*60*second + int64(math.Round(seconds*1e6)), nil
+}
+
+func moment(a []*table.Vector, i int, hour, minute int64, seconds float64) (int64, error) {
+	year, month, d := a[0].Integers[i], a[1].Integers[i], a[2].Integers[i]
+	t := time.Date(int(year), time.Month(month), int(d), 0, 0, 0, 0, time.UTC)
+	if year < 1 || year > 200_000 || int64(t.Month()) != month || int64(t.Day()) != d {
+		return 0, fmt.Errorf("there is no day %04d-%02d-%02d", year, month, d)
+	}
+	at, err := clock(hour, minute, seconds)
+	return t.UnixMicro() + at, err
+}
+
+// between is a time less another one in years, months, days and a clock, as people count an age.
+func between(at, from int64) table.Span {
+	if at < from {
+		s := between(from, at)
+		return table.Span{Months: -s.Months, Days: -s.Days, Micros: -s.Micros}
+	}
+	a, f := time.UnixMicro(at).UTC(), time.UnixMicro(from).UTC()
+	months := (a.Year()-f.Year())*12 + int(a.Month()) - int(f.Month())
+	days := a.Day() - f.Day()
+	micros := (at - FloorDiv(at, day)*day) - (from - FloorDiv(from, day)*day)
+	if micros < 0 {
+		micros, days = micros+day, days-1
+	}
+	if days < 0 { // the days of the month in which it began
+		days += time.Date(f.Year(), f.Month()+1, 0, 0, 0, 0, 0, time.UTC).Day()
+		months--
+	}
+	return table.Span{Months: int32(months), Days: int32(days), Micros: micros}
+}
+
+// justified makes days of 24 hours, and months of 30 days.
+func justified(hours, days bool) rowFunc {
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		s := a[0].Intervals[i]
+		if hours {
+			s.Days, s.Micros = s.Days+int32(s.Micros/day), s.Micros%day
+		}
+		if days {
+			s.Months, s.Days = s.Months+s.Days/30, s.Days%30
+		}
+		// All parts have one sign.
+		if days && s.Months > 0 && (s.Days < 0 || s.Days == 0 && s.Micros < 0) {
+			s.Months, s.Days = s.Months-1, s.Days+30
+		} else if days && s.Months < 0 && (s.Days > 0 || s.Days == 0 && s.Micros > 0) {
+			s.Months, s.Days = s.Months+1, s.Days-30
+		}
+		if hours && s.Days > 0 && s.Micros < 0 {
+			s.Days, s.Micros = s.Days-1, s.Micros+day
+		} else if hours && s.Days < 0 && s.Micros > 0 {
+			s.Days, s.Micros = s.Days+1, s.Micros-day
+		}
+		to.Intervals[i] = s
+		return nil
+	}
+}
+
+// zones has the zones that were asked for. The program that it belongs to runs in one task.
+type zones map[string]*time.Location
+
+// find finds a zone by its name, or by its distance from UTC, such as +02:00.
+func (z zones) find(name string) (*time.Location, error) {
+	if l := z[name]; l != nil {
+		return l, nil
+	}
+	l, err := time.LoadLocation(name)
+	for _, other := range []string{strings.ToUpper(name), initials(name)} { // utc, europe/berlin
+		if err != nil {
+			l, err = time.LoadLocation(other)
+		}
+	}
+	if name != "" && (name[0] == '+' || name[0] == '-') {
+		hours, minutes, _ := strings.Cut(name[1:], ":")
+		h, hErr := strconv.Atoi(hours)
+		m, _ := strconv.Atoi(minutes)
+		offset := (h*60 + m) * 60
+		if name[0] == '+' { // as PostgreSQL reads it: by POSIX, west is positive
+			offset = -offset
+		}
+		l, err = time.FixedZone(name, offset), hErr
+	}
+	if err != nil || name == "" || strings.EqualFold(name, "local") {
+		return nil, fmt.Errorf("%q is no time zone that is known: write one such as 'Europe/Berlin' or 'UTC'", name)
+	}
+	z[name] = l
+	return l, nil
+}
+
+// zoned is AT TIME ZONE.
+func zoned(from table.Kind) rowFunc {
+	known := zones{}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		l, err := known.find(a[0].Texts[i])
+		if err != nil {
+			return err
+		}
+		at := a[1].Integers[i]
+		if from == table.Instant { // what clocks show there
+			to.Integers[i] = at + offsetIn(l, at)
+		} else {
+			to.Integers[i] = shownIn(l, at)
+		}
+		return nil
+	}
+}
+
+// offsetIn is how far the clocks of a zone are ahead of UTC at a moment.
+func offsetIn(l *time.Location, at int64) int64 {
+	_, offset := time.UnixMicro(at).In(l).Zone()
+	return int64(offset) * second
+}
+
+// shownIn is the moment at which the clocks of a zone show a time. Of two such the later one counts, and a time that they leave out when they are set forward is the
+// one by the clock before: so does PostgreSQL.
+func shownIn(l *time.Location, clock int64) int64 {
+	after := offsetIn(l, clock+day)
+	if offsetIn(l, clock-after) == after {
+		return clock - after
+	}
+	return clock - offsetIn(l, clock-day)
+}

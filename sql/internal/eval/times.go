@@ -1,0 +1,319 @@
+package eval
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+const (
+	second = int64(1_000_000)
+	day    = 24 * 60 * 60 * second
+)
+
+// FloorDiv divides by a positive number, and rounds down.
+func FloorDiv(n, by int64) int64 { return n/by + (n%by)>>63 }
+
+var ErrTime = errors.New("a time is out of range")
+
+func init() {
+	rowFuncs["proctime"] = func(_ []*table.Vector, to *table.Vector, i int) error {
+		to.Integers[i] = time.Now().UnixMicro()
+		return nil
+	}
+}
+
+// computesTimes is for + and - where days, times and intervals take part.
+func computesTimes(e *logical.Call) rowFunc {
+	left, right, sign := e.Args[0].Type().Kind, e.Args[1].Type().Kind, int64(1)
+	if e.Name == "-" {
+		sign = -1
+	}
+	switch {
+	case left == table.Interval && right == table.Float64:
+		return scales(e.Name == "/")
+	case left == table.TimeOfDay && right == table.Interval: // of which only the clock counts
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			at := a[0].Integers[i] + sign*(a[1].Intervals[i].Micros%day)
+			to.Integers[i] = at - FloorDiv(at, day)*day
+			return nil
+		}
+	case left == table.TimeOfDay:
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			to.Intervals[i] = table.Span{Micros: a[0].Integers[i] - a[1].Integers[i]}
+			return nil
+		}
+	case right == table.Interval && left == table.Interval:
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			x, y := a[0].Intervals[i], a[1].Intervals[i]
+			months, days := int64(x.Months)+sign*int64(y.Months), int64(x.Days)+sign*int64(y.Days)
+			micros := x.Micros + sign*y.Micros
+			if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
+				return outOf(table.Interval)
+			}
+			to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: micros}
+			return nil
+		}
+	case right == table.Interval:
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			s := a[1].Intervals[i]
+			if sign < 0 {
+				s = table.Span{Months: -s.Months, Days: -s.Days, Micros: -s.Micros}
+			}
+			at, ok := s.Add(a[0].Integers[i])
+			if to.Integers[i] = at; !ok {
+				return ErrTime
+			}
+			return nil
+		}
+	case e.DataType.Kind == table.Interval: // a time less another one: days and hours, no months
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			d, ok, _ := IntegerOf("-", a[0].Integers[i], a[1].Integers[i])
+			if !ok {
+				return ErrTime
+			}
+			to.Intervals[i] = table.Span{Days: int32(d / day), Micros: d % day}
+			return nil
+		}
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error { // days
+		d := a[0].Integers[i] + sign*a[1].Integers[i]
+		if to.Integers[i] = d; d != int64(int32(d)) {
+			return ErrTime
+		}
+		return nil
+	}
+}
+
+// scales multiplies or divides an interval. Parts of a month are days of 30, and those of a day hours of 24.
+func scales(divides bool) rowFunc {
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		s, by := a[0].Intervals[i], a[1].Floats[i]
+		if divides && by == 0 {
+			return table.ErrZero
+		}
+		scaled := func(x float64) float64 {
+			if divides {
+				return x / by
+			}
+			return x * by
+		}
+		exact := func(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 } // what is left of a part is, but for its last digits
+		months, part := math.Modf(scaled(float64(s.Months)))
+		more, rest := math.Modf(exact(30 * part))
+		days, part := math.Modf(scaled(float64(s.Days)))
+		days += more
+		micros := math.RoundToEven(scaled(float64(s.Micros)) + exact((part+rest)*24*60*60)*1e6)
+		if !(math.Abs(months) < math.MaxInt32 && math.Abs(days) < math.MaxInt32 && math.Abs(micros) < 9e18) {
+			return outOf(table.Interval)
+		}
+		to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: int64(micros)}
+		return nil
+	}
+}
+
+// ofUnit is for functions whose first argument is a unit, the same for all rows.
+func ofUnit(e *logical.Call) rowFunc {
+	unit := strings.TrimSuffix(strings.ToLower(e.Args[0].(*logical.Const).Value.Texts[0]), "s")
+	if e.Name == "date_trunc" {
+		return func(a []*table.Vector, to *table.Vector, i int) error {
+			to.Integers[i] = truncated(unit, a[1].Integers[i])
+			return nil
+		}
+	}
+	interval := e.Args[1].Type().Kind == table.Interval
+	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+		var n table.Number
+		if interval {
+			n = partOfSpan(unit, a[1].Intervals[i])
+		} else {
+			n = partOfTime(unit, a[1].Integers[i])
+		}
+		if e.DataType.Kind == table.Float64 {
+			to.Floats[i] = n.Float()
+		} else {
+			to.Numbers[i] = n
+		}
+		return nil
+	}
+}
+
+func truncated(unit string, at int64) int64 {
+	if n := map[string]int64{"microsecond": 1, "millisecond": 1000, "second": second, "minute": 60 * second, "hour": 3600 * second, "day": day}[unit]; n > 0 {
+		return FloorDiv(at, n) * n
+	}
+	t := time.UnixMicro(at).UTC()
+	year, month, today := t.Date()
+	switch unit {
+	case "week": // from Monday on
+		today -= (int(t.Weekday()) + 6) % 7
+	case "month":
+		today = 1
+	case "quarter":
+		month, today = (month-1)/3*3+1, 1
+	case "decade":
+		year, month, today = year-(year%10+10)%10, 1, 1
+	case "century", "centurie":
+		year, month, today = (year-1)/100*100+1, 1, 1
+	case "millennium":
+		year, month, today = (year-1)/1000*1000+1, 1, 1
+	default:
+		month, today = 1, 1
+	}
+	return time.Date(year, month, today, 0, 0, 0, 0, time.UTC).UnixMicro()
+}
+
+func scaled(n int64, scale int32) table.Number {
+	d := table.NumberOf(n)
+	d.Scale = scale
+	return d
+}
+
+func partOfTime(unit string, at int64) table.Number {
+	clock := at - FloorDiv(at, day)*day
+	switch unit {
+	case "microsecond":
+		return table.NumberOf(clock % (60 * second))
+	case "millisecond":
+		return scaled(clock%(60*second), 3)
+	case "second":
+		return scaled(clock%(60*second), 6)
+	case "minute":
+		return table.NumberOf(clock / (60 * second) % 60)
+	case "hour":
+		return table.NumberOf(clock / (3600 * second))
+	case "epoch":
+		return scaled(at, 6)
+	}
+	t := time.UnixMicro(at).UTC()
+	n := t.Year()
+	switch unit {
+	case "day":
+		n = t.Day()
+	case "month":
+		n = int(t.Month())
+	case "quarter":
+		n = (int(t.Month()) + 2) / 3
+	case "week":
+		_, n = t.ISOWeek()
+	case "dow":
+		n = int(t.Weekday())
+	case "isodow":
+		n = (int(t.Weekday())+6)%7 + 1
+	case "doy":
+		n = t.YearDay()
+	case "decade":
+		n /= 10
+	case "century", "centurie":
+		n = (n + 99) / 100
+	case "millennium":
+		n = (n + 999) / 1000
+	case "isoyear":
+		n, _ = t.ISOWeek()
+	case "julian":
+		return table.NumberOf(FloorDiv(at, day) + 2440588)
+	}
+	return table.NumberOf(int64(n))
+}
+
+func partOfSpan(unit string, s table.Span) table.Number {
+	switch unit {
+	case "microsecond":
+		return table.NumberOf(s.Micros % (60 * second))
+	case "millisecond":
+		return scaled(s.Micros%(60*second), 3)
+	case "quarter":
+		return table.NumberOf(int64(s.Months%12/3) + 1)
+	case "year":
+		return table.NumberOf(int64(s.Months / 12))
+	case "decade":
+		return table.NumberOf(int64(s.Months / 120))
+	case "century", "centurie":
+		return table.NumberOf(int64(s.Months / 1200))
+	case "millennium":
+		return table.NumberOf(int64(s.Months / 12000))
+	case "month":
+		return table.NumberOf(int64(s.Months % 12))
+	case "day":
+		return table.NumberOf(int64(s.Days))
+	case "hour":
+		return table.NumberOf(s.Micros / (3600 * second))
+	case "minute":
+		return table.NumberOf(s.Micros / (60 * second) % 60)
+	case "second":
+		return scaled(s.Micros%(60*second), 6)
+	case "epoch": // a year has 365.25 days there
+		days := int64(s.Months/12)*1461*day/4 + int64(s.Months%12)*30*day
+		return scaled(days+int64(s.Days)*day+s.Micros, 6)
+	}
+	return table.NumberOf(0)
+}
+
+// formats is Flink's DATE_FORMAT, whose patterns are Java's.
+func formats(e *logical.Call) (rowFunc, error) {
+	c := e.Args[1].(*logical.Const)
+	pattern := c.Value.Texts[0]
+	var layout []string
+	for i := 0; i < len(pattern); {
+		n := 1
+		for i+n < len(pattern) && pattern[i+n] == pattern[i] {
+			n++
+		}
+		word := pattern[i : i+n]
+		form, known := map[string]string{"yyyy": "2006", "yy": "06", "MM": "01", "dd": "02", "HH": "15", "mm": "04", "ss": "05", "SSS": "000"}[word]
+		switch letter := pattern[i]|0x20 >= 'a' && pattern[i]|0x20 <= 'z' || pattern[i] == '\''; {
+		case known:
+			layout = append(layout, form)
+		case letter:
+			return nil, parse.Errorf(c.At(), word, "is nothing that date_format knows").Instead("there are yyyy, yy, MM, dd, HH, mm, ss and SSS")
+		default:
+			layout = append(layout, "", word)
+		}
+		i += n
+	}
+	var last string // that of the row before, which as a rule is in the same second
+	var lastAt int64
+	grain := second
+	if slices.Contains(layout, "000") {
+		grain = 1000
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		at := FloorDiv(a[0].Integers[i], grain)
+		if to.Texts[i] = last; at == lastAt && last != "" {
+			return nil
+		}
+		t := time.UnixMicro(a[0].Integers[i]).UTC()
+		var b []byte
+		for j := 0; j < len(layout); j++ {
+			switch form := layout[j]; form {
+			case "": // the next one is text
+				j++
+				b = append(b, layout[j]...)
+			case "000":
+				b = fmt.Appendf(b, "%03d", t.Nanosecond()/1_000_000)
+			default:
+				b = t.AppendFormat(b, form)
+			}
+		}
+		last, lastAt = string(b), at
+		to.Texts[i] = last
+		return nil
+	}, nil
+}
+
+func init() {
+	for _, unit := range []string{"year", "month", "day", "hour", "minute", "second"} {
+		rowFuncs[unit] = func(a []*table.Vector, to *table.Vector, i int) error {
+			n, _ := partOfTime(unit, a[0].Integers[i]).Truncate(0)
+			to.Integers[i], _ = n.Integer()
+			return nil
+		}
+	}
+}

@@ -1,0 +1,209 @@
+package eval
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// signature binds what a function of Go takes, a value or a struct of several, and the one value that it gives.
+func signature[In, Out any](name string) (f *logical.Function, in []table.Binding, out *table.Binding, err error) {
+	args, in, err := table.Bind(reflect.TypeFor[In]())
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("what %s takes: %w", name, err)
+	}
+	_, of, err := table.Bind(reflect.TypeFor[Out]())
+	if err != nil || of[0].Name != "" {
+		return nil, nil, nil, fmt.Errorf("%s gives a %s, which no column holds", name, reflect.TypeFor[Out]())
+	}
+	return &logical.Function{Name: name, Args: args.Columns, Result: of[0].Column}, in, &of[0], nil
+}
+
+// arguments fills what a function takes. It reports false where a value is NULL that can't be.
+func arguments(in []table.Binding, column func(int) *table.Vector, i int, to reflect.Value) (bool, error) {
+	for j := range in {
+		v := column(j)
+		if v.Null(i) && !in[j].Optional {
+			return false, nil
+		}
+		if err := in[j].Get(v, i, to); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// userFunc computes row i of n, whatever is NULL there. It belongs to one task.
+type userFunc func(args []*table.Vector, to *table.Vector, i, n int) error
+
+// NewUDF makes one of SQL of one of Go.
+func NewUDF[In, Out any](name string, compute func(In) (Out, error)) (*logical.Function, error) {
+	f, in, out, err := signature[In, Out](name)
+	if err != nil {
+		return nil, err
+	}
+	f.Impl = func() userFunc {
+		arg, result := new(In), new(Out)
+		argument, value := reflect.ValueOf(arg).Elem(), reflect.ValueOf(result).Elem()
+		return func(args []*table.Vector, to *table.Vector, i, n int) error {
+			ok, err := arguments(in, func(j int) *table.Vector { return args[j] }, i, argument)
+			if !ok {
+				to.SetNull(i, n)
+				return err
+			}
+			if *result, err = compute(*arg); err == nil {
+				out.Put(to, i, n, value)
+			}
+			return err
+		}
+	}
+	return f, nil
+}
+
+func userCall(e *logical.Call, sent bool) (Program, error) {
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	f := e.UDF
+	row, out, vectors := f.Impl.(func() userFunc)(), output{store: e.DataType.Kind.Store(), sent: sent}, make([]*table.Vector, len(args))
+	return func(c *table.Chunk, rows []int32) (_ *table.Vector, err error) {
+		for i, a := range args {
+			if vectors[i], err = a(c, rows); err != nil {
+				return nil, err
+			}
+		}
+		to := out.of(c.Rows)
+		if err := EachRow(rows, c.Rows, func(i int) error { return row(vectors, to, i, c.Rows) }); err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", e.At(), f.Name, err)
+		}
+		return to, nil
+	}, nil
+}
+
+// NewUDAF makes one of SQL of an aggregator.
+func NewUDAF[In, Acc, Out any](name string, of operator.Aggregator[In, Acc, Out]) (*logical.Function, error) {
+	f, in, out, err := signature[In, Out](name)
+	if err != nil {
+		return nil, err
+	}
+	if of.Add == nil || of.Merge == nil || of.Result == nil {
+		return nil, fmt.Errorf("the aggregator of %s needs Add, Merge and Result", name)
+	}
+	c, err := codec.For[Acc]()
+	if err != nil {
+		return nil, fmt.Errorf("the accumulator of %s: %w", name, err)
+	}
+	f.Aggregate = true
+	f.Impl = func(a *logical.AggregateCall) *steps {
+		u := &userAggregate[In, Acc, Out]{Aggregator: of, name: name, codec: c, in: in, out: out, types: a.ArgTypes, open: map[*Partial]int{}}
+		return &steps{addAll: u.addAll, Merge: u.merge, finish: u.finish,
+			Add: func(p *Partial, v *table.Vector, i int) error { return u.addAll([]*Partial{p}, v, []int32{int32(i)}) }}
+	}
+	return f, nil
+}
+
+// userAggregate keeps an accumulator in a partial's Text, with the names of its fields: so the next version of the program may have others.
+type userAggregate[In, Acc, Out any] struct {
+	operator.Aggregator[In, Acc, Out]
+	name  string
+	codec *codec.Codec[Acc]
+	in    []table.Binding
+	out   *table.Binding
+	types []table.Type
+
+	open    map[*Partial]int // groups of the rows in hand, with the places of their accumulators
+	accs    []Acc
+	arg     In
+	result  Out
+	encoded []byte
+}
+
+// load appends a group's accumulator to those in hand.
+func (u *userAggregate[In, Acc, Out]) load(p *Partial) error {
+	var none Acc
+	u.accs = append(u.accs, none)
+	acc := &u.accs[len(u.accs)-1]
+	if p.Rows > 0 {
+		if _, err := u.codec.Decode([]byte(p.Text), acc); err != nil {
+			return fmt.Errorf("reading the accumulator of %s: %w", u.name, err)
+		}
+	} else if u.New != nil {
+		*acc = u.New()
+	}
+	return nil
+}
+
+func (u *userAggregate[In, Acc, Out]) keep(p *Partial, acc *Acc) {
+	u.encoded = u.codec.AppendNamed(u.encoded[:0], acc)
+	p.Text = string(u.encoded)
+}
+
+// addAll reads and writes the accumulator of each group once.
+func (u *userAggregate[In, Acc, Out]) addAll(at []*Partial, v *table.Vector, rows []int32) error {
+	b := rowenc.NewBuilder(u.types)
+	for _, row := range rows {
+		b.Read(v.Texts[row], 0, len(u.types))
+		b.Rows++
+	}
+	args, argument := b.Take(), reflect.ValueOf(&u.arg).Elem()
+	clear(u.open)
+	u.accs = u.accs[:0]
+	for i, p := range at {
+		ok, err := arguments(u.in, func(j int) *table.Vector { return &args.Columns[j] }, i, argument)
+		if err != nil {
+			return fmt.Errorf("%s: %w", u.name, err)
+		}
+		if !ok {
+			continue
+		}
+		place, open := u.open[p]
+		if !open {
+			place, u.open[p] = len(u.accs), len(u.accs)
+			if err := u.load(p); err != nil {
+				return err
+			}
+		}
+		u.Add(&u.accs[place], u.arg)
+		p.Rows++
+	}
+	for p, place := range u.open {
+		u.keep(p, &u.accs[place])
+	}
+	return nil
+}
+
+func (u *userAggregate[In, Acc, Out]) merge(p, other *Partial) error {
+	if p.Rows == 0 {
+		p.Text, p.Rows = other.Text, other.Rows
+		return nil
+	}
+	u.accs = u.accs[:0]
+	if err := errors.Join(u.load(p), u.load(other)); err != nil {
+		return err
+	}
+	u.Merge(&u.accs[0], &u.accs[1])
+	u.keep(p, &u.accs[0])
+	p.Rows += other.Rows
+	return nil
+}
+
+func (u *userAggregate[In, Acc, Out]) finish(p *Partial, to *table.Vector, i int) error {
+	if p.Rows == 0 {
+		to.SetNull(i, i+1)
+		return nil
+	}
+	u.accs = u.accs[:0]
+	if err := u.load(p); err != nil {
+		return err
+	}
+	u.result = u.Result(&u.accs[0])
+	u.out.Put(to, i, i+1, reflect.ValueOf(&u.result).Elem())
+	return nil
+}

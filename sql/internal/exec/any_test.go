@@ -1,0 +1,92 @@
+package exec
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/optimize"
+	"github.com/weirflow/weir/sql/internal/parse"
+)
+
+// TestAnyText puts queries together of the words of others, parses and plans them, and makes graphs of what has a plan. Nothing may panic, and whatever is refused
+// is refused with its place.
+func TestAnyText(t *testing.T) {
+	var texts []string
+	for _, name := range []string{"../parse/testdata/valid.sql", "../bind/testdata/queries", "../../session/testdata/queries.sql", "../../session/testdata/postgres.sql"} {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts = append(texts, strings.Split(string(b), "\n")...)
+	}
+	words := regexp.MustCompile(`'[^']*'|\w+|\s+|[^\w\s]+`)
+	var parts [][]string
+	for _, text := range texts {
+		if strings.HasPrefix(strings.ToLower(text), "select") || strings.HasPrefix(text, "with") {
+			parts = append(parts, words.FindAllString(text, -1))
+		}
+	}
+	of, r := everyKind(), rand.New(rand.NewPCG(21, 12))
+	planned := 0
+	for range 3000 {
+		q := parts[r.IntN(len(parts))]
+		for range r.IntN(4) { // a piece of another text in the place of one of this
+			other := parts[r.IntN(len(parts))]
+			from, at := r.IntN(len(other)), r.IntN(len(q))
+			piece := other[from : from+min(1+r.IntN(8), len(other)-from)]
+			q = append(append(append([]string(nil), q[:at]...), piece...), q[min(at+r.IntN(4), len(q)):]...)
+		}
+		text := strings.Join(q, "")
+		func() {
+			defer func() {
+				if p := recover(); p != nil {
+					panic(fmt.Sprintf("%s\n%v", text, p))
+				}
+			}()
+			if compiled(t, of, text) {
+				planned++
+			}
+		}()
+	}
+	if planned < 250 {
+		t.Errorf("only %d texts have a plan", planned)
+	}
+}
+
+// compiled reports whether a text has a plan, which has a graph then, with the rules and without.
+func compiled(t *testing.T, of everything, text string) (has bool) {
+	all, err := parse.Parse(text)
+	for _, s := range all {
+		q, ok := s.(*parse.Query)
+		if !ok || err != nil {
+			continue
+		}
+		n, err := bind.Query(t.Context(), q, of)
+		if _, ours := errors.AsType[*parse.Error](err); err != nil && !ours {
+			t.Fatalf("%s: %v", text, err)
+		}
+		if err != nil {
+			continue
+		}
+		has = true
+		columns := fmt.Sprint(typesOf(n.Columns()))
+		for _, n := range []logical.Node{n, optimize.Optimize(n)} {
+			if got := fmt.Sprint(typesOf(n.Columns())); got != columns {
+				t.Fatalf("%s has columns of %v, and without the rules %v", text, got, columns)
+			}
+			if _, err := Build("test", n, ResultOf(n, nil).Target()); err != nil {
+				if _, ours := errors.AsType[*parse.Error](err); !ours {
+					t.Fatalf("%s: %v\n%s", text, err, logical.Explain(n))
+				}
+			}
+		}
+	}
+	return has
+}

@@ -1,0 +1,271 @@
+package exec
+
+import (
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// Grouped is what is known of one group of rows.
+type Grouped struct {
+	Key string
+	// Shown has the values of the key as they are written, where equal ones may be written in several ways: 1.0 and 1.00.
+	Shown string
+	Parts []eval.Partial
+}
+
+// maxGroups is how many groups are combined before they are sent on, and maxHeld how many bytes of values that are all kept.
+const (
+	maxGroups = 1 << 15
+	maxHeld   = 16 << 20
+)
+
+// combiner makes less of rows before they are sent to the task of their group.
+type combiner struct {
+	step[Grouped]
+	group      *logical.Aggregate
+	keys       []eval.Program
+	args       []eval.Program // nil for count(*)
+	filters    []eval.Program // nil where all rows count
+	aggregates []*eval.AggregateFunction
+	types      []table.Type
+	shown      bool
+
+	index  *index
+	groups []Grouped
+	parts  [][]eval.Partial // of groupsPerPiece groups each
+	once   []*distinctValues
+	values int // in all of them
+	held   int // bytes of texts that have come to aggregates with steps of their own
+	batch  flow.Batch[Grouped]
+
+	// Of the chunk in hand: the groups of its rows, what an aggregate's filter leaves of both, and the partials of these.
+	ids, someRows, someIDs []int32
+	at                     []*eval.Partial
+}
+
+func newCombiner(g *logical.Aggregate) (*combiner, error) {
+	c := &combiner{group: g}
+	for _, k := range g.Keys {
+		p, err := eval.Compile(k.Expr, false)
+		if err != nil {
+			return nil, err
+		}
+		t := k.Type()
+		c.keys, c.types = append(c.keys, p), append(c.types, t)
+		c.shown = c.shown || rowenc.Variable(t)
+	}
+	for _, a := range g.Aggregates {
+		var arg, filter eval.Program
+		var err error
+		if a.Arg != nil {
+			if arg, err = eval.Compile(a.Arg, false); err != nil {
+				return nil, err
+			}
+		}
+		if a.Filter != nil {
+			if filter, err = eval.Compile(a.Filter, false); err != nil {
+				return nil, err
+			}
+		}
+		c.args, c.filters, c.aggregates = append(c.args, arg), append(c.filters, filter), append(c.aggregates, eval.AggregateOf(a))
+	}
+	for j, all := range fellows(g.Aggregates) {
+		if all != nil {
+			c.once = append(c.once, newDistinctValues(all, c.aggregates[j].ArgType))
+		}
+	}
+	c.index = newIndex(c.types)
+	return c, nil
+}
+
+func (c *combiner) Inlet(flow.Port) any { return c }
+
+func (c *combiner) Receive(b *flow.Batch[table.Chunk]) error {
+	for i := range b.Values {
+		if err := c.add(&b.Values[i]); err != nil {
+			return err
+		}
+		if c.full() {
+			if err := c.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// full reports whether it has as much as it may.
+func (c *combiner) full() bool {
+	return len(c.groups) >= maxGroups || c.values >= maxGroups || c.held >= maxHeld
+}
+
+func (c *combiner) add(chunk *table.Chunk) error {
+	rows, ids, err := c.find(chunk)
+	if err != nil {
+		return err
+	}
+	for _, d := range c.once {
+		more, err := d.add(c, chunk, rows, ids)
+		if err != nil {
+			return err
+		}
+		c.values += more
+	}
+	for j, a := range c.aggregates {
+		if a.Distinct {
+			continue
+		}
+		v, rows, ids, err := c.argument(j, chunk, rows, ids)
+		if err != nil {
+			return err
+		}
+		if len(rows) == 0 {
+			continue
+		}
+		if a.Own != nil && a.Store == table.InTexts {
+			for _, row := range rows {
+				c.held += len(v.Texts[row])
+			}
+		}
+		c.at = eval.Sized(c.at, len(ids))
+		for i, id := range ids {
+			c.at[i] = &c.groups[id].Parts[j]
+		}
+		if err := a.AddAll(c.at, v, rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// find gives a chunk's rows, and for each of them the number of its group.
+func (c *combiner) find(chunk *table.Chunk) (rows, ids []int32, err error) {
+	c.count(chunk)
+	rows = eval.Selection(chunk)
+	keys, err := eval.EvaluateAll(c.keys, chunk)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.ids = c.index.find(keys, rows, c.ids[:0])
+	c.begin()
+	return rows, c.ids, nil
+}
+
+// argument gives the rows that an aggregate's filter leaves, with their groups, and what it takes of them: nil for count(*).
+func (c *combiner) argument(j int, chunk *table.Chunk, rows, ids []int32) (v *table.Vector, someRows, someIDs []int32, err error) {
+	if rows, ids, err = c.filtered(j, chunk, rows, ids); len(rows) > 0 && c.args[j] != nil {
+		v, err = c.args[j](chunk, rows)
+	}
+	return v, rows, ids, err
+}
+
+// filtered are the rows that an aggregate's filter leaves, with their groups.
+func (c *combiner) filtered(j int, chunk *table.Chunk, rows, ids []int32) (someRows, someIDs []int32, err error) {
+	if c.filters[j] == nil {
+		return rows, ids, nil
+	}
+	is, err := c.filters[j](chunk, rows)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.someRows, c.someIDs = eval.Sized(c.someRows, len(rows)), eval.Sized(c.someIDs, len(rows))
+	n := 0
+	for i, row := range rows {
+		c.someRows[n], c.someIDs[n] = row, ids[i]
+		n += eval.Bit(is.Bools[row]) &^ eval.Bit(is.Null(int(row)))
+	}
+	return c.someRows[:n], c.someIDs[:n], nil
+}
+
+// groupsPerPiece is how many groups have their partials in one piece of memory.
+const groupsPerPiece = 128
+
+// begin makes the groups that the index has found for the first time.
+func (c *combiner) begin() {
+	n := len(c.aggregates)
+	for _, key := range c.index.keys[len(c.groups):] {
+		piece, at := len(c.groups)/groupsPerPiece, len(c.groups)%groupsPerPiece*n
+		if piece == len(c.parts) {
+			c.parts = append(c.parts, make([]eval.Partial, groupsPerPiece*n))
+		}
+		g := Grouped{Key: key, Parts: c.parts[piece][at : at+n : at+n]}
+		if c.shown {
+			g.Shown = string(rowenc.AppendRow(nil, c.types, c.index.values, len(c.groups)))
+		}
+		c.groups = append(c.groups, g)
+	}
+}
+
+// complete are the groups with all that is known of them.
+func (c *combiner) complete() []Grouped {
+	for _, d := range c.once {
+		d.handOver(c.groups)
+	}
+	return c.groups
+}
+
+// flush sends them.
+func (c *combiner) flush() error {
+	for groups := c.complete(); len(groups) > 0; {
+		n := min(len(groups), c.BatchSize)
+		c.batch.Values = append(c.batch.Values[:0], groups[:n]...)
+		if err := c.out.Send(&c.batch); err != nil {
+			return err
+		}
+		groups = groups[n:]
+	}
+	c.forget(false)
+	return nil
+}
+
+// forget begins anew, with the memory that there is: that of partials too, if nobody else has it.
+func (c *combiner) forget(own bool) {
+	if !own {
+		c.parts = nil
+	}
+	for i := 0; own && i < len(c.groups); i++ {
+		clear(c.groups[i].Parts)
+	}
+	clear(c.groups) // who has them now may forget them
+	c.index.forget()
+	c.groups, c.values, c.held = c.groups[:0], 0, 0
+}
+
+func (c *combiner) Barrier(flow.Barrier) ([]byte, error) { return nil, c.flush() }
+func (c *combiner) EndInput(flow.Port) error             { return c.flush() }
+
+// packing sends the groups of a combiner as bytes, and so has their memory for the next ones. A record's row is how its key is shown, behind its length, and the partials.
+type packing struct {
+	packedOut
+	combiner *combiner
+}
+
+func (t *packing) Open(ctx *operator.Context) error {
+	t.combiner.Context, t.combiner.first = ctx, ctx.First
+	return t.step.Open(ctx)
+}
+
+// flush sends what is known of all groups.
+func (t *packing) flush() error {
+	groups := t.combiner.complete()
+	defer t.combiner.forget(true)
+	for i := range groups {
+		g := &groups[i]
+		t.buf = append(t.buf, g.Key...)
+		t.ends = append(t.ends, len(t.buf))
+		t.buf = rowenc.AppendText(t.buf, g.Shown)
+		for j := range g.Parts {
+			t.buf = g.Parts[j].Append(t.buf)
+		}
+		if t.ends = append(t.ends, len(t.buf)); len(t.ends) >= 2*eval.RowsPerChunk {
+			if err := t.send(); err != nil {
+				return err
+			}
+		}
+	}
+	return t.send()
+}

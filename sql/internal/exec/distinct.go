@@ -1,0 +1,132 @@
+package exec
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// Aggregates with DISTINCT that have one argument, and differ in their functions or filters, keep each of its values once for all of them: with a bit for each that
+// has counted it. On its way to the group a value is among those of the first one's partial, behind its bits.
+
+// fellows has for the first of such aggregates the places of all, and nil for others.
+func fellows(all []*logical.AggregateCall) [][]int {
+	of := make([][]int, len(all))
+	for j, a := range all {
+		if !a.Distinct {
+			continue
+		}
+		first := slices.IndexFunc(of[:j], func(some []int) bool {
+			return some != nil && len(some) < 64 && all[some[0]].Arg.String() == a.Arg.String()
+		})
+		if first < 0 {
+			first = j
+		}
+		of[first] = append(of[first], j)
+	}
+	return of
+}
+
+// distinctValues are those of one argument that a combiner has seen, with their groups.
+type distinctValues struct {
+	fellows []int
+	of      table.Type
+	index   *index
+	bits    []uint64 // of each in the index
+
+	// Of the chunk in hand.
+	ofRows    []uint64
+	groups    table.Vector
+	rows, ids []int32
+}
+
+func newDistinctValues(fellows []int, of table.Type) *distinctValues {
+	return &distinctValues{fellows: fellows, of: of, index: newIndex([]table.Type{table.Int32.Of(), of})}
+}
+
+// add takes the values of some rows, which are of the groups ids. It returns how many of them are new.
+func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32) (int, error) {
+	d.ofRows = eval.Sized(d.ofRows, chunk.Rows)
+	clear(d.ofRows)
+	for at, j := range d.fellows {
+		some, _, err := c.filtered(j, chunk, rows, ids)
+		if err != nil {
+			return 0, err
+		}
+		for _, row := range some {
+			d.ofRows[row] |= 1 << at
+		}
+	}
+	d.rows, d.groups.Integers = d.rows[:0], eval.Sized(d.groups.Integers, chunk.Rows)
+	for i, row := range rows {
+		if d.ofRows[row] != 0 {
+			d.rows, d.groups.Integers[row] = append(d.rows, row), int64(ids[i])
+		}
+	}
+	if len(d.rows) == 0 {
+		return 0, nil
+	}
+	v, err := c.args[d.fellows[0]](chunk, d.rows)
+	if err != nil {
+		return 0, err
+	}
+	d.ids = d.index.find([]*table.Vector{&d.groups, v}, eval.NonNull(v, d.rows, d.rows), d.ids)
+	more := len(d.index.keys) - len(d.bits)
+	d.bits = append(d.bits, make([]uint64, more)...)
+	for i, id := range d.ids {
+		d.bits[id] |= d.ofRows[d.rows[i]]
+	}
+	return more, nil
+}
+
+// handOver gives the values to their groups, and forgets them.
+func (d *distinctValues) handOver(groups []Grouped) {
+	if len(d.bits) == 0 {
+		return
+	}
+	var b []byte // What was written to it does not change any more.
+	for id, bits := range d.bits {
+		if need := 2*binary.MaxVarintLen64 + len(d.index.keys[id]); cap(b)-len(b) < need {
+			b = make([]byte, 0, max(need, 4<<10))
+		}
+		from := len(b)
+		b = rowenc.AppendValue(binary.AppendUvarint(b, bits), d.of, d.index.values[1], id)
+		p := &groups[d.index.values[0].Integers[id]].Parts[d.fellows[0]]
+		p.Values = append(p.Values, rowenc.Lent(b[from:]))
+	}
+	d.index.forget()
+	d.bits = d.bits[:0]
+}
+
+// distincts adds such values to the aggregates of a group.
+type distincts struct {
+	fellows [][]int
+	value   table.Vector
+	name    []byte
+}
+
+// read takes a value of aggregate j, and returns what tells it from all others of its group, lent until the next call, and its bits.
+func (d *distincts) read(a *eval.AggregateFunction, j int, packed string) (name string, bits uint64) {
+	bits = rowenc.Uvarint(&packed)
+	rowenc.Empty(&d.value)
+	rowenc.ReadValue(packed, a.Store, &d.value, d.value.Grow(a.Store))
+	d.name = rowenc.AppendKey(append(d.name[:0], byte(j), byte(j>>8)), a.ArgType, &d.value, 0) // 1.0 is 1.00
+	return rowenc.Lent(d.name), bits
+}
+
+// count adds the value that was read to those of its aggregates that some bits name.
+func (d *distincts) count(aggregates []*eval.AggregateFunction, j int, bits uint64, part func(j int) *eval.Partial) error {
+	for at, j := range d.fellows[j] {
+		if bits&(1<<at) == 0 {
+			continue
+		}
+		if err := aggregates[j].Add(part(j), &d.value, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,186 @@
+package exec
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// Feed is a table whose rows are records of other operators in the graph.
+type Feed struct {
+	schema           table.Schema
+	edges            []graph.Edge
+	typ              string
+	endless, changes bool
+	feeder           func(columns []int, clock *wall) operator.Operator
+}
+
+// FeedOf is the table of records T that come on edges of a graph. row finds the struct R in one, and tells whether it is taken back, which only those
+// of changes may be. The column that time names, if any, has their event times: it is added, or stands for a field.
+func FeedOf[T, R any](g *graph.Graph, edges []graph.Edge, time string, changes bool, row func(*T) (r *R, gone bool)) (*Feed, error) {
+	s, columns, err := table.Bind(reflect.TypeFor[R]())
+	if err != nil {
+		return nil, err
+	}
+	if s.Columns[0].Name == "" {
+		s.Columns[0].Name = "value"
+	}
+	at := -1
+	if s.Time = time; time != "" {
+		if at = s.Find(time); at < 0 {
+			at, s.Columns = len(s.Columns), append(s.Columns, table.Column{})
+		}
+		s.Columns[at] = table.Column{Name: time, Type: table.Instant.Of(), Optional: true}
+	}
+	return &Feed{schema: s, edges: edges, typ: reflect.TypeFor[T]().String(), changes: changes, endless: changes || unbounded(g, edges, map[flow.OperatorID]bool{}),
+		feeder: func(of []int, clock *wall) operator.Operator {
+			return &feeder[T, R]{row: row, columns: columns, time: at, of: of, clock: clock, passed: flow.MinTime}
+		}}, nil
+}
+
+// unbounded reports whether records of a source without an end may come on edges.
+func unbounded(g *graph.Graph, edges []graph.Edge, seen map[flow.OperatorID]bool) bool {
+	return slices.ContainsFunc(edges, func(e graph.Edge) bool {
+		if seen[e.From] {
+			return false
+		}
+		seen[e.From] = true
+		o := g.Operator(e.From)
+		return o.Unbounded || slices.ContainsFunc(o.Inputs, func(in graph.Input) bool { return unbounded(g, in.Edges, seen) })
+	})
+}
+
+// Schema has the columns of the records.
+func (f *Feed) Schema() table.Schema { return f.schema }
+
+// Endless reports whether there may always be more rows. Changes are run as if there were.
+func (f *Feed) Endless() bool { return f.endless }
+
+// Changes reports whether rows are taken back.
+func (f *Feed) Changes() bool { return f.changes }
+
+func (f *Feed) scan(b *build, n *logical.Scan) []graph.Edge {
+	var clock *wall
+	if t := b.times[n]; t != nil && logical.IsClock(t.at) {
+		clock = new(wall(t.delay))
+	}
+	in, parallelism := b.beside(slices.Clone(f.edges))
+	return b.add(&graph.Operator{Name: n.Name, Kind: "table", Parallelism: parallelism, Inputs: []graph.Input{{Name: "in", Type: f.typ, Edges: in}},
+		Impl: &operator.Impl{New: func() operator.Operator { return f.feeder(n.Projection, clock) }}}, chunks)
+}
+
+// feeder makes a chunk of each batch.
+type feeder[T, R any] struct {
+	step[table.Chunk]
+	row     func(*T) (*R, bool)
+	records []*R // of the batch in hand
+	columns []table.Binding
+	time    int   // the column with the event time, -1: none
+	of      []int // the columns that are read
+	// clock, where it is set, tells the event time behind this step in place of the stream, and passed is how far it has come.
+	clock  *wall
+	passed flow.Time
+}
+
+// tick is how often a clock is read, in microseconds.
+const tick = 200_000
+
+func (f *feeder[T, R]) Open(ctx *operator.Context) error {
+	if f.clock != nil {
+		ctx.Task.WakeAt(f, ctx.Task.Now()+tick)
+	}
+	return f.step.Open(ctx)
+}
+
+func (f *feeder[T, R]) ProcessingTime(now flow.Time) error {
+	if f.clock == nil || f.passed == flow.MaxTime { // a task also calls those that have not asked
+		return nil
+	}
+	f.Task.WakeAt(f, now+tick)
+	f.passed = max(f.passed, f.clock.Watermark())
+	return f.Task.Advance(f, f.passed)
+}
+
+func (f *feeder[T, R]) Watermark(t flow.Time) (flow.Time, error) {
+	if f.clock == nil || t == flow.MaxTime {
+		f.passed = t
+	}
+	return f.passed, nil
+}
+
+func (f *feeder[T, R]) Inlet(flow.Port) any { return f }
+
+func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
+	n := b.Len()
+	f.Metrics.RecordsIn.Add(int64(n))
+	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(f.of))}
+	for j, at := range f.of {
+		store := table.InIntegers
+		if at != f.time {
+			store = f.columns[at].Type.Kind.Store()
+		}
+		c.Columns[j] = table.NewVector(store, n)
+	}
+	f.records = eval.Sized(f.records, n)
+	for i := range b.Values {
+		r, gone := f.row(&b.Values[i])
+		if gone {
+			if c.Gone == nil {
+				c.Gone = make([]bool, n)
+			}
+			c.Gone[i] = true
+		}
+		f.records[i] = r
+	}
+	for j, at := range f.of {
+		to := &c.Columns[j]
+		if at != f.time {
+			table.PutAll(&f.columns[at], to, f.records)
+			continue
+		}
+		for i := range n {
+			if to.Integers[i] = int64(b.Time(i)); b.Time(i) == flow.MinTime {
+				to.SetNull(i, n)
+			}
+		}
+	}
+	clear(f.records)
+	return f.send(c)
+}
+
+// Chunks adds a plan to a graph, and returns the operator whose records are its chunks.
+func Chunks(g *graph.Graph, n logical.Node, streams *logical.Analysis) (last *graph.Operator, err error) {
+	err = newBuild(g, streams).into(n, func(_ *build, rows []graph.Edge) error {
+		last = g.Operator(rows[0].From)
+		return nil
+	})
+	return last, err
+}
+
+// Into adds a plan to a graph, and returns the operator whose records are its rows. fill makes one. Of the rows' columns, the schema says which has their event
+// time; with a key, rows that change come as the newest one of each key: see [Keyed].
+func Into[T any](g *graph.Graph, n logical.Node, streams *logical.Analysis, s *table.Schema, fill func(c *table.Chunk, row int, to *T) error) (last *graph.Operator, err error) {
+	time := -1
+	if s.Time != "" {
+		time = s.Find(s.Time)
+	}
+	var to Target = func(b *build, rows []graph.Edge) error {
+		_, last = records(b, rows, time, fill)
+		return nil
+	}
+	if len(s.Key) > 0 && streams.Of(n).Retracting {
+		key := make([]int, len(s.Key))
+		for i, name := range s.Key {
+			key[i] = s.Find(name)
+		}
+		to = Keyed(n.Columns(), key, to)
+	}
+	err = newBuild(g, streams).into(n, to)
+	return last, err
+}

@@ -1,0 +1,216 @@
+package exec
+
+import (
+	"strings"
+
+	"github.com/weirflow/weir/internal/base/prefetch"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// index numbers groups by their keys. A key that is one integer is looked up as it is, and others by their hashes.
+type index struct {
+	*hasher
+	integers integers
+	values   []*table.Vector  // the keys of the groups, where they are found by hashes
+	others   map[string]int32 // by their bytes: NULL among integers, and keys whose hash another one has
+	keys     []string
+	hashes   []uint64
+	memory   strings.Builder // of keys, some at a time
+}
+
+func newIndex(types []table.Type) *index {
+	x := &index{hasher: newHasher(types), others: map[string]int32{}, integers: integers{slots: make([]integerSlot, 16)}}
+	for range types {
+		x.values = append(x.values, &table.Vector{})
+	}
+	return x
+}
+
+// forget begins anew, with the memory that there is.
+func (x *index) forget() {
+	if t := &x.integers; 16*t.used < len(t.slots) { // To clear it would cost more than its groups did.
+		t.slots = make([]integerSlot, max(len(t.slots)/4, 16))
+	} else {
+		clear(t.slots)
+	}
+	clear(x.others)
+	clear(x.keys)
+	for _, v := range x.values {
+		clear(v.Texts)
+		rowenc.Empty(v)
+	}
+	x.integers.used, x.keys = 0, x.keys[:0]
+}
+
+// find gives the groups of some rows, in the memory of ids.
+func (x *index) find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
+	ids = eval.Sized(ids, len(rows))
+	switch {
+	case len(keys) == 0:
+		if clear(ids); len(x.keys) == 0 && len(rows) > 0 {
+			x.add(keys, 0)
+		}
+	case len(keys) == 1 && x.types[0].Kind.Store() == table.InIntegers:
+		v := keys[0]
+		for n, i := range rows {
+			if v.Null(int(i)) {
+				ids[n] = x.other(keys, i)
+				continue
+			}
+			if n > 0 && v.Integers[i] == v.Integers[rows[n-1]] && v.Nulls == nil { // as in files that are sorted by it
+				ids[n] = ids[n-1]
+				continue
+			}
+			slot := x.integers.slot(v.Integers[i])
+			if slot.id == 0 {
+				slot.key, slot.id = v.Integers[i], x.add(keys, i)+1
+			}
+			ids[n] = slot.id - 1
+		}
+	default:
+		x.hashes = x.hash(keys, rows, x.hashes)
+		for n, i := range rows {
+			slot := x.integers.slot(int64(x.hashes[n]))
+			if slot.id == 0 {
+				slot.key, slot.id = int64(x.hashes[n]), x.add(keys, i)+1
+				x.keep(keys, int(i))
+			}
+			ids[n] = slot.id - 1
+		}
+		x.check(keys, rows, ids)
+	}
+	return ids
+}
+
+// check compares the keys of rows with those of the groups that their hashes have led to, column by column.
+func (x *index) check(keys []*table.Vector, rows, ids []int32) {
+	same := true
+	for j, v := range keys {
+		switch own := x.values[j]; {
+		case v.Nulls == nil && own.Nulls == nil && x.types[j].Kind.Store() == table.InIntegers:
+			same = same && sameValues(v.Integers, own.Integers, rows, ids)
+		case v.Nulls == nil && own.Nulls == nil && x.types[j].Kind == table.Text:
+			same = same && sameValues(v.Texts, own.Texts, rows, ids)
+		default:
+			same = false
+		}
+	}
+	if same {
+		return
+	}
+	for n, i := range rows {
+		if x.equal(keys, int(i), x.values, int(ids[n])) {
+			continue
+		}
+		known := len(x.keys)
+		if ids[n] = x.other(keys, i); len(x.keys) > known {
+			x.keep(keys, int(i))
+		}
+	}
+}
+
+func sameValues[V comparable](values, groups []V, rows, ids []int32) bool {
+	for n, i := range rows {
+		if values[i] != groups[ids[n]] {
+			return false
+		}
+	}
+	return true
+}
+
+func (x *index) other(keys []*table.Vector, i int32) int32 {
+	x.buf = x.pack(x.buf[:0], keys, int(i))
+	id, known := x.others[string(x.buf)]
+	if !known {
+		id = x.add(keys, i)
+		x.others[x.keys[id]] = id
+	}
+	return id
+}
+
+// keysAtOnce is how much memory is taken for keys. One that is kept keeps as much.
+const keysAtOnce = 512
+
+func (x *index) add(keys []*table.Vector, i int32) int32 {
+	x.buf = x.pack(x.buf[:0], keys, int(i))
+	if x.memory.Cap()-x.memory.Len() < len(x.buf) {
+		x.memory.Reset()
+		x.memory.Grow(max(keysAtOnce, len(x.buf)))
+	}
+	x.memory.Write(x.buf)
+	x.keys = append(x.keys, x.memory.String()[x.memory.Len()-len(x.buf):])
+	return int32(len(x.keys) - 1)
+}
+
+// keep adds the values of the newest group's key.
+func (x *index) keep(keys []*table.Vector, i int) {
+	for j, v := range keys {
+		own, store := x.values[j], x.types[j].Kind.Store()
+		at := own.Grow(store)
+		switch {
+		case v.Null(i):
+			own.SetNull(at, at+1)
+		case store == table.InTexts:
+			own.Texts[at] = strings.Clone(v.Texts[i]) // it may be a part of a file's block
+		default:
+			eval.Copy(store, own, at, v, i)
+		}
+		own.Settle(at + 1)
+	}
+}
+
+// pack makes the key by which the rows of a group meet.
+func (x *index) pack(b []byte, keys []*table.Vector, i int) []byte {
+	for j, v := range keys {
+		if v.Null(i) {
+			b = append(b, 0)
+			continue
+		}
+		b = rowenc.AppendKey(append(b, 1), x.types[j], v, i)
+	}
+	return b
+}
+
+// integers is a hash table with open addresses. A slot without id is free.
+type integers struct {
+	slots []integerSlot
+	used  int
+}
+
+type integerSlot struct {
+	key int64
+	id  int32 // from 1 on
+}
+
+// slot is that of a key, or the free one which it gets.
+func (t *integers) slot(key int64) *integerSlot {
+	if s := t.at(key); s.id != 0 {
+		return s
+	}
+	if t.used++; 2*t.used >= len(t.slots) {
+		t.grow()
+	}
+	return t.at(key)
+}
+
+func (t *integers) at(key int64) *integerSlot {
+	mask := uint64(len(t.slots) - 1)
+	h := uint64(key) * 0x9e3779b97f4a7c15
+	for i := h ^ h>>32; ; i++ {
+		if s := &t.slots[i&mask]; s.id == 0 || s.key == key {
+			return s
+		}
+	}
+}
+
+func (t *integers) grow() {
+	old := t.slots
+	t.slots = prefetch.Table[integerSlot](2 * len(old))
+	for _, s := range old {
+		if s.id != 0 {
+			*t.at(s.key) = s
+		}
+	}
+}

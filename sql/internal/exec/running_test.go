@@ -1,0 +1,180 @@
+package exec
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/state/memory"
+	"github.com/weirflow/weir/table"
+)
+
+// countedRows counts rows.
+type countedRows struct{ rows int }
+
+func (c *countedRows) Receive(b *flow.Batch[table.Chunk]) error {
+	for i := range b.Values {
+		c.rows += b.Values[i].Len()
+	}
+	return nil
+}
+
+// calm is a task that nobody ends.
+type calm struct{ operator.Task }
+
+func (calm) Context() context.Context { return context.Background() }
+
+// TestLateAfterRestart has a row come behind its window before a restart, and after one, when nobody has told the time yet. The window is sent once.
+func TestLateAfterRestart(t *testing.T) {
+	at := &logical.Column{Name: "at", DataType: table.Timestamp.Of()}
+	g := &logical.Aggregate{Keys: []logical.Item{{Expr: at, Name: "at"}}, Aggregates: []*logical.AggregateCall{{Name: "count", DataType: table.Int64.Of()}}}
+	r := &running{Aggregate: g, closings: []logical.WatermarkKey{{Key: 0}}, kept: []bool{false}}
+	var to countedRows
+	store := memory.New(memory.Options{})
+	for run := range 2 {
+		o, metrics := newRunningGrouper(r, g.Columns()), &obs.Operator{}
+		if err := o.Outlet(0).Attach(&to); err != nil {
+			t.Fatal(err)
+		}
+		if err := o.Open(&operator.Context{Operator: "group", State: store, Metrics: metrics, Task: calm{}}); err != nil {
+			t.Fatal(err)
+		}
+		row := func() {
+			b := &flow.Batch[rowenc.Encoded]{Values: []rowenc.Encoded{{Key: string(binary.AppendVarint([]byte{1}, 100)), Row: string((&eval.Partial{Rows: 1}).Append(rowenc.AppendText(nil, "")))}}}
+			if err := o.Receive(b); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if run == 0 {
+			row()
+			if _, err := o.Watermark(100); err != nil {
+				t.Fatal(err)
+			}
+		}
+		row()
+		if _, err := o.Watermark(200); err != nil {
+			t.Fatal(err)
+		}
+		if late := metrics.Late.Load(); late != 1 || to.rows != 1 {
+			t.Errorf("run %d: %d rows were late, and %d sent", run, late, to.rows)
+		}
+		if _, err := o.Barrier(flow.Barrier{Epoch: 1}); err != nil {
+			t.Fatal(err)
+		}
+		var saved bytes.Buffer
+		if err := store.Snapshot(&saved); err != nil {
+			t.Fatal(err)
+		}
+		store = memory.New(memory.Options{})
+		if err := store.Read(&saved); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestTakenBack adds values and takes some off again, and wants what the others give by themselves.
+func TestTakenBack(t *testing.T) {
+	r := rand.New(rand.NewPCG(21, 7))
+	v := table.Vector{Floats: []float64{1, 2.5, -3, math.Inf(1), math.Inf(-1), math.NaN()}}
+	for range 500 {
+		a := eval.AggregateOf(&logical.AggregateCall{Name: []string{"sum", "avg", "count"}[r.IntN(3)], Arg: &logical.Column{DataType: table.Float64.Of()}, DataType: table.Float64.Of()})
+		var all, left eval.Partial
+		taken := r.Perm(len(v.Floats))[:r.IntN(len(v.Floats)+1)]
+		for i := range v.Floats {
+			if err := a.Change(&all, &v, i, false); err != nil {
+				t.Fatal(err)
+			}
+			if slices.Contains(taken, i) {
+				continue
+			}
+			if err := a.Add(&left, &v, i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, i := range taken {
+			if err := a.Change(&all, &v, i, true); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, want := all.FloatValue(), left.FloatValue(); all.Rows != left.Rows || got != want && !(math.IsNaN(got) && math.IsNaN(want)) {
+			t.Errorf("%s without %v: %v of %d rows, want %v of %d", a.Name, taken, got, all.Rows, want, left.Rows)
+		}
+	}
+}
+
+// TestCollectedIsBounded refuses a group whose values are more than there is room for, however they come together.
+func TestCollectedIsBounded(t *testing.T) {
+	a := &logical.AggregateCall{Name: "array_agg", Arg: &logical.Column{DataType: table.Text.Of()}, DataType: table.ArrayOf(table.Text.Of()), ArgTypes: []table.Type{table.Text.Of()}}
+	s := eval.CollectUpTo(a, 1<<20)
+	v := table.Vector{Texts: []string{strings.Repeat("x", 1000)}}
+	var sum eval.Partial
+	for i := range 2000 {
+		one := eval.Partial{}
+		err := s.Add(&one, &v, 0)
+		if err == nil {
+			err = s.Merge(&sum, &one)
+		}
+		if err != nil {
+			if i < 1000 || !strings.Contains(err.Error(), "keeps all values of a group, and those of one take more than 1 MB") {
+				t.Errorf("after %d values: %v", i, err)
+			}
+			return
+		}
+	}
+	t.Error("2 MB were taken")
+}
+
+// TestNearForgets has rows of two streams for as long as partners of theirs may come, and no longer.
+func TestNearForgets(t *testing.T) {
+	at := logical.Values{Schema: []table.Column{{Name: "at", Type: table.Timestamp.Of()}}}
+	key := []logical.Expr{&logical.Column{Name: "at", DataType: table.Timestamp.Of()}}
+	n := newIntervalJoin(&logical.Join{Kind: logical.Left, Left: &at, Right: &at, LeftKeys: key, RightKeys: key}, logical.JoinStrategy{BuildSide: -1, Interval: &logical.IntervalBounds{Lower: -1000, Upper: 0}})
+	var to countedRows
+	if err := n.Outlet(0).Attach(&to); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Open(&operator.Context{Operator: "join", State: memory.New(memory.Options{}), Metrics: &obs.Operator{}, Task: calm{}}); err != nil {
+		t.Fatal(err)
+	}
+	left := func(side int) (rows int) {
+		n.rows[side].counted.EachKey(func(h flow.Hash, k string) bool { rows += n.rows[side].counted.Len(h, k); return true })
+		return rows
+	}
+	for i := range int64(10_000) {
+		v := table.Vector{Integers: []int64{i * 100}}
+		row := string(rowenc.AppendRow(nil, n.types[0], []*table.Vector{&v}, 0))
+		for side := range 2 {
+			if side == 0 || i%20 == 0 { // a right one has 11 partners before it
+				if err := n.Inlet(flow.Port(side)).(*intervalJoinInput).Receive(&flow.Batch[rowenc.Encoded]{Values: []rowenc.Encoded{{Key: "k", Row: row}}}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if _, err := n.Watermark(flow.Time(i*100 - 1)); err != nil {
+			t.Fatal(err)
+		}
+		if l, r := left(0), left(1); l > 15 || r > 2 {
+			t.Fatalf("behind row %d there are %d and %d rows", i, l, r)
+		}
+	}
+	if _, err := n.Watermark(flow.MaxTime); err != nil {
+		t.Fatal(err)
+	}
+	if l, r := left(0), left(1); l+r > 0 {
+		t.Errorf("%d and %d rows are left", l, r)
+	}
+	if want := 10_000; to.rows != want { // each left one has one partner at most, and is there without it
+		t.Errorf("%d rows were sent, want %d", to.rows, want)
+	}
+}

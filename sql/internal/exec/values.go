@@ -1,0 +1,101 @@
+package exec
+
+import (
+	"context"
+
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// given is the source of rows that stand in a query.
+type given struct{ *logical.Values }
+
+const onlySplit = "rows"
+
+// Info describes it.
+func (g *given) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "values"} }
+
+// Enumerator finds the one split there is.
+func (g *given) Enumerator() (operator.Enumerator, error) { return &onlyOnce{}, nil }
+
+// Reader computes the rows.
+func (g *given) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
+	return &givenReader{of: g.Values}, nil
+}
+
+type onlyOnce struct{ found bool }
+
+func (e *onlyOnce) Discover(context.Context) (operator.Discovery, error) {
+	d := operator.Discovery{Done: true}
+	if !e.found {
+		d.Splits = []operator.Split{{ID: onlySplit, Size: 1}}
+	}
+	e.found = true
+	return d, nil
+}
+
+func (*onlyOnce) Finished([]string) {}
+func (*onlyOnce) Close() error      { return nil }
+
+func (e *onlyOnce) Snapshot() ([]byte, error) {
+	if e.found {
+		return []byte{1}, nil
+	}
+	return nil, nil
+}
+
+func (e *onlyOnce) Restore(data []byte) error { e.found = len(data) > 0; return nil }
+
+type givenReader struct {
+	of    *logical.Values
+	split *operator.Split
+}
+
+func (r *givenReader) Add(s operator.Split) error { r.split = &s; return nil }
+
+func (r *givenReader) Read(into *operator.Records[table.Chunk], _ int) (operator.Status, error) {
+	if r.split == nil {
+		return operator.WaitForWake, nil
+	}
+	into.Split, into.Done, into.Progress = onlySplit, true, 1
+	r.split = nil
+	types := typesOf(r.of.Schema)
+	b, one := rowenc.NewBuilder(types), table.Chunk{Rows: 1}
+	for _, row := range r.of.Rows {
+		for i, e := range row {
+			p, err := eval.Compile(e, false)
+			if err != nil {
+				return operator.More, err
+			}
+			v, err := p(&one, nil)
+			if err != nil {
+				return operator.More, err
+			}
+			store := types[i].Kind.Store()
+			at := b.Columns[i].Grow(store)
+			if v.Null(0) {
+				b.Columns[i].SetNull(at, at+1)
+			} else {
+				eval.Copy(store, &b.Columns[i], at, v, 0)
+			}
+		}
+		b.Rows++
+	}
+	into.Values = append(into.Values, b.Take())
+	return operator.More, nil
+}
+
+func (r *givenReader) Where() string { return "the rows of the query" }
+
+func (r *givenReader) Snapshot() ([]operator.Split, error) {
+	if r.split == nil {
+		return nil, nil
+	}
+	return []operator.Split{*r.split}, nil
+}
+
+func (r *givenReader) Pause(string, bool) {}
+func (r *givenReader) Close() error       { return nil }

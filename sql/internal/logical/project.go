@@ -1,0 +1,90 @@
+package logical
+
+import "github.com/weirflow/weir/table"
+
+// Filter gives the rows for which the condition is true.
+type Filter struct {
+	Input     Node
+	Predicate Expr
+}
+
+// Item is an expression with the name of its column.
+type Item struct {
+	Expr
+	Name string
+}
+
+// Project computes columns.
+type Project struct {
+	Input Node
+	Items []Item
+}
+
+// Union gives the rows of all its inputs, which have columns of the same types.
+type Union struct{ Inputs []Node }
+
+// Columns are those of the input.
+func (n *Filter) Columns() []table.Column { return n.Input.Columns() }
+
+func itemColumns(items []Item) []table.Column {
+	out := make([]table.Column, len(items))
+	for i, item := range items {
+		out[i] = table.Column{Name: item.Name, Type: item.Type(), Optional: Nullable(item.Expr)}
+	}
+	return out
+}
+
+// Columns are the items.
+func (n *Project) Columns() []table.Column { return itemColumns(n.Items) }
+
+// Columns are those of the first input.
+func (n *Union) Columns() []table.Column {
+	out := append([]table.Column(nil), n.Inputs[0].Columns()...)
+	for _, in := range n.Inputs[1:] {
+		for i, c := range in.Columns() {
+			out[i].Optional = out[i].Optional || c.Optional
+		}
+	}
+	return out
+}
+func (n *Filter) Children() []*Node  { return []*Node{&n.Input} }
+func (n *Project) Children() []*Node { return []*Node{&n.Input} }
+
+func (n *Union) Children() []*Node {
+	out := make([]*Node, len(n.Inputs))
+	for i := range n.Inputs {
+		out[i] = &n.Inputs[i]
+	}
+	return out
+}
+
+// String is the expression, with its name where that is another one.
+func (i Item) String() string {
+	if c, ok := i.Expr.(*Column); ok && c.Name == i.Name {
+		return c.String()
+	}
+	return i.Expr.String() + " as " + i.Name
+}
+func (n *Filter) Describe() string  { return "filter: " + n.Predicate.String() }
+func (n *Project) Describe() string { return "select: " + List(n.Items) }
+func (n *Union) Describe() string   { return "union" }
+
+// Identity are all columns of a node as they are.
+func Identity(columns []table.Column) []Item {
+	items := make([]Item, len(columns))
+	for i, c := range columns {
+		items[i] = Item{&Column{Index: i, Name: c.Name, DataType: c.Type, Optional: c.Optional}, c.Name}
+	}
+	return items
+}
+
+func WithFilter(n Node, conditions []Expr) Node {
+	if len(conditions) == 0 {
+		return n
+	}
+	all := conditions[0]
+	for _, c := range conditions[1:] {
+		all = &Call{Place: PlaceOf(c), Name: "and", Args: []Expr{all, c}, DataType: all.Type()}
+	}
+	return &Filter{n, all}
+}

@@ -1,0 +1,43 @@
+package logical
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// Rank numbers the rows of each partition in an order, from 1 on. The number stands behind the other columns.
+type Rank struct {
+	parse.Place
+	Input Node
+	// Name is row_number, rank or dense_rank: they differ in rows that are equal in the order.
+	Name      string
+	Partition []int // columns
+	Keys      []SortKey
+	// Limit is how many rows of a partition are wanted, those with the least numbers; 0: all.
+	Limit int64
+	// Unnumbered says that nobody looks at the numbers.
+	Unnumbered bool
+}
+
+// Columns are those of the input, and the number.
+func (n *Rank) Columns() []table.Column {
+	return append(slices.Clone(n.Input.Columns()), table.Column{Name: n.Name, Type: table.Int64.Of()})
+}
+
+func (n *Rank) Children() []*Node { return []*Node{&n.Input} }
+
+func (n *Rank) Describe() string {
+	columns := n.Input.Columns()
+	s := n.Name
+	for i, c := range n.Partition {
+		s += map[bool]string{true: " of each", false: ","}[i == 0]
+		s += fmt.Sprintf(" %s#%d", columns[c].Name, c)
+	}
+	if s += sortedBy(n.Keys, columns); n.Limit > 0 {
+		s += fmt.Sprintf(" up to %d", n.Limit)
+	}
+	return s
+}

@@ -1,0 +1,205 @@
+package session
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/weirflow/weir/table"
+)
+
+// Formats are those of [Print].
+var Formats = []string{"table", "json", "csv"}
+
+// Print writes rows for people ("table"), as a JSON object in each line ("json"), or as CSV, in which an empty text is in quotes and NULL
+// is not.
+func Print(w io.Writer, format string) Output {
+	p := printer{w: bufio.NewWriter(w)}
+	switch format {
+	case "json":
+		return &jsonPrinter{printer: p}
+	case "csv":
+		return &csvPrinter{printer: p}
+	}
+	return &tablePrinter{printer: p}
+}
+
+type printer struct {
+	w       *bufio.Writer
+	columns []table.Column
+}
+
+func (p *printer) Begin(columns []table.Column) error {
+	p.columns = columns
+	return nil
+}
+
+func (p *printer) End() error { return p.w.Flush() }
+
+type jsonPrinter struct {
+	printer
+	objects objects
+	row     []byte
+}
+
+func (p *jsonPrinter) Begin(columns []table.Column) error {
+	p.objects = objectsOf(columns)
+	return p.printer.Begin(columns)
+}
+
+func (p *jsonPrinter) Rows(c *table.Chunk) (err error) {
+	for i := range c.Rows {
+		if p.row, err = p.objects.append(p.row[:0], c, i); err != nil {
+			return err
+		}
+		p.w.Write(append(p.row, '\n'))
+	}
+	return p.w.Flush()
+}
+
+type csvPrinter struct{ printer }
+
+func (p *csvPrinter) Begin(columns []table.Column) error {
+	for i, c := range columns {
+		p.field(i, c.Name)
+	}
+	p.w.WriteByte('\n')
+	return p.printer.Begin(columns)
+}
+
+func (p *csvPrinter) Rows(c *table.Chunk) error {
+	for i := range c.Rows {
+		for j := range c.Columns {
+			if v := &c.Columns[j]; !v.Null(i) {
+				p.field(j, v.Text(p.columns[j].Type, i))
+			} else if j > 0 {
+				p.w.WriteByte(',')
+			}
+		}
+		p.w.WriteByte('\n')
+	}
+	return p.w.Flush()
+}
+
+func (p *csvPrinter) field(i int, s string) {
+	if i > 0 {
+		p.w.WriteByte(',')
+	}
+	if s != "" && !strings.ContainsAny(s, ",\"\r\n") && s[0] != ' ' && s[len(s)-1] != ' ' {
+		p.w.WriteString(s)
+		return
+	}
+	p.w.WriteString(`"` + strings.ReplaceAll(s, `"`, `""`) + `"`)
+}
+
+// tablePrinter writes columns below each other. Their widths are those of the first rows: a longer value shifts the rest of its row.
+type tablePrinter struct {
+	printer
+	live   bool // more rows may be long in coming
+	held   [][]string
+	widths []int
+}
+
+// heldRows is how many rows are looked at for the widths, and widest what a column takes at most.
+const (
+	heldRows = 1000
+	widest   = 60
+)
+
+func (p *tablePrinter) Rows(c *table.Chunk) error {
+	for i := range c.Rows {
+		row := cells(p.columns, c, i)
+		if p.widths != nil {
+			p.row(row)
+			continue
+		}
+		if p.held = append(p.held, row); len(p.held) == heldRows {
+			p.release()
+		}
+	}
+	if p.live && p.widths == nil {
+		p.release()
+	}
+	return p.w.Flush()
+}
+
+// cells are the values of a row, for people.
+func cells(columns []table.Column, c *table.Chunk, i int) []string {
+	row := make([]string, len(c.Columns))
+	for j := range c.Columns {
+		row[j] = "NULL"
+		if v := &c.Columns[j]; !v.Null(i) {
+			row[j] = notNull(visible(v.Text(columns[j].Type, i)))
+		}
+	}
+	return row
+}
+
+// notNull writes the string NULL as an SQL literal, to distinguish it from a null value. It does the same with strings
+// that look like that literal.
+func notNull(s string) string {
+	if strings.Trim(s, "'") != "NULL" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", "''") + "'"
+}
+
+func isNumber(c table.Column) bool { return c.Type.Kind >= table.Int16 && c.Type.Kind <= table.Decimal }
+
+// Live says that the rows have no end: none is held back for the widths.
+func (p *tablePrinter) Live() { p.live = true }
+
+// visible is a text in one line: what a terminal would take for a command is written out.
+func visible(s string) string {
+	if strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError || r >= 0x80 && r < 0xa0 }) < 0 {
+		return s
+	}
+	q := fmt.Sprintf("%q", s)
+	return strings.ReplaceAll(q[1:len(q)-1], `\"`, `"`)
+}
+
+func (p *tablePrinter) End() error {
+	if p.widths == nil {
+		p.release()
+	}
+	return p.printer.End()
+}
+
+func (p *tablePrinter) release() {
+	header, line := make([]string, len(p.columns)), make([]string, len(p.columns))
+	p.widths = make([]int, len(p.columns))
+	for i, c := range p.columns {
+		header[i] = visible(c.Name)
+		p.widths[i] = utf8.RuneCountInString(header[i])
+		for _, row := range p.held {
+			p.widths[i] = max(p.widths[i], min(utf8.RuneCountInString(row[i]), widest))
+		}
+		line[i] = strings.Repeat("-", p.widths[i])
+	}
+	p.row(header)
+	p.row(line)
+	for _, row := range p.held {
+		p.row(row)
+	}
+	p.held = nil
+}
+
+func (p *tablePrinter) row(row []string) {
+	for i, s := range row {
+		if i > 0 {
+			p.w.WriteString("  ")
+		}
+		blanks := strings.Repeat(" ", max(0, p.widths[i]-utf8.RuneCountInString(s)))
+		switch {
+		case isNumber(p.columns[i]):
+			p.w.WriteString(blanks + s)
+		case i == len(row)-1:
+			p.w.WriteString(s)
+		default:
+			p.w.WriteString(s + blanks)
+		}
+	}
+	p.w.WriteByte('\n')
+}

@@ -1,0 +1,400 @@
+// Package query runs SQL in this process: it joins the planner, the connectors, which know of no SQL, and a node.
+//
+// A query over files ends, and its job keeps nothing: if it fails, so does the query. What INSERT does is a job as others are: with a place for its
+// state it goes on from its newest epoch.
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/node"
+	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/exec"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/optimize"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// Options configure a run; the zero value works.
+type Options struct {
+	// Parallelism is the number of subtasks. Default: the number of CPUs that the process may use.
+	Parallelism int
+	// Memory is how many bytes the process may take. What queries keep goes to disk beyond a part of that. Default: half of what there is, and no limit for all else.
+	Memory int64
+	// State is a directory, or the URL of a bucket, where the jobs of INSERT keep their checkpoints: the same statement goes on from there. Default: they keep
+	// none.
+	State string
+	// Drivers are the connectors that tables may have besides files.
+	Drivers []connector.Driver
+	// Given and Functions are the tables and functions of a program, by their names.
+	Given     map[string]logical.Table
+	Functions map[string]*logical.Function
+	// Say, where set, is told what people should know of a statement beside its rows.
+	Say func(text string)
+}
+
+// Output takes what a statement gives: first the columns, and then the rows, of which all of a chunk are meant. Calls come one after the other.
+type Output interface {
+	Begin(columns []table.Column) error
+	Rows(c *table.Chunk) error
+	End() error
+}
+
+// Session runs statements one after the other. Later ones know the tables and views of those before.
+type Session struct {
+	Options
+	views  map[string]*parse.CreateView
+	tables map[string]*parse.CreateTable
+	wrote  map[string]int   // how many INSERTs there were, by table
+	memory map[string]*kept // that have no connector
+	// secrets are the variables that options name, where a text is for another host: see Job. Otherwise it is nil.
+	secrets     map[string]string
+	substituted substituted
+	// room is how many bytes what is kept in memory may take; 0: most of the machine's.
+	room int64
+
+	testing struct {
+		plain   bool // run plans as they are written
+		disk    bool // keep on disk what queries keep
+		endless bool // take all files for such as may always get more rows
+		live    bool // and tables of connectors
+		node    node.Options
+		held    int64 // for the sides of joins that are run ahead
+		parts   int64 // the room of steps that divide their rows
+	}
+}
+
+func (n *Session) say(format string, args ...any) {
+	if n.Say != nil {
+		n.Say(n.substituted.set().String(fmt.Sprintf(format, args...)))
+	}
+}
+
+// Run runs a statement.
+func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err error) {
+	defer n.substituted.maskIn(&err)
+	switch s := s.(type) {
+	case *parse.Query:
+		return n.query(ctx, s, to)
+	case *parse.CreateView:
+		if _, err := bind.Query(ctx, s.Query, n); err != nil {
+			return err
+		}
+		return n.create(s, s.Replace, s.IfNotExists)
+	case *parse.CreateTable:
+		if s.Options == nil {
+			return n.keep(ctx, s)
+		}
+		d, err := n.driver(s)
+		if err != nil {
+			return err
+		}
+		of := overFiles
+		if d != nil {
+			if of = overConnector; len(s.Columns) == 0 && d.Open == nil {
+				return withoutColumns(s)
+			}
+		}
+		v, err := of(s)
+		if err != nil {
+			return err
+		}
+		// There may be no files yet: it is found out where it is read whether its columns fit.
+		if err := n.create(v, false, s.IfNotExists); err != nil {
+			return err
+		}
+		if n.tables == nil {
+			n.tables = map[string]*parse.CreateTable{}
+		}
+		if name := strings.Join(s.Name, "."); n.views[name] == v {
+			n.tables[name] = s
+		}
+		return nil
+	case *parse.Insert:
+		if k := n.memory[strings.Join(s.Table, ".")]; k != nil {
+			return n.add(ctx, s, k)
+		}
+		return n.insert(ctx, s)
+	case *parse.Change:
+		return n.change(ctx, s)
+	case *parse.Drop:
+		return n.drop(s)
+	case *parse.ShowTables:
+		var rows [][]string
+		for _, name := range n.Names() {
+			rows = append(rows, []string{name})
+		}
+		return texts(to, []string{"table"}, rows)
+	case *parse.Explain:
+		q, ok := s.Statement.(*parse.Query)
+		if !ok {
+			return parse.Errorf(s.Statement.At(), "", "only queries can be explained yet").Instead("write EXPLAIN SELECT …")
+		}
+		p, err := bind.Query(ctx, q, n)
+		if err != nil {
+			return err
+		}
+		p = optimize.Streaming(optimize.Optimize(p))
+		streams, err := logical.Analyze(p)
+		if err != nil {
+			return err
+		}
+		return texts(to, []string{"plan"}, lines(streams.Explain(p)))
+	case *parse.Describe:
+		columns, err := n.Columns(ctx, s)
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, c := range columns {
+			null := "yes"
+			if !c.Optional {
+				null = "no"
+			}
+			rows = append(rows, []string{c.Name, c.Type.String(), null})
+		}
+		return texts(to, []string{"column", "type", "nullable"}, rows)
+	}
+	return parse.Errorf(s.At(), "", "this statement is not supported yet").Instead("what runs is SELECT, EXPLAIN SELECT, DESCRIBE, SHOW TABLES, CREATE VIEW, CREATE TABLE and INSERT INTO")
+}
+
+// Names are those of all tables and views, in order.
+func (n *Session) Names() []string {
+	return slices.Sorted(func(yield func(string) bool) {
+		for name := range n.views {
+			if !yield(name) {
+				return
+			}
+		}
+		for name := range n.memory {
+			if !yield(name) {
+				return
+			}
+		}
+	})
+}
+
+// Columns are those that a statement describes.
+func (n *Session) Columns(ctx context.Context, d *parse.Describe) ([]table.Column, error) {
+	return n.columns(ctx, &parse.Query{Place: d.Place, Body: &parse.Select{Place: d.Place, Items: []parse.Item{{Expr: &parse.Star{Place: d.Place}}}, From: []parse.From{d.Table}}})
+}
+
+// columns are those that a query gives.
+func (n *Session) columns(ctx context.Context, q *parse.Query) ([]table.Column, error) {
+	p, err := bind.Query(ctx, q, n)
+	if err != nil {
+		return nil, err
+	}
+	return p.Columns(), nil
+}
+
+func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
+	steps, err := bind.Query(ctx, q, n)
+	if err != nil {
+		return err
+	}
+	if !n.testing.plain {
+		if steps, err = optimize.EvaluateScalarSubqueries(steps, func(inner logical.Node) ([]*logical.Const, bool, error) { return n.single(ctx, inner) }); err != nil {
+			return err
+		}
+		steps = optimize.Optimize(steps)
+	}
+	return n.rows(ctx, steps, to)
+}
+
+// single runs a query that has one row at most, and returns its values. It reports false for one without an end.
+func (n *Session) single(ctx context.Context, steps logical.Node) (values []*logical.Const, ran bool, err error) {
+	if stream, err := streamOf(optimize.Streaming(steps)); err != nil || stream.Unbounded {
+		return nil, false, err
+	}
+	row := &rowsOf{to: &kept{}}
+	if err := n.rows(ctx, optimize.Optimize(steps), row); err != nil {
+		return nil, false, err
+	}
+	for _, c := range row.to.Chunks {
+		for i, column := range row.columns {
+			values = append(values, &logical.Const{Value: c.Columns[i].Pick([]int32{0}), DataType: column.Type})
+		}
+	}
+	return values, true, nil
+}
+
+// rows runs a plan, and gives its rows.
+func (n *Session) rows(ctx context.Context, steps logical.Node, to Output) error {
+	var order []logical.SortKey
+	if s, ok := steps.(*logical.Sort); ok {
+		order = s.Keys
+	}
+	steps = optimize.Streaming(steps)
+	stream, err := streamOf(steps)
+	if err != nil {
+		return err
+	}
+	if l, ok := to.(interface{ Live() }); ok && stream.Unbounded {
+		l.Live()
+	}
+	if s, ok := to.(changer); ok && stream.Retracting {
+		defer s.Changing(order)()
+	} else if stream.Retracting {
+		to = changed{to}
+	}
+	if !stream.Unbounded && !n.testing.plain && !n.testing.disk {
+		if steps, err = n.staged(ctx, steps); err != nil {
+			return err
+		}
+	}
+	return n.runPlan(ctx, steps, stream.Unbounded, to)
+}
+
+// runPlan runs a plan as it is, in one job.
+func (n *Session) runPlan(ctx context.Context, steps logical.Node, endless bool, to Output) (err error) {
+	result := exec.ResultOf(steps, to.Rows)
+	o := node.Options{Job: node.NewRun("sql")}
+	var restore func()
+	o.State, restore = n.budget(steps)
+	defer restore()
+	var g *graph.Graph
+	if endless {
+		g, err = exec.Build("sql", steps, result.Target())
+	} else {
+		g, err = exec.BuildBrief("sql", steps, n.roomIn(o.State), result.Target())
+	}
+	if err != nil {
+		return err
+	}
+	e, err := n.job(g, o)
+	if err != nil {
+		return err
+	}
+	if err := to.Begin(steps.Columns()); err != nil {
+		return err
+	}
+	if err := n.run(ctx, e); err != nil && !errors.Is(err, exec.ErrEnough) {
+		return inQuery(err)
+	}
+	return errors.Join(result.Finish(), to.End())
+}
+
+// streamOf says how the rows of a query's result come.
+func streamOf(n logical.Node) (s logical.Properties, err error) {
+	streams, err := logical.Analyze(n)
+	if err != nil {
+		return s, err
+	}
+	s = streams.Of(n)
+	if some, ok := n.(*logical.Sort); ok && s.Retracting {
+		what, _ := streams.RetractionCause(n)
+		return s, parse.Errorf(some.Place, "limit", "takes the first rows that come, and these may be taken back: %s", what).Instead("write ORDER BY before it")
+	}
+	return s, nil
+}
+
+// job makes a job of a graph.
+func (n *Session) job(g *graph.Graph, o node.Options) (*node.Embedded, error) {
+	p, err := n.planned(g)
+	if err != nil {
+		return nil, err
+	}
+	return node.NewEmbedded(p, o)
+}
+
+func (n *Session) planned(g *graph.Graph) (*graph.Plan, error) {
+	parallelism := n.Parallelism
+	if parallelism == 0 {
+		parallelism = runtime.GOMAXPROCS(0)
+	}
+	return node.Build(g, graph.PlanOptions{Parallelism: parallelism, Chaining: true})
+}
+
+// inQuery is the part of a job's failure that is about the text of its query, and not about its tasks.
+func inQuery(err error) error {
+	if at, ok := errors.AsType[*parse.Error](err); ok {
+		return at
+	}
+	return err
+}
+
+// create gives a query a name.
+func (n *Session) create(v *parse.CreateView, replace, once bool) error {
+	name := strings.Join(v.Name, ".")
+	switch known := n.views[name] != nil || n.memory[name] != nil || n.Given[name] != nil; {
+	case known && once:
+		return nil
+	case known && !replace:
+		return parse.Errorf(v.Place, name, "is the name of a table or a view already").Instead("write CREATE OR REPLACE VIEW, or another name")
+	}
+	if n.views == nil {
+		n.views = map[string]*parse.CreateView{}
+	}
+	n.views[name] = v
+	delete(n.tables, name) // CREATE OR REPLACE VIEW: nothing can be written to it
+	return nil
+}
+
+// View finds a query by its name.
+func (n *Session) View(name []string) *parse.CreateView { return n.views[strings.Join(name, ".")] }
+
+// Table finds one that is in memory, or what is behind a view over a connector's rows. All that has another name is a view.
+func (n *Session) Table(ctx context.Context, name []string) (logical.Table, error) {
+	if k := n.memory[strings.Join(name, ".")]; k != nil {
+		return k, nil
+	}
+	if t := n.Given[strings.Join(name, ".")]; t != nil {
+		return t, nil
+	}
+	if t := n.tables[strings.Join(name[1:], ".")]; t != nil && name[0] == behind {
+		return n.connect(ctx, t)
+	}
+	return nil, fmt.Errorf("%w: %q", bind.ErrNoTable, name)
+}
+
+// Files finds the columns of files.
+func (n *Session) Files(ctx context.Context, path string, known map[string]table.Kind) (logical.Table, error) {
+	if _, err := os.Stat(filepath.Join(path, "_delta_log")); err == nil && confine.Check(path) == nil { // its folder has files with rows that were deleted, too
+		return nil, fmt.Errorf("%s is a table of Delta Lake: write CREATE TABLE name WITH (connector = 'delta', path = '…'), and read that", path)
+	}
+	t, err := file.OpenTable(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	if n.testing.endless {
+		return &connected{schema: t.As(known).Schema(), scan: t.As(known).Scan, endless: true}, nil
+	}
+	return t.As(known), nil
+}
+
+func lines(text string) (rows [][]string) {
+	for len(text) > 0 {
+		i := 0
+		for i < len(text) && text[i] != '\n' {
+			i++
+		}
+		rows, text = append(rows, []string{text[:i]}), text[min(i+1, len(text)):]
+	}
+	return rows
+}
+
+// texts gives rows that are no query's.
+func texts(to Output, names []string, rows [][]string) error {
+	columns := make([]table.Column, len(names))
+	c := table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(names))}
+	for i, n := range names {
+		columns[i] = table.Column{Name: n, Type: table.Text.Of()}
+		for _, row := range rows {
+			c.Columns[i].Texts = append(c.Columns[i].Texts, row[i])
+		}
+	}
+	return errors.Join(to.Begin(columns), to.Rows(&c), to.End())
+}

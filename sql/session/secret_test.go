@@ -1,0 +1,36 @@
+package session
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/blackhole"
+	"github.com/weirflow/weir/operator"
+)
+
+// TestVariables has a password in the environment: a text that runs here gets it from there, and a job for a cluster only names it.
+func TestVariables(t *testing.T) {
+	login := ""
+	d := connector.Driver{Name: "locked", Write: func(d *connector.Definition) (operator.Sink[connector.Message], error) {
+		login = d.Option("login")
+		return blackhole.New[connector.Message](), nil
+	}}
+	const text = "CREATE TABLE out (n int) WITH (connector = 'locked', login = 'ada:${TEST_SQL_PASSWORD}'); INSERT INTO out SELECT 1"
+	o := Options{Parallelism: 1, Drivers: []connector.Driver{d}}
+	job, _, err := (&Session{Options: o}).Job(t.Context(), text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := map[string]string{"TEST_SQL_PASSWORD": "TEST_SQL_PASSWORD"}; !maps.Equal(job.Secrets, want) || login != "ada:TEST_SQL_PASSWORD" {
+		t.Errorf("the job has the secrets %v, and its table %q", job.Secrets, login)
+	}
+	if err := run(t.Context(), t, text, &Session{Options: o}); err == nil || !strings.Contains(err.Error(), "names the variable TEST_SQL_PASSWORD, which is not set") {
+		t.Errorf("without the variable: %v", err)
+	}
+	t.Setenv("TEST_SQL_PASSWORD", "lovelace")
+	if err := run(t.Context(), t, text, &Session{Options: o}); err != nil || login != "ada:lovelace" {
+		t.Errorf("it got %q, and %v", login, err)
+	}
+}

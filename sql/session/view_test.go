@@ -1,0 +1,106 @@
+package session
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/datagen"
+)
+
+func seen(t *testing.T, v *viewer) (view api.SQLView) {
+	t.Helper()
+	text := v.answer()
+	if event, _ := json.Marshal(api.ExecutorEvent{Request: 1 << 63, Answer: text}); len(event) >= api.MaxExecutorEvent {
+		t.Fatalf("a view of %d bytes is no event", len(event))
+	}
+	if err := json.Unmarshal([]byte(text), &view); err != nil {
+		t.Fatal(err)
+	}
+	return view
+}
+
+func viewOf(t *testing.T, r api.SQLRequest) api.SQLView {
+	t.Helper()
+	v := &viewer{}
+	(&Session{}).show(t.Context(), &r, v)
+	return seen(t, v)
+}
+
+// TestView: the page gets the rows of the last statement and the tables of the text, and nothing is written for it.
+func TestView(t *testing.T) {
+	dir := t.TempDir()
+	in, out := filepath.Join(dir, "in.csv"), filepath.Join(dir, "out")
+	if err := os.WriteFile(in, []byte("a,b\n1,x\n2,\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	defines := fmt.Sprintf("CREATE TABLE \"É\" (a bigint) WITH (connector = 'file', path = '%s', format = 'json');\n/* é */ ", out)
+	query := fmt.Sprintf("SELECT a FROM '%s' WHERE b IS NULL", in)
+	a := api.SQLColumn{Name: "a", Type: "bigint"}
+	got := viewOf(t, api.SQLRequest{Text: defines + `INSERT INTO "É" ` + query})
+	want := api.SQLView{Columns: []api.SQLColumn{a}, Rows: [][]string{{"2"}}, Count: 1, Inserts: true, Done: true, Tables: []api.SQLTable{
+		{Name: "É", Columns: []api.SQLColumn{a}, Writable: true}, {Name: "'" + in + "'", Columns: []api.SQLColumn{a, {Name: "b", Type: "text"}}}}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+	got = viewOf(t, api.SQLRequest{Text: defines + query, Job: true, Into: "É"})
+	if got.Job == nil || got.Job.Args[1] != defines+`INSERT INTO "É" `+query {
+		t.Errorf("the job is %+v: %+v", got.Job, got.Mistake)
+	}
+	for text, want := range map[string]api.SQLMistake{
+		defines + `INSERT INTO "É" SELECT 1; SELECT 2`: {Message: "is not the last statement", Line: 2, Column: 9},
+		"SELECT 1 +\n 1 / 0":                           {Message: "division by zero", Line: 2, Column: 4},
+		"-- nothing":                                   {Message: "has no statement"},
+	} {
+		if m := viewOf(t, api.SQLRequest{Text: text}).Mistake; m == nil || !strings.Contains(m.Message, want.Message) || m.Line != want.Line || m.Column != want.Column {
+			t.Errorf("%s: %+v, and not %+v", text, m, want)
+		}
+	}
+	if _, err := os.Stat(out); err == nil {
+		t.Error("rows were written")
+	}
+}
+
+// TestViewIsBounded: of many rows, and long ones, the first are shown, and all are counted.
+func TestViewIsBounded(t *testing.T) {
+	got := viewOf(t, api.SQLRequest{Text: "SELECT n, repeat('<', 2000) FROM generate_series(1, 5000) g (n) ORDER BY n"})
+	if got.Count != 5000 || len(got.Rows) < 10 || got.Rows[9][0] != "10" || got.Rows[9][1] != strings.Repeat("<", viewedCell)+"…" {
+		t.Errorf("%d of %d rows: %+v", len(got.Rows), got.Count, got.Mistake)
+	}
+}
+
+// TestViewFollows: rows that change are shown as they are now.
+func TestViewFollows(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	v, ended := &viewer{}, make(chan struct{})
+	defer func() { stop(); <-ended }()
+	go func() {
+		defer close(ended)
+		(&Session{Options: Options{Drivers: []connector.Driver{datagen.Driver()}}}).show(ctx, &api.SQLRequest{Text: `
+			CREATE TABLE t (n integer) WITH (connector = 'datagen', 'rows-per-second' = '1000'); SELECT n % 2 = 0, count(*) >= 100 FROM t GROUP BY 1`}, v)
+	}()
+	tick := time.NewTicker(10 * time.Millisecond) // as a server asks
+	defer tick.Stop()
+	for got := seen(t, v); !reflect.DeepEqual(got.Rows, [][]string{{"false", "true"}, {"true", "true"}}) || !got.Live; got = seen(t, v) {
+		if got.Done {
+			t.Fatalf("%+v: %+v", got, got.Mistake)
+		}
+		<-tick.C
+	}
+}
+
+// TestViewingSecrets: an executor gets those that options name, and none that only stands in the text.
+func TestViewingSecrets(t *testing.T) {
+	job := Viewing(&api.SQLRequest{Text: "CREATE TABLE t WITH (connector = 'postgres', url = 'postgres://${WHO}:${WORD}@h/d'); SELECT '${OTHER}'"})
+	if want := map[string]string{"WHO": "WHO", "WORD": "WORD"}; !reflect.DeepEqual(job.Secrets, want) {
+		t.Error(job.Secrets)
+	}
+}

@@ -123,7 +123,7 @@ func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Tria
 	case t.Others:
 		return []string{fmt.Sprintf("job %q has no checkpoints, but %q does, which is its name under `weir run`: submit it with --job %s to resume from them", spec.Name, t.Pipeline, t.Pipeline)}, nil
 	case t.Epoch > 0:
-		return []string{fmt.Sprintf("resumes from checkpoint %d or a later one", t.Epoch)}, nil
+		return append([]string{fmt.Sprintf("resumes from checkpoint %d or a later one", t.Epoch)}, t.Notes...), nil
 	}
 	return nil, nil
 }

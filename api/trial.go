@@ -37,7 +37,15 @@ type Trial struct {
 	Others bool `json:"others,omitempty"`
 	// StoredVersion is the highest version of the job in its checkpoint storage. Older programs omit it.
 	StoredVersion uint64 `json:"stored_version,omitempty"`
+	// Notes tell the submitter how the new version affects the job's state.
+	Notes []string `json:"notes,omitempty"`
 }
+
+// AllowDroppedStateEnv is the environment variable that allows a version of a SQL job to drop state, if it is set to 1.
+const AllowDroppedStateEnv = "WEIR_SQL_ALLOW_DROPPED_STATE"
+
+// AllowsDroppedState reports whether a SQL job was submitted with --allow-dropped-state.
+func (s *JobSpec) AllowsDroppedState() bool { return s.Env[AllowDroppedStateEnv] == "1" }
 
 // FreshEnv is the environment variable that tells a program the first job version whose checkpoints it may restore. It
 // is a variable so that agents of every release pass it on.
@@ -53,13 +61,14 @@ func (s *JobSpec) FreshSince() uint64 {
 }
 
 // Again returns the specification with which to resubmit a version that has run, so that it resumes from its
-// checkpoints.
+// checkpoints. Permission to drop state applies to one submission, and is removed.
 func (s *JobSpec) Again() JobSpec {
 	a := *s
 	a.Version, a.Submitted, a.By = 0, 0, ""
-	if s.FreshSince() > 0 {
+	if s.FreshSince() > 0 || s.AllowsDroppedState() {
 		a.Env = maps.Clone(s.Env)
 		delete(a.Env, FreshEnv)
+		delete(a.Env, AllowDroppedStateEnv)
 	}
 	return a
 }

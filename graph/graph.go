@@ -32,6 +32,8 @@ type Graph struct {
 	// Counters are the user-defined counters that the operators' functions increment, or nil. Like the operators'
 	// implementations, they are not serialised.
 	Counters *obs.Counters `msgpack:"-"`
+	// SQL is set if some of the operators were compiled from SQL.
+	SQL *SQL `msgpack:"sql,omitempty"`
 }
 
 // Operator is one step of a job.

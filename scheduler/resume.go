@@ -12,7 +12,10 @@ import (
 // resume deals a manifest out to the tasks of a plan. It refuses a program that has changed so that operators would take
 // what others have kept, or lose what they have, before anything is started.
 func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (*checkpoint.Restore, error) {
-	o := checkpoint.ResolveOptions{AllowDroppedState: allowDropped}
+	if err := rejectedSQL(plan.Graph); err != nil {
+		return nil, err
+	}
+	o := checkpoint.ResolveOptions{AllowDroppedState: true} // checkDropped decides
 	var lost []graph.LostState
 	// Of a job that is over nobody takes up anything.
 	if len(m.Graph) > 0 && flow.BarrierKind(m.Kind) != flow.BarrierFinal {
@@ -20,12 +23,18 @@ func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (*check
 		if err != nil {
 			return nil, fmt.Errorf("the program that wrote checkpoint %d: %w", m.Epoch, err)
 		}
-		if o.Anew, err = graph.Compare(last, plan.Graph, m.Keeps(), allowDropped); err != nil {
+		if err = checkSQL(last, plan.Graph, m); err == nil {
+			o.Anew, err = graph.Compare(last, plan.Graph, m.Keeps(), allowDropped)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("the program cannot resume from checkpoint %d: %w", m.Epoch, err)
 		}
 		lost = lostStates(last, plan.Graph, m)
 	}
-	res, err := checkpoint.Resolve(m, target(plan), o)
+	res, err := checkpoint.Resolve(withCopiedSources(plan.Graph, m), target(plan), o)
+	if err == nil && !allowDropped {
+		err = checkDropped(plan.Graph, res)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +45,7 @@ func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (*check
 // CheckResume refuses a plan that could not go on from a manifest, for the reasons for which an attempt
 // would.
 func CheckResume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) error {
-	if plan.Mode == graph.Batch && flow.BarrierKind(m.Kind) != flow.BarrierFinal {
+	if plan.Mode == graph.Batch && flow.BarrierKind(m.Kind) != flow.BarrierFinal && rejectedSQL(plan.Graph) == nil {
 		return errStreamed(m.Epoch)
 	}
 	_, err := resume(plan, m, allowDropped)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,15 +16,14 @@ import (
 	"github.com/weirflow/weir/scheduler"
 )
 
-// CheckResume says from what a job would go on with a plan, and refuses what it could not go on from. It
-// changes nothing, and may be asked while the job runs elsewhere.
+// CheckResume reports the checkpoint from which a job would resume with a plan, or why it could not. It changes nothing,
+// and may be called while the job runs elsewhere.
 func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Trial, err error) {
 	t.Looked, t.Pipeline = true, plan.Graph.Name
-	o := opt.State
-	if !o.durable() {
+	if !opt.State.durable() {
 		return t, nil
 	}
-	st, err := store.Open(ctx, o.Location)
+	st, err := store.Open(ctx, opt.State.Location)
 	if err != nil {
 		return t, err
 	}
@@ -32,23 +32,12 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 	if t.StoredVersion, err = j.HighestVersion(ctx); err != nil {
 		return t, err
 	}
-	fresh := o.Fresh
-	if o.Since > 0 && !fresh {
-		begun, err := j.Begun(ctx, o.Since)
-		if err != nil {
-			return t, err
-		}
-		fresh = !begun
+	m, fresh, err := ownCheckpoint(ctx, j, &opt.State)
+	if err != nil {
+		return t, err
 	}
-	var m *checkpoint.Manifest
-	if !fresh {
-		if m, err = j.Load(ctx, 0); err != nil && !errors.Is(err, store.ErrNotFound) {
-			return t, err
-		}
-	}
-	if m == nil && o.From != "" {
-		d := &durable{opt: opt}
-		if m, err = d.savepoint(ctx); err != nil {
+	if m == nil && opt.State.From != "" {
+		if m, err = (&durable{opt: opt}).savepoint(ctx); err != nil {
 			t.Refused = err.Error()
 			return t, ctx.Err()
 		}
@@ -64,10 +53,73 @@ func CheckResume(ctx context.Context, plan *graph.Plan, opt Options) (t api.Tria
 	if t.Finished {
 		return t, nil // nothing of it will be restored
 	}
-	if err := errors.Join(scheduler.CheckResume(plan, m, o.AllowDropped), worker.CheckStates(ctx, plan, m)); err != nil {
+	sql := cmp.Or(plan.Graph.SQL, &graph.SQL{})
+	if t.Notes, err = sql.Notes, sql.Rejected; err == nil {
+		err = errors.Join(scheduler.CheckResume(plan, m, opt.State.AllowDropped), worker.CheckStates(ctx, plan, m))
+	}
+	if err != nil {
 		t.Refused = fmt.Sprintf("it cannot resume from checkpoint %d of job %q: %v", m.Epoch, opt.Job, err)
 	}
 	return t, nil
+}
+
+// ownCheckpoint returns the job's latest checkpoint, or nil if it has none or starts fresh.
+func ownCheckpoint(ctx context.Context, j *store.Job, o *State) (m *checkpoint.Manifest, fresh bool, err error) {
+	if o.Fresh {
+		return nil, true, nil
+	}
+	if o.Since > 0 {
+		if begun, err := j.Begun(ctx, o.Since); err != nil || !begun {
+			return nil, true, err
+		}
+	}
+	if m, err = j.Load(ctx, 0); errors.Is(err, store.ErrNotFound) {
+		return nil, false, nil
+	}
+	return m, false, err
+}
+
+// LastGraph returns the job graph of the checkpoint or savepoint that a run would restore, or nil if the run would start
+// with empty state. It changes nothing.
+func LastGraph(ctx context.Context, opt Options) (_ *graph.Graph, err error) {
+	if !opt.State.durable() {
+		return nil, nil
+	}
+	st, err := store.Open(ctx, opt.State.Location)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	m, _, err := ownCheckpoint(ctx, store.OpenJob(st, opt.Job, store.JobOptions{Log: opt.Log}), &opt.State)
+	if err == nil && m == nil && opt.State.From != "" {
+		m, err = (&durable{opt: opt}).savepoint(ctx)
+	}
+	if err != nil || m == nil || len(m.Graph) == 0 {
+		return nil, err
+	}
+	g, err := graph.Unmarshal(m.Graph)
+	if err != nil {
+		return nil, fmt.Errorf("reading the job graph of checkpoint %d: %w", m.Epoch, err)
+	}
+	return g, nil
+}
+
+// Reconcile returns a plan whose SQL queries continue from the state that a run would restore; see [graph.SQL]. A plan
+// without SQL is returned as it is. A rejected edit is not an error here: [CheckResume] and the run report it.
+func Reconcile(ctx context.Context, plan *graph.Plan, opt Options) (*graph.Plan, error) {
+	sql := plan.Graph.SQL
+	if sql == nil || sql.Reconcile == nil || plan.Mode == graph.Batch {
+		return plan, nil
+	}
+	last, err := LastGraph(ctx, opt)
+	if err != nil || last == nil {
+		return plan, err
+	}
+	g, err := sql.Reconcile(plan.Graph, last, opt.State.AllowDropped)
+	if err != nil {
+		return nil, err
+	}
+	return Build(g, plan.Options)
 }
 
 // Kept reports whether there is anything of a job at a location.

@@ -64,10 +64,14 @@ func (m *program) execution(ctx context.Context, protocol string, in io.Reader, 
 	}
 	o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("job", job.Name, "executor", x.Config.Alloc.ID)
 	o.EnsureDefaults()
-	o.sayGuarantees(plan)
 	n, restore := o.node(job.Name, watch{registry: &obs.Registry{}})
 	defer restore()
 	n.State.Version, n.State.Since, n.State.Replace = job.Version, job.FreshSince(), replace
+	if plan, err = node.Reconcile(ctx, plan, n); err != nil {
+		failed(os.Stderr, job.Name, err, m.flags.level() <= slog.LevelDebug)
+		return ExitFailed
+	}
+	o.sayGuarantees(plan)
 	x.Answer = func(ask string) (string, bool) { return answerFit(ctx, ask, plan, n) }
 	err = x.Run(ctx, events, plan, n)
 	switch {

@@ -107,7 +107,7 @@ func (m *program) run() int {
 	if err != nil {
 		return m.refuse(err)
 	}
-	plan, err := Plan(p, m.flags.Options)
+	plan, err := planToResume(context.Background(), p, m.flags.Options)
 	if err != nil {
 		return m.refuse(err)
 	}

@@ -111,7 +111,8 @@ func (o *Options) Validate() error {
 	return o.Durable.validate()
 }
 
-// Plan returns the execution plan that Run would use.
+// Plan returns the execution plan that Run would use. It does not read checkpoints, so SQL queries have the plans of a
+// fresh start.
 func Plan(p *sdk.Pipeline, o Options) (*graph.Plan, error) {
 	o.EnsureDefaults()
 	if err := o.Validate(); err != nil {
@@ -138,11 +139,24 @@ func Run(ctx context.Context, p *sdk.Pipeline, o Options) error {
 	if os.Getenv(api.ExecutorEnv) != "" {
 		return errors.New("this program was started as a cluster executor, which run.Run does not support: call run.Main instead")
 	}
-	plan, err := Plan(p, o)
+	plan, err := planToResume(ctx, p, o)
 	if err != nil {
 		return err
 	}
 	return runPlan(ctx, p, plan, o, watch{})
+}
+
+// planToResume is like Plan, but the pipeline's SQL queries are reconciled with the checkpoint that the job restores. It
+// returns an error if their edits are rejected.
+func planToResume(ctx context.Context, p *sdk.Pipeline, o Options) (*graph.Plan, error) {
+	plan, err := Plan(p, o)
+	if err != nil || plan.Graph.SQL == nil || o.State == "" {
+		return plan, err
+	}
+	if plan, err = node.Reconcile(ctx, plan, node.Options{Job: o.jobID(p.Name()), State: o.nodeState()}); err != nil {
+		return nil, err
+	}
+	return plan, plan.Graph.SQL.Rejected
 }
 
 func runPlan(ctx context.Context, p *sdk.Pipeline, plan *graph.Plan, o Options, w watch) error {
@@ -220,6 +234,11 @@ const leastMemory = 64_000_000
 func (o *Options) sayGuarantees(plan *graph.Plan) {
 	if o.State == "" || o.Log == nil {
 		return
+	}
+	if sql := plan.Graph.SQL; sql != nil {
+		for _, note := range sql.Notes {
+			o.Log.Warn(note)
+		}
 	}
 	if ops := plan.Graph.Nameless(); len(ops) > 0 {
 		names := make([]string, len(ops))

@@ -85,6 +85,12 @@ func (r readerOf) Queued(split string) bool {
 	return ok && inner.Queued(split)
 }
 
+// Backfill implements [operator.BackfillReader] if the underlying reader does.
+func (r readerOf) Backfill(split string) bool {
+	inner, ok := r.anyReader.(operator.BackfillReader)
+	return ok && inner.Backfill(split)
+}
+
 // Empty says that nobody knows, where the reader does not.
 func (r readerOf) Empty(split string) (unseen time.Duration, ok bool) {
 	if inner, ok := r.anyReader.(operator.FetchReader); ok {

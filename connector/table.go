@@ -37,7 +37,7 @@ type Driver struct {
 	ByKey bool
 }
 
-// Table is a readable table whose columns are known only at run time.
+// Table is a readable table whose columns are known only at run time. See also [TableProvider].
 type Table interface {
 	Schema() table.Schema
 	// Scan returns a source of the given columns, in the given order. The names must be spelled as in the schema.

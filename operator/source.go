@@ -29,7 +29,7 @@ func NewSource[T any](cfg SourceConfig[T]) Operator {
 	in := &sourceInput[T]{cfg: cfg}
 	w := cfg.Watermark
 	return &source{in: in, got: in.records(), watermarks: WatermarkStrategy[struct{}]{Generator: w.Generator, Idle: w.Idle, Timeless: w.Timeless,
-		BySplit: w.BySplit, AtEnd: w.AtEnd, AlignGroup: w.AlignGroup, AlignDrift: w.AlignDrift},
+		BySplit: w.BySplit, AtEnd: w.AtEnd, HoldBackfill: w.HoldBackfill, AlignGroup: w.AlignGroup, AlignDrift: w.AlignDrift},
 		policy: cfg.Bad, whole: cfg.Whole, splits: map[string]*sourceSplit{}, align: flow.MaxTime}
 }
 
@@ -70,6 +70,7 @@ type source struct {
 	seen               int64     // good records
 	align              flow.Time // no split may go beyond it
 	reported           flow.Time
+	backfilled         flow.Time // the greatest watermark of the backfill splits that have finished
 	silence
 	wakes
 }
@@ -83,6 +84,7 @@ type sourceSplit struct {
 	idle      bool
 	paused    bool
 	bySplit   bool
+	backfill  bool                          // see WatermarkStrategy.HoldBackfill
 	late      []int                         // of the batch in hand
 	told      func(times []flow.Time) []int // observe
 }
@@ -102,6 +104,7 @@ func (s *source) Outlet(o flow.Outlet) Attacher {
 func (s *source) Open(ctx *Context) error {
 	s.Context = ctx
 	s.watermark, s.sent, s.sentAt, s.reported = flow.MinTime, flow.MinTime, flow.MinTime, flow.MinTime
+	s.backfilled = flow.MinTime
 	r, err := s.in.open(&ReaderContext{
 		Context: ctx.Task.Context(), Job: ctx.Job, Operator: ctx.Operator, Name: ctx.Name,
 		Subtask: ctx.Subtask, Parallelism: ctx.Parallelism, Log: ctx.Log, Metrics: ctx.Metrics,
@@ -158,6 +161,7 @@ func (s *source) AddSplit(sp Split) error {
 	if err := s.reader.Add(sp); err != nil {
 		return external(fmt.Errorf("split %q: %w", sp.ID, err))
 	}
+	at.backfill = s.isBackfill(sp.ID)
 	return nil
 }
 
@@ -275,7 +279,9 @@ func (s *source) deliver() error {
 		s.last = nil
 		s.Task.FinishedSplit(s.Operator, sp.id)
 		// What it reached stays true of the source until another split says more.
-		if s.watermarks.timed() && s.silent() {
+		if sp.backfill {
+			s.backfilled = max(s.backfilled, sp.watermark)
+		} else if s.watermarks.timed() && s.silent() {
 			s.watermark = max(s.watermark, sp.watermark)
 		}
 	}
@@ -346,6 +352,9 @@ func (s *source) pulled(st Status, worked bool) Pulled {
 	}
 	p.Idle = s.allIdle && !worked
 	s.merge()
+	if p.Wait {
+		s.releaseBackfill()
+	}
 	if due {
 		s.sent, s.sentAt = s.watermark, now
 		p.Watermark = s.sent
@@ -359,8 +368,8 @@ func (s *source) pulled(st Status, worked bool) Pulled {
 func (s *source) merge() {
 	least, greatest, any := flow.MaxTime, flow.MinTime, false
 	for _, sp := range s.splits {
-		if greatest = max(greatest, sp.watermark); !sp.idle {
-			least, any = min(least, sp.watermark), true
+		if greatest = max(greatest, sp.splitWatermark()); !sp.idle {
+			least, any = min(least, sp.splitWatermark()), true
 		}
 	}
 	if !any {
@@ -378,7 +387,7 @@ func (s *source) Align(group string, t flow.Time) error {
 	s.align = t.Add(w.AlignDrift)
 	s.waits = false
 	for _, sp := range s.splits {
-		if paused := sp.watermark > s.align; paused != sp.paused {
+		if paused := sp.splitWatermark() > s.align; paused != sp.paused {
 			sp.paused, sp.heard = paused, flow.MinTime // it is silent from when it goes on
 			s.reader.Pause(sp.id, paused)
 		}
@@ -393,7 +402,7 @@ func (s *source) holdBack(idle bool) {
 		return
 	}
 	for _, sp := range s.splits {
-		if sp.watermark > s.align && !sp.paused {
+		if sp.splitWatermark() > s.align && !sp.paused {
 			sp.paused = true
 			s.reader.Pause(sp.id, true)
 		}

@@ -26,6 +26,10 @@ type WatermarkStrategy[T any] struct {
 	BySplit bool
 	// AtEnd suppresses watermarks until the source's input ends.
 	AtEnd bool
+	// HoldBackfill suppresses the watermarks of backfill splits (see [BackfillReader]), so that none of their records is
+	// late. The watermark advances with the splits that follow, and reaches the end of the backfill when they have no
+	// backlog.
+	HoldBackfill bool
 	// AlignGroup names a watermark alignment group: no source in it reads more than AlignDrift ahead of the slowest one
 	// in event time. "" disables alignment.
 	AlignGroup string

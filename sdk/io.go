@@ -85,7 +85,7 @@ func (w WatermarkStrategy[T]) WithIdle(d time.Duration) WatermarkStrategy[T] {
 
 // InOrder declares that the source discovers its splits in event-time order, within the strategy's bound, as with
 // hourly files. The watermark then advances while the splits are read, even if the source is bounded, and windows fire
-// as soon as they are complete.
+// as soon as they are complete. The same applies to the bounded phases of a hybrid source.
 func (w WatermarkStrategy[T]) InOrder() WatermarkStrategy[T] {
 	w.inOrder = true
 	return w
@@ -138,6 +138,7 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 		}
 		attrs = append(slices.Clip(attrs), graph.Attr{Key: "watermark", Value: "at the end"})
 	}
+	w.s.HoldBackfill = !w.inOrder
 	if w.s.BySplit {
 		w.refuse(w.s.Generator == nil, "LateBySplit requires a strategy that generates watermarks, such as OutOfOrder")
 		w.refuse(w.s.Idle > 0, "LateBySplit waits for every split, but WithIdle ignores idle splits: use only one of them")

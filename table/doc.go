@@ -13,6 +13,9 @@
 // A condition is plain data: the program creates it, and the connector decides how to find the matching rows. A
 // connector that decodes values itself compiles the condition to a [Test].
 //
+// A [ScanRequest] is what a query asks of a table: columns, a limit, and predicates, each of which is a row filter
+// together with the conditions that it implies. The table answers each [Predicate] with a [Support].
+//
 // Invariants:
 //
 //  1. A condition has the semantics of the corresponding Go comparison. NaN is not equal to, less than or greater than

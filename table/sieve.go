@@ -1,6 +1,8 @@
 package table
 
 // Sieve is a row filter that a reader applies while it reads, so that it decodes values only for the rows that pass.
+//
+// Deprecated: Use a [Predicate] in a [ScanRequest].
 type Sieve struct {
 	// Columns are the indexes, among the columns that are read, of those that the filter examines.
 	Columns []int

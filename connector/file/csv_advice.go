@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -76,7 +77,7 @@ func parseTime(layout, v string) (time.Time, error) {
 		}
 		return t, nil
 	}
-	t, ok := timeOf(v)
+	t, ok := timetext.Parse(v)
 	if !ok {
 		return time.Time{}, fmt.Errorf("%q is not a time like 2006-01-02 15:04:05 or 2006-01-02T15:04:05Z", operator.Excerpt(v, 40))
 	}

@@ -136,3 +136,13 @@ func marksAdvice(v string, whole bool) string {
 	}
 	return ""
 }
+
+// trimBlanks cuts off blanks and tabs.
+func trimBlanks(s string) string {
+	if s == "" || s[0] > ' ' && s[len(s)-1] > ' ' {
+		return s
+	}
+	return withoutBlanks(s) // apart, so that this is inlined
+}
+
+func withoutBlanks(s string) string { return strings.Trim(s, " \t") }

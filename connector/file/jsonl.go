@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -90,7 +91,7 @@ func openJSON[T any](in *input, d splitData, env *environment) (cursor[T], error
 	l.reuse = true // no decoder keeps any of it
 	t := reflect.TypeFor[T]()
 	c := &jsonCursor[T]{lines: l, decoder: jsonvalue.New(t), strict: env.set.strict, fresh: !d.At.Started}
-	c.decoder.Times(timeOf)
+	c.decoder.Times(timetext.Parse)
 	if c.strict {
 		c.decoder.KnownOnly()
 	}

@@ -31,6 +31,8 @@ type environment struct {
 	// quotes says that records are CSV, where a quoted field may hold line ends.
 	quotes bool
 	json   bool // they are JSON Lines
+	// returned counts the rows of all splits, for a scan with a limit.
+	returned int64
 }
 
 // bad hands over a bad record. raw may be of any length.

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/timetext"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -25,6 +27,10 @@ type Table struct {
 	size   int64
 	rows   int64
 	set    settings
+	// declared is true if the schema is the caller's, and not inferred.
+	declared bool
+	// footers are those of all Parquet files, or nil if there are too many files.
+	footers []*parquet.Footer
 }
 
 // ParquetTable returns a table with a known schema. It is for connectors of table formats whose metadata lists the data
@@ -40,7 +46,15 @@ func ParquetTable(path string, schema table.Schema, opts ...ColumnOption) *Table
 // OpenTable infers the columns and types of the files that a path matches: from the footer for Parquet, and from the
 // first records for other formats. A column gets the type of the sampled values, or text if they have no common type.
 // Columns of CSV and JSON Lines are nullable.
-func OpenTable(ctx context.Context, path string) (*Table, error) {
+func OpenTable(ctx context.Context, path string) (*Table, error) { return OpenDeclared(ctx, path, nil) }
+
+// OpenDeclared is like [OpenTable] for files whose columns the user has declared, as with CREATE TABLE.
+//
+// JSON Lines files get exactly these columns, and are decoded like the messages of a stream: keys match regardless of
+// case, a missing key is NULL, and values are converted as by CAST. CSV and Parquet files keep their own columns, which
+// the caller casts; CSV columns that are declared as text or numeric are read as by [Table.As]. Empty files are a table
+// without rows.
+func OpenDeclared(ctx context.Context, path string, columns []table.Column) (*Table, error) {
 	var own settings
 	own.ensureDefaults()
 	at, url, err := sourceAt(path, &own, nil)
@@ -57,27 +71,32 @@ func OpenTable(ctx context.Context, path string) (*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("file: %w", err)
 	}
+	listed := len(files)
 	files = slices.DeleteFunc(files, func(f found) bool { return f.size == 0 })
-	if len(files) == 0 {
+	t := &Table{path: path, format: "json"}
+	if len(files) == 0 && (listed == 0 || len(columns) == 0) {
 		return nil, fmt.Errorf("file: %q has no file with rows", path)
 	}
-	t := &Table{path: path}
 	for _, f := range files {
 		t.size += f.size
 	}
-	if t.format, err = formatAt(set.fs, files[0].path); err != nil {
-		return nil, err
+	if len(files) > 0 {
+		if t.format, err = formatAt(set.fs, files[0].path); err != nil {
+			return nil, err
+		}
 	}
-	t.rows = t.size / usualRow
+	t.rows = (t.size + usualRow - 1) / usualRow
+	if t.format == "json" && len(columns) > 0 {
+		t.schema.Columns, t.declared = columns, true
+		return t, t.schema.Validate()
+	}
 	switch t.format {
 	case "csv":
 		t.schema, err = findCSV(set, files)
 	case "json":
 		t.schema, err = findJSON(set, files)
 	case "parquet":
-		var rowsOfFirst int64
-		t.schema, rowsOfFirst, err = findParquet(set, files)
-		t.rows = int64(float64(rowsOfFirst) * float64(t.size) / float64(files[0].size))
+		err = t.describeParquet(set, files)
 	}
 	if err != nil {
 		return nil, err
@@ -85,7 +104,30 @@ func OpenTable(ctx context.Context, path string) (*Table, error) {
 	if err := t.schema.Validate(); err != nil {
 		return nil, fmt.Errorf("file: the columns of %s: %w", files[0].path, err)
 	}
-	return t, nil
+	kinds := map[string]table.Kind{}
+	for _, c := range columns {
+		kinds[c.Name] = c.Type.Kind
+	}
+	return t.As(kinds), nil
+}
+
+// describeParquet sets the schema and the statistics from the footers of the first files.
+func (t *Table) describeParquet(set *settings, files []found) (err error) {
+	var footers []*parquet.Footer
+	if t.schema, footers, err = findParquet(set, files); err != nil {
+		return err
+	}
+	var rows, size int64
+	for i, f := range footers {
+		size += files[i].size
+		for _, g := range f.Groups {
+			rows += g.Rows
+		}
+	}
+	if t.rows = int64(float64(rows) * float64(t.size) / float64(size)); len(footers) == len(files) {
+		t.rows, t.footers = rows, footers
+	}
+	return nil
 }
 
 // Schema returns the columns of the table.
@@ -114,58 +156,6 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 		}
 	}
 	return &as
-}
-
-// Scan returns a source that reads the given columns into chunks. The names must be spelled as in the schema.
-func (t *Table) Scan(columns []string) operator.Source[table.Chunk] { return t.Sift(columns, nil, nil) }
-
-// Sifts reports whether the table supports a filtered scan with Sift, which is the case for Parquet files.
-func (t *Table) Sifts() bool { return t.format == "parquet" }
-
-// Sift is a filtered scan: it is like Scan, but returns only the rows that pass the row filters, which sieves creates
-// for each split. Only the columns marked in wanted have values; nil means all columns.
-func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] {
-	s := newSource[table.Chunk](t.format, t.path, t.set)
-	if len(columns) > 0 { // where only rows are counted, all are shown
-		s.set.selected = columns
-	}
-	if sieves != nil && !t.Sifts() {
-		s.err = fmt.Errorf("file: %s does not support Sift because it is not Parquet: use Scan", t.path)
-	}
-	var of []table.Column
-	for _, name := range columns {
-		i := t.schema.Find(name)
-		if i < 0 {
-			s.err = fmt.Errorf("file: there is no column %q in %s; its columns are %q", name, t.path, t.schema.Names())
-			return s
-		}
-		of = append(of, t.schema.Columns[i])
-	}
-	switch t.format {
-	case "csv":
-		s.plan = planWhole
-		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			return openCSVTable(in, d, env, &t.schema, of)
-		}
-	case "json":
-		s.plan = planBytes
-		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			return openJSONTable(in, d, env, of)
-		}
-	case "parquet":
-		s.plan = planRowGroups
-		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			c, err := openParquetTable(in, d, env, of)
-			if err != nil {
-				return nil, err
-			}
-			if c.gives = wanted; sieves != nil {
-				c.sifting = siftingBy(sieves())
-			}
-			return c, nil
-		}
-	}
-	return s
 }
 
 // rowsPerChunk is how many rows a chunk has at most.
@@ -198,7 +188,7 @@ func formatAt(fsys fileSystem, path string) (string, error) {
 	switch head = bytes.TrimLeft(head[:n], " \t\r\n\ufeff"); {
 	case bytes.HasPrefix(head, []byte("PAR1")):
 		return "parquet", nil
-	case bytes.HasPrefix(head, []byte("{")):
+	case bytes.HasPrefix(head, []byte("{")), len(head) == 0:
 		return "json", nil
 	}
 	return "", refused(path, "has a name that does not indicate CSV, JSON Lines or Parquet: name it *.csv, *.jsonl or *.parquet")
@@ -268,32 +258,14 @@ func textKind(s string) table.Kind {
 	if len(s) < len("2006-01-02") || s[0] < '0' || s[0] > '9' || s[4] != '-' {
 		return table.Text
 	}
-	if _, ok := timeOf(s); !ok {
+	if _, ok := timetext.Parse(s); !ok {
 		return table.Text
 	}
-	switch rest := s[len("2006-01-02"):]; {
-	case rest == "":
+	switch {
+	case len(s) == len("2006-01-02"):
 		return table.Date
-	case zoned(rest):
+	case timetext.Zoned(s):
 		return table.Instant
 	}
 	return table.Timestamp
-}
-
-// zoned reports whether there is a zone in what stands behind a day.
-func zoned(rest string) bool {
-	return strings.ContainsAny(rest, "Zz+-") || strings.HasSuffix(rest, "UTC")
-}
-
-// micros is a time as its kind has it: an instant has a zone, and a timestamp none.
-func micros(k table.Kind, s string) (int64, bool) {
-	t, ok := timeOf(s)
-	if !ok {
-		return 0, false
-	}
-	if k != table.Date {
-		return t.UnixMicro(), zoned(s[len("2006-01-02"):]) == (k == table.Instant)
-	}
-	const day = 24 * 60 * 60
-	return t.Unix() / day, t.Unix()%day == 0 // a day before 1970 divides without rest, too
 }

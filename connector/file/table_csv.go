@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -105,7 +106,7 @@ func (c *csvChunks) setter(i int) setter {
 	case table.Date, table.Timestamp, table.Instant:
 		set = func(row int, s string) (err error) {
 			ok := false
-			if v.Integers[row], ok = micros(kind, s); !ok {
+			if v.Integers[row], ok = jsonrow.ExactTime(kind, s); !ok {
 				return fmt.Errorf("%q is not a valid %s", operator.Excerpt(s, 40), kind)
 			}
 			return nil

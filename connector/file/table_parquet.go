@@ -13,9 +13,11 @@ import (
 // parquetChunks reads columns of Parquet files into chunks: page by page, without a row in between.
 type parquetChunks struct {
 	parquetRows // its place in the file; it has no record type, and of columns only those by which rows are deleted
-	sifting
-	of    []*vectorColumn
-	gives []bool // which of them chunks have; nil: all
+	of          []*vectorColumn
+	width       int    // the number of leading columns that chunks have; the others are read only for the filters
+	gives       []bool // which of the leading columns have values; nil means all
+	filters     []*pushedFilter
+	rows        []uint32 // the selection among the current rows
 }
 
 // vectorColumn is a column of a file that fills a vector.
@@ -29,10 +31,12 @@ type vectorColumn struct {
 	own     []string
 	taken   *parquet.Values // the rows in hand
 	some    parquet.Values  // those of them that are left
+	// conditions hold for all rows that the scan returns.
+	conditions []table.Condition
 }
 
 func openParquetTable(in *input, d splitData, env *environment, columns []table.Column) (*parquetChunks, error) {
-	c := &parquetChunks{parquetRows: parquetRows{in: in, d: d, env: env, group: int(d.Start)}}
+	c := &parquetChunks{parquetRows: parquetRows{in: in, d: d, env: env, group: int(d.Start)}, width: len(columns)}
 	if err := c.begin(columns); err != nil {
 		return nil, c.failed(err)
 	}
@@ -150,7 +154,10 @@ func (c *parquetChunks) wanted() []wanted { return nil }
 
 func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, error) {
 	for c.left == 0 && c.row < c.total {
-		if err := c.openGroup(); err != nil {
+		if c.skipsGroup() {
+			c.row += c.footer.Groups[c.group].Rows
+			c.group++
+		} else if err := c.openGroup(); err != nil {
 			return false, c.failed(err)
 		}
 	}
@@ -171,12 +178,12 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 	if err := c.take(n); err != nil {
 		return false, c.failed(err)
 	}
-	if err := c.sift(n); err != nil {
+	if err := c.filterRows(n); err != nil {
 		return false, err
 	}
 	if len(c.rows) > 0 {
-		chunk := table.Chunk{Rows: len(c.rows), Columns: make([]table.Vector, len(c.of))}
-		for i, v := range c.of {
+		chunk := table.Chunk{Rows: len(c.rows), Columns: make([]table.Vector, c.width)}
+		for i, v := range c.of[:c.width] {
 			if c.gives != nil && !c.gives[i] {
 				continue
 			}
@@ -303,18 +310,16 @@ func parquetType(s *parquet.Schema) (table.Type, bool) {
 
 // findParquet finds the columns of the first file. Those that no vector holds are left out. Some writers say of each file whether a column of it has
 // gaps: a column that has none in the first may have some in others.
-func findParquet(set *settings, files []found) (s table.Schema, rowsOfFirst int64, err error) {
+func findParquet(set *settings, files []found) (s table.Schema, footers []*parquet.Footer, err error) {
 	for i, f := range files[:min(len(files), sampledFiles)] {
 		footer, err := footerOf(set, f)
 		if err != nil {
-			return s, 0, err
+			return s, nil, err
 		}
+		footers = append(footers, footer)
 		columns := parquetColumns(footer)
 		if i == 0 {
 			s.Columns = columns
-			for _, g := range footer.Groups {
-				rowsOfFirst += g.Rows
-			}
 			continue
 		}
 		other := table.Schema{Columns: columns}
@@ -329,7 +334,7 @@ func findParquet(set *settings, files []found) (s table.Schema, rowsOfFirst int6
 	for i := range s.Columns {
 		s.Columns[i].Optional = s.Columns[i].Optional || len(files) > sampledFiles
 	}
-	return s, rowsOfFirst, nil
+	return s, footers, nil
 }
 
 func footerOf(set *settings, f found) (*parquet.Footer, error) {

@@ -1,44 +1,85 @@
 package jsonvalue
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+)
 
 // Members finds the raw values of selected keys in JSON objects, for callers whose schema is known only at run time.
 type Members struct {
-	r     reader
-	names []string
-	order []int // by place in the last object: which name it was, or -1
+	r      reader
+	names  []string
+	fold   bool
+	keys   []matchedKey          // of the last object, by position: most objects have the same keys in the same order
+	others map[string]matchedKey // keys that equal no name
+	exact  []bool                // by name, if fold is set: the current object has a key that matches exactly
+}
+
+// matchedKey is a key with the index of the name that it matches, or -1.
+type matchedKey struct {
+	key    string
+	name   int
+	folded bool
 }
 
 // MembersOf returns a Members that matches these keys exactly.
 func MembersOf(names ...string) *Members { return &Members{names: names} }
 
+// FoldedMembersOf is like [MembersOf], but a key that equals none of the names also matches the first name from which
+// it differs only in case. An exact match takes precedence, wherever it is in the object.
+func FoldedMembersOf(names ...string) *Members {
+	return &Members{names: names, fold: true, exact: make([]bool, len(names))}
+}
+
 // Find sets each element of values, one per name, to a subslice of data, or to nil if the object lacks that key. If a
 // key is repeated, the last occurrence wins. Find returns false if data is not a JSON object.
 func (m *Members) Find(data []byte, values [][]byte) bool {
 	clear(values)
-	place := 0
+	clear(m.exact)
+	position := 0
 	return m.r.members(data, func(key, value []byte) {
-		if place == len(m.order) {
-			m.order = append(m.order, -1)
+		if position == len(m.keys) {
+			m.keys = append(m.keys, m.match(key))
+		} else if m.keys[position].key != string(key) {
+			m.keys[position] = m.match(key)
 		}
-		// Most objects have the same keys in the same order.
-		if i := m.order[place]; i < 0 || m.names[i] != string(key) {
-			m.order[place] = -1
-			for i, n := range m.names {
-				if n == string(key) {
-					m.order[place] = i
-				}
-			}
+		switch k := &m.keys[position]; {
+		case k.name < 0:
+		case !m.fold:
+			values[k.name] = value
+		case !k.folded || !m.exact[k.name]:
+			values[k.name], m.exact[k.name] = value, !k.folded
 		}
-		if i := m.order[place]; i >= 0 {
-			values[i] = value
-		}
-		place++
-		if place == maxKnown { // and not each object has keys of its own
-			place--
-		}
+		position = min(position+1, maxKnown-1) // Bounds the cache if objects have very many keys.
 	})
 }
+
+// match looks up a key. It allocates only for a key that is not spelled like one of the names, once.
+func (m *Members) match(key []byte) matchedKey {
+	for i, name := range slices.Backward(m.names) {
+		if name == string(key) {
+			return matchedKey{key: name, name: i}
+		}
+	}
+	if k, ok := m.others[string(key)]; ok {
+		return k
+	}
+	k := matchedKey{key: string(key), name: -1, folded: true}
+	if m.fold {
+		k.name = slices.IndexFunc(m.names, func(name string) bool { return strings.EqualFold(name, k.key) })
+	}
+	if m.others == nil {
+		m.others = map[string]matchedKey{}
+	}
+	if len(m.others) < maxKnown && len(key) <= maxCachedKey {
+		m.others[k.key] = k
+	}
+	return k
+}
+
+// maxCachedKey is the length in bytes of the longest key that match remembers.
+const maxCachedKey = 256
 
 // EachMember calls f with each key of an object and its raw value, in order. It returns false if data is not a JSON
 // object.

@@ -11,8 +11,9 @@ import (
 // folder belongs to the longest member that it is in: sdk/run to sdk/run, sdk/x
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
-	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch"},
-	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet"},
+	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
+		"internal/base/timetext"},
+	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow"},
 	{"operator", "internal/queryable"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
 	{"internal/node"},

@@ -11,6 +11,8 @@ type Bounds struct {
 	// there may be some besides.
 	Slices
 	Nulls int64 // rows without a value, -1 where that is not known
+	// Distinct is the number of distinct values, or 0 if the writer has not counted them.
+	Distinct int64
 	// Entries is the dictionary that all values are in, if there is one.
 	Entries *Slices
 }
@@ -29,7 +31,8 @@ type statistics struct {
 	least, greatest       []byte
 	oldLeast, oldGreatest []byte
 	nulls                 int64 // and 1
-	none                  bool  // no row has a value
+	distinct              int64
+	none                  bool // no row has a value
 }
 
 func parseStatistics(r *thriftReader, typ byte) (s statistics) {
@@ -41,6 +44,8 @@ func parseStatistics(r *thriftReader, typ byte) (s statistics) {
 			s.oldLeast = r.binary(typ)
 		case 3:
 			s.nulls = r.int(typ) + 1
+		case 4:
+			s.distinct = r.int(typ)
 		case 5:
 			s.greatest = r.binary(typ)
 		case 6:
@@ -117,7 +122,7 @@ func parseOrder(r *thriftReader, typ byte) (byType bool) {
 
 // bounds are empty where the values are not sure to be between them.
 func (f *Footer) bounds(s *Schema, st *statistics) Bounds {
-	b := Bounds{Nulls: max(st.nulls, 0) - 1}
+	b := Bounds{Nulls: max(st.nulls, 0) - 1, Distinct: max(st.distinct, 0)}
 	switch {
 	case !s.Optional:
 		b.Nulls = 0

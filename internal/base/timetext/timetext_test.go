@@ -1,4 +1,4 @@
-package file
+package timetext
 
 import (
 	"testing"
@@ -38,7 +38,7 @@ func TestTimeSpellings(t *testing.T) {
 		"0001-01-01 00:00:00":                 {},
 		"9999-12-31 23:59:59.999999999":       time.Date(9999, 12, 31, 23, 59, 59, 999999999, time.UTC),
 	} {
-		if got, ok := timeOf(text); !ok || !got.Equal(want) {
+		if got, ok := Parse(text); !ok || !got.Equal(want) {
 			t.Errorf("%q is %v, %v; want %v", text, got, ok, want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestTimeSpellings(t *testing.T) {
 		"2026-05-06 07:08:09.", "2026-05-06 07:08:09.Z", "2026-05-06 07:08:09 CEST", "2026-05-06 07:08:09+2", "2026-05-06 07:08:09+24:00", "2026-05-06 07:08:09+01:60",
 		"2026-05-06 07:08:09+01:00:00:00", "2026-05-06 07:08:09+01:0", "2026-05-06 07:08:09+01:", "2026-05-06 07:08 PM", "2026-05-06_07:08:09", "+026-05-06", "2026-05-06 -7:08", "2026-05-06 :08",
 	} {
-		if got, ok := timeOf(text); ok {
+		if got, ok := Parse(text); ok {
 			t.Errorf("%q is taken for %v", text, got)
 		}
 	}
@@ -63,7 +63,7 @@ func TestTimeRFC3339(t *testing.T) {
 		"2026-05-06T07:08:09Z", "2026-05-06T07:08:09.5Z", "2026-05-06T07:08:09+01:00", "2026-05-06T07:08:09-11:00", "2026-05-06T07:08:09.000000001+05:45", "0000-01-01T00:00:00Z",
 	} {
 		want, err := time.Parse(time.RFC3339Nano, text)
-		if got, ok := timeOf(text); err != nil || !ok || !got.Equal(want) || got.String() != want.String() {
+		if got, ok := Parse(text); err != nil || !ok || !got.Equal(want) || got.String() != want.String() {
 			t.Errorf("%q is %v, %v; the library has %v, %v", text, got, ok, want, err)
 		}
 	}
@@ -72,7 +72,7 @@ func TestTimeRFC3339(t *testing.T) {
 // TestTimeAllocations: no spelling costs memory.
 func TestTimeAllocations(t *testing.T) {
 	for _, text := range timeSpellings {
-		if n := testing.AllocsPerRun(100, func() { timeOf(text) }); n > 0 {
+		if n := testing.AllocsPerRun(100, func() { Parse(text) }); n > 0 {
 			t.Errorf("%q costs %v allocations", text, n)
 		}
 	}
@@ -95,8 +95,8 @@ func BenchmarkTimes(b *testing.B) {
 		b.Run(text, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := parseTime("", text); err != nil {
-					b.Fatal(err)
+				if _, ok := Parse(text); !ok {
+					b.Fatalf("%q is rejected", text)
 				}
 			}
 		})
@@ -106,7 +106,7 @@ func BenchmarkTimes(b *testing.B) {
 // TestDays compares the count of days with the standard library's.
 func TestDays(t *testing.T) {
 	for d := time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC); d.Year() < 10_000; d = d.AddDate(0, 0, 13) {
-		if got, ok := timeOf(d.Format(time.DateOnly)); !ok || got != d {
+		if got, ok := Parse(d.Format(time.DateOnly)); !ok || got != d {
 			t.Fatalf("%s: %v, %t", d.Format(time.DateOnly), got, ok)
 		}
 	}

@@ -1,11 +1,12 @@
-package file
+// Package timetext parses timestamps in the spellings that programs, databases and spreadsheets use.
+package timetext
 
 import (
 	"strings"
 	"time"
 )
 
-// timeOf reads a time as RFC 3339 has it, or as programs, databases and spreadsheets write it:
+// Parse reads a time as RFC 3339 has it, or as programs, databases and spreadsheets write it:
 //
 //	2026-05-06
 //	2026-05-06 07:08                       or T between them, and 7:08
@@ -15,8 +16,10 @@ import (
 // So do pandas ("2026-05-06 07:08:09+00:00"), Python's isoformat ("2026-05-06T07:08:09") and logging ("…09,123"), DuckDB and PostgreSQL
 // ("…09.5+00", "+05:30"), BigQuery ("…09 UTC"), Git and Ruby ("…09 +0200"). A time without a zone is in UTC. Each part
 // is found by its place, so that all spellings cost the same, and good ones no allocation.
-func timeOf(s string) (t time.Time, ok bool) {
-	s = trimBlanks(s)
+func Parse(s string) (t time.Time, ok bool) {
+	if s != "" && (s[0] <= ' ' || s[len(s)-1] <= ' ') {
+		s = strings.Trim(s, " \t")
+	}
 	const date = len("2006-01-02")
 	if len(s) < date || s[4] != '-' || s[7] != '-' {
 		return time.Time{}, false
@@ -145,12 +148,8 @@ func two(s string) int {
 	return int(10*high + low)
 }
 
-// trimBlanks cuts off blanks and tabs.
-func trimBlanks(s string) string {
-	if s == "" || s[0] > ' ' && s[len(s)-1] > ' ' {
-		return s
-	}
-	return withoutBlanks(s) // apart, so that this is inlined
+// Zoned reports whether a string that [Parse] accepts has a time zone.
+func Zoned(s string) bool {
+	clock := strings.Trim(s, " \t")[len("2006-01-02"):]
+	return strings.ContainsAny(clock, "Zz+-") || strings.HasSuffix(clock, "UTC")
 }
-
-func withoutBlanks(s string) string { return strings.Trim(s, " \t") }

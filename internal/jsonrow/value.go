@@ -1,0 +1,229 @@
+package jsonrow
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"unsafe"
+
+	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/internal/base/timetext"
+	"github.com/weirflow/weir/table"
+)
+
+// setter sets a row of a vector to a valid JSON value other than null.
+type setter func(v *table.Vector, row int, value []byte) error
+
+const microsPerDay = 24 * 60 * 60 * 1_000_000
+
+// castTo returns the setter of a declared column.
+func castTo(t table.Type) setter {
+	switch t.Kind {
+	case table.JSON:
+		return func(v *table.Vector, row int, value []byte) error {
+			v.Texts[row] = raw(value)
+			return nil
+		}
+	case table.Text:
+		return func(v *table.Vector, row int, value []byte) (err error) {
+			v.Texts[row], err = content(value)
+			return err
+		}
+	case table.Int16, table.Int32, table.Int64:
+		return toInteger(t)
+	case table.Float64:
+		return func(v *table.Vector, row int, value []byte) (err error) {
+			if v.Floats[row], err = strconv.ParseFloat(raw(value), 64); err != nil {
+				return parse(v, t, row, value)
+			}
+			return nil
+		}
+	case table.Date, table.TimeOfDay, table.Timestamp, table.Instant:
+		return toTime(t)
+	case table.Array:
+		return toArray(t)
+	}
+	return func(v *table.Vector, row int, value []byte) error { return parse(v, t, row, value) }
+}
+
+// raw returns the JSON text of a value without copying it.
+func raw(value []byte) string { return unsafe.String(unsafe.SliceData(value), len(value)) }
+
+// content returns the content of a string, and the JSON text of any other value.
+func content(value []byte) (string, error) {
+	if value[0] != '"' {
+		return raw(value), nil
+	}
+	text, ok := jsonvalue.TextOf(value)
+	if !ok {
+		return "", errors.New("the string cannot be decoded")
+	}
+	return text, nil
+}
+
+// parse reads the content of a value in PostgreSQL's text format.
+func parse(v *table.Vector, t table.Type, row int, value []byte) error {
+	text, err := content(value)
+	if err != nil {
+		return err
+	}
+	return v.SetText(t, row, text)
+}
+
+func isNumber(value []byte) bool { return value[0] == '-' || value[0]-'0' <= 9 }
+
+// digits returns the value of at most 18 decimal digits, or -1 for any other text.
+func digits(value []byte) (n int64) {
+	if len(value) > 18 {
+		return -1
+	}
+	for _, c := range value {
+		if c -= '0'; c > 9 {
+			return -1
+		}
+		n = 10*n + int64(c)
+	}
+	return n
+}
+
+func toInteger(t table.Type) setter {
+	most := map[table.Kind]int64{table.Int16: math.MaxInt16, table.Int32: math.MaxInt32, table.Int64: math.MaxInt64}[t.Kind]
+	return func(v *table.Vector, row int, value []byte) error {
+		n, ok := digits(value), true
+		switch {
+		case n >= 0:
+		case isNumber(value):
+			n, ok = rounded(raw(value))
+		case t.Kind == table.Int32 && value[0] == 't':
+			n = 1
+		case t.Kind == table.Int32 && value[0] == 'f':
+			n = 0
+		default:
+			return parse(v, t, row, value)
+		}
+		if v.Integers[row] = n; !ok || n > most || n < -most-1 {
+			return fmt.Errorf("%.40s is out of range for type %s", value, t)
+		}
+		return nil
+	}
+}
+
+// rounded returns the integer that is nearest to a JSON number, with ties to even, and whether it fits into 64 bits.
+func rounded(number string) (int64, bool) {
+	n, err := strconv.ParseInt(number, 10, 64)
+	if !errors.Is(err, strconv.ErrSyntax) {
+		return n, err == nil
+	}
+	f, err := strconv.ParseFloat(number, 64)
+	if err == nil && math.Abs(f) < 1<<52 {
+		return int64(math.RoundToEven(f)), true
+	}
+	exact, err := table.ParseNumber(number) // A float would lose digits.
+	if err != nil {
+		return 0, false
+	}
+	return exact.Integer()
+}
+
+func toTime(t table.Type) setter {
+	return func(v *table.Vector, row int, value []byte) error {
+		text, err := content(value)
+		if err != nil {
+			return err
+		}
+		if at, ok := timetext.Parse(text); ok {
+			v.Integers[row] = at.UnixMicro()
+		} else if t.Kind == table.TimeOfDay || v.SetText(table.Instant.Of(), row, text) != nil {
+			return v.SetText(t, row, text)
+		}
+		if t.Kind == table.Date || t.Kind == table.TimeOfDay {
+			micros := v.Integers[row]
+			clock := (micros%microsPerDay + microsPerDay) % microsPerDay
+			if v.Integers[row] = clock; t.Kind == table.Date {
+				v.Integers[row] = (micros - clock) / microsPerDay
+			}
+		}
+		return nil
+	}
+}
+
+// toArray accepts a JSON array, and a string in PostgreSQL's array format.
+func toArray(t table.Type) setter {
+	set, element := castTo(*t.Element), table.NewVector(t.Element.Kind.Store(), 1)
+	return func(v *table.Vector, row int, value []byte) error {
+		if value[0] != '[' {
+			return parse(v, t, row, value)
+		}
+		var values []json.RawMessage
+		if err := json.Unmarshal(value, &values); err != nil {
+			return err
+		}
+		elements := make([]table.Element, len(values))
+		for i, value := range values {
+			if elements[i].Null = value[0] == 'n'; elements[i].Null {
+				continue
+			}
+			if err := set(&element, 0, value); err != nil {
+				return fmt.Errorf("element %d: %w", i+1, err)
+			}
+			elements[i].Text = element.ElementText(*t.Element, 0)
+		}
+		v.Texts[row] = table.ArrayText(elements)
+		return nil
+	}
+}
+
+// strictly returns the setter of an inferred column, which accepts only the values from which its type is inferred.
+func strictly(t table.Type) setter {
+	var set func(v *table.Vector, row int, value []byte) (ok bool)
+	switch t.Kind {
+	case table.Int64:
+		set = func(v *table.Vector, row int, value []byte) bool {
+			var err error
+			if v.Integers[row] = digits(value); v.Integers[row] < 0 {
+				v.Integers[row], err = strconv.ParseInt(raw(value), 10, 64)
+			}
+			return err == nil
+		}
+	case table.Float64:
+		set = func(v *table.Vector, row int, value []byte) bool {
+			var err error
+			v.Floats[row], err = strconv.ParseFloat(raw(value), 64)
+			return err == nil
+		}
+	case table.Bool:
+		set = func(v *table.Vector, row int, value []byte) bool {
+			v.Bools[row] = value[0] == 't'
+			return value[0] == 't' || value[0] == 'f'
+		}
+	case table.Date, table.Timestamp, table.Instant:
+		set = func(v *table.Vector, row int, value []byte) (ok bool) {
+			text, _ := jsonvalue.TextOf(value)
+			v.Integers[row], ok = ExactTime(t.Kind, text)
+			return ok
+		}
+	default:
+		return castTo(t)
+	}
+	return func(v *table.Vector, row int, value []byte) error {
+		if set(v, row, value) {
+			return nil
+		}
+		return fmt.Errorf("%.40s is not a valid %s; the type of this column was inferred from the first records of the files", value, t)
+	}
+}
+
+// ExactTime parses a value of an inferred date or timestamp column. It returns false unless the text has exactly that
+// type: a timestamptz has a time zone, a timestamp has none, and a date has no time of day.
+func ExactTime(k table.Kind, text string) (int64, bool) {
+	at, ok := timetext.Parse(text)
+	switch {
+	case !ok:
+		return 0, false
+	case k == table.Date:
+		return at.UnixMicro() / microsPerDay, at.UnixMicro()%microsPerDay == 0
+	}
+	return at.UnixMicro(), timetext.Zoned(text) == (k == table.Instant)
+}

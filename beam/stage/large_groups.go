@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 	"github.com/weirflow/weir/beam/fnapi"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -70,20 +71,21 @@ func (r *largeGroup) end(element []byte) error {
 // largeGroups has the values of large groups that a stage has: a part of it. They lie in a file until
 // the bundle has ended that has their elements.
 type largeGroups struct {
-	o *stage
-	scratch
-	by   map[string][]extent
+	o    *stage
+	file spillfile.File
+	by   map[string][]spillfile.Block
 	used []string // by elements of the bundle that is open
 }
 
 // keep takes some values of a group.
 func (r *largeGroups) keep(c Chunk) error {
-	at, err := r.write(r.o.Batch, "groups", c.Data)
+	r.file.Dir = spillfile.Dir{FS: r.o.Batch.FS, Path: r.o.Batch.Dir}
+	at, err := r.file.Append(c.Data)
 	if err != nil {
 		return fmt.Errorf("stage %q: writing a large group: %w", r.o.step.Name, err)
 	}
 	if r.by == nil {
-		r.by = map[string][]extent{}
+		r.by = map[string][]spillfile.Block{}
 	}
 	r.by[c.Rest] = append(r.by[c.Rest], at)
 	return nil
@@ -91,7 +93,7 @@ func (r *largeGroups) keep(c Chunk) error {
 
 func (r *largeGroups) close() error {
 	r.by, r.used = nil, nil
-	return r.scratch.close()
+	return r.file.Close()
 }
 
 // begin is of part.
@@ -146,7 +148,7 @@ func (r *largeGroups) page(name string, get *fnpb.StateGetRequest) (data, next [
 	if err != nil || n == len(pages) {
 		return nil, nil, err
 	}
-	if data, err = r.read(pages[n]); err != nil {
+	if data, err = r.file.Read(pages[n], nil); err != nil {
 		return nil, nil, err
 	}
 	return data, pageToken(n+1, len(pages)), nil

@@ -8,6 +8,7 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 
 	"github.com/weirflow/weir/beam/fnapi"
+	"github.com/weirflow/weir/internal/base/spillfile"
 )
 
 // try is one run of a bundle by a worker, in one or more shards. What comes from these is
@@ -35,7 +36,7 @@ type try struct {
 	// aside has chunks of the queue, see putAside.
 	aside struct {
 		sync.Mutex // held while the file is used, and locked before mu
-		scratch
+		file       spillfile.File
 	}
 }
 
@@ -45,7 +46,7 @@ type event struct {
 	shard  *shard
 	outlet int
 	chunk  *fnapi.Chunk
-	aside  extent // of a chunk that was put aside
+	aside  spillfile.Block // of a chunk that was put aside
 	asked  *fnapi.StateCall
 	quiet  int // bytes of a change that need not be looked at before another event
 	room   bool
@@ -91,12 +92,13 @@ func (t *try) putAside() {
 	queue := t.mu.queue
 	t.mu.queue = nil
 	t.mu.Unlock()
+	t.aside.file.Dir = spillfile.Dir{FS: t.o.Batch.FS, Path: t.o.Batch.Dir}
 	for i := range queue {
 		e := &queue[i]
 		if e.chunk == nil {
 			continue
 		}
-		at, err := t.aside.write(t.o.Batch, "output", e.chunk.Data)
+		at, err := t.aside.file.Append(e.chunk.Data)
 		if err != nil {
 			t.o.Log.Warn("cannot spill a worker's pending output to a file, so the worker is blocked", "stage", t.o.step.Name, "error", err)
 			break
@@ -125,7 +127,7 @@ func (t *try) take() error {
 	if len(t.taken) > 0 {
 		return nil
 	}
-	return t.aside.close()
+	return t.aside.file.Close()
 }
 
 // data is what a chunk has, which is the caller's.
@@ -135,7 +137,7 @@ func (t *try) data(e *event) ([]byte, error) {
 	}
 	t.aside.Lock()
 	defer t.aside.Unlock()
-	return t.aside.read(e.aside)
+	return t.aside.file.Read(e.aside, nil)
 }
 
 // abandon gives the try up.
@@ -146,7 +148,7 @@ func (t *try) abandon(cause error) error {
 	queue := t.mu.queue
 	t.mu.queue = nil
 	t.mu.Unlock()
-	err := t.aside.close()
+	err := t.aside.file.Close()
 	t.aside.Unlock()
 	for _, e := range queue {
 		if e.chunk != nil {

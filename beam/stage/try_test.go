@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/beam/coder"
 	"github.com/weirflow/weir/beam/translate"
 	"github.com/weirflow/weir/beam/window"
+	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -28,11 +29,12 @@ func TestAside(t *testing.T) {
 		o.Context = opContext(t)
 		o.Batch = operator.Batch{FS: fs, Dir: "work"}
 		y := &try{o: o, of: o.work}
+		y.aside.file.Dir = spillfile.Dir{FS: fs, Path: "work"}
 		s := &shard{t: y, chunkers: []chunker{{coder: in.Windowed}}}
 		o.open = &bundle{of: o.work, try: y}
 		var events []event
 		for _, v := range []string{"a", "b", "c"} {
-			at, err := y.aside.write(o.Batch, "output", element(st, 0, "k", v))
+			at, err := y.aside.file.Append(element(st, 0, "k", v))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -45,7 +47,10 @@ func TestAside(t *testing.T) {
 		case "given up":
 			err = y.abandon(nil)
 		case "broken":
-			y.mu.queue[1].aside.from = 1 << 20
+			other := spillfile.File{Dir: y.aside.file.Dir}
+			if y.mu.queue[1].aside, err = other.Append([]byte("a block of another file")); err != nil {
+				t.Fatal(err)
+			}
 			fallthrough
 		default:
 			err = o.drain()

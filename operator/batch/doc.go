@@ -1,8 +1,7 @@
 // Package batch sorts and groups bounded inputs within a memory budget. Keyed operators are built from it in batch
 // mode, where results are final and state need not be checkpointed.
 //
-// Terms: a run is a sorted part of the input on disk. A prefix is the first eight bytes of a record's key, as a number.
-// A group is a key with its accumulator.
+// Terms: a run is a sorted part of the input on disk. A group is a key with its accumulator.
 //
 //   - [Sorter]: external merge sort. Keys are byte strings that sort in record order, built with the Append functions
 //     of this package.
@@ -18,8 +17,8 @@
 //
 //  1. Memory is bounded by the budget plus one record. Only memory held by the types of this package is counted;
 //     garbage that has not been collected yet is extra.
-//  2. Files are in a dedicated directory, which Close always removes. Blocks have checksums, so a read returns either
-//     what was written or an error.
+//  2. Spill files are unlinked when they are created, so neither Close nor a crash leaves any behind. Blocks have
+//     checksums, so a read returns either what was written or an error.
 //  3. A Sorter is stable: records with equal keys are returned in arrival order.
 //  4. A Grouper and a Partial produce the same groups as a Go map would, in no particular order.
 //  5. This package starts no goroutines. Long-running calls check their context.

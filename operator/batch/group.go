@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/internal/base/prefetch"
+	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle"
 	"github.com/weirflow/weir/shuffle/spill"
@@ -74,8 +75,7 @@ const (
 type Grouper[K comparable, A any] struct {
 	opt     GrouperOptions[A]
 	codec   *codec.Codec[operator.KeyValue[K, A]]
-	scratch *scratch
-	own     bool // of the scratch directory
+	file    spillfile.File
 	depth   int
 	limit   int // of tables
 	mem     *chunks[K, A]
@@ -104,16 +104,10 @@ func NewGrouper[K comparable, A any](opt GrouperOptions[A]) (*Grouper[K, A], err
 		opt.Memory = DefaultMemory
 	}
 	opt.Memory = max(opt.Memory, minGroupMemory)
-	s := newScratch(opt.FS, opt.Dir, "group")
-	g, err := newGrouper[K](opt, &s, 0)
-	if err != nil {
-		return nil, err
-	}
-	g.own = true
-	return g, nil
+	return newGrouper[K](opt, 0)
 }
 
-func newGrouper[K comparable, A any](opt GrouperOptions[A], s *scratch, depth int) (*Grouper[K, A], error) {
+func newGrouper[K comparable, A any](opt GrouperOptions[A], depth int) (*Grouper[K, A], error) {
 	c, err := codec.For[operator.KeyValue[K, A]]()
 	if err != nil {
 		return nil, fmt.Errorf("operator/batch: groups: %w", err)
@@ -127,8 +121,8 @@ func newGrouper[K comparable, A any](opt GrouperOptions[A], s *scratch, depth in
 		return nil, fmt.Errorf("operator/batch: groups: %w", err)
 	}
 	// An eighth is for what is being written.
-	g := &Grouper[K, A]{opt: opt, codec: c, scratch: s, depth: depth, limit: opt.Memory / 8 * 7, mem: newChunks(keys, accs, opt.Memory), check: minCheck}
-	g.stats.Depth = depth
+	g := &Grouper[K, A]{opt: opt, codec: c, depth: depth, limit: opt.Memory / 8 * 7, mem: newChunks(keys, accs, opt.Memory), check: minCheck}
+	g.stats.Depth, g.file.Dir = depth, spillfile.Dir{FS: opt.FS, Path: opt.Dir}
 	for p := range g.parts {
 		g.parts[p] = table[K, A]{mem: g.mem}
 	}
@@ -280,17 +274,13 @@ func (g *Grouper[K, A]) makeRoom(ctx context.Context, need int) error {
 
 // begin begins the file.
 func (g *Grouper[K, A]) begin() (err error) {
-	path, err := g.scratch.path()
-	if err != nil {
-		return err
-	}
-	g.host = &files{path: path}
+	g.host = &files{}
 	id := spill.ID{Job: "groups", Exchange: flow.EdgeID{To: "groups"}, Attempt: 1}
 	t, err := shuffle.TypeOf[operator.KeyValue[K, A]]()
 	if err != nil {
 		return fmt.Errorf("operator/batch: groups: %w", err)
 	}
-	g.out, err = spill.NewOutput(t, g.scratch.fs, g.host, id,
+	g.out, err = spill.NewOutput(t, g.file.AsFS(), g.host, id,
 		spill.Options{Partitions: fan, Memory: g.opt.Memory / 8, Compression: g.opt.Compression, NoSync: true})
 	if err != nil {
 		return fmt.Errorf("operator/batch: groups: %w", err)
@@ -346,10 +336,7 @@ func (g *Grouper[K, A]) Close() error {
 		g.err = errors.New("operator/batch: the grouper is closed")
 	}
 	g.release()
-	if !g.own {
-		return nil
-	}
-	return g.scratch.remove()
+	return nil
 }
 
 // release gives memory and the file of this depth back.
@@ -361,8 +348,7 @@ func (g *Grouper[K, A]) release() {
 	g.mem.trim()
 	if g.out != nil {
 		g.out.Abort()
-		// What is left is removed with its directory.
-		_ = g.scratch.fs.Remove(g.host.path)
 		g.out = nil
 	}
+	_ = g.file.Close() // The data is not needed any more, and the file has no name.
 }

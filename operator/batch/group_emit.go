@@ -13,13 +13,10 @@ import (
 )
 
 // files is the host of a grouper's one file.
-type files struct {
-	path string
-	done spill.Summary
-}
+type files struct{ done spill.Summary }
 
-// Begin says where the file goes.
-func (f *files) Begin(spill.ID) (string, error) { return f.path, nil }
+// Begin returns a name for messages: the spill file has none.
+func (f *files) Begin(spill.ID) (string, error) { return "groups", nil }
 
 // Reserve admits everything: how much disk a job may use is not decided here.
 func (f *files) Reserve(spill.ID, int64) error { return nil }
@@ -139,7 +136,7 @@ func (g *Grouper[K, A]) again(ctx context.Context, p int, sum spill.Summary, emi
 	if g.depth+1 >= maxDepth {
 		return g.sorted(ctx, p, sum, emit)
 	}
-	sub, err := newGrouper[K](g.opt, g.scratch, g.depth+1)
+	sub, err := newGrouper[K](g.opt, g.depth+1)
 	if err != nil {
 		return err
 	}
@@ -169,7 +166,7 @@ func (g *Grouper[K, A]) again(ctx context.Context, p int, sum spill.Summary, emi
 
 // read reads a part that is on disk.
 func (g *Grouper[K, A]) read(ctx context.Context, p int, sum spill.Summary, take func(b *flow.Batch[operator.KeyValue[K, A]]) error) (err error) {
-	stream, err := spill.OpenFile(ctx, g.scratch.fs, g.host.path, sum, spill.Range{First: p, End: p + 1})
+	stream, err := spill.OpenFile(ctx, g.file.AsFS(), "groups", sum, spill.Range{First: p, End: p + 1})
 	if err != nil {
 		return fmt.Errorf("operator/batch: reading groups: %w", err)
 	}
@@ -214,7 +211,7 @@ func (g *Grouper[K, A]) sorted(ctx context.Context, p int, sum spill.Summary, em
 	g.stats.Sorted++
 	s, err := NewSorter(SorterOptions[hashed[K, A]]{
 		Key:    func(dst []byte, v *hashed[K, A]) []byte { return AppendUint(dst, uint64(v.Hash)) },
-		Memory: g.opt.Memory, FS: g.scratch.fs, Dir: g.scratch.dir, Compression: g.opt.Compression,
+		Memory: g.opt.Memory, FS: g.opt.FS, Dir: g.opt.Dir, Compression: g.opt.Compression,
 	})
 	if err != nil {
 		return err

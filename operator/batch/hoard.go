@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/extsort"
 )
 
 // hoard sorts records by hash that all fit into memory, as they are: nothing is encoded.
@@ -14,8 +15,8 @@ type hoard struct {
 	used   int
 	n      int // records
 	bytes  int
-	refs   []ref // in order
-	spare  []ref
+	refs   []extsort.Ref // in order
+	spare  []extsort.Ref
 	next   int
 }
 
@@ -24,7 +25,7 @@ const hoardRows = 1024
 
 // fits reports whether the records of a batch, which take so many bytes, fit into a budget with the others.
 func (h *hoard) fits(records, bytes, budget int) bool {
-	return h.bytes+bytes+(h.n+records+hoardRows)*(2*refSize+16) <= budget
+	return h.bytes+bytes+(h.n+records+hoardRows)*(2*extsort.RefSize+16) <= budget
 }
 
 // add copies the records of a lent batch.
@@ -63,10 +64,11 @@ func (h *hoard) sort() {
 	h.refs, h.next = slices.Grow(h.refs[:0], h.n), 0
 	for i, c := range h.chunks[:h.used] {
 		for j, hash := range c.Hashes {
-			h.refs = append(h.refs, ref{uint64(hash), uint64(i)<<32 | uint64(j)})
+			h.refs = append(h.refs, extsort.Ref{Prefix: uint64(hash), At: uint64(i)<<32 | uint64(j)})
 		}
 	}
-	h.refs, h.spare = sortRefs(h.refs, h.spare)
+	h.spare = slices.Grow(h.spare[:0], h.n)[:h.n]
+	extsort.SortRefs(h.refs, h.spare)
 }
 
 // fill puts up to n records that come next into a batch, which is empty.
@@ -76,10 +78,10 @@ func (h *hoard) fill(b *flow.Rows, n int) {
 	h.next += len(refs)
 	l.Grow(&b.Values, len(refs))
 	for i, r := range refs {
-		c, j := h.chunks[r.at>>32], int(uint32(r.at))
+		c, j := h.chunks[r.At>>32], int(uint32(r.At))
 		l.Set(l.At(b.Values.Data, i), l.At(c.Values.Data, j))
 		b.Values.Len++
-		b.Hashes = append(b.Hashes, flow.Hash(r.prefix))
+		b.Hashes = append(b.Hashes, flow.Hash(r.Prefix))
 		if t := flow.MinTime; j < len(c.Times) || len(b.Times) > 0 {
 			if j < len(c.Times) {
 				t = c.Times[j]

@@ -58,15 +58,3 @@ func Descend(key []byte, from int) []byte {
 	}
 	return key
 }
-
-// prefixOf is the first eight bytes of a key; a shorter one has zeroes behind it.
-func prefixOf(key []byte) uint64 {
-	if len(key) >= 8 {
-		return binary.BigEndian.Uint64(key)
-	}
-	var p uint64
-	for i, c := range key {
-		p |= uint64(c) << (56 - 8*i)
-	}
-	return p
-}

@@ -337,7 +337,7 @@ func TestOperatorsTellErrors(t *testing.T) {
 		b := flow.Batch[order]{Values: []order{{Key: fmt.Sprint(i), Note: strings.Repeat("n", 100)}}}
 		err = op.Inlet(0).(operator.Receiver[order]).Receive(&b)
 	}
-	if err == nil || !strings.Contains(err.Error(), "operator/batch: making") {
+	if err == nil || !strings.Contains(err.Error(), "spilling to tmp: no disk") {
 		t.Fatalf("the error is %v", err)
 	}
 	if err := op.Close(); err != nil {

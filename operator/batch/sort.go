@@ -1,7 +1,9 @@
 package batch
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -9,6 +11,8 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/spillfile"
+	"github.com/weirflow/weir/internal/extsort"
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
@@ -63,24 +67,13 @@ type Sorter[T any] struct {
 	value []byte
 }
 
-// sorter is all of it that does not know what a record is.
+// sorter is the part of a Sorter that does not depend on the record type.
 type sorter struct {
-	compression spill.Compression
-	scratch     scratch
-	arena       arena
-	memory      int // the budget
-	limit       int // of the arena, three quarters
-	block       int // bytes of a block of a run
-	fanIn       int
-	runs        []run
-	stats       SorterStats
-	entry       []byte
-	err         error // the first; nothing goes on behind it
-}
-
-type run struct {
-	path  string
-	bytes int64
+	entries extsort.Sorter
+	memory  int // the budget
+	peak    int
+	records int64
+	err     error // the first error; later calls return it
 }
 
 // NewSorter returns a Sorter. The error names the part of T that cannot be encoded.
@@ -105,16 +98,42 @@ func (s *sorter) open(fs vfs.FS, dir string, c spill.Compression, memory, fanIn 
 		memory = DefaultMemory
 	}
 	memory = max(memory, MinMemory)
-	s.scratch = newScratch(fs, dir, "sort")
-	s.compression, s.memory = c, memory
-	s.block = min(max(memory/128, 1<<10), 128<<10)
-	s.limit = memory / 4 * 3
-	s.arena.chunk = min(max(memory/64, 1<<10), 1<<20)
-	// A reader holds a block as it is stored, one decompressed, and a little.
-	s.fanIn = max(2, memory/4/(2*s.block+8<<10))
-	if fanIn > 0 {
-		s.fanIn = max(2, min(s.fanIn, fanIn))
+	s.memory = memory
+	s.entries = extsort.Sorter{MaxFanIn: fanIn, Reserve: s.reserve,
+		Runs: extsort.Runs{Dir: spillfile.Dir{FS: fs, Path: dir}, BlockSize: min(max(memory/128, 1<<10), 128<<10)}}
+	if c != spill.None {
+		s.entries.Compressor = &compressor{writer: spill.BlockWriter{Compression: c}}
 	}
+}
+
+// reserve leaves a quarter of the budget for blocks that are being written and records that are being decoded.
+func (s *sorter) reserve(bytes int64) bool {
+	if bytes > int64(s.memory/4*3) {
+		return false
+	}
+	s.peak = max(s.peak, int(bytes))
+	return true
+}
+
+// compressor compresses runs in the block format of package spill.
+type compressor struct {
+	writer spill.BlockWriter
+	block  []byte
+	input  bytes.Reader
+	reader *spill.BlockReader
+}
+
+func (c *compressor) Compress(block []byte) (_ []byte, err error) {
+	c.block, err = c.writer.Append(c.block[:0], block)
+	return c.block, err
+}
+
+func (c *compressor) Decompress(dst, compressed []byte) ([]byte, error) {
+	if c.input.Reset(compressed); c.reader == nil {
+		c.reader = spill.NewBlockReader(&c.input)
+	}
+	block, _, err := c.reader.Next()
+	return append(dst, block...), err
 }
 
 // Add adds the records of a batch, which it does not retain.
@@ -139,29 +158,51 @@ func (s *Sorter[T]) add(ctx context.Context, b *flow.Batch[T]) (err error) {
 		} else {
 			s.key = s.keyOf(s.key[:0], &b.Values[i])
 		}
-		s.value = s.codec.Append(s.value[:0], &b.Values[i])
-		if err := s.take(ctx, s.key, s.value, b.Time(i)); err != nil {
+		s.value = s.codec.Append(appendTime(s.value[:0], b.Time(i)), &b.Values[i])
+		if err := s.take(ctx, s.key, s.value); err != nil {
 			return err
 		}
 	}
-	s.stats.Memory = max(s.stats.Memory, s.arena.size())
 	return nil
 }
 
-// take takes an encoded record.
-func (s *sorter) take(ctx context.Context, key, value []byte, t flow.Time) error {
-	s.entry = appendEntry(s.entry[:0], key, value, t)
-	if len(s.entry) > maxEntry {
-		return fmt.Errorf("operator/batch: a record has %d bytes; the limit for sorting is %d", len(s.entry), maxEntry)
+// maxEntry is the size of the largest record with its key.
+const maxEntry = spill.MaxBlock / 2
+
+// take adds an encoded record.
+func (s *sorter) take(ctx context.Context, key, value []byte) error {
+	if size := len(key) + len(value); size > maxEntry {
+		return fmt.Errorf("operator/batch: a record has %d bytes; the limit for sorting is %d", size, maxEntry)
 	}
-	if len(s.arena.refs) > 0 && (s.arena.wants(len(s.entry)) > s.limit || len(s.arena.refs) == maxRefs) {
-		if err := s.spill(ctx); err != nil {
-			return err
-		}
+	s.records++
+	return sortError(s.entries.Add(ctx, key, value))
+}
+
+// appendTime appends a record's timestamp, which takes one byte if there is none.
+func appendTime(dst []byte, t flow.Time) []byte {
+	if t == flow.MinTime {
+		return append(dst, 0)
 	}
-	s.arena.add(s.entry, prefixOf(key), len(key))
-	s.stats.Records++
-	return nil
+	return binary.LittleEndian.AppendUint64(append(dst, 1), uint64(t))
+}
+
+// cutTime reads what appendTime has written.
+func cutTime(value []byte) (t flow.Time, rest []byte) {
+	if value[0] == 0 {
+		return flow.MinTime, value[1:]
+	}
+	return flow.Time(binary.LittleEndian.Uint64(value[1:])), value[9:]
+}
+
+// sortError wraps an error of the external sort, so that callers can test for spill.ErrCorrupt.
+func sortError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, spillfile.ErrCorrupt):
+		return fmt.Errorf("operator/batch: sorting: %w: %w", spill.ErrCorrupt, err)
+	}
+	return fmt.Errorf("operator/batch: sorting: %w", err)
 }
 
 // encodeError turns the panic of a record that cannot be encoded into an error. It
@@ -176,183 +217,44 @@ func encodeError(err *error) {
 	}
 }
 
-// spill writes what is in memory as a run.
-func (s *sorter) spill(ctx context.Context) error {
-	s.stats.Memory = max(s.stats.Memory, s.arena.size())
-	s.arena.sort()
-	r, err := s.write(ctx, newMerger([]source{&memorySource{arena: &s.arena}}))
-	if err != nil {
-		return err
-	}
-	s.arena.reset()
-	s.runs = append(s.runs, r)
-	s.stats.Runs++
-	return nil
-}
-
-// write writes a run.
-func (s *sorter) write(ctx context.Context, from *merger) (r run, err error) {
-	defer func() { err = errors.Join(err, from.close()) }()
-	if r.path, err = s.scratch.path(); err != nil {
-		return r, err
-	}
-	f, err := s.scratch.fs.Create(r.path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return r, fmt.Errorf("operator/batch: making a run: %w", err)
-	}
-	defer func() {
-		if e := f.Close(); e != nil {
-			err = errors.Join(err, fmt.Errorf("operator/batch: closing a run: %w", e))
-		}
-	}()
-	var (
-		w       = spill.BlockWriter{Compression: s.compression}
-		body    = make([]byte, 0, s.block)
-		out     []byte
-		records int64
-	)
-	flush := func() error {
-		if out, err = w.Append(out[:0], body); err != nil {
-			return err
-		}
-		body = body[:0]
-		return s.put(f, &r, out)
-	}
-	for {
-		e, err := from.next()
-		if err != nil {
-			return r, err
-		}
-		if e == nil {
-			break
-		}
-		if len(body) > 0 && len(body)+len(e.all) > s.block {
-			if err := ctx.Err(); err != nil {
-				return r, err
-			}
-			if err := flush(); err != nil {
-				return r, err
-			}
-		}
-		body = append(body, e.all...)
-		records++
-	}
-	if len(body) > 0 {
-		if err := flush(); err != nil {
-			return r, err
-		}
-	}
-	return r, s.put(f, &r, spill.AppendEnd(out[:0], records))
-}
-
-func (s *sorter) put(f vfs.File, r *run, p []byte) error {
-	n, err := f.Write(p)
-	r.bytes += int64(n)
-	s.stats.Spilled += int64(n)
-	if err != nil {
-		return fmt.Errorf("operator/batch: writing a run: %w", err)
-	}
-	return nil
-}
-
-// Sort ends the input and begins the output. Runs are merged until few enough are
-// left for the last merge, which is done while the output is read.
+// Sort ends the input and returns the output. Runs are merged until few enough are left for the final merge, which is
+// done while the output is read.
 func (s *Sorter[T]) Sort(ctx context.Context) (*Sorted[T], error) {
-	m, err := s.sort(ctx)
+	entries, err := s.sort(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &Sorted[T]{codec: s.codec, byHash: s.keyOf == nil, merger: m}, nil
+	return &Sorted[T]{codec: s.codec, byHash: s.keyOf == nil, entries: entries}, nil
 }
 
-func (s *sorter) sort(ctx context.Context) (*merger, error) {
-	if s.err == nil {
-		s.err = s.reduce(ctx)
-	}
+func (s *sorter) sort(ctx context.Context) (*extsort.Iterator, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	s.arena.sort()
-	m, err := s.merge(s.runs)
-	if err != nil {
-		s.err = err
-		return nil, err
-	}
-	// What is in memory came last.
-	if len(s.arena.refs) > 0 {
-		m.sources = append(m.sources, &memorySource{arena: &s.arena})
+	entries, err := s.entries.Sort(ctx)
+	if s.err = sortError(err); s.err != nil {
+		return nil, s.err
 	}
 	s.err = errors.New("operator/batch: sorted already")
-	return newMerger(m.sources), nil
+	return entries, nil
 }
 
-// reduce merges neighbours, the smallest first, so that equal keys stay in order.
-func (s *sorter) reduce(ctx context.Context) error {
-	for len(s.runs) > s.fanIn {
-		// As many as leave full merges for the rest.
-		n := min(s.fanIn, len(s.runs)-s.fanIn+1)
-		best, least := 0, int64(-1)
-		for i := 0; i+n <= len(s.runs); i++ {
-			var size int64
-			for _, r := range s.runs[i : i+n] {
-				size += r.bytes
-			}
-			if least < 0 || size < least {
-				best, least = i, size
-			}
-		}
-		m, err := s.merge(s.runs[best : best+n])
-		if err != nil {
-			return err
-		}
-		merged, err := s.write(ctx, m)
-		if err != nil {
-			return err
-		}
-		for _, r := range s.runs[best : best+n] {
-			if err := s.scratch.fs.Remove(r.path); err != nil {
-				return fmt.Errorf("operator/batch: removing a merged run: %w", err)
-			}
-		}
-		s.runs[best] = merged
-		s.runs = append(s.runs[:best+1], s.runs[best+n:]...)
-		s.stats.Merges++
-	}
-	return nil
-}
-
-// merge opens runs.
-func (s *sorter) merge(runs []run) (*merger, error) {
-	var sources []source
-	for _, r := range runs {
-		src, err := openRun(s.scratch.fs, r.path)
-		if err != nil {
-			return nil, errors.Join(err, newMerger(sources).close())
-		}
-		sources = append(sources, src)
-	}
-	return newMerger(sources), nil
-}
-
-// again begins another input. The output of the last is to be closed before.
+// again starts a new input. The previous output must have been closed.
 func (s *sorter) again() error {
-	for _, r := range s.runs {
-		if err := s.scratch.fs.Remove(r.path); err != nil {
-			return fmt.Errorf("operator/batch: removing a run: %w", err)
-		}
-	}
-	s.runs, s.err, s.arena = nil, nil, arena{chunk: s.arena.chunk}
-	return nil
+	s.err = sortError(s.entries.Close())
+	return s.err
 }
 
-// Stats says what it has cost so far.
-func (s *sorter) Stats() SorterStats { return s.stats }
+// Stats returns the statistics so far.
+func (s *sorter) Stats() SorterStats {
+	stats := s.entries.Stats
+	return SorterStats{Records: s.records, Runs: stats.Runs, Merges: stats.Merges, Spilled: stats.Spilled, Memory: s.peak}
+}
 
-// Close removes the files. The output is to be closed before.
+// Close removes the files. The output must have been closed.
 func (s *sorter) Close() error {
 	if s.err == nil {
 		s.err = errors.New("operator/batch: the sorter is closed")
 	}
-	s.arena = arena{}
-	return s.scratch.remove()
+	return sortError(s.entries.Close())
 }

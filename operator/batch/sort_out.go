@@ -2,19 +2,21 @@ package batch
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/extsort"
 	"github.com/weirflow/weir/shuffle/spill"
 )
 
 // Sorted is the output of a Sorter.
 type Sorted[T any] struct {
-	codec  *codec.Codec[T]
-	byHash bool
-	merger *merger
-	err    error
+	codec   *codec.Codec[T]
+	byHash  bool
+	entries *extsort.Iterator
+	err     error
 }
 
 // Next resets b and fills it with the next records in order, at most n. b is empty only at the end.
@@ -24,14 +26,15 @@ func (o *Sorted[T]) Next(ctx context.Context, b *flow.Batch[T], n int) error {
 		o.err = ctx.Err()
 	}
 	for o.err == nil && len(b.Values) < n {
-		e, err := o.merger.next()
+		e, err := o.entries.Next()
 		if e == nil {
-			o.err = err
-			return err
+			o.err = sortError(err)
+			break
 		}
 		at := len(b.Values)
 		b.Values = append(b.Values, *new(T))
-		rest, err := o.codec.Decode(e.value, &b.Values[at])
+		t, value := cutTime(e.Value)
+		rest, err := o.codec.Decode(value, &b.Values[at])
 		if err == nil && len(rest) > 0 {
 			err = fmt.Errorf("%d trailing bytes", len(rest))
 		}
@@ -40,13 +43,16 @@ func (o *Sorted[T]) Next(ctx context.Context, b *flow.Batch[T], n int) error {
 			o.err = fmt.Errorf("operator/batch: %w: a sorted record: %w", spill.ErrCorrupt, err)
 			break
 		}
-		b.Stamp(e.time)
+		b.Stamp(t)
 		if o.byHash {
-			b.Hashes = append(b.Hashes, flow.Hash(e.prefix))
+			b.Hashes = append(b.Hashes, flow.Hash(binary.BigEndian.Uint64(e.Key)))
 		}
 	}
 	return o.err
 }
 
-// Close closes the runs.
-func (o *Sorted[T]) Close() error { return o.merger.close() }
+// Close ends the output. The files belong to the Sorter, whose Close removes them.
+func (o *Sorted[T]) Close() error {
+	o.entries = &extsort.Iterator{}
+	return nil
+}

@@ -216,9 +216,22 @@ func TestSortStops(t *testing.T) {
 	}
 }
 
+// recordingFS gives a test access to spill files, which have no names.
+type recordingFS struct {
+	vfs.FS
+	created []vfs.File
+}
+
+func (fs *recordingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.Create(name, category)
+	fs.created = append(fs.created, f)
+	return f, err
+}
+
 // TestSortDamage: a byte that changed on disk is found.
 func TestSortDamage(t *testing.T) {
-	fs, dir := scratchFS()
+	mem, dir := scratchFS()
+	fs := &recordingFS{FS: mem}
 	s, err := NewSorter(SorterOptions[record]{Key: keyOfRecord, FS: fs, Dir: dir, Memory: MinMemory})
 	if err != nil {
 		t.Fatal(err)
@@ -227,19 +240,13 @@ func TestSortDamage(t *testing.T) {
 	if err := s.Add(t.Context(), &flow.Batch[record]{Values: make([]record, 10_000)}); err != nil {
 		t.Fatal(err)
 	}
-	f, err := fs.OpenReadWrite(s.runs[1].path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	f, middle := fs.created[0], s.Stats().Spilled/2
 	var one [1]byte
-	if _, err := f.ReadAt(one[:], s.runs[1].bytes/2); err != nil {
+	if _, err := f.ReadAt(one[:], middle); err != nil {
 		t.Fatal(err)
 	}
 	one[0] ^= 4
-	if _, err := f.WriteAt(one[:], s.runs[1].bytes/2); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
+	if _, err := f.WriteAt(one[:], middle); err != nil {
 		t.Fatal(err)
 	}
 	out, err := s.Sort(t.Context())
@@ -266,7 +273,6 @@ func TestSortDamage(t *testing.T) {
 
 // TestKeys: the order of keys is that of values.
 func TestKeys(t *testing.T) {
-	sign := func(n int) int { return cmp.Compare(n, 0) }
 	rapid.Check(t, func(r *rapid.T) {
 		a, b := rapid.Int64().Draw(r, "a"), rapid.Int64().Draw(r, "b")
 		if got := bytes.Compare(AppendInt(nil, a), AppendInt(nil, b)); got != cmp.Compare(a, b) {
@@ -289,10 +295,6 @@ func TestKeys(t *testing.T) {
 		if got := bytes.Compare(Descend(k, 0), Descend(l, 0)); got != -want {
 			r.Fatal(got, want)
 		}
-		p, q := prefixOf(s), prefixOf(u)
-		if p != q && sign(cmp.Compare(p, q)) != bytes.Compare(s, u) {
-			r.Fatal("prefix")
-		}
 	})
 	order := [][]byte{AppendFloat(nil, math.Inf(-1)), AppendFloat(nil, -1), AppendFloat(nil, 0), AppendFloat(nil, 1), AppendFloat(nil, math.Inf(1)), AppendFloat(nil, math.NaN())}
 	if !slices.IsSortedFunc(order, bytes.Compare) || !bytes.Equal(AppendFloat(nil, math.Copysign(0, -1)), order[2]) {
@@ -301,21 +303,4 @@ func TestKeys(t *testing.T) {
 	if bytes.Compare(AppendBool(nil, false), AppendBool(nil, true)) != -1 {
 		t.Error("bool")
 	}
-}
-
-func FuzzEntry(f *testing.F) {
-	f.Add(appendEntry(nil, []byte("key"), []byte("value"), 5))
-	f.Add(appendEntry(nil, nil, nil, flow.MinTime))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		var e entry
-		if err := e.parse(data); err != nil {
-			if !errors.Is(err, spill.ErrCorrupt) {
-				t.Fatal(err)
-			}
-			return
-		}
-		if len(e.all) > len(data) || len(e.key)+len(e.value) > len(e.all) {
-			t.Fatal(e)
-		}
-	})
 }

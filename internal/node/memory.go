@@ -3,6 +3,8 @@ package node
 import (
 	"os"
 	"runtime/debug"
+
+	"github.com/weirflow/weir/internal/base/mempool"
 )
 
 // engineMemory, or half of a small process, is for batches under way, the program itself,
@@ -17,17 +19,20 @@ func StateMemory(process int64) int64 { return process - min(process/2, engineMe
 // memory and up to a quarter less processor time, seen with the Nexmark queries that keep most.
 const collectAt = 300
 
-// LimitMemory has Go's garbage collector keep the process below a number of bytes, until restore is called.
-// What the environment says stays: a GOMEMLIMIT that is lower, and any GOGC.
+// LimitMemory limits the process to a number of bytes until restore is called: it sets the limit of Go's garbage
+// collector, and sizes the memory pool. Only the owner of the process should call it. A lower GOMEMLIMIT and any GOGC in
+// the environment take precedence.
 func LimitMemory(process int64) (restore func()) {
-	limit := debug.SetMemoryLimit(-1)
+	limit, pool := debug.SetMemoryLimit(-1), mempool.Process().SetLimit(StateMemory(process))
 	debug.SetMemoryLimit(min(limit, process))
-	if os.Getenv("GOGC") != "" {
-		return func() { debug.SetMemoryLimit(limit) }
+	percent, setPercent := 0, os.Getenv("GOGC") == ""
+	if setPercent {
+		percent = debug.SetGCPercent(collectAt)
 	}
-	percent := debug.SetGCPercent(collectAt)
 	return func() {
-		debug.SetMemoryLimit(limit)
-		debug.SetGCPercent(percent)
+		mempool.Process().SetLimit(pool)
+		if debug.SetMemoryLimit(limit); setPercent {
+			debug.SetGCPercent(percent)
+		}
 	}
 }

@@ -191,6 +191,9 @@ func (t *Task) stepStore(busy bool) error {
 	if more {
 		t.storePending.Store(true)
 	}
+	if err := t.reserveState(); err != nil {
+		return err
+	}
 	return t.stateErr()
 }
 

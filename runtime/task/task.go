@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/frames"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle"
@@ -61,6 +62,7 @@ type Task struct {
 	store        state.Store // open while Run works
 	storePending atomic.Bool // the store has work to do; see stepStore
 	storeStepped time.Time   // when it last did some
+	stateMemory  stateMemory
 	snapshots    snapshotWriter
 	views        epochViews
 	asks         atomic.Int32 // questions that wait
@@ -306,6 +308,7 @@ func (t *Task) Run() (err error) {
 	if t.store == nil {
 		return err
 	}
+	t.stateMemory.reservation.Free()
 	if closeErr := t.store.Close(); err == nil && closeErr != nil {
 		err = t.keyedFailure(fmt.Errorf("closing it: %w", closeErr))
 	}
@@ -318,7 +321,7 @@ func (t *Task) openStore() error {
 	if err != nil {
 		return t.keyedFailure(err)
 	}
-	t.store = store
+	t.store, t.stateMemory.account = store, mempool.From(t.ctx)
 	store.Notify(func() {
 		t.storePending.Store(true)
 		t.signal()

@@ -15,10 +15,20 @@ type Pool struct {
 	active int64 // accounts that hold memory
 }
 
-// usage is a number of reserved bytes.
-type usage struct{ spillable, unspillable int64 }
+// kind is the way in which a reservation was last resized.
+type kind uint8
 
-func (u usage) total() int64 { return u.spillable + u.unspillable }
+const (
+	unspillable kind = iota // by Resize
+	spillable               // by TryResize
+	cache                   // by Set
+	kinds
+)
+
+// usage is the number of reserved bytes of each kind.
+type usage [kinds]int64
+
+func (u *usage) total() int64 { return u[unspillable] + u[spillable] + u[cache] }
 
 // New returns a pool of limit bytes.
 func New(limit int64) *Pool { return &Pool{limit: limit} }
@@ -110,7 +120,7 @@ type Reservation struct {
 	account          *Account
 	operator, remedy string
 	size             int64
-	spillable        bool
+	kind             kind
 }
 
 // Size returns the number of reserved bytes.
@@ -127,13 +137,13 @@ func (r *Reservation) TryResize(size int64) bool {
 	a, p := r.account, r.account.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r.setLocked(min(r.size, size), true)
+	r.setLocked(min(r.size, size), spillable)
 	share, growth := a.shareLocked(), size-r.size
 	guaranteed := size <= share/(4*a.spillers)
-	fits := size <= (share-a.used.unspillable)/(a.spillers+1) && a.used.total()+growth <= share &&
+	fits := size <= (share-a.used[unspillable])/(a.spillers+1) && a.used.total()+growth <= share &&
 		(growth == 0 || p.used.total()+growth <= p.limit)
 	if guaranteed || fits {
-		r.setLocked(size, true)
+		r.setLocked(size, spillable)
 	}
 	return guaranteed || fits
 }
@@ -146,25 +156,25 @@ func (r *Reservation) Resize(size int64) error {
 	defer p.mu.Unlock()
 	if size > r.size {
 		growth := size
-		if !r.spillable {
+		if r.kind == unspillable {
 			growth -= r.size
 		}
-		own := a.used.unspillable + growth
-		fits := own <= a.limitLocked() && (p.used.unspillable+growth <= p.limit || own <= a.shareLocked())
+		own := a.used[unspillable] + growth
+		fits := own <= a.limitLocked() && (p.used[unspillable]+growth <= p.limit || own <= a.shareLocked())
 		if !fits || p.used.total()+size-r.size > p.limit+p.limit/2 {
 			return &ExhaustedError{Operator: r.operator, Remedy: r.remedy, Requested: size, Query: own - size,
 				Others: p.used.total() - a.used.total(), Limit: a.limitLocked()}
 		}
 	}
-	r.setLocked(size, false)
+	r.setLocked(size, unspillable)
 	return nil
 }
 
-// Set records memory that is in use, whether or not it fits.
+// Set records memory that the caller limits by itself, whether or not it fits. It reduces what TryResize grants.
 func (r *Reservation) Set(size int64) {
 	r.account.pool.mu.Lock()
 	defer r.account.pool.mu.Unlock()
-	r.setLocked(size, false)
+	r.setLocked(size, cache)
 }
 
 // Free releases the memory. The reservation can be used again. Free does nothing if r is nil.
@@ -178,13 +188,13 @@ func (r *Reservation) Free() {
 }
 
 func (r *Reservation) freeLocked() {
-	r.setLocked(0, false)
+	r.setLocked(0, unspillable)
 	delete(r.account.open, r)
 }
 
-func (r *Reservation) setLocked(size int64, spillable bool) {
+func (r *Reservation) setLocked(size int64, k kind) {
 	r.countLocked(-1)
-	r.size, r.spillable = size, spillable
+	r.size, r.kind = size, k
 	r.countLocked(1)
 	a := r.account
 	a.open[r] = struct{}{}
@@ -197,14 +207,11 @@ func (r *Reservation) countLocked(sign int64) {
 	if a.used.total() > 0 {
 		p.active--
 	}
-	if r.spillable {
+	if r.kind == spillable {
 		a.spillers += sign
-		a.used.spillable += sign * r.size
-		p.used.spillable += sign * r.size
-	} else {
-		a.used.unspillable += sign * r.size
-		p.used.unspillable += sign * r.size
 	}
+	a.used[r.kind] += sign * r.size
+	p.used[r.kind] += sign * r.size
 	if a.used.total() > 0 {
 		p.active++
 	}

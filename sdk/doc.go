@@ -30,6 +30,8 @@
 //
 // Keyed streams: [KeyBy], then [Aggregate], [Reduce], [Distinct], [TopN], [TopNChanges], [Scan] or [Process].
 //
+// Bounded streams: [Sort], with [Asc] and [Desc].
+//
 // Changelog streams: [Changes], [Newest], [Inserts], [Rows], [MapRows].
 //
 // Aggregators: [Count], [Sum], [Avg], [Min], [Max], [CountDistinct], [TopNAggregator].

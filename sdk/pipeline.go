@@ -19,6 +19,7 @@ type Pipeline struct {
 	errs []error
 
 	counters obs.Counters
+	sorted   []*graph.Operator // whose output is in the order of a Sort
 }
 
 // New returns an empty pipeline with the given display name.
@@ -163,6 +164,7 @@ func (p *Pipeline) add(s spec, outputs []graph.Output) *graph.Operator {
 	for _, opt := range s.opts {
 		opt.operator(o)
 	}
+	p.preserveOrder(o)
 	for _, err := range s.errs {
 		p.check(o, err)
 	}

@@ -12,9 +12,9 @@ import (
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
-		"internal/base/timetext"},
-	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow"},
-	{"operator", "internal/queryable"},
+		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile"},
+	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/extsort"},
+	{"operator", "internal/queryable", "internal/sortop"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
 	{"internal/node"},
 	{"agent"},
@@ -24,6 +24,7 @@ var layers = [][]string{
 
 // neighbours are the imports along one line that are allowed after all.
 var neighbours = map[[2]string]string{
+	{"internal/sortop", "operator"}:  "the sort operators that SQL and the SDK share are not public API",
 	{"cmd", "bench"}:                 "`weir bench` runs the cases of bench and compares them with their floors",
 	{"flow", "internal/base/octets"}: "flow/jsonvalue reads numbers as connector/file does",
 }

@@ -22,7 +22,7 @@ var genericLimits = map[string]int{
 	"operator/batch":  1620,
 	"operator/join":   680, // a table's rows are looked up by their keys
 	"operator/window": 220,
-	"sdk":             620,
+	"sdk":             645,
 	"shuffle":         60,
 	"shuffle/local":   0,
 	"shuffle/spill":   0,

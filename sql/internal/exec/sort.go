@@ -1,0 +1,207 @@
+package exec
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/extsort"
+	"github.com/weirflow/weir/internal/sortop"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/sql/internal/sortkey"
+	"github.com/weirflow/weir/table"
+)
+
+// sortSpec describes a parallel sort: a partialSort in each input task, followed by one mergeSort.
+//
+// An entry's key is the normalised sort key, and its value is the encoded row. If the rows are ranked, the row is appended
+// to the key instead, and the value is the length of the sort key. Ties are then broken by content and not by arrival, so
+// a subquery that is evaluated twice selects the same rows both times.
+type sortSpec struct {
+	keys  []sortkey.Column
+	types []table.Type // of the columns that are emitted, which are the first of the input
+	// limit is the number of rows to read from the sorted input, including the offset; -1 for all.
+	limit, offset int64
+	ranking       string // row_number, rank or dense_rank; empty for ORDER BY
+}
+
+// sortSpecOf describes the sort for a Sort, or for a Rank without partitions.
+func sortSpecOf(n logical.Node) *sortSpec {
+	s := &sortSpec{limit: -1}
+	switch n := n.(type) {
+	case *logical.Sort:
+		s.keys, s.types, s.offset = sortColumnsOf(n.Keys, n.Input.Columns()), typesOf(n.Columns()), n.Offset
+		if n.Limit >= 0 {
+			s.limit = n.Limit + n.Offset
+		}
+	case *logical.Rank:
+		s.keys, s.types, s.ranking = sortColumnsOf(n.Keys, n.Input.Columns()), typesOf(n.Input.Columns()), n.Name
+		if n.Limit > 0 {
+			s.limit = n.Limit
+		}
+	}
+	return s
+}
+
+func sortColumnsOf(keys []logical.SortKey, input []table.Column) []sortkey.Column {
+	columns := make([]sortkey.Column, len(keys))
+	for i, k := range keys {
+		columns[i] = sortkey.Column{Index: k.Column, Type: input[k.Column].Type, Descending: k.Descending, NullsFirst: k.NullsFirst}
+	}
+	return columns
+}
+
+// partialSort sorts the rows of one task into runs. With a limit, it is a top-N that drops most rows after computing
+// only their key.
+type partialSort struct {
+	step[sortop.Block]
+	spec       *sortSpec
+	runs       sortop.Producer
+	columns    []*table.Vector
+	key, value []byte
+}
+
+func (o *partialSort) Open(ctx *operator.Context) error {
+	o.runs.Limit = o.spec.limit
+	o.runs.Open(ctx)
+	return o.step.Open(ctx)
+}
+
+func (o *partialSort) Inlet(flow.Port) any                  { return o }
+func (o *partialSort) Outlet(flow.Outlet) operator.Attacher { return &o.runs.Out }
+func (o *partialSort) Barrier(flow.Barrier) ([]byte, error) { return nil, o.runs.Flush() }
+func (o *partialSort) EndInput(flow.Port) error             { return o.runs.EndInput() }
+
+func (o *partialSort) Close() error {
+	o.runs.Close()
+	return nil
+}
+
+func (o *partialSort) Receive(b *flow.Batch[table.Chunk]) error {
+	for i := range b.Values {
+		c := &b.Values[i]
+		if o.count(c); o.spec.limit == 0 {
+			continue
+		}
+		if err := o.add(c); err != nil {
+			return err
+		}
+	}
+	return o.runs.EndBatch()
+}
+
+func (o *partialSort) add(c *table.Chunk) error {
+	o.columns = o.columns[:0]
+	for i := range o.spec.types {
+		o.columns = append(o.columns, &c.Columns[i])
+	}
+	for _, row := range eval.Selection(c) {
+		if o.key = sortkey.Append(o.key[:0], o.spec.keys, c, int(row)); o.runs.Discards(o.key) {
+			continue
+		}
+		if o.spec.ranking == "" {
+			o.value = rowenc.AppendRow(o.value[:0], o.spec.types, o.columns, int(row))
+		} else {
+			o.value = binary.AppendUvarint(o.value[:0], uint64(len(o.key)))
+			o.key = rowenc.AppendRow(o.key, o.spec.types, o.columns, int(row))
+		}
+		if err := o.runs.Add(o.key, o.value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeSort merges the runs of all tasks when its input ends, and emits the rows in order.
+type mergeSort struct {
+	step[table.Chunk]
+	spec         *sortSpec
+	checkpointed bool
+	runs         sortop.Merger
+
+	build   *rowenc.Builder
+	strings stringArena
+	bytes   int   // of the rows in build
+	read    int64 // rows, including those before the offset
+	rank    int64 // of the last row
+	lastKey []byte
+}
+
+// maxChunkBytes limits an output chunk of wide rows.
+const maxChunkBytes = 1 << 20
+
+func (o *mergeSort) Open(ctx *operator.Context) error {
+	types := o.spec.types
+	if o.spec.ranking != "" {
+		types = append(types[:len(types):len(types)], table.Int64.Of())
+	}
+	o.build = rowenc.NewBuilder(types)
+	if err := o.step.Open(ctx); err != nil {
+		return err
+	}
+	return o.runs.Open(ctx, o.checkpointed)
+}
+
+func (o *mergeSort) Inlet(flow.Port) any { return &o.runs }
+func (o *mergeSort) Close() error        { return o.runs.Close() }
+
+// EndInput emits the rows. If the job was stopped before the end of its input, the runs stay in the state.
+func (o *mergeSort) EndInput(flow.Port) error {
+	if o.stopped {
+		return nil
+	}
+	if err := o.runs.Emit(o.emit); err != nil {
+		return err
+	}
+	return o.send(o.build.Take())
+}
+
+func (o *mergeSort) emit(e *extsort.Entry) (more bool, err error) {
+	if o.read++; o.read <= o.spec.offset {
+		return o.read != o.spec.limit, nil
+	}
+	row, width := e.Value, len(o.spec.types)
+	if o.spec.ranking != "" {
+		keyLen, _ := binary.Uvarint(e.Value)
+		row = e.Key[keyLen:]
+		o.advanceRank(e.Key[:keyLen])
+	}
+	o.build.Read(o.strings.copy(row), 0, width)
+	if o.spec.ranking != "" {
+		ranks := &o.build.Columns[width]
+		ranks.Integers = append(ranks.Integers, o.rank)
+	}
+	o.build.Rows++
+	if o.bytes += len(row); o.build.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
+		o.bytes = 0
+		err = o.send(o.build.Take())
+	}
+	return o.read != o.spec.limit, err
+}
+
+func (o *mergeSort) advanceRank(key []byte) {
+	switch {
+	case o.spec.ranking == "row_number":
+		o.rank = o.read
+	case o.read == 1 || !bytes.Equal(key, o.lastKey):
+		o.lastKey = append(o.lastKey[:0], key...)
+		if o.rank++; o.spec.ranking == "rank" {
+			o.rank = o.read
+		}
+	}
+}
+
+// stringArena copies bytes into strings, many of which share one allocation.
+type stringArena struct{ block []byte }
+
+func (a *stringArena) copy(b []byte) string {
+	if cap(a.block)-len(a.block) < len(b) {
+		a.block = make([]byte, 0, max(len(b), min(2*cap(a.block)+512, 64<<10)))
+	}
+	start := len(a.block)
+	a.block = append(a.block, b...)
+	return rowenc.Lent(a.block[start:])
+}

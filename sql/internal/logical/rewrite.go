@@ -1,13 +1,161 @@
 package logical
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/table"
-)
+// Transform returns a copy of e in which f has replaced subexpressions, from the root down. Where f reports false,
+// Transform descends into the arguments.
+func Transform(e Expr, f func(Expr) (Expr, bool)) Expr {
+	if to, ok := f(e); ok {
+		return to
+	}
+	return MapArgs(e, func(e Expr) Expr { return Transform(e, f) })
+}
 
-// AtMostOneRow reports whether a node never has more than one row.
+// MapArgs returns a copy of e in which each direct subexpression is replaced by the result of f.
+func MapArgs(e Expr, f func(Expr) Expr) Expr {
+	switch e := e.(type) {
+	case *Call:
+		c := *e
+		c.Args = mapped(e.Args, f)
+		return &c
+	case *Case:
+		c := *e
+		c.When = mapped(e.When, func(w When) When { return When{f(w.If), f(w.Then)} })
+		if e.Else != nil {
+			c.Else = f(e.Else)
+		}
+		return &c
+	}
+	return e
+}
+
+// Visit calls f for e and for each of its subexpressions.
+func Visit(e Expr, f func(Expr)) {
+	f(e)
+	switch e := e.(type) {
+	case *Call:
+		for _, a := range e.Args {
+			Visit(a, f)
+		}
+	case *Case:
+		for _, w := range e.When {
+			Visit(w.If, f)
+			Visit(w.Then, f)
+		}
+		if e.Else != nil {
+			Visit(e.Else, f)
+		}
+	}
+}
+
+// VisitColumns calls f for each column reference in e.
+func VisitColumns(e Expr, f func(*Column)) {
+	Visit(e, func(e Expr) {
+		if c, ok := e.(*Column); ok {
+			f(c)
+		}
+	})
+}
+
+// ColumnsOf returns the sorted positions of the columns that e refers to.
+func ColumnsOf(e Expr) (positions []int) {
+	VisitColumns(e, func(c *Column) { positions = append(positions, c.Index) })
+	return UnionOf(positions, nil)
+}
+
+// ColumnsUsed is like [ColumnsOf] for several expressions, any of which may be nil.
+func ColumnsUsed(all ...Expr) (columns []int) {
+	for _, e := range all {
+		if e != nil {
+			columns = UnionOf(columns, ColumnsOf(e))
+		}
+	}
+	return columns
+}
+
+// AllColumns returns the positions of all columns of n.
+func AllColumns(n Node) []int {
+	all := make([]int, len(n.Columns()))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// UnionOf returns the sorted union of two sets of positions.
+func UnionOf(a, b []int) []int {
+	all := append(slices.Clone(a), b...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Within reports whether e refers to at least one column, and only to columns in [from, to).
+func Within(e Expr, from, to int) bool {
+	some, all := false, true
+	VisitColumns(e, func(c *Column) { some, all = true, all && from <= c.Index && c.Index < to })
+	return some && all
+}
+
+func mapColumns(e Expr, f func(*Column) Expr) Expr {
+	return Transform(e, func(e Expr) (Expr, bool) {
+		if c, ok := e.(*Column); ok {
+			return f(c), true
+		}
+		return e, false
+	})
+}
+
+// Substitute replaces each column reference in e by the item that computes the column.
+func Substitute(e Expr, items []Item) Expr {
+	return mapColumns(e, func(c *Column) Expr { return items[c.Index].Expr })
+}
+
+// Remap moves each column reference in e to its new position.
+func Remap(e Expr, positions map[int]int) Expr {
+	return mapColumns(e, func(c *Column) Expr {
+		to := *c
+		to.Index = positions[c.Index]
+		return &to
+	})
+}
+
+// Shift adds an offset to each column reference in e.
+func Shift(e Expr, by int) Expr {
+	return mapColumns(e, func(c *Column) Expr {
+		to := *c
+		to.Index += by
+		return &to
+	})
+}
+
+// Conjuncts splits a predicate at its ANDs.
+func Conjuncts(e Expr) []Expr {
+	if c, ok := e.(*Call); ok && c.Name == "and" {
+		return append(Conjuncts(c.Args[0]), Conjuncts(c.Args[1])...)
+	}
+	return []Expr{e}
+}
+
+// Condition is a conjunct over just the columns that it uses, which it numbers from 0.
+type Condition struct {
+	Expr
+	// Columns are the positions of those columns in the node.
+	Columns []int
+}
+
+// Conditions returns the conjuncts of a predicate, in order.
+func Conditions(e Expr) (all []Condition) {
+	for _, c := range Conjuncts(e) {
+		columns, at := ColumnsOf(c), map[int]int{}
+		for i, position := range columns {
+			at[position] = i
+		}
+		all = append(all, Condition{Remap(c, at), columns})
+	}
+	return all
+}
+
+// AtMostOneRow reports whether n never has more than one row.
 func AtMostOneRow(n Node) bool {
 	switch n := n.(type) {
 	case *Project:
@@ -20,191 +168,4 @@ func AtMostOneRow(n Node) bool {
 		return len(n.Rows) == 1
 	}
 	return false
-}
-
-func Bigint(at parse.Place, n int64) Expr {
-	c := Integer(at, n)
-	c.DataType = table.Int64.Of()
-	return c
-}
-
-func BoolCall(at parse.Place, name string, args ...Expr) Expr {
-	return &Call{Place: at, Name: name, Args: args, DataType: table.Bool.Of()}
-}
-
-func Integer(at parse.Place, n int64) *Const {
-	c := &Const{Place: at, Value: table.NewVector(table.InIntegers, 1), DataType: table.Int32.Of()}
-	c.Value.Integers[0] = n
-	return c
-}
-
-func IsConst(e Expr) bool {
-	_, ok := e.(*Const)
-	return ok
-}
-
-// Transform makes an expression in which f has replaced parts. Where f reports false, the parts within are looked at.
-func Transform(e Expr, f func(Expr) (Expr, bool)) Expr {
-	if to, ok := f(e); ok {
-		return to
-	}
-	switch e := e.(type) {
-	case *Call:
-		c := *e
-		c.Args = make([]Expr, len(e.Args))
-		for i, a := range e.Args {
-			c.Args[i] = Transform(a, f)
-		}
-		return &c
-	case *Case:
-		c := *e
-		c.When = make([]When, len(e.When))
-		for i, w := range e.When {
-			c.When[i] = When{Transform(w.If, f), Transform(w.Then, f)}
-		}
-		if e.Else != nil {
-			c.Else = Transform(e.Else, f)
-		}
-		return &c
-	}
-	return e
-}
-
-// VisitColumns calls f for all columns of an expression.
-func VisitColumns(e Expr, f func(*Column)) {
-	Transform(e, func(e Expr) (Expr, bool) {
-		if c, ok := e.(*Column); ok {
-			f(c)
-		}
-		return e, false
-	})
-}
-
-// ColumnsUsed are the places of the columns of some expressions, sorted. An expression may be nil.
-func ColumnsUsed(all ...Expr) (columns []int) {
-	for _, e := range all {
-		if e != nil {
-			columns = UnionOf(columns, ColumnsOf(e))
-		}
-	}
-	return columns
-}
-
-// Condition is an expression over the columns that it needs, and no others.
-type Condition struct {
-	Expr
-	// Columns are their places in the node.
-	Columns []int
-}
-
-// Conditions are the parts of one between which there is AND, in their order.
-func Conditions(e Expr) (all []Condition) {
-	for _, c := range Conjuncts(e) {
-		columns, at := ColumnsOf(c), map[int]int{}
-		for i, place := range columns {
-			at[place] = i
-		}
-		all = append(all, Condition{Remap(c, at), columns})
-	}
-	return all
-}
-
-// Shift is an expression whose columns stand at other places.
-func Shift(e Expr, by int) Expr {
-	return Transform(e, func(e Expr) (Expr, bool) {
-		c, ok := e.(*Column)
-		if !ok {
-			return e, false
-		}
-		moved := *c
-		moved.Index += by
-		return &moved, true
-	})
-}
-
-// Conjuncts are the parts between which there is AND.
-func Conjuncts(e Expr) []Expr {
-	if c, ok := e.(*Call); ok && c.Name == "and" {
-		return append(Conjuncts(c.Args[0]), Conjuncts(c.Args[1])...)
-	}
-	return []Expr{e}
-}
-
-func ConstantKey() []Expr { return []Expr{Integer(parse.Place{}, 1)} }
-
-// Within reports whether all columns of a condition, of which there is one, are among [from, to).
-func Within(e Expr, from, to int) bool {
-	some, all := false, true
-	VisitColumns(e, func(c *Column) { some, all = true, all && from <= c.Index && c.Index < to })
-	return some && all
-}
-
-// Substitute puts expressions in the places of the columns that have their values.
-func Substitute(e Expr, items []Item) Expr {
-	return Transform(e, func(e Expr) (Expr, bool) {
-		if c, ok := e.(*Column); ok {
-			return items[c.Index].Expr, true
-		}
-		return e, false
-	})
-}
-
-// ColumnsOf are the places of an expression's columns, sorted.
-func ColumnsOf(e Expr) (places []int) {
-	VisitColumns(e, func(c *Column) { places = append(places, c.Index) })
-	return UnionOf(places, nil)
-}
-
-// UnionOf has each place once, in order.
-func UnionOf(a, b []int) []int {
-	all := append(slices.Clone(a), b...)
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// Remap is an expression over a node whose columns stand elsewhere.
-func Remap(e Expr, places map[int]int) Expr {
-	return Transform(e, func(e Expr) (Expr, bool) {
-		c, ok := e.(*Column)
-		if !ok {
-			return e, false
-		}
-		to := *c
-		to.Index = places[c.Index]
-		return &to, true
-	})
-}
-
-// AllColumns are those of all columns of a node.
-func AllColumns(n Node) []int {
-	all := make([]int, len(n.Columns()))
-	for i := range all {
-		all[i] = i
-	}
-	return all
-}
-
-func NullOf(t table.Type) Expr {
-	c := &Const{Value: table.NewVector(t.Kind.Store(), 1), DataType: t}
-	c.Value.SetNull(0, 1)
-	return c
-}
-
-func PlaceOf(e Expr) parse.Place {
-	if p, ok := e.(interface{ At() parse.Place }); ok {
-		return p.At()
-	}
-	return parse.Place{}
-}
-
-// And is true where each of some conditions is; nil if there is none.
-func And(conditions []Expr) Expr {
-	if len(conditions) == 0 {
-		return nil
-	}
-	out := conditions[0]
-	for _, c := range conditions[1:] {
-		out = BoolCall(PlaceOf(c), "and", out, c)
-	}
-	return out
 }

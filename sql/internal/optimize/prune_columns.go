@@ -1,206 +1,92 @@
 package optimize
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 )
 
-func pruneProjectSet(n *logical.ProjectSet, wanted []int) (logical.Node, map[int]int) {
-	e, width, more := *n, len(n.Input.Columns()), 0
-	var needs []int
-	for _, c := range wanted {
-		if c < width {
-			needs = logical.UnionOf(needs, []int{c})
-		}
-	}
-	for _, s := range n.Functions {
-		more += len(s.Columns)
-		for _, a := range s.Args {
-			needs = logical.UnionOf(needs, logical.ColumnsOf(a))
-		}
-	}
-	in, places := prune(n.Input, needs)
-	e.Input, e.Functions = in, nil
-	for _, s := range n.Functions {
-		c := *s
-		c.Args = nil
-		for _, a := range s.Args {
-			c.Args = append(c.Args, logical.Remap(a, places))
-		}
-		e.Functions = append(e.Functions, &c)
-	}
-	return &e, behind(places, width, len(in.Columns()), more+1)
+// pruned returns a copy of a plan that reads and computes only what its result needs.
+func pruned(n logical.Node) logical.Node {
+	n, _ = prune(n, logical.AllColumns(n))
+	return n
 }
 
-func pruneOver(n *logical.Over, wanted []int) (logical.Node, map[int]int) {
-	o, width := *n, len(n.Input.Columns())
-	needs := logical.UnionOf(n.Partition, nil)
-	for _, k := range n.Keys {
-		needs = logical.UnionOf(needs, []int{k.Column})
-	}
-	at := map[int]int{}
-	var functions []*logical.WindowFunction
-	for i, f := range n.Functions {
-		if !slices.Contains(wanted, width+i) {
-			continue
-		}
-		at[width+i], functions = len(functions), append(functions, f)
-		needs = logical.UnionOf(needs, f.Args)
-		for _, e := range []logical.FrameBound{f.Frame.From, f.Frame.To} {
-			if e.Column >= 0 {
-				needs = logical.UnionOf(needs, []int{e.Column})
-			}
-		}
-		if f.Aggregate != nil {
-			for _, e := range []logical.Expr{f.Aggregate.Arg, f.Aggregate.Filter} {
-				if e != nil {
-					needs = logical.UnionOf(needs, logical.ColumnsOf(e))
-				}
-			}
-		}
-	}
-	for _, c := range wanted {
-		if c < width {
-			needs = logical.UnionOf(needs, []int{c})
-		}
-	}
-	in, places := prune(n.Input, needs)
-	for from, to := range at {
-		at[from] = len(in.Columns()) + to
-	}
-	for from, to := range places {
-		at[from] = to
-	}
-	if len(functions) == 0 {
-		return in, at
-	}
-	o.Input, o.Partition, o.Keys, o.Functions = in, slices.Clone(n.Partition), slices.Clone(n.Keys), nil
-	for i, c := range o.Partition {
-		o.Partition[i] = places[c]
-	}
-	for i, k := range o.Keys {
-		o.Keys[i].Column = places[k.Column]
-	}
-	for _, f := range functions {
-		c := *f
-		c.Args = slices.Clone(f.Args)
-		for i, a := range c.Args {
-			c.Args[i] = places[a]
-		}
-		for _, e := range []*logical.FrameBound{&c.Frame.From, &c.Frame.To} {
-			if e.Column >= 0 {
-				e.Column = places[e.Column]
-			}
-		}
-		if f.Aggregate != nil {
-			a := *f.Aggregate
-			if a.Arg != nil {
-				a.Arg = logical.Remap(a.Arg, places)
-			}
-			if a.Filter != nil {
-				a.Filter = logical.Remap(a.Filter, places)
-			}
-			c.Aggregate = &a
-		}
-		o.Functions = append(o.Functions, &c)
-	}
-	return &o, at
-}
-
-// prune leaves out columns that are not in wanted, which is sorted. It returns where those of the old node are in the new one.
+// prune returns a copy of n that has at least the wanted columns, which are sorted, and the new position of each column
+// that remains.
 func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
-	at := map[int]int{}
-	for i, c := range wanted {
-		at[c] = i
-	}
 	switch n := n.(type) {
-	case *logical.ProjectSet:
-		return pruneProjectSet(n, wanted)
-	case *logical.Over:
-		return pruneOver(n, wanted)
-	case *logical.SessionWindow:
-		return pruneSessionWindow(n, wanted)
-	case *logical.Expand:
-		return pruneExpand(n, wanted)
-	case *logical.TemporalJoin:
-		return pruneTemporalJoin(n, wanted)
-	case *logical.Watermark:
-		return pruneWatermark(n, wanted)
 	case *logical.Scan:
 		s := *n
 		s.Projection = nil
 		for _, c := range wanted {
 			s.Projection = append(s.Projection, n.Projection[c])
 		}
-		return &s, at
+		return &s, compacted(wanted)
 	case *logical.Filter:
-		in, places := prune(n.Input, logical.UnionOf(wanted, logical.ColumnsOf(n.Predicate)))
-		f := &logical.Filter{Input: in, Predicate: logical.Remap(n.Predicate, places)}
-		if len(in.Columns()) == len(wanted) {
-			return f, places
-		}
-		// What only the condition wanted ends here.
-		items := logical.Identity(f.Columns())
-		p := &logical.Project{Input: f}
-		for _, c := range wanted {
-			p.Items = append(p.Items, items[places[c]])
-		}
-		return p, at
+		out, at := pruneInput(n, logical.UnionOf(wanted, logical.ColumnsOf(n.Predicate)))
+		return exactly(out, at, wanted), compacted(wanted)
 	case *logical.Project:
-		p := &logical.Project{}
+		p := &logical.Project{Input: n.Input}
 		var needs []int
 		for _, c := range wanted {
-			needs = logical.UnionOf(needs, logical.ColumnsOf(n.Items[c].Expr))
+			p.Items, needs = append(p.Items, n.Items[c]), logical.UnionOf(needs, logical.ColumnsOf(n.Items[c].Expr))
 		}
-		in, places := prune(n.Input, needs)
-		p.Input = in
-		for _, c := range wanted {
-			p.Items = append(p.Items, logical.Item{Expr: logical.Remap(n.Items[c].Expr, places), Name: n.Items[c].Name})
-		}
-		return merged(p), at
+		out, _ := pruneInput(p, needs)
+		return mergeProjections(out), compacted(wanted)
+	case *logical.Union:
+		return logical.MapInputs(n, func(in logical.Node) logical.Node {
+			out, at := prune(in, wanted)
+			return exactly(out, at, wanted)
+		}), compacted(wanted)
+	case *logical.Sort:
+		return pruneInput(n, logical.AllColumns(n.Input))
 	case *logical.Aggregate:
-		return pruneGroup(n, wanted)
+		return pruneAggregate(n, wanted)
 	case *logical.Join:
 		return pruneJoin(n, wanted)
+	case *logical.TemporalJoin:
+		return pruneTemporalJoin(n, wanted)
 	case *logical.Rank:
-		return pruneRank(n, wanted)
+		r, at := pruneAppending(n, wanted, append(sortColumns(n.Keys), n.Partition...))
+		r.Unnumbered = !slices.Contains(wanted, len(n.Input.Columns()))
+		r.Partition, r.Keys = remapped(n.Partition, at), remappedOrder(n.Keys, at)
+		return r, at
+	case *logical.Over:
+		return pruneOver(n, wanted)
 	case *logical.TimeWindow:
-		w := *n
-		width := len(n.Input.Columns())
-		needs := []int{n.Column}
-		for _, c := range wanted {
-			if c < width {
-				needs = logical.UnionOf(needs, []int{c})
-			}
+		w, at := pruneAppending(n, wanted, []int{n.Column})
+		w.Column = at[n.Column]
+		return w, at
+	case *logical.SessionWindow:
+		w, at := pruneAppending(n, wanted, append([]int{n.Column}, n.Partition...))
+		w.Column, w.Partition = at[n.Column], remapped(n.Partition, at)
+		return w, at
+	case *logical.Expand, *logical.ProjectSet:
+		return pruneAppending(n, wanted, ownColumns(n))
+	case *logical.Watermark: // it is dropped if nothing uses its column
+		w, at := pruneInput(n, wanted)
+		column, used := at[n.Column]
+		if !used {
+			return w.Input, at
 		}
-		in, places := prune(n.Input, needs)
-		w.Input, w.Column = in, places[n.Column]
-		now := map[int]int{}
-		for from, to := range places {
-			now[from] = to
-		}
-		for i := range 3 {
-			now[width+i] = len(in.Columns()) + i
-		}
-		return &w, now
-	case *logical.Union:
-		u := &logical.Union{}
-		for _, in := range n.Inputs {
-			out, _ := prune(in, wanted)
-			u.Inputs = append(u.Inputs, exactly(out, len(wanted)))
-		}
-		return u, at
-	case *logical.Sort:
-		s := *n
-		all := logical.AllColumns(n.Input)
-		s.Input, _ = prune(n.Input, all)
-		return &s, identityMap(all)
+		w.Column = column
+		return w, at
 	}
-	return n, identityMap(logical.AllColumns(n))
+	return n, compacted(logical.AllColumns(n))
 }
 
-// identityMap says that each column is where it was.
+// compacted maps sorted columns to consecutive positions.
+func compacted(columns []int) map[int]int {
+	at := map[int]int{}
+	for i, c := range columns {
+		at[c] = i
+	}
+	return at
+}
+
+// identityMap maps each column to its own position.
 func identityMap(all []int) map[int]int {
 	at := map[int]int{}
 	for _, c := range all {
@@ -209,87 +95,110 @@ func identityMap(all []int) map[int]int {
 	return at
 }
 
-// exactly is a node with as many columns, of which it may have more behind.
-func exactly(n logical.Node, columns int) logical.Node {
-	if len(n.Columns()) == columns {
+// ownColumns returns the input columns that the expressions of a node with one input refer to.
+func ownColumns(n logical.Node) (columns []int) {
+	logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {
+		columns = logical.UnionOf(columns, logical.ColumnsOf(e))
+		return e
+	})
+	return columns
+}
+
+// pruneInput prunes the only input of n, and adjusts the expressions of n. It returns the positions in the input.
+func pruneInput[N logical.Node](n N, needs []int) (N, map[int]int) {
+	var at map[int]int
+	out := logical.MapInputs(n, func(in logical.Node) logical.Node {
+		in, at = prune(in, needs)
+		return in
+	})
+	return logical.RewriteExprs(out, func(e logical.Expr) logical.Expr { return logical.Remap(e, at) }).(N), at
+}
+
+// pruneAppending prunes a node that appends columns to those of its input, of which it needs some itself.
+func pruneAppending[N logical.Node](n N, wanted, needs []int) (N, map[int]int) {
+	width := len((*n.Children()[0]).Columns())
+	passed, _ := slices.BinarySearch(wanted, width)
+	out, at := pruneInput(n, logical.UnionOf(wanted[:passed], needs))
+	narrowed := len((*out.Children()[0]).Columns())
+	for i := range len(n.Columns()) - width {
+		at[width+i] = narrowed + i
+	}
+	return out, at
+}
+
+// exactly drops the columns of a pruned node that are not wanted.
+func exactly(n logical.Node, at map[int]int, wanted []int) logical.Node {
+	columns := n.Columns()
+	if len(columns) == len(wanted) {
 		return n
 	}
-	return &logical.Project{Input: n, Items: logical.Identity(n.Columns())[:columns]}
-}
-
-func pruneGroup(n *logical.Aggregate, wanted []int) (logical.Node, map[int]int) {
-	g, at := *n, map[int]int{}
-	g.Aggregates = nil
-	var needs []int
-	for i, k := range n.Keys {
-		at[i], needs = i, logical.UnionOf(needs, logical.ColumnsOf(k.Expr))
-	}
-	for i, a := range n.Aggregates {
-		if !slices.Contains(wanted, len(n.Keys)+i) {
-			continue
-		}
-		at[len(n.Keys)+i] = len(n.Keys) + len(g.Aggregates)
-		g.Aggregates = append(g.Aggregates, a)
-		for _, e := range []logical.Expr{a.Arg, a.Filter} {
-			if e != nil {
-				needs = logical.UnionOf(needs, logical.ColumnsOf(e))
-			}
-		}
-	}
-	in, places := prune(n.Input, needs)
-	g.Input, g.Keys = in, slices.Clone(n.Keys)
-	for i, k := range g.Keys {
-		g.Keys[i].Expr = logical.Remap(k.Expr, places)
-	}
-	for i, a := range g.Aggregates {
-		c := *a
-		if c.Arg != nil {
-			c.Arg = logical.Remap(c.Arg, places)
-		}
-		if c.Filter != nil {
-			c.Filter = logical.Remap(c.Filter, places)
-		}
-		g.Aggregates[i] = &c
-	}
-	return &g, at
-}
-
-func pruneJoin(n *logical.Join, wanted []int) (logical.Node, map[int]int) {
-	j, at := *n, map[int]int{}
-	width := len(n.Left.Columns())
-	var left, right []int
+	p, items := &logical.Project{Input: n}, logical.Identity(columns)
 	for _, c := range wanted {
+		p.Items = append(p.Items, items[at[c]])
+	}
+	return p
+}
+
+func sortColumns(keys []logical.SortKey) (columns []int) {
+	for _, k := range keys {
+		columns = append(columns, k.Column)
+	}
+	return columns
+}
+
+func remapped(columns []int, at map[int]int) []int {
+	out := slices.Clone(columns)
+	for i, c := range out {
+		out[i] = at[c]
+	}
+	return out
+}
+
+func remappedOrder(keys []logical.SortKey, at map[int]int) []logical.SortKey {
+	out := slices.Clone(keys)
+	for i, k := range out {
+		out[i].Column = at[k.Column]
+	}
+	return out
+}
+
+// pruneAggregate keeps all keys, since they define the groups.
+func pruneAggregate(n *logical.Aggregate, wanted []int) (logical.Node, map[int]int) {
+	a, at := *n, map[int]int{}
+	a.Aggregates = nil
+	for i := range n.Keys {
+		at[i] = i
+	}
+	for i, call := range n.Aggregates {
+		if slices.Contains(wanted, len(n.Keys)+i) {
+			at[len(n.Keys)+i] = len(n.Keys) + len(a.Aggregates)
+			a.Aggregates = append(a.Aggregates, call)
+		}
+	}
+	out, _ := pruneInput(&a, ownColumns(&a))
+	return out, at
+}
+
+func pruneJoin(n *logical.Join, wanted []int) (*logical.Join, map[int]int) {
+	j, width := *n, len(n.Left.Columns())
+	left, right := logical.ColumnsUsed(n.LeftKeys...), logical.ColumnsUsed(n.RightKeys...)
+	for _, c := range logical.UnionOf(wanted, logical.ColumnsUsed(n.Residual)) {
 		if c < width {
 			left = append(left, c)
 		} else {
 			right = append(right, c-width)
 		}
 	}
-	for i := range n.LeftKeys {
-		left, right = logical.UnionOf(left, logical.ColumnsOf(n.LeftKeys[i])), logical.UnionOf(right, logical.ColumnsOf(n.RightKeys[i]))
-	}
-	if n.Residual != nil {
-		for _, c := range logical.ColumnsOf(n.Residual) {
-			if c < width {
-				left = logical.UnionOf(left, []int{c})
-			} else {
-				right = logical.UnionOf(right, []int{c - width})
-			}
-		}
-	}
 	var l, r map[int]int
-	j.Left, l = prune(n.Left, left)
-	j.Right, r = prune(n.Right, right)
+	j.Left, l = prune(n.Left, logical.UnionOf(left, nil))
+	j.Right, r = prune(n.Right, logical.UnionOf(right, nil))
 	j.LeftKeys, j.RightKeys = slices.Clone(n.LeftKeys), slices.Clone(n.RightKeys)
 	for i := range j.LeftKeys {
 		j.LeftKeys[i], j.RightKeys[i] = logical.Remap(j.LeftKeys[i], l), logical.Remap(j.RightKeys[i], r)
 	}
-	for from, to := range l {
-		at[from] = to
-	}
-	now := len(j.Left.Columns())
+	at, narrowed := maps.Clone(l), len(j.Left.Columns())
 	for from, to := range r {
-		at[width+from] = now + to
+		at[width+from] = narrowed + to
 	}
 	if n.Residual != nil {
 		j.Residual = logical.Remap(n.Residual, at)
@@ -297,35 +206,65 @@ func pruneJoin(n *logical.Join, wanted []int) (logical.Node, map[int]int) {
 	return &j, at
 }
 
-func pruneRank(n *logical.Rank, wanted []int) (logical.Node, map[int]int) {
-	r, number := *n, len(n.Input.Columns())
-	r.Unnumbered = !slices.Contains(wanted, number)
-	needs := logical.UnionOf(n.Partition, nil)
-	for _, k := range n.Keys {
-		needs = logical.UnionOf(needs, []int{k.Column})
-	}
-	for _, c := range wanted {
-		if c < number {
-			needs = logical.UnionOf(needs, []int{c})
-		}
-	}
-	in, places := prune(n.Input, needs)
-	r.Input, r.Partition, r.Keys = in, slices.Clone(n.Partition), slices.Clone(n.Keys)
-	for i, c := range r.Partition {
-		r.Partition[i] = places[c]
-	}
-	for i, k := range r.Keys {
-		r.Keys[i].Column = places[k.Column]
-	}
-	at := map[int]int{number: len(in.Columns())}
-	for from, to := range places {
-		at[from] = to
-	}
-	return &r, at
+func pruneTemporalJoin(n *logical.TemporalJoin, wanted []int) (logical.Node, map[int]int) {
+	times := []int{n.Times[0], len(n.Left.Columns()) + n.Times[1]}
+	j, at := pruneJoin(n.Join(), logical.UnionOf(wanted, times))
+	t := *n
+	t.Left, t.Right, t.LeftKeys, t.RightKeys = j.Left, j.Right, j.LeftKeys, j.RightKeys
+	t.Times = [2]int{at[times[0]], at[times[1]] - len(j.Left.Columns())}
+	return &t, at
 }
 
-// merged makes one step of two that compute columns, where nothing is computed twice by it.
-func merged(p *logical.Project) logical.Node {
+// pruneOver drops the window functions that are not wanted, and the node itself if none remains.
+func pruneOver(n *logical.Over, wanted []int) (logical.Node, map[int]int) {
+	width := len(n.Input.Columns())
+	passed, _ := slices.BinarySearch(wanted, width)
+	needs := slices.Concat(wanted[:passed], n.Partition, sortColumns(n.Keys))
+	for _, c := range wanted[passed:] {
+		f := n.Functions[c-width]
+		needs = append(needs, f.Args...)
+		for _, b := range []logical.FrameBound{f.Frame.From, f.Frame.To} {
+			if b.Column >= 0 {
+				needs = append(needs, b.Column)
+			}
+		}
+		if f.Aggregate != nil {
+			needs = append(needs, logical.ColumnsUsed(f.Aggregate.Arg, f.Aggregate.Filter)...)
+		}
+	}
+	o, at := pruneInput(n, logical.UnionOf(needs, nil))
+	if passed == len(wanted) {
+		return o.Input, at
+	}
+	o.Partition, o.Keys, o.Functions = remapped(n.Partition, at), remappedOrder(n.Keys, at), nil
+	narrowed := len(o.Input.Columns())
+	for i, c := range wanted[passed:] {
+		o.Functions, at[c] = append(o.Functions, remappedWindowFunction(*n.Functions[c-width], at)), narrowed+i
+	}
+	return o, at
+}
+
+func remappedWindowFunction(f logical.WindowFunction, at map[int]int) *logical.WindowFunction {
+	f.Args = remapped(f.Args, at)
+	for _, b := range []*logical.FrameBound{&f.Frame.From, &f.Frame.To} {
+		if b.Column >= 0 {
+			b.Column = at[b.Column]
+		}
+	}
+	if f.Aggregate != nil {
+		a := *f.Aggregate
+		for _, e := range []*logical.Expr{&a.Arg, &a.Filter} {
+			if *e != nil {
+				*e = logical.Remap(*e, at)
+			}
+		}
+		f.Aggregate = &a
+	}
+	return &f
+}
+
+// mergeProjections combines a projection with the one below it, unless that would compute an expression twice.
+func mergeProjections(p *logical.Project) logical.Node {
 	in, ok := p.Input.(*logical.Project)
 	if !ok {
 		return p
@@ -335,7 +274,7 @@ func merged(p *logical.Project) logical.Node {
 		logical.VisitColumns(i.Expr, func(c *logical.Column) { uses[c.Index]++ })
 	}
 	for i, item := range in.Items {
-		if _, plain := item.Expr.(*logical.Column); !plain && uses[i] > 1 {
+		if _, column := item.Expr.(*logical.Column); !column && uses[i] > 1 {
 			return p
 		}
 	}
@@ -343,85 +282,5 @@ func merged(p *logical.Project) logical.Node {
 	for _, i := range p.Items {
 		out.Items = append(out.Items, logical.Item{Expr: logical.Substitute(i.Expr, in.Items), Name: i.Name})
 	}
-	return merged(out)
-}
-
-func pruneSessionWindow(n *logical.SessionWindow, wanted []int) (logical.Node, map[int]int) {
-	s, width := *n, len(n.Input.Columns())
-	needs := logical.UnionOf(n.Partition, []int{n.Column})
-	for _, c := range wanted {
-		if c < width {
-			needs = logical.UnionOf(needs, []int{c})
-		}
-	}
-	in, places := prune(n.Input, needs)
-	s.Input, s.Column, s.Partition = in, places[n.Column], slices.Clone(n.Partition)
-	for i, c := range n.Partition {
-		s.Partition[i] = places[c]
-	}
-	now := map[int]int{}
-	for from, to := range places {
-		now[from] = to
-	}
-	for i := range 3 {
-		now[width+i] = len(in.Columns()) + i
-	}
-	return &s, now
-}
-
-func pruneExpand(n *logical.Expand, wanted []int) (logical.Node, map[int]int) {
-	s, width := *n, len(n.Input.Columns())
-	var needs []int
-	for _, c := range wanted {
-		if c < width {
-			needs = logical.UnionOf(needs, []int{c})
-		}
-	}
-	for _, k := range n.Keys {
-		needs = logical.UnionOf(needs, logical.ColumnsOf(k.Expr))
-	}
-	in, places := prune(n.Input, needs)
-	s.Input, s.Keys = in, slices.Clone(n.Keys)
-	for i := range s.Keys {
-		s.Keys[i].Expr = logical.Remap(s.Keys[i].Expr, places)
-	}
-	return &s, behind(places, width, len(in.Columns()), len(n.Keys)+2)
-}
-
-// behind says where columns are whose input has others now, and the more that stand behind those.
-func behind(places map[int]int, before, now, more int) map[int]int {
-	at := map[int]int{}
-	for from, to := range places {
-		at[from] = to
-	}
-	for i := range more {
-		at[before+i] = now + i
-	}
-	return at
-}
-
-// pruned is a copy of a plan that reads nothing which its columns don't need.
-func pruned(n logical.Node) logical.Node {
-	n, _ = prune(n, logical.AllColumns(n))
-	return n
-}
-
-func pruneTemporalJoin(n *logical.TemporalJoin, wanted []int) (logical.Node, map[int]int) {
-	times := []int{n.Times[0], len(n.Left.Columns()) + n.Times[1]}
-	pruned, at := pruneJoin(n.Join(), logical.UnionOf(wanted, times))
-	j := pruned.(*logical.Join)
-	return &logical.TemporalJoin{Place: n.Place, Left: j.Left, Right: j.Right, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, Outer: n.Outer,
-		Times: [2]int{at[times[0]], at[times[1]] - len(j.Left.Columns())}}, at
-}
-
-// pruneWatermark leaves it out where nobody goes by the time.
-func pruneWatermark(n *logical.Watermark, wanted []int) (logical.Node, map[int]int) {
-	in, places := prune(n.Input, wanted)
-	at, used := places[n.Column]
-	if !used {
-		return in, places
-	}
-	w := *n
-	w.Input, w.Column = in, at
-	return &w, places
+	return mergeProjections(out)
 }

@@ -1,28 +1,141 @@
 package optimize
 
 import (
+	"math"
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
 
-func pushProjectSet(n *logical.ProjectSet, conditions []logical.Expr) logical.Node {
-	inner, outer := divide(conditions, len(n.Input.Columns()))
-	e := *n
-	e.Input = push(n.Input, inner)
-	return logical.WithFilter(&e, outer)
+// pushPredicates moves each conjunct of each filter as close to the scans as it can go.
+func pushPredicates(n logical.Node) logical.Node { return push(n, nil) }
+
+// push returns a copy of n that also applies the predicates. Conjuncts keep their order, since an earlier one may guard
+// a later one against an error. A volatile expression is neither moved nor duplicated.
+func push(n logical.Node, predicates []logical.Expr) logical.Node {
+	// through pushes the predicates that can pass to the only input of n, and applies the others above n.
+	through := func(passes func(logical.Expr) bool) logical.Node {
+		below, above := partition(predicates, passes)
+		return logical.WithFilter(logical.MapInputs(n, func(in logical.Node) logical.Node { return push(in, below) }), above)
+	}
+	switch n := n.(type) {
+	case *logical.Filter:
+		volatile, stable := partition(logical.Conjuncts(n.Predicate), logical.Volatile)
+		if len(volatile) > 0 { // it may guard the predicates from above
+			return logical.WithFilter(push(n.Input, stable), append(volatile, predicates...))
+		}
+		return push(n.Input, append(stable, predicates...))
+	case *logical.Project:
+		below, above := substituted(predicates, n.Items, func(logical.Expr) bool { return true })
+		return logical.WithFilter(&logical.Project{Input: push(n.Input, below), Items: n.Items}, above)
+	case *logical.Aggregate:
+		// A predicate without columns stays above: a global aggregate has a row even if its input has none.
+		below, above := substituted(predicates, n.Keys, onFirst(len(n.Keys)))
+		a := *n
+		a.Input = push(n.Input, below)
+		return logical.WithFilter(&a, above)
+	case *logical.Union, *logical.Watermark:
+		return through(func(logical.Expr) bool { return true })
+	case *logical.TimeWindow:
+		return through(onFirst(len(n.Input.Columns())))
+	case *logical.ProjectSet:
+		return through(onFirst(len(n.Input.Columns())))
+	case *logical.SessionWindow: // a predicate on any other column would open gaps between rows
+		return through(func(p logical.Expr) bool {
+			columns := logical.ColumnsOf(p)
+			return len(columns) > 0 && !slices.ContainsFunc(columns, func(c int) bool { return !slices.Contains(n.Partition, c) })
+		})
+	case *logical.Join:
+		return pushJoin(n, predicates)
+	case *logical.TemporalJoin: // a filter on the versions would let an older version replace one that it removes
+		left, above := partition(predicates, onFirst(len(n.Left.Columns())))
+		t := *n
+		t.Left, t.Right = push(n.Left, left), push(n.Right, nil)
+		return logical.WithFilter(&t, above)
+	case *logical.Rank:
+		return pushRank(n, predicates)
+	}
+	return through(func(logical.Expr) bool { return false })
 }
 
-func pushOver(n *logical.Over, conditions []logical.Expr) logical.Node {
-	o := *n
-	o.Input = push(n.Input, nil) // fewer rows would have other results
-	return logical.WithFilter(&o, conditions)
+func partition(all []logical.Expr, test func(logical.Expr) bool) (yes, no []logical.Expr) {
+	for _, e := range all {
+		if test(e) {
+			yes = append(yes, e)
+		} else {
+			no = append(no, e)
+		}
+	}
+	return yes, no
 }
 
-// bounded reports how many rows of a partition a condition wants at most, by the number in a column: 0 where it says nothing. It is exact if all of these meet
-// the condition.
-func bounded(e logical.Expr, column int) (most int64, exact bool) {
+// onFirst returns a test for predicates that refer only to the first columns.
+func onFirst(width int) func(logical.Expr) bool {
+	return func(p logical.Expr) bool { return logical.Within(p, 0, width) }
+}
+
+// maxSubstituted bounds the subexpressions of a predicate that is pushed through computed columns. Substitution can
+// double the size of a predicate at each level of a query.
+const maxSubstituted = 10_000
+
+// substituted rewrites the predicates that can pass in terms of the input of items, and returns the others unchanged.
+func substituted(predicates []logical.Expr, items []logical.Item, passes func(logical.Expr) bool) (below, above []logical.Expr) {
+	for _, p := range predicates {
+		if passes(p) {
+			if s := logical.Substitute(p, items); !logical.Volatile(s) && size(s) <= max(maxSubstituted, size(p)) {
+				below = append(below, s)
+				continue
+			}
+		}
+		above = append(above, p)
+	}
+	return below, above
+}
+
+func size(e logical.Expr) (n int) {
+	logical.Visit(e, func(logical.Expr) { n++ })
+	return n
+}
+
+func pushJoin(n *logical.Join, predicates []logical.Expr) logical.Node {
+	var left, right, above []logical.Expr
+	width := len(n.Left.Columns())
+	for _, p := range predicates {
+		switch {
+		case logical.Within(p, 0, width) && n.Kind != logical.Right && n.Kind != logical.Full:
+			left = append(left, p)
+		case logical.Within(p, width, math.MaxInt) && (n.Kind == logical.Inner || n.Kind == logical.Right):
+			right = append(right, logical.Shift(p, -width))
+		default:
+			above = append(above, p)
+		}
+	}
+	j := *n
+	j.Left, j.Right = push(n.Left, left), push(n.Right, right)
+	return logical.WithFilter(&j, above)
+}
+
+// pushRank turns upper bounds on the rank into its limit. No predicate passes, since it would change the ranks.
+func pushRank(n *logical.Rank, predicates []logical.Expr) logical.Node {
+	r := *n
+	r.Input = push(n.Input, nil)
+	var above []logical.Expr
+	for _, p := range predicates {
+		limit, exact := rankLimit(p, len(n.Input.Columns()))
+		if limit > 0 && (r.Limit == 0 || limit < r.Limit) {
+			r.Limit = limit
+		}
+		if !exact {
+			above = append(above, p)
+		}
+	}
+	return logical.WithFilter(&r, above)
+}
+
+// rankLimit returns the greatest rank that a predicate accepts in a column, or 0 if it sets no bound. The limit is exact
+// if the predicate accepts all ranks up to it.
+func rankLimit(e logical.Expr, column int) (limit int64, exact bool) {
 	c, ok := e.(*logical.Call)
 	if !ok || len(c.Args) != 2 {
 		return 0, false
@@ -38,144 +151,7 @@ func bounded(e logical.Expr, column int) (most int64, exact bool) {
 	case "=":
 		return max(m, 1), m == 1
 	case "<":
-		return max(m-1, 1), m > 1
+		return max(m, 2) - 1, m > 1
 	}
 	return 0, false
-}
-
-// push brings conditions on the rows of n as near to the tables as they can go.
-func push(n logical.Node, conditions []logical.Expr) logical.Node {
-	switch n := n.(type) {
-	case *logical.ProjectSet:
-		return pushProjectSet(n, conditions)
-	case *logical.Over:
-		return pushOver(n, conditions)
-	case *logical.SessionWindow:
-		return pushSessionWindow(n, conditions)
-	case *logical.Expand:
-		return pushExpand(n, conditions)
-	case *logical.TemporalJoin:
-		return pushTemporalJoin(n, conditions)
-	case *logical.Watermark:
-		return pushWatermark(n, conditions)
-	case *logical.Filter:
-		return push(n.Input, append(logical.Conjuncts(n.Predicate), conditions...))
-	case *logical.Project:
-		inner := make([]logical.Expr, len(conditions))
-		for i, c := range conditions {
-			inner[i] = logical.Substitute(c, n.Items)
-		}
-		return &logical.Project{Input: push(n.Input, inner), Items: n.Items}
-	case *logical.Union:
-		u := &logical.Union{}
-		for _, in := range n.Inputs {
-			u.Inputs = append(u.Inputs, push(in, conditions))
-		}
-		return u
-	case *logical.Aggregate:
-		var inner, outer []logical.Expr
-		for _, c := range conditions {
-			// Without keys there is a group also of no rows.
-			if len(n.Keys) > 0 && logical.Within(c, 0, len(n.Keys)) {
-				inner = append(inner, logical.Substitute(c, n.Keys))
-			} else {
-				outer = append(outer, c)
-			}
-		}
-		g := *n
-		g.Input = push(n.Input, inner)
-		return logical.WithFilter(&g, outer)
-	case *logical.Join:
-		return pushJoin(n, conditions)
-	case *logical.Rank:
-		r := *n
-		r.Input = push(n.Input, nil) // fewer rows would have other numbers
-		var behind []logical.Expr
-		for _, c := range conditions {
-			most, exact := bounded(c, len(n.Input.Columns()))
-			if most > 0 && (r.Limit == 0 || most < r.Limit) {
-				r.Limit = most
-			}
-			if !exact {
-				behind = append(behind, c)
-			}
-		}
-		return logical.WithFilter(&r, behind)
-	case *logical.TimeWindow:
-		inner, outer := divide(conditions, len(n.Input.Columns()))
-		w := *n
-		w.Input = push(n.Input, inner)
-		return logical.WithFilter(&w, outer)
-	case *logical.Sort:
-		s := *n
-		s.Input = push(n.Input, nil)
-		return logical.WithFilter(&s, conditions)
-	}
-	return logical.WithFilter(n, conditions)
-}
-
-func pushJoin(n *logical.Join, conditions []logical.Expr) logical.Node {
-	var left, right, behind []logical.Expr
-	width := len(n.Left.Columns())
-	for _, c := range conditions {
-		switch {
-		case logical.Within(c, 0, width) && n.Kind != logical.Right && n.Kind != logical.Full:
-			left = append(left, c)
-		case logical.Within(c, width, 1<<30) && (n.Kind == logical.Inner || n.Kind == logical.Right):
-			right = append(right, logical.Shift(c, -width))
-		default:
-			behind = append(behind, c)
-		}
-	}
-	j := *n
-	j.Left, j.Right = push(n.Left, left), push(n.Right, right)
-	return logical.WithFilter(&j, behind)
-}
-
-// divide tells the conditions on the first columns alone from the others.
-func divide(conditions []logical.Expr, width int) (inner, outer []logical.Expr) {
-	for _, c := range conditions {
-		if logical.Within(c, 0, width) {
-			inner = append(inner, c)
-		} else {
-			outer = append(outer, c)
-		}
-	}
-	return inner, outer
-}
-
-// pushSessionWindow lets no condition through but those on the partition: others would make pauses.
-func pushSessionWindow(n *logical.SessionWindow, conditions []logical.Expr) logical.Node {
-	var inner, outer []logical.Expr
-	for _, c := range conditions {
-		of := logical.ColumnsOf(c)
-		if len(of) > 0 && !slices.ContainsFunc(of, func(i int) bool { return !slices.Contains(n.Partition, i) }) {
-			inner = append(inner, c)
-		} else {
-			outer = append(outer, c)
-		}
-	}
-	s := *n
-	s.Input = push(n.Input, inner)
-	return logical.WithFilter(&s, outer)
-}
-
-func pushExpand(n *logical.Expand, conditions []logical.Expr) logical.Node {
-	s := *n
-	s.Input = push(n.Input, nil)
-	return logical.WithFilter(&s, conditions)
-}
-
-// pushTemporalJoin lets no condition through to the versions: an older one would take the place of one that is left out.
-func pushTemporalJoin(n *logical.TemporalJoin, conditions []logical.Expr) logical.Node {
-	left, behind := divide(conditions, len(n.Left.Columns()))
-	t := *n
-	t.Left, t.Right = push(n.Left, left), push(n.Right, nil)
-	return logical.WithFilter(&t, behind)
-}
-
-func pushWatermark(n *logical.Watermark, conditions []logical.Expr) logical.Node {
-	w := *n
-	w.Input = push(n.Input, conditions)
-	return &w
 }

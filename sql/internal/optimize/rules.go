@@ -1,58 +1,65 @@
 package optimize
 
-import (
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/table"
-)
+import "github.com/weirflow/weir/sql/internal/logical"
 
-// Optimize applies the rules: conditions go down to where their columns come from, and columns that nobody wants are not read. n is the plan of a whole
-// query, and stays as it is.
-func Optimize(n logical.Node) logical.Node { return pruned(push(n, nil)) }
-
-// Streaming makes a query over a stream without end one that can be answered: its first rows in an order are those so far, and are taken back when
-// others come before them. Joins of streams forget what event time allows: see [Near] and [Leaders]. Without another time that is the clock on the wall, where the query asks for it. Other plans stay as they are.
-func Streaming(n logical.Node) logical.Node {
-	n = intervalJoins(clocked(n))
-	addExtremumFilters(n, nil)
-	s, ok := n.(*logical.Sort)
-	if !ok || len(s.Keys) == 0 || s.Limit < 0 || !logical.HasUnboundedInput(s.Input) {
-		return n
-	}
-	r := &logical.Rank{Place: s.Place, Input: s.Input, Name: "row_number", Keys: s.Keys, Limit: s.Limit + s.Offset, Unnumbered: s.Offset == 0}
-	number := len(r.Columns()) - 1
-	var out logical.Node = r
-	if s.Offset > 0 {
-		at := &logical.Column{Index: number, Name: r.Name, DataType: table.Int64.Of()}
-		out = &logical.Filter{Input: r, Predicate: &logical.Call{Name: ">", Args: []logical.Expr{at, &logical.Const{Value: table.Vector{Integers: []int64{s.Offset}}, DataType: table.Int64.Of()}}, DataType: table.Bool.Of()}}
-	}
-	return &logical.Project{Input: out, Items: logical.Identity(r.Columns())[:s.Visible]}
+// Options select rules, and give them what a plan does not say. The zero value applies every rule.
+type Options struct {
+	// RequiredOnly skips the rules that only make a plan cheaper. Tests compare its results with those of all rules.
+	RequiredOnly bool
+	// Version1 applies only the rules that existed in version 1 of the stored format, so that package legacy can derive
+	// the operator ids of a job that stored no plan.
+	Version1 bool
+	// Trace, if set, is called with the plan after each rule.
+	Trace func(rule string, n logical.Node)
 }
 
-// clockDelay is how far the clock on the wall may go back, or be behind that of another host.
-const clockDelay = 1_000_000
+// rule rewrites a whole plan. It may reuse or modify the nodes of its argument.
+type rule struct {
+	name  string
+	apply func(logical.Node, *Options) (logical.Node, error)
+	flags flags
+}
 
-// clocked has event time go by PROCTIME() where that is computed of a stream without another one: windows of it end when they are over.
-func clocked(n logical.Node) logical.Node {
-	if _, ok := n.(*logical.Watermark); ok || !logical.HasUnboundedInput(n) {
-		return n
-	}
-	timed := false
-	logical.Walk(n, func(n logical.Node) {
-		_, ok := n.(*logical.Watermark)
-		timed = timed || ok
-	})
-	if p, ok := n.(*logical.Project); ok && !timed {
-		for i, item := range p.Items {
-			w := &logical.Watermark{Place: logical.PlaceOf(item.Expr), Input: p, Column: i, Delay: clockDelay}
-			if logical.IsClock(item.Expr) {
-				if scan, _ := w.Source(); scan != nil {
-					return w
-				}
-			}
+type flags uint8
+
+const (
+	required flags = 1 << iota // the rule gives a query its meaning, or makes it executable
+	version1                   // see Options.Version1
+)
+
+// rules are applied once each, in this order. Each has a file of its name.
+var rules = []rule{
+	{"fold_constants", plain(foldConstants), 0},
+	{"simplify_outer_joins", plain(simplifyOuterJoins), 0},
+	{"push_predicates", plain(pushPredicates), version1},
+	{"infer_predicates", plain(inferPredicates), 0},
+	{"prune_columns", plain(pruned), version1},
+	{"fold_constants", plain(foldConstants), 0}, // pushdown and merged projections have substituted constants
+
+	// These rules change only plans with unbounded input.
+	{"processing_time", plain(addProcessingTime), required | version1},
+	{"interval_join", plain(intervalJoins), required | version1},
+	{"extremum_filter", plain(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
+	{"top_n", plain(sortToTopN), required | version1},
+}
+
+// plain adapts a rule that needs no options and cannot fail.
+func plain(f func(logical.Node) logical.Node) func(logical.Node, *Options) (logical.Node, error) {
+	return func(n logical.Node, _ *Options) (logical.Node, error) { return f(n), nil }
+}
+
+// Apply applies the rules to the plan of a whole query. The caller must not use n afterwards.
+func Apply(n logical.Node, o Options) (_ logical.Node, err error) {
+	for _, r := range rules {
+		if o.RequiredOnly && r.flags&required == 0 || o.Version1 && r.flags&version1 == 0 {
+			continue
+		}
+		if n, err = r.apply(n, &o); err != nil {
+			return nil, err
+		}
+		if o.Trace != nil {
+			o.Trace(r.name, n)
 		}
 	}
-	for _, in := range n.Children() {
-		*in = clocked(*in)
-	}
-	return n
+	return n, nil
 }

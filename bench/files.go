@@ -14,7 +14,7 @@ import (
 
 var files = Case{
 	Name:     "files",
-	What:     "queries over files: grouping, windows and copying",
+	What:     "queries over files: grouping, windows, sorting and copying",
 	run:      runFiles,
 	variants: filesQueries,
 }
@@ -23,18 +23,17 @@ var files = Case{
 type fileQuery struct {
 	name  string
 	input fileTable
-	mode  run.Mode // empty: the one that is asked for
 	// add adds it to p. What it gives is added up; a query that writes files to the folder out
 	// returns nil.
 	add func(p *sdk.Pipeline, o Options, out string) sums
 }
 
 var fileQueries = []fileQuery{
-	{"group", numbers{}, "", group},
-	{"window", numbers{}, "", windowFiles},
-	{"sort", records{}, run.ModeBatch, sortFiles},
-	{"copy-numbers", numbers{}, "", copyNumbers},
-	{"copy-records", records{}, "", copyRecords},
+	{"group", numbers{}, group},
+	{"window", numbers{}, windowFiles},
+	{"sort", records{}, sortFiles},
+	{"copy-numbers", numbers{}, copyNumbers},
+	{"copy-records", records{}, copyRecords},
 }
 
 // filesQueries are the options for each query that o asks for.
@@ -90,9 +89,6 @@ func runFiles(ctx context.Context, o Options) (Result, error) {
 		if _, err := writeTable(ctx, q.input, Options{Events: o.Events, Keys: o.Keys, Write: o.Input, As: "parquet"}); err != nil {
 			return Result{}, err
 		}
-	}
-	if q.mode != "" {
-		o.Mode = q.mode
 	}
 	out := filepath.Join(dir, "out")
 	p := sdk.New("files-" + q.name)

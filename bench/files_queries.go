@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
@@ -43,14 +44,17 @@ func windowFiles(p *sdk.Pipeline, o Options, _ string) sums {
 	})
 }
 
-// sortFiles groups records by key with an external sort by hash. It does not produce a total order.
+// sortFiles sorts the records by key, and fails if the result is not in a total order.
 func sortFiles(p *sdk.Pipeline, o Options, _ string) sums {
-	byKey := sdk.KeyBy(sdk.Read(p, file.Parquet[recordRow](o.Input)), func(r recordRow) string { return r.Key })
-	return AddUp(sdk.Process(byKey, func(*sdk.Setup[string]) sdk.Processor[string, recordRow, recordRow] {
-		return sdk.Processor[string, recordRow, recordRow]{
-			Each: func(_ *sdk.Context[string], r recordRow, out *sdk.Out[recordRow]) { out.Emit(r) },
+	sorted := sdk.Sort(sdk.Read(p, file.Parquet[recordRow](o.Input)), sdk.Asc(func(r recordRow) string { return r.Key }))
+	var previous string
+	return AddUp(sdk.TryMap(sorted, func(r recordRow) (recordRow, error) {
+		if r.Key < previous {
+			return r, fmt.Errorf("the key %q follows the greater key %q", r.Key, previous)
 		}
-	}), checkRecord)
+		previous = r.Key
+		return r, nil
+	}, sdk.Parallelism(1)), checkRecord)
 }
 
 // copyNumbers writes Parquet of numbers in any format.

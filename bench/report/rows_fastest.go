@@ -28,6 +28,7 @@ func besideFastest() []page.Section {
 				nexmarkFiles("q3"), nexmarkFiles("q8"), nexmarkFiles("q20"),
 				table("jsonl-to-parquet", "10 M rows", "copy-numbers", "numbers-jsonl", "10000000"),
 				table("parquet-to-parquet", "10 M rows of 100 bytes", "copy-records", "records", "10000000"),
+				sorted(),
 			}},
 		{Name: "streams", Title: "Streams: Go programs against timely dataflow", Metrics: metrics, Text: streamsText,
 			Headline: page.Headline{Workload: "Go programs over streams, state in memory only", Peers: "timely and differential dataflow", Speed: "CPU time"}, Rows: []page.Row{
@@ -48,8 +49,8 @@ func besideFastest() []page.Section {
 const filesText = `These are queries over files of 10 or 20 million rows, with two threads for each engine. **In Weir they are [Go programs](../bench/files_queries.go),
 not SQL**, in streaming mode unless the row says batch mode, with state in memory and no checkpoints. [DuckDB](../bench/peers/tables/on_duckdb.py)
 runs them as SQL, and [Polars](../bench/peers/tables/on_polars.py) as lazy frames on its streaming engine. All engines must return the same number of
-rows and the same checksum. q3, q8 and q20 are Nexmark queries over a Parquet file of 10 million events. There is no row for
-sorting, because the Go SDK has no sort.`
+rows and the same checksum. q3, q8 and q20 are Nexmark queries over a Parquet file of 10 million events. In the sort, Weir and
+DuckDB both spill within a memory limit, and both verify that the result is in a total order.`
 
 const streamsText = "These are the cases `keyed`, `window` and `join` of `weir bench`" + `, and the same dataflows [written by hand in timely dataflow](../bench/peers/timely/src),
 with two workers each. **All engines keep their state in memory only, without checkpoints.** They generate the same events and must return
@@ -74,6 +75,14 @@ func tables(name, what string, ours page.Side, query, input string) page.Row {
 
 func nexmarkFiles(query string) page.Row {
 	return tables(query+"-parquet", "Nexmark's "+query, weir("nexmark", "--query", query, "--input", inputs+"events", "--events", "10000000"), query, "events")
+}
+
+// sorted gives DuckDB less memory than Weir, because its limit does not cover its whole process.
+func sorted() page.Row {
+	r := table("sort-256MB", "10 M rows of 100 bytes, sorted in 256 MB", "sort", "records", "10000000", "--memory", "256MB")
+	r.Sides[1].Command = append(r.Sides[1].Command, "200MB")
+	r.Sides[2] = page.Side{Name: "Polars", Missing: "it has no memory limit"}
+	return r
 }
 
 // stream is a case of weir bench that timely dataflow has too, and perhaps differential dataflow.

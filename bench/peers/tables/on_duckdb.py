@@ -1,4 +1,4 @@
-"""The queries of `weir bench files`, and some of Nexmark's, in DuckDB: on_duckdb.py QUERY FOLDER"""
+"""The queries of `weir bench files`, and some of Nexmark's, in DuckDB: on_duckdb.py QUERY FOLDER [MEMORY]"""
 
 import sys
 
@@ -6,9 +6,11 @@ import duckdb
 
 import cost
 
-name, folder = sys.argv[1:3]
+name, folder, memory = sys.argv[1], sys.argv[2], (sys.argv[3:] or [""])[0]
 db = duckdb.connect()
 db.execute("set threads=2; set preserve_insertion_order=false; set autoinstall_known_extensions=false")
+if memory:
+    db.execute(f"set memory_limit='{memory}'")
 
 COLUMNS = "columns={k: 'BIGINT', v: 'BIGINT', t: 'BIGINT'}"
 NUMBERS_CHECK = "sum(k % 1000 * v + t % 1000)::BIGINT"
@@ -44,6 +46,15 @@ def words(_):
     return one(f"""
         select count(*), sum(n)::BIGINT
         from (select word, count(*) n from (select unnest(string_split(line, ' ')) word from {source()}) group by word)""")
+
+
+def sort(out):
+    db.execute(f"set preserve_insertion_order=true; set temp_directory='{out}'")
+    results, check, wrong = one(f"""
+        select count(*), {RECORDS_CHECK}, count(*) filter (before > k)
+        from (select k, p, lag(k) over () before from (select k, p from {source()} order by k))""")
+    assert wrong == 0, f"{wrong} records come before a smaller key"
+    return results, check
 
 
 def copy(columns, check):
@@ -86,7 +97,7 @@ def q20(_):
 
 
 queries = {
-    "group": group, "window": window, "words": words, "q3": q3, "q8": q8, "q20": q20,
+    "group": group, "window": window, "words": words, "sort": sort, "q3": q3, "q8": q8, "q20": q20,
     "copy-numbers": copy("k, v, t", NUMBERS_CHECK), "copy-records": copy("k, p", RECORDS_CHECK),
 }
-cost.measure(queries[name], {"DuckDB": duckdb.__version__}, {})
+cost.measure(queries[name], {"DuckDB": duckdb.__version__}, {"memory_limit": memory} if memory else {})

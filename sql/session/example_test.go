@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
@@ -73,7 +73,7 @@ func TestDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range bind.Functions() {
+	for _, f := range function.Names() {
 		if !strings.Contains(string(page), "`"+f+"`") {
 			t.Errorf("docs/reference/sql.md does not name %s", f)
 		}

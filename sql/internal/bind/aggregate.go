@@ -1,27 +1,14 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
-
-// aggregates are all names of aggregates.
-var aggregates = func() map[string]bool {
-	all := map[string]bool{}
-	for _, n := range []string{"count", "sum", "avg", "min", "max", "bool_and", "bool_or", "every", "string_agg", "listagg", "array_agg", "stddev", "stddev_samp", "stddev_pop", "variance",
-		"var_samp", "var_pop", "bit_and", "bit_or", "bit_xor", "first_value", "last_value", "any_value", "arg_min", "arg_max", "min_by", "max_by", "jsonb_agg", "jsonb_object_agg",
-		"percentile_cont", "percentile_disc", "mode", "approx_count_distinct"} {
-		all[n] = true
-	}
-	return all
-}()
-
-// meant are the names of aggregates that others are, too.
-var meant = map[string]string{"every": "bool_and", "stddev": "stddev_samp", "variance": "var_samp", "listagg": "string_agg", "min_by": "arg_min", "max_by": "arg_max",
-	"approx_count_distinct": "count"}
 
 // packArguments makes one argument of several values. It is not NULL.
 func packArguments(a *logical.AggregateCall, all ...logical.Expr) *logical.AggregateCall {
@@ -75,8 +62,9 @@ func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 // newAggregate binds one whose arguments are expressions of in.
 func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall, filter logical.Expr, err error) {
 	a = &logical.AggregateCall{Place: e.Place, Name: e.Name, Distinct: e.Distinct || e.Name == "approx_count_distinct"}
-	if other := meant[a.Name]; other != "" {
-		a.Name = other
+	builtIn := function.Named(e.Name)
+	if builtIn != nil {
+		a.Name = cmp.Or(builtIn.CallName, builtIn.Name)
 	}
 	if e.Filter != nil {
 		if filter, err = in.condition(e.Filter, "FILTER"); err != nil {
@@ -102,7 +90,7 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 			args[i] = settled(args[i])
 		}
 	}
-	if collected[a.Name] != ([2]int{}) {
+	if builtIn.Collects {
 		return a, filter, typeCollecting(a, in, e, args)
 	}
 	if len(args) != 1 {
@@ -115,17 +103,13 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 	return a, filter, typeAggregate(a)
 }
 
-// collected are the aggregates that look at several values of a row, or at an order, with how many arguments they have at least and at most.
-var collected = map[string][2]int{"string_agg": {1, 2}, "array_agg": {1, 1}, "first_value": {1, 1}, "last_value": {1, 1}, "any_value": {1, 1}, "arg_min": {2, 2}, "arg_max": {2, 2},
-	"jsonb_agg": {1, 1}, "jsonb_object_agg": {2, 2}, "percentile_cont": {1, 1}, "percentile_disc": {1, 1}, "mode": {-1, 0}}
-
-// typeCollecting packs what one of collected needs of each row.
+// typeCollecting types an aggregate that needs several values of each row or an order, and packs them into one argument.
 func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []logical.Expr) error {
 	by := e.OrderBy
 	within := a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode"
-	switch want := collected[a.Name]; {
-	case len(args) < want[0] || len(args) > want[1]:
-		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %d", want[1])
+	switch f := function.Named(a.Name); {
+	case len(args) < f.MinArgs || len(args) > f.MaxArgs:
+		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %d", f.MaxArgs)
 	case within && (len(e.Within) != 1 || by != nil || a.Distinct):
 		return parse.Errorf(e.Place, e.Name, "lacks its order").Instead("write %s(…) WITHIN GROUP (ORDER BY column)", e.Name)
 	case within:

@@ -1,57 +1,18 @@
 package bind
 
 import (
+	"cmp"
+
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
-// arrayFunctions are those whose types depend on an array's elements.
-var arrayFunctions = map[string]bool{"array_length": true, "cardinality": true, "array_upper": true, "array_lower": true, "array_ndims": true, "array_append": true, "array_prepend": true,
-	"array_cat": true, "array_concat": true, "array_remove": true, "array_replace": true, "array_position": true, "array_positions": true, "array_to_string": true, "array_join": true,
-	"array_distinct": true, "array_min": true, "array_max": true, "array_sum": true, "array_sort": true, "array_reverse": true, "array_contains": true, "trim_array": true, "string_to_array": true}
-
-// arrayNames are other names of some.
-var arrayNames = map[string]string{"array_concat": "array_cat", "array_join": "array_to_string", "cardinality": "array_length"}
-
-// arrayCall finds the types of a function of arrays. In its form a stands for the array, e for an element, i for an integer and t for a text.
-func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
-	form, of := "a", "a"
-	switch e.Name {
-	case "array_length", "array_upper", "array_lower":
-		form, of = "ai", "i"
-	case "cardinality", "array_ndims":
-		of = "i"
-	case "array_append", "array_remove":
-		form = "ae"
-	case "array_prepend":
-		form = "ea"
-	case "array_cat", "array_concat":
-		form = "aa"
-	case "array_replace":
-		form = "aee"
-	case "array_position":
-		form, of = "ae", "i"
-	case "array_positions":
-		form, of = "ae", "I"
-	case "array_contains":
-		form, of = "ae", "b"
-	case "array_to_string", "array_join":
-		form, of = "att", "t"
-	case "string_to_array":
-		form, of = "ttt", "a"
-	case "trim_array":
-		form = "ai"
-	case "array_min", "array_max":
-		of = "e"
-	case "array_sum":
-		of = "s"
-	}
-	least := len(form)
-	if form == "att" || form == "ttt" || form == "ai" && e.Name == "array_length" {
-		least--
-	}
-	if len(args) < least || len(args) > len(form) {
+// arrayCall binds a function whose types depend on the element type of an array.
+func arrayCall(e *parse.Call, f *function.Function, args []logical.Expr) (logical.Expr, error) {
+	form, optional, result := function.Words(f.Signatures)
+	if least := len(form) - optional; len(args) < least || len(args) > len(form) {
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, and takes %d", len(args), least)
 	}
 	// The elements have the type that all can have which take part.
@@ -59,13 +20,13 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	for i, a := range args {
 		t := a.Type()
 		switch {
-		case form[i] == 'a' && t.Kind == table.Array:
+		case form[i] == "array" && t.Kind == table.Array:
 			t = *t.Element
-		case form[i] == 'a' && t.Kind != 0:
+		case form[i] == "array" && t.Kind != 0:
 			return nil, parse.Errorf(logical.PlaceOf(a), "", "%s takes an array here, and this is a %s", e.Name, t)
-		case form[i] != 'e' && form[i] != 'a':
+		case form[i] != "element" && form[i] != "array":
 			continue
-		case form[i] == 'a':
+		case form[i] == "array":
 			t = table.Type{}
 		}
 		var ok bool
@@ -80,25 +41,27 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		return nil, parse.Errorf(e.Place, e.Name, "makes an array of arrays, which is not supported")
 	}
 	element = plain(element)
-	types := map[byte]table.Type{'a': table.ArrayOf(element), 'e': element, 'i': table.Int32.Of(), 't': table.Text.Of(), 'b': table.Bool.Of(), 'I': table.ArrayOf(table.Int32.Of())}
-	if of == "s" {
+	types := map[string]table.Type{"array": table.ArrayOf(element), "element": element}
+	resolve := func(word string) table.Type {
+		if t, ok := types[word]; ok {
+			return t
+		}
+		return function.TypeNamed(word)
+	}
+	if result == "sum" {
 		sum := logical.AggregateCall{Place: e.Place, Name: "sum", Arg: &logical.Column{DataType: element}}
 		if err := typeAggregate(&sum); err != nil {
 			return nil, err
 		}
-		types['s'] = sum.DataType
+		types[result] = sum.DataType
 	}
 	for i := range args {
 		var err error
-		if args[i], err = convert(args[i], types[form[i]]); err != nil {
+		if args[i], err = convert(args[i], resolve(form[i])); err != nil {
 			return nil, err
 		}
 	}
-	name := e.Name
-	if other := arrayNames[name]; other != "" {
-		name = other
-	}
-	return &logical.Call{Place: e.Place, Name: name, Args: args, DataType: types[of[0]]}, nil
+	return &logical.Call{Place: e.Place, Name: cmp.Or(f.CallName, f.Name), Args: args, DataType: resolve(result)}, nil
 }
 
 // array is ARRAY[…].

@@ -1,21 +1,15 @@
 package bind
 
 import (
-	"slices"
+	"math"
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
-
-// variadic take any number of arguments, and have rules of their own.
-var variadic = []string{"coalesce", "greatest", "least", "nullif", "concat", "concat_ws", "format", "jsonb_build_object", "jsonb_build_array"}
-
-// moments are the functions that tell when the query began.
-var moments = map[string]table.Kind{"now": table.Instant, "current_timestamp": table.Instant, "transaction_timestamp": table.Instant, "statement_timestamp": table.Instant,
-	"localtimestamp": table.Timestamp, "current_date": table.Date, "localtime": table.TimeOfDay, "current_time": table.TimeOfDay}
 
 func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	switch {
@@ -30,19 +24,27 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if kind, ok := moments[e.Name]; ok {
+	f := function.Named(e.Name)
+	if f == nil {
+		if udf := s.user(e.Name); udf != nil {
+			return callUDF(udf, e, args)
+		}
+		return nil, unknown(e)
+	}
+	switch {
+	case f.Typing == function.Clock:
 		if len(args) > 0 {
 			return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").Instead("leave them out")
 		}
-		return s.moment(e, kind)
-	}
-	switch {
-	case slices.Contains(variadic, e.Name):
+		return s.moment(e, f.Overloads()[0].Result.Kind)
+	case f.Typing == function.Variadic:
 		return conditional(e, args)
-	case series[e.Name]:
+	case f.Typing == function.OfArray:
+		return arrayCall(e, f, args)
+	case f.Class == function.Table:
 		return s.rowsOf(e, args)
-	case arrayFunctions[e.Name]:
-		return arrayCall(e, args)
+	case f.Class == function.Window:
+		return nil, parse.Errorf(e.Place, e.Name, "is a window function and needs an OVER clause").Instead("write %s(…) OVER (ORDER BY column)", e.Name)
 	case e.Name == "grouping":
 		if s.grouped == nil || len(args) == 0 {
 			return nil, parse.Errorf(e.Place, e.Name, "tells by what a row of a result is grouped, and stands behind SELECT, HAVING and ORDER BY")
@@ -60,41 +62,43 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 		}
 		args = []logical.Expr{today, args[0]}
 	}
-	if f := s.user(e.Name); f != nil {
-		return callUDF(f, e, args)
-	}
-	return function(e, args)
+	return overloaded(e, args)
 }
 
-// function finds the signature that fits best.
-func function(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
-	known := functions()[e.Name]
-	if known == nil {
+// overloaded binds a call to the overload that needs the fewest casts.
+func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	f := function.Named(e.Name)
+	if f == nil {
 		return nil, unknown(e)
 	}
-	best, cost := signature{}, 1000
-	for _, f := range known {
-		if c := f.cost(args); c < cost {
-			best, cost = f, c
+	best, least := function.Signature{}, noFit
+	var known []string
+	for _, s := range f.Overloads() {
+		if n := castsNeeded(s, args); n < least {
+			best, least = s, n
 		}
+		known = append(known, e.Name+s.String())
 	}
-	if cost == 1000 {
-		var wants []string
-		for _, f := range known {
-			wants = append(wants, e.Name+f.String())
+	if least == noFit {
+		err := parse.Errorf(e.Place, e.Name, "does not take (%s)", typesOf(args))
+		if known == nil {
+			return nil, err
 		}
-		return nil, parse.Errorf(e.Place, e.Name, "does not take (%s)", typesOf(args)).Instead("there is %s", strings.Join(wants, ", "))
+		return nil, err.Instead("there is %s", strings.Join(known, ", "))
 	}
 	var err error
 	for i := range args {
-		if best.args[i].Kind == 0 {
+		if best.Args[i].Kind == 0 {
 			args[i] = settled(args[i])
-		} else if args[i], err = convert(args[i], best.args[i]); err != nil {
+		} else if args[i], err = convert(args[i], best.Args[i]); err != nil {
 			return nil, err
 		}
 	}
-	c := &logical.Call{Place: e.Place, Name: best.name, Args: args, DataType: best.of}
-	return c, checkConstants(c)
+	c := &logical.Call{Place: e.Place, Name: f.Name, Args: args, DataType: best.Result}
+	if f.Check != nil {
+		err = f.Check(c.Described())
+	}
+	return c, err
 }
 
 // text is a constant.
@@ -125,87 +129,34 @@ func (s *scope) moment(e *parse.Call, kind table.Kind) (logical.Expr, error) {
 
 func typeName(e logical.Expr) string { return name(e.Type()) }
 
-func (f signature) String() string {
-	var b strings.Builder
-	b.WriteString("(")
-	for i, k := range f.args {
-		if i >= len(f.args)-f.optional {
-			b.WriteString("[")
-		}
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		if k.Kind == 0 {
-			b.WriteString("any")
-		} else {
-			b.WriteString(k.String())
-		}
-	}
-	return b.String() + strings.Repeat("]", f.optional) + ")"
-}
+// noFit is more casts than any call needs.
+const noFit = math.MaxInt
 
-// cost is how many conversions the arguments take, 1000 where they do not fit.
-func (f signature) cost(args []logical.Expr) int {
-	if len(args) > len(f.args) || len(args) < len(f.args)-f.optional {
-		return 1000
+// castsNeeded returns how many arguments need an implicit cast to match a signature, or noFit.
+func castsNeeded(s function.Signature, args []logical.Expr) int {
+	if len(args) > len(s.Args) || len(args) < len(s.Args)-s.Optional {
+		return noFit
 	}
-	cost := 0
+	n := 0
 	for i, a := range args {
-		switch t := a.Type(); {
-		case f.args[i].Kind == 0 || t.Kind == f.args[i].Kind:
-		case !takes(f.args[i], t):
-			return 1000
-		case t.Kind == 0 && f.args[i].Kind == table.Text: // a text without a type is one if it can be
+		switch t, want := a.Type(), s.Args[i]; {
+		case want.Kind == 0 || t.Kind == want.Kind:
+		case !takes(want, t):
+			return noFit
+		case t.Kind == 0 && want.Kind == table.Text: // an untyped literal prefers to be a string
 		default:
-			cost++
+			n++
 		}
 	}
-	return cost
+	return n
 }
 
 func unknown(e *parse.Call) error {
 	err := parse.Errorf(e.Place, e.Name, "is no function that is supported")
-	if near := parse.Nearest(e.Name, Functions()); near != "" {
+	if near := parse.Nearest(e.Name, function.Names()); near != "" {
 		return err.Instead("did you mean %s?", near)
 	}
 	return err.Instead("docs/reference/sql.md lists those that there are")
-}
-
-// units are those that date_trunc and extract know.
-var units = map[string][]string{
-	"date_trunc": {"microseconds", "milliseconds", "second", "minute", "hour", "day", "week", "month", "quarter", "year", "decade", "century", "millennium"},
-	"extract": {"microseconds", "milliseconds", "second", "minute", "hour", "day", "week", "month", "quarter", "year", "dow", "isodow", "doy", "epoch", "decade", "century", "millennium",
-		"isoyear", "julian"},
-	"interval": {"microseconds", "milliseconds", "second", "minute", "hour", "day", "month", "quarter", "year", "epoch", "decade", "century", "millennium"},
-}
-
-// checkConstants refuses constants that a function has no use for, before there are rows.
-func checkConstants(c *logical.Call) error {
-	switch c.Name {
-	case "date_trunc", "extract", "date_part":
-		all, of := units["extract"], c.Name
-		switch {
-		case c.Name == "date_trunc":
-			all = units[c.Name]
-		case c.Args[1].Type().Kind == table.Interval:
-			all, of = units["interval"], "an interval"
-		}
-		u, ok := c.Args[0].(*logical.Const)
-		if !ok || u.Null() {
-			return parse.Errorf(logical.PlaceOf(c.Args[0]), "", "the unit of %s has to be a text that is the same for all rows", c.Name)
-		}
-		if unit := strings.ToLower(u.Value.Texts[0]); !slices.Contains(all, unit) && !slices.Contains(all, strings.TrimSuffix(unit, "s")) {
-			return parse.Errorf(u.Place, unit, "is no unit that %s knows", of).Instead("there are %s", strings.Join(all, ", "))
-		}
-	case "date_format", "regexp_extract", "to_char", "to_date", "to_timestamp":
-		if len(c.Args) < 2 {
-			return nil
-		}
-		if p, ok := c.Args[1].(*logical.Const); !ok || p.Null() {
-			return parse.Errorf(logical.PlaceOf(c.Args[1]), "", "the pattern of %s has to be a text that is the same for all rows", c.Name)
-		}
-	}
-	return nil
 }
 
 // conditional is for functions whose result may be any of their arguments, and for those that make all of them one text or JSON.
@@ -245,26 +196,4 @@ func conditional(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		err = parse.Errorf(e.Place, e.Name, "compares, which JSON has no order for").Instead("cast it to text")
 	}
 	return c, err
-}
-
-// Functions are the names of all functions, aggregates and those of windows among them, in order.
-func Functions() []string {
-	all := slices.Clone(variadic)
-	for n := range functions() {
-		all = append(all, n)
-	}
-	for _, more := range []map[string]bool{aggregates, series, arrayFunctions} {
-		for n := range more {
-			all = append(all, n)
-		}
-	}
-	for n := range moments {
-		all = append(all, n)
-	}
-	for n := range windowFunctions {
-		all = append(all, n)
-	}
-	all = append(all, "grouping", "pg_typeof", "date", "row_number", "rank", "dense_rank")
-	slices.Sort(all)
-	return slices.Compact(all)
 }

@@ -63,7 +63,7 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		if strings.HasSuffix(op, "*") {
 			args = append(args, text(at, "i"))
 		}
-		found, err := function(&parse.Call{Place: at, Name: "regexp_like"}, args)
+		found, err := overloaded(&parse.Call{Place: at, Name: "regexp_like"}, args)
 		return inverted(found, op[0] == '!'), err
 	case "&", "|", "#", "<<", ">>":
 		t, _ := common(x.Type(), y.Type())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -30,10 +31,6 @@ type windowColumn struct {
 func (c *windowColumn) Type() table.Type { return c.of }
 func (c *windowColumn) String() string   { return fmt.Sprintf("window %d", c.index) }
 
-// windowFunctions are those that are no aggregates, with how many arguments they have at least and at most.
-var windowFunctions = map[string][2]int{"lag": {1, 3}, "lead": {1, 3}, "first_value": {1, 1}, "last_value": {1, 1}, "nth_value": {2, 2}, "ntile": {1, 1},
-	"percent_rank": {0, 0}, "cume_dist": {0, 0}}
-
 // over binds a function with OVER.
 func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	defined, err := s.defined(e.Over)
@@ -52,7 +49,7 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	if err := s.window(e, &w.ranked); err != nil {
 		return nil, err
 	}
-	if s.aggregates(e.Name) && windowFunctions[e.Name] == ([2]int{}) {
+	if s.aggregates(e.Name) && !function.Is(e.Name, function.Window) {
 		if e.Distinct || e.OrderBy != nil {
 			return nil, parse.Errorf(e.Place, e.Name, "takes neither DISTINCT nor ORDER BY with OVER").Instead("compute it in a query with GROUP BY, and join with the result")
 		}
@@ -141,12 +138,12 @@ func known(at parse.Place, word string, all ...logical.Expr) error {
 }
 
 func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
-	want, known := windowFunctions[e.Name]
+	f := function.Named(e.Name)
 	switch {
-	case !known:
+	case !function.Is(e.Name, function.Window):
 		return parse.Errorf(e.Place, e.Name, "is no function that is known with OVER").Instead("there are row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist and the aggregates")
-	case len(e.Args) < want[0] || len(e.Args) > want[1] || e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil:
-		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", want[0], want[1])
+	case len(e.Args) < f.MinArgs || len(e.Args) > f.MaxArgs || e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil:
+		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", f.MinArgs, f.MaxArgs)
 	}
 	if w.args, err = s.binds(e.Args); err != nil {
 		return err

@@ -5,14 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
-
-// series are the functions that give rows. The columns of some depend on their arguments.
-var series = map[string]bool{"generate_series": true, "range": true, "unnest": true, "regexp_split_to_table": true, "string_to_table": true, "generate_subscripts": true,
-	"jsonb_array_elements": true, "jsonb_array_elements_text": true, "jsonb_each": true, "jsonb_each_text": true, "jsonb_object_keys": true, "regexp_matches": true}
 
 // newSeries binds one.
 func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*logical.TableFunction, error) {
@@ -169,7 +166,7 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if !series[f.Name] { // a function with one row
+	if !function.Is(f.Name, function.Table) { // a function with one row
 		x, err := s.call(&parse.Call{Place: f.Place, Name: f.Name, Args: args})
 		if err != nil {
 			return nil, nil, err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -28,20 +29,20 @@ func (s *scope) user(name string) *logical.Function {
 // aggregates reports whether a name is that of an aggregate.
 func (s *scope) aggregates(name string) bool {
 	f := s.user(name)
-	return aggregates[name] || f != nil && f.Aggregate
+	return function.Is(name, function.Aggregate) || f != nil && f.Aggregate
 }
 
 // convertArguments converts the arguments of a call.
 func convertArguments(f *logical.Function, e *parse.Call, args []logical.Expr) (err error) {
-	var s signature
+	var s function.Signature
 	for _, c := range f.Args {
-		s.args = append(s.args, c.Type)
+		s.Args = append(s.Args, c.Type)
 	}
-	if s.cost(args) == 1000 {
+	if castsNeeded(s, args) == noFit {
 		return parse.Errorf(e.Place, e.Name, "does not take (%s)", typesOf(args)).Instead("there is %s%s; cast what has another type", e.Name, s)
 	}
 	for i := 0; i < len(args) && err == nil; i++ {
-		args[i], err = convert(args[i], s.args[i])
+		args[i], err = convert(args[i], s.Args[i])
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
@@ -336,7 +337,7 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 	case a.Name == "sum" && a.DataType.Kind.Store() == table.InIntegers:
 		n, ok := p.Number.Integer()
 		if to.Integers[i] = n; !ok {
-			return Locate(&logical.Call{Place: a.Place}, outOf(a.DataType.Kind))
+			return Locate(&logical.Call{Place: a.Place}, function.OutOfRange(a.DataType.Kind))
 		}
 	case a.Name == "sum" && a.DataType.Kind == table.Decimal:
 		to.Numbers[i] = p.Number

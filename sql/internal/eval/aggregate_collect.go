@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/rowenc"
@@ -132,7 +133,7 @@ func extremeRow(a *logical.AggregateCall) *steps {
 			return nil
 		}
 		if a.Name == "single" {
-			return errSeveral(a.Place)
+			return function.ErrMultipleRows(a.Place)
 		}
 		both := p.read(to.Text, row)
 		if order := p.compare(&both, 1, 0); order < 0 && !last || order >= 0 && last {
@@ -217,7 +218,7 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 			if j > 0 && a.DirectArg != nil {
 				b.WriteString(a.DirectArg.Value.Texts[0])
 			}
-			if b.WriteString(v.Texts[row]); b.Len() > maxText {
+			if b.WriteString(v.Texts[row]); b.Len() > function.MaxString {
 				return errors.New("the text becomes too long")
 			}
 		}
@@ -234,16 +235,16 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 		var b strings.Builder
 		for j, row := range rows {
 			b.WriteString([]string{"[", ", "}[min(j, 1)])
-			b.WriteString(orNull(v, int(row)))
+			b.WriteString(function.JSONOrNull(v, int(row)))
 		}
 		to.Texts[i] = b.String() + "]"
 	case "jsonb_object_agg":
-		var o object
+		var o function.Object
 		for _, row := range rows {
 			if v.Null(int(row)) {
 				return errors.New("a key of JSON cannot be NULL")
 			}
-			o.set(v.Texts[row], orNull(&c.Columns[1], int(row)))
+			o.Set(v.Texts[row], function.JSONOrNull(&c.Columns[1], int(row)))
 		}
 		to.Texts[i] = o.String()
 	case "percentile_cont":

@@ -1,25 +1,10 @@
 package eval
 
 import (
-	"strings"
-
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
-
-// special are the functions for which NULL is an argument as others are, or that do not compute all of their arguments.
-var special = map[string]func(*logical.Call, bool) (Program, error){}
-
-func init() {
-	for name, f := range map[string]func(*logical.Call, bool) (Program, error){
-		"among": runtimeFilter, "and": both, "or": both, "is null": isNull, "is distinct from": distinct, "is not distinct from": distinct, "in": in,
-		"coalesce": coalesce, "greatest": extreme, "least": extreme, "nullif": nullif, "concat": concat, "single": single,
-	} {
-		special[name] = f
-	}
-}
 
 // both is AND and OR. The right side is computed only where the left one does not decide.
 func both(e *logical.Call, sent bool) (Program, error) {
@@ -214,93 +199,4 @@ func coalesce(e *logical.Call, sent bool) (Program, error) {
 		}
 		return to, nil
 	}, nil
-}
-
-// several computes all arguments, and has f make a value of each row's.
-func several(e *logical.Call, sent bool, f func(all []*table.Vector, to *table.Vector, i, n int) error) (Program, error) {
-	args, err := CompileAll(e.Args)
-	if err != nil {
-		return nil, err
-	}
-	out := output{store: e.DataType.Kind.Store(), sent: sent}
-	vectors := make([]*table.Vector, len(args))
-	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		for i, a := range args {
-			var err error
-			if vectors[i], err = a(c, rows); err != nil {
-				return nil, err
-			}
-		}
-		to := out.of(c.Rows)
-		err := EachRow(rows, c.Rows, func(i int) error { return f(vectors, to, i, c.Rows) })
-		if err != nil {
-			return nil, Locate(e, err)
-		}
-		return to, nil
-	}, nil
-}
-
-// extreme is greatest and least, which pass over NULLs.
-func extreme(e *logical.Call, sent bool) (Program, error) {
-	compare, want := ComparatorOf(e.DataType), 1
-	if e.Name == "least" {
-		want = -1
-	}
-	store := e.DataType.Kind.Store()
-	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, n int) error {
-		var best *table.Vector
-		for _, v := range all {
-			if !v.Null(i) && (best == nil || compare(v, i, best, i)*want > 0) {
-				best = v
-			}
-		}
-		if best == nil {
-			to.SetNull(i, n)
-		} else {
-			Copy(store, to, i, best, i)
-		}
-		return nil
-	})
-}
-
-// single is the value that a query has given, unless there were several.
-func single(e *logical.Call, sent bool) (Program, error) {
-	store := e.DataType.Kind.Store()
-	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, n int) error {
-		if all[1].Integers[i] > 1 && !all[1].Null(i) {
-			return errSeveral(e.Place)
-		}
-		set(store, to, all[0], i, n)
-		return nil
-	})
-}
-
-// errSeveral is for a query that stands at a place for one value.
-func errSeveral(at parse.Place) error {
-	return parse.Errorf(at, "(", "begins a query that stands for one value, and has several rows").Instead("select an aggregate such as max(column), or write LIMIT 1")
-}
-
-func nullif(e *logical.Call, sent bool) (Program, error) {
-	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()
-	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, n int) error {
-		if all[0].Null(i) || !all[1].Null(i) && compare(all[0], i, all[1], i) == 0 {
-			to.SetNull(i, n)
-		} else {
-			Copy(store, to, i, all[0], i)
-		}
-		return nil
-	})
-}
-
-func concat(e *logical.Call, sent bool) (Program, error) {
-	return several(e, sent, func(all []*table.Vector, to *table.Vector, i, _ int) error {
-		var b strings.Builder
-		for _, v := range all {
-			if !v.Null(i) {
-				b.WriteString(v.Texts[i])
-			}
-		}
-		to.Texts[i] = b.String()
-		return nil
-	})
 }

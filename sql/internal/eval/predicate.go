@@ -2,8 +2,8 @@ package eval
 
 import (
 	"cmp"
-	"math"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
@@ -28,13 +28,6 @@ func orAll(rows []int32, n int) []int32 {
 	return AllRows(n)
 }
 
-func Bit(is bool) int {
-	if is {
-		return 1
-	}
-	return 0
-}
-
 // Sized has n elements, in the memory of s if that is enough. It is not nil.
 func Sized[T any](s []T, n int) []T {
 	if s == nil || cap(s) < n {
@@ -50,7 +43,7 @@ func CompilePredicate(e logical.Expr) (Predicate, error) {
 			return bothChoices(c)
 		case c.BuildSide != nil:
 			return runtimeFilterPredicate(c)
-		case meets[c.Name] != nil && loopCompares(c):
+		case function.Meets[c.Name] != nil && loopCompares(c):
 			return comparing(c)
 		}
 	}
@@ -111,7 +104,7 @@ func comparing(e *logical.Call) (Predicate, error) {
 	args, err := CompileAll(e.Args)
 	var wants [3]int // by how the values compare, from 0 on
 	for i := range wants {
-		wants[i] = Bit(meets[e.Name](i - 1))
+		wants[i] = Bit(function.Meets[e.Name](i - 1))
 	}
 	store := e.Args[0].Type().Kind.Store()
 	var to []int32
@@ -149,7 +142,7 @@ func CompareNumbers(a, b []table.Number, wants [3]int, rows, to []int32) []int32
 	n := 0
 	for _, i := range rows {
 		to[n] = i
-		if x, y, ok := aligned(&a[i], &b[i]); ok {
+		if x, y, ok := function.Aligned(&a[i], &b[i]); ok {
 			n += wants[Bit(x >= y)+Bit(x > y)]
 		} else {
 			n += wants[a[i].Compare(b[i])+1]
@@ -172,24 +165,4 @@ func compareTexts(a, b []string, wants [3]int, rows, to []int32) []int32 {
 		n += wants[cmp.Compare(a[i], b[i])+1]
 	}
 	return to[:n]
-}
-
-// tens are the powers of ten by which a number of 32 bits can be multiplied in 62.
-var tens = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
-
-// aligned are the units of two decimals at the greater of their scales, if they have 62 bits at most.
-func aligned(a, b *table.Number) (x, y int64, ok bool) {
-	x, y = int64(a.Low), int64(b.Low)
-	by := int(a.Scale - b.Scale)
-	switch {
-	case a.High != x>>63 || b.High != y>>63 || x != x<<2>>2 || y != y<<2>>2:
-		return 0, 0, false
-	case by == 0:
-		return x, y, true
-	case by > 0 && by < len(tens):
-		return x, y * tens[by], y >= math.MinInt32 && y <= math.MaxInt32
-	case by < 0 && -by < len(tens):
-		return x * tens[-by], y, x >= math.MinInt32 && x <= math.MaxInt32
-	}
-	return 0, 0, false
 }

@@ -98,67 +98,6 @@ func (r *output) of(n int) *table.Vector {
 	return &r.v
 }
 
-// rowFunc computes row i. No argument is NULL there.
-type rowFunc func(args []*table.Vector, to *table.Vector, i int) error
-
-// loopFunc computes rows [0, n) at once. It reports false where it found what only a rowFunc can tell from a mistake in a row that
-// nobody asked for.
-type loopFunc func(args []*table.Vector, to *table.Vector, n int) bool
-
-// call compiles a function or an operator.
-func call(e *logical.Call, sent bool) (Program, error) {
-	if e.UDF != nil {
-		return userCall(e, sent)
-	}
-	if f := special[e.Name]; f != nil {
-		return f(e, sent)
-	}
-	args, err := CompileAll(e.Args)
-	if err != nil {
-		return nil, err
-	}
-	row, err := rowOf(e)
-	if err != nil {
-		return nil, err
-	}
-	loop := loopOf(e)
-	out := output{store: e.DataType.Kind.Store(), sent: sent}
-	vectors := make([]*table.Vector, len(args))
-	var nulls []bool
-	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		none := true
-		for i, a := range args {
-			v, err := a(c, rows)
-			if err != nil {
-				return nil, err
-			}
-			vectors[i] = v
-			none = none && v.Nulls == nil
-		}
-		to := out.of(c.Rows)
-		if !none {
-			if sent || len(nulls) < c.Rows {
-				nulls = make([]bool, c.Rows)
-			}
-			to.Nulls = nulls[:c.Rows]
-			merge(to.Nulls, vectors)
-		}
-		if loop != nil && (rows == nil || len(rows) > c.Rows/4) && loop(vectors, to, c.Rows) {
-			return to, nil
-		}
-		err := EachRow(rows, c.Rows, func(i int) error {
-			if to.Null(i) {
-				return nil
-			}
-			return row(vectors, to, i)
-		})
-		if err != nil {
-			return nil, Locate(e, err)
-		}
-		return to, nil
-	}, nil
-}
-
 // Locate says in which expression of the query something went wrong: as a [*parse.Error], as if the text was to blame.
 func Locate(e *logical.Call, err error) error {
 	if e.At() == (parse.Place{}) {
@@ -213,24 +152,6 @@ func set(s table.Store, to, from *table.Vector, i, n int) {
 		return
 	}
 	Copy(s, to, i, from, i)
-}
-
-// Copy copies a value that there is.
-func Copy(s table.Store, to *table.Vector, i int, from *table.Vector, j int) {
-	switch s {
-	case table.InBools:
-		to.Bools[i] = from.Bools[j]
-	case table.InIntegers:
-		to.Integers[i] = from.Integers[j]
-	case table.InFloats:
-		to.Floats[i] = from.Floats[j]
-	case table.InTexts:
-		to.Texts[i] = from.Texts[j]
-	case table.InNumbers:
-		to.Numbers[i] = from.Numbers[j]
-	case table.InIntervals:
-		to.Intervals[i] = from.Intervals[j]
-	}
 }
 
 // Chosen are the rows of some for which a condition is true, appended to to.
@@ -322,3 +243,32 @@ func without(rows, some []int32) []int32 {
 
 // RowsPerChunk is how many rows a chunk has at most that is made here.
 const RowsPerChunk = 4096
+
+// CompareBy compares two rows of a chunk in the order of some keys.
+func CompareBy(keys []logical.SortKey, types []table.Type) func(c *table.Chunk, a, b int32) int {
+	orders := make([]Comparator, len(keys))
+	for i, k := range keys {
+		orders[i] = ComparatorOf(types[k.Column])
+	}
+	return func(c *table.Chunk, a, b int32) int {
+		for i, k := range keys {
+			v := &c.Columns[k.Column]
+			switch an, bn := v.Null(int(a)), v.Null(int(b)); {
+			case an && bn:
+				continue
+			case an || bn:
+				if an == k.NullsFirst {
+					return -1
+				}
+				return 1
+			}
+			if n := orders[i](v, int(a), v, int(b)); n != 0 {
+				if k.Descending {
+					return -n
+				}
+				return n
+			}
+		}
+		return 0
+	}
+}

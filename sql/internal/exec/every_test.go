@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -84,7 +85,7 @@ func TestEvery(t *testing.T) {
 			texts = append(texts, fmt.Sprintf("%s in (%s, %s)", x, y, x), fmt.Sprintf("case when a > 1 then %s else %s end", x, y), fmt.Sprintf("%s between %s and %s", x, y, x))
 		}
 	}
-	for i, f := range bind.Functions() {
+	for i, f := range function.Names() {
 		for j, x := range args {
 			texts = append(texts, fmt.Sprintf("%s(%s)", f, x), fmt.Sprintf("%s(text, %s, text)", f, x), fmt.Sprintf("%s(text, text, %s)", f, x), fmt.Sprintf("%s(text, %s, 2)", f, x))
 			for k, y := range args {

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"fmt"
@@ -6,10 +6,19 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
+
+var regexpFunctions = []Function{
+	{Name: "regexp_like", Signatures: "text text ?text → boolean", New: expressions},
+	{Name: "regexp_count", Signatures: "text text ?integer ?text → integer", New: expressions},
+	{Name: "regexp_substr", Signatures: "text text → text", Result: Nullable, New: expressions},
+	{Name: "regexp_match", Signatures: "text text ?text → text[]", Result: Nullable, New: expressions},
+	{Name: "regexp_replace", Signatures: "text text text ?text → text", Expands: true, New: expressions},
+	{Name: "regexp_split_to_array", Signatures: "text text → text[]", New: expressions},
+	{Name: "regexp_extract", Signatures: "text text ?integer → text", Result: Nullable, Check: constantPattern, New: extracts},
+}
 
 // Patterns has the regular expression that was needed last: as a rule it is the same for all rows.
 type Patterns struct {
@@ -51,9 +60,9 @@ func flagsAt(a []*table.Vector, at, i int) string {
 }
 
 // expressions are the functions that take a regular expression.
-func expressions(e *logical.Call) (rowFunc, error) {
+func expressions(e *Call) (Kernel, error) {
 	var p Patterns
-	if c, ok := e.Args[1].(*logical.Const); ok && !c.Null() { // what is wrong with it is told at once
+	if c := e.Args[1]; c.Value != nil && !c.Null() { // what is wrong with it is told at once
 		if _, err := p.Compile(c.Value.Texts[0], ""); err != nil {
 			return nil, parse.Errorf(c.At(), "", "%v", err)
 		}
@@ -131,7 +140,7 @@ func expressions(e *logical.Call) (rowFunc, error) {
 		var b strings.Builder
 		for _, m := range re.FindAllStringSubmatchIndex(s, most) {
 			b.WriteString(s[from:m[0]])
-			if from = m[1]; b.Len() > maxText {
+			if from = m[1]; b.Len() > MaxString {
 				return errLong
 			}
 			expand(&b, by, s, m)
@@ -191,10 +200,10 @@ func Split(s, by string) []string {
 }
 
 // similar makes a regular expression of a pattern of SIMILAR TO.
-func similar(e *logical.Call) (rowFunc, error) {
+func similar(e *Call) (Kernel, error) {
 	escape := '\\'
 	if len(e.Args) > 2 {
-		c := e.Args[2].(*logical.Const)
+		c := e.Args[2]
 		if c.Null() {
 			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // no row has one
 		}

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"bytes"
@@ -9,10 +9,83 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
+
+var jsonFunctions = []Function{
+	{Name: "jsonb_typeof", Signatures: "jsonb → text", Result: Nullable, Kernel: text(func(a []*table.Vector, i int) string {
+		switch s := strings.TrimSpace(a[0].Texts[i]); s[0] {
+		case '{':
+			return "object"
+		case '[':
+			return "array"
+		case '"':
+			return "string"
+		case 't', 'f':
+			return "boolean"
+		case 'n':
+			return "null"
+		}
+		return "number"
+	})},
+	{Name: "jsonb_array_length", Signatures: "jsonb → integer", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		var list []json.RawMessage
+		if err := json.Unmarshal([]byte(a[0].Texts[i]), &list); err != nil || list == nil {
+			return fmt.Errorf("%.40q is no array of JSON", a[0].Texts[i])
+		}
+		to.Integers[i] = int64(len(list))
+		return nil
+	}},
+	{Name: "jsonb_strip_nulls", Signatures: "jsonb → jsonb", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		v, err := parsed(a[0].Texts[i])
+		to.Texts[i] = written(stripped(v))
+		return err
+	}},
+	{Name: "to_jsonb", Signatures: "any → jsonb", New: infallible(toJSONB)},
+	{Name: "jsonb_build_array", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: func(all []*table.Vector, to *table.Vector, i int) error {
+		parts := make([]string, len(all))
+		for j, v := range all {
+			parts[j] = JSONOrNull(v, i)
+		}
+		to.Texts[i] = "[" + strings.Join(parts, ", ") + "]"
+		return nil
+	}},
+	{Name: "jsonb_build_object", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: func(all []*table.Vector, to *table.Vector, i int) error {
+		var o Object
+		for j := 0; j < len(all); j += 2 {
+			if all[j].Null(i) {
+				return fmt.Errorf("key %d of jsonb_build_object is NULL", j/2+1)
+			}
+			o.Set(all[j].Texts[i], JSONOrNull(all[j+1], i))
+		}
+		to.Texts[i] = o.String()
+		return nil
+	}},
+}
+
+func toJSONB(e *Call) Kernel {
+	t := e.Args[0].Type()
+	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+		to.Texts[i], err = toJSON(t, a[0], i)
+		return err
+	}
+}
+
+// hasKey is the operator ?.
+func hasKey(a []*table.Vector, to *table.Vector, i int) error {
+	v, err := parsed(a[0].Texts[i])
+	key := a[1].Texts[i]
+	switch v := v.(type) {
+	case map[string]any:
+		_, to.Bools[i] = v[key]
+	case []any:
+		to.Bools[i] = slices.ContainsFunc(v, func(e any) bool { return e == any(key) })
+	default:
+		to.Bools[i] = v == any(key)
+	}
+	return err
+}
 
 // jsonText is a text as JSON.
 func jsonText(s string) string {
@@ -55,13 +128,13 @@ func toJSON(t table.Type, v *table.Vector, i int) (string, error) {
 	return jsonText(v.Text(t, i)), nil
 }
 
-// object is one of JSON that is being made. Of equal keys the last counts.
-type object struct {
+// Object is one of JSON that is being made. Of equal keys the last counts.
+type Object struct {
 	keys   []string
 	values map[string]string
 }
 
-func (o *object) set(key, value string) {
+func (o *Object) Set(key, value string) {
 	if o.values == nil {
 		o.values = map[string]string{}
 	}
@@ -71,7 +144,7 @@ func (o *object) set(key, value string) {
 	o.values[key] = value
 }
 
-func (o *object) String() string {
+func (o *Object) String() string {
 	// As jsonb has them: the shorter keys first.
 	slices.SortFunc(o.keys, func(a, b string) int {
 		if len(a) != len(b) {
@@ -90,79 +163,12 @@ func (o *object) String() string {
 	return b.String() + "}"
 }
 
-// orNull is the JSON of row i, which has a word for nothing.
-func orNull(v *table.Vector, i int) string {
+// JSONOrNull is the JSON of row i, which has a word for nothing.
+func JSONOrNull(v *table.Vector, i int) string {
 	if v.Null(i) {
 		return "null"
 	}
 	return v.Texts[i]
-}
-
-func init() {
-	special["jsonb_build_array"] = func(e *logical.Call, sent bool) (Program, error) {
-		return several(e, sent, func(all []*table.Vector, to *table.Vector, i, _ int) error {
-			parts := make([]string, len(all))
-			for j, v := range all {
-				parts[j] = orNull(v, i)
-			}
-			to.Texts[i] = "[" + strings.Join(parts, ", ") + "]"
-			return nil
-		})
-	}
-	special["jsonb_build_object"] = func(e *logical.Call, sent bool) (Program, error) {
-		return several(e, sent, func(all []*table.Vector, to *table.Vector, i, _ int) error {
-			var o object
-			for j := 0; j < len(all); j += 2 {
-				if all[j].Null(i) {
-					return fmt.Errorf("key %d of jsonb_build_object is NULL", j/2+1)
-				}
-				o.set(all[j].Texts[i], orNull(all[j+1], i))
-			}
-			to.Texts[i] = o.String()
-			return nil
-		})
-	}
-	rowFuncs["jsonb_typeof"] = text(func(a []*table.Vector, i int) string {
-		switch s := strings.TrimSpace(a[0].Texts[i]); s[0] {
-		case '{':
-			return "object"
-		case '[':
-			return "array"
-		case '"':
-			return "string"
-		case 't', 'f':
-			return "boolean"
-		case 'n':
-			return "null"
-		}
-		return "number"
-	})
-	rowFuncs["jsonb_array_length"] = func(a []*table.Vector, to *table.Vector, i int) error {
-		var list []json.RawMessage
-		if err := json.Unmarshal([]byte(a[0].Texts[i]), &list); err != nil || list == nil {
-			return fmt.Errorf("%.40q is no array of JSON", a[0].Texts[i])
-		}
-		to.Integers[i] = int64(len(list))
-		return nil
-	}
-	rowFuncs["jsonb_strip_nulls"] = func(a []*table.Vector, to *table.Vector, i int) error {
-		v, err := parsed(a[0].Texts[i])
-		to.Texts[i] = written(stripped(v))
-		return err
-	}
-	rowFuncs["?"] = func(a []*table.Vector, to *table.Vector, i int) error {
-		v, err := parsed(a[0].Texts[i])
-		key := a[1].Texts[i]
-		switch v := v.(type) {
-		case map[string]any:
-			_, to.Bools[i] = v[key]
-		case []any:
-			to.Bools[i] = slices.ContainsFunc(v, func(e any) bool { return e == any(key) })
-		default:
-			to.Bools[i] = v == any(key)
-		}
-		return err
-	}
 }
 
 // parsed is a text of JSON whose numbers keep their digits.
@@ -177,9 +183,9 @@ func parsed(s string) (v any, err error) {
 func written(v any) string {
 	switch v := v.(type) {
 	case map[string]any:
-		var o object
+		var o Object
 		for k, e := range v {
-			o.set(k, written(e))
+			o.Set(k, written(e))
 		}
 		return o.String()
 	case []any:
@@ -262,7 +268,7 @@ func contains(a []*table.Vector, to *table.Vector, i int) error {
 }
 
 // deep follows the keys of an array: #> and #>>.
-func deep(asText bool) rowFunc {
+func deep(asText bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		keys, err := table.Elements(a[1].Texts[i])
 		if err != nil {

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -75,13 +74,13 @@ func formsOf(pattern string) []form {
 }
 
 // toChar is to_char.
-func toChar(e *logical.Call) (rowFunc, error) {
-	pattern := e.Args[1].(*logical.Const).Value.Texts[0]
+func toChar(e *Call) (Kernel, error) {
+	pattern := e.Args[1].Value.Texts[0]
 	switch from := e.Args[0].Type(); from.Kind {
 	case table.Decimal, table.Float64:
 		f, err := numberFormOf(pattern)
 		if err != nil {
-			return nil, parse.Errorf(e.Args[1].(*logical.Const).At(), pattern, "%v", err)
+			return nil, parse.Errorf(e.Args[1].At(), pattern, "%v", err)
 		}
 		return func(a []*table.Vector, to *table.Vector, i int) (err error) {
 			var n table.Number
@@ -96,7 +95,7 @@ func toChar(e *logical.Call) (rowFunc, error) {
 			return err
 		}, nil
 	case table.Interval:
-		return spanToChar(e.Args[1].(*logical.Const))
+		return spanToChar(e.Args[1])
 	}
 	forms := formsOf(pattern)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
@@ -230,8 +229,8 @@ func (f *form) write(t time.Time) string {
 }
 
 // fromChar is to_date and to_timestamp with a pattern.
-func fromChar(e *logical.Call) rowFunc {
-	forms := formsOf(e.Args[1].(*logical.Const).Value.Texts[0])
+func fromChar(e *Call) Kernel {
+	forms := formsOf(e.Args[1].Value.Texts[0])
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		at, err := read(forms, a[0].Texts[i])
 		if to.Integers[i] = at; e.DataType.Kind == table.Date {

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"errors"
@@ -6,14 +6,13 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
 
 var errRange = errors.New("a result is out of range")
 
-// outOf is the error of a number that its type does not hold.
-func outOf(t table.Kind) error {
+// OutOfRange is the error of a number that its type does not hold.
+func OutOfRange(t table.Kind) error {
 	return fmt.Errorf("%w for %s: cast to a wider type before", errRange, t)
 }
 
@@ -30,13 +29,13 @@ func MaxOf(k table.Kind) int64 {
 
 func Fits(n int64, k table.Kind) bool { return n <= MaxOf(k) && n >= -MaxOf(k)-1 }
 
-// loopOf is the quick way for what queries do most, nil for the rest.
-func loopOf(e *logical.Call) loopFunc {
+// LoopOf is the quick way for what queries do most, nil for the rest.
+func LoopOf(e *Call) Loop {
 	if len(e.Args) != 2 || e.Args[0].Type().Kind == table.Array || e.Args[0].Type().Kind.Store() != e.Args[1].Type().Kind.Store() {
 		return nil
 	}
 	store, op := e.Args[0].Type().Kind.Store(), e.Name
-	if meets[op] != nil {
+	if Meets[op] != nil {
 		switch store {
 		case table.InIntegers:
 			return func(a []*table.Vector, to *table.Vector, n int) bool {
@@ -109,7 +108,7 @@ func NumberLoop(op string, a, b, to []table.Number) bool {
 	}
 	sign := int64(1 - 2*Bit(op == "-"))
 	for i := range to {
-		x, y, ok := aligned(&a[i], &b[i])
+		x, y, ok := Aligned(&a[i], &b[i])
 		if !ok {
 			return false
 		}
@@ -200,7 +199,7 @@ func floatOf(op string, a, b float64) (float64, error) {
 		r = math.Pow(a, b)
 	}
 	if math.IsInf(r, 0) && !math.IsInf(a, 0) && !math.IsInf(b, 0) {
-		return 0, outOf(table.Float64)
+		return 0, OutOfRange(table.Float64)
 	}
 	return r, nil
 }
@@ -220,7 +219,7 @@ func NumberOf(op string, a, b table.Number) (table.Number, error) {
 }
 
 // computes is for + - * / % ^ of two numbers.
-func computes(e *logical.Call) rowFunc {
+func computes(e *Call) Kernel {
 	op, kind := e.Name, e.DataType.Kind
 	switch kind.Store() {
 	case table.InFloats:
@@ -228,7 +227,7 @@ func computes(e *logical.Call) rowFunc {
 			r, err := floatOf(op, a[0].Floats[i], a[1].Floats[i])
 			if kind == table.Float32 {
 				if r = float64(float32(r)); math.IsInf(r, 0) && !math.IsInf(a[0].Floats[i], 0) && !math.IsInf(a[1].Floats[i], 0) {
-					err = outOf(kind)
+					err = OutOfRange(kind)
 				}
 			}
 			to.Floats[i] = r
@@ -243,9 +242,35 @@ func computes(e *logical.Call) rowFunc {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		r, ok, err := IntegerOf(op, a[0].Integers[i], a[1].Integers[i])
 		if err == nil && (!ok || !Fits(r, kind)) {
-			err = outOf(kind)
+			err = OutOfRange(kind)
 		}
 		to.Integers[i] = r
 		return err
 	}
+}
+
+// tens are the powers of ten by which a number of 32 bits can be multiplied in 62.
+var tens = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
+
+// Aligned are the units of two decimals at the greater of their scales, if they have 62 bits at most.
+func Aligned(a, b *table.Number) (x, y int64, ok bool) {
+	x, y = int64(a.Low), int64(b.Low)
+	by := int(a.Scale - b.Scale)
+	switch {
+	case a.High != x>>63 || b.High != y>>63 || x != x<<2>>2 || y != y<<2>>2:
+		return 0, 0, false
+	case by == 0:
+		return x, y, true
+	case by > 0 && by < len(tens):
+		return x, y * tens[by], y >= math.MinInt32 && y <= math.MaxInt32
+	case by < 0 && -by < len(tens):
+		return x * tens[-by], y, x >= math.MinInt32 && x <= math.MaxInt32
+	}
+	return 0, 0, false
+}
+func Bit(is bool) int {
+	if is {
+		return 1
+	}
+	return 0
 }

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"math/rand/v2"

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"math"
@@ -7,7 +7,7 @@ import (
 )
 
 // casts makes values of one type those of another, as PostgreSQL does.
-func casts(from, to table.Type) rowFunc {
+func casts(from, to table.Type) Kernel {
 	switch {
 	case to.Kind == table.Text || to.Kind == table.JSON && from.Kind != table.Text:
 		return func(a []*table.Vector, out *table.Vector, i int) error {
@@ -67,7 +67,7 @@ func casts(from, to table.Type) rowFunc {
 
 func numberOfFloat(f float64, kind table.Kind) (table.Number, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return table.Number{}, outOf(table.Decimal)
+		return table.Number{}, OutOfRange(table.Decimal)
 	}
 	if kind == table.Float32 { // of which 6 digits are sure
 		v := table.Vector{Floats: []float64{f}}
@@ -76,7 +76,7 @@ func numberOfFloat(f float64, kind table.Kind) (table.Number, error) {
 	return table.NumberOfFloat(f)
 }
 
-func toInteger(from table.Type, to table.Kind) rowFunc {
+func toInteger(from table.Type, to table.Kind) Kernel {
 	return func(a []*table.Vector, out *table.Vector, i int) error {
 		n, ok := int64(0), true
 		switch from.Kind.Store() {
@@ -93,13 +93,13 @@ func toInteger(from table.Type, to table.Kind) rowFunc {
 			n, ok = a[0].Numbers[i].Integer()
 		}
 		if out.Integers[i] = n; !ok || !Fits(n, to) {
-			return outOf(to)
+			return OutOfRange(to)
 		}
 		return nil
 	}
 }
 
-func toFloat(from table.Type, to table.Kind) rowFunc {
+func toFloat(from table.Type, to table.Kind) Kernel {
 	return func(a []*table.Vector, out *table.Vector, i int) error {
 		f := 0.0
 		switch from.Kind.Store() {
@@ -113,7 +113,7 @@ func toFloat(from table.Type, to table.Kind) rowFunc {
 		if to == table.Float32 {
 			narrow := float64(float32(f))
 			if math.IsInf(narrow, 0) && !math.IsInf(f, 0) {
-				return outOf(to)
+				return OutOfRange(to)
 			}
 			f = narrow
 		}

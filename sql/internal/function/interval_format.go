@@ -1,16 +1,15 @@
-package eval
+package function
 
 import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
 // spanToChar is to_char of an interval.
-func spanToChar(pattern *logical.Const) (rowFunc, error) {
+func spanToChar(pattern Argument) (Kernel, error) {
 	forms := formsOf(pattern.Value.Texts[0])
 	for _, f := range forms {
 		if _, ok := f.ofSpan(table.Span{}); !ok {

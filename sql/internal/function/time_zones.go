@@ -1,7 +1,6 @@
-package eval
+package function
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -10,50 +9,6 @@ import (
 
 	"github.com/weirflow/weir/table"
 )
-
-func init() {
-	for name, f := range map[string]rowFunc{
-		"age": func(a []*table.Vector, to *table.Vector, i int) error {
-			to.Intervals[i] = between(a[0].Integers[i], a[1].Integers[i])
-			return nil
-		},
-		"justify_hours": justified(true, false), "justify_days": justified(false, true), "justify_interval": justified(true, true),
-		"date_bin": func(a []*table.Vector, to *table.Vector, i int) error {
-			s, at, from := a[0].Intervals[i], a[1].Integers[i], a[2].Integers[i]
-			size := int64(s.Days)*day + s.Micros
-			if s.Months != 0 || size <= 0 {
-				return errors.New("the steps of date_bin have a length above zero, and no months")
-			}
-			to.Integers[i] = from + FloorDiv(at-from, size)*size
-			return nil
-		},
-		"make_date": func(a []*table.Vector, to *table.Vector, i int) (err error) {
-			at, err := moment(a, i, 0, 0, 0)
-			to.Integers[i] = FloorDiv(at, day)
-			return err
-		},
-		"make_time": func(a []*table.Vector, to *table.Vector, i int) (err error) {
-			to.Integers[i], err = clock(a[0].Integers[i], a[1].Integers[i], a[2].Floats[i])
-			return err
-		},
-		"make_timestamptz": func(a []*table.Vector, to *table.Vector, i int) (err error) {
-			if to.Integers[i], err = moment(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i]); err != nil || len(a) < 7 {
-				return err
-			}
-			l, err := zones{}.find(a[6].Texts[i])
-			if err == nil {
-				to.Integers[i] = shownIn(l, to.Integers[i])
-			}
-			return err
-		},
-		"make_timestamp": func(a []*table.Vector, to *table.Vector, i int) (err error) {
-			to.Integers[i], err = moment(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i])
-			return err
-		},
-	} {
-		rowFuncs[name] = f
-	}
-}
 
 func clock(hour, minute int64, seconds float64) (int64, error) {
 	if hour < 0 || hour > 24 || minute < 0 || minute > 59 || !(seconds >= 0 && seconds < 61) || hour == 24 && (minute > 0 || seconds > 0) {
@@ -93,7 +48,7 @@ func between(at, from int64) table.Span {
 }
 
 // justified makes days of 24 hours, and months of 30 days.
-func justified(hours, days bool) rowFunc {
+func justified(hours, days bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s := a[0].Intervals[i]
 		if hours {
@@ -150,7 +105,7 @@ func (z zones) find(name string) (*time.Location, error) {
 }
 
 // zoned is AT TIME ZONE.
-func zoned(from table.Kind) rowFunc {
+func zoned(from table.Kind) Kernel {
 	known := zones{}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		l, err := known.find(a[0].Texts[i])

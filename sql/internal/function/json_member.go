@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"encoding/json"
@@ -9,7 +9,7 @@ import (
 
 // member is what JSON has under a key, or at a place from 0 on, or from -1 backwards: as JSON, or as the text that it means. It is NULL where
 // there is nothing.
-func member(asText, byKey bool) rowFunc {
+func member(asText, byKey bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		value, found := []byte(a[0].Texts[i]), []byte(nil)
 		if byKey {

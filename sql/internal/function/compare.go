@@ -1,9 +1,8 @@
-package eval
+package function
 
 import (
 	"cmp"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
 
@@ -49,37 +48,8 @@ func floats(a, b float64) int {
 	return cmp.Compare(a, b)
 }
 
-// CompareBy compares two rows of a chunk in the order of some keys.
-func CompareBy(keys []logical.SortKey, types []table.Type) func(c *table.Chunk, a, b int32) int {
-	orders := make([]Comparator, len(keys))
-	for i, k := range keys {
-		orders[i] = ComparatorOf(types[k.Column])
-	}
-	return func(c *table.Chunk, a, b int32) int {
-		for i, k := range keys {
-			v := &c.Columns[k.Column]
-			switch an, bn := v.Null(int(a)), v.Null(int(b)); {
-			case an && bn:
-				continue
-			case an || bn:
-				if an == k.NullsFirst {
-					return -1
-				}
-				return 1
-			}
-			if n := orders[i](v, int(a), v, int(b)); n != 0 {
-				if k.Descending {
-					return -n
-				}
-				return n
-			}
-		}
-		return 0
-	}
-}
-
-// meets says which orders a comparison is true for.
-var meets = map[string]func(int) bool{
+// Meets says which orders a comparison is true for.
+var Meets = map[string]func(int) bool{
 	"=": func(c int) bool { return c == 0 }, "<>": func(c int) bool { return c != 0 }, "<": func(c int) bool { return c < 0 },
 	"<=": func(c int) bool { return c <= 0 }, ">": func(c int) bool { return c > 0 }, ">=": func(c int) bool { return c >= 0 },
 }

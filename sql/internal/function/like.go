@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"fmt"
@@ -7,20 +7,19 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
 // like matches a text with a pattern, in which % stands for any characters and _ for one.
-func like(e *logical.Call) (rowFunc, error) {
-	pattern, same := e.Args[1].(*logical.Const)
+func like(e *Call) (Kernel, error) {
+	pattern, same := e.Args[1], e.Args[1].Value != nil
 	if same && pattern.Null() {
 		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // no row has one
 	}
 	escape := '\\'
 	if len(e.Args) > 2 {
-		c := e.Args[2].(*logical.Const)
+		c := e.Args[2]
 		if c.Null() {
 			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil
 		}
@@ -173,8 +172,8 @@ func begins(s string, part []rune) int {
 }
 
 // extracts is Flink's REGEXP_EXTRACT: the group of the first match, NULL where there is none.
-func extracts(e *logical.Call) (rowFunc, error) {
-	pattern := e.Args[1].(*logical.Const)
+func extracts(e *Call) (Kernel, error) {
+	pattern := e.Args[1]
 	re, err := regexp.Compile(pattern.Value.Texts[0])
 	if err != nil {
 		return nil, parse.Errorf(pattern.At(), "", "%v", err)

@@ -1,4 +1,4 @@
-package eval
+package function
 
 import (
 	"errors"
@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -23,15 +22,8 @@ func FloorDiv(n, by int64) int64 { return n/by + (n%by)>>63 }
 
 var ErrTime = errors.New("a time is out of range")
 
-func init() {
-	rowFuncs["proctime"] = func(_ []*table.Vector, to *table.Vector, i int) error {
-		to.Integers[i] = time.Now().UnixMicro()
-		return nil
-	}
-}
-
 // computesTimes is for + and - where days, times and intervals take part.
-func computesTimes(e *logical.Call) rowFunc {
+func computesTimes(e *Call) Kernel {
 	left, right, sign := e.Args[0].Type().Kind, e.Args[1].Type().Kind, int64(1)
 	if e.Name == "-" {
 		sign = -1
@@ -56,7 +48,7 @@ func computesTimes(e *logical.Call) rowFunc {
 			months, days := int64(x.Months)+sign*int64(y.Months), int64(x.Days)+sign*int64(y.Days)
 			micros := x.Micros + sign*y.Micros
 			if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
-				return outOf(table.Interval)
+				return OutOfRange(table.Interval)
 			}
 			to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: micros}
 			return nil
@@ -93,7 +85,7 @@ func computesTimes(e *logical.Call) rowFunc {
 }
 
 // scales multiplies or divides an interval. Parts of a month are days of 30, and those of a day hours of 24.
-func scales(divides bool) rowFunc {
+func scales(divides bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s, by := a[0].Intervals[i], a[1].Floats[i]
 		if divides && by == 0 {
@@ -112,7 +104,7 @@ func scales(divides bool) rowFunc {
 		days += more
 		micros := math.RoundToEven(scaled(float64(s.Micros)) + exact((part+rest)*24*60*60)*1e6)
 		if !(math.Abs(months) < math.MaxInt32 && math.Abs(days) < math.MaxInt32 && math.Abs(micros) < 9e18) {
-			return outOf(table.Interval)
+			return OutOfRange(table.Interval)
 		}
 		to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: int64(micros)}
 		return nil
@@ -120,8 +112,8 @@ func scales(divides bool) rowFunc {
 }
 
 // ofUnit is for functions whose first argument is a unit, the same for all rows.
-func ofUnit(e *logical.Call) rowFunc {
-	unit := strings.TrimSuffix(strings.ToLower(e.Args[0].(*logical.Const).Value.Texts[0]), "s")
+func ofUnit(e *Call) Kernel {
+	unit := strings.TrimSuffix(strings.ToLower(e.Args[0].Value.Texts[0]), "s")
 	if e.Name == "date_trunc" {
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			to.Integers[i] = truncated(unit, a[1].Integers[i])
@@ -257,8 +249,8 @@ func partOfSpan(unit string, s table.Span) table.Number {
 }
 
 // formats is Flink's DATE_FORMAT, whose patterns are Java's.
-func formats(e *logical.Call) (rowFunc, error) {
-	c := e.Args[1].(*logical.Const)
+func formats(e *Call) (Kernel, error) {
+	c := e.Args[1]
 	pattern := c.Value.Texts[0]
 	var layout []string
 	for i := 0; i < len(pattern); {
@@ -306,14 +298,4 @@ func formats(e *logical.Call) (rowFunc, error) {
 		to.Texts[i] = last
 		return nil
 	}, nil
-}
-
-func init() {
-	for _, unit := range []string{"year", "month", "day", "hour", "minute", "second"} {
-		rowFuncs[unit] = func(a []*table.Vector, to *table.Vector, i int) error {
-			n, _ := partOfTime(unit, a[0].Integers[i]).Truncate(0)
-			to.Integers[i], _ = n.Integer()
-			return nil
-		}
-	}
 }

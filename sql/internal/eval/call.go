@@ -1,0 +1,81 @@
+package eval
+
+import (
+	"fmt"
+
+	"github.com/weirflow/weir/sql/internal/function"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// call compiles a call of a function or an operator.
+func call(e *logical.Call, sent bool) (Program, error) {
+	if e.UDF != nil {
+		return userCall(e, sent)
+	}
+	// These have no kernel: they evaluate arguments lazily, or work on whole vectors.
+	switch e.Name {
+	case "and", "or":
+		return both(e, sent)
+	case "is null":
+		return isNull(e, sent)
+	case "is distinct from", "is not distinct from":
+		return distinct(e, sent)
+	case "in":
+		return in(e, sent)
+	case "coalesce":
+		return coalesce(e, sent)
+	case "among":
+		return runtimeFilter(e, sent)
+	}
+	args, err := CompileAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	f, described := function.Lookup(e.Name), e.Described()
+	var kernel function.Kernel
+	if f != nil {
+		if kernel, err = f.KernelFor(described); err != nil {
+			return nil, err
+		}
+	}
+	if kernel == nil {
+		return nil, fmt.Errorf("%s: the plan calls %q, which this release does not implement", e.At(), e.Name)
+	}
+	loop, strict := function.LoopOf(described), !f.CalledOnNull
+	out := output{store: e.DataType.Kind.Store(), sent: sent}
+	vectors := make([]*table.Vector, len(args))
+	var nulls []bool
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		hasNulls := false
+		for i, a := range args {
+			v, err := a(c, rows)
+			if err != nil {
+				return nil, err
+			}
+			vectors[i] = v
+			hasNulls = hasNulls || v.Nulls != nil
+		}
+		to := out.of(c.Rows)
+		if hasNulls && strict {
+			if sent || len(nulls) < c.Rows {
+				nulls = make([]bool, c.Rows)
+			}
+			to.Nulls = nulls[:c.Rows]
+			merge(to.Nulls, vectors)
+		}
+		if loop != nil && (rows == nil || len(rows) > c.Rows/4) && loop(vectors, to, c.Rows) {
+			return to, nil
+		}
+		err := EachRow(rows, c.Rows, func(i int) error {
+			if to.Null(i) {
+				return nil
+			}
+			return kernel(vectors, to, i)
+		})
+		if err != nil {
+			return nil, Locate(e, err)
+		}
+		return to, nil
+	}, nil
+}

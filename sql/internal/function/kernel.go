@@ -1,0 +1,43 @@
+package function
+
+import (
+	"github.com/weirflow/weir/table"
+)
+
+// text makes a Kernel of a function that gives a text.
+func text(f func(a []*table.Vector, i int) string) Kernel {
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		to.Texts[i] = f(a, i)
+		return nil
+	}
+}
+
+func count(f func(a []*table.Vector, i int) int) Kernel {
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		to.Integers[i] = int64(f(a, i))
+		return nil
+	}
+}
+
+// absent says that row i has no value.
+func absent(to *table.Vector, i int) {
+	to.SetNull(i, max(len(to.Texts), len(to.Integers), len(to.Bools), len(to.Floats), len(to.Numbers), len(to.Intervals)))
+}
+
+// Copy copies a value that there is.
+func Copy(s table.Store, to *table.Vector, i int, from *table.Vector, j int) {
+	switch s {
+	case table.InBools:
+		to.Bools[i] = from.Bools[j]
+	case table.InIntegers:
+		to.Integers[i] = from.Integers[j]
+	case table.InFloats:
+		to.Floats[i] = from.Floats[j]
+	case table.InTexts:
+		to.Texts[i] = from.Texts[j]
+	case table.InNumbers:
+		to.Numbers[i] = from.Numbers[j]
+	case table.InIntervals:
+		to.Intervals[i] = from.Intervals[j]
+	}
+}

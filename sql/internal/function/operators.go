@@ -1,0 +1,73 @@
+package function
+
+import (
+	"github.com/weirflow/weir/table"
+)
+
+// operators returns the operators, and the other calls that the binder makes and that SQL cannot name.
+func operators() (all []Function) {
+	add := func(f Function, names ...string) {
+		for _, f.Name = range names {
+			f.Class = Operator
+			all = append(all, f)
+		}
+	}
+	// Package eval evaluates these itself.
+	add(Function{CalledOnNull: true}, "and", "or", "in")
+	add(Function{CalledOnNull: true, Result: NotNull}, "is null", "is distinct from", "is not distinct from")
+
+	add(Function{Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		to.Bools[i] = !a[0].Bools[i]
+		return nil
+	}}, "not")
+	for op := range Meets {
+		add(Function{New: infallible(comparison)}, op)
+		add(Function{Result: Nullable, New: infallible(quantified)}, "any "+op, "all "+op)
+	}
+	add(Function{New: infallible(arithmetic)}, "+", "-", "*", "/", "%", "^")
+	add(Function{New: byResultType}, "negative")
+	add(Function{New: infallible(func(e *Call) Kernel { return bitwise(e.Name, e.DataType.Kind) })}, "&", "|", "#", "<<", ">>")
+	add(Function{Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+		to.Integers[i] = ^a[0].Integers[i]
+		return nil
+	}}, "inverse")
+	add(Function{New: infallible(func(e *Call) Kernel { return casts(e.Args[0].Type(), e.DataType) })}, "cast")
+	add(Function{Kernel: text(func(a []*table.Vector, i int) string { return a[0].Texts[i] + a[1].Texts[i] })}, "||")
+	add(Function{New: like}, "like", "ilike")
+	add(Function{New: similar}, "similar")
+	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel {
+		return member(e.Name == "->>", e.Args[1].Type().Kind == table.Text)
+	})}, "->", "->>")
+	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel { return deep(e.Name == "#>>") })}, "#>", "#>>")
+	add(Function{Kernel: hasKey}, "?")
+	add(Function{New: infallible(containment)}, "contains", "overlaps")
+	add(Function{CalledOnNull: true, Result: NotNull, New: construct}, "array")
+	add(Function{Result: Nullable, New: infallible(subscript)}, "element")
+	add(Function{New: infallible(subscript)}, "slice")
+	add(Function{CalledOnNull: true, Result: NotNull, Expands: true, New: pack}, "pack")
+	add(Function{CalledOnNull: true, New: single}, "single")
+	return all
+}
+
+func comparison(e *Call) Kernel {
+	compare, is := ComparatorOf(e.Args[0].Type()), Meets[e.Name]
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		to.Bools[i] = is(compare(a[0], i, a[1], i))
+		return nil
+	}
+}
+
+func arithmetic(e *Call) Kernel {
+	numeric := func(t table.Type) bool { return t.Kind >= table.Int16 && t.Kind <= table.Decimal }
+	if numeric(e.Args[0].Type()) && numeric(e.DataType) {
+		return computes(e)
+	}
+	return computesTimes(e)
+}
+
+func containment(e *Call) Kernel {
+	if e.Args[0].Type().Kind == table.JSON {
+		return contains
+	}
+	return ofElements(e)
+}

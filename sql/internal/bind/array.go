@@ -10,7 +10,8 @@ import (
 )
 
 // arrayCall binds a function whose types depend on the element type of an array.
-func arrayCall(e *parse.Call, f *function.Function, args []logical.Expr) (logical.Expr, error) {
+func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	f := function.Named(e.Name)
 	form, optional, result := function.Words(f.Signatures)
 	if least := len(form) - optional; len(args) < least || len(args) > len(form) {
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, and takes %d", len(args), least)

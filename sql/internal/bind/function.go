@@ -40,7 +40,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case f.Typing == function.Variadic:
 		return conditional(e, args)
 	case f.Typing == function.OfArray:
-		return arrayCall(e, f, args)
+		return arrayCall(e, args)
 	case f.Class == function.Table:
 		return s.rowsOf(e, args)
 	case f.Class == function.Window:

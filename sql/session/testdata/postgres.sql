@@ -144,7 +144,7 @@ select extract(milliseconds from interval '1.5 second'), extract(quarter from in
 
 select extract(dow from interval '1 day')
 ----
-line 1, column 16: "dow" is no unit that an interval knows; there are microseconds, milliseconds, second, minute, hour, day, month, quarter, year, epoch, decade, century, millennium
+line 1, column 16: "dow" is not a unit of an interval; use one of microseconds, milliseconds, second, minute, hour, day, month, quarter, year, epoch, decade, century, millennium
 
 select d::numeric(5,2) from (select 1.5::numeric(5,2) union all select 1.555::numeric(7,3)) u (d) order by 1
 ----

@@ -3,6 +3,7 @@ package delta
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
@@ -29,11 +30,11 @@ func Driver() connector.Driver {
 		if m.Number != nil {
 			r.version = *m.Number
 		}
-		t := &lake.Defined{}
-		t.Read = func(columns table.Schema) operator.Source[table.Chunk] {
+		t := &lake.Defined{Follow: m.Follow != 0}
+		t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 			r := r
-			r.columns = columns
-			return &source[table.Chunk]{Source: file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0)).Scan(columns.Names()), r: &r}
+			r.columns, r.pushed = columns, conditions
+			return &source[table.Chunk]{Source: file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0)).Source(request), r: &r}
 		}
 		return t, r.describe(ctx, t)
 	}}
@@ -57,9 +58,7 @@ func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
 	for _, c := range schema.Fields {
 		t.Add(c.Name, c.simple(), kinds)
 	}
-	for _, a := range s.ordered() {
-		t.Bytes += a.Size
-	}
+	t.Estimate = sync.OnceValue(func() table.Statistics { return estimate(s.ordered()) })
 	return err
 }
 

@@ -32,6 +32,8 @@ type reading struct {
 	follow   time.Duration
 	where    []table.Condition
 	columns  table.Schema // of the records
+	// pushed are the conditions of a scan request, which only skip files.
+	pushed []table.Condition
 }
 
 // Version reads the table as of the given version (time travel). The default is the latest version when the job starts.
@@ -217,6 +219,7 @@ func (f *finder) choose(files []add) ([]file.Find, error) {
 	if err != nil {
 		return nil, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("delta: reading %s: %w", f.log.at, err)}
 	}
+	tests = append(tests, pushedTests(f.r.pushed, &schema, f.metaData.PartitionColumns)...)
 	var finds []file.Find
 	for i := range files {
 		a := &files[i]

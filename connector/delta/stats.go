@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -27,6 +29,8 @@ type test struct {
 	column    string
 	partition bool // all rows of a file have the same value
 	relation  table.Relation
+	// nullable is true if NULL satisfies only IS NULL. Otherwise it may be read as the zero value of a field.
+	nullable bool
 	lake.Comparison
 }
 
@@ -52,6 +56,39 @@ func testsOf(where []table.Condition, s *schema, partitions []string) (tests, er
 	return all, nil
 }
 
+// pushedTests returns the tests for those conditions of a scan request that the log can evaluate.
+func pushedTests(conditions []table.Condition, s *schema, partitions []string) (all tests) {
+	for _, w := range conditions {
+		if of, err := testsOf([]table.Condition{w}, s, partitions); err == nil && len(of) == 1 {
+			of[0].nullable = true
+			all = append(all, of[0])
+		}
+	}
+	return all
+}
+
+// estimate returns the size of the files, and their number of rows. The rows of files without statistics are
+// extrapolated.
+func estimate(files []add) (s table.Statistics) {
+	var rows, counted int64
+	for i := range files {
+		s.Bytes += files[i].Size
+		var of struct {
+			NumRecords int64 `json:"numRecords"`
+		}
+		if i < sampledFiles && json.Unmarshal([]byte(files[i].Stats), &of) == nil {
+			rows, counted = rows+of.NumRecords, counted+files[i].Size
+		}
+	}
+	if counted > 0 {
+		s.Rows = int64(math.Round(float64(rows) * float64(s.Bytes) / float64(counted)))
+	}
+	return s
+}
+
+// sampledFiles is the number of files whose statistics estimate parses.
+const sampledFiles = 1000
+
 func (ts tests) may(a *add) bool {
 	var st stats
 	known := a.Stats != "" && json.Unmarshal([]byte(a.Stats), &st) == nil
@@ -76,7 +113,9 @@ func (ts tests) may(a *add) bool {
 			if nulls == st.NumRecords && nulls > 0 {
 				return false
 			}
-		case nulls == 0 && least != "" && greatest != "" && !t.May(least, greatest):
+		case t.nullable && nulls == st.NumRecords && nulls > 0:
+			return false
+		case (nulls == 0 || t.nullable) && least != "" && greatest != "" && !t.May(least, greatest):
 			return false
 		}
 	}
@@ -122,8 +161,8 @@ func compare(w table.Condition, typ string) lake.Comparison {
 			return x, err == nil
 		}, table.OrderOf[float64], nil)
 	case "string":
-		return lake.Compare(w, lake.Text, func(s string) (string, bool) { return s, true }, table.OrderOf[string], nil)
-	case "timestamp", "date":
+		return lake.Compare(w, lake.Text, func(s string) (string, bool) { return s, true }, table.OrderOf[string], untruncated)
+	case "timestamp", "timestamp_ntz", "date":
 		return lake.Compare(w, lake.Moment, moment, lake.InTime, func(t time.Time) time.Time { return t.Add(time.Millisecond) })
 	case "boolean":
 		return lake.Compare(w, lake.Truth, func(s string) (int64, bool) {
@@ -134,8 +173,16 @@ func compare(w table.Condition, typ string) lake.Comparison {
 			return 0, err == nil
 		}, table.OrderOf[int64], nil)
 	}
+	var digits int
+	if n, _ := fmt.Sscanf(typ, "decimal(%d", &digits); n == 1 && digits <= 15 { // Some writers convert the bounds to doubles.
+		return lake.CompareDecimals(w, func(s string) string { return s })
+	}
 	return lake.Comparison{}
 }
+
+// untruncated returns an upper bound of the strings that a maximum may stand for. Writers truncate long strings, and
+// append nothing or a character that is not the greatest.
+func untruncated(greatest string) string { return strings.TrimRight(greatest, "\x7f\ufffd") + "\xff" }
 
 // moment reads a time of statistics or of a partition: with a zone, or in UTC.
 func moment(s string) (time.Time, bool) {

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -77,8 +78,13 @@ func compare(w table.Condition, typ string) lake.Comparison {
 	case "date", "timestamp", "timestamptz":
 		return lake.Compare(w, lake.Moment, moment, lake.InTime, nil)
 	}
+	if isDecimal(typ) {
+		return lake.CompareDecimals(w, func(v string) string { return textOf(typ, v) })
+	}
 	return lake.Comparison{}
 }
+
+func isDecimal(typ string) bool { return strings.HasPrefix(typ, "decimal(") }
 
 // moment reads a date or a time, which the size tells: a column of dates may have become one of times.
 func moment(v string) (time.Time, bool) {
@@ -110,7 +116,7 @@ func (p *plan) mayList(m *manifest, sp *spec, types []string) bool {
 
 // between reports whether a row may meet the condition whose partition is from one to another.
 func (t *test) between(by transform, from, to string) bool {
-	if t.May == nil {
+	if t.May == nil || isDecimal(t.typ) { // Decimal partition values are not in the binary form.
 		return t.relation != table.IsNull // all rows have a value
 	}
 	least, _, err := by.span(t.typ, from)
@@ -155,7 +161,7 @@ func (t *test) inPartition(by transform, v *string) bool {
 		return t.null
 	case kind == "bucket":
 		return t.inBucket(by, *v)
-	case by == identity && t.Is != nil: // Files may lack the column, so that nobody else asks.
+	case by == identity && t.Is != nil && !isDecimal(t.typ): // Files may lack the column, so that nobody else asks.
 		return t.Is(*v)
 	}
 	return t.between(by, *v, *v)

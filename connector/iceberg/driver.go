@@ -33,10 +33,12 @@ func Driver() connector.Driver {
 		of := func(columns table.Schema) *reading {
 			return &reading{name: name, catalog: in, snapshot: m.Number, time: m.Time, follow: m.Follow, columns: columns}
 		}
-		t := &lake.Defined{}
-		t.Read = func(columns table.Schema) operator.Source[table.Chunk] {
-			return &source[table.Chunk]{r: of(columns), parquet: func(at string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
-				return file.ParquetTable(at, t.Of, opts...).Scan(columns.Names())
+		t := &lake.Defined{Follow: m.Follow != 0}
+		t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
+			r := of(columns)
+			r.pushed, r.others = conditions, t.Of.Names()
+			return &source[table.Chunk]{r: r, parquet: func(at string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
+				return file.ParquetTable(at, t.Of, opts...).Source(request)
 			}}
 		}
 		return t, of(table.Schema{}).describe(ctx, t)
@@ -79,9 +81,12 @@ func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 		}
 		to.Add(c.Name, typ, kinds)
 	}
-	if s != nil {
-		to.Bytes, _ = strconv.ParseInt(s.Summary["total-files-size"], 10, 64) // writers may leave it out
+	var estimate table.Statistics
+	if s != nil { // Writers may leave out the totals.
+		estimate.Rows, _ = strconv.ParseInt(s.Summary["total-records"], 10, 64)
+		estimate.Bytes, _ = strconv.ParseInt(s.Summary["total-files-size"], 10, 64)
 	}
+	to.Estimate = func() table.Statistics { return estimate }
 	return nil
 }
 

@@ -58,12 +58,17 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, added bool) (*plan, error) {
 			return nil, err
 		}
 	}
-	for _, w := range r.where {
+	for _, name := range r.others {
+		if c := p.schema.find(name); c != nil && p.columns[c.ID] == "" {
+			p.columns[c.ID] = name
+		}
+	}
+	for i, w := range slices.Concat(r.where, r.pushed) {
 		if err := p.want(w.Column, false); err != nil {
 			return nil, err
 		}
 		of, pointer := p.schema.find(w.Column), true
-		if at := r.columns.Find(w.Column); at >= 0 {
+		if at := r.columns.Find(w.Column); at >= 0 && i < len(r.where) {
 			pointer = r.columns.Columns[at].Optional
 		}
 		if t := testOf(w, of, pointer); t.May != nil || w.Relation == table.IsNull || w.Relation == table.IsNotNull {

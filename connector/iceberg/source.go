@@ -35,6 +35,10 @@ type reading struct {
 	where    []table.Condition
 	columns  table.Schema // of the records
 	deletes  deletes
+	// pushed are the conditions of a scan request, which only skip files.
+	pushed []table.Condition
+	// others are columns that scan tasks map although they are not read: a job may resume with a query that reads them.
+	others []string
 }
 
 // Snapshot reads the table as of the given snapshot (time travel). The default is the latest snapshot when the job

@@ -12,10 +12,11 @@ import (
 // column is how the values of a column come. As the result of a query they are in the binary form of prepared statements: as texts, numbers of
 // type FLOAT would be rounded.
 type column struct {
-	name  string
-	kind  byte // the server's number of the type
-	form  form
-	scale int // digits behind the second, or the point
+	name     string
+	kind     byte // the server's number of the type
+	form     form
+	scale    int // digits behind the second, or the point
+	decimals int // as the server reports them in the result of a query
 
 	// The rest is of the log.
 	size      int // of a number, or of the length before a value
@@ -30,7 +31,7 @@ const binaryCharset = 63
 
 // resultColumn is a column of a query's result.
 func resultColumn(f *gomysql.Field) column {
-	c := column{name: string(f.Name), kind: f.Type, form: text}
+	c := column{name: string(f.Name), kind: f.Type, form: text, decimals: int(f.Decimal)}
 	if f.Decimal <= 6 {
 		c.scale = int(f.Decimal)
 	}

@@ -50,7 +50,12 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 		s.add(name, t)
 		return s
 	}
-	t := &dbrow.Defined{Of: d.Schema, Tag: "mysql", Read: func(shape *dbrow.Shape) operator.Source[table.Chunk] { return read(of(shape.Table()), shape) }}
+	t := &dbrow.Provider{Of: d.Schema, Tag: "mysql", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
+	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
+		s := of(shape.Table())
+		s.pushdown = pushdown
+		return read(s, shape)
+	}
 	if len(t.Of.Columns) == 0 {
 		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx)
 	}

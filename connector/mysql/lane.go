@@ -86,11 +86,9 @@ func (c *session) join(ctx context.Context, at *lane, mariadb bool) error {
 func (c *copying) next(ctx context.Context) (err error) {
 	p := c.at.Parts[0]
 	c.table = c.tables[p.Table]
-	sql := "SELECT " + c.table.selected() + " FROM " + c.table.name.String()
-	if p.Where != "" {
-		sql += " WHERE " + p.Where
-	}
-	if c.columns, err = c.query(ctx, sql); err != nil {
+	q := selection{table: c.table}
+	sql := "SELECT " + c.table.selected() + " FROM " + c.table.name.String() + c.pushdown.Clauses(p.Where, q.translate)
+	if c.columns, err = c.query(ctx, sql, q.parameters...); err != nil {
 		return err
 	}
 	if len(c.columns) != len(c.table.Fields) {

@@ -228,6 +228,7 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 			return nil, userFailure("column %q of table %v: %w", f.Column, found.name, err)
 		}
 	}
+	found.columns = columns
 	return &found, nil
 }
 

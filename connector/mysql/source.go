@@ -37,6 +37,8 @@ type source struct {
 	skipCascades bool
 	// bounded says that the tables are read, and not followed.
 	bounded bool
+	// pushdown applies to the only table of a bounded source; it may be nil.
+	pushdown *dbrow.Pushdown
 
 	about about // what the server has said; see resolve
 }
@@ -47,9 +49,10 @@ type sourceTable struct {
 	name name
 
 	// What the server has said of it.
-	there map[string]bool // its columns, in small letters
-	kind  string          // "BASE TABLE", or that of a view
-	size  int64           // about how many bytes it has
+	there   map[string]bool // its columns, in small letters
+	kind    string          // "BASE TABLE", or that of a view
+	columns []column        // of the fields
+	size    int64           // about how many bytes it has
 }
 
 // Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the

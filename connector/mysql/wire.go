@@ -97,7 +97,7 @@ func (f *feed) send(command byte, body []byte) error {
 }
 
 // query asks for rows in binary form, and gives their columns. The rows are what receive returns until isEnd.
-func (f *feed) query(ctx context.Context, sql string) ([]column, error) {
+func (f *feed) query(ctx context.Context, sql string, parameters ...parameter) ([]column, error) {
 	defer f.within(ctx)()
 	if err := f.send(gomysql.COM_STMT_PREPARE, []byte(sql)); err != nil {
 		return nil, err
@@ -107,12 +107,17 @@ func (f *feed) query(ctx context.Context, sql string) ([]column, error) {
 		return nil, err
 	}
 	statement := append([]byte{}, b[1:5]...)
-	if binary.LittleEndian.Uint16(b[5:]) > 0 {
+	// The server describes the parameters and then the columns, unless there are none.
+	for _, n := range []int{len(parameters), int(binary.LittleEndian.Uint16(b[5:]))} {
+		if n == 0 {
+			continue
+		}
 		if _, err := f.columns(); err != nil {
 			return nil, err
 		}
 	}
-	if err := f.send(gomysql.COM_STMT_EXECUTE, append(statement, 0, 1, 0, 0, 0)); err != nil { // no cursor, once
+	execute := appendParameters(append(statement, 0, 1, 0, 0, 0), parameters) // no cursor, one iteration
+	if err := f.send(gomysql.COM_STMT_EXECUTE, execute); err != nil {
 		return nil, err
 	}
 	if _, err := f.answer(); err != nil { // how many columns there are

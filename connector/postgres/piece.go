@@ -25,9 +25,9 @@ type copying struct {
 	at    piece
 	table *sourceTable
 	texts dbrow.Texts
-	skip  int64 // rows that were read before
-	size  int   // of the page, in bytes
-	first bool
+	skip  int64       // rows that were read before
+	size  int         // of the page, in bytes
+	first bool        // the next message begins with the header of COPY
 	done  func(*feed) // takes the connection back
 }
 
@@ -104,11 +104,11 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 		return nil, err
 	}
 	t := s.tables[at.Table]
-	if at.To == 0 && at.Read > 0 {
+	if at.Read > 0 && (at.To == 0 || s.pushdown.Filters()) { // With a filter, the server may choose another plan.
 		return nil, connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf("the connection was lost while %s was being read, "+
 			"and its rows may be returned in a different order next time", at.Of)})
 	}
-	c := &copying{source: s, at: at, table: t, skip: at.Read, first: true, done: func(f *feed) { shared.put(at.Snapshot, f) }}
+	c := &copying{source: s, at: at, table: t, skip: at.Read, done: func(f *feed) { shared.put(at.Snapshot, f) }}
 	if c.feed = shared.take(at.Snapshot); c.feed == nil {
 		if c.feed, err = s.dial(ctx, ""); err != nil {
 			return nil, err
@@ -126,11 +126,18 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 			return nil, errors.Join(err, c.feed.close())
 		}
 	}
-	from := at.Of
+	from, pages := at.Of, ""
 	if at.To > 0 {
-		from = fmt.Sprintf("ONLY %s WHERE ctid >= '(%d,0)' AND ctid < '(%d,0)'", at.Of, at.From, at.To)
+		from, pages = "ONLY "+at.Of, fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)'", at.From, at.To)
 	}
-	if err := c.start(ctx, "COPY (SELECT "+t.selected()+" FROM "+from+") TO STDOUT (FORMAT binary)"); err != nil {
+	q := statement{table: t, utf8: c.ParameterStatus("server_encoding") == "UTF8"}
+	sql := "SELECT " + t.selected() + " FROM " + from + s.pushdown.Clauses(pages, q.translate)
+	if c.first = len(q.parameters) == 0; c.first {
+		err = c.start(ctx, "COPY ("+sql+") TO STDOUT (FORMAT binary)")
+	} else { // COPY takes no parameters.
+		err = c.query(ctx, sql, q.parameters)
+	}
+	if err != nil {
 		return nil, errors.Join(s.failure("reading "+at.Of, err), c.feed.close())
 	}
 	return c, nil

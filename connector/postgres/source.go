@@ -59,6 +59,8 @@ type source struct {
 	tables            []*sourceTable
 	// bounded says that the tables are read, and not followed.
 	bounded bool
+	// pushdown applies to the only table of a bounded source; it may be nil.
+	pushdown *dbrow.Pushdown
 }
 
 // sourceTable is a table that is read, and the type of its rows.

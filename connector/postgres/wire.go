@@ -15,7 +15,8 @@ import (
 // feed is a connection on which the server sends on and on: the rows of a COPY, or its log.
 type feed struct {
 	*pgconn.PgConn
-	in *bufio.Reader
+	in  *bufio.Reader
+	row []byte // the buffer of receive for the rows of a query
 }
 
 // atOnce is how much is taken from the network at once.
@@ -85,6 +86,17 @@ func (f *feed) start(ctx context.Context, sql string) error {
 	}
 }
 
+// query sends a query with parameters in text format. receive returns its rows in the binary format of COPY.
+func (f *feed) query(ctx context.Context, sql string, parameters [][]byte) error {
+	defer f.within(ctx)()
+	to := f.Frontend()
+	to.SendParse(&pgproto3.Parse{Query: sql})
+	to.SendBind(&pgproto3.Bind{Parameters: parameters, ResultFormatCodes: []int16{pgproto3.BinaryFormat}})
+	to.SendExecute(&pgproto3.Execute{})
+	to.SendSync(&pgproto3.Sync{})
+	return to.Flush()
+}
+
 // receive is the next piece of data, io.EOF behind the last one. It may be used until the next call.
 func (f *feed) receive() ([]byte, error) {
 	for {
@@ -95,6 +107,11 @@ func (f *feed) receive() ([]byte, error) {
 		switch msg := msg.(type) {
 		case *pgproto3.CopyData:
 			return msg.Data, nil
+		case *pgproto3.DataRow:
+			if f.row, err = msg.Encode(f.row[:0]); err != nil {
+				return nil, err
+			}
+			return f.row[5:], nil // without the type and the length of the message
 		case *pgproto3.ErrorResponse:
 			return nil, pgconn.ErrorResponseToPgError(msg)
 		case *pgproto3.ReadyForQuery:

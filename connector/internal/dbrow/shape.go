@@ -191,34 +191,3 @@ func set(p unsafe.Pointer, k table.Kind, v *connector.Value) {
 		*(*string)(p) = v.Text
 	}
 }
-
-// Defined is a database table that SQL reads.
-type Defined struct {
-	Of  table.Schema
-	Tag string
-	// Read creates the source for the columns of a shape.
-	Read func(*Shape) operator.Source[table.Chunk]
-}
-
-// Schema implements connector.Table.
-func (d *Defined) Schema() table.Schema { return d.Of }
-
-// Scan implements connector.Table. If rows are only counted, the first column is read, because a row struct needs at
-// least one field.
-func (d *Defined) Scan(names []string) operator.Source[table.Chunk] {
-	if len(names) == 0 {
-		return connector.Convert(d.Scan(d.Of.Names()[:1]), func(*operator.ReaderContext) func(read, into *operator.Records[table.Chunk]) error {
-			return func(read, into *operator.Records[table.Chunk]) error {
-				for _, c := range read.Values {
-					into.Values = append(into.Values, table.Chunk{Rows: c.Rows, Gone: c.Gone})
-				}
-				return nil
-			}
-		})
-	}
-	columns := make([]table.Column, len(names))
-	for i, name := range names {
-		columns[i] = d.Of.Columns[d.Of.Find(name)]
-	}
-	return d.Read(ShapeOf(columns, d.Tag))
-}

@@ -38,7 +38,8 @@ func Compare[V any](w table.Condition, constant func(any) (V, bool), parse func(
 			if ok && bok && most != nil {
 				b = most(b)
 			}
-			return !ok || !bok || w.Relation == table.IsNotEqual || test.May(a, b)
+			// Some writers store NaN as a bound.
+			return !ok || !bok || order(a, b) == table.Apart || w.Relation == table.IsNotEqual || test.May(a, b)
 		},
 	}
 }
@@ -85,6 +86,20 @@ func Truth(v any) (int64, bool) {
 func Moment(v any) (time.Time, bool) {
 	t, ok := v.(time.Time)
 	return t, ok
+}
+
+// Decimal converts a decimal constant.
+func Decimal(v any) (table.Number, bool) {
+	n, ok := v.(table.Number)
+	return n, ok
+}
+
+// CompareDecimals returns a comparison of decimals. text converts a value of the metadata to decimal notation.
+func CompareDecimals(w table.Condition, text func(string) string) Comparison {
+	return Compare(w, Decimal, func(v string) (table.Number, bool) {
+		n, err := table.ParseNumber(text(v))
+		return n, err == nil
+	}, func(a, b table.Number) table.Order { return table.Order(a.Compare(b)) }, nil)
 }
 
 // InTime compares two times.

@@ -12,26 +12,46 @@ import (
 
 // Defined is a table that SQL reads.
 type Defined struct {
-	Of    table.Schema
-	Bytes int64 // the total size of its files
-	// Read creates the source for the given columns.
-	Read func(columns table.Schema) operator.Source[table.Chunk]
+	Of table.Schema
+	// Follow is true if the rows that are appended to the table are read too.
+	Follow bool
+	// Estimate returns the number of rows and the total size of the files, from metadata that is in memory.
+	Estimate func() table.Statistics
+	// Read creates the source for a request. The table must still have all the given columns, and files whose metadata
+	// rules out one of the conditions need not be opened.
+	Read func(r table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk]
 }
 
-// Schema implements connector.Table.
+var _ connector.TableProvider = (*Defined)(nil)
+
+// Schema implements [connector.TableProvider].
 func (d *Defined) Schema() table.Schema { return d.Of }
 
-// Size returns the number of bytes to read, for the SQL planner.
-func (d *Defined) Size() int64 { return d.Bytes }
+// Properties implements [connector.TableProvider].
+func (d *Defined) Properties() table.Properties { return table.Properties{Unbounded: d.Follow} }
 
-// Scan implements connector.Table. The source requires all of the columns: a column that has since been dropped from
-// the table is an error.
-func (d *Defined) Scan(names []string) operator.Source[table.Chunk] {
+// Statistics implements [connector.TableProvider].
+func (d *Defined) Statistics(...string) table.Statistics { return d.Estimate() }
+
+// Supports implements [connector.TableProvider]. The Parquet reader evaluates every predicate.
+func (d *Defined) Supports(table.Predicate) table.Support { return table.Exact }
+
+// Scan implements [connector.Table].
+func (d *Defined) Scan(columns []string) operator.Source[table.Chunk] {
+	return d.Source(table.ScanRequest{Columns: columns})
+}
+
+// Source implements [connector.TableProvider]. A column that has since been dropped from the table is an error.
+func (d *Defined) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	var s table.Schema
-	for _, name := range names {
+	for _, name := range r.ColumnsRead() {
 		s.Columns = append(s.Columns, table.Column{Name: name, Type: d.Of.Columns[d.Of.Find(name)].Type})
 	}
-	return d.Read(s)
+	var conditions []table.Condition
+	for _, p := range r.Predicates {
+		conditions = append(conditions, p.Conditions...)
+	}
+	return d.Read(r, s, conditions)
 }
 
 // Add adds a column if its type is in kinds or is a decimal in the notation of Iceberg and Delta Lake. Columns of other

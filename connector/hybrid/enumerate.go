@@ -29,6 +29,8 @@ type enumerator[T any] struct {
 	early []string
 	// read is the version that the phase before has read, and reads that of this one, where they have any.
 	read, reads *table.Version
+	// tail holds the newest rows of phase 0 until the initial splits of phase 1 have them. It is nil if no overlap is skipped.
+	tail *tail
 }
 
 // Discover looks for splits in the phase, and switches when there are none left.
@@ -53,6 +55,10 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		if err != nil {
 			return operator.Discovery{}, fmt.Errorf("hybrid: phase %d: %w", e.phase, err)
 		}
+		d.Splits = slices.Clone(d.Splits)
+		if err := e.markOverlap(ctx, &d); err != nil {
+			return operator.Discovery{}, err
+		}
 		e.all = d.Done
 		if v, ok := e.inner.(Versioned); ok && e.all {
 			version := v.Version()
@@ -61,7 +67,7 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		if len(d.Splits) == 0 && d.Done && !last && len(e.unfinished) == 0 {
 			continue
 		}
-		d.Splits, d.Sequel = slices.Clone(d.Splits), d.Sequel || !last
+		d.Sequel = d.Sequel || !last
 		for i := range d.Splits {
 			e.unfinished[d.Splits[i].ID] = true
 			d.Splits[i].ID = splitID(e.phase, d.Splits[i].ID)
@@ -73,6 +79,20 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		}
 		return d, nil
 	}
+}
+
+// markOverlap examines the splits of the archive, and attaches the result to the initial splits of the stream.
+func (e *enumerator[T]) markOverlap(ctx context.Context, d *operator.Discovery) error {
+	t, o := e.tail, e.source.overlap
+	switch {
+	case t == nil || o == nil:
+		return nil
+	case e.phase == 0:
+		return o.examine(ctx, t, d.Splits)
+	case d.Done || !d.Partial && d.After > 0: // The initial discovery is complete.
+		e.tail = nil
+	}
+	return o.attach(t, d.Splits)
 }
 
 // enter makes the phase's enumerator.
@@ -141,12 +161,14 @@ type progress struct {
 	// Read is the version that the phase before has read, and Reads that of this one.
 	Read  *table.Version `msgpack:"read,omitempty"`
 	Reads *table.Version `msgpack:"reads,omitempty"`
+	// Tail holds the newest rows of phase 0; see [Source.SkipOverlap].
+	Tail *tail `msgpack:"tail,omitempty"`
 }
 
 func (e *enumerator[T]) Snapshot() ([]byte, error) {
 	p := progress{
 		Phase: e.phase, All: e.all, Unfinished: slices.Sorted(maps.Keys(e.unfinished)),
-		Begun: e.restored != nil, Inner: e.restored, Early: e.early, Read: e.read, Reads: e.reads,
+		Begun: e.restored != nil, Inner: e.restored, Early: e.early, Read: e.read, Reads: e.reads, Tail: e.tail,
 	}
 	if e.inner != nil {
 		var err error
@@ -167,6 +189,9 @@ func (e *enumerator[T]) Restore(data []byte) error {
 		return fmt.Errorf("hybrid: the job was in phase %d, but the phases are 0 to %d; resume with the phases that the job started with", p.Phase, e.source.last())
 	}
 	e.phase, e.all, e.early, e.read, e.reads = p.Phase, p.All, p.Early, p.Read, p.Reads
+	if e.tail = p.Tail; e.tail != nil && len(e.tail.Times) != len(e.tail.Hashes) {
+		return errors.New("hybrid: restoring the enumerator: the rows of the archive are incomplete")
+	}
 	for _, id := range p.Unfinished {
 		e.unfinished[id] = true
 	}

@@ -12,6 +12,11 @@
 //  3. The id of a split is "phase:id", where id is assigned by the phase's source, and the enumerator's snapshot
 //     includes the phase. A restored job therefore resumes in the phase that it was in.
 //  4. The source holds back the watermark during a switch, however long the switch takes.
+//  5. A bounded phase whose splits are assigned on demand, such as a set of files, is a backfill: its records are in no
+//     particular order, so it does not advance the watermark while it is read (see [operator.BackfillReader]).
+//
+// Records that are in two phases are read twice, unless the later phase starts after them (see [After]) or
+// [Source.SkipOverlap] removes them.
 //
 // The enumerator must be notified of every split that has been read to the end, including those that ended between the
 // enumerator's snapshot and the readers' snapshots. On restore, the job notifies it of the splits that are in no
@@ -60,6 +65,7 @@ type Source[T any] struct {
 	first   operator.Source[T]
 	next    []Next[T]
 	bounded bool
+	overlap *Overlap[T] // nil unless SkipOverlap was called
 	mu      struct {
 		sync.Mutex
 		made map[int]operator.Source[T] // the newest of each phase
@@ -155,12 +161,23 @@ func (s *Source[T]) Enumerator() (operator.Enumerator, error) {
 	if s.first == nil {
 		return nil, errors.New("hybrid: the first source is nil")
 	}
-	return &enumerator[T]{source: s, unfinished: map[string]bool{}}, nil
+	e := &enumerator[T]{source: s, unfinished: map[string]bool{}}
+	if s.overlap != nil {
+		if s.overlap.Identify == nil {
+			return nil, errors.New("hybrid: SkipOverlap requires the function Identify")
+		}
+		e.tail = newTail()
+	}
+	return e, nil
 }
 
 // Reader creates the reader of one subtask.
 func (s *Source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
-	return &reader[T]{source: s, ctx: ctx, phases: map[int]*phase[T]{}}, nil
+	r := &reader[T]{source: s, ctx: ctx, phases: map[int]*phase[T]{}}
+	if s.overlap != nil && s.overlap.Identify != nil {
+		r.trimmer = trimmer[T]{Overlap: s.overlap, log: ctx.Log, identify: s.overlap.Identify(), boundaries: map[string]*boundary{}}
+	}
+	return r, nil
 }
 
 // splitID is the id of a phase's split.

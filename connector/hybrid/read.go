@@ -20,14 +20,16 @@ type reader[T any] struct {
 	now    *phase[T] // the one that was read last
 
 	measured measured
+	trimmer  trimmer[T]
 }
 
 // phase is a phase in reading.
 type phase[T any] struct {
-	number int
-	inner  operator.Reader[T]
-	single bool              // it wants one split at a time
-	held   map[string]string // the splits that inner has, with their ids of ours
+	number   int
+	inner    operator.Reader[T]
+	backfill bool              // it is bounded and single
+	single   bool              // it wants one split at a time
+	held     map[string]string // the splits that inner has, with their ids of ours
 	// waiting are splits, by our ids, that inner has not been given.
 	waiting []operator.Split
 	paused  map[string]bool // by our ids, where it reads one at a time
@@ -43,6 +45,13 @@ func (r *reader[T]) Add(s operator.Split) error {
 		if p, err = r.enter(number); err != nil {
 			return err
 		}
+	}
+	b, err := detach(&s)
+	if err != nil {
+		return err
+	}
+	if b != nil && r.trimmer.Overlap != nil {
+		r.trimmer.boundaries[s.ID] = b
 	}
 	p.waiting = append(p.waiting, s)
 	return p.feed()
@@ -75,6 +84,7 @@ func (r *reader[T]) enter(number int) (*phase[T], error) {
 		number: number, inner: inner, single: src.Info().Assign == operator.AssignOnDemand,
 		held: map[string]string{}, paused: map[string]bool{},
 	}
+	p.backfill = p.single && !src.Info().Unbounded
 	r.phases[number] = p
 	r.measured.set(inner)
 	return p, nil
@@ -130,6 +140,11 @@ func (r *reader[T]) Read(into *operator.Records[T], limit int) (operator.Status,
 	if ok {
 		into.Split = ours
 	}
+	if len(r.trimmer.boundaries) > 0 {
+		if err := r.trimmer.trim(into); err != nil {
+			return status, err
+		}
+	}
 	if ok && into.Done {
 		delete(p.held, id)
 		delete(p.paused, ours)
@@ -177,6 +192,14 @@ func (r *reader[T]) Snapshot() ([]operator.Split, error) {
 		}
 		all = append(all, p.waiting...)
 	}
+	for i := range all {
+		if b := r.trimmer.boundaries[all[i].ID]; b != nil {
+			var err error
+			if all[i].Data, err = b.encode(all[i].Data); err != nil {
+				return nil, fmt.Errorf("hybrid: encoding the position of split %q: %w", all[i].ID, err)
+			}
+		}
+	}
 	return all, nil
 }
 
@@ -186,6 +209,9 @@ func (r *reader[T]) Committed(e flow.Epoch, splits []operator.Split) error {
 	for _, s := range splits {
 		number, id, err := parseID(s.ID)
 		if err != nil {
+			return err
+		}
+		if _, err := detach(&s); err != nil {
 			return err
 		}
 		s.ID = id
@@ -222,6 +248,17 @@ func (r *reader[T]) Queued(split string) bool {
 	number, id, err := parseID(split)
 	p := r.phases[number]
 	return err == nil && p != nil && p.held[id] == ""
+}
+
+// Backfill implements [operator.BackfillReader].
+func (r *reader[T]) Backfill(split string) bool {
+	number, id, err := parseID(split)
+	p := r.phases[number]
+	if err != nil || p == nil {
+		return false
+	}
+	inner, ok := p.inner.(operator.BackfillReader)
+	return p.backfill || ok && inner.Backfill(id)
 }
 
 // Empty asks the reader of the split's phase.

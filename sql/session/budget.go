@@ -16,9 +16,6 @@ import (
 	"github.com/weirflow/weir/sql/internal/logical"
 )
 
-// sized is a table that knows how many bytes its files have.
-type sized interface{ Size() int64 }
-
 // usual is the memory for what queries keep where nobody says how much there is.
 const usual = 1 << 30
 
@@ -29,13 +26,11 @@ func (n *Session) budget(steps logical.Node) (s node.State, restore func()) {
 	restore = node.LimitMemory(process) // which also has garbage collected less often while there is room
 	s.Memory, s.Backend = node.StateMemory(process), node.Memory
 	if files := logical.Sum(steps, func(t logical.Table) int64 {
-		if t, ok := t.(interface{ Endless() bool }); ok && t.Endless() {
+		p := logical.ProviderOf(t)
+		if p.Properties().Unbounded {
 			return 1 << 50 // more than any memory
 		}
-		if t, ok := t.(sized); ok {
-			return t.Size()
-		}
-		return 0
+		return p.Statistics().Bytes
 	}); files > s.Memory/4 || n.testing.disk {
 		s.Backend = node.LSM
 	}

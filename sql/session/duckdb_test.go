@@ -127,7 +127,7 @@ func TestRandomInDuckDB(t *testing.T) {
 		}
 		streams := Session{Options: Options{Parallelism: s.Parallelism, Given: map[string]logical.Table{}}}
 		for name, k := range s.memory {
-			streams.Given[name] = &connected{schema: k.Schema(), scan: k.Scan, endless: true}
+			streams.Given[name] = unbounded(k)
 		}
 		for i, query := range r.Queries {
 			if r.Rows[i] == nil {

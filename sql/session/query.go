@@ -8,15 +8,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/confine"
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/sql/internal/bind"
@@ -358,21 +354,6 @@ func (n *Session) Table(ctx context.Context, name []string) (logical.Table, erro
 		return n.connect(ctx, t)
 	}
 	return nil, fmt.Errorf("%w: %q", bind.ErrNoTable, name)
-}
-
-// Files finds the columns of files.
-func (n *Session) Files(ctx context.Context, path string, known map[string]table.Kind) (logical.Table, error) {
-	if _, err := os.Stat(filepath.Join(path, "_delta_log")); err == nil && confine.Check(path) == nil { // its folder has files with rows that were deleted, too
-		return nil, fmt.Errorf("%s is a table of Delta Lake: write CREATE TABLE name WITH (connector = 'delta', path = '…'), and read that", path)
-	}
-	t, err := file.OpenTable(ctx, path)
-	if err != nil {
-		return nil, err
-	}
-	if n.testing.endless {
-		return &connected{schema: t.As(known).Schema(), scan: t.As(known).Scan, endless: true}, nil
-	}
-	return t.As(known), nil
 }
 
 func lines(text string) (rows [][]string) {

@@ -1,72 +1,59 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/connector/hybrid"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/exec"
-	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
-// behind is the first part of the name by which a view finds the table that its connector gives.
+// behind is the hidden schema in which the view of a CREATE TABLE finds the table that its connector reads.
 const behind = "connector"
 
-// connected is a table that a connector reads.
-type connected struct {
-	schema table.Schema
-	scan   func(columns []string) operator.Source[table.Chunk]
-	idle   time.Duration
-	// endless says that there may always be more rows.
-	endless bool
-	changes bool
-	size    int64
+// connectorTable is a table of a connector, with the properties that SQL's own options add.
+type connectorTable struct {
+	connector.TableProvider
+	properties table.Properties
 }
 
-func (t *connected) Schema() table.Schema { return t.schema }
+// Properties implements [connector.TableProvider].
+func (t *connectorTable) Properties() table.Properties { return t.properties }
 
-func (t *connected) Scan(columns []string) operator.Source[table.Chunk] { return t.scan(columns) }
+// Scan implements [connector.Table].
+func (t *connectorTable) Scan(columns []string) operator.Source[table.Chunk] {
+	return t.Source(table.ScanRequest{Columns: columns})
+}
 
-// Endless reports whether there may always be more rows.
-func (t *connected) Endless() bool { return t.endless }
+// unbounded returns a table that is planned as a stream, although its source ends.
+func unbounded(t connector.TableProvider) *connectorTable {
+	return &connectorTable{t, table.Properties{Unbounded: true}}
+}
 
-// Changes reports whether rows are taken back.
-func (t *connected) Changes() bool { return t.changes }
-
-// Size is how many bytes there are to read, 0 where nobody knows.
-func (t *connected) Size() int64 { return t.size }
-
-// Idle is how long a silent split holds event time back, 0: for ever.
-func (t *connected) Idle() time.Duration { return t.idle }
-
-// driver finds the connector that a table names. It is nil where the table's files are read as they are, up to their end.
+// driver returns the connector that a table names, or nil for a fixed set of files.
 func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
-	name, endless := "", false
+	name, follows := "", false
 	var at parse.Option
 	for _, o := range t.Options {
 		switch o.Key {
 		case "connector":
 			name, at = o.Value, o
 		case "follow", "source.monitor-interval":
-			endless = true
+			follows = true
 		}
 	}
 	if name == "filesystem" {
 		name = "file"
 	}
-	if name == "" || name == "file" && !endless {
+	if name == "" || name == "file" && !follows {
 		return nil, nil
 	}
 	names := []string{"file"}
@@ -81,10 +68,11 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 		return &d, nil
 	}
 	slices.Sort(names)
-	return nil, parse.Errorf(at.Place, at.Value, "is no connector that is known").Instead("there are %s", strings.Join(slices.Compact(names), ", "))
+	return nil, parse.Errorf(at.Place, at.Value, "is not a known connector").
+		Instead("the connectors are %s", strings.Join(slices.Compact(names), ", "))
 }
 
-// definition is a table as its connector wants it. Options of SQL's own are taken out.
+// definition returns the descriptor of a table for its connector, and separately the options that SQL handles itself.
 func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own map[string]string, err error) {
 	s := table.Schema{Key: t.Key}
 	for _, c := range t.Columns {
@@ -96,16 +84,16 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 		if err != nil {
 			return nil, nil, err
 		}
-		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !c.NotNull && !slices.Contains(t.Key, c.Name)})
+		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !required(t, &c)})
 	}
 	if err := s.Validate(); err != nil && len(t.Columns) > 0 {
-		return nil, nil, parse.Errorf(t.Place, strings.Join(t.Name, "."), "is no table: %v", err)
+		return nil, nil, parse.Errorf(t.Place, strings.Join(t.Name, "."), "is not a valid table: %v", err)
 	}
 	own = map[string]string{}
 	options := map[string]string{}
 	for _, o := range t.Options {
 		switch o.Key {
-		case "connector", "format", "value.format", "key.format", "history", "scan.watermark.idle-timeout":
+		case "connector", "format", "value.format", "key.format", "history", historyUntil, historyOverlap, "scan.watermark.idle-timeout":
 			own[o.Key] = o.Value
 		default:
 			if options[o.Key], err = n.option(o); err != nil {
@@ -119,7 +107,7 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 	return connector.Define(strings.Join(t.Name, "."), s, options), own, nil
 }
 
-// placed gives an error the place of the option that it is about.
+// placed adds to an error about an option the option's position in the statement.
 func placed(t *parse.CreateTable, err error) error {
 	o, ok := errors.AsType[*connector.OptionError](err)
 	if !ok {
@@ -134,7 +122,7 @@ func placed(t *parse.CreateTable, err error) error {
 }
 
 // connect opens a table that is read through its connector.
-func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connected, error) {
+func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connectorTable, error) {
 	driver, err := n.driver(t)
 	if err != nil {
 		return nil, err
@@ -143,119 +131,45 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connected
 	if err != nil {
 		return nil, err
 	}
-	out := &connected{schema: d.Schema, endless: n.testing.live}
-	if idle := own["scan.watermark.idle-timeout"]; idle != "" {
-		only := connector.Define("", d.Schema, map[string]string{"scan.watermark.idle-timeout": idle})
-		if out.idle, err = only.Duration("scan.watermark.idle-timeout"); err != nil {
-			return nil, placed(t, err)
-		}
+	options := connector.Define(d.Name, d.Schema, own)
+	idle, err := options.Duration("scan.watermark.idle-timeout")
+	if err != nil {
+		return nil, placed(t, err)
 	}
-	switch {
-	case driver.Open != nil:
-		opened, err := driver.Open(ctx, d)
-		if err != nil {
-			return nil, placed(t, err)
-		}
-		if out.schema, out.scan = opened.Schema(), opened.Scan; len(out.schema.Columns) == 0 {
-			return nil, withoutColumns(t)
-		}
-		if s, ok := opened.(sized); ok {
-			out.size = s.Size()
-		}
-	case driver.Read != nil:
-		messages, err := driver.Read(d)
-		if err != nil {
-			return nil, placed(t, err)
-		}
-		if f := own["format"]; f != "" && f != "json" {
-			return nil, placed(t, &connector.OptionError{Option: "format", Reason: fmt.Sprintf("is %q, and what can be read is json", f)})
-		}
-		out.scan = func(columns []string) operator.Source[table.Chunk] {
-			return connector.Convert(messages, jsonRows(&d.Schema, columns, written(t)))
-		}
-	default:
-		return nil, placed(t, &connector.OptionError{Option: "connector", Reason: fmt.Sprintf("is %s, which can only be written", driver.Name)})
+	opened, err := openTable(ctx, driver, d, own["format"])
+	if err != nil {
+		return nil, placed(t, err)
+	}
+	if len(opened.Schema().Columns) == 0 {
+		return nil, withoutColumns(t)
 	}
 	if err := d.Unknown(); err != nil {
 		return nil, placed(t, err)
 	}
-	info := out.scan(out.schema.Names()).Info()
-	out.endless, out.changes = out.endless || info.Unbounded, info.Changes&^flow.Appends != 0
-	if path := own["history"]; path != "" {
-		return n.after(ctx, t, path, out)
+	provider := connector.ProviderOf(opened)
+	properties := provider.Properties()
+	properties.Unbounded, properties.IdleTimeout = properties.Unbounded || n.testing.live, cmp.Or(idle, properties.IdleTimeout)
+	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {
+		return nil, placed(t, err)
 	}
-	return out, nil
+	return &connectorTable{provider, properties}, nil
 }
 
-// after reads the rows of files before those of a table: its history, and then what is new. The files have the table's columns.
-func (n *Session) after(ctx context.Context, t *parse.CreateTable, path string, live *connected) (*connected, error) {
-	past := func(columns []string) (operator.Source[table.Chunk], error) {
-		files := &parse.Table{Place: t.Place, Path: path}
-		q := &parse.Select{Place: t.Place, From: []parse.From{files}}
-		for _, name := range columns {
-			for _, c := range t.Columns {
-				if c.Name == name {
-					typ := inFiles(c.Type)
-					files.Of = append(files.Of, parse.ColumnDefinition{Place: c.Place, Name: c.Name, Type: &typ})
-					q.Items = append(q.Items, parse.Item{Expr: &parse.Cast{Place: c.Place, X: &parse.Name{Place: c.Place, Parts: []string{c.Name}}, Type: &typ}, Name: c.Name})
-				}
-			}
-		}
-		steps, err := bind.Query(ctx, &parse.Query{Place: t.Place, Body: q}, n)
-		if err != nil {
-			return nil, err
-		}
-		p, ok := optimize.Optimize(steps).(*logical.Project)
-		if !ok {
-			return nil, fmt.Errorf("query: the plan of a table's history has no columns")
-		}
-		scan, ok := p.Input.(*logical.Scan)
-		if !ok {
-			return nil, fmt.Errorf("query: the plan of a table's history reads no files")
-		}
-		if _, err := exec.Computed(p); err != nil {
-			return nil, err
-		}
-		var names []string
-		for _, c := range scan.Columns() {
-			names = append(names, c.Name)
-		}
-		return connector.Convert(scan.Table.(exec.Scanner).Scan(names), func(*operator.ReaderContext) func(*operator.Records[table.Chunk], *operator.Records[table.Chunk]) error {
-			compute, err := exec.Computed(p)
-			return func(read, into *operator.Records[table.Chunk]) error {
-				for i := range read.Values {
-					if err != nil {
-						return err
-					}
-					c, err := compute(&read.Values[i])
-					if err != nil {
-						return err
-					}
-					into.Values = append(into.Values, c)
-				}
-				return nil
-			}
-		}), nil
+func openTable(ctx context.Context, driver *connector.Driver, d *connector.Definition, format string) (connector.Table, error) {
+	switch {
+	case driver.Open != nil:
+		return driver.Open(ctx, d)
+	case driver.Read == nil:
+		return nil, &connector.OptionError{Option: "connector", Reason: fmt.Sprintf("is %s, which can only be written", driver.Name)}
 	}
-	if _, err := past(live.schema.Names()); err != nil {
-		return nil, err
+	messages, err := driver.Read(d)
+	if err == nil && format != "" && format != "json" {
+		err = &connector.OptionError{Option: "format", Reason: fmt.Sprintf("is %q, but messages can be read only as json", format)}
 	}
-	out := *live
-	out.scan = func(columns []string) operator.Source[table.Chunk] {
-		first, err := past(columns)
-		if err != nil {
-			first = nil // it was there before: the source says that it is gone
-		}
-		s := hybrid.New(first, hybrid.Then(live.scan(columns)))
-		if !live.scan(columns).Info().Unbounded {
-			s.Bounded()
-		}
-		return s
-	}
-	return &out, nil
+	return &messageTable{d.Schema, messages}, err
 }
 
-// Watermark is that of a table, where the table has one.
+// Watermark returns the WATERMARK clause of a table's view, or nil.
 func (n *Session) Watermark(v *parse.CreateView) *parse.Watermark {
 	if t := n.tables[strings.Join(v.Name, ".")]; t != nil {
 		return t.Watermark
@@ -263,7 +177,7 @@ func (n *Session) Watermark(v *parse.CreateView) *parse.Watermark {
 	return nil
 }
 
-// changed shows of a result whose rows may be taken back what has happened to them, in a column before the others.
+// changed prepends a column to a changelog result: "+" for an insertion and "-" for a retraction.
 type changed struct{ Output }
 
 func (c changed) Begin(columns []table.Column) error {
@@ -282,7 +196,7 @@ func (c changed) Rows(rows *table.Chunk) error {
 	return c.Output.Rows(&with)
 }
 
-// Key is that of a table, where the table has one.
+// Key returns the primary key of a table's view, or nil.
 func (n *Session) Key(v *parse.CreateView) []string {
 	if t := n.tables[strings.Join(v.Name, ".")]; t != nil {
 		return t.Key

@@ -79,7 +79,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 			key = t
 		}
 		if got = p.files[key]; got == nil {
-			got, err = p.catalog.Files(p.ctx, t.Path, declared(t.Of))
+			got, err = p.openFiles(t)
 			p.files[key] = got
 		}
 	} else {
@@ -103,6 +103,28 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		return called(t.Place, &logical.Watermark{Place: t.Place, Input: n, Column: s.Find(s.Time)}, a)
 	}
 	return called(t.Place, n, a)
+}
+
+// DeclaringCatalog is a catalog that can read files with the columns of a CREATE TABLE.
+type DeclaringCatalog interface {
+	// DeclaredFiles is like [Catalog.Files]. The table has exactly the given columns if the files' format has no schema.
+	DeclaredFiles(ctx context.Context, path string, columns []table.Column) (logical.Table, error)
+}
+
+func (p *planner) openFiles(t *parse.Table) (logical.Table, error) {
+	c, ok := p.catalog.(DeclaringCatalog)
+	if !ok || !t.Declared {
+		return p.catalog.Files(p.ctx, t.Path, declared(t.Of))
+	}
+	columns := make([]table.Column, len(t.Of))
+	for i, d := range t.Of {
+		typ, err := TypeOf(d.Type)
+		if err != nil {
+			return p.catalog.Files(p.ctx, t.Path, declared(t.Of)) // The cast of the column reports the error.
+		}
+		columns[i] = table.Column{Name: d.Name, Type: typ, Optional: !d.NotNull}
+	}
+	return c.DeclaredFiles(p.ctx, t.Path, columns)
 }
 
 // declared are the columns whose values would lose something if their type was found in the files: a text its zeros before a number, a numeric digits.
@@ -174,4 +196,15 @@ func Table(ctx context.Context, c Catalog, from *parse.Table) (logical.Table, er
 		return nil, parse.Errorf(from.Place, dotted(from.Name), "is a view now, and the stored plan reads it as a table")
 	}
 	return scan.Table, nil
+}
+
+// Cast returns CAST(e AS t) for an expression that has a type.
+func Cast(at parse.Place, e logical.Expr, t table.Type) (logical.Expr, error) {
+	switch {
+	case !castable(e.Type().Kind, t.Kind):
+		return nil, parse.Errorf(at, "", "a value of type %s cannot be cast to %s", e.Type(), t)
+	case e.Type().Equal(t):
+		return e, nil
+	}
+	return &logical.Call{Place: at, Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil
 }

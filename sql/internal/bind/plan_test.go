@@ -55,8 +55,10 @@ type schemaOnly struct {
 	endless bool
 }
 
-func (s schemaOnly) Schema() table.Schema { return s.s }
-func (s schemaOnly) Endless() bool        { return s.endless }
+func (s schemaOnly) Schema() table.Schema                 { return s.s }
+func (s schemaOnly) Properties() table.Properties         { return table.Properties{Unbounded: s.endless} }
+func (schemaOnly) Statistics(...string) table.Statistics  { return table.Statistics{} }
+func (schemaOnly) Supports(table.Predicate) table.Support { return table.Unsupported }
 
 // TestPlans runs scripts. "table NAME" has a column in each line, with its type, and "not null"; "stream NAME" is a table without
 // end, whose event time is in the column at. "plan" explains a query.

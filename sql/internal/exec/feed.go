@@ -59,11 +59,16 @@ func unbounded(g *graph.Graph, edges []graph.Edge, seen map[flow.OperatorID]bool
 // Schema has the columns of the records.
 func (f *Feed) Schema() table.Schema { return f.schema }
 
-// Endless reports whether there may always be more rows. Changes are run as if there were.
-func (f *Feed) Endless() bool { return f.endless }
+// Properties implements [logical.Provider]. A changelog is treated as unbounded.
+func (f *Feed) Properties() table.Properties {
+	return table.Properties{Unbounded: f.endless, Retracting: f.changes}
+}
 
-// Changes reports whether rows are taken back.
-func (f *Feed) Changes() bool { return f.changes }
+// Statistics implements [logical.Provider]. Nothing is known about a stream.
+func (*Feed) Statistics(...string) table.Statistics { return table.Statistics{} }
+
+// Supports implements [logical.Provider].
+func (*Feed) Supports(table.Predicate) table.Support { return table.Unsupported }
 
 func (f *Feed) scan(b *build, n *logical.Scan) []graph.Edge {
 	var clock *wall

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strconv"
 
@@ -26,7 +27,50 @@ func (s *Stored) Rows() (n int64) {
 	return n
 }
 
-// Scan reads it.
+// Properties implements [logical.Provider].
+func (*Stored) Properties() table.Properties { return table.Properties{} }
+
+// Supports implements [logical.Provider]. Filtering in the source would save nothing.
+func (*Stored) Supports(table.Predicate) table.Support { return table.Unsupported }
+
+// Statistics implements [logical.Provider]. Bounds are computed for the columns that are stored as integers.
+func (s *Stored) Statistics(columns ...string) table.Statistics {
+	all := table.Statistics{Rows: max(s.Rows(), 1)} // 0 would mean that the number is unknown.
+	for _, name := range columns {
+		all.Columns = append(all.Columns, s.columnStatistics(s.Of.Find(name)))
+	}
+	return all
+}
+
+func (s *Stored) columnStatistics(column int) (all table.ColumnStatistics) {
+	if column < 0 || s.Of.Columns[column].Type.Kind.Store() != table.InIntegers {
+		return all
+	}
+	least, greatest := int64(math.MaxInt64), int64(math.MinInt64)
+	for _, c := range s.Chunks {
+		v := &c.Columns[column]
+		for i := range c.Len() {
+			if c.Chosen != nil {
+				i = int(c.Chosen[i])
+			}
+			if v.Null(i) {
+				all.Nulls++
+			} else {
+				least, greatest = min(least, v.Integers[i]), max(greatest, v.Integers[i])
+			}
+		}
+	}
+	if all.NullsKnown = true; least <= greatest {
+		bounds, t := table.Vector{Integers: []int64{least, greatest}}, s.Of.Columns[column].Type
+		all.Min, all.Max = bounds.Value(t, 0), bounds.Value(t, 1)
+	}
+	return all
+}
+
+// Source returns a source of the requested columns.
+func (s *Stored) Source(r table.ScanRequest) operator.Source[table.Chunk] { return s.Scan(r.Columns) }
+
+// Scan returns a source of the given columns.
 func (s *Stored) Scan(columns []string) operator.Source[table.Chunk] {
 	r := &storedSource{of: s}
 	for _, c := range columns {

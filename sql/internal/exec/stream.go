@@ -30,9 +30,7 @@ func (b *build) timed(n *logical.Watermark) ([]graph.Edge, error) {
 		return nil, err
 	}
 	t := &timing{at: at, delay: time.Duration(n.Delay) * time.Microsecond}
-	if s, ok := scan.Table.(interface{ Idle() time.Duration }); ok {
-		t.idle = s.Idle()
-	}
+	t.idle = scan.Properties().IdleTimeout
 	b.times[scan] = t
 	return b.node(n.Input)
 }

@@ -84,8 +84,8 @@ func (s *Analysis) add(n Node) (Properties, error) {
 	}
 	out := Properties{Unbounded: endless}
 	if scan, ok := n.(*Scan); ok {
-		t, ok := scan.Table.(interface{ Changes() bool }) // Such a one is endless, too.
-		out.Unbounded, out.Retracting = HasUnboundedInput(scan), ok && t.Changes()
+		p := scan.Properties()
+		out.Unbounded, out.Retracting = p.Unbounded, p.Retracting
 	} else if endless {
 		var err error
 		if out, err = s.through(n, in); err != nil {

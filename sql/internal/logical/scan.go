@@ -12,11 +12,14 @@ type Scan struct {
 	parse.Place
 	Name  string
 	Table Table
-	// Projection are the places of the columns that are read, in the table's schema.
+	// Projection holds the indexes, in the table's schema, of the columns that are read.
 	Projection []int
 	// From is how the table was named, and Was the columns that are read where the plan was saved.
 	From *parse.Table
 	Was  []table.Column
+	// Predicates and Limit are pushed down to the table. Limit is 0 if all rows are needed.
+	Predicates []ScanPredicate
+	Limit      int64
 }
 
 // Values are rows that stand in the query. Their expressions have no columns.
@@ -47,13 +50,56 @@ func (n *Values) Describe() string { return fmt.Sprintf("values: %d rows", len(n
 // Table is what a catalog knows by a name.
 type Table interface{ Schema() table.Schema }
 
-// Counted is a table that knows about how many rows it has.
-type Counted interface{ Rows() int64 }
+// Provider is the part of connector.TableProvider that planning needs. A table that is not a Provider is bounded, has no
+// statistics and supports no predicates.
+type Provider interface {
+	Table
+	Properties() table.Properties
+	Statistics(columns ...string) table.Statistics
+	Supports(p table.Predicate) table.Support
+}
+
+// ProviderOf returns the Provider of a table.
+func ProviderOf(t Table) Provider {
+	if p, ok := t.(Provider); ok {
+		return p
+	}
+	return Opaque{t}
+}
+
+// Opaque is the Provider of a table of which only the schema is known.
+type Opaque struct{ Table }
+
+// Properties describes a bounded table.
+func (Opaque) Properties() table.Properties { return table.Properties{} }
+
+// Statistics returns no estimates.
+func (Opaque) Statistics(...string) table.Statistics { return table.Statistics{} }
+
+// Supports rejects every predicate.
+func (Opaque) Supports(table.Predicate) table.Support { return table.Unsupported }
+
+// Properties returns the properties of the table.
+func (n *Scan) Properties() table.Properties { return ProviderOf(n.Table).Properties() }
+
+// Supports reports how the table applies a predicate.
+func (n *Scan) Supports(p table.Predicate) table.Support { return ProviderOf(n.Table).Supports(p) }
+
+// Statistics returns the table's estimates, with one element of Columns for each column of the scan.
+func (n *Scan) Statistics() table.Statistics {
+	read := table.Schema{Columns: n.Columns()}
+	s := ProviderOf(n.Table).Statistics(read.Names()...)
+	if len(s.Columns) != len(read.Columns) {
+		s.Columns = make([]table.ColumnStatistics, len(read.Columns))
+	}
+	return s
+}
 
 // BuildSide is the rows of a part of a plan, which are in memory and found by their key. A join whose right side reads them looks each left row up there.
 type BuildSide interface {
 	Table
-	Counted
+	// Rows returns the number of rows.
+	Rows() int64
 	// Unique reports whether no two rows have one key.
 	Unique() bool
 }
@@ -61,8 +107,7 @@ type BuildSide interface {
 // HasUnboundedInput reports whether a node reads a table that has no end.
 func HasUnboundedInput(n Node) bool {
 	if s, ok := n.(*Scan); ok {
-		t, ok := s.Table.(interface{ Endless() bool })
-		return ok && t.Endless()
+		return s.Properties().Unbounded
 	}
 	for _, in := range n.Children() {
 		if HasUnboundedInput(*in) {

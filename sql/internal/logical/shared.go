@@ -17,7 +17,7 @@ func Shared(n Node) map[string][]string {
 		if !ok {
 			return
 		}
-		if t, ok := scan.Table.(interface{ Changes() bool }); ok && t.Changes() {
+		if scan.Properties().Retracting {
 			times[scan.Name]++
 		}
 		for _, c := range scan.Columns() {

@@ -234,8 +234,8 @@ func rowsOf(n logical.Node) float64 {
 func estimate(n logical.Node) (rows, share float64) {
 	switch n := n.(type) {
 	case *logical.Scan:
-		if t, ok := n.Table.(logical.Counted); ok {
-			return float64(t.Rows()), 1
+		if rows := logical.ProviderOf(n.Table).Statistics().Rows; rows > 0 {
+			return float64(rows), 1
 		}
 		return unknownRows, 1
 	case *logical.Values:

@@ -104,6 +104,8 @@ type Table struct {
 	Alias
 	// Of are the columns that a CREATE TABLE over the files says they have.
 	Of []ColumnDefinition
+	// Declared is true if JSON files are decoded with the types of Of. It is false in stored plans that cast inferred types.
+	Declared bool
 }
 
 // Derived is a query in place of a table.

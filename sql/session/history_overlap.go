@@ -1,0 +1,242 @@
+package session
+
+import (
+	"encoding/binary"
+	"iter"
+	"math"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/hybrid"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/exec"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// historyBatch is the record of a hybrid source that skips the overlap. Rows are compared by all their columns, but
+// messages are decoded in full only until their split has passed the history.
+type historyBatch struct {
+	// Either the chunk or the messages hold the rows. The messages are valid until the next read.
+	chunk    table.Chunk
+	messages []connector.Message
+	// allColumns is true if the chunk has all columns of the table, and not only the requested ones.
+	allColumns bool
+	// identified holds the indexes of the rows or messages that were compared, and archived flags all of them.
+	identified []int32
+	archived   []bool
+}
+
+const overlapRemedy = "start the job from scratch with an explicit boundary: 'history.until' = 'timestamp', " +
+	"or a start position such as 'scan.startup.mode' together with 'history.overlap' = 'none'"
+
+// withoutOverlap returns a source of the files, and then of the rows of the stream that are not in the files.
+func (h *historyTable) withoutOverlap(columns []string) operator.Source[table.Chunk] {
+	schema := h.Schema()
+	var stream operator.Source[historyBatch]
+	if h.messages != nil {
+		stream = messageBatches(h.messages.messages)
+	} else {
+		stream = chunkBatches(h.TableProvider.Source(table.ScanRequest{Columns: schema.Names()}), true)
+	}
+	batches := sequence(chunkBatches(h.readFiles(columns, nil), false), stream).SkipOverlap(hybrid.Overlap[historyBatch]{
+		Identify: h.newIdentifier, Probe: h.probe, OutOfOrder: h.outOfOrder, Remedy: overlapRemedy,
+		Skip: func(b *historyBatch, archived []bool) {
+			b.archived = make([]bool, max(b.chunk.Rows, len(b.messages)))
+			for i, row := range b.identified {
+				b.archived[row] = archived[i]
+			}
+		},
+	})
+	type records = operator.Records[historyBatch]
+	return connector.Convert(batches, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
+		d := jsonrow.Declared(&schema, columns)
+		return func(read *records, into *operator.Records[table.Chunk]) (err error) {
+			for i := 0; i < len(read.Values) && err == nil; i++ {
+				if b := &read.Values[i]; b.messages != nil {
+					into.Values, err = b.appendDecoded(ctx, d, into.Values)
+				} else {
+					into.Values = append(into.Values, b.project(&schema, columns))
+				}
+			}
+			return err
+		}
+	})
+}
+
+// appendDecoded appends the chunk of the messages. Archived rows stay in it unselected, so that they advance the
+// watermark as they would without a history.
+func (b *historyBatch) appendDecoded(ctx *operator.ReaderContext, d *jsonrow.Decoder, chunks []table.Chunk) ([]table.Chunk, error) {
+	d.Begin(len(b.messages))
+	selected := []int32{}
+	for i := range b.messages {
+		row := d.Rows()
+		if err := decodeMessage(ctx, d, &b.messages[i]); err != nil {
+			return chunks, err
+		}
+		if b.archived != nil && !b.archived[i] && d.Rows() > row {
+			selected = append(selected, int32(row))
+		}
+	}
+	rows := d.Rows()
+	if chunks = d.End(chunks); b.archived != nil && rows > 0 {
+		chunks[len(chunks)-1].Chosen = selected
+	}
+	return chunks, nil
+}
+
+// project returns the requested columns of the chunk, with the archived rows unselected.
+func (b *historyBatch) project(s *table.Schema, columns []string) table.Chunk {
+	c := b.chunk
+	if b.allColumns {
+		c.Columns = make([]table.Vector, len(columns))
+		for i, name := range columns {
+			c.Columns[i] = b.chunk.Columns[s.Find(name)]
+		}
+	}
+	if b.archived != nil {
+		c.Chosen = []int32{}
+		for row := range selectedRows(&b.chunk) {
+			if !b.archived[row] {
+				c.Chosen = append(c.Chosen, int32(row))
+			}
+		}
+	}
+	return c
+}
+
+func chunkBatches(from operator.Source[table.Chunk], allColumns bool) operator.Source[historyBatch] {
+	return connector.Convert(from, func(*operator.ReaderContext) func(*operator.Records[table.Chunk], *operator.Records[historyBatch]) error {
+		return func(read *operator.Records[table.Chunk], into *operator.Records[historyBatch]) error {
+			for _, c := range read.Values {
+				into.Values = append(into.Values, historyBatch{chunk: c, allColumns: allColumns})
+			}
+			return nil
+		}
+	})
+}
+
+func messageBatches(from operator.Source[connector.Message]) operator.Source[historyBatch] {
+	type messages = operator.Records[connector.Message]
+	return connector.Convert(from, func(*operator.ReaderContext) func(*messages, *operator.Records[historyBatch]) error {
+		return func(read *messages, into *operator.Records[historyBatch]) error {
+			into.Values = append(into.Values, historyBatch{messages: read.Values})
+			return nil
+		}
+	})
+}
+
+// probe returns a source of all columns of the files. It skips the row groups that have no row after the given time.
+func (h *historyTable) probe(after flow.Time) operator.Source[historyBatch] {
+	schema, stored := h.Schema(), h.files.Schema()
+	var predicates []table.Predicate
+	if c, ok := h.eventTime.(*logical.Column); ok && after != flow.MinTime {
+		column := stored.Columns[stored.Find(schema.Columns[c.Index].Name)]
+		if p, err := table.PredicateOf(table.Greater(column.Name, after.Std().UTC()), column.Type); err == nil { // else it is a string
+			predicates = append(predicates, p)
+		}
+	}
+	return chunkBatches(h.readFiles(schema.Names(), predicates), true)
+}
+
+// newIdentifier implements the field Identify of [hybrid.Overlap]. It passes over a message that cannot be decoded, which
+// is then handled like any other bad record.
+func (h *historyTable) newIdentifier() func(*historyBatch, []hybrid.Row) []hybrid.Row {
+	schema := h.Schema()
+	d := jsonrow.Declared(&schema, schema.Names())
+	var eventTime func(*table.Chunk) (table.Chunk, error)
+	if h.eventTime != nil {
+		eventTime, _ = exec.Computed(&logical.Project{Items: []logical.Item{{Expr: h.eventTime}}}) // The query reports an error.
+	}
+	var key []byte
+	return func(b *historyBatch, rows []hybrid.Row) []hybrid.Row {
+		c := b.allRows(d)
+		var times *table.Vector
+		if eventTime != nil && c.Rows > 0 {
+			if computed, err := eventTime(&c); err == nil {
+				times = &computed.Columns[0]
+			}
+		}
+		for row := range selectedRows(&c) {
+			key = appendRowKey(key[:0], schema.Columns, &c, row)
+			r := hybrid.Row{Time: flow.MinTime, Hash: xxh3.Hash(key)}
+			if times != nil && !times.Null(row) {
+				r.Time = flow.Time(times.Integers[row])
+			}
+			rows = append(rows, r)
+		}
+		return rows
+	}
+}
+
+// allRows returns the rows of the batch with all columns, and sets identified.
+func (b *historyBatch) allRows(d *jsonrow.Decoder) table.Chunk {
+	if b.messages == nil {
+		for row := range selectedRows(&b.chunk) {
+			b.identified = append(b.identified, int32(row))
+		}
+		return b.chunk
+	}
+	d.Begin(len(b.messages))
+	for i := range b.messages {
+		if row := d.Rows(); d.Append(b.messages[i].Value) == nil && d.Rows() > row {
+			b.identified = append(b.identified, int32(i))
+		}
+	}
+	if chunks := d.End(nil); len(chunks) > 0 {
+		return chunks[0]
+	}
+	return table.Chunk{}
+}
+
+// appendRowKey appends the values of a row, as far as every file format preserves them: CSV does not distinguish NULL
+// from an empty string, and writers reformat JSON. Checkpoints hold hashes of these bytes, so they must not change.
+func appendRowKey(key []byte, columns []table.Column, c *table.Chunk, row int) []byte {
+	word := binary.LittleEndian.AppendUint64
+	for i := range columns {
+		v, kind := &c.Columns[i], columns[i].Type.Kind
+		if v.Null(row) || kind == table.JSON || kind.Store() == table.InTexts && v.Texts[row] == "" {
+			key = append(key, 0)
+			continue
+		}
+		switch key = append(key, 1); kind.Store() {
+		case table.InBools:
+			if v.Bools[row] {
+				key[len(key)-1] = 2
+			}
+		case table.InIntegers:
+			key = word(key, uint64(v.Integers[row]))
+		case table.InFloats:
+			if f := v.Floats[row]; math.IsNaN(f) || f == 0 {
+				key = word(key, 0)
+			} else {
+				key = word(key, math.Float64bits(f))
+			}
+		case table.InTexts:
+			key = append(word(key, uint64(len(v.Texts[row]))), v.Texts[row]...)
+		case table.InNumbers:
+			n := v.Numbers[row].Plain()
+			key = word(word(word(key, uint64(n.High)), n.Low), uint64(n.Scale))
+		case table.InIntervals:
+			key = word(key, uint64(v.Intervals[row].Order()))
+		}
+	}
+	return key
+}
+
+// selectedRows yields the indexes of the selected rows of a chunk.
+func selectedRows(c *table.Chunk) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := range c.Len() {
+			if c.Chosen != nil {
+				i = int(c.Chosen[i])
+			}
+			if !yield(i) {
+				return
+			}
+		}
+	}
+}

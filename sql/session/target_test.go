@@ -134,7 +134,7 @@ func TestRefusedStreams(t *testing.T) {
 		"CREATE TABLE out (n bigint) WITH (connector = 'file', path = 'x', format = 'json'); INSERT INTO out SELECT count(*) FROM orders GROUP BY person": `group by person#0: count(*) sends rows and takes them back later, and out can only append`,
 		"SELECT * FROM orders ORDER BY id":                                                                  "cannot be sorted",
 		"SELECT count(*) FROM orders LIMIT 1":                                                               "may be taken back: group: count(*)",
-		"CREATE TABLE t (a int) WITH (connector = 'nothing')":                                               "is no connector that is known; there are file, rows of orders",
+		"CREATE TABLE t (a int) WITH (connector = 'nothing')":                                               "is not a known connector; the connectors are file, rows of orders",
 		"CREATE TABLE t (a int) WITH (connector = 'rows of orders', much = 'x'); SELECT * FROM t":           "is not an option of this table",
 		"CREATE TABLE t (a int, WATERMARK FOR a AS a) WITH (connector = 'rows of orders'); SELECT * FROM t": "is a integer, and event time is a timestamp",
 	} {

@@ -64,7 +64,7 @@ func TestLakes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gives(t, "SELECT * FROM '"+dir+"/delta'", "error: is a table of Delta Lake")
+	gives(t, "SELECT * FROM '"+dir+"/delta'", "error: is a Delta Lake table")
 	metadata, snapshot, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
 	for name, c := range map[string]struct{ path, first, city string }{
 		"iceberg": {metadata, "snapshot = '" + snapshot + "'", "town"},

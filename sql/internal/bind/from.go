@@ -111,7 +111,7 @@ type DeclaringCatalog interface {
 	DeclaredFiles(ctx context.Context, path string, columns []table.Column) (logical.Table, error)
 }
 
-func (p *planner) openFiles(t *parse.Table) (logical.Table, error) {
+func (p *binder) openFiles(t *parse.Table) (logical.Table, error) {
 	c, ok := p.catalog.(DeclaringCatalog)
 	if !ok || !t.Declared {
 		return p.catalog.Files(p.ctx, t.Path, declared(t.Of))

@@ -35,6 +35,24 @@ func Paths(text string) []string {
 	return slices.Compact(p.paths)
 }
 
+// TableNames returns the names that a script's queries use as tables, each once, up to its first syntax error.
+func TableNames(text string) []string {
+	p, err := newParser(text)
+	if err != nil {
+		return nil
+	}
+	_, _ = p.statements() // Parse reports the error.
+	slices.Sort(p.tables)
+	return slices.Compact(p.tables)
+}
+
+// tableName parses the name of a table that a query reads.
+func (p *parser) tableName(what string) []string {
+	name := p.path(what)
+	p.tables = append(p.tables, strings.Join(name, "."))
+	return name
+}
+
 func (p *parser) statements() ([]Statement, error) {
 	var all []Statement
 	for {
@@ -77,6 +95,7 @@ type parser struct {
 	depth  int
 	terms  int // operators so far
 	failed *Error
+	tables []string // names that are used as tables
 	paths  []string // of files that stand for tables
 }
 

@@ -122,7 +122,7 @@ func (p *parser) body() Body {
 		})}
 	case p.tok.is("table") && p.ahead.isName():
 		p.advance()
-		t := &Table{Place: p.here(), Name: p.path("a table")}
+		t := &Table{Place: p.here(), Name: p.tableName("a table")}
 		return &Select{Place: at, Items: []Item{{Expr: &Star{Place: at}}}, From: []From{t}}
 	case !p.tok.is("select"):
 		p.unexpected("SELECT")
@@ -306,7 +306,7 @@ func (p *parser) relation() From {
 		f.Alias = p.alias()
 		return f
 	}
-	t := &Table{Place: at, Name: p.path("the name of a table, or the path of its files between single quotes")}
+	t := &Table{Place: at, Name: p.tableName("the name of a table, or the path of its files between single quotes")}
 	if p.takeAll("for", "system_time") {
 		p.expect("as")
 		p.expect("of")
@@ -387,7 +387,7 @@ func (p *parser) function() *Function {
 				a.Table, p.paths = &Table{Place: at, Path: p.tok.value}, append(p.paths, p.tok.value)
 				p.advance()
 			default:
-				a.Table = &Table{Place: at, Name: p.path("the name of a table")}
+				a.Table = &Table{Place: at, Name: p.tableName("the name of a table")}
 			}
 			if p.takeAll("partition", "by") {
 				if p.tok.is("(") {

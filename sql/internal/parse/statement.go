@@ -9,6 +9,12 @@ func (p *parser) statement() Statement {
 		return p.query()
 	case p.tok.is("create"):
 		return p.create()
+	case p.startsStatementSet():
+		return p.statementSet()
+	case p.tok.is("set"):
+		return p.set()
+	case p.tok.is("reset"):
+		return p.reset()
 	case p.take("insert"):
 		p.expect("into")
 		i := &Insert{Place: at, Table: p.path("the name of a table")}
@@ -68,9 +74,9 @@ func (p *parser) statement() Statement {
 		}
 		return &Explain{at, p.statement()}
 	}
-	for _, w := range []string{"merge", "truncate", "copy", "set", "begin", "commit", "alter"} {
+	for _, w := range []string{"merge", "truncate", "copy", "begin", "commit", "alter"} {
 		if p.tok.is(w) {
-			p.refuse(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, DESCRIBE, SHOW TABLES and EXPLAIN", "is not supported")
+			p.refuse(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, DESCRIBE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
 		}
 	}
 	p.unexpected("SELECT, INSERT, CREATE, DROP, DESCRIBE, SHOW or EXPLAIN")

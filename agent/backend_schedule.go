@@ -62,6 +62,9 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		return s, api.Errorf(api.CodeInvalid, "%v", err)
 	}
 	v, name := b.view(), spec.Job.Name
+	if err := checkRelated(v, &spec.Job); err != nil {
+		return s, err
+	}
 	if len(v.Schedules()) == 0 {
 		if err := b.a.requireLevel(registry.ScheduleLevel, "schedules"); err != nil {
 			return s, err
@@ -84,7 +87,7 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		s.Notes = append(s.Notes, fmt.Sprintf("the first run discards the checkpoints of the existing job %q", name))
 	}
 	cmd := &registry.PutSchedule{Spec: *spec}
-	cmd.Spec.Job.Fresh, cmd.Spec.Job.Unchecked = false, false // they apply to this request only
+	cmd.Spec.Job.Fresh, cmd.Spec.Job.Unchecked, cmd.Spec.Job.Replace = false, false, false // they apply to this request only
 	here := spec.Job.Artifact == "" || v.Artifact(spec.Job.Artifact) != nil
 	switch {
 	case !here && !dry:
@@ -97,7 +100,7 @@ func (b *backend) SetSchedule(ctx context.Context, spec *api.ScheduleSpec, dry b
 		s.Notes = append(s.Notes, notes...)
 	default:
 		trial := withEnv(cmd.Spec.Job, api.ScheduledTimeEnv, first.Format(time.RFC3339))
-		trial.Version, trial.By = 1, web.Caller(ctx)
+		trial.Version, trial.By, trial.Replace = 1, web.Caller(ctx), spec.Job.Replace
 		if j := v.Job(name); j != nil {
 			trial.Version = j.Spec().Version + 1
 		}

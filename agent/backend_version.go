@@ -38,11 +38,16 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 			}
 		}
 	}
+	if !again {
+		if err := checkRelated(v, spec); err != nil {
+			return s, err
+		}
+	}
 	s.Notes = append(s.Notes, fmt.Sprintf("needs %d slots, %d are free", set.Parallelism, freeSlots(v, set.Zone)))
 	if set.State == "" {
 		s.Notes = append(s.Notes, "has no checkpoint location (--state): after a failure it restarts from scratch and emits its results again")
 	}
-	set.Fresh, set.Unchecked = false, false // they are about the submission
+	set.Fresh, set.Unchecked, set.Replace = false, false, false // they are about the submission
 	if spec.Fresh {
 		set = withEnv(set, api.FreshEnv, strconv.FormatUint(cmp.Or(fresh, s.Version), 10))
 	}
@@ -54,12 +59,15 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 		s.Notes = append(s.Notes, "the program has not been uploaded, so it was not validated")
 	case !again && !spec.Unchecked:
 		tried := set
-		tried.Version = s.Version
-		try := b.try
+		tried.Version, tried.Replace = s.Version, spec.Replace
+		var notes []string
 		if spec.Fresh {
-			try = b.tryFresh
+			notes, err = b.tryFresh(ctx, v, &tried, old)
+		} else {
+			t, failed := b.tryAnywhere(ctx, v, &tried)
+			notes, err = judge(ctx, &tried, old, t, failed)
+			s.Finished = t.Finished
 		}
-		notes, err := try(ctx, v, &tried, old)
 		if err != nil {
 			return s, err
 		}
@@ -78,6 +86,12 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	cmd := &registry.SubmitJob{Spec: set, Request: request}
 	if spec.Fresh && old != nil {
 		cmd.If = old.Spec().Version // the number in its environment is that of the next one
+	}
+	if _, isSQL := set.SQL(); isSQL && !again && !spec.Replace {
+		// checkRelated must have seen the job that is replaced.
+		if cmd.New = old == nil; old != nil {
+			cmd.If = old.Spec().Version
+		}
 	}
 	r, err := b.decide(ctx, cmd)
 	if r.Repeat {
@@ -125,7 +139,7 @@ func judge(ctx context.Context, spec *api.JobSpec, old *registry.Job, t api.Tria
 	case t.Epoch > 0:
 		return append([]string{fmt.Sprintf("resumes from checkpoint %d or a later one", t.Epoch)}, t.Notes...), nil
 	}
-	return nil, nil
+	return t.Notes, nil
 }
 
 func moment(at int64) string { return time.UnixMicro(at).UTC().Format(time.RFC3339) }
@@ -179,6 +193,9 @@ func (b *backend) tryAnywhere(ctx context.Context, v *registry.View, spec *api.J
 	v, all := b.anywhere(ctx, v, spec)
 	if len(all) == 0 {
 		return t, errors.New("no agent is available to run it")
+	}
+	if _, isSQL := spec.SQL(); isSQL {
+		all = onNewestRelease(all)
 	}
 	room := func(n *registry.Node) int { return n.Info.Slots - v.Used(n.Info.ID) }
 	slices.SortStableFunc(all, func(x, y *registry.Node) int { return cmp.Compare(room(y), room(x)) })
@@ -298,7 +315,9 @@ func (b *backend) Rollback(ctx context.Context, name string, r api.RollbackReque
 	}
 	set := to.Spec.Again()
 	set.Version, set.By = to.Spec.Version, web.Caller(ctx)
-	notes, err := b.try(ctx, v, &set, j)
+	tried := set
+	tried.Replace = true // Both are versions of one job.
+	notes, err := b.try(ctx, v, &tried, j)
 	if err != nil {
 		if e, ok := errors.AsType[*api.Error](err); ok {
 			if s := savedBy(j, to.Spec.Version); s != "" {

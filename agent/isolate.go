@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/runtime/executor"
-	"github.com/weirflow/weir/sql/session"
 )
 
 // credentials returns the absolute paths of the agent's keys, tokens and secrets, by configuration key.
@@ -44,7 +44,7 @@ func (a *Agent) isolate(o *executor.Options) error {
 	if err != nil {
 		return err
 	}
-	o.ProgramEnv = []string{session.PolicyEnv + "=" + string(encoded)}
+	o.ProgramEnv = []string{sqljob.PolicyEnv + "=" + string(encoded)}
 	if c.ExecutorUser == "" {
 		return nil
 	}

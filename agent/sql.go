@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/runtime/executor"
-	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/web"
 )
 
@@ -60,7 +60,7 @@ func (qs *queries) RunSQL(ctx context.Context, r *api.SQLRequest, show func(*api
 		return fmt.Errorf("creating a directory for a query: %w", err)
 	}
 	defer func() { err = errors.Join(err, q.runs.Close(), os.RemoveAll(o.Dir)) }()
-	job := session.Viewing(r)
+	job := sqljob.ViewSpec(r)
 	job.Memory, job.By = queryMemory, web.Caller(ctx)
 	q.id = api.AllocID(job.Name + "." + randomText())
 	if err := q.runs.Apply([]api.Assignment{{Alloc: api.Alloc{ID: q.id, Job: job.Name, Slots: 1}, Job: job, Wish: api.WishRun}}); err != nil {

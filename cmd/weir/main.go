@@ -25,8 +25,8 @@ import (
 	"github.com/weirflow/weir/beam/jobfile"
 	"github.com/weirflow/weir/bench"
 	"github.com/weirflow/weir/internal/node/beam"
+	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/obs/display"
-	"github.com/weirflow/weir/sql/session"
 )
 
 func main() {
@@ -34,8 +34,8 @@ func main() {
 		if len(os.Args) > 1 && isJobFile(os.Args[1]) {
 			os.Exit(beam.ExecutorMain(protocol, os.Args[1]))
 		}
-		if len(os.Args) > 1 && os.Args[1] == session.Program {
-			os.Exit(session.ExecutorMain(protocol, sqlDrivers()))
+		if len(os.Args) > 1 && os.Args[1] == api.SQLProgram {
+			os.Exit(sqljob.ExecutorMain(protocol, sqlDrivers()))
 		}
 		bench.Program() // the only jobs that need no program of their own
 	}

@@ -1,97 +1,162 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"github.com/weirflow/weir/internal/node/sqljob/local"
+	"github.com/weirflow/weir/internal/sqlprint"
+	"github.com/weirflow/weir/obs/display"
 	"github.com/weirflow/weir/sdk/run"
 	"github.com/weirflow/weir/sql/session"
 )
 
+// sqlCommand holds the flags of weir sql.
+type sqlCommand struct {
+	options                session.Options
+	script, format, memory string
+	remote                 *sqlSubmission
+}
+
 func newSQLCmd() *cobra.Command {
-	var text, format string
-	var session session.Session
-	var submit bool
-	var memory string
-	var c *cluster
+	s := &sqlCommand{}
 	cmd := &cobra.Command{
 		Use:   "sql [FILE]",
 		Short: "Run SQL over files and streams",
 		Long: `SQL runs queries over CSV, JSON Lines and Parquet files. In place of a table name, write the path of a file or
 directory, or a glob pattern, in single quotes. docs/reference/sql.md describes the language and streaming queries.
 
-Statements are read from -e, a file, or standard input. On a terminal, weir sql without statements starts an interactive shell.`,
+Statements are read from -e, a file, or standard input. On a terminal, weir sql without statements starts an interactive shell.
+
+An INSERT INTO, or a statement set with several of them, is a job. It runs in this process or, with --submit, on a
+cluster; the flags mean the same as for weir run and weir submit, and take precedence over SET statements. With --state
+a job resumes from its latest checkpoint. If that checkpoint shows that the job has finished, nothing runs and the exit
+code is 1: use --fresh for a batch that must run every time.`,
 		Example: `  weir sql -e "SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page"
   weir sql -e "DESCRIBE 'orders.parquet'"
-  weir sql report.sql -o csv > report.csv`,
+  weir sql report.sql -o csv > report.csv
+  weir sql totals.sql --job totals --state ./state --checkpoint-interval 1m
+  weir sql totals.sql --submit --job totals --state s3://bucket/weir --autoscale 1..8
+  weir sql report.sql --submit --job report --schedule '30 2 * * *'`,
 		Args: atMost(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := oneOf("-o", format, session.Formats...); err != nil {
-				return err
-			}
-			if session.Parallelism < 0 {
-				return misuse("--parallelism %d: it must be at least 1", session.Parallelism)
-			}
-			if memory != "" {
-				var err error
-				if session.Memory, err = run.ParseSize(memory); err != nil || session.Memory < 64_000_000 {
-					return misuse("--memory %s: it must be a size of at least 64 MB, such as 512MiB", memory)
-				}
-			}
-			session.Drivers = sqlDrivers()
-			session.Say = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "weir: "+text) }
-			from := "-e"
-			switch given := cmd.Flags().Changed("execute"); {
-			case given && len(args) > 0:
-				return misuse("pass the statements either with -e or in %s, not both", args[0])
-			case !given && len(args) == 0 && isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()):
-				return newSQLPrompt(&session, format).run(cmd.Context())
-			case !given:
-				b, name, err := readSQL(cmd.InOrStdin(), args)
-				if err != nil {
-					return err
-				}
-				text, from = string(b), name
-			}
-			all, err := session.Parse(text)
-			if err != nil {
-				return misuse("%s: %w", from, err)
-			}
-			if len(all) == 0 {
-				return misuse("%s has no statement: write one such as SELECT count(*) FROM 'file.csv'", from)
-			}
-			if submit {
-				return submitSQL(c, cmd, session.Options, text)
-			}
-			for _, s := range all {
-				if err := session.Run(cmd.Context(), s, sqlOutput(cmd.OutOrStdout(), format)); err != nil {
-					return fmt.Errorf("%s: %w", from, err)
-				}
-			}
-			return nil
-		},
+		RunE: s.run,
 	}
-	cmd.Flags().StringVarP(&text, "execute", "e", "", "run `TEXT`")
-	cmd.Flags().StringVarP(&format, "output", "o", "table", strings.Join(session.Formats, ", "))
-	c = addClusterFlags(cmd)
-	cmd.Flags().BoolVar(&submit, "submit", false, "submit the INSERT INTO statement as a job on a cluster")
-	cmd.Flags().StringVar(&session.State, "state", "", "`DIR` for the checkpoints of INSERT INTO; running the same statement again resumes from there")
-	cmd.Flags().StringVar(&memory, "memory", "", "memory limit of the process, such as 512MiB; queries spill to disk when they exceed a share of it (default: half of the available memory)")
-	cmd.Flags().IntVar(&session.Parallelism, "parallelism", 0, "number of parallel tasks; 0 uses the number of CPUs")
+	fs := cmd.Flags()
+	fs.SortFlags = false
+	fs.StringVarP(&s.script, "execute", "e", "", "run `TEXT`")
+	fs.StringVarP(&s.format, "output", "o", "table", strings.Join(sqlprint.Formats, ", "))
+	fs.IntVar(&s.options.Parallelism, "parallelism", 0, "number of parallel tasks; 0 uses the number of CPUs, or 1 with --submit")
+	fs.StringVar(&s.memory, "memory", "", "memory limit of the process, such as 512MiB; "+
+		"queries spill to disk when they exceed a share of it (default: half of the available memory)")
+	addSQLJobFlags(fs, &s.options)
+	s.remote = addSQLSubmitFlags(cmd)
 	return cmd
 }
 
-// sqlOutput keeps tables up to date on a terminal.
+// addSQLJobFlags adds the flags that apply to a job, both in this process and on a cluster.
+func addSQLJobFlags(fs *pflag.FlagSet, o *session.Options) {
+	fs.StringVar(&o.Job, "job", "", "`NAME` of the job (default: insert-into- and the name of its first target table)")
+	fs.StringVar(&o.State, "state", "", "`DIR` or URL for the checkpoints of jobs; running the same script again resumes from there")
+	fs.Func(intervalFlag, intervalUsage, func(value string) (err error) {
+		o.CheckpointInterval, err = parseInterval(value)
+		return err
+	})
+	addAlias(fs, intervalFlag, olderIntervalFlag)
+	fs.StringVar(&o.From, "from", "", "start from the savepoint at `DIR` or URL, if the job has no checkpoint of its own")
+	fs.BoolVar(&o.Fresh, "fresh", false, "discard the job's checkpoints and start with empty state")
+	fs.BoolVar(&o.AllowDroppedState, droppedState, false, "resume even if the script was edited in a way that drops state")
+	fs.BoolVar(&o.Replace, "replace", false, "replace a job of the same name even if it reads or writes other tables")
+	fs.BoolVar(&o.DryRun, "dry-run", false, "compile the job, check it against its checkpoints and report what would happen, without running it")
+}
+
+func (s *sqlCommand) check(fs *pflag.FlagSet) (err error) {
+	if err := oneOf("-o", s.format, sqlprint.Formats...); err != nil {
+		return err
+	}
+	if s.options.Parallelism < 0 {
+		return misuse("--parallelism %d: it must be at least 1", s.options.Parallelism)
+	}
+	if s.memory != "" {
+		if s.options.Memory, err = run.ParseSize(s.memory); err != nil || s.options.Memory < 64_000_000 {
+			return misuse("--memory %s: it must be a size of at least 64 MB, such as 512MiB", s.memory)
+		}
+	}
+	for _, name := range []string{"job", "from"} { // as from an unset shell variable
+		if fs.Changed(name) && fs.Lookup(name).Value.String() == "" {
+			return misuse("--%s must not be empty", name)
+		}
+	}
+	if err := session.CheckJobName(s.options.Job); err != nil {
+		return misuse("--job %s: %w", s.options.Job, err)
+	}
+	return s.remote.check(fs)
+}
+
+func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
+	if err := s.check(cmd.Flags()); err != nil {
+		return err
+	}
+	say := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "weir: "+display.Line(text)) }
+	s.options.Drivers, s.options.Say = sqlDrivers(), say
+	s.options.Runner = local.Runner{Stopping: func() (context.Context, context.CancelFunc) {
+		ctx, cancel := awaitCheckpoint()
+		say("taking a checkpoint before stopping; press Ctrl-C again to stop at once")
+		return ctx, cancel
+	}}
+	current, source := &session.Session{Options: s.options}, "-e"
+	switch given := cmd.Flags().Changed("execute"); {
+	case given && len(args) > 0:
+		return misuse("pass the statements either with -e or in %s, not both", args[0])
+	case !given && len(args) == 0 && !s.remote.submit && isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()):
+		return newSQLPrompt(current, s.format).run(cmd.Context())
+	case !given:
+		b, name, err := readSQL(cmd.InOrStdin(), args)
+		if err != nil {
+			return err
+		}
+		s.script, source = string(b), name
+	}
+	all, err := session.Parse(s.script)
+	switch {
+	case err != nil:
+		return misuse("%s: %w", source, err)
+	case len(all) == 0:
+		return misuse("%s has no statement: write one such as SELECT count(*) FROM 'file.csv'", source)
+	case s.remote.submit:
+		return s.remote.run(cmd, s.options, s.script, source)
+	}
+	if err := current.RunScript(cmd.Context(), all, func() session.Output { return sqlOutput(cmd.OutOrStdout(), s.format) }); err != nil {
+		return fmt.Errorf("%s: %w", source, err)
+	}
+	return nil
+}
+
+// stopWithin is how long an interrupted job may take for its last checkpoint.
+const stopWithin = 30 * time.Second
+
+// awaitCheckpoint returns a context that ends after stopWithin, or at the next signal.
+func awaitCheckpoint() (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, cancel := context.WithTimeout(ctx, stopWithin)
+	return ctx, func() { cancel(); stop() }
+}
+
+// sqlOutput returns the output for one statement. On a terminal, a table with retractions is updated in place.
 func sqlOutput(w io.Writer, format string) session.Output {
 	if format != "table" || !isTerminal(w) {
-		return session.Print(w, format)
+		return sqlprint.Print(w, format)
 	}
-	return session.Screen(w, func() (width, height int) {
+	return sqlprint.Screen(w, func() (width, height int) {
 		width, height, err := term.GetSize(int(w.(*os.File).Fd()))
 		if err != nil || width == 0 {
 			return 80, 24
@@ -100,7 +165,7 @@ func sqlOutput(w io.Writer, format string) session.Output {
 	})
 }
 
-// readSQL reads the file that is named, or the standard input if that is no terminal.
+// readSQL reads the named file, or else the standard input unless it is a terminal.
 func readSQL(in io.Reader, args []string) (text []byte, name string, err error) {
 	if len(args) > 0 && args[0] != "-" {
 		text, err = os.ReadFile(args[0])
@@ -113,7 +178,7 @@ func readSQL(in io.Reader, args []string) (text []byte, name string, err error) 
 	return text, "the standard input", err
 }
 
-// isTerminal reports whether people read or write this.
+// isTerminal reports whether f is a terminal.
 func isTerminal(f any) bool {
 	file, ok := f.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/weirflow/weir/internal/sqlprint"
 	"github.com/weirflow/weir/sql/session"
 )
 
@@ -150,8 +151,8 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 			p.statements(ctx, "DESCRIBE "+arg)
 		}
 	case `\o`:
-		if !slices.Contains(session.Formats, arg) {
-			fmt.Fprintf(p.out, "%q is not an output format: use one of %s\n", arg, strings.Join(session.Formats, ", "))
+		if !slices.Contains(sqlprint.Formats, arg) {
+			fmt.Fprintf(p.out, "%q is not an output format: use one of %s\n", arg, strings.Join(sqlprint.Formats, ", "))
 			return false
 		}
 		p.format = arg
@@ -166,10 +167,8 @@ func (p *sqlPrompt) statements(ctx context.Context, text string) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	all, err := session.Parse(text)
-	for _, s := range all {
-		if err == nil {
-			err = p.session.Run(ctx, s, sqlOutput(p.out, p.format))
-		}
+	if err == nil {
+		err = p.session.RunScript(ctx, all, func() session.Output { return sqlOutput(p.out, p.format) })
 	}
 	p.names.known = nil
 	switch {

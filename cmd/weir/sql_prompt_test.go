@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weirflow/weir/internal/node/sqljob/local"
 	"github.com/weirflow/weir/sql/session"
 )
 
@@ -47,7 +48,7 @@ func TestSQLPrompt(t *testing.T) {
 		"select nothing;\r", "\\nope\r", "\\?\r", // mistakes end nothing
 		"create table t (a int); insert into t values (7); select a from t;\r",
 		"\\d\r", "\\d t\r", "\\q\r", "select 99;\r"}}
-	p := &sqlPrompt{session: &session.Session{Options: session.Options{Parallelism: 1}}, format: "table", out: &out, keys: keys,
+	p := &sqlPrompt{session: &session.Session{Options: session.Options{Runner: local.Runner{}, Parallelism: 1}}, format: "table", out: &out, keys: keys,
 		raw: func() (func(), error) { return func() {}, nil }, size: func() (int, int, error) { return 200, 50, nil }, history: history{path: filepath.Join(dir, "h", "history")}}
 	if err := p.run(t.Context()); err != nil {
 		t.Fatal(err)

@@ -3,49 +3,84 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
-	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/blackhole"
-	"github.com/weirflow/weir/connector/console"
-	"github.com/weirflow/weir/connector/datagen"
-	"github.com/weirflow/weir/connector/delta"
-	"github.com/weirflow/weir/connector/iceberg"
-	"github.com/weirflow/weir/connector/kafka"
-	"github.com/weirflow/weir/connector/mysql"
-	"github.com/weirflow/weir/connector/opensearch"
-	"github.com/weirflow/weir/connector/postgres"
-	"github.com/weirflow/weir/connector/redis"
-	"github.com/weirflow/weir/obs/display"
+	"github.com/weirflow/weir/internal/node/sqljob"
 	"github.com/weirflow/weir/sql/session"
 )
 
-// sqlDrivers are the connectors that tables of SQL may have besides files.
-func sqlDrivers() []connector.Driver {
-	return []connector.Driver{kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(), postgres.Driver(), postgres.ChangeDriver(),
-		mysql.Driver(), mysql.ChangeDriver(), redis.Driver(), opensearch.Driver(), datagen.Driver(), console.Driver(), blackhole.Driver()}
+// sqlSubmission holds the flags of weir sql that apply only to a job on a cluster.
+type sqlSubmission struct {
+	submission
+	cluster *cluster
+	submit  bool
+	flags   *pflag.FlagSet // those that require --submit
 }
 
-// submitSQL hands a text in as a job of a cluster, whose agents have the program: it is weir.
-func submitSQL(c *cluster, cmd *cobra.Command, o session.Options, text string) error {
-	job, notes, err := (&session.Session{Options: o}).Job(cmd.Context(), text)
+func addSQLSubmitFlags(cmd *cobra.Command) *sqlSubmission {
+	s := &sqlSubmission{flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+	cmd.Flags().BoolVar(&s.submit, "submit", false, "submit the INSERT INTO statement or statement set as a job on a cluster")
+	s.cluster = addClusterFlags(cmd)
+	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait until the job has ended, as weir sql always does without --submit")
+	s.flags.SortFlags = false
+	s.flags.BoolVar(&s.noWait, "no-wait", false, "do not wait until the job is running")
+	s.addPlacementFlags(s.flags)
+	s.addEnvFlags(s.flags)
+	s.schedule.add(s.flags)
+	cmd.Flags().AddFlagSet(s.flags)
+	return s
+}
+
+// check rejects flags that contradict each other, or that would have no effect.
+func (s *sqlSubmission) check(fs *pflag.FlagSet) (err error) {
+	s.flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed && !s.submit {
+			err = misuse("--%s applies only to a job on a cluster: add --submit", f.Name)
+		}
+	})
 	if err != nil {
 		return err
 	}
-	for _, what := range notes {
-		fmt.Fprintln(cmd.ErrOrStderr(), "weir: "+what)
+	return s.checkFlags(fs)
+}
+
+// run submits a script. The cluster compiles it, and the agents' own weir binary is its program.
+func (s *sqlSubmission) run(cmd *cobra.Command, o session.Options, script, source string) error {
+	spec, err := sqljob.Spec(script, o)
+	if err != nil {
+		return fmt.Errorf("%s: %w", source, err)
 	}
-	return c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
-		done, err := cl.Submit(ctx, job, false)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintln(cmd.OutOrStdout(), done.Job)
-		for _, what := range done.Notes {
-			fmt.Fprintf(cmd.ErrOrStderr(), "version %d: %s\n", done.Version, display.Line(what))
-		}
-		return waitUntilRuns(ctx, cl, cmd.ErrOrStderr(), done.Job, done.Version)
+	if s.schedule.cron != "" && (spec.From != "" || o.AllowDroppedState) {
+		return misuse("--schedule cannot be combined with --from or --allow-dropped-state: each run starts with empty state")
+	}
+	if err := s.completeSQL(&spec); err != nil {
+		return err
+	}
+	s.dry = o.DryRun
+	return s.cluster.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
+		return s.send(ctx, s.cluster, cl, cmd)
 	})(cmd, nil)
+}
+
+// completeSQL makes spec, with the settings of the flags, the job to submit.
+func (s *sqlSubmission) completeSQL(spec *api.JobSpec) error {
+	s.spec.Parallelism, s.memory = max(spec.Parallelism, 1), "0"
+	if err := s.complete(spec.Args, spec.Parallelism > 0); err != nil {
+		return err
+	}
+	flags := s.spec
+	for name := range flags.Env {
+		delete(spec.Secrets, name) // --env sets a variable that is not a secret
+	}
+	maps.Copy(spec.Env, flags.Env)
+	maps.Copy(spec.Secrets, flags.Secrets)
+	spec.Parallelism, spec.Autoscale = flags.Parallelism, flags.Autoscale
+	spec.SlotsPerExecutor, spec.CPUs, spec.Zone, spec.Spread = flags.SlotsPerExecutor, flags.CPUs, flags.Zone, flags.Spread
+	s.spec = *spec
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
@@ -74,20 +75,15 @@ With --autoscale 1..8 the cluster measures the job and gives it the parallelism 
 	fs.SortFlags = false
 	fs.StringVar(&s.spec.Name, "job", "", "`NAME` of the job (default: the program's name)")
 	fs.IntVar(&s.spec.Parallelism, "parallelism", 1, "run `N` parallel tasks for each operator chain")
-	fs.StringVar(&s.autoscale, "autoscale", "", "let the autoscaler choose the parallelism: "+strings.Replace(autoscaleForm, "MIN..MAX", "`MIN..MAX`", 1))
 	fs.StringVar(&s.spec.State, "state", "", "`DIR` or URL for checkpoints, which must be the same on all agents")
-	fs.Func(intervalFlag, "commit sink output and, with --state, take a checkpoint every `DURATION` (default 1s)", s.setInterval)
+	fs.Func(intervalFlag, intervalUsage, s.setInterval)
 	addAlias(fs, intervalFlag, olderIntervalFlag)
 	fs.StringVar(&s.spec.From, "from", "", "start from the savepoint at `DIR` or URL, if the job has no checkpoint of its own")
 	fs.BoolVar(&s.spec.Fresh, "fresh", false, "discard the job's checkpoints and start with empty state")
-	fs.IntVar(&s.spec.SlotsPerExecutor, "slots-per-executor", 0, "use at most `N` slots per executor; 0 is no limit")
 	fs.StringVar(&s.memory, "memory", "0", "memory limit (`SIZE`) per executor, such as 512MiB; 0 is no limit")
-	fs.IntVar(&s.spec.CPUs, "cpus", 0, "limit each executor to `N` CPUs; 0 is no limit")
-	fs.StringVar(&s.spec.Zone, "zone", "", "run only in this `ZONE`")
-	fs.StringVar(&s.spec.Spread, "spread", "", "placement `POLICY` for executors: spread, pack or zone")
+	s.addPlacementFlags(fs)
 	fs.BoolFunc(droppedState, "restore even if the checkpoint has state that no operator of the program uses; that state is dropped", s.engineFlag(droppedState))
-	fs.StringArrayVar(&s.env, "env", nil, "set an environment variable of the program, as `NAME=VALUE`; can be repeated")
-	fs.StringArrayVar(&s.secrets, "secret", nil, "set an environment variable to a secret stored on the agents, as `NAME=SECRET`; can be repeated")
+	s.addEnvFlags(fs)
 	s.schedule.add(fs)
 	fs.BoolVar(&s.dry, "dry-run", false, "validate the program and report what would happen, without changing the job")
 	fs.BoolVar(&s.spec.Unchecked, "unchecked", false, "skip validation, for a program that cannot run twice on the same host")
@@ -99,15 +95,34 @@ With --autoscale 1..8 the cluster measures the job and gives it the parallelism 
 	return cmd
 }
 
+// addPlacementFlags adds the flags that say where a job runs, and on how many slots.
+func (s *submission) addPlacementFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&s.autoscale, "autoscale", "", "let the autoscaler choose the parallelism: "+strings.Replace(autoscaleForm, "MIN..MAX", "`MIN..MAX`", 1))
+	fs.IntVar(&s.spec.SlotsPerExecutor, "slots-per-executor", 0, "use at most `N` slots per executor; 0 is no limit")
+	fs.IntVar(&s.spec.CPUs, "cpus", 0, "limit each executor to `N` CPUs; 0 is no limit")
+	fs.StringVar(&s.spec.Zone, "zone", "", "run only in this `ZONE`")
+	fs.StringVar(&s.spec.Spread, "spread", "", "placement `POLICY` for executors: spread, pack or zone")
+}
+
+func (s *submission) addEnvFlags(fs *pflag.FlagSet) {
+	fs.StringArrayVar(&s.env, "env", nil, "set an environment variable of the program, as `NAME=VALUE`; can be repeated")
+	fs.StringArrayVar(&s.secrets, "secret", nil, "set an environment variable to a secret stored on the agents, as `NAME=SECRET`; can be repeated")
+}
+
+// checkFlags rejects flags that contradict each other.
+func (s *submission) checkFlags(fs *pflag.FlagSet) error {
+	if s.wait && s.noWait {
+		return misuse("--wait and --no-wait cannot be combined")
+	}
+	return s.schedule.check(fs)
+}
+
 func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd *cobra.Command, args []string) error {
 	target, own, err := program(cmd, args)
 	if err != nil {
 		return err
 	}
-	if s.wait && s.noWait {
-		return misuse("--wait and --no-wait cannot be combined")
-	}
-	if err := s.schedule.check(cmd.Flags()); err != nil {
+	if err := s.checkFlags(cmd.Flags()); err != nil {
 		return err
 	}
 	if err := s.complete(own, cmd.Flags().Changed("parallelism")); err != nil {
@@ -146,6 +161,11 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 		}
 	}
 	b.release()
+	return s.send(ctx, c, cl, cmd)
+}
+
+// send submits or schedules the job, whose program the cluster has, and waits as the flags say.
+func (s *submission) send(ctx context.Context, c *cluster, cl *client.Client, cmd *cobra.Command) error {
 	if s.schedule.cron != "" {
 		return s.schedule.set(ctx, c, cl, cmd, s.spec, s.dry)
 	}
@@ -163,7 +183,10 @@ func (s *submission) run(ctx context.Context, c *cluster, cl *client.Client, cmd
 			fmt.Fprintf(cmd.ErrOrStderr(), "version %d: %s\n", done.Version, display.Line(n))
 		}
 	}
+	_, isSQL := s.spec.SQL()
 	switch {
+	case isSQL && done.Finished:
+		return fmt.Errorf("job %q finished in an earlier run, so it processes no input: use --fresh to run it again from the start", done.Job)
 	case s.dry || s.noWait:
 		return nil
 	case s.wait:

@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"strconv"
+	"time"
 
 	"github.com/weirflow/weir/sdk/run"
 )
@@ -22,13 +23,22 @@ func (s *submission) engineFlag(name string) func(string) error {
 // setInterval passes the checkpoint interval to the program in its environment, under both names, because the
 // program may have been built with an older release.
 func (s *submission) setInterval(value string) error {
-	engine := flag.NewFlagSet("", flag.ContinueOnError)
-	if err := new(run.Flags).Register(engine, nil); err != nil {
-		return err
-	}
-	if err := engine.Set(intervalFlag, value); err != nil {
+	if _, err := parseInterval(value); err != nil {
 		return err
 	}
 	s.env = append(s.env, run.EnvName(intervalFlag)+"="+value, run.EnvName(olderIntervalFlag)+"="+value)
 	return nil
+}
+
+const intervalUsage = "commit sink output and, with --state, take a checkpoint every `DURATION` (default 1s)"
+
+// parseInterval parses a checkpoint interval as the engine's own flag does.
+func parseInterval(value string) (time.Duration, error) {
+	var flags run.Flags
+	engine := flag.NewFlagSet("", flag.ContinueOnError)
+	if err := flags.Register(engine, nil); err != nil {
+		return 0, err
+	}
+	err := engine.Set(intervalFlag, value)
+	return flags.Options.Epoch, err
 }

@@ -16,7 +16,7 @@ var layers = [][]string{
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/extsort"},
 	{"operator", "internal/queryable", "internal/sortop"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
-	{"internal/node"},
+	{"internal/node", "internal/sqlprint"},
 	{"agent"},
 	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/localcluster", "internal/testkit"},
 	{"cmd", "examples", "bench", "docs", "internal/systemtest", "scripts/release"},
@@ -24,10 +24,31 @@ var layers = [][]string{
 
 // neighbours are the imports along one line that are allowed after all.
 var neighbours = map[[2]string]string{
-	{"internal/sortop", "operator"}:  "the sort operators that SQL and the SDK share are not public API",
-	{"cmd", "bench"}:                 "`weir bench` runs the cases of bench and compares them with their floors",
-	{"flow", "internal/base/octets"}: "flow/jsonvalue reads numbers as connector/file does",
+	{"sql", "connector"}:                   "tables are read and written through connectors",
+	{"sql", "scheduler"}:                   "the options of a job include the scheduler's listener",
+	{"internal/node", "internal/sqlprint"}: "the web UI formats rows as the terminal does",
+	{"internal/sortop", "operator"}:        "the sort operators that SQL and the SDK share are not public API",
+	{"cmd", "bench"}:                       "`weir bench` runs the cases of bench and compares them with their floors",
+	{"flow", "internal/base/octets"}:       "flow/jsonvalue reads numbers as connector/file does",
 }
+
+// sqlLayers orders the packages of sql/ as layers does the members: a package may import only those of lower lines.
+// Its subpackages may import each other. Tests may import any package of sql/.
+var sqlLayers = [][]string{
+	{"sql/internal/parse", "sql/internal/rowenc", "sql/internal/teststore", "sql/session/host", "sql/session/rowjson"},
+	{"sql/internal/sortkey", "sql/internal/function"},
+	{"sql/internal/logical", "sql/internal/ordered"},
+	{"sql/internal/eval"},
+	{"sql/internal/bind"},
+	{"sql/internal/optimize"},
+	{"sql/internal/physical"},
+	{"sql/internal/legacy"},
+	{"sql/internal/compile", "sql/internal/evolve", "sql/internal/exec"},
+	{"sql/session"},
+}
+
+// inTests is what the tests of a folder may import in addition.
+var inTests = map[string][]string{"sql/session": {"internal/node", "internal/sqlprint"}} // a runner and a printer
 
 // forTests are the members that any test file may import: they exist for that.
 var forTests = []string{"internal/testkit", "internal/localcluster", "bench/text"}
@@ -43,8 +64,10 @@ var only = map[string][]string{
 }
 
 // memberOf finds the member that dir belongs to and its layer, from 1.
-func memberOf(dir string) (member string, layer int) {
-	for i, line := range layers {
+func memberOf(dir string) (member string, layer int) { return memberIn(layers, dir) }
+
+func memberIn(lines [][]string, dir string) (member string, layer int) {
+	for i, line := range lines {
 		for _, m := range line {
 			if within(dir, m) && len(m) > len(member) {
 				member, layer = m, i+1
@@ -94,6 +117,10 @@ func refuse(f *File, from string, layer int, dir string) string {
 		return ""
 	case f.external() && slices.Contains(asUser[from], to):
 		return ""
+	case f.Test && slices.Contains(inTests[f.Dir()], to):
+		return ""
+	case from == "sql" && to == "sql" && !f.Test:
+		return refuseInSQL(f.Dir(), dir)
 	case toLayer == 0:
 		return "that folder is in no layer; add it to the table in internal/lint/layers.go"
 	case to == from || neighbours[[2]string{from, to}] != "":
@@ -107,6 +134,19 @@ func refuse(f *File, from string, layer int, dir string) string {
 	}
 	if allowed, ok := only[from]; ok && !slices.Contains(allowed, to) {
 		return fmt.Sprintf("%s may import %s only", from, strings.Join(allowed, ", "))
+	}
+	return ""
+}
+
+// refuseInSQL says why one package of sql/ must not import another, or returns "".
+func refuseInSQL(fromDir, toDir string) string {
+	from, fromLayer := memberIn(sqlLayers, fromDir)
+	to, toLayer := memberIn(sqlLayers, toDir)
+	switch {
+	case fromLayer == 0 || toLayer == 0:
+		return "both packages must be listed in sqlLayers in internal/lint/layers.go"
+	case from != to && toLayer >= fromLayer:
+		return fmt.Sprintf("%s is not below %s in sqlLayers; move what both need to a lower package", to, from)
 	}
 	return ""
 }

@@ -12,8 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weirflow/weir/internal/node"
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/session/host"
 )
 
 // usual is the memory for what queries keep where nobody says how much there is.
@@ -21,10 +22,10 @@ const usual = 1 << 30
 
 // budget says where what a query keeps is, and what of it may be in memory: all where its input has an end and is small beside that, and otherwise on disk, with a
 // cache before it. That costs up to a third more time.
-func (n *Session) budget(steps logical.Node) (s node.State, restore func()) {
+func (n *Session) budget(steps logical.Node) (s host.State, restore func()) {
 	process := n.processMemory()
-	restore = node.LimitMemory(process) // which also has garbage collected less often while there is room
-	s.Memory, s.Backend = node.StateMemory(process), node.Memory
+	restore = n.runner().LimitMemory(process) // which also has garbage collected less often while there is room
+	s.Memory, s.Backend = n.runner().StateMemory(process), host.Memory
 	if files := logical.Sum(steps, func(t logical.Table) int64 {
 		p := logical.ProviderOf(t)
 		if p.Properties().Unbounded {
@@ -32,14 +33,14 @@ func (n *Session) budget(steps logical.Node) (s node.State, restore func()) {
 		}
 		return p.Statistics().Bytes
 	}); files > s.Memory/4 || n.testing.disk {
-		s.Backend = node.LSM
+		s.Backend = host.LSM
 	}
 	return s, restore
 }
 
 // roomIn is the memory of a step that divides its rows itself, in place of keeping them as state on disk; 0 where all is in memory.
-func (n *Session) roomIn(s node.State) int64 {
-	if s.Backend == node.Memory {
+func (n *Session) roomIn(s host.State) int64 {
+	if s.Backend == host.Memory {
 		return 0
 	}
 	return cmp.Or(n.testing.parts, s.Memory)
@@ -55,10 +56,10 @@ func (n *Session) processMemory() int64 {
 
 // run runs a job. One that keeps more in memory than there is room for is ended with a message: else the system would end the process. That may be what is computed
 // of small files, or of none.
-func (n *Session) run(ctx context.Context, e *node.Embedded) error {
+func (n *Session) run(ctx context.Context, p *graph.Plan, o host.Options) error {
 	room := max(n.Memory, machineMemory()/4*3)
-	if n.room > 0 {
-		room = n.room
+	if n.HeapLimit > 0 {
+		room = n.HeapLimit
 	}
 	full := fmt.Errorf("what is kept in memory takes more than %d MB, for which there is no room: leave out rows before they are grouped, joined or sorted, or read them from files, "+
 		"as what is kept of large ones goes to disk", room>>20)
@@ -82,7 +83,7 @@ func (n *Session) run(ctx context.Context, e *node.Embedded) error {
 			}
 		}
 	})
-	err := e.Run(ctx)
+	err := n.runner().Run(ctx, p, o)
 	close(ended)
 	watching.Wait()
 	if err != nil && errors.Is(context.Cause(ctx), full) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,76 +11,50 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/sql/session/rowjson"
 	"github.com/weirflow/weir/table"
 )
 
-// insert runs a job that writes the rows of a query to a table.
-func (n *Session) insert(ctx context.Context, s *parse.Insert) error {
-	job, o := node.NewRun("insert"), n.testing.node
-	if n.State != "" {
-		job, o.State.Location = n.jobOf(s), n.State
-	}
-	o.Job = job
-	w, err := n.writing(ctx, s, o)
-	if err != nil {
-		return err
-	}
-	if n.State != "" {
-		at, err := node.CheckResume(ctx, w.plan, w.options)
-		if err != nil {
-			return err
-		}
-		if at.Finished {
-			n.say("INSERT INTO %s has come to its end in an earlier run: give another --state to run it again", strings.Join(s.Table, "."))
-			return nil
-		}
-	}
-	for _, what := range w.notes {
-		n.say("%s", what)
-	}
-	budget, restore := n.budget(w.steps)
+// Job is a compiled INSERT or statement set.
+type Job struct {
+	Plan    *graph.Plan
+	Options host.Options
+	// Notes are warnings to show before the job starts.
+	Notes []string
+
+	defaultName string
+	steps       logical.Node
+	keeping     *keeping // nil without checkpoints
+}
+
+// Wait waits until the job's plan has been stored.
+func (j *Job) Wait() { j.keeping.wait() }
+
+// runJob runs a job in this process.
+func (n *Session) runJob(ctx context.Context, job *Job) error {
+	budget, restore := n.budget(job.steps)
 	defer restore()
-	if w.options.State.Memory = budget.Memory; n.State == "" {
-		w.options.State.Backend = budget.Backend
+	o := job.Options
+	if o.State.Memory = budget.Memory; o.State.Location == "" {
+		o.State.Backend = budget.Backend
 	}
-	e, err := node.NewEmbedded(w.plan, w.options)
-	if err != nil {
-		return err
-	}
-	defer w.keeping.wait()
-	return inQuery(n.run(ctx, e))
+	defer job.Wait()
+	return inQuery(n.run(ctx, job.Plan, o))
 }
 
-// jobOf names the job of an INSERT by its table, and by how many there were before in the same text.
-func (n *Session) jobOf(s *parse.Insert) flow.JobID {
-	name := strings.Join(s.Table, ".")
-	if n.wrote == nil {
-		n.wrote = map[string]int{}
+// prepare compiles the job of an INSERT or a statement set, and reconciles it with the job's checkpoints.
+func (n *Session) prepare(ctx context.Context, inserts []*parse.Insert, o host.Options) (*Job, error) {
+	s := inserts[0]
+	if len(inserts) > 1 {
+		return nil, parse.Errorf(inserts[1].Place, "", "a job has only one INSERT")
 	}
-	if n.wrote[name]++; n.wrote[name] > 1 {
-		return flow.JobID(fmt.Sprintf("insert-into-%s-%d", name, n.wrote[name]))
-	}
-	return flow.JobID("insert-into-" + name)
-}
-
-// writing is the job of an INSERT.
-type writing struct {
-	steps   logical.Node
-	plan    *graph.Plan
-	options node.Options
-	notes   []string // that people should know before it begins
-	keeping *keeping // of its plan; nil where it keeps none
-}
-
-// writing plans the job of an INSERT, which goes on with the plan that it has kept if its text is the same.
-func (n *Session) writing(ctx context.Context, s *parse.Insert, o node.Options) (*writing, error) {
 	name := strings.Join(s.Table, ".")
 	t := n.tables[name]
 	if t == nil {
@@ -102,7 +75,7 @@ func (n *Session) writing(ctx context.Context, s *parse.Insert, o node.Options) 
 	if err != nil {
 		return nil, err
 	}
-	w := &writing{options: o}
+	w := &Job{Options: o, defaultName: defaultJobName(inserts)}
 	steps, streams, err := n.follow(ctx, n.text(s), optimize.Streaming(optimize.Optimize(steps)), w)
 	if err != nil {
 		return nil, err
@@ -115,9 +88,9 @@ func (n *Session) writing(ctx context.Context, s *parse.Insert, o node.Options) 
 	if err != nil {
 		return nil, err
 	}
-	w.notes = append(w.notes, streams.Growing...)
+	w.Notes = append(w.Notes, streams.Growing...)
 	w.steps = steps
-	w.plan, err = n.planned(g)
+	w.Plan, err = n.planned(g)
 	return w, err
 }
 
@@ -185,7 +158,7 @@ func (n *Session) target(s *parse.Insert, t *parse.CreateTable, steps logical.No
 	if f := own["format"]; f != "json" && f != "" {
 		return nil, parse.Errorf(s.Place, name, "has the format %q, which its connector cannot write", f).Instead("write format = 'json' for the table")
 	}
-	o := objectsOf(columns)
+	o := rowjson.New(columns)
 	if driver.Write == nil {
 		return nil, parse.Errorf(s.Place, name, "has the connector %s, which can only be read", driver.Name)
 	}
@@ -196,14 +169,14 @@ func (n *Session) target(s *parse.Insert, t *parse.CreateTable, steps logical.No
 	if err != nil {
 		return nil, placed(t, err)
 	}
-	of := objectsOf(keys)
+	of := rowjson.New(keys)
 	to := exec.Records(sink, func(c *table.Chunk, row int) (m connector.Message, err error) {
 		if key != nil {
 			part := table.Chunk{Rows: c.Rows}
 			for _, i := range key {
 				part.Columns = append(part.Columns, c.Columns[i])
 			}
-			if m.Key, err = of.append(nil, &part, row); err != nil {
+			if m.Key, err = of.Append(nil, &part, row); err != nil {
 				return m, err
 			}
 		}
@@ -212,7 +185,7 @@ func (n *Session) target(s *parse.Insert, t *parse.CreateTable, steps logical.No
 				return m, nil
 			}
 		}
-		m.Value, err = o.append(nil, c, row)
+		m.Value, err = o.Append(nil, c, row)
 		return m, err
 	})
 	if changes && key != nil {
@@ -232,8 +205,8 @@ func toFiles(s *parse.Insert, path, format string, columns []table.Column) (exec
 	}
 	switch format {
 	case "json":
-		o := objectsOf(columns)
-		return exec.Records(file.JSONLinesSink[json.RawMessage](path), func(c *table.Chunk, row int) (json.RawMessage, error) { return o.append(nil, c, row) }), nil
+		o := rowjson.New(columns)
+		return exec.Records(file.JSONLinesSink[json.RawMessage](path), func(c *table.Chunk, row int) (json.RawMessage, error) { return o.Append(nil, c, row) }), nil
 	case "csv", "parquet":
 		return appended(file.RowSink(path, format, columns), columns), nil
 	}

@@ -1,72 +1,41 @@
-// Package query runs SQL in this process: it joins the planner, the connectors, which know of no SQL, and a node.
-//
-// A query over files ends, and its job keeps nothing: if it fails, so does the query. What INSERT does is a job as others are: with a place for its
-// state it goes on from its newest epoch.
 package session
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )
-
-// Options configure a run; the zero value works.
-type Options struct {
-	// Parallelism is the number of subtasks. Default: the number of CPUs that the process may use.
-	Parallelism int
-	// Memory is how many bytes the process may take. What queries keep goes to disk beyond a part of that. Default: half of what there is, and no limit for all else.
-	Memory int64
-	// State is a directory, or the URL of a bucket, where the jobs of INSERT keep their checkpoints: the same statement goes on from there. Default: they keep
-	// none.
-	State string
-	// Drivers are the connectors that tables may have besides files.
-	Drivers []connector.Driver
-	// Given and Functions are the tables and functions of a program, by their names.
-	Given     map[string]logical.Table
-	Functions map[string]*logical.Function
-	// Say, where set, is told what people should know of a statement beside its rows.
-	Say func(text string)
-}
-
-// Output takes what a statement gives: first the columns, and then the rows, of which all of a chunk are meant. Calls come one after the other.
-type Output interface {
-	Begin(columns []table.Column) error
-	Rows(c *table.Chunk) error
-	End() error
-}
 
 // Session runs statements one after the other. Later ones know the tables and views of those before.
 type Session struct {
 	Options
-	views  map[string]*parse.CreateView
-	tables map[string]*parse.CreateTable
-	wrote  map[string]int   // how many INSERTs there were, by table
-	memory map[string]*kept // that have no connector
-	// secrets are the variables that options name, where a text is for another host: see Job. Otherwise it is nil.
-	secrets     map[string]string
+	views       map[string]*parse.CreateView
+	tables      map[string]*parse.CreateTable
+	memory      map[string]*kept // that have no connector
 	substituted substituted
-	// room is how many bytes what is kept in memory may take; 0: most of the machine's.
-	room int64
+
+	initial  *Options       // before the first SET
+	script   *script        // nil outside RunScript
+	jobs     map[string]int // the number of jobs that have ended, by name
+	restored string         // the savepoint that the last job started from
 
 	testing struct {
 		plain   bool // run plans as they are written
 		disk    bool // keep on disk what queries keep
 		endless bool // take all files for such as may always get more rows
 		live    bool // and tables of connectors
-		node    node.Options
+		node    host.Options
 		held    int64 // for the sides of joins that are run ahead
 		parts   int64 // the room of steps that divide their rows
 	}
@@ -122,7 +91,13 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		if k := n.memory[strings.Join(s.Table, ".")]; k != nil {
 			return n.add(ctx, s, k)
 		}
-		return n.insert(ctx, s)
+		return n.insert(ctx, []*parse.Insert{s})
+	case *parse.StatementSet:
+		return n.insert(ctx, s.Inserts)
+	case *parse.Set:
+		return n.set(s, to)
+	case *parse.Reset:
+		return n.reset(s)
 	case *parse.Change:
 		return n.change(ctx, s)
 	case *parse.Drop:
@@ -238,14 +213,8 @@ func (n *Session) rows(ctx context.Context, steps logical.Node, to Output) error
 	if err != nil {
 		return err
 	}
-	if l, ok := to.(interface{ Live() }); ok && stream.Unbounded {
-		l.Live()
-	}
-	if s, ok := to.(changer); ok && stream.Retracting {
-		defer s.Changing(order)()
-	} else if stream.Retracting {
-		to = changed{to}
-	}
+	to, end := announce(to, stream.Unbounded, stream.Retracting, order)
+	defer end()
 	if !stream.Unbounded && !n.testing.plain && !n.testing.disk {
 		if steps, err = n.staged(ctx, steps); err != nil {
 			return err
@@ -257,7 +226,7 @@ func (n *Session) rows(ctx context.Context, steps logical.Node, to Output) error
 // runPlan runs a plan as it is, in one job.
 func (n *Session) runPlan(ctx context.Context, steps logical.Node, endless bool, to Output) (err error) {
 	result := exec.ResultOf(steps, to.Rows)
-	o := node.Options{Job: node.NewRun("sql")}
+	o := host.Options{Job: host.NewRun("sql")}
 	var restore func()
 	o.State, restore = n.budget(steps)
 	defer restore()
@@ -270,14 +239,14 @@ func (n *Session) runPlan(ctx context.Context, steps logical.Node, endless bool,
 	if err != nil {
 		return err
 	}
-	e, err := n.job(g, o)
+	p, err := n.planned(g)
 	if err != nil {
 		return err
 	}
 	if err := to.Begin(steps.Columns()); err != nil {
 		return err
 	}
-	if err := n.run(ctx, e); err != nil && !errors.Is(err, exec.ErrEnough) {
+	if err := n.run(ctx, p, o); err != nil && !errors.Is(err, exec.ErrEnough) {
 		return inQuery(err)
 	}
 	return errors.Join(result.Finish(), to.End())
@@ -295,23 +264,6 @@ func streamOf(n logical.Node) (s logical.Properties, err error) {
 		return s, parse.Errorf(some.Place, "limit", "takes the first rows that come, and these may be taken back: %s", what).Instead("write ORDER BY before it")
 	}
 	return s, nil
-}
-
-// job makes a job of a graph.
-func (n *Session) job(g *graph.Graph, o node.Options) (*node.Embedded, error) {
-	p, err := n.planned(g)
-	if err != nil {
-		return nil, err
-	}
-	return node.NewEmbedded(p, o)
-}
-
-func (n *Session) planned(g *graph.Graph) (*graph.Plan, error) {
-	parallelism := n.Parallelism
-	if parallelism == 0 {
-		parallelism = runtime.GOMAXPROCS(0)
-	}
-	return node.Build(g, graph.PlanOptions{Parallelism: parallelism, Chaining: true})
 }
 
 // inQuery is the part of a job's failure that is about the text of its query, and not about its tasks.

@@ -153,7 +153,7 @@ func TestStopped(t *testing.T) {
 // TestRoom refuses what is more than there is memory for.
 func TestRoom(t *testing.T) {
 	var s Session
-	s.room = 32 << 20
+	s.HeapLimit = 32 << 20
 	if _, err := s.ask(t, "select n, count(*) from generate_series(1, 100000000) n group by n"); err == nil || !strings.Contains(err.Error(), "takes more than 32 MB") {
 		t.Error(err)
 	}

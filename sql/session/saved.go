@@ -42,16 +42,16 @@ func planKey(job flow.JobID) string { return "sql/" + url.PathEscape(string(job)
 
 // follow has a job go on with the plan that it has kept, if that was made of the same text, and otherwise with what the two have in common. The plan is kept
 // with the first epoch that the job commits.
-func (n *Session) follow(ctx context.Context, text string, steps logical.Node, w *writing) (logical.Node, *logical.Analysis, error) {
+func (n *Session) follow(ctx context.Context, text string, steps logical.Node, w *Job) (logical.Node, *logical.Analysis, error) {
 	streams, err := logical.Analyze(steps)
-	if err != nil || w.options.State.Location == "" {
+	if err != nil || w.Options.State.Location == "" {
 		return steps, streams, err
 	}
-	st, err := store.Open(ctx, w.options.State.Location)
+	st, err := store.Open(ctx, w.Options.State.Location)
 	if err != nil {
 		return nil, nil, err
 	}
-	key := planKey(w.options.Job)
+	key := planKey(w.Options.Job)
 	last, err := savedPlan(ctx, st, key)
 	if err = errors.Join(err, st.Close()); err != nil {
 		return nil, nil, err
@@ -71,22 +71,22 @@ func (n *Session) follow(ctx context.Context, text string, steps logical.Node, w
 			return nil, nil, err
 		}
 		for _, what := range anew {
-			w.notes = append(w.notes, what+" begins anew: the text has changed there")
+			w.Notes = append(w.Notes, what+" begins anew: the text has changed there")
 		}
 	}
-	w.options.State.AllowDropped = true // what nobody keeps any more has a name that nobody else takes
+	w.Options.State.AllowDropped = true // what nobody keeps any more has a name that nobody else takes
 	data, err := legacy.Save(streams, text, steps)
 	if err != nil {
 		return steps, streams, nil //nolint:nilerr // a plan with such a step is made anew
 	}
-	location := w.options.State.Location
+	location := w.Options.State.Location
 	w.keeping = &keeping{
 		put: func(ctx context.Context) error { return keep(ctx, location, key, data) },
 		failed: func(err error) {
 			n.say("the job's plan could not be kept beside its checkpoints, which is tried again with each: %v", err)
 		},
 	}
-	w.options.Listener = scheduler.Listener{Committed: func(flow.Barrier) { w.keeping.begin(ctx) }}.And(w.options.Listener)
+	w.Options.Listener = scheduler.Listener{Committed: func(flow.Barrier) { w.keeping.begin(ctx) }}.And(w.Options.Listener)
 	return steps, streams, nil
 }
 

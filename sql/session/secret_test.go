@@ -1,7 +1,7 @@
 package session
 
 import (
-	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,12 +19,12 @@ func TestVariables(t *testing.T) {
 	}}
 	const text = "CREATE TABLE out (n int) WITH (connector = 'locked', login = 'ada:${TEST_SQL_PASSWORD}'); INSERT INTO out SELECT 1"
 	o := Options{Parallelism: 1, Drivers: []connector.Driver{d}}
-	job, _, err := (&Session{Options: o}).Job(t.Context(), text)
+	job, err := (&Session{Options: o}).DescribeJob(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := map[string]string{"TEST_SQL_PASSWORD": "TEST_SQL_PASSWORD"}; !maps.Equal(job.Secrets, want) || login != "ada:TEST_SQL_PASSWORD" {
-		t.Errorf("the job has the secrets %v, and its table %q", job.Secrets, login)
+	if !slices.Equal(job.Variables, []string{"TEST_SQL_PASSWORD"}) || login != "" {
+		t.Errorf("the job has the secrets %v, and its table %q", job.Variables, login)
 	}
 	if err := run(t.Context(), t, text, &Session{Options: o}); err == nil || !strings.Contains(err.Error(), "names the variable TEST_SQL_PASSWORD, which is not set") {
 		t.Errorf("without the variable: %v", err)

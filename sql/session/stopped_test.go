@@ -10,14 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/node"
+	"github.com/weirflow/weir/internal/node/sqljob/local"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/scheduler"
+	"github.com/weirflow/weir/sql/session/host"
 )
 
 // endless is a source that says so, and ends all the same, for a test to do so.
@@ -45,10 +46,10 @@ func stoppable(t *testing.T) (definitions, files string, drivers []connector.Dri
 }
 
 // stop runs the job of a text, and stops it in its middle, as people do on a cluster; or not, if at is nil.
-func stop(t *testing.T, text string, drivers []connector.Driver, state node.State, at func()) {
+func stop(t *testing.T, text string, drivers []connector.Driver, state host.State, at func()) {
 	t.Helper()
 	s := &Session{Options: Options{Parallelism: 2, Drivers: drivers}}
-	o := node.Options{Interval: time.Millisecond, BatchSize: 4, State: state}
+	o := host.Options{Interval: time.Millisecond, BatchSize: 4, State: state}
 	var e *node.Embedded
 	epochs := 0
 	o.Listener.Committed = func(flow.Barrier) {
@@ -57,17 +58,17 @@ func stop(t *testing.T, text string, drivers []connector.Driver, state node.Stat
 			at()
 		}
 	}
-	w, err := s.only(t.Context(), text, o)
+	w, err := s.PrepareJob(t.Context(), text, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e, err = node.NewEmbedded(w.plan, w.options); err != nil {
+	if e, err = node.NewEmbedded(w.Plan, local.NodeOptions(w.Options)); err != nil {
 		t.Fatal(err)
 	}
 	if err := e.Run(t.Context()); (at != nil) != errors.Is(err, scheduler.ErrStopped) || at == nil && err != nil {
 		t.Fatal(err)
 	}
-	w.keeping.wait()
+	w.Wait()
 }
 
 // TestStoppedStream stops a job whose stream waits for a table of which a part was read. What was read of the stream is joined with all of the table.
@@ -78,7 +79,7 @@ func TestStoppedStream(t *testing.T) {
 	sink := connector.Driver{Name: "kept", Write: func(*connector.Definition) (operator.Sink[connector.Message], error) { return written, nil }}
 	resting.Store(true)
 	defer resting.Store(false)
-	stop(t, definitions+"CREATE TABLE out (a bigint, b bigint) WITH (connector = 'kept'); INSERT INTO out "+query, append(drivers, sink), node.State{Location: t.TempDir()},
+	stop(t, definitions+"CREATE TABLE out (a bigint, b bigint) WITH (connector = 'kept'); INSERT INTO out "+query, append(drivers, sink), host.State{Location: t.TempDir()},
 		func() { time.AfterFunc(20*time.Millisecond, func() { resting.Store(false) }) })
 	want := linesOf(t, files+query, Session{})
 	got := written.Results()
@@ -111,7 +112,7 @@ func TestStoppedTables(t *testing.T) {
 			text := definitions + "CREATE TABLE out (a bigint, b bigint) WITH (connector = 'kept'); INSERT INTO out " + query
 			dir := t.TempDir()
 			resting.Store(true)
-			stop(t, text, all, node.State{Location: dir + "/first"}, func() {})
+			stop(t, text, all, host.State{Location: dir + "/first"}, func() {})
 			if n := len(written.Results()); n > 0 {
 				t.Errorf("%d rows were written of a part", n)
 			}
@@ -129,7 +130,7 @@ func TestStoppedTables(t *testing.T) {
 				t.Fatal(err)
 			}
 			resting.Store(false)
-			stop(t, text, all, node.State{Location: dir + "/second", From: dir + "/first/saved"}, nil)
+			stop(t, text, all, host.State{Location: dir + "/second", From: dir + "/first/saved"}, nil)
 			var got []string
 			for _, m := range written.Results() {
 				got = append(got, string(m.Value))
@@ -194,13 +195,4 @@ func TestPlanIsKeptApart(t *testing.T) {
 			t.Errorf("it has said %q", told)
 		}
 	})
-}
-
-// TestStateOnDisk has a job on a cluster keep its state on disk, whether anything outlives it or not.
-func TestStateOnDisk(t *testing.T) {
-	for _, job := range []api.JobSpec{{}, {State: "s3://bucket/weir"}, {Memory: 1 << 30}} {
-		if s := stateOf(&job); s.Backend != node.LSM || s.Location != job.State || job.Memory > 0 && (s.Memory == 0 || s.Memory >= job.Memory) {
-			t.Errorf("%+v", s)
-		}
-	}
 }

@@ -1,4 +1,5 @@
-package session
+// Package sqlprint formats the results of SQL statements for terminals, files and the web UI.
+package sqlprint
 
 import (
 	"bufio"
@@ -7,15 +8,17 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/sql/session/rowjson"
 	"github.com/weirflow/weir/table"
 )
 
-// Formats are those of [Print].
+// Formats lists the formats of [Print].
 var Formats = []string{"table", "json", "csv"}
 
-// Print writes rows for people ("table"), as a JSON object in each line ("json"), or as CSV, in which an empty text is in quotes and NULL
-// is not.
-func Print(w io.Writer, format string) Output {
+// Print returns an output that writes rows as an aligned table, as JSON Lines, or as CSV. In CSV, NULL is an empty field
+// and an empty string is quoted.
+func Print(w io.Writer, format string) host.Output {
 	p := printer{w: bufio.NewWriter(w)}
 	switch format {
 	case "json":
@@ -40,18 +43,18 @@ func (p *printer) End() error { return p.w.Flush() }
 
 type jsonPrinter struct {
 	printer
-	objects objects
+	encoder *rowjson.Encoder
 	row     []byte
 }
 
 func (p *jsonPrinter) Begin(columns []table.Column) error {
-	p.objects = objectsOf(columns)
+	p.encoder = rowjson.New(columns)
 	return p.printer.Begin(columns)
 }
 
 func (p *jsonPrinter) Rows(c *table.Chunk) (err error) {
 	for i := range c.Rows {
-		if p.row, err = p.objects.append(p.row[:0], c, i); err != nil {
+		if p.row, err = p.encoder.Append(p.row[:0], c, i); err != nil {
 			return err
 		}
 		p.w.Write(append(p.row, '\n'))
@@ -94,18 +97,18 @@ func (p *csvPrinter) field(i int, s string) {
 	p.w.WriteString(`"` + strings.ReplaceAll(s, `"`, `""`) + `"`)
 }
 
-// tablePrinter writes columns below each other. Their widths are those of the first rows: a longer value shifts the rest of its row.
+// tablePrinter writes aligned columns. The first rows determine their widths; a longer value shifts the rest of its row.
 type tablePrinter struct {
 	printer
-	live   bool // more rows may be long in coming
-	held   [][]string
-	widths []int
+	live     bool // the result is unbounded
+	buffered [][]string
+	widths   []int
 }
 
-// heldRows is how many rows are looked at for the widths, and widest what a column takes at most.
+// sampleRows is the number of rows that determine the widths, and maxWidth the greatest width of a column.
 const (
-	heldRows = 1000
-	widest   = 60
+	sampleRows = 1000
+	maxWidth   = 60
 )
 
 func (p *tablePrinter) Rows(c *table.Chunk) error {
@@ -115,23 +118,23 @@ func (p *tablePrinter) Rows(c *table.Chunk) error {
 			p.row(row)
 			continue
 		}
-		if p.held = append(p.held, row); len(p.held) == heldRows {
-			p.release()
+		if p.buffered = append(p.buffered, row); len(p.buffered) == sampleRows {
+			p.writeBuffered()
 		}
 	}
 	if p.live && p.widths == nil {
-		p.release()
+		p.writeBuffered()
 	}
 	return p.w.Flush()
 }
 
-// cells are the values of a row, for people.
+// cells formats the values of a row.
 func cells(columns []table.Column, c *table.Chunk, i int) []string {
 	row := make([]string, len(c.Columns))
 	for j := range c.Columns {
 		row[j] = "NULL"
 		if v := &c.Columns[j]; !v.Null(i) {
-			row[j] = notNull(visible(v.Text(columns[j].Type, i)))
+			row[j] = notNull(Escape(v.Text(columns[j].Type, i)))
 		}
 	}
 	return row
@@ -148,11 +151,11 @@ func notNull(s string) string {
 
 func isNumber(c table.Column) bool { return c.Type.Kind >= table.Int16 && c.Type.Kind <= table.Decimal }
 
-// Live says that the rows have no end: none is held back for the widths.
+// Live implements [host.LiveOutput].
 func (p *tablePrinter) Live() { p.live = true }
 
-// visible is a text in one line: what a terminal would take for a command is written out.
-func visible(s string) string {
+// Escape replaces line breaks and other control characters with escape sequences.
+func Escape(s string) string {
 	if strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError || r >= 0x80 && r < 0xa0 }) < 0 {
 		return s
 	}
@@ -162,28 +165,28 @@ func visible(s string) string {
 
 func (p *tablePrinter) End() error {
 	if p.widths == nil {
-		p.release()
+		p.writeBuffered()
 	}
 	return p.printer.End()
 }
 
-func (p *tablePrinter) release() {
+func (p *tablePrinter) writeBuffered() {
 	header, line := make([]string, len(p.columns)), make([]string, len(p.columns))
 	p.widths = make([]int, len(p.columns))
 	for i, c := range p.columns {
-		header[i] = visible(c.Name)
+		header[i] = Escape(c.Name)
 		p.widths[i] = utf8.RuneCountInString(header[i])
-		for _, row := range p.held {
-			p.widths[i] = max(p.widths[i], min(utf8.RuneCountInString(row[i]), widest))
+		for _, row := range p.buffered {
+			p.widths[i] = max(p.widths[i], min(utf8.RuneCountInString(row[i]), maxWidth))
 		}
 		line[i] = strings.Repeat("-", p.widths[i])
 	}
 	p.row(header)
 	p.row(line)
-	for _, row := range p.held {
+	for _, row := range p.buffered {
 		p.row(row)
 	}
-	p.held = nil
+	p.buffered = nil
 }
 
 func (p *tablePrinter) row(row []string) {

@@ -1,4 +1,4 @@
-package session
+package sqljob
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/datagen"
+	"github.com/weirflow/weir/sql/session"
 )
 
 func seen(t *testing.T, v *viewer) (view api.SQLView) {
@@ -31,11 +32,11 @@ func seen(t *testing.T, v *viewer) (view api.SQLView) {
 func viewOf(t *testing.T, r api.SQLRequest) api.SQLView {
 	t.Helper()
 	v := &viewer{}
-	(&Session{}).show(t.Context(), &r, v)
+	show(t.Context(), session.Options{}, &r, v)
 	return seen(t, v)
 }
 
-// TestView: the page gets the rows of the last statement and the tables of the text, and nothing is written for it.
+// TestView: the web UI gets the rows of the last statement and the tables of the text, and nothing is written for it.
 func TestView(t *testing.T) {
 	dir := t.TempDir()
 	in, out := filepath.Join(dir, "in.csv"), filepath.Join(dir, "out")
@@ -72,7 +73,7 @@ func TestView(t *testing.T) {
 // TestViewIsBounded: of many rows, and long ones, the first are shown, and all are counted.
 func TestViewIsBounded(t *testing.T) {
 	got := viewOf(t, api.SQLRequest{Text: "SELECT n, repeat('<', 2000) FROM generate_series(1, 5000) g (n) ORDER BY n"})
-	if got.Count != 5000 || len(got.Rows) < 10 || got.Rows[9][0] != "10" || got.Rows[9][1] != strings.Repeat("<", viewedCell)+"…" {
+	if got.Count != 5000 || len(got.Rows) < 10 || got.Rows[9][0] != "10" || got.Rows[9][1] != strings.Repeat("<", maxCellRunes)+"…" {
 		t.Errorf("%d of %d rows: %+v", len(got.Rows), got.Count, got.Mistake)
 	}
 }
@@ -84,7 +85,7 @@ func TestViewFollows(t *testing.T) {
 	defer func() { stop(); <-ended }()
 	go func() {
 		defer close(ended)
-		(&Session{Options: Options{Drivers: []connector.Driver{datagen.Driver()}}}).show(ctx, &api.SQLRequest{Text: `
+		show(ctx, session.Options{Drivers: []connector.Driver{datagen.Driver()}}, &api.SQLRequest{Text: `
 			CREATE TABLE t (n integer) WITH (connector = 'datagen', 'rows-per-second' = '1000'); SELECT n % 2 = 0, count(*) >= 100 FROM t GROUP BY 1`}, v)
 	}()
 	tick := time.NewTicker(10 * time.Millisecond) // as a server asks
@@ -99,8 +100,16 @@ func TestViewFollows(t *testing.T) {
 
 // TestViewingSecrets: an executor gets those that options name, and none that only stands in the text.
 func TestViewingSecrets(t *testing.T) {
-	job := Viewing(&api.SQLRequest{Text: "CREATE TABLE t WITH (connector = 'postgres', url = 'postgres://${WHO}:${WORD}@h/d'); SELECT '${OTHER}'"})
+	job := ViewSpec(&api.SQLRequest{Text: "CREATE TABLE t WITH (connector = 'postgres', url = 'postgres://${WHO}:${WORD}@h/d'); SELECT '${OTHER}'"})
 	if want := map[string]string{"WHO": "WHO", "WORD": "WORD"}; !reflect.DeepEqual(job.Secrets, want) {
 		t.Error(job.Secrets)
+	}
+}
+
+// TestViewNulls checks that a view distinguishes NULL from the string 'NULL'.
+func TestViewNulls(t *testing.T) {
+	got := viewOf(t, api.SQLRequest{Text: "SELECT * FROM (VALUES (1, 'NULL'), (2, NULL)) t (n, s) ORDER BY n"})
+	if !reflect.DeepEqual(got.Rows, [][]string{{"1", "'NULL'"}, {"2", "NULL"}}) || !reflect.DeepEqual(got.Nulls, [][]int{{1, 1}}) {
+		t.Errorf("rows %q, nulls %v: %+v", got.Rows, got.Nulls, got.Mistake)
 	}
 }

@@ -1,4 +1,4 @@
-package session
+package sqljob
 
 import (
 	"encoding/json"

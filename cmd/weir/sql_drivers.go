@@ -1,0 +1,21 @@
+package main
+
+import (
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/blackhole"
+	"github.com/weirflow/weir/connector/console"
+	"github.com/weirflow/weir/connector/datagen"
+	"github.com/weirflow/weir/connector/delta"
+	"github.com/weirflow/weir/connector/iceberg"
+	"github.com/weirflow/weir/connector/kafka"
+	"github.com/weirflow/weir/connector/mysql"
+	"github.com/weirflow/weir/connector/opensearch"
+	"github.com/weirflow/weir/connector/postgres"
+	"github.com/weirflow/weir/connector/redis"
+)
+
+// sqlDrivers returns the connectors that SQL tables may use, in addition to files.
+func sqlDrivers() []connector.Driver {
+	return []connector.Driver{kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(), postgres.Driver(), postgres.ChangeDriver(),
+		mysql.Driver(), mysql.ChangeDriver(), redis.Driver(), opensearch.Driver(), datagen.Driver(), console.Driver(), blackhole.Driver()}
+}

@@ -1,0 +1,96 @@
+package sqljob
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/node/execution"
+	"github.com/weirflow/weir/internal/node/sqljob/local"
+	"github.com/weirflow/weir/sql/session"
+	"github.com/weirflow/weir/sql/session/host"
+)
+
+// The second argument of an executor that serves an [api.SQLRequest]. The script and a table name follow it.
+const (
+	forRows = "--rows"
+	forJob  = "--job"
+)
+
+// ViewSpec returns the job whose only executor answers [api.AskView] for a request. It has the secrets that the script's
+// table options name.
+func ViewSpec(r *api.SQLRequest) api.JobSpec {
+	kind := forRows
+	if r.Job {
+		kind = forJob
+	}
+	return api.JobSpec{Name: "sql", Args: []string{api.SQLProgram, kind, r.Text, r.Into}, Secrets: secretsOf(session.Variables(r.Text))}
+}
+
+// viewRequest is the inverse of ViewSpec.
+func viewRequest(spec *api.JobSpec) (*api.SQLRequest, bool) {
+	if len(spec.Args) != 4 || spec.Args[1] != forRows && spec.Args[1] != forJob {
+		return nil, false
+	}
+	return &api.SQLRequest{Text: spec.Args[2], Job: spec.Args[1] == forJob, Into: spec.Args[3]}, true
+}
+
+// serveView runs a request, and answers the agent with the result so far until the agent stops the executor.
+func serveView(ctx context.Context, x *execution.Execution, r *api.SQLRequest, drivers []connector.Driver, events io.WriteCloser) error {
+	v := &viewer{}
+	x.Answer = func(ask string) (string, bool) { return v.answer(), ask == api.AskView }
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	memory := x.Config.Job.Memory
+	running.Go(func() { show(ctx, session.Options{Drivers: drivers, Memory: memory, HeapLimit: memory / 4 * 3}, r, v) })
+	return x.Serve(events)
+}
+
+// show runs a request and records its result, or its error, in v.
+func show(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) {
+	o.Runner = local.Runner{}
+	o.Say = func(text string) { v.change(func(to *api.SQLView) { to.Notes = append(to.Notes, text) }) }
+	s := &session.Session{Options: o}
+	p, err := s.Preview(ctx, r.Text)
+	v.change(func(to *api.SQLView) { to.Tables, to.Inserts = p.Tables, p.Inserts })
+	switch {
+	case err != nil:
+	case r.Job:
+		err = showJob(ctx, o, r, v)
+	case p.Result != nil:
+		err = s.Run(ctx, p.Result, v)
+	}
+	v.change(func(to *api.SQLView) {
+		if to.Done = true; err == nil {
+			return
+		}
+		to.Mistake = &api.SQLMistake{Message: api.Shorten(err.Error(), maxErrorBytes)}
+		if at, ok := errors.AsType[*session.Error](err); ok {
+			to.Mistake.Line, to.Mistake.Column = at.Line, at.Column
+		}
+	})
+}
+
+// showJob records the specification of the request's job. It compiles the job, so that the editor can point at errors.
+func showJob(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) error {
+	script, err := session.AsJobScript(r.Text, r.Into)
+	if err != nil {
+		return err
+	}
+	job, err := (&session.Session{Options: o}).PrepareJob(ctx, script, host.Options{})
+	if err != nil {
+		return err
+	}
+	spec, err := Spec(script, session.Options{})
+	if err != nil {
+		return err
+	}
+	spec.Parallelism = max(spec.Parallelism, 1)
+	v.change(func(to *api.SQLView) { to.Job, to.Notes = &spec, append(to.Notes, job.Notes...) })
+	return nil
+}

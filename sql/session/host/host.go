@@ -1,0 +1,78 @@
+// Package host declares what a SQL session needs from the process that hosts it: a [Runner] that executes job graphs,
+// and an [Output] that receives rows. Implementations import this package instead of the session, so that the
+// session's own tests can use them.
+package host
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/scheduler"
+)
+
+// Runner executes the jobs of a session.
+type Runner interface {
+	// Run runs a job until it ends or ctx is cancelled.
+	Run(ctx context.Context, p *graph.Plan, o Options) error
+	// CheckResume reports which checkpoint the job would restore, or why it cannot. It changes nothing.
+	CheckResume(ctx context.Context, p *graph.Plan, o Options) (api.Trial, error)
+	// LastGraph returns the graph of the checkpoint or savepoint that the job would restore, or nil if there is none.
+	LastGraph(ctx context.Context, o Options) (*graph.Graph, error)
+	// LimitMemory sets the soft memory limit of the process until restore is called.
+	LimitMemory(bytes int64) (restore func())
+	// StateMemory returns the share of a process's memory that its state backend may use.
+	StateMemory(process int64) int64
+}
+
+// Options configure one job. The zero value of each field selects the engine's default.
+type Options struct {
+	// Job is the name under which checkpoints are stored. A job without checkpoints needs a unique name: see [NewRun].
+	Job flow.JobID
+	// Interval is the checkpoint interval.
+	Interval time.Duration
+	// BatchSize is the number of records that a task sends downstream at once.
+	BatchSize int
+	// Listener receives the scheduler's events.
+	Listener scheduler.Listener
+	// Registry receives the counters of the job's operators.
+	Registry *obs.Registry
+	Log      *slog.Logger
+	State    State
+}
+
+// State configures the checkpoints and the state backend of a job.
+type State struct {
+	// Location is the directory or URL for checkpoints. If it is empty, the job takes none.
+	Location string
+	// From is the savepoint that the job starts from if it has no checkpoint of its own.
+	From string
+	// Fresh discards the job's checkpoints.
+	Fresh bool
+	// Version is the job's version on a cluster. The checkpoints of versions before Since are discarded.
+	Version, Since uint64
+	// AllowDropped allows a restore that drops state.
+	AllowDropped bool
+	Backend      Backend
+	// Memory is the number of bytes that the backend may use.
+	Memory int64
+}
+
+// Backend is a state backend.
+type Backend string
+
+// The state backends.
+const (
+	LSM    Backend = "lsm"    // on disk, with a cache
+	Memory Backend = "memory" // in memory, without a limit
+)
+
+// NewRun returns a unique name for a job without checkpoints, so that sinks do not mistake the pending output of
+// another run for its own.
+func NewRun(job string) flow.JobID { return flow.JobID(job + "-" + strings.ToLower(rand.Text()[:10])) }

@@ -1,0 +1,79 @@
+package session
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/parse"
+)
+
+// Overlap says what two job scripts have in common. It tells a new version of a job from an unrelated job that has the
+// same name.
+type Overlap struct {
+	// Sink reports that they write to a common location.
+	Sink bool
+	// Source reports that they read from a common location, or that one of them reads no table.
+	Source bool
+}
+
+// CompareJobs compares the tables of two job scripts. It opens no table.
+func CompareJobs(a, b string) (Overlap, error) {
+	readsA, writesA, err := scriptLocations(a)
+	if err != nil {
+		return Overlap{}, err
+	}
+	readsB, writesB, err := scriptLocations(b)
+	return Overlap{Sink: overlap(writesA, writesB), Source: overlap(readsA, readsB) || len(readsA) == 0 || len(readsB) == 0}, err
+}
+
+// scriptLocations returns the locations that the queries of a job script read, and those that its INSERTs write.
+func scriptLocations(text string) (reads, writes []string, err error) {
+	before, inserts, err := splitJobScript(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	defined := map[string]string{}
+	for _, s := range before {
+		if t, ok := s.(*parse.CreateTable); ok && t.Options != nil {
+			defined[strings.Join(t.Name, ".")] = tableLocation(t)
+		}
+	}
+	for _, insert := range inserts {
+		writes = append(writes, defined[strings.Join(insert.Table, ".")])
+	}
+	for _, name := range parse.TableNames(text) {
+		if location, ok := defined[name]; ok {
+			reads = append(reads, location)
+		}
+	}
+	for _, path := range parse.Paths(text) {
+		reads = append(reads, cleanLocation(path))
+	}
+	return reads, writes, nil
+}
+
+// locationOptions are the table options that say where a table's rows are, with Flink's names for them.
+var locationOptions = []string{
+	"brokers", "catalog", "database-name", "hostname", "hosts", "index", "key-prefix", "path", "port", "properties.bootstrap.servers",
+	"schema-name", "table", "table-name", "topic", "url", "warehouse",
+}
+
+// tableLocation identifies where a table's rows are. Tables of connectors such as print and datagen have no location,
+// and are identified by their names.
+func tableLocation(t *parse.CreateTable) string {
+	var parts []string
+	for _, o := range t.Options {
+		if slices.Contains(locationOptions, o.Key) {
+			parts = append(parts, cleanLocation(o.Value))
+		}
+	}
+	if parts == nil {
+		return "table " + strings.Join(t.Name, ".")
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, "\x00")
+}
+
+func cleanLocation(location string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(location, "file://"), "./"), "/")
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/sql/session"
 )
 
-const replaceHint = "give this job another name with --job, or use --replace if it is meant to replace that one"
+const replaceHint = "give this job another name (--job), or confirm that it replaces that one (--replace)"
 
 // checkRelated rejects a SQL job that would replace an unrelated job or schedule. The default name of a SQL job is
 // derived from a table name, so unrelated scripts collide easily.

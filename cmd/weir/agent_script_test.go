@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -16,7 +17,17 @@ import (
 // TestAgentScripts runs testdata/agent: commands that speak to an agent which is a cluster by
 // itself, and starts real programs.
 func TestAgentScripts(t *testing.T) {
-	runScripts(t, "testdata/agent", scriptCmds{"agent": startAgent, "metric": awaitMetric, "append": appendFile}, nil)
+	runScripts(t, "testdata/agent", scriptCmds{"agent": startAgent, "metric": awaitMetric, "append": appendFile, "expand": expandWork}, nil)
+}
+
+// expandWork replaces $WORK in files with the script's directory: expand FILE...
+func expandWork(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) == 0 {
+		ts.Fatalf("usage: expand FILE...")
+	}
+	for _, name := range args {
+		ts.Check(os.WriteFile(ts.MkAbs(name), []byte(strings.ReplaceAll(ts.ReadFile(name), "$WORK", ts.Getenv("WORK"))), 0o600))
+	}
 }
 
 // running ends the agents of scripts.
@@ -41,6 +52,9 @@ func startAgent(ts *testscript.TestScript, neg bool, args []string) {
 	c.Name, c.DataDir, c.Slots = "host1", data, 2
 	c.Listen.HTTP, c.Listen.RPC, c.Listen.Gossip = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	c.Server.Enabled, c.Server.BootstrapExpect = true, 1
+	if _, err := os.Stat(ts.MkAbs("secrets")); err == nil {
+		c.SecretsDir = ts.MkAbs("secrets")
+	}
 	exe, err := os.Executable()
 	ts.Check(err)
 	a, err := agent.Open(agent.Options{Config: c, Version: "0.1.0", Program: exe})

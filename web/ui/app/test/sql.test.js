@@ -69,6 +69,19 @@ test("a query becomes a job", async () => {
   await page.getByRole("button", { name: "Submit as job" }).click();
   await page.getByRole("heading", { name: "insert-into-nowhere" }).waitFor();
   await page.locator(".status.running").first().waitFor();
+
+  // The same name again needs a confirmation.
+  const version = () => page.evaluate(() => fetch("/v1/jobs/insert-into-nowhere").then((r) => r.json()).then((j) => j.spec.version));
+  await page.goBack();
+  await page.getByRole("button", { name: "Run", exact: true }).click();
+  await page.getByLabel("Sink table").selectOption("nowhere");
+  await page.getByRole("button", { name: "Submit as job" }).click();
+  await page.getByText("A job with this name exists and is running").waitFor();
+  await accessible(page, "replacing a job");
+  assert.equal(await version(), 1);
+  await page.getByRole("button", { name: "Replace", exact: true }).click();
+  await page.getByRole("heading", { name: "insert-into-nowhere", exact: true }).waitFor();
+  assert.equal(await version(), 2);
   assert.deepEqual(wrong.filter((w) => !w.includes("503")), []); // while a job starts, it can't say what it does
 });
 

@@ -142,12 +142,12 @@ func Changes[T any](p *sdk.Pipeline, text string, opts ...Option) *sdk.Stream[sd
 // columns. Each chunk flags its retracted rows.
 func Chunks(p *sdk.Pipeline, text string, opts ...Option) (s *sdk.Stream[table.Chunk], columns []table.Column) {
 	s = sdk.Splice[table.Chunk](p, "sql", streamsOf(opts), func(g *graph.Graph, edges [][]graph.Edge) (*graph.Operator, error) {
-		steps, streams, err := planned(g, edges, text, opts, nil)
+		query, err := planned(g, edges, text, opts, table.Schema{})
 		if err != nil {
 			return nil, err
 		}
-		columns = steps.Columns()
-		return session.Chunks(g, steps, streams)
+		columns = query.Columns()
+		return session.Chunks(g, query)
 	})
 	return s, columns
 }
@@ -162,7 +162,7 @@ func streamsOf(opts []Option) (in []sdk.AnyStream) {
 }
 
 // planned plans a text whose rows are to have some columns, or their own. edges are those of the options that are tables.
-func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, columns []table.Column) (session.Node, *session.Analysis, error) {
+func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, records table.Schema) (*session.Embedded, error) {
 	n := &session.Session{Options: session.Options{Given: map[string]session.Table{}, Functions: map[string]*session.Function{}}}
 	for _, o := range opts {
 		var own []graph.Edge
@@ -171,11 +171,11 @@ func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, c
 		}
 		if o.add != nil {
 			if err := o.add(n, g, own); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 		}
 	}
-	return n.Plan(context.Background(), text, columns)
+	return n.Embed(context.Background(), text, records)
 }
 
 // splice adds a query whose records T hold rows R. row is where that is, in a record that gets a kind.
@@ -186,16 +186,16 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 			return nil, err
 		}
 		there, kinds := flow.Inserted, flow.Appends
-		if r.streams.Of(r.steps).Retracting {
+		if r.query.Retracting() {
 			if !changes {
-				what, at := r.streams.RetractionCause(r.steps)
+				what, at := r.query.RetractionCause()
 				return nil, session.Errorf(at, "", "%s emits rows and retracts them later", what).Instead("group by a window, or call sql.Changes instead of sql.Query")
 			}
 			if kinds |= 1 << flow.Deleted; len(r.schema.Key) > 0 {
 				there, kinds = flow.UpdatedTo, flow.AllChanges
 			}
 		}
-		last, err := session.Into(g, r.steps, r.streams, &r.schema, func(c *table.Chunk, i int, to *T) error {
+		last, err := session.Into(g, r.query, func(c *table.Chunk, i int, to *T) error {
 			if c.Back(i) {
 				return r.fill(c, i, reflect.ValueOf(row(to, flow.Deleted)).Elem())
 			}
@@ -210,10 +210,9 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 
 // result is a query that was planned for a type of rows.
 type result struct {
-	steps   session.Node
-	streams *session.Analysis
-	schema  table.Schema
-	fill    func(c *table.Chunk, i int, row reflect.Value) error
+	query  *session.Embedded
+	schema table.Schema
+	fill   func(c *table.Chunk, i int, row reflect.Value) error
 }
 
 func resultOf(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, row reflect.Type) (r *result, err error) {
@@ -224,17 +223,17 @@ func resultOf(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, 
 			return nil, err
 		}
 	}
-	if r.steps, r.streams, err = planned(g, edges, text, opts, r.schema.Columns); err != nil {
+	if r.query, err = planned(g, edges, text, opts, r.schema); err != nil {
 		return nil, err
 	}
 	if fields == nil {
-		r.fill, err = rowsOf(r.steps.Columns())
+		r.fill, err = rowsOf(r.query.Columns())
 		return r, err
 	}
 	r.fill = func(c *table.Chunk, i int, row reflect.Value) error {
 		for j := range fields {
 			if err := fields[j].Get(&c.Columns[j], i, row); err != nil {
-				return fmt.Errorf("the column %q: %w", r.steps.Columns()[j].Name, err)
+				return fmt.Errorf("the column %q: %w", r.query.Columns()[j].Name, err)
 			}
 		}
 		return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
 )
 
@@ -22,17 +23,15 @@ const usual = 1 << 30
 
 // budget says where what a query keeps is, and what of it may be in memory: all where its input has an end and is small beside that, and otherwise on disk, with a
 // cache before it. That costs up to a third more time.
-func (n *Session) budget(steps logical.Node) (s host.State, restore func()) {
+func (n *Session) budget(p *physical.Plan) (s host.State, restore func()) {
 	process := n.processMemory()
 	restore = n.runner().LimitMemory(process) // which also has garbage collected less often while there is room
 	s.Memory, s.Backend = n.runner().StateMemory(process), host.Memory
-	if files := logical.Sum(steps, func(t logical.Table) int64 {
-		p := logical.ProviderOf(t)
-		if p.Properties().Unbounded {
-			return 1 << 50 // more than any memory
-		}
-		return p.Statistics().Bytes
-	}); files > s.Memory/4 || n.testing.disk {
+	var bytes int64
+	for _, scan := range p.Scans() {
+		bytes += logical.ProviderOf(scan.Table).Statistics().Bytes
+	}
+	if p.Unbounded() || bytes > s.Memory/4 || n.testing.disk {
 		s.Backend = host.LSM
 	}
 	return s, restore

@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/table"
 )
 
@@ -18,11 +19,22 @@ type Table = logical.Table
 // Function is a user-defined function or aggregate.
 type Function = logical.Function
 
-// Node is a node of a logical plan.
-type Node = logical.Node
+// Embedded is a compiled query that becomes a part of a program's job graph.
+type Embedded struct {
+	plan    *physical.Plan
+	records table.Schema
+}
 
-// Analysis has the stream properties of a plan's nodes.
-type Analysis = logical.Analysis
+// Columns returns the columns of the query's result.
+func (e *Embedded) Columns() []table.Column { return e.plan.Sinks()[0].Columns() }
+
+// Retracting reports whether the result has retractions.
+func (e *Embedded) Retracting() bool { return e.plan.Sinks()[0].Retracting() }
+
+// RetractionCause returns the first operator that emits retractions, and its position in the text.
+func (e *Embedded) RetractionCause() (what string, at Position) {
+	return e.plan.Sinks()[0].RetractionCause()
+}
 
 // Errorf returns an error at a position in SQL text.
 func Errorf(at Position, word, format string, args ...any) *Error {
@@ -45,12 +57,18 @@ func StreamTable[T, R any](g *graph.Graph, edges []graph.Edge, time string, retr
 	return exec.FeedOf(g, edges, time, retracting, row)
 }
 
-// Chunks adds a plan to g, and returns the operator that emits its result as chunks.
-func Chunks(g *graph.Graph, n Node, a *Analysis) (*graph.Operator, error) {
-	return exec.Chunks(g, n, a)
+// Chunks adds a query to g, and returns the operator that emits its result as chunks.
+func Chunks(g *graph.Graph, e *Embedded) (last *graph.Operator, err error) {
+	err = exec.Build(g, e.plan, exec.Env{Targets: []exec.Target{exec.ChunkStream(&last)}})
+	return last, err
 }
 
-// Into adds a plan to g, and returns the operator that emits its result as records, which fill completes.
-func Into[T any](g *graph.Graph, n Node, a *Analysis, schema *table.Schema, fill func(*table.Chunk, int, *T) error) (*graph.Operator, error) {
-	return exec.Into(g, n, a, schema, fill)
+// Into adds a query to g, and returns the operator that emits its result as records, which fill completes.
+func Into[T any](g *graph.Graph, e *Embedded, fill func(*table.Chunk, int, *T) error) (last *graph.Operator, err error) {
+	time := -1
+	if e.records.Time != "" {
+		time = e.records.Find(e.records.Time)
+	}
+	err = exec.Build(g, e.plan, exec.Env{Targets: []exec.Target{exec.RecordStream(&last, time, fill)}})
+	return last, err
 }

@@ -53,7 +53,7 @@ func TestLeaders(t *testing.T) {
 			}
 		}
 		lines, err := ask(t, stream+"EXPLAIN "+query, s)
-		if plan := strings.Join(lines, "\n"); err != nil || strings.Contains(plan, " so far") != early {
+		if plan := strings.Join(lines, "\n"); err != nil || strings.Contains(plan, "ExtremumFilter") != early {
 			t.Errorf("%s\nrows are left out early: %t, %v\n%s", query, !early, err, plan)
 		}
 	}

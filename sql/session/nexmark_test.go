@@ -71,7 +71,7 @@ func TestNexmarkUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	steps, err := ask(t, string(events)+"EXPLAIN "+string(clocked), Session{Options: Options{Drivers: []connector.Driver{d, side}}})
-	if text := strings.Join(steps, "\n"); err != nil || strings.Contains(text, "note:") || !strings.Contains(text, "event time now") {
+	if text := strings.Join(steps, "\n"); err != nil || strings.Contains(text, "note:") || !strings.Contains(text, "event_time=[proctime()]") {
 		t.Errorf("windows of the clock on the wall do not end: %v\n%s", err, text)
 	}
 	ran, err := filepath.Glob(folder + "q*.sql")

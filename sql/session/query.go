@@ -7,12 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
 	"github.com/weirflow/weir/table"
 )
@@ -38,6 +36,8 @@ type Session struct {
 		node    host.Options
 		held    int64 // for the sides of joins that are run ahead
 		parts   int64 // the room of steps that divide their rows
+		// compiled, if set, returns the plan to use instead of a compiled one.
+		compiled func(context.Context, *Session, *physical.Plan) (*physical.Plan, error)
 	}
 }
 
@@ -109,20 +109,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		}
 		return texts(to, []string{"table"}, rows)
 	case *parse.Explain:
-		q, ok := s.Statement.(*parse.Query)
-		if !ok {
-			return parse.Errorf(s.Statement.At(), "", "only queries can be explained yet").Instead("write EXPLAIN SELECT …")
-		}
-		p, err := bind.Query(ctx, q, n)
-		if err != nil {
-			return err
-		}
-		p = optimize.Streaming(optimize.Optimize(p))
-		streams, err := logical.Analyze(p)
-		if err != nil {
-			return err
-		}
-		return texts(to, []string{"plan"}, lines(streams.Explain(p)))
+		return n.explain(ctx, s, to)
 	case *parse.Describe:
 		columns, err := n.Columns(ctx, s)
 		if err != nil {
@@ -171,101 +158,6 @@ func (n *Session) columns(ctx context.Context, q *parse.Query) ([]table.Column, 
 	return p.Columns(), nil
 }
 
-func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
-	steps, err := bind.Query(ctx, q, n)
-	if err != nil {
-		return err
-	}
-	if !n.testing.plain {
-		if steps, err = optimize.EvaluateScalarSubqueries(steps, func(inner logical.Node) ([]*logical.Const, bool, error) { return n.single(ctx, inner) }); err != nil {
-			return err
-		}
-		steps = optimize.Optimize(steps)
-	}
-	return n.rows(ctx, steps, to)
-}
-
-// single runs a query that has one row at most, and returns its values. It reports false for one without an end.
-func (n *Session) single(ctx context.Context, steps logical.Node) (values []*logical.Const, ran bool, err error) {
-	if stream, err := streamOf(optimize.Streaming(steps)); err != nil || stream.Unbounded {
-		return nil, false, err
-	}
-	row := &rowsOf{to: &kept{}}
-	if err := n.rows(ctx, optimize.Optimize(steps), row); err != nil {
-		return nil, false, err
-	}
-	for _, c := range row.to.Chunks {
-		for i, column := range row.columns {
-			values = append(values, &logical.Const{Value: c.Columns[i].Pick([]int32{0}), DataType: column.Type})
-		}
-	}
-	return values, true, nil
-}
-
-// rows runs a plan, and gives its rows.
-func (n *Session) rows(ctx context.Context, steps logical.Node, to Output) error {
-	var order []logical.SortKey
-	if s, ok := steps.(*logical.Sort); ok {
-		order = s.Keys
-	}
-	steps = optimize.Streaming(steps)
-	stream, err := streamOf(steps)
-	if err != nil {
-		return err
-	}
-	to, end := announce(to, stream.Unbounded, stream.Retracting, order)
-	defer end()
-	if !stream.Unbounded && !n.testing.plain && !n.testing.disk {
-		if steps, err = n.staged(ctx, steps); err != nil {
-			return err
-		}
-	}
-	return n.runPlan(ctx, steps, stream.Unbounded, to)
-}
-
-// runPlan runs a plan as it is, in one job.
-func (n *Session) runPlan(ctx context.Context, steps logical.Node, endless bool, to Output) (err error) {
-	result := exec.ResultOf(steps, to.Rows)
-	o := host.Options{Job: host.NewRun("sql")}
-	var restore func()
-	o.State, restore = n.budget(steps)
-	defer restore()
-	var g *graph.Graph
-	if endless {
-		g, err = exec.Build("sql", steps, result.Target())
-	} else {
-		g, err = exec.BuildBrief("sql", steps, n.roomIn(o.State), result.Target())
-	}
-	if err != nil {
-		return err
-	}
-	p, err := n.planned(g)
-	if err != nil {
-		return err
-	}
-	if err := to.Begin(steps.Columns()); err != nil {
-		return err
-	}
-	if err := n.run(ctx, p, o); err != nil && !errors.Is(err, exec.ErrEnough) {
-		return inQuery(err)
-	}
-	return errors.Join(result.Finish(), to.End())
-}
-
-// streamOf says how the rows of a query's result come.
-func streamOf(n logical.Node) (s logical.Properties, err error) {
-	streams, err := logical.Analyze(n)
-	if err != nil {
-		return s, err
-	}
-	s = streams.Of(n)
-	if some, ok := n.(*logical.Sort); ok && s.Retracting {
-		what, _ := streams.RetractionCause(n)
-		return s, parse.Errorf(some.Place, "limit", "takes the first rows that come, and these may be taken back: %s", what).Instead("write ORDER BY before it")
-	}
-	return s, nil
-}
-
 // inQuery is the part of a job's failure that is about the text of its query, and not about its tasks.
 func inQuery(err error) error {
 	if at, ok := errors.AsType[*parse.Error](err); ok {
@@ -306,17 +198,6 @@ func (n *Session) Table(ctx context.Context, name []string) (logical.Table, erro
 		return n.connect(ctx, t)
 	}
 	return nil, fmt.Errorf("%w: %q", bind.ErrNoTable, name)
-}
-
-func lines(text string) (rows [][]string) {
-	for len(text) > 0 {
-		i := 0
-		for i < len(text) && text[i] != '\n' {
-			i++
-		}
-		rows, text = append(rows, []string{text[:i]}), text[min(i+1, len(text)):]
-	}
-	return rows
 }
 
 // texts gives rows that are no query's.

@@ -42,11 +42,8 @@ func planKey(job flow.JobID) string { return "sql/" + url.PathEscape(string(job)
 
 // follow has a job go on with the plan that it has kept, if that was made of the same text, and otherwise with what the two have in common. The plan is kept
 // with the first epoch that the job commits.
-func (n *Session) follow(ctx context.Context, text string, steps logical.Node, w *Job) (logical.Node, *logical.Analysis, error) {
-	streams, err := logical.Analyze(steps)
-	if err != nil || w.Options.State.Location == "" {
-		return steps, streams, err
-	}
+func (n *Session) follow(ctx context.Context, text string, steps logical.Node, w *Job) (logical.Node, map[logical.Node]string, error) {
+	streams := legacy.IDs(steps)
 	st, err := store.Open(ctx, w.Options.State.Location)
 	if err != nil {
 		return nil, nil, err
@@ -62,14 +59,9 @@ func (n *Session) follow(ctx context.Context, text string, steps logical.Node, w
 				return nil, nil, fmt.Errorf("the job can't go on with what it has kept: %w; give another --state to begin anew", err)
 			}
 			steps = last.Root
-			if streams, err = logical.Analyze(steps); err != nil {
-				return nil, nil, err
-			}
 		}
-		anew, err := legacy.Follow(streams, steps, last)
-		if err != nil {
-			return nil, nil, err
-		}
+		var anew []string
+		streams, anew = legacy.Follow(steps, last)
 		for _, what := range anew {
 			w.Notes = append(w.Notes, what+" begins anew: the text has changed there")
 		}

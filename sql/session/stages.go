@@ -1,29 +1,44 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
 	"weak"
 
+	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/optimize"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/table"
 )
 
-// staged runs the smaller sides of a plan's joins, each as a job of its own, and returns what is left to do. The sides for which there is no room
-// are part of that.
-func (n *Session) staged(ctx context.Context, steps logical.Node) (logical.Node, error) {
-	room := n.processMemory() / 4
-	if n.testing.held > 0 {
-		room = n.testing.held
+// evaluator runs scalar subqueries and the build sides of joins while a query is compiled, each as a job of its own.
+func (n *Session) evaluator(ctx context.Context) *compile.Evaluator {
+	if n.testing.plain || n.testing.compiled != nil {
+		return nil
 	}
-	held := taken{}
-	return optimize.BuildStages(steps, func(part logical.Node, key []int) (logical.BuildSide, error) {
+	e := &compile.Evaluator{Row: func(p *physical.Plan) (values []*logical.Const, err error) {
+		row := &rowsOf{to: &kept{}}
+		if err := n.runQuery(ctx, p, row, nil); err != nil {
+			return nil, err
+		}
+		for _, c := range row.to.Chunks {
+			for i, column := range row.columns {
+				values = append(values, &logical.Const{Value: c.Columns[i].Pick([]int32{0}), DataType: column.Type})
+			}
+		}
+		return values, nil
+	}}
+	if n.testing.disk {
+		return e
+	}
+	room, held := cmp.Or(n.testing.held, n.processMemory()/4), taken{}
+	e.HashTable = func(p *physical.Plan, key []int) (logical.BuildSide, error) {
 		left := held.left(room)
-		h := exec.NewHashTable(part.Columns(), left)
-		if err := n.runPlan(ctx, part, false, holding{h}); errors.Is(err, exec.ErrTooLarge) {
+		h := exec.NewHashTable(p.Sinks()[0].Columns(), left)
+		if err := n.runQuery(ctx, p, holding{h}, nil); errors.Is(err, exec.ErrTooLarge) {
 			return nil, nil
 		} else if err != nil {
 			return nil, err
@@ -31,7 +46,8 @@ func (n *Session) staged(ctx context.Context, steps logical.Node) (logical.Node,
 		h.Index(key)
 		held[weak.Make(h)] = left - h.Room
 		return h, nil
-	})
+	}
+	return e
 }
 
 // taken has the bytes of the sides that were run. One that only an earlier stage has read is garbage, and its room free again.

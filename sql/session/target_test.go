@@ -131,9 +131,9 @@ func TestKeyedTarget(t *testing.T) {
 func TestRefusedStreams(t *testing.T) {
 	definition, d := streamed(t, "orders", "SELECT * FROM 'testdata/orders.jsonl'", "", 1)
 	for text, want := range map[string]string{
-		"CREATE TABLE out (n bigint) WITH (connector = 'file', path = 'x', format = 'json'); INSERT INTO out SELECT count(*) FROM orders GROUP BY person": `group by person#0: count(*) sends rows and takes them back later, and out can only append`,
+		"CREATE TABLE out (n bigint) WITH (connector = 'file', path = 'x', format = 'json'); INSERT INTO out SELECT count(*) FROM orders GROUP BY person": `GroupAggregate keys=[person#0] aggregates=[count(*)] emits retractions, but table out is append-only`,
 		"SELECT * FROM orders ORDER BY id":                                                                  "cannot be sorted",
-		"SELECT count(*) FROM orders LIMIT 1":                                                               "may be taken back: group: count(*)",
+		"SELECT count(*) FROM orders LIMIT 1":                                                               "may be retracted by GroupAggregate aggregates=[count(*)]",
 		"CREATE TABLE t (a int) WITH (connector = 'nothing')":                                               "is not a known connector; the connectors are file, rows of orders",
 		"CREATE TABLE t (a int) WITH (connector = 'rows of orders', much = 'x'); SELECT * FROM t":           "is not an option of this table",
 		"CREATE TABLE t (a int, WATERMARK FOR a AS a) WITH (connector = 'rows of orders'); SELECT * FROM t": "is a integer, and event time is a timestamp",
@@ -214,7 +214,7 @@ func TestChangedText(t *testing.T) {
 		cancel()
 	}
 	if !slices.ContainsFunc(said, func(s string) bool {
-		return strings.Contains(s, "min(amount#1) begins anew: the text has changed there")
+		return strings.Contains(s, "min(amount#1)] begins anew: the text has changed there")
 	}) {
 		t.Errorf("it has said %q", said)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/table"
 )
 
@@ -88,15 +89,20 @@ func TestPlans(t *testing.T) {
 			if err != nil {
 				return err.Error()
 			}
-			n = optimize.Streaming(optimize.Optimize(n))
-			streams, err := logical.Analyze(n)
+			if n, err = optimize.Apply(n, optimize.Options{}); err != nil {
+				return err.Error()
+			}
+			p, err := physical.Build([]physical.Output{{Node: n}}, physical.Options{})
 			if err != nil {
 				return err.Error()
 			}
-			notes := streams.Explain(n)
-			if streams.Of(n).Retracting {
-				what, _ := streams.RetractionCause(n)
-				notes += "rows are taken back by " + what + "\n"
+			notes := logical.Explain(n)
+			for _, note := range p.Notes() {
+				notes += "note: " + note + "\n"
+			}
+			if sink := p.Sinks()[0]; sink.Retracting() {
+				what, _ := sink.RetractionCause()
+				notes += "retractions are caused by " + what + "\n"
 			}
 			return notes
 		})

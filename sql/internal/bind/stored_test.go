@@ -34,12 +34,10 @@ func TestSavedForm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n = optimize.Optimize(n)
-	s, err := logical.Analyze(n)
-	if err != nil {
+	if n, err = optimize.Apply(n, optimize.Options{Version1: true}); err != nil {
 		t.Fatal(err)
 	}
-	data, err := legacy.Save(s, "text", n)
+	data, err := legacy.Save(legacy.IDs(n), "text", n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,15 +57,11 @@ func TestSavedForm(t *testing.T) {
 		if got, want := logical.Explain(saved.Root), logical.Explain(n); got != want || saved.Text != "text" {
 			t.Errorf("it is read as\n%swant\n%s", got, want)
 		}
-		again, err := logical.Analyze(saved.Root)
-		if err != nil {
-			t.Fatal(err)
-		}
-		anew, err := legacy.Follow(again, saved.Root, saved)
+		ids, anew := legacy.Follow(saved.Root, saved)
 		var names []string
-		logical.Walk(saved.Root, func(n logical.Node) { names = append(names, again.Name(n)) })
-		if err != nil || len(anew) > 0 || !slices.Equal(names, saved.Names) {
-			t.Errorf("its steps are named %q, want %q; anew: %q, %v", names, saved.Names, anew, err)
+		logical.Walk(saved.Root, func(n logical.Node) { names = append(names, ids[n]) })
+		if len(anew) > 0 || !slices.Equal(names, saved.Names) {
+			t.Errorf("its steps are named %q, want %q; anew: %q", names, saved.Names, anew)
 		}
 	}
 	p, err := legacy.Read(old)

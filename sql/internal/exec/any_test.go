@@ -9,8 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/internal/bind"
-	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
@@ -77,13 +78,22 @@ func compiled(t *testing.T, of everything, text string) (has bool) {
 		}
 		has = true
 		columns := fmt.Sprint(typesOf(n.Columns()))
-		for _, n := range []logical.Node{n, optimize.Optimize(n)} {
-			if got := fmt.Sprint(typesOf(n.Columns())); got != columns {
+		for _, rules := range []optimize.Options{{RequiredOnly: true}, {}} {
+			p, err := compile.Compile(t.Context(), of, []compile.Statement{{Query: q}}, compile.Options{Rules: rules})
+			if err != nil {
+				t.Fatalf("%s: %v", text, err)
+			}
+			sink := p.Sinks()[0]
+			if got := fmt.Sprint(typesOf(sink.Columns())); got != columns {
 				t.Fatalf("%s has columns of %v, and without the rules %v", text, got, columns)
 			}
-			if _, err := Build("test", n, ResultOf(n, nil).Target()); err != nil {
+			g := &graph.Graph{}
+			if err = Build(g, p, Env{Targets: []Target{ResultOf(sink, nil).Target()}}); err == nil {
+				err = g.AssignIDs()
+			}
+			if err != nil {
 				if _, ours := errors.AsType[*parse.Error](err); !ours {
-					t.Fatalf("%s: %v\n%s", text, err, logical.Explain(n))
+					t.Fatalf("%s: %v\n%s", text, err, p.Explain())
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -235,7 +236,12 @@ func TestBlocks(t *testing.T) {
 	block := strings.Repeat("some text ", 100)
 	c := table.Chunk{Rows: 2, Columns: []table.Vector{{Texts: []string{block[5:9], block[:4]}}}}
 	text := table.Column{Name: "s", Type: table.Text.Of()}
-	sorted := ResultOf(&logical.Sort{Input: &logical.Values{Schema: []table.Column{text}}, Keys: []logical.SortKey{{}}, Limit: -1, Visible: 1}, nil)
+	sort := &logical.Sort{Input: &logical.Values{Schema: []table.Column{text}}, Keys: []logical.SortKey{{}}, Limit: -1, Visible: 1}
+	p, err := physical.Build([]physical.Output{{Node: sort}}, physical.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sorted := ResultOf(p.Sinks()[0], nil)
 	if err := sorted.add(&c); err != nil {
 		t.Fatal(err)
 	}

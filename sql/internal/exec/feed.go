@@ -8,7 +8,6 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
 
@@ -69,16 +68,6 @@ func (*Feed) Statistics(...string) table.Statistics { return table.Statistics{} 
 
 // Supports implements [logical.Provider].
 func (*Feed) Supports(table.Predicate) table.Support { return table.Unsupported }
-
-func (f *Feed) scan(b *build, n *logical.Scan) []graph.Edge {
-	var clock *wall
-	if t := b.times[n]; t != nil && logical.IsClock(t.at) {
-		clock = new(wall(t.delay))
-	}
-	in, parallelism := b.beside(slices.Clone(f.edges))
-	return b.add(&graph.Operator{Name: n.Name, Kind: "table", Parallelism: parallelism, Inputs: []graph.Input{{Name: "in", Type: f.typ, Edges: in}},
-		Impl: &operator.Impl{New: func() operator.Operator { return f.feeder(n.Projection, clock) }}}, chunks)
-}
 
 // feeder makes a chunk of each batch.
 type feeder[T, R any] struct {
@@ -157,35 +146,4 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 	}
 	clear(f.records)
 	return f.send(c)
-}
-
-// Chunks adds a plan to a graph, and returns the operator whose records are its chunks.
-func Chunks(g *graph.Graph, n logical.Node, streams *logical.Analysis) (last *graph.Operator, err error) {
-	err = newBuild(g, streams).into(n, func(_ *build, rows []graph.Edge) error {
-		last = g.Operator(rows[0].From)
-		return nil
-	})
-	return last, err
-}
-
-// Into adds a plan to a graph, and returns the operator whose records are its rows. fill makes one. Of the rows' columns, the schema says which has their event
-// time; with a key, rows that change come as the newest one of each key: see [Keyed].
-func Into[T any](g *graph.Graph, n logical.Node, streams *logical.Analysis, s *table.Schema, fill func(c *table.Chunk, row int, to *T) error) (last *graph.Operator, err error) {
-	time := -1
-	if s.Time != "" {
-		time = s.Find(s.Time)
-	}
-	var to Target = func(b *build, rows []graph.Edge) error {
-		_, last = records(b, rows, time, fill)
-		return nil
-	}
-	if len(s.Key) > 0 && streams.Of(n).Retracting {
-		key := make([]int, len(s.Key))
-		for i, name := range s.Key {
-			key[i] = s.Find(name)
-		}
-		to = Keyed(n.Columns(), key, to)
-	}
-	err = newBuild(g, streams).into(n, to)
-	return last, err
 }

@@ -5,7 +5,6 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
@@ -17,29 +16,6 @@ import (
 // Groups of a query that keeps nothing beyond its end need no state of the engine. They lie in a table of their own, in
 // which no group has a pointer: millions of them would keep the garbage collector busy. What is known of a group on its way there is packed into bytes.
 // When the table is full, what comes for other groups is written to a [division], each part of which has the table later.
-
-// tallies reports whether groups can be kept so.
-func (b *build) tallies(n *logical.Aggregate) bool {
-	for _, a := range n.Aggregates {
-		if a.Distinct || eval.OwnKernel[a.Name] != nil || a.UDF != nil {
-			return false
-		}
-	}
-	return b.brief && len(n.Keys) > 0
-}
-
-func (b *build) tally(n *logical.Aggregate, in []graph.Edge, keys string) ([]graph.Edge, error) {
-	packed, o, err := inChain(b, "combine", keys, in, func() (*partialHashAggregate, error) {
-		c, err := newCombiner(n)
-		return &partialHashAggregate{packing: packing{combiner: c}}, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	byPacked(o, packed)
-	return b.add(b.named(&graph.Operator{Name: "group", Kind: "group", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: packed}},
-		Impl: &operator.Impl{New: func() operator.Operator { return newHashAggregate(n, b.room) }}}, b.streams.Name(n)), chunks), nil
-}
 
 // partialHashAggregate makes less of rows before they are sent to the task of their group, as long as that pays.
 type partialHashAggregate struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -39,20 +40,21 @@ type Result struct {
 	}
 }
 
-// ResultOf calls each with the rows of a plan that [Build] has made a graph of: with one chunk after the other, of which all rows are meant.
-func ResultOf(n logical.Node, each func(*table.Chunk) error) *Result {
+// ResultOf returns the result of a plan's sink. It calls each with one chunk after another, without a selection vector.
+func ResultOf(sink *physical.Operator, each func(*table.Chunk) error) *Result {
 	r := &Result{Memory: DefaultMemory, each: each}
-	if s, ok := n.(*logical.Sort); ok {
-		r.sort, n = s, s.Input
+	in := sink.Inputs[0].From
+	if s, ok := in.Node.(*logical.Sort); ok {
+		r.sort, in = s, in.Inputs[0].From
 	}
-	r.types = typesOf(n.Columns())
+	r.types = typesOf(in.Columns())
 	r.mu.rows = rowenc.NewBuilder(r.types)
 	return r
 }
 
 // Target takes the rows.
 func (r *Result) Target() Target {
-	return func(b *build, rows []graph.Edge) error { return sink(b, chunkType, rows, resultSink{r}) }
+	return func(b *build, rows []graph.Edge) error { return addSink(b, chunkType, rows, resultSink{r}) }
 }
 
 // Finish is called when the job has ended. It gives the rows that have waited to be sorted.

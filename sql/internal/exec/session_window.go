@@ -2,7 +2,6 @@ package exec
 
 import (
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -29,19 +28,6 @@ type sessions struct {
 type session struct {
 	First, Last int64  // times of rows
 	Rows        []byte // packed, one behind the other
-}
-
-func (b *build) sessions(n *logical.SessionWindow) ([]graph.Edge, error) {
-	packed, err := b.partitions(n.Input, n.Partition)
-	if err != nil {
-		return nil, err
-	}
-	o := &graph.Operator{Name: "session", Kind: "session", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: packed}},
-		States: []graph.State{{Name: "open", Kind: "value", Key: "string", Value: "[]exec.session"}, ends},
-		Impl: &operator.Impl{New: func() operator.Operator {
-			return &sessions{of: n, hash: packedHash, types: typesOf(n.Input.Columns()), build: newChanges(typesOf(n.Columns()))}
-		}}}
-	return b.add(b.named(o, b.streams.Name(n)), chunks), nil
 }
 
 func (s *sessions) Open(ctx *operator.Context) (err error) {

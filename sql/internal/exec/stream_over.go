@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -19,8 +20,8 @@ type complete struct {
 	eventTime
 }
 
-func newComplete(n *logical.Over, s *logical.Analysis) *complete {
-	c := &complete{windower: newWindower(n), closings: s.WatermarkPartitions(n.Input, n.Partition)}
+func newComplete(n *logical.Over, op *physical.Operator) *complete {
+	c := &complete{windower: newWindower(n), closings: op.WatermarkKeys}
 	columns := n.Input.Columns()
 	for _, p := range n.Partition {
 		c.keys = append(c.keys, columns[p].Type)

@@ -6,6 +6,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -21,8 +22,8 @@ type running struct {
 	kept []bool
 }
 
-func runningOf(n *logical.Aggregate, s *logical.Analysis) *running {
-	r := &running{Aggregate: n, closings: s.WatermarkKeys(n), changes: s.Of(n.Input).Retracting}
+func runningOf(n *logical.Aggregate, op *physical.Operator) *running {
+	r := &running{Aggregate: n, closings: op.WatermarkKeys, changes: op.Inputs[0].From.Retracting()}
 	if r.changes {
 		own := *n
 		own.Aggregates = append(slices.Clone(n.Aggregates), &logical.AggregateCall{Name: "count", DataType: table.Int64.Of()})

@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -37,8 +38,9 @@ type together struct {
 	rows []string
 }
 
-func newStreamTopN(n *logical.Rank, s *logical.Analysis) *streamTopN {
-	r := &streamTopN{ranker: newRanker(n), closings: s.WatermarkPartitions(n.Input, n.Partition), changes: s.Of(n.Input).Retracting, at: map[string]int{}, eventTime: eventTime{now: flow.MinTime}}
+func newStreamTopN(n *logical.Rank, op *physical.Operator) *streamTopN {
+	r := &streamTopN{ranker: newRanker(n), closings: op.WatermarkKeys, changes: op.Inputs[0].From.Retracting(),
+		at: map[string]int{}, eventTime: eventTime{now: flow.MinTime}}
 	r.out = newChanges(typesOf(n.Columns()))
 	columns := n.Input.Columns()
 	for _, c := range n.Partition {

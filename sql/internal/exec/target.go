@@ -12,34 +12,61 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Target is where the rows of a query go: it adds to a graph what takes them.
+// Target implements a sink of a plan: it adds the graph operators that receive the rows.
 type Target func(b *build, rows []graph.Edge) error
 
-// Records makes a record of each row, for a sink that knows nothing of SQL.
+// Records returns a target that converts each row into a record, and writes it to a connector's sink.
 func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T, error)) Target {
 	return func(b *build, rows []graph.Edge) error {
-		made, _ := records(b, rows, -1, func(c *table.Chunk, row int, to *T) (err error) {
+		out := addRecorder(b, rows, -1, func(c *table.Chunk, row int, to *T) (err error) {
 			*to, err = record(c, row)
 			return err
 		})
-		return sink(b, reflect.TypeFor[T]().String(), made, to)
+		return addSink(b, reflect.TypeFor[T]().String(), out, to)
 	}
 }
 
-// Routed has rows that are not taken back come to the task of a target which has all with the same values in some columns. Two tasks that write a key in one epoch
-// would each keep their row, or wait for each other.
-func Routed(columns []table.Column, key []int, to Target) Target {
+// ChunkStream returns a target for a program that continues with the chunks. It sets last to the operator that emits
+// them.
+func ChunkStream(last **graph.Operator) Target {
 	return func(b *build, rows []graph.Edge) error {
-		packed, err := b.packBy(rows, columns, key)
-		if err != nil {
-			return err
-		}
-		return to(b, b.add(&graph.Operator{Name: "unpack", Kind: "unpack", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: packed}},
-			Impl: &operator.Impl{New: func() operator.Operator { return &unpacker{build: rowenc.NewBuilder(typesOf(columns))} }}}, chunks))
+		*last = b.byID[rows[0].From]
+		return nil
 	}
 }
 
-// unpacker makes a chunk of each batch of rows.
+// RecordStream is like [ChunkStream] for a program that continues with records, which fill completes. time is the
+// column with their event time, or -1.
+func RecordStream[T any](last **graph.Operator, time int, fill func(c *table.Chunk, row int, to *T) error) Target {
+	return func(b *build, rows []graph.Edge) error {
+		return ChunkStream(last)(b, addRecorder(b, rows, time, fill))
+	}
+}
+
+// addRecorder adds the operator that converts rows into records.
+func addRecorder[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) []graph.Edge {
+	instance := func() (*recorder[T], error) { return &recorder[T]{fill: fill, time: time}, nil }
+	o, _ := chained(b, "records", "ToRecords", rows, instance) // instance cannot fail.
+	o.Outputs = []graph.Output{{Type: reflect.TypeFor[T]().String(), Impl: operator.EdgeOf[T]()}}
+	return b.add(o, nil)
+}
+
+func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Sink[T]) error {
+	if v, ok := to.(interface{ Validate() error }); ok {
+		if err := v.Validate(); err != nil {
+			return fmt.Errorf("the rows cannot be written: %w", err)
+		}
+	}
+	info := to.Info()
+	in, parallelism := b.forward(in)
+	b.stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
+		Guarantee: info.Guarantee, Inputs: []graph.Input{{Name: "in", Type: recordType, Edges: in}},
+		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) }, Sink: &operator.SinkImpl{Committer: to.Committer}},
+	}, nil)
+	return nil
+}
+
+// unpacker decodes each batch of encoded rows into a chunk.
 type unpacker struct {
 	step[table.Chunk]
 	build *rowenc.Builder
@@ -56,28 +83,7 @@ func (u *unpacker) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	return u.send(u.build.Take())
 }
 
-// records adds the operator that fills a record for each row. Its event time is in a column, unless that is -1.
-func records[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) ([]graph.Edge, *graph.Operator) {
-	made, o, _ := inChain(b, "records", "", rows, func() (*recorder[T], error) { return &recorder[T]{fill: fill, time: time}, nil }) // which can't fail
-	o.Outputs[0] = graph.Output{Type: reflect.TypeFor[T]().String(), Impl: operator.EdgeOf[T]()}
-	return made, o
-}
-
-func sink[T any](b *build, typ string, in []graph.Edge, to operator.Sink[T]) error {
-	if v, ok := to.(interface{ Validate() error }); ok {
-		if err := v.Validate(); err != nil {
-			return fmt.Errorf("the rows cannot be written: %w", err)
-		}
-	}
-	info := to.Info()
-	in, parallelism := b.beside(in)
-	b.add(b.named(&graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs, Guarantee: info.Guarantee,
-		Inputs: []graph.Input{{Name: "in", Type: typ, Edges: in}},
-		Impl:   &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) }, Sink: &operator.SinkImpl{Committer: to.Committer}}}, "rows"), nil)
-	return nil
-}
-
-// recorder makes records of rows.
+// recorder converts rows into records.
 type recorder[T any] struct {
 	step[T]
 	fill  func(c *table.Chunk, row int, to *T) error

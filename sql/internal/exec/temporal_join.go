@@ -6,10 +6,8 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -32,22 +30,6 @@ type timedRow struct {
 	at    flow.Time
 	kept  string
 	times int64
-}
-
-func (b *build) temporal(n *logical.TemporalJoin) ([]graph.Edge, error) {
-	j := n.Join()
-	late, _ := b.streams.Of(n.Left).WatermarkLag(n.Times[0])
-	wait, _ := b.streams.Of(n).WatermarkLag(n.Times[0])
-	o := &graph.Operator{Name: "temporal join", Kind: "join", Attrs: []graph.Attr{{Key: "kind", Value: j.Kind.String()}},
-		States: []graph.State{counted("left rows"), counted("right rows"), ends},
-		Impl: &operator.Impl{New: func() operator.Operator {
-			return &temporal{streamJoin: newStreamJoin(j, logical.JoinStrategy{BuildSide: -1}), times: n.Times, late: flow.Time(late), wait: flow.Time(wait),
-				types: [2][]table.Type{typesOf(n.Left.Columns()), typesOf(n.Right.Columns())}, tidy: map[string]struct{}{}}
-		}}}
-	if err := b.sides(j, o); err != nil {
-		return nil, err
-	}
-	return b.add(b.named(o, b.streams.Name(n)), chunks), nil
 }
 
 func (t *temporal) Open(ctx *operator.Context) error {

@@ -4,30 +4,12 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/table"
 )
-
-// Keyed has one row for each value of some columns before a target: of those that there are the newest. Rows of a key may come from several tasks, and what one
-// takes back may come behind what another brings: so how often there is each row is counted first.
-func Keyed(columns []table.Column, key []int, to Target) Target {
-	return func(b *build, rows []graph.Edge) error {
-		packed, err := b.packBy(rows, columns, key)
-		if err != nil {
-			return err
-		}
-		newest := b.add(b.named(&graph.Operator{Name: "newest", Kind: "newest", Inputs: []graph.Input{{Name: "in", Type: packedType, Edges: packed}},
-			States: []graph.State{counted("rows"), {Name: "sent", Kind: "value", Key: "string", Value: "string"}},
-			Impl: &operator.Impl{New: func() operator.Operator {
-				return &upsertMaterializer{hash: packedHash, width: len(columns), build: newChanges(typesOf(columns)), at: map[string]int{}}
-			}}}, "rows"), chunks)
-		return to(b, newest)
-	}
-}
 
 // upsertMaterializer sends the newest row of a key, or takes back the last one that there was.
 type upsertMaterializer struct {

@@ -2,6 +2,7 @@ package legacy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/gob"
 	"fmt"
@@ -28,10 +29,10 @@ func init() {
 }
 
 // Save is the plan as bytes. A step that is not of those which last cannot be saved.
-func Save(s *logical.Analysis, text string, n logical.Node) ([]byte, error) {
+func Save(ids map[logical.Node]string, text string, n logical.Node) ([]byte, error) {
 	saved, tables := Saved{Text: text, Root: n}, map[*logical.Scan]logical.Table{}
 	logical.Walk(n, func(n logical.Node) {
-		saved.Names = append(saved.Names, s.Name(n))
+		saved.Names = append(saved.Names, ids[n])
 		if scan, ok := n.(*logical.Scan); ok { // its table is found again by its name
 			scan.Was = scan.Columns()
 			tables[scan], scan.Table = scan.Table, nil
@@ -115,26 +116,26 @@ func (s *Saved) Find(ctx context.Context, c bind.Catalog) (err error) {
 	return err
 }
 
-// Follow has the steps of a plan keep what those of a saved one have kept that are the same, whatever their names are by now. It returns those that begin anew.
-func Follow(s *logical.Analysis, n logical.Node, last *Saved) (anew []string, err error) {
-	was, err := logical.Analyze(last.Root)
-	if err != nil {
-		return nil, err
-	}
-	i := 0
+// Follow returns the ids of a plan's nodes, which are those of the saved plan where the two agree, and the stateful nodes
+// that start from empty state.
+func Follow(n logical.Node, last *Saved) (ids map[logical.Node]string, reset []string) {
+	was, names, i := IDs(last.Root), map[string]string{}, 0
 	logical.Walk(last.Root, func(n logical.Node) {
 		if i < len(last.Names) {
-			s.Names[was.Prints[n]] = last.Names[i]
+			names[was[n]] = last.Names[i]
 		}
 		i++
 	})
+	derived := IDs(n)
+	ids = map[logical.Node]string{}
 	logical.Walk(n, func(n logical.Node) {
+		ids[n] = cmp.Or(names[derived[n]], derived[n])
 		switch n.(type) {
 		case *logical.Aggregate, *logical.Join, *logical.Rank, *logical.Over, *logical.SessionWindow:
-			if s.Names[s.Prints[n]] == "" {
-				anew = append(anew, n.Describe())
+			if names[derived[n]] == "" {
+				reset = append(reset, n.Describe())
 			}
 		}
 	})
-	return anew, nil
+	return ids, reset
 }

@@ -2,7 +2,6 @@ package logical
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -75,9 +74,7 @@ func (n *Aggregate) Columns() []table.Column {
 }
 func (n *Aggregate) Children() []*Node { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *Aggregate) Describe() string {
-	if len(n.Keys) == 0 {
-		return "group: " + List(n.Aggregates)
-	}
-	return strings.TrimSpace("group by " + List(n.Keys) + ": " + List(n.Aggregates))
+	return "Aggregate" + argument("keys", List(n.Keys)) + argument("aggregates", List(n.Aggregates))
 }

@@ -1,11 +1,8 @@
 package logical
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/sql/internal/parse"
 )
@@ -39,31 +36,17 @@ type WatermarkKey struct {
 // Analysis tells of the nodes of a plan how their rows come.
 type Analysis struct {
 	of map[Node]Properties
-	// Growing says of the steps that keep more and more for as long as the query runs what that is.
-	Growing []string
-	Prints  map[Node]string   // the same for steps that do the same with the same
-	Names   map[string]string // by print, of steps that have kept something under another one
 }
 
 // Analyze looks at a plan, and refuses one with a step that would wait for an end which never comes.
 func Analyze(n Node) (*Analysis, error) {
-	s := &Analysis{of: map[Node]Properties{}, Prints: map[Node]string{}, Names: map[string]string{}}
+	s := &Analysis{of: map[Node]Properties{}}
 	_, err := s.add(n)
 	return s, err
 }
 
 // Of is that of a node of the plan.
 func (s *Analysis) Of(n Node) Properties { return s.of[n] }
-
-// RetractionCause is the step that is the first to take rows back on their way to n, for messages.
-func (s *Analysis) RetractionCause(n Node) (what string, at parse.Place) {
-	for _, in := range n.Children() {
-		if s.of[*in].Retracting {
-			return s.RetractionCause(*in)
-		}
-	}
-	return n.Describe(), nodeAt(n)
-}
 
 func nodeAt(n Node) parse.Place {
 	if p, ok := n.(interface{ At() parse.Place }); ok {
@@ -93,39 +76,8 @@ func (s *Analysis) add(n Node) (Properties, error) {
 		}
 		out.Unbounded = true
 	}
-	s.of[n], s.Prints[n] = out, s.print(n)
+	s.of[n] = out
 	return out, nil
-}
-
-func (s *Analysis) print(n Node) string {
-	if l, ok := n.(*ExtremumFilter); ok { // What is kept behind it is as good without it.
-		return s.Prints[l.Input]
-	}
-	h := sha256.New()
-	h.Write([]byte(n.Describe()))
-	if scan, ok := n.(*Scan); ok {
-		for _, c := range scan.Columns() {
-			h.Write([]byte("\x00" + c.Type.String()))
-		}
-	}
-	if v, ok := n.(*Values); ok {
-		for _, row := range v.Rows {
-			h.Write([]byte("\x00" + List(row)))
-		}
-	}
-	for _, in := range n.Children() {
-		h.Write([]byte("\x00" + s.Prints[*in]))
-	}
-	return hex.EncodeToString(h.Sum(nil)[:8])
-}
-
-// Name is by what a step keeps what it keeps. Steps that are alike have one.
-func (s *Analysis) Name(n Node) string {
-	p := s.Prints[n]
-	if name := s.Names[p]; name != "" {
-		return name
-	}
-	return p
 }
 
 // through is the stream behind a node, of whose inputs one at least has no end.
@@ -176,13 +128,7 @@ func (s *Analysis) through(n Node, in []Properties) (out Properties, err error) 
 		for _, c := range s.WatermarkPartitions(n.Input, n.Partition) {
 			out.watermarks[n.Partition[c.Key]] = c.Lag
 		}
-		if out.Retracting = len(out.watermarks) == 0; out.Retracting {
-			if n.Limit == 0 || in[0].Retracting {
-				s.grows(n, "all rows")
-			} else if len(n.Partition) > 0 {
-				s.grows(n, "the first rows of each partition")
-			}
-		}
+		out.Retracting = len(out.watermarks) == 0
 		return out, nil
 	case *Join:
 		return s.join(n, in)
@@ -219,10 +165,6 @@ func (s *Analysis) through(n Node, in []Properties) (out Properties, err error) 
 			Instead("write LIMIT behind ORDER BY, for the first ones so far, or leave ORDER BY out")
 	}
 	return out, parse.Errorf(nodeAt(n), "", "%s needs the end of its input, and the input has none", n.Describe()).Instead("read files, or write this part without it")
-}
-
-func (s *Analysis) grows(n Node, what string) {
-	s.Growing = append(s.Growing, n.Describe()+" keeps "+what+" for as long as it runs")
 }
 
 // unionProperties is the stream of several together.
@@ -271,9 +213,6 @@ func (s *Analysis) group(n *Aggregate, in Properties) (out Properties) {
 		return out
 	}
 	out.Retracting = in.Retracting || len(n.Aggregates) > 0
-	if len(n.Keys) > 0 {
-		s.grows(n, "each group")
-	}
 	return out
 }
 
@@ -345,7 +284,7 @@ func (s *Analysis) join(n *Join, in []Properties) (out Properties, err error) {
 		if in[0].Retracting {
 			return out, parse.Errorf(n.Place, "join", "looks rows up as they come, and these may be taken back when they have other partners").Instead("join without FOR SYSTEM_TIME AS OF")
 		}
-		if s.grows(n, "the rows of its table"); len(in[1].watermarks) > 0 { // Without event time there, there is none behind it.
+		if len(in[1].watermarks) > 0 { // Without event time there, there is none behind it.
 			out.watermarks = in[0].watermarks
 		}
 		return out, nil
@@ -369,26 +308,6 @@ func (s *Analysis) join(n *Join, in []Properties) (out Properties, err error) {
 	}
 	if len(m.WatermarkKeys) == 0 {
 		out.Retracting = out.Retracting || n.Kind != Inner && n.Kind != Semi
-		s.grows(n, "the rows of both sides")
 	}
 	return out, nil
-}
-
-// Sum adds up what size says of the tables that a plan reads.
-func Sum(n Node, size func(Table) int64) (sum int64) {
-	Walk(n, func(n Node) {
-		if scan, ok := n.(*Scan); ok {
-			sum += size(scan.Table)
-		}
-	})
-	return sum
-}
-
-// Explain shows the plan, and what grows.
-func (s *Analysis) Explain(n Node) string {
-	lines := slices.Clone(s.Growing)
-	for i := range lines {
-		lines[i] = "note: " + lines[i] + "\n"
-	}
-	return Explain(n) + strings.Join(lines, "")
 }

@@ -34,14 +34,15 @@ func (n *Expand) Total() bool {
 
 func (n *Expand) Children() []*Node { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *Expand) Describe() string {
-	var all []string
+	var sets []string
 	for _, set := range n.Sets {
-		var keys []string
+		var keys []Expr
 		for _, k := range set {
-			keys = append(keys, n.Keys[k].Expr.String())
+			keys = append(keys, n.Keys[k].Expr)
 		}
-		all = append(all, "("+strings.Join(keys, ", ")+")")
+		sets = append(sets, "("+List(keys)+")")
 	}
-	return "grouping sets: " + strings.Join(all, ", ")
+	return "Expand" + argument("sets", strings.Join(sets, ", "))
 }

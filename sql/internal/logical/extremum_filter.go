@@ -1,10 +1,6 @@
 package logical
 
-import (
-	"fmt"
-
-	"github.com/weirflow/weir/table"
-)
+import "github.com/weirflow/weir/table"
 
 // ExtremumFilter may leave out each row whose value is beaten by that of another row with the same keys; NULL neither beats nor is beaten. It stands before a join with the
 // greatest or least value of these very rows, where such a row has no partner and so need not be kept, and before a step that wants the first row of each partition.
@@ -23,16 +19,15 @@ type ExtremumFilter struct {
 func (n *ExtremumFilter) Columns() []table.Column { return n.Input.Columns() }
 func (n *ExtremumFilter) Children() []*Node       { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *ExtremumFilter) Describe() string {
-	s := "greatest "
+	extremum := "max"
 	if n.Minimum {
-		s = "least "
+		extremum = "min"
 	}
-	if s += n.Value.String() + " so far"; len(n.Keys) > 0 {
-		s += " of each " + List(n.Keys)
-	}
+	s := "ExtremumFilter" + argument(extremum, n.Value.String()) + argument("keys", List(n.Keys))
 	if n.Size > 0 {
-		s += fmt.Sprintf(" in %s by %s#%d", table.Span{Micros: n.Size}, n.Columns()[n.Time].Name, n.Time)
+		s += columnArgument("time", n.Input, n.Time) + durationArgument("size", n.Size)
 	}
 	return s
 }

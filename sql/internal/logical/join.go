@@ -61,17 +61,18 @@ func optional(columns []table.Column, is bool) []table.Column {
 }
 func (n *Join) Children() []*Node { return []*Node{&n.Left, &n.Right} }
 
+// Describe implements [Node].
 func (n *Join) Describe() string {
+	s := "Join " + n.Kind.String()
+	if n.Lookup {
+		s += " lookup"
+	}
 	var on []string
 	for i := range n.LeftKeys {
 		on = append(on, n.LeftKeys[i].String()+" = "+n.RightKeys[i].String())
 	}
-	s := n.Kind.String() + " join on " + strings.Join(on, ", ")
-	if n.Residual != nil {
-		s += " if " + n.Residual.String()
-	}
-	if n.Lookup {
-		s += " as of now"
+	if s += argument("on", strings.Join(on, ", ")); n.Residual != nil {
+		s += argument("residual", n.Residual.String())
 	}
 	return s
 }

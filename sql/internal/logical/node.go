@@ -15,14 +15,6 @@ type Node interface {
 	Describe() string
 }
 
-func names(columns []table.Column) string {
-	var all []string
-	for _, c := range columns {
-		all = append(all, c.Name)
-	}
-	return strings.Join(all, ", ")
-}
-
 func List[E fmt.Stringer](all []E) string {
 	out := make([]string, len(all))
 	for i, e := range all {

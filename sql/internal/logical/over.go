@@ -1,7 +1,6 @@
 package logical
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -57,22 +56,16 @@ func (n *Over) Columns() []table.Column {
 
 func (n *Over) Children() []*Node { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *Over) Describe() string {
-	columns := n.Input.Columns()
-	var parts, of []string
+	var calls []string
 	for _, f := range n.Functions {
 		if f.Aggregate != nil {
-			parts = append(parts, f.Aggregate.String())
-			continue
+			calls = append(calls, f.Aggregate.String())
+		} else {
+			calls = append(calls, f.Name+"("+ColumnNames(n.Input.Columns(), f.Args)+")")
 		}
-		var args []string
-		for _, a := range f.Args {
-			args = append(args, fmt.Sprintf("%s#%d", columns[a].Name, a))
-		}
-		parts = append(parts, f.Name+"("+strings.Join(args, ", ")+")")
 	}
-	for _, c := range n.Partition {
-		of = append(of, fmt.Sprintf(" %s#%d", columns[c].Name, c))
-	}
-	return strings.Join(parts, ", ") + " of each" + strings.Join(of, ",") + sortedBy(n.Keys, columns)
+	return "Over" + argument("functions", strings.Join(calls, ", ")) + columnArgument("partition", n.Input, n.Partition...) +
+		orderArgument(n.Input, n.Keys)
 }

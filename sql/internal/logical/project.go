@@ -65,9 +65,15 @@ func (i Item) String() string {
 	}
 	return i.Expr.String() + " as " + i.Name
 }
-func (n *Filter) Describe() string  { return "filter: " + n.Predicate.String() }
-func (n *Project) Describe() string { return "select: " + List(n.Items) }
-func (n *Union) Describe() string   { return "union" }
+
+// Describe implements [Node].
+func (n *Filter) Describe() string { return "Filter [" + n.Predicate.String() + "]" }
+
+// Describe implements [Node].
+func (n *Project) Describe() string { return "Project [" + List(n.Items) + "]" }
+
+// Describe implements [Node].
+func (n *Union) Describe() string { return "Union" }
 
 // Identity are all columns of a node as they are.
 func Identity(columns []table.Column) []Item {

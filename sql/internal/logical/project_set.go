@@ -39,4 +39,6 @@ func (n *ProjectSet) Columns() []table.Column {
 }
 
 func (n *ProjectSet) Children() []*Node { return []*Node{&n.Input} }
-func (n *ProjectSet) Describe() string  { return "each row of " + List(n.Functions) }
+
+// Describe implements [Node].
+func (n *ProjectSet) Describe() string { return "ProjectSet [" + List(n.Functions) + "]" }

@@ -29,15 +29,11 @@ func (n *Rank) Columns() []table.Column {
 
 func (n *Rank) Children() []*Node { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *Rank) Describe() string {
-	columns := n.Input.Columns()
-	s := n.Name
-	for i, c := range n.Partition {
-		s += map[bool]string{true: " of each", false: ","}[i == 0]
-		s += fmt.Sprintf(" %s#%d", columns[c].Name, c)
-	}
-	if s += sortedBy(n.Keys, columns); n.Limit > 0 {
-		s += fmt.Sprintf(" up to %d", n.Limit)
+	s := "Rank " + n.Name + columnArgument("partition", n.Input, n.Partition...) + orderArgument(n.Input, n.Keys)
+	if n.Limit > 0 {
+		s += fmt.Sprintf(" limit=%d", n.Limit)
 	}
 	return s
 }

@@ -2,6 +2,7 @@ package logical
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -44,8 +45,17 @@ func (n *Values) Columns() []table.Column { return n.Schema }
 func (*Scan) Children() []*Node   { return nil }
 func (*Values) Children() []*Node { return nil }
 
-func (n *Scan) Describe() string   { return "scan " + n.Name + ": " + names(n.Columns()) }
-func (n *Values) Describe() string { return fmt.Sprintf("values: %d rows", len(n.Rows)) }
+// TableName returns the name of the table as the user has written it. The catalog has the rows of a connector's table in
+// a hidden schema.
+func (n *Scan) TableName() string { return strings.TrimPrefix(n.Name, "connector.") }
+
+// Describe implements [Node].
+func (n *Scan) Describe() string {
+	return "Scan " + n.TableName() + " columns=[" + strings.Join((&table.Schema{Columns: n.Columns()}).Names(), ", ") + "]"
+}
+
+// Describe implements [Node].
+func (n *Values) Describe() string { return fmt.Sprintf("Values rows=%d", len(n.Rows)) }
 
 // Table is what a catalog knows by a name.
 type Table interface{ Schema() table.Schema }

@@ -1,8 +1,6 @@
 package logical
 
 import (
-	"fmt"
-
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -24,11 +22,8 @@ func (n *SessionWindow) Columns() []table.Column {
 
 func (n *SessionWindow) Children() []*Node { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *SessionWindow) Describe() string {
-	columns := n.Input.Columns()
-	s := fmt.Sprintf("session by %s#%d: gap %s", columns[n.Column].Name, n.Column, table.Span{Micros: n.Gap})
-	for i, c := range n.Partition {
-		s += map[bool]string{true: " of each ", false: ", "}[i == 0] + fmt.Sprintf("%s#%d", columns[c].Name, c)
-	}
-	return s
+	return "SessionWindow" + columnArgument("time", n.Input, n.Column) + durationArgument("gap", n.Gap) +
+		columnArgument("partition", n.Input, n.Partition...)
 }

@@ -28,35 +28,14 @@ type SortKey struct {
 func (n *Sort) Columns() []table.Column { return n.Input.Columns()[:n.Visible] }
 func (n *Sort) Children() []*Node       { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *Sort) Describe() string {
-	s := "sort" + sortedBy(n.Keys, n.Input.Columns())
-	if len(n.Keys) == 0 {
-		s = "take"
-	}
+	s := "Sort" + orderArgument(n.Input, n.Keys)
 	if n.Limit >= 0 {
-		s += fmt.Sprintf(" limit %d", n.Limit)
+		s += fmt.Sprintf(" limit=%d", n.Limit)
 	}
 	if n.Offset > 0 {
-		s += fmt.Sprintf(" offset %d", n.Offset)
-	}
-	return s
-}
-
-func sortedBy(keys []SortKey, columns []table.Column) string {
-	s := ""
-	for i, k := range keys {
-		if i == 0 {
-			s = " by"
-		} else {
-			s += ","
-		}
-		s += fmt.Sprintf(" %s#%d", columns[k.Column].Name, k.Column)
-		if k.Descending {
-			s += " desc"
-		}
-		if k.NullsFirst != k.Descending {
-			s += map[bool]string{true: " nulls first", false: " nulls last"}[k.NullsFirst]
-		}
+		s += fmt.Sprintf(" offset=%d", n.Offset)
 	}
 	return s
 }

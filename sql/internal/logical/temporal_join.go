@@ -1,7 +1,6 @@
 package logical
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -35,8 +34,9 @@ func (n *TemporalJoin) Join() *Join {
 	return j
 }
 
+// Describe implements [Node].
 func (n *TemporalJoin) Describe() string {
-	return fmt.Sprintf("%s: the newest by %s#%d as of %s#%d", n.Join().Describe(), n.Right.Columns()[n.Times[1]].Name, n.Times[1], n.Left.Columns()[n.Times[0]].Name, n.Times[0])
+	return "Temporal" + n.Join().Describe() + columnArgument("as_of", n.Left, n.Times[0]) + columnArgument("version", n.Right, n.Times[1])
 }
 
 // temporal is the stream behind such a join: a row is sent, once, when event time has passed it on both sides.

@@ -1,7 +1,6 @@
 package logical
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -43,10 +42,11 @@ func (n *TimeWindow) Columns() []table.Column {
 
 func (n *TimeWindow) Children() []*Node { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *TimeWindow) Describe() string {
-	s := fmt.Sprintf("%s by %s#%d: size %s", WindowNames[n.Kind], n.Input.Columns()[n.Column].Name, n.Column, table.Span{Micros: n.Size})
+	s := "TimeWindow " + WindowNames[n.Kind] + columnArgument("time", n.Input, n.Column) + durationArgument("size", n.Size)
 	if n.Kind != Tumble {
-		s += ", step " + table.Span{Micros: n.Step}.String()
+		s += durationArgument("step", n.Step)
 	}
 	return s
 }

@@ -1,9 +1,6 @@
 package logical
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -21,8 +18,9 @@ type Watermark struct {
 func (n *Watermark) Columns() []table.Column { return n.Input.Columns() }
 func (n *Watermark) Children() []*Node       { return []*Node{&n.Input} }
 
+// Describe implements [Node].
 func (n *Watermark) Describe() string {
-	return fmt.Sprintf("event time %s#%d: up to %s late", n.Input.Columns()[n.Column].Name, n.Column, time.Duration(n.Delay)*time.Microsecond)
+	return "Watermark" + columnArgument("time", n.Input, n.Column) + durationArgument("delay", n.Delay)
 }
 
 // IsClock reports whether an expression is the time at which a row is read.

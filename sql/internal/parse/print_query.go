@@ -303,4 +303,10 @@ func (i *Insert) print(p *printer) {
 
 func (d *Describe) print(p *printer) { p.say("describe ", d.Table) }
 func (*ShowTables) print(p *printer) { p.say("show tables") }
-func (e *Explain) print(p *printer)  { p.say("explain ", e.Statement) }
+
+func (e *Explain) print(p *printer) {
+	if p.say("explain "); e.Analyze {
+		p.say("analyze ")
+	}
+	p.say(e.Statement)
+}

@@ -69,10 +69,11 @@ func (p *parser) statement() Statement {
 		return &ShowTables{at}
 	case p.take("explain"):
 		defer p.enter()()
+		analyze := p.take("analyze") || p.take("analyse")
 		if p.tok.is("explain") {
 			p.unexpected("a query")
 		}
-		return &Explain{at, p.statement()}
+		return &Explain{at, analyze, p.statement()}
 	}
 	for _, w := range []string{"merge", "truncate", "copy", "begin", "commit", "alter"} {
 		if p.tok.is(w) {

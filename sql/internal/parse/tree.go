@@ -224,9 +224,10 @@ type Describe struct {
 // ShowTables is SHOW TABLES.
 type ShowTables struct{ Place }
 
-// Explain is EXPLAIN statement.
+// Explain is EXPLAIN [ANALYZE] statement.
 type Explain struct {
 	Place
+	Analyze   bool
 	Statement Statement
 }
 

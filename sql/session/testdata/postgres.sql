@@ -103,11 +103,14 @@ select n, row_number() over (order by n desc), rank() over (order by s), dense_r
 
 explain select city, count(*) from (select * from 'people.csv' where age > 5) p where member group by city having city = 'Oslo'
 ----
-select: city#0, count#1
-  group by city#0: count(*)
-    select: city#2
-      filter: (((age#0 > bigint '5') and member#1) and (city#2 = text 'Oslo'))
-        scan 'people.csv': age, member, city
+Sink  {unique(city#0)}
+  Project [city#0, count#1]
+    HashAggregate keys=[city#0] aggregates=[count(*)]  {unique(city#0)}
+      Exchange hash=[city#0]
+        LocalAggregate
+          Project [city#2]
+            Filter [(((age#0 > bigint '5') and member#1) and (city#2 = text 'Oslo'))]
+              TableScan 'people.csv' columns=[age, member, city]
 
 describe 'items.parquet'
 ----
@@ -132,7 +135,7 @@ line 1, column 28: "v" is the name of a table or a view already; write CREATE OR
 
 insert into t select 1
 ----
-line 1, column 1: "t" is no table that is known; write CREATE TABLE t (…) WITH (connector = 'file', path = 'folder/', format = 'json') before
+line 1, column 1: "t" is not a known table with a connector; define it first: CREATE TABLE t (…) WITH (connector = 'file', path = 'folder/', format = 'json')
 
 create table t (a int, b text) with (connector = 'file', path = 'people.csv', format = 'csv'); select a from t
 ----
@@ -177,11 +180,11 @@ select n from (values (1), (1000)) v (n) where n not in (select sku from 'items*
 
 create table t (a int) with (connector = 'file', path = 'people.csv', format = 'json'); create or replace view t as select 1; insert into t select 1
 ----
-line 1, column 127: "t" is no table that is known; write CREATE TABLE t (…) WITH (connector = 'file', path = 'folder/', format = 'json') before
+line 1, column 127: "t" is not a known table with a connector; define it first: CREATE TABLE t (…) WITH (connector = 'file', path = 'folder/', format = 'json')
 
 create table t (a int) with (connector = 'file', path = 'out/*.jsonl', format = 'json'); insert into t select 1
 ----
-line 1, column 90: "t" has the path "out/*.jsonl", a pattern, and rows are written to a folder; write path = 'folder/' for the table
+line 1, column 90: "t" has the path "out/*.jsonl", which is a pattern, but rows are written to a folder; set path = 'folder/'
 
 select to_char(timestamp '2026-03-05 14:07:09.25', 'YYYY-MM-DD HH24:MI:SS.MS'), to_char(timestamp '2026-03-05 14:07:09', 'FMMonth DDth, HH12:MI pm, Day|DY|Q'), to_char(date '2026-12-23', 'IYYY-IW "week" D J')
 ----

@@ -1,0 +1,113 @@
+package exec
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// Scanner is a table that can be read.
+type Scanner interface {
+	logical.Table
+	// Scan returns a source of the named columns, in the given order.
+	Scan(columns []string) operator.Source[table.Chunk]
+}
+
+// Sifter is a table that may be able to evaluate a filter while it reads.
+type Sifter interface {
+	// Sifts reports whether it is.
+	Sifts() bool
+	// Sift is like Scan for the rows that pass the sieves, which each reader creates. Only wanted columns have values.
+	Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk]
+}
+
+func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
+	t, err := b.timing(n)
+	if err != nil {
+		return nil, err
+	}
+	if f, ok := n.Table.(*Feed); ok {
+		return b.feed(f, n, t), nil
+	}
+	src, err := b.tableSource(n)
+	if err != nil {
+		return nil, err
+	}
+	if v, ok := src.(interface{ Validate() error }); ok {
+		if err := v.Validate(); err != nil {
+			return nil, &parse.Error{Place: n.Place, Word: n.Name, Reason: "cannot be read: " + err.Error()}
+		}
+	}
+	if src.Info().Unbounded && !b.op.Unbounded {
+		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
+	}
+	return b.source(src, t), nil
+}
+
+// tableSource returns the source of a scan, which applies the operator's filter if there is one.
+func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], error) {
+	names, filter := (&table.Schema{Columns: n.Columns()}).Names(), b.op.Filter
+	if t, ok := n.Table.(Scanner); ok && filter == nil {
+		return t.Scan(names), nil
+	}
+	t, ok := n.Table.(Sifter)
+	if !ok || !t.Sifts() {
+		return nil, parse.Errorf(n.Place, n.Name, "is a table that cannot be read")
+	}
+	if _, err := eval.CompilePredicate(filter); err != nil {
+		return nil, err
+	}
+	wanted := make([]bool, len(names))
+	for _, c := range b.op.Wanted {
+		wanted[c] = true
+	}
+	return t.Sift(names, wanted, func() (sieves []table.Sieve) {
+		for _, c := range logical.Conditions(filter) {
+			passes := eval.Must(eval.CompilePredicate(c.Expr))
+			choose := func(c *table.Chunk) ([]int32, error) { return passes(c, eval.Selection(c)) }
+			sieves = append(sieves, table.Sieve{Columns: c.Columns, Choose: choose})
+		}
+		return sieves
+	}), nil
+}
+
+// timing returns the event time of a scan, or nil if it has none.
+func (b *build) timing(n *logical.Scan) (*timing, error) {
+	e := b.op.EventTime
+	if e == nil {
+		return nil, nil
+	}
+	if _, err := eval.Compile(e.Expr, false); err != nil {
+		return nil, err
+	}
+	return &timing{at: e.Expr, delay: time.Duration(e.Delay) * time.Microsecond, idle: n.Properties().IdleTimeout}, nil
+}
+
+func (b *build) source(src operator.Source[table.Chunk], t *timing) []graph.Edge {
+	info, whole := src.Info(), b.unbounded && !b.op.Unbounded
+	return b.stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
+		Impl: &operator.Impl{
+			New: func() operator.Operator {
+				return operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole})
+			},
+			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator},
+		}}, chunks)
+}
+
+// feed adds the operator that converts the records of a program's stream into chunks.
+func (b *build) feed(f *Feed, n *logical.Scan, t *timing) []graph.Edge {
+	var clock *wall
+	if t != nil && logical.IsClock(t.at) {
+		clock = new(wall(t.delay))
+	}
+	in, parallelism := b.forward(slices.Clone(f.edges))
+	return b.add(b.describe(&graph.Operator{IDName: n.Name, Kind: "table", Parallelism: parallelism,
+		Inputs: []graph.Input{{Name: "in", Type: f.typ, Edges: in}},
+		Impl:   &operator.Impl{New: func() operator.Operator { return f.feeder(n.Projection, clock) }}}), chunks)
+}

@@ -1,0 +1,53 @@
+package exec
+
+import (
+	"time"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// timing specifies the event time and the watermarks of a source.
+type timing struct {
+	at    logical.Expr // over the source's columns
+	delay time.Duration
+	idle  time.Duration
+}
+
+// strategy returns the watermark strategy of one subtask. A bounded source whose splits are read one after another has
+// none: its event time advances only at its end.
+func (t *timing) strategy(info *operator.SourceInfo) (w operator.WatermarkStrategy[table.Chunk]) {
+	if t == nil || !info.Unbounded && info.Assign == operator.AssignOnDemand {
+		return w
+	}
+	at := eval.Must(eval.Compile(t.at, false))
+	w.Timestamp = func(c table.Chunk, _ flow.Time) flow.Time {
+		newest := flow.MinTime
+		v, err := at(&c, nil)
+		if err != nil {
+			return newest // The projection that computes the column reports the error.
+		}
+		for i, t := range v.Integers[:c.Rows] {
+			if !v.Null(i) {
+				newest = max(newest, flow.Time(t))
+			}
+		}
+		return newest
+	}
+	w.Generator, w.Idle = operator.BoundedOutOfOrder(t.delay), t.idle
+	if logical.IsClock(t.at) {
+		w.Generator = func() operator.WatermarkGenerator { return wall(t.delay) }
+	}
+	return w
+}
+
+// wall generates watermarks that follow processing time with a delay, even if there are no rows.
+type wall time.Duration
+
+func (wall) Observe([]flow.Time) {}
+
+// Watermark returns the current time minus the delay.
+func (w wall) Watermark() flow.Time { return flow.Time(time.Now().Add(-time.Duration(w)).UnixMicro()) }

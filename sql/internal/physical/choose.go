@@ -1,0 +1,133 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// union merges nested unions into one operator.
+func (b *builder) union(n *logical.Union) (*Operator, error) {
+	o, err := b.operator(Union, &logical.Union{Inputs: branches(n, nil)}, Forward)
+	if err != nil {
+		return nil, err
+	}
+	first := o.Inputs[0].From.Parallelism
+	if slices.ContainsFunc(o.Inputs, func(in Input) bool { return in.From.Parallelism != first }) {
+		for i := range o.Inputs {
+			o.Inputs[i].Exchange = Rebalance
+		}
+		if b.analysis.Of(n).Retracting {
+			o.Parallelism = 1 // With several subtasks, a retraction could overtake its row.
+		}
+	}
+	return b.add(o, n), nil
+}
+
+func branches(n *logical.Union, all []logical.Node) []logical.Node {
+	for _, in := range n.Inputs {
+		if inner, ok := in.(*logical.Union); ok {
+			all = branches(inner, all)
+		} else {
+			all = append(all, in)
+		}
+	}
+	return all
+}
+
+func (b *builder) aggregate(n *logical.Aggregate) (*Operator, error) {
+	o, err := b.operator(HashAggregate, n, exchangeBy(len(n.Keys)))
+	if err != nil {
+		return nil, err
+	}
+	switch o.WatermarkKeys = b.analysis.WatermarkKeys(n); {
+	case len(o.WatermarkKeys) > 0:
+		o.Kind = WindowAggregate
+	case o.Inputs[0].From.Unbounded:
+		o.Kind = GroupAggregate
+	default:
+		o.Transient = b.transient() && len(n.Keys) > 0 && !slices.ContainsFunc(n.Aggregates, hasComplexAccumulator)
+	}
+	if len(n.Keys) == 0 {
+		o.Parallelism = 1
+	}
+	return b.add(o, n), nil
+}
+
+// hasComplexAccumulator reports whether the accumulator of an aggregate is more than a count and one value.
+func hasComplexAccumulator(a *logical.AggregateCall) bool {
+	return a.Distinct || !slices.Contains([]string{"count", "sum", "avg", "min", "max", "bool_and", "bool_or"}, a.Name)
+}
+
+func (b *builder) join(n *logical.Join) (*Operator, error) {
+	if scan, ok := n.Right.(*logical.Scan); ok {
+		if _, ok := scan.Table.(logical.BuildSide); ok {
+			return b.broadcastJoin(n)
+		}
+	}
+	o, err := b.operator(HashJoin, n, Hash)
+	if err != nil {
+		return nil, err
+	}
+	if !b.analysis.Of(n).Unbounded {
+		o.Transient = b.transient()
+		return b.add(o, n), nil
+	}
+	switch o.Join = b.analysis.JoinStrategy(n); {
+	case o.Join.Interval != nil:
+		o.Kind = IntervalJoin
+		return b.add(o, n), nil
+	case n.Lookup:
+		o.Kind = LookupJoin
+	case len(o.Join.WatermarkKeys) > 0:
+		o.Kind = WindowJoin
+	default:
+		o.Kind = StreamJoin
+	}
+	semi := n.Kind == logical.Semi || n.Kind == logical.Anti
+	o.AppendOnly = [2]bool{o.storesAsList(0), !semi && o.storesAsList(1)}
+	return b.add(o, n), nil
+}
+
+// storesAsList reports whether a stream join stores the rows of an input without looking for duplicates. That is
+// cheaper if no row is retracted, and if duplicates cannot accumulate or are improbable because rows have a timestamp.
+func (o *Operator) storesAsList(input int) bool {
+	in := o.Inputs[input].From
+	timestamp := func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant }
+	return !in.Retracting() && (!in.Unbounded || o.Kind == WindowJoin || slices.ContainsFunc(in.Columns(), timestamp))
+}
+
+// broadcastJoin adds a join whose right input is a hash table that has been built already.
+func (b *builder) broadcastJoin(n *logical.Join) (*Operator, error) {
+	left, err := b.node(n.Left)
+	if err != nil {
+		return nil, err
+	}
+	spec := withChildren(n, []logical.Node{&Row{left.Columns()}, n.Right})
+	return b.add(&Operator{Kind: BroadcastHashJoin, Node: spec, Inputs: []Input{{left, Forward}}}, n), nil
+}
+
+func (b *builder) rank(n *logical.Rank) (*Operator, error) {
+	o, err := b.operator(Rank, n, exchangeBy(len(n.Partition)))
+	if err != nil {
+		return nil, err
+	}
+	if o.WatermarkKeys = b.analysis.WatermarkPartitions(n.Input, n.Partition); len(o.WatermarkKeys) > 0 {
+		o.Kind = WindowTopN
+	} else if o.Inputs[0].From.Unbounded {
+		o.Kind = TopN
+	}
+	return b.add(o, n), nil
+}
+
+func (b *builder) over(n *logical.Over) (*Operator, error) {
+	o, err := b.operator(Over, n, exchangeBy(len(n.Partition)))
+	if err != nil {
+		return nil, err
+	}
+	if o.WatermarkKeys = b.analysis.WatermarkPartitions(n.Input, n.Partition); len(o.WatermarkKeys) > 0 {
+		o.Kind = WindowOver
+	}
+	return b.add(o, n), nil
+}

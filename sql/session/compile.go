@@ -1,0 +1,109 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/compile"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
+)
+
+// compile is the session's only call of the compiler.
+func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
+	o.Rules.RequiredOnly = n.testing.plain
+	p, err := compile.Compile(ctx, n, statements, o)
+	if err != nil || n.testing.compiled == nil {
+		return p, err
+	}
+	return n.testing.compiled(ctx, n, p)
+}
+
+// compileQuery returns the plan of a SELECT.
+func (n *Session) compileQuery(ctx context.Context, q *parse.Query, e *compile.Evaluator) (*physical.Plan, error) {
+	return n.compile(ctx, []compile.Statement{{Query: q}}, compile.Options{Evaluator: e})
+}
+
+// compileInserts returns the plan of a job that runs some INSERT statements. It opens no sink.
+func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o compile.Options) (*physical.Plan, error) {
+	statements := make([]compile.Statement, len(inserts))
+	for i, s := range inserts {
+		t, err := n.targetTable(s)
+		if err != nil {
+			return nil, err
+		}
+		given, err := n.columns(ctx, s.Query)
+		if err != nil {
+			return nil, err
+		}
+		if statements[i].Query, err = typed(s, t, len(given)); err != nil {
+			return nil, err
+		}
+		if statements[i].Sink, err = n.sinkOf(t); err != nil {
+			return nil, err
+		}
+	}
+	p, err := n.compile(ctx, statements, o)
+	if err != nil {
+		return nil, err
+	}
+	for _, sink := range p.Sinks() {
+		if err := n.checkChangelog(sink); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// targetTable returns the definition of the table that an INSERT writes.
+func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
+	name := strings.Join(s.Table, ".")
+	switch t := n.tables[name]; {
+	case t == nil:
+		return nil, parse.Errorf(s.Place, name, "is not a known table with a connector").
+			Instead("define it first: CREATE TABLE %s (…) WITH (connector = 'file', path = 'folder/', format = 'json')", name)
+	case len(t.Columns) == 0:
+		return nil, parse.Errorf(s.Place, name, "is defined without columns, and can only be read").
+			Instead("declare its columns: CREATE TABLE %s (column type, …) WITH (…)", name)
+	default:
+		return t, nil
+	}
+}
+
+// typed returns the query of an INSERT, converted to the names and types of the table's columns. Omitted columns are
+// NULL. width is the number of columns that the query has.
+func typed(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, error) {
+	var stored []string
+	for _, c := range t.Columns {
+		if c.As == nil {
+			stored = append(stored, c.Name)
+		}
+	}
+	given := s.Columns
+	if given == nil {
+		given = stored
+	}
+	if len(given) != width {
+		return nil, parse.Errorf(s.Query.Place, "", "the query has %d columns, but the table expects %d", width, len(given)).
+			Instead("select %s", strings.Join(given, ", "))
+	}
+	for _, name := range given {
+		if !slices.Contains(stored, name) {
+			return nil, parse.Errorf(s.Place, name, "is not a writable column of the table").Instead("use one of %s", strings.Join(stored, ", "))
+		}
+	}
+	from := &parse.Derived{Place: s.Place, Query: s.Query, Alias: parse.Alias{Name: "given", Columns: given}}
+	out := &parse.Select{Place: s.Place, From: []parse.From{from}}
+	for _, c := range t.Columns {
+		if c.As != nil {
+			continue
+		}
+		var x parse.Expr = &parse.Null{Place: s.Place}
+		if slices.Contains(given, c.Name) {
+			x = &parse.Name{Place: s.Place, Parts: []string{c.Name}}
+		}
+		out.Items = append(out.Items, parse.Item{Expr: &parse.Cast{Place: s.Place, X: x, Type: new(inFiles(c.Type))}, Name: c.Name})
+	}
+	return &parse.Query{Place: s.Place, Body: out}, nil
+}

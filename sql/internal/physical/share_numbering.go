@@ -69,7 +69,9 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 	case *logical.Aggregate:
 		// Over a stream, only an aggregation without calls is append-only.
 		prefix += fmt.Sprint(len(n.Aggregates) > 0)
-		return v.structure(prefix, inputs, func(m *message) { specFields(m, &logical.Aggregate{Keys: n.Keys}) })
+		withoutCalls := *n
+		withoutCalls.Aggregates = nil
+		return v.structure(prefix, inputs, func(m *message) { specFields(m, &withoutCalls) })
 	case *logical.Scan, *logical.Values, *logical.Union, *logical.Join, *logical.TemporalJoin:
 	default:
 		if !extendsInput(n) {

@@ -191,6 +191,9 @@ func Table(ctx context.Context, c Catalog, from *parse.Table) (logical.Table, er
 	if err != nil {
 		return nil, err
 	}
+	if w, ok := n.(*logical.Watermark); ok { // The table's schema has an event-time column.
+		n = w.Input
+	}
 	scan, ok := n.(*logical.Scan)
 	if !ok {
 		return nil, parse.Errorf(from.Place, dotted(from.Name), "is a view now, and the stored plan reads it as a table")

@@ -113,6 +113,7 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 		say("taking a checkpoint before stopping; press Ctrl-C again to stop at once")
 		return ctx, cancel
 	}}
+	defer local.LimitMemory(s.options.Memory)()
 	current, source := &session.Session{Options: s.options}, "-e"
 	switch given := cmd.Flags().Changed("execute"); {
 	case given && len(args) > 0:

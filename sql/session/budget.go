@@ -4,40 +4,93 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"runtime/metrics"
-	"strconv"
-	"strings"
-	"sync"
-	"time"
+	"slices"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/table"
 )
 
-// usual is the memory for what queries keep where nobody says how much there is.
-const usual = 1 << 30
+// openAccount returns a context with an account in the process's memory pool, unless ctx has one already. The session's
+// memory tables count against it. The caller must call end when the statement has finished.
+func (n *Session) openAccount(ctx context.Context) (_ context.Context, end func()) {
+	if mempool.From(ctx) != nil {
+		return ctx, func() {}
+	}
+	var limit, tables int64
+	if n.Memory > 0 {
+		limit = n.runner().StateMemory(n.Memory)
+	}
+	for _, t := range n.memory {
+		tables += t.bytes
+	}
+	account := mempool.Process().Open(limit)
+	if r := account.Reserve("the memory tables", ""); r.Resize(tables) != nil {
+		r.Set(tables) // They exist already, and must stay readable.
+	}
+	return mempool.With(ctx, account), account.Close
+}
 
-// budget says where what a query keeps is, and what of it may be in memory: all where its input has an end and is small beside that, and otherwise on disk, with a
-// cache before it. That costs up to a third more time.
-func (n *Session) budget(p *physical.Plan) (s host.State, restore func()) {
-	process := n.processMemory()
-	restore = n.runner().LimitMemory(process) // which also has garbage collected less often while there is room
-	s.Memory, s.Backend = n.runner().StateMemory(process), host.Memory
-	var bytes int64
+// stateExpansion is the assumed ratio of the size of keyed state to the size of the files that it is computed from.
+const stateExpansion = 4
+
+// run runs the job of a plan in this process, within the session's share of the memory pool. build returns the job's
+// graph, and may be called twice.
+//
+// The plan does not depend on the memory, but the state backend of a job without checkpoints does. State in memory is up
+// to a third faster, so it is chosen if the input is small. The state may still outgrow the memory, because input can be
+// generated or compressed. If no sink has received a row by then, the job is repeated with its state on disk.
+func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, build func(host.State) (*graph.Plan, error)) error {
+	ctx, end := n.openAccount(ctx)
+	defer end()
+	o.State.Memory, o.Registry = mempool.From(ctx).Share(), cmp.Or(o.Registry, &obs.Registry{})
+	if o.State.Location == "" {
+		o.State.Backend = host.Memory
+		if p.Unbounded() || inputBytes(p) > o.State.Memory/stateExpansion || n.testing.disk {
+			o.State.Backend = host.LSM
+		}
+	}
+	for {
+		job, err := build(o.State)
+		if err != nil {
+			return err
+		}
+		err = n.runner().Run(ctx, job, o)
+		if !errors.Is(err, mempool.ErrExhausted) || o.State.Backend != host.Memory || !usesState(job.Graph) || hasWritten(o.Registry) {
+			return statementError(err)
+		}
+		o.State.Backend, o.Job, *o.Registry = host.LSM, o.Job+"-on-disk", obs.Registry{}
+	}
+}
+
+// statementError removes the description of the failed task from an error that concerns the whole statement.
+func statementError(err error) error {
+	if exhausted, ok := errors.AsType[*mempool.ExhaustedError](err); ok {
+		return exhausted
+	}
+	return inQuery(err)
+}
+
+func inputBytes(p *physical.Plan) (bytes int64) {
 	for _, scan := range p.Scans() {
 		bytes += logical.ProviderOf(scan.Table).Statistics().Bytes
 	}
-	if p.Unbounded() || bytes > s.Memory/4 || n.testing.disk {
-		s.Backend = host.LSM
-	}
-	return s, restore
+	return bytes
 }
 
-// roomIn is the memory of a step that divides its rows itself, in place of keeping them as state on disk; 0 where all is in memory.
+func usesState(g *graph.Graph) bool {
+	return slices.ContainsFunc(g.Operators, func(o *graph.Operator) bool { return len(o.States) > 0 })
+}
+
+func hasWritten(r *obs.Registry) bool {
+	return slices.ContainsFunc(r.Operators(), func(o *obs.Operator) bool { return o.Kind == graph.KindSink && o.RecordsIn.Load() > 0 })
+}
+
+// roomIn returns the memory of an operator that partitions its rows on disk, or 0 if all rows stay in memory.
 func (n *Session) roomIn(s host.State) int64 {
 	if s.Backend == host.Memory {
 		return 0
@@ -45,71 +98,36 @@ func (n *Session) roomIn(s host.State) int64 {
 	return cmp.Or(n.testing.parts, s.Memory)
 }
 
-// processMemory is what the process may take.
-func (n *Session) processMemory() int64 {
-	if n.Memory > 0 {
-		return n.Memory
-	}
-	return machineMemory() / 2
+// reservingOutput reserves memory for an output that retains the rows which have not been retracted.
+type reservingOutput struct {
+	Output
+	memory *mempool.Reservation
+	bytes  int64
+	// perRow is the memory that the output needs for a row, besides its values.
+	perRow int64
 }
 
-// run runs a job. One that keeps more in memory than there is room for is ended with a message: else the system would end the process. That may be what is computed
-// of small files, or of none.
-func (n *Session) run(ctx context.Context, p *graph.Plan, o host.Options) error {
-	room := max(n.Memory, machineMemory()/4*3)
-	if n.HeapLimit > 0 {
-		room = n.HeapLimit
+func (o *reservingOutput) Rows(c *table.Chunk) error {
+	width := o.perRow
+	for i := range c.Columns {
+		v := &c.Columns[i]
+		bytes := len(v.Bools) + 8*(len(v.Integers)+len(v.Floats)) + 16*(len(v.Texts)+len(v.Intervals)) + 24*len(v.Numbers)
+		width += int64(bytes / max(c.Rows, 1))
 	}
-	full := fmt.Errorf("what is kept in memory takes more than %d MB, for which there is no room: leave out rows before they are grouped, joined or sorted, or read them from files, "+
-		"as what is kept of large ones goes to disk", room>>20)
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	ended := make(chan struct{})
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		tick := time.NewTicker(100 * time.Millisecond)
-		defer tick.Stop()
-		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		for {
-			select {
-			case <-ended:
-				return
-			case <-tick.C:
-			}
-			if metrics.Read(live); live[0].Value.Uint64() > uint64(room) {
-				end(full)
-				return
+	for row := range c.Rows {
+		size := width
+		for i := range c.Columns {
+			if v := &c.Columns[i]; v.Texts != nil && !v.Null(row) {
+				size += int64(len(v.Texts[row]))
 			}
 		}
-	})
-	err := n.runner().Run(ctx, p, o)
-	close(ended)
-	watching.Wait()
-	if err != nil && errors.Is(context.Cause(ctx), full) {
-		return full
-	}
-	return err
-}
-
-// machineMemory is what this process may take: that of its control group, or of the machine.
-func machineMemory() int64 {
-	least := int64(0)
-	if b, err := os.ReadFile("/proc/meminfo"); err == nil {
-		for line := range strings.Lines(string(b)) {
-			if f := strings.Fields(line); len(f) > 1 && f[0] == "MemTotal:" {
-				kb, _ := strconv.ParseInt(f[1], 10, 64)
-				least = kb << 10
-			}
+		if c.Back(row) {
+			size = -size
 		}
+		o.bytes += size
 	}
-	for _, limit := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} { // of both versions
-		b, _ := os.ReadFile(limit)
-		if most, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && most > 0 && (least == 0 || most < least) {
-			least = most
-		}
+	if err := o.memory.Resize(max(o.bytes, 0)); err != nil {
+		return err
 	}
-	if least == 0 {
-		return 2 * usual
-	}
-	return least
+	return o.Output.Rows(c)
 }

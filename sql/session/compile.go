@@ -43,6 +43,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 		if statements[i].Sink, err = n.sinkOf(t); err != nil {
 			return nil, err
 		}
+		statements[i].Ordered = len(t.Key) == 0
 	}
 	p, err := n.compile(ctx, statements, o)
 	if err != nil {

@@ -19,6 +19,7 @@ type Job struct {
 	Notes []string
 
 	defaultName string
+	inserts     []*parse.Insert
 	physical    *physical.Plan
 	keeping     *keeping // nil without checkpoints
 }
@@ -28,14 +29,19 @@ func (j *Job) Wait() { j.keeping.wait() }
 
 // runJob runs a job in this process.
 func (n *Session) runJob(ctx context.Context, job *Job) error {
-	budget, restore := n.budget(job.physical)
-	defer restore()
-	o := job.Options
-	if o.State.Memory = budget.Memory; o.State.Location == "" {
-		o.State.Backend = budget.Backend
-	}
 	defer job.Wait()
-	return inQuery(n.run(ctx, job.Plan, o))
+	built := job.Plan
+	return n.run(ctx, job.physical, job.Options, func(host.State) (*graph.Plan, error) {
+		if first := built; first != nil {
+			built = nil
+			return first, nil
+		}
+		g, err := n.insertGraph(job.physical, job.inserts)
+		if err != nil {
+			return nil, err
+		}
+		return n.planned(g)
+	})
 }
 
 // insertOptions returns the compiler options for the session's jobs.
@@ -43,7 +49,7 @@ func (n *Session) insertOptions() compile.Options { return compile.Options{Check
 
 // prepare compiles the job of an INSERT or a statement set, and reconciles it with the job's checkpoints.
 func (n *Session) prepare(ctx context.Context, inserts []*parse.Insert, o host.Options) (_ *Job, err error) {
-	job, options := &Job{Options: o, defaultName: defaultJobName(inserts)}, n.insertOptions()
+	job, options := &Job{Options: o, defaultName: defaultJobName(inserts), inserts: inserts}, n.insertOptions()
 	if o.State.Location != "" && len(inserts) == 1 {
 		options.Legacy = func(root logical.Node) (logical.Node, map[logical.Node]string, error) {
 			return n.follow(ctx, n.text(inserts[0]), root, job)

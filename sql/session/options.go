@@ -31,11 +31,9 @@ type Options struct {
 
 	// Parallelism is the number of subtasks of each operator. Default: the number of CPUs.
 	Parallelism int
-	// Memory is the memory limit of the process, in bytes. Queries spill to disk when they exceed a share of it.
-	// Default: half of the available memory.
+	// Memory is the memory limit of the process, in bytes, or the request of a job on a cluster. A statement may reserve
+	// most of it in the process's memory pool, which concurrent sessions share. Default: the whole pool.
 	Memory int64
-	// HeapLimit is the heap size, in bytes, at which a query fails. Default: most of the available memory.
-	HeapLimit int64
 
 	// Job is the name of the job of an INSERT. Default: "insert-into-" and the name of the first target table.
 	Job string

@@ -20,7 +20,7 @@ type Session struct {
 	Options
 	views       map[string]*parse.CreateView
 	tables      map[string]*parse.CreateTable
-	memory      map[string]*kept // that have no connector
+	memory      map[string]*memoryTable
 	substituted substituted
 
 	initial  *Options       // before the first SET
@@ -60,7 +60,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		return n.create(s, s.Replace, s.IfNotExists)
 	case *parse.CreateTable:
 		if s.Options == nil {
-			return n.keep(ctx, s)
+			return n.createMemoryTable(ctx, s)
 		}
 		d, err := n.driver(s)
 		if err != nil {
@@ -89,7 +89,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		return nil
 	case *parse.Insert:
 		if k := n.memory[strings.Join(s.Table, ".")]; k != nil {
-			return n.add(ctx, s, k)
+			return n.insertIntoMemory(ctx, s, k)
 		}
 		return n.insert(ctx, []*parse.Insert{s})
 	case *parse.StatementSet:
@@ -99,7 +99,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 	case *parse.Reset:
 		return n.reset(s)
 	case *parse.Change:
-		return n.change(ctx, s)
+		return n.updateMemoryTable(ctx, s)
 	case *parse.Drop:
 		return n.drop(s)
 	case *parse.ShowTables:

@@ -150,15 +150,6 @@ func TestStopped(t *testing.T) {
 	}
 }
 
-// TestRoom refuses what is more than there is memory for.
-func TestRoom(t *testing.T) {
-	var s Session
-	s.HeapLimit = 32 << 20
-	if _, err := s.ask(t, "select n, count(*) from generate_series(1, 100000000) n group by n"); err == nil || !strings.Contains(err.Error(), "takes more than 32 MB") {
-		t.Error(err)
-	}
-}
-
 func TestPrint(t *testing.T) {
 	query := "select n, s, d, f from (values (1, 'a', 1.50, 0.5::double precision), (20, null, 2, 'NaN'), (3, 'x,\"y', 3, 1), (4, '', 4, 1)) v (n, s, d, f) order by n"
 	all, err := parse.Parse(query)

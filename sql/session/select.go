@@ -3,8 +3,10 @@ package session
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -18,8 +20,16 @@ func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
 		return err
 	}
 	sink := p.Sinks()[0]
+	_, retainsRows := to.(host.UpdatingOutput)
 	to, end := announce(to, sink.Unbounded, sink.Retracting(), sink.Sink.Order)
 	defer end()
+	if retainsRows && sink.Retracting() {
+		var closeAccount func()
+		ctx, closeAccount = n.openAccount(ctx)
+		defer closeAccount()
+		memory := mempool.Reserve(ctx, "the updating result", "add ORDER BY with LIMIT, or print the changes with -o json")
+		to = &reservingOutput{Output: to, memory: memory, perRow: 64}
+	}
 	return n.runQuery(ctx, p, to, nil)
 }
 
@@ -27,28 +37,30 @@ func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
 func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, profile *profile) error {
 	sink := p.Sinks()[0]
 	result, o := exec.ResultOf(sink, to.Rows), host.Options{Job: host.NewRun("sql")}
-	var restore func()
-	o.State, restore = n.budget(p)
-	defer restore()
-	env := exec.Env{Targets: []exec.Target{result.Target()}, Memory: n.roomIn(o.State)}
 	if profile != nil {
-		env.Added, o.Registry = profile.add, &profile.registry
+		o.Registry = &profile.registry
 	}
-	g, err := newGraph("sql", p, env)
-	if err != nil {
+	begin := sync.OnceValue(func() error { return to.Begin(sink.Columns()) })
+	err := n.run(ctx, p, o, func(state host.State) (*graph.Plan, error) {
+		env := exec.Env{Targets: []exec.Target{result.Target()}, Memory: n.roomIn(state)}
+		if profile != nil {
+			clear(profile.operators)
+			env.Added = profile.add
+		}
+		g, err := newGraph("sql", p, env)
+		if err != nil {
+			return nil, err
+		}
+		job, err := n.planned(g)
+		if err != nil {
+			return nil, err
+		}
+		return job, begin()
+	})
+	if err != nil && !errors.Is(err, exec.ErrEnough) {
 		return err
 	}
-	job, err := n.planned(g)
-	if err != nil {
-		return err
-	}
-	if err := to.Begin(sink.Columns()); err != nil {
-		return err
-	}
-	if err := n.run(ctx, job, o); err != nil && !errors.Is(err, exec.ErrEnough) {
-		return inQuery(err)
-	}
-	return errors.Join(result.Finish(), to.End())
+	return to.End()
 }
 
 // newGraph returns the job graph of a plan.

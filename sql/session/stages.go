@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"weak"
 
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -20,11 +21,11 @@ func (n *Session) evaluator(ctx context.Context) *compile.Evaluator {
 		return nil
 	}
 	e := &compile.Evaluator{Row: func(p *physical.Plan) (values []*logical.Const, err error) {
-		row := &rowsOf{to: &kept{}}
+		row := &collector{}
 		if err := n.runQuery(ctx, p, row, nil); err != nil {
 			return nil, err
 		}
-		for _, c := range row.to.Chunks {
+		for _, c := range row.chunks {
 			for i, column := range row.columns {
 				values = append(values, &logical.Const{Value: c.Columns[i].Pick([]int32{0}), DataType: column.Type})
 			}
@@ -34,7 +35,7 @@ func (n *Session) evaluator(ctx context.Context) *compile.Evaluator {
 	if n.testing.disk {
 		return e
 	}
-	room, held := cmp.Or(n.testing.held, n.processMemory()/4), taken{}
+	room, held := cmp.Or(n.testing.held, cmp.Or(n.Memory, mempool.Process().Limit())/4), taken{}
 	e.HashTable = func(p *physical.Plan, key []int) (logical.BuildSide, error) {
 		left := held.left(room)
 		h := exec.NewHashTable(p.Sinks()[0].Columns(), left)

@@ -19,6 +19,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/internal/node/execution"
 	"github.com/weirflow/weir/internal/node/sqljob/local"
@@ -85,7 +86,7 @@ func execute(ctx context.Context, x *execution.Execution, drivers []connector.Dr
 	}
 	x.Answer = func(ask string) (string, bool) { return e.answer(ctx, ask) }
 	defer job.Wait()
-	return x.Run(ctx, events, job.Plan, local.NodeOptions(job.Options))
+	return x.Run(mempool.With(ctx, mempool.Process().Open(0)), events, job.Plan, local.NodeOptions(job.Options))
 }
 
 func newExecutor(spec *api.JobSpec, drivers []connector.Driver, log *slog.Logger) (*executor, error) {

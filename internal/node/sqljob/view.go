@@ -47,7 +47,8 @@ func serveView(ctx context.Context, x *execution.Execution, r *api.SQLRequest, d
 	defer running.Wait()
 	defer stop()
 	memory := x.Config.Job.Memory
-	running.Go(func() { show(ctx, session.Options{Drivers: drivers, Memory: memory, HeapLimit: memory / 4 * 3}, r, v) })
+	defer local.LimitMemory(memory)()
+	running.Go(func() { show(ctx, session.Options{Drivers: drivers, Memory: memory}, r, v) })
 	return x.Serve(events)
 }
 

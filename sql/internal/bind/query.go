@@ -34,6 +34,7 @@ type binder struct {
 	with    map[string]*withQuery
 	views   []*parse.CreateView // that are being planned
 	selects int
+	dropped droppedOrder // of the last subquery that had one
 	now     time.Time
 	around  *scope                // of the query in which the one in hand stands
 	level   int                   // how many there are around it
@@ -114,7 +115,8 @@ func (p *binder) unsorted(q *parse.Query) (logical.Node, error) {
 	if s.Limit >= 0 || s.Offset > 0 {
 		rows, _ = numberRows(s)
 	}
-	return &logical.Project{Input: rows, Items: logical.Identity(s.Columns())}, nil
+	p.dropped = droppedOrder{q, s, &logical.Project{Input: rows, Items: logical.Identity(s.Columns())}}
+	return p.dropped.result, nil
 }
 
 // numberRows gives the same rows, in any order, with the place of each behind the other columns.

@@ -22,6 +22,8 @@ type Statement struct {
 	Sink physical.Sink
 	// Unordered indicates that the destination has no order, so that ORDER BY only matters for LIMIT and OFFSET.
 	Unordered bool
+	// Ordered indicates that Query converts the rows of one subquery for an INSERT, and must preserve its ORDER BY.
+	Ordered bool
 	// Columns, unless nil, are the columns to which the rows are converted by name.
 	Columns []table.Column
 }
@@ -69,6 +71,8 @@ func (s *Statement) bind(ctx context.Context, c bind.Catalog) (logical.Node, err
 	query := bind.Query
 	if s.Unordered {
 		query = bind.Unsorted
+	} else if s.Ordered {
+		query = bind.OrderedInsert
 	}
 	n, err := query(ctx, s.Query, c)
 	if err != nil || s.Columns == nil {

@@ -100,11 +100,14 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.TemporalJoin:
 		return b.temporalJoin(n)
 	case *logical.Rank:
+		if b.op.Transient {
+			return b.sort()
+		}
 		return b.rank(n)
 	case *logical.Over:
 		return b.over(n)
-	case *logical.Sort: // The Result sorts.
-		return b.input(0), nil
+	case *logical.Sort:
+		return b.sort()
 	}
 	switch b.op.Kind {
 	case physical.UpsertMaterialize:

@@ -13,6 +13,9 @@ func (b *build) over(n *logical.Over) ([]graph.Edge, error) {
 		return nil, err
 	}
 	op, states := b.op, []graph.State{valueState("rows", "[]string")}
+	if op.Transient {
+		return b.keyed("over", in, nil, func() operator.Operator { return newSortedOver(n) }), nil
+	}
 	if op.Kind == physical.Over {
 		return b.keyed("over", in, states, func() operator.Operator { return newWindower(n) }), nil
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -236,22 +235,14 @@ func TestBlocks(t *testing.T) {
 	block := strings.Repeat("some text ", 100)
 	c := table.Chunk{Rows: 2, Columns: []table.Vector{{Texts: []string{block[5:9], block[:4]}}}}
 	text := table.Column{Name: "s", Type: table.Text.Of()}
-	sort := &logical.Sort{Input: &logical.Values{Schema: []table.Column{text}}, Keys: []logical.SortKey{{}}, Limit: -1, Visible: 1}
-	p, err := physical.Build([]physical.Output{{Node: sort}}, physical.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	sorted := ResultOf(p.Sinks()[0], nil)
-	if err := sorted.add(&c); err != nil {
-		t.Fatal(err)
-	}
+	var sorted stringArena
 	var least eval.Partial
 	if err := eval.AggregateOf(&logical.AggregateCall{Name: "min", Arg: &logical.Column{DataType: text.Type}, DataType: text.Type}).Add(&least, &c.Columns[0], 1); err != nil {
 		t.Fatal(err)
 	}
 	from := uintptr(unsafe.Pointer(unsafe.StringData(block)))
-	for i, s := range append(sorted.mu.rows.Columns[0].Texts, least.Text) {
-		if want := []string{"text", "some", "some"}[i]; s != want {
+	for i, s := range []string{sorted.copy(unsafe.Slice(unsafe.StringData(block[5:]), 4)), least.Text} {
+		if want := []string{"text", "some"}[i]; s != want {
 			t.Errorf("text %d is %q, want %q", i, s, want)
 		}
 		if at := uintptr(unsafe.Pointer(unsafe.StringData(s))); at >= from && at < from+uintptr(len(block)) {

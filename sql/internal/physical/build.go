@@ -82,6 +82,8 @@ func (b *builder) root(n logical.Node) (*Operator, error) {
 	}
 	if len(s.Keys) == 0 {
 		o.Kind = Limit
+	} else {
+		o.Parallelism, o.Transient = 1, b.transient()
 	}
 	return b.add(o, n), nil
 }

@@ -117,6 +117,8 @@ func (b *builder) rank(n *logical.Rank) (*Operator, error) {
 		o.Kind = WindowTopN
 	} else if o.Inputs[0].From.Unbounded {
 		o.Kind = TopN
+	} else if b.transient() && len(n.Partition) == 0 && (n.Limit == 0 || n.Name == "row_number") {
+		o.Parallelism, o.Transient = 1, true // A parallel sort computes it. The limit of a sort cannot include ties.
 	}
 	return b.add(o, n), nil
 }
@@ -128,6 +130,8 @@ func (b *builder) over(n *logical.Over) (*Operator, error) {
 	}
 	if o.WatermarkKeys = b.analysis.WatermarkPartitions(n.Input, n.Partition); len(o.WatermarkKeys) > 0 {
 		o.Kind = WindowOver
+	} else {
+		o.Transient = b.transient()
 	}
 	return b.add(o, n), nil
 }

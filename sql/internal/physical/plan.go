@@ -34,7 +34,8 @@ type Operator struct {
 	Generation int
 	Properties
 
-	// Transient indicates that a HashAggregate or HashJoin uses private hash tables, which are not checkpointed.
+	// Transient indicates that a HashAggregate or HashJoin uses private hash tables, or that a Sort, Rank or Over
+	// uses an external sort. Neither is checkpointed.
 	Transient bool
 	// WatermarkKeys are the grouping or partitioning keys by which the watermark closes a window.
 	WatermarkKeys []logical.WatermarkKey

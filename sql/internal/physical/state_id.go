@@ -14,7 +14,7 @@ var statePrefixes = map[Kind]string{
 	HashAggregate: "group", GroupAggregate: "group", WindowAggregate: "group",
 	HashJoin: "join", StreamJoin: "join", WindowJoin: "join", LookupJoin: "join", IntervalJoin: "join", TemporalJoin: "join",
 	Rank: "rank", TopN: "rank", WindowTopN: "rank", Over: "over", WindowOver: "over",
-	UpsertMaterialize: "newest", SinkKind: "sink",
+	Sort: "sort", UpsertMaterialize: "newest", SinkKind: "sink",
 }
 
 // stateID returns the id of the operator that computes n, or "" if it is stateless. These are the ids of a job's first

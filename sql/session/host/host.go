@@ -25,9 +25,7 @@ type Runner interface {
 	CheckResume(ctx context.Context, p *graph.Plan, o Options) (api.Trial, error)
 	// LastGraph returns the graph of the checkpoint or savepoint that the job would restore, or nil if there is none.
 	LastGraph(ctx context.Context, o Options) (*graph.Graph, error)
-	// LimitMemory sets the soft memory limit of the process until restore is called.
-	LimitMemory(bytes int64) (restore func())
-	// StateMemory returns the share of a process's memory that its state backend may use.
+	// StateMemory returns the share of a process's memory that operators and their state may use.
 	StateMemory(process int64) int64
 }
 

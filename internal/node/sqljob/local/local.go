@@ -2,11 +2,13 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/sql/session/host"
 )
@@ -68,8 +70,11 @@ func (Runner) LastGraph(ctx context.Context, o host.Options) (*graph.Graph, erro
 	return node.LastGraph(ctx, NodeOptions(o))
 }
 
-// LimitMemory implements [host.Runner].
-func (Runner) LimitMemory(bytes int64) (restore func()) { return node.LimitMemory(bytes) }
+// LimitMemory limits the process to a number of bytes, or to half of the available memory if that is 0, until restore is
+// called. The owner of the process calls it once, for all of its sessions.
+func LimitMemory(bytes int64) (restore func()) {
+	return node.LimitMemory(cmp.Or(bytes, mempool.Machine()/2))
+}
 
 // StateMemory implements [host.Runner].
 func (Runner) StateMemory(process int64) int64 { return node.StateMemory(process) }

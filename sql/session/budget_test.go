@@ -1,0 +1,154 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/session/host"
+	"github.com/weirflow/weir/table"
+)
+
+// runWithin runs a statement with a new account in a pool, and returns the most that it has reserved.
+func runWithin(t *testing.T, s *Session, pool *mempool.Pool, text string, to Output) (peak int64, err error) {
+	all, err := parse.Parse(text)
+	if err != nil {
+		return 0, err
+	}
+	account := pool.Open(0)
+	defer account.Close()
+	err = s.Run(mempool.With(t.Context(), account), all[0], to)
+	return account.Peak(), err
+}
+
+func askWithin(t *testing.T, s *Session, pool *mempool.Pool, text string) (got []string, peak int64, err error) {
+	r := &rows{}
+	peak, err = runWithin(t, s, pool, text, r)
+	return r.got, peak, err
+}
+
+// An input of a billion rows shows that the query fails as soon as its memory is exhausted.
+const hugeSeries = " FROM generate_series(1, 1000000000) g (n)"
+
+func TestQueryThatCannotSpillFails(t *testing.T) {
+	for query, want := range map[string][]string{
+		"CREATE TABLE t AS SELECT n" + hugeSeries:                                    {"the memory table t needs", "connector = 'file'"},
+		"SELECT lag(n) OVER (ORDER BY n) FROM generate_series(1, 300000) g (n)":      {"window function lag", "add columns to PARTITION BY"},
+		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)": {"window function array_agg"},
+	} {
+		s := Session{Options: Options{Memory: 8 << 20}}
+		_, err := s.ask(t, query)
+		if !errors.Is(err, mempool.ErrExhausted) {
+			t.Errorf("%s: %v", query, err)
+			continue
+		}
+		for _, text := range append(want, "increase --memory") {
+			if !strings.Contains(err.Error(), text) {
+				t.Errorf("%s: %q lacks %q", query, err, text)
+			}
+		}
+	}
+}
+
+func TestMemoryTablesCountAgainstLaterStatements(t *testing.T) {
+	s := Session{Options: Options{Memory: 8 << 20}} // Half of it is for reservations.
+	const rows = " SELECT n FROM generate_series(1, 300000) g (n)"
+	if _, err := s.ask(t, "CREATE TABLE t AS"+rows); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.ask(t, "INSERT INTO t"+rows); !errors.Is(err, mempool.ErrExhausted) {
+		t.Fatal(err)
+	}
+	got, err := s.ask(t, "SELECT count(*) FROM t; DELETE FROM t WHERE n > 1; INSERT INTO t"+rows+"; SELECT count(*) FROM t")
+	if err != nil || !slices.Equal(got, []string{"300000", "300001"}) {
+		t.Fatal(got, err)
+	}
+}
+
+// The size of generated input is unknown, so its state starts in memory.
+func TestStateMovesToDisk(t *testing.T) {
+	const query = `SELECT count(*), max(r) FROM (SELECT row_number() OVER (PARTITION BY n % 50000 ORDER BY repeat('x', 200) || n) AS r
+		FROM generate_series(1, 100000) g (n)) q`
+	for limit, want := range map[int64][]host.Backend{1 << 30: {host.Memory}, 8 << 20: {host.Memory, host.LSM}} {
+		runner := &recordingRunner{Runner: fallbackRunner}
+		got, peak, err := askWithin(t, &Session{Options: Options{Runner: runner}}, mempool.New(limit), query)
+		if err != nil || !slices.Equal(got, []string{"100000|2"}) || !slices.Equal(runner.backends, want) {
+			t.Errorf("in %d bytes: %v, %v, with the backends %v", limit, got, err, runner.backends)
+		}
+		if limit == 1<<30 && peak < 20e6 {
+			t.Errorf("only %d bytes were reserved for 20 MB of rows", peak)
+		}
+	}
+}
+
+type recordingRunner struct {
+	host.Runner
+	backends []host.Backend
+}
+
+func (r *recordingRunner) Run(ctx context.Context, p *graph.Plan, o host.Options) error {
+	r.backends = append(r.backends, o.State.Backend)
+	return r.Runner.Run(ctx, p, o)
+}
+
+// pausedRows blocks at its first chunk, while the query's sort still holds its memory.
+type pausedRows struct {
+	rows
+	paused, resume chan struct{}
+}
+
+func (r *pausedRows) Rows(c *table.Chunk) error {
+	if len(r.got) == 0 {
+		close(r.paused)
+		<-r.resume
+	}
+	return r.rows.Rows(c)
+}
+
+func TestConcurrentQueriesShareThePool(t *testing.T) {
+	const sort = "SELECT n FROM generate_series(1, 300000) g (n) ORDER BY -n"
+	pool := mempool.New(16 << 20)
+	first := &pausedRows{paused: make(chan struct{}), resume: make(chan struct{})}
+	check := func(got []string, err error) {
+		if err != nil || len(got) != 300000 || got[0] != "300000" || got[299999] != "1" {
+			t.Errorf("a sort has returned %d rows and %v", len(got), err)
+		}
+	}
+	ended := make(chan error)
+	go func() {
+		_, err := runWithin(t, &Session{}, pool, sort, first)
+		ended <- err
+	}()
+	select {
+	case <-first.paused:
+	case err := <-ended:
+		t.Fatal(err)
+	}
+	if pool.Used() == 0 {
+		t.Error("the first query holds no memory")
+	}
+	var others sync.WaitGroup
+	others.Go(func() {
+		if _, _, err := askWithin(t, &Session{}, pool, "CREATE TABLE t AS SELECT n"+hugeSeries); !errors.Is(err, mempool.ErrExhausted) {
+			t.Errorf("the query that cannot spill: %v", err)
+		}
+	})
+	for range 2 {
+		others.Go(func() {
+			got, peak, err := askWithin(t, &Session{}, pool, sort)
+			if check(got, err); peak > pool.Limit()/2 {
+				t.Errorf("a later query has reserved %d bytes, more than its share", peak)
+			}
+		})
+	}
+	others.Wait()
+	close(first.resume)
+	err := <-ended
+	check(first.got, err)
+}

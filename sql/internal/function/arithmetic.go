@@ -11,12 +11,12 @@ import (
 
 var errRange = errors.New("a result is out of range")
 
-// OutOfRange is the error of a number that its type does not hold.
+// OutOfRange returns the error for a number that does not fit its type.
 func OutOfRange(t table.Kind) error {
-	return fmt.Errorf("%w for %s: cast to a wider type before", errRange, t)
+	return fmt.Errorf("%w for %s: cast an operand to a wider type", errRange, t)
 }
 
-// MaxOf is the greatest number of an integer type.
+// MaxOf returns the greatest value of an integer type.
 func MaxOf(k table.Kind) int64 {
 	switch k {
 	case table.Int16:
@@ -29,7 +29,7 @@ func MaxOf(k table.Kind) int64 {
 
 func Fits(n int64, k table.Kind) bool { return n <= MaxOf(k) && n >= -MaxOf(k)-1 }
 
-// LoopOf is the quick way for what queries do most, nil for the rest.
+// LoopOf returns a vectorised implementation of the most common operators, and nil for any other call.
 func LoopOf(e *Call) Loop {
 	if len(e.Args) != 2 || e.Args[0].Type().Kind == table.Array || e.Args[0].Type().Kind.Store() != e.Args[1].Type().Kind.Store() {
 		return nil
@@ -70,7 +70,7 @@ func LoopOf(e *Call) Loop {
 
 func floatLoop(op string, a, b, to []float64) bool {
 	a, b = a[:len(to)], b[:len(to)]
-	sum := 0.0 // infinite or NaN if a result is: then it may be an overflow
+	sum := 0.0 // NaN if a result is not finite, which may be an overflow
 	switch op {
 	case "+":
 		for i := range to {
@@ -91,7 +91,7 @@ func floatLoop(op string, a, b, to []float64) bool {
 	return sum == 0
 }
 
-// NumberLoop reports whether all numbers and results have had 64 bits at most.
+// NumberLoop computes a op b, and reports whether all operands and results fitted in 64 bits.
 func NumberLoop(op string, a, b, to []table.Number) bool {
 	a, b = a[:len(to)], b[:len(to)]
 	if op == "*" {
@@ -121,7 +121,7 @@ func NumberLoop(op string, a, b, to []table.Number) bool {
 // integerLoop reports whether no result was out of range.
 func integerLoop(op string, a, b, to []int64, limit int64) bool {
 	a, b = a[:len(to)], b[:len(to)]
-	wrong := int64(0) // negative if one was
+	wrong := int64(0) // negative after an overflow
 	switch op {
 	case "+":
 		for i := range to {
@@ -153,7 +153,7 @@ func integerLoop(op string, a, b, to []int64, limit int64) bool {
 	return wrong >= 0
 }
 
-// IntegerOf computes one result.
+// IntegerOf computes a op b, and reports whether the result fits in 64 bits.
 func IntegerOf(op string, a, b int64) (r int64, ok bool, err error) {
 	switch op {
 	case "+":
@@ -191,10 +191,10 @@ func floatOf(op string, a, b float64) (float64, error) {
 		r = a / b
 	case "^":
 		if a < 0 && b != math.Trunc(b) {
-			return 0, errors.New("a negative number has no such power")
+			return 0, errors.New("a negative number raised to a non-integer power has no real result")
 		}
 		if a == 0 && b < 0 {
-			return 0, errors.New("zero has no negative power")
+			return 0, errors.New("zero raised to a negative power is undefined")
 		}
 		r = math.Pow(a, b)
 	}
@@ -218,7 +218,7 @@ func NumberOf(op string, a, b table.Number) (table.Number, error) {
 	return a.Remainder(b)
 }
 
-// computes is for + - * / % ^ of two numbers.
+// computes returns the kernel of +, -, *, /, % or ^ on two numbers.
 func computes(e *Call) Kernel {
 	op, kind := e.Name, e.DataType.Kind
 	switch kind.Store() {
@@ -249,10 +249,10 @@ func computes(e *Call) Kernel {
 	}
 }
 
-// tens are the powers of ten by which a number of 32 bits can be multiplied in 62.
+// tens are the powers of ten by which a 32-bit number can be multiplied without exceeding 62 bits.
 var tens = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
 
-// Aligned are the units of two decimals at the greater of their scales, if they have 62 bits at most.
+// Aligned returns the unscaled values of two decimals at the greater of their scales, if both fit in 62 bits.
 func Aligned(a, b *table.Number) (x, y int64, ok bool) {
 	x, y = int64(a.Low), int64(b.Low)
 	by := int(a.Scale - b.Scale)

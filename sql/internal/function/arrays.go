@@ -59,7 +59,7 @@ func stringToArray(a []*table.Vector, to *table.Vector, i int) error {
 		return nil
 	}
 	s := a[0].Texts[i]
-	parts := strings.Split(s, "") // where nothing parts them all characters are elements
+	parts := strings.Split(s, "") // a NULL delimiter makes each character an element
 	if !a[1].Null(i) {
 		parts = Split(s, a[1].Texts[i])
 	}
@@ -76,7 +76,7 @@ func stringToArray(a []*table.Vector, to *table.Vector, i int) error {
 func trimArray(a []*table.Vector, to *table.Vector, i int) error {
 	all, err := table.Elements(a[0].Texts[i])
 	if n := a[1].Integers[i]; err == nil && (n < 0 || n > int64(len(all))) {
-		return fmt.Errorf("there are no %d elements to leave out", n)
+		return fmt.Errorf("cannot trim %d elements: the number must be between 0 and the length of the array", n)
 	}
 	if err == nil {
 		to.Texts[i] = table.ArrayText(all[:len(all)-int(a[1].Integers[i])])
@@ -170,7 +170,7 @@ func arrayOf(texts []string) string {
 	return table.ArrayText(all)
 }
 
-// elementOf is the value of row i as an element.
+// elementOf returns the value of row i as an array element.
 func elementOf(t table.Type, v *table.Vector, i int) table.Element {
 	if v.Null(i) {
 		return table.Element{Null: true}
@@ -178,7 +178,7 @@ func elementOf(t table.Type, v *table.Vector, i int) table.Element {
 	return table.Element{Text: v.ElementText(t, i)}
 }
 
-// pack makes one value of several: see [packs].
+// pack serialises its arguments into one value, for an aggregate that needs several values of each row.
 func pack(e *Call) (Kernel, error) {
 	var types []table.Type
 	for _, a := range e.Args {
@@ -190,7 +190,7 @@ func pack(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// changed are the functions for which NULL is an element like others, and an array that is NULL has none.
+// changed returns the kernel of a function that treats a NULL element like any other, and a NULL array as empty.
 func changed(e *Call) (Kernel, error) {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		var arrays [][]table.Element
@@ -254,11 +254,11 @@ func changed(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// arrayOrder compares arrays by the first elements that differ. NULL is greater than all others, and an array than its beginning.
+// arrayOrder compares arrays by the first elements that differ. NULL sorts last, and an array sorts after its prefix.
 func arrayOrder(t table.Type) Comparator {
 	compare := ComparatorOf(t)
 	return func(a *table.Vector, i int, b *table.Vector, j int) int {
-		x, xs, _ := rowenc.ElementVector(t, a.Texts[i]) // they were read before
+		x, xs, _ := rowenc.ElementVector(t, a.Texts[i]) // stored arrays are valid
 		y, ys, _ := rowenc.ElementVector(t, b.Texts[j])
 		for k := range min(len(xs), len(ys)) {
 			c := 0
@@ -279,7 +279,7 @@ func arrayOrder(t table.Type) Comparator {
 	}
 }
 
-// ofElements are the functions that compare elements, or compute with them.
+// ofElements returns the kernel of a function that compares or adds the elements of an array.
 func ofElements(e *Call) Kernel {
 	t := *e.Args[0].Type().Element
 	compare, store := ComparatorOf(t), t.Kind.Store()

@@ -46,7 +46,7 @@ var binaryFunctions = []Function{
 		case "base64":
 			s := base64.StdEncoding.EncodeToString(b)
 			to.Texts[i] = ""
-			for len(s) > 76 { // as PostgreSQL breaks its lines
+			for len(s) > 76 { // PostgreSQL wraps lines at 76 characters
 				to.Texts[i], s = to.Texts[i]+s[:76]+"\n", s[76:]
 			}
 			to.Texts[i] += s
@@ -85,7 +85,7 @@ var binaryFunctions = []Function{
 	}},
 	{Name: "convert_from", Signatures: "bytea text → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		if to.Texts[i] = a[0].Texts[i]; !utf8.ValidString(to.Texts[i]) {
-			return errors.New("the bytes are no text in UTF-8")
+			return errors.New("the bytes are not valid UTF-8")
 		}
 		return charset(a[1].Texts[i])
 	}},
@@ -112,7 +112,8 @@ func toHex(e *Call) (Kernel, error) {
 	return text(func(a []*table.Vector, i int) string { return strconv.FormatUint(uint64(a[0].Integers[i])&mask, 16) }), nil
 }
 
-// bytesAt reads or sets a byte, or a bit, of which the lowest of each byte comes first.
+// bytesAt returns a kernel that gets or sets a byte or a bit. Bits are numbered from the least significant of each
+// byte.
 func bytesAt(bit, sets bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		b, at := []byte(a[0].Texts[i]), a[1].Integers[i]
@@ -121,7 +122,7 @@ func bytesAt(bit, sets bool) Kernel {
 			size, shift, mask = size*8, int(at&7), 1
 		}
 		if at < 0 || at >= size {
-			return fmt.Errorf("there is no place %d: the bytes have 0 to %d", at, size-1)
+			return fmt.Errorf("index %d is out of the valid range, 0 to %d", at, size-1)
 		}
 		if bit {
 			at /= 8
@@ -132,7 +133,7 @@ func bytesAt(bit, sets bool) Kernel {
 		}
 		n := a[2].Integers[i]
 		if bit && n != 0 && n != 1 {
-			return fmt.Errorf("a bit is 0 or 1, and not %d", n)
+			return fmt.Errorf("a bit must be 0 or 1, not %d", n)
 		}
 		b[at] = b[at]&^(mask<<shift) | byte(n)&mask<<shift
 		to.Texts[i] = string(b)
@@ -141,17 +142,17 @@ func bytesAt(bit, sets bool) Kernel {
 }
 
 func errForm(name string) error {
-	return fmt.Errorf("%q is no form that is known: there are hex, base64 and escape", name)
+	return fmt.Errorf("%q is not a supported format: use hex, base64 or escape", name)
 }
 
 func charset(name string) error {
 	if n := strings.ToLower(strings.ReplaceAll(name, "-", "")); n != "utf8" {
-		return fmt.Errorf("%q is no encoding that is supported: write 'UTF8'", name)
+		return fmt.Errorf("%q is not a supported encoding: use 'UTF8'", name)
 	}
 	return nil
 }
 
-// unescaped reads bytes of which some are written as \ooo.
+// unescaped decodes the escape format of bytea, in which \ooo is a byte in octal.
 func unescaped(s string) (out []byte, err error) {
 	for i := 0; i < len(s); i++ {
 		n := 0
@@ -173,7 +174,7 @@ func unescaped(s string) (out []byte, err error) {
 			n = 256
 		}
 		if n > 255 {
-			return nil, fmt.Errorf("%.40q has a backslash without three octal digits", s)
+			return nil, fmt.Errorf("%.40q has a backslash that is not followed by three octal digits", s)
 		}
 		out, i = append(out, byte(n)), i+3
 	}

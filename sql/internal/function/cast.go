@@ -6,7 +6,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// casts makes values of one type those of another, as PostgreSQL does.
+// casts returns the kernel of a cast, which follows PostgreSQL's rules.
 func casts(from, to table.Type) Kernel {
 	switch {
 	case to.Kind == table.Text || to.Kind == table.JSON && from.Kind != table.Text:
@@ -69,7 +69,7 @@ func numberOfFloat(f float64, kind table.Kind) (table.Number, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return table.Number{}, OutOfRange(table.Decimal)
 	}
-	if kind == table.Float32 { // of which 6 digits are sure
+	if kind == table.Float32 { // only 6 digits are significant
 		v := table.Vector{Floats: []float64{f}}
 		return table.ParseNumber(v.Text(kind.Of(), 0))
 	}

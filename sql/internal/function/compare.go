@@ -6,10 +6,11 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Comparator compares a value with another one, neither of which is NULL.
+// Comparator compares two values that are not NULL.
 type Comparator func(a *table.Vector, i int, b *table.Vector, j int) int
 
-// ComparatorOf is that of a type: of texts that of their bytes, and NaN is equal to itself and greater than all others, as in PostgreSQL.
+// ComparatorOf returns the comparator of a type. Strings compare by their bytes. As in PostgreSQL, NaN equals itself
+// and is greater than any other number.
 func ComparatorOf(t table.Type) Comparator {
 	if t.Kind == table.Array {
 		return arrayOrder(*t.Element)
@@ -42,19 +43,19 @@ func ComparatorOf(t table.Type) Comparator {
 }
 
 func floats(a, b float64) int {
-	if a != a || b != b { // cmp.Compare has NaN before all others
+	if a != a || b != b { // cmp.Compare sorts NaN first
 		return -cmp.Compare(a, b)
 	}
 	return cmp.Compare(a, b)
 }
 
-// Meets says which orders a comparison is true for.
+// Meets has, for each comparison operator, a test of a comparator's result.
 var Meets = map[string]func(int) bool{
 	"=": func(c int) bool { return c == 0 }, "<>": func(c int) bool { return c != 0 }, "<": func(c int) bool { return c < 0 },
 	"<=": func(c int) bool { return c <= 0 }, ">": func(c int) bool { return c > 0 }, ">=": func(c int) bool { return c >= 0 },
 }
 
-// compared compares vectors of what Go's operators order.
+// compared compares two vectors with Go's own operators.
 func compared[V int64 | string](op string, a, b []V, to []bool) {
 	a, b = a[:len(to)], b[:len(to)]
 	switch op {

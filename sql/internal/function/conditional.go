@@ -15,7 +15,7 @@ var conditionalFunctions = []Function{
 	{Name: "date", Typing: Special},
 }
 
-// extreme is greatest and least, which pass over NULLs.
+// extreme implements greatest and least, which ignore NULLs.
 func extreme(e *Call) (Kernel, error) {
 	compare, want := ComparatorOf(e.DataType), 1
 	if e.Name == "least" {
@@ -38,7 +38,7 @@ func extreme(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// single is the value that a query has given, unless there were several.
+// single returns the value of a scalar subquery, and fails if the subquery had more than one row.
 func single(e *Call) (Kernel, error) {
 	store := e.DataType.Kind.Store()
 	return func(all []*table.Vector, to *table.Vector, i int) error {
@@ -54,9 +54,9 @@ func single(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// ErrMultipleRows is for a query that stands at a place for one value.
+// ErrMultipleRows returns the error of a scalar subquery that has more than one row.
 func ErrMultipleRows(at parse.Place) error {
-	return parse.Errorf(at, "(", "begins a query that stands for one value, and has several rows").Instead("select an aggregate such as max(column), or write LIMIT 1")
+	return parse.Errorf(at, "(", "begins a scalar subquery that returned more than one row").Instead("select an aggregate such as max(column), or add LIMIT 1")
 }
 func nullif(e *Call) (Kernel, error) {
 	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()

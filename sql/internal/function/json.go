@@ -32,7 +32,7 @@ var jsonFunctions = []Function{
 	{Name: "jsonb_array_length", Signatures: "jsonb → integer", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		var list []json.RawMessage
 		if err := json.Unmarshal([]byte(a[0].Texts[i]), &list); err != nil || list == nil {
-			return fmt.Errorf("%.40q is no array of JSON", a[0].Texts[i])
+			return fmt.Errorf("%.40q is not a JSON array", a[0].Texts[i])
 		}
 		to.Integers[i] = int64(len(list))
 		return nil
@@ -87,16 +87,16 @@ func hasKey(a []*table.Vector, to *table.Vector, i int) error {
 	return err
 }
 
-// jsonText is a text as JSON.
+// jsonText returns s as a JSON string.
 func jsonText(s string) string {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(s) // each text can be
+	_ = e.Encode(s) // encoding a string cannot fail
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// toJSON is the value of row i as JSON.
+// toJSON returns the value of row i as JSON.
 func toJSON(t table.Type, v *table.Vector, i int) (string, error) {
 	switch {
 	case v.Null(i):
@@ -128,7 +128,7 @@ func toJSON(t table.Type, v *table.Vector, i int) (string, error) {
 	return jsonText(v.Text(t, i)), nil
 }
 
-// Object is one of JSON that is being made. Of equal keys the last counts.
+// Object builds a JSON object. If a key occurs twice, its last value is used.
 type Object struct {
 	keys   []string
 	values map[string]string
@@ -145,7 +145,7 @@ func (o *Object) Set(key, value string) {
 }
 
 func (o *Object) String() string {
-	// As jsonb has them: the shorter keys first.
+	// As in jsonb, shorter keys come first.
 	slices.SortFunc(o.keys, func(a, b string) int {
 		if len(a) != len(b) {
 			return len(a) - len(b)
@@ -163,7 +163,7 @@ func (o *Object) String() string {
 	return b.String() + "}"
 }
 
-// JSONOrNull is the JSON of row i, which has a word for nothing.
+// JSONOrNull returns the JSON in row i, or JSON's null if the row is NULL.
 func JSONOrNull(v *table.Vector, i int) string {
 	if v.Null(i) {
 		return "null"
@@ -171,7 +171,7 @@ func JSONOrNull(v *table.Vector, i int) string {
 	return v.Texts[i]
 }
 
-// parsed is a text of JSON whose numbers keep their digits.
+// parsed decodes JSON, and preserves the digits of numbers.
 func parsed(s string) (v any, err error) {
 	d := json.NewDecoder(strings.NewReader(s))
 	d.UseNumber()
@@ -179,7 +179,7 @@ func parsed(s string) (v any, err error) {
 	return v, err
 }
 
-// written is JSON as jsonb has it.
+// written encodes JSON in the format of jsonb.
 func written(v any) string {
 	switch v := v.(type) {
 	case map[string]any:
@@ -202,7 +202,7 @@ func written(v any) string {
 	return fmt.Sprint(v)
 }
 
-// stripped leaves out the members of objects that are null.
+// stripped removes the null members of objects.
 func stripped(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -221,7 +221,7 @@ func stripped(v any) any {
 	return v
 }
 
-// holds reports whether JSON has all that another one has: the members of objects, and the elements of arrays in any order.
+// holds reports whether a contains b: all members of an object, and all elements of an array in any order.
 func holds(a, b any) bool {
 	switch b := b.(type) {
 	case map[string]any:
@@ -255,7 +255,7 @@ func contains(a []*table.Vector, to *table.Vector, i int) error {
 		return err
 	}
 	y, err := parsed(a[1].Texts[i])
-	if l, ok := x.([]any); ok { // an array has a value that is none, too
+	if l, ok := x.([]any); ok { // an array also contains each of its scalars
 		if _, also := y.([]any); !also {
 			if _, object := y.(map[string]any); !object {
 				y = []any{y}
@@ -267,7 +267,7 @@ func contains(a []*table.Vector, to *table.Vector, i int) error {
 	return err
 }
 
-// deep follows the keys of an array: #> and #>>.
+// deep implements #> and #>>, which follow a path of keys.
 func deep(asText bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		keys, err := table.Elements(a[1].Texts[i])
@@ -306,7 +306,7 @@ func deep(asText bool) Kernel {
 	}
 }
 
-// SetJSON sets row i to a value of JSON, or to the text that it means.
+// SetJSON sets row i to a JSON value, or with asText to the value as text.
 func SetJSON(to *table.Vector, i int, value []byte, asText bool) {
 	if asText {
 		if string(value) == "null" {

@@ -7,8 +7,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// member is what JSON has under a key, or at a place from 0 on, or from -1 backwards: as JSON, or as the text that it means. It is NULL where
-// there is nothing.
+// member implements -> and ->>: it returns the value under a key, or at an index that counts from 0, or from -1 at the
+// end. The result is NULL if there is no such value.
 func member(asText, byKey bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		value, found := []byte(a[0].Texts[i]), []byte(nil)
@@ -16,13 +16,13 @@ func member(asText, byKey bool) Kernel {
 			key := a[1].Texts[i]
 			jsonvalue.EachMember(value, func(k string, v []byte) {
 				if k == key {
-					found = v // of equal keys the last counts
+					found = v // the last of duplicate keys wins
 				}
 			})
 		} else {
 			var list []json.RawMessage
 			at := a[1].Integers[i]
-			if json.Unmarshal(value, &list) == nil { // else it is no array, and has no elements
+			if json.Unmarshal(value, &list) == nil { // other values have no elements
 				if at < 0 {
 					at += int64(len(list))
 				}

@@ -4,7 +4,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// text makes a Kernel of a function that gives a text.
+// text makes a kernel of a function that returns a string.
 func text(f func(a []*table.Vector, i int) string) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		to.Texts[i] = f(a, i)
@@ -19,12 +19,12 @@ func count(f func(a []*table.Vector, i int) int) Kernel {
 	}
 }
 
-// absent says that row i has no value.
+// absent sets row i to NULL.
 func absent(to *table.Vector, i int) {
 	to.SetNull(i, max(len(to.Texts), len(to.Integers), len(to.Bools), len(to.Floats), len(to.Numbers), len(to.Intervals)))
 }
 
-// Copy copies a value that there is.
+// Copy copies a value that is not NULL.
 func Copy(s table.Store, to *table.Vector, i int, from *table.Vector, j int) {
 	switch s {
 	case table.InBools:

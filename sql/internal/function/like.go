@@ -11,11 +11,11 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// like matches a text with a pattern, in which % stands for any characters and _ for one.
+// like implements LIKE and ILIKE, in whose patterns % matches any string and _ any character.
 func like(e *Call) (Kernel, error) {
 	pattern, same := e.Args[1], e.Args[1].Value != nil
 	if same && pattern.Null() {
-		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // no row has one
+		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // every result is NULL
 	}
 	escape := '\\'
 	if len(e.Args) > 2 {
@@ -29,7 +29,7 @@ func like(e *Call) (Kernel, error) {
 		case 1:
 			escape, _ = utf8.DecodeRuneInString(s)
 		default:
-			return nil, parse.Errorf(e.At(), s, "is no escape for LIKE").Instead("write one character")
+			return nil, parse.Errorf(e.At(), s, "is not a valid escape for LIKE").Instead("use a single character")
 		}
 	}
 	fold := e.Name == "ilike"
@@ -66,10 +66,10 @@ func like(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// anyOne stands for _ in a part of a pattern. It is no character of a text.
+// anyOne represents _ in a parsed pattern. It is not a valid character.
 const anyOne = rune(-2)
 
-// LikeParts are what stands between the % of a pattern.
+// LikeParts splits a pattern at each %.
 func LikeParts(pattern string, escape rune, fold bool) ([][]rune, error) {
 	if fold {
 		pattern = strings.ToLower(pattern)
@@ -92,12 +92,12 @@ func LikeParts(pattern string, escape rune, fold bool) ([][]rune, error) {
 		}
 	}
 	if taken {
-		return nil, fmt.Errorf("the pattern %q ends in its escape character", pattern)
+		return nil, fmt.Errorf("the pattern %q ends with its escape character", pattern)
 	}
 	return all, nil
 }
 
-// plainParts are the parts of a pattern as texts; nil unless it has a %, and no _.
+// plainParts returns the parts of a pattern as strings, or nil unless the pattern has a % and no _.
 func plainParts(parts [][]rune) (texts []string) {
 	for _, p := range parts {
 		if len(parts) == 1 || slices.Contains(p, anyOne) || slices.Contains(p, utf8.RuneError) {
@@ -108,7 +108,7 @@ func plainParts(parts [][]rune) (texts []string) {
 	return texts
 }
 
-// matchesPlain is matches for these.
+// matchesPlain is MatchesLike for the result of plainParts.
 func matchesPlain(s string, parts []string) bool {
 	s, ok := strings.CutPrefix(s, parts[0])
 	for _, p := range parts[1 : len(parts)-1] {
@@ -120,7 +120,8 @@ func matchesPlain(s string, parts []string) bool {
 	return ok && strings.HasSuffix(s, parts[len(parts)-1])
 }
 
-// MatchesLike finds the parts one after the other, each as early as it is: where a later place would do an earlier one does.
+// MatchesLike reports whether s matches a parsed pattern. It takes the earliest match of each part, which never needs
+// backtracking.
 func MatchesLike(s string, parts [][]rune) bool {
 	n := begins(s, parts[0])
 	if n < 0 {
@@ -155,7 +156,7 @@ func MatchesLike(s string, parts [][]rune) bool {
 	return begins(s[at:], last) >= 0
 }
 
-// begins is how many bytes of s a part takes at its beginning, -1 if it is not there.
+// begins returns the length in bytes of the prefix of s that part matches, or -1.
 func begins(s string, part []rune) int {
 	at := 0
 	for _, want := range part {
@@ -171,7 +172,7 @@ func begins(s string, part []rune) int {
 	return at
 }
 
-// extracts is Flink's REGEXP_EXTRACT: the group of the first match, NULL where there is none.
+// extracts implements Flink's REGEXP_EXTRACT, which returns a group of the first match, or NULL.
 func extracts(e *Call) (Kernel, error) {
 	pattern := e.Args[1]
 	re, err := regexp.Compile(pattern.Value.Texts[0])

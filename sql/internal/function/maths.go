@@ -29,7 +29,7 @@ var mathFunctions = []Function{
 			x, base = a[1].Numbers[i].Float(), a[0].Numbers[i].Float()
 		}
 		if x <= 0 || base <= 0 {
-			return errors.New("there is a logarithm of numbers above zero only")
+			return errors.New("cannot take the logarithm of zero or of a negative number")
 		}
 		if to.Floats[i] = math.Log(x) / math.Log(base); base == 10 {
 			to.Floats[i] = math.Log10(x)
@@ -154,7 +154,7 @@ func divisor(x, y int64) int64 {
 
 func byResultType(e *Call) (Kernel, error) { return numbers(e.Name, e.DataType.Kind), nil }
 
-// numbers are functions of numbers, for each kind.
+// numbers returns the kernel of a numeric function for a result type.
 func numbers(name string, kind table.Kind) Kernel {
 	switch kind.Store() {
 	case table.InIntegers:
@@ -199,9 +199,9 @@ func numbers(name string, kind table.Kind) Kernel {
 			to.Floats[i] = r
 			switch {
 			case name == "ln" && x <= 0:
-				return errors.New("there is a logarithm of numbers above zero only")
+				return errors.New("cannot take the logarithm of zero or of a negative number")
 			case name == "sqrt" && x < 0:
-				return errors.New("a negative number has no square root")
+				return errors.New("cannot take the square root of a negative number")
 			case math.IsInf(r, 0) && !math.IsInf(x, 0):
 				return OutOfRange(kind)
 			}
@@ -250,13 +250,13 @@ func numbers(name string, kind table.Kind) Kernel {
 	return nil
 }
 
-// float makes a Kernel of a function of one float.
+// float makes a kernel of a function of one double.
 func float(f func(float64) float64) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		x := a[0].Floats[i]
 		r := f(x)
 		if to.Floats[i] = r; math.IsNaN(r) && !math.IsNaN(x) {
-			return fmt.Errorf("%v is out of the range of this function", x)
+			return fmt.Errorf("the argument %v is out of range for this function", x)
 		}
 		if math.IsInf(r, 0) && !math.IsInf(x, 0) {
 			return OutOfRange(table.Float64)
@@ -265,7 +265,7 @@ func float(f func(float64) float64) Kernel {
 	}
 }
 
-// bitwise is for & | # << >>.
+// bitwise returns the kernel of &, |, #, << or >>.
 func bitwise(op string, kind table.Kind) Kernel {
 	size := map[table.Kind]int64{table.Int16: 16, table.Int32: 32, table.Int64: 64}[kind]
 	return func(a []*table.Vector, to *table.Vector, i int) error {
@@ -278,12 +278,12 @@ func bitwise(op string, kind table.Kind) Kernel {
 		case "#":
 			x ^= y
 		default:
-			by := uint((y%size + size) % size) // as the processors do that PostgreSQL runs on
+			by := uint((y%size + size) % size) // the count wraps, as in PostgreSQL on common processors
 			if op == ">>" {
 				x >>= by
 				break
 			}
-			switch x <<= by; kind { // what goes beyond the type is cut off
+			switch x <<= by; kind { // bits beyond the type are lost
 			case table.Int16:
 				x = int64(int16(x))
 			case table.Int32:

@@ -8,13 +8,13 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// numberForm is a pattern of to_char for numbers.
+// numberForm is a parsed to_char pattern for numbers.
 type numberForm struct {
-	whole, parts []byte // 9, 0 and commas, before and behind the point
+	whole, parts []byte // 9, 0 and commas, before and after the decimal point
 	point, plain bool
-	sign         string // S, MI, PL or SG, "" for a minus before the first digit
-	behind       bool   // the sign is
-	text         string // behind the number
+	sign         string // S, MI, PL or SG; empty for a minus before the first digit
+	behind       bool   // the sign follows the number
+	text         string // follows the number
 }
 
 func numberFormOf(pattern string) (*numberForm, error) {
@@ -31,7 +31,7 @@ func numberFormOf(pattern string) (*numberForm, error) {
 			f.sign, f.behind = "S", len(f.whole) > 0
 		case s[0] == '.' || s[0] == 'D':
 			if f.point {
-				return nil, fmt.Errorf("has two points")
+				return nil, fmt.Errorf("has two decimal points")
 			}
 			f.point = true
 		case s[0] == ',' || s[0] == 'G':
@@ -45,7 +45,7 @@ func numberFormOf(pattern string) (*numberForm, error) {
 		case s[0] == ' ' || s[0] == '%':
 			f.text += s[:1]
 		default:
-			return nil, fmt.Errorf("has %q, which is not supported for numbers: there are 9, 0, the point, the comma, FM, S, MI, PL and SG", s[:1])
+			return nil, fmt.Errorf("has %q, which is not supported for numbers: use 9, 0, the decimal point, the comma, FM, S, MI, PL or SG", s[:1])
 		}
 		s = s[1:]
 	}
@@ -64,7 +64,7 @@ func (f *numberForm) write(n table.Number) (string, error) {
 	if whole == "0" && (len(f.parts) > 0 || room == 0) {
 		whole = ""
 	}
-	var out []byte // from the right to the left
+	var out []byte // from right to left
 	digits, zeros := whole, slices.Index(f.whole, '0')
 	for i := len(f.whole) - 1; i >= 0; i-- {
 		switch c := f.whole[i]; {
@@ -91,7 +91,7 @@ func (f *numberForm) write(n table.Number) (string, error) {
 		if over {
 			parts = strings.Repeat("#", len(f.parts))
 		} else if f.plain {
-			least := slices.Index(f.parts, '0') // zeros up to the last 0 of the pattern stay
+			least := slices.Index(f.parts, '0') // trailing zeros are kept up to the pattern's last 0
 			for i, c := range f.parts {
 				if c == '0' {
 					least = i
@@ -120,7 +120,7 @@ func (f *numberForm) write(n table.Number) (string, error) {
 		}
 		return s + mark + f.text, nil
 	}
-	if f.sign != "" && f.sign != "S" { // it stands where the pattern has it
+	if f.sign != "" && f.sign != "S" { // the sign has a fixed position
 		return mark + s + f.text, nil
 	}
 	trimmed := strings.TrimLeft(s, " ")

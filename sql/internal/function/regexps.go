@@ -20,18 +20,18 @@ var regexpFunctions = []Function{
 	{Name: "regexp_extract", Signatures: "text text ?integer → text", Result: Nullable, Check: constantPattern, New: extracts},
 }
 
-// Patterns has the regular expression that was needed last: as a rule it is the same for all rows.
+// Patterns caches the last regular expression, which is usually the same for all rows.
 type Patterns struct {
 	text, flags string
 	re          *regexp.Regexp
 }
 
-// Compile makes a regular expression with PostgreSQL's flags.
+// Compile compiles a regular expression with PostgreSQL's flags.
 func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 	if p.re != nil && p.text == text && p.flags == flags {
 		return p.re, nil
 	}
-	modes := "s" // a point is any character, a line's end too
+	modes := "s" // a dot also matches a newline
 	for _, f := range flags {
 		switch f {
 		case 'i':
@@ -40,18 +40,18 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 		case 'n', 'm':
 			modes = strings.ReplaceAll(modes, "s", "") + "m"
 		default:
-			return nil, fmt.Errorf("%q is no flag of a regular expression that is supported: there are g, i, c, n and s", string(f))
+			return nil, fmt.Errorf("%q is not a supported regular expression flag: use g, i, c, n or s", string(f))
 		}
 	}
 	re, err := regexp.Compile("(?" + modes + ")" + text)
 	if err != nil {
-		return nil, fmt.Errorf("%.40q is no regular expression: %w", text, err)
+		return nil, fmt.Errorf("%.40q is not a valid regular expression: %w", text, err)
 	}
 	p.text, p.flags, p.re = text, flags, re
 	return re, nil
 }
 
-// flagsAt are those in an argument that may be missing.
+// flagsAt returns the flags in an optional argument.
 func flagsAt(a []*table.Vector, at, i int) string {
 	if at < len(a) {
 		return a[at].Texts[i]
@@ -59,10 +59,10 @@ func flagsAt(a []*table.Vector, at, i int) string {
 	return ""
 }
 
-// expressions are the functions that take a regular expression.
+// expressions returns the kernel of a function that takes a regular expression.
 func expressions(e *Call) (Kernel, error) {
 	var p Patterns
-	if c := e.Args[1]; c.Value != nil && !c.Null() { // what is wrong with it is told at once
+	if c := e.Args[1]; c.Value != nil && !c.Null() { // report an invalid pattern before the query runs
 		if _, err := p.Compile(c.Value.Texts[0], ""); err != nil {
 			return nil, parse.Errorf(c.At(), "", "%v", err)
 		}
@@ -81,7 +81,7 @@ func expressions(e *Call) (Kernel, error) {
 			s := a[0].Texts[i]
 			if len(a) > 2 {
 				if a[2].Integers[i] < 1 {
-					return fmt.Errorf("regexp_count counts characters from 1 on, and not from %d", a[2].Integers[i])
+					return fmt.Errorf("the start position of regexp_count must be at least 1, not %d", a[2].Integers[i])
 				}
 				s = part(s, a[2].Integers[i]-1, int64(len(s)))
 			}
@@ -151,7 +151,7 @@ func expressions(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// expand writes what takes the place of a match, in which \1 stands for its first group, and \& for all of it.
+// expand writes the replacement for a match, in which \1 stands for the first group and \& for the whole match.
 func expand(b *strings.Builder, by, s string, m []int) {
 	for len(by) > 0 {
 		before, after, found := strings.Cut(by, `\`)
@@ -175,7 +175,7 @@ func expand(b *strings.Builder, by, s string, m []int) {
 	}
 }
 
-// SplitBy are the parts between the matches. One of no character parts characters.
+// SplitBy splits s at the matches of re. An empty match splits between characters.
 func SplitBy(re *regexp.Regexp, s string) []string {
 	var parts []string
 	from := 0
@@ -188,7 +188,7 @@ func SplitBy(re *regexp.Regexp, s string) []string {
 	return append(parts, s[from:])
 }
 
-// Split are the parts of a text between those that are equal to by.
+// Split splits s at each occurrence of a delimiter.
 func Split(s, by string) []string {
 	switch {
 	case s == "":
@@ -199,13 +199,13 @@ func Split(s, by string) []string {
 	return strings.Split(s, by)
 }
 
-// similar makes a regular expression of a pattern of SIMILAR TO.
+// similar implements SIMILAR TO, by translating its pattern into a regular expression.
 func similar(e *Call) (Kernel, error) {
 	escape := '\\'
 	if len(e.Args) > 2 {
 		c := e.Args[2]
 		if c.Null() {
-			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // no row has one
+			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // every result is NULL
 		}
 		switch s := c.Value.Texts[0]; utf8.RuneCountInString(s) {
 		case 0:
@@ -213,7 +213,7 @@ func similar(e *Call) (Kernel, error) {
 		case 1:
 			escape, _ = utf8.DecodeRuneInString(s)
 		default:
-			return nil, parse.Errorf(e.At(), s, "is no escape for SIMILAR TO").Instead("write one character")
+			return nil, parse.Errorf(e.At(), s, "is not a valid escape for SIMILAR TO").Instead("use a single character")
 		}
 	}
 	var p Patterns
@@ -223,7 +223,7 @@ func similar(e *Call) (Kernel, error) {
 		taken, within := false, false
 		for _, r := range a[1].Texts[i] {
 			switch {
-			case taken && r == '"' && !within: // It marks what substring would give.
+			case taken && r == '"' && !within: // a capture marker, which matters only to substring
 				taken = false
 			case taken:
 				b.WriteString(regexp.QuoteMeta(string(r)))

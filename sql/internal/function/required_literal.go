@@ -7,12 +7,12 @@ import (
 	"unicode/utf8"
 )
 
-// needle is a text that each match of a regular expression has, not far behind its beginning. Package regexp looks for one only that stands at the very beginning, and
-// else tries each place of a text.
+// needle is a literal that every match of a regular expression contains, at a bounded distance from its start. Package
+// regexp searches only for a literal prefix, and otherwise tries every position of the input.
 type needle struct {
 	*regexp.Regexp
-	text   string // "" where there is none
-	before int    // how many bytes a match has before it at most
+	text   string // empty if there is no such literal
+	before int    // the greatest distance, in bytes
 }
 
 func needleOf(re *regexp.Regexp) needle {
@@ -35,7 +35,7 @@ func needleOf(re *regexp.Regexp) needle {
 	return n
 }
 
-// longest is how many bytes a part of an expression matches at most.
+// longest returns the greatest length in bytes of a match of re.
 func longest(re *syntax.Regexp) (n int, bounded bool) {
 	switch re.Op {
 	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
@@ -55,14 +55,14 @@ func longest(re *syntax.Regexp) (n int, bounded bool) {
 	return n, true
 }
 
-// find is FindStringSubmatchIndex of rest, which is the end of s.
+// find returns a suffix of s, and the result of FindStringSubmatchIndex for it.
 func (n *needle) find(s string) (rest string, match []int) {
 	if n.text != "" {
 		at := strings.Index(s, n.text)
 		if at < 0 {
 			return s, nil
 		}
-		// No match begins where the rest does, which ^ and \b would take for the beginning of the text.
+		// The suffix starts before any possible match, since ^ and \b would mistake its start for the start of s.
 		from := max(at-n.before-1, 0)
 		for from > 0 && !utf8.RuneStart(s[from]) {
 			from--

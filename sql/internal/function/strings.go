@@ -31,7 +31,7 @@ var stringFunctions = []Function{
 		end := int64(math.MaxInt64)
 		if len(a) > 2 {
 			if a[2].Integers[i] < 0 {
-				return errors.New("substring has no negative length")
+				return errors.New("the length of a substring must not be negative")
 			}
 			end = from + a[2].Integers[i]
 		}
@@ -56,7 +56,7 @@ var stringFunctions = []Function{
 	{Name: "repeat", Signatures: "text integer → text", Expands: true, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		s, n := a[0].Texts[i], max(a[1].Integers[i], 0)
 		if int64(len(s))*n > MaxString {
-			return errors.New("the text becomes too long")
+			return errors.New("the result would be longer than 256 MiB")
 		}
 		to.Texts[i] = strings.Repeat(s, int(n))
 		return nil
@@ -68,7 +68,7 @@ var stringFunctions = []Function{
 			return nil
 		}
 		if n := strings.Count(s, old); len(s)+n*(len(by)-len(old)) > MaxString {
-			return errors.New("the text becomes too long")
+			return errors.New("the result would be longer than 256 MiB")
 		}
 		to.Texts[i] = strings.ReplaceAll(s, old, by)
 		return nil
@@ -95,7 +95,7 @@ var stringFunctions = []Function{
 			length = a[3].Integers[i]
 		}
 		if from < 1 {
-			return errors.New("overlay counts characters from 1 on")
+			return errors.New("the start position of overlay must be at least 1")
 		}
 		to.Texts[i] = part(s, 0, from-1) + by + part(s, max(from-1+length, 0), math.MaxInt64)
 		return nil
@@ -114,7 +114,7 @@ var stringFunctions = []Function{
 	{Name: "split_part", Signatures: "text text integer → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		s, by, n := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
 		if n == 0 {
-			return errors.New("the parts of split_part are counted from 1, or from -1 backwards")
+			return errors.New("the field number of split_part must not be 0: count from 1, or from -1 at the end")
 		}
 		parts := []string{s}
 		if by != "" {
@@ -160,7 +160,7 @@ var stringFunctions = []Function{
 	{Name: "chr", Signatures: "integer → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		n := a[0].Integers[i]
 		if n <= 0 || n > utf8.MaxRune || !utf8.ValidRune(rune(n)) {
-			return fmt.Errorf("there is no character %d", n)
+			return fmt.Errorf("%d is not the code point of a character", n)
 		}
 		to.Texts[i] = string(rune(n))
 		return nil
@@ -222,7 +222,7 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 			break
 		}
 		if s = after; s == "" {
-			return errors.New("the pattern of format ends in %: write %% for the character")
+			return errors.New("the format string ends with %: write %% for a percent sign")
 		}
 		at, digits := 0, 0
 		for digits < len(s) && s[digits] >= '0' && s[digits] <= '9' && digits < 6 {
@@ -233,7 +233,7 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 			s, next = s[digits+1:], at
 		}
 		if s == "" {
-			return errors.New("the pattern of format ends in %: write %% for the character")
+			return errors.New("the format string ends with %: write %% for a percent sign")
 		}
 		c := s[0]
 		if s = s[1:]; c == '%' {
@@ -241,7 +241,7 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 			continue
 		}
 		if !strings.ContainsRune("sIL", rune(c)) {
-			return fmt.Errorf("format does not know %%%c: there are %%s, %%I, %%L and %%%%", c)
+			return fmt.Errorf("%%%c is not a format specifier: use %%s, %%I, %%L or %%%%", c)
 		}
 		if next < 1 || next >= len(all) {
 			return fmt.Errorf("format has no argument %d", next)
@@ -252,7 +252,7 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 		case c == 'L' && null:
 			b.WriteString("NULL")
 		case c == 'I' && null:
-			return errors.New("a name in format cannot be NULL")
+			return errors.New("format cannot write NULL as an identifier")
 		case null:
 		case c == 's':
 			b.WriteString(v.Texts[i])
@@ -272,7 +272,7 @@ func blanks(a []*table.Vector, i int) string {
 	return " "
 }
 
-// part are the characters [from, to) of a text.
+// part returns the characters [from, to) of s.
 func part(s string, from, to int64) string {
 	if from >= to {
 		return ""
@@ -290,21 +290,21 @@ func part(s string, from, to int64) string {
 	return s[begin:]
 }
 
-// MaxString is how long a text may become that a function makes longer.
+// MaxString is the greatest length in bytes of a string that a function expands.
 const MaxString = 256 << 20
 
-var errLong = errors.New("the text becomes too long")
+var errLong = errors.New("the result would be longer than 256 MiB")
 
-// quoted is a text as SQL has it.
+// quoted returns s as a string literal.
 func quoted(s string) string {
 	s = strings.ReplaceAll(s, "'", "''")
-	if strings.Contains(s, `\`) { // which is an escape for some
+	if strings.Contains(s, `\`) { // some servers treat a backslash as an escape
 		return "E'" + strings.ReplaceAll(s, `\`, `\\`) + "'"
 	}
 	return "'" + s + "'"
 }
 
-// named is a name as SQL has it: in quotes where it would be read as something else.
+// named returns s as an identifier, in quotes if it needs them.
 func named(s string) string {
 	if s != "" && strings.IndexFunc(s, func(r rune) bool { return r != '_' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }) < 0 && s[0] > '9' && !parse.Reserved(s) {
 		return s
@@ -320,7 +320,7 @@ func firstRune(s string) int {
 	return int(r)
 }
 
-// initials has the first letter of each word in upper case, and the others in lower.
+// initials converts the first letter of each word to upper case, and the others to lower case.
 func initials(s string) string {
 	within := false
 	return strings.Map(func(r rune) rune {
@@ -332,7 +332,7 @@ func initials(s string) string {
 	}, s)
 }
 
-// pad fills a text up to a length, or cuts it off.
+// pad returns the kernel of lpad or rpad, which pad or truncate a string to a length.
 func pad(left bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s, n, fill := a[0].Texts[i], max(a[1].Integers[i], 0), " "

@@ -10,20 +10,20 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// timeForms are the words of to_char, to_date and to_timestamp for times. Of those that begin alike the longest counts.
+// timeForms are the template patterns of to_char, to_date and to_timestamp. The longest one that matches is used.
 var timeForms = []string{"HH24", "HH12", "HH", "MI", "SSSSS", "SSSS", "SS", "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6", "AM", "PM", "A.M.", "P.M.", "Y,YYY", "YYYY", "YYY", "YY", "Y",
 	"IYYY", "IYY", "IY", "I", "MONTH", "MON", "MM", "DAY", "DDD", "DD", "DY", "D", "IDDD", "ID", "WW", "IW", "W", "CC", "J", "Q", "RM", "TZH", "TZM", "TZ", "OF", "AD", "BC"}
 
-// form is a part of a pattern: a word, or a text.
+// form is an element of a format string: a template pattern or literal text.
 type form struct {
 	word    string // in upper case
-	as      string // as it is written, for its letters
+	as      string // as written, which decides the case of names
 	text    string
-	plain   bool // FM before it: without zeros and blanks
-	ordinal bool // TH behind it
+	plain   bool // prefix FM: no padding
+	ordinal bool // suffix TH
 }
 
-// formsOf reads a pattern for times.
+// formsOf parses a format string for times.
 func formsOf(pattern string) []form {
 	var all []form
 	plain := false
@@ -73,7 +73,7 @@ func formsOf(pattern string) []form {
 	return all
 }
 
-// toChar is to_char.
+// toChar implements to_char.
 func toChar(e *Call) (Kernel, error) {
 	pattern := e.Args[1].Value.Texts[0]
 	switch from := e.Args[0].Type(); from.Kind {
@@ -109,7 +109,7 @@ func toChar(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// number is one with zeros before it up to a width.
+// number formats n with leading zeros.
 func (f *form) number(n int64, width int) string {
 	s := fmt.Sprintf("%0*d", width, n)
 	if f.plain {
@@ -128,7 +128,7 @@ func (f *form) number(n int64, width int) string {
 	return s + end
 }
 
-// name is one in the letters of the pattern, with blanks up to a width.
+// name formats s in the case of the pattern, with trailing spaces.
 func (f *form) name(s string, width int) string {
 	switch {
 	case f.as == strings.ToUpper(f.as):
@@ -228,7 +228,7 @@ func (f *form) write(t time.Time) string {
 	return f.name("UTC", 0) // TZ
 }
 
-// fromChar is to_date and to_timestamp with a pattern.
+// fromChar implements to_date and to_timestamp with a format string.
 func fromChar(e *Call) Kernel {
 	forms := formsOf(e.Args[1].Value.Texts[0])
 	return func(a []*table.Vector, to *table.Vector, i int) error {
@@ -240,7 +240,8 @@ func fromChar(e *Call) Kernel {
 	}
 }
 
-// read is the time that a text means by a pattern, in microseconds. Where a character stands in the pattern that is no letter, there may be any in the text.
+// read parses s by a format string, and returns microseconds since 1970. A separator in the format matches any
+// separator in s.
 func read(forms []form, s string) (int64, error) {
 	whole := s
 	year, month, dayOf, yearDay, hour, minute, sec, micros, offset := 1, 1, 1, 0, 0, 0, 0, 0, 0
@@ -349,7 +350,7 @@ func read(forms []form, s string) (int64, error) {
 			}
 			offset, err = offset+minutes, mErr
 		default:
-			err = fmt.Errorf("a text cannot be read by %s", f.as)
+			err = fmt.Errorf("the pattern %s is not supported for parsing", f.as)
 		}
 		if err != nil {
 			return 0, err
@@ -357,7 +358,7 @@ func read(forms []form, s string) (int64, error) {
 	}
 	if half {
 		if hour < 1 || hour > 12 {
-			return 0, fmt.Errorf("%.40q has the hour %d, of a clock with 12", whole, hour)
+			return 0, fmt.Errorf("%.40q has the hour %d, which is invalid on a 12-hour clock", whole, hour)
 		}
 		if hour %= 12; afternoon {
 			hour += 12
@@ -368,7 +369,7 @@ func read(forms []form, s string) (int64, error) {
 	}
 	t := time.Date(year, time.Month(month), dayOf, hour, minute, sec, micros*1000, time.UTC)
 	if month < 1 || month > 12 || dayOf < 1 || yearDay == 0 && t.Month() != time.Month(month) || hour > 23 || minute > 59 || sec > 59 {
-		return 0, fmt.Errorf("%.40q is no time that there is", whole)
+		return 0, fmt.Errorf("%.40q is not a valid time", whole)
 	}
 	return t.UnixMicro() - int64(offset)*60*second, nil
 }

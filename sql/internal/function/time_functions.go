@@ -27,7 +27,7 @@ var timeFunctions = []Function{
 		s, at, from := a[0].Intervals[i], a[1].Integers[i], a[2].Integers[i]
 		size := int64(s.Days)*day + s.Micros
 		if s.Months != 0 || size <= 0 {
-			return errors.New("the steps of date_bin have a length above zero, and no months")
+			return errors.New("the stride of date_bin must be greater than zero, and must not contain months")
 		}
 		to.Integers[i] = from + FloorDiv(at-from, size)*size
 		return nil

@@ -12,7 +12,7 @@ import (
 
 func clock(hour, minute int64, seconds float64) (int64, error) {
 	if hour < 0 || hour > 24 || minute < 0 || minute > 59 || !(seconds >= 0 && seconds < 61) || hour == 24 && (minute > 0 || seconds > 0) {
-		return 0, fmt.Errorf("there is no time %d:%02d:%v", hour, minute, seconds)
+		return 0, fmt.Errorf("%d:%02d:%v is not a valid time", hour, minute, seconds)
 	}
 	return (hour*60+minute)*60*second + int64(math.Round(seconds*1e6)), nil
 }
@@ -21,13 +21,13 @@ func moment(a []*table.Vector, i int, hour, minute int64, seconds float64) (int6
 	year, month, d := a[0].Integers[i], a[1].Integers[i], a[2].Integers[i]
 	t := time.Date(int(year), time.Month(month), int(d), 0, 0, 0, 0, time.UTC)
 	if year < 1 || year > 200_000 || int64(t.Month()) != month || int64(t.Day()) != d {
-		return 0, fmt.Errorf("there is no day %04d-%02d-%02d", year, month, d)
+		return 0, fmt.Errorf("%04d-%02d-%02d is not a valid date", year, month, d)
 	}
 	at, err := clock(hour, minute, seconds)
 	return t.UnixMicro() + at, err
 }
 
-// between is a time less another one in years, months, days and a clock, as people count an age.
+// between returns at minus from in years, months, days and time, as age does.
 func between(at, from int64) table.Span {
 	if at < from {
 		s := between(from, at)
@@ -40,14 +40,14 @@ func between(at, from int64) table.Span {
 	if micros < 0 {
 		micros, days = micros+day, days-1
 	}
-	if days < 0 { // the days of the month in which it began
+	if days < 0 { // borrow the length of the first month
 		days += time.Date(f.Year(), f.Month()+1, 0, 0, 0, 0, 0, time.UTC).Day()
 		months--
 	}
 	return table.Span{Months: int32(months), Days: int32(days), Micros: micros}
 }
 
-// justified makes days of 24 hours, and months of 30 days.
+// justified returns a kernel that converts 24 hours to a day, 30 days to a month, or both.
 func justified(hours, days bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s := a[0].Intervals[i]
@@ -57,7 +57,7 @@ func justified(hours, days bool) Kernel {
 		if days {
 			s.Months, s.Days = s.Months+s.Days/30, s.Days%30
 		}
-		// All parts have one sign.
+		// All fields must have the same sign.
 		if days && s.Months > 0 && (s.Days < 0 || s.Days == 0 && s.Micros < 0) {
 			s.Months, s.Days = s.Months-1, s.Days+30
 		} else if days && s.Months < 0 && (s.Days > 0 || s.Days == 0 && s.Micros > 0) {
@@ -73,10 +73,10 @@ func justified(hours, days bool) Kernel {
 	}
 }
 
-// zones has the zones that were asked for. The program that it belongs to runs in one task.
+// zones caches time zones for one task.
 type zones map[string]*time.Location
 
-// find finds a zone by its name, or by its distance from UTC, such as +02:00.
+// find returns the time zone that has a name or an offset, such as +02:00.
 func (z zones) find(name string) (*time.Location, error) {
 	if l := z[name]; l != nil {
 		return l, nil
@@ -92,19 +92,19 @@ func (z zones) find(name string) (*time.Location, error) {
 		h, hErr := strconv.Atoi(hours)
 		m, _ := strconv.Atoi(minutes)
 		offset := (h*60 + m) * 60
-		if name[0] == '+' { // as PostgreSQL reads it: by POSIX, west is positive
+		if name[0] == '+' { // PostgreSQL follows POSIX, where west is positive
 			offset = -offset
 		}
 		l, err = time.FixedZone(name, offset), hErr
 	}
 	if err != nil || name == "" || strings.EqualFold(name, "local") {
-		return nil, fmt.Errorf("%q is no time zone that is known: write one such as 'Europe/Berlin' or 'UTC'", name)
+		return nil, fmt.Errorf("%q is not a known time zone: use a name such as 'Europe/Berlin' or 'UTC'", name)
 	}
 	z[name] = l
 	return l, nil
 }
 
-// zoned is AT TIME ZONE.
+// zoned implements AT TIME ZONE.
 func zoned(from table.Kind) Kernel {
 	known := zones{}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
@@ -113,7 +113,7 @@ func zoned(from table.Kind) Kernel {
 			return err
 		}
 		at := a[1].Integers[i]
-		if from == table.Instant { // what clocks show there
+		if from == table.Instant { // to local time
 			to.Integers[i] = at + offsetIn(l, at)
 		} else {
 			to.Integers[i] = shownIn(l, at)
@@ -122,14 +122,14 @@ func zoned(from table.Kind) Kernel {
 	}
 }
 
-// offsetIn is how far the clocks of a zone are ahead of UTC at a moment.
+// offsetIn returns the offset of a zone from UTC at an instant, in microseconds.
 func offsetIn(l *time.Location, at int64) int64 {
 	_, offset := time.UnixMicro(at).In(l).Zone()
 	return int64(offset) * second
 }
 
-// shownIn is the moment at which the clocks of a zone show a time. Of two such the later one counts, and a time that they leave out when they are set forward is the
-// one by the clock before: so does PostgreSQL.
+// shownIn converts a local time to an instant. As in PostgreSQL, an ambiguous time is the later instant, and a time
+// that the clocks skip uses the offset before the transition.
 func shownIn(l *time.Location, clock int64) int64 {
 	after := offsetIn(l, clock+day)
 	if offsetIn(l, clock-after) == after {

@@ -22,7 +22,7 @@ func FloorDiv(n, by int64) int64 { return n/by + (n%by)>>63 }
 
 var ErrTime = errors.New("a time is out of range")
 
-// computesTimes is for + and - where days, times and intervals take part.
+// computesTimes returns the kernel of arithmetic on dates, times and intervals.
 func computesTimes(e *Call) Kernel {
 	left, right, sign := e.Args[0].Type().Kind, e.Args[1].Type().Kind, int64(1)
 	if e.Name == "-" {
@@ -31,7 +31,7 @@ func computesTimes(e *Call) Kernel {
 	switch {
 	case left == table.Interval && right == table.Float64:
 		return scales(e.Name == "/")
-	case left == table.TimeOfDay && right == table.Interval: // of which only the clock counts
+	case left == table.TimeOfDay && right == table.Interval: // months and days are ignored
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			at := a[0].Integers[i] + sign*(a[1].Intervals[i].Micros%day)
 			to.Integers[i] = at - FloorDiv(at, day)*day
@@ -65,7 +65,7 @@ func computesTimes(e *Call) Kernel {
 			}
 			return nil
 		}
-	case e.DataType.Kind == table.Interval: // a time less another one: days and hours, no months
+	case e.DataType.Kind == table.Interval: // the difference of two timestamps has no months
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			d, ok, _ := IntegerOf("-", a[0].Integers[i], a[1].Integers[i])
 			if !ok {
@@ -84,7 +84,7 @@ func computesTimes(e *Call) Kernel {
 	}
 }
 
-// scales multiplies or divides an interval. Parts of a month are days of 30, and those of a day hours of 24.
+// scales multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24 hours.
 func scales(divides bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s, by := a[0].Intervals[i], a[1].Floats[i]
@@ -97,7 +97,7 @@ func scales(divides bool) Kernel {
 			}
 			return x * by
 		}
-		exact := func(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 } // what is left of a part is, but for its last digits
+		exact := func(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 } // removes floating-point noise
 		months, part := math.Modf(scaled(float64(s.Months)))
 		more, rest := math.Modf(exact(30 * part))
 		days, part := math.Modf(scaled(float64(s.Days)))
@@ -111,7 +111,7 @@ func scales(divides bool) Kernel {
 	}
 }
 
-// ofUnit is for functions whose first argument is a unit, the same for all rows.
+// ofUnit returns the kernel of a function whose first argument is a constant unit.
 func ofUnit(e *Call) Kernel {
 	unit := strings.TrimSuffix(strings.ToLower(e.Args[0].Value.Texts[0]), "s")
 	if e.Name == "date_trunc" {
@@ -144,7 +144,7 @@ func truncated(unit string, at int64) int64 {
 	t := time.UnixMicro(at).UTC()
 	year, month, today := t.Date()
 	switch unit {
-	case "week": // from Monday on
+	case "week": // a week starts on Monday
 		today -= (int(t.Weekday()) + 6) % 7
 	case "month":
 		today = 1
@@ -241,14 +241,14 @@ func partOfSpan(unit string, s table.Span) table.Number {
 		return table.NumberOf(s.Micros / (60 * second) % 60)
 	case "second":
 		return scaled(s.Micros%(60*second), 6)
-	case "epoch": // a year has 365.25 days there
+	case "epoch": // PostgreSQL counts 365.25 days to a year
 		days := int64(s.Months/12)*1461*day/4 + int64(s.Months%12)*30*day
 		return scaled(days+int64(s.Days)*day+s.Micros, 6)
 	}
 	return table.NumberOf(0)
 }
 
-// formats is Flink's DATE_FORMAT, whose patterns are Java's.
+// formats implements Flink's DATE_FORMAT, whose patterns are Java's.
 func formats(e *Call) (Kernel, error) {
 	c := e.Args[1]
 	pattern := c.Value.Texts[0]
@@ -264,13 +264,13 @@ func formats(e *Call) (Kernel, error) {
 		case known:
 			layout = append(layout, form)
 		case letter:
-			return nil, parse.Errorf(c.At(), word, "is nothing that date_format knows").Instead("there are yyyy, yy, MM, dd, HH, mm, ss and SSS")
+			return nil, parse.Errorf(c.At(), word, "is not a pattern that date_format supports").Instead("use yyyy, yy, MM, dd, HH, mm, ss or SSS")
 		default:
 			layout = append(layout, "", word)
 		}
 		i += n
 	}
-	var last string // that of the row before, which as a rule is in the same second
+	var last string // the previous result, which is usually in the same second
 	var lastAt int64
 	grain := second
 	if slices.Contains(layout, "000") {
@@ -285,7 +285,7 @@ func formats(e *Call) (Kernel, error) {
 		var b []byte
 		for j := 0; j < len(layout); j++ {
 			switch form := layout[j]; form {
-			case "": // the next one is text
+			case "": // literal text follows
 				j++
 				b = append(b, layout[j]...)
 			case "000":

@@ -54,7 +54,7 @@ func TestSQLPrompt(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := out.String()
-	for _, want := range []string{"three\n-----\n    3\n", `a;\nb`, `{"five":5}`, `{"name":"Ada"}` + "\n" + `{"name":"Ada"}`, `"nothing" is no column`, "\n  select nothing;\n         ^\n",
+	for _, want := range []string{"three\n-----\n    3\n", `a;\nb`, `{"five":5}`, `{"name":"Ada"}` + "\n" + `{"name":"Ada"}`, `"nothing" is not a known column`, "\n  select nothing;\n         ^\n",
 		`\nope is not a command`, "Tab completes", `{"a":7}`, `{"table":"t"}`, `{"column":"a","type":"integer","nullable":"yes"}`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("there is no %q in\n%s", want, got)

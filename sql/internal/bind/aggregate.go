@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// packArguments makes one argument of several values. It is not NULL.
+// packArguments gives an aggregate one argument that holds several values. That argument is never NULL.
 func packArguments(a *logical.AggregateCall, all ...logical.Expr) *logical.AggregateCall {
 	a.Arg, a.ArgTypes = &logical.Call{Name: "pack", Args: all, DataType: table.Bytes.Of()}, nil
 	for _, e := range all {
@@ -22,13 +22,13 @@ func packArguments(a *logical.AggregateCall, all ...logical.Expr) *logical.Aggre
 // grouping collects the aggregates of a query.
 type grouping struct {
 	aggregates []*logical.AggregateCall
-	// inner binds their arguments, in which there are no aggregates.
+	// inner binds their arguments, which must not contain aggregates.
 	inner *scope
-	// marked says that something asks by what is grouped.
+	// marked reports that the query calls grouping().
 	marked bool
 }
 
-// aggregateColumn stands for the result of an aggregate, until it is known where that is.
+// aggregateColumn is a placeholder for the result of an aggregate, until its position is known.
 type aggregateColumn struct {
 	parse.Place
 	index int
@@ -40,14 +40,14 @@ func (c *aggregateColumn) String() string   { return c.of.String() }
 
 func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	if s.grouped == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "is an aggregate, which %s cannot have", s.refusing).Instead("compute it in a query behind FROM, or write the condition behind HAVING")
+		return nil, parse.Errorf(e.Place, e.Name, "is an aggregate function, which is not allowed in %s", s.clause).Instead("compute it in a subquery in FROM, or move the condition to HAVING")
 	}
 	a, filter, err := s.newAggregate(e, s.grouped.inner)
 	if err != nil {
 		return nil, err
 	}
-	if a.Arg != nil && has[*outer](a.Arg) && !has[*logical.Column](a.Arg) { // PostgreSQL takes it for one of the outer query
-		return nil, parse.Errorf(e.Place, e.Name, "has only what is of the query around this one").Instead("write the aggregate there, or name a column of this query")
+	if a.Arg != nil && has[*correlated](a.Arg) && !has[*logical.Column](a.Arg) { // PostgreSQL would evaluate it in the outer query
+		return nil, parse.Errorf(e.Place, e.Name, "refers only to columns of the outer query").Instead("move the aggregate to the outer query, or refer to a column of this one")
 	}
 	a.Filter = filter
 	for i, other := range s.grouped.aggregates {
@@ -59,7 +59,7 @@ func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	return &aggregateColumn{e.Place, len(s.grouped.aggregates) - 1, a}, nil
 }
 
-// newAggregate binds one whose arguments are expressions of in.
+// newAggregate binds an aggregate call, and resolves its arguments in the scope in.
 func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall, filter logical.Expr, err error) {
 	a = &logical.AggregateCall{Place: e.Place, Name: e.Name, Distinct: e.Distinct || e.Name == "approx_count_distinct"}
 	builtIn := function.Named(e.Name)
@@ -87,7 +87,7 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 	}
 	for i := range args {
 		if a.Name != "string_agg" || i == 0 {
-			args[i] = settled(args[i])
+			args[i] = typedAsText(args[i])
 		}
 	}
 	if builtIn.Collects {
@@ -97,9 +97,9 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 		return nil, nil, parse.Errorf(e.Place, e.Name, "takes one argument").Instead("write %s(column)", e.Name)
 	}
 	if len(e.Within) > 0 {
-		return nil, nil, parse.Errorf(e.Place, e.Name, "has no WITHIN GROUP").Instead("leave it out")
+		return nil, nil, parse.Errorf(e.Place, e.Name, "does not take WITHIN GROUP").Instead("remove it")
 	}
-	a.Arg = args[0] // in which order does not matter
+	a.Arg = args[0] // an ORDER BY cannot affect the result
 	return a, filter, typeAggregate(a)
 }
 
@@ -109,9 +109,9 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	within := a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode"
 	switch f := function.Named(a.Name); {
 	case len(args) < f.MinArgs || len(args) > f.MaxArgs:
-		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %d", f.MaxArgs)
+		return parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("it takes at most %d", f.MaxArgs)
 	case within && (len(e.Within) != 1 || by != nil || a.Distinct):
-		return parse.Errorf(e.Place, e.Name, "lacks its order").Instead("write %s(…) WITHIN GROUP (ORDER BY column)", e.Name)
+		return parse.Errorf(e.Place, e.Name, "needs a WITHIN GROUP clause").Instead("write %s(…) WITHIN GROUP (ORDER BY column)", e.Name)
 	case within:
 		by = e.Within
 	case len(e.Within) > 0:
@@ -123,18 +123,18 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		if err != nil {
 			return err
 		}
-		if x = settled(x); x.Type().Kind == table.JSON {
-			return parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which has no order").Instead("cast it to text")
+		if x = typedAsText(x); x.Type().Kind == table.JSON {
+			return parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which cannot be sorted").Instead("cast it to text")
 		}
 		keys, a.OrderBy = append(keys, x), append(a.OrderBy, sortKey(i, o))
 	}
 	constant := func(x logical.Expr, t table.Type) (err error) {
-		if x, err = as(x, t); err != nil {
+		if x, err = castTo(x, t); err != nil {
 			return err
 		}
 		c, ok := x.(*logical.Const)
 		if a.DirectArg = c; !ok || c.Null() {
-			return parse.Errorf(logical.PlaceOf(x), "", "%s wants a value here that is the same for all rows", e.Name)
+			return parse.Errorf(logical.PlaceOf(x), "", "this argument of %s must be a constant", e.Name)
 		}
 		return nil
 	}
@@ -142,7 +142,7 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	switch a.Name {
 	case "string_agg":
 		a.DataType = table.Text.Of()
-		values = []logical.Expr{textual(args[0])}
+		values = []logical.Expr{asText(args[0])}
 		if len(args) > 1 {
 			if err := constant(args[1], a.DataType); err != nil {
 				return err
@@ -157,7 +157,7 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		a.DataType = table.JSON.Of()
 		for i, x := range args {
 			if i == 0 && len(args) == 2 {
-				values = append(values, textual(x))
+				values = append(values, asText(x))
 			} else {
 				values = append(values, &logical.Call{Place: e.Place, Name: "to_jsonb", Args: []logical.Expr{x}, DataType: a.DataType})
 			}
@@ -167,12 +167,12 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 			return err
 		}
 		if f := a.DirectArg.Value.Floats[0]; !(f >= 0 && f <= 1) {
-			return parse.Errorf(logical.PlaceOf(args[0]), "", "%v is no fraction", f).Instead("write a number from 0 to 1")
+			return parse.Errorf(logical.PlaceOf(args[0]), "", "%v is not a valid percentile", f).Instead("write a number from 0 to 1")
 		}
 		if a.DataType = keys[0].Type(); a.Name == "percentile_cont" {
 			x, err := convert(keys[0], table.Float64.Of())
 			if err != nil || !isNumber(a.DataType) {
-				return parse.Errorf(e.Place, e.Name, "is computed of numbers, and this is a %s", a.DataType).Instead("write percentile_disc")
+				return parse.Errorf(e.Place, e.Name, "needs a number, not the type %s", a.DataType).Instead("use percentile_disc")
 			}
 			keys[0], a.DataType = x, table.Float64.Of()
 		}
@@ -187,7 +187,7 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	if a.Distinct {
 		for _, k := range keys {
 			if !slices.ContainsFunc(args, func(x logical.Expr) bool { return x.String() == k.String() }) {
-				return parse.Errorf(e.Place, e.Name, "has DISTINCT, and the order of something else").Instead("sort by the argument")
+				return parse.Errorf(e.Place, e.Name, "has DISTINCT, so its ORDER BY expressions must be among its arguments").Instead("sort by the argument")
 			}
 		}
 	}
@@ -198,13 +198,13 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	return nil
 }
 
-// typeAggregate finds the type of the result, as PostgreSQL has it.
+// typeAggregate sets the result type of an aggregate, as PostgreSQL does.
 func typeAggregate(a *logical.AggregateCall) error {
 	t := a.Arg.Type()
 	switch a.Name {
 	case "count":
 		if a.Distinct && t.Kind == table.JSON {
-			return parse.Errorf(a.Place, "distinct", "stands before JSON, of which nobody can tell whether two are alike").Instead("cast it to text")
+			return parse.Errorf(a.Place, "distinct", "cannot be applied to JSON, which has no equality").Instead("cast it to text")
 		}
 		a.DataType = table.Int64.Of()
 		return nil
@@ -246,7 +246,7 @@ func typeAggregate(a *logical.AggregateCall) error {
 		}
 	}
 	if a.DataType.Kind == 0 {
-		return parse.Errorf(a.Place, a.Name, "does not take a %s", t).Instead("cast it")
+		return parse.Errorf(a.Place, a.Name, "does not accept the type %s", t).Instead("add a cast")
 	}
 	return nil
 }

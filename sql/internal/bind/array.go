@@ -14,9 +14,9 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	f := function.Named(e.Name)
 	form, optional, result := function.Words(f.Signatures)
 	if least := len(form) - optional; len(args) < least || len(args) > len(form) {
-		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, and takes %d", len(args), least)
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, but takes %d", len(args), least)
 	}
-	// The elements have the type that all can have which take part.
+	// The element type is the common type of all arrays and elements in the call.
 	var element table.Type
 	for i, a := range args {
 		t := a.Type()
@@ -24,15 +24,15 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		case form[i] == "array" && t.Kind == table.Array:
 			t = *t.Element
 		case form[i] == "array" && t.Kind != 0:
-			return nil, parse.Errorf(logical.PlaceOf(a), "", "%s takes an array here, and this is a %s", e.Name, t)
+			return nil, parse.Errorf(logical.PlaceOf(a), "", "this argument of %s must be an array, not %s", e.Name, t)
 		case form[i] != "element" && form[i] != "array":
 			continue
 		case form[i] == "array":
 			t = table.Type{}
 		}
 		var ok bool
-		if element, ok = common(element, t); !ok {
-			return nil, parse.Errorf(logical.PlaceOf(a), "", "%s takes elements of one type, and this is a %s", e.Name, t).Instead("cast it")
+		if element, ok = commonType(element, t); !ok {
+			return nil, parse.Errorf(logical.PlaceOf(a), "", "the elements for %s must have a common type, and this one is %s", e.Name, t).Instead("add a cast")
 		}
 	}
 	if element.Kind == 0 {
@@ -41,7 +41,7 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if element.Kind == table.Array {
 		return nil, parse.Errorf(e.Place, e.Name, "makes an array of arrays, which is not supported")
 	}
-	element = plain(element)
+	element = withoutModifiers(element)
 	types := map[string]table.Type{"array": table.ArrayOf(element), "element": element}
 	resolve := func(word string) table.Type {
 		if t, ok := types[word]; ok {
@@ -65,7 +65,7 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	return &logical.Call{Place: e.Place, Name: cmp.Or(f.CallName, f.Name), Args: args, DataType: resolve(result)}, nil
 }
 
-// array is ARRAY[…].
+// array binds ARRAY[…].
 func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	if e.Query != nil {
 		return s.arrayOfQuery(e.Place, e.Query)
@@ -78,7 +78,7 @@ func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	for i := range args {
 		all[i] = &args[i]
 	}
-	t, err := alike("ARRAY", all)
+	t, err := castToCommonType("ARRAY", all)
 	if err != nil {
 		return nil, err
 	}
@@ -88,14 +88,14 @@ func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	return &logical.Call{Place: e.Place, Name: "array", Args: args, DataType: table.ArrayOf(t)}, nil
 }
 
-// index is a[i], counted from 1 on, and a[from:to].
+// index binds a[i] and a[from:to], whose subscripts count from 1.
 func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 	x, err := s.bind(e.X)
 	if err != nil {
 		return nil, err
 	}
 	if x.Type().Kind != table.Array {
-		return nil, parse.Errorf(e.Place, "[", "stands behind a %s, which has no elements", typeName(x)).Instead("write it behind an array")
+		return nil, parse.Errorf(e.Place, "[", "follows a value of type %s, which has no elements", typeName(x)).Instead("subscripts apply only to arrays")
 	}
 	place := func(i parse.Expr, none int64) (logical.Expr, error) {
 		if i == nil {
@@ -106,7 +106,7 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 			return nil, err
 		}
 		if !isInteger(x.Type()) {
-			return nil, parse.Errorf(i.At(), parse.Print(i), "is no place in an array").Instead("write a whole number, from 1 on")
+			return nil, parse.Errorf(i.At(), parse.Print(i), "is not a valid array subscript").Instead("use an integer, counting from 1")
 		}
 		return convert(x, table.Int64.Of())
 	}
@@ -118,11 +118,11 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err := place(e.To, mostRows)
+	to, err := place(e.To, maxRows)
 	return &logical.Call{Place: e.Place, Name: "slice", Args: []logical.Expr{x, from, to}, DataType: x.Type()}, err
 }
 
-// anyOf is x = ANY (array).
+// anyOf binds x = ANY (array).
 func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	if a, ok := e.Of.(*parse.Array); ok && a.Query == nil && len(a.Elements) > 0 && (e.Op == "=" && !e.All || e.Op == "<>" && e.All) {
 		return s.in(&parse.In{Place: e.Place, X: e.X, Not: e.All, List: a.Elements})
@@ -133,21 +133,21 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	}
 	x, a := all[0], all[1]
 	if a.Type().Kind == 0 {
-		if a, err = as(a, table.ArrayOf(settled(x).Type())); err != nil {
+		if a, err = castTo(a, table.ArrayOf(typedAsText(x).Type())); err != nil {
 			return nil, err
 		}
 	}
 	if a.Type().Kind != table.Array {
-		return nil, parse.Errorf(e.Place, e.Op, "compares with a %s, and wants an array or a query", typeName(a)).Instead("write = ANY (ARRAY[…])")
+		return nil, parse.Errorf(e.Place, e.Op, "needs an array or a subquery, not the type %s", typeName(a)).Instead("write = ANY (ARRAY[…])")
 	}
-	t, ok := common(x.Type(), *a.Type().Element)
+	t, ok := commonType(x.Type(), *a.Type().Element)
 	if !ok || t.Kind == table.JSON {
 		return nil, mismatch(e.Place, e.Op, x, a, "cast one of them")
 	}
-	if x, err = convert(x, plain(t)); err != nil {
+	if x, err = convert(x, withoutModifiers(t)); err != nil {
 		return nil, err
 	}
-	if a, err = convert(a, table.ArrayOf(plain(t))); err != nil {
+	if a, err = convert(a, table.ArrayOf(withoutModifiers(t))); err != nil {
 		return nil, err
 	}
 	name := "any " + e.Op

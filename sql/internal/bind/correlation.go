@@ -8,33 +8,33 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// outer is an expression of the query around the one in which it stands. It is the same for all rows of the inner query, which is computed for each row of the
-// outer one. In a complete plan there is none: see [unnested].
-type outer struct {
+// correlated is a correlated reference: an expression of an enclosing query. It is constant during one evaluation of the
+// subquery. A finished plan has none: see [decorrelated].
+type correlated struct {
 	logical.Expr
-	// level is that of the query whose columns it has.
+	// level is the nesting level of the query whose columns it refers to.
 	level int
 }
 
-func (o *outer) At() parse.Place { return logical.PlaceOf(o.Expr) }
-func (o *outer) Nullable() bool  { return logical.Nullable(o.Expr) }
-func (o *outer) String() string  { return fmt.Sprintf("outer(%s)@%d", o.Expr, o.level) }
+func (o *correlated) At() parse.Place { return logical.PlaceOf(o.Expr) }
+func (o *correlated) Nullable() bool  { return logical.Nullable(o.Expr) }
+func (o *correlated) String() string  { return fmt.Sprintf("outer(%s)@%d", o.Expr, o.level) }
 
-// open makes a scope one of the query that is being planned.
+// open attaches a scope to the query that is being bound.
 func (p *binder) open(s *scope) *scope {
-	s.p, s.around, s.level = p, p.around, p.level
+	s.p, s.parent, s.level = p, p.parent, p.level
 	return s
 }
 
-// inner plans a query that may name columns of s. Its order means nothing.
+// inner binds a subquery that may refer to columns of s. The order of its rows is ignored.
 func (p *binder) inner(s *scope, q *parse.Query) (logical.Node, error) {
-	around, level := p.around, p.level
-	defer func() { p.around, p.level = around, level }()
-	p.around, p.level = s, s.level+1
+	around, level := p.parent, p.level
+	defer func() { p.parent, p.level = around, level }()
+	p.parent, p.level = s, s.level+1
 	return p.unsorted(q)
 }
 
-// expressions calls f for each expression of a node itself.
+// expressions calls f for each of a node's own expressions.
 func expressions(n logical.Node, f func(logical.Expr)) {
 	some := func(all ...logical.Expr) {
 		for _, e := range all {
@@ -72,15 +72,15 @@ func expressions(n logical.Node, f func(logical.Expr)) {
 	}
 }
 
-// outers are the expressions of a level's query that a node, or what it reads, has. Each comes once.
-func outers(n logical.Node, level int) []*outer {
-	var all []*outer
+// correlatedRefs returns the distinct references to the query at a level, in n and its inputs.
+func correlatedRefs(n logical.Node, level int) []*correlated {
+	var all []*correlated
 	known := map[string]bool{}
 	var visit func(logical.Node)
 	visit = func(n logical.Node) {
 		expressions(n, func(e logical.Expr) {
 			logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
-				if o, ok := e.(*outer); ok && o.level == level && !known[o.String()] {
+				if o, ok := e.(*correlated); ok && o.level == level && !known[o.String()] {
 					known[o.String()] = true
 					all = append(all, o)
 				}
@@ -95,11 +95,11 @@ func outers(n logical.Node, level int) []*outer {
 	return all
 }
 
-// outward reports whether an expression has a part of a level's query, and whether it has a column of its own one.
-func outward(e logical.Expr, level int) (theirs, own bool) {
+// refersTo reports whether e refers to the query at a level, and whether it refers to columns of its own query.
+func refersTo(e logical.Expr, level int) (theirs, own bool) {
 	logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
 		switch e := e.(type) {
-		case *outer:
+		case *correlated:
 			theirs = theirs || e.level == level
 		case *logical.Column:
 			own = true
@@ -109,17 +109,17 @@ func outward(e logical.Expr, level int) (theirs, own bool) {
 	return theirs, own
 }
 
-// returned are the parts of a level's query in an expression as they are in that query.
-func returned(e logical.Expr, level int) logical.Expr {
+// uncorrelated replaces the references to the query at a level by that query's own expressions.
+func uncorrelated(e logical.Expr, level int) logical.Expr {
 	return logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
-		if o, ok := e.(*outer); ok && o.level == level {
+		if o, ok := e.(*correlated); ok && o.level == level {
 			return o.Expr, true
 		}
 		return e, false
 	})
 }
 
-// count is how many nodes there are.
+// count returns the number of nodes in a plan.
 func count(n logical.Node) int {
 	all := 1
 	for _, in := range n.Children() {
@@ -128,7 +128,7 @@ func count(n logical.Node) int {
 	return all
 }
 
-// addNullSafeKey adds keys that are equal also where both are NULL.
+// addNullSafeKey adds join keys under which two NULLs match.
 func addNullSafeKey(j *logical.Join, left, right logical.Expr) {
 	if !logical.Nullable(left) && !logical.Nullable(right) {
 		j.LeftKeys, j.RightKeys = append(j.LeftKeys, left), append(j.RightKeys, right)

@@ -8,46 +8,48 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// unnested is an inner query that is computed for all rows of the outer one at once: its rows have, behind their own columns, the values of the outer
-// query for which they are rows. So the outer query is joined with it, and nothing is computed again for each row.
-type unnested struct {
+// decorrelated is a decorrelated subquery, which is computed for all rows of the outer query at once. After its own
+// columns, each row has the correlated values to which it belongs. The outer query is joined with it on these values.
+type decorrelated struct {
 	logical.Node
-	// keys are the outer query's expressions for these values.
+	// keys are the outer query's expressions for the correlated values.
 	keys []logical.Expr
-	// width is how many columns the inner query has itself.
+	// width is the number of the subquery's own columns.
 	width int
-	// exact says that NULL is a value like others there.
+	// exact reports that the join must treat NULL as an ordinary value.
 	exact bool
-	// empty is set where the inner query has one row, whatever the values, and the node lacks it for those without input: what it has then.
+	// empty is set if the subquery always has one row, but the node lacks that row when its input is empty. It has the
+	// values of the missing row.
 	empty []logical.Expr
 }
 
 var (
-	// errExact says that rows of the inner query depend on more than equalities.
-	errExact = errors.New("the values of the outer query have to be known")
-	errStep  = errors.New("a step that cannot be lifted")
+	// errExact reports that the subquery depends on the outer query by more than equalities.
+	errExact           = errors.New("the subquery needs the values of the outer query")
+	errNotDecorrelated = errors.New("the operator cannot be decorrelated")
 )
 
-// unnest is for a query within one of a level, whose rows are n's. above makes the outer query's expressions ones over n. With complete there is a
-// row wherever the inner query has one.
+// decorrelate decorrelates a subquery of the query at a level, whose rows come from n. above rewrites the outer query's
+// expressions over n. With complete, the result has a row wherever the subquery has one.
 //
-// Where all that the inner query says of the outer one are equalities in one place, its own values stand for those of the outer query:
+// If the subquery is correlated only by equalities in one filter, its own columns stand in for the outer values:
 //
 //	(SELECT avg(quantity) FROM items i WHERE i.part = p.part)   becomes   SELECT avg(quantity), part FROM items GROUP BY part
 //
-// Else each combination of the outer query's values is joined with the tables of the inner one (T. Neumann and A. Kemper, Unnesting Arbitrary Queries, 2015).
-func (p *binder) unnest(inner, n logical.Node, level int, complete bool, above func(logical.Expr) (logical.Expr, error)) (*unnested, error) {
-	of := outers(inner, level)
-	l := &lift{unnested: unnested{width: len(inner.Columns())}, level: level}
+// Otherwise the distinct outer values are joined with the subquery's tables (T. Neumann and A. Kemper, Unnesting
+// Arbitrary Queries, 2015).
+func (p *binder) decorrelate(inner, n logical.Node, level int, complete bool, above func(logical.Expr) (logical.Expr, error)) (*decorrelated, error) {
+	of := correlatedRefs(inner, level)
+	l := &lift{decorrelated: decorrelated{width: len(inner.Columns())}, level: level}
 	if len(of) == 0 {
 		l.Node = inner
-		return &l.unnested, nil
+		return &l.decorrelated, nil
 	}
 	at := of[0].At()
 	if l.simple(inner) {
 		err := l.all(inner)
 		if err == nil && !(complete && l.empty != nil) {
-			return &l.unnested, nil
+			return &l.decorrelated, nil
 		}
 		if err != nil && !errors.Is(err, errExact) {
 			return nil, err
@@ -57,24 +59,24 @@ func (p *binder) unnest(inner, n logical.Node, level int, complete bool, above f
 		return nil, tooLarge(at)
 	}
 	values := &logical.Project{Input: n}
-	l = &lift{unnested: unnested{width: l.width, exact: true}, level: level, of: of}
+	l = &lift{decorrelated: decorrelated{width: l.width, exact: true}, level: level, of: of}
 	for _, o := range of {
 		x, err := above(o.Expr)
 		if err != nil {
 			return nil, err
 		}
 		l.keys = append(l.keys, o.Expr)
-		values.Items = append(values.Items, logical.Item{Expr: settled(x), Name: "value"})
+		values.Items = append(values.Items, logical.Item{Expr: typedAsText(x), Name: "value"})
 	}
 	l.domain = &logical.Aggregate{Input: values, Keys: logical.Identity(values.Columns())}
 	if err := l.all(inner); err != nil {
-		return nil, parse.Errorf(at, "", "what is of the outer query cannot be used in this part of the inner one").Instead("write a join")
+		return nil, parse.Errorf(at, "", "this part of a subquery cannot refer to columns of the outer query").Instead("rewrite the subquery as a join")
 	}
-	return &l.unnested, nil
+	return &l.decorrelated, nil
 }
 
-// join joins the rows of n, which are those of the outer query, with the inner one.
-func (u *unnested) join(kind logical.JoinKind, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (*logical.Join, error) {
+// join joins n, which has the rows of the outer query, with the subquery.
+func (u *decorrelated) join(kind logical.JoinKind, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (*logical.Join, error) {
 	j := &logical.Join{Kind: kind, Left: n, Right: u.Node}
 	columns := logical.Identity(u.Columns())
 	for i, k := range u.keys {
@@ -83,8 +85,8 @@ func (u *unnested) join(kind logical.JoinKind, n logical.Node, above func(logica
 			return nil, err
 		}
 		if u.exact {
-			addNullSafeKey(j, settled(x), columns[u.width+i].Expr)
-		} else if err := addEquality(j, settled(x), columns[u.width+i].Expr); err != nil {
+			addNullSafeKey(j, typedAsText(x), columns[u.width+i].Expr)
+		} else if err := addEquality(j, typedAsText(x), columns[u.width+i].Expr); err != nil {
 			return nil, err
 		}
 	}
@@ -94,15 +96,15 @@ func (u *unnested) join(kind logical.JoinKind, n logical.Node, above func(logica
 	return j, nil
 }
 
-// lift brings the outer query's values up through the steps of the inner one.
+// lift carries the correlated values up through the operators of a subquery.
 type lift struct {
-	unnested
+	decorrelated
 	level int
-	// at is the one filter that compares with the outer query, by equalities of keys with own.
+	// at is the only correlated filter. It equates keys with own.
 	at  *logical.Filter
 	own []logical.Expr
-	// Or else domain has each combination of the values of of once.
-	of     []*outer
+	// Otherwise domain has the distinct combinations of the values in of.
+	of     []*correlated
 	domain logical.Node
 }
 
@@ -111,7 +113,7 @@ func (l *lift) all(n logical.Node) (err error) {
 	return err
 }
 
-// simple finds out whether one filter has all that the inner query says of the outer one, and that by equalities.
+// simple reports whether all correlated references are equalities in one filter.
 func (l *lift) simple(n logical.Node) bool {
 	ok := true
 	var visit func(logical.Node)
@@ -124,12 +126,12 @@ func (l *lift) simple(n logical.Node) bool {
 				parts = logical.Conjuncts(e)
 			}
 			for _, part := range parts {
-				if theirs, _ := outward(part, l.level); !theirs {
+				if theirs, _ := refersTo(part, l.level); !theirs {
 					continue
 				}
-				k, o := across(part, l.level)
+				k, o := correlatedEquality(part, l.level)
 				if ok = ok && isFilter && k != nil; ok {
-					keys, own = append(keys, returned(k, l.level)), append(own, o)
+					keys, own = append(keys, uncorrelated(k, l.level)), append(own, o)
 				}
 			}
 		})
@@ -145,16 +147,16 @@ func (l *lift) simple(n logical.Node) bool {
 	return ok
 }
 
-// across are the sides of an equality of what the outer query has and what the inner one has; nil where it is none.
-func across(e logical.Expr, level int) (theirs, own logical.Expr) {
+// correlatedEquality returns the sides of an equality between the outer query and the subquery, or nil if e is not one.
+func correlatedEquality(e logical.Expr, level int) (theirs, own logical.Expr) {
 	c, ok := e.(*logical.Call)
 	if !ok || c.Name != "=" {
 		return nil, nil
 	}
 	for i, x := range c.Args {
 		y := c.Args[1-i]
-		xo, xi := outward(x, level)
-		yo, _ := outward(y, level)
+		xo, xi := refersTo(x, level)
+		yo, _ := refersTo(y, level)
 		if xo && !xi && !yo {
 			return x, y
 		}
@@ -162,13 +164,13 @@ func across(e logical.Expr, level int) (theirs, own logical.Expr) {
 	return nil, nil
 }
 
-// in makes an expression over n one over the lifted n, whose own columns are first.
+// in rewrites an expression over a node as one over the lifted node, whose own columns come first.
 func (l *lift) in(e logical.Expr, width int) logical.Expr {
 	if e == nil {
 		return nil
 	}
 	return logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
-		if o, ok := e.(*outer); ok && o.level == l.level {
+		if o, ok := e.(*correlated); ok && o.level == l.level {
 			for i, known := range l.of {
 				if known.String() == o.String() {
 					return l.value(width+i, i), true
@@ -179,16 +181,16 @@ func (l *lift) in(e logical.Expr, width int) logical.Expr {
 	})
 }
 
-// value is the column with the i-th value of the outer query.
+// value returns the column with the i-th correlated value.
 func (l *lift) value(at, i int) *logical.Column {
-	return &logical.Column{Index: at, Name: "value", DataType: settled(l.of[i]).Type(), Optional: true}
+	return &logical.Column{Index: at, Name: "value", DataType: typedAsText(l.of[i]).Type(), Optional: true}
 }
 
 func (l *lift) touches(n logical.Node) bool {
-	return n == logical.Node(l.at) || len(outers(n, l.level)) > 0
+	return n == logical.Node(l.at) || len(correlatedRefs(n, l.level)) > 0
 }
 
-// node lifts one step. The result has the step's columns, and then one for each key.
+// node lifts one operator. The result has the operator's columns, followed by one for each key.
 func (l *lift) node(n logical.Node) (logical.Node, error) {
 	if !l.touches(n) {
 		if l.domain == nil {
@@ -215,7 +217,7 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 	}
 	inputs := n.Children()
 	if len(inputs) != 1 {
-		return nil, errStep
+		return nil, errNotDecorrelated
 	}
 	width := len((*inputs[0]).Columns())
 	in, err := l.node(*inputs[0])
@@ -228,7 +230,7 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 	if l.empty != nil {
 		return nil, errExact
 	}
-	// The outer values stand behind the input's columns: they go to the end.
+	// The correlated values follow the input's columns, and must move to the end.
 	values := make([]int, len(l.keys))
 	for i := range values {
 		values[i] = width + i
@@ -272,12 +274,12 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 		}
 		out = &e
 	default:
-		return nil, errStep
+		return nil, errNotDecorrelated
 	}
 	return last(out, width, len(values), own), nil
 }
 
-// side lifts one of several inputs, which may lack no rows.
+// side lifts one of several inputs, which must have its rows for every correlated value.
 func (l *lift) side(n logical.Node) (logical.Node, error) {
 	out, err := l.node(n)
 	if err == nil && l.empty != nil {
@@ -286,20 +288,20 @@ func (l *lift) side(n logical.Node) (logical.Node, error) {
 	return out, err
 }
 
-// last moves some columns, from at on, behind the others, of which there are own.
+// last moves some columns, starting at a position, after the node's own columns.
 func last(n logical.Node, at, some, own int) logical.Node {
 	all := logical.Identity(n.Columns())
 	items := append(append([]logical.Item(nil), all[:at]...), all[at+some:own+some]...)
 	return &logical.Project{Input: n, Items: append(items, all[at:at+some]...)}
 }
 
-// filter lifts one whose input says nothing of the outer query.
+// filter lifts a filter whose input is not correlated.
 func (l *lift) filter(f *logical.Filter) logical.Node {
 	width := len(f.Input.Columns())
 	var rest []logical.Expr
 	if l.domain == nil {
 		for _, c := range logical.Conjuncts(f.Predicate) {
-			if theirs, _ := outward(c, l.level); !theirs {
+			if theirs, _ := refersTo(c, l.level); !theirs {
 				rest = append(rest, c)
 			}
 		}
@@ -311,8 +313,8 @@ func (l *lift) filter(f *logical.Filter) logical.Node {
 	}
 	j := &logical.Join{Left: f.Input, Right: l.domain}
 	for _, c := range logical.Conjuncts(f.Predicate) {
-		if k, own := across(c, l.level); k != nil {
-			if _, some := outward(own, l.level); some {
+		if k, own := correlatedEquality(c, l.level); k != nil {
+			if _, some := refersTo(own, l.level); some {
 				j.LeftKeys, j.RightKeys = append(j.LeftKeys, own), append(j.RightKeys, l.in(k, 0))
 				continue
 			}
@@ -344,7 +346,7 @@ func (l *lift) project(p *logical.Project, in logical.Node, width int) logical.N
 	return out
 }
 
-// group lifts one: there are groups for each value of the outer query.
+// group lifts an aggregation, by also grouping by the correlated values.
 func (l *lift) group(n *logical.Aggregate, in logical.Node, width int) (logical.Node, error) {
 	g := *n
 	g.Input, g.Keys, g.Aggregates = in, nil, nil
@@ -361,7 +363,7 @@ func (l *lift) group(n *logical.Aggregate, in logical.Node, width int) (logical.
 	if len(n.Keys) > 0 {
 		return out, nil
 	}
-	// Without keys there is a group also of no rows.
+	// A global aggregate has a row even if its input has none.
 	var empty []logical.Expr
 	for _, a := range n.Aggregates {
 		e := &logical.Const{Value: table.NewVector(a.DataType.Kind.Store(), 1), DataType: a.DataType}
@@ -391,12 +393,12 @@ func (l *lift) group(n *logical.Aggregate, in logical.Node, width int) (logical.
 	return p, nil
 }
 
-// join lifts one side where that is enough, and else both, which are joined by the values then, too.
+// join lifts one side of a join if that suffices. Otherwise it lifts both, and adds the correlated values to the keys.
 func (l *lift) join(n *logical.Join) (logical.Node, error) {
 	some := func(all ...logical.Expr) bool {
 		for _, e := range all {
 			if e != nil {
-				if theirs, _ := outward(e, l.level); theirs {
+				if theirs, _ := refersTo(e, l.level); theirs {
 					return true
 				}
 			}
@@ -407,7 +409,7 @@ func (l *lift) join(n *logical.Join) (logical.Node, error) {
 	if some(n.Residual) && !left && !right {
 		left = true
 	}
-	// A side that may lack a partner has to be there for each value.
+	// The preserved side of an outer join must be present for every correlated value.
 	switch n.Kind {
 	case logical.Left, logical.Semi, logical.Anti:
 		left = true
@@ -440,7 +442,7 @@ func (l *lift) join(n *logical.Join) (logical.Node, error) {
 			addNullSafeKey(&j, v.Expr, logical.Identity(j.Right.Columns())[widths[1]+i].Expr)
 		}
 	}
-	// Where the columns of n are now.
+	// The new positions of the columns of n.
 	places, moved0 := map[int]int{}, 0
 	if left {
 		moved0 = keys
@@ -457,7 +459,7 @@ func (l *lift) join(n *logical.Join) (logical.Node, error) {
 	if n.Residual != nil {
 		j.Residual = logical.Transform(n.Residual, func(e logical.Expr) (logical.Expr, bool) {
 			switch e := e.(type) {
-			case *outer:
+			case *correlated:
 				if x := l.in(e, at); x != logical.Expr(e) {
 					return x, true
 				}

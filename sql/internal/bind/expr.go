@@ -8,7 +8,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// bind gives an expression its columns and types.
+// bind resolves the names in an expression, and gives it a type.
 func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	switch e := e.(type) {
 	case *parse.Name:
@@ -46,7 +46,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Call:
 		return s.call(e)
 	case *parse.Subquery:
-		return s.value(e)
+		return s.scalarSubquery(e)
 	case *parse.Exists:
 		return s.exists(e)
 	case *parse.Quantified:
@@ -56,7 +56,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Index:
 		return s.index(e)
 	case *parse.Star:
-		return nil, parse.Errorf(e.Place, parse.Print(e), "is not expected here").Instead("name the columns")
+		return nil, parse.Errorf(e.Place, parse.Print(e), "is not expected here").Instead("list the columns")
 	}
 	return nil, parse.Errorf(e.At(), parse.Print(e), "is not supported")
 }
@@ -72,20 +72,20 @@ func (s *scope) binds(all []parse.Expr) ([]logical.Expr, error) {
 	return out, nil
 }
 
-// condition is an expression that is true or false.
+// condition binds a boolean expression.
 func (s *scope) condition(e parse.Expr, where string) (logical.Expr, error) {
 	x, err := s.bind(e)
 	if err != nil {
 		return nil, err
 	}
-	return truth(x, where)
+	return asBoolean(x, where)
 }
 
-func truth(x logical.Expr, where string) (logical.Expr, error) {
+func asBoolean(x logical.Expr, where string) (logical.Expr, error) {
 	if k := x.Type().Kind; k != table.Bool && k != 0 {
-		return nil, parse.Errorf(logical.PlaceOf(x), "", "%s needs what is true or false, and this is a %s", where, x.Type()).Instead("compare it with something")
+		return nil, parse.Errorf(logical.PlaceOf(x), "", "%s needs a boolean, not the type %s", where, x.Type()).Instead("write a comparison")
 	}
-	return as(x, table.Bool.Of())
+	return castTo(x, table.Bool.Of())
 }
 
 func boolean(at parse.Place, is bool) *logical.Const {
@@ -94,7 +94,7 @@ func boolean(at parse.Place, is bool) *logical.Const {
 	return c
 }
 
-// number has the least type that holds it: integer, bigint, numeric.
+// number binds a literal to the narrowest of integer, bigint and numeric that holds it.
 func number(e *parse.Number, sign string) (logical.Expr, error) {
 	text := sign + e.Text
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -106,7 +106,7 @@ func number(e *parse.Number, sign string) (logical.Expr, error) {
 	}
 	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InNumbers, 1), DataType: table.Decimal.Of()}
 	if err := c.Value.SetText(c.DataType, 0, text); err != nil {
-		return nil, parse.Errorf(e.Place, text, "is no number that is supported: %v", err).Instead("write it as '%s'::double precision", text)
+		return nil, parse.Errorf(e.Place, text, "is not a supported number: %v", err).Instead("write it as '%s'::double precision", text)
 	}
 	return c, nil
 }
@@ -115,7 +115,7 @@ func interval(e *parse.Interval) (logical.Expr, error) {
 	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InIntervals, 1), DataType: table.Interval.Of()}
 	span, ok := table.ParseSpan(e.Text, e.Unit)
 	if !ok {
-		return nil, parse.Errorf(e.Place, parse.Print(e), "is no interval that is known").Instead("write one such as INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'")
+		return nil, parse.Errorf(e.Place, parse.Print(e), "is not a valid interval").Instead("write, for example, INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'")
 	}
 	c.Value.Intervals[0] = span
 	return c, nil
@@ -131,12 +131,12 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	}
 	if e.Op == "~" {
 		if !isInteger(x.Type()) {
-			return nil, parse.Errorf(e.Place, e.Op, "stands before a %s, which has no bits", name(x.Type()))
+			return nil, parse.Errorf(e.Place, e.Op, "needs an integer, not the type %s", name(x.Type()))
 		}
 		return &logical.Call{Place: e.Place, Name: "inverse", Args: []logical.Expr{x}, DataType: x.Type()}, nil
 	}
 	if e.Op == "not" {
-		if x, err = truth(x, "NOT"); err != nil {
+		if x, err = asBoolean(x, "NOT"); err != nil {
 			return nil, err
 		}
 		return &logical.Call{Place: e.Place, Name: "not", Args: []logical.Expr{x}, DataType: table.Bool.Of()}, nil
@@ -144,7 +144,7 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	t := x.Type()
 	switch {
 	case !isNumber(t) && (t.Kind != table.Interval || e.Op == "+"):
-		return nil, parse.Errorf(e.Place, e.Op, "stands before a %s, which has no sign", name(t))
+		return nil, parse.Errorf(e.Place, e.Op, "needs a number or an interval, not the type %s", name(t))
 	case e.Op == "+":
 		return x, nil
 	}
@@ -152,7 +152,7 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	return &logical.Call{Place: e.Place, Name: "negative", Args: []logical.Expr{x}, DataType: t}, nil
 }
 
-// name is a type for messages.
+// name returns the name of a type for messages.
 func name(t table.Type) string {
 	if t.Kind == 0 {
 		return "text"
@@ -161,7 +161,7 @@ func name(t table.Type) string {
 }
 
 func (s *scope) binary(e *parse.Binary) (logical.Expr, error) {
-	// Of a long row of operators the first comes first.
+	// A chain of operators is bound from left to right, without recursion.
 	chain := []*parse.Binary{e}
 	for {
 		l, ok := chain[len(chain)-1].Left.(*parse.Binary)
@@ -181,7 +181,7 @@ func (s *scope) binary(e *parse.Binary) (logical.Expr, error) {
 	return s.chained(chain, x, err)
 }
 
-// rows compares two rows, value by value.
+// rows binds a comparison of two row values, field by field.
 func (s *scope) rows(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err error) {
 	if len(l.Parts) != len(r.Parts) {
 		return nil, parse.Errorf(e.Place, e.Op, "compares rows of %d and %d values", len(l.Parts), len(r.Parts))
@@ -201,10 +201,10 @@ func (s *scope) rows(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err er
 			out = logical.BoolCall(e.Place, "and", out, equal)
 		}
 	}
-	return inverted(out, e.Op == "<>"), nil
+	return negated(out, e.Op == "<>"), nil
 }
 
-// chained adds operators, the last one of which comes first.
+// chained applies a chain of operators to x, starting with the last.
 func (s *scope) chained(chain []*parse.Binary, x logical.Expr, err error) (logical.Expr, error) {
 	for i := len(chain) - 1; i >= 0 && err == nil; i-- {
 		var y logical.Expr
@@ -223,17 +223,17 @@ func (s *scope) is(e *parse.Is) (logical.Expr, error) {
 	var out logical.Expr
 	switch e.What {
 	case "true", "false":
-		if x, err = truth(x, "IS"); err != nil {
+		if x, err = asBoolean(x, "IS"); err != nil {
 			return nil, err
 		}
 		out = &logical.Call{Place: e.Place, Name: "is not distinct from", Args: []logical.Expr{x, boolean(e.Place, e.What == "true")}, DataType: table.Bool.Of()}
 	default:
-		out = &logical.Call{Place: e.Place, Name: "is null", Args: []logical.Expr{settled(x)}, DataType: table.Bool.Of()}
+		out = &logical.Call{Place: e.Place, Name: "is null", Args: []logical.Expr{typedAsText(x)}, DataType: table.Bool.Of()}
 	}
-	return inverted(out, e.Not), nil
+	return negated(out, e.Not), nil
 }
 
-func inverted(e logical.Expr, not bool) logical.Expr {
+func negated(e logical.Expr, not bool) logical.Expr {
 	if !not {
 		return e
 	}
@@ -254,21 +254,21 @@ func (s *scope) between(e *parse.Between) (logical.Expr, error) {
 		return nil, err
 	}
 	out, err := operator(e.Place, "and", from, to)
-	return inverted(out, e.Not), err
+	return negated(out, e.Not), err
 }
 
-// in is x = a OR x = b, in one call.
+// in binds x IN (a, b) as one call.
 func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	if e.Query != nil {
-		in, err := s.among(e.Place, e.X, e.Query)
-		return inverted(in, e.Not), err
+		in, err := s.inSubquery(e.Place, e.X, e.Query)
+		return negated(in, e.Not), err
 	}
 	if l, ok := e.X.(*parse.Row); ok {
 		var out logical.Expr
 		for _, x := range e.List {
 			r, ok := x.(*parse.Row)
 			if !ok {
-				return nil, parse.Errorf(x.At(), parse.Print(x), "is no row of %d values", len(l.Parts)).Instead("write (a, b) IN ((1, 2), (3, 4))")
+				return nil, parse.Errorf(x.At(), parse.Print(x), "is not a row of %d values", len(l.Parts)).Instead("write (a, b) IN ((1, 2), (3, 4))")
 			}
 			equal, err := s.rows(&parse.Binary{Place: e.Place, Op: "="}, l, r)
 			if err != nil {
@@ -280,7 +280,7 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 				out = logical.BoolCall(e.Place, "or", out, equal)
 			}
 		}
-		return inverted(out, e.Not), nil
+		return negated(out, e.Not), nil
 	}
 	all, err := s.binds(append([]parse.Expr{e.X}, e.List...))
 	if err != nil {
@@ -289,19 +289,19 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	t := all[0].Type()
 	for _, x := range all[1:] {
 		var ok bool
-		if t, ok = common(t, x.Type()); !ok {
-			return nil, mismatch(logical.PlaceOf(x), "in", all[0], x, "write values of one type")
+		if t, ok = commonType(t, x.Type()); !ok {
+			return nil, mismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
 		}
 	}
 	if t.Kind == 0 {
 		t = table.Text.Of()
 	}
 	for i := range all {
-		if all[i], err = convert(all[i], plain(t)); err != nil {
+		if all[i], err = convert(all[i], withoutModifiers(t)); err != nil {
 			return nil, err
 		}
 	}
-	return inverted(&logical.Call{Place: e.Place, Name: "in", Args: all, DataType: table.Bool.Of()}, e.Not), nil
+	return negated(&logical.Call{Place: e.Place, Name: "in", Args: all, DataType: table.Bool.Of()}, e.Not), nil
 }
 
 func (s *scope) like(e *parse.Like) (logical.Expr, error) {
@@ -315,12 +315,12 @@ func (s *scope) like(e *parse.Like) (logical.Expr, error) {
 	}
 	for i := range args {
 		if k := args[i].Type().Kind; k != 0 && k != table.Text {
-			return nil, parse.Errorf(logical.PlaceOf(args[i]), "", "LIKE compares texts, and this is a %s", args[i].Type()).Instead("cast it to text")
+			return nil, parse.Errorf(logical.PlaceOf(args[i]), "", "LIKE needs text, not the type %s", args[i].Type()).Instead("cast it to text")
 		}
-		args[i] = settled(args[i])
+		args[i] = typedAsText(args[i])
 	}
 	if len(args) > 2 && !logical.IsConst(args[2]) {
-		return nil, parse.Errorf(logical.PlaceOf(args[2]), "", "the character behind ESCAPE has to be the same for all rows")
+		return nil, parse.Errorf(logical.PlaceOf(args[2]), "", "the ESCAPE character must be a constant")
 	}
 	name := "like"
 	switch {
@@ -329,7 +329,7 @@ func (s *scope) like(e *parse.Like) (logical.Expr, error) {
 	case e.Similar:
 		name = "similar"
 	}
-	return inverted(&logical.Call{Place: e.Place, Name: name, Args: args, DataType: table.Bool.Of()}, e.Not), nil
+	return negated(&logical.Call{Place: e.Place, Name: name, Args: args, DataType: table.Bool.Of()}, e.Not), nil
 }
 
 func (s *scope) cases(e *parse.Case) (logical.Expr, error) {
@@ -347,7 +347,7 @@ func (s *scope) cases(e *parse.Case) (logical.Expr, error) {
 			if of != nil {
 				when.If, err = operator(w.If.At(), "=", of, when.If)
 			} else {
-				when.If, err = truth(when.If, "WHEN")
+				when.If, err = asBoolean(when.If, "WHEN")
 			}
 		}
 		if err == nil {
@@ -368,16 +368,16 @@ func (s *scope) cases(e *parse.Case) (logical.Expr, error) {
 		}
 		results = append(results, &c.Else)
 	}
-	c.DataType, err = alike("CASE", results)
+	c.DataType, err = castToCommonType("CASE", results)
 	return c, err
 }
 
-// alike makes expressions all of the one type that they can have.
-func alike(what string, all []*logical.Expr) (t table.Type, err error) {
+// castToCommonType casts expressions to their common type.
+func castToCommonType(what string, all []*logical.Expr) (t table.Type, err error) {
 	for _, e := range all {
-		next, ok := common(t, (*e).Type())
+		next, ok := commonType(t, (*e).Type())
 		if !ok {
-			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s gives a %s here, and a %s before", what, name((*e).Type()), name(t)).Instead("cast one of them")
+			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s has the type %s here, but %s earlier", what, name((*e).Type()), name(t)).Instead("cast one of them")
 		}
 		t = next
 	}
@@ -402,10 +402,10 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 		return nil, err
 	}
 	if x.Type().Kind == 0 {
-		return as(x, t)
+		return castTo(x, t)
 	}
 	if !castable(x.Type().Kind, t.Kind) {
-		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be made of a %s", x.Type())
+		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be cast from the type %s", x.Type())
 	}
 	if x.Type().Equal(t) {
 		return x, nil

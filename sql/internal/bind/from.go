@@ -11,11 +11,11 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// from plans what stands behind FROM and WHERE, with the names by which it is known.
+// from binds the FROM and WHERE clauses, and returns the scope of their columns.
 func (p *binder) from(all []parse.From, where parse.Expr) (logical.Node, *scope, error) {
-	conditions := written(where)
+	conditions := splitAnd(where)
 	if len(all) == 0 {
-		s := p.open(&scope{refusing: "WHERE"})
+		s := p.open(&scope{clause: "WHERE"})
 		n, err := p.where(&logical.Values{Rows: [][]logical.Expr{{}}}, s, conditions)
 		return n, s, err
 	}
@@ -25,13 +25,13 @@ func (p *binder) from(all []parse.From, where parse.Expr) (logical.Node, *scope,
 	}
 	if len(all) > 1 {
 		for _, c := range conditions {
-			conditions = append(conditions, shared(c)...)
+			conditions = append(conditions, commonConjuncts(c)...)
 		}
 		if n, s, conditions, err = p.product(all[1:], n, s, conditions); err != nil {
 			return nil, nil, err
 		}
 	}
-	p.open(s).refusing = "WHERE"
+	p.open(s).clause = "WHERE"
 	n, err = p.where(n, s, conditions)
 	return n, s, err
 }
@@ -45,18 +45,18 @@ func (p *binder) relation(f parse.From) (logical.Node, *scope, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		return called(f.Place, n, f.Alias)
+		return aliased(f.Place, n, f.Alias)
 	case *parse.Join:
 		return p.join(f)
 	case *parse.Function:
 		return p.function(f)
 	}
-	return nil, nil, fmt.Errorf("plan: no plan for %T", f)
+	return nil, nil, fmt.Errorf("bind: unexpected syntax node %T", f)
 }
 
 func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	if t.AsOf != nil {
-		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "is a time of a table that stands alone, which is not supported").Instead("write it behind JOIN, or leave it out")
+		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "is in FOR SYSTEM_TIME AS OF, which is supported only on the right side of a join").Instead("join the table, or remove the clause")
 	}
 	if len(t.Name) == 1 {
 		if w := p.with[t.Name[0]]; w != nil {
@@ -89,7 +89,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		}
 	}
 	if errors.Is(err, ErrNoTable) {
-		return nil, nil, parse.Errorf(t.Place, word, "is no table that is known").Instead("write the path of files between single quotes: 'folder/*.parquet'")
+		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").Instead("to read files, put their path in single quotes: 'folder/*.parquet'")
 	}
 	if err != nil {
 		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error()}
@@ -99,10 +99,10 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	for i := range s.Columns {
 		n.Projection = append(n.Projection, i)
 	}
-	if s.Time != "" && logical.HasUnboundedInput(n) { // whose rows come with their watermarks
-		return called(t.Place, &logical.Watermark{Place: t.Place, Input: n, Column: s.Find(s.Time)}, a)
+	if s.Time != "" && logical.HasUnboundedInput(n) { // its source supplies the watermarks
+		return aliased(t.Place, &logical.Watermark{Place: t.Place, Input: n, Column: s.Find(s.Time)}, a)
 	}
-	return called(t.Place, n, a)
+	return aliased(t.Place, n, a)
 }
 
 // DeclaringCatalog is a catalog that can read files with the columns of a CREATE TABLE.
@@ -127,7 +127,8 @@ func (p *binder) openFiles(t *parse.Table) (logical.Table, error) {
 	return c.DeclaredFiles(p.ctx, t.Path, columns)
 }
 
-// declared are the columns whose values would lose something if their type was found in the files: a text its zeros before a number, a numeric digits.
+// declared returns the columns for which type inference would lose data: a string its leading zeros, and a numeric its
+// digits.
 func declared(columns []parse.ColumnDefinition) map[string]table.Kind {
 	known := map[string]table.Kind{}
 	for _, c := range columns {
@@ -138,29 +139,29 @@ func declared(columns []parse.ColumnDefinition) map[string]table.Kind {
 	return known
 }
 
-// view plans a query that has a name in the catalog. What is wrong with it is told where it is used.
+// view binds a view of the catalog. An error in the view is reported where the view is used.
 func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope, error) {
 	if slices.Contains(p.views, v) {
-		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "is a view that reads itself")
+		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "is a view that refers to itself")
 	}
 	p.views = append(p.views, v)
 	defer func() { p.views = p.views[:len(p.views)-1] }()
-	n, s, err := p.named(t, v.Query, &withQuery{}, parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns})
+	n, s, err := p.named(t, v.Query, &cte{}, parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns})
 	if err == nil {
-		n, err = p.timed(n, v)
+		n, err = p.addWatermark(n, v)
 	}
 	if inner, ok := errors.AsType[*parse.Error](err); ok {
-		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "cannot be read: in its own text, %v", inner)
+		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "cannot be read: in its definition, %v", inner)
 	}
 	return n, s, err
 }
 
-// named plans a query that has a name, in which is known what was where it got it.
-func (p *binder) named(t *parse.Table, q *parse.Query, in *withQuery, a parse.Alias) (logical.Node, *scope, error) {
-	with, around, level := p.with, p.around, p.level
-	p.with, p.around, p.level = in.with, in.around, in.level
+// named binds a view or a CTE, in the scope in which it was defined.
+func (p *binder) named(t *parse.Table, q *parse.Query, in *cte, a parse.Alias) (logical.Node, *scope, error) {
+	with, around, level := p.with, p.parent, p.level
+	p.with, p.parent, p.level = in.with, in.parent, in.level
 	n, err := p.unsorted(q)
-	p.with, p.around, p.level = with, around, level
+	p.with, p.parent, p.level = with, around, level
 	if err != nil {
 		return nil, nil, err
 	}
@@ -170,14 +171,14 @@ func (p *binder) named(t *parse.Table, q *parse.Query, in *withQuery, a parse.Al
 	if t.Columns != nil {
 		a.Columns = t.Columns
 	}
-	return called(t.Place, n, a)
+	return aliased(t.Place, n, a)
 }
 
-// called gives a table and its columns other names.
-func called(at parse.Place, n logical.Node, a parse.Alias) (logical.Node, *scope, error) {
+// aliased applies an alias to a table and its columns.
+func aliased(at parse.Place, n logical.Node, a parse.Alias) (logical.Node, *scope, error) {
 	columns := slices.Clone(n.Columns())
 	if len(a.Columns) > len(columns) {
-		return nil, nil, parse.Errorf(at, a.Name, "has names for %d columns, and there are %d", len(a.Columns), len(columns))
+		return nil, nil, parse.Errorf(at, a.Name, "lists %d column names, but the table has %d columns", len(a.Columns), len(columns))
 	}
 	for i, c := range a.Columns {
 		columns[i].Name = c

@@ -18,7 +18,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case s.aggregates(e.Name):
 		return s.aggregate(e)
 	case e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil || e.Within != nil:
-		return nil, parse.Errorf(e.Place, e.Name, "is no aggregate, and takes neither *, DISTINCT, ORDER BY nor FILTER")
+		return nil, parse.Errorf(e.Place, e.Name, "is not an aggregate function, so it does not take *, DISTINCT, ORDER BY or FILTER")
 	}
 	args, err := s.binds(e.Args)
 	if err != nil {
@@ -34,20 +34,20 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	switch {
 	case f.Typing == function.Clock:
 		if len(args) > 0 {
-			return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").Instead("leave them out")
+			return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").Instead("remove them")
 		}
 		return s.moment(e, f.Overloads()[0].Result.Kind)
 	case f.Typing == function.Variadic:
-		return conditional(e, args)
+		return variadic(e, args)
 	case f.Typing == function.OfArray:
 		return arrayCall(e, args)
 	case f.Class == function.Table:
-		return s.rowsOf(e, args)
+		return s.setReturning(e, args)
 	case f.Class == function.Window:
 		return nil, parse.Errorf(e.Place, e.Name, "is a window function and needs an OVER clause").Instead("write %s(…) OVER (ORDER BY column)", e.Name)
 	case e.Name == "grouping":
 		if s.grouped == nil || len(args) == 0 {
-			return nil, parse.Errorf(e.Place, e.Name, "tells by what a row of a result is grouped, and stands behind SELECT, HAVING and ORDER BY")
+			return nil, parse.Errorf(e.Place, e.Name, "is allowed only in the SELECT list, HAVING and ORDER BY of a query with GROUP BY")
 		}
 		s.grouped.marked = true
 		return &logical.Call{Place: e.Place, Name: e.Name, Args: args, DataType: table.Int32.Of()}, nil
@@ -80,16 +80,16 @@ func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		known = append(known, e.Name+s.String())
 	}
 	if least == noFit {
-		err := parse.Errorf(e.Place, e.Name, "does not take (%s)", typesOf(args))
+		err := parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", typesOf(args))
 		if known == nil {
 			return nil, err
 		}
-		return nil, err.Instead("there is %s", strings.Join(known, ", "))
+		return nil, err.Instead("use %s", strings.Join(known, ", "))
 	}
 	var err error
 	for i := range args {
 		if best.Args[i].Kind == 0 {
-			args[i] = settled(args[i])
+			args[i] = typedAsText(args[i])
 		} else if args[i], err = convert(args[i], best.Args[i]); err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	return c, err
 }
 
-// text is a constant.
+// text returns a string constant.
 func text(at parse.Place, s string) logical.Expr {
 	c := &logical.Const{Place: at, Value: table.NewVector(table.InTexts, 1), DataType: table.Text.Of()}
 	c.Value.Texts[0] = s
@@ -141,7 +141,7 @@ func castsNeeded(s function.Signature, args []logical.Expr) int {
 	for i, a := range args {
 		switch t, want := a.Type(), s.Args[i]; {
 		case want.Kind == 0 || t.Kind == want.Kind:
-		case !takes(want, t):
+		case !castsImplicitly(want, t):
 			return noFit
 		case t.Kind == 0 && want.Kind == table.Text: // an untyped literal prefers to be a string
 		default:
@@ -152,27 +152,27 @@ func castsNeeded(s function.Signature, args []logical.Expr) int {
 }
 
 func unknown(e *parse.Call) error {
-	err := parse.Errorf(e.Place, e.Name, "is no function that is supported")
+	err := parse.Errorf(e.Place, e.Name, "is not a known function")
 	if near := parse.Nearest(e.Name, function.Names()); near != "" {
 		return err.Instead("did you mean %s?", near)
 	}
-	return err.Instead("docs/reference/sql.md lists those that there are")
+	return err.Instead("docs/reference/sql.md lists the functions")
 }
 
-// conditional is for functions whose result may be any of their arguments, and for those that make all of them one text or JSON.
-func conditional(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+// variadic binds a variadic function. Its arguments are cast to their common type, to text or to JSON.
+func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if len(args) == 0 && !strings.HasPrefix(e.Name, "jsonb") || e.Name == "nullif" && len(args) != 2 || e.Name == "jsonb_build_object" && len(args)%2 == 1 {
-		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write more, or fewer")
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("check the number of arguments")
 	}
 	c := &logical.Call{Place: e.Place, Name: e.Name, Args: args}
 	switch e.Name {
 	case "concat", "concat_ws", "format":
 		for i := range args {
-			if x := args[i]; x.Type().Kind == table.Bool { // as PostgreSQL shows it, and not as it casts it
+			if x := args[i]; x.Type().Kind == table.Bool { // PostgreSQL's output form, which differs from its cast
 				args[i] = &logical.Case{Place: e.Place, When: []logical.When{{If: x, Then: text(e.Place, "t")}, {If: logical.BoolCall(e.Place, "not", x), Then: text(e.Place, "f")}}, DataType: table.Text.Of()}
 				continue
 			}
-			args[i] = textual(args[i])
+			args[i] = asText(args[i])
 		}
 		c.DataType = table.Text.Of()
 		return c, nil
@@ -180,9 +180,9 @@ func conditional(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		c.DataType = table.JSON.Of()
 		for i := range args {
 			if e.Name == "jsonb_build_object" && i%2 == 0 {
-				args[i] = textual(args[i])
+				args[i] = asText(args[i])
 			} else {
-				args[i] = &logical.Call{Place: logical.PlaceOf(args[i]), Name: "to_jsonb", Args: []logical.Expr{settled(args[i])}, DataType: c.DataType}
+				args[i] = &logical.Call{Place: logical.PlaceOf(args[i]), Name: "to_jsonb", Args: []logical.Expr{typedAsText(args[i])}, DataType: c.DataType}
 			}
 		}
 		return c, nil
@@ -192,8 +192,8 @@ func conditional(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		all[i] = &args[i]
 	}
 	var err error
-	if c.DataType, err = alike(e.Name, all); err == nil && e.Name != "coalesce" && c.DataType.Kind == table.JSON {
-		err = parse.Errorf(e.Place, e.Name, "compares, which JSON has no order for").Instead("cast it to text")
+	if c.DataType, err = castToCommonType(e.Name, all); err == nil && e.Name != "coalesce" && c.DataType.Kind == table.JSON {
+		err = parse.Errorf(e.Place, e.Name, "cannot compare JSON values").Instead("cast it to text")
 	}
 	return c, err
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// groups is a step that groups, with its keys as the query has them.
+// groups is an aggregation with its keys as the query wrote them.
 type groups struct {
 	*logical.Aggregate
 	written []logical.Item
-	sets    [][]int // nil: one with all keys
+	sets    [][]int // nil means one set with all keys
 }
 
-// group makes the step that groups n by keys, or by several sets of them.
+// group returns the aggregation of n by keys, or by grouping sets of them.
 func group(at parse.Place, n logical.Node, keys []logical.Item, sets [][]int, aggregates []*logical.AggregateCall) *groups {
 	g := &groups{&logical.Aggregate{Place: at, Input: n, Keys: keys, Aggregates: aggregates}, keys, sets}
 	if sets == nil {
@@ -37,7 +37,7 @@ func group(at parse.Place, n logical.Node, keys []logical.Item, sets [][]int, ag
 	return g
 }
 
-// above makes an expression over the rows that were grouped one over the groups.
+// above rewrites an expression over the input rows as one over the groups.
 func (g *groups) above(e logical.Expr) (logical.Expr, error) {
 	var err error
 	columns := g.Columns()
@@ -65,20 +65,21 @@ func (g *groups) above(e logical.Expr) (logical.Expr, error) {
 			}
 		}
 		if c, ok := e.(*logical.Column); ok && err == nil {
-			err = parse.Errorf(c.Place, c.Name, "is neither grouped by nor in an aggregate: a group may have several of it").Instead("add it to GROUP BY, or write min(%s)", c.Name)
+			err = parse.Errorf(c.Place, c.Name, "must appear in GROUP BY or be used in an aggregate function").Instead("add it to GROUP BY, or write min(%s)", c.Name)
 		}
 		return e, false
 	})
 	return out, err
 }
 
-// grouping is a number with a bit for each argument, the last one's least, which is 1 where the group's set lacks it.
+// grouping binds grouping(…): a bit mask in which the last argument is the lowest bit, and a bit is 1 if the row's
+// grouping set lacks that argument.
 func (g *groups) grouping(c *logical.Call, key func(logical.Expr) int) (logical.Expr, error) {
 	var keys []int
 	for _, a := range c.Args {
 		i := key(a)
 		if i < 0 {
-			return c, parse.Errorf(logical.PlaceOf(a), a.String(), "is nothing that is grouped by").Instead("write grouping(…) with what stands behind GROUP BY")
+			return c, parse.Errorf(logical.PlaceOf(a), a.String(), "is not a grouping expression").Instead("the arguments of grouping(…) must appear in GROUP BY")
 		}
 		keys = append(keys, i)
 	}
@@ -100,10 +101,10 @@ func (g *groups) grouping(c *logical.Call, key func(logical.Expr) int) (logical.
 	return out, nil
 }
 
-// maxSets is how many sets of keys a GROUP BY has at most.
+// maxSets is the greatest number of grouping sets in a GROUP BY clause.
 const maxSets = 512
 
-// sets are those of a GROUP BY, each of several parts with each of the others.
+// sets returns the grouping sets of a GROUP BY clause, which are the cross product of its items.
 func (s *scope) sets(by []parse.Group, items []logical.Item) (keys []logical.Item, sets [][]int, err error) {
 	sets, several := [][]int{nil}, false
 	for _, g := range by {
@@ -144,7 +145,7 @@ func (s *scope) sets(by []parse.Group, items []logical.Item) (keys []logical.Ite
 			own = all
 		}
 		if len(sets)*len(own) > maxSets {
-			return nil, nil, parse.Errorf(g.Place, g.Kind, "makes more than %d sets of keys", maxSets).Instead("write GROUPING SETS with those that are wanted")
+			return nil, nil, parse.Errorf(g.Place, g.Kind, "expands to more than %d grouping sets", maxSets).Instead("list the sets that you need in GROUPING SETS")
 		}
 		var product [][]int
 		for _, a := range sets {
@@ -160,7 +161,7 @@ func (s *scope) sets(by []parse.Group, items []logical.Item) (keys []logical.Ite
 	return keys, sets, nil
 }
 
-// key is an expression behind GROUP BY: a column, or else the name or the number of a result.
+// key binds an item of GROUP BY: an input expression, or else the name or number of an output column.
 func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 	var x logical.Expr
 	i, ok, err := ordinal(e, len(items))
@@ -174,7 +175,7 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 	default:
 		x, err = s.bind(e)
 		if n, plain := e.(*parse.Name); plain && len(n.Parts) == 1 {
-			if _, theirs := x.(*outer); err != nil || theirs {
+			if _, theirs := x.(*correlated); err != nil || theirs {
 				if at := slices.IndexFunc(items, func(i logical.Item) bool { return i.Name == n.Parts[0] }); at >= 0 {
 					x, err, result = items[at].Expr, nil, true
 				}
@@ -185,21 +186,21 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 		return logical.Item{}, err
 	}
 	if has[*aggregateColumn](x) {
-		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is the result of an aggregate, by which nothing can be grouped").Instead("group by a column")
+		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is an aggregate, which is not allowed in GROUP BY").Instead("group by a column")
 	}
-	if err := known(e.At(), parse.Print(e), x); err != nil {
+	if err := checkEvaluatedBefore(e.At(), parse.Print(e), x); err != nil {
 		return logical.Item{}, err
 	}
 	if result && has[*subqueryColumn](x) {
-		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is the result of a query behind SELECT, by which nothing can be grouped").Instead("select it in a query behind FROM")
+		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is a subquery in the SELECT list, which GROUP BY cannot refer to").Instead("select it in a subquery in FROM")
 	}
-	if x = settled(x); x.Type().Kind == table.JSON {
-		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is JSON, by which nothing can be grouped").Instead("cast it to text")
+	if x = typedAsText(x); x.Type().Kind == table.JSON {
+		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is JSON, which cannot be a grouping key").Instead("cast it to text")
 	}
 	return logical.Item{Expr: x, Name: name}, nil
 }
 
-// has reports whether an expression has a part of a type.
+// has reports whether an expression contains a subexpression of type T.
 func has[T logical.Expr](e logical.Expr) (found bool) {
 	logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
 		_, ok := e.(T)

@@ -29,24 +29,24 @@ func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
 	return p.joined(f, left, right, ls, rs, false)
 }
 
-// joined joins two tables whose names are known. For now see [Join].
+// joined joins two bound tables. With now, the join is a lookup join.
 func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, now bool) (logical.Node, *scope, error) {
-	if err := twice(f.Right, ls, rs); err != nil {
+	if err := checkUniqueAlias(f.Right, ls, rs); err != nil {
 		return nil, nil, err
 	}
 	j := &logical.Join{Place: f.Place, Kind: joinKinds[f.Kind], Left: left, Right: right, Lookup: now}
 	width := len(ls.names)
-	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), refusing: "ON"})
+	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), clause: "ON"})
 	using, err := p.using(f, j, ls, rs)
 	if err != nil {
 		return nil, nil, err
 	}
 	var rest []logical.Expr
 	var asking []parse.Expr
-	for _, part := range written(f.On) {
+	for _, part := range splitAnd(f.On) {
 		if parse.HasQuery(part) {
 			if j.Kind != logical.Inner {
-				return nil, nil, parse.Errorf(part.At(), "", "a query within the condition of an outer join is not supported").Instead("join with the query before")
+				return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of an outer join is not supported").Instead("join with the subquery first")
 			}
 			asking = append(asking, part)
 			continue
@@ -79,7 +79,7 @@ func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, 
 	return n, p.open(s), nil
 }
 
-// pair is where a column of USING is on both sides.
+// pair has the positions of a USING column on both sides.
 type pair struct{ left, right int }
 
 // using adds the equalities of USING and NATURAL.
@@ -110,7 +110,7 @@ func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []p
 	return pairs, nil
 }
 
-// usingFirst puts the columns of USING before the others, each once. Those of the tables are found by table.name alone.
+// usingFirst puts each USING column first, once. The original columns are then found only by their qualified names.
 func usingFirst(n logical.Node, s *scope, using []pair, kind logical.JoinKind, width int) (logical.Node, *scope) {
 	all := logical.Identity(n.Columns())
 	p, out := &logical.Project{Input: n}, &scope{}
@@ -120,7 +120,7 @@ func usingFirst(n logical.Node, s *scope, using []pair, kind logical.JoinKind, w
 		case logical.Right:
 			x = all[u.right]
 		case logical.Full:
-			t, _ := common(l.Type(), r.Type()) // they were compared
+			t, _ := commonType(l.Type(), r.Type()) // the join has compared them
 			l, r, _ = both(l, r, t)
 			x.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{l, r}, DataType: t}
 		}
@@ -135,8 +135,8 @@ func usingFirst(n logical.Node, s *scope, using []pair, kind logical.JoinKind, w
 	return p, out
 }
 
-// addResidual adds conditions that are no equality. For inner joins they are filters behind it. Of outer ones, those on the side that need not be there are filters
-// before it: rows that don't meet them are no partners. The others are decided for each pair.
+// addResidual adds the conditions that are not equalities. For an inner join they become a filter above it. For an
+// outer join, those on the nullable side alone become filters below it, and the others form the residual predicate.
 func addResidual(j *logical.Join, rest []logical.Expr, width int) logical.Node {
 	if j.Kind == logical.Inner {
 		return logical.WithFilter(j, rest)
@@ -158,7 +158,7 @@ func addResidual(j *logical.Join, rest []logical.Expr, width int) logical.Node {
 	return j
 }
 
-// lateral reports whether a table may name columns of those before it.
+// lateral reports whether a table may refer to columns of the preceding tables.
 func lateral(f parse.From) bool {
 	switch f := f.(type) {
 	case *parse.Derived:
@@ -171,27 +171,27 @@ func lateral(f parse.From) bool {
 	return false
 }
 
-// joinLateral joins a table with one that is computed for each of its rows.
+// joinLateral joins a table with one that is evaluated for each of its rows.
 func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logical.Node, *scope, error) {
 	if f.Using != nil || f.Natural {
-		return nil, nil, parse.Errorf(f.Place, "join", "with LATERAL takes a condition").Instead("write ON")
+		return nil, nil, parse.Errorf(f.Place, "join", "with LATERAL does not support USING or NATURAL").Instead("write ON")
 	}
-	around, level := p.around, p.level
+	around, level := p.parent, p.level
 	p.open(ls)
-	p.around, p.level = ls, ls.level+1
+	p.parent, p.level = ls, ls.level+1
 	right, rs, err := p.relation(f.Right)
-	p.around, p.level = around, level
+	p.parent, p.level = around, level
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := twice(f.Right, ls, rs); err != nil {
+	if err := checkUniqueAlias(f.Right, ls, rs); err != nil {
 		return nil, nil, err
 	}
 	if kind := joinKinds[f.Kind]; kind != logical.Inner && kind != logical.Left {
-		return nil, nil, parse.Errorf(f.Place, f.Kind, "is no join with a query that names columns of the other side").Instead("write LEFT JOIN LATERAL or JOIN LATERAL")
+		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not allowed with a LATERAL subquery").Instead("write LEFT JOIN LATERAL or JOIN LATERAL")
 	}
 	width := len(ls.names)
-	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), refusing: "ON"})
+	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), clause: "ON"})
 	var on []logical.Expr
 	if f.On != nil {
 		c, err := s.condition(f.On, "ON")
@@ -203,7 +203,7 @@ func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logic
 			on = nil
 		}
 	}
-	// A function of the left side's columns needs no join.
+	// A table function of the left side's columns needs no join.
 	if e, ok := right.(*logical.ProjectSet); ok && joinKinds[f.Kind] == logical.Inner {
 		if v, ok := e.Input.(*logical.Values); ok && len(v.Schema) == 0 && len(v.Rows) == 1 {
 			over := *e
@@ -212,7 +212,7 @@ func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logic
 				c := *series
 				c.Args = nil
 				for _, a := range series.Args {
-					c.Args = append(c.Args, returned(a, ls.level))
+					c.Args = append(c.Args, uncorrelated(a, ls.level))
 				}
 				over.Functions = append(over.Functions, &c)
 			}
@@ -220,7 +220,7 @@ func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logic
 		}
 	}
 	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
-	u, err := p.unnest(right, left, ls.level, true, same)
+	u, err := p.decorrelate(right, left, ls.level, true, same)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -241,7 +241,8 @@ func isTrue(e logical.Expr) bool {
 	return ok && c.DataType.Kind == table.Bool && !c.Null() && c.Value.Bools[0]
 }
 
-// sides are those of an equality between the first width columns and the others, the second one counted from there. They are nil where it is none.
+// sides returns the operands of an equality between the first width columns and the others, or nil if e is not one. The
+// columns of right are numbered from 0.
 func sides(e logical.Expr, width int) (left, right logical.Expr) {
 	c, ok := e.(*logical.Call)
 	if !ok || c.Name != "=" {
@@ -262,19 +263,19 @@ func sides(e logical.Expr, width int) (left, right logical.Expr) {
 	return nil, nil
 }
 
-// addEquality adds a pair of keys.
+// addEquality adds a pair of join keys.
 func addEquality(j *logical.Join, left, right logical.Expr) error {
-	t, ok := common(left.Type(), right.Type())
+	t, ok := commonType(left.Type(), right.Type())
 	if !ok || t.Kind == table.JSON {
 		return mismatch(j.Place, "=", left, right, "cast one of them")
 	}
-	left, right, err := both(left, right, plain(t))
+	left, right, err := both(left, right, withoutModifiers(t))
 	j.LeftKeys, j.RightKeys = append(j.LeftKeys, left), append(j.RightKeys, right)
 	return err
 }
 
-// product joins tables with commas between them, by the equalities of the WHERE: each time the first table that has one with those before, or else the next one. It
-// returns the conditions that are left.
+// product joins the tables of a comma-separated FROM list by the equalities in WHERE. It always takes the first table
+// that has an equality with those joined so far, or else the next table. It returns the remaining conditions.
 func (p *binder) product(all []parse.From, n logical.Node, s *scope, conditions []parse.Expr) (logical.Node, *scope, []parse.Expr, error) {
 	for len(all) > 0 {
 		if lateral(all[0]) {
@@ -301,13 +302,13 @@ func (p *binder) product(all []parse.From, n logical.Node, s *scope, conditions 
 
 func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditions []parse.Expr) (logical.Node, *scope, []parse.Expr, error) {
 	parts := []logical.JoinInput{{Node: first, From: 0, To: len(s.names)}}
-	whole := p.open(&scope{names: slices.Clone(s.names), refusing: "WHERE"})
+	whole := p.open(&scope{names: slices.Clone(s.names), clause: "WHERE"})
 	for _, f := range all {
 		n, t, err := p.relation(f)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		if err := twice(f, whole, t); err != nil {
+		if err := checkUniqueAlias(f, whole, t); err != nil {
 			return nil, nil, nil, err
 		}
 		parts = append(parts, logical.JoinInput{Node: n, From: len(whole.names), To: len(whole.names) + len(t.names)})
@@ -316,8 +317,8 @@ func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditio
 	equalities, taken := map[int]*logical.Call{}, map[int]bool{}
 	for i, c := range conditions {
 		if b, ok := c.(*parse.Binary); ok && b.Op == "=" && !parse.HasQuery(c) {
-			if x, err := whole.condition(c, "WHERE"); err == nil { // else it is told where all tables are known
-				if e, ok := x.(*logical.Call); ok && e.Name == "=" { // (a, b) = (c, d) is no single one
+			if x, err := whole.condition(c, "WHERE"); err == nil { // an error is reported later, when all tables are in scope
+				if e, ok := x.(*logical.Call); ok && e.Name == "=" { // (a, b) = (c, d) is not a single equality
 					equalities[i] = e
 				}
 			}
@@ -372,7 +373,7 @@ func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditio
 			rest = append(rest, c)
 		}
 	}
-	// In the order in which the tables are written.
+	// The columns are in the order in which the tables were written.
 	columns := n.Columns()
 	order := &logical.Project{Input: n}
 	for i, c := range whole.names {
@@ -381,11 +382,11 @@ func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditio
 	return order, whole, rest, nil
 }
 
-// twice refuses a table that has the name of another one.
-func twice(f parse.From, s, t *scope) error {
+// checkUniqueAlias rejects a table name that is already in scope.
+func checkUniqueAlias(f parse.From, s, t *scope) error {
 	for _, r := range t.names {
 		if r.table != "" && slices.ContainsFunc(s.names, func(l named) bool { return l.table == r.table }) {
-			return parse.Errorf(f.At(), r.table, "is the name of two tables").Instead("give one another name: %s AS other", r.table)
+			return parse.Errorf(f.At(), r.table, "is used as a table name more than once").Instead("add an alias: %s AS other", r.table)
 		}
 	}
 	return nil

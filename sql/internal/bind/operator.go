@@ -8,27 +8,27 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// operator is x op y, both made the types that it wants.
+// operator binds x op y, and casts both operands as the operator requires.
 func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error) {
 	of := table.Bool.Of()
 	var err error
 	switch op {
 	case "and", "or":
-		if x, err = truth(x, op); err == nil {
-			y, err = truth(y, op)
+		if x, err = asBoolean(x, op); err == nil {
+			y, err = asBoolean(y, op)
 		}
 		if err != nil {
 			return nil, err
 		}
 	case "=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from":
-		t, ok := common(x.Type(), y.Type())
+		t, ok := commonType(x.Type(), y.Type())
 		if t.Kind == 0 {
 			t = table.Text.Of()
 		}
 		if !ok || t.Kind == table.JSON || t.Kind.Store() == 0 {
 			return nil, mismatch(at, op, x, y, "cast one of them")
 		}
-		if x, y, err = both(x, y, plain(t)); err != nil {
+		if x, y, err = both(x, y, withoutModifiers(t)); err != nil {
 			return nil, err
 		}
 	case "||":
@@ -43,7 +43,7 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		if k := x.Type().Kind; k != table.Text && k != 0 && y.Type().Kind != table.Text && y.Type().Kind != 0 {
 			return nil, mismatch(at, op, x, y, "cast one of them to text")
 		}
-		x, y = textual(x), textual(y)
+		x, y = asText(x), asText(y)
 	case "->", "->>":
 		if of = table.JSON.Of(); op == "->>" {
 			of = table.Text.Of()
@@ -52,8 +52,8 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		if isInteger(y.Type()) {
 			to = table.Int64.Of()
 		}
-		if x.Type().Kind != table.JSON || !takes(to, y.Type()) {
-			return nil, mismatch(at, op, x, y, "write it between JSON and a key or the place of an element")
+		if x.Type().Kind != table.JSON || !castsImplicitly(to, y.Type()) {
+			return nil, mismatch(at, op, x, y, "it needs JSON, and a key or an array index")
 		}
 		if y, err = convert(y, to); err != nil {
 			return nil, err
@@ -64,11 +64,11 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 			args = append(args, text(at, "i"))
 		}
 		found, err := overloaded(&parse.Call{Place: at, Name: "regexp_like"}, args)
-		return inverted(found, op[0] == '!'), err
+		return negated(found, op[0] == '!'), err
 	case "&", "|", "#", "<<", ">>":
-		t, _ := common(x.Type(), y.Type())
+		t, _ := commonType(x.Type(), y.Type())
 		if !isInteger(x.Type()) || !isInteger(y.Type()) {
-			return nil, mismatch(at, op, x, y, "write it between whole numbers")
+			return nil, mismatch(at, op, x, y, "it needs two integers")
 		}
 		if op == "<<" || op == ">>" {
 			t = x.Type()
@@ -81,9 +81,9 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		if op == "<@" {
 			x, y = y, x
 		}
-		t, ok := common(x.Type(), y.Type())
+		t, ok := commonType(x.Type(), y.Type())
 		if !ok || t.Kind != table.Array && (t.Kind != table.JSON || op == "&&") {
-			return nil, mismatch(at, op, x, y, "write it between arrays")
+			return nil, mismatch(at, op, x, y, "it needs two arrays")
 		}
 		if x, y, err = both(x, y, t); err != nil {
 			return nil, err
@@ -94,34 +94,34 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 			of = table.Text.Of()
 		}
 		if x.Type().Kind != table.JSON {
-			return nil, mismatch(at, op, x, y, "write it between JSON and an array of keys")
+			return nil, mismatch(at, op, x, y, "it needs JSON and an array of keys")
 		}
-		if y, err = as(y, table.ArrayOf(table.Text.Of())); err != nil {
+		if y, err = castTo(y, table.ArrayOf(table.Text.Of())); err != nil {
 			return nil, err
 		}
 	case "?":
 		if x.Type().Kind != table.JSON || y.Type().Kind != 0 && y.Type().Kind != table.Text {
-			return nil, mismatch(at, op, x, y, "write it between JSON and a key")
+			return nil, mismatch(at, op, x, y, "it needs JSON and a key")
 		}
-		y = settled(y)
+		y = typedAsText(y)
 	default:
 		return arithmetic(at, op, x, y)
 	}
 	return &logical.Call{Place: at, Name: op, Args: []logical.Expr{x, y}, DataType: of}, nil
 }
 
-// textual is an expression as a text.
-func textual(e logical.Expr) logical.Expr {
+// asText casts an expression to text.
+func asText(e logical.Expr) logical.Expr {
 	if k := e.Type().Kind; k == 0 {
-		return settled(e)
+		return typedAsText(e)
 	} else if k == table.Text {
 		return e
 	}
 	return &logical.Call{Place: logical.PlaceOf(e), Name: "cast", Args: []logical.Expr{e}, DataType: table.Text.Of()}
 }
 
-// plain is a type without the number of its digits: what is compared or computed is not rounded.
-func plain(t table.Type) table.Type {
+// withoutModifiers removes precision and scale from a type, so that operands are not rounded.
+func withoutModifiers(t table.Type) table.Type {
 	t.Digits, t.Scale = 0, 0
 	return t
 }
@@ -135,19 +135,19 @@ func both(x, y logical.Expr, t table.Type) (logical.Expr, logical.Expr, error) {
 	return x, y, err
 }
 
-// convert is as, but that a decimal stays as it is where another decimal is wanted.
+// convert is like castTo, but does not cast a decimal to another decimal type.
 func convert(e logical.Expr, t table.Type) (logical.Expr, error) {
 	if t.Digits == 0 && e.Type().Kind == t.Kind && t.Kind != table.Array {
 		return e, nil
 	}
-	return as(e, t)
+	return castTo(e, t)
 }
 
 func mismatch(at parse.Place, op string, x, y logical.Expr, advice string) error {
-	return parse.Errorf(at, op, "stands between a %s and a %s, for which it means nothing", name(x.Type()), name(y.Type())).Instead("%s", advice)
+	return parse.Errorf(at, op, "is not defined for the types %s and %s", name(x.Type()), name(y.Type())).Instead("%s", advice)
 }
 
-// arithmetic is for + - * / % and ^ of numbers and times.
+// arithmetic binds +, -, *, /, % and ^ on numbers and times.
 func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error) {
 	a, b := x.Type(), y.Type()
 	call := func(of table.Kind, x, y logical.Expr, err error) (logical.Expr, error) {
@@ -163,17 +163,17 @@ func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, err
 			return call(table.Float64, x, y, err)
 		}
 	case (isNumber(a) || a.Kind == 0) && (isNumber(b) || b.Kind == 0) && a.Kind+b.Kind > 0:
-		t, _ := common(a, b)
+		t, _ := commonType(a, b)
 		if op == "%" && numeric[t.Kind] > 4 {
 			return nil, mismatch(at, op, x, y, "cast both to numeric")
 		}
-		x, y, err := both(x, y, plain(t))
+		x, y, err := both(x, y, withoutModifiers(t))
 		return call(t.Kind, x, y, err)
 	case (op == "+" || op == "-") && isTime(a) && b.Kind == table.Interval:
 		if a.Kind == table.Date {
 			a.Kind = table.Timestamp
 		}
-		x, err := as(x, a)
+		x, err := castTo(x, a)
 		return call(a.Kind, x, y, err)
 	case op == "+" && (a.Kind == table.Interval && (isTime(b) || b.Kind == table.TimeOfDay) || isInteger(a) && b.Kind == table.Date || a.Kind == table.TimeOfDay && b.Kind == table.Date),
 		op == "*" && isNumber(a) && b.Kind == table.Interval:
@@ -186,28 +186,28 @@ func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, err
 	case op == "-" && a.Kind == table.TimeOfDay && b.Kind == table.TimeOfDay:
 		return call(table.Interval, x, y, nil)
 	case op == "+" && a.Kind == table.Date && b.Kind == table.TimeOfDay:
-		x, err := as(x, table.Timestamp.Of())
+		x, err := castTo(x, table.Timestamp.Of())
 		if err != nil {
 			return nil, err
 		}
-		y, err := as(y, table.Interval.Of())
+		y, err := castTo(y, table.Interval.Of())
 		return call(table.Timestamp, x, y, err)
 	case (op == "+" || op == "-") && a.Kind == table.Date && isInteger(b):
 		return call(table.Date, x, y, nil)
 	case op == "-" && a.Kind == table.Date && (b.Kind == table.Date || b.Kind == 0):
-		y, err := as(y, a)
+		y, err := castTo(y, a)
 		return call(table.Int32, x, y, err)
 	case op == "-" && (isTime(a) || a.Kind == 0) && (isTime(b) || b.Kind == 0) && a.Kind+b.Kind > 0:
-		t, _ := common(a, b)
+		t, _ := commonType(a, b)
 		x, y, err := both(x, y, t)
 		return call(table.Interval, x, y, err)
 	case (op == "+" || op == "-") && a.Kind == table.Interval && b.Kind == table.Interval:
 		return call(table.Interval, x, y, nil)
 	}
-	return nil, mismatch(at, op, x, y, "cast what is no number to one")
+	return nil, mismatch(at, op, x, y, "cast the operands to numbers")
 }
 
-// joinedArrays is || where one side is an array at least: the other one may be an element.
+// joinedArrays binds || where at least one operand is an array. The other may be an element.
 func joinedArrays(at parse.Place, x, y logical.Expr) (logical.Expr, error) {
 	name := "array_cat"
 	switch a, b := x.Type(), y.Type(); {

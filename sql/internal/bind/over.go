@@ -11,17 +11,17 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// overCall is a function with OVER in a query, whose expressions are not placed yet.
+// overCall is a window function call whose expressions have no columns yet.
 type overCall struct {
-	ranked
+	windowSpec
 	logical.WindowFunction
 	args   []logical.Expr
 	filter logical.Expr
-	// bounds are the values of a range's ends.
+	// bounds are the values at the start and the end of a RANGE frame.
 	bounds [2]logical.Expr
 }
 
-// windowColumn stands for what a overCall gives.
+// windowColumn is a placeholder for the result of an overCall.
 type windowColumn struct {
 	parse.Place
 	index int
@@ -31,7 +31,7 @@ type windowColumn struct {
 func (c *windowColumn) Type() table.Type { return c.of }
 func (c *windowColumn) String() string   { return fmt.Sprintf("window %d", c.index) }
 
-// over binds a function with OVER.
+// over binds a window function call.
 func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	defined, err := s.defined(e.Over)
 	if err != nil {
@@ -43,15 +43,15 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	}
 	e = &call
 	if s.windows == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "with OVER looks at the rows of a result, and stands only behind SELECT and ORDER BY").Instead("select it in a query behind FROM, and write the condition around it")
+		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").Instead("select it in a subquery in FROM, and filter the result")
 	}
-	w := overCall{ranked: ranked{Place: e.Place, name: e.Name}, WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name}}
-	if err := s.window(e, &w.ranked); err != nil {
+	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name}, WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name}}
+	if err := s.window(e, &w.windowSpec); err != nil {
 		return nil, err
 	}
 	if s.aggregates(e.Name) && !function.Is(e.Name, function.Window) {
 		if e.Distinct || e.OrderBy != nil {
-			return nil, parse.Errorf(e.Place, e.Name, "takes neither DISTINCT nor ORDER BY with OVER").Instead("compute it in a query with GROUP BY, and join with the result")
+			return nil, parse.Errorf(e.Place, e.Name, "does not support DISTINCT or ORDER BY as a window function").Instead("compute it in a query with GROUP BY, and join with the result")
 		}
 		plain := *e
 		plain.Over = nil
@@ -72,14 +72,14 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	if w.Aggregate != nil {
 		of = append(of, w.Aggregate.Arg)
 	}
-	if err := known(e.Place, e.Name, of...); err != nil {
+	if err := checkEvaluatedBefore(e.Place, e.Name, of...); err != nil {
 		return nil, err
 	}
 	*s.windows = append(*s.windows, w)
 	return &windowColumn{e.Place, len(*s.windows) - 1, w.DataType}, nil
 }
 
-// defined is a window with what the one says that it names.
+// defined merges a window definition with the named window that it refers to.
 func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
 	if o.Name == "" {
 		return o, nil
@@ -94,7 +94,7 @@ func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
 		}
 		out := *base
 		if len(o.PartitionBy) > 0 || len(o.OrderBy) > 0 && len(base.OrderBy) > 0 {
-			return nil, parse.Errorf(o.Place, o.Name, "says by what the rows are parted and sorted already").Instead("leave it out here")
+			return nil, parse.Errorf(o.Place, o.Name, "already has PARTITION BY or ORDER BY, which cannot be overridden").Instead("remove the clause here")
 		}
 		if len(o.OrderBy) > 0 {
 			out.OrderBy = o.OrderBy
@@ -104,11 +104,11 @@ func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
 		}
 		return &out, nil
 	}
-	return nil, parse.Errorf(o.Place, o.Name, "is no window that is known").Instead("write WINDOW %s AS (PARTITION BY …) behind the tables", o.Name)
+	return nil, parse.Errorf(o.Place, o.Name, "is not a known window").Instead("define it after the FROM clause: WINDOW %s AS (PARTITION BY …)", o.Name)
 }
 
 // window binds PARTITION BY and ORDER BY.
-func (s *scope) window(e *parse.Call, r *ranked) (err error) {
+func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 	if r.partition, err = s.binds(e.Over.PartitionBy); err != nil {
 		return err
 	}
@@ -117,21 +117,21 @@ func (s *scope) window(e *parse.Call, r *ranked) (err error) {
 		if err != nil {
 			return err
 		}
-		r.by, r.keys = append(r.by, settled(x)), append(r.keys, sortKey(0, o))
+		r.by, r.keys = append(r.by, typedAsText(x)), append(r.keys, sortKey(0, o))
 	}
 	for _, x := range append(slices.Clone(r.partition), r.by...) {
 		if x.Type().Kind == table.JSON {
-			return parse.Errorf(logical.PlaceOf(x), "", "JSON has no order").Instead("cast it to text")
+			return parse.Errorf(logical.PlaceOf(x), "", "JSON values cannot be sorted or partitioned").Instead("cast it to text")
 		}
 	}
-	return known(e.Place, e.Name, append(slices.Clone(r.partition), r.by...)...)
+	return checkEvaluatedBefore(e.Place, e.Name, append(slices.Clone(r.partition), r.by...)...)
 }
 
-// known refuses expressions in which there is a function that looks at several rows, or gives some, where its result is not known yet.
-func known(at parse.Place, word string, all ...logical.Expr) error {
+// checkEvaluatedBefore rejects window functions and set-returning functions in a clause that is evaluated before them.
+func checkEvaluatedBefore(at parse.Place, word string, all ...logical.Expr) error {
 	for _, x := range all {
 		if x != nil && (has[*rankColumn](x) || has[*windowColumn](x) || has[*seriesColumn](x)) {
-			return parse.Errorf(at, word, "depends on a function with OVER, or on one that gives rows, whose results come later").Instead("select them in a query behind FROM")
+			return parse.Errorf(at, word, "depends on a window function or a set-returning function, which is evaluated later").Instead("select that function in a subquery in FROM")
 		}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 	f := function.Named(e.Name)
 	switch {
 	case !function.Is(e.Name, function.Window):
-		return parse.Errorf(e.Place, e.Name, "is no function that is known with OVER").Instead("there are row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist and the aggregates")
+		return parse.Errorf(e.Place, e.Name, "is not a window function").Instead("use row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist or an aggregate")
 	case len(e.Args) < f.MinArgs || len(e.Args) > f.MaxArgs || e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil:
 		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", f.MinArgs, f.MaxArgs)
 	}
@@ -152,8 +152,8 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 		if len(w.args) <= i {
 			return nil
 		}
-		if !takes(table.Int64.Of(), w.args[i].Type()) {
-			return parse.Errorf(logical.PlaceOf(w.args[i]), "", "%s wants a whole number here", e.Name)
+		if !castsImplicitly(table.Int64.Of(), w.args[i].Type()) {
+			return parse.Errorf(logical.PlaceOf(w.args[i]), "", "this argument of %s must be an integer", e.Name)
 		}
 		w.args[i], err = convert(w.args[i], table.Int64.Of())
 		return err
@@ -167,20 +167,20 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 		return nil
 	case "lag", "lead":
 		if len(w.args) == 3 {
-			if w.DataType, err = alike(e.Name, []*logical.Expr{&w.args[0], &w.args[2]}); err != nil {
+			if w.DataType, err = castToCommonType(e.Name, []*logical.Expr{&w.args[0], &w.args[2]}); err != nil {
 				return err
 			}
 		}
 	}
-	w.args[0] = settled(w.args[0])
+	w.args[0] = typedAsText(w.args[0])
 	w.DataType = w.args[0].Type()
 	return whole(1)
 }
 
-// frame binds the rows that a function looks at.
+// frame binds the window frame of a call.
 func (s *scope) frame(o *parse.Window, w *overCall) error {
 	w.Frame = logical.Frame{Kind: o.Frame, From: logical.FrameBound{Unbounded: true, Column: -1}, To: logical.FrameBound{Unbounded: len(o.OrderBy) == 0, Column: -1}}
-	if o.Frame == "" { // all rows before this one, and its equals
+	if o.Frame == "" { // the default: all preceding rows and the current row's peers
 		w.Frame.Kind = "range"
 		return nil
 	}
@@ -188,7 +188,7 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		edge := []*logical.FrameBound{&w.Frame.From, &w.Frame.To}[i]
 		*edge = logical.FrameBound{Unbounded: strings.HasPrefix(b.Kind, "unbounded"), Column: -1}
 		if edge.Unbounded && (b.Kind == "unbounded following") != (i == 1) {
-			return parse.Errorf(o.Place, b.Kind, "is the wrong end of a frame").Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING")
+			return parse.Errorf(o.Place, b.Kind, "is not allowed at this end of a frame").Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING")
 		}
 		if b.By == nil {
 			continue
@@ -199,7 +199,7 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		}
 		if o.Frame == "range" {
 			if len(w.by) != 1 {
-				return parse.Errorf(o.Place, o.Frame, "with a distance needs an ORDER BY of one expression").Instead("write ROWS")
+				return parse.Errorf(o.Place, o.Frame, "with an offset needs exactly one ORDER BY expression").Instead("write ROWS")
 			}
 			op := "+"
 			if (b.Kind == "preceding") != w.keys[0].Descending {
@@ -217,40 +217,41 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		}
 		c, ok := x.(*logical.Const)
 		if !ok || c.Null() || !isInteger(c.DataType) || c.Value.Integers[0] < 0 {
-			return parse.Errorf(b.By.At(), parse.Print(b.By), "is no distance in rows").Instead("write a whole number")
+			return parse.Errorf(b.By.At(), parse.Print(b.By), "is not a valid frame offset").Instead("use an integer constant")
 		}
-		if edge.Offset = min(c.Value.Integers[0], mostRows); b.Kind == "preceding" {
+		if edge.Offset = min(c.Value.Integers[0], maxRows); b.Kind == "preceding" {
 			edge.Offset = -edge.Offset
 		}
 	}
 	return nil
 }
 
-// ofKey makes the bound of a range one of the type of its key.
+// ofKey casts the bound of a RANGE frame to the type of its sort key.
 func ofKey(at parse.Place, bound, key logical.Expr) (logical.Expr, error) {
 	if key.Type().Kind == table.Date && bound.Type().Kind == table.Timestamp {
-		return nil, parse.Errorf(at, "", "a range of days has a distance in whole days").Instead("cast the key to timestamp")
+		return nil, parse.Errorf(at, "", "a RANGE frame over dates needs an offset in whole days").Instead("cast the key to timestamp")
 	}
-	if !takes(plain(key.Type()), bound.Type()) {
-		return nil, mismatch(at, "range", key, bound, "cast the distance")
+	if !castsImplicitly(withoutModifiers(key.Type()), bound.Type()) {
+		return nil, mismatch(at, "range", key, bound, "cast the offset")
 	}
-	return convert(bound, plain(key.Type()))
+	return convert(bound, withoutModifiers(key.Type()))
 }
 
-// windowsOver puts the steps above n that compute functions with OVER, and their columns into items. above makes expressions of the query ones over n.
-func windowsOver(n logical.Node, all []overCall, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+// addOver adds the nodes that compute window functions above n, and replaces their placeholders in items. above
+// rewrites the query's expressions over n.
+func addOver(n logical.Node, all []overCall, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
 	if len(all) == 0 {
 		return n, nil
 	}
 	at := make([]logical.Expr, len(all))
 	for i := 0; i < len(all); {
-		// Those with the same window are one step.
+		// Functions with the same window share a node.
 		spec, end := all[i].spec(), i+1
 		for end < len(all) && all[end].spec() == spec {
 			end++
 		}
 		p := &logical.Project{Input: n, Items: logical.Identity(n.Columns())}
-		over := &logical.Over{Place: all[i].ranked.Place, Input: p}
+		over := &logical.Over{Place: all[i].windowSpec.Place, Input: p}
 		add := func(e logical.Expr) (int, error) { return projectColumn(p, e, above) }
 		var err error
 		if over.Partition, over.Keys, err = all[i].order(add); err != nil {
@@ -285,7 +286,7 @@ func (w *overCall) spec() string {
 	return logical.List(w.partition) + "|" + logical.List(w.by) + fmt.Sprint(w.keys)
 }
 
-// placed puts what a function needs into columns of p.
+// placed adds the inputs of a window function to p as columns.
 func (w *overCall) placed(add func(logical.Expr) (int, error), p *logical.Project) (*logical.WindowFunction, error) {
 	f := w.WindowFunction
 	column := func(e logical.Expr) (logical.Expr, error) {

@@ -15,46 +15,47 @@ import (
 // ErrNoTable is returned by a [Catalog] for a name that it does not know.
 var ErrNoTable = errors.New("there is no such table")
 
-// Catalog finds tables.
+// Catalog resolves the names of tables and views.
 type Catalog interface {
-	// Table finds one by its name.
+	// Table returns the table that has a name.
 	Table(ctx context.Context, name []string) (logical.Table, error)
-	// Files makes a table of the files that a path names. Columns in known are texts or numerics: where a file has no types they are read as these.
+	// Files returns a table over the files at a path. If the format has no types, the columns in known are read as the
+	// given kind, which is text or numeric.
 	Files(ctx context.Context, path string, known map[string]table.Kind) (logical.Table, error)
-	// View is the query that has a name, nil where none has it. Its parts see no names of WITH.
+	// View returns the view that has a name, or nil. A view cannot see the CTEs of the query that uses it.
 	View(name []string) *parse.CreateView
 }
 
-// maxNodes bounds the steps of a plan: a name of WITH that stands at several places is planned at each.
+// maxNodes bounds the size of a plan. A CTE is bound once for each reference to it.
 const maxNodes = 10_000
 
 type binder struct {
 	ctx     context.Context
 	catalog Catalog
-	with    map[string]*withQuery
-	views   []*parse.CreateView // that are being planned
+	with    map[string]*cte
+	views   []*parse.CreateView // being bound
 	selects int
 	dropped droppedOrder // of the last subquery that had one
 	now     time.Time
-	around  *scope                // of the query in which the one in hand stands
-	level   int                   // how many there are around it
-	files   map[any]logical.Table // by path, or where it stands in a CREATE TABLE: so that each is looked at once
+	parent  *scope                // the scope of the enclosing query
+	level   int                   // the number of enclosing queries
+	files   map[any]logical.Table // by path, or by position in a CREATE TABLE, so that files are inspected once
 }
 
-// withQuery is a query with a name, and what it may refer to itself.
-type withQuery struct {
+// cte is a CTE with the names that are visible to it.
+type cte struct {
 	parse.With
-	with   map[string]*withQuery
-	around *scope
+	with   map[string]*cte
+	parent *scope
 	level  int
 }
 
-// Query plans a query as it is written. [Improve] makes it cheaper.
+// Query returns the logical plan of a query as it is written, before optimization.
 func Query(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, error) {
 	return newBinder(ctx, c).query(q)
 }
 
-// Unsorted is [Of] for who takes the rows in any order.
+// Unsorted is like [Query], for a caller that ignores the order of the rows.
 func Unsorted(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, error) {
 	return newBinder(ctx, c).unsorted(q)
 }
@@ -65,16 +66,16 @@ func newBinder(ctx context.Context, c Catalog) *binder {
 
 func (p *binder) query(q *parse.Query) (logical.Node, error) {
 	if inner, ok := q.Body.(*parse.Query); ok && q.With == nil && q.OrderBy == nil && q.Limit == nil && q.Offset == nil {
-		return p.query(inner) // only brackets
+		return p.query(inner) // only parentheses
 	}
 	before := p.with
 	defer func() { p.with = before }()
 	for _, w := range q.With {
-		with := map[string]*withQuery{}
+		with := map[string]*cte{}
 		for k, v := range p.with {
 			with[k] = v
 		}
-		with[w.Name] = &withQuery{w, p.with, p.around, p.level}
+		with[w.Name] = &cte{w, p.with, p.parent, p.level}
 		p.with = with
 	}
 	n, hidden, err := p.body(q.Body, q.OrderBy)
@@ -82,7 +83,7 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 		return nil, err
 	}
 	if q.OrderBy == nil && q.Limit == nil && q.Offset == nil {
-		if hidden.added > 0 { // of DISTINCT ON
+		if hidden.added > 0 { // added for DISTINCT ON
 			n = &logical.Project{Input: n, Items: logical.Identity(n.Columns())[:len(n.Columns())-hidden.added]}
 		}
 		return n, nil
@@ -91,7 +92,7 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 	for i, o := range q.OrderBy {
 		k := sortKey(hidden.keys[i], o)
 		if t := n.Columns()[k.Column].Type; t.Kind == table.JSON {
-			return nil, parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which has no order").Instead("cast it to text")
+			return nil, parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which cannot be sorted").Instead("cast it to text")
 		}
 		sort.Keys = append(sort.Keys, k)
 	}
@@ -104,7 +105,7 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 	return sort, nil
 }
 
-// unsorted plans an inner query, whose order means nothing but for which rows there are.
+// unsorted binds a subquery, whose ORDER BY matters only for its LIMIT and OFFSET.
 func (p *binder) unsorted(q *parse.Query) (logical.Node, error) {
 	n, err := p.query(q)
 	s, ok := n.(*logical.Sort)
@@ -119,7 +120,7 @@ func (p *binder) unsorted(q *parse.Query) (logical.Node, error) {
 	return p.dropped.result, nil
 }
 
-// numberRows gives the same rows, in any order, with the place of each behind the other columns.
+// numberRows returns the rows of a sort in any order, with their position as an additional column.
 func numberRows(n *logical.Sort) (logical.Node, logical.Item) {
 	rank := &logical.Rank{Place: n.Place, Input: n.Input, Name: "row_number", Keys: n.Keys}
 	number := logical.Identity(rank.Columns())[len(n.Input.Columns())]
@@ -133,12 +134,12 @@ func numberRows(n *logical.Sort) (logical.Node, logical.Item) {
 	return logical.WithFilter(rank, wanted), number
 }
 
-// rows reads the number behind LIMIT or OFFSET.
+// rows returns the value of a LIMIT or OFFSET clause.
 func rows(e parse.Expr, what string, none int64) (int64, error) {
 	if e == nil {
 		return none, nil
 	}
-	x, err := (&scope{refusing: what}).bind(e)
+	x, err := (&scope{clause: what}).bind(e)
 	if err != nil {
 		return 0, err
 	}
@@ -150,19 +151,19 @@ func rows(e parse.Expr, what string, none int64) (int64, error) {
 		return none, nil
 	}
 	if !ok || !isInteger(c.DataType) || c.Value.Integers[0] < 0 {
-		return 0, parse.Errorf(e.At(), parse.Print(e), "is no number of rows").Instead("write %s with a whole number", what)
+		return 0, parse.Errorf(e.At(), parse.Print(e), "is not a valid row count").Instead("%s needs an integer constant that is not negative", what)
 	}
-	return min(c.Value.Integers[0], mostRows), nil
+	return min(c.Value.Integers[0], maxRows), nil
 }
 
-// mostRows is more than any result has, and can be added to itself.
-const mostRows = 1 << 58
+// maxRows exceeds any row count, and can be doubled without overflow.
+const maxRows = 1 << 58
 
 func tooLarge(at parse.Place) error {
-	return parse.Errorf(at, "", "the query has more than %d parts: each name of WITH counts wherever it stands", maxNodes).Instead("write an inner result to files first")
+	return parse.Errorf(at, "", "the query has more than %d parts, counting a CTE once for each reference", maxNodes).Instead("write an intermediate result to files first")
 }
 
-// order says which columns a query is sorted by. Those that nobody asked for come last.
+// order lists the columns by which a query is sorted. Those that are not selected are added after the others.
 type order struct {
 	keys  []int
 	added int
@@ -173,7 +174,7 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 		return nil, order{}, tooLarge(b.At())
 	}
 	if s, ok := b.(*parse.Select); ok {
-		return p.selected(s, by)
+		return p.selectClause(s, by)
 	}
 	var n logical.Node
 	var err error
@@ -185,16 +186,16 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 	case *parse.Combined:
 		n, err = p.combined(b)
 	default:
-		err = fmt.Errorf("plan: no plan for %T", b)
+		err = fmt.Errorf("bind: unexpected syntax node %T", b)
 	}
 	if err != nil {
 		return nil, order{}, err
 	}
-	// What is sorted has no table any more: only names and numbers of columns.
+	// The ORDER BY of a set operation sees only the names and numbers of the output columns.
 	var o order
 	columns := n.Columns()
 	s := scopeOf("", columns)
-	s.refusing = "ORDER BY"
+	s.clause = "ORDER BY"
 	for _, key := range by {
 		if i, ok, err := ordinal(key.Expr, len(columns)); ok || err != nil {
 			if err != nil {
@@ -209,14 +210,14 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 		}
 		c, ok := x.(*logical.Column)
 		if !ok {
-			return nil, o, parse.Errorf(key.At(), parse.Print(key.Expr), "is no column of the result").Instead("name a column, or its number")
+			return nil, o, parse.Errorf(key.At(), parse.Print(key.Expr), "is not a column of the result").Instead("use the name or the number of a column")
 		}
 		o.keys = append(o.keys, c.Index)
 	}
 	return n, o, nil
 }
 
-// ordinal reads the number of a column behind ORDER BY or GROUP BY.
+// ordinal returns the column that a number in ORDER BY or GROUP BY refers to.
 func ordinal(e parse.Expr, columns int) (int, bool, error) {
 	n, ok := e.(*parse.Number)
 	if !ok {
@@ -228,21 +229,21 @@ func ordinal(e parse.Expr, columns int) (int, bool, error) {
 	}
 	c := x.(*logical.Const)
 	if !isInteger(c.DataType) || c.Value.Integers[0] < 1 || c.Value.Integers[0] > int64(columns) {
-		return 0, true, parse.Errorf(n.Place, n.Text, "is the number of no column").Instead("there are %d", columns)
+		return 0, true, parse.Errorf(n.Place, n.Text, "is not a position in the SELECT list").Instead("the list has %d columns", columns)
 	}
 	return int(c.Value.Integers[0]) - 1, true, nil
 }
 
-// distinct leaves out rows that are alike.
+// distinct removes duplicate rows.
 func distinct(at parse.Place, n logical.Node) (logical.Node, error) {
 	keys := logical.Identity(n.Columns())
 	for _, k := range keys {
 		if k.Type().Kind == table.JSON {
-			return nil, parse.Errorf(at, k.Name, "is JSON, of which nobody can tell whether two are alike").Instead("cast it to text")
+			return nil, parse.Errorf(at, k.Name, "is JSON, which has no equality").Instead("cast it to text")
 		}
 	}
 	return &logical.Aggregate{Place: at, Input: n, Keys: keys}, nil
 }
 
-// dotted is a table's name as it is written.
+// dotted returns a qualified name as it is written.
 func dotted(name []string) string { return strings.Join(name, ".") }

@@ -8,8 +8,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// ranked is a function with OVER in a query, whose expressions are not placed yet.
-type ranked struct {
+// windowSpec is a window definition whose expressions have no columns yet.
+type windowSpec struct {
 	parse.Place
 	name      string
 	partition []logical.Expr
@@ -17,8 +17,8 @@ type ranked struct {
 	keys      []logical.SortKey
 }
 
-// order places the expressions by which rows are divided and sorted. add gives the column of one.
-func (r *ranked) order(add func(logical.Expr) (int, error)) (partition []int, keys []logical.SortKey, err error) {
+// order returns the partition and sort keys as columns. add returns the column of an expression.
+func (r *windowSpec) order(add func(logical.Expr) (int, error)) (partition []int, keys []logical.SortKey, err error) {
 	for _, e := range r.partition {
 		c, err := add(e)
 		if err != nil {
@@ -36,7 +36,8 @@ func (r *ranked) order(add func(logical.Expr) (int, error)) (partition []int, ke
 	return partition, keys, nil
 }
 
-// projectColumn is the place of an expression among the columns of p, which gets one where there is none. above makes expressions of the query ones over p's input.
+// projectColumn returns the position of an expression in p, and adds it if necessary. above rewrites the query's
+// expressions over the input of p.
 func projectColumn(p *logical.Project, e logical.Expr, above func(logical.Expr) (logical.Expr, error)) (int, error) {
 	x, err := above(e)
 	if err != nil {
@@ -45,11 +46,11 @@ func projectColumn(p *logical.Project, e logical.Expr, above func(logical.Expr) 
 	if c, ok := x.(*logical.Column); ok {
 		return c.Index, nil
 	}
-	p.Items = append(p.Items, logical.Item{Expr: settled(x), Name: "key"})
+	p.Items = append(p.Items, logical.Item{Expr: typedAsText(x), Name: "key"})
 	return len(p.Items) - 1, nil
 }
 
-// rankColumn stands for the number that a ranked gives.
+// rankColumn is a placeholder for the result of a ranking function.
 type rankColumn struct {
 	parse.Place
 	index int
@@ -62,13 +63,13 @@ func (c *rankColumn) String() string   { return fmt.Sprintf("%s over %d", c.name
 func (s *scope) rank(e *parse.Call) (logical.Expr, error) {
 	switch {
 	case s.ranks == nil:
-		return nil, parse.Errorf(e.Place, e.Name, "numbers the rows of a result, and stands only behind SELECT").Instead("select it in a query behind FROM, and write the condition around it")
+		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").Instead("select it in a subquery in FROM, and filter the result")
 	case len(e.Args) > 0 || e.Star || e.Filter != nil:
 		return nil, parse.Errorf(e.Place, e.Name, "takes no arguments")
 	case e.Over.Frame != "":
-		return nil, parse.Errorf(e.Over.Place, e.Over.Frame, "means nothing for %s", e.Name).Instead("leave it out")
+		return nil, parse.Errorf(e.Over.Place, e.Over.Frame, "does not apply to %s", e.Name).Instead("remove it")
 	}
-	r := ranked{Place: e.Place, name: e.Name}
+	r := windowSpec{Place: e.Place, name: e.Name}
 	if err := s.window(e, &r); err != nil {
 		return nil, err
 	}
@@ -84,11 +85,12 @@ func sortKey(column int, o parse.Order) logical.SortKey {
 	return k
 }
 
-// numbered puts the steps above n that number its rows, and the numbers' columns into items. above makes expressions of the query ones over n.
-func numbered(n logical.Node, all []ranked, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+// addRank adds the nodes that compute ranking functions above n, and replaces their placeholders in items. above
+// rewrites the query's expressions over n.
+func addRank(n logical.Node, all []windowSpec, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
 	at := make([]*logical.Column, len(all))
 	for i, r := range all {
-		// What the rows are sorted by are columns of their own.
+		// The sort keys become columns of their own.
 		p := &logical.Project{Input: n, Items: logical.Identity(n.Columns())}
 		rank := &logical.Rank{Place: r.Place, Input: p, Name: r.name}
 		var err error

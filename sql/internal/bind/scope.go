@@ -12,27 +12,29 @@ import (
 // scope has the names by which an expression refers to the columns of a node.
 type scope struct {
 	names []named
-	// grouped is set where aggregates may stand: they are collected there.
+	// grouped collects aggregates. It is nil where they are not allowed.
 	grouped *grouping
-	// ranks, windows and series are set where functions may stand that look at several rows, or give some: they are collected there.
-	ranks   *[]ranked
+	// ranks, windows and series collect ranking, window and set-returning functions. They are nil where those are not
+	// allowed.
+	ranks   *[]windowSpec
 	windows *[]overCall
 	named   []parse.NamedWindow
 	series  *[]*logical.TableFunction
-	// asked is set where queries may stand for values: they are collected there.
-	asked *[]subquery
-	// refusing says why no aggregate may stand here.
-	refusing string
-	// around has the names of the query in which this one stands, which may be used here, too. level says how many there are around it.
-	around *scope
+	// subqueries collects subqueries. It is nil where they are not allowed.
+	subqueries *[]subquery
+	// clause names the clause, for the error about a misplaced aggregate.
+	clause string
+	// parent is the scope of the enclosing query, whose names are visible too. level is the number of enclosing
+	// queries.
+	parent *scope
 	level  int
-	p      *binder // nil where an expression is the same for all rows
+	p      *binder // nil where an expression must be constant
 }
 
 // named is a column with the name of its table.
 type named struct {
 	table  string
-	hidden bool // by USING: only table.name finds it; or a field: see Within
+	hidden bool // * omits it: it was merged by USING, or is a field (see Within)
 	table.Column
 }
 
@@ -44,9 +46,9 @@ func scopeOf(name string, columns []table.Column) *scope {
 	return s
 }
 
-// find finds a name among those of this query, or else of one around it.
+// find resolves a name in this query, or else in an enclosing one.
 func (s *scope) find(n *parse.Name) (logical.Expr, error) {
-	for of := s; of != nil; of = of.around {
+	for of := s; of != nil; of = of.parent {
 		c, err := of.lookup(n)
 		switch {
 		case err != nil:
@@ -54,13 +56,13 @@ func (s *scope) find(n *parse.Name) (logical.Expr, error) {
 		case c != nil && of == s:
 			return c, nil
 		case c != nil:
-			return &outer{c, of.level}, nil
+			return &correlated{c, of.level}, nil
 		}
 	}
 	return s.column(n)
 }
 
-// column finds a name, or table.name, among those of this query.
+// column resolves a name, which may be qualified, in this query.
 func (s *scope) column(n *parse.Name) (*logical.Column, error) {
 	c, err := s.lookup(n)
 	if c != nil || err != nil {
@@ -73,11 +75,11 @@ func (s *scope) column(n *parse.Name) (*logical.Column, error) {
 	return nil, s.missing(n, from, n.Parts[len(n.Parts)-1])
 }
 
-// Within stands in the name of a column that is a field of another one, between both names. Such a column is found by column.field or table.column.field, and
-// is none of those that * stands for.
+// Within separates the name of a row column from the name of a field, in the name of the column that holds the field.
+// SQL refers to it as column.field or table.column.field, and * omits it.
 const Within = "\x00"
 
-// lookup is nil where there is no such column.
+// lookup returns nil if there is no such column.
 func (s *scope) lookup(n *parse.Name) (c *logical.Column, err error) {
 	parts := n.Parts
 	switch len(parts) {
@@ -91,13 +93,13 @@ func (s *scope) lookup(n *parse.Name) (c *logical.Column, err error) {
 	}
 	if c == nil && err == nil && len(parts) > 2 {
 		if c, err = s.one(n, parts[0], strings.Join(parts[1:], Within)); c == nil && err == nil {
-			err = parse.Errorf(n.Place, strings.Join(parts, "."), "has too many parts").Instead("write table.column, and give the table a name by AS where two have the same")
+			err = parse.Errorf(n.Place, strings.Join(parts, "."), "has too many qualifiers").Instead("write table.column, with an alias if two tables have the same name")
 		}
 	}
 	return c, err
 }
 
-// one finds a column of a table, or of any where from is "".
+// one finds a column of the table from, or of any table if from is empty.
 func (s *scope) one(n *parse.Name, from, name string) (*logical.Column, error) {
 	word, found, field := strings.Join(n.Parts, "."), -1, strings.Contains(name, Within)
 	for _, same := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
@@ -107,7 +109,7 @@ func (s *scope) one(n *parse.Name, from, name string) (*logical.Column, error) {
 				continue
 			}
 			if found >= 0 {
-				return nil, parse.Errorf(n.Place, word, "may be a column of %s or of %s", orSelf(s.names[found].table), orSelf(c.table)).Instead("write the table's name and a point before it")
+				return nil, parse.Errorf(n.Place, word, "is ambiguous: it is a column of %s and of %s", orSelf(s.names[found].table), orSelf(c.table)).Instead("qualify it with the table's name")
 			}
 			found = i
 		}
@@ -136,23 +138,23 @@ func (s *scope) missing(n *parse.Name, from, name string) error {
 			names = append(names, name)
 		}
 	}
-	err := parse.Errorf(n.Place, word, "is no column")
+	err := parse.Errorf(n.Place, word, "is not a known column")
 	if from != "" && !tables {
-		return parse.Errorf(n.Place, word, "has the name of no table of this query before its point")
+		return parse.Errorf(n.Place, word, "is qualified with a table that is not in the FROM clause")
 	}
 	if near := parse.Nearest(name, names); near != "" {
 		return err.Instead("did you mean %s?", near)
 	}
 	if len(names) == 0 {
-		return err.Instead("there is no table here: a text stands between single quotes")
+		return err.Instead("the query has no FROM clause, and a string needs single quotes")
 	}
 	if len(names) > 20 {
 		names = append(names[:20:20], "…")
 	}
-	return err.Instead("there are %s; a text stands between single quotes", strings.Join(names, ", "))
+	return err.Instead("the columns are %s, and a string needs single quotes", strings.Join(names, ", "))
 }
 
-// star are the columns that * stands for, or table.*.
+// star returns the columns that * or table.* expands to.
 func (s *scope) star(n *parse.Star) ([]logical.Item, error) {
 	from := ""
 	if len(n.Table) > 0 {
@@ -166,7 +168,7 @@ func (s *scope) star(n *parse.Star) ([]logical.Item, error) {
 		all = append(all, logical.Item{Expr: &logical.Column{Place: n.Place, Index: i, Name: c.Name, DataType: c.Type, Optional: c.Optional}, Name: c.Name})
 	}
 	if len(all) == 0 {
-		return nil, parse.Errorf(n.Place, parse.Print(n), "stands for no column").Instead("write a table's name behind FROM")
+		return nil, parse.Errorf(n.Place, parse.Print(n), "matches no column").Instead("name a table in the FROM clause")
 	}
 	return all, nil
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// selection is a SELECT that is being planned: what stands in its expressions until there are the steps for it.
+// selection is a SELECT that is being bound. It has the placeholders of its expressions until their nodes exist.
 type selection struct {
 	*parse.Select
 	grouping
-	ranks   []ranked
-	windows []overCall
-	series  []*logical.TableFunction
-	asked   []subquery // of the result
-	inner   []subquery // of what is grouped
-	items   []logical.Item
-	visible int
+	ranks      []windowSpec
+	windows    []overCall
+	series     []*logical.TableFunction
+	subqueries []subquery // evaluated after grouping
+	inner      []subquery // evaluated before grouping
+	items      []logical.Item
+	visible    int
 }
 
-// selected plans SELECT … FROM … WHERE … GROUP BY … HAVING …, with the columns that by wants behind the others.
-func (p *binder) selected(q *parse.Select, by []parse.Order) (logical.Node, order, error) {
+// selectClause binds a SELECT. Columns that only by needs follow the selected ones.
+func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, order, error) {
 	var o order
 	q, err := windowed(q)
 	if err != nil {
@@ -34,8 +34,8 @@ func (p *binder) selected(q *parse.Select, by []parse.Order) (logical.Node, orde
 	}
 	sel := &selection{Select: q}
 	sel.grouping.inner = s
-	s.refusing, s.asked = "an aggregate", &sel.inner
-	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series, asked: &sel.asked, named: q.Windows})
+	s.clause, s.subqueries = "an aggregate", &sel.inner
+	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series, subqueries: &sel.subqueries, named: q.Windows})
 	if err := sel.bind(s, outer); err != nil {
 		return nil, o, err
 	}
@@ -65,16 +65,16 @@ func (p *binder) selected(q *parse.Select, by []parse.Order) (logical.Node, orde
 	n = &logical.Project{Input: n, Items: sel.items}
 	switch {
 	case q.On != nil:
-		n = sel.first(n, o, by, first)
+		n = sel.distinctOn(n, o, by, first)
 	case q.Distinct && o.added > 0:
-		err = parse.Errorf(by[0].At(), parse.Print(by[0].Expr), "is no column of a SELECT DISTINCT").Instead("select it, or sort by what is selected")
+		err = parse.Errorf(by[0].At(), parse.Print(by[0].Expr), "must appear in the SELECT list of a SELECT DISTINCT").Instead("select it, or sort by a selected column")
 	case q.Distinct:
 		n, err = distinct(q.Place, n)
 	}
 	return n, o, err
 }
 
-// bind binds what is selected.
+// bind binds the SELECT list.
 func (sel *selection) bind(s, outer *scope) error {
 	for _, i := range sel.Items {
 		if star, ok := i.Expr.(*parse.Star); ok {
@@ -93,13 +93,14 @@ func (sel *selection) bind(s, outer *scope) error {
 		if name == "" {
 			name = nameOf(i.Expr)
 		}
-		sel.items = append(sel.items, logical.Item{Expr: settled(x), Name: name})
+		sel.items = append(sel.items, logical.Item{Expr: typedAsText(x), Name: name})
 	}
 	sel.visible = len(sel.items)
 	return nil
 }
 
-// grouped adds GROUP BY and HAVING. It returns what makes expressions over the tables ones over the result.
+// grouped adds GROUP BY and HAVING. It returns a function that rewrites expressions over the input as expressions over
+// the groups.
 func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logical.Node, func(logical.Expr) (logical.Expr, error), error) {
 	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
 	var having logical.Expr
@@ -113,14 +114,14 @@ func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logic
 	if sel.GroupBy == nil && len(sel.aggregates) == 0 && having == nil && !sel.marked {
 		return n, same, nil
 	}
-	s.refusing = "GROUP BY"
+	s.clause = "GROUP BY"
 	keys, sets, err := s.sets(sel.GroupBy, sel.items[:sel.visible])
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(sel.inner) > 0 {
 		var answers func(logical.Expr) logical.Expr
-		if n, answers, err = p.answered(n, sel.inner, same); err != nil {
+		if n, answers, err = p.joinSubqueries(n, sel.inner, same); err != nil {
 			return nil, nil, err
 		}
 		for i := range keys {
@@ -137,12 +138,12 @@ func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logic
 	if having, err = g.above(having); err != nil {
 		return nil, nil, err
 	}
-	// The queries of HAVING are those of the whole result: it is joined with them here.
-	n, answers, err := p.answered(g.Aggregate, sel.asked, g.above)
+	// HAVING shares its subqueries with the SELECT list, so all of them are joined here.
+	n, answers, err := p.joinSubqueries(g.Aggregate, sel.subqueries, g.above)
 	if err != nil {
 		return nil, nil, err
 	}
-	sel.asked = nil
+	sel.subqueries = nil
 	above := func(e logical.Expr) (logical.Expr, error) {
 		x, err := g.above(e)
 		return answers(x), err
@@ -150,12 +151,12 @@ func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logic
 	return logical.WithFilter(n, []logical.Expr{answers(having)}), above, nil
 }
 
-// computed adds what the selected expressions need besides: queries, and functions over several rows.
+// computed adds the subqueries, window functions and set-returning functions of the SELECT list.
 func (sel *selection) computed(p *binder, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
 	var err error
-	if len(sel.asked) > 0 {
+	if len(sel.subqueries) > 0 {
 		var answers func(logical.Expr) logical.Expr
-		if n, answers, err = p.answered(n, sel.asked, above); err != nil {
+		if n, answers, err = p.joinSubqueries(n, sel.subqueries, above); err != nil {
 			return nil, err
 		}
 		before := above
@@ -169,16 +170,16 @@ func (sel *selection) computed(p *binder, n logical.Node, above func(logical.Exp
 			return nil, err
 		}
 	}
-	if n, err = numbered(n, sel.ranks, sel.items, above); err != nil {
+	if n, err = addRank(n, sel.ranks, sel.items, above); err != nil {
 		return nil, err
 	}
-	if n, err = windowsOver(n, sel.windows, sel.items, above); err != nil {
+	if n, err = addOver(n, sel.windows, sel.items, above); err != nil {
 		return nil, err
 	}
-	return eachOf(n, sel.series, sel.items, above)
+	return addProjectSet(n, sel.series, sel.items, above)
 }
 
-// place is that of the column which has an expression, or behind all of them.
+// place returns the position of the column that computes x, and appends one if necessary.
 func (sel *selection) place(x logical.Expr) int {
 	if at := slices.IndexFunc(sel.items, func(i logical.Item) bool { return i.Expr.String() == x.String() }); at >= 0 {
 		return at
@@ -186,8 +187,8 @@ func (sel *selection) place(x logical.Expr) int {
 	return len(sel.items)
 }
 
-// first leaves the first row, in the order of by, of those for which the columns of DISTINCT ON are equal.
-func (sel *selection) first(n logical.Node, o order, by []parse.Order, on []int) logical.Node {
+// distinctOn implements DISTINCT ON: of the rows with equal keys, it keeps the first in the order by.
+func (sel *selection) distinctOn(n logical.Node, o order, by []parse.Order, on []int) logical.Node {
 	r := &logical.Rank{Place: sel.Place, Input: n, Name: "row_number", Partition: on}
 	for i, key := range by {
 		r.Keys = append(r.Keys, sortKey(o.keys[i], key))
@@ -197,7 +198,7 @@ func (sel *selection) first(n logical.Node, o order, by []parse.Order, on []int)
 	return &logical.Project{Input: rows, Items: all[:len(all)-1]}
 }
 
-// nameOf is the name of a column that was given none.
+// nameOf returns the default name of an output column.
 func nameOf(e parse.Expr) string {
 	switch e := e.(type) {
 	case *parse.Name:
@@ -231,7 +232,8 @@ func nameOf(e parse.Expr) string {
 	return "?column?"
 }
 
-// item is an expression behind ORDER BY or DISTINCT ON: the number or the name of a result counts before a column.
+// item binds an item of ORDER BY or DISTINCT ON, where the number or name of an output column takes precedence over an
+// input column.
 func (s *scope) item(e parse.Expr, items []logical.Item) (logical.Expr, error) {
 	if i, ok, err := ordinal(e, len(items)); ok || err != nil {
 		if err != nil {
@@ -248,10 +250,10 @@ func (s *scope) item(e parse.Expr, items []logical.Item) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return settled(x), nil
+	return typedAsText(x), nil
 }
 
-// ordered finds the columns that a query is sorted by, and adds those that are not selected.
+// ordered finds the sort columns of a query, and appends those that are not selected.
 func (s *scope) ordered(by []parse.Order, items []logical.Item) (o order, _ []logical.Item, err error) {
 	visible := len(items)
 	for _, key := range by {
@@ -283,9 +285,9 @@ func (s *scope) ordered(by []parse.Order, items []logical.Item) (o order, _ []lo
 	return o, items, nil
 }
 
-// arrayOfQuery is ARRAY(query), whose elements have the query's order.
+// arrayOfQuery binds ARRAY(query), whose elements are in the query's order.
 func (s *scope) arrayOfQuery(at parse.Place, q *parse.Query) (logical.Expr, error) {
-	if err := s.askable(at, "array"); err != nil {
+	if err := s.checkSubqueryAllowed(at, "array"); err != nil {
 		return nil, err
 	}
 	n, err := s.p.placed(s, q)
@@ -295,27 +297,27 @@ func (s *scope) arrayOfQuery(at parse.Place, q *parse.Query) (logical.Expr, erro
 	return s.elements(at, n)
 }
 
-// elements makes an array of the first column of n, in the order of the second one.
+// elements builds an array of the first column of n, in the order of the second.
 func (s *scope) elements(at parse.Place, n logical.Node) (logical.Expr, error) {
 	columns := logical.Identity(n.Columns())
 	if len(columns) != 2 {
-		return nil, parse.Errorf(at, "array", "is made of a query with %d columns", len(columns)-1).Instead("select one")
+		return nil, parse.Errorf(at, "array", "has a subquery with %d columns", len(columns)-1).Instead("select one column")
 	}
 	if columns[0].Type().Kind == table.Array {
-		return nil, parse.Errorf(at, "array", "is made of arrays, which is not supported").Instead("select what is no array")
+		return nil, parse.Errorf(at, "array", "would be an array of arrays, which is not supported").Instead("select a column that is not an array")
 	}
 	a := &logical.AggregateCall{Place: at, Name: "array_agg", OrderBy: []logical.SortKey{{Column: 1}}, DataType: table.ArrayOf(columns[0].Type())}
 	packArguments(a, columns[0].Expr, columns[1].Expr)
 	none := &logical.Const{Place: at, Value: table.NewVector(table.InTexts, 1), DataType: a.DataType}
 	none.Value.Texts[0] = "{}"
-	return &logical.Call{Place: at, Name: "coalesce", Args: []logical.Expr{s.ask(at, summed(at, n, a))[0], none}, DataType: a.DataType}, nil
+	return &logical.Call{Place: at, Name: "coalesce", Args: []logical.Expr{s.addSubquery(at, globalAggregate(at, n, a))[0], none}, DataType: a.DataType}, nil
 }
 
-// placed plans an inner query whose last column is the place of a row in its order.
+// placed binds a subquery, and appends the position of each row in the subquery's order.
 func (p *binder) placed(s *scope, q *parse.Query) (logical.Node, error) {
-	around, level := p.around, p.level
-	defer func() { p.around, p.level = around, level }()
-	p.around, p.level = s, s.level+1
+	around, level := p.parent, p.level
+	defer func() { p.parent, p.level = around, level }()
+	p.parent, p.level = s, s.level+1
 	n, err := p.query(q)
 	if err != nil {
 		return nil, err

@@ -7,8 +7,8 @@ import (
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
-// windowed makes a query with a window behind GROUP BY, as SESSION(at, INTERVAL '10' SECOND), one over the table function of that name. TUMBLE_START(…),
-// SESSION_END(…) and the like are the columns of the windows then.
+// windowed rewrites a group window, such as GROUP BY SESSION(at, INTERVAL '10' SECOND), as a query over the table
+// function of that name. TUMBLE_START(…), SESSION_END(…) and the like become the window's columns.
 func windowed(q *parse.Select) (*parse.Select, error) {
 	at := -1
 	var call *parse.Call
@@ -18,7 +18,7 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 			continue
 		}
 		if at >= 0 {
-			return nil, parse.Errorf(c.Place, c.Name, "is the second window, and a row has one").Instead("group by one window")
+			return nil, parse.Errorf(c.Place, c.Name, "is a second window in the same GROUP BY").Instead("group by one window")
 		}
 		at, call = i, c
 	}
@@ -30,7 +30,7 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 		name, _ = call.Args[0].(*parse.Name)
 	}
 	if name == nil {
-		return nil, parse.Errorf(call.Place, call.Name, "takes a column with the time, and how long a window is").Instead("write %s(at, INTERVAL '10' SECOND)", strings.ToUpper(call.Name))
+		return nil, parse.Errorf(call.Place, call.Name, "takes a time column and a window size").Instead("write %s(at, INTERVAL '10' SECOND)", strings.ToUpper(call.Name))
 	}
 	alias := parse.Alias{Name: "windows"}
 	if len(q.From) == 1 {
@@ -59,7 +59,7 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 			}
 			column, ok := single(g).(*parse.Name)
 			if !ok {
-				return nil, parse.Errorf(g.Place, "session", "stands beside what is no column, and sessions are of the rows with equal columns").Instead("compute the column in a query behind FROM")
+				return nil, parse.Errorf(g.Place, "session", "needs the other grouping keys to be plain columns").Instead("compute the key in a subquery in FROM")
 			}
 			by = append(by, column.Parts[len(column.Parts)-1])
 		}
@@ -90,7 +90,7 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 	return &out, nil
 }
 
-// single is the expression of a part of GROUP BY that is one, or nil.
+// single returns the expression of a GROUP BY item, or nil if the item has grouping sets.
 func single(g parse.Group) parse.Expr {
 	if g.Kind != "" {
 		return nil

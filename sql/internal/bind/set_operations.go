@@ -10,7 +10,7 @@ import (
 
 func (p *binder) values(v *parse.Values) (logical.Node, error) {
 	n := &logical.Values{}
-	s := p.open(&scope{refusing: "VALUES"})
+	s := p.open(&scope{clause: "VALUES"})
 	theirs := false
 	for _, row := range v.Rows {
 		out, err := s.binds(row)
@@ -18,10 +18,10 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 			return nil, err
 		}
 		if len(n.Rows) > 0 && len(out) != len(n.Rows[0]) {
-			return nil, parse.Errorf(logical.PlaceOf(out[0]), "", "the row has %d values, and the first one has %d", len(out), len(n.Rows[0]))
+			return nil, parse.Errorf(logical.PlaceOf(out[0]), "", "this row has %d values, but the first row has %d", len(out), len(n.Rows[0]))
 		}
 		for _, e := range out {
-			theirs = theirs || has[*outer](e)
+			theirs = theirs || has[*correlated](e)
 		}
 		n.Rows = append(n.Rows, out)
 	}
@@ -31,7 +31,7 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 		for j, row := range n.Rows {
 			column[j] = &row[i]
 		}
-		t, err := alike("VALUES", column)
+		t, err := castToCommonType("VALUES", column)
 		if err != nil {
 			return nil, err
 		}
@@ -43,7 +43,7 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 	if !theirs {
 		return n, nil
 	}
-	// What depends on another query is computed of a row without columns.
+	// Each row with a subquery or a correlated reference becomes a projection of a row without columns.
 	u := &logical.Union{}
 	for _, row := range n.Rows {
 		one := &logical.Project{Input: &logical.Values{Rows: [][]logical.Expr{{}}}}
@@ -65,19 +65,19 @@ func (p *binder) combined(c *parse.Combined) (logical.Node, error) {
 		inputs = append(inputs, n)
 	}
 	left, right := inputs[0].Columns(), inputs[1].Columns()
-	retyped(inputs[0], left, right)
-	retyped(inputs[1], right, left)
+	typeLiterals(inputs[0], left, right)
+	typeLiterals(inputs[1], right, left)
 	if len(left) != len(right) {
-		return nil, parse.Errorf(c.Place, c.Kind, "stands between queries with %d and %d columns", len(left), len(right)).Instead("select as many in both")
+		return nil, parse.Errorf(c.Place, c.Kind, "combines queries with %d and %d columns", len(left), len(right)).Instead("select the same number of columns in both")
 	}
 	sides := [2]*logical.Project{{Input: inputs[0]}, {Input: inputs[1]}}
 	for i := range left {
-		t, ok := common(left[i].Type, right[i].Type)
+		t, ok := commonType(left[i].Type, right[i].Type)
 		if !ok {
-			return nil, parse.Errorf(c.Place, c.Kind, "has a %s in column %d on the left, and a %s on the right", left[i].Type, i+1, right[i].Type).Instead("cast one of them")
+			return nil, parse.Errorf(c.Place, c.Kind, "has the type %s in column %d on the left, but %s on the right", left[i].Type, i+1, right[i].Type).Instead("cast one of them")
 		}
 		for side, from := range []table.Column{left[i], right[i]} {
-			x, err := as(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)
+			x, err := castTo(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)
 			if err != nil {
 				return nil, err
 			}
@@ -86,15 +86,15 @@ func (p *binder) combined(c *parse.Combined) (logical.Node, error) {
 	}
 	switch {
 	case c.Kind != "union":
-		return sharedRows(c, sides)
+		return intersectOrExcept(c, sides)
 	case c.All:
 		return &logical.Union{Inputs: []logical.Node{sides[0], sides[1]}}, nil
 	}
 	return distinct(c.Place, &logical.Union{Inputs: []logical.Node{sides[0], sides[1]}})
 }
 
-// retyped gives the texts without a type that a query selects those of the other query's columns, if they are such.
-func retyped(n logical.Node, own, other []table.Column) {
+// typeLiterals gives the untyped literals that a query selects the types of the other query's columns.
+func typeLiterals(n logical.Node, own, other []table.Column) {
 	p, ok := n.(*logical.Project)
 	if !ok || len(own) != len(other) {
 		return
@@ -106,16 +106,16 @@ func retyped(n logical.Node, own, other []table.Column) {
 				bare.Value = table.NewVector(table.InTexts, 1)
 				bare.Value.SetNull(0, 1)
 			}
-			if x, err := as(&bare, other[i].Type); err == nil {
+			if x, err := castTo(&bare, other[i].Type); err == nil {
 				p.Items[i].Expr, own[i].Type = x, other[i].Type
 			}
 		}
 	}
 }
 
-// sharedRows is INTERSECT and EXCEPT: rows are grouped, and those of both sides counted. With ALL the first row of several equal ones on one side
-// meets the first one on the other, and so on.
-func sharedRows(c *parse.Combined, sides [2]*logical.Project) (logical.Node, error) {
+// intersectOrExcept binds INTERSECT and EXCEPT, which group the rows and count those of each side. With ALL, duplicates are
+// numbered, and the nth on one side matches the nth on the other.
+func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.Node, error) {
 	width := len(sides[0].Items)
 	u := &logical.Union{}
 	for i, side := range sides {

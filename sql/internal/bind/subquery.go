@@ -8,14 +8,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// subquery is a query within an expression. It has one row for each of the outer query, with what the expression needs.
+// subquery is a subquery in an expression, reduced to one row for each row of the outer query.
 type subquery struct {
 	parse.Place
 	logical.Node
 	level int
 }
 
-// subqueryColumn stands for a column of an asked query, until it is known where that is.
+// subqueryColumn is a placeholder for a column of a subquery, until its position is known.
 type subqueryColumn struct {
 	parse.Place
 	query, column int
@@ -26,31 +26,31 @@ func (a *subqueryColumn) Type() table.Type { return a.of.Type }
 func (a *subqueryColumn) Nullable() bool   { return a.of.Optional }
 func (a *subqueryColumn) String() string   { return fmt.Sprintf("query %d.%d", a.query, a.column) }
 
-// ask adds a query whose rows are at most one. It returns its columns.
-func (s *scope) ask(at parse.Place, n logical.Node) []logical.Expr {
-	*s.asked = append(*s.asked, subquery{at, n, s.level})
+// addSubquery registers a subquery that has at most one row, and returns its columns.
+func (s *scope) addSubquery(at parse.Place, n logical.Node) []logical.Expr {
+	*s.subqueries = append(*s.subqueries, subquery{at, n, s.level})
 	columns := n.Columns()
 	out := make([]logical.Expr, len(columns))
 	for i, c := range columns {
-		out[i] = &subqueryColumn{at, len(*s.asked) - 1, i, c}
+		out[i] = &subqueryColumn{at, len(*s.subqueries) - 1, i, c}
 	}
 	return out
 }
 
-// askable refuses a query where none may stand.
-func (s *scope) askable(at parse.Place, word string) error {
-	if s.asked == nil || s.p == nil {
+// checkSubqueryAllowed rejects a subquery in a clause that does not support one.
+func (s *scope) checkSubqueryAllowed(at parse.Place, word string) error {
+	if s.subqueries == nil || s.p == nil {
 		where := "here"
-		if s.refusing != "" {
-			where = "in " + s.refusing
+		if s.clause != "" {
+			where = "in " + s.clause
 		}
-		return parse.Errorf(at, word, "begins a query as a part of an expression, which is not supported %s", where).Instead("compute it in a query behind FROM")
+		return parse.Errorf(at, word, "begins a subquery, which is not supported %s", where).Instead("compute it in a subquery in FROM")
 	}
 	return nil
 }
 
-// answered joins n with queries, whose values take their places in expressions: that is what the function does which it returns.
-func (p *binder) answered(n logical.Node, all []subquery, above func(logical.Expr) (logical.Expr, error)) (logical.Node, func(logical.Expr) logical.Expr, error) {
+// joinSubqueries joins n with subqueries. It returns a function that replaces their placeholders in an expression.
+func (p *binder) joinSubqueries(n logical.Node, all []subquery, above func(logical.Expr) (logical.Expr, error)) (logical.Node, func(logical.Expr) logical.Expr, error) {
 	places := make([][]logical.Expr, len(all))
 	replace := func(e logical.Expr) logical.Expr {
 		if e == nil || len(all) == 0 {
@@ -64,12 +64,12 @@ func (p *binder) answered(n logical.Node, all []subquery, above func(logical.Exp
 		})
 	}
 	for i, a := range all {
-		// One may compare what another has given.
+		// A subquery may refer to the result of an earlier one.
 		over := func(e logical.Expr) (logical.Expr, error) {
 			x, err := above(replace(e))
 			return x, err
 		}
-		u, err := p.unnest(a.Node, n, a.level, false, over)
+		u, err := p.decorrelate(a.Node, n, a.level, false, over)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -98,9 +98,9 @@ func isNull(e logical.Expr) bool {
 	return ok && c.Null()
 }
 
-// value is a query that stands for the value of its one row.
-func (s *scope) value(e *parse.Subquery) (logical.Expr, error) {
-	if err := s.askable(e.Place, "("); err != nil {
+// scalarSubquery binds a scalar subquery.
+func (s *scope) scalarSubquery(e *parse.Subquery) (logical.Expr, error) {
+	if err := s.checkSubqueryAllowed(e.Place, "("); err != nil {
 		return nil, err
 	}
 	n, err := s.p.inner(s, e.Query)
@@ -109,32 +109,32 @@ func (s *scope) value(e *parse.Subquery) (logical.Expr, error) {
 	}
 	columns := n.Columns()
 	if len(columns) != 1 {
-		return nil, parse.Errorf(e.Place, "(", "begins a query that stands for a value, and has %d columns", len(columns)).Instead("select one")
+		return nil, parse.Errorf(e.Place, "(", "begins a scalar subquery that has %d columns", len(columns)).Instead("select one column")
 	}
 	if logical.AtMostOneRow(n) {
-		return s.ask(e.Place, n)[0], nil
+		return s.addSubquery(e.Place, n)[0], nil
 	}
 	one := packArguments((&logical.AggregateCall{Place: e.Place, Name: "single", DataType: columns[0].Type}), logical.Identity(columns)[0].Expr)
-	if !depends(n, s.level) {
-		return s.ask(e.Place, summed(e.Place, n, one))[0], nil
+	if !isCorrelated(n, s.level) {
+		return s.addSubquery(e.Place, globalAggregate(e.Place, n, one))[0], nil
 	}
-	// It may be computed also for values that no row of the outer query has: of those nobody minds several rows.
+	// The subquery may also be computed for values that no outer row has, where several rows are not an error.
 	one.Name = "first_value"
-	return &logical.Call{Place: e.Place, Name: "single", Args: s.ask(e.Place, summed(e.Place, n, one, counted(e.Place, nil))), DataType: one.DataType}, nil
+	return &logical.Call{Place: e.Place, Name: "single", Args: s.addSubquery(e.Place, globalAggregate(e.Place, n, one, counted(e.Place, nil))), DataType: one.DataType}, nil
 }
 
-// depends reports whether a query names columns of those around it, the innermost of which has a level.
-func depends(n logical.Node, level int) bool {
+// isCorrelated reports whether a query is correlated with the enclosing query at a level, or with any outside it.
+func isCorrelated(n logical.Node, level int) bool {
 	for ; level >= 0; level-- {
-		if len(outers(n, level)) > 0 {
+		if len(correlatedRefs(n, level)) > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// summed makes one row of all that a query has.
-func summed(at parse.Place, n logical.Node, all ...*logical.AggregateCall) *logical.Aggregate {
+// globalAggregate returns a global aggregation of n.
+func globalAggregate(at parse.Place, n logical.Node, all ...*logical.AggregateCall) *logical.Aggregate {
 	return &logical.Aggregate{Place: at, Input: n, Aggregates: all}
 }
 
@@ -142,9 +142,9 @@ func counted(at parse.Place, arg logical.Expr) *logical.AggregateCall {
 	return &logical.AggregateCall{Place: at, Name: "count", Arg: arg, DataType: table.Int64.Of()}
 }
 
-// exists is whether a query has a row.
+// exists binds EXISTS.
 func (s *scope) exists(e *parse.Exists) (logical.Expr, error) {
-	if err := s.askable(e.Place, "exists"); err != nil {
+	if err := s.checkSubqueryAllowed(e.Place, "exists"); err != nil {
 		return nil, err
 	}
 	n, err := s.p.inner(s, e.Query)
@@ -155,22 +155,22 @@ func (s *scope) exists(e *parse.Exists) (logical.Expr, error) {
 }
 
 func (s *scope) some(at parse.Place, n logical.Node) logical.Expr {
-	return logical.BoolCall(at, ">", s.ask(at, summed(at, n, counted(at, nil)))[0], logical.Bigint(at, 0))
+	return logical.BoolCall(at, ">", s.addSubquery(at, globalAggregate(at, n, counted(at, nil)))[0], logical.Bigint(at, 0))
 }
 
-// among is x IN (query), and x = ANY (query).
-func (s *scope) among(at parse.Place, left parse.Expr, q *parse.Query) (logical.Expr, error) {
-	if err := s.askable(at, "in"); err != nil {
+// inSubquery binds x IN (query) and x = ANY (query).
+func (s *scope) inSubquery(at parse.Place, left parse.Expr, q *parse.Query) (logical.Expr, error) {
+	if err := s.checkSubqueryAllowed(at, "in"); err != nil {
 		return nil, err
 	}
 	xs, n, err := s.compared(at, left, q)
 	if err != nil {
 		return nil, err
 	}
-	return s.amongRows(at, xs, n)
+	return s.inRows(at, xs, n)
 }
 
-// compared binds what is compared with the columns of a query, and makes both the types that they are compared as.
+// compared binds the left side of a comparison with a subquery, and casts both sides to their common types.
 func (s *scope) compared(at parse.Place, left parse.Expr, q *parse.Query) ([]logical.Expr, logical.Node, error) {
 	parts := []parse.Expr{left}
 	if r, ok := left.(*parse.Row); ok {
@@ -186,27 +186,27 @@ func (s *scope) compared(at parse.Place, left parse.Expr, q *parse.Query) ([]log
 	}
 	columns := logical.Identity(n.Columns())
 	if len(columns) != len(xs) {
-		return nil, nil, parse.Errorf(at, "", "%d values are compared with a query of %d columns", len(xs), len(columns)).Instead("select as many")
+		return nil, nil, parse.Errorf(at, "", "%d values are compared with a subquery of %d columns", len(xs), len(columns)).Instead("select as many columns as there are values")
 	}
 	for i := range xs {
-		t, ok := common(xs[i].Type(), columns[i].Type())
+		t, ok := commonType(xs[i].Type(), columns[i].Type())
 		if !ok || t.Kind == table.JSON {
 			return nil, nil, mismatch(at, "=", xs[i], columns[i].Expr, "cast one of them")
 		}
-		if xs[i], columns[i].Expr, err = both(xs[i], columns[i].Expr, plain(t)); err != nil {
+		if xs[i], columns[i].Expr, err = both(xs[i], columns[i].Expr, withoutModifiers(t)); err != nil {
 			return nil, nil, err
 		}
 	}
 	return xs, &logical.Project{Input: n, Items: columns}, nil
 }
 
-// amongRows is true if a row is equal, and else NULL if one may be.
-func (s *scope) amongRows(at parse.Place, xs []logical.Expr, n logical.Node) (logical.Expr, error) {
+// inRows binds IN, which is true if a row is equal, and otherwise NULL if a row might be.
+func (s *scope) inRows(at parse.Place, xs []logical.Expr, n logical.Node) (logical.Expr, error) {
 	own := logical.Identity(n.Columns())
 	var equal []logical.Expr
 	unsure := false
 	for i, x := range xs {
-		equal = append(equal, logical.BoolCall(at, "=", own[i].Expr, &outer{x, s.level}))
+		equal = append(equal, logical.BoolCall(at, "=", own[i].Expr, &correlated{x, s.level}))
 		unsure = unsure || logical.Nullable(x) || logical.Nullable(own[i].Expr)
 	}
 	found := s.some(at, logical.WithFilter(n, equal))
@@ -214,9 +214,9 @@ func (s *scope) amongRows(at parse.Place, xs []logical.Expr, n logical.Node) (lo
 		return found, nil
 	}
 	if len(xs) > 1 {
-		return nil, parse.Errorf(at, "in", "compares several columns that may be NULL, which is supported only as a condition of its own behind WHERE").Instead("write EXISTS (SELECT … WHERE inner.column = outer.column)")
+		return nil, parse.Errorf(at, "in", "compares several nullable columns, which is supported only as a separate condition in WHERE").Instead("write EXISTS (SELECT … WHERE inner.column = outer.column)")
 	}
-	rows := s.ask(at, summed(at, n, counted(at, nil), counted(at, own[0].Expr)))
+	rows := s.addSubquery(at, globalAggregate(at, n, counted(at, nil), counted(at, own[0].Expr)))
 	null := boolean(at, false)
 	null.Value.SetNull(0, 1)
 	return &logical.Case{Place: at, DataType: table.Bool.Of(), When: []logical.When{
@@ -227,19 +227,19 @@ func (s *scope) amongRows(at parse.Place, xs []logical.Expr, n logical.Node) (lo
 	}, Else: boolean(at, false)}, nil
 }
 
-// quantified is x < ANY (query) and x < ALL (query): a comparison with the least or the greatest of its values.
+// quantified binds x < ANY (query) and x < ALL (query) as a comparison with the subquery's minimum or maximum.
 func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 	q, isQuery := e.Of.(*parse.Subquery)
 	switch {
 	case !isQuery:
 		return s.anyOf(e)
 	case e.Op == "=" && !e.All:
-		return s.among(e.Place, e.X, q.Query)
+		return s.inSubquery(e.Place, e.X, q.Query)
 	case e.Op == "<>" && e.All:
-		in, err := s.among(e.Place, e.X, q.Query)
-		return inverted(in, true), err
+		in, err := s.inSubquery(e.Place, e.X, q.Query)
+		return negated(in, true), err
 	}
-	if err := s.askable(e.Place, e.Op); err != nil {
+	if err := s.checkSubqueryAllowed(e.Place, e.Op); err != nil {
 		return nil, err
 	}
 	xs, n, err := s.compared(e.Place, e.X, q.Query)
@@ -256,7 +256,7 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 			return nil, err
 		}
 	}
-	rows := s.ask(at, summed(at, n, counted(at, nil), counted(at, y), least, greatest))
+	rows := s.addSubquery(at, globalAggregate(at, n, counted(at, nil), counted(at, y), least, greatest))
 	var met logical.Expr
 	switch lower := e.Op == "<" || e.Op == "<="; {
 	case e.Op == "=": // ALL
@@ -270,7 +270,7 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 	}
 	null := boolean(at, false)
 	null.Value.SetNull(0, 1)
-	decided := met // by one value, whatever the others are
+	decided := met // one value decides, whatever the others are
 	if e.All {
 		decided = logical.BoolCall(at, "not", met)
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// newSeries binds one.
-func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*logical.TableFunction, error) {
+// tableFunction binds a call of a set-returning function.
+func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) (*logical.TableFunction, error) {
 	out := &logical.TableFunction{Name: name, Args: args}
 	column := func(name string, t table.Type) {
 		out.Columns = append(out.Columns, table.Column{Name: name, Type: t, Optional: true})
 	}
 	wants := func(kinds ...table.Kind) error {
 		for i := range args {
-			if len(args) > len(kinds) || !takes(kinds[i].Of(), args[i].Type()) {
-				return parse.Errorf(at, name, "does not take (%s)", typesOf(args)).Instead("write %s(%s)", name, kindNames(kinds))
+			if len(args) > len(kinds) || !castsImplicitly(kinds[i].Of(), args[i].Type()) {
+				return parse.Errorf(at, name, "does not accept the argument types (%s)", typesOf(args)).Instead("write %s(%s)", name, kindNames(kinds))
 			}
 			var err error
 			if args[i], err = convert(args[i], kinds[i].Of()); err != nil {
@@ -31,7 +31,7 @@ func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*lo
 	}
 	few := func(least int) error {
 		if len(args) < least {
-			return parse.Errorf(at, name, "has %d arguments", len(args)).Instead("write %d at least", least)
+			return parse.Errorf(at, name, "has %d arguments", len(args)).Instead("it takes at least %d", least)
 		}
 		return nil
 	}
@@ -39,11 +39,11 @@ func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*lo
 	case "generate_series", "range":
 		if err := few(2); err != nil || len(args) > 3 {
 			if err == nil {
-				err = parse.Errorf(at, name, "has %d arguments", len(args)).Instead("write the first number, the last one, and the step")
+				err = parse.Errorf(at, name, "has %d arguments", len(args)).Instead("it takes a start, an end and a step")
 			}
 			return nil, err
 		}
-		t, ok := common(args[0].Type(), args[1].Type())
+		t, ok := commonType(args[0].Type(), args[1].Type())
 		if t.Kind == 0 || t.Kind == table.Date {
 			t = table.Timestamp.Of()
 		}
@@ -51,19 +51,19 @@ func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*lo
 		switch {
 		case ok && isTime(t):
 			if step = table.Interval; len(args) < 3 {
-				return nil, parse.Errorf(at, name, "has no step between two times").Instead("write %s(from, to, INTERVAL '1 day')", name)
+				return nil, parse.Errorf(at, name, "needs a step for a series of timestamps").Instead("write %s(from, to, INTERVAL '1 day')", name)
 			}
 		case ok && isNumber(t):
 			if len(args) == 3 {
-				t, ok = common(t, args[2].Type())
+				t, ok = commonType(t, args[2].Type())
 			}
-			if t = plain(t); numeric[t.Kind] > 4 {
+			if t = withoutModifiers(t); numeric[t.Kind] > 4 {
 				t = table.Decimal.Of()
 			}
 			step = t.Kind
 		}
 		if !ok || step == t.Kind && !isNumber(t) {
-			return nil, parse.Errorf(at, name, "does not take (%s)", typesOf(args)).Instead("write two numbers, or two times and an interval")
+			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", typesOf(args)).Instead("it takes two numbers, or two timestamps and an interval")
 		}
 		column(name, t)
 		return out, wants([]table.Kind{t.Kind, t.Kind, step}[:len(args)]...)
@@ -73,14 +73,14 @@ func (s *scope) newSeries(at parse.Place, name string, args []logical.Expr) (*lo
 		}
 		for i, a := range args {
 			if a.Type().Kind != table.Array {
-				return nil, parse.Errorf(at, name, "takes arrays, and this is a %s", typeName(args[i]))
+				return nil, parse.Errorf(at, name, "needs arrays, not the type %s", typeName(args[i]))
 			}
 			column(name, *a.Type().Element)
 		}
 		return out, nil
 	case "generate_subscripts":
 		if len(args) < 2 || args[0].Type().Kind != table.Array {
-			return nil, parse.Errorf(at, name, "does not take (%s)", typesOf(args)).Instead("write generate_subscripts(array, 1)")
+			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", typesOf(args)).Instead("write generate_subscripts(array, 1)")
 		}
 		column(name, table.Int32.Of())
 		args = args[1:]
@@ -127,8 +127,8 @@ func kindNames(kinds []table.Kind) string {
 	return strings.Join(all, ", ")
 }
 
-// plainly reads TUMBLE(clicks, at, …) as TUMBLE(TABLE clicks, DESCRIPTOR(at), …).
-func plainly(f *parse.Function) *parse.Function {
+// positionalWindowArgs reads TUMBLE(clicks, at, …) as TUMBLE(TABLE clicks, DESCRIPTOR(at), …).
+func positionalWindowArgs(f *parse.Function) *parse.Function {
 	if len(f.Args) < 2 {
 		return f
 	}
@@ -144,16 +144,16 @@ func plainly(f *parse.Function) *parse.Function {
 	return &out
 }
 
-// function plans one that stands in place of a table.
+// function binds a function in the FROM clause.
 func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 	if slices.Contains(logical.WindowNames[:], f.Name) || f.Name == "session" {
-		return p.windows(plainly(f))
+		return p.windows(positionalWindowArgs(f))
 	}
-	s := p.open(&scope{refusing: "a table function"})
+	s := p.open(&scope{clause: "a table function"})
 	var args []parse.Expr
 	for _, a := range f.Args {
 		if a.Expr == nil || a.Name != "" {
-			return nil, nil, parse.Errorf(f.Place, f.Name, "takes only values")
+			return nil, nil, parse.Errorf(f.Place, f.Name, "takes only scalar arguments")
 		}
 		args = append(args, a.Expr)
 	}
@@ -166,25 +166,25 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if !function.Is(f.Name, function.Table) { // a function with one row
+	if !function.Is(f.Name, function.Table) { // a scalar function gives one row
 		x, err := s.call(&parse.Call{Place: f.Place, Name: f.Name, Args: args})
 		if err != nil {
 			return nil, nil, err
 		}
-		return called(f.Place, &logical.Project{Input: e.Input, Items: []logical.Item{{Expr: settled(x), Name: f.Name}}}, name)
+		return aliased(f.Place, &logical.Project{Input: e.Input, Items: []logical.Item{{Expr: typedAsText(x), Name: f.Name}}}, name)
 	}
-	of, err := s.newSeries(f.Place, f.Name, values)
+	of, err := s.tableFunction(f.Place, f.Name, values)
 	if err != nil {
 		return nil, nil, err
 	}
 	e.Functions = []*logical.TableFunction{of}
 	if len(of.Columns) == 1 && f.Alias.Name != "" && f.Alias.Columns == nil {
-		name.Columns = []string{f.Alias.Name} // as PostgreSQL names the one column
+		name.Columns = []string{f.Alias.Name} // PostgreSQL names the only column after the alias
 	}
-	return called(f.Place, e, name)
+	return aliased(f.Place, e, name)
 }
 
-// seriesColumn stands for what a function with rows gives behind SELECT.
+// seriesColumn is a placeholder for the result of a set-returning function in the SELECT list.
 type seriesColumn struct {
 	parse.Place
 	index int
@@ -194,27 +194,28 @@ type seriesColumn struct {
 func (c *seriesColumn) Type() table.Type { return c.of }
 func (c *seriesColumn) String() string   { return fmt.Sprintf("series %d", c.index) }
 
-// rowsOf binds a function with rows behind SELECT.
-func (s *scope) rowsOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+// setReturning binds a set-returning function in the SELECT list.
+func (s *scope) setReturning(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if s.series == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "gives rows, and stands behind SELECT or FROM").Instead("write it behind FROM")
+		return nil, parse.Errorf(e.Place, e.Name, "is a set-returning function, which is allowed only in the SELECT list and FROM").Instead("call it in the FROM clause")
 	}
-	of, err := s.newSeries(e.Place, e.Name, args)
+	of, err := s.tableFunction(e.Place, e.Name, args)
 	if err != nil {
 		return nil, err
 	}
 	if len(of.Columns) != 1 {
-		return nil, parse.Errorf(e.Place, e.Name, "gives %d columns", len(of.Columns)).Instead("write it behind FROM")
+		return nil, parse.Errorf(e.Place, e.Name, "returns %d columns", len(of.Columns)).Instead("call it in the FROM clause")
 	}
-	if err := known(e.Place, e.Name, of.Args...); err != nil {
+	if err := checkEvaluatedBefore(e.Place, e.Name, of.Args...); err != nil {
 		return nil, err
 	}
 	*s.series = append(*s.series, of)
 	return &seriesColumn{e.Place, len(*s.series) - 1, of.Columns[0].Type}, nil
 }
 
-// eachOf puts the step above n that gives the rows of functions behind SELECT, and their columns into items.
-func eachOf(n logical.Node, all []*logical.TableFunction, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+// addProjectSet adds the node that computes the set-returning functions of the SELECT list above n, and replaces their
+// placeholders in items.
+func addProjectSet(n logical.Node, all []*logical.TableFunction, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
 	if len(all) == 0 {
 		return n, nil
 	}

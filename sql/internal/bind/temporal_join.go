@@ -9,19 +9,19 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Versioned is a catalog whose views may have a primary key beside an event time.
+// Versioned is a catalog whose views may have a primary key and an event time.
 type Versioned interface {
 	Timed
 	Key(v *parse.CreateView) []string
 }
 
-// versions are the columns that tell the rows of a table, and the versions of each, apart.
+// versions has the primary key and the event time of a versioned table.
 type versions struct {
 	key  []int
 	time int
 }
 
-// versionsOf are those of a table with a key and an event time; nil for others.
+// versionsOf returns the versions of a table, or nil if it lacks a primary key or an event time.
 func (p *binder) versionsOf(t *parse.Table, n logical.Node) *versions {
 	var s table.Schema
 	c, timed := p.catalog.(Versioned)
@@ -46,32 +46,32 @@ func (p *binder) versionsOf(t *parse.Table, n logical.Node) *versions {
 	return v
 }
 
-// newest has the last version of each row.
+// newest returns the latest version of each row.
 func (v *versions) newest(n logical.Node) logical.Node {
 	r := &logical.Rank{Input: n, Name: "row_number", Partition: v.key, Keys: []logical.SortKey{{Column: v.time, Descending: true}}, Limit: 1, Unnumbered: true}
 	return &logical.Project{Input: r, Items: logical.Identity(n.Columns())}
 }
 
-// isNow reports whether an expression over a node is the time at which its rows are read.
-func isNow(e logical.Expr, n logical.Node) bool {
+// isProcessingTime reports whether an expression over n is the processing time.
+func isProcessingTime(e logical.Expr, n logical.Node) bool {
 	c, ok := e.(*logical.Column)
 	if !ok {
 		return logical.IsClock(e)
 	}
 	switch n := n.(type) {
 	case *logical.Project:
-		return isNow(n.Items[c.Index].Expr, n.Input)
+		return isProcessingTime(n.Items[c.Index].Expr, n.Input)
 	case *logical.Filter:
-		return isNow(e, n.Input)
+		return isProcessingTime(e, n.Input)
 	case *logical.Watermark:
-		return isNow(e, n.Input)
+		return isProcessingTime(e, n.Input)
 	case *logical.Join:
-		return c.Index < len(n.Left.Columns()) && isNow(e, n.Left)
+		return c.Index < len(n.Left.Columns()) && isProcessingTime(e, n.Left)
 	}
 	return false
 }
 
-// joinAsOf joins with a table FOR SYSTEM_TIME AS OF a time. One with an end and without versions has the same rows at all times.
+// joinAsOf binds a join with FOR SYSTEM_TIME AS OF. A bounded table without versions has the same rows at all times.
 func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *scope) (logical.Node, *scope, error) {
 	word := parse.Print(t.AsOf)
 	at, err := p.open(ls).bind(t.AsOf)
@@ -79,7 +79,7 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 		return nil, nil, err
 	}
 	if !isTime(at.Type()) {
-		return nil, nil, parse.Errorf(t.AsOf.At(), word, "is a %s, and no time", name(at.Type())).Instead("write a column with a timestamp, or one that is PROCTIME()")
+		return nil, nil, parse.Errorf(t.AsOf.At(), word, "has the type %s, which is not a timestamp", name(at.Type())).Instead("use a timestamp column or PROCTIME()")
 	}
 	always := *t
 	always.AsOf = nil
@@ -87,41 +87,41 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	if err != nil {
 		return nil, nil, err
 	}
-	v, now := p.versionsOf(t, right), isNow(at, left)
+	v, now := p.versionsOf(t, right), isProcessingTime(at, left)
 	column, isColumn := at.(*logical.Column)
 	switch kind := joinKinds[f.Kind]; {
 	case v == nil && !logical.HasUnboundedInput(right):
 		return p.joined(f, left, right, ls, rs, false)
 	case kind != logical.Inner && kind != logical.Left:
-		return nil, nil, parse.Errorf(f.Place, f.Kind, "is no join with a table at a time").Instead("write JOIN or LEFT JOIN")
+		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN")
 	case now:
 		if v != nil {
 			right = v.newest(right)
 		}
 		return p.joined(f, left, right, ls, rs, logical.HasUnboundedInput(right))
 	case v == nil:
-		return nil, nil, parse.Errorf(t.AsOf.At(), word, "is a time of a table whose rows have no versions").
+		return nil, nil, parse.Errorf(t.AsOf.At(), word, "refers to a table that is not versioned").
 			Instead("give the table a PRIMARY KEY and a WATERMARK FOR, or write AS OF PROCTIME()")
 	case !isColumn || !isMoment(column.DataType) || !isMoment(right.Columns()[v.time].Type):
-		return nil, nil, parse.Errorf(t.AsOf.At(), word, "is no column with a timestamp, or the table's event time is none").Instead("write the column of WATERMARK FOR")
+		return nil, nil, parse.Errorf(t.AsOf.At(), word, "must be a timestamp column, as must the event time of the versioned table").Instead("use the column of WATERMARK FOR")
 	}
 	return p.joinVersions(f, &logical.TemporalJoin{Place: f.Place, Left: left, Right: right, Times: [2]int{column.Index, v.time}, Outer: joinKinds[f.Kind] == logical.Left}, v, ls, rs)
 }
 
 func isMoment(t table.Type) bool { return t.Kind == table.Timestamp || t.Kind == table.Instant }
 
-// joinVersions gives a join its keys. Its other conditions are for the version that was found.
+// joinVersions sets the keys of a temporal join. Its other conditions apply to the version that was found.
 func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *versions, ls, rs *scope) (logical.Node, *scope, error) {
-	if err := twice(f.Right, ls, rs); err != nil {
+	if err := checkUniqueAlias(f.Right, ls, rs); err != nil {
 		return nil, nil, err
 	}
 	width := len(ls.names)
-	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), refusing: "ON"})
+	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), clause: "ON"})
 	j, missing := &logical.Join{Place: f.Place}, slices.Clone(v.key)
 	var rest []logical.Expr
-	for _, part := range written(f.On) {
+	for _, part := range splitAnd(f.On) {
 		if parse.HasQuery(part) {
-			return nil, nil, parse.Errorf(part.At(), "", "a query within the condition of a join with a table at a time is not supported").Instead("write it behind WHERE")
+			return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of a temporal join is not supported").Instead("move it to WHERE")
 		}
 		on, err := s.condition(part, "ON")
 		if err != nil {
@@ -142,7 +142,7 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	}
 	if len(missing) > 0 {
 		lacks := rs.names[missing[0]].Name
-		return nil, nil, parse.Errorf(f.Place, "join", "finds a version by the table's key, and says nothing of %s", lacks).Instead("write ON … = %s", strings.TrimPrefix(rs.names[0].table+"."+lacks, "."))
+		return nil, nil, parse.Errorf(f.Place, "join", "needs an equality on each primary key column of the versioned table, and has none on %s", lacks).Instead("write ON … = %s", strings.TrimPrefix(rs.names[0].table+"."+lacks, "."))
 	}
 	n.LeftKeys, n.RightKeys = j.LeftKeys, j.RightKeys
 	for i, c := range n.Columns() {
@@ -158,7 +158,7 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	return &logical.Project{Input: n, Items: items}, s, nil
 }
 
-// uncast is the place of the column that an expression is, whatever it is cast to; -1 where it is none.
+// uncast returns the position of the column that e is, ignoring casts, or -1.
 func uncast(e logical.Expr) int {
 	switch e := e.(type) {
 	case *logical.Column:

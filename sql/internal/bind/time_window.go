@@ -8,14 +8,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// maxWindows is how many windows a row may be in.
+// maxWindows is the greatest number of windows that a row may belong to.
 const maxWindows = 10_000
 
-// windows plans TUMBLE(TABLE t, DESCRIPTOR(time), size), HOP(…, step, size) and CUMULATE(…, step, size).
+// windows binds TUMBLE(TABLE t, DESCRIPTOR(time), size), HOP(…, step, size) and CUMULATE(…, step, size).
 func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 	kind := slices.Index(logical.WindowNames[:], f.Name)
 	if kind < 0 && f.Name != "session" {
-		return nil, nil, parse.Errorf(f.Place, f.Name, "is no table function that is supported").Instead("there are TUMBLE, HOP, CUMULATE and SESSION")
+		return nil, nil, parse.Errorf(f.Place, f.Name, "is not a supported table function").Instead("use TUMBLE, HOP, CUMULATE or SESSION")
 	}
 	names := []string{"data", "timecol", "size"}
 	switch {
@@ -34,17 +34,17 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 			name = names[i]
 		}
 		if !slices.Contains(names, name) {
-			return nil, nil, parse.Errorf(f.Place, f.Name, "has an argument %d that is not supported", i+1).Instead("there are %s", names)
+			return nil, nil, parse.Errorf(f.Place, f.Name, "does not support its argument %d", i+1).Instead("its arguments are %s", names)
 		}
 		args[name] = a
 	}
 	for _, name := range names {
 		a := args[name]
 		if name == "partition" {
-			continue // without it all rows are one
+			continue // without it, all rows form one partition
 		}
 		if a == nil || name == "data" && a.Table == nil || name == "timecol" && len(a.Columns) != 1 || len(names) > 2 && slices.Index(names, name) > 1 && a.Expr == nil {
-			return nil, nil, parse.Errorf(f.Place, f.Name, "lacks its argument %s", name).Instead("write one such as TUMBLE(TABLE name, DESCRIPTOR(time), INTERVAL '10' SECOND)")
+			return nil, nil, parse.Errorf(f.Place, f.Name, "lacks its argument %s", name).Instead("write, for example, TUMBLE(TABLE name, DESCRIPTOR(time), INTERVAL '10' SECOND)")
 		}
 	}
 	in, s, err := p.relation(args["data"].Table)
@@ -56,7 +56,7 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 		return nil, nil, err
 	}
 	if c.DataType.Kind != table.Timestamp && c.DataType.Kind != table.Instant {
-		return nil, nil, parse.Errorf(f.Place, c.Name, "is a %s, and windows go by a timestamp", c.DataType).Instead("cast it in a query: TABLE (SELECT …)")
+		return nil, nil, parse.Errorf(f.Place, c.Name, "has the type %s, but a window needs a timestamp", c.DataType).Instead("cast it in a subquery: TABLE (SELECT …)")
 	}
 	if kind < 0 {
 		n := &logical.SessionWindow{Place: f.Place, Input: in, Column: c.Index}
@@ -72,7 +72,7 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 		if n.Gap, err = length(args["gap"].Expr); err != nil {
 			return nil, nil, err
 		}
-		return called(f.Place, n, f.Alias)
+		return aliased(f.Place, n, f.Alias)
 	}
 	n := &logical.TimeWindow{Place: f.Place, Input: in, Kind: logical.WindowKind(kind), Column: c.Index}
 	if n.Size, err = length(args["size"].Expr); err != nil {
@@ -88,18 +88,18 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 		return nil, nil, parse.Errorf(f.Place, f.Name, "has a size of %s and a step of %s", table.Span{Micros: n.Size}, table.Span{Micros: n.Step}).
 			Instead("write the step first, and a size that is a multiple of it, up to %d times", maxWindows)
 	}
-	return called(f.Place, n, f.Alias)
+	return aliased(f.Place, n, f.Alias)
 }
 
-// length reads an interval of one length, in microseconds.
+// length returns a fixed-length interval in microseconds.
 func length(e parse.Expr) (int64, error) {
-	x, err := (&scope{refusing: "a window"}).bind(e)
+	x, err := (&scope{clause: "a window"}).bind(e)
 	if err != nil {
 		return 0, err
 	}
 	c, ok := x.(*logical.Const)
 	if !ok || c.Null() || c.DataType.Kind != table.Interval || c.Value.Intervals[0].Months != 0 || c.Value.Intervals[0].Order() <= 0 {
-		return 0, parse.Errorf(e.At(), parse.Print(e), "is no length of a window").Instead("write one such as INTERVAL '10' SECOND, without months")
+		return 0, parse.Errorf(e.At(), parse.Print(e), "is not a valid window size").Instead("use a positive interval without months, such as INTERVAL '10' SECOND")
 	}
 	return c.Value.Intervals[0].Order(), nil
 }

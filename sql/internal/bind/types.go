@@ -6,7 +6,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// numeric are the kinds of numbers, each of which takes those before it.
+// numeric ranks the numeric types. Each type can be cast implicitly to those of a higher rank.
 var numeric = map[table.Kind]int{table.Int16: 1, table.Int32: 2, table.Int64: 3, table.Decimal: 4, table.Float32: 5, table.Float64: 6}
 
 func isNumber(t table.Type) bool  { return numeric[t.Kind] > 0 }
@@ -15,8 +15,8 @@ func isTime(t table.Type) bool {
 	return t.Kind == table.Date || t.Kind == table.Timestamp || t.Kind == table.Instant
 }
 
-// common is the type that the values of two types can both have without being asked for: of operators, CASE, UNION.
-func common(a, b table.Type) (table.Type, bool) {
+// commonType returns the type to which both types can be cast implicitly, as operators, CASE and UNION need.
+func commonType(a, b table.Type) (table.Type, bool) {
 	switch {
 	case a.Equal(b) || b.Kind == 0:
 		return a, true
@@ -25,32 +25,32 @@ func common(a, b table.Type) (table.Type, bool) {
 	case isNumber(a) && isNumber(b):
 		switch x, y := numeric[a.Kind], numeric[b.Kind]; {
 		case a.Kind == table.Decimal && b.Kind == table.Decimal:
-			return table.Decimal.Of(), true // each value keeps its digits
+			return table.Decimal.Of(), true // each value keeps its own scale
 		case x > 4 && y > 4 || x <= 4 && y <= 4:
 			if x < y {
 				a = b
 			}
 			return table.Type{Kind: a.Kind}, true
 		default:
-			return table.Float64.Of(), true // a Float32 beside an integer, too
+			return table.Float64.Of(), true // also for a real and an integer
 		}
 	case a.Kind == table.Array && b.Kind == table.Array:
-		element, ok := common(*a.Element, *b.Element)
+		element, ok := commonType(*a.Element, *b.Element)
 		return table.ArrayOf(element), ok
 	case isTime(a) && isTime(b):
-		return max(a.Kind, b.Kind).Of(), true // a day is its midnight, a clock one in UTC
+		return max(a.Kind, b.Kind).Of(), true // a date is its midnight, and a timestamp is in UTC
 	}
 	return table.Type{}, false
 }
 
-// takes reports whether a value of type from is one of type to without being asked for.
-func takes(to, from table.Type) bool {
-	c, ok := common(to, from)
+// castsImplicitly reports whether from can be cast implicitly to to.
+func castsImplicitly(to, from table.Type) bool {
+	c, ok := commonType(to, from)
 	return ok && (c.Kind == to.Kind || to.Kind == table.Float32 && numeric[from.Kind] > 0 && numeric[from.Kind] < 5)
 }
 
-// as makes an expression one of a type that it can have. Constants are converted here, and texts read.
-func as(e logical.Expr, t table.Type) (logical.Expr, error) {
+// castTo casts an expression to a type. It converts constants, and parses untyped literals, at once.
+func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 	from := e.Type()
 	if from.Equal(t) {
 		return e, nil
@@ -81,19 +81,19 @@ func as(e logical.Expr, t table.Type) (logical.Expr, error) {
 	return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil
 }
 
-// settled gives a type to what has none yet: it is a text.
-func settled(e logical.Expr) logical.Expr {
+// typedAsText gives an untyped literal the type text.
+func typedAsText(e logical.Expr) logical.Expr {
 	if e.Type().Kind != 0 {
 		return e
 	}
-	e, _ = as(e, table.Text.Of()) // each text is one
+	e, _ = castTo(e, table.Text.Of()) // this cannot fail
 	if c, ok := e.(*logical.Const); ok {
 		c.Untyped = true
 	}
 	return e
 }
 
-// castable reports whether CAST makes values of one type those of another.
+// castable reports whether CAST supports a pair of types.
 func castable(from, to table.Kind) bool {
 	text := func(k table.Kind) bool { return k == table.Text }
 	switch {
@@ -125,42 +125,42 @@ var typeNames = map[string]table.Kind{
 	"timestamptz": table.Instant, "timestamp with time zone": table.Instant, "timestamp_ltz": table.Instant, "interval": table.Interval, "json": table.JSON, "jsonb": table.JSON,
 }
 
-// TypeOf is the type that is written.
+// TypeOf returns the type that a type name denotes.
 func TypeOf(t *parse.Type) (table.Type, error) { return typeOf(t) }
 
-// typeOf is the type that is written.
+// typeOf returns the type that a type name denotes.
 func typeOf(t *parse.Type) (table.Type, error) {
 	k := typeNames[t.Name]
 	word := parse.Print(t)
 	if t.Name == "array" && len(t.Fields) == 1 {
 		element, err := typeOf(t.Fields[0].Type)
 		if err == nil && element.Kind == table.Array {
-			err = parse.Errorf(t.Place, word, "is an array of arrays, which is not supported").Instead("write an array of one dimension")
+			err = parse.Errorf(t.Place, word, "is an array of arrays, which is not supported").Instead("use a one-dimensional array")
 		}
 		return table.ArrayOf(element), err
 	}
 	switch {
 	case k == 0 && (t.Name == "char" || t.Name == "character"):
-		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, as it is filled with blanks").Instead("write text")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it pads strings with spaces").Instead("use text")
 	case k == 0 && t.Name == "tinyint":
-		return table.Type{}, parse.Errorf(t.Place, word, "is no type of PostgreSQL").Instead("write smallint")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not a PostgreSQL type").Instead("use smallint")
 	case k == 0 && len(t.Fields) > 0:
 		return table.Type{}, parse.Errorf(t.Place, word, "is a type that is not supported here")
 	case k == 0:
-		return table.Type{}, parse.Errorf(t.Place, word, "is no type that is known").Instead("write one such as bigint, numeric(12,2), text or timestamp")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not a known type").Instead("use a type such as bigint, numeric(12,2), text or timestamp")
 	case k == table.Decimal && len(t.Args) > 0:
 		d := table.Type{Kind: k, Digits: t.Args[0]}
 		if len(t.Args) > 1 {
 			d.Scale = t.Args[1]
 		}
 		if len(t.Args) > 2 || d.Digits < 1 || d.Digits > table.MaxDigits || d.Scale > d.Digits {
-			return d, parse.Errorf(t.Place, word, "has no such digits").Instead("write 1 to %d, and how many of them are behind the point", table.MaxDigits)
+			return d, parse.Errorf(t.Place, word, "has an invalid precision or scale").Instead("the precision must be from 1 to %d, and the scale must not exceed it", table.MaxDigits)
 		}
 		return d, nil
 	case k == table.Text && len(t.Args) > 0:
-		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, as longer texts would be cut off").Instead("write text, and left(…, %d) if they are to be", t.Args[0])
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it would truncate longer strings").Instead("use text, with left(…, %d) to truncate", t.Args[0])
 	case len(t.Args) > 0 && !(isTime(k.Of()) && t.Args[0] >= 6):
-		return table.Type{}, parse.Errorf(t.Place, word, "is not supported: times have 6 digits behind the second").Instead("leave out the digits")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported: times always have microsecond precision").Instead("remove the precision")
 	}
 	return k.Of(), nil
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Extended is a catalog with functions of a program.
+// Extended is a catalog with user-defined functions.
 type Extended interface {
-	// Function is the one of a name, nil where there is none. None has a name of [Functions].
+	// Function returns the user-defined function that has a name, or nil. No such name may be that of a built-in
+	// function.
 	Function(name string) *logical.Function
 }
 
@@ -26,20 +27,20 @@ func (s *scope) user(name string) *logical.Function {
 	return nil
 }
 
-// aggregates reports whether a name is that of an aggregate.
+// aggregates reports whether a name is that of a built-in or user-defined aggregate.
 func (s *scope) aggregates(name string) bool {
 	f := s.user(name)
 	return function.Is(name, function.Aggregate) || f != nil && f.Aggregate
 }
 
-// convertArguments converts the arguments of a call.
+// convertArguments casts the arguments of a call to the parameter types of f.
 func convertArguments(f *logical.Function, e *parse.Call, args []logical.Expr) (err error) {
 	var s function.Signature
 	for _, c := range f.Args {
 		s.Args = append(s.Args, c.Type)
 	}
 	if castsNeeded(s, args) == noFit {
-		return parse.Errorf(e.Place, e.Name, "does not take (%s)", typesOf(args)).Instead("there is %s%s; cast what has another type", e.Name, s)
+		return parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", typesOf(args)).Instead("its signature is %s%s, so add a cast", e.Name, s)
 	}
 	for i := 0; i < len(args) && err == nil; i++ {
 		args[i], err = convert(args[i], s.Args[i])
@@ -56,7 +57,7 @@ func callUDF(f *logical.Function, e *parse.Call, args []logical.Expr) (logical.E
 
 func bindUDAF(f *logical.Function, a *logical.AggregateCall, e *parse.Call, args []logical.Expr) error {
 	if e.OrderBy != nil || e.Within != nil {
-		return parse.Errorf(e.Place, e.Name, "gets its rows in any order").Instead("leave out ORDER BY")
+		return parse.Errorf(e.Place, e.Name, "receives its rows in no particular order").Instead("remove ORDER BY")
 	}
 	if err := convertArguments(f, e, args); err != nil {
 		return err
@@ -66,8 +67,8 @@ func bindUDAF(f *logical.Function, a *logical.AggregateCall, e *parse.Call, args
 	return nil
 }
 
-// Fit gives the rows of a node the columns of a program's records: those of the same names, in this order, with these types. A column without a name
-// is the only one of the node.
+// Fit projects n onto the columns of a program's record type: it matches them by name, orders them and casts them. A
+// column without a name matches the only column of n.
 func Fit(n logical.Node, to []table.Column) (logical.Node, error) {
 	have := table.Schema{Columns: n.Columns()}
 	all, fitted := logical.Identity(have.Columns), &logical.Project{Input: n}
@@ -78,15 +79,15 @@ func Fit(n logical.Node, to []table.Column) (logical.Node, error) {
 		}
 		switch {
 		case at < 0 && c.Name == "":
-			return nil, fmt.Errorf("the query has the columns %s, and a record is one %s: select one column, or take a struct", strings.Join(have.Names(), ", "), c.Type)
+			return nil, fmt.Errorf("the query has the columns %s, but a record is a single %s: select one column, or use a struct", strings.Join(have.Names(), ", "), c.Type)
 		case at < 0:
-			return nil, fmt.Errorf("the records have a field for the column %q, and the query has %s: name one by AS", c.Name, strings.Join(have.Names(), ", "))
+			return nil, fmt.Errorf("the record type has a field for the column %q, but the query has %s: name a column with AS", c.Name, strings.Join(have.Names(), ", "))
 		}
 		from := all[at].Type()
-		if !takes(c.Type, from) && !(isNumber(from) && isNumber(c.Type)) && c.Type.Kind != table.Text {
-			return nil, fmt.Errorf("the column %q is a %s, and the records want a %s: cast it, or change the field's type", all[at].Name, from, c.Type)
+		if !castsImplicitly(c.Type, from) && !(isNumber(from) && isNumber(c.Type)) && c.Type.Kind != table.Text {
+			return nil, fmt.Errorf("the column %q has the type %s, but the record's field needs %s: cast the column, or change the field's type", all[at].Name, from, c.Type)
 		}
-		x, err := as(all[at].Expr, c.Type)
+		x, err := castTo(all[at].Expr, c.Type)
 		if err != nil {
 			return nil, err
 		}

@@ -8,12 +8,12 @@ import (
 
 // Timed is a catalog whose views may have an event time.
 type Timed interface {
-	// Watermark is that of a view, nil where it has none.
+	// Watermark returns the watermark definition of a view, or nil.
 	Watermark(v *parse.CreateView) *parse.Watermark
 }
 
-// timed puts a view's watermark over its rows, if there are always more.
-func (p *binder) timed(n logical.Node, v *parse.CreateView) (logical.Node, error) {
+// addWatermark applies the watermark definition of a view, if its rows are unbounded.
+func (p *binder) addWatermark(n logical.Node, v *parse.CreateView) (logical.Node, error) {
 	c, ok := p.catalog.(Timed)
 	if !ok || !logical.HasUnboundedInput(n) {
 		return n, nil
@@ -23,13 +23,13 @@ func (p *binder) timed(n logical.Node, v *parse.CreateView) (logical.Node, error
 		return n, nil
 	}
 	s := scopeOf("", n.Columns())
-	s.refusing = "WATERMARK"
+	s.clause = "WATERMARK"
 	column, err := s.column(&parse.Name{Place: w.Place, Parts: []string{w.Column}})
 	if err != nil {
 		return nil, err
 	}
 	if column.DataType.Kind != table.Timestamp && column.DataType.Kind != table.Instant {
-		return nil, parse.Errorf(w.Place, w.Column, "is a %s, and event time is a timestamp", column.DataType).Instead("cast it in a column of its own: at AS …")
+		return nil, parse.Errorf(w.Place, w.Column, "has the type %s, but event time must be a timestamp", column.DataType).Instead("cast it in a computed column: at AS …")
 	}
 	e, err := s.bind(w.As)
 	if err != nil {
@@ -38,11 +38,11 @@ func (p *binder) timed(n logical.Node, v *parse.CreateView) (logical.Node, error
 	node := &logical.Watermark{Place: w.Place, Input: n, Column: column.Index}
 	by, delay, ok := logical.ColumnOffset(e)
 	if !ok || by != column.Index || delay > 0 {
-		return nil, parse.Errorf(w.As.At(), parse.Print(w.As), "says nothing of how late rows may be").Instead("write %s - INTERVAL '5' SECOND", w.Column)
+		return nil, parse.Errorf(w.As.At(), parse.Print(w.As), "is not a supported watermark expression").Instead("write %s - INTERVAL '5' SECOND", w.Column)
 	}
 	node.Delay = -delay
 	if scan, _ := node.Source(); scan == nil {
-		return nil, parse.Errorf(w.Place, w.Column, "is computed of several tables, which have no common event time")
+		return nil, parse.Errorf(w.Place, w.Column, "is computed from several tables, which have no common event time")
 	}
 	return node, nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
-// where adds conditions. One that is EXISTS or IN with a query becomes a join.
+// where applies the conjuncts of a WHERE clause. EXISTS and IN with a subquery become semi joins or anti joins.
 func (p *binder) where(n logical.Node, s *scope, conditions []parse.Expr) (logical.Node, error) {
 	for _, part := range conditions {
 		what, not := part, false
@@ -24,11 +24,11 @@ func (p *binder) where(n logical.Node, s *scope, conditions []parse.Expr) (logic
 		case *parse.Exists:
 			var inner logical.Node
 			if inner, err = p.inner(s, q.Query); err == nil {
-				joined, err = p.partners(n, s, q.Place, inner, nil, not)
+				joined, err = p.semiJoin(n, s, q.Place, inner, nil, not)
 			}
 		case *parse.In:
 			if q.Query != nil {
-				joined, err = p.memberOf(n, s, q, not != q.Not)
+				joined, err = p.inToJoin(n, s, q, not != q.Not)
 			}
 		}
 		if err != nil {
@@ -38,33 +38,33 @@ func (p *binder) where(n logical.Node, s *scope, conditions []parse.Expr) (logic
 			n = joined
 			continue
 		}
-		if n, err = p.met(n, s, part, "WHERE"); err != nil {
+		if n, err = p.filter(n, s, part, "WHERE"); err != nil {
 			return nil, err
 		}
 	}
 	return n, nil
 }
 
-// met leaves the rows that meet a condition, in which there may be queries.
-func (p *binder) met(n logical.Node, s *scope, e parse.Expr, where string) (logical.Node, error) {
+// filter filters n by a condition, which may contain subqueries.
+func (p *binder) filter(n logical.Node, s *scope, e parse.Expr, where string) (logical.Node, error) {
 	var all []subquery
-	before := s.asked
-	s.asked = &all
-	defer func() { s.asked = before }()
+	before := s.subqueries
+	s.subqueries = &all
+	defer func() { s.subqueries = before }()
 	c, err := s.condition(e, where)
 	if err != nil || len(all) == 0 {
 		return &logical.Filter{Input: n, Predicate: c}, err
 	}
 	own := logical.Identity(n.Columns())
-	n, replace, err := p.answered(n, all, func(e logical.Expr) (logical.Expr, error) { return e, nil })
+	n, replace, err := p.joinSubqueries(n, all, func(e logical.Expr) (logical.Expr, error) { return e, nil })
 	if err != nil {
 		return nil, err
 	}
 	return &logical.Project{Input: &logical.Filter{Input: n, Predicate: replace(c)}, Items: own}, nil
 }
 
-// memberOf makes a join of a condition x IN (query), but for one that nobody can join: NOT IN where there may be NULL.
-func (p *binder) memberOf(n logical.Node, s *scope, in *parse.In, not bool) (logical.Node, error) {
+// inToJoin turns x IN (query) into a join. It returns nil for NOT IN over nullable columns, which no join expresses.
+func (p *binder) inToJoin(n logical.Node, s *scope, in *parse.In, not bool) (logical.Node, error) {
 	s.p = p
 	xs, inner, err := s.compared(in.Place, in.X, in.Query)
 	if err != nil {
@@ -75,17 +75,17 @@ func (p *binder) memberOf(n logical.Node, s *scope, in *parse.In, not bool) (log
 			return nil, nil
 		}
 	}
-	return p.partners(n, s, in.Place, inner, xs, not)
+	return p.semiJoin(n, s, in.Place, inner, xs, not)
 }
 
-// partners leaves the rows of n for which an inner query has a row whose first columns are equal to xs, or none.
-func (p *binder) partners(n logical.Node, s *scope, at parse.Place, inner logical.Node, xs []logical.Expr, not bool) (logical.Node, error) {
+// semiJoin keeps the rows of n for which a subquery has a row whose first columns equal xs, or with not, has none.
+func (p *binder) semiJoin(n logical.Node, s *scope, at parse.Place, inner logical.Node, xs []logical.Expr, not bool) (logical.Node, error) {
 	j := &logical.Join{Place: at, Kind: logical.Semi, Left: n}
 	if not {
 		j.Kind = logical.Anti
 	}
 	rows := inner
-	// Conditions on top of the inner query may compare both: they are the join's.
+	// Filters at the top of the subquery may refer to both sides, and become join conditions.
 	var own []logical.Expr
 	for i := range xs {
 		own = append(own, logical.Identity(inner.Columns())[i].Expr)
@@ -107,31 +107,31 @@ func (p *binder) partners(n logical.Node, s *scope, at parse.Place, inner logica
 			peeled = false
 		}
 	}
-	if len(outers(inner, s.level)) > 0 {
-		return p.unnestedPartners(j, s, rows, xs)
+	if len(correlatedRefs(inner, s.level)) > 0 {
+		return p.decorrelatedSemiJoin(j, s, rows, xs)
 	}
 	width := len(n.Columns())
 	var before, both []logical.Expr
 	for _, c := range conditions {
-		theirs, _ := outward(c, s.level)
-		if k, o := across(c, s.level); k != nil {
-			if _, some := outward(o, s.level); some {
-				if err := addEquality(j, returned(k, s.level), o); err != nil {
+		theirs, _ := refersTo(c, s.level)
+		if k, o := correlatedEquality(c, s.level); k != nil {
+			if _, some := refersTo(o, s.level); some {
+				if err := addEquality(j, uncorrelated(k, s.level), o); err != nil {
 					return nil, err
 				}
 				continue
 			}
 		}
 		if theirs {
-			both = append(both, returned(logical.Shift(c, width), s.level))
+			both = append(both, uncorrelated(logical.Shift(c, width), s.level))
 		} else {
 			before = append(before, c)
 		}
 	}
 	for i, x := range xs {
-		if theirs, _ := outward(own[i], s.level); theirs {
-			both = append(both, logical.BoolCall(at, "=", x, returned(logical.Shift(own[i], width), s.level)))
-		} else if err := addEquality(j, settled(x), own[i]); err != nil {
+		if theirs, _ := refersTo(own[i], s.level); theirs {
+			both = append(both, logical.BoolCall(at, "=", x, uncorrelated(logical.Shift(own[i], width), s.level)))
+		} else if err := addEquality(j, typedAsText(x), own[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -143,10 +143,10 @@ func (p *binder) partners(n logical.Node, s *scope, at parse.Place, inner logica
 	return j, nil
 }
 
-// unnestedPartners is for a query that names columns of the outer one deep within.
-func (p *binder) unnestedPartners(j *logical.Join, s *scope, inner logical.Node, xs []logical.Expr) (logical.Node, error) {
+// decorrelatedSemiJoin handles a subquery that is correlated below its top filters.
+func (p *binder) decorrelatedSemiJoin(j *logical.Join, s *scope, inner logical.Node, xs []logical.Expr) (logical.Node, error) {
 	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
-	u, err := p.unnest(inner, j.Left, s.level, true, same)
+	u, err := p.decorrelate(inner, j.Left, s.level, true, same)
 	if err != nil {
 		return nil, err
 	}
@@ -156,20 +156,21 @@ func (p *binder) unnestedPartners(j *logical.Join, s *scope, inner logical.Node,
 	}
 	out.Place = j.Place
 	for i, x := range xs {
-		if err := addEquality(out, settled(x), logical.Identity(u.Columns())[i].Expr); err != nil {
+		if err := addEquality(out, typedAsText(x), logical.Identity(u.Columns())[i].Expr); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// shared are the conditions that all parts between OR have: (a AND b) OR (a AND c) has a. Tables may be joined by them.
-func shared(e parse.Expr) []parse.Expr {
+// commonConjuncts returns the conjuncts that all operands of an OR have in common, such as a in (a AND b) OR (a AND c). They may
+// be join conditions.
+func commonConjuncts(e parse.Expr) []parse.Expr {
 	b, ok := e.(*parse.Binary)
 	if !ok || b.Op != "or" {
 		return nil
 	}
-	common := written(b.Right)
+	common := splitAnd(b.Right)
 	for left := b.Left; left != nil; {
 		part := left
 		if l, ok := left.(*parse.Binary); ok && l.Op == "or" {
@@ -177,7 +178,7 @@ func shared(e parse.Expr) []parse.Expr {
 		} else {
 			left = nil
 		}
-		own := written(part)
+		own := splitAnd(part)
 		common = slices.DeleteFunc(common, func(c parse.Expr) bool {
 			return !slices.ContainsFunc(own, func(o parse.Expr) bool { return parse.Print(o) == parse.Print(c) })
 		})
@@ -185,8 +186,8 @@ func shared(e parse.Expr) []parse.Expr {
 	return common
 }
 
-// written are the parts of a condition between which there is AND.
-func written(e parse.Expr) []parse.Expr {
+// splitAnd splits an unbound condition at its ANDs.
+func splitAnd(e parse.Expr) []parse.Expr {
 	var parts []parse.Expr
 	for e != nil {
 		b, ok := e.(*parse.Binary)

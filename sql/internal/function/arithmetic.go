@@ -218,8 +218,8 @@ func NumberOf(op string, a, b table.Number) (table.Number, error) {
 	return a.Remainder(b)
 }
 
-// computes returns the kernel of +, -, *, /, % or ^ on two numbers.
-func computes(e *Call) Kernel {
+// numberArithmetic returns the kernel of +, -, *, /, % or ^ on two numbers.
+func numberArithmetic(e *Call) Kernel {
 	op, kind := e.Name, e.DataType.Kind
 	switch kind.Store() {
 	case table.InFloats:

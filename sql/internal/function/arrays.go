@@ -15,13 +15,13 @@ var arrayFunctions = []Function{
 	{Name: "array_upper", Signatures: "array integer → integer", Typing: OfArray, Result: Nullable, New: infallible(dimensions)},
 	{Name: "array_lower", Signatures: "array integer → integer", Typing: OfArray, Result: Nullable, New: infallible(dimensions)},
 	{Name: "array_ndims", Signatures: "array → integer", Typing: OfArray, Result: Nullable, New: infallible(dimensions)},
-	{Name: "array_append", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true, New: changed},
-	{Name: "array_prepend", Signatures: "element array → array", Typing: OfArray, CalledOnNull: true, New: changed},
-	{Name: "array_cat", Aliases: "array_concat", Signatures: "array array → array", Typing: OfArray, CalledOnNull: true, New: changed},
-	{Name: "array_remove", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true, New: changed},
-	{Name: "array_replace", Signatures: "array element element → array", Typing: OfArray, CalledOnNull: true, New: changed},
-	{Name: "array_position", Signatures: "array element → integer", Typing: OfArray, CalledOnNull: true, Result: Nullable, New: changed},
-	{Name: "array_positions", Signatures: "array element → integer[]", Typing: OfArray, CalledOnNull: true, New: changed},
+	{Name: "array_append", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true, New: editArray},
+	{Name: "array_prepend", Signatures: "element array → array", Typing: OfArray, CalledOnNull: true, New: editArray},
+	{Name: "array_cat", Aliases: "array_concat", Signatures: "array array → array", Typing: OfArray, CalledOnNull: true, New: editArray},
+	{Name: "array_remove", Signatures: "array element → array", Typing: OfArray, CalledOnNull: true, New: editArray},
+	{Name: "array_replace", Signatures: "array element element → array", Typing: OfArray, CalledOnNull: true, New: editArray},
+	{Name: "array_position", Signatures: "array element → integer", Typing: OfArray, CalledOnNull: true, Result: Nullable, New: editArray},
+	{Name: "array_positions", Signatures: "array element → integer[]", Typing: OfArray, CalledOnNull: true, New: editArray},
 	{Name: "array_to_string", Aliases: "array_join", Signatures: "array text ?text → text", Typing: OfArray, CalledOnNull: true, Kernel: arrayToString},
 	{Name: "string_to_array", Signatures: "text text ?text → array", Typing: OfArray, CalledOnNull: true, Kernel: stringToArray},
 	{Name: "trim_array", Signatures: "array integer → array", Typing: OfArray, Kernel: trimArray},
@@ -36,7 +36,7 @@ var arrayFunctions = []Function{
 
 func arrayToString(a []*table.Vector, to *table.Vector, i int) error {
 	if a[0].Null(i) || a[1].Null(i) {
-		absent(to, i)
+		setNull(to, i)
 		return nil
 	}
 	all, err := table.Elements(a[0].Texts[i])
@@ -55,7 +55,7 @@ func arrayToString(a []*table.Vector, to *table.Vector, i int) error {
 
 func stringToArray(a []*table.Vector, to *table.Vector, i int) error {
 	if a[0].Null(i) {
-		absent(to, i)
+		setNull(to, i)
 		return nil
 	}
 	s := a[0].Texts[i]
@@ -110,7 +110,7 @@ func subscript(e *Call) Kernel {
 			return nil
 		}
 		if at < 1 || at > int64(len(all)) || all[at-1].Null {
-			absent(to, i)
+			setNull(to, i)
 			return nil
 		}
 		return to.SetText(e.DataType, i, all[at-1].Text)
@@ -124,7 +124,7 @@ func dimensions(e *Call) Kernel {
 			to.Integers[i] = 1
 		}
 		if (len(a) > 1 || e.Name == "array_ndims") && (len(all) == 0 || len(a) > 1 && a[1].Integers[i] != 1) {
-			absent(to, i)
+			setNull(to, i)
 		}
 		return err
 	}
@@ -149,7 +149,7 @@ func sumElements(v *table.Vector, n int, from, result table.Kind, to *table.Vect
 	}
 	switch {
 	case !found:
-		absent(to, i)
+		setNull(to, i)
 	case result == table.Float32:
 		to.Floats[i] = float64(float32(inexact))
 	case result == table.Float64:
@@ -190,8 +190,8 @@ func pack(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// changed returns the kernel of a function that treats a NULL element like any other, and a NULL array as empty.
-func changed(e *Call) (Kernel, error) {
+// editArray returns the kernel of a function that treats a NULL element like any other, and a NULL array as empty.
+func editArray(e *Call) (Kernel, error) {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		var arrays [][]table.Element
 		var elements []table.Element
@@ -231,7 +231,7 @@ func changed(e *Call) (Kernel, error) {
 		case "array_position":
 			at := slices.Index(array, elements[0])
 			if null || at < 0 {
-				absent(to, i)
+				setNull(to, i)
 				return nil
 			}
 			to.Integers[i] = int64(at) + 1
@@ -246,7 +246,7 @@ func changed(e *Call) (Kernel, error) {
 			array = places
 		}
 		if null {
-			absent(to, i)
+			setNull(to, i)
 			return nil
 		}
 		to.Texts[i] = table.ArrayText(array)
@@ -324,7 +324,7 @@ func ofElements(e *Call) Kernel {
 		case "array_min", "array_max":
 			places = slices.DeleteFunc(places, func(j int) bool { return v.Null(j) })
 			if len(places) == 0 {
-				absent(to, i)
+				setNull(to, i)
 				return nil
 			}
 			best := slices.MinFunc(places, order)
@@ -375,7 +375,7 @@ func quantified(e *Call) Kernel {
 			}
 		}
 		if to.Bools[i] = every; null {
-			absent(to, i)
+			setNull(to, i)
 		}
 		return err
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// casts returns the kernel of a cast, which follows PostgreSQL's rules.
-func casts(from, to table.Type) Kernel {
+// castKernel returns the kernel of a cast, which follows PostgreSQL's rules.
+func castKernel(from, to table.Type) Kernel {
 	switch {
 	case to.Kind == table.Text || to.Kind == table.JSON && from.Kind != table.Text:
 		return func(a []*table.Vector, out *table.Vector, i int) error {

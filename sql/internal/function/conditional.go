@@ -30,7 +30,7 @@ func extreme(e *Call) (Kernel, error) {
 			}
 		}
 		if best == nil {
-			absent(to, i)
+			setNull(to, i)
 		} else {
 			Copy(store, to, i, best, i)
 		}
@@ -46,7 +46,7 @@ func single(e *Call) (Kernel, error) {
 			return ErrMultipleRows(e.Place)
 		}
 		if all[0].Null(i) {
-			absent(to, i)
+			setNull(to, i)
 		} else {
 			Copy(store, to, i, all[0], i)
 		}
@@ -62,7 +62,7 @@ func nullif(e *Call) (Kernel, error) {
 	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()
 	return func(all []*table.Vector, to *table.Vector, i int) error {
 		if all[0].Null(i) || !all[1].Null(i) && compare(all[0], i, all[1], i) == 0 {
-			absent(to, i)
+			setNull(to, i)
 		} else {
 			Copy(store, to, i, all[0], i)
 		}

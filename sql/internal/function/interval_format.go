@@ -10,7 +10,7 @@ import (
 
 // spanToChar is to_char of an interval.
 func spanToChar(pattern Argument) (Kernel, error) {
-	forms := formsOf(pattern.Value.Texts[0])
+	forms := parseTimeFormat(pattern.Value.Texts[0])
 	for _, f := range forms {
 		if _, ok := f.ofSpan(table.Span{}); !ok {
 			return nil, parse.Errorf(pattern.At(), f.as, "is not a field of an interval").Instead("use YYYY, MM, DD, HH24, HH12, MI, SS, MS or US")
@@ -29,7 +29,7 @@ func spanToChar(pattern Argument) (Kernel, error) {
 
 // ofSpan formats a field of an interval. As in PostgreSQL, each field has its own sign, which counts towards the width
 // of some fields.
-func (f *form) ofSpan(s table.Span) (text string, ok bool) {
+func (f *formatElement) ofSpan(s table.Span) (text string, ok bool) {
 	signed := func(n, of int64, digits int) (string, bool) { return f.number(n, digits+Bit(of < 0)), true }
 	hours, minutes, seconds := s.Micros/(3600*second), s.Micros/(60*second)%60, s.Micros/second%60
 	years, months := int64(s.Months/12), int64(s.Months%12)

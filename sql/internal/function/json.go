@@ -38,8 +38,8 @@ var jsonFunctions = []Function{
 		return nil
 	}},
 	{Name: "jsonb_strip_nulls", Signatures: "jsonb → jsonb", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		v, err := parsed(a[0].Texts[i])
-		to.Texts[i] = written(stripped(v))
+		v, err := parseJSON(a[0].Texts[i])
+		to.Texts[i] = formatJSON(stripNulls(v))
 		return err
 	}},
 	{Name: "to_jsonb", Signatures: "any → jsonb", New: infallible(toJSONB)},
@@ -74,7 +74,7 @@ func toJSONB(e *Call) Kernel {
 
 // hasKey is the operator ?.
 func hasKey(a []*table.Vector, to *table.Vector, i int) error {
-	v, err := parsed(a[0].Texts[i])
+	v, err := parseJSON(a[0].Texts[i])
 	key := a[1].Texts[i]
 	switch v := v.(type) {
 	case map[string]any:
@@ -171,27 +171,27 @@ func JSONOrNull(v *table.Vector, i int) string {
 	return v.Texts[i]
 }
 
-// parsed decodes JSON, and preserves the digits of numbers.
-func parsed(s string) (v any, err error) {
+// parseJSON decodes JSON, and preserves the digits of numbers.
+func parseJSON(s string) (v any, err error) {
 	d := json.NewDecoder(strings.NewReader(s))
 	d.UseNumber()
 	err = d.Decode(&v)
 	return v, err
 }
 
-// written encodes JSON in the format of jsonb.
-func written(v any) string {
+// formatJSON encodes JSON in the format of jsonb.
+func formatJSON(v any) string {
 	switch v := v.(type) {
 	case map[string]any:
 		var o Object
 		for k, e := range v {
-			o.Set(k, written(e))
+			o.Set(k, formatJSON(e))
 		}
 		return o.String()
 	case []any:
 		parts := make([]string, len(v))
 		for i, e := range v {
-			parts[i] = written(e)
+			parts[i] = formatJSON(e)
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
 	case string:
@@ -202,8 +202,8 @@ func written(v any) string {
 	return fmt.Sprint(v)
 }
 
-// stripped removes the null members of objects.
-func stripped(v any) any {
+// stripNulls removes the null members of objects.
+func stripNulls(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for k, e := range v {
@@ -211,30 +211,30 @@ func stripped(v any) any {
 				delete(v, k)
 				continue
 			}
-			v[k] = stripped(e)
+			v[k] = stripNulls(e)
 		}
 	case []any:
 		for i, e := range v {
-			v[i] = stripped(e)
+			v[i] = stripNulls(e)
 		}
 	}
 	return v
 }
 
-// holds reports whether a contains b: all members of an object, and all elements of an array in any order.
-func holds(a, b any) bool {
+// jsonContains reports whether a contains b: all members of an object, and all elements of an array in any order.
+func jsonContains(a, b any) bool {
 	switch b := b.(type) {
 	case map[string]any:
 		m, ok := a.(map[string]any)
 		for k, e := range b {
 			own, has := m[k]
-			ok = ok && has && holds(own, e)
+			ok = ok && has && jsonContains(own, e)
 		}
 		return ok
 	case []any:
 		l, ok := a.([]any)
 		for _, e := range b {
-			ok = ok && slices.ContainsFunc(l, func(own any) bool { return holds(own, e) })
+			ok = ok && slices.ContainsFunc(l, func(own any) bool { return jsonContains(own, e) })
 		}
 		return ok
 	case json.Number:
@@ -250,11 +250,11 @@ func holds(a, b any) bool {
 }
 
 func contains(a []*table.Vector, to *table.Vector, i int) error {
-	x, err := parsed(a[0].Texts[i])
+	x, err := parseJSON(a[0].Texts[i])
 	if err != nil {
 		return err
 	}
-	y, err := parsed(a[1].Texts[i])
+	y, err := parseJSON(a[1].Texts[i])
 	if l, ok := x.([]any); ok { // an array also contains each of its scalars
 		if _, also := y.([]any); !also {
 			if _, object := y.(map[string]any); !object {
@@ -263,12 +263,12 @@ func contains(a []*table.Vector, to *table.Vector, i int) error {
 		}
 		x = l
 	}
-	to.Bools[i] = holds(x, y)
+	to.Bools[i] = jsonContains(x, y)
 	return err
 }
 
-// deep implements #> and #>>, which follow a path of keys.
-func deep(asText bool) Kernel {
+// jsonPath implements #> and #>>, which follow a path of keys.
+func jsonPath(asText bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		keys, err := table.Elements(a[1].Texts[i])
 		if err != nil {
@@ -296,7 +296,7 @@ func deep(asText bool) Kernel {
 				})
 			}
 			if found == nil {
-				absent(to, i)
+				setNull(to, i)
 				return nil
 			}
 			value = found

@@ -7,9 +7,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// member implements -> and ->>: it returns the value under a key, or at an index that counts from 0, or from -1 at the
+// jsonMember implements -> and ->>: it returns the value under a key, or at an index that counts from 0, or from -1 at the
 // end. The result is NULL if there is no such value.
-func member(asText, byKey bool) Kernel {
+func jsonMember(asText, byKey bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		value, found := []byte(a[0].Texts[i]), []byte(nil)
 		if byKey {

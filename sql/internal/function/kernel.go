@@ -1,8 +1,6 @@
 package function
 
-import (
-	"github.com/weirflow/weir/table"
-)
+import "github.com/weirflow/weir/table"
 
 // text makes a kernel of a function that returns a string.
 func text(f func(a []*table.Vector, i int) string) Kernel {
@@ -19,8 +17,8 @@ func count(f func(a []*table.Vector, i int) int) Kernel {
 	}
 }
 
-// absent sets row i to NULL.
-func absent(to *table.Vector, i int) {
+// setNull sets row i to NULL.
+func setNull(to *table.Vector, i int) {
 	to.SetNull(i, max(len(to.Texts), len(to.Integers), len(to.Bools), len(to.Floats), len(to.Numbers), len(to.Intervals)))
 }
 

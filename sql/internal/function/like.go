@@ -172,14 +172,14 @@ func begins(s string, part []rune) int {
 	return at
 }
 
-// extracts implements Flink's REGEXP_EXTRACT, which returns a group of the first match, or NULL.
-func extracts(e *Call) (Kernel, error) {
+// regexpExtract implements Flink's REGEXP_EXTRACT, which returns a group of the first match, or NULL.
+func regexpExtract(e *Call) (Kernel, error) {
 	pattern := e.Args[1]
 	re, err := regexp.Compile(pattern.Value.Texts[0])
 	if err != nil {
 		return nil, parse.Errorf(pattern.At(), "", "%v", err)
 	}
-	search := needleOf(re)
+	search := requiredLiteralOf(re)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		group := int64(0)
 		if len(a) > 2 {

@@ -152,10 +152,10 @@ func divisor(x, y int64) int64 {
 	return max(x, -x)
 }
 
-func byResultType(e *Call) (Kernel, error) { return numbers(e.Name, e.DataType.Kind), nil }
+func byResultType(e *Call) (Kernel, error) { return numericKernel(e.Name, e.DataType.Kind), nil }
 
-// numbers returns the kernel of a numeric function for a result type.
-func numbers(name string, kind table.Kind) Kernel {
+// numericKernel returns the kernel of a numeric function for a result type.
+func numericKernel(name string, kind table.Kind) Kernel {
 	switch kind.Store() {
 	case table.InIntegers:
 		switch name {

@@ -8,8 +8,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// numberForm is a parsed to_char pattern for numbers.
-type numberForm struct {
+// numberFormat is a parsed to_char pattern for numbers.
+type numberFormat struct {
 	whole, parts []byte // 9, 0 and commas, before and after the decimal point
 	point, plain bool
 	sign         string // S, MI, PL or SG; empty for a minus before the first digit
@@ -17,8 +17,8 @@ type numberForm struct {
 	text         string // follows the number
 }
 
-func numberFormOf(pattern string) (*numberForm, error) {
-	f := &numberForm{}
+func parseNumberFormat(pattern string) (*numberFormat, error) {
+	f := &numberFormat{}
 	for s := strings.ToUpper(pattern); s != ""; {
 		switch {
 		case strings.HasPrefix(s, "FM"):
@@ -52,7 +52,7 @@ func numberFormOf(pattern string) (*numberForm, error) {
 	return f, nil
 }
 
-func (f *numberForm) write(n table.Number) (string, error) {
+func (f *numberFormat) write(n table.Number) (string, error) {
 	n, err := n.Round(int32(len(f.parts)))
 	if err != nil {
 		return "", err

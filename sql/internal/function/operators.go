@@ -1,8 +1,6 @@
 package function
 
-import (
-	"github.com/weirflow/weir/table"
-)
+import "github.com/weirflow/weir/table"
 
 // operators returns the operators, and the other calls that the binder makes and that SQL cannot name.
 func operators() (all []Function) {
@@ -31,14 +29,14 @@ func operators() (all []Function) {
 		to.Integers[i] = ^a[0].Integers[i]
 		return nil
 	}}, "inverse")
-	add(Function{New: infallible(func(e *Call) Kernel { return casts(e.Args[0].Type(), e.DataType) })}, "cast")
+	add(Function{New: infallible(func(e *Call) Kernel { return castKernel(e.Args[0].Type(), e.DataType) })}, "cast")
 	add(Function{Kernel: text(func(a []*table.Vector, i int) string { return a[0].Texts[i] + a[1].Texts[i] })}, "||")
 	add(Function{New: like}, "like", "ilike")
 	add(Function{New: similar}, "similar")
 	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel {
-		return member(e.Name == "->>", e.Args[1].Type().Kind == table.Text)
+		return jsonMember(e.Name == "->>", e.Args[1].Type().Kind == table.Text)
 	})}, "->", "->>")
-	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel { return deep(e.Name == "#>>") })}, "#>", "#>>")
+	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel { return jsonPath(e.Name == "#>>") })}, "#>", "#>>")
 	add(Function{Kernel: hasKey}, "?")
 	add(Function{New: infallible(containment)}, "contains", "overlaps")
 	add(Function{CalledOnNull: true, Result: NotNull, New: construct}, "array")
@@ -60,9 +58,9 @@ func comparison(e *Call) Kernel {
 func arithmetic(e *Call) Kernel {
 	numeric := func(t table.Type) bool { return t.Kind >= table.Int16 && t.Kind <= table.Decimal }
 	if numeric(e.Args[0].Type()) && numeric(e.DataType) {
-		return computes(e)
+		return numberArithmetic(e)
 	}
-	return computesTimes(e)
+	return timeArithmetic(e)
 }
 
 func containment(e *Call) Kernel {

@@ -11,13 +11,13 @@ import (
 )
 
 var regexpFunctions = []Function{
-	{Name: "regexp_like", Signatures: "text text ?text → boolean", New: expressions},
-	{Name: "regexp_count", Signatures: "text text ?integer ?text → integer", New: expressions},
-	{Name: "regexp_substr", Signatures: "text text → text", Result: Nullable, New: expressions},
-	{Name: "regexp_match", Signatures: "text text ?text → text[]", Result: Nullable, New: expressions},
-	{Name: "regexp_replace", Signatures: "text text text ?text → text", Expands: true, New: expressions},
-	{Name: "regexp_split_to_array", Signatures: "text text → text[]", New: expressions},
-	{Name: "regexp_extract", Signatures: "text text ?integer → text", Result: Nullable, Check: constantPattern, New: extracts},
+	{Name: "regexp_like", Signatures: "text text ?text → boolean", New: regexpKernel},
+	{Name: "regexp_count", Signatures: "text text ?integer ?text → integer", New: regexpKernel},
+	{Name: "regexp_substr", Signatures: "text text → text", Result: Nullable, New: regexpKernel},
+	{Name: "regexp_match", Signatures: "text text ?text → text[]", Result: Nullable, New: regexpKernel},
+	{Name: "regexp_replace", Signatures: "text text text ?text → text", Expands: true, New: regexpKernel},
+	{Name: "regexp_split_to_array", Signatures: "text text → text[]", New: regexpKernel},
+	{Name: "regexp_extract", Signatures: "text text ?integer → text", Result: Nullable, Check: constantPattern, New: regexpExtract},
 }
 
 // Patterns caches the last regular expression, which is usually the same for all rows.
@@ -59,8 +59,8 @@ func flagsAt(a []*table.Vector, at, i int) string {
 	return ""
 }
 
-// expressions returns the kernel of a function that takes a regular expression.
-func expressions(e *Call) (Kernel, error) {
+// regexpKernel returns the kernel of a function that takes a regular expression.
+func regexpKernel(e *Call) (Kernel, error) {
 	var p Patterns
 	if c := e.Args[1]; c.Value != nil && !c.Null() { // report an invalid pattern before the query runs
 		if _, err := p.Compile(c.Value.Texts[0], ""); err != nil {
@@ -83,7 +83,7 @@ func expressions(e *Call) (Kernel, error) {
 				if a[2].Integers[i] < 1 {
 					return fmt.Errorf("the start position of regexp_count must be at least 1, not %d", a[2].Integers[i])
 				}
-				s = part(s, a[2].Integers[i]-1, int64(len(s)))
+				s = runeSlice(s, a[2].Integers[i]-1, int64(len(s)))
 			}
 			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 3, i))
 			if err == nil {

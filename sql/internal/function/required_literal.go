@@ -7,16 +7,16 @@ import (
 	"unicode/utf8"
 )
 
-// needle is a literal that every match of a regular expression contains, at a bounded distance from its start. Package
+// requiredLiteral is a literal that every match of a regular expression contains, at a bounded distance from its start. Package
 // regexp searches only for a literal prefix, and otherwise tries every position of the input.
-type needle struct {
+type requiredLiteral struct {
 	*regexp.Regexp
 	text   string // empty if there is no such literal
 	before int    // the greatest distance, in bytes
 }
 
-func needleOf(re *regexp.Regexp) needle {
-	n := needle{Regexp: re}
+func requiredLiteralOf(re *regexp.Regexp) requiredLiteral {
+	n := requiredLiteral{Regexp: re}
 	tree, err := syntax.Parse(re.String(), syntax.Perl)
 	if err != nil || tree.Op != syntax.OpConcat {
 		return n
@@ -56,7 +56,7 @@ func longest(re *syntax.Regexp) (n int, bounded bool) {
 }
 
 // find returns a suffix of s, and the result of FindStringSubmatchIndex for it.
-func (n *needle) find(s string) (rest string, match []int) {
+func (n *requiredLiteral) find(s string) (rest string, match []int) {
 	if n.text != "" {
 		at := strings.Index(s, n.text)
 		if at < 0 {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestNeedle wants the matches of package regexp, of random expressions in random texts.
-func TestNeedle(t *testing.T) {
+// TestRequiredLiteral wants the matches of package regexp, of random expressions in random texts.
+func TestRequiredLiteral(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	some := func(n int, parts ...string) (s string) {
 		for range n {
@@ -19,7 +19,7 @@ func TestNeedle(t *testing.T) {
 	needles := 0
 	for range 2000 {
 		re := regexp.MustCompile(some(1+r.IntN(4), "(&|^)", "^", "$", `\b`, `\B`, "ab", "äb", "[^&]", "([^&]*)", "a?", "(?i:AB)", ".", "(a|bä)", "(?m:^)", "b{2}"))
-		n := needleOf(re)
+		n := requiredLiteralOf(re)
 		if n.text != "" {
 			needles++
 		}

@@ -15,7 +15,7 @@ import (
 var stringFunctions = []Function{
 	{Name: "lower", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.ToLower(a[0].Texts[i]) })},
 	{Name: "upper", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.ToUpper(a[0].Texts[i]) })},
-	{Name: "initcap", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return initials(a[0].Texts[i]) })},
+	{Name: "initcap", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return initcap(a[0].Texts[i]) })},
 	{Name: "length", Aliases: "char_length character_length", Signatures: "text → integer; bytea → integer", New: length},
 	{Name: "octet_length", Signatures: "text → integer; bytea → integer", Kernel: octetLength},
 	{Name: "bit_length", Signatures: "text → integer", Kernel: count(func(a []*table.Vector, i int) int { return 8 * len(a[0].Texts[i]) })},
@@ -35,7 +35,7 @@ var stringFunctions = []Function{
 			}
 			end = from + a[2].Integers[i]
 		}
-		to.Texts[i] = part(a[0].Texts[i], max(from, 0), max(end, 0))
+		to.Texts[i] = runeSlice(a[0].Texts[i], max(from, 0), max(end, 0))
 		return nil
 	}},
 	{Name: "left", Signatures: "text integer → text", Kernel: text(func(a []*table.Vector, i int) string {
@@ -43,7 +43,7 @@ var stringFunctions = []Function{
 		if n < 0 {
 			n = max(0, n+int64(utf8.RuneCountInString(s)))
 		}
-		return part(s, 0, n)
+		return runeSlice(s, 0, n)
 	})},
 	{Name: "right", Signatures: "text integer → text", Kernel: text(func(a []*table.Vector, i int) string {
 		s, n := a[0].Texts[i], a[1].Integers[i]
@@ -51,7 +51,7 @@ var stringFunctions = []Function{
 		if n < 0 {
 			n = max(0, n+length)
 		}
-		return part(s, max(0, length-n), length)
+		return runeSlice(s, max(0, length-n), length)
 	})},
 	{Name: "repeat", Signatures: "text integer → text", Expands: true, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		s, n := a[0].Texts[i], max(a[1].Integers[i], 0)
@@ -97,7 +97,7 @@ var stringFunctions = []Function{
 		if from < 1 {
 			return errors.New("the start position of overlay must be at least 1")
 		}
-		to.Texts[i] = part(s, 0, from-1) + by + part(s, max(from-1+length, 0), math.MaxInt64)
+		to.Texts[i] = runeSlice(s, 0, from-1) + by + runeSlice(s, max(from-1+length, 0), math.MaxInt64)
 		return nil
 	}},
 	{Name: "strpos", Signatures: "text text → integer", Kernel: count(func(a []*table.Vector, i int) int {
@@ -151,9 +151,9 @@ var stringFunctions = []Function{
 		}
 		return strings.Count(a[0].Texts[i], a[1].Texts[i])
 	})},
-	{Name: "btrim", Aliases: "trim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.Trim(a[0].Texts[i], blanks(a, i)) })},
-	{Name: "ltrim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimLeft(a[0].Texts[i], blanks(a, i)) })},
-	{Name: "rtrim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimRight(a[0].Texts[i], blanks(a, i)) })},
+	{Name: "btrim", Aliases: "trim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.Trim(a[0].Texts[i], trimCharacters(a, i)) })},
+	{Name: "ltrim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimLeft(a[0].Texts[i], trimCharacters(a, i)) })},
+	{Name: "rtrim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimRight(a[0].Texts[i], trimCharacters(a, i)) })},
 	{Name: "lpad", Signatures: "text integer ?text → text", Expands: true, Kernel: pad(true)},
 	{Name: "rpad", Signatures: "text integer ?text → text", Expands: true, Kernel: pad(false)},
 	{Name: "ascii", Signatures: "text → integer", Kernel: count(func(a []*table.Vector, i int) int { return firstRune(a[0].Texts[i]) })},
@@ -165,8 +165,8 @@ var stringFunctions = []Function{
 		to.Texts[i] = string(rune(n))
 		return nil
 	}},
-	{Name: "quote_ident", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return named(a[0].Texts[i]) })},
-	{Name: "quote_literal", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return quoted(a[0].Texts[i]) })},
+	{Name: "quote_ident", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return quoteIdentifier(a[0].Texts[i]) })},
+	{Name: "quote_literal", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return quoteLiteral(a[0].Texts[i]) })},
 	{Name: "concat", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: concat},
 	{Name: "concat_ws", Typing: Variadic, CalledOnNull: true, Kernel: concatWithSeparator},
 	{Name: "format", Typing: Variadic, CalledOnNull: true, Kernel: format},
@@ -195,7 +195,7 @@ func concat(all []*table.Vector, to *table.Vector, i int) error {
 // concatWithSeparator joins the arguments that are not NULL, with the first argument between them.
 func concatWithSeparator(all []*table.Vector, to *table.Vector, i int) error {
 	if all[0].Null(i) {
-		absent(to, i)
+		setNull(to, i)
 		return nil
 	}
 	var parts []string
@@ -211,7 +211,7 @@ func concatWithSeparator(all []*table.Vector, to *table.Vector, i int) error {
 // format substitutes arguments for %s, %I (an identifier) and %L (a quoted literal).
 func format(all []*table.Vector, to *table.Vector, i int) error {
 	if all[0].Null(i) {
-		absent(to, i)
+		setNull(to, i)
 		return nil
 	}
 	s, next := all[0].Texts[i], 1
@@ -257,23 +257,23 @@ func format(all []*table.Vector, to *table.Vector, i int) error {
 		case c == 's':
 			b.WriteString(v.Texts[i])
 		case c == 'I':
-			b.WriteString(named(v.Texts[i]))
+			b.WriteString(quoteIdentifier(v.Texts[i]))
 		default:
-			b.WriteString(quoted(v.Texts[i]))
+			b.WriteString(quoteLiteral(v.Texts[i]))
 		}
 	}
 	to.Texts[i] = b.String()
 	return nil
 }
-func blanks(a []*table.Vector, i int) string {
+func trimCharacters(a []*table.Vector, i int) string {
 	if len(a) > 1 {
 		return a[1].Texts[i]
 	}
 	return " "
 }
 
-// part returns the characters [from, to) of s.
-func part(s string, from, to int64) string {
+// runeSlice returns the characters [from, to) of s.
+func runeSlice(s string, from, to int64) string {
 	if from >= to {
 		return ""
 	}
@@ -295,8 +295,8 @@ const MaxString = 256 << 20
 
 var errLong = errors.New("the result would be longer than 256 MiB")
 
-// quoted returns s as a string literal.
-func quoted(s string) string {
+// quoteLiteral returns s as a string literal.
+func quoteLiteral(s string) string {
 	s = strings.ReplaceAll(s, "'", "''")
 	if strings.Contains(s, `\`) { // some servers treat a backslash as an escape
 		return "E'" + strings.ReplaceAll(s, `\`, `\\`) + "'"
@@ -304,8 +304,8 @@ func quoted(s string) string {
 	return "'" + s + "'"
 }
 
-// named returns s as an identifier, in quotes if it needs them.
-func named(s string) string {
+// quoteIdentifier returns s as an identifier, in quotes if it needs them.
+func quoteIdentifier(s string) string {
 	if s != "" && strings.IndexFunc(s, func(r rune) bool { return r != '_' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }) < 0 && s[0] > '9' && !parse.Reserved(s) {
 		return s
 	}
@@ -320,8 +320,8 @@ func firstRune(s string) int {
 	return int(r)
 }
 
-// initials converts the first letter of each word to upper case, and the others to lower case.
-func initials(s string) string {
+// initcap converts the first letter of each word to upper case, and the others to lower case.
+func initcap(s string) string {
 	within := false
 	return strings.Map(func(r rune) rune {
 		first := !within
@@ -342,13 +342,13 @@ func pad(left bool) Kernel {
 		missing := n - int64(utf8.RuneCountInString(s))
 		switch {
 		case missing <= 0 || fill == "":
-			to.Texts[i] = part(s, 0, n)
+			to.Texts[i] = runeSlice(s, 0, n)
 			return nil
 		case n > MaxString/4:
 			return errLong
 		}
 		size := int64(utf8.RuneCountInString(fill))
-		more := part(strings.Repeat(fill, int(missing/size)+1), 0, missing)
+		more := runeSlice(strings.Repeat(fill, int(missing/size)+1), 0, missing)
 		if to.Texts[i] = s + more; left {
 			to.Texts[i] = more + s
 		}

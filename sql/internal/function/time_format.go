@@ -10,12 +10,12 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// timeForms are the template patterns of to_char, to_date and to_timestamp. The longest one that matches is used.
-var timeForms = []string{"HH24", "HH12", "HH", "MI", "SSSSS", "SSSS", "SS", "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6", "AM", "PM", "A.M.", "P.M.", "Y,YYY", "YYYY", "YYY", "YY", "Y",
+// timePatterns are the template patterns of to_char, to_date and to_timestamp. The longest one that matches is used.
+var timePatterns = []string{"HH24", "HH12", "HH", "MI", "SSSSS", "SSSS", "SS", "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6", "AM", "PM", "A.M.", "P.M.", "Y,YYY", "YYYY", "YYY", "YY", "Y",
 	"IYYY", "IYY", "IY", "I", "MONTH", "MON", "MM", "DAY", "DDD", "DD", "DY", "D", "IDDD", "ID", "WW", "IW", "W", "CC", "J", "Q", "RM", "TZH", "TZM", "TZ", "OF", "AD", "BC"}
 
-// form is an element of a format string: a template pattern or literal text.
-type form struct {
+// formatElement is an element of a format string: a template pattern or literal text.
+type formatElement struct {
 	word    string // in upper case
 	as      string // as written, which decides the case of names
 	text    string
@@ -23,16 +23,16 @@ type form struct {
 	ordinal bool // suffix TH
 }
 
-// formsOf parses a format string for times.
-func formsOf(pattern string) []form {
-	var all []form
+// parseTimeFormat parses a format string for times.
+func parseTimeFormat(pattern string) []formatElement {
+	var all []formatElement
 	plain := false
 	add := func(s string) {
 		if n := len(all); n > 0 && all[n-1].word == "" {
 			all[n-1].text += s
 			return
 		}
-		all = append(all, form{text: s})
+		all = append(all, formatElement{text: s})
 	}
 	for len(pattern) > 0 {
 		upper := strings.ToUpper(pattern[:min(len(pattern), 6)])
@@ -51,7 +51,7 @@ func formsOf(pattern string) []form {
 			continue
 		}
 		best := ""
-		for _, w := range timeForms {
+		for _, w := range timePatterns {
 			if strings.HasPrefix(upper, w) && len(w) > len(best) {
 				best = w
 			}
@@ -61,7 +61,7 @@ func formsOf(pattern string) []form {
 			pattern = pattern[1:]
 			continue
 		}
-		f := form{word: best, as: pattern[:len(best)], plain: plain}
+		f := formatElement{word: best, as: pattern[:len(best)], plain: plain}
 		pattern, plain = pattern[len(best):], false
 		if len(pattern) > 1 && strings.EqualFold(pattern[:2], "th") && !strings.HasPrefix(best, "TZ") {
 			f.ordinal = true
@@ -78,7 +78,7 @@ func toChar(e *Call) (Kernel, error) {
 	pattern := e.Args[1].Value.Texts[0]
 	switch from := e.Args[0].Type(); from.Kind {
 	case table.Decimal, table.Float64:
-		f, err := numberFormOf(pattern)
+		f, err := parseNumberFormat(pattern)
 		if err != nil {
 			return nil, parse.Errorf(e.Args[1].At(), pattern, "%v", err)
 		}
@@ -97,7 +97,7 @@ func toChar(e *Call) (Kernel, error) {
 	case table.Interval:
 		return spanToChar(e.Args[1])
 	}
-	forms := formsOf(pattern)
+	forms := parseTimeFormat(pattern)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		t := time.UnixMicro(a[0].Integers[i]).UTC()
 		var b strings.Builder
@@ -110,7 +110,7 @@ func toChar(e *Call) (Kernel, error) {
 }
 
 // number formats n with leading zeros.
-func (f *form) number(n int64, width int) string {
+func (f *formatElement) number(n int64, width int) string {
 	s := fmt.Sprintf("%0*d", width, n)
 	if f.plain {
 		s = strconv.FormatInt(n, 10)
@@ -129,7 +129,7 @@ func (f *form) number(n int64, width int) string {
 }
 
 // name formats s in the case of the pattern, with trailing spaces.
-func (f *form) name(s string, width int) string {
+func (f *formatElement) name(s string, width int) string {
 	switch {
 	case f.as == strings.ToUpper(f.as):
 		s = strings.ToUpper(s)
@@ -142,7 +142,7 @@ func (f *form) name(s string, width int) string {
 	return fmt.Sprintf("%-*s", width, s)
 }
 
-func (f *form) write(t time.Time) string {
+func (f *formatElement) write(t time.Time) string {
 	hour, year := t.Hour(), t.Year()
 	isoYear, week := t.ISOWeek()
 	number := func(n, width int) string { return f.number(int64(n), width) }
@@ -230,7 +230,7 @@ func (f *form) write(t time.Time) string {
 
 // fromChar implements to_date and to_timestamp with a format string.
 func fromChar(e *Call) Kernel {
-	forms := formsOf(e.Args[1].Value.Texts[0])
+	forms := parseTimeFormat(e.Args[1].Value.Texts[0])
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		at, err := read(forms, a[0].Texts[i])
 		if to.Integers[i] = at; e.DataType.Kind == table.Date {
@@ -242,7 +242,7 @@ func fromChar(e *Call) Kernel {
 
 // read parses s by a format string, and returns microseconds since 1970. A separator in the format matches any
 // separator in s.
-func read(forms []form, s string) (int64, error) {
+func read(forms []formatElement, s string) (int64, error) {
 	whole := s
 	year, month, dayOf, yearDay, hour, minute, sec, micros, offset := 1, 1, 1, 0, 0, 0, 0, 0, 0
 	afternoon, half := false, false

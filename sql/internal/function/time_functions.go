@@ -33,9 +33,9 @@ var timeFunctions = []Function{
 		return nil
 	}},
 	{Name: "date_format", Signatures: "timestamp text → text; timestamptz text → text",
-		Check: constantPattern, New: formats},
+		Check: constantPattern, New: dateFormat},
 	{Name: "age", Signatures: "timestamp timestamp → interval; timestamptz timestamptz → interval", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		to.Intervals[i] = between(a[0].Integers[i], a[1].Integers[i])
+		to.Intervals[i] = age(a[0].Integers[i], a[1].Integers[i])
 		return nil
 	}},
 	{Name: "justify_hours", Signatures: "interval → interval", Kernel: justified(true, false)},
@@ -60,7 +60,7 @@ var timeFunctions = []Function{
 		}
 		l, err := zones{}.find(a[6].Texts[i])
 		if err == nil {
-			to.Integers[i] = shownIn(l, to.Integers[i])
+			to.Integers[i] = localToInstant(l, to.Integers[i])
 		}
 		return err
 	}},
@@ -70,7 +70,7 @@ var timeFunctions = []Function{
 		Check: constantPattern, New: infallible(fromChar)},
 	{Name: "to_char", Signatures: "timestamp text → text; timestamptz text → text; numeric text → text; double text → text; interval text → text",
 		Check: constantPattern, New: toChar},
-	{Name: "timezone", Signatures: "text timestamp → timestamptz; text timestamptz → timestamp", New: infallible(func(e *Call) Kernel { return zoned(e.Args[1].Type().Kind) })},
+	{Name: "timezone", Signatures: "text timestamp → timestamptz; text timestamptz → timestamp", New: infallible(func(e *Call) Kernel { return atTimeZone(e.Args[1].Type().Kind) })},
 	timeField("year"),
 	timeField("month"),
 	timeField("day"),

@@ -27,10 +27,10 @@ func moment(a []*table.Vector, i int, hour, minute int64, seconds float64) (int6
 	return t.UnixMicro() + at, err
 }
 
-// between returns at minus from in years, months, days and time, as age does.
-func between(at, from int64) table.Span {
+// age returns at minus from in years, months, days and time, as age does.
+func age(at, from int64) table.Span {
 	if at < from {
-		s := between(from, at)
+		s := age(from, at)
 		return table.Span{Months: -s.Months, Days: -s.Days, Micros: -s.Micros}
 	}
 	a, f := time.UnixMicro(at).UTC(), time.UnixMicro(from).UTC()
@@ -82,7 +82,7 @@ func (z zones) find(name string) (*time.Location, error) {
 		return l, nil
 	}
 	l, err := time.LoadLocation(name)
-	for _, other := range []string{strings.ToUpper(name), initials(name)} { // utc, europe/berlin
+	for _, other := range []string{strings.ToUpper(name), initcap(name)} { // utc, europe/berlin
 		if err != nil {
 			l, err = time.LoadLocation(other)
 		}
@@ -104,8 +104,8 @@ func (z zones) find(name string) (*time.Location, error) {
 	return l, nil
 }
 
-// zoned implements AT TIME ZONE.
-func zoned(from table.Kind) Kernel {
+// atTimeZone implements AT TIME ZONE.
+func atTimeZone(from table.Kind) Kernel {
 	known := zones{}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		l, err := known.find(a[0].Texts[i])
@@ -116,7 +116,7 @@ func zoned(from table.Kind) Kernel {
 		if from == table.Instant { // to local time
 			to.Integers[i] = at + offsetIn(l, at)
 		} else {
-			to.Integers[i] = shownIn(l, at)
+			to.Integers[i] = localToInstant(l, at)
 		}
 		return nil
 	}
@@ -128,9 +128,9 @@ func offsetIn(l *time.Location, at int64) int64 {
 	return int64(offset) * second
 }
 
-// shownIn converts a local time to an instant. As in PostgreSQL, an ambiguous time is the later instant, and a time
+// localToInstant converts a local time to an instant. As in PostgreSQL, an ambiguous time is the later instant, and a time
 // that the clocks skip uses the offset before the transition.
-func shownIn(l *time.Location, clock int64) int64 {
+func localToInstant(l *time.Location, clock int64) int64 {
 	after := offsetIn(l, clock+day)
 	if offsetIn(l, clock-after) == after {
 		return clock - after

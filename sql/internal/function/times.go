@@ -22,15 +22,15 @@ func FloorDiv(n, by int64) int64 { return n/by + (n%by)>>63 }
 
 var ErrTime = errors.New("a time is out of range")
 
-// computesTimes returns the kernel of arithmetic on dates, times and intervals.
-func computesTimes(e *Call) Kernel {
+// timeArithmetic returns the kernel of arithmetic on dates, times and intervals.
+func timeArithmetic(e *Call) Kernel {
 	left, right, sign := e.Args[0].Type().Kind, e.Args[1].Type().Kind, int64(1)
 	if e.Name == "-" {
 		sign = -1
 	}
 	switch {
 	case left == table.Interval && right == table.Float64:
-		return scales(e.Name == "/")
+		return scaleInterval(e.Name == "/")
 	case left == table.TimeOfDay && right == table.Interval: // months and days are ignored
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			at := a[0].Integers[i] + sign*(a[1].Intervals[i].Micros%day)
@@ -84,8 +84,8 @@ func computesTimes(e *Call) Kernel {
 	}
 }
 
-// scales multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24 hours.
-func scales(divides bool) Kernel {
+// scaleInterval multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24 hours.
+func scaleInterval(divides bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s, by := a[0].Intervals[i], a[1].Floats[i]
 		if divides && by == 0 {
@@ -248,8 +248,8 @@ func partOfSpan(unit string, s table.Span) table.Number {
 	return table.NumberOf(0)
 }
 
-// formats implements Flink's DATE_FORMAT, whose patterns are Java's.
-func formats(e *Call) (Kernel, error) {
+// dateFormat implements Flink's DATE_FORMAT, whose patterns are Java's.
+func dateFormat(e *Call) (Kernel, error) {
 	c := e.Args[1]
 	pattern := c.Value.Texts[0]
 	var layout []string

@@ -1,6 +1,6 @@
 package parse
 
-// call reads a function with its arguments. Those that SQL writes in a way of their own become ordinary ones, as PostgreSQL has them.
+// call parses a function call. As in PostgreSQL, calls with a special syntax become ordinary calls.
 func (p *parser) call() Expr {
 	c := &Call{Place: p.tok.Place, Name: p.tok.value}
 	p.advance()

@@ -1,17 +1,16 @@
-// Package parse reads SQL: text to tree.
+// Package parse parses SQL text into syntax trees, and prints them.
 //
-// The language is PostgreSQL's, with what Flink has for streams: tables with watermarks and connectors, windows as table functions,
-// joins with a table as of a time. A name without quotes folds to lower case. A table may be named by the path of its files:
+// The dialect is PostgreSQL's, with Flink's extensions for streams: tables with watermarks and connectors, windowing
+// table functions and temporal joins. An unquoted name is folded to lower case. A path in single quotes names a table
+// of files:
 //
 //	SELECT page, count(*) FROM 'clicks/*.jsonl' GROUP BY page
 //
-// Words: a statement is what ends in a semicolon; a query gives rows; a place is line and column in the text, from 1.
-//
 // Invariants:
 //
-//  1. No text makes it panic. A text has [MaxSize] bytes at most, and what nests in it [MaxDepth] levels.
-//  2. What it refuses is an [*Error], which says where, which word, and what to write in its place.
-//  3. The text that a tree prints as is parsed to the same tree.
+//  1. No input causes a panic. The text has at most [MaxSize] bytes and [MaxDepth] levels of nesting.
+//  2. Every error is an [*Error], with the position, the offending token and a remedy.
+//  3. Parsing the printed form of a tree gives the same tree.
 //
-// The tree says nothing of what names and types mean: that is the planner's part. Nothing here keeps a state; any goroutine may call it.
+// The binder gives names and types their meaning. This package has no state, so any goroutine may use it.
 package parse

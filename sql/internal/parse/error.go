@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Place is where something stands in a text.
+// Place is a position in SQL text. Lines and columns count from 1.
 type Place struct{ Line, Column int }
 
-// At is the place, for what embeds it.
+// At returns the position, for the nodes that embed it.
 func (p Place) At() Place { return p }
 
-// In is the byte at which the place is in its text.
+// In returns the byte offset of the position in its text.
 func (p Place) In(text string) int {
 	at := Place{1, 1}
 	for i, r := range text {
@@ -25,23 +25,23 @@ func (p Place) In(text string) int {
 	return len(text)
 }
 
-// String is "line 2, column 5".
+// String returns, for example, "line 2, column 5".
 func (p Place) String() string { return fmt.Sprintf("line %d, column %d", p.Line, p.Column) }
 
-// Error is a mistake in a text.
+// Error is an error in SQL text.
 type Error struct {
 	Place
-	Word   string // that is wrong, as it stands in the text; "" at its end
+	Word   string // the offending token as written; empty at the end of the text
 	Reason string
-	Advice string // what to write in its place
+	Advice string // the remedy
 }
 
-// Errorf is an error with a word of the text and the reason.
+// Errorf returns an error whose reason continues a sentence that begins with word, if word is not empty.
 func Errorf(at Place, word, format string, args ...any) *Error {
 	return &Error{Place: at, Word: word, Reason: fmt.Sprintf(format, args...)}
 }
 
-// Instead adds what to write in the place of the word.
+// Instead adds a remedy to the error.
 func (e *Error) Instead(format string, args ...any) *Error {
 	e.Advice = fmt.Sprintf(format, args...)
 	return e
@@ -60,7 +60,7 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// short is a word that fits into a message.
+// short truncates a token for a message.
 func short(word string) string {
 	const most = 40
 	for i := range word {
@@ -71,7 +71,7 @@ func short(word string) string {
 	return word
 }
 
-// Nearest is the name that a word was probably meant to be, or "".
+// Nearest returns the name of which word is probably a misspelling, or "".
 func Nearest(word string, names []string) string {
 	for _, n := range names {
 		if like(lower(word), lower(n)) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The strengths by which operators bind, as in PostgreSQL's docs, "Operator Precedence".
+// The precedence levels of operators, as in PostgreSQL's manual, "Operator Precedence".
 const (
 	bindsOr = 1 + iota
 	bindsAnd
@@ -31,7 +31,7 @@ var binary = map[string]int{
 
 func (p *parser) expr() Expr { return p.above(0) }
 
-// above reads an expression whose operators bind more strongly than least.
+// above parses an expression whose operators have a higher precedence than least.
 func (p *parser) above(least int) Expr {
 	defer p.enter()()
 	x := p.prefix()
@@ -41,13 +41,13 @@ func (p *parser) above(least int) Expr {
 			return x
 		}
 		if p.terms++; p.terms > maxTerms {
-			p.refuse(p.tok, "put data into files, and join them", "comes behind %d operators", maxTerms)
+			p.refuse(p.tok, "put the data into files, and join with them", "exceeds the limit of %d operators", maxTerms)
 		}
 		x = next
 	}
 }
 
-// suffix reads what follows x, if it binds more strongly than least, and else returns nil.
+// suffix parses an operator that follows x, if its precedence is higher than least, and otherwise returns nil.
 func (p *parser) suffix(x Expr, least int) Expr {
 	t := p.tok
 	if t.kind != word && t.kind != sign {
@@ -66,13 +66,13 @@ func (p *parser) suffix(x Expr, least int) Expr {
 			q := &Quantified{Place: t.Place, X: x, Op: op, All: p.tok.value == "all"}
 			p.advance()
 			if q.Of = p.signed(); q.Of == nil {
-				p.unexpected("a query or an array")
+				p.unexpected("a subquery or an array")
 			}
 			return q
 		}
 		r := p.above(b)
 		if n := binary[p.tok.value]; b == bindsComparison && n == b && p.tok.kind == sign {
-			p.refuse(p.tok, "join two comparisons by AND", "compares what is a comparison already")
+			p.refuse(p.tok, "combine two comparisons with AND", "follows another comparison")
 		}
 		return &Binary{t.Place, op, x, r}
 	}
@@ -109,7 +109,7 @@ func (p *parser) suffix(x Expr, least int) Expr {
 		p.expect("zone")
 		return &Call{Place: t.Place, Name: "timezone", Args: []Expr{p.above(bindsZone), x}}
 	case "collate":
-		p.refuse(t, "leave it out: texts are in the order of their bytes", "is not supported")
+		p.refuse(t, "remove it: strings are sorted by their bytes", "is not supported")
 	case "::":
 		if least >= bindsCast {
 			return nil
@@ -284,7 +284,7 @@ func (p *parser) prefix() Expr {
 	return p.column()
 }
 
-// literal reports whether a type with a text behind it follows: DATE '2026-12-23'.
+// literal reports whether a typed literal follows, such as DATE '2026-12-23'.
 func (p *parser) literal() bool {
 	if !slices.Contains([]string{"date", "time", "timestamp", "timestamptz", "timestamp_ltz", "uuid", "json", "jsonb", "bytea", "numeric", "decimal", "bool", "boolean", "smallint", "int", "integer",
 		"bigint", "int2", "int4", "int8", "real", "float4", "float8", "text", "varchar"}, p.tok.value) {
@@ -296,7 +296,7 @@ func (p *parser) literal() bool {
 	if !strings.HasPrefix(p.tok.value, "time") || !(p.ahead.is("with") || p.ahead.is("without") || p.ahead.is("(")) {
 		return false
 	}
-	l := p.lexer // a copy: timestamp(3) with time zone '…'
+	l := p.lexer // a copy, to look ahead through timestamp(3) with time zone '…'
 	for range 8 {
 		t, err := l.next()
 		if err != nil || t.kind == end || t.kind == text {
@@ -372,14 +372,14 @@ func (p *parser) cases() Expr {
 	return c
 }
 
-// units are those of intervals.
+// units are the units of interval literals.
 var units = []string{"year", "month", "week", "day", "hour", "minute", "second", "millisecond"}
 
 func (p *parser) interval() Expr {
 	i := &Interval{Place: p.tok.Place}
 	p.advance()
 	if p.tok.kind != text {
-		p.unexpected("a text, such as INTERVAL '10' SECOND")
+		p.unexpected("a string, as in INTERVAL '10' SECOND")
 	}
 	i.Text = p.tok.value
 	p.advance()

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// kind is what a token is.
+// kind is the class of a token.
 type kind uint8
 
 const (
@@ -14,28 +14,28 @@ const (
 	quoted      // a name in quotes
 	text        // a string; the token's value has no quotes
 	number      // without a sign
-	sign        // an operator or a bracket
+	sign        // an operator or punctuation
 )
 
 type token struct {
 	Place
 	kind  kind
 	value string
-	raw   string // as it stands in the text
+	raw   string // as written
 }
 
 func (t *token) is(v string) bool { return (t.kind == word || t.kind == sign) && t.value == v }
 
-// lexer cuts a text into tokens by PostgreSQL's rules.
+// lexer splits text into tokens by PostgreSQL's rules.
 type lexer struct {
 	text string
 	at   int
 	line int
-	// column is how many characters of the line come before counted.
+	// column is the number of characters on the line before the offset counted.
 	column, counted int
 }
 
-// place is that of a byte, which is not before the one that was asked about last.
+// place returns the position of a byte offset. Offsets must not decrease from one call to the next.
 func (l *lexer) place(at int) Place {
 	if at > l.counted {
 		l.column += utf8.RuneCountInString(l.text[l.counted:at])
@@ -44,7 +44,7 @@ func (l *lexer) place(at int) Place {
 	return Place{l.line, l.column + 1}
 }
 
-// newlines notes the lines that end in text[from:l.at].
+// newlines counts the line breaks in text[from:l.at].
 func (l *lexer) newlines(from int) {
 	for i := from; i < l.at; i++ {
 		if l.text[i] == '\n' {
@@ -54,7 +54,7 @@ func (l *lexer) newlines(from int) {
 	}
 }
 
-// skip passes over blanks and comments.
+// skip skips white space and comments.
 func (l *lexer) skip() *Error {
 	for l.at < len(l.text) {
 		start := l.at
@@ -75,7 +75,7 @@ func (l *lexer) skip() *Error {
 				rest := l.text[l.at:]
 				switch {
 				case rest == "":
-					return Errorf(at, "/*", "begins a comment that is not closed").Instead("close it by */")
+					return Errorf(at, "/*", "begins a comment that is not closed").Instead("close it with */")
 				case strings.HasPrefix(rest, "/*"):
 					open, l.at = open+1, l.at+2
 				case strings.HasPrefix(rest, "*/"):
@@ -116,14 +116,14 @@ func (l *lexer) next() (token, *Error) {
 	case c == '"' || c == '`':
 		t.kind = quoted
 		if t.value, err = l.string(t.Place, c, false); err == nil && t.value == "" {
-			err = Errorf(t.Place, l.text[start:l.at], "is a name without a letter")
+			err = Errorf(t.Place, l.text[start:l.at], "is an empty identifier")
 		}
 	case c == '$' && l.dollar() != "":
 		t.kind = text
 		mark := l.dollar()
 		i := strings.Index(l.text[start+len(mark):], mark)
 		if i < 0 {
-			return t, Errorf(t.Place, mark, "begins a string that is not closed").Instead("close it by %s", mark)
+			return t, Errorf(t.Place, mark, "begins a string that is not closed").Instead("close it with %s", mark)
 		}
 		t.value = l.text[start+len(mark) : start+len(mark)+i]
 		l.at += i + 2*len(mark)
@@ -139,7 +139,7 @@ func (l *lexer) next() (token, *Error) {
 		t.kind = sign
 		if t.value = l.sign(); t.value == "" {
 			_, n := utf8.DecodeRuneInString(l.text[start:])
-			return t, Errorf(t.Place, l.text[start:start+n], "is no part of SQL")
+			return t, Errorf(t.Place, l.text[start:start+n], "is not valid in SQL")
 		}
 	}
 	t.raw = l.text[start:l.at]
@@ -150,7 +150,7 @@ func (l *lexer) next() (token, *Error) {
 func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' || c >= 0x80 }
 func digit(c byte) bool  { return c >= '0' && c <= '9' }
 
-// lower folds the letters that all languages of the world agree on.
+// lower converts ASCII letters to lower case.
 func lower(s string) string {
 	for i := range len(s) {
 		if s[i] >= 'A' && s[i] <= 'Z' {
@@ -166,7 +166,7 @@ func lower(s string) string {
 	return s
 }
 
-// dollar is the mark of a string between dollars, "" where there is none.
+// dollar returns the tag of a dollar-quoted string, or "".
 func (l *lexer) dollar() string {
 	for i := l.at + 1; i < len(l.text); i++ {
 		switch c := l.text[i]; {
@@ -179,7 +179,7 @@ func (l *lexer) dollar() string {
 	return ""
 }
 
-// string reads up to the closing quote. A doubled one is one of the text.
+// string reads up to the closing quote. Two quotes in a row stand for one.
 func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 	var b strings.Builder
 	for i := l.at + 1; i < len(l.text); i++ {
@@ -190,7 +190,7 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 		case c == quote:
 			l.at = i + 1
 			if b.Len() > 0 && !utf8.ValidString(b.String()) {
-				return "", Errorf(at, "", "a string that is not in UTF-8")
+				return "", Errorf(at, "", "the string is not valid UTF-8")
 			}
 			return b.String(), nil
 		case c == '\\' && escapes && i+1 < len(l.text):
@@ -210,10 +210,10 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 	if quote != '\'' {
 		what = "a name"
 	}
-	return "", Errorf(at, string(quote), "begins %s that is not closed", what).Instead("close it by %c", quote)
+	return "", Errorf(at, string(quote), "begins %s that is not closed", what).Instead("close it with %c", quote)
 }
 
-// number reads an unsigned one. Digits may have an underscore between them.
+// number reads an unsigned number, whose digits may be separated by underscores.
 func (l *lexer) number() (string, *Error) {
 	start := l.at
 	digits := func() {
@@ -241,12 +241,12 @@ func (l *lexer) number() (string, *Error) {
 		for l.at < len(l.text) && (letter(l.text[l.at]) || digit(l.text[l.at])) {
 			l.at++
 		}
-		return "", Errorf(at, l.text[from:l.at], "is neither a number nor a name").Instead("put a name that begins with a digit between double quotes")
+		return "", Errorf(at, l.text[from:l.at], "is neither a number nor a name").Instead("a name that begins with a digit needs double quotes")
 	}
 	return lower(strings.ReplaceAll(l.text[start:l.at], "_", "")), nil
 }
 
-// signs are the operators that there are, the longer ones first.
+// signs are the operators, longest first.
 var signs = []string{"||/", "|/", "->>", "!~*", "#>>", "#>", "@>", "<@", "<<", ">>", "<=", ">=", "<>", "!=", "||", "::", "->", "=>", "==", "&&", "~*", "!~",
 	"(", ")", "[", "]", ",", ";", ".", ":", "+", "-", "*", "/", "%", "^", "<", ">", "=", "~", "!", "?", "&", "|", "#", "@"}
 

@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// MaxSize is how many bytes a text may have.
+	// MaxSize is the greatest size of SQL text, in bytes.
 	MaxSize = 1 << 20
-	// MaxDepth is how deep expressions and queries may lie in each other.
+	// MaxDepth is the greatest nesting depth of expressions and queries.
 	MaxDepth = 200
-	// maxTerms is how many operators a text may have.
+	// maxTerms is the greatest number of operators in SQL text.
 	maxTerms = 20_000
 )
 
-// Parse reads statements with a semicolon between them.
+// Parse parses statements that are separated by semicolons.
 func Parse(text string) ([]Statement, error) {
 	p, err := newParser(text)
 	if err != nil {
@@ -24,13 +24,13 @@ func Parse(text string) ([]Statement, error) {
 	return p.statements()
 }
 
-// Paths are those of the files that a text names as tables, each once, as far as it can be read.
+// Paths returns the distinct file paths that text uses as tables, up to its first syntax error.
 func Paths(text string) []string {
 	p, err := newParser(text)
 	if err != nil {
 		return nil
 	}
-	_, _ = p.statements() // Who parses it is told what is wrong.
+	_, _ = p.statements() // Parse reports the errors.
 	slices.Sort(p.paths)
 	return slices.Compact(p.paths)
 }
@@ -63,7 +63,7 @@ func (p *parser) statements() ([]Statement, error) {
 		}
 		all = append(all, p.statement())
 		if p.tok.kind != end && !p.tok.is(";") {
-			p.refuse(p.tok, "end a statement by a semicolon before the next one", "is not expected here")
+			p.refuse(p.tok, "end the previous statement with a semicolon", "is not expected here")
 		}
 	}
 	if p.failed != nil {
@@ -72,7 +72,7 @@ func (p *parser) statements() ([]Statement, error) {
 	return all, nil
 }
 
-// ParseQuery reads one query.
+// ParseQuery parses a single query.
 func ParseQuery(text string) (*Query, error) {
 	all, err := Parse(text)
 	if err != nil {
@@ -83,31 +83,31 @@ func ParseQuery(text string) (*Query, error) {
 			return q, nil
 		}
 	}
-	return nil, Errorf(Place{1, 1}, "", "one query is wanted").Instead("write SELECT …")
+	return nil, Errorf(Place{1, 1}, "", "exactly one query is expected").Instead("write SELECT …")
 }
 
-// parser reads a text from its beginning to its end, or to its first mistake: behind that all functions find the end of the text, and return
-// whatever they have. So none of them has to hand an error on.
+// parser is a recursive-descent parser. After the first error it behaves as if the text had ended, so that its methods
+// need not return errors.
 type parser struct {
 	lexer
-	tok    token // in hand
-	ahead  token // behind it
+	tok    token // the current token
+	ahead  token // the next token
 	depth  int
 	terms  int // operators so far
 	failed *Error
 	tables []string // names that are used as tables
-	paths  []string // of files that stand for tables
+	paths  []string // the files that are used as tables
 }
 
 func newParser(text string) (*parser, error) {
 	if len(text) > MaxSize {
-		return nil, Errorf(Place{1, 1}, "", "the text has %d bytes, more than %d", len(text), MaxSize).Instead("put data into files")
+		return nil, Errorf(Place{1, 1}, "", "the SQL text has %d bytes, and the limit is %d", len(text), MaxSize).Instead("put the data into files")
 	}
 	if !utf8.ValidString(text) {
 		at := strings.IndexRune(text, utf8.RuneError)
 		l := lexer{text: text, line: 1, at: max(at, 0)}
 		l.newlines(0)
-		return nil, Errorf(l.place(l.at), "", "the text is not in UTF-8")
+		return nil, Errorf(l.place(l.at), "", "the SQL text is not valid UTF-8")
 	}
 	p := &parser{lexer: lexer{text: text, line: 1}}
 	p.advance()
@@ -115,7 +115,8 @@ func newParser(text string) (*parser, error) {
 	return p, nil
 }
 
-// here is the place of the token in hand. As a call it is made before those behind it in an expression.
+// here returns the position of the current token. It is a method so that Go evaluates it before the calls that follow
+// it in a composite literal.
 func (p *parser) here() Place { return p.tok.Place }
 
 func (p *parser) advance() {
@@ -131,7 +132,7 @@ func (p *parser) advance() {
 	p.ahead = t
 }
 
-// fail ends the text at its first mistake.
+// fail records the first error, and ends the input.
 func (p *parser) fail(err *Error) {
 	if p.failed == nil {
 		p.failed, p.tok, p.ahead = err, token{}, token{}
@@ -145,16 +146,16 @@ func (p *parser) refuse(t token, advice, format string, args ...any) {
 	p.fail(err)
 }
 
-// unexpected fails at the token in hand, where something else is wanted.
+// unexpected fails at the current token, and says what was expected.
 func (p *parser) unexpected(want string) {
 	t := p.tok
 	switch {
 	case t.kind == end:
-		p.refuse(t, "write "+want, "the text ends too early")
+		p.refuse(t, "write "+want, "the SQL text ends unexpectedly")
 	case t.is("=="):
-		p.refuse(t, "write =", "is no operator")
+		p.refuse(t, "write =", "is not an operator")
 	case t.is("&&"):
-		p.refuse(t, "write AND", "is no operator")
+		p.refuse(t, "write AND", "is not an operator")
 	case t.kind == word:
 		for w := range strings.FieldsSeq(want) {
 			if w = strings.Trim(w, ",.()"); len(w) > 2 && w == strings.ToUpper(w) && like(t.value, lower(w)) {
@@ -165,7 +166,7 @@ func (p *parser) unexpected(want string) {
 	p.refuse(t, "write "+want, "is not expected here")
 }
 
-// like reports whether a word was probably meant to be another one: one letter is wrong, missing, too much, or two are exchanged.
+// like reports whether two words differ by one substituted, missing or extra letter, or by two transposed letters.
 func like(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
@@ -183,7 +184,7 @@ func like(a, b string) bool {
 	return a[i+1:] == b[i+1:] || i+1 < len(a) && a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
 }
 
-// take takes the token in hand if it is this one.
+// take consumes the current token if it is v.
 func (p *parser) take(v string) bool {
 	if !p.tok.is(v) {
 		return false
@@ -192,7 +193,7 @@ func (p *parser) take(v string) bool {
 	return true
 }
 
-// takeAll takes some words if all of them follow; two at most.
+// takeAll consumes two words if both follow.
 func (p *parser) takeAll(first, second string) bool {
 	if !p.tok.is(first) || !p.ahead.is(second) {
 		return false
@@ -208,16 +209,16 @@ func (p *parser) expect(v string) {
 	}
 }
 
-// enter goes one level deeper, until the function that it returns is called.
+// enter increases the nesting depth until the returned function is called.
 func (p *parser) enter() func() {
 	p.depth++
 	if p.depth > MaxDepth {
-		p.refuse(p.tok, "name the inner parts by WITH", "lies more than %d levels deep", MaxDepth)
+		p.refuse(p.tok, "move the inner parts into CTEs (WITH)", "is nested more than %d levels deep", MaxDepth)
 	}
 	return func() { p.depth-- }
 }
 
-// reserved are the words that name nothing unless they are in quotes.
+// reserved are the keywords that are names only in quotes.
 var reserved = map[string]bool{}
 
 func init() {
@@ -230,10 +231,10 @@ func init() {
 	}
 }
 
-// isName reports whether a token names something.
+// isName reports whether a token is an identifier.
 func (t *token) isName() bool { return t.kind == quoted || t.kind == word && !reserved[t.value] }
 
-// name takes a name of what.
+// name consumes an identifier. what describes it for an error.
 func (p *parser) name(what string) string {
 	t := p.tok
 	switch {
@@ -243,13 +244,13 @@ func (p *parser) name(what string) string {
 	case t.kind == word:
 		p.refuse(t, `put it between double quotes if it is a name: "`+t.value+`"`, "is a keyword, and %s is expected", what)
 	case t.kind == text:
-		p.refuse(t, "write it between double quotes, or without any", "is a string, and %s is expected", what)
+		p.refuse(t, "use double quotes or no quotes", "is a string, and %s is expected", what)
 	}
 	p.unexpected(what)
 	return ""
 }
 
-// label is a name behind AS, where keywords may be names too.
+// label consumes a name after AS, where keywords are allowed too.
 func (p *parser) label(what string) string {
 	if p.tok.kind == word {
 		v := p.tok.value
@@ -259,16 +260,16 @@ func (p *parser) label(what string) string {
 	return p.name(what)
 }
 
-// path is a name with those of what it is in before it.
+// path consumes a qualified name.
 func (p *parser) path(what string) []string {
 	parts := []string{p.name(what)}
 	for p.take(".") {
-		parts = append(parts, p.label("a name behind the point"))
+		parts = append(parts, p.label("a name after the dot"))
 	}
 	return parts
 }
 
-// names are some between brackets.
+// names consumes a list of names in parentheses.
 func (p *parser) names(what string) []string {
 	p.expect("(")
 	all := []string{p.name(what)}
@@ -279,14 +280,14 @@ func (p *parser) names(what string) []string {
 	return all
 }
 
-// list reads parts with a comma between them.
+// list parses a comma-separated list.
 func list[T any](p *parser, part func() T) []T {
 	all := []T{part()}
 	for p.tok.is(",") {
 		comma := p.tok
 		p.advance()
 		if p.tok.is("from") || p.tok.is(")") || p.tok.kind == end {
-			p.refuse(comma, "leave it out", "is followed by nothing")
+			p.refuse(comma, "remove it", "is not followed by an item")
 		}
 		all = append(all, part())
 	}

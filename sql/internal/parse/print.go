@@ -2,7 +2,7 @@ package parse
 
 import "strings"
 
-// Print writes a tree as text that is parsed to the same tree.
+// Print returns SQL text that parses to the same tree.
 func Print(n interface{ print(*printer) }) string {
 	p := &printer{}
 	n.print(p)
@@ -11,7 +11,7 @@ func Print(n interface{ print(*printer) }) string {
 
 type printer struct{ strings.Builder }
 
-// say writes texts as they are, and prints the rest.
+// say writes strings as they are, and prints nodes.
 func (p *printer) say(parts ...any) {
 	for _, x := range parts {
 		switch x := x.(type) {
@@ -23,7 +23,7 @@ func (p *printer) say(parts ...any) {
 	}
 }
 
-// inner prints an expression that is part of another one, between brackets where it needs them.
+// inner prints a subexpression, in parentheses if it needs them.
 func (p *printer) inner(x Expr) {
 	switch x.(type) {
 	case *Name, *Star, *Number, *String, *Bool, *Null, *Call, *Cast, *Case, *Subquery, *Exists, *Row, *Array:
@@ -33,7 +33,7 @@ func (p *printer) inner(x Expr) {
 	}
 }
 
-// quote writes a name so that it is read as it is.
+// quote returns a name in double quotes, if it needs them.
 func quote(name string) string {
 	plain := name != "" && !digit(name[0]) && !reserved[name] && lower(name) == name
 	for i := range len(name) {
@@ -63,7 +63,7 @@ func namesOf(names []string) string {
 	return "(" + strings.Join(all, ", ") + ")"
 }
 
-// each prints some with a comma between them.
+// each prints a comma-separated list.
 func each[T any](p *printer, all []T, f func(T)) {
 	for i, x := range all {
 		if i > 0 {
@@ -108,7 +108,7 @@ func (n *Unary) print(p *printer) {
 }
 
 func (n *Binary) print(p *printer) {
-	// The first of a long row of operators comes first.
+	// A chain of operators is printed from left to right, without recursion.
 	chain := []*Binary{n}
 	for {
 		l, ok := chain[len(chain)-1].Left.(*Binary)

@@ -11,7 +11,7 @@ func (p *parser) query() *Query {
 	q := &Query{Place: p.tok.Place}
 	if p.take("with") {
 		if p.tok.is("recursive") && p.ahead.isName() {
-			p.refuse(p.tok, "write what it refers to as a table of its own", "is not supported")
+			p.refuse(p.tok, "compute the recursive part outside SQL, and read it as a table", "is not supported")
 		}
 		q.With = list(p, func() With {
 			w := With{Place: p.here(), Name: p.name("a name")}
@@ -79,7 +79,7 @@ func (p *parser) orders() []Order {
 	})
 }
 
-// combined reads queries with UNION, EXCEPT and INTERSECT, which binds stronger, between them.
+// combined parses queries joined by UNION, EXCEPT and INTERSECT, which has the higher precedence.
 func (p *parser) combined(least int) Body {
 	left := p.body()
 	for terms := 0; ; terms++ {
@@ -94,7 +94,7 @@ func (p *parser) combined(least int) Body {
 			return left
 		}
 		if terms > MaxDepth {
-			p.refuse(p.tok, "read the tables as one, by a pattern of their names", "joins more than %d queries", MaxDepth)
+			p.refuse(p.tok, "read the files as one table, with a pattern in the path", "combines more than %d queries", MaxDepth)
 		}
 		c := &Combined{Place: p.tok.Place, Kind: p.tok.value, Left: left}
 		p.advance()
@@ -134,7 +134,7 @@ func (p *parser) selected() *Select {
 	s := &Select{Place: p.tok.Place}
 	p.advance()
 	if p.tok.is("top") && p.ahead.kind == number {
-		p.refuse(p.tok, "write LIMIT at the query's end", "is not PostgreSQL's")
+		p.refuse(p.tok, "write LIMIT at the end of the query", "is not PostgreSQL syntax")
 	}
 	if !p.take("all") {
 		s.Distinct = p.take("distinct")
@@ -162,7 +162,7 @@ func (p *parser) selected() *Select {
 			}
 			i.Name = p.name("a name")
 		} else if p.tok.kind == text {
-			p.refuse(p.tok, "write AS and a name between double quotes, or without any", "is a string, and the name of the column is expected")
+			p.refuse(p.tok, "write AS and a name, in double quotes or without quotes", "is a string, and the name of the column is expected")
 		}
 		return i
 	})
@@ -187,7 +187,7 @@ func (p *parser) selected() *Select {
 		})
 	}
 	if p.tok.is("where") {
-		p.refuse(p.tok, "write it before GROUP BY, or HAVING in its place", "is not expected here")
+		p.refuse(p.tok, "move it before GROUP BY, or use HAVING", "is not expected here")
 	}
 	return s
 }
@@ -229,7 +229,7 @@ func (p *parser) group() Group {
 	return g
 }
 
-// from reads a table with what is joined to it.
+// from parses a table and its joins.
 func (p *parser) from() From {
 	left := p.relation()
 	for joins := 0; ; joins++ {
@@ -251,7 +251,7 @@ func (p *parser) from() From {
 			}
 		}
 		if joins > MaxDepth {
-			p.refuse(p.tok, "join fewer tables", "is the join of more than %d tables", MaxDepth)
+			p.refuse(p.tok, "join fewer tables", "joins more than %d tables", MaxDepth)
 		}
 		p.expect("join")
 		j.Right = p.relation()
@@ -268,7 +268,7 @@ func (p *parser) from() From {
 	}
 }
 
-// relation reads one table, whatever it is made of.
+// relation parses one table reference.
 func (p *parser) relation() From {
 	defer p.enter()()
 	at := p.tok.Place
@@ -306,7 +306,7 @@ func (p *parser) relation() From {
 		f.Alias = p.alias()
 		return f
 	}
-	t := &Table{Place: at, Name: p.tableName("the name of a table, or the path of its files between single quotes")}
+	t := &Table{Place: at, Name: p.tableName("the name of a table, or a file path in single quotes")}
 	if p.takeAll("for", "system_time") {
 		p.expect("as")
 		p.expect("of")
@@ -316,14 +316,14 @@ func (p *parser) relation() From {
 	return t
 }
 
-// begins reports whether a query begins behind the bracket in hand.
+// begins reports whether a query follows the current parenthesis.
 func (p *parser) begins() bool {
 	return p.ahead.is("select") || p.ahead.is("with") || p.ahead.is("values") || p.ahead.is("(") && p.queryWithin()
 }
 
-// queryWithin reports whether two brackets open a query, and not a join or a sum whose first part is one.
+// queryWithin reports whether two parentheses open a query, and not a join or an expression that starts with one.
 func (p *parser) queryWithin() bool {
-	l := p.lexer // a copy: it goes ahead without this one
+	l := p.lexer // a copy, to look ahead
 	t, err := l.next()
 	open := 1
 	for ; err == nil && t.is("(") && open <= MaxDepth; t, err = l.next() {
@@ -349,7 +349,7 @@ func (p *parser) alias() (a Alias) {
 	if p.take("as") {
 		a.Name = p.name("a name for the table")
 	} else if p.tok.isName() {
-		// A name behind an alias is none: the alias was meant to be a keyword.
+		// A name cannot follow an alias, so the alias is probably a misspelt keyword.
 		for _, w := range []string{"where", "group", "order", "limit", "join", "having", "union"} {
 			if p.tok.kind == word && like(p.tok.value, w) && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text) {
 				p.unexpected(strings.ToUpper(w))

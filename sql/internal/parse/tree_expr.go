@@ -7,7 +7,7 @@ type Expr interface {
 }
 
 type (
-	// Name is a column, perhaps with its table before it: a.b.
+	// Name is a column reference, which may be qualified: a.b.
 	Name struct {
 		Place
 		Parts []string
@@ -17,12 +17,12 @@ type (
 		Place
 		Table []string
 	}
-	// Number is as it is written, without a sign.
+	// Number is a numeric literal as written, without a sign.
 	Number struct {
 		Place
 		Text string
 	}
-	// String is a text, whose type depends on what it is used for.
+	// String is a string literal, whose type depends on its context.
 	String struct {
 		Place
 		Text string
@@ -34,7 +34,7 @@ type (
 	}
 	// Null is NULL.
 	Null struct{ Place }
-	// Interval is INTERVAL '10' SECOND. Unit is "" where the text has units.
+	// Interval is INTERVAL '10' SECOND. Unit is empty if the string has the units.
 	Interval struct {
 		Place
 		Text string
@@ -72,7 +72,7 @@ type (
 		X     Expr
 		Not   bool
 		List  []Expr
-		Query *Query // where the list is one
+		Query *Query // set instead of the list for a subquery
 	}
 	// Like is x [NOT] LIKE, ILIKE or SIMILAR TO pattern.
 	Like struct {
@@ -86,7 +86,7 @@ type (
 	// Case is CASE … END.
 	Case struct {
 		Place
-		Of   Expr // nil where each WHEN has a condition
+		Of   Expr // nil if each WHEN has a condition
 		When []When
 		Else Expr
 	}
@@ -96,7 +96,7 @@ type (
 		X    Expr
 		Type *Type
 	}
-	// Call is a function with its arguments.
+	// Call is a function call.
 	Call struct {
 		Place
 		Name     string
@@ -108,7 +108,7 @@ type (
 		Filter   Expr
 		Over     *Window
 	}
-	// Subquery is a query whose one value, or whose rows, are meant.
+	// Subquery is a query in an expression.
 	Subquery struct {
 		Place
 		Query *Query
@@ -137,7 +137,7 @@ type (
 		Place
 		Parts []Expr
 	}
-	// Index is x[i], or x[from:to], of which one may be missing.
+	// Index is x[i] or x[from:to], in which either bound may be missing.
 	Index struct {
 		Place
 		X, I     Expr
@@ -155,11 +155,11 @@ type Window struct {
 	Name        string
 	PartitionBy []Expr
 	OrderBy     []Order
-	Frame       string // "rows", "range", "groups", "" where there is none
+	Frame       string // "rows", "range", "groups", or "" for the default frame
 	From, To    Bound
 }
 
-// Bound is an end of a window's frame.
+// Bound is the start or the end of a window frame.
 type Bound struct {
 	Kind string // "unbounded preceding", "preceding", "current row", "following", "unbounded following"
 	By   Expr

@@ -2,7 +2,7 @@ package parse
 
 import "strconv"
 
-// typ reads a type. What it means is the planner's part.
+// typ parses a type name, which the binder resolves.
 func (p *parser) typ() *Type {
 	defer p.enter()()
 	t := &Type{Place: p.tok.Place, Name: p.tok.value}
@@ -30,7 +30,7 @@ func (p *parser) typ() *Type {
 		for {
 			n, err := strconv.Atoi(p.tok.value)
 			if p.tok.kind != number || err != nil {
-				p.unexpected("a whole number")
+				p.unexpected("an integer")
 			}
 			t.Args = append(t.Args, n)
 			p.advance()
@@ -75,13 +75,13 @@ func (p *parser) fields(t *Type) {
 		if t.Name == "row" {
 			written := p.tok
 			if f.Name = p.label("the name of a field"); written.kind == word {
-				f.Name = written.raw // as it is in objects
+				f.Name = written.raw // JSON keys are case-sensitive
 			}
 		}
 		f.Type = p.typ()
 		return f
 	})
-	if p.tok.is(">>") { // that of a type within this one, and this one's
+	if p.tok.is(">>") { // it closes a nested type and this one
 		p.tok.value, p.tok.raw = ">", ">"
 		p.tok.Column++
 		return

@@ -1,6 +1,6 @@
 package parse
 
-// Some reports whether f is true for an expression, or for a part of it. Queries within it are parts that are not looked into.
+// Some reports whether f is true for an expression or any subexpression. It does not descend into subqueries.
 func Some(e Expr, f func(Expr) bool) bool {
 	if e == nil {
 		return false
@@ -63,7 +63,7 @@ func Some(e Expr, f func(Expr) bool) bool {
 	return false
 }
 
-// HasQuery reports whether there is a query within an expression.
+// HasQuery reports whether an expression contains a subquery.
 func HasQuery(e Expr) bool {
 	return Some(e, func(e Expr) bool {
 		switch e := e.(type) {

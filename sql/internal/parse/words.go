@@ -2,10 +2,10 @@ package parse
 
 import "slices"
 
-// Reserved reports whether a word in lower case names nothing unless it is in quotes.
+// Reserved reports whether a lower-case word is a name only in quotes.
 func Reserved(word string) bool { return reserved[word] }
 
-// Keywords are the words that statements are made of, in order.
+// Keywords returns the sorted keywords of the dialect.
 func Keywords() []string {
 	all := []string{"asc", "by", "cube", "describe", "drop", "execute", "begin", "statement", "set", "reset",
 		"exists", "explain", "filter", "first", "grouping", "if", "ilike", "insert", "last", "nulls", "ordinality", "over", "range", "rollup",

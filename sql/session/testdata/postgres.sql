@@ -12,7 +12,7 @@ select avg(n), sum(n), avg(d), sum(d) from (values (1, 1.10), (2, 2.2)) v (n, d)
 
 select 2147483647 + 1
 ----
-line 1, column 19: a result is out of range for integer: cast to a wider type before
+line 1, column 19: a result is out of range for integer: cast an operand to a wider type
 
 select 2147483647::bigint + 1, 9223372036854775807 + 1.0, -9223372036854775808
 ----
@@ -68,31 +68,31 @@ line 1, column 8: "x" is not a valid integer
 
 select a from 'people.csv'
 ----
-line 1, column 8: "a" is no column; there are id, name, age, score, born, member, city; a text stands between single quotes
+line 1, column 8: "a" is not a known column; the columns are id, name, age, score, born, member, city, and a string needs single quotes
 
 select nam from 'people.csv'
 ----
-line 1, column 8: "nam" is no column; did you mean name?
+line 1, column 8: "nam" is not a known column; did you mean name?
 
 select city, age from 'people.csv' group by city
 ----
-line 1, column 14: "age" is neither grouped by nor in an aggregate: a group may have several of it; add it to GROUP BY, or write min(age)
+line 1, column 14: "age" must appear in GROUP BY or be used in an aggregate function; add it to GROUP BY, or write min(age)
 
 select * from 'people.csv' where count(*) > 1
 ----
-line 1, column 34: "count" is an aggregate, which WHERE cannot have; compute it in a query behind FROM, or write the condition behind HAVING
+line 1, column 34: "count" is an aggregate function, which is not allowed in WHERE; compute it in a subquery in FROM, or move the condition to HAVING
 
 select lenght(name) from 'people.csv'
 ----
-line 1, column 8: "lenght" is no function that is supported; did you mean length?
+line 1, column 8: "lenght" is not a known function; did you mean length?
 
 select * from people
 ----
-line 1, column 15: "people" is no table that is known; write the path of files between single quotes: 'folder/*.parquet'
+line 1, column 15: "people" is not a known table; to read files, put their path in single quotes: 'folder/*.parquet'
 
 select age + name from 'people.csv'
 ----
-line 1, column 12: "+" stands between a bigint and a text, for which it means nothing; cast what is no number to one
+line 1, column 12: "+" is not defined for the types bigint and text; cast the operands to numbers
 
 select n, row_number() over (order by n desc), rank() over (order by s), dense_rank() over (partition by s order by n) + 1 from (values (1, 'a'), (2, 'a'), (3, null), (4, 'b')) v (n, s) order by n
 ----
@@ -139,7 +139,7 @@ line 1, column 1: "t" is not a known table with a connector; define it first: CR
 
 create table t (a int, b text) with (connector = 'file', path = 'people.csv', format = 'csv'); select a from t
 ----
-line 1, column 110: "t" cannot be read: in its own text, line 1, column 17: "a" is no column; there are id, name, age, score, born, member, city; a text stands between single quotes
+line 1, column 110: "t" cannot be read: in its definition, line 1, column 17: "a" is not a known column; the columns are id, name, age, score, born, member, city, and a string needs single quotes
 
 select extract(milliseconds from interval '1.5 second'), extract(quarter from interval '5 months')
 ----
@@ -165,7 +165,7 @@ select n from (values (1), (2), (3)) v (n) order by n limit 9223372036854775807 
 
 select distinct j from (values ('{"a":1}'::jsonb)) v (j)
 ----
-line 1, column 1: "j" is JSON, of which nobody can tell whether two are alike; cast it to text
+line 1, column 1: "j" is JSON, which has no equality; cast it to text
 
 select count(*) from 'people.csv' a, 'people.csv' b where a.id = b.id and a.id = (select max(id) from 'people.csv')
 ----
@@ -308,7 +308,7 @@ NULL|5|false|NULL|{1,3}
 
 select (select n from (values (1), (2)) v (n))
 ----
-line 1, column 8: "(" begins a query that stands for one value, and has several rows; select an aggregate such as max(column), or write LIMIT 1
+line 1, column 8: "(" begins a scalar subquery that returned more than one row; select an aggregate such as max(column), or add LIMIT 1
 
 select n, (select count(*) from (values (1), (2), (2)) w (m) where m = n) c, (select count(*) + 1 from (values (1), (2), (2)) w (m) where m > n) d from (values (1), (2), (3)) v (n) order by n
 ----
@@ -349,23 +349,23 @@ select log(100), log(2.0, 64.0), cbrt(27), degrees(pi()), gcd(12, 18), lcm(4, 6)
 
 select sum(n) over (order by n rows between current row and unbounded preceding) from (values (1)) v (n)
 ----
-line 1, column 20: "unbounded preceding" is the wrong end of a frame; write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING
+line 1, column 20: "unbounded preceding" is not allowed at this end of a frame; write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING
 
 select count(*) over (partition by 1) from (values (1)) v (n) where count(*) over () > 0
 ----
-line 1, column 69: "count" with OVER looks at the rows of a result, and stands only behind SELECT and ORDER BY; select it in a query behind FROM, and write the condition around it
+line 1, column 69: "count" is a window function, which is allowed only in the SELECT list and ORDER BY; select it in a subquery in FROM, and filter the result
 
 select foo(1)
 ----
-line 1, column 8: "foo" is no function that is supported; docs/reference/sql.md lists those that there are
+line 1, column 8: "foo" is not a known function; docs/reference/sql.md lists the functions
 
 select n from (values (1)) v (n) where (select 1, 2) = 1
 ----
-line 1, column 40: "(" begins a query that stands for a value, and has 2 columns; select one
+line 1, column 40: "(" begins a scalar subquery that has 2 columns; select one
 
 select unnest(1)
 ----
-line 1, column 8: "unnest" takes arrays, and this is a integer
+line 1, column 8: "unnest" needs arrays, not the type integer
 
 select array[1, 'x']
 ----
@@ -382,7 +382,7 @@ select n, (select m from (values (1, 10), (2, 20), (2, 21)) b (k, m) where k = n
 
 select n, (select m from (values (1, 10), (2, 20), (2, 21)) b (k, m) where k = n) from (values (1), (2)) a (n)
 ----
-line 1, column 11: "(" begins a query that stands for one value, and has several rows; select an aggregate such as max(column), or write LIMIT 1
+line 1, column 11: "(" begins a scalar subquery that returned more than one row; select an aggregate such as max(column), or add LIMIT 1
 
 select timestamp '2026-03-08 02:30' at time zone 'America/New_York', timestamp '2026-11-01 01:30' at time zone 'america/new_york', timestamp '2026-11-01 00:59' at time zone 'America/New_York', timestamp '2026-03-29 02:30' at time zone 'Europe/Berlin', timestamp '2026-10-25 02:30' at time zone 'Europe/Berlin', timestamp '2026-07-01 12:00' at time zone 'utc'
 ----
@@ -402,15 +402,15 @@ select a, count(*) from (values (array[1.0]), (array[1.00])) v (a) group by a
 
 select count(*), (select 1) as n from (values (1)) v (m) group by n
 ----
-line 1, column 67: "n" is the result of a query behind SELECT, by which nothing can be grouped; select it in a query behind FROM
+line 1, column 67: "n" is a subquery in the SELECT list, which GROUP BY cannot refer to; select it in a subquery in FROM
 
 select generate_series(1, row_number() over ())
 ----
-line 1, column 8: "generate_series" depends on a function with OVER, or on one that gives rows, whose results come later; select them in a query behind FROM
+line 1, column 8: "generate_series" depends on a window function or a set-returning function, which is evaluated later; select that function in a subquery in FROM
 
 select (select sum(n) from (values (1)) w (m)) from (values (1), (2)) v (n)
 ----
-line 1, column 16: "sum" has only what is of the query around this one; write the aggregate there, or name a column of this query
+line 1, column 16: "sum" refers only to columns of the outer query; move the aggregate to the outer query, or refer to a column of this one
 
 select to_char(interval '-23:22:57.124562', 'HH12 MI SS MS US AM'), to_char(interval '1 year 1 month 1 day 13 hours', 'YYYY YY MM DD HH12 HH24 pm')
 ----

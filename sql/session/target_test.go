@@ -136,7 +136,7 @@ func TestRefusedStreams(t *testing.T) {
 		"SELECT count(*) FROM orders LIMIT 1":                                                               "may be retracted by GroupAggregate aggregates=[count(*)]",
 		"CREATE TABLE t (a int) WITH (connector = 'nothing')":                                               "is not a known connector; the connectors are file, rows of orders",
 		"CREATE TABLE t (a int) WITH (connector = 'rows of orders', much = 'x'); SELECT * FROM t":           "is not an option of this table",
-		"CREATE TABLE t (a int, WATERMARK FOR a AS a) WITH (connector = 'rows of orders'); SELECT * FROM t": "is a integer, and event time is a timestamp",
+		"CREATE TABLE t (a int, WATERMARK FOR a AS a) WITH (connector = 'rows of orders'); SELECT * FROM t": "has the type integer, but event time must be a timestamp",
 	} {
 		s := Session{Options: Options{Drivers: []connector.Driver{d}}}
 		s.testing.live = true

@@ -50,8 +50,8 @@ func TestTemporal(t *testing.T) {
 	}
 	s.testing.live = true
 	for query, want := range map[string]string{
-		"orders o JOIN rates FOR SYSTEM_TIME AS OF o.at AS r ON o.id = r.rate":                                      "says nothing of currency",
-		"rates r JOIN orders FOR SYSTEM_TIME AS OF r.since AS o ON o.currency = r.currency":                         "have no versions",
+		"orders o JOIN rates FOR SYSTEM_TIME AS OF o.at AS r ON o.id = r.rate":                                      "has none on currency",
+		"rates r JOIN orders FOR SYSTEM_TIME AS OF r.since AS o ON o.currency = r.currency":                         "is not versioned",
 		"orders o FULL JOIN rates FOR SYSTEM_TIME AS OF o.at AS r ON o.currency = r.currency":                       "write JOIN or LEFT JOIN",
 		"(SELECT currency, max(at) AS at FROM orders GROUP BY 1) o" + asOf:                                          "its rows have none or are taken back",
 		"(SELECT count(*) AS n FROM orders) o JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() AS r ON o.n = r.currency": "other partners",

@@ -105,8 +105,8 @@ func TestBounds(t *testing.T) {
 		"levels deep  ":  "select " + strings.Repeat("(select ", 100_000),
 		"levels deep   ": strings.Repeat("(", 100_000) + "select 1",
 		"operators":      "select 1" + strings.Repeat("+1", 100_000),
-		"more than":      "select '" + strings.Repeat("x", MaxSize) + "'",
-		"not in UTF-8":   "select '\xff'",
+		"the limit is":      "select '" + strings.Repeat("x", MaxSize) + "'",
+		"not valid UTF-8":   "select '\xff'",
 		"too many":       "select 1::int" + strings.Repeat("[]", 1000),
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), strings.TrimSpace(want)) {

@@ -277,7 +277,7 @@ func (d *Drop) print(p *printer) {
 	p.say("drop ", map[bool]string{true: "view ", false: "table "}[d.View], iff(d.IfExists, "if exists "), dotted(d.Name))
 }
 
-// iff is a word that stands there only if something is so.
+// iff returns word if a condition holds, and otherwise nothing.
 func iff(is bool, word string) string {
 	if is {
 		return word

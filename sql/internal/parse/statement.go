@@ -29,7 +29,7 @@ func (p *parser) statement() Statement {
 			t.Path = p.tok.value
 			p.advance()
 		} else {
-			t.Name = p.path("the name of a table, or the path of its files between single quotes")
+			t.Name = p.path("the name of a table, or a file path in single quotes")
 		}
 		return &Describe{at, t}
 	case p.take("update"):
@@ -99,7 +99,7 @@ func (p *parser) create() Statement {
 		return v
 	}
 	if p.tok.is("materialized") { //nolint:misspell // SQL's word
-		p.refuse(p.tok, "write CREATE VIEW, and INSERT INTO a table to keep its rows", "is not supported")
+		p.refuse(p.tok, "use CREATE VIEW, and INSERT INTO a table to store its rows", "is not supported")
 	}
 	if replace || !p.tok.is("table") {
 		p.unexpected("TABLE or VIEW")
@@ -111,14 +111,14 @@ func (p *parser) create() Statement {
 		p.expect(")")
 	}
 	if p.tok.is("partitioned") {
-		p.refuse(p.tok, "name the partitions by an option of the connector", "is not supported")
+		p.refuse(p.tok, "set the partitioning with an option of the connector", "is not supported")
 	}
 	if p.take("as") {
 		t.Query = p.query()
 		return t
 	}
 	if len(t.Columns) > 0 && (p.tok.kind == end || p.tok.is(";")) {
-		return t // its rows are kept by who has it
+		return t // a table in memory
 	}
 	if !p.tok.is("with") {
 		p.unexpected("WITH (connector = '…')")
@@ -134,7 +134,7 @@ func (p *parser) create() Statement {
 		}
 		p.expect("=")
 		if o.Value = p.tok.value; p.tok.kind != text && p.tok.kind != number && !p.tok.is("true") && !p.tok.is("false") {
-			p.unexpected("a text between single quotes")
+			p.unexpected("a string in single quotes")
 		}
 		p.advance()
 		return o
@@ -151,7 +151,7 @@ func (p *parser) ifNotExists() bool {
 	return true
 }
 
-// part reads a column of a table, or what is said of several.
+// part parses a column definition or a table constraint.
 func (p *parser) part(t *CreateTable) {
 	at := p.tok.Place
 	if p.take("constraint") {
@@ -163,7 +163,7 @@ func (p *parser) part(t *CreateTable) {
 	switch {
 	case p.takeAll("watermark", "for"):
 		if t.Watermark != nil {
-			p.refuse(p.tok, "leave this one out", "has a watermark, and so has another column")
+			p.refuse(p.tok, "remove one of them", "defines a second watermark")
 		}
 		t.Watermark = &Watermark{Place: at, Column: p.name("the name of a column")}
 		p.expect("as")
@@ -173,7 +173,7 @@ func (p *parser) part(t *CreateTable) {
 		p.key(t, at, p.names("the name of a column"))
 		return
 	case p.tok.is("unique") || p.tok.is("check") || p.tok.is("foreign"):
-		p.refuse(p.tok, "leave it out", "is not supported: nobody would see to it")
+		p.refuse(p.tok, "remove it", "is not supported, because it would not be enforced")
 	}
 	written := p.tok
 	c := ColumnDefinition{Place: at, Name: p.name("the name of a column")}
@@ -187,7 +187,7 @@ func (p *parser) part(t *CreateTable) {
 		if p.take("metadata") {
 			if c.From = c.Name; p.take("from") {
 				if p.tok.kind != text {
-					p.unexpected("a text between single quotes")
+					p.unexpected("a string in single quotes")
 				}
 				c.From = p.tok.value
 				p.advance()
@@ -206,7 +206,7 @@ func (p *parser) part(t *CreateTable) {
 			p.advance()
 			p.advance()
 		case p.tok.is("default") || p.tok.is("references") || p.tok.is("unique") || p.tok.is("check"):
-			p.refuse(p.tok, "leave it out", "is not supported")
+			p.refuse(p.tok, "remove it", "is not supported")
 		default:
 			t.Columns = append(t.Columns, c)
 			return
@@ -220,7 +220,7 @@ func (p *parser) key(t *CreateTable, at Place, columns []string) {
 		p.advance()
 	}
 	if t.Key != nil {
-		p.fail(Errorf(at, "", "the table has two primary keys").Instead("leave out one"))
+		p.fail(Errorf(at, "", "the table has two primary keys").Instead("remove one of them"))
 	}
 	t.Key = columns
 }

@@ -6,17 +6,17 @@ type Statement interface {
 	print(*printer)
 }
 
-// Query gives rows.
+// Query is a query with its CTEs, ORDER BY, LIMIT and OFFSET.
 type Query struct {
 	Place
 	With    []With
 	Body    Body
 	OrderBy []Order
-	Limit   Expr // nil: all
+	Limit   Expr // nil if absent
 	Offset  Expr
 }
 
-// With names a query for the one behind it.
+// With is a common table expression (CTE).
 type With struct {
 	Place
 	Name    string
@@ -24,7 +24,7 @@ type With struct {
 	Query   *Query
 }
 
-// Body is one of [*Select], [*Combined], [*Values] and [*Query], which stands between brackets.
+// Body is one of [*Select], [*Combined], [*Values] and [*Query], the last of which is in parentheses.
 type Body interface {
 	At() Place
 	print(*printer)
@@ -36,7 +36,7 @@ type Select struct {
 	Distinct bool
 	On       []Expr // DISTINCT ON
 	Items    []Item
-	From     []From // several are joined with each other
+	From     []From // several form a cross join
 	Where    Expr
 	GroupBy  []Group
 	Having   Expr
@@ -49,7 +49,7 @@ type NamedWindow struct {
 	*Window
 }
 
-// Item is an expression of a SELECT. Its name is "" where there is none.
+// Item is an item of a SELECT list. Its name is empty if it has no alias.
 type Item struct {
 	Expr
 	Name string
@@ -76,11 +76,11 @@ type Values struct {
 	Rows [][]Expr
 }
 
-// Order is a part of an ORDER BY.
+// Order is an item of ORDER BY.
 type Order struct {
 	Expr
 	Descending bool
-	Nulls      string // "first", "last", or "" as the direction has it
+	Nulls      string // "first", "last", or "" for the direction's default
 }
 
 // From is one of [*Table], [*Derived], [*Function] and [*Join].
@@ -95,20 +95,20 @@ type Alias struct {
 	Columns []string
 }
 
-// Table is one that has a name, or the path of its files.
+// Table refers to a table by its name or by the path of its files.
 type Table struct {
 	Place
 	Name []string
 	Path string
 	AsOf Expr // FOR SYSTEM_TIME AS OF
 	Alias
-	// Of are the columns that a CREATE TABLE over the files says they have.
+	// Of are the columns that a CREATE TABLE declares for the files.
 	Of []ColumnDefinition
 	// Declared is true if JSON files are decoded with the types of Of. It is false in stored plans that cast inferred types.
 	Declared bool
 }
 
-// Derived is a query in place of a table.
+// Derived is a subquery in the FROM clause.
 type Derived struct {
 	Place
 	Query   *Query
@@ -116,7 +116,7 @@ type Derived struct {
 	Alias
 }
 
-// Function is one that gives rows, such as TUMBLE.
+// Function is a table function, such as TUMBLE.
 type Function struct {
 	Place
 	Name string
@@ -126,7 +126,7 @@ type Function struct {
 	Alias
 }
 
-// Arg is an argument of such a function. One of Expr, Table and Columns is set.
+// Arg is an argument of a table function. One of Expr, Table and Columns is set.
 type Arg struct {
 	Name    string // before =>
 	Expr    Expr
@@ -157,15 +157,15 @@ type CreateTable struct {
 	Query       *Query
 }
 
-// ColumnDefinition is a column of a table, or one that is computed of others.
+// ColumnDefinition is a physical, computed or metadata column.
 type ColumnDefinition struct {
 	Place
 	Name    string
-	Written string // the name with its capital letters; "" where it has none, or stands between double quotes
-	Type    *Type  // nil where it is computed
+	Written string // the name in its original case; empty if it is all lower case or quoted
+	Type    *Type  // nil for a computed column
 	NotNull bool
 	As      Expr
-	From    string // METADATA FROM, or the name of the column where it is METADATA alone
+	From    string // the key of METADATA FROM, which defaults to the column's name
 	Virtual bool
 }
 
@@ -234,13 +234,13 @@ type Explain struct {
 // Type is a type as it is written.
 type Type struct {
 	Place
-	// Name is in lower case, with one blank between its words: "double precision", "timestamp with time zone".
+	// Name is in lower case, with one space between words: "double precision", "timestamp with time zone".
 	Name   string
 	Args   []int
-	Fields []Field // of a row, or an array's element, or a map's key and value
+	Fields []Field // the fields of a row, the element of an array, or the key and value of a map
 }
 
-// Field is a part of a row type.
+// Field is a field of a row type.
 type Field struct {
 	Name string
 	Type *Type

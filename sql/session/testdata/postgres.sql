@@ -361,7 +361,7 @@ line 1, column 8: "foo" is not a known function; docs/reference/sql.md lists the
 
 select n from (values (1)) v (n) where (select 1, 2) = 1
 ----
-line 1, column 40: "(" begins a scalar subquery that has 2 columns; select one
+line 1, column 40: "(" begins a scalar subquery that has 2 columns; select one column
 
 select unnest(1)
 ----

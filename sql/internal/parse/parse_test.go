@@ -100,14 +100,14 @@ func TestErrors(t *testing.T) {
 
 func TestBounds(t *testing.T) {
 	for want, text := range map[string]string{
-		"levels deep":    "select " + strings.Repeat("(", 100_000) + "1",
-		"levels deep ":   "select " + strings.Repeat("- ", 100_000) + "1",
-		"levels deep  ":  "select " + strings.Repeat("(select ", 100_000),
-		"levels deep   ": strings.Repeat("(", 100_000) + "select 1",
-		"operators":      "select 1" + strings.Repeat("+1", 100_000),
-		"the limit is":      "select '" + strings.Repeat("x", MaxSize) + "'",
-		"not valid UTF-8":   "select '\xff'",
-		"too many":       "select 1::int" + strings.Repeat("[]", 1000),
+		"levels deep":     "select " + strings.Repeat("(", 100_000) + "1",
+		"levels deep ":    "select " + strings.Repeat("- ", 100_000) + "1",
+		"levels deep  ":   "select " + strings.Repeat("(select ", 100_000),
+		"levels deep   ":  strings.Repeat("(", 100_000) + "select 1",
+		"operators":       "select 1" + strings.Repeat("+1", 100_000),
+		"the limit is":    "select '" + strings.Repeat("x", MaxSize) + "'",
+		"not valid UTF-8": "select '\xff'",
+		"too many":        "select 1::int" + strings.Repeat("[]", 1000),
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), strings.TrimSpace(want)) {
 			t.Errorf("%.40s: %v, want %q", text, err, want)

@@ -39,7 +39,7 @@ stage = @printf '==> %s\n' '$(1)'; s=$$SECONDS; $(2); printf '    %s: %d s\n' '$
 
 # make race covers every package but those that a list names, with a reason for each; make race-nightly covers the list's slow ones.
 race_list  = go list $$(sed -nE 's,^($(1)) +([^ ]+) .*,./\2,p' .ci/race-exceptions)
-race_test  = $(race_cgo) $(gotest) -timeout 30m $(race) -tags invariants$(comma)$(tags)
+race_test  = $(race_cgo) $(gotest) $(race) -tags invariants$(comma)$(tags)
 
 # make test runs these packages with -short, and make system runs them in full. The others must not get the flag: it also cuts the
 # cases of every property test.
@@ -87,11 +87,11 @@ system: ## run the slow suites in full: crash recovery of jobs and clusters, and
 
 .PHONY: race
 race: ## run the tests with assertions and the race detector, except for the packages in .ci/race-exceptions
-	$(call stage,tests with invariants$(race_note),$(race_test) $$(go list ./... | grep -vxFf <($(call race_list,nightly|never))))
+	$(call stage,tests with invariants$(race_note),$(race_test) -timeout 30m $$(go list ./... | grep -vxFf <($(call race_list,nightly|never))))
 
 .PHONY: race-nightly
 race-nightly: ## like make race, for the packages that are too slow for it
-	$(call stage,slow tests with invariants$(race_note),$(race_test) $$($(call race_list,nightly)))
+	$(call stage,slow tests with invariants$(race_note),$(race_test) -timeout 90m $$($(call race_list,nightly)))
 
 # Packages that set their own number of cases keep it; those that set their own seed yield to the flag alone.
 # A failure prints its seed.

@@ -104,6 +104,8 @@ func (ts tests) may(a *add) bool {
 		}
 		nulls, err := strconv.ParseInt(string(st.NullCount[t.column]), 10, 64)
 		switch least, greatest := plain(st.MinValues[t.column]), plain(st.MaxValues[t.column]); {
+		case t.nullable && t.May != nil && t.relation != table.IsNull && least != "" && greatest != "" && !t.May(least, greatest):
+			return false
 		case err != nil: // A field that is no pointer is zero in rows without a value.
 		case t.relation == table.IsNull:
 			if nulls == 0 {
@@ -115,7 +117,7 @@ func (ts tests) may(a *add) bool {
 			}
 		case t.nullable && nulls == st.NumRecords && nulls > 0:
 			return false
-		case (nulls == 0 || t.nullable) && least != "" && greatest != "" && !t.May(least, greatest):
+		case nulls == 0 && least != "" && greatest != "" && !t.May(least, greatest):
 			return false
 		}
 	}

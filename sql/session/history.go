@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
@@ -37,6 +39,8 @@ type historyTable struct {
 	// Either the boundary is the time until, or the overlap is skipped, or there is no overlap.
 	until       *flow.Time
 	skipOverlap bool
+	// warnings tells the user about rows whose overlap could not be verified.
+	warnings *slog.Logger
 }
 
 // withHistory returns the provider of a table, preceded by its history if it has one.
@@ -61,6 +65,7 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	}
 	if until == "" {
 		h.skipOverlap = overlap != "none" && !h.Properties().Retracting
+		h.warnings = n.warnings("the history of " + strings.Join(t.Name, "."))
 		return h, nil
 	}
 	v := table.NewVector(table.InIntegers, 1)

@@ -1,8 +1,10 @@
 package session
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
+	"log/slog"
 	"math"
 
 	"github.com/zeebo/xxh3"
@@ -52,7 +54,7 @@ func (h *historyTable) withoutOverlap(columns []string) operator.Source[table.Ch
 		},
 	})
 	type records = operator.Records[historyBatch]
-	return connector.Convert(batches, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
+	return connector.Convert(&loggedSource{batches, h.warnings}, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
 		d := jsonrow.Declared(&schema, columns)
 		return func(read *records, into *operator.Records[table.Chunk]) (err error) {
 			for i := 0; i < len(read.Values) && err == nil; i++ {
@@ -65,6 +67,40 @@ func (h *historyTable) withoutOverlap(columns []string) operator.Source[table.Ch
 			return err
 		}
 	})
+}
+
+// loggedSource replaces the log of a source's readers. The log of a local SQL job is not shown.
+type loggedSource struct {
+	*hybrid.Source[historyBatch]
+	log *slog.Logger
+}
+
+// Reader implements [operator.Source].
+func (s *loggedSource) Reader(ctx *operator.ReaderContext) (operator.Reader[historyBatch], error) {
+	with := *ctx
+	with.Log = s.log
+	return s.Source.Reader(&with)
+}
+
+// warnings returns a logger whose warnings become notices of the session.
+func (n *Session) warnings(subject string) *slog.Logger {
+	return slog.New(slog.NewTextHandler(noticeWriter{n, subject}, &slog.HandlerOptions{Level: slog.LevelWarn,
+		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+			if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
+				return slog.Attr{}
+			}
+			return a
+		}}))
+}
+
+type noticeWriter struct {
+	session *Session
+	subject string
+}
+
+func (w noticeWriter) Write(line []byte) (int, error) {
+	w.session.say("%s: %s", w.subject, bytes.TrimSpace(bytes.TrimPrefix(line, []byte("msg="))))
+	return len(line), nil
 }
 
 // appendDecoded appends the chunk of the messages. Archived rows stay in it unselected, so that they advance the

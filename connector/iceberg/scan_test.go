@@ -1,0 +1,101 @@
+package iceberg
+
+import (
+	"testing"
+	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/collect/scantest"
+	"github.com/weirflow/weir/connector/collect/sinktest"
+	"github.com/weirflow/weir/connector/collect/sourcetest"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/table"
+)
+
+var scanColumns = scantest.Columns(table.Bool, table.Int64, table.Float32, table.Float64, table.Decimal, table.Text, table.Bytes, table.Date, table.Timestamp,
+	table.Instant)
+
+func openProvider(t *testing.T, location string) connector.TableProvider {
+	t.Helper()
+	opened, err := Driver().Open(t.Context(), connector.Define("t", table.Schema{}, map[string]string{"path": location}))
+	no(t, err)
+	return opened.(connector.TableProvider)
+}
+
+// sampleTable writes 8 commits of 10 rows.
+func sampleTable(t *testing.T, partitions string) connector.TableProvider {
+	t.Helper()
+	location := t.TempDir()
+	options := map[string]string{"path": location, "partition-by": partitions}
+	sink, err := Driver().Append(connector.Define("t", table.Schema{Columns: scanColumns}, options))
+	no(t, err)
+	j := &sinktest.Job[connector.Row]{Name: "job"}
+	defer j.Stop()
+	no(t, j.Start(t.Context(), sink))
+	for batch := range 8 {
+		no(t, j.Write(scantest.Sample(scanColumns, batch, 10)...))
+		_, err := j.End(t.Context())
+		no(t, err)
+	}
+	return openProvider(t, location)
+}
+
+func TestScanContract(t *testing.T) {
+	for seed, partitions := range []string{"", "c_text", "c_boolean, day(c_timestamptz)", "bucket(id, 2), month(c_date)", "truncate(c_text, 1), truncate(id, 10)"} {
+		t.Run(partitions, func(t *testing.T) {
+			scantest.Check(t, sampleTable(t, partitions), scantest.Options{Seed: uint64(seed), Rounds: 50})
+		})
+	}
+}
+
+func TestScanSkipsFiles(t *testing.T) {
+	p := sampleTable(t, "")
+	if s := p.Statistics(); s.Rows != 80 || s.Bytes == 0 {
+		t.Errorf("the statistics are %+v", s)
+	}
+	schema := p.Schema()
+	for _, w := range []table.Condition{table.Equal("id", int64(5)), table.Greater("c_bigint", int64(45<<40)),
+		table.Less("c_timestamptz", time.UnixMicro(0).Add(-100*time.Hour))} {
+		predicate, err := table.PredicateOf(w, schema.Columns[schema.Find(w.Column)].Type)
+		no(t, err)
+		j := sourcetest.Start(t, p.Source(table.ScanRequest{Predicates: []table.Predicate{predicate}}), sourcetest.Options{}, nil)
+		no(t, j.Discover())
+		if state := j.Snapshot(); len(state.Splits) != 1 {
+			t.Errorf("%s reads %d of 8 files", w, len(state.Splits))
+		}
+	}
+}
+
+// TestScanWithEqualityDeletes checks that a row whose newer version fails a predicate does not reappear.
+func TestScanWithEqualityDeletes(t *testing.T) {
+	location := t.TempDir()
+	schema := table.Schema{Columns: scanColumns, Key: []string{"id"}}
+	sink, err := Driver().Into(connector.Define("t", schema, map[string]string{"path": location, "merge-files": "100"}))
+	no(t, err)
+	j := &sinktest.Job[flow.Change[connector.Row]]{Name: "job"}
+	defer j.Stop()
+	no(t, j.Start(t.Context(), sink))
+	for batch := range 6 {
+		for i, row := range scantest.Sample(scanColumns, batch, 10) {
+			row[0].Integer = int64(5*batch + i) // Each commit updates half of the previous one.
+			no(t, j.Write(flow.Change[connector.Row]{Row: row, Kind: flow.UpdatedTo}))
+		}
+		_, err := j.End(t.Context())
+		no(t, err)
+	}
+	p := openProvider(t, location)
+	if rows := scantest.Examined(t, p, table.NotNull("id")); rows != 35 {
+		t.Errorf("the table has %d rows, but 35 keys", rows)
+	}
+	scantest.Check(t, p, scantest.Options{Rounds: 80})
+}
+
+// TestDecimalBounds uses bounds as other writers store them: unscaled, big-endian and in two's complement.
+func TestDecimalBounds(t *testing.T) {
+	const least, greatest = "\xff\x06", "\x01\x2c" // -2.50 and 3.00
+	for n, want := range map[int64]bool{-3: false, -2: true, 3: true, 4: false} {
+		if got := compare(table.Equal("d", table.NumberOf(n)), "decimal(9,2)").May(least, greatest); got != want {
+			t.Errorf("a file may hold %d: %t, want %t", n, got, want)
+		}
+	}
+}

@@ -79,6 +79,8 @@ type Discovery struct {
 	// Sequel indicates that more splits follow once these have been read, as a topic follows its backfill. The source
 	// holds back the watermark in between; otherwise it would be considered idle, and its next records would be late.
 	Sequel bool
+	// Backfill indicates that the splits before the sequel are a backfill; see [WatermarkStrategy.HoldBackfill].
+	Backfill bool
 }
 
 // Enumerator is the split enumerator of a source, which runs once per job. Its methods are called from one goroutine,
@@ -182,6 +184,8 @@ type SourceImpl struct {
 	// AlignGroup and AlignDrift configure watermark alignment. AlignGroup is "" if there is none.
 	AlignGroup string
 	AlignDrift time.Duration
+	// HoldBackfill is that of the [WatermarkStrategy]. No subtask becomes idle until the backfill is complete.
+	HoldBackfill bool
 }
 
 // EpochReader is implemented by readers that report the job's progress to the external system once it is durable, such

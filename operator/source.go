@@ -209,6 +209,7 @@ func (s *source) Pull() (Pulled, error) {
 		// records are old.
 		if s.starved {
 			s.report(flow.MaxTime)
+			s.watermark = max(s.watermark, s.backfilled) // The backfill is complete.
 		}
 		// What the last split reached is told now: it may be long until the next one.
 		s.sent, s.sentAt = s.watermark, s.Task.Now()

@@ -29,6 +29,8 @@ type source struct {
 	looked        bool
 	waiting       map[int]bool // subtasks that asked and got nothing
 	whole, sequel bool         // see operator.Discovery
+	// holdBackfill is that of operator.SourceImpl, and backfill is true while it applies.
+	holdBackfill, backfill bool
 	// idle are subtasks that were told that there is nothing for them; rousing are those of
 	// them that were told that there is now, and have not asked again.
 	idle, rousing map[int]bool
@@ -67,7 +69,7 @@ func (a *attempt) addSource(c *graph.Chain) error {
 	if impl.Source.Assign == operator.AssignSpread {
 		policy = split.Spread
 	}
-	a.sources[op.ID] = &source{a: a, s: a.s, op: op, chain: c, assigner: split.New(policy, c.Parallelism),
+	a.sources[op.ID] = &source{a: a, s: a.s, op: op, chain: c, assigner: split.New(policy, c.Parallelism), holdBackfill: impl.Source.HoldBackfill,
 		found: map[split.ID]foundSplit{}, waiting: map[int]bool{}, idle: map[int]bool{}, rousing: map[int]bool{}, unreported: map[string]struct{}{}, finished: newReadSplits()}
 	if group := impl.Source.AlignGroup; group != "" {
 		al := a.aligned[group]
@@ -220,7 +222,7 @@ func (src *source) discovered(d operator.Discovery) {
 	if len(ids) > 1 || len(ids) == 1 && src.sequel { // Who has held event time back for them may get none.
 		src.rouse()
 	}
-	src.sequel = d.Sequel
+	src.sequel, src.backfill = d.Sequel, d.Sequel && d.Backfill && src.holdBackfill
 	src.do(src.assigner.Found(ids...))
 	if d.Done {
 		src.done = true
@@ -307,9 +309,10 @@ func (src *source) do(acts []split.Action) {
 // tellWaiting tells the subtasks that asked for a split that there is none now.
 // While found splits wait for subtasks that are not there yet, nobody is told:
 // whoever hears it no longer holds back the event time of the others, and may be
-// the one that gets the oldest records. Nor is anybody told between splits and their sequel.
+// the one that gets the oldest records. Nor is anybody told between splits and their sequel,
+// or during a backfill.
 func (src *source) tellWaiting() {
-	if found, finished := src.assigner.Progress(); !src.looked || src.assigner.Waits() || src.sequel && found == finished {
+	if found, finished := src.assigner.Progress(); !src.looked || src.assigner.Waits() || src.backfill || src.sequel && found == finished {
 		return
 	}
 	for sub := range src.waiting {

@@ -155,7 +155,7 @@ func ReadTimed[T any](p *Pipeline, src operator.Source[T], w WatermarkStrategy[T
 		impl: &operator.Impl{
 			New: func() operator.Operator { return operator.NewSource(cfg) },
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator,
-				AlignGroup: w.s.AlignGroup, AlignDrift: w.s.AlignDrift},
+				AlignGroup: w.s.AlignGroup, AlignDrift: w.s.AlignDrift, HoldBackfill: w.s.HoldBackfill},
 		},
 	})
 }

@@ -55,7 +55,7 @@ func TestBackfillBeforeQuietStream(t *testing.T) {
 	sdk.Write(counted, counts)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	done := make(chan error, 1)
-	go func() { done <- run.Run(ctx, p, run.Options{Parallelism: 1, Epoch: 20 * time.Millisecond}) }()
+	go func() { done <- run.Run(ctx, p, run.Options{Parallelism: 2, Epoch: 20 * time.Millisecond}) }()
 	got, err := counts.Wait(ctx, 1)
 	cancel()
 	<-done

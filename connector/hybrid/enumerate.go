@@ -20,6 +20,8 @@ type enumerator[T any] struct {
 	inner  operator.Enumerator // nil until the next Discover
 	// all says that the phase's splits have all been found.
 	all bool
+	// backfill is true if the phase is one; see [isBackfill].
+	backfill bool
 	// unfinished are the ids, as the phase has them, of splits that were found and
 	// have not been read to their ends.
 	unfinished map[string]bool
@@ -39,7 +41,7 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		last := e.phase == e.source.last()
 		if e.all {
 			if last || len(e.unfinished) > 0 {
-				return operator.Discovery{Done: last, Sequel: !last}, nil
+				return operator.Discovery{Done: last, Sequel: !last, Backfill: e.backfill}, nil
 			}
 			if err := e.leave(); err != nil {
 				return operator.Discovery{}, err
@@ -67,7 +69,7 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 		if len(d.Splits) == 0 && d.Done && !last && len(e.unfinished) == 0 {
 			continue
 		}
-		d.Sequel = d.Sequel || !last
+		d.Sequel, d.Backfill = d.Sequel || d.Partial || !last, d.Backfill || e.backfill
 		for i := range d.Splits {
 			e.unfinished[d.Splits[i].ID] = true
 			d.Splits[i].ID = splitID(e.phase, d.Splits[i].ID)
@@ -113,7 +115,7 @@ func (e *enumerator[T]) enter(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("hybrid: phase %d: %w", e.phase, err), inner.Close())
 		}
 	}
-	e.inner, e.restored = inner, nil
+	e.inner, e.restored, e.backfill = inner, nil, isBackfill(src.Info())
 	if len(e.early) > 0 {
 		inner.Finished(e.early)
 		e.early = nil
@@ -161,6 +163,8 @@ type progress struct {
 	// Read is the version that the phase before has read, and Reads that of this one.
 	Read  *table.Version `msgpack:"read,omitempty"`
 	Reads *table.Version `msgpack:"reads,omitempty"`
+	// Backfill is true if the phase is one.
+	Backfill bool `msgpack:"backfill,omitempty"`
 	// Tail holds the newest rows of phase 0; see [Source.SkipOverlap].
 	Tail *tail `msgpack:"tail,omitempty"`
 }
@@ -169,6 +173,7 @@ func (e *enumerator[T]) Snapshot() ([]byte, error) {
 	p := progress{
 		Phase: e.phase, All: e.all, Unfinished: slices.Sorted(maps.Keys(e.unfinished)),
 		Begun: e.restored != nil, Inner: e.restored, Early: e.early, Read: e.read, Reads: e.reads, Tail: e.tail,
+		Backfill: e.backfill,
 	}
 	if e.inner != nil {
 		var err error
@@ -189,6 +194,7 @@ func (e *enumerator[T]) Restore(data []byte) error {
 		return fmt.Errorf("hybrid: the job was in phase %d, but the phases are 0 to %d; resume with the phases that the job started with", p.Phase, e.source.last())
 	}
 	e.phase, e.all, e.early, e.read, e.reads = p.Phase, p.All, p.Early, p.Read, p.Reads
+	e.backfill = p.Backfill
 	if e.tail = p.Tail; e.tail != nil && len(e.tail.Times) != len(e.tail.Hashes) {
 		return errors.New("hybrid: restoring the enumerator: the rows of the archive are incomplete")
 	}

@@ -27,7 +27,7 @@ type reader[T any] struct {
 type phase[T any] struct {
 	number   int
 	inner    operator.Reader[T]
-	backfill bool              // it is bounded and single
+	backfill bool              // see isBackfill
 	single   bool              // it wants one split at a time
 	held     map[string]string // the splits that inner has, with their ids of ours
 	// waiting are splits, by our ids, that inner has not been given.
@@ -84,7 +84,7 @@ func (r *reader[T]) enter(number int) (*phase[T], error) {
 		number: number, inner: inner, single: src.Info().Assign == operator.AssignOnDemand,
 		held: map[string]string{}, paused: map[string]bool{},
 	}
-	p.backfill = p.single && !src.Info().Unbounded
+	p.backfill = isBackfill(src.Info())
 	r.phases[number] = p
 	r.measured.set(inner)
 	return p, nil
@@ -248,6 +248,11 @@ func (r *reader[T]) Queued(split string) bool {
 	number, id, err := parseID(split)
 	p := r.phases[number]
 	return err == nil && p != nil && p.held[id] == ""
+}
+
+// isBackfill reports whether a phase is a fixed set of splits in no particular order.
+func isBackfill(info operator.SourceInfo) bool {
+	return !info.Unbounded && info.Assign == operator.AssignOnDemand
 }
 
 // Backfill implements [operator.BackfillReader].

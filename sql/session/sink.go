@@ -129,7 +129,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 		return nil, parse.Errorf(t.Place, name, "has no primary key, which upserts require").
 			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table")
 	default:
-		target, err = messageTarget(driver, d, columns, key)
+		target, err = messageTarget(driver, d, columns, key, own["key.format"])
 	}
 	if err == nil {
 		err = d.Unknown()
@@ -138,7 +138,9 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 }
 
 // messageTarget writes each row as a JSON message. With a key, a deletion is a message without a value.
-func messageTarget(driver *connector.Driver, d *connector.Definition, columns []table.Column, key []int) (exec.Target, error) {
+func messageTarget(driver *connector.Driver, d *connector.Definition, columns []table.Column, key []int, keyFormat string) (
+	exec.Target, error,
+) {
 	sink, err := driver.Write(d)
 	if err != nil {
 		return nil, err
@@ -147,14 +149,18 @@ func messageTarget(driver *connector.Driver, d *connector.Definition, columns []
 	for _, i := range key {
 		keyColumns = append(keyColumns, columns[i])
 	}
-	values, keys := rowjson.New(columns), rowjson.New(keyColumns)
+	encodeKey, err := newKeyEncoder(keyFormat, keyColumns)
+	if err != nil {
+		return nil, err
+	}
+	values := rowjson.New(columns)
 	return exec.Records(sink, func(c *table.Chunk, row int) (m connector.Message, err error) {
 		if key != nil {
 			part := table.Chunk{Rows: c.Rows}
 			for _, i := range key {
 				part.Columns = append(part.Columns, c.Columns[i])
 			}
-			if m.Key, err = keys.Append(nil, &part, row); err != nil {
+			if m.Key, err = encodeKey(&part, row); err != nil {
 				return m, err
 			}
 		}

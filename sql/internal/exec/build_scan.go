@@ -96,7 +96,7 @@ func (b *build) source(src operator.Source[table.Chunk], t *timing) []graph.Edge
 			New: func() operator.Operator {
 				return operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole})
 			},
-			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator},
+			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill()},
 		}}, chunks)
 }
 

@@ -37,12 +37,15 @@ func (t *timing) strategy(info *operator.SourceInfo) (w operator.WatermarkStrate
 		}
 		return newest
 	}
-	w.Generator, w.Idle = operator.BoundedOutOfOrder(t.delay), t.idle
+	w.Generator, w.Idle, w.HoldBackfill = operator.BoundedOutOfOrder(t.delay), t.idle, t.holdsBackfill()
 	if logical.IsClock(t.at) {
 		w.Generator = func() operator.WatermarkGenerator { return wall(t.delay) }
 	}
 	return w
 }
+
+// holdsBackfill reports whether the watermark waits for the end of a table's history or snapshot. t may be nil.
+func (t *timing) holdsBackfill() bool { return t != nil && !logical.IsClock(t.at) }
 
 // wall generates watermarks that follow processing time with a delay, even if there are no rows.
 type wall time.Duration

@@ -43,8 +43,12 @@ type sharer struct {
 // reference is one occurrence of a logical node in a tree.
 type reference struct {
 	relation
-	class     int
-	children  []*reference
+	class    int
+	children []*reference
+
+	projections []*reference         // the projections whose core this is
+	computed    map[logical.Expr]int // the value numbers of expressions over the columns, as far as they were needed
+
 	core      *reference // the reference itself, or its nearest descendant that is not a projection
 	parent    *reference // the nearest ancestor that is not a projection, or nil
 	position  int        // the input of parent that leads here
@@ -63,6 +67,8 @@ type relation struct {
 type group struct {
 	members []*reference
 	merged  *relation
+
+	extended *relation // see withCommonExpressions
 }
 
 // findEventTimes numbers the event times of scans. A source has one event time, so scans with different ones cannot be
@@ -118,7 +124,7 @@ func (s *sharer) reference(n logical.Node) *reference {
 		extra, r.unbounded = s.eventTimes[scan], logical.HasUnboundedInput(scan)
 	}
 	if projection {
-		r.class = classes[0]
+		r.class, r.core.projections = classes[0], append(r.core.projections, r)
 	} else {
 		r.class = s.class(n, classes, valuesOf(inputs), extra)
 		s.classes[r.class] = append(s.classes[r.class], r)
@@ -274,7 +280,7 @@ func (s *sharer) exactly(references []*reference, values []int) *relation {
 			}
 			item := logical.Item{Name: r.columns[c].Name}
 			if p, ok := r.node.(*logical.Project); ok {
-				item.Expr = translate(p.Items[c].Expr, r.children[0], in)
+				item.Expr = s.translateItem(p.Items[c].Expr, r.children[0], in)
 			} else {
 				item.Expr = available[in.find(value, c)].Expr
 			}
@@ -284,7 +290,11 @@ func (s *sharer) exactly(references []*reference, values []int) *relation {
 		}
 	}
 	for _, value := range values[len(own):] {
-		own = append(own, items[value])
+		item, known := items[value]
+		if !known { // It is a common expression, which a projection further up uses.
+			item = available[slices.Index(in.values, value)]
+		}
+		own = append(own, item)
 	}
 	return new(s.relate(&logical.Project{Input: in.node, Items: own}, references[0].class, []*relation{in}))
 }
@@ -292,16 +302,19 @@ func (s *sharer) exactly(references []*reference, values []int) *relation {
 // below returns a node that has at least the input columns of those references that are projections, and the columns
 // of the others.
 func (s *sharer) below(references []*reference) *relation {
-	inputs := slices.Clone(references)
+	g, inputs := references[0].core.group, slices.Clone(references)
 	for i, r := range references {
 		if r.isProjection() {
 			inputs[i] = r.children[0]
 		}
 	}
-	if !slices.ContainsFunc(inputs, (*reference).isProjection) {
-		return s.merged(inputs[0].group)
+	switch {
+	case !slices.ContainsFunc(references, (*reference).isProjection):
+		return s.merged(g)
+	case !slices.ContainsFunc(inputs, (*reference).isProjection):
+		return s.withCommonExpressions(g)
 	}
-	var more []int
+	more := slices.Clone(s.commonValues(g))
 	for _, r := range inputs[1:] {
 		more = append(more, r.values...)
 	}

@@ -45,18 +45,27 @@ func (v *numbering) structure(prefix string, inputs [][]int, fields func(*messag
 
 // expr returns the value number of an expression over columns with the given value numbers.
 func (v *numbering) expr(e logical.Expr, values []int) int {
+	return v.memoized(e, values, map[logical.Expr]int{})
+}
+
+// memoized is expr with the known numbers of subexpressions, to which it adds.
+func (v *numbering) memoized(e logical.Expr, values []int, known map[logical.Expr]int) int {
 	if c, ok := e.(*logical.Column); ok {
 		return values[c.Index]
 	}
+	if value := known[e]; value != 0 {
+		return value
+	}
 	var operands []int
 	for _, o := range operandsOf(e) {
-		operands = append(operands, v.expr(o, values))
+		operands = append(operands, v.memoized(o, values, known))
 	}
 	var at parse.Place
 	if c, ok := e.(*logical.Call); ok && logical.Volatile(&logical.Call{Name: c.Name, UDF: c.UDF}) {
 		at = c.Place // Two calls in the text give different values. One call in a CTE gives one.
 	}
-	return v.structure(fmt.Sprint(operands, at), nil, func(m *message) { termFields(m, &term{expr: e}) })
+	known[e] = v.structure(fmt.Sprint(operands, at), nil, func(m *message) { termFields(m, &term{expr: e}) })
+	return known[e]
 }
 
 // class returns the class of a node other than a projection, given the classes and the value numbers of its inputs.

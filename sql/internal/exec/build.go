@@ -88,11 +88,11 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.ProjectSet:
 		return stateless(b, "each", func() (*projectSet, error) { return newProjectSet(n) })
 	case *logical.TimeWindow:
-		return stateless(b, "windows", func() (*windows, error) { return &windows{of: n}, nil })
+		return stateless(b, "windows", func() (*windowAssign, error) { return &windowAssign{of: n}, nil })
 	case *logical.SessionWindow:
 		return b.sessionWindow(n)
 	case *logical.ExtremumFilter:
-		return stateless(b, "leaders", func() (*leaders, error) { return newLeaders(n) })
+		return stateless(b, "leaders", func() (*extremumFilter, error) { return newExtremumFilter(n) })
 	case *logical.Aggregate:
 		return b.aggregate(n)
 	case *logical.Join:

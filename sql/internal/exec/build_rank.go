@@ -13,12 +13,7 @@ func (b *build) rank(n *logical.Rank) ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	op, states := b.op, []graph.State{valueState("rows", "[]string")}
-	switch op.Kind {
-	case physical.Rank:
-		return b.keyed("rank", in, states, func() operator.Operator { return newRanker(n) }), nil
-	case physical.WindowTopN:
-		states = append(states, ends)
-	}
-	return b.keyed("rank", in, states, func() operator.Operator { return newStreamTopN(n, op) }), nil
+	spec := topNSpec{Rank: n, bounded: b.op.Kind == physical.Rank, watermarkKeys: b.op.WatermarkKeys,
+		retracting: b.op.Inputs[0].From.Retracting()}
+	return b.keyed("rank", in, spec.states(), func() operator.Operator { return newTopN(spec) }), nil
 }

@@ -19,7 +19,7 @@ func (b *build) over(n *logical.Over) ([]graph.Edge, error) {
 	if op.Kind == physical.Over {
 		return b.keyed("over", in, states, func() operator.Operator { return newWindower(n) }), nil
 	}
-	return b.keyed("over", in, append(states, ends), func() operator.Operator { return newComplete(n, op) }), nil
+	return b.keyed("over", in, append(states, ends), func() operator.Operator { return newWindowOver(n, op) }), nil
 }
 
 func (b *build) sessionWindow(n *logical.SessionWindow) ([]graph.Edge, error) {
@@ -28,6 +28,6 @@ func (b *build) sessionWindow(n *logical.SessionWindow) ([]graph.Edge, error) {
 		return nil, err
 	}
 	return b.keyed("session", in, []graph.State{valueState("open", "[]exec.session"), ends}, func() operator.Operator {
-		return &sessions{of: n, hash: packedHash, types: typesOf(n.Input.Columns()), build: newChanges(typesOf(n.Columns()))}
+		return &sessionWindow{of: n, hash: packedHash, types: typesOf(n.Input.Columns()), build: newChanges(typesOf(n.Columns()))}
 	}), nil
 }

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
@@ -10,15 +11,35 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// changes makes chunks of rows that come, and of rows that are taken back.
+// changes builds chunks of insertions and retractions.
 type changes struct {
 	*rowenc.Builder
-	gone []bool
+	gone       []bool // the retraction flags; nil until there is a retraction
+	hasStrings bool
+	arena      []byte // see retain
 }
 
-func newChanges(types []table.Type) *changes { return &changes{Builder: rowenc.NewBuilder(types)} }
+// arenaSize is the size in bytes of the blocks into which [changes.retain] copies rows.
+const arenaSize = 16 << 10
 
-// end ends a row, of which all columns have a value.
+func newChanges(types []table.Type) *changes {
+	hasStrings := slices.ContainsFunc(types, func(t table.Type) bool { return t.Kind.Store() == table.InTexts })
+	return &changes{Builder: rowenc.NewBuilder(types), hasStrings: hasStrings}
+}
+
+// retain makes an encoded row whose bytes will be overwritten safe to pass to Read, which does not copy strings.
+func (c *changes) retain(row string) string {
+	if !c.hasStrings {
+		return row
+	}
+	if len(row) > cap(c.arena)-len(c.arena) {
+		c.arena = make([]byte, 0, max(len(row), arenaSize))
+	}
+	c.arena = append(c.arena, row...)
+	return rowenc.Lent(c.arena[len(c.arena)-len(row):])
+}
+
+// end completes a row, after a value has been appended to each column.
 func (c *changes) end(gone bool) {
 	c.Rows++
 	if gone && c.gone == nil {
@@ -29,16 +50,17 @@ func (c *changes) end(gone bool) {
 	}
 }
 
+// take returns the rows since the last call.
 func (c *changes) take() table.Chunk {
 	chunk := c.Builder.Take()
 	chunk.Gone, c.gone = c.gone, nil
 	return chunk
 }
 
-// takenBack stands before a packed row that is taken back. No row begins with it.
+// takenBack is the prefix of an encoded row that is a retraction. No row begins with this byte.
 const takenBack = "\xff"
 
-// signed is a packed row without its mark, and 1, or -1 where it is taken back.
+// signed returns an encoded row without the retraction prefix, and 1 for an insertion or -1 for a retraction.
 func signed(row string) (string, int64) {
 	if len(row) > 0 && row[0] == takenBack[0] {
 		return row[1:], -1
@@ -46,7 +68,8 @@ func signed(row string) (string, int64) {
 	return row, 1
 }
 
-// closed finds when a key is complete, by the first of its parts that tells. A key as index.pack makes it may stand behind a mark.
+// closed returns the watermark at which an encoded key is complete: the earliest one that any of its watermark columns
+// implies. The key must not have the leading byte that the exchange adds for joins and partitions.
 func closed(key string, types []table.Type, by []logical.WatermarkKey) flow.Time {
 	at := flow.MaxTime
 	for i, t := range types {

@@ -9,29 +9,30 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// leaders leaves out the rows that are beaten by one which its task has seen. What it knows is no state: where it forgets, more rows pass.
-type leaders struct {
+// extremumFilter drops the rows whose value is worse than one that its task has seen for the same key. The best values
+// are a cache, not checkpointed state: when the cache is reset, more rows pass.
+type extremumFilter struct {
 	step[table.Chunk]
 	of      *logical.ExtremumFilter
 	keys    []eval.Program
 	value   eval.Program
 	store   table.Store
 	compare eval.Comparator
-	want    int // how a better value compares with the one there is
+	better  int // the result of comparing a better value with the best one
 
-	index *index
-	best  table.Vector // of each group
-	held  int          // bytes of texts that have been there
-	// came and went are the rows since it has begun anew. Where too many went, the next so many are not looked at.
-	came, went, unseen int
+	index       *index
+	best        table.Vector // by group
+	stringBytes int          // the bytes of all strings stored since the last reset
+	// seen and passed count rows since the last reset. If few were dropped, the next bypass rows are not examined.
+	seen, passed, bypass int
 
-	// Of the chunk in hand.
+	// For the current chunk.
 	ids     []int32
 	windows table.Vector
 }
 
-func newLeaders(n *logical.ExtremumFilter) (l *leaders, err error) {
-	l = &leaders{of: n, store: n.Value.Type().Kind.Store(), compare: eval.ComparatorOf(n.Value.Type()), want: 1 - 2*eval.Bit(n.Minimum)}
+func newExtremumFilter(n *logical.ExtremumFilter) (f *extremumFilter, err error) {
+	f = &extremumFilter{of: n, store: n.Value.Type().Kind.Store(), compare: eval.ComparatorOf(n.Value.Type()), better: 1 - 2*eval.Bit(n.Minimum)}
 	var types []table.Type
 	for _, k := range n.Keys {
 		types = append(types, k.Type())
@@ -39,84 +40,85 @@ func newLeaders(n *logical.ExtremumFilter) (l *leaders, err error) {
 	if n.Size > 0 {
 		types = append(types, table.Int64.Of())
 	}
-	l.index = newIndex(types)
-	if l.keys, err = eval.CompileAll(n.Keys); err == nil {
-		l.value, err = eval.Compile(n.Value, false)
+	f.index = newIndex(types)
+	if f.keys, err = eval.CompileAll(n.Keys); err == nil {
+		f.value, err = eval.Compile(n.Value, false)
 	}
-	return l, err
+	return f, err
 }
 
-func (l *leaders) Inlet(flow.Port) any { return l }
+func (f *extremumFilter) Inlet(flow.Port) any { return f }
 
-func (l *leaders) Receive(b *flow.Batch[table.Chunk]) error {
+func (f *extremumFilter) Receive(b *flow.Batch[table.Chunk]) error {
 	for _, c := range b.Values {
-		l.count(&c)
-		if l.unseen > 0 {
-			l.unseen -= c.Len()
-		} else if err := l.choose(&c); err != nil {
+		f.count(&c)
+		if f.bypass > 0 {
+			f.bypass -= c.Len()
+		} else if err := f.filter(&c); err != nil {
 			return err
 		}
-		if err := l.send(c); err != nil {
+		if err := f.send(c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// choose leaves out the rows of a chunk that are beaten.
-func (l *leaders) choose(c *table.Chunk) error {
-	v, err := l.look(c)
+// filter removes the rows that cannot be the extremum from a chunk's selection.
+func (f *extremumFilter) filter(c *table.Chunk) error {
+	v, err := f.observe(c)
 	if err != nil {
 		return err
 	}
 	rows := eval.Selection(c)
 	c.Chosen = []int32{}
 	for n, row := range rows {
-		if v.Null(int(row)) || l.compare(v, int(row), &l.best, int(l.ids[n])) == 0 || l.of.Size > 0 && c.Columns[l.of.Time].Integers[row] == l.windows.Integers[row] {
+		atWindowStart := f.of.Size > 0 && c.Columns[f.of.Time].Integers[row] == f.windows.Integers[row]
+		if atWindowStart || v.Null(int(row)) || f.compare(v, int(row), &f.best, int(f.ids[n])) == 0 {
 			c.Chosen = append(c.Chosen, row)
 		}
 	}
-	l.came, l.went = l.came+len(rows), l.went+len(c.Chosen)
-	if len(l.index.keys) >= maxGroups || l.held >= maxHeld {
-		if l.went > l.came/4*3 {
-			l.unseen = aloneFor
+	f.seen, f.passed = f.seen+len(rows), f.passed+len(c.Chosen)
+	if len(f.index.keys) >= maxGroups || f.stringBytes >= maxHeld {
+		if f.passed > f.seen/4*3 {
+			f.bypass = aloneFor
 		}
-		l.index.forget()
-		l.best, l.held, l.came, l.went = table.Vector{}, 0, 0, 0
+		f.index.forget()
+		f.best, f.stringBytes, f.seen, f.passed = table.Vector{}, 0, 0, 0
 	}
 	return nil
 }
 
-// look finds the groups of a chunk's rows, and keeps the best value of each. It returns the values.
-func (l *leaders) look(c *table.Chunk) (*table.Vector, error) {
-	v, err := l.value(c, c.Chosen)
+// observe finds the groups of a chunk's rows and updates their best values. It returns the rows' values.
+func (f *extremumFilter) observe(c *table.Chunk) (*table.Vector, error) {
+	v, err := f.value(c, c.Chosen)
 	if err != nil {
 		return nil, err
 	}
-	keys, err := eval.EvaluateAll(l.keys, c)
+	keys, err := eval.EvaluateAll(f.keys, c)
 	if err != nil {
 		return nil, err
 	}
 	rows := eval.Selection(c)
-	if l.of.Size > 0 {
-		times := &c.Columns[l.of.Time]
-		l.windows.Integers = eval.Sized(l.windows.Integers, c.Rows)
-		l.windows.Nulls = times.Nulls
-		starts(times.Integers, rows, l.of.Size, l.windows.Integers)
-		keys = append(keys, &l.windows)
+	if f.of.Size > 0 {
+		times := &c.Columns[f.of.Time]
+		f.windows.Integers = eval.Sized(f.windows.Integers, c.Rows)
+		f.windows.Nulls = times.Nulls
+		starts(times.Integers, rows, f.of.Size, f.windows.Integers)
+		keys = append(keys, &f.windows)
 	}
-	known := len(l.index.keys)
-	l.ids = l.index.find(keys, rows, l.ids)
-	for range l.index.keys[known:] {
-		at := l.best.Grow(l.store)
-		l.best.SetNull(at, at+1)
+	known := len(f.index.keys)
+	f.ids = f.index.find(keys, rows, f.ids)
+	for range f.index.keys[known:] {
+		at := f.best.Grow(f.store)
+		f.best.SetNull(at, at+1)
 	}
 	for n, row := range rows {
-		if id := int(l.ids[n]); !v.Null(int(row)) && (l.best.Nulls[id] || l.compare(v, int(row), &l.best, id)*l.want > 0) {
-			l.best.Nulls[id] = false
-			if eval.Copy(l.store, &l.best, id, v, int(row)); l.store == table.InTexts {
-				l.best.Texts[id] = strings.Clone(v.Texts[row]) // it may be a part of many
-				l.held += len(v.Texts[row])
+		if id := int(f.ids[n]); !v.Null(int(row)) && (f.best.Nulls[id] || f.compare(v, int(row), &f.best, id)*f.better > 0) {
+			f.best.Nulls[id] = false
+			if eval.Copy(f.store, &f.best, id, v, int(row)); f.store == table.InTexts {
+				f.best.Texts[id] = strings.Clone(v.Texts[row]) // do not retain the whole input buffer
+				f.stringBytes += len(v.Texts[row])
 			}
 		}
 	}

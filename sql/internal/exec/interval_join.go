@@ -1,234 +1,158 @@
 package exec
 
 import (
-	"encoding/binary"
-	"strings"
-
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
-	"github.com/weirflow/weir/table"
 )
 
-// intervalJoin joins the rows of two streams that are near in event time. A row is kept until time has passed all that may be its partner; one that has had none is
-// sent then, where the join wants it, and not before: so nothing is taken back.
+// intervalJoin joins rows of two append-only streams whose event times differ by a bounded amount. Each row scans only
+// its time range of the other side, and is stored until the watermark shows that no match can arrive. An unmatched row
+// of an outer or anti join is emitted at that point, so the output is append-only too.
 //
-// Both sides are kept by their key, and a row behind its time. How often there is one is a negative number where it has had a partner and that matters.
+// On a preserved side, a negative count marks a row that has been matched.
 type intervalJoin struct {
-	*streamJoin
-	by    *logical.IntervalBounds
-	types [2][]table.Type
-	grain flow.Time // to which the ends of rows are rounded up that nobody waits for
-
-	met   []string // rows that have their first partner, or are over
-	times []int64
-	tidy  map[string]struct{} // keys that were looked at for the watermark in hand
+	timedJoin
+	bounds *logical.IntervalBounds
+	// granularity is the multiple to which timers are rounded up if they only delete state.
+	granularity flow.Time
 }
 
-func newIntervalJoin(j *logical.Join, way logical.JoinStrategy) *intervalJoin {
-	by := way.Interval
-	return &intervalJoin{streamJoin: newStreamJoin(j, way), by: by, types: [2][]table.Type{typesOf(j.Left.Columns()), typesOf(j.Right.Columns())},
-		grain: flow.Time(by.Upper-by.Lower) / 8, tidy: map[string]struct{}{}}
+func newIntervalJoin(j *logical.Join, bounds *logical.IntervalBounds) *intervalJoin {
+	return &intervalJoin{timedJoin: timedJoin{joinCore: newJoinCore(j, bounds.Residual), timeColumns: bounds.Columns},
+		bounds: bounds, granularity: flow.Time(bounds.Upper-bounds.Lower) / 8}
 }
 
-func (n *intervalJoin) Open(ctx *operator.Context) error {
-	if err := n.streamJoin.Open(ctx); err != nil {
-		return err
+func (j *intervalJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&j.joinCore, int(p), j} }
+
+// matchRange returns the earliest and the latest time of the rows that can match a row of a side.
+func (j *intervalJoin) matchRange(side int, at flow.Time) (earliest, latest flow.Time) {
+	if side == 0 {
+		return at.Plus(flow.Time(-j.bounds.Upper)), at.Plus(flow.Time(-j.bounds.Lower))
 	}
-	return n.eventTime.start(ctx)
+	return at.Plus(flow.Time(j.bounds.Lower)), at.Plus(flow.Time(j.bounds.Upper))
 }
 
-func (n *intervalJoin) Inlet(p flow.Port) any { return &intervalJoinInput{n, int(p)} }
-
-// intervalJoinInput takes the rows of one side.
-type intervalJoinInput struct {
-	*intervalJoin
-	side int
+// expiry returns the watermark from which no match for a row can arrive.
+func (j *intervalJoin) expiry(side int, at flow.Time) flow.Time {
+	_, latest := j.matchRange(side, at)
+	return latest.Plus(flow.Time(j.bounds.Lag[1-side]))
 }
 
-func (in *intervalJoinInput) Receive(b *flow.Batch[rowenc.Encoded]) error {
-	n := in.intervalJoin
-	n.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	n.hashes = n.hashes[:0]
-	for i, h := range operator.HashesOf(b, n.hash, n.hashes) {
-		if err := n.take(in.side, h, b.Values[i].Key, b.Values[i].Row); err != nil {
+func (j *intervalJoin) process(side int, h flow.Hash, key, row string) error {
+	at, ok := j.rowTime(side, row)
+	if ok && at.Plus(flow.Time(j.bounds.Lag[side])) <= j.now {
+		j.Metrics.Late.Add(1)
+		return nil
+	}
+	matched := false
+	if ok {
+		var err error
+		if matched, err = j.probe(side, h, key, row, at); err != nil {
 			return err
 		}
 	}
-	return n.send(n.build.take())
-}
-
-// over is when no partner of a row with a time can come any more.
-func (n *intervalJoin) over(side int, at flow.Time) flow.Time {
-	if side == 0 {
-		return at.Plus(flow.Time(n.by.Lag[1] - n.by.Lower))
-	}
-	return at.Plus(flow.Time(n.by.Lag[0] + n.by.Upper))
-}
-
-// once reports whether a left row comes once or not at all, however many partners it has.
-func (n *intervalJoin) once() bool { return n.kind == logical.Semi || n.kind == logical.Anti }
-
-// timed is a row behind its time, lent until the next call.
-func (m *streamJoin) timed(at flow.Time, row string) string {
-	m.buf = append(binary.BigEndian.AppendUint64(m.buf[:0], uint64(at)), row...)
-	return rowenc.Lent(m.buf)
-}
-
-// timeOf is what stands before a row that is kept.
-func timeOf(kept string) flow.Time { return flow.Time(binary.BigEndian.Uint64([]byte(kept[:8]))) }
-
-func (n *intervalJoin) take(side int, h flow.Hash, key, row string) error {
-	micros, ok := rowenc.IntegerIn(row, n.types[side], n.by.Columns[side])
-	at := flow.Time(micros)
 	switch {
-	case !ok: // NULL is near nothing
-		return n.lone(side, row, 1)
-	case at.Plus(flow.Time(n.by.Lag[side])) <= n.now:
-		n.Metrics.Late.Add(1)
-		return nil
+	case matched && j.kind == logical.Semi && side == 0:
+		return j.emit(side, row, noRow, 1)
+	case matched && j.kind == logical.Anti && side == 0:
+	case ok && j.expiry(side, at) > j.now:
+		j.store(side, h, key, row, at, matched)
+	case !matched && j.preserved(side):
+		return j.emit(side, row, noRow, 1)
 	}
-	found, err := n.partners(side, h, key, row, at)
-	if err != nil {
-		return err
-	}
-	over := n.over(side, at)
-	switch {
-	case n.once() && side == 0 && found: // it is done with
-		return nil
-	case over <= n.now && found:
-		return nil
-	case over <= n.now:
-		return n.lone(side, row, 1)
-	}
-	kept := n.timed(at, row)
-	times, _ := n.rows[side].counted.Get(h, key, kept)
-	if times = max(times, -times) + 1; found && n.alone(side) {
-		times = -times
-	}
-	n.rows[side].counted.Put(h, key, kept, times)
-	if !n.alone(side) && n.grain > 0 && over < flow.MaxTime-n.grain {
-		over += n.grain - 1 - (over%n.grain+n.grain-1)%n.grain
-	}
-	n.timers.Add(h, key, struct{}{}, over)
 	return nil
 }
 
-// partners sends what a row brings with those that are there of the other side.
-func (n *intervalJoin) partners(side int, h flow.Hash, key, row string, at flow.Time) (found bool, err error) {
-	other := 1 - side
-	n.met, n.times = n.met[:0], n.times[:0]
-	n.rows[other].counted.Each(h, key, func(kept string, times int64) bool {
-		behind := int64(at - timeOf(kept))
-		if side == 1 {
-			behind = -behind
+func (j *intervalJoin) store(side int, h flow.Hash, key, row string, at flow.Time, matched bool) {
+	rows := j.rows[side].Of(h, key)
+	if precedesAll(&rows, at) {
+		j.scheduleExpiry(side, h, key, at)
+	}
+	entry, n := j.entry(at, row), int64(1)
+	if matched && j.preserved(side) {
+		n = -1
+	}
+	if previous := rows.Add(entry, n); previous*n < 0 {
+		rows.Add(entry, -2*previous) // equal rows share one mark
+	}
+}
+
+func (j *intervalJoin) scheduleExpiry(side int, h flow.Hash, key string, at flow.Time) {
+	expiry, g := j.expiry(side, at), j.granularity
+	if !j.preserved(side) && g > 0 && expiry < flow.MaxTime-g {
+		expiry += g - 1 - (expiry%g+g-1)%g
+	}
+	j.timers.Add(h, key, struct{}{}, expiry)
+}
+
+// probe joins a row with the stored rows of the other side in its time range, and reports whether any matched.
+func (j *intervalJoin) probe(side int, h flow.Hash, key, row string, at flow.Time) (matched bool, err error) {
+	earliest, latest := j.matchRange(side, at)
+	others := j.rows[1-side].Of(h, key)
+	for c := others.Seek(j.entry(earliest, noRow)); c.Valid() && timeAt(&c) <= latest; {
+		match, err := j.matches(side, row, c.Value()[timePrefix:])
+		if err != nil || match && j.filtering() && side == 0 {
+			return match, err
 		}
-		if behind < n.by.Lower || behind > n.by.Upper {
-			return true
+		if !match {
+			c.Next()
+			continue
 		}
-		if n.is != nil {
-			var is bool
-			if is, err = n.meets(side, row, kept[8:]); err != nil || !is {
-				return err == nil
-			}
-		}
-		found = true
-		if times > 0 && (n.alone(other) || n.once() && other == 0) {
-			n.met, n.times = append(n.met, strings.Clone(kept)), append(n.times, times)
+		matched = true
+		count := c.Count()
+		switch {
+		case !j.filtering():
+			err = j.emit(side, row, j.rowAt(&c), max(count, -count))
+		case j.kind == logical.Semi:
+			err = j.emit(0, j.rowAt(&c), noRow, count)
 		}
 		switch {
-		case n.once() && side == 0:
-			return false // the first one is enough
-		case !n.once():
-			pair := [2]string{kept[8:], kept[8:]}
-			pair[side] = row
-			err = n.pair(pair, max(times, -times))
+		case err != nil:
+			return true, err
+		case j.filtering(): // the first match decides the fate of a left row
+			j.adjust(&others, &c, -count)
+		case j.preserved(1-side) && count > 0:
+			j.adjust(&others, &c, -2*count)
+		default:
+			c.Next()
 		}
-		return err == nil
-	})
-	if err != nil {
-		return found, err
 	}
-	if n.kind == logical.Semi && side == 0 && found {
-		return true, n.pair([2]string{row, ""}, 1)
-	}
-	for i, kept := range n.met {
-		if !n.once() {
-			n.rows[other].counted.Put(h, key, kept, -n.times[i])
-			continue
-		}
-		n.rows[other].counted.Delete(h, key, kept)
-		if n.kind == logical.Semi {
-			if err := n.pair([2]string{kept[8:], ""}, n.times[i]); err != nil {
-				return found, err
+	return matched, nil
+}
+
+// adjust adds n to the count of the entry at a cursor, and moves the cursor to the next entry.
+func (j *intervalJoin) adjust(rows *ordered.Set, c *ordered.Cursor, n int64) {
+	j.buffer = append(append(j.buffer[:0], c.Value()...), afterEntry...)
+	next := rowenc.Lent(j.buffer)
+	rows.Add(next[:len(next)-len(afterEntry)], n)
+	*c = rows.Seek(next)
+}
+
+// Watermark deletes the rows that have expired, and emits those of preserved sides that were never matched.
+func (j *intervalJoin) Watermark(t flow.Time) (flow.Time, error) {
+	j.now = max(j.now, t)
+	return t, j.fireTimers(t, j.expire)
+}
+
+func (j *intervalJoin) expire(h flow.Hash, key string) error {
+	for side := range j.rows {
+		rows := j.rows[side].Of(h, key)
+		c, expired := rows.Seek(""), false
+		for ; c.Valid() && j.expiry(side, timeAt(&c)) <= j.now; c.Next() {
+			if expired = true; j.preserved(side) && c.Count() > 0 {
+				if err := j.emit(side, j.rowAt(&c), noRow, c.Count()); err != nil {
+					return err
+				}
 			}
 		}
-	}
-	return found, nil
-}
-
-// lone sends a row that has no partner, where the join wants it.
-func (n *intervalJoin) lone(side int, row string, times int64) error {
-	if !n.alone(side) {
-		return nil
-	}
-	pair := [2]string{}
-	pair[side] = row
-	return n.pair(pair, times)
-}
-
-// tidyUp is how many keys are remembered to have been looked at. What is looked at twice costs time alone.
-const tidyUp = 1 << 14
-
-// settleDue settles the keys that have timers up to a time, and sends what comes of it. Those in tidy were looked at for this time: a key may have many timers.
-func (m *streamJoin) settleDue(t flow.Time, tidy map[string]struct{}, settle func(h flow.Hash, key string) error) error {
-	clear(tidy)
-	for {
-		h, key, _, _, due := m.timers.Pop(t)
-		if !due {
-			return m.send(m.build.take())
+		if c.Valid() { // even if nothing has expired: a match may have deleted the row that had the timer
+			j.scheduleExpiry(side, h, key, timeAt(&c))
 		}
-		if _, is := tidy[key]; is {
-			continue
-		}
-		if len(tidy) < tidyUp {
-			tidy[strings.Clone(key)] = struct{}{}
-		}
-		if err := settle(h, key); err != nil {
-			return err
+		if expired {
+			j.deleteBefore(&rows, &c)
 		}
 	}
+	return nil
 }
-
-// Watermark forgets the rows of which no partner can come any more.
-func (n *intervalJoin) Watermark(t flow.Time) (flow.Time, error) {
-	n.now = max(n.now, t)
-	return t, n.settleDue(t, n.tidy, func(h flow.Hash, key string) error {
-		if err := n.forget(0, h, key); err != nil {
-			return err
-		}
-		return n.forget(1, h, key)
-	})
-}
-
-func (n *intervalJoin) forget(side int, h flow.Hash, key string) (err error) {
-	n.met = n.met[:0]
-	n.rows[side].counted.Each(h, key, func(kept string, times int64) bool {
-		if n.over(side, timeOf(kept)) > n.now {
-			return true
-		}
-		n.met = append(n.met, kept)
-		if times > 0 {
-			err = n.lone(side, kept[8:], times)
-		}
-		return err == nil
-	})
-	for _, kept := range n.met {
-		n.rows[side].counted.Delete(h, key, kept)
-	}
-	return err
-}
-
-// EndInput has nothing to send: all was.
-func (*intervalJoin) EndInput(flow.Port) error { return nil }

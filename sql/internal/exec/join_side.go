@@ -6,61 +6,114 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
 )
 
-// sideRows are those of one side of a join of streams, by their keys. They are kept in one of two ways: counted, where rows are taken back or many may be equal; or
-// listed, one behind the other in blocks, which takes a fraction of the time and of the entries on disk.
-type sideRows struct {
-	counted *state.Maps[string, string, int64] // how often there is a row, by key and row
-
-	last *state.Cells[string, struct{}, lastBlock]
-	full *state.Cells[string, int64, []byte] // by their numbers
+// joinSide stores the rows of one input of a [streamJoin] by key.
+type joinSide interface {
+	// add inserts n copies of a row, or deletes -n copies.
+	add(h flow.Hash, key, row string, n int64)
+	// each calls f for the rows of a key, until f returns false. f must not modify the side.
+	each(h flow.Hash, key string, f rowVisitor)
+	// eachKey calls f for all rows of all keys, until f returns false. f must not access the side.
+	eachKey(f func(h flow.Hash, key, row string, count int64) bool)
+	// retain returns a row that was passed to a callback in a form that the output may reference.
+	retain(output *changes, row string) string
+	has(h flow.Hash, key string) bool
+	clear(h flow.Hash, key string)
+	prefetch(hashes []flow.Hash)
 }
 
-// lastBlock is the one to which rows are added, each behind its length. What was written to a block never changes: rows that were sent are parts of it.
+// rowVisitor receives a stored row and its number of copies.
+type rowVisitor func(row string, count int64) (more bool)
+
+var sideNames = [2]string{"left", "right"}
+
+// sideStates returns the states of a side.
+func sideStates(side int, appendOnly bool) []graph.State {
+	if !appendOnly {
+		return multisetStates(sideNames[side] + " rows")
+	}
+	return []graph.State{
+		valueState(sideNames[side]+" last", "exec.lastBlock"),
+		valueState(sideNames[side]+" full", "[]uint8"),
+	}
+}
+
+func openSide(ctx *operator.Context, side int, appendOnly bool) (_ joinSide, err error) {
+	states := sideStates(side, appendOnly)
+	if !appendOnly {
+		s := &multisetSide{}
+		return s, s.rows.open(ctx, states[0].Name, nil)
+	}
+	s := &logSide{}
+	s.last, err = state.NewCells[string, struct{}, lastBlock](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: states[0].Name})
+	if err != nil {
+		return nil, err
+	}
+	s.full, err = state.NewCells[string, int64, []byte](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: states[1].Name})
+	return s, err
+}
+
+// multisetSide counts equal rows, and supports retractions.
+type multisetSide struct{ rows multisets }
+
+func (s *multisetSide) add(h flow.Hash, key, row string, n int64) {
+	set := s.rows.Of(h, key)
+	set.Add(row, n)
+}
+
+func (s *multisetSide) each(h flow.Hash, key string, f rowVisitor) {
+	set := s.rows.Of(h, key)
+	for c := set.Seek(""); c.Valid() && f(c.Value(), c.Count()); {
+		c.Next()
+	}
+}
+
+func (s *multisetSide) eachKey(f func(h flow.Hash, key, row string, count int64) bool) {
+	more := true
+	_ = s.rows.Each(func(set *ordered.Set) error { // the callback returns no error
+		h, key := set.Key()
+		for c := set.Seek(""); more && c.Valid(); c.Next() {
+			more = f(h, key, c.Value(), c.Count())
+		}
+		return nil
+	})
+}
+
+func (*multisetSide) retain(output *changes, row string) string { return output.retain(row) }
+
+func (s *multisetSide) has(h flow.Hash, key string) bool {
+	set := s.rows.Of(h, key)
+	return !set.Empty()
+}
+
+func (s *multisetSide) clear(h flow.Hash, key string) {
+	set := s.rows.Of(h, key)
+	set.Clear()
+}
+
+func (s *multisetSide) prefetch(hashes []flow.Hash) { s.rows.Prefetch(hashes) }
+
+// logSide appends the rows of a key to a sequence of blocks. It cannot delete a row, but it is cheaper than a multiset:
+// an insertion needs no search, a checkpoint writes only the last block, and the output can reference the stored bytes.
+type logSide struct {
+	last *state.Cells[string, struct{}, lastBlock]
+	full *state.Cells[string, int64, []byte] // by block number
+}
+
+// lastBlock is the block to which rows are appended, each prefixed by its length.
 type lastBlock struct {
 	Rows   []byte
 	Number int64
 }
 
-// blockBytes is from what size on a block is full. The last one is written in each epoch in which it grows.
+// blockBytes is the size at which a block is full.
 const blockBytes = 8 << 10
 
-var sideNames = [2]string{"left", "right"}
-
-// sideStates are the states of a side.
-func sideStates(side int, listed bool) []graph.State {
-	if !listed {
-		return []graph.State{counted(sideNames[side] + " rows")}
-	}
-	return []graph.State{{Name: sideNames[side] + " last", Kind: "value", Key: "string", Value: "exec.lastBlock"}, {Name: sideNames[side] + " full", Kind: "value", Key: "string", Value: "[]uint8"}}
-}
-
-func (s *sideRows) open(ctx *operator.Context, side int, listed bool) (err error) {
-	states := sideStates(side, listed)
-	at := func(i int) state.Descriptor { return state.Descriptor{Operator: ctx.Operator, Name: states[i].Name} }
-	if !listed {
-		s.counted, err = state.NewMaps[string, string, int64](ctx.State, at(0))
-		return err
-	}
-	if s.last, err = state.NewCells[string, struct{}, lastBlock](ctx.State, at(0)); err == nil {
-		s.full, err = state.NewCells[string, int64, []byte](ctx.State, at(1))
-	}
-	return err
-}
-
-// put adds a row, or with -1 takes it back.
-func (s *sideRows) put(h flow.Hash, key, row string, n int64) {
-	if s.counted != nil {
-		if before, _ := s.counted.Get(h, key, row); before+n == 0 {
-			s.counted.Delete(h, key, row)
-		} else {
-			s.counted.Put(h, key, row, before+n)
-		}
-		return
-	}
+func (s *logSide) add(h flow.Hash, key, row string, _ int64) {
 	b, _ := s.last.Ref(h, key, struct{}{})
 	if len(b.Rows) > 0 && len(b.Rows)+len(row) > blockBytes {
 		s.full.Put(h, key, b.Number, b.Rows)
@@ -72,47 +125,42 @@ func (s *sideRows) put(h flow.Hash, key, row string, n int64) {
 	b.Rows = rowenc.AppendText(b.Rows, row)
 }
 
-// each calls f for the rows of a key until it returns false. f may not change them.
-func (s *sideRows) each(h flow.Hash, key string, f func(row string, times int64) bool) {
-	if s.counted != nil {
-		s.counted.Each(h, key, f)
-		return
+func (s *logSide) each(h flow.Hash, key string, f rowVisitor) {
+	if last := s.last.Find(h, key, struct{}{}); last != nil {
+		s.scan(h, key, *last, f)
 	}
-	found := s.last.Find(h, key, struct{}{})
-	if found == nil {
-		return
-	}
-	last := *found
+}
+
+func (s *logSide) eachKey(f func(h flow.Hash, key, row string, count int64) bool) {
+	s.last.Each(func(h flow.Hash, key string, _ struct{}, last *lastBlock) bool {
+		return s.scan(h, key, *last, func(row string, count int64) bool { return f(h, key, row, count) })
+	})
+}
+
+// scan calls f for the rows in all blocks of a key, and reports whether it reached the end.
+func (s *logSide) scan(h flow.Hash, key string, last lastBlock, f rowVisitor) bool {
 	for number := range last.Number + 1 {
 		block := &last.Rows
 		if number < last.Number {
 			if block = s.full.Find(h, key, number); block == nil {
-				return // The disk has failed, which ends the task.
+				return false // an I/O error, which fails the task
 			}
 		}
 		for rows := rowenc.Lent(*block); rows != ""; {
 			var row string
 			if row, rows = rowenc.CutText(rows); !f(row, 1) {
-				return
+				return false
 			}
 		}
 	}
+	return true
 }
 
-func (s *sideRows) has(h flow.Hash, key string) (some bool) {
-	if s.counted == nil {
-		return s.last.Find(h, key, struct{}{}) != nil
-	}
-	s.counted.Each(h, key, func(string, int64) bool { some = true; return false })
-	return some
-}
+func (*logSide) retain(_ *changes, row string) string { return row }
 
-// forget forgets the rows of a key.
-func (s *sideRows) forget(h flow.Hash, key string) {
-	if s.counted != nil {
-		s.counted.Clear(h, key)
-		return
-	}
+func (s *logSide) has(h flow.Hash, key string) bool { return s.last.Find(h, key, struct{}{}) != nil }
+
+func (s *logSide) clear(h flow.Hash, key string) {
 	if last := s.last.Find(h, key, struct{}{}); last != nil {
 		for number := range last.Number {
 			s.full.Delete(h, key, number)
@@ -120,3 +168,5 @@ func (s *sideRows) forget(h flow.Hash, key string) {
 		s.last.Delete(h, key, struct{}{})
 	}
 }
+
+func (s *logSide) prefetch(hashes []flow.Hash) { s.last.Ahead(hashes, struct{}{}) }

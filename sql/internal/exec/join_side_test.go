@@ -11,11 +11,11 @@ import (
 	"github.com/weirflow/weir/state/memory"
 )
 
-// TestSideRows wants both ways of keeping rows to have what a map has, with rows that are empty, equal, or larger than a block.
-func TestSideRows(t *testing.T) {
-	for _, listed := range []bool{false, true} {
-		var s sideRows
-		if err := s.open(&operator.Context{Operator: "join", State: memory.New(memory.Options{})}, 0, listed); err != nil {
+// TestJoinSide compares both implementations with a map, for rows that are empty, equal, or larger than a block.
+func TestJoinSide(t *testing.T) {
+	for _, appendOnly := range []bool{false, true} {
+		s, err := openSide(&operator.Context{Operator: "join", State: memory.New(memory.Options{})}, 0, appendOnly)
+		if err != nil {
 			t.Fatal(err)
 		}
 		r, model := rand.New(rand.NewPCG(21, 5)), map[string]map[string]int64{}
@@ -23,25 +23,25 @@ func TestSideRows(t *testing.T) {
 			key := strconv.Itoa(r.IntN(5))
 			h := hashText(key)
 			if r.IntN(60) == 0 {
-				s.forget(h, key)
+				s.clear(h, key)
 				delete(model, key)
 			} else {
 				row := strings.Repeat(strconv.Itoa(r.IntN(3)), []int{0, 1, 300, 3000, 2 * blockBytes}[r.IntN(5)])
-				if s.put(h, key, row, 1); model[key] == nil {
+				if s.add(h, key, row, 1); model[key] == nil {
 					model[key] = map[string]int64{}
 				}
 				model[key][row]++
 			}
 			got := map[string]int64{}
-			s.each(h, key, func(row string, times int64) bool { got[row] += times; return true })
+			s.each(h, key, func(row string, count int64) bool { got[row] += count; return true })
 			if !maps.Equal(got, model[key]) || s.has(h, key) != (len(got) > 0) {
-				t.Fatalf("listed %t, step %d: %d different rows, want %d", listed, step, len(got), len(model[key]))
+				t.Fatalf("appendOnly %t, step %d: %d different rows, want %d", appendOnly, step, len(got), len(model[key]))
 			}
 		}
 		for key := range model {
-			s.forget(hashText(key), key)
+			s.clear(hashText(key), key)
 		}
-		if listed && s.last.Len()+s.full.Len() > 0 {
+		if s, ok := s.(*logSide); ok && s.last.Len()+s.full.Len() > 0 {
 			t.Errorf("%d and %d blocks are left", s.last.Len(), s.full.Len())
 		}
 	}

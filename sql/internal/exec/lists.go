@@ -10,16 +10,35 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// lists are the packed rows that an operator keeps of each key. Unlike those of [state.Lists] they can be taken out all at once: a job that
-// goes on behind the end of its input must find none of what was sent there.
+// lists is a keyed state of encoded rows. Unlike [state.Lists], it can be emptied in one pass: a job that resumes after
+// the end of its input must not find rows that it has already emitted.
 type lists struct{ all *state.Untyped }
 
+// hashedKey is a key of keyed state with its hash.
+type hashedKey struct {
+	hash flow.Hash
+	key  string
+}
+
 func newLists(ctx *operator.Context, name string) (l lists, err error) {
-	l.all, err = state.NewUntyped(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: name}, reflect.TypeFor[string](), reflect.TypeFor[struct{}](), reflect.TypeFor[[]string]())
+	l.all, err = state.NewUntyped(ctx.State, state.Descriptor{Operator: ctx.Operator, Name: name},
+		reflect.TypeFor[string](), reflect.TypeFor[struct{}](), reflect.TypeFor[[]string]())
 	return l, err
 }
 
-// Get returns the rows of a key, oldest first. They are lent until the next call.
+// Len returns the number of keys.
+func (l lists) Len() int { return l.all.Len() }
+
+// Keys returns all keys.
+func (l lists) Keys() (keys []hashedKey) {
+	l.all.Each(func(h flow.Hash, k, _, _ unsafe.Pointer) bool {
+		keys = append(keys, hashedKey{h, *(*string)(k)})
+		return true
+	})
+	return keys
+}
+
+// Get returns the rows of a key in insertion order. The slice is valid until the next call.
 func (l lists) Get(h flow.Hash, key string) []string {
 	p := l.all.Find(h, layout.NoEscape(unsafe.Pointer(&key)), nil)
 	if p == nil {
@@ -34,7 +53,7 @@ func (l lists) Append(h flow.Hash, key, row string) {
 	*p = append(*p, row)
 }
 
-// Set replaces the rows of a key, of which there is one at least.
+// Set replaces the rows of a key.
 func (l lists) Set(h flow.Hash, key string, rows []string) {
 	p, _ := state.RefOf[string, struct{}, []string](l.all, h, key, struct{}{})
 	*p = rows
@@ -45,7 +64,7 @@ func (l lists) Delete(h flow.Hash, key string) {
 	l.all.Delete(h, layout.NoEscape(unsafe.Pointer(&key)), nil)
 }
 
-// Take calls f for each key, and removes all. f may use other lists. After an error it is called no more.
+// Take calls f for each key, and removes all keys. f may use other states. It is not called again after an error.
 func (l lists) Take(f func(h flow.Hash, key string, rows []string) error) (err error) {
 	l.all.Empty(false, func(h flow.Hash, k, _, v unsafe.Pointer) {
 		if err == nil && f != nil {

@@ -5,14 +5,13 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/table"
 )
 
-// sessions has the rows of sessions that have not ended, and sends them when event time tells that they have: at the latest at the end of the input.
-type sessions struct {
+// sessionWindow buffers the rows of open session windows. It emits a session when the watermark passes its end.
+type sessionWindow struct {
 	step[table.Chunk]
 	of    *logical.SessionWindow
 	hash  operator.HashFunc[rowenc.Encoded]
@@ -24,13 +23,13 @@ type sessions struct {
 	hashes []flow.Hash
 }
 
-// session is some rows of a partition.
+// session is an open session window of a partition. Its name and fields are part of the checkpoint format.
 type session struct {
-	First, Last int64  // times of rows
-	Rows        []byte // packed, one behind the other
+	First, Last int64  // the earliest and the latest event time
+	Rows        []byte // encoded and concatenated
 }
 
-func (s *sessions) Open(ctx *operator.Context) (err error) {
+func (s *sessionWindow) Open(ctx *operator.Context) (err error) {
 	if err := s.step.Open(ctx); err != nil {
 		return err
 	}
@@ -40,54 +39,56 @@ func (s *sessions) Open(ctx *operator.Context) (err error) {
 	return s.eventTime.start(ctx)
 }
 
-func (s *sessions) Inlet(flow.Port) any { return s }
+func (s *sessionWindow) Inlet(flow.Port) any { return s }
 
-func (s *sessions) Receive(b *flow.Batch[rowenc.Encoded]) error {
+func (s *sessionWindow) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	s.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	s.hashes = s.hashes[:0]
 	for i, h := range operator.HashesOf(b, s.hash, s.hashes) {
-		p := &b.Values[i] // None is taken back: the plan refuses that.
+		p := &b.Values[i] // the planner rejects an input with retractions
 		at, ok := rowenc.IntegerIn(p.Row, s.types, s.of.Column)
 		if !ok {
-			return parse.Errorf(s.of.Place, "", "the time of a row is NULL, which is in no session").Instead("leave such rows out: TABLE (SELECT … WHERE … IS NOT NULL)")
+			return nullTimeError(s.of.Place)
 		}
 		s.add(h, p.Key, p.Row, at)
 	}
 	return nil
 }
 
-// ends is the last moment of a session.
-func (s *sessions) ends(one *session) flow.Time { return flow.Time(one.Last + s.of.Gap - 1) }
+// lastTime returns the last instant of a session.
+func (s *sessionWindow) lastTime(current *session) flow.Time {
+	return flow.Time(current.Last + s.of.Gap - 1)
+}
 
-// add puts a row into its session, which may join two that there were. Each session has a timer at its end or before it.
-func (s *sessions) add(h flow.Hash, key, row string, at int64) {
+// add adds a row to its session, which may merge two sessions. Each session has a timer at or before its end.
+func (s *sessionWindow) add(h flow.Hash, key, row string, at int64) {
 	open, _ := s.open.Ref(h, key, struct{}{})
-	one, rest := session{First: at, Last: at}, (*open)[:0]
+	current, rest := session{First: at, Last: at}, (*open)[:0]
 	for _, other := range *open {
 		if at-s.of.Gap >= other.Last || at+s.of.Gap <= other.First {
 			rest = append(rest, other)
 			continue
 		}
-		if len(other.Rows) > len(one.Rows) {
-			other.Rows, one.Rows = one.Rows, other.Rows
+		if len(other.Rows) > len(current.Rows) {
+			other.Rows, current.Rows = current.Rows, other.Rows
 		}
-		one.First, one.Last, one.Rows = min(one.First, other.First), max(one.Last, other.Last), append(one.Rows, other.Rows...)
+		current.First, current.Last, current.Rows = min(current.First, other.First), max(current.Last, other.Last), append(current.Rows, other.Rows...)
 	}
-	if one.Rows == nil {
-		if s.ends(&one) <= s.now {
+	if current.Rows == nil {
+		if s.lastTime(&current) <= s.now {
 			if s.Metrics.Late.Add(1); len(rest) == 0 {
 				s.open.Delete(h, key, struct{}{})
 			}
 			return
 		}
-		s.timers.Add(h, key, struct{}{}, s.ends(&one))
+		s.timers.Add(h, key, struct{}{}, s.lastTime(&current))
 	}
-	one.Rows = append(one.Rows, row...)
-	*open = append(rest, one)
+	current.Rows = append(current.Rows, row...)
+	*open = append(rest, current)
 }
 
-// Watermark sends the sessions that have ended.
-func (s *sessions) Watermark(t flow.Time) (flow.Time, error) {
+// Watermark emits the sessions that have ended.
+func (s *sessionWindow) Watermark(t flow.Time) (flow.Time, error) {
 	s.now = max(s.now, t)
 	for {
 		h, key, _, _, due := s.timers.Pop(t)
@@ -99,10 +100,10 @@ func (s *sessions) Watermark(t flow.Time) (flow.Time, error) {
 			continue
 		}
 		var rest []session
-		for _, one := range *open {
-			if s.ends(&one) > t {
-				rest = append(rest, one)
-			} else if err := s.end(&one); err != nil {
+		for _, current := range *open {
+			if s.lastTime(&current) > t {
+				rest = append(rest, current)
+			} else if err := s.emit(&current); err != nil {
 				return t, err
 			}
 		}
@@ -112,16 +113,16 @@ func (s *sessions) Watermark(t flow.Time) (flow.Time, error) {
 		}
 		s.open.Put(h, key, struct{}{}, rest)
 		for i := range rest {
-			s.timers.Add(h, key, struct{}{}, s.ends(&rest[i]))
+			s.timers.Add(h, key, struct{}{}, s.lastTime(&rest[i]))
 		}
 	}
 }
 
-func (s *sessions) end(one *session) error {
+func (s *sessionWindow) emit(current *session) error {
 	width := len(s.types)
-	for rows := string(one.Rows); rows != ""; {
+	for rows := string(current.Rows); rows != ""; {
 		rows = s.build.Read(rows, 0, width)
-		for i, at := range [...]int64{one.First, one.Last + s.of.Gap, one.Last + s.of.Gap - 1000} {
+		for i, at := range [...]int64{current.First, current.Last + s.of.Gap, current.Last + s.of.Gap - 1000} {
 			v := &s.build.Columns[width+i]
 			v.Integers = append(v.Integers, at)
 		}

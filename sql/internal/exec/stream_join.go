@@ -2,281 +2,263 @@ package exec
 
 import (
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// streamJoin joins inputs of which one at least has no end. There are three ways, and [near] is the fourth:
+// streamJoin is a hash join of which at least one input is unbounded. It has three strategies:
 //
-//   - One side has an end: the rows of the other wait for it, and are sent with their partners from then on. Only the first is kept. A look-up in a table that changes does not wait.
-//   - Event time tells when a key is complete: pairs are sent as they come, rows without a partner then, and the key is forgotten.
-//   - Both are kept for good. What is sent of a row without a partner is taken back when one comes.
+//   - Regular join. Both sides are stored indefinitely. An unmatched row is emitted at once, and retracted when its
+//     first match arrives.
+//   - Window join. Matches are emitted as they arrive. When the watermark completes a key, its unmatched rows are
+//     emitted and its state is deleted.
+//   - Lookup join. Only the build side is stored. If it is bounded, probe rows are buffered until it has ended.
 type streamJoin struct {
-	step[table.Chunk]
-	kind   logical.JoinKind
-	way    logical.JoinStrategy
-	hash   operator.HashFunc[rowenc.Encoded]
-	keys   []table.Type
-	widths [2]int
-	build  *changes
-	is     eval.Program    // what partners must meet besides, nil: nothing. There is a side with an end then
-	tried  *rowenc.Builder // pairs
+	joinCore
+	strategy   logical.JoinStrategy
+	appendOnly [2]bool // selects a logSide
+	keyTypes   []table.Type
 
-	listed  [2]bool // see sideRows
-	rows    [2]sideRows
-	waiting lists // for the side with an end
-	hashes  []flow.Hash
-	buf     []byte
-	ended   bool // the side that has an end
-	eventTime
+	sides    [2]joinSide // nil for the probe side of a lookup join
+	buffered lists       // probe rows
+	built    bool        // probe rows need not wait
+
+	// The row that is being probed. The callback is created once, because a closure per row would be allocated.
+	probe struct {
+		side    int
+		row     string
+		count   int64
+		matched bool
+		err     error
+		visit   rowVisitor
+	}
 }
 
-func newStreamJoin(j *logical.Join, way logical.JoinStrategy) *streamJoin {
-	m := &streamJoin{kind: j.Kind, way: way, hash: packedHash, widths: [2]int{len(j.Left.Columns()), len(j.Right.Columns())},
-		build: newChanges(typesOf(j.Columns())), ended: way.Lookup, eventTime: eventTime{now: flow.MinTime}}
+func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, appendOnly [2]bool) *streamJoin {
+	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, appendOnly: appendOnly, built: strategy.Lookup}
 	for _, k := range j.LeftKeys {
-		m.keys = append(m.keys, k.Type())
+		s.keyTypes = append(s.keyTypes, k.Type())
 	}
-	if besides := j.Residual; besides != nil {
-		if way.Interval != nil {
-			if besides = way.Interval.Residual; besides == nil {
-				return m
-			}
-		}
-		m.is, m.tried = eval.Must(eval.Compile(besides, false)), rowenc.NewBuilder(append(typesOf(j.Left.Columns()), typesOf(j.Right.Columns())...))
-	}
-	return m
+	s.probe.visit = s.joinCandidate
+	return s
 }
 
-func (m *streamJoin) Open(ctx *operator.Context) (err error) {
-	if err := m.step.Open(ctx); err != nil {
+// streamJoinStates returns the states of a [streamJoin].
+func streamJoinStates(strategy logical.JoinStrategy, appendOnly [2]bool) (states []graph.State) {
+	for side := range appendOnly {
+		if strategy.BuildSide != 1-side {
+			states = append(states, sideStates(side, appendOnly[side])...)
+		}
+	}
+	if strategy.BuildSide >= 0 {
+		return append(states, valueState("waiting", "[]string"))
+	}
+	if len(strategy.WatermarkKeys) > 0 {
+		states = append(states, ends)
+	}
+	return states
+}
+
+func (s *streamJoin) Open(ctx *operator.Context) (err error) {
+	if err := s.step.Open(ctx); err != nil {
 		return err
 	}
-	for side := range m.rows {
-		if m.way.BuildSide == 1-side {
+	for side := range s.sides {
+		if s.strategy.BuildSide == 1-side {
 			continue
 		}
-		if err := m.rows[side].open(ctx, side, m.listed[side]); err != nil {
+		if s.sides[side], err = openSide(ctx, side, s.appendOnly[side]); err != nil {
 			return err
 		}
 	}
-	if m.way.BuildSide >= 0 {
-		m.waiting, err = newLists(ctx, "waiting")
-	} else if len(m.way.WatermarkKeys) > 0 {
-		err = m.eventTime.start(ctx)
+	if s.strategy.BuildSide >= 0 {
+		s.buffered, err = newLists(ctx, "waiting")
+	} else if len(s.strategy.WatermarkKeys) > 0 {
+		err = s.eventTime.start(ctx)
 	}
 	return err
 }
 
-func (m *streamJoin) Inlet(p flow.Port) any { return &streamJoinInput{m, int(p)} }
+func (s *streamJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&s.joinCore, int(p), s} }
 
-// streamJoinInput takes the rows of one side.
-type streamJoinInput struct {
-	*streamJoin
-	side int
-}
+func (s *streamJoin) windowed() bool { return s.timers != nil }
 
-func (in *streamJoinInput) Receive(b *flow.Batch[rowenc.Encoded]) error {
-	m := in.streamJoin
-	m.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	m.hashes = m.hashes[:0]
-	for i, h := range operator.HashesOf(b, m.hash, m.hashes) {
-		if err := m.take(in.side, h, b.Values[i].Key, b.Values[i].Row); err != nil {
-			return err
+func (s *streamJoin) prefetch(hashes []flow.Hash) {
+	for _, side := range s.sides {
+		if side != nil {
+			side.prefetch(hashes)
 		}
 	}
-	return m.send(m.build.take())
 }
 
-// take takes a row, or one that is taken back.
-func (m *streamJoin) take(side int, h flow.Hash, key, marked string) error {
-	row, n := signed(marked)
+func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
+	row, n := signed(change)
+	own := s.sides[side]
 	switch {
-	case m.way.BuildSide == side:
-		m.rows[side].put(h, key, row, n)
+	case s.strategy.BuildSide == side:
+		own.add(h, key, row, n)
 		return nil
-	case m.way.BuildSide >= 0 && !m.ended:
-		m.waiting.Append(h, key, marked)
+	case s.strategy.BuildSide >= 0 && !s.built:
+		s.buffered.Append(h, key, change)
 		return nil
-	case m.way.BuildSide >= 0:
-		return m.pairs(side, h, key, row, n)
-	case m.timers != nil:
-		at := closed(key[1:], m.keys, m.way.WatermarkKeys)
-		if at <= m.now {
-			m.Metrics.Late.Add(1)
+	case s.strategy.BuildSide >= 0:
+		return s.join(side, h, key, row, n)
+	case s.windowed():
+		at := closed(key[1:], s.keyTypes, s.strategy.WatermarkKeys)
+		if at <= s.now {
+			s.Metrics.Late.Add(1)
 			return nil
 		}
-		m.timers.Add(h, key, struct{}{}, at)
+		s.timers.Add(h, key, struct{}{}, at)
 	}
-	if m.kind == logical.Inner { // Nothing depends on whether there is a partner at all.
-		m.rows[side].put(h, key, row, n)
-		return m.pairs(side, h, key, row, n)
+	sign := s.firstMatchEffect(1 - side)
+	if sign == 0 {
+		own.add(h, key, row, n)
+		return s.join(side, h, key, row, n)
 	}
-	before := m.rows[side].has(h, key)
-	m.rows[side].put(h, key, row, n)
-	after := m.rows[side].has(h, key)
-	if !before && after { // the other side has a partner
-		if err := m.met(1-side, h, key, true); err != nil {
+	before := own.has(h, key)
+	own.add(h, key, row, n)
+	after := own.has(h, key)
+	if !before && after {
+		if err := s.emitAlone(1-side, h, key, sign); err != nil {
 			return err
 		}
 	}
-	if err := m.pairs(side, h, key, row, n); err != nil {
+	if err := s.join(side, h, key, row, n); err != nil || after || !before {
 		return err
 	}
-	if before && !after {
-		return m.met(1-side, h, key, false)
+	return s.emitAlone(1-side, h, key, -sign)
+}
+
+// firstMatchEffect returns 1 if a row of a side is inserted into the result on its own when it gets its first match, -1
+// if it is retracted, and 0 otherwise. Losing the last match has the opposite effect.
+func (s *streamJoin) firstMatchEffect(side int) int64 {
+	switch {
+	case s.kind == logical.Semi && side == 0:
+		return 1
+	case s.preserved(side) && !s.windowed():
+		return -1
+	}
+	return 0
+}
+
+// join emits the result for n copies of a row and the stored rows of the other side.
+func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error {
+	if s.filtering() && side == 1 {
+		return nil // see firstMatchEffect
+	}
+	p := &s.probe
+	p.side, p.row, p.count, p.matched = side, row, n, false
+	s.sides[1-side].each(h, key, p.visit)
+	if p.row = ""; p.err != nil {
+		return p.err
+	}
+	if p.matched && s.kind == logical.Semi || !p.matched && s.preserved(side) && !s.windowed() {
+		return s.emit(side, row, noRow, n)
 	}
 	return nil
 }
 
-// alone reports whether a row of a side is part of the result where it has no partner.
-func (m *streamJoin) alone(side int) bool { return comesAlone(m.kind, side, false) }
-
-// pairs sends what a row brings with those that are there of the other side.
-func (m *streamJoin) pairs(side int, h flow.Hash, key, row string, n int64) (err error) {
-	once := m.kind == logical.Semi || m.kind == logical.Anti
-	if once && side == 1 {
-		return nil // only the first partner and the last one matter
+// joinCandidate joins the probed row with a stored row that has the same key.
+func (s *streamJoin) joinCandidate(other string, count int64) (more bool) {
+	p := &s.probe
+	var match bool
+	if match, p.err = s.matches(p.side, p.row, other); !match {
+		return p.err == nil
 	}
-	found := false
-	m.rows[1-side].each(h, key, func(other string, times int64) bool {
-		if m.is != nil {
-			var is bool
-			if is, err = m.meets(side, row, other); err != nil || !is {
-				return err == nil
-			}
-		}
-		if found = true; once {
-			return false
-		}
-		pair := [2]string{other, other}
-		pair[side] = row
-		err = m.pair(pair, n*times)
-		return err == nil
-	})
-	if err != nil || found && m.kind != logical.Semi || !found && (m.timers != nil || !m.alone(side)) {
-		return err
+	if p.matched = true; s.filtering() {
+		return false
 	}
-	pair := [2]string{}
-	pair[side] = row
-	return m.pair(pair, n)
+	p.err = s.emit(p.side, p.row, s.sides[1-p.side].retain(s.output, other), p.count*count)
+	return p.err == nil
 }
 
-// meets reports whether two rows meet the condition of the join.
-func (m *streamJoin) meets(side int, row, other string) (bool, error) {
-	pair := [2]string{other, other}
-	pair[side] = row
-	m.tried.Read(pair[0], 0, m.widths[0])
-	m.tried.Read(pair[1], m.widths[0], m.widths[1])
-	m.tried.Rows++
-	c := m.tried.Lend()
-	v, err := m.is(&c, nil)
-	return err == nil && v.Bools[0] && !v.Null(0), err
-}
-
-// met has the rows of a side follow that there is a partner of theirs, or none any more.
-func (m *streamJoin) met(side int, h flow.Hash, key string, is bool) error {
-	sign := int64(1)
-	switch {
-	case m.kind == logical.Semi && side == 0:
-		if !is {
-			sign = -1
-		}
-	case m.alone(side) && m.timers == nil:
-		if is {
-			sign = -1
-		}
-	default:
+// emitAlone inserts (sign 1) or retracts (sign -1) the rows that a side has for a key, without a matching row.
+func (s *streamJoin) emitAlone(side int, h flow.Hash, key string, sign int64) (err error) {
+	rows := s.sides[side]
+	if !rows.has(h, key) {
 		return nil
 	}
-	return m.each(side, h, key, sign)
-}
-
-// each sends the rows of a side without partners.
-func (m *streamJoin) each(side int, h flow.Hash, key string, sign int64) (err error) {
-	m.rows[side].each(h, key, func(row string, times int64) bool {
-		pair := [2]string{}
-		pair[side] = row
-		err = m.pair(pair, sign*times)
+	rows.each(h, key, func(row string, count int64) bool {
+		err = s.emit(side, rows.retain(s.output, row), noRow, sign*count)
 		return err == nil
 	})
 	return err
 }
 
-// pair adds a row to the result n times, or takes it back -n times. A side that is "" has no partner there.
-func (m *streamJoin) pair(of [2]string, n int64) error {
-	b := m.build
-	for range max(n, -n) {
-		at := 0
-		for side, row := range of {
-			width := m.widths[side]
-			switch {
-			case side == 1 && (m.kind == logical.Semi || m.kind == logical.Anti):
-			case row == "" && width > 0:
-				b.Nulls(at, width)
-			default:
-				b.Read(row, at, width)
-			}
-			at += width
-		}
-		if b.end(n < 0); b.Rows == eval.RowsPerChunk {
-			if err := m.send(b.take()); err != nil {
+// Watermark closes the complete keys of a window join. It holds the watermark back while probe rows are buffered.
+func (s *streamJoin) Watermark(t flow.Time) (flow.Time, error) {
+	s.now = max(s.now, t)
+	switch {
+	case s.strategy.BuildSide >= 0 && !s.built:
+		return flow.MinTime, nil
+	case !s.windowed():
+		return t, nil
+	}
+	return t, s.fireTimers(t, s.closeKey)
+}
+
+func (s *streamJoin) closeKey(h flow.Hash, key string) error {
+	for side := range s.sides {
+		if s.preserved(side) && !s.sides[1-side].has(h, key) {
+			if err := s.emitAlone(side, h, key, 1); err != nil {
 				return err
 			}
 		}
 	}
+	s.sides[0].clear(h, key)
+	s.sides[1].clear(h, key)
 	return nil
 }
 
-// Watermark forgets the keys that are complete. While rows wait, so does event time.
-func (m *streamJoin) Watermark(t flow.Time) (flow.Time, error) {
-	m.now = max(m.now, t)
-	if m.way.BuildSide >= 0 && !m.ended {
-		return flow.MinTime, nil
-	}
-	if m.timers == nil {
-		return t, nil
-	}
-	for {
-		h, key, _, _, due := m.timers.Pop(t)
-		if !due {
-			return t, m.send(m.build.take())
-		}
-		for side := range m.rows {
-			if m.alone(side) && !m.rows[1-side].has(h, key) {
-				if err := m.each(side, h, key, 1); err != nil {
-					return t, err
-				}
-			}
-		}
-		m.rows[0].forget(h, key)
-		m.rows[1].forget(h, key)
-	}
-}
-
-// EndInput sends the rows that have waited for the side that has an end.
-func (m *streamJoin) EndInput(p flow.Port) error {
-	if m.way.BuildSide != int(p) {
+// EndInput joins the buffered probe rows when the build side has ended.
+func (s *streamJoin) EndInput(p flow.Port) error {
+	if s.strategy.BuildSide != int(p) {
 		return nil
 	}
-	m.ended = true
-	err := m.waiting.Take(func(h flow.Hash, key string, rows []string) error {
-		for _, marked := range rows {
-			row, n := signed(marked)
-			if err := m.pairs(1-m.way.BuildSide, h, key, row, n); err != nil {
+	s.built = true
+	err := s.buffered.Take(func(h flow.Hash, key string, rows []string) error {
+		for _, change := range rows {
+			row, n := signed(change)
+			if err := s.join(1-s.strategy.BuildSide, h, key, row, n); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	if err == nil {
-		err = m.send(m.build.take())
+		err = s.flush()
 	}
-	if err != nil || m.now == flow.MinTime {
+	if err != nil || s.now == flow.MinTime {
 		return err
 	}
-	return m.Task.Advance(m, m.now)
+	return s.Task.Advance(s, s.now)
+}
+
+// replay emits the current result of a regular join again, as insertions.
+func (s *streamJoin) replay() (err error) {
+	for _, side := range s.sides {
+		if m, ok := side.(*multisetSide); ok {
+			m.rows.migrateAll()
+		}
+	}
+	left, right := s.sides[0], s.sides[1]
+	left.eachKey(func(h flow.Hash, key, row string, count int64) bool {
+		err = s.join(0, h, key, left.retain(s.output, row), count)
+		return err == nil
+	})
+	if err == nil && s.preserved(1) {
+		right.eachKey(func(h flow.Hash, key, row string, count int64) bool {
+			if !left.has(h, key) {
+				err = s.emit(1, right.retain(s.output, row), noRow, count)
+			}
+			return err == nil
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return s.flush()
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// complete is a windower over an input without end: a partition is sent when event time tells that all of its rows are there.
-type complete struct {
+// windowOver evaluates window functions over an unbounded input. It buffers each partition until the watermark closes it.
+type windowOver struct {
 	*windower
-	closings []logical.WatermarkKey
-	keys     []table.Type
+	watermarkKeys []logical.WatermarkKey
+	keys          []table.Type
 	eventTime
 }
 
-func newComplete(n *logical.Over, op *physical.Operator) *complete {
-	c := &complete{windower: newWindower(n), closings: op.WatermarkKeys}
+func newWindowOver(n *logical.Over, op *physical.Operator) *windowOver {
+	c := &windowOver{windower: newWindower(n), watermarkKeys: op.WatermarkKeys}
 	columns := n.Input.Columns()
 	for _, p := range n.Partition {
 		c.keys = append(c.keys, columns[p].Type)
@@ -29,21 +29,21 @@ func newComplete(n *logical.Over, op *physical.Operator) *complete {
 	return c
 }
 
-func (c *complete) Open(ctx *operator.Context) error {
+func (c *windowOver) Open(ctx *operator.Context) error {
 	if err := c.windower.Open(ctx); err != nil {
 		return err
 	}
 	return c.eventTime.start(ctx)
 }
 
-func (c *complete) Inlet(flow.Port) any { return c }
+func (c *windowOver) Inlet(flow.Port) any { return c }
 
-func (c *complete) Receive(b *flow.Batch[rowenc.Encoded]) error {
+func (c *windowOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	c.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	c.hashes = c.hashes[:0]
 	for i, h := range operator.HashesOf(b, c.hash, c.hashes) {
 		p := &b.Values[i]
-		at := closed(p.Key[1:], c.keys, c.closings)
+		at := closed(p.Key[1:], c.keys, c.watermarkKeys)
 		if at <= c.now {
 			c.Metrics.Late.Add(1)
 			continue
@@ -54,16 +54,16 @@ func (c *complete) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			c.rows.Append(h, p.Key, strings.Clone(row))
 			continue
 		}
-		left := slices.Clone(c.rows.Get(h, p.Key))
-		if i := slices.Index(left, row); i >= 0 {
-			c.rows.Set(h, p.Key, slices.Delete(left, i, i+1))
+		rows := slices.Clone(c.rows.Get(h, p.Key))
+		if i := slices.Index(rows, row); i >= 0 {
+			c.rows.Set(h, p.Key, slices.Delete(rows, i, i+1))
 		}
 	}
 	return nil
 }
 
-// Watermark sends the partitions that are complete.
-func (c *complete) Watermark(t flow.Time) (flow.Time, error) {
+// Watermark emits the partitions that have closed.
+func (c *windowOver) Watermark(t flow.Time) (flow.Time, error) {
 	c.now = max(c.now, t)
 	for {
 		h, key, _, _, due := c.timers.Pop(t)
@@ -79,5 +79,5 @@ func (c *complete) Watermark(t flow.Time) (flow.Time, error) {
 	}
 }
 
-// EndInput has nothing to send: all was.
-func (*complete) EndInput(flow.Port) error { return nil }
+// EndInput emits nothing, because the final watermark has closed all partitions.
+func (*windowOver) EndInput(flow.Port) error { return nil }

@@ -10,31 +10,32 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// windows sends a chunk once for each of the windows that its rows may be in: they share its columns.
-type windows struct {
+// windowAssign assigns rows to tumbling, hopping or cumulating windows. It emits a chunk once per window that a row can
+// belong to, and these chunks share the input columns.
+type windowAssign struct {
 	step[table.Chunk]
 	of *logical.TimeWindow
-	// Of the chunk in hand: when the step of each row begins, and for Cumulate its windows.
+	// For each row of the current chunk: the start of its step, and for CUMULATE the start of its windows.
 	steps, firsts []int64
 }
 
-func (w *windows) Inlet(flow.Port) any { return w }
+func (w *windowAssign) Inlet(flow.Port) any { return w }
 
-func (w *windows) Receive(b *flow.Batch[table.Chunk]) error {
+func (w *windowAssign) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
 		w.count(c)
 		times, rows := &c.Columns[w.of.Column], eval.Selection(c)
 		if times.Nulls != nil && slices.ContainsFunc(rows, func(row int32) bool { return times.Nulls[row] }) {
-			return parse.Errorf(w.of.Place, "", "the time of a row is NULL, which is in no window").Instead("leave such rows out: TABLE (SELECT … WHERE … IS NOT NULL)")
+			return nullTimeError(w.of.Place)
 		}
 		w.steps = eval.Sized(w.steps, c.Rows)
 		if starts(times.Integers, rows, w.of.Step, w.steps); w.of.Kind == logical.Cumulate {
 			w.firsts = eval.Sized(w.firsts, c.Rows)
 			starts(times.Integers, rows, w.of.Size, w.firsts)
 		}
-		for by := int64(0); by < w.of.Size; by += w.of.Step {
-			if err := w.send(w.with(c, by)); err != nil {
+		for offset := int64(0); offset < w.of.Size; offset += w.of.Step {
+			if err := w.send(w.assign(c, offset)); err != nil {
 				return err
 			}
 		}
@@ -42,7 +43,14 @@ func (w *windows) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// starts finds for the times of some rows the multiples of a length that are last before them, or equal. As a rule that is the one of the row before.
+// nullTimeError reports a row that cannot be assigned to a window.
+func nullTimeError(at parse.Place) error {
+	return parse.Errorf(at, "", "a row cannot be assigned to a window, because its time is NULL").
+		Instead("filter out such rows: TABLE (SELECT … WHERE … IS NOT NULL)")
+}
+
+// starts rounds the times of some rows down to a multiple of length. It avoids the division if the result is the same as
+// for the previous row, as it usually is.
 func starts(times []int64, rows []int32, length int64, to []int64) {
 	start := int64(0)
 	for _, row := range rows {
@@ -53,8 +61,8 @@ func starts(times []int64, rows []int32, length int64, to []int64) {
 	}
 }
 
-// with has the rows with the window that begins so long before their step, or for Cumulate ends so long behind it.
-func (w *windows) with(c *table.Chunk, by int64) table.Chunk {
+// assign adds the columns of the window that starts offset before each row's step, or for CUMULATE ends offset after it.
+func (w *windowAssign) assign(c *table.Chunk, offset int64) table.Chunk {
 	n, rows, size := c.Rows, eval.Selection(c), w.of.Size
 	all := make([]int64, 3*n)
 	from, to, last := all[:n:n], all[n:2*n:2*n], all[2*n:]
@@ -63,17 +71,17 @@ func (w *windows) with(c *table.Chunk, by int64) table.Chunk {
 	if w.of.Kind == logical.Cumulate {
 		out.Chosen = make([]int32, 0, len(rows))
 		for _, i := range rows {
-			if end := w.steps[i] + by + w.of.Step; end <= w.firsts[i]+size {
+			if end := w.steps[i] + offset + w.of.Step; end <= w.firsts[i]+size {
 				from[i], to[i], last[i], out.Chosen = w.firsts[i], end, end-1000, append(out.Chosen, i)
 			}
 		}
 		return out
 	}
 	for _, i := range rows {
-		start := w.steps[i] - by
+		start := w.steps[i] - offset
 		from[i], to[i], last[i] = start, start+size, start+size-1000
 	}
-	if by+w.of.Step > size { // only some rows are in one more
+	if offset+w.of.Step > size { // the size is not a multiple of the step, so only some rows are in this window
 		times := c.Columns[w.of.Column].Integers
 		out.Chosen = slices.DeleteFunc(append([]int32{}, rows...), func(i int32) bool { return times[i] >= to[i] })
 	}

@@ -111,3 +111,10 @@ func (n *upsertMaterializer) row(packed string, gone bool) error {
 	}
 	return nil
 }
+
+// together holds the rows that a batch has for one key.
+type together struct {
+	key  string
+	hash flow.Hash
+	rows []string
+}

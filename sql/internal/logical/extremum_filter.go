@@ -2,22 +2,25 @@ package logical
 
 import "github.com/weirflow/weir/table"
 
-// ExtremumFilter may leave out each row whose value is beaten by that of another row with the same keys; NULL neither beats nor is beaten. It stands before a join with the
-// greatest or least value of these very rows, where such a row has no partner and so need not be kept, and before a step that wants the first row of each partition.
+// ExtremumFilter may drop any row whose value is less than that of another row with the same keys, or greater if
+// Minimum is set. NULLs are ignored and always pass. It is an optimisation for the input of a top 1, and for rows that
+// are joined with their own maximum or minimum: a dropped row could not be in the result, so it need not be stored.
 type ExtremumFilter struct {
 	Input   Node
 	Keys    []Expr
 	Value   Expr
-	Minimum bool // values win
-	// Size, unless it is 0, is that of tumbling windows of the column Time, which are one more key. A row at the first moment of its window stays, as it
-	// may be joined with the one before.
+	Minimum bool
+	// Size, if not 0, is the size of tumbling windows over the column Time, which form one more key. A row at the start
+	// of its window always passes, because it may also be joined with the previous window.
 	Size int64
 	Time int
 }
 
-// Columns are those of the input.
+// Columns returns the columns of the input.
 func (n *ExtremumFilter) Columns() []table.Column { return n.Input.Columns() }
-func (n *ExtremumFilter) Children() []*Node       { return []*Node{&n.Input} }
+
+// Children returns the input.
+func (n *ExtremumFilter) Children() []*Node { return []*Node{&n.Input} }
 
 // Describe implements [Node].
 func (n *ExtremumFilter) Describe() string {

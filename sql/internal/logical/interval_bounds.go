@@ -2,92 +2,96 @@ package logical
 
 import "github.com/weirflow/weir/table"
 
-// IntervalBounds says how far the event times of partners may be from each other, in a join of two streams. So time tells when no partner of a row can come any more.
+// IntervalBounds limits the difference between the event times of matching rows in a join of two streams. The watermark
+// then determines when a row can have no further match.
 type IntervalBounds struct {
-	Columns [2]int // with the times: one of each side
-	// Lag is how many microseconds event time is behind a time when no more rows come that have it, for each side.
+	Columns [2]int // the event time column of each side
+	// Lag is, for each side, what must be added to an event time, in microseconds, to get the watermark from which no
+	// row with that time can arrive.
 	Lag [2]int64
-	// Lower and Most are how many microseconds the left time is behind the right one, both included.
+	// Lower and Upper are the inclusive bounds of the left time minus the right time, in microseconds.
 	Lower, Upper int64
-	// Residual is what partners must meet besides, over the columns of both sides; nil: nothing.
+	// Residual is the rest of the join condition, over the columns of both sides, or nil.
 	Residual Expr
 }
 
-// Farthest is more than there is between two times.
-const Farthest = 1 << 62
+// NoBound exceeds the difference between any two times.
+const NoBound = 1 << 62
 
-// intervalBoundsOf finds how near partners are in the condition of a join; nil: it does not say so, or event time says nothing of these columns.
+// intervalBoundsOf extracts the bounds from a join condition. It returns nil unless the condition bounds the difference
+// of two watermark columns in both directions.
 func intervalBoundsOf(n *Join, left, right Properties) *IntervalBounds {
 	if n.Residual == nil || !left.Unbounded || !right.Unbounded || left.Retracting || right.Retracting {
 		return nil
 	}
 	width, parts := len(n.Left.Columns()), Conjuncts(n.Residual)
 	for _, first := range parts {
-		near := &IntervalBounds{Lower: -Farthest, Upper: Farthest}
+		bounds := &IntervalBounds{Lower: -NoBound, Upper: NoBound}
 		var ok bool
-		if near.Columns, _, _, ok = Apart(first, width); !ok {
+		if bounds.Columns, _, _, ok = DifferenceBounds(first, width); !ok {
 			continue
 		}
 		var rest []Expr
 		for _, c := range parts {
-			if columns, least, most, ok := Apart(c, width); ok && columns == near.Columns {
-				near.Lower, near.Upper = max(near.Lower, least), min(near.Upper, most)
+			if columns, lower, upper, ok := DifferenceBounds(c, width); ok && columns == bounds.Columns {
+				bounds.Lower, bounds.Upper = max(bounds.Lower, lower), min(bounds.Upper, upper)
 			} else {
 				rest = append(rest, c)
 			}
 		}
-		l, lok := left.WatermarkLag(near.Columns[0])
-		r, rok := right.WatermarkLag(near.Columns[1])
-		if lok && rok && near.Lower > -Farthest && near.Upper < Farthest {
-			near.Lag, near.Residual = [2]int64{l, r}, And(rest)
-			return near
+		l, lok := left.WatermarkLag(bounds.Columns[0])
+		r, rok := right.WatermarkLag(bounds.Columns[1])
+		if lok && rok && bounds.Lower > -NoBound && bounds.Upper < NoBound {
+			bounds.Lag, bounds.Residual = [2]int64{l, r}, And(rest)
+			return bounds
 		}
 	}
 	return nil
 }
 
-// Apart reads a condition that bounds how far a column of the left side is behind one of the right side.
-func Apart(e Expr, width int) (columns [2]int, least, most int64, ok bool) {
+// DifferenceBounds recognises a comparison that bounds a column of the left side minus a column of the right side.
+// width is the number of left columns. A missing bound is returned as ±NoBound.
+func DifferenceBounds(e Expr, width int) (columns [2]int, lower, upper int64, ok bool) {
 	c, isCall := e.(*Call)
 	if !isCall || len(c.Args) != 2 {
 		return columns, 0, 0, false
 	}
-	x, y, by := c.Args[0], c.Args[1], int64(0)
+	x, y, offset := c.Args[0], c.Args[1], int64(0)
 	if d, isCall := x.(*Call); isCall && d.Name == "-" && d.DataType.Kind == table.Interval && len(d.Args) == 2 { // x - y < INTERVAL …
 		length, isConst := y.(*Const)
 		if !isConst || length.DataType.Kind != table.Interval || length.Null() {
 			return columns, 0, 0, false
 		}
-		x, y, by = d.Args[0], d.Args[1], length.Value.Intervals[0].Order()
+		x, y, offset = d.Args[0], d.Args[1], length.Value.Intervals[0].Order()
 	}
-	l, lby, lok := ColumnOffset(x)
-	r, rby, rok := ColumnOffset(y)
+	l, leftOffset, lok := ColumnOffset(x)
+	r, rightOffset, rok := ColumnOffset(y)
 	if !lok || !rok || (l < width) == (r < width) {
 		return columns, 0, 0, false
 	}
-	by += rby - lby
-	least, most = -Farthest, Farthest
-	switch c.Name { // l - r, and by
+	offset += rightOffset - leftOffset
+	lower, upper = -NoBound, NoBound
+	switch c.Name { // compares l - r with offset
 	case "=":
-		least, most = by, by
+		lower, upper = offset, offset
 	case "<":
-		most = by - 1
+		upper = offset - 1
 	case "<=":
-		most = by
+		upper = offset
 	case ">":
-		least = by + 1
+		lower = offset + 1
 	case ">=":
-		least = by
+		lower = offset
 	default:
 		return columns, 0, 0, false
 	}
 	if l >= width {
-		l, r, least, most = r, l, -most, -least
+		l, r, lower, upper = r, l, -upper, -lower
 	}
-	return [2]int{l, r - width}, least, most, true
+	return [2]int{l, r - width}, lower, upper, true
 }
 
-// done are the columns behind the join by which event time completes rows.
+// done returns the watermark lags of the join's output columns. both indicates that the output has the right columns.
 func (n *IntervalBounds) done(width int, both bool) map[int]int64 {
 	done := map[int]int64{n.Columns[0]: max(n.Lag[0], n.Lag[1]-n.Lower)}
 	if both {

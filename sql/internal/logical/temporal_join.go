@@ -7,25 +7,27 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// TemporalJoin joins each left row with the version that its key had at its time: of the right rows with that key, the newest one that is not newer.
+// TemporalJoin joins each left row with the version of its key that was valid at the row's event time: the latest right
+// row with that key that is not later.
 type TemporalJoin struct {
 	parse.Place
 	Left, Right         Node
 	LeftKeys, RightKeys []Expr
-	// Times are the columns with the times, one of each side.
+	// Times holds the event time column of each side.
 	Times [2]int
-	// Outer says that a left row without a version comes with NULLs.
+	// Outer indicates that a left row without a version is emitted with NULLs.
 	Outer bool
 }
 
-// Columns are those of both sides.
+// Columns returns the columns of both sides.
 func (n *TemporalJoin) Columns() []table.Column {
 	return append(slices.Clone(n.Left.Columns()), optional(n.Right.Columns(), n.Outer)...)
 }
 
+// Children returns the rows and the versions.
 func (n *TemporalJoin) Children() []*Node { return []*Node{&n.Left, &n.Right} }
 
-// Join has its sides, keys and kind.
+// Join returns an ordinary join with the same inputs, keys and kind.
 func (n *TemporalJoin) Join() *Join {
 	j := &Join{Place: n.Place, Left: n.Left, Right: n.Right, LeftKeys: n.LeftKeys, RightKeys: n.RightKeys}
 	if n.Outer {
@@ -39,16 +41,17 @@ func (n *TemporalJoin) Describe() string {
 	return "Temporal" + n.Join().Describe() + columnArgument("as_of", n.Left, n.Times[0]) + columnArgument("version", n.Right, n.Times[1])
 }
 
-// temporal is the stream behind such a join: a row is sent, once, when event time has passed it on both sides.
+// temporal derives the properties of a temporal join, which emits a row once, when the watermark has passed it on both
+// sides.
 func temporal(n *TemporalJoin, in []Properties) (out Properties, err error) {
-	wait := int64(0)
-	for side, name := range []string{"rows", "versions"} {
-		after, ok := in[side].WatermarkLag(n.Times[side])
+	outputLag := int64(0)
+	for side, name := range []string{"left input", "versioned table"} {
+		lag, ok := in[side].WatermarkLag(n.Times[side])
 		if !ok || in[side].Retracting {
-			return out, parse.Errorf(n.Place, "join", "goes by event time, and its %s have none or are taken back", name).
-				Instead("write FOR SYSTEM_TIME AS OF the column of WATERMARK FOR, with tables that only grow, or AS OF PROCTIME()")
+			return out, parse.Errorf(n.Place, "join", "is a temporal join, but its %s has no event time or retracts rows", name).
+				Instead("use append-only tables and the WATERMARK FOR column in FOR SYSTEM_TIME AS OF, or use AS OF PROCTIME()")
 		}
-		wait = max(wait, after)
+		outputLag = max(outputLag, lag)
 	}
-	return Properties{watermarks: map[int]int64{n.Times[0]: wait}}, nil
+	return Properties{watermarks: map[int]int64{n.Times[0]: outputLag}}, nil
 }

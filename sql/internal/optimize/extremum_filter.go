@@ -6,8 +6,9 @@ import (
 	"github.com/weirflow/weir/sql/internal/logical"
 )
 
-// addExtremumFilters puts Leaders before the steps over streams that ask for the rows with the greatest or least value of their group.
-func addExtremumFilters(n logical.Node, behind []logical.Expr) {
+// addExtremumFilters inserts a [logical.ExtremumFilter] below each streaming top 1, and below each join of rows with the
+// maximum or minimum of their own group. above holds the conjuncts of a filter directly above n.
+func addExtremumFilters(n logical.Node, above []logical.Expr) {
 	var conditions []logical.Expr
 	if f, ok := n.(*logical.Filter); ok {
 		conditions = logical.Conjuncts(f.Predicate)
@@ -15,19 +16,19 @@ func addExtremumFilters(n logical.Node, behind []logical.Expr) {
 	for _, in := range n.Children() {
 		addExtremumFilters(*in, conditions)
 	}
-	if r, ok := n.(*logical.Rank); ok && r.Limit == 1 && len(r.Keys) > 0 && appends(r.Input) {
+	if r, ok := n.(*logical.Rank); ok && r.Limit == 1 && len(r.Keys) > 0 && isAppendOnlyStream(r.Input) {
 		columns := logical.Identity(r.Input.Columns())
-		l := &logical.ExtremumFilter{Input: r.Input, Value: columns[r.Keys[0].Column].Expr, Minimum: !r.Keys[0].Descending}
+		filter := &logical.ExtremumFilter{Input: r.Input, Value: columns[r.Keys[0].Column].Expr, Minimum: !r.Keys[0].Descending}
 		for _, c := range r.Partition {
-			l.Keys = append(l.Keys, columns[c].Expr)
+			filter.Keys = append(filter.Keys, columns[c].Expr)
 		}
-		r.Input = l
+		r.Input = filter
 	}
 	j, ok := n.(*logical.Join)
 	if !ok || j.Lookup || j.Kind != logical.Inner && j.Kind != logical.Semi {
 		return
 	}
-	conditions = slices.Clone(behind)
+	conditions = slices.Clone(above)
 	if j.Residual != nil {
 		conditions = append(conditions, logical.Conjuncts(j.Residual)...)
 	}
@@ -35,70 +36,72 @@ func addExtremumFilters(n logical.Node, behind []logical.Expr) {
 		conditions = append(conditions, &logical.Call{Name: "=", Args: []logical.Expr{left, logical.Shift(j.RightKeys[i], len(j.Left.Columns()))}})
 	}
 	for side, rows := range j.Children() {
-		if l := leadersOf(j, side, conditions); l != nil {
-			*rows = l
+		if filter := extremumFilterFor(j, side, conditions); filter != nil {
+			*rows = filter
 			return
 		}
 	}
 }
 
-// appends reports whether there may always be more rows, and none is taken back.
-func appends(n logical.Node) bool {
+// isAppendOnlyStream reports whether a node is unbounded and retracts no rows.
+func isAppendOnlyStream(n logical.Node) bool {
 	s, err := logical.Analyze(n)
 	return err == nil && s.Of(n).Unbounded && !s.Of(n).Retracting
 }
 
-// contest is a join of rows with groups of which they are members.
-type contest struct {
+// extremumJoin is a join of rows with an aggregation whose input includes those rows.
+type extremumJoin struct {
 	rows, members lineage
-	side          int // of the rows
-	width         int // of the left side
+	side          int // the side that has the rows
+	width         int // the number of left columns
 	group         *logical.Aggregate
-	columns       []logical.Item // of the other side, over those of the group
+	columns       []logical.Item // the columns of the other side, in terms of the aggregation's output
 	conditions    []logical.Expr // over both sides
 }
 
-// leadersOf is the step for one side of a join whose pairs meet some conditions; nil where each of its rows may have a partner.
-func leadersOf(j *logical.Join, side int, conditions []logical.Expr) *logical.ExtremumFilter {
+// extremumFilterFor returns the filter for one side of a join whose output satisfies some conditions, or nil if they do
+// not restrict that side to an extremum.
+func extremumFilterFor(j *logical.Join, side int, conditions []logical.Expr) *logical.ExtremumFilter {
 	rows := *j.Children()[side]
-	c := contest{side: side, width: len(j.Left.Columns()), conditions: conditions}
-	if c.group, c.columns = groupBelow(*j.Children()[1-side]); c.group == nil || !appends(rows) {
+	c := extremumJoin{side: side, width: len(j.Left.Columns()), conditions: conditions}
+	if c.group, c.columns = aggregateBelow(*j.Children()[1-side]); c.group == nil || !isAppendOnlyStream(rows) {
 		return nil
 	}
 	var known, also bool
 	c.rows, known = lineageOf(rows)
-	if c.members, also = lineageOf(c.group.Input); !known || !also || !c.rows.among(&c.members) {
+	if c.members, also = lineageOf(c.group.Input); !known || !also || !c.rows.subsetOf(&c.members) {
 		return nil
 	}
-	l := &logical.ExtremumFilter{Input: rows}
+	filter := &logical.ExtremumFilter{Input: rows}
 	for i, a := range c.group.Aggregates {
-		if sign := map[string]string{"max": ">=", "min": "<="}[a.Name]; sign != "" && a.Filter == nil && l.Value == nil {
-			l.Value, l.Minimum = c.compared(len(c.group.Keys)+i, a.Arg, sign), a.Name == "min"
+		if sign := map[string]string{"max": ">=", "min": "<="}[a.Name]; sign != "" && a.Filter == nil && filter.Value == nil {
+			filter.Value, filter.Minimum = c.compared(len(c.group.Keys)+i, a.Arg, sign), a.Name == "min"
 		}
 	}
-	if l.Value == nil {
+	if filter.Value == nil {
 		return nil
 	}
-	window := c.window(l)
+	window := c.window(filter)
 	for i, k := range c.group.Keys {
 		if own := c.compared(i, k.Expr, "="); own != nil {
-			l.Keys = append(l.Keys, own)
+			filter.Keys = append(filter.Keys, own)
 		} else if !slices.Contains(window, c.members.of(k.Expr).String()) {
 			return nil
 		}
 	}
-	return l
+	return filter
 }
 
-// groupBelow is the group whose rows a node has, or some of them, and the node's columns over those of the group.
-func groupBelow(n logical.Node) (*logical.Aggregate, []logical.Item) {
+// aggregateBelow returns the aggregation below a chain of filters and projections, and the chain's output columns in
+// terms of the aggregation's.
+func aggregateBelow(n logical.Node) (*logical.Aggregate, []logical.Item) {
 	switch n := n.(type) {
 	case *logical.Aggregate:
 		return n, logical.Identity(n.Columns())
 	case *logical.Filter:
-		return groupBelow(n.Input)
+		return aggregateBelow(n.Input)
 	case *logical.Project:
-		g, below := groupBelow(n.Input)
+		g, below := aggregateBelow(n.Input)
 		if g == nil {
 			return nil, nil
 		}
@@ -111,8 +114,8 @@ func groupBelow(n logical.Node) (*logical.Aggregate, []logical.Item) {
 	return nil, nil
 }
 
-// on is an expression over both sides as one over a side; nil where it has columns of the other.
-func (c *contest) on(side int, e logical.Expr) logical.Expr {
+// on rewrites an expression over both sides in terms of one side. It returns nil if it refers to the other.
+func (c *extremumJoin) on(side int, e logical.Expr) logical.Expr {
 	switch {
 	case side == 0 && logical.Within(e, 0, c.width):
 		return e
@@ -122,8 +125,9 @@ func (c *contest) on(side int, e logical.Expr) logical.Expr {
 	return nil
 }
 
-// compared finds what a row has where a member of a group has of, if a condition wants that to be equal to a column of the group, or to stand to it as sign says.
-func (c *contest) compared(column int, of logical.Expr, sign string) logical.Expr {
+// compared looks for a condition that compares an output column of the aggregation with an expression over the rows,
+// using = or sign. It returns that expression if it is equivalent to of, an expression over the aggregation's input.
+func (c *extremumJoin) compared(column int, of logical.Expr, sign string) logical.Expr {
 	signs := [2]string{sign, map[string]string{">=": "<=", "<=": ">="}[sign]}
 	for _, e := range c.conditions {
 		call, ok := e.(*logical.Call)
@@ -143,9 +147,9 @@ func (c *contest) compared(column int, of logical.Expr, sign string) logical.Exp
 	return nil
 }
 
-// window tells l the tumbling windows that the groups are of, if the conditions want a row's time between the start and the end of its partner. It returns the
-// origins of their columns.
-func (c *contest) window(l *logical.ExtremumFilter) (columns []string) {
+// window sets the filter's window if the aggregation groups by tumbling windows and the conditions confine a row's time
+// to the window of its match. It returns the lineage of the window columns.
+func (c *extremumJoin) window(filter *logical.ExtremumFilter) (columns []string) {
 	var w *logical.TimeWindow
 	logical.Walk(c.group.Input, func(n logical.Node) {
 		if of, ok := n.(*logical.TimeWindow); ok && w == nil {
@@ -155,13 +159,13 @@ func (c *contest) window(l *logical.ExtremumFilter) (columns []string) {
 	if w == nil || w.Kind != logical.Tumble {
 		return nil
 	}
-	o, _ := lineageOf(w) // that of the members has it
+	o, _ := lineageOf(w) // it exists, because it is part of the lineage of the members
 	for _, column := range o.columns[len(w.Input.Columns()):] {
 		columns = append(columns, column.Expr.String())
 	}
-	at, least, most := 0, int64(-logical.Farthest), int64(logical.Farthest) // behind the start
+	at, lower, upper := 0, int64(-logical.NoBound), int64(logical.NoBound) // relative to the window's start
 	for _, e := range c.conditions {
-		of, from, to, ok := logical.Apart(e, c.width)
+		of, from, to, ok := logical.DifferenceBounds(e, c.width)
 		if !ok || c.rows.columns[of[c.side]].Expr.String() != o.columns[w.Column].Expr.String() {
 			continue
 		}
@@ -174,12 +178,12 @@ func (c *contest) window(l *logical.ExtremumFilter) (columns []string) {
 		}
 		if i := slices.Index(columns, c.members.of(c.group.Keys[key].Expr).String()); i >= 0 {
 			by += []int64{0, w.Size, w.Size - 1000}[i]
-			at, least, most = of[c.side], max(least, from+by), min(most, to+by)
+			at, lower, upper = of[c.side], max(lower, from+by), min(upper, to+by)
 		}
 	}
-	if least < 0 || most > w.Size {
+	if lower < 0 || upper > w.Size {
 		return nil
 	}
-	l.Size, l.Time = w.Size, at
+	filter.Size, filter.Time = w.Size, at
 	return columns
 }

@@ -2,7 +2,7 @@ package optimize
 
 import "github.com/weirflow/weir/sql/internal/logical"
 
-// intervalJoins has inner joins of two streams decide themselves how near their partners are, where that stands behind them.
+// intervalJoins moves a filter into the condition of the inner join below it, if that makes the join an interval join.
 func intervalJoins(n logical.Node) logical.Node {
 	if !logical.HasUnboundedInput(n) {
 		return n
@@ -18,10 +18,10 @@ func intervalJoins(n logical.Node) logical.Node {
 	if !ok || j.Kind != logical.Inner || j.Residual != nil {
 		return n
 	}
-	with := *j
-	with.Residual = f.Predicate
-	if s, err := logical.Analyze(&with); err != nil || s.JoinStrategy(&with).Interval == nil {
+	merged := *j
+	merged.Residual = f.Predicate
+	if s, err := logical.Analyze(&merged); err != nil || s.JoinStrategy(&merged).Interval == nil {
 		return n
 	}
-	return &with
+	return &merged
 }

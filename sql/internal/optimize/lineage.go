@@ -8,15 +8,15 @@ import (
 	"github.com/weirflow/weir/sql/internal/logical"
 )
 
-// lineage says of what the rows of a node are made, in terms of the table below it. So two parts of a plan can be found to have the same rows, whichever columns
-// they have kept, and in whatever order.
+// lineage describes the rows of a node in terms of the table that they derive from. It shows that two subplans have the
+// same rows, even if they have different columns or a different column order.
 type lineage struct {
-	rows       string   // before the conditions
-	conditions []string // that the rows meet
+	rows       string   // identifies the rows to which the conditions apply
+	conditions []string // the conjuncts of all filters
 	columns    []logical.Item
 }
 
-// lineageOf is false for a node of several inputs, and for others whose rows cannot be told so.
+// lineageOf returns false for a subplan with several inputs, or with a node that it cannot describe.
 func lineageOf(n logical.Node) (o lineage, ok bool) {
 	if scan, ok := n.(*logical.Scan); ok {
 		o.rows = scan.Name
@@ -41,15 +41,15 @@ func lineageOf(n logical.Node) (o lineage, ok bool) {
 		o.columns = o.all(n.Items)
 	case *logical.TimeWindow:
 		kind, at := windowLineage(n), o.columns[n.Column].Expr
-		if n.Kind != logical.Tumble { // which has each row once
-			o.anew(kind + at.String())
+		if n.Kind != logical.Tumble { // a tumbling window does not duplicate rows
+			o.derive(kind + at.String())
 		}
 		for _, c := range n.Columns()[len(o.columns):] {
 			o.columns = append(o.columns, logical.Item{Expr: &logical.Call{Name: c.Name + kind, Args: []logical.Expr{at}, DataType: c.Type}})
 		}
 	case *logical.Aggregate:
 		columns := o.all(n.Keys)
-		o.anew("group by " + logical.List(columns))
+		o.derive("group by " + logical.List(columns))
 		for _, a := range n.Aggregates {
 			own := *a
 			own.Arg, own.Filter = o.of(a.Arg), o.of(a.Filter)
@@ -62,17 +62,17 @@ func lineageOf(n logical.Node) (o lineage, ok bool) {
 	return o, true
 }
 
-// windowLineage tells the windows from others of the same rows.
+// windowLineage distinguishes a window assignment from others over the same rows.
 func windowLineage(n *logical.TimeWindow) string {
 	return fmt.Sprintf(" of %s %d %d", logical.WindowNames[n.Kind], n.Size, n.Step)
 }
 
-// anew has other rows be made of those so far.
-func (o *lineage) anew(how string) {
+// derive records an operation that produces different rows from the current ones.
+func (o *lineage) derive(how string) {
 	o.rows, o.conditions = fmt.Sprintf("%q %q %q", o.rows, o.conditions, how), nil
 }
 
-// of is the origin of an expression over the columns, which may be nil. The clock is never read twice alike.
+// of returns the lineage of an expression, which may be nil. Two readings of the clock are never equivalent.
 func (o *lineage) of(e logical.Expr) logical.Expr {
 	if e == nil {
 		return nil
@@ -96,7 +96,7 @@ func (o *lineage) all(items []logical.Item) []logical.Item {
 	return out
 }
 
-// among reports whether each row is one of another node.
-func (o *lineage) among(other *lineage) bool {
+// subsetOf reports whether every row is also a row of the other lineage.
+func (o *lineage) subsetOf(other *lineage) bool {
 	return o.rows == other.rows && !slices.ContainsFunc(other.conditions, func(c string) bool { return !slices.Contains(o.conditions, c) })
 }

@@ -20,7 +20,8 @@
 //  1. No stored page is empty, no value has the count 0, and an internal root has at least two children.
 //  2. The separator of a child is greater than all values to its left, and not greater than any of its own. The
 //     separator of the first child is ignored.
-//  3. Pages are modified in place. A string that a [Set] or a [Cursor] returns is valid only until the set is modified.
+//  3. Pages are modified in place. A string that a [Set] or a [Cursor] returns is valid only until the set is modified,
+//     and must be copied before it is emitted.
 //
 // After an I/O error the backend reports pages as missing, and the task fails at the end of the batch. Until then all
 // methods return, with unspecified results.

@@ -15,6 +15,7 @@ type Multisets struct {
 	roots    *state.Untyped // string -> []byte
 	pages    *state.Cells[string, int64, []byte]
 	path     []step // from the root to the leaf that is being modified
+	spare    page   // the memory of a deleted root
 	accesses int64
 }
 

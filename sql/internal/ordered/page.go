@@ -108,15 +108,19 @@ func (p page) route(value string) int {
 	return i - 1
 }
 
+// grow returns the page with capacity for n more bytes. Spare capacity counts towards the memory budget, so a page
+// grows more slowly than with append.
+func (p page) grow(n int) page {
+	if len(p)+n <= cap(p) {
+		return p
+	}
+	return append(slices.Grow(page(nil), len(p)+max(n, (len(p)-headerSize)/2)), p...)
+}
+
 // insert adds an entry at index i. The value must not point into p.
 func (p page) insert(i int, value string, count int64) page {
 	n, at, slot, size := p.len(), p.start(i), p.slot(i), len(p)
-	need := size + len(value) + slotSize
-	if need > cap(p) {
-		// Spare capacity counts towards the memory budget, so a page grows more slowly than with append.
-		p = append(slices.Grow(page(nil), need+(size-headerSize)/2), p...)
-	}
-	p = p[:need]
+	p = p.grow(len(value) + slotSize)[:size+len(value)+slotSize]
 	copy(p[slot+len(value)+slotSize:], p[slot:size])
 	copy(p[at+len(value):], p[at:slot])
 	copy(p[at:], value)

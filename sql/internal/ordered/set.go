@@ -11,6 +11,8 @@ type Set struct {
 	hash flow.Hash
 	key  string
 	root page // nil until it is loaded
+	// expected is the number of bytes that announced insertions have yet to add.
+	expected int
 }
 
 // Key returns the key of the set, and its hash.
@@ -69,6 +71,10 @@ func (s *Set) leaf(value string) (p page, end string) {
 	return p, end
 }
 
+// Expect announces the insertion of a value, so that several insertions enlarge a small set only once. It affects only
+// performance.
+func (s *Set) Expect(value string) { s.expected += len(value) + slotSize }
+
 // Add adds n, which may be negative, to the count of a value, and returns the previous count. The value is copied.
 func (s *Set) Add(value string, n int64) (previous int64) {
 	if n == 0 {
@@ -78,7 +84,7 @@ func (s *Set) Add(value string, n int64) (previous int64) {
 	leaf := *stored
 	i, found := leaf.search(value)
 	if !found {
-		leaf = leaf.insert(i, value, n)
+		leaf = s.reserve(number, leaf, len(value)+slotSize).insert(i, value, n)
 		if s.update(number, stored, leaf); leaf.overfull() {
 			s.split(number, leaf, last && i == leaf.len()-1)
 		}
@@ -90,6 +96,24 @@ func (s *Set) Add(value string, n int64) (previous int64) {
 		s.remove(number, stored, i, i+1)
 	}
 	return previous
+}
+
+// reserve returns a leaf with capacity for an insertion of the given size. A root also gets capacity for the announced
+// insertions, and a new one reuses the memory of the root that was deleted last, if that fits well.
+func (s *Set) reserve(number int64, leaf page, size int) page {
+	if number != rootNumber {
+		return leaf
+	}
+	need := max(size, min(s.expected, 2*leafSize))
+	s.expected = max(s.expected-size, 0)
+	if spare := s.m.spare; leaf.len() == 0 && headerSize+need <= cap(spare) && cap(spare) <= 2*need {
+		s.m.spare = nil
+		return append(spare[:0], leaf...)
+	}
+	if len(leaf)+size > cap(leaf) {
+		return leaf.grow(need)
+	}
+	return leaf
 }
 
 // descend marks the pages on the path to a value as modified, records the path, and adds n to the counts along it. It
@@ -139,6 +163,9 @@ func (s *Set) remove(number int64, stored *page, from, to int) {
 	if to-from < stored.len() {
 		s.update(number, stored, stored.remove(from, to))
 		return
+	}
+	if number == rootNumber {
+		s.m.spare = *stored
 	}
 	depth := len(s.m.path) - 1
 	for s.delete(number); depth >= 0 && s.m.path[depth].page.len() == 1; depth-- {

@@ -1,0 +1,163 @@
+package exec
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/ordered"
+)
+
+// ranking is the sorted state of one partition of a [topN]. Its values are entries:
+//
+//	sort key · encoded row · length of the sort key
+//
+// The row breaks ties, so the result does not depend on the order of arrival. The length is one byte, or, from 255 on,
+// four little-endian bytes and 0xff.
+//
+// Rows that have the same rank are peers. The peer key of an entry is its sort key for rank and dense_rank, and the
+// whole entry for row_number, whose rows have no peers.
+type ranking struct {
+	ties    bool // rank or dense_rank
+	dense   bool
+	indexed bool // peers is maintained
+	rows    ordered.Set
+	peers   ordered.Set // each distinct sort key once
+}
+
+const (
+	// afterEntry, appended to an entry, gives the least string that is greater.
+	afterEntry = "\x00"
+	// afterPeers, appended to a peer key, gives a string between the key's entries and all greater ones.
+	afterPeers = "\xff"
+
+	longSortKey = 0xff
+)
+
+// finishRankEntry appends the rest of an entry to its sort key.
+func finishRankEntry(b []byte, keyLength int, row string) []byte {
+	if b = append(b, row...); keyLength < longSortKey {
+		return append(b, byte(keyLength))
+	}
+	return append(binary.LittleEndian.AppendUint32(b, uint32(keyLength)), longSortKey)
+}
+
+func splitRankEntry(entry string) (sortKey, row string) {
+	end := len(entry) - 1
+	n := int(entry[end])
+	if n == longSortKey {
+		end -= 4
+		n = int(binary.LittleEndian.Uint32([]byte(entry[end : end+4])))
+	}
+	return entry[:n], entry[n:end]
+}
+
+func (r *ranking) peerKey(entry string) string {
+	if r.ties {
+		entry, _ = splitRankEntry(entry)
+	}
+	return entry
+}
+
+// units returns the set whose positions are the ranks, minus 1.
+func (r *ranking) units() *ordered.Set {
+	if r.dense {
+		return &r.peers
+	}
+	return &r.rows
+}
+
+// rank returns the rank that the first row with a peer key has, or would have.
+func (r *ranking) rank(key string) int64 { return r.units().Rank(key) + 1 }
+
+// keyAt returns the greatest peer key whose rank is at most the given one. It returns false if the partition is too
+// small to fill that rank.
+func (r *ranking) keyAt(rank int64) (key string, ok bool) {
+	if key, ok = r.units().Select(rank - 1); ok && !r.dense {
+		key = r.peerKey(key)
+	}
+	return key, ok
+}
+
+// exceeds reports whether the partition has more than enough rows to fill a rank.
+func (r *ranking) exceeds(rank int64) bool {
+	_, ok := r.units().Select(rank)
+	return ok
+}
+
+// add inserts or deletes copies of an entry. It ignores the deletion of a row that is not stored.
+func (r *ranking) add(entry string, n int64) {
+	previous := r.rows.Add(entry, n)
+	if previous+n < 0 {
+		r.rows.Add(entry, -(previous + n))
+	}
+	if r.indexed && (previous > 0) != (previous+n > 0) {
+		key := r.peerKey(entry)
+		c := r.rows.Seek(key)
+		present := c.Valid() && strings.HasPrefix(c.Value(), key)
+		r.peers.Add(key, int64(eval.Bit(present))-r.peers.Count(key))
+	}
+}
+
+func (r *ranking) deleteFrom(start string) {
+	if r.rows.DeleteFrom(start); r.indexed {
+		r.peers.DeleteFrom(start)
+	}
+}
+
+func (r *ranking) clear() {
+	if r.rows.Clear(); r.indexed {
+		r.peers.Clear()
+	}
+}
+
+// rankedRow is a row of the result.
+type rankedRow struct {
+	row  string // which the output may reference
+	rank int64
+}
+
+// ranks assigns consecutive numbers in [first, end) to those copies of an entry that are in the result. For row_number
+// these are their ranks.
+func (r *ranking) ranks(rank, count, limit int64) (first, end int64) {
+	switch {
+	case rank > limit:
+		return rank, rank
+	case r.ties:
+		return rank, rank + count
+	}
+	return rank, min(rank+count, limit+1)
+}
+
+// ranked returns the copy of a row that has a number from [ranking.ranks].
+func (r *ranking) ranked(row string, first, number int64) rankedRow {
+	if r.ties {
+		return rankedRow{row, first}
+	}
+	return rankedRow{row, number}
+}
+
+// rankCursor iterates over entries together with their ranks.
+type rankCursor struct {
+	ordered.Cursor
+	ranking   *ranking
+	rank      int64 // of the first copy of the current entry
+	preceding int64 // rows before the current entry
+}
+
+// scan returns a cursor at the first entry that is not less than from. The caller supplies that entry's position.
+func (r *ranking) scan(rows *ordered.Set, from string, rank, preceding int64) rankCursor {
+	return rankCursor{Cursor: rows.Seek(from), ranking: r, rank: rank, preceding: preceding}
+}
+
+func (c *rankCursor) next() {
+	r, previous := c.ranking, c.Value()
+	c.preceding += c.Count()
+	switch c.Next(); {
+	case !c.Valid() || r.ties && r.peerKey(c.Value()) == r.peerKey(previous):
+	case r.dense:
+		c.rank++
+	default:
+		c.rank = c.preceding + 1
+	}
+}

@@ -14,6 +14,6 @@ func (b *build) rank(n *logical.Rank) ([]graph.Edge, error) {
 		return nil, err
 	}
 	spec := topNSpec{Rank: n, bounded: b.op.Kind == physical.Rank, watermarkKeys: b.op.WatermarkKeys,
-		retracting: b.op.Inputs[0].From.Retracting()}
+		retracting: b.op.Inputs[0].From.Retracting(), monotonic: b.op.Monotonic}
 	return b.keyed("rank", in, spec.states(), func() operator.Operator { return newTopN(spec) }), nil
 }

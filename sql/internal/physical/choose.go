@@ -116,7 +116,7 @@ func (b *builder) rank(n *logical.Rank) (*Operator, error) {
 	if o.WatermarkKeys = b.analysis.WatermarkPartitions(n.Input, n.Partition); len(o.WatermarkKeys) > 0 {
 		o.Kind = WindowTopN
 	} else if o.Inputs[0].From.Unbounded {
-		o.Kind = TopN
+		o.Kind, o.Monotonic = TopN, isMonotonic(n, o.Inputs[0].From)
 	} else if b.transient() && len(n.Partition) == 0 && (n.Limit == 0 || n.Name == "row_number") {
 		o.Parallelism, o.Transient = 1, true // A parallel sort computes it. The limit of a sort cannot include ties.
 	}

@@ -40,6 +40,9 @@ func (o *Operator) Arguments() string {
 	if t := o.EventTime; t != nil {
 		add("event_time=[%s] delay=%s", t.Expr, time.Duration(t.Delay)*time.Microsecond)
 	}
+	if o.Monotonic {
+		add("monotonic")
+	}
 	if o.Kind == StreamJoin && o.Join.BuildSide >= 0 {
 		add("build=%s", [2]string{"left", "right"}[o.Join.BuildSide])
 	}
@@ -99,7 +102,7 @@ func (o *Operator) growingState() string {
 	case *logical.Rank:
 		switch {
 		case o.Kind != TopN:
-		case n.Limit == 0 || o.Inputs[0].From.Retracting():
+		case n.Limit == 0 || o.Inputs[0].From.Retracting() && !o.Monotonic:
 			return "all input rows"
 		case len(n.Partition) > 0:
 			return "the first rows of every partition"

@@ -125,6 +125,9 @@ func choiceFields(m *message, o *Operator) {
 	if is(HashAggregate, HashJoin) {
 		field(m, "transient", &o.Transient, boolean)
 	}
+	if is(TopN) {
+		field(m, "monotonic", &o.Monotonic, boolean)
+	}
 	if is(WindowAggregate, WindowTopN, WindowOver) {
 		field(m, "watermark_keys", &o.WatermarkKeys, watermarkKeys(len(o.ExchangeKeys(0))))
 		m.require(len(o.WatermarkKeys) > 0, "a window has no watermark key")

@@ -39,6 +39,9 @@ type Operator struct {
 	Transient bool
 	// WatermarkKeys are the grouping or partitioning keys by which the watermark closes a window.
 	WatermarkKeys []logical.WatermarkKey
+	// Monotonic indicates that the input of a TopN replaces each retracted row by one that sorts earlier. The operator
+	// then stores only the first rows of a partition.
+	Monotonic bool
 	// Join is the strategy of a join that has an unbounded input.
 	Join logical.JoinStrategy
 	// AppendOnly indicates, for each input of such a join, that its rows are stored as a list instead of a multiset.

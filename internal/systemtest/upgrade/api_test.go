@@ -27,6 +27,7 @@ import (
 	_ "github.com/weirflow/weir/checkpoint/store/storetest"
 	_ "github.com/weirflow/weir/connector/blackhole"
 	_ "github.com/weirflow/weir/connector/collect"
+	_ "github.com/weirflow/weir/connector/collect/scantest"
 	_ "github.com/weirflow/weir/connector/collect/sinktest"
 	_ "github.com/weirflow/weir/connector/collect/sourcetest"
 	_ "github.com/weirflow/weir/connector/console"

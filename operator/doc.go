@@ -34,7 +34,8 @@
 // Connectors have further optional interfaces:
 //
 //   - readers, when a checkpoint is committed: [EpochReader]; when a split has no records: [QueueReader],
-//     [FetchReader]; when a user function has failed on a record: [PlaceReader]; when metrics are read: [BacklogReader]
+//     [FetchReader]; when a user function has failed on a record: [PlaceReader]; when metrics are read: [BacklogReader];
+//     when a split is assigned: [BackfillReader]
 //   - enumerators, after Restore: [Chooser]
 //   - writers, when the input has ended: [Flusher]
 //   - committers, when an attempt starts: [Recoverer]; before each commit: [Auditor]; at each checkpoint and restart:

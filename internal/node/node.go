@@ -33,6 +33,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/obs/metrics"
@@ -173,7 +174,12 @@ func NewEmbedded(plan *graph.Plan, opt Options) (*Embedded, error) {
 // Run opens the job's state, where it has one, and runs the job to its end; see
 // scheduler.Scheduler.Run.
 func (e *Embedded) Run(ctx context.Context) (err error) {
-	defer e.between(false) // also where no scheduler has come: a savepoint may be waited for
+	defer e.between(false)        // also where no scheduler has come: a savepoint may be waited for
+	if mempool.From(ctx) == nil { // Concurrent jobs in one process each get a fair share of the pool.
+		account := mempool.Process().Open(0)
+		defer account.Close()
+		account.ExcludesState, ctx = true, mempool.With(ctx, account)
+	}
 	d, err := openState(ctx, e.opt, whole)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ const reserveStep = 64 << 10
 // reserveState updates the reservation. It is called between batches.
 func (t *Task) reserveState() error {
 	m := &t.stateMemory
-	if m.account == nil {
+	if m.account == nil || m.account.ExcludesState {
 		return nil
 	}
 	tables := t.store.Bytes()

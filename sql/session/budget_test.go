@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -84,6 +86,16 @@ func TestStateMovesToDisk(t *testing.T) {
 		if limit == 1<<30 && peak < 20e6 {
 			t.Errorf("only %d bytes were reserved for 20 MB of rows", peak)
 		}
+	}
+}
+
+func TestInsertMovesItsStateToDisk(t *testing.T) {
+	runner, written := &recordingRunner{Runner: fallbackRunner}, collect.New[connector.Message]()
+	s := &Session{Options: Options{Runner: runner, Memory: 16 << 20, Drivers: []connector.Driver{collectingDriver(written)}}}
+	err := run(t.Context(), t, `CREATE TABLE out (n bigint) WITH (connector = 'collect'); INSERT INTO out SELECT sum(r) FROM
+		(SELECT row_number() OVER (PARTITION BY n % 50000 ORDER BY repeat('x', 200) || n) AS r FROM generate_series(1, 100000) g (n)) q`, s)
+	if got := messageValues(written); err != nil || !slices.Equal(got, []string{`{"n":150000}`}) || len(runner.backends) != 2 {
+		t.Errorf("%v, %v, with the backends %v", got, err, runner.backends)
 	}
 }
 

@@ -57,6 +57,10 @@ func (p *Pool) Used() int64 {
 
 // Account holds the reservations of one query.
 type Account struct {
+	// ExcludesState says that the job's keyed state is not accounted for. It is set for Go pipelines, whose users choose
+	// the state backend. It must not change while the account is in use.
+	ExcludesState bool
+
 	pool  *Pool
 	limit int64 // 0: that of the pool
 

@@ -174,7 +174,8 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *steps {
 	const each = int64(unsafe.Sizeof(""))
 	take := func(to *Partial, bytes int64) error {
 		if to.Number.Low += uint64(bytes); to.Number.Low > uint64(most) {
-			return parse.Errorf(a.Place, a.Name, "keeps all values of a group, and those of one take more than %d MB", most>>20).Instead("group by more columns, or leave out rows before")
+			return parse.Errorf(a.Place, a.Name, "keeps all values of a group, and those of one take more than %d MB", most>>20).
+				Instead("increase --memory, group by more columns, or filter the rows first")
 		}
 		return nil
 	}

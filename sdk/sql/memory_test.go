@@ -1,0 +1,33 @@
+package sql_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/weirflow/weir/connector/collect"
+	"github.com/weirflow/weir/connector/datagen"
+	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/sdk"
+	"github.com/weirflow/weir/sdk/run"
+	"github.com/weirflow/weir/sdk/sql"
+)
+
+// The queries of a program reserve memory in the pool of its process, and release it however they end.
+func TestQueriesUseTheProcessPool(t *testing.T) {
+	defer mempool.Process().SetLimit(mempool.Process().SetLimit(1 << 20))
+	query := func(partition string) (int, error) {
+		p, got := sdk.New("window"), collect.New[struct{ ID int64 }]()
+		text := "SELECT max(id) OVER (PARTITION BY " + partition + ") AS id FROM orders"
+		sdk.Write(sql.Query[struct{ ID int64 }](p, text, sql.Table("orders", read(p, datagen.Count(50_000)))), got)
+		err := run.Run(t.Context(), p, run.Options{Parallelism: 2})
+		return got.Len(), err
+	}
+	if _, err := query("id < 0"); !errors.Is(err, mempool.ErrExhausted) || !strings.Contains(err.Error(), "window function max") {
+		t.Errorf("one large partition: %v", err)
+	}
+	// The state of a program is not limited by the pool, although it is larger here.
+	if n, err := query("id"); err != nil || n != 50_000 || mempool.Process().Used() != 0 {
+		t.Errorf("small partitions: %d rows, %v, and %d bytes are left", n, err, mempool.Process().Used())
+	}
+}

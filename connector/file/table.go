@@ -136,7 +136,7 @@ func (t *Table) Schema() table.Schema { return t.schema }
 // Size returns the total size of the files in bytes at the time they were discovered.
 func (t *Table) Size() int64 { return t.size }
 
-// usualRow is how many bytes a record of CSV or JSON Lines is taken to have.
+// usualRow is the assumed size in bytes of a CSV or JSON Lines record.
 const usualRow = 100
 
 // Rows returns the number of rows, estimated from the size of the files.
@@ -158,10 +158,10 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 	return &as
 }
 
-// rowsPerChunk is how many rows a chunk has at most.
+// rowsPerChunk is the maximum number of rows in a chunk.
 const rowsPerChunk = 4096
 
-// formatAt tells the format of a file by its name, or by how it begins.
+// formatAt detects the format of a file from its name or its first bytes.
 func formatAt(fsys fileSystem, path string) (string, error) {
 	name := strings.ToLower(filepath.Base(path))
 	for _, packed := range []string{".gz", ".zst", ".bz2"} {
@@ -194,13 +194,13 @@ func formatAt(fsys fileSystem, path string) (string, error) {
 	return "", refused(path, "has a name that does not indicate CSV, JSON Lines or Parquet: name it *.csv, *.jsonl or *.parquet")
 }
 
-// Of CSV and JSON Lines so many records are looked at for the types of columns, of so many files.
+// Column types are inferred from a sample of this many records and files.
 const (
 	sampledRows  = 20_000
 	sampledFiles = 8
 )
 
-// sampleFiles opens the first files for read, which is to look at so many rows of each.
+// sampleFiles calls read for each of the first files, with the number of rows to sample from it.
 func sampleFiles(set *settings, files []found, read func(in *input, d splitData, env *environment, rows int) error) error {
 	files = files[:min(len(files), sampledFiles)]
 	for _, f := range files {
@@ -218,12 +218,12 @@ func sampleFiles(set *settings, files []found, read func(in *input, d splitData,
 	return nil
 }
 
-// Types that values may have, found one after the other.
+// guessed is the common type of the values of a column so far.
 type guessed struct {
 	kind table.Kind // 0: no value was seen
 }
 
-// see takes one more value of a kind into account.
+// see widens the type to include a value of the given kind.
 func (g *guessed) see(k table.Kind) {
 	switch {
 	case g.kind == 0 || g.kind == k:
@@ -253,7 +253,7 @@ func (g *guessed) column(name string) table.Column {
 	return table.Column{Name: name, Type: kind.Of(), Optional: true}
 }
 
-// textKind is what a text may be besides: a day, or a time with a zone or without.
+// textKind returns the type that a string is inferred as: a date, a timestamp with or without time zone, or text.
 func textKind(s string) table.Kind {
 	if len(s) < len("2006-01-02") || s[0] < '0' || s[0] > '9' || s[4] != '-' {
 		return table.Text

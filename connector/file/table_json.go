@@ -61,7 +61,7 @@ func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, err
 	return false, nil
 }
 
-// findJSON finds the columns by the keys of the first records, in the order in which they come.
+// findJSON infers the columns from the keys of the first records, in the order of their first occurrence.
 func findJSON(set *settings, files []found) (table.Schema, error) {
 	var names []string
 	types := map[string]*guessed{}
@@ -104,7 +104,7 @@ func findJSON(set *settings, files []found) (table.Schema, error) {
 	return s, err
 }
 
-// maxColumns bounds the columns that are found where each record has keys of its own.
+// maxColumns bounds the number of inferred columns if every record has different keys.
 const maxColumns = 2000
 
 func jsonKind(value []byte) table.Kind {

@@ -10,9 +10,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// parquetChunks reads columns of Parquet files into chunks: page by page, without a row in between.
+// parquetChunks reads columns of Parquet files into chunks: page by page, without building rows.
 type parquetChunks struct {
-	parquetRows // its place in the file; it has no record type, and of columns only those by which rows are deleted
+	parquetRows // the position in the file, and the columns of equality deletes
 	of          []*vectorColumn
 	width       int    // the number of leading columns that chunks have; the others are read only for the filters
 	gives       []bool // which of the leading columns have values; nil means all
@@ -24,13 +24,13 @@ type parquetChunks struct {
 type vectorColumn struct {
 	is table.Column
 	*parquet.Column
-	schema  *parquet.Schema // nil where the file lacks it
+	schema  *parquet.Schema // nil if the file lacks the column
 	index   int
-	fixed   *table.Vector   // the value that all rows have of one that the file lacks, if they have one
-	entries *parquet.Slices // the dictionary that own is made of
+	fixed   *table.Vector   // the partition value of a column that the file lacks, or nil
+	entries *parquet.Slices // the dictionary whose strings are copied to own
 	own     []string
-	taken   *parquet.Values // the rows in hand
-	some    parquet.Values  // those of them that are left
+	taken   *parquet.Values // the current rows
+	some    parquet.Values  // the selected ones among them
 	// conditions hold for all rows that the scan returns.
 	conditions []table.Condition
 }
@@ -96,7 +96,8 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 	return nil
 }
 
-// widens reports whether a table's column may have been written with another type. Spark writes points in time without saying that they are.
+// widens reports whether a table's column of type to may be stored as from. Spark writes instants without marking
+// them as UTC.
 func widens(from, to table.Type) bool {
 	switch from.Kind {
 	case table.Int16, table.Int32:
@@ -111,7 +112,7 @@ func widens(from, to table.Type) bool {
 	return false
 }
 
-// fix finds the value that the file's table has for all of its rows.
+// fix looks up the partition value of the column.
 func (c *vectorColumn) fix(d *splitData) error {
 	for name, text := range d.Values {
 		if text != nil && column([]string{name}, c.is.Name) >= 0 {
@@ -173,7 +174,7 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 		if err != nil {
 			return false, c.failed(err)
 		}
-		n = min(n, left) // a chunk has the rows up to the end of a page
+		n = min(n, left) // A chunk ends at the end of a page.
 	}
 	if err := c.take(n); err != nil {
 		return false, c.failed(err)
@@ -198,7 +199,7 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 	return c.row >= c.total, nil
 }
 
-// take decodes the next n rows, and leaves out those that the file's table has deleted.
+// take decodes the next n rows, and selects those that are not deleted.
 func (c *parquetChunks) take(n int) (err error) {
 	for _, v := range c.of {
 		if v.schema == nil {
@@ -217,7 +218,7 @@ func (c *parquetChunks) take(n int) (err error) {
 	return err
 }
 
-// firstRow picks one value for all rows of a chunk, and everyRow each one's own.
+// firstRow repeats the first value for all rows of a chunk, and everyRow is the identity selection.
 var firstRow, everyRow = func() (first [rowsPerChunk]int32, every [rowsPerChunk]uint32) {
 	for i := range every {
 		every[i] = uint32(i)
@@ -225,7 +226,7 @@ var firstRow, everyRow = func() (first [rowsPerChunk]int32, every [rowsPerChunk]
 	return first, every
 }()
 
-// vector has the values of a column in the rows that are left of n. It uses the memory that it has.
+// vector sets to to the column's values in the selected rows among the current n. It reuses the memory of to.
 func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
 	left, values := len(c.rows), v.taken
 	switch {
@@ -248,7 +249,7 @@ func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
 	return nil
 }
 
-// parquetType is the type of a column, if there is one.
+// parquetType returns the SQL type of a column, and whether it has one.
 func parquetType(s *parquet.Schema) (table.Type, bool) {
 	whole := s.Physical == parquet.Int32 || s.Physical == parquet.Int64
 	switch s.Meaning {
@@ -308,8 +309,8 @@ func parquetType(s *parquet.Schema) (table.Type, bool) {
 	return table.Type{}, false
 }
 
-// findParquet finds the columns of the first file. Those that no vector holds are left out. Some writers say of each file whether a column of it has
-// gaps: a column that has none in the first may have some in others.
+// findParquet returns the flat columns of the first file, and the footers of the sampled files. Some writers decide per
+// file whether a column is nullable, so the other files are consulted too.
 func findParquet(set *settings, files []found) (s table.Schema, footers []*parquet.Footer, err error) {
 	for i, f := range files[:min(len(files), sampledFiles)] {
 		footer, err := footerOf(set, f)
@@ -360,7 +361,7 @@ func parquetColumns(footer *parquet.Footer) (all []table.Column) {
 	return all
 }
 
-// fill makes a vector of n values. It tells the first one that cannot be read, and why.
+// fill converts n values to a vector. It returns the first row that cannot be converted, and the reason.
 func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
 	if to.Nulls = nil; v.Nulls != nil {
 		to.Nulls = append(to.Nulls, v.Nulls[:n]...)
@@ -409,7 +410,8 @@ func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int
 	return 0, ""
 }
 
-// gather copies n values, which may lie in a dictionary, into the memory of to if that is enough. It is small enough for the compiler to put it, with as, where it is called.
+// gather converts n values, which may be dictionary-encoded, and reuses the memory of to. It is small enough to be
+// inlined together with as.
 func gather[From, To any](to []To, v *parquet.Values, from []From, n int, as func(From) To) []To {
 	if cap(to) < n {
 		to = make([]To, n)
@@ -425,7 +427,7 @@ func gather[From, To any](to []To, v *parquet.Values, from []From, n int, as fun
 	return to
 }
 
-// texts copies texts, which are lent: those of a dictionary once.
+// texts copies strings out of the page buffer. It copies a dictionary only once.
 func (c *vectorColumn) texts(to *table.Vector, v *parquet.Values, n int) {
 	if v.Entries != nil {
 		if c.entries != v.Entries {

@@ -18,18 +18,17 @@ type enumerator[T any] struct {
 	source *Source[T]
 	phase  int
 	inner  operator.Enumerator // nil until the next Discover
-	// all says that the phase's splits have all been found.
+	// all is true once all splits of the phase have been discovered.
 	all bool
 	// backfill is true if the phase is one; see [isBackfill].
 	backfill bool
-	// unfinished are the ids, as the phase has them, of splits that were found and
-	// have not been read to their ends.
+	// unfinished holds the phase's own ids of the splits that were discovered and have not finished.
 	unfinished map[string]bool
-	// restored is what inner is to be restored from, nil if it begins.
+	// restored is the snapshot from which inner will be restored, or nil.
 	restored []byte
-	// early are splits that finished before inner was made.
+	// early holds the splits that finished before inner was created.
 	early []string
-	// read is the version that the phase before has read, and reads that of this one, where they have any.
+	// read and reads are the table versions of the previous phase and of this one, if they have any.
 	read, reads *table.Version
 	// tail holds the newest rows of phase 0 until the initial splits of phase 1 have them. It is nil if no overlap is skipped.
 	tail *tail
@@ -75,8 +74,7 @@ func (e *enumerator[T]) Discover(ctx context.Context) (operator.Discovery, error
 			d.Splits[i].ID = splitID(e.phase, d.Splits[i].ID)
 		}
 		if d.Done {
-			// Not the end of it all, unless this is the last phase; and until its
-			// splits finish there is nothing to look for.
+			// Only the last phase ends the source. Nothing can be discovered until the splits of this one finish.
 			d.Done, d.After = last, 0
 		}
 		return d, nil
@@ -97,7 +95,7 @@ func (e *enumerator[T]) markOverlap(ctx context.Context, d *operator.Discovery) 
 	return o.attach(t, d.Splits)
 }
 
-// enter makes the phase's enumerator.
+// enter creates the phase's enumerator.
 func (e *enumerator[T]) enter(ctx context.Context) error {
 	if e.read != nil {
 		ctx = context.WithValue(ctx, readKey{}, *e.read)

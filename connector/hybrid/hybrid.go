@@ -57,7 +57,7 @@ func After[T any](follow func(ctx context.Context, read table.Version) (operator
 	}
 }
 
-// readKey is that of the version in the context of a [Next].
+// readKey is the key of the version in the context of a [Next].
 type readKey struct{}
 
 // Source is an operator.Source with several phases.
@@ -118,7 +118,7 @@ func (s *Source[T]) Validate() error {
 // last is the number of the last phase.
 func (s *Source[T]) last() int { return len(s.next) }
 
-// enter makes the source of a phase anew.
+// enter creates a new source for a phase.
 func (s *Source[T]) enter(ctx context.Context, phase int) (operator.Source[T], error) {
 	if phase < 0 || phase > s.last() {
 		return nil, fmt.Errorf("hybrid: there is no phase %d, the phases are 0 to %d; a job can resume only with the phases that it started with", phase, s.last())
@@ -145,7 +145,7 @@ func (s *Source[T]) enter(ctx context.Context, phase int) (operator.Source[T], e
 	return src, nil
 }
 
-// source is the source of a phase for a reader: any will do.
+// source returns a source of a phase for a reader, which needs no start position.
 func (s *Source[T]) source(ctx context.Context, phase int) (operator.Source[T], error) {
 	s.mu.Lock()
 	src := s.mu.made[phase]

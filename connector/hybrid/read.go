@@ -11,8 +11,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// reader has a reader for each phase that it has splits of: one, but for the
-// moment of a switch.
+// reader has an inner reader for each phase of which it holds splits. Except during a switch, there is one.
 type reader[T any] struct {
 	source *Source[T]
 	ctx    *operator.ReaderContext
@@ -23,16 +22,16 @@ type reader[T any] struct {
 	trimmer  trimmer[T]
 }
 
-// phase is a phase in reading.
+// phase is the state of a phase that is being read.
 type phase[T any] struct {
 	number   int
 	inner    operator.Reader[T]
 	backfill bool              // see isBackfill
-	single   bool              // it wants one split at a time
-	held     map[string]string // the splits that inner has, with their ids of ours
-	// waiting are splits, by our ids, that inner has not been given.
+	single   bool              // the inner reader takes one split at a time
+	held     map[string]string // the ids of inner's splits, mapped to their hybrid ids
+	// waiting holds the splits, with hybrid ids, that inner has not received yet.
 	waiting []operator.Split
-	paused  map[string]bool // by our ids, where it reads one at a time
+	paused  map[string]bool // by hybrid id, if single is set
 }
 
 func (r *reader[T]) Add(s operator.Split) error {
@@ -57,7 +56,7 @@ func (r *reader[T]) Add(s operator.Split) error {
 	return p.feed()
 }
 
-// enter makes the reader of a phase, and closes those of phases before it.
+// enter creates the reader of a phase, and closes those of earlier phases.
 func (r *reader[T]) enter(number int) (*phase[T], error) {
 	r.measured.set(nil)
 	for n, p := range r.phases {
@@ -90,7 +89,7 @@ func (r *reader[T]) enter(number int) (*phase[T], error) {
 	return p, nil
 }
 
-// feed gives waiting splits to inner, as many as it wants.
+// feed passes waiting splits to inner, as many as it takes.
 func (p *phase[T]) feed() error {
 	for len(p.waiting) > 0 && (!p.single || len(p.held) == 0) {
 		s := p.waiting[0]
@@ -112,8 +111,8 @@ func (p *phase[T]) feed() error {
 	return nil
 }
 
-// hold pauses the split in hand of a phase that reads one at a time, if it is to be. While
-// others wait it is not: they hold event time back, and it would wait for them for ever.
+// hold applies a pause to the current split of a phase that reads one at a time. The pause is deferred while other
+// splits wait, because they hold back the watermark that it waits for.
 func (p *phase[T]) hold() {
 	for id, ours := range p.held {
 		p.inner.Pause(id, p.paused[ours] && len(p.waiting) == 0)
@@ -163,7 +162,7 @@ func (r *reader[T]) Where() string {
 	return fmt.Sprintf("phase %d, %s", r.now.number, r.now.inner.Where())
 }
 
-// Place is that of the phase's reader, if it knows.
+// Place implements [operator.PlaceReader] if the phase's reader does.
 func (r *reader[T]) Place(i int) string {
 	if r.now == nil {
 		return ""
@@ -203,7 +202,7 @@ func (r *reader[T]) Snapshot() ([]operator.Split, error) {
 	return all, nil
 }
 
-// Committed tells the phases that want to hear of it.
+// Committed notifies the readers that implement [operator.EpochReader].
 func (r *reader[T]) Committed(e flow.Epoch, splits []operator.Split) error {
 	of := map[int][]operator.Split{}
 	for _, s := range splits {

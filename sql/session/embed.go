@@ -1,9 +1,13 @@
 package session
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/evolve"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -21,8 +25,66 @@ type Function = logical.Function
 
 // Embedded is a compiled query that becomes a part of a program's job graph.
 type Embedded struct {
-	plan    *physical.Plan
+	sql     jobSQL
+	plan    *physical.Plan // of a fresh start
 	records table.Schema
+	// target returns the target of the query's rows, which stores its operator in last.
+	target func(last **graph.Operator) exec.Target
+	part   *embeddedPart // in the program's graph
+}
+
+// embeddedPart is the part of a graph that runs one query.
+type embeddedPart struct {
+	operators []*graph.Operator
+	last      *graph.Operator // emits the result
+	// implements maps each operator of the plan that has a state id to the graph operator that has this id.
+	implements map[*physical.Operator]*graph.Operator
+}
+
+// unpinnedOutput is the state id of the sink of a query of version 1 that emits chunks. It has no operator of its own.
+const unpinnedOutput = "sink-rows"
+
+// build adds a plan of the query to g. With pinned, the operators that read the program's streams and the one that emits
+// the result have their state ids, so that an edit does not change the derived ids of the program's operators.
+func (e *Embedded) build(g *graph.Graph, p *physical.Plan, pinned bool, edges func(*exec.Feed) []graph.Edge) (*embeddedPart, error) {
+	part, before := &embeddedPart{implements: map[*physical.Operator]*graph.Operator{}}, len(g.Operators)
+	built, original, streams := p.Clone(), map[*physical.Operator]*physical.Operator{}, e.streams()
+	for i, o := range built.Operators {
+		original[o] = p.Operators[i]
+		if !pinned && streams[o.Identity] != nil || o.StateID == unpinnedOutput {
+			o.StateID = ""
+		}
+	}
+	err := exec.Build(g, built, exec.Env{Targets: []exec.Target{e.target(&part.last)}, StreamEdges: edges,
+		Identified: func(o *physical.Operator, by *graph.Operator) { part.implements[original[o]] = by }})
+	part.operators = slices.Clone(g.Operators[before:])
+	return part, err
+}
+
+// add adds the query to a program's graph, with the plan of a fresh start.
+func (e *Embedded) add(g *graph.Graph) (_ *graph.Operator, err error) {
+	var queries []*Embedded
+	if g.SQL != nil {
+		queries = g.SQL.Impl.([]*Embedded)
+	}
+	e.plan.Sinks()[0].StateID = fmt.Sprintf("sql-output-%d", len(queries)+1)
+	if e.part, err = e.build(g, e.plan, true, nil); err != nil {
+		return nil, err
+	}
+	for planned, built := range e.part.implements { // An earlier query may have taken an id.
+		planned.StateID = string(built.ID)
+	}
+	queries = append(queries, e)
+	versions := make([]*version, len(queries))
+	for i, q := range queries {
+		versions[i] = &version{evolve.Query{Digest: q.sql.digest}, q.plan}
+	}
+	sql, err := storedSQL(versions...)
+	if err != nil {
+		return nil, err
+	}
+	sql.Reconcile, sql.Impl, g.SQL = reconcileProgram, queries, sql
+	return e.part.last, nil
 }
 
 // Columns returns the columns of the query's result.
@@ -58,17 +120,17 @@ func StreamTable[T, R any](g *graph.Graph, edges []graph.Edge, time string, retr
 }
 
 // Chunks adds a query to g, and returns the operator that emits its result as chunks.
-func Chunks(g *graph.Graph, e *Embedded) (last *graph.Operator, err error) {
-	err = exec.Build(g, e.plan, exec.Env{Targets: []exec.Target{exec.ChunkStream(&last)}})
-	return last, err
+func Chunks(g *graph.Graph, e *Embedded) (*graph.Operator, error) {
+	e.target = exec.ChunkStream
+	return e.add(g)
 }
 
 // Into adds a query to g, and returns the operator that emits its result as records, which fill completes.
-func Into[T any](g *graph.Graph, e *Embedded, fill func(*table.Chunk, int, *T) error) (last *graph.Operator, err error) {
+func Into[T any](g *graph.Graph, e *Embedded, fill func(*table.Chunk, int, *T) error) (*graph.Operator, error) {
 	time := -1
 	if e.records.Time != "" {
 		time = e.records.Find(e.records.Time)
 	}
-	err = exec.Build(g, e.plan, exec.Env{Targets: []exec.Target{exec.RecordStream(&last, time, fill)}})
-	return last, err
+	e.target = func(last **graph.Operator) exec.Target { return exec.RecordStream(last, time, fill) }
+	return e.add(g)
 }

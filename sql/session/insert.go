@@ -2,10 +2,10 @@ package session
 
 import (
 	"context"
+	"slices"
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
@@ -21,15 +21,18 @@ type Job struct {
 	defaultName string
 	inserts     []*parse.Insert
 	physical    *physical.Plan
-	keeping     *keeping // nil without checkpoints
 }
 
-// Wait waits until the job's plan has been stored.
-func (j *Job) Wait() { j.keeping.wait() }
+// AllNotes returns the effects of an edit on the job's state, followed by the job's Notes.
+func (j *Job) AllNotes() []string {
+	if sql := j.Plan.Graph.SQL; sql != nil {
+		return slices.Concat(sql.Notes, j.Notes)
+	}
+	return j.Notes
+}
 
 // runJob runs a job in this process.
 func (n *Session) runJob(ctx context.Context, job *Job) error {
-	defer job.Wait()
 	built := job.Plan
 	return n.run(ctx, job.physical, job.Options, func(host.State) (*graph.Plan, error) {
 		if first := built; first != nil {
@@ -40,6 +43,7 @@ func (n *Session) runJob(ctx context.Context, job *Job) error {
 		if err != nil {
 			return nil, err
 		}
+		g.SQL = job.Plan.Graph.SQL
 		return n.planned(g)
 	})
 }
@@ -49,19 +53,21 @@ func (n *Session) insertOptions() compile.Options { return compile.Options{Check
 
 // prepare compiles the job of an INSERT or a statement set, and reconciles it with the job's checkpoints.
 func (n *Session) prepare(ctx context.Context, inserts []*parse.Insert, o host.Options) (_ *Job, err error) {
-	job, options := &Job{Options: o, defaultName: defaultJobName(inserts), inserts: inserts}, n.insertOptions()
-	if o.State.Location != "" && len(inserts) == 1 {
-		options.Legacy = func(root logical.Node) (logical.Node, map[logical.Node]string, error) {
-			return n.follow(ctx, n.text(inserts[0]), root, job)
-		}
+	job := &Job{Options: o, defaultName: defaultJobName(inserts), inserts: inserts}
+	var stored *graph.SQL
+	if o.State.Location == "" {
+		job.physical, err = n.compileInserts(ctx, inserts, n.insertOptions())
+	} else {
+		job.physical, stored, err = n.resume(ctx, inserts, o)
 	}
-	if job.physical, err = n.compileInserts(ctx, inserts, options); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	g, err := n.insertGraph(job.physical, inserts)
 	if err != nil {
 		return nil, err
 	}
+	g.SQL = stored
 	job.Notes = append(job.Notes, job.physical.Notes()...)
 	job.Plan, err = n.planned(g)
 	return job, err

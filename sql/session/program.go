@@ -3,12 +3,15 @@ package session
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/compile"
-	"github.com/weirflow/weir/sql/internal/legacy"
 	"github.com/weirflow/weir/sql/internal/logical"
-	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/table"
 )
 
@@ -43,13 +46,28 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 	for _, name := range records.Key {
 		statement.Sink.Key = append(statement.Sink.Key, records.Find(name))
 	}
-	o := compile.Options{Checkpoints: true, Rules: optimize.Options{Version1: true}}
-	o.Legacy = func(root logical.Node) (logical.Node, map[logical.Node]string, error) {
-		return root, legacy.IDs(root), nil
-	}
-	p, err := n.compile(ctx, []compile.Statement{statement}, o)
+	sql := jobSQL{n, n.digest(parse.Print(q), n.programInterface(records)), func(o compile.Options) (*physical.Plan, error) {
+		return n.compile(context.WithoutCancel(ctx), []compile.Statement{statement}, o)
+	}}
+	p, err := sql.plan(compile.Options{})
 	if err != nil {
 		return nil, err
 	}
-	return &Embedded{plan: p, records: records}, nil
+	return &Embedded{sql: sql, plan: p, records: records}, nil
+}
+
+// programInterface describes the Go types on which the plan of an embedded query depends.
+func (n *Session) programInterface(records table.Schema) string {
+	var b strings.Builder
+	describe := func(name string, s table.Schema) {
+		fmt.Fprintf(&b, "%q key %q time %q", name, s.Key, s.Time)
+		for _, c := range s.Columns {
+			fmt.Fprintf(&b, ", %q %s %t", c.Name, c.Type, c.Optional)
+		}
+	}
+	describe("", records)
+	for _, name := range slices.Sorted(maps.Keys(n.Given)) {
+		describe(name, n.Given[name].Schema())
+	}
+	return b.String()
 }

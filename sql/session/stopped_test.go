@@ -1,13 +1,9 @@
 package session
 
 import (
-	"context"
 	"errors"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
@@ -68,7 +64,6 @@ func stop(t *testing.T, text string, drivers []connector.Driver, state host.Stat
 	if err := e.Run(t.Context()); (at != nil) != errors.Is(err, scheduler.ErrStopped) || at == nil && err != nil {
 		t.Fatal(err)
 	}
-	w.Wait()
 }
 
 // TestStoppedStream stops a job whose stream waits for a table of which a part was read. What was read of the stream is joined with all of the table.
@@ -143,56 +138,4 @@ func TestStoppedTables(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestPlanIsKeptApart has storage that hangs, and then fails, while a job commits epochs.
-func TestPlanIsKeptApart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		var told []string
-		tries, answers := 0, make(chan error)
-		k := &keeping{
-			put: func(ctx context.Context) error {
-				mu.Lock()
-				tries++
-				mu.Unlock()
-				select {
-				case err := <-answers:
-					return err
-				case <-ctx.Done():
-					return ctx.Err()
-				}
-			},
-			failed: func(err error) { told = append(told, err.Error()) },
-		}
-		want := func(n int) {
-			t.Helper()
-			synctest.Wait()
-			mu.Lock()
-			defer mu.Unlock()
-			if tries != n {
-				t.Errorf("it was tried %d times, want %d", tries, n)
-			}
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		k.begin(ctx) // returns at once
-		k.begin(ctx)
-		want(1)
-		time.Sleep(keepingTakes)
-		synctest.Wait()
-		k.begin(ctx)
-		want(2)
-		answers <- errors.New("no room")
-		synctest.Wait()
-		k.begin(ctx)
-		cancel() // what has begun comes to its end
-		want(3)
-		answers <- nil
-		k.wait()
-		k.begin(t.Context())
-		want(3)
-		if len(told) != 1 || !strings.Contains(told[0], "deadline") {
-			t.Errorf("it has said %q", told)
-		}
-	})
 }

@@ -155,7 +155,7 @@ func TestRefusedStreams(t *testing.T) {
 	}
 }
 
-// TestChangedText goes on with texts that are changed each time: what is the same keeps its groups, and what begins anew is told.
+// TestChangedText edits a job while it has read only a part of its input. The aggregate keeps its groups unless it changes.
 func TestChangedText(t *testing.T) {
 	definition, d := streamed(t, "orders", "SELECT * FROM 'testdata/orders.jsonl' ORDER BY id", "", 3)
 	written := collect.New[connector.Message]()
@@ -173,22 +173,22 @@ func TestChangedText(t *testing.T) {
 				cancel()
 			}
 		}
-		err := run(ctx, t, definition+"CREATE TABLE out (person bigint, n bigint, most numeric) WITH (connector = 'kept'); INSERT INTO out "+text, s)
+		err := run(ctx, t, definition+"CREATE TABLE out (person bigint, n bigint, most numeric, PRIMARY KEY (person) NOT ENFORCED) WITH (connector = 'kept'); INSERT INTO out "+text, s)
 		if err != nil && (i == 2 || !errors.Is(err, context.Canceled)) {
 			t.Fatal(err)
 		}
-		if slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, "begins anew") }) {
+		if slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, "starts empty") }) {
 			t.Errorf("text %d: %q", i, said)
 		}
 		cancel()
 	}
 	times := map[string]int{}
+	latest := map[string][]byte{}
 	for _, m := range written.Results() {
-		if m.Change.There() {
-			times[string(m.Value)]++
-		} else {
-			times[string(m.Value)]--
-		}
+		latest[string(m.Key)] = m.Value
+	}
+	for _, row := range latest {
+		times[string(row)]++
 	}
 	for _, row := range linesOf(t, "SELECT person, count(*) AS n, max(amount)::numeric AS most FROM 'testdata/orders.jsonl' GROUP BY person", Session{}) {
 		times[row]--
@@ -198,25 +198,20 @@ func TestChangedText(t *testing.T) {
 			t.Errorf("%s is there %+d times", row, n)
 		}
 	}
-	// Another group can't go on with what this one has.
+	// A different aggregate cannot continue from this state.
 	resting.Store(true)
 	defer resting.Store(false)
-	var said []string
 	dir = t.TempDir()
 	for i, text := range []string{groups, "SELECT person, count(*) AS n, min(amount) AS most FROM orders GROUP BY person"} {
 		ctx, cancel := context.WithCancel(t.Context())
-		s := &Session{Options: Options{State: dir, Drivers: []connector.Driver{d, sink}, Say: func(text string) { said = append(said, text) }}}
+		s := &Session{Options: Options{State: dir, Drivers: []connector.Driver{d, sink}}}
 		s.testing.live, s.testing.node.Interval, s.testing.node.BatchSize = true, time.Millisecond, 2
 		s.testing.node.Listener.Committed = func(flow.Barrier) { cancel() }
-		if err := run(ctx, t, definition+"CREATE TABLE out (person bigint, n bigint, most numeric) WITH (connector = 'kept'); INSERT INTO out "+text, s); err != nil && !errors.Is(err, context.Canceled) {
-			t.Fatal(i, err)
+		err := run(ctx, t, definition+"CREATE TABLE out (person bigint, n bigint, most numeric) WITH (connector = 'kept'); INSERT INTO out "+text, s)
+		if i == 0 && !errors.Is(err, context.Canceled) || i == 1 && !strings.Contains(fmt.Sprint(err), "min(amount#1)] (line 1) starts empty") {
+			t.Errorf("version %d: %v", i+1, err)
 		}
 		cancel()
-	}
-	if !slices.ContainsFunc(said, func(s string) bool {
-		return strings.Contains(s, "min(amount#1)] begins anew: the text has changed there")
-	}) {
-		t.Errorf("it has said %q", said)
 	}
 }
 

@@ -44,7 +44,8 @@ func ExecutorMain(protocol string, drivers []connector.Driver) int {
 		return 130
 	}
 	fmt.Fprintln(os.Stderr, "weir:", err)
-	if _, inScript := errors.AsType[*session.Error](err); x == nil || inScript || errors.Is(err, confine.ErrDenied) || errors.Is(err, errSpec) {
+	_, inScript := errors.AsType[*session.Error](err)
+	if _, edited := errors.AsType[*session.RejectedEditError](err); edited || x == nil || inScript || errors.Is(err, confine.ErrDenied) || errors.Is(err, errSpec) {
 		return api.ExitMisuse
 	}
 	return 1
@@ -81,11 +82,10 @@ func execute(ctx context.Context, x *execution.Execution, drivers []connector.Dr
 	if err != nil {
 		return err
 	}
-	for _, note := range job.Notes {
+	for _, note := range job.AllNotes() {
 		log.Warn(note)
 	}
 	x.Answer = func(ask string) (string, bool) { return e.answer(ctx, ask) }
-	defer job.Wait()
 	return x.Run(mempool.With(ctx, mempool.Process().Open(0)), events, job.Plan, local.NodeOptions(job.Options))
 }
 

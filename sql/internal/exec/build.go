@@ -28,6 +28,10 @@ type Env struct {
 	Targets []Target
 	// Memory is how many bytes all subtasks of a transient operator may use before they spill. 0 means no limit.
 	Memory int64
+	// StreamEdges, if set, returns the edges of a program's stream in the graph that is being built.
+	StreamEdges func(*Feed) []graph.Edge
+	// Identified, if set, is called for each graph operator that takes the state id of an operator of the plan.
+	Identified func(*physical.Operator, *graph.Operator)
 	// Added, if set, is called for each graph operator with the operator of the plan that it implements. One operator
 	// of the plan may have several, of which the last one emits its rows and counts them in its metrics.
 	Added func(*physical.Operator, *graph.Operator)
@@ -150,11 +154,25 @@ var idSuffix = regexp.MustCompile(`-\d{1,4}$`)
 // stateful adds the graph operator that holds the state of b.op. Its id is the state id, with another suffix if an
 // earlier query of the same program has taken that.
 func (b *build) stateful(o *graph.Operator, out operator.Edge) []graph.Edge {
+	if b.op.Generation > 0 {
+		withTransition(o.Impl.(*operator.Impl), b.op.Generation)
+	}
+	return b.pinned(b.describe(o), out)
+}
+
+// pinned adds a graph operator with the state id of b.op, if there is one.
+func (b *build) pinned(o *graph.Operator, out operator.Edge) []graph.Edge {
+	if b.Identified != nil {
+		b.Identified(b.op, o)
+	}
+	if b.op.StateID == "" {
+		return b.add(o, out)
+	}
 	o.ID, o.UserID = flow.OperatorID(b.op.StateID), true
 	for n := 2; b.byID[o.ID] != nil; n++ {
 		o.ID = flow.OperatorID(fmt.Sprintf("%s-%d", idSuffix.ReplaceAllString(b.op.StateID, ""), n))
 	}
-	return b.add(b.describe(o), out)
+	return b.add(o, out)
 }
 
 // keyed adds the graph operator of b.op that receives encoded rows from one hash exchange.

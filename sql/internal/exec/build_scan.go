@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"slices"
 	"time"
 
 	"github.com/weirflow/weir/graph"
@@ -106,8 +105,12 @@ func (b *build) feed(f *Feed, n *logical.Scan, t *timing) []graph.Edge {
 	if t != nil && logical.IsClock(t.at) {
 		clock = new(wall(t.delay))
 	}
-	in, parallelism := b.forward(slices.Clone(f.edges))
-	return b.add(b.describe(&graph.Operator{IDName: n.Name, Kind: "table", Parallelism: parallelism,
+	edges := f.Edges()
+	if b.StreamEdges != nil {
+		edges = b.StreamEdges(f)
+	}
+	in, parallelism := b.forward(edges)
+	return b.pinned(b.describe(&graph.Operator{IDName: n.Name, Kind: "table", Parallelism: parallelism,
 		Inputs: []graph.Input{{Name: "in", Type: f.typ, Edges: in}},
 		Impl:   &operator.Impl{New: func() operator.Operator { return f.feeder(n.Projection, clock) }}}), chunks)
 }

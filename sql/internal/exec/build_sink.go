@@ -12,9 +12,9 @@ func (b *build) upsertMaterialize() ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	types := typesOf(b.op.Columns())
+	op := b.op
 	return b.keyed("newest", in, []graph.State{counted("rows"), valueState("sent", "string")}, func() operator.Operator {
-		return &upsertMaterializer{hash: packedHash, width: len(types), build: newChanges(types), at: map[string]int{}}
+		return newUpsertMaterializer(op)
 	}), nil
 }
 

@@ -15,6 +15,7 @@ import (
 type Feed struct {
 	schema           table.Schema
 	edges            []graph.Edge
+	producers        []*graph.Operator // of the edges; their ids change when the graph is completed
 	typ              string
 	endless, changes bool
 	feeder           func(columns []int, clock *wall) operator.Operator
@@ -37,10 +38,24 @@ func FeedOf[T, R any](g *graph.Graph, edges []graph.Edge, time string, changes b
 		}
 		s.Columns[at] = table.Column{Name: time, Type: table.Instant.Of(), Optional: true}
 	}
-	return &Feed{schema: s, edges: edges, typ: reflect.TypeFor[T]().String(), changes: changes, endless: changes || unbounded(g, edges, map[flow.OperatorID]bool{}),
+	producers := make([]*graph.Operator, len(edges))
+	for i, e := range edges {
+		producers[i] = g.Operator(e.From)
+	}
+	return &Feed{schema: s, edges: edges, producers: producers, typ: reflect.TypeFor[T]().String(), changes: changes,
+		endless: changes || unbounded(g, edges, map[flow.OperatorID]bool{}),
 		feeder: func(of []int, clock *wall) operator.Operator {
 			return &feeder[T, R]{row: row, columns: columns, time: at, of: of, clock: clock, passed: flow.MinTime}
 		}}, nil
+}
+
+// Edges returns the edges on which the records arrive.
+func (f *Feed) Edges() []graph.Edge {
+	edges := slices.Clone(f.edges)
+	for i := range edges {
+		edges[i].From = f.producers[i].ID
+	}
+	return edges
 }
 
 // unbounded reports whether records of a source without an end may come on edges.

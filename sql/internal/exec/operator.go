@@ -12,6 +12,7 @@ import (
 // step is what all operators have: one output.
 type step[Out any] struct {
 	operator.Base
+	transition
 	out   operator.Output[Out]
 	batch flow.Batch[table.Chunk]
 	// stopped says that the input ends before its time. What needs the whole of it sends nothing then, and keeps what it has.
@@ -30,6 +31,7 @@ func (s *step[Out]) Open(ctx *operator.Context) error {
 		s.out.Metrics = ctx.Metrics
 	}
 	s.first = ctx.First
+	s.schedule(ctx.Task)
 	return s.Base.Open(ctx)
 }
 

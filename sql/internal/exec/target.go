@@ -18,11 +18,11 @@ type Target func(b *build, rows []graph.Edge) error
 // Records returns a target that converts each row into a record, and writes it to a connector's sink.
 func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T, error)) Target {
 	return func(b *build, rows []graph.Edge) error {
-		out := addRecorder(b, rows, -1, func(c *table.Chunk, row int, to *T) (err error) {
+		recorder := newRecorder(b, rows, -1, func(c *table.Chunk, row int, to *T) (err error) {
 			*to, err = record(c, row)
 			return err
 		})
-		return addSink(b, reflect.TypeFor[T]().String(), out, to)
+		return addSink(b, reflect.TypeFor[T]().String(), b.add(recorder, nil), to)
 	}
 }
 
@@ -30,6 +30,10 @@ func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T
 // them.
 func ChunkStream(last **graph.Operator) Target {
 	return func(b *build, rows []graph.Edge) error {
+		if b.op.StateID != "" { // The ids of the program's operators downstream are derived from this one.
+			o, _ := chained(b, "union", "Output", rows, func() (*union, error) { return &union{}, nil }) // It cannot fail.
+			rows = b.pinned(o, chunks)
+		}
 		*last = b.byID[rows[0].From]
 		return nil
 	}
@@ -39,16 +43,18 @@ func ChunkStream(last **graph.Operator) Target {
 // column with their event time, or -1.
 func RecordStream[T any](last **graph.Operator, time int, fill func(c *table.Chunk, row int, to *T) error) Target {
 	return func(b *build, rows []graph.Edge) error {
-		return ChunkStream(last)(b, addRecorder(b, rows, time, fill))
+		*last = newRecorder(b, rows, time, fill)
+		b.pinned(*last, nil)
+		return nil
 	}
 }
 
-// addRecorder adds the operator that converts rows into records.
-func addRecorder[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) []graph.Edge {
+// newRecorder returns the operator that converts rows into records.
+func newRecorder[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) *graph.Operator {
 	instance := func() (*recorder[T], error) { return &recorder[T]{fill: fill, time: time}, nil }
 	o, _ := chained(b, "records", "ToRecords", rows, instance) // instance cannot fail.
 	o.Outputs = []graph.Output{{Type: reflect.TypeFor[T]().String(), Impl: operator.EdgeOf[T]()}}
-	return b.add(o, nil)
+	return o
 }
 
 func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Sink[T]) error {

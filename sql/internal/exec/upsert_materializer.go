@@ -1,120 +1,144 @@
 package exec
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/table"
 )
 
-// upsertMaterializer sends the newest row of a key, or takes back the last one that there was.
+// upsertMaterializer turns a retraction stream into upserts and deletes by the sink's primary key. The rows of a key may
+// come from several subtasks, so a retraction may arrive after the row that replaces it. The operator therefore counts
+// the rows of each key, and emits the latest one that has not been retracted.
+//
+// After an edit that changes its input, the input starts again from an empty result, and the operator reconciles the
+// sink: see upsert_reconcile.go.
 type upsertMaterializer struct {
 	step[table.Chunk]
-	hash  operator.HashFunc[rowenc.Encoded]
+	of    *physical.Operator
 	width int
 	build *changes
 
-	rows   *state.Maps[string, string, int64]
-	sent   *state.Cells[string, struct{}, string]
-	hashes []flow.Hash
-	at     map[string]int // keys of the batch in hand
-	keys   []together
+	rows *state.Maps[string, string, int64]     // by key: how often each row is in the input
+	sent *state.Cells[string, struct{}, string] // by key: the row that the sink has
+	// reconciling indicates that sent may have stale rows: those of the previous query, whose keys are not in rows.
+	reconciling bool
+	sameLayout  bool // stale rows have the columns of the current ones
+
+	// The following fields describe the current batch.
+	hashes  []flow.Hash
+	indexes map[string]int // into keys
+	keys    []upsertKey
 }
 
-func (n *upsertMaterializer) Open(ctx *operator.Context) (err error) {
-	if err := n.step.Open(ctx); err != nil {
+// upsertKey holds the changes of one key in a batch.
+type upsertKey struct {
+	key      string
+	hash     flow.Hash
+	inserted []string
+	stale    bool // the key had no rows of the current query
+}
+
+func newUpsertMaterializer(o *physical.Operator) *upsertMaterializer {
+	columns := o.Columns()
+	return &upsertMaterializer{of: o, width: len(columns), build: newChanges(typesOf(columns)), indexes: map[string]int{},
+		sameLayout: slices.EqualFunc(columns, o.Previous, func(a, b table.Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })}
+}
+
+func (m *upsertMaterializer) Open(ctx *operator.Context) (err error) {
+	ctx.Task.Mail(m.checkKey) // before the transition
+	if err := m.step.Open(ctx); err != nil {
 		return err
 	}
-	if n.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "rows"}); err != nil {
+	if m.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "rows"}); err != nil {
 		return err
 	}
-	n.sent, err = state.NewCells[string, struct{}, string](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "sent"})
+	m.sent, err = state.NewCells[string, struct{}, string](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "sent"})
 	return err
 }
 
-func (n *upsertMaterializer) Inlet(flow.Port) any { return n }
+func (m *upsertMaterializer) Inlet(flow.Port) any { return m }
 
-func (n *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
-	n.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	n.hashes = n.hashes[:0]
-	hashes := operator.HashesOf(b, n.hash, n.hashes)
-	clear(n.at)
-	n.keys = n.keys[:0]
+func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
+	m.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	m.hashes = m.hashes[:0]
+	hashes := operator.HashesOf(b, packedHash, m.hashes)
+	clear(m.indexes)
+	m.keys = m.keys[:0]
 	for i, p := range b.Values {
-		row, by := signed(p.Row)
-		before, _ := n.rows.Get(hashes[i], p.Key, row)
-		if before+by == 0 {
-			n.rows.Delete(hashes[i], p.Key, row)
-		} else {
-			n.rows.Put(hashes[i], p.Key, strings.Clone(row), before+by)
-		}
-		at, known := n.at[p.Key]
+		h := hashes[i]
+		at, known := m.indexes[p.Key]
 		if !known {
-			at = len(n.keys)
-			n.at[p.Key], n.keys = at, append(n.keys, together{key: p.Key, hash: hashes[i]})
+			at = len(m.keys)
+			m.indexes[p.Key], m.keys = at, slices.Grow(m.keys, 1)[:at+1]
+			m.keys[at] = upsertKey{key: p.Key, hash: h, inserted: m.keys[at].inserted[:0], stale: m.reconciling && m.rows.Len(h, p.Key) == 0}
+		}
+		row, by := signed(p.Row)
+		if before, _ := m.rows.Get(h, p.Key, row); before+by == 0 {
+			m.rows.Delete(h, p.Key, row)
+		} else {
+			m.rows.Put(h, p.Key, strings.Clone(row), before+by)
 		}
 		if by > 0 {
-			n.keys[at].rows = append(n.keys[at].rows, row)
+			m.keys[at].inserted = append(m.keys[at].inserted, row)
 		}
 	}
-	for i := range n.keys {
-		if err := n.settle(&n.keys[i]); err != nil {
+	for i := range m.keys {
+		if err := m.update(&m.keys[i]); err != nil {
 			return err
 		}
+		clear(m.keys[i].inserted) // The rows refer to the memory of the batch.
 	}
-	return n.send(n.build.take())
+	return m.send(m.build.take())
 }
 
-// settle sends what has become of a key.
-func (n *upsertMaterializer) settle(k *together) error {
-	was, there := "", false
-	if p := n.sent.Find(k.hash, k.key, struct{}{}); p != nil {
-		was, there = *p, true
+// update emits the upsert or delete that brings the sink's row for a key up to date.
+func (m *upsertMaterializer) update(k *upsertKey) error {
+	sent, hasSent := "", false
+	if p := m.sent.Find(k.hash, k.key, struct{}{}); p != nil && (!k.stale || m.sameLayout) {
+		sent, hasSent = *p, true
 	}
-	now, found := "", false
-	for i := len(k.rows) - 1; i >= 0 && !found; i-- {
-		times, _ := n.rows.Get(k.hash, k.key, k.rows[i])
-		now, found = k.rows[i], times > 0
-	}
-	if !found && there {
-		if times, _ := n.rows.Get(k.hash, k.key, was); times > 0 {
-			return nil
-		}
-	}
-	if !found {
-		n.rows.Each(k.hash, k.key, func(row string, times int64) bool {
-			if times > 0 && (!found || row > now) {
-				now, found = row, true
-			}
-			return true
-		})
-	}
+	row, found := m.current(k, sent)
 	switch {
-	case !found && !there || found && there && now == was:
+	case !found && !hasSent, found && hasSent && row == sent:
 		return nil
 	case !found:
-		n.sent.Delete(k.hash, k.key, struct{}{})
-		return n.row(was, true)
+		m.sent.Delete(k.hash, k.key, struct{}{})
+		return m.emit(sent, true)
 	}
-	n.sent.Put(k.hash, k.key, struct{}{}, strings.Clone(now))
-	return n.row(now, false)
+	m.sent.Put(k.hash, k.key, struct{}{}, strings.Clone(row))
+	return m.emit(row, false)
 }
 
-func (n *upsertMaterializer) row(packed string, gone bool) error {
-	n.build.Read(packed, 0, n.width)
-	if n.build.end(gone); n.build.Rows == eval.RowsPerChunk {
-		return n.send(n.build.take())
+// current chooses among the rows of a key: the latest of the batch, or else the one that the sink has, or else the greatest.
+func (m *upsertMaterializer) current(k *upsertKey, sent string) (row string, found bool) {
+	for _, row := range slices.Backward(k.inserted) {
+		if times, _ := m.rows.Get(k.hash, k.key, row); times > 0 {
+			return row, true
+		}
+	}
+	if times, _ := m.rows.Get(k.hash, k.key, sent); times > 0 {
+		return sent, true
+	}
+	m.rows.Each(k.hash, k.key, func(other string, times int64) bool {
+		if times > 0 && (!found || other > row) {
+			row, found = other, true
+		}
+		return true
+	})
+	return row, found
+}
+
+func (m *upsertMaterializer) emit(row string, deleted bool) error {
+	m.build.Read(row, 0, m.width)
+	if m.build.end(deleted); m.build.Rows == eval.RowsPerChunk {
+		return m.send(m.build.take())
 	}
 	return nil
-}
-
-// together holds the rows that a batch has for one key.
-type together struct {
-	key  string
-	hash flow.Hash
-	rows []string
 }

@@ -43,6 +43,25 @@ func Read(data []byte) (*Plan, error) {
 	return p, nil
 }
 
+// Resolve gives each scan the properties of its current table, which the stored plan lacks, and retains its columns.
+func (p *Plan) Resolve(open func(*parse.Table) (logical.Table, error)) (err error) {
+	logical.Walk(p.Root, func(n logical.Node) {
+		if scan, ok := n.(*logical.Scan); ok && err == nil {
+			var t logical.Table
+			t, err = open(scan.From)
+			scan.Table = resolvedTable{logical.ProviderOf(t), scan.Table.Schema()}
+		}
+	})
+	return err
+}
+
+type resolvedTable struct {
+	logical.Provider
+	schema table.Schema
+}
+
+func (t resolvedTable) Schema() table.Schema { return t.schema }
+
 // storedTable stands in for a table until it is resolved again.
 type storedTable table.Schema
 
@@ -123,7 +142,7 @@ func (r *reader) scan(n *scan) logical.Node {
 	for _, c := range n.From.Of {
 		from.Of = append(from.Of, parse.ColumnDefinition{Place: parse.Place(c.Place), Name: c.Name, Type: c.Type.parsed()})
 	}
-	s := &logical.Scan{Place: parse.Place(n.Place), Name: n.Name, Table: storedTable{Columns: n.Was}, From: from, Was: n.Was}
+	s := &logical.Scan{Place: parse.Place(n.Place), Name: n.Name, Table: storedTable{Columns: n.Was}, From: from}
 	for i := range n.Was {
 		s.Projection = append(s.Projection, i)
 	}

@@ -9,6 +9,9 @@ type Options struct {
 	// Version1 applies only the rules that existed in version 1 of the stored format, so that package legacy can derive
 	// the operator ids of a job that stored no plan.
 	Version1 bool
+	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as possible,
+	// the operators of that version, so that an edited job of that version can keep their state.
+	Conservative bool
 	// Trace, if set, is called with the plan after each rule.
 	Trace func(rule string, n logical.Node)
 }
@@ -51,7 +54,8 @@ func plain(f func(logical.Node) logical.Node) func(logical.Node, *Options) (logi
 // Apply applies the rules to the plan of a whole query. The caller must not use n afterwards.
 func Apply(n logical.Node, o Options) (_ logical.Node, err error) {
 	for _, r := range rules {
-		if o.RequiredOnly && r.flags&required == 0 || o.Version1 && r.flags&version1 == 0 {
+		if o.RequiredOnly && r.flags&required == 0 || o.Version1 && r.flags&version1 == 0 ||
+			o.Conservative && r.flags&(required|version1) == 0 {
 			continue
 		}
 		if n, err = r.apply(n, &o); err != nil {

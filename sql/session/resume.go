@@ -1,0 +1,208 @@
+package session
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/internal/compile"
+	"github.com/weirflow/weir/sql/internal/evolve"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/sql/session/host"
+)
+
+// RejectedEditError is the error for SQL that was edited in a way that the job's state does not allow. Test for it with
+// [errors.As].
+type RejectedEditError = evolve.RejectedError
+
+// jobSQL is SQL that runs with checkpoints: the INSERTs of a job, or a query in a program.
+type jobSQL struct {
+	session *Session
+	digest  string
+	compile func(compile.Options) (*physical.Plan, error)
+}
+
+// version is a plan with the data that a checkpoint stores beside it.
+type version struct {
+	evolve.Query
+	plan *physical.Plan
+}
+
+// digest identifies some statements together with all definitions that they may refer to. The SQL itself is not stored,
+// because its options may contain passwords.
+func (n *Session) digest(statements ...string) string {
+	h := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(n.views)) {
+		var definition parse.Statement = n.views[name]
+		if t := n.tables[name]; t != nil {
+			definition = t
+		}
+		fmt.Fprintf(h, "%s;\n", parse.Print(definition))
+	}
+	for i, s := range statements {
+		if i > 0 {
+			fmt.Fprint(h, ";\n")
+		}
+		fmt.Fprint(h, s)
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+// plan compiles the SQL for a job with checkpoints.
+func (q jobSQL) plan(o compile.Options) (*physical.Plan, error) {
+	o.Checkpoints = true
+	p, err := q.compile(o)
+	if err == nil {
+		q.session.identify(p)
+	}
+	return p, err
+}
+
+// unchanged returns the stored plan, ready to run, if the SQL and its tables are those from which it was compiled. The
+// job then does not depend on how this release would compile it.
+func (q jobSQL) unchanged(ctx context.Context, stored *version) *physical.Plan {
+	if stored.Digest != q.digest {
+		return nil
+	}
+	p, err := q.session.reopen(ctx, stored.plan)
+	if err != nil {
+		return nil // A table has changed, which is treated as an edit.
+	}
+	q.session.identify(p)
+	if !slices.EqualFunc(p.Operators, stored.plan.Operators, func(a, b *physical.Operator) bool { return a.Identity == b.Identity }) {
+		return nil
+	}
+	return p
+}
+
+// reopen returns a copy of a plan that is bound to the session's tables and functions.
+func (n *Session) reopen(ctx context.Context, p *physical.Plan) (*physical.Plan, error) {
+	data, err := physical.Encode(p)
+	if err == nil {
+		p, err = physical.Decode(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, compile.Resolve(ctx, n, p)
+}
+
+// continueFrom returns the version with which the SQL continues from a stored one, and how that affects the job.
+func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Options) (*version, *evolve.Result, error) {
+	if p := q.unchanged(ctx, stored); p != nil {
+		return &version{stored.Query, p}, &evolve.Result{Plan: p}, nil
+	}
+	next, err := q.plan(compile.Options{})
+	if err != nil {
+		return nil, nil, err
+	}
+	v := &version{Query: evolve.Query{Digest: q.digest, Generation: o.Generation}}
+	result := evolve.Reconcile(stored.plan, next, o)
+	if stored.Version1 && !result.Identical {
+		if older := q.reconcileWithOlderRules(stored, o, result); older != nil {
+			result, v.Version1 = older, true
+		}
+	}
+	v.plan, err = q.session.reopen(ctx, result.Plan)
+	return v, result, err
+}
+
+// storedSQL returns the SQL part of a graph that runs some versions.
+func storedSQL(versions ...*version) (_ *graph.SQL, err error) {
+	queries := make([]evolve.Query, len(versions))
+	for i, v := range versions {
+		queries[i] = v.Query
+		if queries[i].Plan, err = physical.Encode(v.plan); err != nil {
+			return nil, err
+		}
+	}
+	plans, err := evolve.Marshal(queries)
+	return &graph.SQL{Plans: plans}, err
+}
+
+// storedVersions decodes the queries of a checkpoint's graph.
+func storedVersions(last *graph.Graph) ([]*version, error) {
+	queries, err := evolve.Unmarshal(last.StoredPlans())
+	versions := make([]*version, len(queries))
+	for i := 0; i < len(queries) && err == nil; i++ {
+		versions[i] = &version{Query: queries[i]}
+		versions[i].plan, err = physical.Decode(queries[i].Plan)
+	}
+	return versions, err
+}
+
+// recordEdit tells the scheduler how the state of an edited query carries over.
+func recordEdit(sql *graph.SQL, r *evolve.Result) {
+	for _, id := range r.Dropped {
+		sql.Dropped = append(sql.Dropped, flow.OperatorID(id))
+	}
+	for to, from := range r.Copied {
+		if sql.Copied == nil {
+			sql.Copied = map[flow.OperatorID]flow.OperatorID{}
+		}
+		sql.Copied[flow.OperatorID(to)] = flow.OperatorID(from)
+	}
+	for _, e := range r.Effects {
+		sql.Notes = append(sql.Notes, e.Text)
+	}
+}
+
+// resume returns the plan of a job with checkpoints, and the SQL part of its graph. It returns an
+// [*RejectedEditError] if the SQL was edited in a way that the job's state does not allow. It changes nothing.
+func (n *Session) resume(ctx context.Context, inserts []*parse.Insert, o host.Options) (*physical.Plan, *graph.SQL, error) {
+	texts := make([]string, len(inserts))
+	for i, s := range inserts {
+		texts[i] = parse.Print(s)
+	}
+	q := jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) { return n.compileInserts(ctx, inserts, o) }}
+	last, err := n.runner().LastGraph(ctx, o)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the checkpoints at %s: %w", o.State.Location, err)
+	}
+	v, result := &version{Query: evolve.Query{Digest: q.digest}}, &evolve.Result{}
+	if last == nil {
+		v.plan, err = q.plan(compile.Options{})
+	} else {
+		v, result, err = n.resumeFrom(ctx, q, inserts, last, o)
+	}
+	if err == nil {
+		err = evolve.Check(result.Effects, o.State.AllowDropped)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	sql, err := storedSQL(v)
+	if err != nil || last == nil {
+		return v.plan, sql, err
+	}
+	sql.Base = last.StoredPlans()
+	recordEdit(sql, result)
+	return v.plan, sql, nil
+}
+
+func (n *Session) resumeFrom(ctx context.Context, q jobSQL, inserts []*parse.Insert, last *graph.Graph, o host.Options) (
+	*version, *evolve.Result, error,
+) {
+	var stored []*version
+	var err error
+	if len(last.StoredPlans()) == 0 {
+		stored = make([]*version, 1)
+		stored[0], err = n.version1Job(ctx, q, inserts, last, o)
+	} else if stored, err = storedVersions(last); err == nil && (len(stored) != 1 || stored[0].plan.Sinks()[0].Sink.Table == "") {
+		err = errors.New("its checkpoint belongs to a Go program; choose another name with --job")
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("job %q cannot resume: %w", o.Job, err)
+	}
+	return q.continueFrom(ctx, stored[0], evolve.Options{
+		Generation: stored[0].Generation + 1,
+		Discards:   func(sink *physical.Operator) bool { return slices.Contains(discardingConnectors, sink.Identity) },
+	})
+}

@@ -102,5 +102,12 @@ func runAgent(ctx context.Context, c *config.Config) error {
 // startsWithin is when an agent has long done what it does but once.
 const startsWithin = 3 * time.Second
 
-// agentVersion is the release as agents compare it: without the v of modules.
-func agentVersion() string { return strings.TrimPrefix(readVersion().Version, "v") }
+// agentVersion returns the release as agents compare it: without the v of modules, and "devel" for a build that has no
+// version.
+func agentVersion() string {
+	v := readVersion().Version
+	if strings.HasPrefix(v, "(") {
+		return "devel"
+	}
+	return strings.TrimPrefix(v, "v")
+}

@@ -14,11 +14,17 @@ import (
 // graphs. All executors of such a job therefore run on agents of one release. A job starts on the newest release,
 // because an older one may be unable to read its checkpoints.
 
-// CompareReleases orders releases as semantic versions. A development build without a version is the newest.
+// CompareReleases orders releases as semantic versions. A development build, "devel", is the newest. A version in
+// parentheses, which only development builds of earlier releases report, is the oldest.
 func CompareReleases(a, b string) int {
 	x, errA := semver.NewVersion(strings.TrimPrefix(a, "v"))
 	y, errB := semver.NewVersion(strings.TrimPrefix(b, "v"))
+	oldA, oldB := strings.HasPrefix(a, "("), strings.HasPrefix(b, "(")
 	switch {
+	case oldA && !oldB:
+		return -1
+	case oldB && !oldA:
+		return 1
 	case errA != nil && errB == nil:
 		return 1
 	case errA == nil && errB != nil:

@@ -19,6 +19,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/internal/node/execution"
@@ -44,11 +45,18 @@ func ExecutorMain(protocol string, drivers []connector.Driver) int {
 		return 130
 	}
 	fmt.Fprintln(os.Stderr, "weir:", err)
-	_, inScript := errors.AsType[*session.Error](err)
-	if _, edited := errors.AsType[*session.RejectedEditError](err); edited || x == nil || inScript || errors.Is(err, confine.ErrDenied) || errors.Is(err, errSpec) {
+	if x == nil || permanent(err, x.Config.Alloc.Coordinator) {
 		return api.ExitMisuse
 	}
 	return 1
+}
+
+// permanent reports whether a restart would fail with the same error.
+func permanent(err error, coordinator bool) bool {
+	_, edited := errors.AsType[*session.RejectedEditError](err)
+	// Only the coordinator compiles the script. Another executor with such an error has failed to reach a table.
+	_, inScript := errors.AsType[*session.Error](err)
+	return edited || inScript && coordinator || errors.Is(err, confine.ErrDenied) || errors.Is(err, errSpec)
 }
 
 // errSpec is wrapped by errors in a job's specification, which a restart does not fix.
@@ -78,15 +86,33 @@ func execute(ctx context.Context, x *execution.Execution, drivers []connector.Dr
 	if spec.Memory > 0 {
 		node.LimitMemory(spec.Memory) // The process ends with the job, so the limit is never restored.
 	}
-	job, err := e.session().PrepareJob(ctx, e.script, e.options)
+	ctx = mempool.With(ctx, mempool.Process().Open(0))
+	if x.Config.Alloc.Coordinator {
+		return e.coordinate(ctx, x, events)
+	}
+	x.Answer = func(ask string) (string, bool) { return e.answer(ctx, ask) }
+	o := local.NodeOptions(e.options)
+	o.Load = func(ctx context.Context, shipped []byte) (*graph.Plan, error) {
+		return e.session().LoadJob(ctx, e.script, shipped)
+	}
+	return x.Run(ctx, events, nil, o)
+}
+
+// coordinate compiles the job and runs its scheduler.
+func (e *executor) coordinate(ctx context.Context, x *execution.Execution, events io.WriteCloser) error {
+	s := e.session()
+	job, err := s.PrepareJob(ctx, e.script, e.options)
 	if err != nil {
 		return err
 	}
 	for _, note := range job.AllNotes() {
-		log.Warn(note)
+		e.options.Log.Warn(note)
 	}
-	x.Answer = func(ask string) (string, bool) { return e.answer(ctx, ask) }
-	return x.Run(mempool.With(ctx, mempool.Process().Open(0)), events, job.Plan, local.NodeOptions(job.Options))
+	o := local.NodeOptions(job.Options)
+	if o.Shipped, err = s.ShipJob(job); err != nil {
+		return err
+	}
+	return x.Run(ctx, events, job.Plan, o)
 }
 
 func newExecutor(spec *api.JobSpec, drivers []connector.Driver, log *slog.Logger) (*executor, error) {
@@ -150,6 +176,9 @@ func (e *executor) answer(ctx context.Context, ask string) (string, bool) {
 	s := e.session()
 	var t api.Trial
 	job, err := s.PrepareJob(ctx, e.script, e.options)
+	if err == nil {
+		_, err = s.ShipJob(job)
+	}
 	if err == nil {
 		t, err = s.CheckJob(ctx, job)
 	}

@@ -1,0 +1,91 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/internal/compile"
+	"github.com/weirflow/weir/sql/internal/exec"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
+)
+
+// shipment is what the coordinator of a job sends to its executors, which run the same release. It has no table
+// options: executors take those from the script, and substitute their own secrets.
+type shipment struct {
+	// Plan is the encoded physical plan.
+	Plan []byte
+	// Stored is the graph's record of its plans, for checkpoints.
+	Stored []byte
+	// Tables holds the memory tables that the plan reads. Computing them again could give other rows.
+	Tables map[string]*exec.Stored
+}
+
+// maxShipment is the maximum size of an encoded shipment. It must fit in one message between executors.
+const maxShipment = 48 << 20
+
+// ShipJob serialises a job that this session has prepared, for [Session.LoadJob].
+func (n *Session) ShipJob(job *Job) ([]byte, error) {
+	plan, err := physical.Encode(job.physical)
+	if err != nil {
+		return nil, err
+	}
+	s := shipment{Plan: plan, Stored: job.Plan.Graph.StoredPlans(), Tables: map[string]*exec.Stored{}}
+	var at parse.Place
+	for _, scan := range job.physical.Scans() {
+		name := strings.Join(scan.From.Name, ".")
+		if t := n.memory[name]; t != nil {
+			s.Tables[name], at = &t.Stored, scan.Place
+		}
+	}
+	data, err := msgpack.Marshal(&s)
+	if err == nil && len(data) > maxShipment {
+		return nil, parse.Errorf(at, "", "the job's plan and its tables without a connector take %d MB, and the limit on a cluster is %d MB",
+			len(data)>>20, maxShipment>>20).Instead("use CREATE VIEW instead of CREATE TABLE … AS")
+	}
+	return data, err
+}
+
+// LoadJob builds the graph of a job from its script and the result of [Session.ShipJob]. It compiles nothing, so the graph
+// equals the coordinator's whatever the clock or the tables' statistics say.
+func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *graph.Plan, err error) {
+	defer n.substituted.maskIn(&err)
+	var s shipment
+	if err := msgpack.Unmarshal(shipped, &s); err != nil {
+		return nil, fmt.Errorf("decoding the plan: %w", err)
+	}
+	plan, err := physical.Decode(s.Plan)
+	if err != nil {
+		return nil, err
+	}
+	before, inserts, err := splitJobScript(text)
+	if err != nil {
+		return nil, err
+	}
+	n.memory = map[string]*memoryTable{}
+	for name, t := range s.Tables {
+		n.memory[name] = &memoryTable{Stored: *t}
+	}
+	for _, statement := range before { // The plan refers to no view, and settings are for the coordinator.
+		if t, ok := statement.(*parse.CreateTable); ok && t.Options != nil {
+			if err := n.Run(ctx, t, nil); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err := compile.Resolve(ctx, n, plan); err != nil {
+		return nil, err
+	}
+	g, err := n.insertGraph(plan, inserts)
+	if err != nil {
+		return nil, err
+	}
+	if s.Stored != nil {
+		g.SQL = &graph.SQL{Plans: s.Stored}
+	}
+	return n.planned(g)
+}

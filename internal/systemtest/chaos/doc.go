@@ -33,6 +33,8 @@
 // ever seen of an epoch that was not committed. Clocks that jump are
 // package sim's: hosts of one machine share its wall clock.
 //
+// TestSQLKills and TestSQLOnCluster do it to a SQL job with a join, an aggregation and two sinks.
+//
 // Package beam, beside this one, does it to pipelines of Apache Beam.
 //
 // How to run it:

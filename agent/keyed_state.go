@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/sql/session"
 	"github.com/weirflow/weir/web"
 )
 
@@ -52,7 +53,7 @@ func (b *backend) KeyedState(name string) (web.KeyedState, error) {
 		if k.mu.jobs == nil {
 			k.mu.jobs, k.mu.peers = map[string]*queryable.Job{}, map[string]*statePeer{}
 		}
-		j = queryable.NewJob(name, &stateExecutors{k, name})
+		j = queryable.NewJob(name, &stateExecutors{k, name}).WithLayouts(session.StateLayout)
 		k.mu.jobs[name] = j
 	}
 	return j, nil

@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/queryable"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/state/portable"
 )
@@ -161,7 +162,8 @@ func newStateGetCmd() *cobra.Command {
 		Short: "Print the entries of one key as JSON Lines",
 		Long: `Get prints the state of one key. For a running job it reads the current value or, with --at checkpoint, the value as of the
 latest checkpoint. It can also read a stored checkpoint or savepoint. Write the key as JSON, as weir state scan
-prints it; a key that is not valid JSON is treated as a string.`,
+prints it; a key that is not valid JSON is treated as a string. For a SQL job, write the value of the key column, or
+a JSON object or array with the values of several.`,
 		Example: `  weir state get clickstream sessions user-7
   weir state get clickstream sums/sum '{"shop":3,"day":"mon"}' --at checkpoint
   weir state get --state ./state clickstream --key user-7
@@ -184,12 +186,12 @@ prints it; a key that is not valid JSON is treated as a string.`,
 			if err := flags.named(cmd.Context(), args[:1], args[1]); err != nil {
 				return err
 			}
-			return flags.print(cmd.Context(), cmd.OutOrStdout(), args[:1], 0, sameKey(args[2]))
+			return flags.print(cmd.Context(), cmd.OutOrStdout(), args[:1], 0, &args[2])
 		}
 		if !cmd.Flags().Changed("key") {
 			return misuse("name the key: --key KEY")
 		}
-		return flags.print(cmd.Context(), cmd.OutOrStdout(), args, 0, sameKey(key))
+		return flags.print(cmd.Context(), cmd.OutOrStdout(), args, 0, &key)
 	}
 	return cmd
 }
@@ -219,8 +221,8 @@ func sameKey(key string) func([]byte) bool {
 	}
 }
 
-// print writes entries as JSON Lines; match, if there is one, chooses by the key.
-func (f *stateFlags) print(ctx context.Context, w io.Writer, args []string, limit int64, match func([]byte) bool) error {
+// print writes entries as JSON Lines; only those of one key, unless key is nil.
+func (f *stateFlags) print(ctx context.Context, w io.Writer, args []string, limit int64, key *string) error {
 	src, err := f.open(ctx, args)
 	if err != nil {
 		return err
@@ -231,15 +233,22 @@ func (f *stateFlags) print(ctx context.Context, w io.Writer, args []string, limi
 		return err
 	}
 	out := bufio.NewWriterSize(w, 64<<10)
-	err = src.lines(ctx, wanted, limit, match, out)
+	err = src.lines(ctx, wanted, limit, key, out)
 	return errors.Join(err, out.Flush())
 }
 
 // lines writes entries as JSON Lines.
-func (s *stateSource) lines(ctx context.Context, wanted func(operator, name string) bool, limit int64, match func([]byte) bool, out *bufio.Writer) error {
+func (s *stateSource) lines(ctx context.Context, wanted func(operator, name string) bool, limit int64, only *string, out *bufio.Writer) error {
+	var match func([]byte) bool
+	if only != nil {
+		match = sameKey(*only)
+	}
 	type shown struct {
 		json *entryJSON
 		head []byte
+		// Only the state of a SQL operator has these.
+		layout queryable.Layout
+		hasKey func(portable.Entry) bool
 	}
 	states := map[*state.Stored]*shown{}
 	var line []byte
@@ -263,13 +272,22 @@ func (s *stateSource) lines(ctx context.Context, wanted func(operator, name stri
 				return err
 			}
 			head[len(head)-1] = ','
-			sh = &shown{j, head}
+			sh = &shown{json: j, head: head, layout: s.layoutOf(st.Descriptor)}
+			if sh.layout != nil && only != nil {
+				sh.hasKey = j.hasKey(sh.layout, *only)
+			}
 			states[st] = sh
+		}
+		if sh.hasKey != nil && !sh.hasKey(e) {
+			return nil
 		}
 		var key []byte
 		var err error
 		line, key, err = sh.json.append(append(line[:0], sh.head...), e)
-		if err != nil || match != nil && !match(key) {
+		if err == nil && sh.layout != nil {
+			line, err = sh.json.asColumns(line, sh.layout, e)
+		}
+		if err != nil || sh.layout == nil && match != nil && !match(key) {
 			return err
 		}
 		if _, err := out.Write(append(line, "}\n"...)); err != nil {

@@ -39,7 +39,7 @@ var sqlLayers = [][]string{
 	{"sql/internal/sortkey", "sql/internal/function"},
 	{"sql/internal/logical", "sql/internal/ordered"},
 	{"sql/internal/eval"},
-	{"sql/internal/bind"},
+	{"sql/internal/bind", "sql/internal/stateview"},
 	{"sql/internal/optimize"},
 	{"sql/internal/physical"},
 	{"sql/internal/legacy"},

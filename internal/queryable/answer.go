@@ -188,12 +188,7 @@ func (j *Job) Page(ctx context.Context, name string, keys api.KeyRange, limit in
 
 // entries turns entries into JSON. What is behind the key that keyOf gives is their part.
 func (k *Known) entries(all []Entry, keyOf func(*Entry) []byte) (s api.StateEntries, err error) {
-	s = api.StateEntries{Operator: k.Operator, Name: k.Name, Kind: k.Types.Kind.String()}
-	if k.layout != nil {
-		s.Entries, err = k.rows(all, keyOf)
-		return s, err
-	}
-	s.Entries = make([]api.StateEntry, len(all))
+	s = api.StateEntries{Operator: k.Operator, Name: k.Name, Kind: k.Types.Kind.String(), Entries: make([]api.StateEntry, len(all))}
 	var text []byte // of all
 	// cut appends the JSON of a value, and returns it.
 	cut := func(j interface {
@@ -211,6 +206,7 @@ func (k *Known) entries(all []Entry, keyOf func(*Entry) []byte) (s api.StateEntr
 		e, to := &all[i], &s.Entries[i]
 		var rest []byte
 		to.Key, rest = cut(k.keys, keyOf(e))
+		key := keyOf(e)[:len(keyOf(e))-len(rest)]
 		if e.Part != nil {
 			rest = e.Part
 		}
@@ -223,6 +219,9 @@ func (k *Known) entries(all []Entry, keyOf func(*Entry) []byte) (s api.StateEntr
 			}
 		}
 		to.Value, _ = cut(k.values, e.Value)
+		if k.layout != nil && err == nil {
+			err = k.showColumns(to, key, rest, e.Value)
+		}
 		if e.Expires != 0 {
 			to.Expires = flow.Time(e.Expires).String()
 		}

@@ -1,8 +1,6 @@
 package queryable
 
 import (
-	"fmt"
-
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/state"
@@ -14,7 +12,8 @@ type Layout interface {
 	Describe(info *api.StateInfo)
 	// EncodeKey returns the stored form of a key that is written as JSON, or as the bare value of a single column.
 	EncodeKey(text string) ([]byte, error)
-	// Entry decodes a stored entry. part is its map key or namespace, and is empty if it has none.
+	// Entry decodes a stored entry. part is its map key or namespace, and is empty if it has none. Fields of
+	// the result that have no columns are nil.
 	Entry(key, part, value []byte) (api.StateEntry, error)
 }
 
@@ -55,24 +54,16 @@ func (k *Known) encodeKeyWord(word string) ([]byte, error) {
 	return k.key.encodeWord(word)
 }
 
-// rows is entries for a state with a layout.
-func (k *Known) rows(all []Entry, keyOf func(*Entry) []byte) ([]api.StateEntry, error) {
-	rows := make([]api.StateEntry, len(all))
-	for i := range all {
-		e := &all[i]
-		key := keyOf(e)
-		_, part, err := k.keys.Append(nil, key)
-		if err == nil {
-			if key = key[:len(key)-len(part)]; e.Part != nil {
-				part = e.Part
-			}
-			rows[i], err = k.layout.Entry(key, part, e.Value)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("an entry of state %s: %w", k.id(), err)
-		}
+// showColumns replaces those parts of an entry for which the state's layout has columns.
+func (k *Known) showColumns(to *api.StateEntry, key, part, value []byte) error {
+	columns, err := k.layout.Entry(key, part, value)
+	if to.Key = columns.Key; columns.MapKey != nil {
+		to.MapKey = columns.MapKey
 	}
-	return rows, nil
+	if columns.Value != nil {
+		to.Value = columns.Value
+	}
+	return err
 }
 
 func errWholeKeys(k *Known) error {

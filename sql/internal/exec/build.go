@@ -157,6 +157,7 @@ func (b *build) stateful(o *graph.Operator, out operator.Edge) []graph.Edge {
 	if b.op.Generation > 0 {
 		withTransition(o.Impl.(*operator.Impl), b.op.Generation)
 	}
+	o.States = withLayouts(b.op, o.States)
 	return b.pinned(b.describe(o), out)
 }
 

@@ -76,7 +76,7 @@ func addSQLJobFlags(fs *pflag.FlagSet, o *session.Options) {
 	fs.BoolVar(&o.Fresh, "fresh", false, "discard the job's checkpoints and start with empty state")
 	fs.BoolVar(&o.AllowDroppedState, droppedState, false, "resume even if the script was edited in a way that drops state")
 	fs.BoolVar(&o.Replace, "replace", false, "replace a job of the same name even if it reads or writes other tables")
-	fs.BoolVar(&o.DryRun, "dry-run", false, "compile the job, check it against its checkpoints and report what would happen, without running it")
+	fs.BoolVar(&o.DryRun, "dry-run", false, "compile the job, check it against its checkpoints and report the outcome, without running it")
 }
 
 func (s *sqlCommand) check(fs *pflag.FlagSet) (err error) {

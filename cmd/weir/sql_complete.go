@@ -13,16 +13,16 @@ import (
 	"github.com/weirflow/weir/sql/session"
 )
 
-// completer finds words for what was begun.
+// completer implements tab completion.
 type completer struct {
 	session *session.Session
 	say     func(string)
-	before  string              // the lines of the statement before this one
-	known   map[string][]string // the columns of tables that were asked for
-	last    string              // what was completed last: all words are shown when it is asked for again
+	before  string              // the statement's earlier lines
+	known   map[string][]string // cached columns, by table
+	last    string              // the input at the last Tab; a second Tab lists the candidates
 }
 
-// complete is asked at each key, and answers to Tab.
+// complete is called for each key, and handles only Tab.
 func (c *completer) complete(ctx context.Context, line string, pos int, key rune) (string, int, bool) {
 	if key != '\t' {
 		c.last = ""
@@ -63,9 +63,9 @@ func (c *completer) complete(ctx context.Context, line string, pos int, key rune
 	return line, pos - len(word) + len(common), true
 }
 
-// files are the paths that begin with a text, folders with a slash at their end.
-func files(begun string) []string {
-	found, _ := filepath.Glob(strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(begun) + "*")
+// files returns the paths that start with a prefix. Directories end with a slash.
+func files(prefix string) []string {
+	found, _ := filepath.Glob(strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(prefix) + "*")
 	for i, f := range found {
 		if info, err := os.Stat(f); err == nil && info.IsDir() {
 			found[i] += "/"
@@ -76,15 +76,15 @@ func files(begun string) []string {
 
 var tablesIn = regexp.MustCompile(`(?i)\b(?:from|join|into|describe|\\d)\s+('[^']+'|[a-z_][a-z0-9_.]*)`)
 
-// words are the keywords, functions, tables and columns that begin with a text.
-func (c *completer) words(ctx context.Context, line, begun string) []string {
-	if begun == "" {
+// words returns the keywords, functions, tables and columns that start with a prefix.
+func (c *completer) words(ctx context.Context, line, prefix string) []string {
+	if prefix == "" {
 		return nil
 	}
 	var all []string
 	add := func(names []string, end string) {
 		for _, n := range names {
-			if len(n) >= len(begun) && strings.EqualFold(n[:len(begun)], begun) {
+			if len(n) >= len(prefix) && strings.EqualFold(n[:len(prefix)], prefix) {
 				all = append(all, n+end)
 			}
 		}
@@ -94,7 +94,7 @@ func (c *completer) words(ctx context.Context, line, begun string) []string {
 	}
 	add(c.session.Names(), "")
 	keywords := session.Keywords()
-	if begun != strings.ToLower(begun) {
+	if prefix != strings.ToLower(prefix) {
 		for i, k := range keywords {
 			keywords[i] = strings.ToUpper(k)
 		}
@@ -107,7 +107,7 @@ func (c *completer) words(ctx context.Context, line, begun string) []string {
 	return slices.Compact(all)
 }
 
-// columns are those of a table, or of files.
+// columns returns the columns of a table or a path.
 func (c *completer) columns(ctx context.Context, name string) []string {
 	if all, known := c.known[name]; known {
 		return all
@@ -117,7 +117,7 @@ func (c *completer) columns(ctx context.Context, name string) []string {
 	var all []string
 	if s, err := session.Parse("describe " + name); err == nil && len(s) == 1 {
 		if d, ok := s[0].(*session.Describe); ok {
-			columns, _ := c.session.Columns(ctx, d) // a table that is not there has none
+			columns, _ := c.session.Columns(ctx, d) // An unknown table has no columns.
 			for _, column := range columns {
 				all = append(all, column.Name)
 			}

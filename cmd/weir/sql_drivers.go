@@ -16,6 +16,7 @@ import (
 
 // sqlDrivers returns the connectors that SQL tables may use, in addition to files.
 func sqlDrivers() []connector.Driver {
-	return []connector.Driver{kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(), postgres.Driver(), postgres.ChangeDriver(),
-		mysql.Driver(), mysql.ChangeDriver(), redis.Driver(), opensearch.Driver(), datagen.Driver(), console.Driver(), blackhole.Driver()}
+	return []connector.Driver{kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(),
+		postgres.Driver(), postgres.ChangeDriver(), mysql.Driver(), mysql.ChangeDriver(),
+		redis.Driver(), opensearch.Driver(), datagen.Driver(), console.Driver(), blackhole.Driver()}
 }

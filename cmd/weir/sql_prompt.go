@@ -19,12 +19,12 @@ import (
 	"github.com/weirflow/weir/sql/session"
 )
 
-// sqlPrompt reads statements from a terminal and runs them, one after the other.
+// sqlPrompt is the interactive shell: it reads statements from a terminal and runs them.
 type sqlPrompt struct {
 	session *session.Session
 	format  string
 	out     io.Writer // results and messages
-	// keys are what people type, and their echo. raw has them come one by one until it is undone.
+	// keys is the terminal's input and its echo. raw switches the terminal to raw mode until undo is called.
 	keys io.ReadWriter
 	raw  func() (undo func(), err error)
 	size func() (width, height int, err error)
@@ -42,7 +42,7 @@ const sqlHelp = `  SELECT … ;            run a query; it can span several line
 Tab completes keywords, tables, columns and files. Ctrl-C cancels a query, or clears the input.
 `
 
-// newSQLPrompt is for the terminal that this process has.
+// newSQLPrompt returns a shell on the process's terminal.
 func newSQLPrompt(s *session.Session, format string) *sqlPrompt {
 	in := int(os.Stdin.Fd())
 	p := &sqlPrompt{session: s, format: format, out: os.Stdout, size: func() (int, int, error) { return term.GetSize(in) },
@@ -61,9 +61,9 @@ func newSQLPrompt(s *session.Session, format string) *sqlPrompt {
 	return p
 }
 
-// run reads until the end of the input, or \q.
+// run reads statements until the end of the input, or \q.
 func (p *sqlPrompt) run(ctx context.Context) error {
-	// A signal that ends a query does not end the prompt.
+	// A signal that cancels a query does not end the shell.
 	ctx = context.WithoutCancel(ctx)
 	keys := &interrupts{ReadWriter: p.keys}
 	t := term.NewTerminal(keys, "")
@@ -108,7 +108,7 @@ func (p *sqlPrompt) run(ctx context.Context) error {
 	}
 }
 
-// line reads one. The terminal is as it was before and afterwards, so that Ctrl-C is a signal while a query runs.
+// line reads one line. The terminal is in raw mode only meanwhile, so that Ctrl-C is a signal while a query runs.
 func (p *sqlPrompt) line(t *term.Terminal, prompt string) (string, error) {
 	undo, err := p.raw()
 	if err != nil {
@@ -136,7 +136,7 @@ func (p *sqlPrompt) line(t *term.Terminal, prompt string) (string, error) {
 	return t.ReadLine()
 }
 
-// command runs what begins with a backslash. It reports whether that is the end.
+// command runs a backslash command, and reports whether it ends the shell.
 func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 	name, arg, _ := strings.Cut(line, " ")
 	switch arg = strings.TrimSpace(arg); name {
@@ -162,7 +162,7 @@ func (p *sqlPrompt) command(ctx context.Context, line string) bool {
 	return false
 }
 
-// statements runs a text. Ctrl-C ends it, and leaves the prompt.
+// statements runs a script. Ctrl-C cancels it and returns to the prompt.
 func (p *sqlPrompt) statements(ctx context.Context, text string) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
@@ -177,13 +177,13 @@ func (p *sqlPrompt) statements(ctx context.Context, text string) {
 	case err != nil:
 		fmt.Fprintln(p.out, err)
 		if at, ok := errors.AsType[*session.Error](err); ok {
-			fmt.Fprint(p.out, pointed(text, at.Place))
+			fmt.Fprint(p.out, errorMarker(text, at.Place))
 		}
 	}
 }
 
-// pointed shows where in a text a mistake is.
-func pointed(text string, at session.Position) string {
+// errorMarker returns the line of a script that has an error, with a caret below the position.
+func errorMarker(text string, at session.Position) string {
 	lines := strings.Split(text, "\n")
 	if at.Line < 1 || at.Line > len(lines) || strings.TrimSpace(lines[at.Line-1]) == "" {
 		return ""
@@ -192,7 +192,7 @@ func pointed(text string, at session.Position) string {
 	return "  " + line + "\n  " + strings.Repeat(" ", max(at.Column-1, 0)) + "^\n"
 }
 
-// interrupts makes of Ctrl-C an empty line, and notes it: the editor would take it for the end of the input.
+// interrupts records Ctrl-C and turns it into an empty line. The line editor would treat it as the end of the input.
 type interrupts struct {
 	io.ReadWriter
 	hit  bool
@@ -214,34 +214,34 @@ func (r *interrupts) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// history are the lines that were typed, the newest last.
+// history holds the lines that were entered, the latest last.
 type history struct {
 	path  string
 	lines []string
 }
 
-// keptLines is how many a history has at most.
-const keptLines = 1000
+// maxHistory is the maximum number of lines in a history.
+const maxHistory = 1000
 
-// Add adds a line, but for one that is the same as the last.
+// Add adds a line, unless it repeats the last one.
 func (h *history) Add(line string) {
 	if line = strings.TrimRight(line, " "); line == "" || len(line) > 10_000 || len(h.lines) > 0 && h.lines[len(h.lines)-1] == line {
 		return
 	}
 	h.lines = append(h.lines, line)
-	h.lines = h.lines[max(len(h.lines)-keptLines, 0):]
+	h.lines = h.lines[max(len(h.lines)-maxHistory, 0):]
 }
 
-// Len is how many there are.
+// Len returns the number of lines.
 func (h *history) Len() int { return len(h.lines) }
 
-// At is a line, counted from the newest.
+// At returns a line, counting from the latest.
 func (h *history) At(i int) string { return h.lines[len(h.lines)-1-i] }
 
 func (h *history) load() {
 	b, err := os.ReadFile(h.path)
 	if err != nil {
-		return // there is none yet
+		return // There is no history yet.
 	}
 	for line := range strings.SplitSeq(string(b), "\n") {
 		h.Add(line)

@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/sql/session"
 )
 
-// typed gives what people type a piece at a time, as keys come, and takes the echo.
+// typed is a terminal that delivers its input in pieces and records the echo.
 type typed struct {
 	pieces []string
 	echo   bytes.Buffer
@@ -40,12 +40,12 @@ func TestSQLPrompt(t *testing.T) {
 	var out bytes.Buffer
 	keys := &typed{pieces: []string{
 		"select 1 +\r", "2 as three;\r", // two lines
-		"select 'a;\r", "b' as text;\r", // a semicolon within a text
-		"\\o json\r", "select 4 as x\x03", "select 5 as five;\r", // Ctrl-C forgets what was typed
-		"sele\tbirth\t from 'peo\t;\r",           // words that are completed: the column is known by the file
-		"select name from 'people.csv';\r",       // so that it is
-		"\x1b[A\r",                               // the line before
-		"select nothing;\r", "\\nope\r", "\\?\r", // mistakes end nothing
+		"select 'a;\r", "b' as text;\r", // a semicolon in a string
+		"\\o json\r", "select 4 as x\x03", "select 5 as five;\r", // Ctrl-C clears the input
+		"sele\tbirth\t from 'peo\t;\r",           // completion of a keyword, a column and a path
+		"select name from 'people.csv';\r",       // the line to recall
+		"\x1b[A\r",                               // the up arrow
+		"select nothing;\r", "\\nope\r", "\\?\r", // errors do not end the shell
 		"create table t (a int); insert into t values (7); select a from t;\r",
 		"\\d\r", "\\d t\r", "\\q\r", "select 99;\r"}}
 	p := &sqlPrompt{session: &session.Session{Options: session.Options{Runner: local.Runner{}, Parallelism: 1}}, format: "table", out: &out, keys: keys,
@@ -74,7 +74,7 @@ func TestSQLComplete(t *testing.T) {
 	if err := os.WriteFile("people.csv", []byte("name,birthday\nAda,1815-12-10\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"café.csv", "cafè.csv"} { // which have a byte of the last letter in common
+	for _, name := range []string{"café.csv", "cafè.csv"} { // the accented letters share their first byte
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

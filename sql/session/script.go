@@ -80,7 +80,8 @@ func (n *Session) checkBounded(g *graph.Graph) error {
 		return nil
 	}
 	current, next := n.script.current, n.script.next
-	err := parse.Errorf(current.At(), "", "the statement reads an unbounded table and never ends, so the statement at %s would never start", next.At())
+	err := parse.Errorf(current.At(), "",
+		"the statement reads an unbounded table and never ends, so the statement at %s would never start", next.At())
 	if jobInserts(current) != nil {
 		return err.Instead("make it the last statement; to run several INSERTs together, enclose them in EXECUTE STATEMENT SET BEGIN … END")
 	}

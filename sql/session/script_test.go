@@ -88,7 +88,8 @@ func TestJobScriptErrors(t *testing.T) {
 
 func TestCompareJobs(t *testing.T) {
 	script := func(from, to string) string {
-		return fmt.Sprintf(`CREATE TABLE a (n int) WITH (connector = 'kafka', topic = 'a'); CREATE TABLE b (n int) WITH (connector = 'kafka', topic = 'b');
+		return fmt.Sprintf(`CREATE TABLE a (n int) WITH (connector = 'kafka', topic = 'a');
+			CREATE TABLE b (n int) WITH (connector = 'kafka', topic = 'b');
 			CREATE TABLE sink (n int) WITH (%s); INSERT INTO sink SELECT n FROM %s`, to, from)
 	}
 	const files, printed = "connector = 'file', path = '/out'", "connector = 'print'"
@@ -96,7 +97,8 @@ func TestCompareJobs(t *testing.T) {
 		a, b string
 		want Overlap
 	}{
-		{script("a", files), script("a WHERE n > 0", "format = 'json', path = '/out/', connector = 'filesystem'"), Overlap{Sink: true, Source: true}},
+		{script("a", files), script("a WHERE n > 0", "format = 'json', path = '/out/', connector = 'filesystem'"),
+			Overlap{Sink: true, Source: true}},
 		{script("a", files), script("a JOIN b USING (n)", files), Overlap{Sink: true, Source: true}},
 		{script("a", files), script("a", "connector = 'file', path = '/other'"), Overlap{Source: true}},
 		{script("a", printed), script("b", printed), Overlap{Sink: true}},

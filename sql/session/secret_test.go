@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// TestVariables has a password in the environment: a text that runs here gets it from there, and a job for a cluster only names it.
+// TestVariables checks that a local job reads a password from the environment, and that a job for a cluster only names it.
 func TestVariables(t *testing.T) {
 	login := ""
 	d := connector.Driver{Name: "locked", Write: func(d *connector.Definition) (operator.Sink[connector.Message], error) {

@@ -17,12 +17,17 @@ func TestSettings(t *testing.T) {
 	}{
 		{script: "", want: JobScript{Name: "insert-into-t"}},
 		{script: "SET 'pipeline.name' = 'daily'; SET parallelism.default = 3", want: JobScript{Name: "daily", Parallelism: 3}},
-		{script: "SET 'execution.checkpointing.interval' = '1 min'", want: JobScript{Name: "insert-into-t", CheckpointInterval: time.Minute}},
-		{script: "SET 'execution.checkpointing.interval' = '2500'", want: JobScript{Name: "insert-into-t", CheckpointInterval: 2500 * time.Millisecond}},
-		{script: "SET 'state.checkpoints.dir' = '/a'; SET 'execution.savepoint.path' = '/b'", want: JobScript{Name: "insert-into-t", State: "/a", From: "/b"}},
+		{script: "SET 'execution.checkpointing.interval' = '1 min'",
+			want: JobScript{Name: "insert-into-t", CheckpointInterval: time.Minute}},
+		{script: "SET 'execution.checkpointing.interval' = '2500'",
+			want: JobScript{Name: "insert-into-t", CheckpointInterval: 2500 * time.Millisecond}},
+		{script: "SET 'state.checkpoints.dir' = '/a'; SET 'execution.savepoint.path' = '/b'",
+			want: JobScript{Name: "insert-into-t", State: "/a", From: "/b"}},
 		{script: "SET 'pipeline.name' = 'a'; SET 'pipeline.name' = 'b'", want: JobScript{Name: "b"}},
-		{script: "SET 'pipeline.name' = 'a'; SET 'parallelism.default' = '2'; RESET 'pipeline.name'", want: JobScript{Name: "insert-into-t", Parallelism: 2}},
-		{options: Options{Job: "flag"}, script: "SET 'pipeline.name' = 'a'; SET 'parallelism.default' = '2'", want: JobScript{Name: "flag", Parallelism: 2}},
+		{script: "SET 'pipeline.name' = 'a'; SET 'parallelism.default' = '2'; RESET 'pipeline.name'",
+			want: JobScript{Name: "insert-into-t", Parallelism: 2}},
+		{options: Options{Job: "flag"}, script: "SET 'pipeline.name' = 'a'; SET 'parallelism.default' = '2'",
+			want: JobScript{Name: "flag", Parallelism: 2}},
 		{options: Options{Job: "flag"}, script: "SET 'parallelism.default' = '2'; RESET", want: JobScript{Name: "flag"}},
 	} {
 		got, err := (&Session{Options: c.options}).DescribeJob(c.script + job)

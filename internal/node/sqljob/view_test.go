@@ -36,7 +36,7 @@ func viewOf(t *testing.T, r api.SQLRequest) api.SQLView {
 	return seen(t, v)
 }
 
-// TestView: the web UI gets the rows of the last statement and the tables of the text, and nothing is written for it.
+// TestView checks that the web UI gets a script's tables and the rows of its last statement, and that nothing is written.
 func TestView(t *testing.T) {
 	dir := t.TempDir()
 	in, out := filepath.Join(dir, "in.csv"), filepath.Join(dir, "out")
@@ -70,7 +70,7 @@ func TestView(t *testing.T) {
 	}
 }
 
-// TestViewIsBounded: of many rows, and long ones, the first are shown, and all are counted.
+// TestViewIsBounded checks that a view truncates a large result and long values, but counts all rows.
 func TestViewIsBounded(t *testing.T) {
 	got := viewOf(t, api.SQLRequest{Text: "SELECT n, repeat('<', 2000) FROM generate_series(1, 5000) g (n) ORDER BY n"})
 	if got.Count != 5000 || len(got.Rows) < 10 || got.Rows[9][0] != "10" || got.Rows[9][1] != strings.Repeat("<", maxCellRunes)+"…" {
@@ -78,7 +78,7 @@ func TestViewIsBounded(t *testing.T) {
 	}
 }
 
-// TestViewFollows: rows that change are shown as they are now.
+// TestViewFollows checks that a view applies retractions.
 func TestViewFollows(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	v, ended := &viewer{}, make(chan struct{})
@@ -88,7 +88,7 @@ func TestViewFollows(t *testing.T) {
 		show(ctx, session.Options{Drivers: []connector.Driver{datagen.Driver()}}, &api.SQLRequest{Text: `
 			CREATE TABLE t (n integer) WITH (connector = 'datagen', 'rows-per-second' = '1000'); SELECT n % 2 = 0, count(*) >= 100 FROM t GROUP BY 1`}, v)
 	}()
-	tick := time.NewTicker(10 * time.Millisecond) // as a server asks
+	tick := time.NewTicker(10 * time.Millisecond) // Poll, as a server does.
 	defer tick.Stop()
 	for got := seen(t, v); !reflect.DeepEqual(got.Rows, [][]string{{"false", "true"}, {"true", "true"}}) || !got.Live; got = seen(t, v) {
 		if got.Done {
@@ -98,7 +98,7 @@ func TestViewFollows(t *testing.T) {
 	}
 }
 
-// TestViewingSecrets: an executor gets those that options name, and none that only stands in the text.
+// TestViewingSecrets checks that an executor gets only the secrets that table options name.
 func TestViewingSecrets(t *testing.T) {
 	job := ViewSpec(&api.SQLRequest{Text: "CREATE TABLE t WITH (connector = 'postgres', url = 'postgres://${WHO}:${WORD}@h/d'); SELECT '${OTHER}'"})
 	if want := map[string]string{"WHO": "WHO", "WORD": "WORD"}; !reflect.DeepEqual(job.Secrets, want) {

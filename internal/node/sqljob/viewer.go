@@ -106,7 +106,8 @@ func (v *viewer) answer() string {
 			v.cached = string(text)
 			return v.cached
 		case len(view.Rows) == 0:
-			view = api.SQLView{Done: true, Mistake: &api.SQLMistake{Message: "the script has too many tables and columns to show: run it with weir sql"}}
+			const tooLarge = "the script has too many tables and columns to show: run it with weir sql"
+			view = api.SQLView{Done: true, Mistake: &api.SQLMistake{Message: tooLarge}}
 		case view.Live && v.snapshot == nil:
 			view.Rows = view.Rows[len(view.Rows)-half:]
 		default:

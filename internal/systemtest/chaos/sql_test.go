@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -54,10 +55,9 @@ func newSQLJob(t *testing.T, seed uint64) *sqlJob {
 func (j *sqlJob) write(name, content string) {
 	j.t.Helper()
 	path, temporary := filepath.Join(j.dir, name), filepath.Join(j.dir, "temporary")
-	for _, err := range []error{os.MkdirAll(filepath.Dir(path), 0o777), os.WriteFile(temporary, []byte(content), 0o666), os.Rename(temporary, path)} {
-		if err != nil {
-			j.t.Fatal(err)
-		}
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o777), os.WriteFile(temporary, []byte(content), 0o666))
+	if err := errors.Join(err, os.Rename(temporary, path)); err != nil {
+		j.t.Fatal(err)
 	}
 }
 

@@ -158,6 +158,24 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 	return &as
 }
 
+// WithInferred returns the table with columns as an earlier call of [OpenTable] inferred them, so that a query keeps its
+// types when files are added. It returns t if the types of the table are not inferred.
+func (t *Table) WithInferred(columns []table.Column) *Table {
+	if t.format == "parquet" || t.declared {
+		return t
+	}
+	with := *t
+	with.schema.Columns = slices.Clone(t.schema.Columns)
+	for _, c := range columns {
+		if i := with.schema.Find(c.Name); i >= 0 {
+			with.schema.Columns[i].Type = c.Type
+		} else if t.format == "json" { // The sampled records may lack a key.
+			with.schema.Columns = append(with.schema.Columns, c)
+		}
+	}
+	return &with
+}
+
 // rowsPerChunk is the maximum number of rows in a chunk.
 const rowsPerChunk = 4096
 

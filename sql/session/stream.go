@@ -10,7 +10,6 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -27,11 +26,6 @@ type connectorTable struct {
 
 // Properties implements [connector.TableProvider].
 func (t *connectorTable) Properties() table.Properties { return t.properties }
-
-// Scan implements [connector.Table].
-func (t *connectorTable) Scan(columns []string) operator.Source[table.Chunk] {
-	return t.Source(table.ScanRequest{Columns: columns})
-}
 
 // unbounded returns a table that is planned as a stream, although its source ends.
 func unbounded(t connector.TableProvider) *connectorTable {

@@ -46,7 +46,15 @@ func (n *Session) fileTable(t *file.Table) logical.Table {
 	if n.testing.endless {
 		return unbounded(t)
 	}
-	return t
+	return fileTable{t}
+}
+
+// fileTable is a fixed set of files.
+type fileTable struct{ *file.Table }
+
+// Pin implements [physical.InferredTable].
+func (t fileTable) Pin(columns []table.Column) logical.Table {
+	return fileTable{t.WithInferred(columns)}
 }
 
 // overFiles returns the view of a CREATE TABLE over a fixed set of files.

@@ -35,7 +35,7 @@ func lineageOf(p *physical.Plan) lineage {
 	for _, o := range p.Operators {
 		if stateful(o) {
 			b := branch{origin: o, relation: output(o, l.inputs(o))}
-			l[o] = []branch{b.with(pushedPredicates(o, b.columns)...)}
+			l[o] = []branch{b.with(pushedPredicates(o)...)}
 			continue
 		}
 		for _, in := range o.Inputs {
@@ -49,14 +49,17 @@ func lineageOf(p *physical.Plan) lineage {
 
 // pushedPredicates returns the conjuncts that a table scan evaluates. They are a filter after the source, whose positions
 // do not depend on them.
-func pushedPredicates(o *physical.Operator, c columns) (all []hash) {
+func pushedPredicates(o *physical.Operator) (all []hash) {
 	if scan, ok := o.Node.(*logical.Scan); ok {
 		for _, p := range scan.Predicates {
-			all = append(all, c.conjuncts(p.Expr)...)
+			all = append(all, columns(mapped(p.Columns, tableColumn)).conjuncts(p.Expr)...)
 		}
 	}
 	return all
 }
+
+// tableColumn identifies a column of a table.
+func tableColumn(c table.Column) hash { return hashOf("column", c.Name, c.Type.String()) }
 
 // of returns the output of a stateful operator.
 func (l lineage) of(o *physical.Operator) relation { return l[o][0].relation }
@@ -145,9 +148,7 @@ func appended(input columns, o *physical.Operator, step hash) columns {
 func output(o *physical.Operator, in []relation) relation {
 	switch n := o.Node.(type) {
 	case *logical.Scan:
-		return relation{hashOf("source", o.Identity, o.Unbounded, o.Changelog, n.Limit), mapped(o.Columns(), func(c table.Column) hash {
-			return hashOf("column", c.Name, c.Type.String())
-		})}
+		return relation{hashOf("source", o.Identity, o.Unbounded, o.Changelog, n.Limit), mapped(o.Columns(), tableColumn)}
 	case *logical.Aggregate:
 		c := in[0].columns
 		keys := mapped(n.Keys, func(k logical.Item) hash { return c.expr(k.Expr) })

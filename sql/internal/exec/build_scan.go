@@ -11,19 +11,10 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Scanner is a table that can be read.
+// Scanner is a table that can be read; see connector.TableProvider.
 type Scanner interface {
 	logical.Table
-	// Scan returns a source of the named columns, in the given order.
-	Scan(columns []string) operator.Source[table.Chunk]
-}
-
-// Sifter is a table that may be able to evaluate a filter while it reads.
-type Sifter interface {
-	// Sifts reports whether it is.
-	Sifts() bool
-	// Sift is like Scan for the rows that pass the sieves, which each reader creates. Only wanted columns have values.
-	Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk]
+	Source(r table.ScanRequest) operator.Source[table.Chunk]
 }
 
 func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
@@ -49,31 +40,31 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	return b.source(src, t), nil
 }
 
-// tableSource returns the source of a scan, which applies the operator's filter if there is one.
+// tableSource returns the source of a scan.
 func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], error) {
-	names, filter := (&table.Schema{Columns: n.Columns()}).Names(), b.op.Filter
-	if t, ok := n.Table.(Scanner); ok && filter == nil {
-		return t.Scan(names), nil
-	}
-	t, ok := n.Table.(Sifter)
-	if !ok || !t.Sifts() {
+	t, ok := n.Table.(Scanner)
+	if !ok {
 		return nil, parse.Errorf(n.Place, n.Name, "is a table that cannot be read")
 	}
-	if _, err := eval.CompilePredicate(filter); err != nil {
-		return nil, err
-	}
-	wanted := make([]bool, len(names))
-	for _, c := range b.op.Wanted {
-		wanted[c] = true
-	}
-	return t.Sift(names, wanted, func() (sieves []table.Sieve) {
-		for _, c := range logical.Conditions(filter) {
-			passes := eval.Must(eval.CompilePredicate(c.Expr))
-			choose := func(c *table.Chunk) ([]int32, error) { return passes(c, eval.Selection(c)) }
-			sieves = append(sieves, table.Sieve{Columns: c.Columns, Choose: choose})
+	r := table.ScanRequest{Columns: (&table.Schema{Columns: n.Columns()}).Names(), Limit: n.Limit}
+	for _, pushed := range n.Predicates {
+		p := pushed.Describe()
+		var err error
+		if p.NewFilter, err = b.rowFilter(pushed.Expr); err != nil {
+			return nil, err
 		}
-		return sieves
-	}), nil
+		r.Predicates = append(r.Predicates, p)
+	}
+	return t.Source(r), nil
+}
+
+// rowFilter returns the function that compiles a pushed predicate for one reader.
+func (b *build) rowFilter(e logical.Expr) (func() table.RowFilter, error) {
+	_, err := eval.CompilePredicate(e)
+	return func() table.RowFilter {
+		passes := eval.Must(eval.CompilePredicate(e))
+		return func(c *table.Chunk) ([]int32, error) { return passes(c, eval.Selection(c)) }
+	}, err
 }
 
 // timing returns the event time of a scan, or nil if it has none.

@@ -44,7 +44,7 @@ func (e everything) Files(context.Context, string, map[string]table.Kind) (logic
 }
 func (e everything) View([]string) *parse.CreateView { return nil }
 
-func (e everything) Scan([]string) operator.Source[table.Chunk] {
+func (e everything) Source(table.ScanRequest) operator.Source[table.Chunk] {
 	return &given{&logical.Values{Rows: [][]logical.Expr{{}}}}
 }
 

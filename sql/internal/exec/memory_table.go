@@ -10,16 +10,16 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Stored is a table whose rows are in this process. While a query reads it nobody may change it.
+// Stored is an in-memory table. It must not be modified while a query reads it.
 type Stored struct {
 	Of     table.Schema
 	Chunks []table.Chunk
 }
 
-// Schema has its columns.
+// Schema implements [logical.Table].
 func (s *Stored) Schema() table.Schema { return s.Of }
 
-// Rows is how many it has.
+// Rows returns the number of rows.
 func (s *Stored) Rows() (n int64) {
 	for i := range s.Chunks {
 		n += int64(s.Chunks[i].Len())
@@ -68,12 +68,9 @@ func (s *Stored) columnStatistics(column int) (all table.ColumnStatistics) {
 }
 
 // Source returns a source of the requested columns.
-func (s *Stored) Source(r table.ScanRequest) operator.Source[table.Chunk] { return s.Scan(r.Columns) }
-
-// Scan returns a source of the given columns.
-func (s *Stored) Scan(columns []string) operator.Source[table.Chunk] {
+func (s *Stored) Source(request table.ScanRequest) operator.Source[table.Chunk] {
 	r := &storedSource{of: s}
-	for _, c := range columns {
+	for _, c := range request.Columns {
 		r.columns = append(r.columns, s.Of.Find(c))
 	}
 	return r
@@ -84,20 +81,20 @@ type storedSource struct {
 	columns []int
 }
 
-// Info describes it.
+// Info implements [operator.Source].
 func (s *storedSource) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "memory"} }
 
-// Enumerator finds a split for each chunk.
+// Enumerator creates an enumerator of one split for each chunk.
 func (s *storedSource) Enumerator() (operator.Enumerator, error) {
 	return &chunksOnce{chunks: len(s.of.Chunks)}, nil
 }
 
-// Reader reads them.
+// Reader implements [operator.Source].
 func (s *storedSource) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
 	return &storedReader{of: s}, nil
 }
 
-// chunksOnce finds all splits at once.
+// chunksOnce discovers all splits at once.
 type chunksOnce struct {
 	onlyOnce
 	chunks int

@@ -51,7 +51,8 @@ func (n *Scan) TableName() string { return strings.TrimPrefix(n.Name, "connector
 
 // Describe implements [Node].
 func (n *Scan) Describe() string {
-	return "Scan " + n.TableName() + " columns=[" + strings.Join((&table.Schema{Columns: n.Columns()}).Names(), ", ") + "]"
+	return "Scan " + n.TableName() + " columns=[" + strings.Join((&table.Schema{Columns: n.Columns()}).Names(), ", ") + "]" +
+		n.describePushdown()
 }
 
 // Describe implements [Node].

@@ -1,6 +1,7 @@
 package logical
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -9,29 +10,55 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// ScanPredicate is a conjunct of the filter above a scan that is pushed into the scan.
+// ScanPredicate is a conjunct of a filter that is pushed into a scan.
 type ScanPredicate struct {
-	// Expr refers to the columns of the scan.
-	Expr Expr
-	// Support is the table's answer: [table.Exact] or [table.Inexact].
+	// Expr refers to Columns, which are columns of the table. The scan need not return them.
+	Expr    Expr
+	Columns []table.Column
+	// Support is the table's answer. Unless it is [table.Exact], a filter above the scan evaluates the conjunct too.
 	Support table.Support
 }
 
-// TablePredicate describes a boolean expression over the columns of the scan to its table. The result has no row filter;
-// its columns are those of [ColumnsOf], in that order.
-func (n *Scan) TablePredicate(e Expr) table.Predicate {
-	columns := n.Columns()
-	var p table.Predicate
-	for _, i := range ColumnsOf(e) {
-		p.Columns = append(p.Columns, columns[i].Name)
+// NewScanPredicate returns the predicate for a boolean expression over the given columns of a table.
+func NewScanPredicate(e Expr, columns []table.Column) (p ScanPredicate) {
+	indexes := map[int]int{}
+	for i, c := range ColumnsOf(e) {
+		indexes[c], p.Columns = i, append(p.Columns, columns[c])
 	}
-	if len(p.Columns) == 1 {
-		p.Conditions, p.Equivalent = conditionsOf(e, false)
-	}
-	for i := range p.Conditions {
-		p.Conditions[i].Column = p.Columns[0]
-	}
+	p.Expr = Remap(e, indexes)
 	return p
+}
+
+// Describe returns the predicate as its table sees it, without the row filter.
+func (p *ScanPredicate) Describe() (d table.Predicate) {
+	d.Columns = (&table.Schema{Columns: p.Columns}).Names()
+	if len(d.Columns) == 1 {
+		d.Conditions, d.Equivalent = conditionsOf(p.Expr, false)
+	}
+	for i := range d.Conditions {
+		d.Conditions[i].Column = d.Columns[0]
+	}
+	return d
+}
+
+// describePushdown returns the predicates and the limit of a scan as EXPLAIN prints them.
+func (n *Scan) describePushdown() (text string) {
+	for _, support := range []table.Support{table.Exact, table.Inexact} {
+		var conjuncts []string
+		for _, p := range n.Predicates {
+			if p.Support == support {
+				conjuncts = append(conjuncts, p.Expr.String())
+			}
+		}
+		if conjuncts != nil {
+			text += fmt.Sprintf(" %s=[%s]", map[table.Support]string{table.Exact: "filter", table.Inexact: "inexact_filter"}[support],
+				strings.Join(conjuncts, " and "))
+		}
+	}
+	if n.Limit > 0 {
+		text += fmt.Sprintf(" limit=%d", n.Limit)
+	}
+	return text
 }
 
 var (

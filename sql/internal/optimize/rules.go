@@ -44,6 +44,8 @@ var rules = []rule{
 	{"interval_join", plain(intervalJoins), required | version1},
 	{"extremum_filter", plain(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
 	{"top_n", plain(sortToTopN), required | version1},
+
+	{"push_into_scan", plain(pushIntoScan), 0}, // must be last
 }
 
 // plain adapts a rule that needs no options and cannot fail.

@@ -94,8 +94,6 @@ func (b *builder) node(n logical.Node) (o *Operator, err error) {
 		o, err = b.legacyNode(n)
 	} else if o = b.built[n]; o == nil {
 		o, err = b.choose(n)
-	} else if b.filtersInScan(n) { // It was built for a projection, which may use fewer columns.
-		o.Wanted = logical.AllColumns(n)
 	}
 	b.built[n] = o
 	return o, err
@@ -111,12 +109,9 @@ func (b *builder) choose(n logical.Node) (*Operator, error) {
 	case *logical.Values:
 		return b.simple(Values, n, Forward)
 	case *logical.Filter:
-		if b.filtersInScan(n) {
-			return b.filteredScan(n, logical.AllColumns(n))
-		}
 		return b.simple(Filter, n, Forward)
 	case *logical.Project:
-		return b.project(n)
+		return b.simple(Project, n, Forward)
 	case *logical.Union:
 		return b.union(n)
 	case *logical.Expand:

@@ -34,9 +34,6 @@ func (o *Operator) Arguments() string {
 			add("%s", arguments)
 		}
 	}
-	if o.Filter != nil {
-		add("filter=[%s]", o.Filter)
-	}
 	if t := o.EventTime; t != nil {
 		add("event_time=[%s] delay=%s", t.Expr, time.Duration(t.Delay)*time.Microsecond)
 	}

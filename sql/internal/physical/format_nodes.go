@@ -161,7 +161,14 @@ func scanFields(m *message, n *logical.Scan) {
 	}
 	field(m, "predicates", &n.Predicates, listOf(messageOf(func(m *message, p *logical.ScanPredicate) {
 		exact := p.Support == table.Exact
+		field(m, "columns", &p.Columns, listOf(columnDefinition))
+		output := m.scope
+		m.scope = scope{columns: p.Columns}
+		for i := 0; i < len(p.Columns) && m.numbering != nil; i++ {
+			m.scope.values = append(m.scope.values, m.numbering.number(p.Columns[i].Name))
+		}
 		field(m, "expression", &p.Expr, expr)
+		m.scope = output
 		if field(m, "exact", &exact, boolean); m.decoding {
 			if p.Support = table.Inexact; exact {
 				p.Support = table.Exact

@@ -119,8 +119,6 @@ func choiceFields(m *message, o *Operator) {
 			field(m, "expression", &t.Expr, expr)
 			field(m, "delay", &t.Delay, natural)
 		})))
-		field(m, "filter", &o.Filter, optionalExpr)
-		field(m, "wanted", &o.Wanted, columns)
 	}
 	if is(HashAggregate, HashJoin) {
 		field(m, "transient", &o.Transient, boolean)

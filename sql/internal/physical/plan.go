@@ -48,10 +48,6 @@ type Operator struct {
 	AppendOnly [2]bool
 	// EventTime is set for a TableScan that generates watermarks.
 	EventTime *EventTime
-	// Filter is a predicate that a TableScan evaluates while it reads, or nil.
-	Filter logical.Expr
-	// Wanted lists the columns that are used downstream of a TableScan with a Filter. The others have no values.
-	Wanted []int
 	// Previous has the columns that an UpsertMaterialize wrote before the job was edited, if they were different.
 	Previous []table.Column
 	// Sink is set for a Sink and for the operators that prepare its input.

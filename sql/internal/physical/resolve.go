@@ -17,6 +17,12 @@ type Resolver struct {
 	Function func(name string) *logical.Function
 }
 
+// InferredTable is a table whose column types may be inferred from its data, and so may change as files are added.
+type InferredTable interface {
+	// Pin returns the table with the types that were inferred for some columns earlier.
+	Pin(columns []table.Column) logical.Table
+}
+
 // storedTable is the table of a decoded scan until it is resolved. It has only the columns that the scan reads.
 type storedTable struct {
 	columns []table.Column
@@ -57,8 +63,15 @@ func (o *Operator) resolveTable(scan *logical.Scan, r Resolver) error {
 	if err != nil {
 		return err
 	}
-	name, schema, projection := scan.TableName(), t.Schema(), make([]int, len(stored.columns))
-	for i, was := range stored.columns {
+	read := slices.Clone(stored.columns)
+	for _, p := range scan.Predicates {
+		read = append(read, p.Columns...)
+	}
+	if inferred, ok := t.(InferredTable); ok {
+		t = inferred.Pin(read)
+	}
+	name, schema, projection := scan.TableName(), t.Schema(), make([]int, len(read))
+	for i, was := range read {
 		at := schema.Find(was.Name)
 		switch {
 		case at < 0:
@@ -70,13 +83,21 @@ func (o *Operator) resolveTable(scan *logical.Scan, r Resolver) error {
 		}
 		projection[i] = at
 	}
+	for _, p := range scan.Predicates {
+		for i, was := range p.Columns {
+			p.Columns[i].Name = schema.Columns[schema.Find(was.Name)].Name
+		}
+		if p.Support == table.Exact && logical.ProviderOf(t).Supports(p.Describe()) != table.Exact {
+			return fmt.Errorf("table %s has changed its format or connector, and no longer evaluates the filter %s", name, p.Expr)
+		}
+	}
 	switch now := logical.ProviderOf(t).Properties(); {
 	case now.Unbounded && !o.Unbounded:
 		return fmt.Errorf("table %s was bounded, and is unbounded now", name)
 	case now.Retracting && !o.Retracting():
 		return fmt.Errorf("table %s was append-only, and has updates now", name)
 	}
-	scan.Table, scan.Projection = t, projection
+	scan.Table, scan.Projection = t, projection[:len(stored.columns)]
 	return nil
 }
 

@@ -183,7 +183,7 @@ func (s *sharer) worthSharing(r *reference) bool {
 	case *logical.Values:
 		return false
 	case *logical.Scan:
-		if _, ok := n.Table.(logical.BuildSide); ok || r.parent != nil && s.filtersInScan(r.parent.node) {
+		if _, ok := n.Table.(logical.BuildSide); ok {
 			return false
 		}
 	}

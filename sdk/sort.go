@@ -62,7 +62,8 @@ func Sort[T any](s *Stream[T], order SortOrder[T], opts ...Option) *Stream[T] {
 
 func (p *Pipeline) addSort(in *stream, t reflect.Type, keys []sortop.KeyFunc, out graph.Output, ports sortop.Ports, opts []Option) stream {
 	typ, err := codec.Of(t)
-	errs := []error{err, notNil(len(keys) == 0 || slices.ContainsFunc(keys, func(f sortop.KeyFunc) bool { return f == nil }), "a key of Sort")}
+	missing := len(keys) == 0 || slices.ContainsFunc(keys, func(f sortop.KeyFunc) bool { return f == nil })
+	errs := []error{err, notNil(missing, "a key of Sort")}
 	input := inputOf(in, "in", out.Type)
 	if source := p.unboundedSource(input.Edges, map[*graph.Operator]bool{}); source != nil {
 		errs = append(errs, fmt.Errorf("its input comes from the unbounded source %q, so the sort would never emit a record: "+

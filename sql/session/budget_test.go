@@ -41,7 +41,7 @@ const hugeSeries = " FROM generate_series(1, 1000000000) g (n)"
 func TestQueryThatCannotSpillFails(t *testing.T) {
 	for query, want := range map[string][]string{
 		"CREATE TABLE t AS SELECT n" + hugeSeries:                                    {"the memory table t needs", "connector = 'file'"},
-		"SELECT lag(n) OVER (ORDER BY n) FROM generate_series(1, 300000) g (n)":      {"window function lag", "add columns to PARTITION BY"},
+		"SELECT lag(n) OVER (ORDER BY n)" + hugeSeries:                               {"window function lag", "add columns to PARTITION BY"},
 		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)": {"window function array_agg"},
 	} {
 		s := Session{Options: Options{Memory: 8 << 20}}
@@ -73,14 +73,17 @@ func TestMemoryTablesCountAgainstLaterStatements(t *testing.T) {
 	}
 }
 
+// manySessions has a row in each of 30,000 session windows, whose state takes more than 20 MB.
+const manySessions = `SESSION(TABLE (SELECT repeat('x', 700) || n AS k, TIMESTAMP '2020-01-01' AS at
+	FROM generate_series(1, 30000) g (n)) PARTITION BY k, DESCRIPTOR(at), INTERVAL '1' MINUTE)`
+
 // The size of generated input is unknown, so its state starts in memory.
 func TestStateMovesToDisk(t *testing.T) {
-	const query = `SELECT count(*), max(r) FROM (SELECT row_number() OVER (PARTITION BY n % 50000 ORDER BY repeat('x', 200) || n) AS r
-		FROM generate_series(1, 100000) g (n)) q`
+	const query = "SELECT count(*) FROM " + manySessions
 	for limit, want := range map[int64][]host.Backend{1 << 30: {host.Memory}, 8 << 20: {host.Memory, host.LSM}} {
 		runner := &recordingRunner{Runner: fallbackRunner}
 		got, peak, err := askWithin(t, &Session{Options: Options{Runner: runner}}, mempool.New(limit), query)
-		if err != nil || !slices.Equal(got, []string{"100000|2"}) || !slices.Equal(runner.backends, want) {
+		if err != nil || !slices.Equal(got, []string{"30000"}) || !slices.Equal(runner.backends, want) {
 			t.Errorf("in %d bytes: %v, %v, with the backends %v", limit, got, err, runner.backends)
 		}
 		if limit == 1<<30 && peak < 20e6 {
@@ -92,9 +95,9 @@ func TestStateMovesToDisk(t *testing.T) {
 func TestInsertMovesItsStateToDisk(t *testing.T) {
 	runner, written := &recordingRunner{Runner: fallbackRunner}, collect.New[connector.Message]()
 	s := &Session{Options: Options{Runner: runner, Memory: 16 << 20, Drivers: []connector.Driver{collectingDriver(written)}}}
-	err := run(t.Context(), t, `CREATE TABLE out (n bigint) WITH (connector = 'collect'); INSERT INTO out SELECT sum(r) FROM
-		(SELECT row_number() OVER (PARTITION BY n % 50000 ORDER BY repeat('x', 200) || n) AS r FROM generate_series(1, 100000) g (n)) q`, s)
-	if got := messageValues(written); err != nil || !slices.Equal(got, []string{`{"n":150000}`}) || len(runner.backends) != 2 {
+	const script = "CREATE TABLE out (n bigint) WITH (connector = 'collect'); INSERT INTO out SELECT count(*) FROM " + manySessions
+	err := run(t.Context(), t, script, s)
+	if got := messageValues(written); err != nil || !slices.Equal(got, []string{`{"n":30000}`}) || len(runner.backends) != 2 {
 		t.Errorf("%v, %v, with the backends %v", got, err, runner.backends)
 	}
 }

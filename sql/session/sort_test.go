@@ -47,7 +47,7 @@ func TestSortSpills(t *testing.T) {
 	if _, err := s.ask(t, shuffledTable); err != nil {
 		t.Fatal(err)
 	}
-	var numbers, ranks, lags []string
+	var numbers, ranks, positions, lags []string
 	byKey := sortedRows(func(a, b shuffledRow) int { return cmp.Or(b.k-a.k, cmp.Compare(a.s, b.s), b.n-a.n) })
 	rank, dense := 0, 0
 	for i, r := range byKey {
@@ -58,6 +58,7 @@ func TestSortSpills(t *testing.T) {
 			previous = fmt.Sprint(byKey[i-1].n)
 		}
 		numbers, lags = append(numbers, fmt.Sprint(r.n)), append(lags, fmt.Sprint(r.n, "|", previous))
+		positions = append(positions, fmt.Sprint(r.n, "|", i+2-rank))
 		ranks = append(ranks, fmt.Sprint(r.n, "|", rank, "|", dense))
 	}
 	const order = " ORDER BY k DESC, s, n DESC"
@@ -68,12 +69,12 @@ func TestSortSpills(t *testing.T) {
 		"SELECT n FROM t" + order + " LIMIT 0 OFFSET 5":                                               nil,
 		"SELECT n FROM t" + order + " LIMIT 30000 OFFSET 5000":                                        numbers[5000:35000],
 		"SELECT n FROM t" + order + " OFFSET 49990":                                                   numbers[49990:],
-		"SELECT n FROM (FROM t" + order + " OFFSET 100) q" + order:                                    numbers[100:],
-		"SELECT n FROM (FROM t" + order + " LIMIT 5 OFFSET 2) q" + order:                              numbers[2:7],
+		"SELECT n FROM (SELECT * FROM t" + order + " OFFSET 100) q" + order:                           numbers[100:],
+		"SELECT n FROM (SELECT * FROM t" + order + " LIMIT 5 OFFSET 2) q" + order:                     numbers[2:7],
 		"SELECT n, rank() OVER (ORDER BY k DESC), dense_rank() OVER (ORDER BY k DESC) FROM t" + order: ranks,
+		"SELECT n, row_number() OVER (PARTITION BY k ORDER BY s, n DESC) FROM t" + order:              positions,
 		"SELECT n, lag(n) OVER (PARTITION BY k ORDER BY s, n DESC) FROM t" + order:                    lags,
 	} {
-		query = strings.ReplaceAll(query, "(FROM t", "(SELECT * FROM t")
 		for _, limit := range []int64{1 << 20, 1 << 30} {
 			got, peak, err := askWithin(t, s, mempool.New(limit), query)
 			if err != nil || !slices.Equal(got, want) {
@@ -81,6 +82,31 @@ func TestSortSpills(t *testing.T) {
 			}
 			if peak > limit*3/2 || len(want) < 8 && strings.Contains(query, "LIMIT") && peak > 2<<20 {
 				t.Errorf("%s in %d bytes has reserved %d bytes", query, limit, peak)
+			}
+		}
+	}
+}
+
+// A limit on the rank must select the same rows as a filter that the optimizer cannot turn into a limit.
+func TestRankWithLimit(t *testing.T) {
+	s := &Session{Options: Options{Parallelism: 2}}
+	if _, err := s.ask(t, shuffledTable); err != nil {
+		t.Fatal(err)
+	}
+	for function, partitions := range map[string][]string{
+		"row_number": {"PARTITION BY n % 7", "PARTITION BY s || repeat(n % 20 || '.', 50)"}, // The second overflows the cache of rows.
+		"rank":       {"PARTITION BY n % 7", ""},
+		"dense_rank": {"PARTITION BY s", ""},
+	} {
+		for _, partition := range partitions {
+			query := fmt.Sprintf("SELECT n, r FROM (SELECT n, %s() OVER (%s ORDER BY k / 3 DESC NULLS LAST) AS r FROM t) q WHERE ",
+				function, partition)
+			want, _, err := askWithin(t, s, mempool.New(1<<30), query+"r * r <= 4 ORDER BY n")
+			if err != nil || len(want) == 0 || len(want) == shuffledRows {
+				t.Fatalf("%s: %d rows, %v", query, len(want), err)
+			}
+			if got, _, err := askWithin(t, s, mempool.New(1<<20), query+"r <= 2 ORDER BY n"); err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s: %v, %s", query, err, difference(got, want))
 			}
 		}
 	}
@@ -118,7 +144,8 @@ func TestOrderedInsertResumes(t *testing.T) {
 	const query = "SELECT n * 7919 % 1009 AS k, n FROM generate_series(1, 3000) g (n)"
 	definition, source := streamed(t, "slow", query, "", 3)
 	written, dir := collect.New[connector.Message](), t.TempDir()
-	script := definition + "CREATE TABLE out (k bigint, n bigint) WITH (connector = 'collect'); INSERT INTO out SELECT * FROM slow ORDER BY k, n"
+	script := definition + "CREATE TABLE out (k bigint, n bigint) WITH (connector = 'collect');" +
+		"INSERT INTO out SELECT * FROM slow ORDER BY k, n"
 	defer resting.Store(false)
 	for attempt, interrupted := range []bool{true, true, false} {
 		ctx, cancel := context.WithCancel(t.Context())

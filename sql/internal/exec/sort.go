@@ -1,8 +1,8 @@
 package exec
 
 import (
-	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/extsort"
@@ -121,24 +121,9 @@ type mergeSort struct {
 	spec         *sortSpec
 	checkpointed bool
 	runs         sortop.Merger
-
-	build   *rowenc.Builder
-	strings stringArena
-	bytes   int   // of the rows in build
-	read    int64 // rows, including those before the offset
-	rank    int64 // of the last row
-	lastKey []byte
 }
 
-// maxChunkBytes limits an output chunk of wide rows.
-const maxChunkBytes = 1 << 20
-
 func (o *mergeSort) Open(ctx *operator.Context) error {
-	types := o.spec.types
-	if o.spec.ranking != "" {
-		types = append(types[:len(types):len(types)], table.Int64.Of())
-	}
-	o.build = rowenc.NewBuilder(types)
 	if err := o.step.Open(ctx); err != nil {
 		return err
 	}
@@ -153,45 +138,62 @@ func (o *mergeSort) EndInput(flow.Port) error {
 	if o.stopped {
 		return nil
 	}
-	if err := o.runs.Emit(o.emit); err != nil {
+	spec, read := o.spec, int64(0)
+	ranks, output := rankCounter{function: spec.ranking}, newSortOutput(spec.types, spec.ranking != "", o.send)
+	err := o.runs.Emit(func(e *extsort.Entry) (more bool, err error) {
+		switch read++; {
+		case spec.ranking != "":
+			keyLen, _ := binary.Uvarint(e.Value)
+			err = output.add(e.Key[keyLen:], ranks.next(e.Key[:keyLen]))
+		case read > spec.offset:
+			err = output.add(e.Value, 0)
+		}
+		return read != spec.limit, err
+	})
+	if err != nil {
 		return err
 	}
-	return o.send(o.build.Take())
+	return output.flush()
 }
 
-func (o *mergeSort) emit(e *extsort.Entry) (more bool, err error) {
-	if o.read++; o.read <= o.spec.offset {
-		return o.read != o.spec.limit, nil
+// sortOutput decodes sorted rows into chunks.
+type sortOutput struct {
+	build   *rowenc.Builder
+	width   int  // of an encoded row
+	ranked  bool // the rank follows the other columns
+	emit    func(table.Chunk) error
+	strings stringArena
+	bytes   int // of the rows in build
+}
+
+// maxChunkBytes limits an output chunk of wide rows.
+const maxChunkBytes = 1 << 20
+
+func newSortOutput(types []table.Type, ranked bool, emit func(table.Chunk) error) *sortOutput {
+	o := &sortOutput{width: len(types), ranked: ranked, emit: emit}
+	if ranked {
+		types = append(slices.Clip(types), table.Int64.Of())
 	}
-	row, width := e.Value, len(o.spec.types)
-	if o.spec.ranking != "" {
-		keyLen, _ := binary.Uvarint(e.Value)
-		row = e.Key[keyLen:]
-		o.advanceRank(e.Key[:keyLen])
-	}
-	o.build.Read(o.strings.copy(row), 0, width)
-	if o.spec.ranking != "" {
-		ranks := &o.build.Columns[width]
-		ranks.Integers = append(ranks.Integers, o.rank)
+	o.build = rowenc.NewBuilder(types)
+	return o
+}
+
+// add appends a row, which it does not retain.
+func (o *sortOutput) add(row []byte, rank int64) error {
+	if o.build.Read(o.strings.copy(row), 0, o.width); o.ranked {
+		ranks := &o.build.Columns[o.width]
+		ranks.Integers = append(ranks.Integers, rank)
 	}
 	o.build.Rows++
 	if o.bytes += len(row); o.build.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
-		o.bytes = 0
-		err = o.send(o.build.Take())
+		return o.flush()
 	}
-	return o.read != o.spec.limit, err
+	return nil
 }
 
-func (o *mergeSort) advanceRank(key []byte) {
-	switch {
-	case o.spec.ranking == "row_number":
-		o.rank = o.read
-	case o.read == 1 || !bytes.Equal(key, o.lastKey):
-		o.lastKey = append(o.lastKey[:0], key...)
-		if o.rank++; o.spec.ranking == "rank" {
-			o.rank = o.read
-		}
-	}
+func (o *sortOutput) flush() error {
+	o.bytes = 0
+	return o.emit(o.build.Take())
 }
 
 // stringArena copies bytes into strings, many of which share one allocation.

@@ -117,8 +117,8 @@ func (b *builder) rank(n *logical.Rank) (*Operator, error) {
 		o.Kind = WindowTopN
 	} else if o.Inputs[0].From.Unbounded {
 		o.Kind, o.Monotonic = TopN, isMonotonic(n, o.Inputs[0].From)
-	} else if b.transient() && len(n.Partition) == 0 && (n.Limit == 0 || n.Name == "row_number") {
-		o.Parallelism, o.Transient = 1, true // A parallel sort computes it. The limit of a sort cannot include ties.
+	} else if o.Transient = b.transient(); o.Transient && len(n.Partition) == 0 && (n.Limit == 0 || n.Name == "row_number") {
+		o.Parallelism = 1 // All tasks sort, and one merges. The limit of such a sort cannot include ties.
 	}
 	return b.add(o, n), nil
 }

@@ -56,9 +56,13 @@ func (s *topNSpec) retention() int64 {
 	return noLimit
 }
 
-// indexesPeers reports whether the distinct sort keys are stored too, to find a dense rank without a scan.
+// maxUnindexedLimit is the highest limit for which dense ranks are found by skipping from one sort key to the next. It is
+// part of the state format.
+const maxUnindexedLimit = 16
+
+// indexesPeers reports whether the distinct sort keys are stored too, to find any dense rank in O(log n).
 func (s *topNSpec) indexesPeers() bool {
-	return s.Name == "dense_rank" && (s.incremental() || s.Limit > 0)
+	return s.Name == "dense_rank" && (s.Limit > maxUnindexedLimit || s.Limit == 0 && s.incremental())
 }
 
 // states returns the operator's states.
@@ -227,8 +231,7 @@ func (t *topN) boundary(rank int64) (key string, ok bool) {
 
 // truncate deletes the rows of the current partition that can no longer enter the result.
 func (t *topN) truncate() {
-	if retention := t.spec.retention(); retention != noLimit && t.current.exceeds(retention) {
-		key, _ := t.current.keyAt(retention)
+	if key, ok := t.boundary(t.spec.retention()); ok {
 		t.current.deleteFrom(t.concat(key, afterPeers))
 	}
 }

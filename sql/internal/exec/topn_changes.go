@@ -45,7 +45,7 @@ func (t *topN) emitChanges(changes []rankChange) ([]rankChange, error) {
 			return nil, err
 		}
 		from = key
-		rank := r.rank(key)
+		rank := r.rank(key, max(limit, limit-shift))
 		if rank+shift > limit && !t.spec.retracting {
 			changes = changes[:i]
 			break
@@ -118,7 +118,7 @@ func (t *topN) shiftUntil(from, to string, shift int64) error {
 	}
 	c.preceding = r.rows.Rank(c.Value())
 	if c.rank = c.preceding + 1; r.ties {
-		c.rank = r.rank(r.peerKey(c.Value()))
+		c.rank = r.rank(r.peerKey(c.Value()), max(limit, limit-shift))
 	}
 	for ; inRange() && min(c.rank, c.rank+shift) <= limit; c.next() {
 		if c.rank+shift > limit && t.displaced == "" {

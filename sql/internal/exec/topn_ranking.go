@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/ordered"
+	"github.com/weirflow/weir/sql/internal/rowenc"
 )
 
 // ranking is the sorted state of one partition of a [topN]. Its values are entries:
@@ -23,6 +24,7 @@ type ranking struct {
 	indexed bool // peers is maintained
 	rows    ordered.Set
 	peers   ordered.Set // each distinct sort key once
+	buffer  []byte
 }
 
 const (
@@ -59,30 +61,52 @@ func (r *ranking) peerKey(entry string) string {
 	return entry
 }
 
-// units returns the set whose positions are the ranks, minus 1.
-func (r *ranking) units() *ordered.Set {
-	if r.dense {
-		return &r.peers
+// rank returns the rank that the first row with a peer key has, or would have.
+// Without an index, a dense rank is exact only up to atMost, and is otherwise some greater number.
+func (r *ranking) rank(key string, atMost int64) int64 {
+	switch {
+	case !r.dense:
+		return r.rows.Rank(key) + 1
+	case r.indexed:
+		return r.peers.Rank(key) + 1
 	}
-	return &r.rows
+	rank := int64(1)
+	for c := r.rows.Seek(""); rank <= atMost && c.Valid() && c.Value() < key; r.skipPeers(&c) {
+		rank++
+	}
+	return rank
 }
 
-// rank returns the rank that the first row with a peer key has, or would have.
-func (r *ranking) rank(key string) int64 { return r.units().Rank(key) + 1 }
+// skipPeers advances a cursor to the next sort key.
+func (r *ranking) skipPeers(c *ordered.Cursor) {
+	key := r.peerKey(c.Value())
+	if c.Next(); c.Valid() && strings.HasPrefix(c.Value(), key) {
+		r.buffer = append(append(r.buffer[:0], key...), afterPeers...)
+		*c = r.rows.Seek(rowenc.Lent(r.buffer))
+	}
+}
 
 // keyAt returns the greatest peer key whose rank is at most the given one. It returns false if the partition is too
 // small to fill that rank.
 func (r *ranking) keyAt(rank int64) (key string, ok bool) {
-	if key, ok = r.units().Select(rank - 1); ok && !r.dense {
-		key = r.peerKey(key)
+	switch {
+	case r.indexed:
+		return r.peers.Select(rank - 1)
+	case r.dense:
+		c := r.rows.Seek("")
+		for ; rank > 1 && c.Valid(); rank-- {
+			r.skipPeers(&c)
+		}
+		if ok = c.Valid(); ok {
+			key = c.Value()
+		}
+	default:
+		key, ok = r.rows.Select(rank - 1)
 	}
-	return key, ok
-}
-
-// exceeds reports whether the partition has more than enough rows to fill a rank.
-func (r *ranking) exceeds(rank int64) bool {
-	_, ok := r.units().Select(rank)
-	return ok
+	if !ok {
+		return "", false
+	}
+	return r.peerKey(key), true
 }
 
 // add inserts or deletes copies of an entry. It ignores the deletion of a row that is not stored.

@@ -45,17 +45,21 @@ func TestStoredSQL(t *testing.T) {
 				w := workspace{t, weir, t.TempDir()}
 				w.must(Unpack(archive, w.dir))
 				w.deliver()
-				job := w.start("job.sql")
-				want := w.read("want.txt")
-				job.await("the expected rows", func() string { return cmpRows(w.rows(), want) })
-				job.kill()
-				if d := cmpRows(w.rows(), want); d != "" {
-					t.Errorf("the job has written more: %s", d)
-				}
+				w.resume("job.sql", w.read("want.txt"))
 			})
 		}
 	})
 	t.Run("sdk", func(t *testing.T) { storedTables(t, weir) })
+}
+
+// resume runs a script until its target has the expected rows.
+func (w workspace) resume(script, want string) {
+	job := w.start(script)
+	job.await("the expected rows", func() string { return cmpRows(w.rows(), want) })
+	job.kill()
+	if d := cmpRows(w.rows(), want); d != "" {
+		w.t.Errorf("the job has written more: %s", d)
+	}
 }
 
 // storedTables resumes command tables, which was killed with files that were staged but not committed to its tables.

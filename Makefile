@@ -102,7 +102,7 @@ properties: ## run the property tests with new seeds and CASES cases each, and r
 	$(call stage,properties,RAPID_CHECKS=$(CASES) $(gotest) -count=1 -timeout 1h -skip '$(commands)' \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/rapid|statetest/ { print $$1 }') -rapid.seed=0)
 	$(call stage,random queries,WEIR_SEED=$$RANDOM$$RANDOM WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
-		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB)?$$' ./sql/session)
+		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^TestRandom(InDuckDB|Edits)?$$' ./sql/session)
 
 FUZZ_TIME ?= 60s
 

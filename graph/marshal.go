@@ -14,10 +14,12 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// FormVersion is the version of the serial form that this release writes. It
-// rises when an older reader would misread a newer graph. A field that a reader
-// may ignore needs no new version.
-const FormVersion = 1
+// FormVersion is the latest version of the serial form. It rises when an older reader would misread a newer graph. A
+// field that a reader may ignore needs no new version.
+//
+// Only a graph with SQL plans has version 2. A reader of version 1 would ignore them, plan the SQL itself, and drop the
+// state for which that plan has no operator.
+const FormVersion = 2
 
 const (
 	// MaxFormBytes bounds a serialised graph. An operator takes some hundred bytes.
@@ -53,7 +55,11 @@ func Marshal(g *Graph) ([]byte, error) {
 	var buf bytes.Buffer
 	e := msgpack.NewEncoder(&buf)
 	e.UseCompactInts(true)
-	if err := e.Encode(&form{FormVersion, g}); err != nil {
+	version := 1
+	if g.SQL != nil {
+		version = 2
+	}
+	if err := e.Encode(&form{version, g}); err != nil {
 		return nil, fmt.Errorf("graph: marshal %.200q: %w", g.Name, err)
 	}
 	if err := checkForm(buf.Bytes()); err != nil {

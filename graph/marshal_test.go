@@ -110,7 +110,7 @@ func TestUnmarshalRefuses(t *testing.T) {
 	}{
 		{"nothing", nil, "ends in the middle"},
 		{"an unknown field", pack(m{"version": 1, "graph": m{"name": "x", "new": []int{1}}, "newer": m{"a": nil}}), ""},
-		{"a newer version", pack(m{"version": 2, "graph": m{"operators": "in another way"}}), "version 2, and this release reads 1 to 1"},
+		{"a newer version", pack(m{"version": 3, "graph": m{"operators": "in another way"}}), "version 3, and this release reads 1 to 2"},
 		{"no version", pack(m{"graph": m{}}), "version 0"},
 		{"no graph", pack(m{"version": 1}), "field graph is missing"},
 		{"nil operator", pack(m{"version": 1, "graph": m{"operators": []any{nil}}}), "operator number 1 is nil"},

@@ -221,6 +221,7 @@ func (m *program) writeGraph() int {
 			// Only here the operators know what they are in batch mode.
 			g = g.ForBatch()
 		}
+		g.SQL = nil // The command does not need the plans, and an older one would reject them.
 		data, err := graph.Marshal(g)
 		if err != nil {
 			return err

@@ -9,8 +9,9 @@
 // is NULL, and NULL is read as the zero value into a non-pointer field.
 //
 // A query is planned while the pipeline is built, and its errors are reported by [sdk.Pipeline.Graph]. Its plan nodes
-// are ordinary operators whose state is in the job's checkpoints. Their ids are derived from what they compute, so when
-// a query is edited, the unchanged operators keep their state.
+// are ordinary operators whose state is in the job's checkpoints, together with the plan. When a query is edited, the
+// operators that still compute the same rows keep their state, and an edit that would lose state is rejected when the
+// job starts: see docs/guide/sql-edits.md.
 package sql
 
 import (
@@ -61,7 +62,7 @@ func fed[T, R any](name string, s *sdk.Stream[T], time string, changes bool, row
 	}}
 }
 
-// once adds what has a name. Names without quotes are in lower case in a text.
+// once registers a table or function under a name that must be new. SQL folds unquoted names to lower case.
 func once[V any](all map[string]V, what, name string, v V) error {
 	name = strings.ToLower(name)
 	if _, there := all[name]; there {
@@ -161,7 +162,8 @@ func streamsOf(opts []Option) (in []sdk.AnyStream) {
 	return in
 }
 
-// planned plans a text whose rows are to have some columns, or their own. edges are those of the options that are tables.
+// planned compiles a text. Its result is converted to the columns of records, if there are any. edges has an entry for
+// each option that is a table.
 func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, records table.Schema) (*session.Embedded, error) {
 	n := &session.Session{Options: session.Options{Given: map[string]session.Table{}, Functions: map[string]*session.Function{}}}
 	for _, o := range opts {
@@ -178,7 +180,7 @@ func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, r
 	return n.Embed(context.Background(), text, records)
 }
 
-// splice adds a query whose records T hold rows R. row is where that is, in a record that gets a kind.
+// splice adds a query whose records of type T contain rows of type R. row sets a record's change kind and returns its row.
 func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool, row func(*T, flow.ChangeKind) *R) *sdk.Stream[T] {
 	return sdk.Splice[T](p, "sql", streamsOf(opts), func(g *graph.Graph, edges [][]graph.Edge) (*graph.Operator, error) {
 		r, err := resultOf(g, edges, text, opts, reflect.TypeFor[R]())
@@ -189,7 +191,8 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 		if r.query.Retracting() {
 			if !changes {
 				what, at := r.query.RetractionCause()
-				return nil, session.Errorf(at, "", "%s emits rows and retracts them later", what).Instead("group by a window, or call sql.Changes instead of sql.Query")
+				return nil, session.Errorf(at, "", "%s emits rows and retracts them later", what).
+					Instead("group by a window, or call sql.Changes instead of sql.Query")
 			}
 			if kinds |= 1 << flow.Deleted; len(r.schema.Key) > 0 {
 				there, kinds = flow.UpdatedTo, flow.AllChanges
@@ -208,7 +211,7 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 	})
 }
 
-// result is a query that was planned for a type of rows.
+// result is a query that was compiled for a row type.
 type result struct {
 	query  *session.Embedded
 	schema table.Schema

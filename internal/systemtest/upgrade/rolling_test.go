@@ -94,6 +94,7 @@ func TestVersions(t *testing.T) {
 		t.Run("back", func(t *testing.T) { back(t, old, now) })
 		t.Run("rolling", func(t *testing.T) { roll(t, old, now) })
 		if r != first {
+			t.Run("rolling SQL", func(t *testing.T) { rollSQL(t, old, now) })
 			t.Run("cdc", func(t *testing.T) { resumeCDC(t, old, now) })
 		}
 	})

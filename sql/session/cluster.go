@@ -103,7 +103,7 @@ func (n *Session) PrepareJob(ctx context.Context, text string, o host.Options) (
 	}
 	o.Job = cmp.Or(o.Job, flow.JobID(cmp.Or(n.Job, defaultJobName(inserts))))
 	o.Interval = cmp.Or(o.Interval, n.CheckpointInterval)
-	return n.prepare(ctx, inserts, o)
+	return n.prepareOwn(ctx, inserts, o)
 }
 
 // Variables returns the sorted names of the environment variables that a script's table options refer to, or nil if the

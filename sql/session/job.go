@@ -48,7 +48,7 @@ func (n *Session) insert(ctx context.Context, inserts []*parse.Insert) error {
 	if err != nil {
 		return err
 	}
-	job, err := n.prepare(ctx, inserts, o)
+	job, err := n.prepareOwn(ctx, inserts, o)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/session/host"
 )
 
 // A job's default name is derived from its target table. Unrelated scripts that share a checkpoint location can therefore
@@ -17,6 +20,21 @@ import (
 
 // maxNeighbours is the number of other jobs whose checkpoints checkOwner reads at most.
 const maxNeighbours = 50
+
+// prepareOwn is prepare, but does not report the checkpoint of an unrelated job as an edit. The remedies for an edit
+// would destroy that job's state.
+func (n *Session) prepareOwn(ctx context.Context, inserts []*parse.Insert, o host.Options) (*Job, error) {
+	job, err := n.prepare(ctx, inserts, o)
+	if _, rejected := errors.AsType[*RejectedEditError](err); !rejected {
+		return job, err
+	}
+	o.State.Fresh, o.State.From = true, ""
+	if fresh, failed := n.prepare(ctx, inserts, o); failed == nil {
+		fresh.defaultName = "" // The job has a checkpoint or a savepoint, so it was not renamed.
+		err = cmp.Or(n.checkOwner(ctx, fresh), err)
+	}
+	return nil, err
+}
 
 // checkOwner returns an error if the checkpoints under the job's name belong to an unrelated job, or if the job's own
 // checkpoints are under another default name.

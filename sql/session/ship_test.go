@@ -68,7 +68,9 @@ func TestShippedPlan(t *testing.T) {
 		write("a1.csv", header+row)
 		write("a2.csv", header+row)
 		write("b1.csv", header+strings.Repeat(row, 100))
-		_, _, shipped := ship(t, tables+statement, func() { write("a2.csv", header+strings.Repeat(row, 10_000)) }) // a is now the larger table
+		_, _, shipped := ship(t, tables+statement, func() { // a becomes the larger table, and the inferred type of k changes.
+			write("a1.csv", header+"1.5,2026-01-01 00:00:00\n"+strings.Repeat(row, 10_000))
+		})
 		if bytes.Contains(shipped, []byte("424242")) {
 			t.Errorf("%s\nthe shipped plan contains a secret", statement)
 		}

@@ -27,6 +27,7 @@ type editedJob struct {
 	parallelism int
 	backend     host.Backend
 	from        string
+	drivers     []connector.Driver // in addition to the sinks
 	// written holds the committed changes of each table with the connector 'changes', by its option 'table'.
 	written map[string]*collect.Sink[connector.Message]
 	notes   []string // of the last run
@@ -72,6 +73,7 @@ func (j *editedJob) run(script string, allowDropped bool) *evolve.RejectedError 
 		Drivers: []connector.Driver{{Name: "changes", Takes: flow.AllChanges, Write: write}, {Name: "print", Takes: flow.AllChanges, Write: write}},
 		Say:     func(note string) { j.notes = append(j.notes, note) },
 	}}
+	s.Drivers = append(s.Drivers, j.drivers...)
 	s.testing.node.Interval, s.testing.node.State.Backend = time.Second, j.backend
 	ctx, cancel := context.WithTimeout(j.t.Context(), 3500*time.Millisecond)
 	defer cancel()

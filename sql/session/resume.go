@@ -58,6 +58,9 @@ func (n *Session) digest(statements ...string) string {
 // plan compiles the SQL for a job with checkpoints.
 func (q jobSQL) plan(o compile.Options) (*physical.Plan, error) {
 	o.Checkpoints = true
+	if o.Rules.Version1 || o.Rules.Conservative {
+		defer q.session.inferFileTypes()()
+	}
 	p, err := q.compile(o)
 	if err == nil {
 		q.session.identify(p)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"maps"
 	"context"
 	"fmt"
 	"os"
@@ -58,7 +59,24 @@ func (t fileTable) Pin(columns []table.Column) logical.Table {
 }
 
 // overFiles returns the view of a CREATE TABLE over a fixed set of files.
-func overFiles(t *parse.CreateTable) (*parse.CreateView, error) {
+func overFiles(t *parse.CreateTable) (*parse.CreateView, error) { return viewOfFiles(t, true) }
+
+// inferFileTypes makes the tables over JSON files cast inferred types until restore is called, as the plans of version 1
+// did. The ids of their operators depend on these casts.
+func (n *Session) inferFileTypes() (restore func()) {
+	views := n.views
+	n.views = maps.Clone(views)
+	for name, t := range n.tables {
+		if driver, err := n.driver(t); driver == nil && err == nil {
+			if v, err := viewOfFiles(t, false); err == nil {
+				n.views[name] = v
+			}
+		}
+	}
+	return func() { n.views = views }
+}
+
+func viewOfFiles(t *parse.CreateTable, declared bool) (*parse.CreateView, error) {
 	path := ""
 	for _, o := range t.Options {
 		switch o.Key {
@@ -80,7 +98,7 @@ func overFiles(t *parse.CreateTable) (*parse.CreateView, error) {
 		return nil, parse.Errorf(t.Place, "", "the table %s has no path", t.Name).
 			Instead("write WITH (connector = 'file', path = 'folder/*.csv')")
 	}
-	return over(t, &parse.Table{Place: t.Place, Path: path, Declared: true})
+	return over(t, &parse.Table{Place: t.Place, Path: path, Declared: declared})
 }
 
 // overConnector returns the view of a CREATE TABLE whose rows a connector reads.

@@ -43,7 +43,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 		if statements[i].Sink, err = n.sinkOf(t); err != nil {
 			return nil, err
 		}
-		statements[i].Ordered = len(t.Key) == 0
+		statements[i].Ordered = len(t.Key) == 0 && !o.Rules.Version1 // Version 1 plans ignore the ORDER BY of an INSERT.
 	}
 	p, err := n.compile(ctx, statements, o)
 	if err != nil {

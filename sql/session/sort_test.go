@@ -16,6 +16,8 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/compile"
+	"github.com/weirflow/weir/sql/internal/parse"
 )
 
 // shuffledRows is the size of the table that shuffledTable defines, which takes about 5 MB in a sort.
@@ -165,6 +167,27 @@ func TestOrderedInsertResumes(t *testing.T) {
 	}
 	if got, want := messageValues(written), linesOf(t, query+" ORDER BY k, n", Session{}); len(want) != 3000 || !slices.Equal(got, want) {
 		t.Error(difference(got, want))
+	}
+}
+
+// A job of version 1 that has stored no plan resumes only if it is compiled to the same stateful operators again.
+func TestVersion1InsertIsNotOrdered(t *testing.T) {
+	s := &Session{Options: Options{Drivers: []connector.Driver{collectingDriver(collect.New[connector.Message]())}}}
+	if err := run(t.Context(), t, "CREATE TABLE out (n bigint) WITH (connector = 'collect')", s); err != nil {
+		t.Fatal(err)
+	}
+	all, err := parse.Parse("INSERT INTO out SELECT n FROM generate_series(1, 9) g (n) ORDER BY -n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for sorts, o := range map[bool]compile.Options{true: {Checkpoints: true}, false: version1Options()} {
+		p, err := s.compileInserts(t.Context(), []*parse.Insert{all[0].(*parse.Insert)}, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(p.Explain(), "Sort") != sorts {
+			t.Errorf("sorts: want %v in\n%s", sorts, p.Explain())
+		}
 	}
 }
 

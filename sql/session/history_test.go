@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,10 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/kafka"
 	"github.com/weirflow/weir/connector/slice"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
 )
 
 // topicOf returns the connector "topic", whose partitions hold the given messages and end.
@@ -133,5 +139,62 @@ func TestHistoryReportsUnverifiedRows(t *testing.T) {
 	got, err := overHistory(t, watermarked, "history = '"+writeLines(t, "past.jsonl", timedEvents(0, 200, 1))+"'", "SELECT count(*) FROM e", o)
 	if err != nil || got != "201" || !strings.Contains(strings.Join(notices, "\n"), "the history of e: \"rows of the stream were skipped") {
 		t.Errorf("the count is %s, %v; the notices are %q", got, err, notices)
+	}
+}
+
+// summing adds up the first column of an unbounded result, and cancels the query when the sum reaches a goal.
+type summing struct {
+	sum, goal int64
+	cancel    context.CancelFunc
+}
+
+func (*summing) Begin([]table.Column) error { return nil }
+func (*summing) End() error                 { return nil }
+
+func (s *summing) Rows(c *table.Chunk) error {
+	for row := range selectedRows(c) {
+		s.sum += c.Columns[0].Integers[row]
+	}
+	if s.sum >= s.goal {
+		s.cancel()
+	}
+	return nil
+}
+
+// TestHistoryOfQuietTopic archives a whole topic, which then gets no new rows. The windows fire, and count each row once.
+func TestHistoryOfQuietTopic(t *testing.T) {
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "e"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	const n = 40 * 3600 // more rows than the source remembers
+	o, dir := Options{Parallelism: 2, Drivers: []connector.Driver{kafka.Driver()}}, t.TempDir()
+	topic := func(more string) string {
+		return fmt.Sprintf(`CREATE TABLE e (id int, ts timestamp, PRIMARY KEY (id) NOT ENFORCED, WATERMARK FOR ts AS ts - INTERVAL '5' SECOND)
+			WITH (connector = 'kafka', topic = 'e', brokers = '%s'%s);`, c.ListenAddrs()[0], more)
+	}
+	fill := topic(", 'scan.bounded.mode' = 'latest-offset'") + fmt.Sprintf(`
+		INSERT INTO e SELECT i, TIMESTAMP '2026-01-01' + i * INTERVAL '1' SECOND FROM generate_series(0, %d) AS s (i);
+		CREATE TABLE a (id int, ts timestamp) WITH (connector = 'file', path = '%s/', format = 'parquet');
+		INSERT INTO a SELECT * FROM e`, n+100, dir)
+	if err := run(t.Context(), t, fill, &Session{Options: o}); err != nil {
+		t.Fatal(err)
+	}
+	for _, o.Parallelism = range []int{1, 2} {
+		s := &Session{Options: o}
+		if err := run(t.Context(), t, topic(", history = '"+dir+"'"), s); err != nil {
+			t.Fatal(err)
+		}
+		q, err := parse.ParseQuery("SELECT count(*) FROM TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '1' HOUR)) GROUP BY window_start, window_end")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		counted := &summing{goal: n, cancel: cancel}
+		err = s.Run(ctx, q, counted)
+		if cancel(); counted.sum != n {
+			t.Errorf("with parallelism %d, the windows count %d of %d rows: %v", o.Parallelism, counted.sum, n, err)
+		}
 	}
 }

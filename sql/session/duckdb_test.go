@@ -134,13 +134,13 @@ func TestRandomInDuckDB(t *testing.T) {
 				continue
 			}
 			got, err := s.ask(t, query)
-			got, want := sortedRows(got), sortedRows(cellsOf(r.Rows[i]))
+			got, want := sortedLines(got), sortedLines(cellsOf(r.Rows[i]))
 			if ran++; err == nil && slices.Equal(got, want) {
 				got, err = addedLive(t, query, streams)
 				if _, refused := errors.AsType[*parse.Error](err); refused {
 					continue
 				}
-				got, query = sortedRows(got), "over streams: "+query
+				got, query = sortedLines(got), "over streams: "+query
 				streamed++
 			}
 			if err == nil && slices.Equal(got, want) {
@@ -159,8 +159,8 @@ func TestRandomInDuckDB(t *testing.T) {
 	}
 }
 
-// sortedRows has numbers as all engines can write them.
-func sortedRows(rows []string) []string {
+// sortedLines has numbers as all engines can write them.
+func sortedLines(rows []string) []string {
 	out := make([]string, len(rows))
 	for i, row := range rows {
 		cells := strings.Split(row, "|")

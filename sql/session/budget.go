@@ -48,6 +48,7 @@ func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, bui
 	ctx, end := n.openAccount(ctx)
 	defer end()
 	o.State.Memory, o.Registry = mempool.From(ctx).Share(), cmp.Or(o.Registry, &obs.Registry{})
+	defer n.reportLateRows(p, o.Registry, lateReportInterval)()
 	if o.State.Location == "" {
 		o.State.Backend = host.Memory
 		if p.Unbounded() || inputBytes(p) > o.State.Memory/stateExpansion || n.testing.disk {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -12,7 +13,7 @@ import (
 
 // compile is the session's only call of the compiler.
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
-	o.Rules.RequiredOnly = n.testing.plain
+	o.Rules.RequiredOnly, o.Rules.Now = n.testing.plain, n.Now
 	p, err := compile.Compile(ctx, n, statements, o)
 	if err != nil || n.testing.compiled == nil {
 		return p, err
@@ -44,6 +45,11 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 			return nil, err
 		}
 		statements[i].Ordered = len(t.Key) == 0 && !o.Rules.Version1 // Version 1 plans ignore the ORDER BY of an INSERT.
+		driver, err := n.sinkDriver(t)
+		if err != nil {
+			return nil, err
+		}
+		statements[i].Retracts = driver.Takes&^flow.Appends != 0
 	}
 	p, err := n.compile(ctx, statements, o)
 	if err != nil {

@@ -62,10 +62,10 @@ func (n *Session) checkChangelog(sink *physical.Operator) error {
 	switch what, at := sink.RetractionCause(); {
 	case driver.Takes&^flow.Appends == 0:
 		return parse.Errorf(at, "", "%s emits retractions, but table %s is append-only", what, name).
-			Instead("group by a window, or write to a table that accepts updates, such as one with connector = 'upsert-kafka'")
+			Instead("%s, or write to a table that accepts updates, such as one with connector = 'upsert-kafka'", sink.AppendOnlyRemedy())
 	case driver.ByKey && len(sink.Sink.Key) == 0:
 		return parse.Errorf(at, "", "%s emits retractions, but table %s has no primary key to apply them by", what, name).
-			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table, or group by a window")
+			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table, or %s", sink.AppendOnlyRemedy())
 	}
 	return nil
 }

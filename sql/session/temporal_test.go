@@ -53,8 +53,8 @@ func TestTemporal(t *testing.T) {
 		"orders o JOIN rates FOR SYSTEM_TIME AS OF o.at AS r ON o.id = r.rate":                                      "has none on currency",
 		"rates r JOIN orders FOR SYSTEM_TIME AS OF r.since AS o ON o.currency = r.currency":                         "is not versioned",
 		"orders o FULL JOIN rates FOR SYSTEM_TIME AS OF o.at AS r ON o.currency = r.currency":                       "write JOIN or LEFT JOIN",
-		"(SELECT currency, max(at) AS at FROM orders GROUP BY 1) o" + asOf:                                          "its left input has no event time or retracts rows",
-		"(SELECT count(*) AS n FROM orders) o JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() AS r ON o.n = r.currency": "other partners",
+		"(SELECT currency, max(at) AS at FROM orders GROUP BY 1) o" + asOf:                                          "left input must be append-only and have a watermark",
+		"(SELECT count(*) AS n FROM orders) o JOIN rates FOR SYSTEM_TIME AS OF PROCTIME() AS r ON o.n = r.currency": "left input must be append-only",
 	} {
 		if _, err := ask(t, orders+rates+"SELECT 1 FROM "+query, s); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, and not %q", query, err, want)

@@ -68,6 +68,9 @@ func (p *binder) decorrelate(inner, n logical.Node, level int, complete bool, ab
 		l.keys = append(l.keys, o.Expr)
 		values.Items = append(values.Items, logical.Item{Expr: typedAsText(x), Name: "value"})
 	}
+	if err := checkRepeatable(values); err != nil {
+		return nil, err
+	}
 	l.domain = &logical.Aggregate{Input: values, Keys: logical.Identity(values.Columns())}
 	if err := l.all(inner); err != nil {
 		return nil, parse.Errorf(at, "", "this part of a subquery cannot refer to columns of the outer query").Instead("rewrite the subquery as a join")

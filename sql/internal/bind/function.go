@@ -3,7 +3,6 @@ package bind
 import (
 	"math"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -36,7 +35,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 		if len(args) > 0 {
 			return nil, parse.Errorf(e.Place, e.Name, "takes no arguments").Instead("remove them")
 		}
-		return s.moment(e, f.Overloads()[0].Result.Kind)
+		return s.currentTime(e, f.Overloads()[0].Result.Kind)
 	case f.Typing == function.Variadic:
 		return variadic(e, args)
 	case f.Typing == function.OfArray:
@@ -56,7 +55,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case e.Name == "pg_typeof" && len(args) == 1:
 		return text(e.Place, typeName(args[0])), nil
 	case e.Name == "age" && len(args) == 1:
-		today, err := s.moment(&parse.Call{Place: e.Place, Name: "current_date"}, table.Date)
+		today, err := s.currentTime(&parse.Call{Place: e.Place, Name: "current_date"}, table.Date)
 		if err != nil {
 			return nil, err
 		}
@@ -106,25 +105,6 @@ func text(at parse.Place, s string) logical.Expr {
 	c := &logical.Const{Place: at, Value: table.NewVector(table.InTexts, 1), DataType: table.Text.Of()}
 	c.Value.Texts[0] = s
 	return c
-}
-
-// moment is when the query began: the same for all rows.
-func (s *scope) moment(e *parse.Call, kind table.Kind) (logical.Expr, error) {
-	if s.p == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "is not expected here")
-	}
-	now := s.p.now.UTC()
-	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InIntegers, 1), DataType: kind.Of()}
-	midnight := now.Truncate(24 * time.Hour)
-	switch kind {
-	case table.Date:
-		c.Value.Integers[0] = midnight.Unix() / (24 * 60 * 60)
-	case table.TimeOfDay:
-		c.Value.Integers[0] = now.Sub(midnight).Microseconds()
-	default:
-		c.Value.Integers[0] = now.UnixMicro()
-	}
-	return c, nil
 }
 
 func typeName(e logical.Expr) string { return name(e.Type()) }

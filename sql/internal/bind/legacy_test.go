@@ -47,6 +47,9 @@ func TestVersion1Plan(t *testing.T) {
 	if ids := legacy.IDs(p.Root); !maps.Equal(ids, p.IDs) {
 		t.Errorf("derived ids: %v, stored ids: %v", ids, p.IDs)
 	}
+	if err := p.Resolve(func(name *parse.Table) (logical.Table, error) { return bind.Table(t.Context(), all, name) }); err != nil {
+		t.Fatal(err)
+	}
 	if got, want := logical.Explain(p.Root), logical.Explain(n); got != want || p.Text != "text" {
 		t.Errorf("the stored plan is\n%swant\n%s", got, want)
 	}

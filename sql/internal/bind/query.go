@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -35,8 +34,7 @@ type binder struct {
 	with    map[string]*cte
 	views   []*parse.CreateView // being bound
 	selects int
-	dropped droppedOrder // of the last subquery that had one
-	now     time.Time
+	dropped droppedOrder          // of the last subquery that had one
 	parent  *scope                // the scope of the enclosing query
 	level   int                   // the number of enclosing queries
 	files   map[any]logical.Table // by path, or by position in a CREATE TABLE, so that files are inspected once
@@ -61,7 +59,7 @@ func Unsorted(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, err
 }
 
 func newBinder(ctx context.Context, c Catalog) *binder {
-	return &binder{ctx: ctx, catalog: c, files: map[any]logical.Table{}, now: time.Now()}
+	return &binder{ctx: ctx, catalog: c, files: map[any]logical.Table{}}
 }
 
 func (p *binder) query(q *parse.Query) (logical.Node, error) {

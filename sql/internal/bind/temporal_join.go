@@ -56,7 +56,7 @@ func (v *versions) newest(n logical.Node) logical.Node {
 func isProcessingTime(e logical.Expr, n logical.Node) bool {
 	c, ok := e.(*logical.Column)
 	if !ok {
-		return logical.IsClock(e)
+		return logical.IsClock(e) || logical.IsNow(e)
 	}
 	switch n := n.(type) {
 	case *logical.Project:

@@ -6,6 +6,7 @@ package compile
 
 import (
 	"context"
+	"time"
 
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -20,6 +21,8 @@ type Statement struct {
 	Query *parse.Query
 	// Sink is the zero value if the rows are returned to the caller.
 	Sink physical.Sink
+	// Retracts indicates that the destination accepts retractions.
+	Retracts bool
 	// Unordered indicates that the destination has no order, so that ORDER BY only matters for LIMIT and OFFSET.
 	Unordered bool
 	// Ordered indicates that Query converts the rows of one subquery for an INSERT, and must preserve its ORDER BY.
@@ -44,7 +47,11 @@ type Options struct {
 // Compile returns the plan of a job that runs some statements. It has one sink for each, in the same order.
 func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Options) (*physical.Plan, error) {
 	outputs, choices := make([]physical.Output, len(statements)), physical.Options{Checkpoints: o.Checkpoints}
+	if o.Rules.Now.IsZero() {
+		o.Rules.Now = time.Now()
+	}
 	for i, s := range statements {
+		o.Rules.SinkKey, o.Rules.SinkRetracts = s.Sink.Key, s.Retracts
 		n, err := s.bind(ctx, c)
 		if err != nil {
 			return nil, err

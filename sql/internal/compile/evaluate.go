@@ -16,7 +16,7 @@ type Evaluator struct {
 
 // optimize applies the rules to a bound query.
 func (o *Options) optimize(n logical.Node) (_ logical.Node, err error) {
-	if o.Evaluator != nil {
+	if o.Evaluator != nil && !logical.HasUnboundedInput(n) { // In a streaming query, now() in a subquery is not a constant.
 		if n, err = optimize.EvaluateScalarSubqueries(n, o.scalarSubquery); err != nil {
 			return nil, err
 		}

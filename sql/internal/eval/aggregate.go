@@ -260,9 +260,9 @@ func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
 	}
 }
 
-// Change adds a value to a sum, a mean or a count, or takes it off again; v is nil for count(*). Infinity and NaN would stay in a sum for good: they are counted apart,
-// in Number, for which sums of floats have no other use.
-func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, gone bool) error {
+// Change adds a value to a count, or to a sum or average of exact numbers, or retracts it. v is nil for count(*). Sums of
+// floating-point numbers use [ExactSum] instead.
+func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract bool) error {
 	one := Partial{Rows: 1}
 	if v != nil {
 		one.Rows = 0
@@ -270,26 +270,13 @@ func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, gone bool
 			return err
 		}
 	}
-	switch f := one.Float; {
-	case math.IsNaN(f):
-		one.Float, one.Number.High = 0, 1
-	case math.IsInf(f, 1):
-		one.Float, one.Number.Low = 0, 1
-	case math.IsInf(f, -1):
-		one.Float, one.Number.Scale = 0, 1
-	}
-	if gone {
-		one.Rows, one.Float = -one.Rows, -one.Float
-		if n := one.Number; a.Store == table.InFloats {
-			one.Number = table.Number{High: -n.High, Low: -n.Low, Scale: -n.Scale}
-		} else {
-			one.Number = n.Negative()
-		}
+	if retract {
+		one.Rows, one.Number = -one.Rows, one.Number.Negative()
 	}
 	return a.Merge(p, &one)
 }
 
-// FloatValue is a sum of floats.
+// FloatValue returns a floating-point sum, including the non-finite values that [ExactSum] has counted in Number.
 func (p *Partial) FloatValue() float64 {
 	switch n := &p.Number; {
 	case n.High != 0 || n.Low != 0 && n.Scale != 0:
@@ -310,10 +297,8 @@ func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 	case a.Name == "sum" || a.Name == "avg": // also of no rows, where some were taken back
 		p.Rows += other.Rows
 		p.Float += other.Float
-		if n := &p.Number; a.Store != table.InFloats {
-			p.Number, err = n.Add(other.Number)
-		} else { // see change
-			n.High, n.Low, n.Scale = n.High+other.Number.High, n.Low+other.Number.Low, n.Scale+other.Number.Scale
+		if a.Store != table.InFloats {
+			p.Number, err = p.Number.Add(other.Number)
 		}
 	case other.Rows == 0:
 	case a.Own != nil:

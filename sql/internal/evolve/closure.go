@@ -3,6 +3,7 @@ package evolve
 import (
 	"slices"
 
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 )
 
@@ -11,6 +12,11 @@ func canReplay(o *physical.Operator) bool {
 	switch o.Kind {
 	case physical.GroupAggregate, physical.TopN:
 		return o.Retracting()
+	case physical.MaterializeExprs:
+		return true
+	case physical.TemporalFilter: // It does not store the rows that bypass it, or that it has released.
+		n := o.Node.(*logical.TemporalFilter)
+		return n.Expires() && n.Unless == nil
 	case physical.StreamJoin: // With a bounded side, it does not store the rows of the other.
 		return o.Retracting() && o.Join.BuildSide < 0
 	}
@@ -44,7 +50,7 @@ func (m *matcher) closure(vertices []*vertex) {
 				switch from := e.from; {
 				case canReplay(from.op):
 					set(&from.replay)
-				case from.op.Retracting() || !from.op.Unbounded:
+				case from.op.Retracting() || !from.op.Unbounded, from.op.Kind == physical.Expand: // Expand emits its seed rows once.
 					set(&from.restart)
 				}
 			}
@@ -54,6 +60,7 @@ func (m *matcher) closure(vertices []*vertex) {
 
 func (m *matcher) mustRestart(v *vertex) bool {
 	switch {
+	case v.inserted:
 	case v.stored == nil:
 		return true
 	case isSource(v.op):

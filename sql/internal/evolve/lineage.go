@@ -152,7 +152,8 @@ func output(o *physical.Operator, in []relation) relation {
 	case *logical.Aggregate:
 		c := in[0].columns
 		keys := mapped(n.Keys, func(k logical.Item) hash { return c.expr(k.Expr) })
-		rows := hashOf(o.Kind, o.Changelog, in[0].rows, sorted(keys), closing(o.WatermarkKeys, keys), c.rest(n, "Keys", "Aggregates"))
+		rows := hashOf(o.Kind, o.Changelog, in[0].rows, sorted(keys), closing(o.WatermarkKeys, keys),
+			c.rest(n, "Keys", "Aggregates", "WindowKeys", "InitialRow"))
 		return relation{rows, append(keys, mapped(n.Aggregates, func(a *logical.AggregateCall) hash { return hashOf(rows, c.rest(a)) })...)}
 	case *logical.Join:
 		return joined(o, n, in)
@@ -163,12 +164,16 @@ func output(o *physical.Operator, in []relation) relation {
 	case *logical.Rank:
 		c := in[0].columns
 		keys := mapped(n.Partition, c.at)
-		return extended(o, in[0], sorted(keys), closing(o.WatermarkKeys, keys), c.sortKeys(n.Keys), c.rest(n, "Partition", "Keys"))
+		return extended(o, in[0], sorted(keys), closing(o.WatermarkKeys, keys), c.sortKeys(n.Keys), c.rest(n, "Partition", "Keys", "WindowKeys"))
 	case *logical.SessionWindow:
 		c := in[0].columns
 		return extended(o, in[0], sorted(mapped(n.Partition, c.at)), c[n.Column], c.rest(n, "Partition", "Column"))
 	case *logical.Expand:
+		return extended(o, in[0], in[0].columns.rest(n, "InitialRow"))
+	case *logical.TemporalFilter, *logical.MaterializeExprs:
 		return extended(o, in[0], in[0].columns.rest(n))
+	case *logical.WindowOrder: // Whichever column identifies the window, the order is the same.
+		return extended(o, in[0], sorted(mapped(n.Key, in[0].columns.expr)))
 	}
 	return positional(o, in)
 }
@@ -235,7 +240,7 @@ func joined(o *physical.Operator, n *logical.Join, in []relation) relation {
 		bounds = []hash{hashOf(all[b.Columns[0]], b.Lag[0]), hashOf(all[len(in[0].columns)+b.Columns[1]], b.Lag[1])}
 	}
 	rows := hashOf(o.Kind, o.Changelog, sorted(pairs), sorted(all.conjuncts(n.Residual)), closing(o.Join.WatermarkKeys, pairs), sorted(bounds),
-		all.rest(n, "Kind", "LeftKeys", "RightKeys", "Residual"))
+		all.rest(n, "Kind", "LeftKeys", "RightKeys", "Residual", "WindowKeys"))
 	return relation{rows, all[:len(o.Columns())]}
 }
 

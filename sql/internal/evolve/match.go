@@ -16,6 +16,9 @@ type vertex struct {
 	// inputs has, for each input of op, the edge of each of its branches.
 	inputs [][]*edge
 
+	// inserted indicates a new buffer on a branch that continues. It can start empty, and has no stored operator.
+	inserted bool
+
 	restart bool // it starts with empty state; a sink needs all of its input again
 	replay  bool // it keeps its state, and re-emits its result
 }
@@ -127,6 +130,8 @@ func (m *matcher) pair(n, o *physical.Operator) *vertex {
 	switch {
 	case isSource(n) && same:
 		return m.add(n, o, nil)
+	case n.Kind == physical.WindowOrder && o.Kind != n.Kind:
+		return m.insert(n, o)
 	case m.owner[o] != nil:
 	case same:
 		if mapping := m.mapping(n, o); mapping != nil {
@@ -136,6 +141,21 @@ func (m *matcher) pair(n, o *physical.Operator) *vertex {
 		return m.add(n, o, nil) // It needs the stored keys to delete the old rows.
 	}
 	return nil
+}
+
+// insert returns the vertex of a buffer whose input continues from o, or nil if it does not.
+func (m *matcher) insert(n, o *physical.Operator) *vertex {
+	branches := m.is[n.Inputs[0].From]
+	if len(branches) != 1 {
+		return nil
+	}
+	from := m.pair(branches[0].origin, o)
+	if from == nil {
+		return nil
+	}
+	v := &vertex{op: n, inserted: true, inputs: [][]*edge{{{from: from, continued: true}}}}
+	m.vertices[n] = append(m.vertices[n], v)
+	return v
 }
 
 // add creates a vertex, and pairs the operators upstream of it.

@@ -58,7 +58,7 @@ func (r *rewriter) vertex(v *vertex) *physical.Operator {
 		if v.restart {
 			o.Generation, o.Previous = r.Generation, v.stored.Columns()
 		}
-	case v.restart:
+	case v.restart, v.inserted:
 		o.StateID = r.newID(v.op)
 	case !isSource(v.op):
 		return r.graft(v, o.Inputs)

@@ -83,6 +83,12 @@ func (b *build) operator() ([]graph.Edge, error) {
 		return b.source(&given{n}, nil), nil
 	case *logical.Filter:
 		return stateless(b, "filter", func() (*filter, error) { return newFilter(n) })
+	case *logical.TemporalFilter:
+		return b.temporalFilter(n)
+	case *logical.MaterializeExprs:
+		return b.materializeExprs(n)
+	case *logical.WindowOrder:
+		return b.windowOrder(n)
 	case *logical.Project:
 		return stateless(b, "select", func() (*project, error) { return newProject(n) })
 	case *logical.Union:
@@ -106,6 +112,9 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Rank:
 		if b.op.Transient {
 			return b.sort()
+		}
+		if b.op.Kind == physical.Deduplicate {
+			return b.deduplicate(n)
 		}
 		return b.rank(n)
 	case *logical.Over:
@@ -263,7 +272,7 @@ func (b *build) union() ([]graph.Edge, error) {
 }
 
 func (b *build) expand(n *logical.Expand) ([]graph.Edge, error) {
-	o, err := chained(b, "sets", "", b.input(0), func() (*sets, error) { return newSets(n) })
+	o, err := chained(b, "sets", "", b.input(0), func() (*expand, error) { return newExpand(n) })
 	if err != nil {
 		return nil, err
 	}

@@ -10,17 +10,17 @@ import (
 
 // streamAggregate builds a GroupAggregate or a WindowAggregate.
 func (b *build) streamAggregate(n *logical.Aggregate) ([]graph.Edge, error) {
-	r, columns := runningOf(n, b.op), n.Columns()
-	local, err := chained(b, "combine", localAggregate, b.input(0), func() (*runningCombiner, error) { return newRunningCombiner(r) })
+	spec := newStreamAggregateSpec(n, b.op)
+	local, err := chained(b, "combine", localAggregate, b.input(0), func() (*streamPreaggregate, error) { return newStreamPreaggregate(spec) })
 	if err != nil {
 		return nil, err
 	}
 	states := []graph.State{valueState("running", "exec.runningGroup")}
-	if slices.Contains(r.kept, true) {
+	if slices.ContainsFunc(spec.calls, spec.storesValues) {
 		states = append(states, counted("values"))
 	}
-	if len(r.closings) > 0 {
+	if len(spec.windowKeys) > 0 {
 		states = append(states, ends)
 	}
-	return b.keyed("group", b.byKey(local), states, func() operator.Operator { return newRunningGrouper(r, columns) }), nil
+	return b.keyed("group", b.byKey(local), states, func() operator.Operator { return newStreamAggregate(spec) }), nil
 }

@@ -92,3 +92,13 @@ func closed(key string, types []table.Type, by []logical.WatermarkKey) flow.Time
 	}
 	return at
 }
+
+// decode returns a chunk of the given records, whose rows may be marked as retractions.
+func (c *changes) decode(records []rowenc.Encoded) table.Chunk {
+	for _, r := range records {
+		row, sign := signed(r.Row)
+		c.Read(row, 0, len(c.Types))
+		c.end(sign < 0)
+	}
+	return c.take()
+}

@@ -7,15 +7,19 @@ import (
 	"github.com/weirflow/weir/state"
 )
 
-// eventTime has an operator wait for event time. How far that has come is kept with the timers: a row that was late before a restart is late after it, and a window
-// that was sent is not sent again with that row alone.
+// eventTime holds the watermark and the event-time timers of an operator. The watermark is part of each checkpoint, so
+// a row that was late before a restart is still late after it, and cannot reopen a window that has been emitted.
 type eventTime struct {
-	now    flow.Time
-	timers *state.Timers[string, struct{}] // of keys; nil where none is waited for
-	marks  *window.Marks
+	now      flow.Time
+	timers   *state.Timers[string, struct{}] // by key; nil until start is called
+	marks    *window.Marks
+	ctx      *operator.Context
+	remarked bool // whether late rows have been remarked on
 }
 
+// start declares the state and restores the watermark.
 func (c *eventTime) start(ctx *operator.Context) (err error) {
+	c.ctx = ctx
 	if c.marks, c.now, err = window.OpenMarks(ctx, "clock"); err != nil {
 		return err
 	}
@@ -23,10 +27,19 @@ func (c *eventTime) start(ctx *operator.Context) (err error) {
 	return err
 }
 
-// Barrier keeps the time.
+const lateRemark = "late rows are dropped: to keep them, increase the delay in the table's WATERMARK FOR clause"
+
+// Barrier stores the watermark. It also adds a remark about late rows, which replaces the runtime's remark that names
+// options of the Go SDK.
 func (c *eventTime) Barrier(flow.Barrier) ([]byte, error) {
-	if c.marks != nil {
-		c.marks.Save(c.now)
+	if c.marks == nil {
+		return nil, nil
+	}
+	c.marks.Save(c.now)
+	if m := c.ctx.Metrics; !c.remarked && m.Late.Load() > 0 {
+		if c.remarked = true; m.Remark("late", lateRemark) {
+			c.ctx.Log.Warn(lateRemark)
+		}
 	}
 	return nil, nil
 }

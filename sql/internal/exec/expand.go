@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"slices"
+
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
@@ -9,53 +11,57 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// sets gives each row once for each of some sets of keys.
-type sets struct {
+// expand emits each row once for each grouping set.
+//
+// The group of an empty set exists even without input, so the operator also emits one seed row for it, which no
+// aggregate counts. Keyed state makes one subtask do that exactly once, across restarts and rescaling.
+type expand struct {
 	step[table.Chunk]
-	of    *logical.Expand
-	keys  []eval.Program
-	input []table.Type
-	sent  *state.Cells[string, struct{}, bool] // whether EndInput has sent its rows
+	node   *logical.Expand
+	keys   []eval.Program
+	seeded *state.Cells[string, struct{}, bool]
 }
 
-func newSets(n *logical.Expand) (*sets, error) {
-	s := &sets{of: n, input: typesOf(n.Input.Columns())}
-	var err error
+// seededKey is the key under which the state records that the seed rows have been emitted.
+const seededKey = "sent"
+
+func newExpand(n *logical.Expand) (*expand, error) {
+	e := &expand{node: n}
 	for _, k := range n.Keys {
-		p, kErr := eval.Compile(k.Expr, true)
-		if s.keys = append(s.keys, p); kErr != nil {
-			err = kErr
+		p, err := eval.Compile(k.Expr, true)
+		if err != nil {
+			return nil, err
 		}
+		e.keys = append(e.keys, p)
 	}
-	return s, err
+	return e, nil
 }
 
-func (s *sets) Open(ctx *operator.Context) (err error) {
-	if err := s.step.Open(ctx); err != nil {
+func (e *expand) Open(ctx *operator.Context) (err error) {
+	if err := e.step.Open(ctx); err != nil {
 		return err
 	}
-	s.sent, err = state.NewCells[string, struct{}, bool](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "sent"})
+	if e.node.InitialRow {
+		e.Task.WakeAt(e, e.Task.Now())
+	}
+	e.seeded, err = state.NewCells[string, struct{}, bool](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "sent"})
 	return err
 }
 
-func (s *sets) Inlet(flow.Port) any { return s }
+func (e *expand) Inlet(flow.Port) any { return e }
 
-func (s *sets) Receive(b *flow.Batch[table.Chunk]) error {
+func (e *expand) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
-		s.count(c)
-		keys := make([]table.Vector, len(s.keys))
-		for j, k := range s.keys {
-			v, err := k(c, c.Chosen)
-			if err != nil {
-				return err
-			}
-			keys[j] = *v
+		e.count(c)
+		keys, err := eval.EvaluateAll(e.keys, c)
+		if err != nil {
+			return err
 		}
-		for number := range s.of.Sets {
+		for set := range e.node.Sets {
 			out := *c
-			out.Columns = append(append([]table.Vector(nil), c.Columns...), s.behind(keys, number, c.Rows, true)...)
-			if err := s.send(out); err != nil {
+			out.Columns = slices.Concat(c.Columns, e.addedColumns(keys, set, c.Rows, true))
+			if err := e.send(out); err != nil {
 				return err
 			}
 		}
@@ -63,23 +69,24 @@ func (s *sets) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// behind are the columns that a set adds.
-func (s *sets) behind(keys []table.Vector, number, rows int, there bool) []table.Vector {
-	all := make([]table.Vector, len(keys), len(keys)+2)
-	for i, k := range s.of.Keys {
-		all[i] = nulls(k.Type(), rows)
+// addedColumns returns the keys of a set, its number, and whether the rows are input rows rather than seed rows.
+func (e *expand) addedColumns(keys []*table.Vector, set, rows int, input bool) []table.Vector {
+	columns := make([]table.Vector, len(e.keys), len(e.keys)+2)
+	for i, k := range e.node.Keys {
+		if slices.Contains(e.node.Sets[set], i) {
+			columns[i] = *keys[i]
+		} else {
+			columns[i] = nulls(k.Type(), rows)
+		}
 	}
-	for _, k := range s.of.Sets[number] {
-		all[k] = keys[k]
-	}
-	set, is := table.NewVector(table.InIntegers, rows), table.NewVector(table.InBools, rows)
+	numbers, flags := table.NewVector(table.InIntegers, rows), table.NewVector(table.InBools, rows)
 	for i := range rows {
-		set.Integers[i], is.Bools[i] = int64(number), there
+		numbers.Integers[i], flags.Bools[i] = int64(set), input
 	}
-	return append(all, set, is)
+	return append(columns, numbers, flags)
 }
 
-// nulls is a vector without a value.
+// nulls returns a vector of NULLs.
 func nulls(t table.Type, rows int) table.Vector {
 	v := table.NewVector(t.Kind.Store(), rows)
 	v.Nulls = make([]bool, rows)
@@ -89,27 +96,37 @@ func nulls(t table.Type, rows int) table.Vector {
 	return v
 }
 
-// EndInput sends a row that counts nowhere for each set without keys. One task does, and once: a job that goes on behind this end has sent their groups already.
-func (s *sets) EndInput(flow.Port) error {
-	h := hashText(theOnly)
-	if !s.KeyGroups.Contains(flow.KeyGroupOf(h, s.MaxParallelism)) {
+// ProcessingTime emits the seed rows when a streaming job starts.
+func (e *expand) ProcessingTime(flow.Time) error {
+	if !e.node.InitialRow {
 		return nil
 	}
-	sent, fresh := s.sent.Ref(h, theOnly, struct{}{})
+	return e.seed()
+}
+
+// EndInput emits the seed rows if that has not happened yet.
+func (e *expand) EndInput(flow.Port) error { return e.seed() }
+
+func (e *expand) seed() error {
+	h := hashText(seededKey)
+	if !e.KeyGroups.Contains(flow.KeyGroupOf(h, e.MaxParallelism)) {
+		return nil
+	}
+	seeded, fresh := e.seeded.Ref(h, seededKey, struct{}{})
 	if !fresh {
 		return nil
 	}
-	*sent = true
-	for number, set := range s.of.Sets {
-		if len(set) > 0 {
+	*seeded = true
+	for set, keys := range e.node.Sets {
+		if len(keys) > 0 {
 			continue
 		}
 		out := table.Chunk{Rows: 1}
-		for _, t := range s.input {
-			out.Columns = append(out.Columns, nulls(t, 1))
+		for _, c := range e.node.Input.Columns() {
+			out.Columns = append(out.Columns, nulls(c.Type, 1))
 		}
-		out.Columns = append(out.Columns, s.behind(make([]table.Vector, len(s.keys)), number, 1, false)...)
-		if err := s.send(out); err != nil {
+		out.Columns = append(out.Columns, e.addedColumns(nil, set, 1, false)...)
+		if err := e.send(out); err != nil {
 			return err
 		}
 	}

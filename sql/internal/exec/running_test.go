@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -39,15 +40,15 @@ func (calm) Context() context.Context { return context.Background() }
 func TestLateAfterRestart(t *testing.T) {
 	at := &logical.Column{Name: "at", DataType: table.Timestamp.Of()}
 	g := &logical.Aggregate{Keys: []logical.Item{{Expr: at, Name: "at"}}, Aggregates: []*logical.AggregateCall{{Name: "count", DataType: table.Int64.Of()}}}
-	r := &running{Aggregate: g, closings: []logical.WatermarkKey{{Key: 0}}, kept: []bool{false}}
+	spec := &streamAggregateSpec{Aggregate: g, windowKeys: []logical.WatermarkKey{{Key: 0}}, calls: g.Aggregates}
 	var to countedRows
 	store := memory.New(memory.Options{})
 	for run := range 2 {
-		o, metrics := newRunningGrouper(r, g.Columns()), &obs.Operator{}
+		o, metrics := newStreamAggregate(spec), &obs.Operator{Remarks: &obs.Remarks{}}
 		if err := o.Outlet(0).Attach(&to); err != nil {
 			t.Fatal(err)
 		}
-		if err := o.Open(&operator.Context{Operator: "group", State: store, Metrics: metrics, Task: calm{}}); err != nil {
+		if err := o.Open(&operator.Context{Operator: "group", State: store, Metrics: metrics, Task: calm{}, Log: slog.New(slog.DiscardHandler)}); err != nil {
 			t.Fatal(err)
 		}
 		row := func() {
@@ -72,6 +73,9 @@ func TestLateAfterRestart(t *testing.T) {
 		if _, err := o.Barrier(flow.Barrier{Epoch: 1}); err != nil {
 			t.Fatal(err)
 		}
+		if remarks := metrics.Remarks.All(); len(remarks) != 1 || !strings.Contains(remarks[0].Text, "WATERMARK FOR") {
+			t.Errorf("run %d: the remarks are %v, want one with the remedy in SQL", run, remarks)
+		}
 		var saved bytes.Buffer
 		if err := store.Snapshot(&saved); err != nil {
 			t.Fatal(err)
@@ -89,10 +93,11 @@ func TestTakenBack(t *testing.T) {
 	v := table.Vector{Floats: []float64{1, 2.5, -3, math.Inf(1), math.Inf(-1), math.NaN()}}
 	for range 500 {
 		a := eval.AggregateOf(&logical.AggregateCall{Name: []string{"sum", "avg", "count"}[r.IntN(3)], Arg: &logical.Column{DataType: table.Float64.Of()}, DataType: table.Float64.Of()})
-		var all, left eval.Partial
+		var left eval.Partial
 		taken := r.Perm(len(v.Floats))[:r.IntN(len(v.Floats)+1)]
+		o := newStreamAggregate(&streamAggregateSpec{retracting: true, calls: []*logical.AggregateCall{a.AggregateCall}, Aggregate: &logical.Aggregate{}})
 		for i := range v.Floats {
-			if err := a.Change(&all, &v, i, false); err != nil {
+			if err := o.change(0, &table.Vector{Floats: v.Floats[i:]}, 1); err != nil {
 				t.Fatal(err)
 			}
 			if slices.Contains(taken, i) {
@@ -103,10 +108,11 @@ func TestTakenBack(t *testing.T) {
 			}
 		}
 		for _, i := range taken {
-			if err := a.Change(&all, &v, i, true); err != nil {
+			if err := o.change(0, &table.Vector{Floats: v.Floats[i:]}, -1); err != nil {
 				t.Fatal(err)
 			}
 		}
+		all := o.accumulator(0)
 		if got, want := all.FloatValue(), left.FloatValue(); all.Rows != left.Rows || got != want && !(math.IsNaN(got) && math.IsNaN(want)) {
 			t.Errorf("%s without %v: %v of %d rows, want %v of %d", a.Name, taken, got, all.Rows, want, left.Rows)
 		}

@@ -12,167 +12,195 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// runningGroup is a group in state.
+// runningGroup is the stored state of a group. The names of the type and its fields are part of the state format.
 type runningGroup struct {
-	// Packed has how its key is shown, and the aggregates as they were sent behind a mark, each with its length; then the partials that are not in Own.
+	// Packed has two length-prefixed strings, the displayed key and the emitted result, followed by the encoded
+	// accumulators that are not in Own.
 	Packed string
-	// Own are those of aggregates with steps of their own, which may be too large to be packed each time that they change.
+	// Own has the accumulators of aggregates with their own kernel, which may be too large to encode at each change.
 	Own []eval.Partial
 }
 
-// runningGrouper has the groups of an input without end.
-type runningGrouper struct {
+// streamAggregate merges the partial aggregates of an unbounded input into keyed state. With window keys it emits each
+// group once, when the watermark passes it. Otherwise it emits an update for each change.
+type streamAggregate struct {
 	step[table.Chunk]
-	of         *running
-	aggregates []*eval.AggregateFunction
-	own        []int // the place of each among those with steps of their own, or -1
-	owns       int
-	keys       []table.Type
-	columns    int             // aggregates that are columns
-	one        *rowenc.Builder // of one row's aggregates
-	build      *changes
 	eventTime
+	spec       *streamAggregateSpec
+	aggregates []*eval.AggregateFunction // of spec.calls
+	// By aggregate: its index in runningGroup.Own or -1, and the results of storesValues and sumsExactly.
+	ownIndex                  []int
+	storesValues, sumsExactly []bool
+	owned                     int // the length of runningGroup.Own
+	keyTypes                  []table.Type
+	output                    *changes
 
 	groups *state.Cells[string, struct{}, runningGroup]
-	// values has how often there is each value that is kept, or where none is taken back its bits: see [fellows].
+	// values has the multiplicity of each stored value, or for an append-only input a bit set: see [fellows].
 	values    *state.Maps[string, string, int64]
 	distincts distincts
-	hashes    []flow.Hash
 
-	// Of the group in hand. sent is "" where nothing was, or all was taken back.
-	group       *runningGroup
-	shown, sent string
-	parts       []eval.Partial
-	more        eval.Partial
+	// The current group, decoded.
+	group *runningGroup
+	// displayKey is the key as it is emitted, or "" if equal keys have only one representation.
+	displayKey string
+	// emitted is the result that was emitted last, as encodeResult returns it, or "" if there is none.
+	emitted      string
+	accumulators []eval.Partial
 
-	// Memory for the value and the row in hand.
-	value     table.Vector
-	results   []*table.Vector
-	buf, data []byte
+	// Scratch memory.
+	hashes        []flow.Hash
+	incoming      eval.Partial
+	sum           eval.ExactSum
+	sumBytes      [][]byte // by aggregate: the bytes of its accumulator's Text
+	value         table.Vector
+	result        *rowenc.Builder
+	resultColumns []*table.Vector
+	buf, packed   []byte
 }
 
-func newRunningGrouper(r *running, out []table.Column) *runningGrouper {
-	o := &runningGrouper{of: r, columns: len(out) - len(r.Keys), build: newChanges(typesOf(out)), one: rowenc.NewBuilder(typesOf(out[len(r.Keys):])),
-		eventTime: eventTime{now: flow.MinTime}, distincts: distincts{fellows: fellows(r.Aggregates)}, parts: make([]eval.Partial, len(r.Aggregates))}
-	for _, k := range r.Keys {
-		o.keys = append(o.keys, k.Type())
-	}
-	for j, a := range r.Aggregates {
-		if o.aggregates, o.own = append(o.aggregates, eval.AggregateOf(a)), append(o.own, -1); o.aggregates[j].Own != nil {
-			o.own[j] = o.owns
-			o.owns++
+func newStreamAggregate(spec *streamAggregateSpec) *streamAggregate {
+	types := typesOf(spec.Columns())
+	o := &streamAggregate{spec: spec, eventTime: eventTime{now: flow.MinTime}, keyTypes: types[:len(spec.Keys)],
+		output: newChanges(types), result: rowenc.NewBuilder(types[len(spec.Keys):]), distincts: distincts{fellows: fellows(spec.calls)},
+		accumulators: make([]eval.Partial, len(spec.calls)), sumBytes: make([][]byte, len(spec.calls))}
+	for _, call := range spec.calls {
+		a, ownIndex := eval.AggregateOf(call), -1
+		if a.Own != nil {
+			ownIndex = o.owned
+			o.owned++
 		}
+		o.aggregates, o.ownIndex = append(o.aggregates, a), append(o.ownIndex, ownIndex)
+		o.storesValues, o.sumsExactly = append(o.storesValues, spec.storesValues(call)), append(o.sumsExactly, spec.sumsExactly(call))
 	}
 	return o
 }
 
-func (o *runningGrouper) Open(ctx *operator.Context) (err error) {
+func (o *streamAggregate) Open(ctx *operator.Context) (err error) {
 	if err := o.step.Open(ctx); err != nil {
 		return err
 	}
-	at := func(name string) state.Descriptor { return state.Descriptor{Operator: ctx.Operator, Name: name} }
-	if o.groups, err = state.NewCells[string, struct{}, runningGroup](ctx.State, at("running")); err != nil {
+	named := func(name string) state.Descriptor { return state.Descriptor{Operator: ctx.Operator, Name: name} }
+	if o.groups, err = state.NewCells[string, struct{}, runningGroup](ctx.State, named("running")); err != nil {
 		return err
 	}
-	if slices.Contains(o.of.kept, true) {
-		if o.values, err = state.NewMaps[string, string, int64](ctx.State, at("values")); err != nil {
+	if slices.Contains(o.storesValues, true) {
+		if o.values, err = state.NewMaps[string, string, int64](ctx.State, named("values")); err != nil {
 			return err
 		}
 	}
-	if len(o.of.closings) > 0 {
-		err = o.eventTime.start(ctx)
+	if o.spec.InitialRow {
+		o.Task.WakeAt(o, o.Task.Now())
 	}
-	return err
+	if len(o.spec.windowKeys) > 0 {
+		return o.eventTime.start(ctx)
+	}
+	return nil
 }
 
-func (o *runningGrouper) Inlet(flow.Port) any { return o }
+func (o *streamAggregate) Inlet(flow.Port) any { return o }
 
-func (o *runningGrouper) Receive(b *flow.Batch[rowenc.Encoded]) error {
+func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	o.hashes = o.hashes[:0]
 	hashes := operator.HashesOf(b, packedHash, o.hashes)
 	for i, h := range hashes {
 		in := &b.Values[i]
+		displayKey, partials := rowenc.CutText(in.Row)
 		g, fresh := o.groups.Next(i, hashes, in.Key, struct{}{})
 		if fresh && o.timers != nil {
-			at := closed(in.Key, o.keys, o.of.closings)
-			if at <= o.now {
+			closesAt := closed(in.Key, o.keyTypes, o.spec.windowKeys)
+			if closesAt <= o.now {
 				o.groups.Delete(h, in.Key, struct{}{})
-				o.Metrics.Late.Add(1)
+				o.Metrics.Late.Add(o.rowsIn(partials))
 				continue
 			}
-			o.timers.Add(h, in.Key, struct{}{}, at)
+			o.timers.Add(h, in.Key, struct{}{}, closesAt)
 		}
-		shown, parts := rowenc.CutText(in.Row)
-		if o.unpack(g); fresh {
-			o.shown = shown
+		if o.load(g); fresh {
+			o.displayKey = displayKey
 		}
-		err := o.merge(h, in.Key, parts)
+		err := o.merge(h, in.Key, partials)
 		switch {
 		case err != nil:
 		case o.timers == nil:
 			err = o.update(h, in.Key)
 		default:
-			o.pack(nil)
+			o.store(nil)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return o.send(o.build.take())
+	return o.send(o.output.take())
 }
 
-// unpack takes a group in hand, which may be a new one.
-func (o *runningGrouper) unpack(g *runningGroup) {
+// rowsIn returns the number of input rows that were combined into a record. A record that an earlier release wrote
+// into a checkpoint may lack the count, and the changes of a retracting input may cancel out: these count as one.
+func (o *streamAggregate) rowsIn(partials string) int64 {
+	for range o.spec.rowCount + 1 {
+		if partials == "" {
+			return 1
+		}
+		partials = o.incoming.Read(partials)
+	}
+	return max(1, o.incoming.Rows, -o.incoming.Rows)
+}
+
+// load makes g, which may be new, the current group.
+func (o *streamAggregate) load(g *runningGroup) {
 	if o.group = g; g.Packed == "" {
-		o.shown, o.sent, g.Own = "", "", make([]eval.Partial, o.owns)
-		clear(o.parts)
+		o.displayKey, o.emitted, g.Own = "", "", make([]eval.Partial, o.owned)
+		clear(o.accumulators)
 		return
 	}
 	rest := g.Packed
-	o.shown, rest = rowenc.CutText(rest)
-	o.sent, rest = rowenc.CutText(rest)
-	for j, own := range o.own {
+	o.displayKey, rest = rowenc.CutText(rest)
+	o.emitted, rest = rowenc.CutText(rest)
+	for j, own := range o.ownIndex {
 		if own < 0 {
-			rest = o.parts[j].Read(rest)
+			rest = o.accumulators[j].Read(rest)
 		}
 	}
 }
 
-// pack keeps the group in hand, with what is sent of it.
-func (o *runningGrouper) pack(sent []byte) {
-	o.data = rowenc.AppendText(rowenc.AppendText(o.data[:0], o.shown), rowenc.Lent(sent))
-	end := len(o.data)
-	for j, own := range o.own {
+// store writes the current group to its state, with the result that is emitted for it.
+func (o *streamAggregate) store(emitted []byte) {
+	o.packed = rowenc.AppendText(rowenc.AppendText(o.packed[:0], o.displayKey), rowenc.Lent(emitted))
+	end := len(o.packed)
+	for j, own := range o.ownIndex {
 		if own < 0 {
-			o.data = o.parts[j].Append(o.data)
+			o.packed = o.accumulators[j].Append(o.packed)
 		}
 	}
-	o.group.Packed = string(o.data)
-	o.sent = o.group.Packed[end-len(sent) : end]
+	o.group.Packed = string(o.packed)
+	o.emitted = o.group.Packed[end-len(emitted) : end]
 }
 
-// part is a partial of the group in hand.
-func (o *runningGrouper) part(j int) *eval.Partial {
-	if at := o.own[j]; at >= 0 {
-		return &o.group.Own[at]
+// accumulator returns the current group's accumulator of aggregate j.
+func (o *streamAggregate) accumulator(j int) *eval.Partial {
+	if own := o.ownIndex[j]; own >= 0 {
+		return &o.group.Own[own]
 	}
-	return &o.parts[j]
+	return &o.accumulators[j]
 }
 
-// merge adds packed partials to the group in hand.
-func (o *runningGrouper) merge(h flow.Hash, key, parts string) (err error) {
-	if o.owns > 0 {
-		parts = strings.Clone(parts) // It is a part of many, and these keep parts of it.
+// merge adds encoded partial aggregates to the current group.
+func (o *streamAggregate) merge(h flow.Hash, key, partials string) (err error) {
+	if o.owned > 0 {
+		partials = strings.Clone(partials) // These accumulators retain substrings, which would pin the whole batch.
 	}
 	for j, a := range o.aggregates {
-		switch parts = o.more.Read(parts); {
-		case !o.of.kept[j]:
-			err = a.Merge(o.part(j), &o.more)
-		case o.of.changes:
-			err = o.keep(h, key, j, o.more.Values, o.part(j))
+		switch partials = o.incoming.Read(partials); {
+		case o.storesValues[j] && o.spec.retracting:
+			err = o.changeValues(h, key, j, o.incoming.Values)
+		case o.storesValues[j]:
+			err = o.addDistinct(h, key, j, o.incoming.Values)
+		case o.sumsExactly[j]:
+			o.sum.Load(&o.incoming)
+			o.addSum(j, o.incoming.Rows)
 		default:
-			err = o.once(h, key, j, o.more.Values)
+			err = a.Merge(o.accumulator(j), &o.incoming)
 		}
 		if err != nil {
 			return err
@@ -181,157 +209,92 @@ func (o *runningGrouper) merge(h flow.Hash, key, parts string) (err error) {
 	return nil
 }
 
-// once adds those values to some aggregates with DISTINCT that are new to them.
-func (o *runningGrouper) once(h flow.Hash, key string, j int, values []string) error {
-	for _, packed := range values {
-		name, bits := o.distincts.read(o.aggregates[j], j, packed)
-		seen, _ := o.values.Get(h, key, name)
-		if bits &^= uint64(seen); bits == 0 {
-			continue
-		}
-		o.values.Put(h, key, name, seen|int64(bits))
-		if err := o.distincts.count(o.aggregates, j, bits, o.part); err != nil {
-			return err
-		}
+// change inserts (sign 1) or retracts (sign -1) the first value of v in the reversible aggregate j.
+func (o *streamAggregate) change(j int, v *table.Vector, sign int64) error {
+	if !o.sumsExactly[j] {
+		return o.aggregates[j].Change(o.accumulator(j), v, 0, sign < 0)
 	}
+	o.sum.Change(v.Floats[0], sign)
+	o.addSum(j, sign)
 	return nil
 }
 
-// keep counts how often a group has each value of an aggregate whose rows may be taken back, and has the aggregate follow.
-func (o *runningGrouper) keep(h flow.Hash, key string, j int, values []string, p *eval.Partial) error {
-	a, anew := o.aggregates[j], false
-	for _, packed := range values {
-		n, packed := 1-2*int64(packed[0]), packed[1:] // there is a mark before it
-		v := &o.value
-		rowenc.Empty(v)
-		rowenc.ReadValue(packed, a.Store, v, v.Grow(a.Store))
-		o.buf = append(o.buf[:0], byte(j), byte(j>>8))
-		if a.Distinct {
-			o.buf = rowenc.AppendKey(o.buf, a.ArgType, v, 0) // 1.0 is 1.00
-		} else {
-			o.buf = append(o.buf, packed...)
-		}
-		name := rowenc.Lent(o.buf)
-		before, _ := o.values.Get(h, key, name)
-		if before+n == 0 {
-			o.values.Delete(h, key, name)
-		} else {
-			o.values.Put(h, key, name, before+n)
-		}
-		switch {
-		case a.Distinct && (before > 0) == (before+n > 0):
-		case reversible(a.AggregateCall):
-			if err := a.Change(p, v, 0, n < 0); err != nil {
-				return err
-			}
-		case n > 0:
-			if err := a.Add(p, v, 0); err != nil {
-				return err
-			}
-		case a.Own == nil && a.Compare(v, 0, a.Best(p), 0) != 0:
-			p.Rows-- // there is a better one
-		default:
-			anew = true
-		}
-	}
-	if !anew {
-		return nil
-	}
-	type value struct {
-		name  string
-		times int64
-	}
-	var left []value
-	o.values.Each(h, key, func(name string, n int64) bool {
-		if name[0] == byte(j) && name[1] == byte(j>>8) {
-			left = append(left, value{name, n})
-		}
-		return true
-	})
-	slices.SortFunc(left, func(x, y value) int { return strings.Compare(x.name, y.name) }) // for aggregates that go by the order
-	*p = eval.Partial{}
-	for _, one := range left {
-		var v table.Vector
-		v.Grow(a.Store)
-		rowenc.ReadValue(one.name[2:], a.Store, &v, 0)
-		if a.Distinct {
-			one.times = 1
-		}
-		for range one.times {
-			if err := a.Add(p, &v, 0); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+// addSum moves o.sum, which is the sum of a number of rows, into the accumulator of aggregate j.
+func (o *streamAggregate) addSum(j int, rows int64) {
+	p := o.accumulator(j)
+	p.Rows += rows
+	o.sum.Load(p)
+	o.sumBytes[j] = o.sum.Store(p, o.sumBytes[j][:0])
 }
 
-// there reports whether the group in hand has rows, or needs none.
-func (o *runningGrouper) there() bool {
-	return len(o.keys) == 0 || !o.of.changes || o.parts[o.columns].Rows > 0
+// exists reports whether the current group belongs in the result. A global aggregate always has a row.
+func (o *streamAggregate) exists() bool {
+	return len(o.keyTypes) == 0 || !o.spec.retracting || o.accumulators[len(o.accumulators)-1].Rows > 0
 }
 
-// update keeps the group in hand and sends it as it is, after what was sent of it before was taken back.
-func (o *runningGrouper) update(h flow.Hash, key string) error {
-	was := o.sent
-	if o.there() {
-		if err := o.result(); err != nil {
+// update stores the current group. If its result has changed, it retracts the old row and emits the new one.
+func (o *streamAggregate) update(h flow.Hash, key string) error {
+	previous := o.emitted
+	if o.exists() {
+		result, err := o.encodeResult()
+		if err != nil {
 			return err
 		}
-		o.pack(o.buf)
+		o.store(result)
 	} else {
-		o.forget(h, key)
-		o.sent = ""
+		o.delete(h, key)
+		o.emitted = ""
 	}
-	if was == o.sent {
+	if previous == o.emitted {
 		return nil
 	}
-	if err := o.row(key, was, true); err != nil {
+	if err := o.emit(key, previous, true); err != nil {
 		return err
 	}
-	return o.row(key, o.sent, false)
+	return o.emit(key, o.emitted, false)
 }
 
-// result packs the aggregates of the group in hand into buf, behind a mark: there may be none.
-func (o *runningGrouper) result() error {
-	o.results = o.results[:0]
-	for j := range o.columns {
-		v := &o.one.Columns[j]
+// encodeResult returns the aggregates of the current group, after a marker byte that makes the result non-empty. The
+// bytes are valid until the next use of o.buf.
+func (o *streamAggregate) encodeResult() ([]byte, error) {
+	o.resultColumns = o.resultColumns[:0]
+	for j, t := range o.result.Types {
+		v := &o.result.Columns[j]
 		rowenc.Empty(v)
-		if err := o.aggregates[j].Finish(o.part(j), v, v.Grow(o.one.Types[j].Kind.Store())); err != nil {
-			return err
+		if err := o.aggregates[j].Finish(o.accumulator(j), v, v.Grow(t.Kind.Store())); err != nil {
+			return nil, err
 		}
-		o.results = append(o.results, v)
+		o.resultColumns = append(o.resultColumns, v)
 	}
-	o.buf = rowenc.AppendRow(append(o.buf[:0], 1), o.one.Types, o.results, 0)
-	return nil
+	o.buf = rowenc.AppendRow(append(o.buf[:0], 1), o.result.Types, o.resultColumns, 0)
+	return o.buf, nil
 }
 
-// row adds one of the group in hand, with what result has packed; none where that is "".
-func (o *runningGrouper) row(key, result string, gone bool) error {
+// emit adds a row of the current group to the output, unless the encoded result is "".
+func (o *streamAggregate) emit(key, result string, retraction bool) error {
 	if result == "" {
 		return nil
 	}
-	if o.shown != "" {
-		key = o.shown
+	if o.displayKey != "" {
+		key = o.displayKey
 	}
-	o.build.Read(key, 0, len(o.keys))
-	o.build.Read(result[1:], len(o.keys), o.columns)
-	if o.build.end(gone); o.build.Rows == eval.RowsPerChunk {
-		return o.send(o.build.take())
+	o.output.Read(key, 0, len(o.keyTypes))
+	o.output.Read(result[1:], len(o.keyTypes), len(o.result.Types))
+	if o.output.end(retraction); o.output.Rows == eval.RowsPerChunk {
+		return o.send(o.output.take())
 	}
 	return nil
 }
 
-func (o *runningGrouper) forget(h flow.Hash, key string) {
+func (o *streamAggregate) delete(h flow.Hash, key string) {
 	o.groups.Delete(h, key, struct{}{})
 	if o.values != nil {
 		o.values.Clear(h, key)
 	}
 }
 
-// Watermark sends the groups that are complete.
-func (o *runningGrouper) Watermark(t flow.Time) (flow.Time, error) {
+// Watermark emits and deletes the groups whose windows have closed.
+func (o *streamAggregate) Watermark(t flow.Time) (flow.Time, error) {
 	o.now = max(o.now, t)
 	if o.timers == nil {
 		return t, nil
@@ -339,35 +302,62 @@ func (o *runningGrouper) Watermark(t flow.Time) (flow.Time, error) {
 	for {
 		h, key, _, _, due := o.timers.Pop(t)
 		if !due {
-			return t, o.send(o.build.take())
+			return t, o.send(o.output.take())
 		}
 		g := o.groups.Find(h, key, struct{}{})
 		if g == nil {
 			continue
 		}
-		if o.unpack(g); o.there() {
-			err := o.result()
+		if o.load(g); o.exists() {
+			result, err := o.encodeResult()
 			if err == nil {
-				err = o.row(key, string(o.buf), false)
+				err = o.emit(key, string(result), false)
 			}
 			if err != nil {
 				return t, err
 			}
 		}
-		o.forget(h, key)
+		o.delete(h, key)
 	}
 }
 
-// EndInput sends the group that there is also of no rows, where there are no keys.
-func (o *runningGrouper) EndInput(flow.Port) error {
-	if len(o.keys) > 0 {
+// ProcessingTime emits the initial row of a global aggregate.
+func (o *streamAggregate) ProcessingTime(flow.Time) error {
+	if !o.spec.InitialRow {
 		return nil
 	}
+	return o.emitGlobalRow()
+}
+
+// EndInput emits the row of a global aggregate that has had no input.
+func (o *streamAggregate) EndInput(flow.Port) error { return o.emitGlobalRow() }
+
+// emitGlobalRow emits the row of a global aggregate, unless its state records that the row has been emitted. Keyed
+// state makes that happen exactly once across restarts and rescaling.
+func (o *streamAggregate) emitGlobalRow() error {
 	h := hashText("")
+	if len(o.keyTypes) > 0 || !o.KeyGroups.Contains(flow.KeyGroupOf(h, o.MaxParallelism)) {
+		return nil
+	}
 	g, _ := o.groups.Ref(h, "", struct{}{})
-	o.unpack(g)
+	o.load(g)
 	if err := o.update(h, ""); err != nil {
 		return err
 	}
-	return o.send(o.build.take())
+	return o.send(o.output.take())
+}
+
+// replay emits the current result as insertions, and changes no state.
+func (o *streamAggregate) replay() (err error) {
+	o.groups.Each(func(_ flow.Hash, key string, _ struct{}, g *runningGroup) bool {
+		displayKey, rest := rowenc.CutText(strings.Clone(g.Packed))
+		result, _ := rowenc.CutText(rest)
+		o.displayKey = displayKey
+		err = o.emit(strings.Clone(key), result, false)
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	return o.send(o.output.take())
 }

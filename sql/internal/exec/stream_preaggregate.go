@@ -11,145 +11,182 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// running says how a group of an endless input is made.
-type running struct {
+// streamAggregateSpec describes an aggregation of an unbounded input to both of its operators, [streamPreaggregate]
+// and [streamAggregate].
+type streamAggregateSpec struct {
 	*logical.Aggregate
-	// closings are the keys by which a group is complete. It is sent then, once. Without any a group is sent each time that it changes, and taken back before.
-	closings []logical.WatermarkKey
-	// changes says that rows may be taken back. The last aggregate counts those of the group then, which is nobody's column.
-	changes bool
-	// kept tells the aggregates whose values are all kept, as they can't be computed back.
-	kept []bool
+	// windowKeys are the keys on which a group closes; it is then emitted once. Without window keys, each change of a
+	// group retracts its previous row and emits a new one.
+	windowKeys []logical.WatermarkKey
+	// watermarkKeys are the keys whose rows must not be delayed past the watermark: the window keys if there are any.
+	watermarkKeys []logical.WatermarkKey
+	// retracting reports that the input has retractions.
+	retracting bool
+	// calls are the aggregates that a group stores: those of the output, followed by count(*) if the input retracts.
+	calls []*logical.AggregateCall
+	// partials are the aggregates that are exchanged: calls, followed by count(*) if a window needs it to count late rows.
+	partials []*logical.AggregateCall
+	// rowCount is the index in partials of a count(*), or -1.
+	rowCount int
 }
 
-func runningOf(n *logical.Aggregate, op *physical.Operator) *running {
-	r := &running{Aggregate: n, closings: op.WatermarkKeys, changes: op.Inputs[0].From.Retracting()}
-	if r.changes {
-		own := *n
-		own.Aggregates = append(slices.Clone(n.Aggregates), &logical.AggregateCall{Name: "count", DataType: table.Int64.Of()})
-		r.Aggregate = &own
+func newStreamAggregateSpec(n *logical.Aggregate, op *physical.Operator) *streamAggregateSpec {
+	s := &streamAggregateSpec{Aggregate: n, windowKeys: op.WatermarkKeys, retracting: op.Inputs[0].From.Retracting()}
+	for _, w := range op.Watermarks { // The keys are the first output columns.
+		s.watermarkKeys = append(s.watermarkKeys, logical.WatermarkKey{Key: w.Column, Lag: w.Delay})
 	}
-	for _, a := range r.Aggregates {
-		r.kept = append(r.kept, a.Distinct || r.changes && !reversible(a))
+	countRows := []*logical.AggregateCall{{Name: "count", DataType: table.Int64.Of()}}
+	if s.calls = n.Aggregates; s.retracting {
+		s.calls = slices.Concat(s.calls, countRows)
 	}
-	return r
+	s.partials = s.calls
+	s.rowCount = slices.IndexFunc(s.calls, func(a *logical.AggregateCall) bool { return a.Arg == nil && a.Filter == nil })
+	if len(s.windowKeys) > 0 {
+		if s.watermarkKeys = s.windowKeys; s.rowCount < 0 {
+			s.partials, s.rowCount = slices.Concat(s.calls, countRows), len(s.calls)
+		}
+	}
+	return s
 }
 
-// reversible reports whether a value can be taken off an aggregate.
+// storesValues reports whether a group stores the input values of an aggregate, in addition to its accumulator.
+func (s *streamAggregateSpec) storesValues(a *logical.AggregateCall) bool {
+	return a.Distinct || s.retracting && !reversible(a)
+}
+
+// sumsExactly reports whether an aggregate is a floating-point sum or average from which values are retracted.
+func (s *streamAggregateSpec) sumsExactly(a *logical.AggregateCall) bool {
+	return s.retracting && (a.Name == "sum" || a.Name == "avg") && a.Arg.Type().Kind.Store() == table.InFloats
+}
+
+// reversible reports whether a value can be subtracted from the accumulator of an aggregate.
 func reversible(a *logical.AggregateCall) bool {
-	return eval.OwnKernel[a.Name] == nil && (a.Name == "count" || a.Name == "sum" || a.Name == "avg")
+	return a.Name == "count" || a.Name == "sum" || a.Name == "avg"
 }
 
-// runningCombiner is a combiner that lets go of its groups when there is nothing else to do. Else those that are sent once wait until one of them is
-// complete, and others for a short time.
-type runningCombiner struct {
+// streamPreaggregate combines the rows of each group before the exchange. It flushes its groups when the task is idle,
+// at a barrier, and before a watermark that passes one of them. Without a window it also flushes after [maxLinger].
+type streamPreaggregate struct {
 	packing
-	of *running
-	// Of the first so many groups, first is when the first one is complete.
-	looked int
-	first  flow.Time
-	due    flow.Time // by the clock: when groups are sent that change; MaxTime where there is none
+	spec *streamAggregateSpec
+	// earliest is the lowest watermark that passes one of the first inspected groups.
+	earliest  flow.Time
+	inspected int
+	// flushAt is the processing time of the next flush, or MaxTime if none is scheduled.
+	flushAt flow.Time
+	// sums has the exact sums by aggregate and group. They are stored in the partials, and in sumBytes, at a flush.
+	sums     [][]eval.ExactSum
+	sumBytes []byte
 }
 
-// linger is how many microseconds changes of a group are combined for at most.
-const linger = 100_000
+// maxLinger is the longest time, in microseconds, for which the changes of a group are combined.
+const maxLinger = 100_000
 
-func newRunningCombiner(r *running) (*runningCombiner, error) {
-	c, err := newCombiner(r.Aggregate)
-	return &runningCombiner{packing: packing{combiner: c}, of: r, first: flow.MaxTime, due: flow.MaxTime}, err
+func newStreamPreaggregate(spec *streamAggregateSpec) (*streamPreaggregate, error) {
+	c, err := newCombiner(&logical.Aggregate{Place: spec.Place, Keys: spec.Keys, Aggregates: spec.partials})
+	return &streamPreaggregate{packing: packing{combiner: c}, spec: spec, earliest: flow.MaxTime, flushAt: flow.MaxTime,
+		sums: make([][]eval.ExactSum, len(spec.partials))}, err
 }
 
-func (c *runningCombiner) Inlet(flow.Port) any { return c }
+func (p *streamPreaggregate) Inlet(flow.Port) any { return p }
 
-func (c *runningCombiner) Receive(b *flow.Batch[table.Chunk]) error {
-	add := c.combiner.add
-	if c.of.changes {
-		add = c.change
+func (p *streamPreaggregate) Receive(b *flow.Batch[table.Chunk]) error {
+	add := p.combiner.add
+	if p.spec.retracting {
+		add = p.addChanges
 	}
 	for i := range b.Values {
 		err := add(&b.Values[i])
-		if err == nil && c.combiner.full() {
-			err = c.Idle()
+		if err == nil && p.combiner.full() {
+			err = p.Idle()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if len(c.of.closings) == 0 && c.due == flow.MaxTime && c.Holding() {
-		c.due = c.Task.Now() + linger
-		c.Task.WakeAt(c, c.due)
+	if len(p.spec.windowKeys) == 0 && p.flushAt == flow.MaxTime && p.Holding() {
+		p.flushAt = p.Task.Now() + maxLinger
+		p.Task.WakeAt(p, p.flushAt)
 	}
 	return nil
 }
 
-// change adds rows of which some are taken back.
-func (c *runningCombiner) change(chunk *table.Chunk) error {
-	rows, ids, err := c.combiner.find(chunk)
+// addChanges adds a chunk of insertions and retractions.
+func (p *streamPreaggregate) addChanges(chunk *table.Chunk) error {
+	rows, ids, err := p.combiner.find(chunk)
 	if err != nil {
 		return err
 	}
-	for j, a := range c.combiner.aggregates {
-		v, rows, ids, err := c.combiner.argument(j, chunk, rows, ids)
+	for j, a := range p.combiner.aggregates {
+		v, rows, ids, err := p.combiner.argument(j, chunk, rows, ids)
 		if err != nil {
 			return err
+		}
+		storesValues, sumsExactly := p.spec.storesValues(a.AggregateCall), p.spec.sumsExactly(a.AggregateCall)
+		if groups := len(p.combiner.groups); sumsExactly && !storesValues {
+			p.sums[j] = slices.Grow(p.sums[j], groups-len(p.sums[j]))[:groups] // Earlier sums are empty, and keep their memory.
 		}
 		for i, row := range rows {
 			row := int(row)
 			if v != nil && v.Null(row) {
 				continue
 			}
-			if err := c.changeOne(&c.combiner.groups[ids[i]].Parts[j], j, a, v, row, chunk.Back(row)); err != nil {
-				return err
+			partial, retracted := &p.combiner.groups[ids[i]].Parts[j], chunk.Back(row)
+			switch sign := 1 - 2*int64(eval.Bit(retracted)); {
+			case storesValues: // Each value follows a byte that is 1 for a retraction.
+				partial.Values = append(partial.Values, string(rowenc.AppendValue([]byte{byte(eval.Bit(retracted))}, a.ArgType, v, row)))
+				p.combiner.values++
+			case sumsExactly:
+				partial.Rows += sign
+				p.sums[j][ids[i]].Change(v.Floats[row], sign)
+			default:
+				if err := a.Change(partial, v, row, retracted); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	return nil
 }
 
-func (c *runningCombiner) changeOne(p *eval.Partial, j int, a *eval.AggregateFunction, v *table.Vector, row int, gone bool) error {
-	if c.of.kept[j] {
-		b := []byte{0}
-		if gone {
-			b[0] = 1
+// Holding reports whether there are groups to flush.
+func (p *streamPreaggregate) Holding() bool { return len(p.combiner.groups) > 0 }
+
+// Idle flushes the groups.
+func (p *streamPreaggregate) Idle() error {
+	if !p.Holding() {
+		return nil
+	}
+	p.inspected, p.earliest, p.sumBytes = 0, flow.MaxTime, p.sumBytes[:0]
+	for j, sums := range p.sums {
+		for id := range sums {
+			p.sumBytes = sums[id].Store(&p.combiner.groups[id].Parts[j], p.sumBytes)
 		}
-		p.Values = append(p.Values, string(rowenc.AppendValue(b, a.ArgType, v, row)))
-		c.combiner.values++
-		return nil
+		p.sums[j] = sums[:0]
 	}
-	return a.Change(p, v, row, gone)
+	return p.flush()
 }
 
-// Holding reports whether there are groups that were not sent.
-func (c *runningCombiner) Holding() bool { return len(c.combiner.groups) > 0 }
+func (p *streamPreaggregate) Barrier(flow.Barrier) ([]byte, error) { return nil, p.Idle() }
+func (p *streamPreaggregate) EndInput(flow.Port) error             { return p.Idle() }
 
-// Idle sends them.
-func (c *runningCombiner) Idle() error {
-	if !c.Holding() {
+// ProcessingTime flushes the groups after maxLinger.
+func (p *streamPreaggregate) ProcessingTime(now flow.Time) error {
+	if now < p.flushAt {
 		return nil
 	}
-	c.looked, c.first = 0, flow.MaxTime
-	return c.flush()
+	p.flushAt = flow.MaxTime
+	return p.Idle()
 }
 
-func (c *runningCombiner) Barrier(flow.Barrier) ([]byte, error) { return nil, c.Idle() }
-func (c *runningCombiner) EndInput(flow.Port) error             { return c.Idle() }
-
-// ProcessingTime sends them when they have waited long enough.
-func (c *runningCombiner) ProcessingTime(now flow.Time) error {
-	if now < c.due {
-		return nil
+// Watermark flushes the groups if the watermark passes one of them.
+func (p *streamPreaggregate) Watermark(t flow.Time) (flow.Time, error) {
+	keys := p.spec.watermarkKeys
+	for groups := p.combiner.groups; len(keys) > 0 && p.inspected < len(groups); p.inspected++ {
+		p.earliest = min(p.earliest, closed(groups[p.inspected].Key, p.combiner.types, keys))
 	}
-	c.due = flow.MaxTime
-	return c.Idle()
-}
-
-// Watermark sends them before it, if it completes one.
-func (c *runningCombiner) Watermark(t flow.Time) (flow.Time, error) {
-	for groups := c.combiner.groups; len(c.of.closings) > 0 && c.looked < len(groups); c.looked++ {
-		c.first = min(c.first, closed(groups[c.looked].Key, c.combiner.types, c.of.closings))
-	}
-	if t < c.first {
+	if t < p.earliest {
 		return t, nil
 	}
-	return t, c.Idle()
+	return t, p.Idle()
 }

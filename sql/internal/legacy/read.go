@@ -43,7 +43,8 @@ func Read(data []byte) (*Plan, error) {
 	return p, nil
 }
 
-// Resolve gives each scan the properties of its current table, which the stored plan lacks, and retains its columns.
+// Resolve gives each scan the properties of its current table, which the stored plan lacks, and retains its columns. It
+// then sets the keys on which operators close, which version 1 derived from these properties.
 func (p *Plan) Resolve(open func(*parse.Table) (logical.Table, error)) (err error) {
 	logical.Walk(p.Root, func(n logical.Node) {
 		if scan, ok := n.(*logical.Scan); ok && err == nil {
@@ -52,6 +53,9 @@ func (p *Plan) Resolve(open func(*parse.Table) (logical.Table, error)) (err erro
 			scan.Table = resolvedTable{logical.ProviderOf(t), scan.Table.Schema()}
 		}
 	})
+	if err == nil {
+		logical.CloseOnEventTime(p.Root)
+	}
 	return err
 }
 

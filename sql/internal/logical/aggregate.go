@@ -62,6 +62,10 @@ type Aggregate struct {
 	Input      Node
 	Keys       []Item
 	Aggregates []*AggregateCall
+	// WindowKeys are the keys on which the groups of a stream close: see [ChooseEmitModes].
+	WindowKeys []WatermarkKey
+	// InitialRow makes a global aggregate of a stream emit its row over no input when the job starts.
+	InitialRow bool
 }
 
 // Columns are keys and aggregates.
@@ -76,5 +80,6 @@ func (n *Aggregate) Children() []*Node { return []*Node{&n.Input} }
 
 // Describe implements [Node].
 func (n *Aggregate) Describe() string {
-	return "Aggregate" + argument("keys", List(n.Keys)) + argument("aggregates", List(n.Aggregates))
+	return "Aggregate" + argument("keys", List(n.Keys)) + argument("aggregates", List(n.Aggregates)) +
+		closesArgument(n.WindowKeys, func(key int) string { return n.Keys[key].Expr.String() }) + flag("initial_row", n.InitialRow)
 }

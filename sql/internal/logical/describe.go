@@ -54,3 +54,20 @@ func orderArgument(input Node, keys []SortKey) string {
 	}
 	return argument("order", strings.Join(parts, ", "))
 }
+
+// closesArgument lists the keys on which an operator closes. name formats a key.
+func closesArgument(keys []WatermarkKey, name func(key int) string) string {
+	names := make([]string, len(keys))
+	for i, k := range keys {
+		names[i] = name(k.Key)
+	}
+	return argument("closes", strings.Join(names, ", "))
+}
+
+// flag returns " name" if set is true, and "" otherwise.
+func flag(name string, set bool) string {
+	if !set {
+		return ""
+	}
+	return " " + name
+}

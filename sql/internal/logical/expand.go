@@ -16,6 +16,8 @@ type Expand struct {
 	Keys  []Item
 	// Sets has for each set the keys that are in it.
 	Sets [][]int
+	// InitialRow makes the extra row of an empty set appear when a streaming job starts, not at the end of the input.
+	InitialRow bool
 }
 
 // Columns are those of the input, the keys, and two more.
@@ -44,5 +46,5 @@ func (n *Expand) Describe() string {
 		}
 		sets = append(sets, "("+List(keys)+")")
 	}
-	return "Expand" + argument("sets", strings.Join(sets, ", "))
+	return "Expand" + argument("sets", strings.Join(sets, ", ")) + flag("initial_row", n.InitialRow)
 }

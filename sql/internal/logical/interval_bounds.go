@@ -91,11 +91,10 @@ func DifferenceBounds(e Expr, width int) (columns [2]int, lower, upper int64, ok
 	return [2]int{l, r - width}, lower, upper, true
 }
 
-// done returns the watermark lags of the join's output columns. both indicates that the output has the right columns.
-func (n *IntervalBounds) done(width int, both bool) map[int]int64 {
-	done := map[int]int64{n.Columns[0]: max(n.Lag[0], n.Lag[1]-n.Lower)}
-	if both {
-		done[width+n.Columns[1]] = max(n.Lag[1], n.Lag[0]+n.Upper)
+// outputLag returns the watermark lag of one side's time column in the output of the join.
+func (b *IntervalBounds) outputLag(side int) int64 {
+	if side == 0 {
+		return max(b.Lag[0], b.Lag[1]-b.Lower)
 	}
-	return done
+	return max(b.Lag[1], b.Lag[0]+b.Upper)
 }

@@ -24,6 +24,13 @@ type Join struct {
 	Residual Expr
 	// Lookup says that a left row is joined with the right ones that are there when it comes, and never again.
 	Lookup bool
+	// WindowKeys are the keys on which a join of two streams closes: see [ChooseEmitModes].
+	WindowKeys []WatermarkKey
+}
+
+// PadsWithNull reports whether the join emits rows in which the columns of one side (0 or 1) are NULL for lack of a match.
+func (n *Join) PadsWithNull(side int) bool {
+	return n.Kind == Full || n.Kind == [...]JoinKind{Right, Left}[side]
 }
 
 // JoinKind says what becomes of rows without a partner.
@@ -74,5 +81,5 @@ func (n *Join) Describe() string {
 	if s += argument("on", strings.Join(on, ", ")); n.Residual != nil {
 		s += argument("residual", n.Residual.String())
 	}
-	return s
+	return s + closesArgument(n.WindowKeys, func(key int) string { return n.LeftKeys[key].String() })
 }

@@ -48,6 +48,12 @@ func RewriteExprs(n Node, f func(Expr) Expr) Node {
 		n.Rows = mapped(n.Rows, func(row []Expr) []Expr { return mapped(row, f) })
 	case *Filter:
 		n.Predicate = f(n.Predicate)
+	case *TemporalFilter:
+		n.Value, n.Bound, n.Unless = f(n.Value), f(n.Bound), optional(n.Unless)
+	case *MaterializeExprs:
+		n.Items = mapped(n.Items, item)
+	case *WindowOrder:
+		n.Key = mapped(n.Key, f)
 	case *Project:
 		n.Items = mapped(n.Items, item)
 	case *Expand:

@@ -20,6 +20,10 @@ type Rank struct {
 	Limit int64
 	// Unnumbered says that nobody looks at the numbers.
 	Unnumbered bool
+	// WindowKeys are the elements of Partition on which the partitions of a stream close: see [ChooseEmitModes].
+	WindowKeys []WatermarkKey
+	// KeepFirst numbers the rows of an append-only stream as they arrive, so that none is ever retracted.
+	KeepFirst bool
 }
 
 // Columns are those of the input, and the number.
@@ -35,5 +39,6 @@ func (n *Rank) Describe() string {
 	if n.Limit > 0 {
 		s += fmt.Sprintf(" limit=%d", n.Limit)
 	}
-	return s
+	partitionKey := func(key int) string { return ColumnNames(n.Input.Columns(), n.Partition[key:key+1]) }
+	return s + closesArgument(n.WindowKeys, partitionKey) + flag("keep_first", n.KeepFirst)
 }

@@ -117,6 +117,9 @@ type BuildSide interface {
 
 // HasUnboundedInput reports whether a node reads a table that has no end.
 func HasUnboundedInput(n Node) bool {
+	if _, ok := n.(*TemporalFilter); ok { // The clock is an unbounded input.
+		return true
+	}
 	if s, ok := n.(*Scan); ok {
 		return s.Properties().Unbounded
 	}

@@ -40,18 +40,3 @@ func (n *TemporalJoin) Join() *Join {
 func (n *TemporalJoin) Describe() string {
 	return "Temporal" + n.Join().Describe() + columnArgument("as_of", n.Left, n.Times[0]) + columnArgument("version", n.Right, n.Times[1])
 }
-
-// temporal derives the properties of a temporal join, which emits a row once, when the watermark has passed it on both
-// sides.
-func temporal(n *TemporalJoin, in []Properties) (out Properties, err error) {
-	outputLag := int64(0)
-	for side, name := range []string{"left input", "versioned table"} {
-		lag, ok := in[side].WatermarkLag(n.Times[side])
-		if !ok || in[side].Retracting {
-			return out, parse.Errorf(n.Place, "join", "is a temporal join, but its %s has no event time or retracts rows", name).
-				Instead("use append-only tables and the WATERMARK FOR column in FOR SYSTEM_TIME AS OF, or use AS OF PROCTIME()")
-		}
-		outputLag = max(outputLag, lag)
-	}
-	return Properties{watermarks: map[int]int64{n.Times[0]: outputLag}}, nil
-}

@@ -16,7 +16,7 @@ func addExtremumFilters(n logical.Node, above []logical.Expr) {
 	for _, in := range n.Children() {
 		addExtremumFilters(*in, conditions)
 	}
-	if r, ok := n.(*logical.Rank); ok && r.Limit == 1 && len(r.Keys) > 0 && isAppendOnlyStream(r.Input) {
+	if r, ok := n.(*logical.Rank); ok && r.Limit == 1 && !r.KeepFirst && len(r.Keys) > 0 && isAppendOnlyStream(r.Input) {
 		columns := logical.Identity(r.Input.Columns())
 		filter := &logical.ExtremumFilter{Input: r.Input, Value: columns[r.Keys[0].Column].Expr, Minimum: !r.Keys[0].Descending}
 		for _, c := range r.Partition {

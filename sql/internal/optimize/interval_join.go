@@ -3,12 +3,16 @@ package optimize
 import "github.com/weirflow/weir/sql/internal/logical"
 
 // intervalJoins moves a filter into the condition of the inner join below it, if that makes the join an interval join.
-func intervalJoins(n logical.Node) logical.Node {
+func intervalJoins(n logical.Node, o *Options) (logical.Node, error) {
+	return withIntervalJoins(n, o), nil
+}
+
+func withIntervalJoins(n logical.Node, o *Options) logical.Node {
 	if !logical.HasUnboundedInput(n) {
 		return n
 	}
 	for _, in := range n.Children() {
-		*in = intervalJoins(*in)
+		*in = withIntervalJoins(*in, o)
 	}
 	f, ok := n.(*logical.Filter)
 	if !ok {
@@ -20,6 +24,7 @@ func intervalJoins(n logical.Node) logical.Node {
 	}
 	merged := *j
 	merged.Residual = f.Predicate
+	setEmitModes(&merged, o) // They decide whether the inputs are append-only.
 	if s, err := logical.Analyze(&merged); err != nil || s.JoinStrategy(&merged).Interval == nil {
 		return n
 	}

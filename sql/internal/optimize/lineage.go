@@ -81,7 +81,7 @@ func (o *lineage) of(e logical.Expr) logical.Expr {
 		if c, ok := e.(*logical.Column); ok {
 			return o.columns[c.Index].Expr, true
 		}
-		if logical.IsClock(e) {
+		if isVolatileCall(e) {
 			return &logical.Column{Name: fmt.Sprintf("clock %p", e), DataType: e.Type()}, true
 		}
 		return e, false

@@ -24,8 +24,8 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 			s.Projection = append(s.Projection, n.Projection[c])
 		}
 		return &s, compacted(wanted)
-	case *logical.Filter:
-		out, at := pruneInput(n, logical.UnionOf(wanted, logical.ColumnsOf(n.Predicate)))
+	case *logical.Filter, *logical.TemporalFilter:
+		out, at := pruneInput(n, logical.UnionOf(wanted, ownColumns(n)))
 		return exactly(out, at, wanted), compacted(wanted)
 	case *logical.Project:
 		p := &logical.Project{Input: n.Input}

@@ -35,7 +35,7 @@ func push(n logical.Node, predicates []logical.Expr) logical.Node {
 		a := *n
 		a.Input = push(n.Input, below)
 		return logical.WithFilter(&a, above)
-	case *logical.Union, *logical.Watermark:
+	case *logical.Union, *logical.Watermark, *logical.TemporalFilter:
 		return through(func(logical.Expr) bool { return true })
 	case *logical.TimeWindow:
 		return through(onFirst(len(n.Input.Columns())))

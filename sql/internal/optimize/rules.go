@@ -1,6 +1,10 @@
 package optimize
 
-import "github.com/weirflow/weir/sql/internal/logical"
+import (
+	"time"
+
+	"github.com/weirflow/weir/sql/internal/logical"
+)
 
 // Options select rules, and give them what a plan does not say. The zero value applies every rule.
 type Options struct {
@@ -12,6 +16,12 @@ type Options struct {
 	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as possible,
 	// the operators of that version, so that an edited job of that version can keep their state.
 	Conservative bool
+	// Now is the value of now() in a bounded query. Default: the current time.
+	Now time.Time
+	// SinkKey lists the columns of the primary key of the table that the query writes, if it has one.
+	SinkKey []int
+	// SinkRetracts indicates that the table accepts retractions.
+	SinkRetracts bool
 	// Trace, if set, is called with the plan after each rule.
 	Trace func(rule string, n logical.Node)
 }
@@ -32,6 +42,7 @@ const (
 
 // rules are applied once each, in this order. Each has a file of its name.
 var rules = []rule{
+	{"time_functions", resolveTimeFunctions, required | version1},
 	{"fold_constants", plain(foldConstants), 0},
 	{"simplify_outer_joins", plain(simplifyOuterJoins), 0},
 	{"push_predicates", plain(pushPredicates), version1},
@@ -40,10 +51,15 @@ var rules = []rule{
 	{"fold_constants", plain(foldConstants), 0}, // pushdown and merged projections have substituted constants
 
 	// These rules change only plans with unbounded input.
-	{"processing_time", plain(addProcessingTime), required | version1},
-	{"interval_join", plain(intervalJoins), required | version1},
+	{"processing_time", addProcessingTime, required | version1},
+	{"interval_join", intervalJoins, required | version1},
+	{"emit_modes", chooseEmitModes, required | version1},
+	{"temporal_filters", plain(pushTemporalFilters), 0},
 	{"extremum_filter", plain(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
 	{"top_n", plain(sortToTopN), required | version1},
+	{"materialize_volatile", materializeVolatile, required},
+	{"initial_rows", plain(addInitialRows), required},
+	{"window_order", orderWindows, required},
 
 	{"push_into_scan", plain(pushIntoScan), 0}, // must be last
 }

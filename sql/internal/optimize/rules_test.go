@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -63,8 +64,12 @@ func TestRules(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			var key []int
+			if d.HasArg("keyed") { // The first column is the primary key of the sink.
+				key = []int{0}
+			}
 			before, result := logical.Explain(n), ""
-			_, err = Apply(n, Options{Trace: func(rule string, n logical.Node) {
+			_, err = Apply(n, Options{Now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), SinkKey: key, SinkRetracts: true, Trace: func(rule string, n logical.Node) {
 				after := logical.Explain(n)
 				if rule == filepath.Base(path) && result == "" {
 					if result = after; after == before {

@@ -124,6 +124,12 @@ func (b *builder) choose(n logical.Node) (*Operator, error) {
 		return b.simple(SessionWindow, n, exchangeBy(len(n.Partition)))
 	case *logical.ExtremumFilter:
 		return b.simple(ExtremumFilter, n, Forward)
+	case *logical.TemporalFilter:
+		return b.temporalFilter(n)
+	case *logical.MaterializeExprs:
+		return b.materializeExprs(n)
+	case *logical.WindowOrder:
+		return b.simple(WindowOrder, n, Hash)
 	case *logical.Aggregate:
 		return b.aggregate(n)
 	case *logical.Join:

@@ -41,7 +41,7 @@ func (b *builder) aggregate(n *logical.Aggregate) (*Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch o.WatermarkKeys = b.analysis.WatermarkKeys(n); {
+	switch o.WatermarkKeys = n.WindowKeys; {
 	case len(o.WatermarkKeys) > 0:
 		o.Kind = WindowAggregate
 	case o.Inputs[0].From.Unbounded:
@@ -113,8 +113,10 @@ func (b *builder) rank(n *logical.Rank) (*Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.WatermarkKeys = b.analysis.WatermarkPartitions(n.Input, n.Partition); len(o.WatermarkKeys) > 0 {
+	if o.WatermarkKeys = n.WindowKeys; len(o.WatermarkKeys) > 0 {
 		o.Kind = WindowTopN
+	} else if n.KeepFirst {
+		o.Kind = Deduplicate
 	} else if o.Inputs[0].From.Unbounded {
 		o.Kind, o.Monotonic = TopN, isMonotonic(n, o.Inputs[0].From)
 	} else if o.Transient = b.transient(); o.Transient && len(n.Partition) == 0 && (n.Limit == 0 || n.Name == "row_number") {
@@ -128,7 +130,7 @@ func (b *builder) over(n *logical.Over) (*Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.WatermarkKeys = b.analysis.WatermarkPartitions(n.Input, n.Partition); len(o.WatermarkKeys) > 0 {
+	if o.WatermarkKeys = b.analysis.WatermarkKeys(n); len(o.WatermarkKeys) > 0 {
 		o.Kind = WindowOver
 	} else {
 		o.Transient = b.transient()

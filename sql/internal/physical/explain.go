@@ -98,6 +98,8 @@ func (o *Operator) growingState() string {
 		}
 	case *logical.Rank:
 		switch {
+		case o.Kind == Deduplicate && len(n.Partition) > 0:
+			return "the key of every partition"
 		case o.Kind != TopN:
 		case n.Limit == 0 || o.Inputs[0].From.Retracting() && !o.Monotonic:
 			return "all input rows"

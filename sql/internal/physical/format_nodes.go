@@ -36,7 +36,13 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.Join{}
 	case TemporalJoin:
 		n = &logical.TemporalJoin{}
-	case Rank, TopN, WindowTopN:
+	case TemporalFilter:
+		n = &logical.TemporalFilter{}
+	case MaterializeExprs:
+		n = &logical.MaterializeExprs{}
+	case WindowOrder:
+		n = &logical.WindowOrder{}
+	case Rank, TopN, WindowTopN, Deduplicate:
 		n = &logical.Rank{}
 	case Over, WindowOver:
 		n = &logical.Over{}
@@ -63,6 +69,20 @@ func specFields(m *message, n logical.Node) {
 		m.require(!slices.ContainsFunc(n.Rows, func(row []logical.Expr) bool { return len(row) != len(n.Schema) }), "a row has the wrong width")
 	case *logical.Filter:
 		field(m, "predicate", &n.Predicate, expr)
+	case *logical.TemporalFilter:
+		field(m, "value", &n.Value, expr)
+		field(m, "operator", &n.Op, oneOf("<", "<=", ">", ">="))
+		field(m, "bound", &n.Bound, expr)
+		field(m, "unless", &n.Unless, optionalExpr)
+		label(m, "at", &n.Place, position)
+		m.require(m.err != nil || storeOf(n.Value.Type()) == table.InIntegers && storeOf(n.Bound.Type()) == table.InIntegers &&
+			len(logical.ColumnsOf(n.Bound)) == 0, "a temporal filter does not compare a time with the clock")
+	case *logical.MaterializeExprs:
+		field(m, "items", &n.Items, items)
+	case *logical.WindowOrder:
+		field(m, "key", &n.Key, exprs)
+		field(m, "window", &n.Column, column)
+		field(m, "delay", &n.Lag, integer)
 	case *logical.Project:
 		field(m, "items", &n.Items, items)
 	case *logical.Union:
@@ -73,6 +93,7 @@ func specFields(m *message, n logical.Node) {
 	case *logical.Expand:
 		field(m, "keys", &n.Keys, items)
 		field(m, "sets", &n.Sets, listOf(listOf(index(len(n.Keys)))))
+		label(m, "initial_row", &n.InitialRow, boolean)
 		label(m, "at", &n.Place, position)
 	case *logical.ProjectSet:
 		field(m, "functions", &n.Functions, listOf(optional(messageOf(tableFunctionFields))))
@@ -100,6 +121,8 @@ func specFields(m *message, n logical.Node) {
 	case *logical.Aggregate:
 		field(m, "keys", &n.Keys, items)
 		field(m, "aggregates", &n.Aggregates, listOf(optional(messageOf(aggregateCallFields))))
+		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.Keys)))
+		label(m, "initial_row", &n.InitialRow, boolean)
 		label(m, "at", &n.Place, position)
 	case *logical.Join:
 		field(m, "type", &n.Kind, enum[logical.JoinKind]("inner", "left", "right", "full", "semi", "anti"))
@@ -107,6 +130,7 @@ func specFields(m *message, n logical.Node) {
 		m.over(0, 1)
 		field(m, "residual", &n.Residual, optionalExpr)
 		field(m, "lookup", &n.Lookup, boolean)
+		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.LeftKeys)))
 		label(m, "at", &n.Place, position)
 	case *logical.TemporalJoin:
 		joinKeyFields(m, &n.LeftKeys, &n.RightKeys)
@@ -119,6 +143,8 @@ func specFields(m *message, n logical.Node) {
 		field(m, "order_by", &n.Keys, sortKeys(column))
 		field(m, "limit", &n.Limit, natural)
 		field(m, "unnumbered", &n.Unnumbered, boolean)
+		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.Partition)))
+		field(m, "keep_first", &n.KeepFirst, boolean)
 		label(m, "at", &n.Place, position)
 	case *logical.Over:
 		field(m, "partition", &n.Partition, columns)

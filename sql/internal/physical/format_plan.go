@@ -133,6 +133,10 @@ func choiceFields(m *message, o *Operator) {
 	if is(StreamJoin, WindowJoin, LookupJoin, IntervalJoin) {
 		joinStrategyFields(m, o)
 	}
+	if is(TemporalFilter, MaterializeExprs) {
+		m.over(0)
+		field(m, "partition_by", &o.PartitionBy, exprs)
+	}
 	if is(UpsertMaterialize) {
 		field(m, "previous", &o.Previous, listOf(columnDefinition))
 	}

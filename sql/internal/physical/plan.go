@@ -42,6 +42,8 @@ type Operator struct {
 	// Monotonic indicates that the input of a TopN replaces each retracted row by one that sorts earlier. The operator
 	// then stores only the first rows of a partition.
 	Monotonic bool
+	// PartitionBy has the keys of the exchange before a TemporalFilter or a MaterializeExprs.
+	PartitionBy []logical.Expr
 	// Join is the strategy of a join that has an unbounded input.
 	Join logical.JoinStrategy
 	// AppendOnly indicates, for each input of such a join, that its rows are stored as a list instead of a multiset.
@@ -89,6 +91,11 @@ const (
 	WindowOver Kind = "WindowOver" // evaluates them for a partition when the watermark closes it
 	Sort       Kind = "Sort"       // the outermost ORDER BY, with its LIMIT and OFFSET
 	Limit      Kind = "Limit"      // the outermost LIMIT and OFFSET, without ORDER BY
+
+	Deduplicate      Kind = "Deduplicate"      // emits the first rows that arrive for each partition
+	TemporalFilter   Kind = "TemporalFilter"   // retracts or releases rows as the clock advances
+	MaterializeExprs Kind = "MaterializeExprs" // stores non-deterministic values until their row is retracted
+	WindowOrder      Kind = "WindowOrder"      // orders the rows of each sink key by their windows
 
 	UpsertMaterialize Kind = "UpsertMaterialize" // turns a retraction stream into upserts by the sink's key
 	SinkKind          Kind = "Sink"
@@ -170,6 +177,10 @@ func (o *Operator) ExchangeKeys(input int) (keys []logical.Expr) {
 		columns = n.Partition
 	case *logical.SessionWindow:
 		columns = n.Partition
+	case *logical.TemporalFilter, *logical.MaterializeExprs:
+		return o.PartitionBy
+	case *logical.WindowOrder:
+		return n.Key
 	case nil:
 		columns = o.Sink.Key
 	}

@@ -127,6 +127,9 @@ func (o *Operator) deriveKeys() {
 		}
 	case *logical.Filter, *logical.ExtremumFilter:
 		o.inherit(true)
+	case *logical.TemporalFilter, *logical.MaterializeExprs, *logical.WindowOrder:
+		o.inherit(true)
+		o.Distribution = hashedBy(o.ExchangeKeys(0))
 	case *logical.Expand, *logical.ProjectSet:
 		o.Distribution = o.Inputs[0].From.Distribution
 		if o.Kind == Expand { // It adds rows whose input columns are NULL.

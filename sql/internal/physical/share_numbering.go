@@ -77,10 +77,12 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 		return v.number(fmt.Sprint(prefix, inputs[0][n.Column], n.Delay))
 	case *logical.Aggregate:
 		// Over a stream, only an aggregation without calls is append-only.
-		prefix += fmt.Sprint(len(n.Aggregates) > 0)
+		prefix += fmt.Sprint(len(n.Aggregates) > 0, n.InitialRow)
 		withoutCalls := *n
 		withoutCalls.Aggregates = nil
 		return v.structure(prefix, inputs, func(m *message) { specFields(m, &withoutCalls) })
+	case *logical.Expand:
+		prefix += fmt.Sprint(n.InitialRow)
 	case *logical.Scan, *logical.Values, *logical.Union, *logical.Join, *logical.TemporalJoin:
 	default:
 		if !extendsInput(n) {
@@ -94,7 +96,7 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 func extendsInput(n logical.Node) bool {
 	switch n.(type) {
 	case *logical.Filter, *logical.ExtremumFilter, *logical.Watermark, *logical.Rank, *logical.Over, *logical.Expand,
-		*logical.ProjectSet, *logical.TimeWindow, *logical.SessionWindow:
+		*logical.ProjectSet, *logical.TimeWindow, *logical.SessionWindow, *logical.TemporalFilter, *logical.MaterializeExprs:
 		return true
 	}
 	return false

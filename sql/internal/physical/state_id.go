@@ -15,6 +15,7 @@ var statePrefixes = map[Kind]string{
 	HashJoin: "join", StreamJoin: "join", WindowJoin: "join", LookupJoin: "join", IntervalJoin: "join", TemporalJoin: "join",
 	Rank: "rank", TopN: "rank", WindowTopN: "rank", Over: "over", WindowOver: "over",
 	Sort: "sort", UpsertMaterialize: "newest", SinkKind: "sink",
+	Deduplicate: "deduplicate", TemporalFilter: "filter", MaterializeExprs: "materialize", WindowOrder: "order",
 }
 
 // stateID returns the id of the operator that computes n, or "" if it is stateless. These are the ids of a job's first

@@ -37,6 +37,8 @@ type Options struct {
 	Interval time.Duration
 	// BatchSize is the number of records that a task sends downstream at once.
 	BatchSize int
+	// Now returns the processing time.
+	Now func() flow.Time
 	// Listener receives the scheduler's events.
 	Listener scheduler.Listener
 	// Registry receives the counters of the job's operators.

@@ -83,7 +83,7 @@ func (Runner) StateMemory(process int64) int64 { return node.StateMemory(process
 func NodeOptions(o host.Options) node.Options {
 	s := o.State
 	return node.Options{
-		Job: o.Job, Interval: o.Interval, BatchSize: o.BatchSize, Listener: o.Listener, Registry: o.Registry, Log: o.Log,
+		Job: o.Job, Interval: o.Interval, BatchSize: o.BatchSize, Listener: o.Listener, Registry: o.Registry, Log: o.Log, Now: o.Now,
 		State: node.State{
 			Location: s.Location, From: s.From, Fresh: s.Fresh, Version: s.Version, Since: s.Since, AllowDropped: s.AllowDropped,
 			Backend: node.Backend(s.Backend), Memory: s.Memory,

@@ -35,6 +35,26 @@ func (n *Session) openAccount(ctx context.Context) (_ context.Context, end func(
 	return mempool.With(ctx, account), account.Close
 }
 
+// The largest estimated size of a join input that is broadcast. The tasks of one process share a hash table, whereas on a
+// cluster every executor receives and builds its own.
+const (
+	localBroadcastBytes   = 2 << 30
+	clusterBroadcastBytes = 128 << 20
+)
+
+// broadcastLimit returns the session's optimize.Options.BroadcastBytes. It does not depend on the machine, so that plans
+// do not either. A hash table that turns out not to fit is spilled.
+func (n *Session) broadcastLimit() int64 {
+	limit := int64(localBroadcastBytes)
+	if n.Distributed {
+		limit = clusterBroadcastBytes
+	}
+	if n.Memory > 0 {
+		limit = min(limit, n.Memory/4+1)
+	}
+	return limit
+}
+
 // stateExpansion is the assumed ratio of the size of keyed state to the size of the files that it is computed from.
 const stateExpansion = 4
 
@@ -44,7 +64,7 @@ const stateExpansion = 4
 // The plan does not depend on the memory, but the state backend of a job without checkpoints does. State in memory is up
 // to a third faster, so it is chosen if the input is small. The state may still outgrow the memory, because input can be
 // generated or compressed. If no sink has received a row by then, the job is repeated with its state on disk.
-func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, build func(host.State) (*graph.Plan, error)) error {
+func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, build func() (*graph.Plan, error)) error {
 	ctx, end := n.openAccount(ctx)
 	defer end()
 	o.State.Memory, o.Registry = mempool.From(ctx).Share(), cmp.Or(o.Registry, &obs.Registry{})
@@ -56,7 +76,7 @@ func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, bui
 		}
 	}
 	for {
-		job, err := build(o.State)
+		job, err := build()
 		if err != nil {
 			return err
 		}
@@ -89,14 +109,6 @@ func usesState(g *graph.Graph) bool {
 
 func hasWritten(r *obs.Registry) bool {
 	return slices.ContainsFunc(r.Operators(), func(o *obs.Operator) bool { return o.Kind == graph.KindSink && o.RecordsIn.Load() > 0 })
-}
-
-// roomIn returns the memory of an operator that partitions its rows on disk, or 0 if all rows stay in memory.
-func (n *Session) roomIn(s host.State) int64 {
-	if s.Backend == host.Memory {
-		return 0
-	}
-	return cmp.Or(n.testing.parts, s.Memory)
 }
 
 // reservingOutput reserves memory for an output that retains the rows which have not been retracted.

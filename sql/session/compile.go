@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 // compile is the session's only call of the compiler.
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
 	o.Rules.RequiredOnly, o.Rules.Now = n.testing.plain, n.Now
+	o.Rules.BroadcastBytes = cmp.Or(o.Rules.BroadcastBytes, n.testing.broadcast, n.broadcastLimit())
 	p, err := compile.Compile(ctx, n, statements, o)
 	if err != nil || n.testing.compiled == nil {
 		return p, err
@@ -22,8 +24,8 @@ func (n *Session) compile(ctx context.Context, statements []compile.Statement, o
 }
 
 // compileQuery returns the plan of a SELECT.
-func (n *Session) compileQuery(ctx context.Context, q *parse.Query, e *compile.Evaluator) (*physical.Plan, error) {
-	return n.compile(ctx, []compile.Statement{{Query: q}}, compile.Options{Evaluator: e})
+func (n *Session) compileQuery(ctx context.Context, q *parse.Query) (*physical.Plan, error) {
+	return n.compile(ctx, []compile.Statement{{Query: q}}, compile.Options{})
 }
 
 // compileInserts returns the plan of a job that runs some INSERT statements. It opens no sink.

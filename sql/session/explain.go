@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/table"
@@ -38,13 +39,13 @@ func (n *Session) explain(ctx context.Context, e *parse.Explain, to Output) erro
 // explainedPlan returns the plan that running a statement would compile.
 func (n *Session) explainedPlan(ctx context.Context, s parse.Statement) (*physical.Plan, error) {
 	if q, ok := s.(*parse.Query); ok {
-		return n.compileQuery(ctx, q, nil)
+		return n.compileQuery(ctx, q)
 	}
 	if insert, ok := s.(*parse.Insert); ok && n.memory[strings.Join(insert.Table, ".")] != nil {
-		return n.compileQuery(ctx, insert.Query, nil) // The session appends the rows of this query.
+		return n.compileQuery(ctx, insert.Query) // The session appends the rows of this query.
 	}
 	if inserts := jobInserts(s); inserts != nil {
-		return n.compileInserts(ctx, inserts, n.insertOptions())
+		return n.compileInserts(ctx, inserts, compile.Options{Checkpoints: n.State != ""})
 	}
 	return nil, parse.Errorf(s.At(), "", "this statement has no plan").Instead("use EXPLAIN with SELECT, INSERT or a statement set")
 }
@@ -57,7 +58,7 @@ func (n *Session) analyze(ctx context.Context, e *parse.Explain) (string, error)
 			Instead("analyse the statement's SELECT, or use EXPLAIN without ANALYZE")
 	}
 	start := time.Now()
-	p, err := n.compileQuery(ctx, q, nil)
+	p, err := n.compileQuery(ctx, q)
 	if err != nil {
 		return "", err
 	}

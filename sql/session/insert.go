@@ -34,7 +34,7 @@ func (j *Job) AllNotes() []string {
 // runJob runs a job in this process.
 func (n *Session) runJob(ctx context.Context, job *Job) error {
 	built := job.Plan
-	return n.run(ctx, job.physical, job.Options, func(host.State) (*graph.Plan, error) {
+	return n.run(ctx, job.physical, job.Options, func() (*graph.Plan, error) {
 		if first := built; first != nil {
 			built = nil
 			return first, nil
@@ -48,15 +48,12 @@ func (n *Session) runJob(ctx context.Context, job *Job) error {
 	})
 }
 
-// insertOptions returns the compiler options for the session's jobs.
-func (n *Session) insertOptions() compile.Options { return compile.Options{Checkpoints: true} }
-
 // prepare compiles the job of an INSERT or a statement set, and reconciles it with the job's checkpoints.
 func (n *Session) prepare(ctx context.Context, inserts []*parse.Insert, o host.Options) (_ *Job, err error) {
 	job := &Job{Options: o, defaultName: defaultJobName(inserts), inserts: inserts}
 	var stored *graph.SQL
 	if o.State.Location == "" {
-		job.physical, err = n.compileInserts(ctx, inserts, n.insertOptions())
+		job.physical, err = n.compileInserts(ctx, inserts, compile.Options{})
 	} else {
 		job.physical, stored, err = n.resume(ctx, inserts, o)
 	}

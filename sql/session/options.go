@@ -34,6 +34,8 @@ type Options struct {
 	// Memory is the memory limit of the process, in bytes, or the request of a job on a cluster. A statement may reserve
 	// most of it in the process's memory pool, which concurrent sessions share. Default: the whole pool.
 	Memory int64
+	// Distributed indicates that jobs run on a cluster, where it costs more to broadcast the input of a join.
+	Distributed bool
 
 	// Job is the name of the job of an INSERT. Default: "insert-into-" and the name of the first target table.
 	Job string

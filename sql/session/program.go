@@ -47,6 +47,7 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 		statement.Sink.Key = append(statement.Sink.Key, records.Find(name))
 	}
 	sql := jobSQL{n, n.digest(parse.Print(q), n.programInterface(records)), func(o compile.Options) (*physical.Plan, error) {
+		o.Rules.BroadcastBytes = -1 // A program's streams cannot wait for a build stage.
 		return n.compile(context.WithoutCancel(ctx), []compile.Statement{statement}, o)
 	}}
 	p, err := sql.plan(compile.Options{})

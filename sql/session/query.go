@@ -29,13 +29,12 @@ type Session struct {
 	restored string         // the savepoint that the last job started from
 
 	testing struct {
-		plain   bool // run plans as they are written
-		disk    bool // keep on disk what queries keep
-		endless bool // take all files for such as may always get more rows
-		live    bool // and tables of connectors
-		node    host.Options
-		held    int64 // for the sides of joins that are run ahead
-		parts   int64 // the room of steps that divide their rows
+		plain     bool // run plans as they are written
+		disk      bool // keep on disk what queries keep
+		endless   bool // take all files for such as may always get more rows
+		live      bool // and tables of connectors
+		node      host.Options
+		broadcast int64 // see optimize.Options.BroadcastBytes
 		// compiled, if set, returns the plan to use instead of a compiled one.
 		compiled func(context.Context, *Session, *physical.Plan) (*physical.Plan, error)
 	}

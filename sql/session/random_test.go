@@ -228,13 +228,13 @@ func (g *generator) query() string {
 	return fmt.Sprintf("SELECT %s%s, %s FROM %s%s", distinct, pick().name, g.value(f.columns, randomKinds[g.IntN(len(randomKinds))], 2), f.text, where)
 }
 
-// TestGroupsInMemory compares groups that are kept in a table of their own, with room for all and for few, with those in the engine's state, which an aggregate with DISTINCT
-// needs: so many that rows are sent without being combined.
+// TestGroupsInMemory compares an aggregation that bypasses pre-aggregation, in memory and spilled, with one that cannot
+// bypass it because it has a DISTINCT aggregate.
 func TestGroupsInMemory(t *testing.T) {
 	const query = `SELECT (n * 7919 % 90001)::numeric(9,2) / 4 AS k, CASE WHEN n % 4 > 0 THEN (n % 3)::text END AS t, count(*), sum(n), sum(nullif(n % 5, 0)), min(n::text), max(n / 4.0),
 		avg(n::double precision) FILTER (WHERE n % 3 = 0), bool_and(n % 2 = 0), min(100 / (n % 10)) FILTER (WHERE n % 10 > 0) FROM generate_series(1, 120000) g (n) GROUP BY 1, 2`
 	disk := Session{Options: Options{Parallelism: 1}}
-	disk.testing.disk, disk.testing.parts = true, 200_000
+	disk.testing.disk, disk.Memory = true, 400_000
 	want, err := ask(t, strings.Replace(query, "sum(n)", "sum(DISTINCT n)", 1), disk)
 	if slices.Sort(want); err != nil || len(want) < 100_000 {
 		t.Fatal(len(want), err)
@@ -247,7 +247,7 @@ func TestGroupsInMemory(t *testing.T) {
 	}
 }
 
-// TestJoinsInParts joins more rows than there is room for, of which many have one key, and wants what it gives in memory.
+// TestJoinsInParts joins more rows than fit in memory, of which many have one key, and expects the result of a join in memory.
 func TestJoinsInParts(t *testing.T) {
 	const tables = `WITH a AS (SELECT CASE WHEN n % 5 = 0 THEN 7 ELSE nullif(n, 11) END AS k, repeat('x', n % 90) AS pad FROM generate_series(1, 60000) g (n)),
 		b AS (SELECT 3 * n - 2 AS k, n FROM generate_series(1, 30000) g (n)) `
@@ -260,10 +260,12 @@ func TestJoinsInParts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := Session{Options: Options{Parallelism: 1}}
-		s.testing.disk, s.testing.held, s.testing.parts = true, 1, 100_000
-		if got, err := ask(t, tables+query, s); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: %v %v, want %v", query, got, err, want)
+		for _, broadcast := range []int64{1, 1 << 30} { // a partitioned join, and a broadcast join whose build side is spilled
+			s := Session{Options: Options{Parallelism: 2, Memory: 200_000}}
+			s.testing.disk, s.testing.broadcast = true, broadcast
+			if got, err := ask(t, tables+query, s); err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s: %v %v, want %v", query, got, err, want)
+			}
 		}
 	}
 }
@@ -291,7 +293,7 @@ func TestRandom(t *testing.T) {
 		plain := Session{Options: Options{Parallelism: 2}}
 		plain.testing.plain = true
 		disk := Session{Options: Options{Parallelism: 1}}
-		disk.testing.disk, disk.testing.held = true, []int64{0, 1, 300, 900}[n%4]
+		disk.testing.disk, disk.testing.broadcast = true, []int64{0, 1, 300, 900}[n%4]
 		sessions := []*Session{{Options: Options{Parallelism: 1}}, {Options: Options{Parallelism: 2}}, &plain, &disk}
 		setup := strings.Join(g.setup(), "; ")
 		for _, s := range sessions {

@@ -15,7 +15,7 @@ import (
 
 // query runs a SELECT, and passes its rows to an output.
 func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
-	p, err := n.compileQuery(ctx, q, n.evaluator(ctx))
+	p, err := n.compileQuery(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -41,8 +41,8 @@ func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, pro
 		o.Registry = &profile.registry
 	}
 	begin := sync.OnceValue(func() error { return to.Begin(sink.Columns()) })
-	err := n.run(ctx, p, o, func(state host.State) (*graph.Plan, error) {
-		env := exec.Env{Targets: []exec.Target{result.Target()}, Memory: n.roomIn(state)}
+	err := n.run(ctx, p, o, func() (*graph.Plan, error) {
+		env := exec.Env{Targets: []exec.Target{result.Target()}}
 		if profile != nil {
 			clear(profile.operators)
 			env.Added = profile.add

@@ -43,7 +43,7 @@ func TestStages(t *testing.T) {
 	for n := range uint64(12) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, n))}
 		sessions := []*Session{{Options: Options{Parallelism: 1}}, {Options: Options{Parallelism: 2}}, {Options: Options{Parallelism: 1}}}
-		sessions[0].testing.plain, sessions[2].testing.held = true, []int64{1, 400, 1000}[n%3]
+		sessions[0].testing.plain, sessions[2].testing.broadcast = true, []int64{1, 400, 1000}[n%3]
 		sessions[2].testing.disk = n%2 == 0
 		setup := strings.Join(g.setup(), "; ")
 		for _, s := range sessions {

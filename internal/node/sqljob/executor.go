@@ -108,11 +108,24 @@ func (e *executor) coordinate(ctx context.Context, x *execution.Execution, event
 	for _, note := range job.AllNotes() {
 		e.options.Log.Warn(note)
 	}
-	o := local.NodeOptions(job.Options)
+	o := nodeOptions(job)
 	if o.Shipped, err = s.ShipJob(job); err != nil {
 		return err
 	}
 	return x.Run(ctx, events, job.Plan, o)
+}
+
+// never is a checkpoint interval that no job reaches.
+const never = 100 * 365 * 24 * time.Hour
+
+// nodeOptions returns the engine's options for a job. A bounded job without a checkpoint location commits its output only
+// at its end, unless the user has set an interval. After a failure it can then start again without duplicating a row.
+func nodeOptions(job *session.Job) node.Options {
+	o := local.NodeOptions(job.Options)
+	if o.State.Location == "" && o.Interval == 0 && node.Bounded(job.Plan.Graph) {
+		o.Interval, o.Restart = never, node.DefaultRestart(0, node.Clock())
+	}
+	return o
 }
 
 func newExecutor(spec *api.JobSpec, drivers []connector.Driver, log *slog.Logger) (*executor, error) {
@@ -158,7 +171,7 @@ func (e *executor) session() *session.Session {
 	s := e.spec
 	o := session.Options{
 		Runner: local.Runner{}, Drivers: e.drivers, Say: func(text string) { e.options.Log.Warn(text) },
-		Job: s.Name, Parallelism: s.Parallelism, State: s.State, From: s.From, Replace: s.Replace,
+		Job: s.Name, Parallelism: s.Parallelism, State: s.State, From: s.From, Replace: s.Replace, Memory: s.Memory, Distributed: true,
 	}
 	if at, ok := s.ScheduledTime(); ok {
 		o.Now = at

@@ -40,8 +40,6 @@ type Options struct {
 	// Legacy, if set, is called with the optimized plan of the only statement. It returns the plan to run instead, and the
 	// ids of its nodes: see [physical.Options].
 	Legacy func(logical.Node) (logical.Node, map[logical.Node]string, error)
-	// Evaluator, if set, runs scalar subqueries and the build sides of joins during compilation.
-	Evaluator *Evaluator
 }
 
 // Compile returns the plan of a job that runs some statements. It has one sink for each, in the same order.
@@ -59,9 +57,10 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 		if sort, ok := n.(*logical.Sort); ok {
 			s.Sink.Order = sort.Keys
 		}
-		if n, err = o.optimize(n); err != nil {
+		if n, err = optimize.Apply(n, o.Rules); err != nil {
 			return nil, err
 		}
+		o.Rules.LastStage = max(o.Rules.LastStage, optimize.LastStage(n))
 		if o.Legacy != nil {
 			var ids map[logical.Node]string
 			if n, ids, err = o.Legacy(n); err != nil {

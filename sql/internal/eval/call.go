@@ -25,8 +25,6 @@ func call(e *logical.Call, sent bool) (Program, error) {
 		return in(e, sent)
 	case "coalesce":
 		return coalesce(e, sent)
-	case "among":
-		return runtimeFilter(e, sent)
 	}
 	args, err := CompileAll(e.Args)
 	if err != nil {

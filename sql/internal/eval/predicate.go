@@ -41,8 +41,6 @@ func CompilePredicate(e logical.Expr) (Predicate, error) {
 		switch {
 		case c.Name == "and":
 			return bothChoices(c)
-		case c.BuildSide != nil:
-			return runtimeFilterPredicate(c)
 		case function.Meets[c.Name] != nil && loopCompares(c):
 			return comparing(c)
 		}

@@ -61,7 +61,7 @@ func (m *matcher) closure(vertices []*vertex) {
 func (m *matcher) mustRestart(v *vertex) bool {
 	switch {
 	case v.inserted:
-	case v.stored == nil:
+	case v.stored == nil, m.isStaged[v.op] != m.wasStaged[v.stored]:
 		return true
 	case isSource(v.op):
 		return false

@@ -79,7 +79,7 @@ func (c columns) call(e *logical.Call) hash {
 		name = "<" + name[1:]
 		slices.Reverse(args)
 	}
-	return hashOf("call", name, typ, args)
+	return hashOf("call", name, typ, e.Build, args)
 }
 
 // conjuncts returns the lineage of a predicate's conjuncts. The predicate may be nil.

@@ -56,8 +56,10 @@ const (
 type matcher struct {
 	stored, next *physical.Plan
 	was, is      lineage
-	vertices     map[*physical.Operator][]*vertex // by operator of next
-	owner        map[*physical.Operator]*vertex   // by operator of stored
+	// wasStaged and isStaged are the stageSignatures of both plans.
+	wasStaged, isStaged map[*physical.Operator]hash
+	vertices            map[*physical.Operator][]*vertex // by operator of next
+	owner               map[*physical.Operator]*vertex   // by operator of stored
 }
 
 // match returns the vertices of next, in topological order. It works from the sinks to the sources, because a consumer
@@ -65,6 +67,7 @@ type matcher struct {
 func match(stored, next *physical.Plan) (*matcher, []*vertex) {
 	m := &matcher{stored: stored, next: next, was: lineageOf(stored), is: lineageOf(next),
 		vertices: map[*physical.Operator][]*vertex{}, owner: map[*physical.Operator]*vertex{}}
+	m.wasStaged, m.isStaged = stageSignatures(stored, m.was), stageSignatures(next, m.is)
 	m.matchSinks()
 	for _, sources := range []bool{false, true} {
 		for _, o := range slices.Backward(next.Operators) {

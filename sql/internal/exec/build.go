@@ -17,17 +17,14 @@ import (
 
 // The names of record types in a graph. Checkpoints refer to them.
 const (
-	chunkType   = "table.Chunk"
-	groupedType = "exec.Grouped"
-	packedType  = "exec.Packed"
+	chunkType  = "table.Chunk"
+	packedType = "exec.Packed"
 )
 
 // Env is what [Build] needs besides the plan.
 type Env struct {
 	// Targets receive the rows: one for each sink of the plan, in the same order.
 	Targets []Target
-	// Memory is how many bytes all subtasks of a transient operator may use before they spill. 0 means no limit.
-	Memory int64
 	// StreamEdges, if set, returns the edges of a program's stream in the graph that is being built.
 	StreamEdges func(*Feed) []graph.Edge
 	// Identified, if set, is called for each graph operator that takes the state id of an operator of the plan.
@@ -44,7 +41,12 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 		return fmt.Errorf("exec: the plan has %d sinks, but there are %d targets", sinks, len(env.Targets))
 	}
 	b := &build{Env: env, g: g, plan: p, unbounded: p.Unbounded(), outputs: map[*physical.Operator][]graph.Edge{},
-		byID: map[flow.OperatorID]*graph.Operator{}}
+		byID: map[flow.OperatorID]*graph.Operator{}, stages: buildStages{}, consumers: map[*physical.Operator][]*physical.Operator{}}
+	for _, o := range p.Operators {
+		for _, in := range o.Inputs {
+			b.consumers[in.From] = append(b.consumers[in.From], o)
+		}
+	}
 	for _, o := range g.Operators {
 		b.byID[o.ID] = o
 	}
@@ -64,11 +66,13 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 // build holds the state of one call of Build.
 type build struct {
 	Env
-	g       *graph.Graph
-	plan    *physical.Plan
-	op      *physical.Operator // the operator that is being built
-	outputs map[*physical.Operator][]graph.Edge
-	byID    map[flow.OperatorID]*graph.Operator
+	g         *graph.Graph
+	plan      *physical.Plan
+	op        *physical.Operator // the operator that is being built
+	outputs   map[*physical.Operator][]graph.Edge
+	byID      map[flow.OperatorID]*graph.Operator
+	stages    buildStages
+	consumers map[*physical.Operator][]*physical.Operator
 	// unbounded indicates that the job has an unbounded source. When such a job is stopped, it reads its bounded tables
 	// to their end, so that the rows of the streams are joined with all of theirs. Any other job stops where it is.
 	unbounded bool
@@ -80,8 +84,11 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Scan:
 		return b.scan(n)
 	case *logical.Values:
-		return b.source(&given{n}, nil), nil
+		return b.source(&given{n}, nil)
 	case *logical.Filter:
+		if len(b.op.StagesRead()) > 0 {
+			return b.lateStep("filter")
+		}
 		return stateless(b, "filter", func() (*filter, error) { return newFilter(n) })
 	case *logical.TemporalFilter:
 		return b.temporalFilter(n)
@@ -90,6 +97,9 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.WindowOrder:
 		return b.windowOrder(n)
 	case *logical.Project:
+		if len(b.op.StagesRead()) > 0 {
+			return b.lateStep("select")
+		}
 		return stateless(b, "select", func() (*project, error) { return newProject(n) })
 	case *logical.Union:
 		return b.union()
@@ -107,6 +117,8 @@ func (b *build) operator() ([]graph.Edge, error) {
 		return b.aggregate(n)
 	case *logical.Join:
 		return b.join(n)
+	case *logical.HashBuild:
+		return nil, b.hashBuild(n)
 	case *logical.TemporalJoin:
 		return b.temporalJoin(n)
 	case *logical.Rank:
@@ -123,6 +135,8 @@ func (b *build) operator() ([]graph.Edge, error) {
 		return b.sort()
 	}
 	switch b.op.Kind {
+	case physical.Buffer:
+		return b.buffer()
 	case physical.UpsertMaterialize:
 		return b.upsertMaterialize()
 	case physical.SinkKind:
@@ -278,6 +292,14 @@ func (b *build) expand(n *logical.Expand) ([]graph.Edge, error) {
 	}
 	o.States = []graph.State{valueState("sent", "bool")}
 	return b.stateful(o, chunks), nil
+}
+
+// batchStates returns the states of a bounded operator, which has none in a job without checkpoints.
+func (b *build) batchStates(states ...graph.State) []graph.State {
+	if !b.plan.Checkpoints {
+		return nil
+	}
+	return states
 }
 
 // valueState declares a state with one value for each key.

@@ -18,7 +18,7 @@ func (b *build) byKey(o *graph.Operator) []graph.Edge {
 }
 
 // exchange adds the operator that encodes the rows of an input of b.op, and returns the hash exchange that follows it.
-// nullKeys specifies what happens to a row with NULL in its key: see newPacker.
+// nullKeys specifies what happens to a row with NULL in its key: see matchingKey.
 func (b *build) exchange(input int, nullKeys byte) ([]graph.Edge, error) {
 	columns, keys := b.op.Inputs[input].From.Columns(), b.op.ExchangeKeys(input)
 	o, err := chained(b, "pack", "Exchange", b.input(input), func() (*packer, error) { return newPacker(columns, keys, nullKeys) })
@@ -29,4 +29,4 @@ func (b *build) exchange(input int, nullKeys byte) ([]graph.Edge, error) {
 }
 
 // partitioned is exchange for the only input of an operator that treats NULL keys as equal.
-func (b *build) partitioned() ([]graph.Edge, error) { return b.exchange(0, 1) }
+func (b *build) partitioned() ([]graph.Edge, error) { return b.exchange(0, matchingKey) }

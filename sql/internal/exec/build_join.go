@@ -16,7 +16,7 @@ func (b *build) join(n *logical.Join) ([]graph.Edge, error) {
 	}
 	switch b.op.Kind {
 	case physical.BroadcastHashJoin:
-		return stateless(b, "lookup", func() (*broadcastJoin, error) { return newBroadcastJoin(n) })
+		return b.broadcastJoin(n)
 	case physical.HashJoin:
 		return b.hashJoin(n)
 	case physical.IntervalJoin:
@@ -26,17 +26,8 @@ func (b *build) join(n *logical.Join) ([]graph.Edge, error) {
 }
 
 func (b *build) hashJoin(n *logical.Join) ([]graph.Edge, error) {
-	instance := func() pairing {
-		if n.Residual != nil {
-			return newMatcher(n)
-		}
-		return newJoiner(n)
-	}
-	if b.op.Transient && b.Memory > 0 {
-		return b.partitionedJoin(n, nil, func() operator.Operator { return &graceHashJoin{pairing: instance(), room: b.Memory} })
-	}
-	states := []graph.State{valueState("left", "[]string"), valueState("right", "[]string")}
-	return b.partitionedJoin(n, states, func() operator.Operator { return instance() })
+	checkpoints, states := b.plan.Checkpoints, b.batchStates(hashJoinStates...)
+	return b.partitionedJoin(n, states, func() operator.Operator { return eval.Must(newHashJoin(n, checkpoints)) })
 }
 
 // partitionedJoin adds a join whose inputs are both partitioned by their keys.
@@ -44,11 +35,7 @@ func (b *build) partitionedJoin(n *logical.Join, states []graph.State, instance 
 	o := &graph.Operator{Kind: "join", Attrs: []graph.Attr{{Key: "kind", Value: n.Kind.String()}}, States: states,
 		Impl: &operator.Impl{New: instance}}
 	for side, name := range [2]string{"left", "right"} {
-		nullKeys := byte(0)
-		if comesAlone(n.Kind, side, false) {
-			nullKeys = byte(2 + side)
-		}
-		in, err := b.exchange(side, nullKeys)
+		in, err := b.exchange(side, nullKeyMark(n.Kind, side))
 		if err != nil {
 			return nil, err
 		}

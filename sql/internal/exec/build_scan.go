@@ -37,7 +37,7 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if src.Info().Unbounded && !b.op.Unbounded {
 		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
 	}
-	return b.source(src, t), nil
+	return b.source(src, t)
 }
 
 // tableSource returns the source of a scan.
@@ -60,9 +60,10 @@ func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 
 // rowFilter returns the function that compiles a pushed predicate for one reader.
 func (b *build) rowFilter(e logical.Expr) (func() table.RowFilter, error) {
-	_, err := eval.CompilePredicate(e)
+	stages := b.stages
+	_, err := stages.compilePredicate(e)
 	return func() table.RowFilter {
-		passes := eval.Must(eval.CompilePredicate(e))
+		passes := stages.lazyPredicate(e)
 		return func(c *table.Chunk) ([]int32, error) { return passes(c, eval.Selection(c)) }
 	}, err
 }
@@ -79,15 +80,23 @@ func (b *build) timing(n *logical.Scan) (*timing, error) {
 	return &timing{at: e.Expr, delay: time.Duration(e.Delay) * time.Microsecond, idle: n.Properties().IdleTimeout}, nil
 }
 
-func (b *build) source(src operator.Source[table.Chunk], t *timing) []graph.Edge {
+func (b *build) source(src operator.Source[table.Chunk], t *timing) ([]graph.Edge, error) {
 	info, whole := src.Info(), b.unbounded && !b.op.Unbounded
+	awaited, err := b.stages.some(b.op.Await)
+	if err != nil {
+		return nil, err
+	}
 	return b.stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
-				return operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole})
+				source := operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole})
+				if len(awaited) > 0 {
+					return newGatedSource(source, awaited, whole)
+				}
+				return source
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill()},
-		}}, chunks)
+		}}, chunks), nil
 }
 
 // feed adds the operator that converts the records of a program's stream into chunks.

@@ -104,8 +104,13 @@ func (e *expand) ProcessingTime(flow.Time) error {
 	return e.seed()
 }
 
-// EndInput emits the seed rows if that has not happened yet.
-func (e *expand) EndInput(flow.Port) error { return e.seed() }
+// EndInput emits the seed rows if that has not happened yet. A bounded job that is stopped emits them when it resumes.
+func (e *expand) EndInput(flow.Port) error {
+	if e.stopped {
+		return nil
+	}
+	return e.seed()
+}
 
 func (e *expand) seed() error {
 	h := hashText(seededKey)

@@ -81,7 +81,7 @@ func (f *extremumFilter) filter(c *table.Chunk) error {
 	f.seen, f.passed = f.seen+len(rows), f.passed+len(c.Chosen)
 	if len(f.index.keys) >= maxGroups || f.stringBytes >= maxHeld {
 		if f.passed > f.seen/4*3 {
-			f.bypass = aloneFor
+			f.bypass = bypassRows
 		}
 		f.index.forget()
 		f.best, f.stringBytes, f.seen, f.passed = table.Vector{}, 0, 0, 0

@@ -1,11 +1,10 @@
 package exec
 
 import (
-	"encoding/binary"
-	"unsafe"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/prefetch"
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -13,381 +12,266 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Groups of a query that keeps nothing beyond its end need no state of the engine. They lie in a table of their own, in
-// which no group has a pointer: millions of them would keep the garbage collector busy. What is known of a group on its way there is packed into bytes.
-// When the table is full, what comes for other groups is written to a [division], each part of which has the table later.
-
-// partialHashAggregate makes less of rows before they are sent to the task of their group, as long as that pays.
-type partialHashAggregate struct {
-	packing
-	rows  int          // since groups were sent
-	alone int          // how many rows are sent without being combined
-	one   eval.Partial // of the row in hand
-}
-
-// aloneFor is how many rows are sent one by one before it is tried again whether they make groups.
-const aloneFor = 1 << 22
-
-func (t *partialHashAggregate) Inlet(flow.Port) any { return t }
-
-func (t *partialHashAggregate) Receive(b *flow.Batch[table.Chunk]) error {
-	for i := range b.Values {
-		c := &b.Values[i]
-		if t.alone > 0 {
-			t.alone -= c.Len()
-			if err := t.each(c); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := t.combiner.add(c); err != nil {
-			return err
-		}
-		if t.rows += c.Len(); len(t.combiner.groups) >= maxGroups {
-			if err := t.flush(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (t *partialHashAggregate) EndInput(flow.Port) error             { return t.flush() }
-func (t *partialHashAggregate) Barrier(flow.Barrier) ([]byte, error) { return nil, t.flush() }
-
-// flush sends what is known of all groups.
-func (t *partialHashAggregate) flush() error {
-	if len(t.combiner.groups) > t.rows/2 {
-		t.alone = aloneFor
-	}
-	t.rows = 0
-	return t.packing.flush()
-}
-
-// each sends each row as a group of its own.
-func (t *partialHashAggregate) each(chunk *table.Chunk) error {
-	c := t.combiner
-	c.count(chunk)
-	keys, err := eval.EvaluateAll(c.keys, chunk)
-	if err != nil {
-		return err
-	}
-	filters, err := eval.EvaluateAll(c.filters, chunk)
-	if err != nil {
-		return err
-	}
-	// What a filter leaves out is not computed: it may be a division by zero.
-	args := make([]*table.Vector, len(c.args))
-	for j, p := range c.args {
-		if p == nil {
-			continue
-		}
-		rows := chunk.Chosen
-		if filters[j] != nil {
-			if rows = eval.Chosen(filters[j], rows, chunk.Rows, nil); len(rows) == 0 {
-				continue
-			}
-		}
-		if args[j], err = p(chunk, rows); err != nil {
-			return err
-		}
-	}
-	err = eval.EachRow(chunk.Chosen, chunk.Rows, func(i int) error {
-		t.buf = c.index.pack(t.buf, keys, i)
-		t.ends = append(t.ends, len(t.buf))
-		if c.shown {
-			from := len(t.buf)
-			t.buf = rowenc.AppendRow(t.buf, c.types, keys, i)
-			size := len(t.buf) - from
-			t.buf = binary.AppendUvarint(t.buf, uint64(size))
-			before := len(t.buf) - from - size // the size comes first
-			copy(t.buf[from+before:], t.buf[from:from+size])
-			binary.PutUvarint(t.buf[from:], uint64(size))
-		} else {
-			t.buf = append(t.buf, 0)
-		}
-		for j, a := range c.aggregates {
-			p := &t.one
-			*p = eval.Partial{}
-			if f := filters[j]; f == nil || f.Bools[i] && !f.Null(i) {
-				switch v := args[j]; {
-				case c.args[j] == nil:
-					p.Rows = 1
-				case !v.Null(i):
-					if err := a.Add(p, v, i); err != nil {
-						return err
-					}
-				}
-			}
-			t.buf = p.Append(t.buf)
-		}
-		t.ends = append(t.ends, len(t.buf))
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return t.send()
-}
-
-// flat is a Partial without pointers.
-type flat struct {
-	rows   int64
-	number table.Number
-	float  float64
-}
-
-// groupsPerBlock is how many groups have their parts in one piece of memory.
-const groupsPerBlock = 1 << 13
-
-// hashAggregate has the groups of a task, and sends them at the end of the input.
+// hashAggregate is the final phase of a bounded aggregation. It merges partial results and emits the groups at the end
+// of its input.
+//
+// The row of an input record is the length-prefixed spelling of its key, followed by an [eval.Partial] for each
+// aggregate. For DISTINCT aggregates see distinctSet.
+//
+// When memory is full, the groups in memory are still updated, and the records of other groups are partitioned. Each
+// partition is then aggregated in the same way. If accumulators can grow, the groups in memory are partitioned too.
 type hashAggregate struct {
 	step[table.Chunk]
-	hash       operator.HashFunc[rowenc.Encoded]
-	aggregates []*eval.AggregateFunction
-	keys       int
-	build      *rowenc.Builder
-	hashes     []flow.Hash
-	sum, more  eval.Partial // what is known of a group, and what has come
+	checkpoints bool
+	keys        int
+	aggregates  []*eval.AggregateFunction
+	output      *rowenc.Builder
+	memory      *mempool.Reservation
+	hashes      []flow.Hash
+	partial     eval.Partial
 
-	room int64 // for all tasks; 0: there is enough
-	rest *division
-	tallied
+	groups   groupTable
+	distinct distinctSet
+	// full reports that no group or distinct value is added to memory until the current pass ends.
+	full     bool
+	overflow *partitions
+
+	log      *inputLog
+	legacy   legacyGroups
+	restored bool
 }
 
-// tallied are the groups in memory.
-type tallied struct {
-	bytes  int64       // about
-	slots  []tallySlot // of a hash table with open addresses
-	places []uint64    // of a group's key: the block, and where it begins there
-	blocks [][]byte    // with keys: how long one is, it, and how it is shown with its length
-	parts  [][]flat    // of each block of groups
-	texts  [][]string  // the same for aggregates of texts; nil if there are none
-}
-
-type tallySlot struct{ hash, id uint32 } // from 1 on
-
-func newHashAggregate(g *logical.Aggregate, room int64) *hashAggregate {
-	t := &hashAggregate{hash: packedHash, keys: len(g.Keys), build: rowenc.NewBuilder(typesOf(g.Columns())), room: room, rest: &division{}}
-	for _, a := range g.Aggregates {
-		t.aggregates = append(t.aggregates, eval.AggregateOf(a))
+func newHashAggregate(n *logical.Aggregate, checkpoints bool) *hashAggregate {
+	a := &hashAggregate{checkpoints: checkpoints, keys: len(n.Keys), output: rowenc.NewBuilder(typesOf(n.Columns()))}
+	for _, call := range n.Aggregates {
+		a.aggregates = append(a.aggregates, eval.AggregateOf(call))
 	}
-	return t
+	a.groups.aggregates, a.distinct.fellows = a.aggregates, fellows(n.Aggregates)
+	return a
 }
 
-func (t *hashAggregate) Inlet(flow.Port) any { return t }
-
-func (t *hashAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
-	t.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	return t.take(b)
-}
-
-func (t *hashAggregate) take(b *flow.Batch[rowenc.Encoded]) error {
-	if t.slots == nil {
-		t.slots = make([]tallySlot, 1024)
+func (a *hashAggregate) Open(ctx *operator.Context) (err error) {
+	if err := a.step.Open(ctx); err != nil {
+		return err
 	}
-	full := t.room > 0 && t.bytes > t.room/2/int64(t.Parallelism) && t.rest.depth < maxDepth
-	t.hashes = t.hashes[:0]
-	n := len(t.aggregates)
-	hashes := operator.HashesOf(b, t.hash, t.hashes)
+	a.memory = mempool.Reserve(ctx.Task.Context(), "the hash aggregation", "")
+	a.overflow = newPartitions(ctx, 0)
+	if a.log, err = openInputLog(ctx, a.checkpoints); err != nil || a.log == nil {
+		return err
+	}
+	return a.legacy.open(ctx)
+}
+
+func (a *hashAggregate) Inlet(flow.Port) any { return a }
+
+func (a *hashAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
+	a.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	if err := a.restore(); err != nil {
+		return err
+	}
+	hashes := b.Hashes
+	if len(hashes) != len(b.Values) {
+		hashes = a.hashesOf(b.Values)
+	}
+	if a.log != nil {
+		a.log.append(0, b.Values, hashes)
+	}
+	return a.add(b.Values, hashes)
+}
+
+// hashesOf returns a slice that is valid until the next call.
+func (a *hashAggregate) hashesOf(records []rowenc.Encoded) []flow.Hash {
+	a.hashes = packedHash(records, a.hashes[:0])
+	return a.hashes
+}
+
+func (a *hashAggregate) addUnhashed(records []rowenc.Encoded) error {
+	return a.add(records, a.hashesOf(records))
+}
+
+// restore rebuilds the groups from the log, once.
+func (a *hashAggregate) restore() error {
+	if a.restored || a.log == nil || a.Restored == 0 {
+		return nil
+	}
+	a.restored = true
+	a.legacy.migrate(a.log, len(a.aggregates), a.keys == 0)
+	return a.log.replay(func(_ int, records []rowenc.Encoded) error { return a.addUnhashed(records) })
+}
+
+func (a *hashAggregate) add(records []rowenc.Encoded, hashes []flow.Hash) error {
 	for i, h := range hashes {
-		if i%ahead == 0 {
-			t.fetch(hashes[i:min(i+ahead, len(hashes))])
+		if i%prefetchDistance == 0 {
+			a.groups.prefetch(hashes[i:min(i+prefetchDistance, len(hashes))])
 		}
-		in := &b.Values[i]
-		shown, row := rowenc.CutText(in.Row)
-		id, found := t.find(mixed(h), in.Key, shown, full)
-		if !found {
-			if err := t.rest.add(h, in); err != nil {
-				return err
-			}
+		r := &records[i]
+		spelling, row := rowenc.CutText(r.Row)
+		id := a.groups.group(h, r.Key, spelling, !a.full)
+		if id < 0 {
+			a.overflow.add(h, r)
 			continue
 		}
-		at := int(id%groupsPerBlock) * n
-		for j, a := range t.aggregates {
-			p, more := &t.sum, &t.more
-			if row = more.Read(row); more.Rows == 0 {
-				continue
+		for j, f := range a.aggregates {
+			var err error
+			switch row = a.partial.Read(row); {
+			case f.Distinct && a.partial.Rows <= 0:
+				err = a.addDistinct(id, j, &a.partial)
+			case a.partial.Rows != 0:
+				err = a.groups.merge(id, j, &a.partial)
 			}
-			f := &t.parts[id/groupsPerBlock][at+j]
-			if a.Name == "count" {
-				f.rows += more.Rows
-				continue
-			}
-			*p = t.partial(f, int(id), j)
-			if err := a.Merge(p, more); err != nil {
+			if err != nil {
 				return err
 			}
-			*f = flat{p.Rows, p.Number, p.Float}
-			if a.Store == table.InTexts {
-				text := &t.texts[id/groupsPerBlock][at+j]
-				t.bytes, *text = t.bytes+int64(max(len(p.Text)-len(*text), 0)), p.Text
+		}
+	}
+	return a.reserve()
+}
+
+// reserve accounts for the memory in use, and starts to spill if it is refused.
+func (a *hashAggregate) reserve() error {
+	size := a.groups.size() + a.distinct.size()
+	switch {
+	case a.full || a.overflow.depth == maxPartitionDepth:
+		a.memory.Set(size)
+	case !a.memory.TryResize(size):
+		a.full = true
+		if a.groups.len() > 1 && slices.ContainsFunc(a.aggregates, retainsInput) {
+			err := a.export(func(records []rowenc.Encoded) error { return a.overflow.addAll(records, nil, nil) })
+			a.clear()
+			return err
+		}
+	}
+	if err := a.distinct.trim(); err != nil {
+		return err
+	}
+	return a.overflow.trim(nil)
+}
+
+func (a *hashAggregate) clear() {
+	a.groups = groupTable{aggregates: a.aggregates}
+	a.distinct.clear()
+	a.memory.Free()
+}
+
+// export passes the contents of memory to a function as records from which add rebuilds them.
+func (a *hashAggregate) export(to func([]rowenc.Encoded) error) error {
+	var buf []byte
+	var ends []int
+	var records []rowenc.Encoded
+	for i, total := 0, a.groups.len()+a.distinct.seen.len(); i < total; i++ {
+		id, name, bits := i, "", uint64(0)
+		if i >= a.groups.len() {
+			id, name, bits = a.distinct.entry(i - a.groups.len())
+		}
+		key, spelling := a.groups.get(id)
+		buf = append(buf, key...)
+		ends, buf = append(ends, len(buf)), rowenc.AppendText(buf, spelling)
+		if name != "" {
+			buf = appendCounted(buf, len(a.aggregates), name, bits)
+		} else {
+			for j := range a.aggregates {
+				buf = a.groups.load(id, j).Append(buf)
 			}
+		}
+		if ends = append(ends, len(buf)); len(buf) < minPartitionBytes && i < total-1 {
+			continue
+		}
+		records = splitRecords(records[:0], buf, ends)
+		if err := to(records); err != nil {
+			return err
+		}
+		buf, ends = buf[:0], ends[:0]
+	}
+	return nil
+}
+
+// logCompaction is how many times larger than the groups the log may grow before the groups replace it.
+const logCompaction = 4
+
+func (a *hashAggregate) Barrier(flow.Barrier) (_ []byte, err error) {
+	if a.log != nil && !a.full && a.log.appended > logCompaction*(a.groups.size()+a.distinct.size()) {
+		a.log.clear()
+		err = a.export(func(records []rowenc.Encoded) error {
+			a.log.append(0, records, a.hashesOf(records))
+			return nil
+		})
+	}
+	a.log.flush()
+	return nil, err
+}
+
+func (a *hashAggregate) EndInput(flow.Port) error {
+	if a.stopped {
+		return nil
+	}
+	if err := a.restore(); err != nil {
+		return err
+	}
+	a.log.clear()
+	if a.keys == 0 {
+		if a.log.markFinished() {
+			return nil
+		}
+		a.groups.group(hashText(""), "", "", true) // Without GROUP BY there is a group even if there are no rows.
+	}
+	if err := a.finishPass(); err != nil {
+		return err
+	}
+	return a.send(a.output.Take())
+}
+
+// finishPass emits the groups in memory, and then those of each partition.
+func (a *hashAggregate) finishPass() error {
+	overflow := a.overflow
+	defer overflow.close()
+	if err := a.finishDistinct(); err != nil {
+		return err
+	}
+	if err := a.emitGroups(); err != nil {
+		return err
+	}
+	for i := range partitionCount {
+		if overflow.parts[i].records == 0 {
+			continue
+		}
+		a.full, a.overflow = false, newPartitions(a.Context, overflow.depth+1)
+		if err := overflow.read(a.Task.Context(), i, a.addUnhashed); err != nil {
+			return err
+		}
+		if err := a.finishPass(); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// mixed has no bit by which a task's keys are chosen.
-func mixed(h flow.Hash) uint32 { return uint32((uint64(h) * 0x9e3779b97f4a7c15) >> 32) }
-
-// ahead is for how many records memory is asked for at once.
-const ahead = 32
-
-// fetch asks for the memory that the groups of some hashes lie in: one after the other each would be waited for several times.
-func (t *hashAggregate) fetch(hashes []flow.Hash) {
-	mask, n := uint32(len(t.slots)-1), len(t.aggregates)
-	var at [2 * ahead]unsafe.Pointer
-	for i, h := range hashes {
-		at[i] = unsafe.Pointer(&t.slots[mixed(h)&mask])
-	}
-	prefetch.Lines(&at[0], len(hashes))
-	var ids [ahead]int
-	lines := 0
-	for i, h := range hashes {
-		ids[i] = int(t.slots[mixed(h)&mask].id) - 1
-		if id := ids[i]; id >= 0 {
-			at[lines] = unsafe.Pointer(&t.places[id])
-			if lines++; n > 0 {
-				at[lines] = unsafe.Pointer(&t.parts[id/groupsPerBlock][id%groupsPerBlock*n])
-				lines++
-			}
+func (a *hashAggregate) emitGroups() error {
+	defer a.clear()
+	a.groups.slots = nil
+	b := a.output
+	for id := range a.groups.len() {
+		key, spelling := a.groups.get(id)
+		if spelling == "" {
+			spelling = key
 		}
-	}
-	prefetch.Lines(&at[0], lines)
-	lines = 0
-	for _, id := range ids[:len(hashes)] {
-		if id >= 0 {
-			place := t.places[id]
-			at[lines] = unsafe.Pointer(&t.blocks[place>>32][uint32(place)])
-			lines++
-		}
-	}
-	prefetch.Lines(&at[0], lines)
-}
-
-func (t *hashAggregate) partial(f *flat, id, j int) eval.Partial {
-	p := eval.Partial{Rows: f.rows, Number: f.number, Float: f.float}
-	if a := t.aggregates[j]; a.Store == table.InTexts && a.Name != "count" {
-		p.Text = t.texts[id/groupsPerBlock][id%groupsPerBlock*len(t.aggregates)+j]
-	}
-	return p
-}
-
-// find is the group of a key, which may be a new one unless the table is full.
-func (t *hashAggregate) find(hash uint32, key, shown string, full bool) (id uint32, found bool) {
-	mask := uint32(len(t.slots) - 1)
-	for i := hash & mask; ; i = (i + 1) & mask {
-		s := &t.slots[i]
-		if s.id == 0 {
-			if full {
-				return 0, false
-			}
-			t.add(key, shown)
-			s.hash, s.id = hash, uint32(len(t.places))
-			if 2*len(t.places) > len(t.slots) {
-				t.grow()
-			}
-			return uint32(len(t.places) - 1), true
-		}
-		if s.hash == hash {
-			if known, _ := t.key(int(s.id - 1)); known == key {
-				return s.id - 1, true
-			}
-		}
-	}
-}
-
-func (t *hashAggregate) grow() {
-	old := t.slots
-	t.slots = prefetch.Table[tallySlot](2 * len(old))
-	mask := uint32(len(t.slots) - 1)
-	for _, s := range old {
-		if s.id == 0 {
-			continue
-		}
-		i := s.hash & mask
-		for t.slots[i].id != 0 {
-			i = (i + 1) & mask
-		}
-		t.slots[i] = s
-	}
-}
-
-// add keeps a key.
-func (t *hashAggregate) add(key, shown string) {
-	need := len(key) + len(shown) + 2*binary.MaxVarintLen32
-	if last := len(t.blocks) - 1; last < 0 || cap(t.blocks[last])-len(t.blocks[last]) < need {
-		t.blocks = append(t.blocks, make([]byte, 0, max(1<<18, need)))
-	}
-	t.bytes += int64(need + 48*(1+len(t.aggregates)))
-	b := &t.blocks[len(t.blocks)-1]
-	t.places = append(t.places, uint64(len(t.blocks)-1)<<32|uint64(len(*b)))
-	*b = rowenc.AppendText(rowenc.AppendText(*b, key), shown)
-	if (len(t.places)-1)%groupsPerBlock == 0 {
-		n := groupsPerBlock * len(t.aggregates)
-		t.parts = append(t.parts, make([]flat, n))
-		for _, a := range t.aggregates {
-			if a.Store == table.InTexts && a.Name != "count" && len(t.texts) < len(t.parts) {
-				t.texts = append(t.texts, make([]string, n))
-			}
-		}
-	}
-}
-
-// key is that of a group, and how it is shown. What was written to a block does not change any more.
-func (t *hashAggregate) key(id int) (key, shown string) {
-	place := t.places[id]
-	key, rest := rowenc.CutText(rowenc.Lent(t.blocks[place>>32][uint32(place):]))
-	shown, _ = rowenc.CutText(rest)
-	return key, shown
-}
-
-// EndInput sends the groups: each is complete.
-func (t *hashAggregate) EndInput(flow.Port) error {
-	rest := t.rest
-	defer rest.close()
-	err := t.sendAll()
-	for part := 0; part < fan && err == nil; part++ {
-		if rest.of[part].bytes == 0 {
-			continue
-		}
-		t.rest = &division{depth: rest.depth + 1}
-		if err = rest.give(t.Task, part, t.take); err == nil {
-			err = t.EndInput(0)
-		}
-	}
-	return err
-}
-
-func (t *hashAggregate) Close() error {
-	t.rest.close()
-	return nil
-}
-
-// sendAll sends the groups in memory, and forgets them.
-func (t *hashAggregate) sendAll() error {
-	defer func() { t.tallied = tallied{} }()
-	t.slots = nil
-	b := t.build
-	for id := range t.places {
-		key, shown := t.key(id)
-		if shown == "" {
-			shown = key
-		}
-		b.Read(shown, 0, t.keys)
-		for j, a := range t.aggregates {
-			t.sum = t.partial(&t.parts[id/groupsPerBlock][id%groupsPerBlock*len(t.aggregates)+j], id, j)
-			v := &b.Columns[t.keys+j]
-			if err := a.Finish(&t.sum, v, v.Grow(a.DataType.Kind.Store())); err != nil {
+		b.Read(spelling, 0, a.keys)
+		for j, f := range a.aggregates {
+			v := &b.Columns[a.keys+j]
+			if err := f.Finish(a.groups.load(id, j), v, v.Grow(f.DataType.Kind.Store())); err != nil {
 				return err
 			}
 		}
 		if b.Rows++; b.Rows == eval.RowsPerChunk {
-			if err := t.send(b.Take()); err != nil {
+			if err := a.send(b.Take()); err != nil {
 				return err
 			}
 		}
 	}
-	return t.send(b.Take())
+	return a.send(b.Take())
+}
+
+func (a *hashAggregate) Close() error {
+	a.overflow.close()
+	a.clear()
+	return nil
 }

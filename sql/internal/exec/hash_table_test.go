@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/sql/internal/eval"
-	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
 
-// TestHeld finds all rows of each key and no others, whether keys lie near each other, far apart, or at the ends of their range.
-func TestHeld(t *testing.T) {
+// A hash table finds all rows of each key and no others, whether the keys are dense, sparse, or at the ends of their range.
+func TestHashTable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for name, key := range map[string]func() int64{
 		"near":     func() int64 { return rng.Int64N(9000) - 4000 },
@@ -29,7 +28,7 @@ func TestHeld(t *testing.T) {
 			}
 			return &table.Chunk{Rows: n, Columns: []table.Vector{v}}
 		}
-		h, want := NewHashTable([]table.Column{{Name: "k", Type: table.Int64.Of()}}, 1<<20), map[int64][]int32{}
+		h, want := &hashTable{types: []table.Type{table.Int64.Of()}}, map[int64][]int32{}
 		chunks, unique := []*table.Chunk{some(3000), some(1), some(2500)}, true
 		for _, c := range chunks {
 			for i, k := range c.Columns[0].Integers {
@@ -38,19 +37,19 @@ func TestHeld(t *testing.T) {
 					unique = unique && len(want[k]) == 1
 				}
 			}
-			if err := h.Add(&table.Chunk{Rows: c.Rows, Columns: slices.Clone(c.Columns)}); err != nil {
-				t.Fatal(err)
-			}
+			h.add(c)
 		}
-		if h.Index([]int{0}); h.Unique() != unique {
-			t.Errorf("%s: unique is %v", name, h.Unique())
+		if h.index([]int{0}); h.unique != unique {
+			t.Errorf("%s: unique is %v", name, h.unique)
 		}
-		f := h.finder([]eval.Program{eval.Must(eval.Compile(&logical.Column{DataType: table.Int64.Of()}, false))})
+		var f tableCursor
+		f.attach(h)
 		for _, c := range append(chunks, some(4000)) {
-			rows, first, _ := f.find(c, eval.Selection(c), true)
+			key := []*table.Vector{&c.Columns[0]}
+			rows, first := f.find(key, eval.Selection(c), true)
 			got := make([][]int32, c.Rows)
 			for n, row := range rows {
-				for at := first[n]; at != 0; at = h.partner(f.keys, row, h.behind(at)) {
+				for at := first[n]; at != 0; at = h.match(key, row, h.after(at)) {
 					got[row] = append(got[row], at-1)
 				}
 			}

@@ -68,7 +68,7 @@ func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 func (c *joinCore) flush() error { return c.send(c.output.take()) }
 
 // preserved reports whether the rows of a side are in the result if they have no match.
-func (c *joinCore) preserved(side int) bool { return comesAlone(c.kind, side, false) }
+func (c *joinCore) preserved(side int) bool { return emitsAlone(c.kind, side, false) }
 
 // filtering reports whether the join only filters its left side, as a semi or anti join does.
 func (c *joinCore) filtering() bool { return c.kind == logical.Semi || c.kind == logical.Anti }

@@ -54,10 +54,8 @@ func Nullable(e Expr) bool {
 		result := function.NullIfAny
 		if f := function.Lookup(e.Name); f != nil {
 			result = f.Result
-		} else if e.UDF != nil && e.UDF.Result.Optional {
+		} else if e.UDF != nil && e.UDF.Result.Optional || e.Name == SubqueryValue {
 			result = function.Nullable
-		} else if e.Name == "among" {
-			result = function.NotNull
 		}
 		switch result {
 		case function.NullIfAny:

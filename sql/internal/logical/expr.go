@@ -42,8 +42,8 @@ type Call struct {
 	DataType table.Type
 	// UDF is set where it is a function of the program.
 	UDF *Function
-	// BuildSide is set where it looks for a key.
-	BuildSide BuildSide
+	// Build is the number of the [HashBuild] that a [RuntimeFilter] or a [SubqueryValue] reads, and otherwise 0.
+	Build int
 }
 
 // Case is the result behind the first condition that is true, or else Else.
@@ -95,6 +95,8 @@ func (c *Call) String() string {
 		args[i] = a.String()
 	}
 	switch {
+	case c.Build != 0:
+		return fmt.Sprintf("%s(stage %d: %s)", c.Name, c.Build, strings.Join(args, ", "))
 	case c.Name == "cast":
 		return args[0] + "::" + c.DataType.String()
 	case len(args) == 2 && infix(c.Name):

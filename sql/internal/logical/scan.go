@@ -106,15 +106,6 @@ func (n *Scan) Statistics() table.Statistics {
 	return s
 }
 
-// BuildSide is the rows of a part of a plan, which are in memory and found by their key. A join whose right side reads them looks each left row up there.
-type BuildSide interface {
-	Table
-	// Rows returns the number of rows.
-	Rows() int64
-	// Unique reports whether no two rows have one key.
-	Unique() bool
-}
-
 // HasUnboundedInput reports whether a node reads a table that has no end.
 func HasUnboundedInput(n Node) bool {
 	if _, ok := n.(*TemporalFilter); ok { // The clock is an unbounded input.

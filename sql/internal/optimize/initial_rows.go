@@ -144,7 +144,7 @@ func (r partialRow) evaluate(e logical.Expr) (logical.Expr, error) {
 			return r[c.Index], true
 		}
 		_, isColumn := e.(*logical.Column)
-		if c, ok := e.(*logical.Call); isColumn || ok && (c.UDF != nil || c.BuildSide != nil || isVolatileCall(c)) {
+		if c, ok := e.(*logical.Call); isColumn || ok && (c.UDF != nil || c.Build != 0 || isVolatileCall(c)) {
 			allKnown = false
 			return placeholder(e.Type()), true
 		}

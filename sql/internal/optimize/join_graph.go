@@ -8,115 +8,129 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Inner joins that follow each other are run in any order. Their inputs make a tree whose root is the one with most rows, and in which each hangs on its largest neighbour:
-// mostly the one that names its rows by their keys. All but the root are run ahead, from the leaves on.
-
-// joinGraph is some inner joins. The columns of all inputs are numbered one behind the other.
+// joinGraph is a set of inner joins that may run in any order. The columns of its inputs are numbered consecutively.
+//
+// The inputs are arranged in a tree. The root is the input with the most rows, and every other input is attached to its
+// largest neighbour, which usually refers to it by a foreign key. All inputs but the root become build sides, starting
+// at the leaves.
 type joinGraph struct {
-	inputs  []*input
-	columns []table.Column
-	equal   [][2]logical.Expr
-	// rest are the other conditions, as long as they are applied nowhere.
-	rest []logical.Expr
-	// needs are the columns that are wanted behind the join in which they come.
-	needs []int
+	*joinPlanner
+	inputs     []*joinInput
+	columns    []table.Column
+	equalities [][2]logical.Expr
+	// pending are the other predicates that have not been placed yet.
+	pending []logical.Expr
+	// needed are the columns that are used after the join in which they first appear.
+	needed []int
 }
 
-type input struct {
+// joinInput is a vertex of a join graph.
+type joinInput struct {
 	logical.JoinInput
-	rows, share float64 // as guessed
-	parent      *input
-	// own is its key, and parents what that is equal to.
-	own, parents []logical.Expr
-	ahead        ahead
-	of           []int // the columns of the web that ahead has
+	size   estimate
+	parent *joinInput
+	// key is equal to parentKey, which is an expression over the parent.
+	key, parentKey []logical.Expr
+	// side is the input joined with its descendants, and carried lists the graph's columns that it returns.
+	side    buildSide
+	carried []int
+	// deferred reports that the input is joined at the root instead of with its parent.
+	deferred bool
 }
 
-// innerBelow reports whether a node is an inner join, or only leaves out rows and columns of one.
-func innerBelow(n logical.Node) bool {
+// isInnerJoinTree reports whether n is an inner join that can be reordered, below any filters and column projections.
+func (p *joinPlanner) isInnerJoinTree(n logical.Node) bool {
 	switch n := n.(type) {
 	case *logical.Join:
-		return n.Kind == logical.Inner
+		return n.Kind == logical.Inner && (!isAggregation(n.Right) || !p.reducesRight(n))
 	case *logical.Filter:
-		return innerBelow(n.Input)
+		return p.isInnerJoinTree(n.Input)
 	case *logical.Project:
-		return !slices.ContainsFunc(n.Items, func(i logical.Item) bool { _, ok := i.Expr.(*logical.Column); return !ok }) && innerBelow(n.Input)
+		computed := func(i logical.Item) bool { _, ok := i.Expr.(*logical.Column); return !ok }
+		return !slices.ContainsFunc(n.Items, computed) && p.isInnerJoinTree(n.Input)
 	}
 	return false
 }
 
-// add takes a node apart, down to so many joins, and returns its columns.
-func (w *joinGraph) add(n logical.Node, depth int) (columns []logical.Item) {
-	if depth == 0 || !innerBelow(n) {
-		in := &input{JoinInput: logical.JoinInput{Node: n, From: len(w.columns), To: len(w.columns) + len(n.Columns())}}
-		in.rows, in.share = estimate(n)
-		w.inputs, w.columns = append(w.inputs, in), append(w.columns, n.Columns()...)
-		return logical.Identity(w.columns)[in.From:]
+// joinGraphOf flattens the joins of n and returns the columns of n. If a key is computed from several inputs, these
+// must be joined first, and only the topmost join is flattened.
+func (p *joinPlanner) joinGraphOf(n logical.Node) (*joinGraph, []logical.Item) {
+	g := &joinGraph{joinPlanner: p}
+	columns := g.add(n, -1)
+	spansInputs := func(e logical.Expr) bool {
+		return len(logical.ColumnsOf(e)) > 0 && !slices.ContainsFunc(g.inputs, func(in *joinInput) bool { return in.has(e) })
+	}
+	if slices.ContainsFunc(g.equalities, func(e [2]logical.Expr) bool { return spansInputs(e[0]) || spansInputs(e[1]) }) {
+		g = &joinGraph{joinPlanner: p}
+		columns = g.add(n, 1)
+	}
+	g.pending = slices.DeleteFunc(g.pending, func(e logical.Expr) bool {
+		c, ok := e.(*logical.Call)
+		if !ok || c.Name != "=" || len(logical.BuildsOf(c)) > 0 || logical.Volatile(c) {
+			return false
+		}
+		if kind := c.Args[0].Type().Kind; kind != c.Args[1].Type().Kind || kind == table.JSON || !g.connects(c.Args[0], c.Args[1]) {
+			return false
+		}
+		g.equalities = append(g.equalities, [2]logical.Expr(c.Args))
+		return true
+	})
+	return g, columns
+}
+
+// has reports whether e uses columns of the input, and no others.
+func (in *joinInput) has(e logical.Expr) bool { return logical.Within(e, in.From, in.To) }
+
+// connects reports whether two expressions belong to different inputs.
+func (g *joinGraph) connects(a, b logical.Expr) bool {
+	i := slices.IndexFunc(g.inputs, func(in *joinInput) bool { return in.has(a) })
+	j := slices.IndexFunc(g.inputs, func(in *joinInput) bool { return in.has(b) })
+	return i >= 0 && j >= 0 && i != j
+}
+
+// add flattens n down to a depth of joins, or completely if depth is negative, and returns its columns.
+func (g *joinGraph) add(n logical.Node, depth int) (columns []logical.Item) {
+	if depth == 0 || !g.isInnerJoinTree(n) {
+		from := len(g.columns)
+		g.columns = append(g.columns, n.Columns()...)
+		g.inputs = append(g.inputs, &joinInput{JoinInput: logical.JoinInput{Node: n, From: from, To: len(g.columns)}})
+		return logical.Identity(g.columns)[from:]
 	}
 	switch n := n.(type) {
 	case *logical.Filter:
-		columns = w.add(n.Input, depth)
-		w.rest = append(w.rest, logical.Conjuncts(logical.Substitute(n.Predicate, columns))...)
+		columns = g.add(n.Input, depth)
+		g.pending = append(g.pending, logical.Conjuncts(logical.Substitute(n.Predicate, columns))...)
 	case *logical.Project:
-		inner := w.add(n.Input, depth)
+		inner := g.add(n.Input, depth)
 		for _, i := range n.Items {
 			columns = append(columns, logical.Item{Expr: logical.Substitute(i.Expr, inner), Name: i.Name})
 		}
 	case *logical.Join:
-		left, right := w.add(n.Left, depth-1), w.add(n.Right, depth-1)
+		left, right := g.add(n.Left, depth-1), g.add(n.Right, depth-1)
 		for i := range n.LeftKeys {
-			w.equal = append(w.equal, [2]logical.Expr{logical.Substitute(n.LeftKeys[i], left), logical.Substitute(n.RightKeys[i], right)})
+			pair := [2]logical.Expr{logical.Substitute(n.LeftKeys[i], left), logical.Substitute(n.RightKeys[i], right)}
+			g.equalities = append(g.equalities, pair)
 		}
 		if columns = slices.Concat(left, right); n.Residual != nil {
-			w.rest = append(w.rest, logical.Conjuncts(logical.Substitute(n.Residual, columns))...)
+			g.pending = append(g.pending, logical.Conjuncts(logical.Substitute(n.Residual, columns))...)
 		}
 	}
 	return columns
 }
 
-// inputOf is the one that has all columns of an expression; nil if none has, or there are none.
-func (w *joinGraph) inputOf(e logical.Expr) *input {
-	for _, in := range w.inputs {
-		if logical.Within(e, in.From, in.To) {
-			return in
-		}
-	}
-	return nil
-}
-
-// joinGraphOf takes the joins of a node apart: all, unless a key is computed of several inputs, which have to be joined before.
-func joinGraphOf(n logical.Node) (w *joinGraph, columns []logical.Item) {
-	w = &joinGraph{}
-	columns = w.add(n, -1)
-	several := func(e logical.Expr) bool { return w.inputOf(e) == nil && len(logical.ColumnsOf(e)) > 0 }
-	if slices.ContainsFunc(w.equal, func(e [2]logical.Expr) bool { return several(e[0]) || several(e[1]) }) {
-		w = &joinGraph{}
-		columns = w.add(n, 1)
-	}
-	w.rest = slices.DeleteFunc(w.rest, func(e logical.Expr) bool {
-		c, ok := e.(*logical.Call)
-		if !ok || c.Name != "=" || c.Args[0].Type().Kind != c.Args[1].Type().Kind || c.Args[0].Type().Kind == table.JSON {
-			return false
-		}
-		w.equal = append(w.equal, [2]logical.Expr(c.Args))
-		return true
-	})
-	return w, columns
-}
-
-// implied is what a condition with OR says of one input, whichever of its parts is true: nil if one of them says nothing.
-func implied(e logical.Expr, in *input) logical.Expr {
-	if logical.Within(e, in.From, in.To) {
+// impliedPredicate returns a predicate on one input that holds whenever e does, or nil if there is none.
+func impliedPredicate(e logical.Expr, in *joinInput) logical.Expr {
+	if in.has(e) {
 		return e
 	}
 	c, ok := e.(*logical.Call)
 	if !ok || c.Name != "and" && c.Name != "or" {
 		return nil
 	}
-	a, b := implied(c.Args[0], in), implied(c.Args[1], in)
+	a, b := impliedPredicate(c.Args[0], in), impliedPredicate(c.Args[1], in)
 	switch {
 	case a != nil && b != nil:
-		return &logical.Call{Place: c.Place, Name: c.Name, Args: []logical.Expr{a, b}, DataType: c.DataType}
+		return logical.BoolCall(c.Place, c.Name, a, b)
 	case c.Name == "or":
 		return nil
 	case a != nil:
@@ -125,162 +139,166 @@ func implied(e logical.Expr, in *input) logical.Expr {
 	return b
 }
 
-// cannotFail reports whether a condition only compares what is there, and so fails for no row.
-func cannotFail(e logical.Expr) bool {
+// onlyCompares reports whether a predicate consists of comparisons of columns and constants, and so cannot fail.
+func onlyCompares(e logical.Expr) bool {
 	switch e := e.(type) {
 	case *logical.Column, *logical.Const:
 		return true
 	case *logical.Call:
-		return slices.Contains([]string{"and", "or", "not", "=", "<>", "<", "<=", ">", ">=", "in", "is null"}, e.Name) && e.UDF == nil &&
-			!slices.ContainsFunc(e.Args, func(a logical.Expr) bool { return !cannotFail(a) })
+		safe := []string{"and", "or", "not", "=", "<>", "<", "<=", ">", ">=", "in", "is null", logical.RuntimeFilter, logical.SubqueryValue}
+		return e.UDF == nil && slices.Contains(safe, e.Name) &&
+			!slices.ContainsFunc(e.Args, func(a logical.Expr) bool { return !onlyCompares(a) })
 	}
 	return false
 }
 
-// narrow gives each input the conditions that follow for it from those on several.
-func (w *joinGraph) narrow() {
-	for _, in := range w.inputs {
-		for _, c := range w.rest {
-			if e := implied(c, in); e != nil && cannotFail(e) {
+// filterInputs gives each input the predicates that follow from those on several inputs, and estimates its size.
+func (g *joinGraph) filterInputs() {
+	for _, in := range g.inputs {
+		for _, c := range g.pending {
+			if e := impliedPredicate(c, in); e != nil && onlyCompares(e) {
 				in.Node = push(in.Node, logical.Conjuncts(logical.Shift(e, -in.From)))
-				in.rows, in.share = estimate(in.Node)
 			}
 		}
+		in.size = g.of(in.Node)
 	}
 }
 
-// tree gives each input its parent, and returns them with parents before their children.
-func (w *joinGraph) tree() []*input {
-	left := slices.Clone(w.inputs)
-	slices.SortStableFunc(left, func(a, b *input) int { return cmp.Compare(b.rows, a.rows) })
-	root := slices.MaxFunc(left, func(a, b *input) int { return cmp.Compare(a.rows*a.share, b.rows*b.share) })
-	bySize, order := slices.Clone(left), []*input{root}
-	left = slices.DeleteFunc(left, func(in *input) bool { return in == root })
-	for len(left) > 0 {
-		next := slices.IndexFunc(left, func(in *input) bool {
-			return slices.ContainsFunc(bySize, func(parent *input) bool { return slices.Contains(order, parent) && w.hang(in, parent) })
+// arrange gives each input its parent, and returns the inputs with parents before their children.
+func (g *joinGraph) arrange() []*joinInput {
+	bySize := slices.Clone(g.inputs)
+	slices.SortStableFunc(bySize, func(a, b *joinInput) int { return cmp.Compare(b.size.unfiltered, a.size.unfiltered) })
+	root := slices.MaxFunc(bySize, func(a, b *joinInput) int { return cmp.Compare(a.size.rows, b.size.rows) })
+	order := []*joinInput{root}
+	rest := slices.DeleteFunc(slices.Clone(bySize), func(in *joinInput) bool { return in == root })
+	for len(rest) > 0 {
+		next := slices.IndexFunc(rest, func(in *joinInput) bool {
+			return slices.ContainsFunc(bySize, func(parent *joinInput) bool {
+				return slices.Contains(order, parent) && g.attach(in, parent)
+			})
 		})
-		if next < 0 { // All rows are partners.
-			next, left[0].parent, left[0].own, left[0].parents = 0, root, logical.ConstantKey(), logical.ConstantKey()
+		if next < 0 { // a cross join
+			next, rest[0].parent, rest[0].key, rest[0].parentKey = 0, root, logical.ConstantKey(), logical.ConstantKey()
 		}
-		order = append(order, left[next])
-		left = slices.Delete(left, next, next+1)
+		order = append(order, rest[next])
+		rest = slices.Delete(rest, next, next+1)
 	}
-	for _, e := range w.equal {
-		if c, ok := e[0].(*logical.Const); !ok || c.Null() || c.String() != e[1].String() {
-			w.rest = append(w.rest, &logical.Call{Name: "=", Args: []logical.Expr{e[0], e[1]}, DataType: table.Bool.Of()})
+	var unused []logical.Expr // They come first, because they may guard a predicate that can fail.
+	for _, e := range g.equalities {
+		if !equalConstants(e[0], e[1]) {
+			unused = append(unused, &logical.Call{Name: "=", Args: []logical.Expr{e[0], e[1]}, DataType: table.Bool.Of()})
 		}
 	}
+	g.pending = append(unused, g.pending...)
 	return order
 }
 
-// hang makes the equalities between two inputs the key of one, and reports whether there are any.
-func (w *joinGraph) hang(in, parent *input) bool {
-	w.equal = slices.DeleteFunc(w.equal, func(e [2]logical.Expr) bool {
-		if logical.Within(e[1], in.From, in.To) {
+// attach makes the equalities between two inputs the key of the first, and reports whether there are any.
+func (g *joinGraph) attach(in, parent *joinInput) bool {
+	g.equalities = slices.DeleteFunc(g.equalities, func(e [2]logical.Expr) bool {
+		if in.has(e[1]) {
 			e[0], e[1] = e[1], e[0]
 		}
-		if !logical.Within(e[0], in.From, in.To) || !logical.Within(e[1], parent.From, parent.To) {
+		if !in.has(e[0]) || !parent.has(e[1]) {
 			return false
 		}
-		in.parent, in.own, in.parents = parent, append(in.own, e[0]), append(in.parents, e[1])
+		in.parent, in.key, in.parentKey = parent, append(in.key, e[0]), append(in.parentKey, e[1])
 		return true
 	})
 	return in.parent != nil
 }
 
-// left is the share of an input's rows that are held.
-func (in *input) left() float64 {
-	if in.ahead.rows == nil {
-		return 1
+// probablyUnique predicts whether a row of the parent matches at most one row of the input.
+func (in *joinInput) probablyUnique() bool {
+	if isCrossJoin(in.key) || in.size.unfiltered > in.parent.size.unfiltered && !isAggregation(in.Node) {
+		return false
 	}
-	return float64(in.ahead.rows.Rows()) / max(in.rows, 1)
+	key := make([]logical.Expr, len(in.key))
+	for i, k := range in.key {
+		key[i] = logical.Shift(k, -in.From)
+	}
+	distinct, known := in.size.distinct(key)
+	return !known || distinct >= 0.9*in.size.rows
 }
 
-// inner is for a node that is innerBelow.
-func (s stages) inner(n logical.Node, wanted []int) (logical.Node, error) {
-	w, columns := joinGraphOf(n)
-	w.narrow()
-	order := w.tree()
+// innerJoins plans a node for which isInnerJoinTree is true.
+func (p *joinPlanner) innerJoins(n logical.Node, wanted []int) logical.Node {
+	g, columns := p.joinGraphOf(n)
+	g.filterInputs()
+	order := g.arrange()
 	for _, c := range wanted {
-		w.needs = logical.UnionOf(w.needs, logical.ColumnsOf(columns[c].Expr))
+		g.needed = logical.UnionOf(g.needed, logical.ColumnsOf(columns[c].Expr))
 	}
-	w.needs = logical.UnionOf(w.needs, logical.ColumnsUsed(w.rest...))
-	// Rows with several partners, and inputs that are too large, are joined last, at the root: what is held stays as small as its input.
-	var last []*input
+	g.needed = logical.UnionOf(g.needed, logical.ColumnsUsed(g.pending...))
 	for _, in := range slices.Backward(order[1:]) {
-		j, err := s.below(w, in, order)
-		if err != nil {
-			return nil, err
-		}
-		var held []int
-		for _, c := range w.needs {
+		j := g.joinChildren(in, order)
+		var carried []int
+		for _, c := range g.needed {
 			if at, ok := j.at[c]; ok {
-				held, in.of = append(held, at), append(in.of, c)
+				carried, in.carried = append(carried, at), append(in.carried, c)
 			}
 		}
-		if in.ahead, err = s.run(j.Node, held, j.moved(in.own)); err != nil {
-			return nil, err
+		in.side = p.buildSide(j.Node, carried, j.remap(in.key))
+		p.broadcastIfSmall(&in.side, in.parentKey)
+		// A join that multiplies rows or needs a shuffle comes last, so that no build side grows beyond its input.
+		if in.deferred = in.side.build == nil || !in.probablyUnique(); in.deferred {
+			g.needed = logical.UnionOf(g.needed, logical.ColumnsUsed(in.parentKey...))
 		}
-		if !in.ahead.unique() || len(logical.ColumnsUsed(in.own...)) == 0 {
-			last, w.needs = append(last, in), logical.UnionOf(w.needs, logical.ColumnsUsed(in.parents...))
+	}
+	j := g.joinChildren(order[0], order)
+	for _, in := range order[1:] {
+		if in.deferred {
+			j.add(g, in)
 		}
 	}
-	j, err := s.below(w, order[0], order)
-	if err != nil {
-		return nil, err
-	}
-	for _, in := range slices.Backward(last) {
-		j.join(w, in)
-	}
+	j.Node = logical.WithFilter(j.Node, j.remap(g.pending))
 	at := map[int]int{}
 	for _, c := range wanted {
 		at[c] = j.at[logical.ColumnsOf(columns[c].Expr)[0]]
 	}
-	return spread(j.Node, at, n.Columns()), nil
+	return rearranged(j.Node, at, n.Columns())
 }
 
-// below joins an input with those of its children in which each row has one partner at most. All of them have been run.
-func (s stages) below(w *joinGraph, in *input, order []*input) (*joins, error) {
-	children := slices.DeleteFunc(slices.Clone(order), func(c *input) bool { return c.parent != in || len(logical.ColumnsUsed(c.own...)) == 0 })
-	slices.SortStableFunc(children, func(a, b *input) int { return cmp.Compare(a.left(), b.left()) })
-	j := &joins{at: map[int]int{}}
+// joinChildren filters an input by the keys of its children, and joins it with those that are not deferred.
+func (g *joinGraph) joinChildren(in *joinInput, order []*joinInput) *partialJoin {
+	children := slices.DeleteFunc(slices.Clone(order), func(c *joinInput) bool { return c.parent != in || isCrossJoin(c.key) })
+	j := &partialJoin{at: map[int]int{}}
 	for c := in.From; c < in.To; c++ {
 		j.at[c] = c - in.From
 	}
-	var have []logical.Expr
-	needs := logical.UnionOf(w.needs, logical.ColumnsUsed(in.own...))
+	rate := func(c *joinInput) float64 { return matchRate(in.size, j.remap(c.parentKey), g.of(c.side.plan)) }
+	slices.SortStableFunc(children, func(a, b *joinInput) int { return cmp.Compare(rate(a), rate(b)) })
+	var filters []logical.Expr
+	needed := logical.UnionOf(g.needed, logical.ColumnsUsed(in.key...))
 	for _, c := range children {
-		if needs = logical.UnionOf(needs, logical.ColumnsUsed(c.parents...)); c.left() < 0.7 || len(c.of) == 0 && c.ahead.rows != nil {
-			have = append(have, c.ahead.has(j.moved(c.parents)))
+		needed = logical.UnionOf(needed, logical.ColumnsUsed(c.parentKey...))
+		if c.side.build != nil && rate(c) < 1 {
+			filters = append(filters, c.side.runtimeFilter(j.remap(c.parentKey)))
 		}
 	}
 	var wanted []int
-	for _, c := range needs {
+	for _, c := range needed {
 		if at, ok := j.at[c]; ok {
 			wanted = append(wanted, at)
 		}
 	}
-	var err error
-	if j.Node, err = s.of(push(in.Node, have), wanted); err != nil {
-		return nil, err
-	}
-	j.filter(w)
+	j.Node = g.plan(push(in.Node, filters), wanted)
+	j.applyPredicates(g)
 	for _, c := range children {
-		if c.ahead.unique() && len(c.of) > 0 { // Without columns its condition is all.
-			j.join(w, c)
+		if !c.deferred {
+			j.add(g, c)
 		}
 	}
-	return j, nil
+	return j
 }
 
-// joins are some inputs of a web, joined.
-type joins struct {
+// partialJoin is the join of some inputs of a graph.
+type partialJoin struct {
 	logical.Node
-	at map[int]int // where the columns of the web are
+	at map[int]int // maps columns of the graph to those of the node
 }
 
-func (j *joins) moved(all []logical.Expr) []logical.Expr {
+func (j *partialJoin) remap(all []logical.Expr) []logical.Expr {
 	out := make([]logical.Expr, len(all))
 	for i, e := range all {
 		out[i] = logical.Remap(e, j.at)
@@ -288,25 +306,27 @@ func (j *joins) moved(all []logical.Expr) []logical.Expr {
 	return out
 }
 
-func (j *joins) join(w *joinGraph, in *input) {
+func (j *partialJoin) add(g *joinGraph, in *joinInput) {
 	width := len(j.Columns())
-	j.Node = in.ahead.joined(logical.Inner, j.Node, j.moved(in.parents))
-	for i, c := range in.of {
+	j.Node = in.side.join(logical.Inner, j.Node, j.remap(in.parentKey))
+	for i, c := range in.carried {
 		j.at[c] = width + i
 	}
-	j.filter(w)
+	j.applyPredicates(g)
 }
 
-// filter applies the conditions whose columns are there. One that may fail waits for all before it, which may be there to prevent that.
-func (j *joins) filter(w *joinGraph) {
+// applyPredicates places the pending predicates whose columns are available. A predicate that can fail waits for all
+// predicates before it, which may be there to guard it. A volatile one stays pending, because it must be evaluated
+// once for each row of the whole join.
+func (j *partialJoin) applyPredicates(g *joinGraph) {
 	var now, later []logical.Expr
-	for _, e := range w.rest {
+	for _, e := range g.pending {
 		missing := slices.ContainsFunc(logical.ColumnsOf(e), func(c int) bool { _, ok := j.at[c]; return !ok })
-		if missing || len(later) > 0 && !cannotFail(e) {
+		if missing || logical.Volatile(e) || len(later) > 0 && !onlyCompares(e) {
 			later = append(later, e)
 		} else {
 			now = append(now, e)
 		}
 	}
-	j.Node, w.rest = logical.WithFilter(j.Node, j.moved(now)), later
+	j.Node, g.pending = logical.WithFilter(j.Node, j.remap(now)), later
 }

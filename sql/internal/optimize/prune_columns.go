@@ -45,7 +45,11 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 	case *logical.Aggregate:
 		return pruneAggregate(n, wanted)
 	case *logical.Join:
-		return pruneJoin(n, wanted)
+		j, at := pruneJoin(n, wanted)
+		if j.Broadcast() { // it gathers only the columns that a projection above it uses
+			return exactly(j, at, wanted), compacted(wanted)
+		}
+		return j, at
 	case *logical.TemporalJoin:
 		return pruneTemporalJoin(n, wanted)
 	case *logical.Rank:

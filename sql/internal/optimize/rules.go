@@ -22,6 +22,11 @@ type Options struct {
 	SinkKey []int
 	// SinkRetracts indicates that the table accepts retractions.
 	SinkRetracts bool
+	// BroadcastBytes is the largest estimated size of a join input that is broadcast to all executors; a join with
+	// larger inputs partitions both. The default is [DefaultBroadcastBytes]. If it is negative, plans have no build stages.
+	BroadcastBytes int64
+	// LastStage is the highest number of a build stage in the other statements of the job.
+	LastStage int
 	// Trace, if set, is called with the plan after each rule.
 	Trace func(rule string, n logical.Node)
 }
@@ -61,6 +66,7 @@ var rules = []rule{
 	{"initial_rows", plain(addInitialRows), required},
 	{"window_order", orderWindows, required},
 
+	{"order_joins", orderJoins, 0},             // changes only plans with bounded input
 	{"push_into_scan", plain(pushIntoScan), 0}, // must be last
 }
 

@@ -17,14 +17,29 @@ import (
 )
 
 // anyTable is a catalog in which every name is a table with the columns k, v, s and at. Tables whose names begin with
-// "stream" are unbounded, and have a watermark on at.
+// "stream" are unbounded, and have a watermark on at. Those named small, large and huge have statistics.
 type anyTable struct{}
 
-type goldenTable struct{ unbounded bool }
+type goldenTable struct {
+	unbounded bool
+	rows      int64
+}
 
 func (t goldenTable) Properties() table.Properties { return table.Properties{Unbounded: t.unbounded} }
 
-func (goldenTable) Statistics(...string) table.Statistics  { return table.Statistics{} }
+// Statistics reports that k is between 1 and 1000, and v between 1 and 100.
+func (t goldenTable) Statistics(columns ...string) table.Statistics {
+	s := table.Statistics{Rows: t.rows}
+	for _, name := range columns {
+		var c table.ColumnStatistics
+		if high, ok := map[string]int64{"k": 1000, "v": 100}[name]; ok && t.rows > 0 {
+			c.Min, c.Max = int64(1), high
+		}
+		s.Columns = append(s.Columns, c)
+	}
+	return s
+}
+
 func (goldenTable) Supports(table.Predicate) table.Support { return table.Inexact }
 
 func (t goldenTable) Schema() table.Schema {
@@ -37,7 +52,7 @@ func (t goldenTable) Schema() table.Schema {
 }
 
 func (anyTable) Table(_ context.Context, name []string) (logical.Table, error) {
-	return goldenTable{strings.HasPrefix(name[0], "stream")}, nil
+	return goldenTable{strings.HasPrefix(name[0], "stream"), map[string]int64{"small": 1000, "large": 1e6, "huge": 1e10}[name[0]]}, nil
 }
 
 func (anyTable) Files(context.Context, string, map[string]table.Kind) (logical.Table, error) {

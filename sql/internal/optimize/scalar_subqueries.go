@@ -5,34 +5,56 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// EvaluateScalarSubqueries finds the queries within a plan that have one row, which is the same for all rows that it stands beside, and puts the values in their places that run gives for
-// them: the conditions that compare with them can go down to the tables then. run returns nil for a query without a row, and false for one that stays as it is. The
-// plan is changed.
-func EvaluateScalarSubqueries(n logical.Node, run func(logical.Node) ([]*logical.Const, bool, error)) (logical.Node, error) {
+// scalarSubqueries turns each cross join with at most one row, such as an uncorrelated scalar subquery, into a build
+// stage. Its columns become values, so that predicates which compare with them can be pushed down to the scans.
+func (p *joinPlanner) scalarSubqueries(n logical.Node) logical.Node {
 	for _, in := range n.Children() {
-		out, err := EvaluateScalarSubqueries(*in, run)
-		if err != nil {
-			return nil, err
-		}
-		*in = out
+		*in = p.scalarSubqueries(*in)
 	}
 	j, ok := n.(*logical.Join)
-	if !ok || j.Kind != logical.Left || j.Residual != nil || len(j.LeftKeys) != 1 || !logical.IsConst(j.LeftKeys[0]) || !logical.IsConst(j.RightKeys[0]) || !logical.AtMostOneRow(j.Right) {
-		return n, nil
+	if !ok || j.Kind != logical.Left && j.Kind != logical.Inner || j.Residual != nil || !logical.AtMostOneRow(j.Right) {
+		return n
 	}
-	values, ok, err := run(j.Right)
-	if err != nil || !ok {
-		return n, err
-	}
-	p := &logical.Project{Input: j.Left, Items: logical.Identity(j.Left.Columns())}
-	for i, c := range j.Right.Columns() {
-		v := &logical.Const{Place: j.Place, Value: table.NewVector(c.Type.Kind.Store(), 1), DataType: c.Type}
-		if values == nil {
-			v.Value.SetNull(0, 1)
-		} else {
-			v.Value = values[i].Value
+	for i := range j.LeftKeys {
+		if !equalConstants(j.LeftKeys[i], j.RightKeys[i]) {
+			return n
 		}
-		p.Items = append(p.Items, logical.Item{Expr: v, Name: c.Name})
 	}
-	return p, nil
+	columns := j.Right.Columns()
+	row := &logical.Project{Input: j.Right, Items: logical.Identity(columns)}
+	mayBeEmpty := j.Kind == logical.Inner && !alwaysOneRow(j.Right)
+	if mayBeEmpty {
+		exists := &logical.Const{Value: table.Vector{Bools: []bool{true}}, DataType: table.Bool.Of()}
+		row.Items = append(row.Items, logical.Item{Expr: exists, Name: "exists"})
+	}
+	input := pruned(push(row, nil))
+	build := p.addBuild(&logical.HashBuild{Input: pruned(p.plan(input, logical.AllColumns(input)))})
+	p.subqueries = append(p.subqueries, build)
+	value := func(column int) logical.Expr {
+		return &logical.Call{Place: j.Place, Name: logical.SubqueryValue, Build: build.Number,
+			Args: []logical.Expr{logical.Integer(j.Place, int64(column))}, DataType: row.Items[column].Type()}
+	}
+	out := &logical.Project{Input: j.Left, Items: logical.Identity(j.Left.Columns())}
+	if mayBeEmpty {
+		out.Input = &logical.Filter{Input: j.Left, Predicate: value(len(columns))}
+	}
+	for i, c := range columns {
+		out.Items = append(out.Items, logical.Item{Expr: value(i), Name: c.Name})
+	}
+	return out
+}
+
+func equalConstants(a, b logical.Expr) bool {
+	c, ok := a.(*logical.Const)
+	return ok && !c.Null() && logical.IsConst(b) && a.String() == b.String()
+}
+
+func alwaysOneRow(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.Project:
+		return alwaysOneRow(n.Input)
+	case *logical.Aggregate:
+		return len(n.Keys) == 0
+	}
+	return false
 }

@@ -24,7 +24,8 @@ type Options struct {
 
 // Build chooses the operators for some statements, which run as one job. It does not modify the logical plans.
 func Build(outputs []Output, o Options) (*Plan, error) {
-	b := &builder{Options: o, plan: &Plan{Checkpoints: o.Checkpoints}, built: map[logical.Node]*Operator{}, ids: map[string]int{}}
+	b := &builder{Options: o, plan: &Plan{Checkpoints: o.Checkpoints}, built: map[logical.Node]*Operator{}, ids: map[string]int{},
+		stages: map[int]*Operator{}}
 	roots := make([]logical.Node, len(outputs))
 	for i, out := range outputs {
 		roots[i] = out.Node
@@ -47,6 +48,7 @@ func Build(outputs []Output, o Options) (*Plan, error) {
 		}
 		b.sink(in, outputs[i].Sink)
 	}
+	b.scheduleStages()
 	return b.plan, nil
 }
 
@@ -58,8 +60,9 @@ type builder struct {
 	analysis  *logical.Analysis // of the current statement
 	// built has the latest operator for each logical node. After shareSubplans, a node with several parents is shared.
 	built  map[logical.Node]*Operator
-	ids    map[string]int // how often each state id has been used
-	legacy *legacySharing // nil unless Options.Legacy is set
+	ids    map[string]int    // how often each state id has been used
+	stages map[int]*Operator // the HashBuild operators by their numbers
+	legacy *legacySharing    // nil unless Options.Legacy is set
 }
 
 // transient reports whether operators may hold their data outside the engine's state.
@@ -134,6 +137,10 @@ func (b *builder) choose(n logical.Node) (*Operator, error) {
 		return b.aggregate(n)
 	case *logical.Join:
 		return b.join(n)
+	case *logical.HashBuild:
+		return b.hashBuild(n)
+	case *logical.Subquery:
+		return b.subquery(n)
 	case *logical.TemporalJoin:
 		return b.simple(TemporalJoin, n, Hash)
 	case *logical.Rank:

@@ -46,8 +46,6 @@ func (b *builder) aggregate(n *logical.Aggregate) (*Operator, error) {
 		o.Kind = WindowAggregate
 	case o.Inputs[0].From.Unbounded:
 		o.Kind = GroupAggregate
-	default:
-		o.Transient = b.transient() && len(n.Keys) > 0 && !slices.ContainsFunc(n.Aggregates, hasComplexAccumulator)
 	}
 	if len(n.Keys) == 0 {
 		o.Parallelism = 1
@@ -55,23 +53,15 @@ func (b *builder) aggregate(n *logical.Aggregate) (*Operator, error) {
 	return b.add(o, n), nil
 }
 
-// hasComplexAccumulator reports whether the accumulator of an aggregate is more than a count and one value.
-func hasComplexAccumulator(a *logical.AggregateCall) bool {
-	return a.Distinct || !slices.Contains([]string{"count", "sum", "avg", "min", "max", "bool_and", "bool_or"}, a.Name)
-}
-
 func (b *builder) join(n *logical.Join) (*Operator, error) {
-	if scan, ok := n.Right.(*logical.Scan); ok {
-		if _, ok := scan.Table.(logical.BuildSide); ok {
-			return b.broadcastJoin(n)
-		}
+	if n.Broadcast() {
+		return b.simple(BroadcastHashJoin, n, Forward)
 	}
 	o, err := b.operator(HashJoin, n, Hash)
 	if err != nil {
 		return nil, err
 	}
 	if !b.analysis.Of(n).Unbounded {
-		o.Transient = b.transient()
 		return b.add(o, n), nil
 	}
 	switch o.Join = b.analysis.JoinStrategy(n); {
@@ -96,16 +86,6 @@ func (o *Operator) storesAsList(input int) bool {
 	in := o.Inputs[input].From
 	timestamp := func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant }
 	return !in.Retracting() && (!in.Unbounded || o.Kind == WindowJoin || slices.ContainsFunc(in.Columns(), timestamp))
-}
-
-// broadcastJoin adds a join whose right input is a hash table that has been built already.
-func (b *builder) broadcastJoin(n *logical.Join) (*Operator, error) {
-	left, err := b.node(n.Left)
-	if err != nil {
-		return nil, err
-	}
-	spec := withChildren(n, []logical.Node{&Row{left.Columns()}, n.Right})
-	return b.add(&Operator{Kind: BroadcastHashJoin, Node: spec, Inputs: []Input{{left, Forward}}}, n), nil
 }
 
 func (b *builder) rank(n *logical.Rank) (*Operator, error) {

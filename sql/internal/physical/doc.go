@@ -7,9 +7,10 @@
 //  1. Every choice of implementation is made here. Package exec only decides when an operator spills.
 //  2. A plan depends on the statements, the tables and the [Options], but not on the machine that runs it.
 //  3. If the plan has checkpoints, no operator is [Operator.Transient].
-//  4. An operator refers to its inputs through [Operator.Inputs] only. The children of its logical node are [Row]
+//  4. No row reaches an operator before the build stages that it reads are complete: see [Operator.Await].
+//  5. An operator refers to its inputs through [Operator.Inputs] only. The children of its logical node are [Row]
 //     leaves, so the columns of any operator are known without traversing the plan.
-//  5. Decoding an encoded plan gives an equivalent plan, whose encoding is identical.
+//  6. Decoding an encoded plan gives an equivalent plan, whose encoding is identical.
 //
 // The package does no I/O. A plan may be read by several goroutines.
 package physical

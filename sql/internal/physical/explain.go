@@ -34,6 +34,9 @@ func (o *Operator) Arguments() string {
 			add("%s", arguments)
 		}
 	}
+	if len(o.Await) > 0 {
+		add("await=%s", strings.ReplaceAll(fmt.Sprint(o.Await), " ", ", "))
+	}
 	if t := o.EventTime; t != nil {
 		add("event_time=[%s] delay=%s", t.Expr, time.Duration(t.Delay)*time.Microsecond)
 	}
@@ -117,7 +120,8 @@ func (o *Operator) growingState() string {
 	return ""
 }
 
-// Explain returns the plan as text: a tree for each sink, with one operator per line, followed by the [Plan.Notes].
+// Explain returns the plan as text: a tree for each sink and for each build stage that no join probes, with
+// one operator per line, followed by the [Plan.Notes].
 func (p *Plan) Explain() string { return p.ExplainWith(nil) }
 
 // ExplainWith is like [Plan.Explain], and appends the result of annotate, unless it is "", to each operator's line.
@@ -130,6 +134,11 @@ func (p *Plan) ExplainWith(annotate func(*Operator) string) string {
 	}
 	for _, sink := range p.Sinks() {
 		e.operator(sink, 0)
+	}
+	for _, o := range p.Operators {
+		if o.Kind == HashBuild && e.consumers[o] == 0 { // Only expressions read it.
+			e.operator(o, 0)
+		}
 	}
 	for _, note := range p.Notes() {
 		e.line(0, "note: "+note)
@@ -162,7 +171,7 @@ func (e *explainer) operator(o *Operator, depth int) {
 		text = fmt.Sprintf("@%d %s", e.labels[o], text)
 	}
 	// An operator that only passes its input's properties on does not repeat them.
-	passes := slices.Contains([]Kind{Filter, Project, ExtremumFilter}, o.Kind)
+	passes := slices.Contains([]Kind{Filter, Project, ExtremumFilter, HashBuild, Buffer}, o.Kind)
 	if p := o.properties(); p != "" && !passes {
 		text += "  {" + p + "}"
 	}

@@ -170,9 +170,9 @@ func termFields(m *message, t *term) {
 		field(m, "udf", &e.UDF, optional(function))
 		label(m, "at", &e.Place, position)
 		m.require(e.Name != "" && (e.Name != "cast" || t.operands > 0), "a call is incomplete")
-		if e.BuildSide != nil {
-			m.runtimeObject("build_side", e.BuildSide)
-		}
+		field(m, "stage", &e.Build, natural)
+		m.require((e.Build != 0) == (e.Name == logical.RuntimeFilter || e.Name == logical.SubqueryValue) || e.UDF != nil,
+			"a call refers to no build stage, or to one that it cannot read")
 	case "case":
 		e := as[logical.Case](m, t)
 		field(m, "operands", &t.operands, natural)

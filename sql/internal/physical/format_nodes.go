@@ -34,6 +34,8 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.Aggregate{}
 	case HashJoin, BroadcastHashJoin, StreamJoin, WindowJoin, LookupJoin, IntervalJoin:
 		n = &logical.Join{}
+	case HashBuild:
+		n = &logical.HashBuild{}
 	case TemporalJoin:
 		n = &logical.TemporalJoin{}
 	case TemporalFilter:
@@ -48,7 +50,7 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.Over{}
 	case Sort, Limit:
 		n = &logical.Sort{}
-	case UpsertMaterialize, SinkKind:
+	case Buffer, UpsertMaterialize, SinkKind:
 	default:
 		return nil, false
 	}
@@ -132,6 +134,10 @@ func specFields(m *message, n logical.Node) {
 		field(m, "lookup", &n.Lookup, boolean)
 		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.LeftKeys)))
 		label(m, "at", &n.Place, position)
+	case *logical.HashBuild:
+		field(m, "stage", &n.Number, natural)
+		field(m, "key", &n.Key, columns)
+		field(m, "keys_only", &n.KeysOnly, boolean)
 	case *logical.TemporalJoin:
 		joinKeyFields(m, &n.LeftKeys, &n.RightKeys)
 		joinTimeFields(m, &n.Times)

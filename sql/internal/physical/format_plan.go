@@ -27,6 +27,7 @@ func planMessage(c *coder, p *Plan, stored any) any {
 			m.require(!o.Transient || !p.Checkpoints, "a job with checkpoints has a transient operator")
 			ids[o.StateID] = true
 		}
+		m.require(p.hasValidStages(), "the build stages are inconsistent")
 	})
 }
 
@@ -49,9 +50,6 @@ func operatorFields(m *message, o *Operator) {
 		m.inputs = append(m.inputs, scope{columns: in.From.Columns()})
 	}
 	if o.Node != nil {
-		if len(o.Node.Children()) != len(o.Inputs) {
-			m.fail("refers to rows in the memory of this process")
-		}
 		field(m, "spec", &o.Node, messageOf(func(m *message, n *logical.Node) { specFields(m, *n) }))
 	}
 	if m.err != nil {
@@ -74,7 +72,7 @@ func inputFields(m *message, in *Input) {
 		m.fail("an operator precedes its input")
 	}
 	field(m, "from", &from, index(len(m.operators)))
-	field(m, "exchange", &in.Exchange, oneOf(Forward, Hash, Single, Rebalance))
+	field(m, "exchange", &in.Exchange, oneOf(Forward, Hash, Single, Rebalance, Broadcast))
 	if m.decoding && m.err == nil {
 		in.From = m.operators[from]
 		m.require(in.From.Kind != SinkKind, "a sink is an input")
@@ -120,11 +118,14 @@ func choiceFields(m *message, o *Operator) {
 			field(m, "delay", &t.Delay, natural)
 		})))
 	}
-	if is(HashAggregate, HashJoin) {
+	if is(Sort, Rank, Over) {
 		field(m, "transient", &o.Transient, boolean)
 	}
 	if is(TopN) {
 		field(m, "monotonic", &o.Monotonic, boolean)
+	}
+	if is(TableScan, Values, Buffer) {
+		field(m, "await", &o.Await, listOf(natural[int]))
 	}
 	if is(WindowAggregate, WindowTopN, WindowOver) {
 		field(m, "watermark_keys", &o.WatermarkKeys, watermarkKeys(len(o.ExchangeKeys(0))))

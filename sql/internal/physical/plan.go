@@ -34,9 +34,10 @@ type Operator struct {
 	Generation int
 	Properties
 
-	// Transient indicates that a HashAggregate or HashJoin uses private hash tables, or that a Sort, Rank or Over
-	// uses an external sort. Neither is checkpointed.
+	// Transient indicates that a Sort, Rank or Over uses an external sort, which is not checkpointed.
 	Transient bool
+	// Await lists the build stages that must be complete before a source or a Buffer emits a row.
+	Await []int
 	// WatermarkKeys are the grouping or partitioning keys by which the watermark closes a window.
 	WatermarkKeys []logical.WatermarkKey
 	// Monotonic indicates that the input of a TopN replaces each retracted row by one that sorts earlier. The operator
@@ -78,6 +79,8 @@ const (
 
 	HashJoin          Kind = "HashJoin"          // partitions both of its bounded inputs
 	BroadcastHashJoin Kind = "BroadcastHashJoin" // probes a hash table that all subtasks share
+	HashBuild         Kind = "HashBuild"         // builds that hash table in every executor
+	Buffer            Kind = "Buffer"            // stores its input until some hash tables are built
 	StreamJoin        Kind = "StreamJoin"        // stores both inputs, or only the bounded one
 	WindowJoin        Kind = "WindowJoin"        // stores both inputs until the watermark closes their key
 	LookupJoin        Kind = "LookupJoin"        // joins with the current rows of the right input
@@ -116,6 +119,7 @@ const (
 	Hash      Exchange = "hash"      // rows are partitioned by [Operator.ExchangeKeys]
 	Single    Exchange = "single"    // all rows go to one subtask
 	Rebalance Exchange = "rebalance" // rows are distributed evenly
+	Broadcast Exchange = "broadcast" // all rows go to every subtask
 )
 
 // EventTime specifies the watermarks that a table scan generates.

@@ -125,7 +125,7 @@ func (o *Operator) deriveKeys() {
 		if len(n.Rows) <= 1 {
 			o.addUniqueKey(nil)
 		}
-	case *logical.Filter, *logical.ExtremumFilter:
+	case *logical.Filter, *logical.ExtremumFilter, *logical.HashBuild:
 		o.inherit(true)
 	case *logical.TemporalFilter, *logical.MaterializeExprs, *logical.WindowOrder:
 		o.inherit(true)
@@ -231,10 +231,7 @@ func (o *Operator) projectKeys(n *logical.Project) {
 }
 
 func (o *Operator) joinKeys(n *logical.Join) {
-	left, right := o.Inputs[0].From, &Properties{}
-	if len(o.Inputs) > 1 {
-		right = &o.Inputs[1].From.Properties
-	}
+	left, right := o.Inputs[0].From, o.Inputs[1].From
 	preservesLeft := n.Kind != logical.Right && n.Kind != logical.Full // No row has NULLs instead of a left row.
 	semi := n.Kind == logical.Semi || n.Kind == logical.Anti
 	if preservesLeft {

@@ -53,6 +53,7 @@ type reference struct {
 	parent    *reference // the nearest ancestor that is not a projection, or nil
 	position  int        // the input of parent that leads here
 	unbounded bool
+	reduced   bool   // whether its rows have passed through an aggregation
 	group     *group // nil for a projection
 }
 
@@ -66,6 +67,7 @@ type relation struct {
 // group is a set of references of one class that are evaluated once.
 type group struct {
 	members []*reference
+	stage   int // the build stage that the first member is part of, or 0
 	merged  *relation
 
 	extended *relation // see withCommonExpressions
@@ -117,7 +119,11 @@ func (s *sharer) reference(n logical.Node) *reference {
 			c.core.parent, c.core.position = r, i
 		}
 		r.children, r.unbounded = append(r.children, c), r.unbounded || c.unbounded
+		r.reduced = r.reduced || c.reduced && i == 0
 		classes, inputs = append(classes, c.class), append(inputs, &c.relation)
+	}
+	if _, ok := n.(*logical.Aggregate); ok {
+		r.reduced = true
 	}
 	extra := 0
 	if scan, ok := n.(*logical.Scan); ok {
@@ -158,34 +164,47 @@ func (s *sharer) group(references []*reference) {
 		parent    *group
 		position  int
 		statement *reference
+		stage     int
 	}
 	groups := map[key]*group{}
 	for _, r := range references {
 		var k key
 		switch {
 		case s.worthSharing(r):
+			if _, build := r.node.(*logical.HashBuild); !build && !r.reduced {
+				k.stage = r.stage() // Rows that two stages share must be stored, which costs more than a scan.
+			}
 		case r.parent != nil: // It is still evaluated only once for a shared parent.
 			k = key{parent: r.parent.group, position: r.position}
 		default:
 			k = key{statement: r}
 		}
 		if groups[k] == nil {
-			groups[k] = &group{}
+			groups[k] = &group{stage: r.stage()}
 		}
 		r.group = groups[k]
 		r.group.members = append(r.group.members, r)
 	}
 }
 
+// stage returns the build stage that evaluates a reference whose parent has been grouped, or 0.
+func (r *reference) stage() int {
+	if r.parent == nil {
+		return 0
+	}
+	if build, ok := r.parent.node.(*logical.HashBuild); ok {
+		return build.Number
+	}
+	return r.parent.group.stage
+}
+
 // worthSharing reports whether a reference is merged with all others of its class.
 func (s *sharer) worthSharing(r *reference) bool {
-	switch n := r.node.(type) {
+	switch r.node.(type) {
+	case *logical.HashBuild:
+		return true
 	case *logical.Values:
 		return false
-	case *logical.Scan:
-		if _, ok := n.Table.(logical.BuildSide); ok {
-			return false
-		}
 	}
 	// After an edit, a bounded input of a streaming job is read again for an operator that starts from empty state. If
 	// the input were shared, its other consumers would have to be reset too.

@@ -96,7 +96,8 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 func extendsInput(n logical.Node) bool {
 	switch n.(type) {
 	case *logical.Filter, *logical.ExtremumFilter, *logical.Watermark, *logical.Rank, *logical.Over, *logical.Expand,
-		*logical.ProjectSet, *logical.TimeWindow, *logical.SessionWindow, *logical.TemporalFilter, *logical.MaterializeExprs:
+		*logical.ProjectSet, *logical.TimeWindow, *logical.SessionWindow, *logical.TemporalFilter, *logical.MaterializeExprs,
+		*logical.HashBuild:
 		return true
 	}
 	return false

@@ -14,6 +14,7 @@ var statePrefixes = map[Kind]string{
 	HashAggregate: "group", GroupAggregate: "group", WindowAggregate: "group",
 	HashJoin: "join", StreamJoin: "join", WindowJoin: "join", LookupJoin: "join", IntervalJoin: "join", TemporalJoin: "join",
 	Rank: "rank", TopN: "rank", WindowTopN: "rank", Over: "over", WindowOver: "over",
+	HashBuild: "build", BroadcastHashJoin: "probe", Buffer: "buffer",
 	Sort: "sort", UpsertMaterialize: "newest", SinkKind: "sink",
 	Deduplicate: "deduplicate", TemporalFilter: "filter", MaterializeExprs: "materialize", WindowOrder: "order",
 }

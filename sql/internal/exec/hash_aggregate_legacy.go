@@ -1,0 +1,71 @@
+package exec
+
+import (
+	"reflect"
+	"unsafe"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/state"
+)
+
+// hashAggregateStates are the groups and distinct values that earlier releases stored, and the input log.
+var hashAggregateStates = []graph.State{{Name: "groups", Kind: "value", Key: "string", Value: "exec.group"},
+	{Name: "once", Kind: "value", Key: "string", Value: "uint64"}, inputLogState}
+
+// legacyGroups reads the state in which earlier releases stored a bounded aggregation.
+type legacyGroups struct {
+	groups *state.Untyped
+	// counted has the bits of distinct values, by the key of their group and by their name.
+	counted *state.Untyped
+}
+
+// group is the stored form of a group. Shown is the spelling of its key.
+type group struct {
+	Shown string
+	Parts []eval.Partial
+}
+
+// theOnly is the key under which an operator records that it has emitted its one row for an empty grouping set. No
+// encoded key is equal to it.
+const theOnly = "sent"
+
+func (l *legacyGroups) open(ctx *operator.Context) (err error) {
+	text, named := reflect.TypeFor[string](), func(name string) state.Descriptor {
+		return state.Descriptor{Operator: ctx.Operator, Name: name}
+	}
+	if l.groups, err = state.NewUntyped(ctx.State, named("groups"), text, reflect.TypeFor[struct{}](), reflect.TypeFor[group]()); err != nil {
+		return err
+	}
+	l.counted, err = state.NewUntyped(ctx.State, named("once"), text, text, reflect.TypeFor[uint64]())
+	return err
+}
+
+// migrate moves the state into a log.
+func (l *legacyGroups) migrate(log *inputLog, aggregates int, global bool) {
+	var row []byte
+	add := func(h flow.Hash, key string) {
+		log.append(0, []rowenc.Encoded{{Key: key, Row: rowenc.Lent(row)}}, []flow.Hash{h})
+	}
+	l.groups.Empty(false, func(h flow.Hash, k, _, v unsafe.Pointer) {
+		key, g := *(*string)(k), (*group)(v)
+		if global && key == theOnly {
+			log.markFinished()
+		}
+		if len(g.Parts) != aggregates || global && key == theOnly {
+			return
+		}
+		row = rowenc.AppendText(row[:0], g.Shown)
+		for j := range g.Parts {
+			row = g.Parts[j].Append(row)
+		}
+		add(h, key)
+	})
+	l.counted.Empty(false, func(h flow.Hash, key, name, bits unsafe.Pointer) {
+		row = appendCounted(rowenc.AppendText(row[:0], ""), aggregates, *(*string)(name), *(*uint64)(bits))
+		add(h, *(*string)(key))
+	})
+}

@@ -68,13 +68,7 @@ not included. It requires the admin role. weir job profile saves the complete pr
 		if err != nil {
 			return err
 		}
-		id := args[1]
-		for _, ch := range g.Chains {
-			if i := slices.IndexFunc(ch.Operators, func(o api.GraphOperator) bool { return o.Name == args[1] }); i >= 0 {
-				id = ch.Operators[i].ID
-			}
-		}
-		f, err := cl.Flame(ctx, args[0], id, time.Duration(*seconds)*time.Second)
+		f, err := cl.Flame(ctx, args[0], operatorID(&g, args[1]), time.Duration(*seconds)*time.Second)
 		if err != nil {
 			return err
 		}
@@ -119,4 +113,21 @@ func printFrames(t *tabwriter.Writer, frames []api.FlameFrame, all, least int64,
 			printFrames(t, f.Below, all, least, indent+"  ")
 		}
 	}
+}
+
+// operatorID returns the id of the operator that a user has named, or the name itself if there is none. A SQL operator
+// can also be named by its connector or its kind.
+func operatorID(g *api.JobGraph, name string) string {
+	for _, matches := range []func(api.GraphOperator) bool{
+		func(o api.GraphOperator) bool { return o.Name == name },
+		func(o api.GraphOperator) bool { return o.ID == name },
+		func(o api.GraphOperator) bool { return strings.HasSuffix(o.Name, " ("+name+")") || o.Kind == name },
+	} {
+		for _, ch := range slices.Backward(g.Chains) {
+			if i := slices.IndexFunc(ch.Operators, matches); i >= 0 {
+				return ch.Operators[i].ID
+			}
+		}
+	}
+	return name
 }

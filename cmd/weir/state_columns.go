@@ -11,13 +11,19 @@ import (
 	"github.com/weirflow/weir/state/portable"
 )
 
-// layoutOf returns the columns of a SQL operator's state, or nil for any other state.
-func (s *stateSource) layoutOf(d state.Descriptor) queryable.Layout {
+// graph returns the checkpoint's job graph, or nil if it cannot be read. Entries can be shown without it.
+func (s *stateSource) graph() *graph.Graph {
 	g, err := graph.Unmarshal(s.m.Graph)
 	if err != nil {
-		return nil // The entries can be shown without the graph.
+		return nil
 	}
-	layout, _ := session.StateLayout(queryable.LayoutOf(g, d)) // nil if the state has none that this release can read
+	return g
+}
+
+// layoutOf returns the columns of a SQL operator's state, or nil for any other state.
+func (s *stateSource) layoutOf(d state.Descriptor) queryable.Layout {
+	text, _ := queryable.LayoutOf(s.graph(), d)
+	layout, _ := session.StateLayout(text) // nil if the state has none that this release can read
 	return layout
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/queryable"
+	"github.com/weirflow/weir/state"
 )
 
 // liveFlags are for the state of jobs that run.
@@ -154,10 +155,11 @@ func (f *stateFlags) named(ctx context.Context, args []string, name string) erro
 	}
 	defer src.close()
 	var all []queryable.Name
-	names := namesOf(src.m)
+	names, g := namesOf(src.m), src.graph()
 	for _, s := range statesOf(src.m) {
 		if s.Kind != "timers" {
-			all = append(all, queryable.Name{Operator: s.Operator, OperatorName: names[s.Operator], State: s.Name})
+			_, kind := queryable.LayoutOf(g, state.Descriptor{Operator: flow.OperatorID(s.Operator), Name: s.Name})
+			all = append(all, queryable.Name{Operator: s.Operator, OperatorName: names[s.Operator], OperatorKind: kind, State: s.Name})
 		}
 	}
 	i, err := queryable.Choose(all, name)

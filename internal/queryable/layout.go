@@ -71,17 +71,21 @@ func errWholeKeys(k *Known) error {
 		WithHint("look up a key, or scan the state without a range")
 }
 
-// LayoutOf returns the layout that a graph declares for a state, or "".
-func LayoutOf(g *graph.Graph, d state.Descriptor) string {
+// LayoutOf returns the layout that a graph declares for a state, and the kind of its operator. Both are empty for a state
+// without a layout.
+func LayoutOf(g *graph.Graph, d state.Descriptor) (layout, operatorKind string) {
 	if g == nil {
-		return ""
+		return "", ""
 	}
 	if o := g.Operator(d.Operator); o != nil {
 		for _, s := range o.States {
-			if s.Name == d.Name {
-				return s.Layout
+			if s.Name == d.Name && s.Layout != "" {
+				return s.Layout, o.Kind
 			}
 		}
 	}
-	return ""
+	return "", ""
 }
+
+// resultState is the state that holds the result of a SQL aggregation. The operator's other states are auxiliary.
+const resultState = "running"

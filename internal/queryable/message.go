@@ -133,6 +133,8 @@ type State struct {
 	Schema []byte `msgpack:"schema"`
 	// Layout is that of the graph.State.
 	Layout string `msgpack:"layout,omitempty"`
+	// OperatorKind is set with Layout. It is another name for a SQL operator.
+	OperatorKind string `msgpack:"operator_kind,omitempty"`
 }
 
 var (

@@ -195,8 +195,9 @@ func (run *Running) tell(ctx context.Context, r *Reply) error {
 				return fmt.Errorf("the schema of %s: %w", s.Descriptor(), err)
 			}
 			d := s.Descriptor()
-			r.Plan.States = append(r.Plan.States,
-				State{Chain: one.ID, Operator: string(d.Operator), Name: d.Name, Schema: schema, Layout: LayoutOf(run.Plan.Graph, d)})
+			told := State{Chain: one.ID, Operator: string(d.Operator), Name: d.Name, Schema: schema}
+			told.Layout, told.OperatorKind = LayoutOf(run.Plan.Graph, d)
+			r.Plan.States = append(r.Plan.States, told)
 		}
 	}
 	slices.SortFunc(r.Plan.States, func(a, b State) int {

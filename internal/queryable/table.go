@@ -146,7 +146,7 @@ func (t *Table) Find(name string) (*Known, error) {
 	}
 	names := make([]Name, len(t.States))
 	for i, k := range t.States {
-		names[i] = Name{k.Operator, k.OperatorName, k.Name}
+		names[i] = Name{Operator: k.Operator, OperatorName: k.OperatorName, OperatorKind: k.OperatorKind, State: k.Name}
 	}
 	i, err := Choose(names, name)
 	if err != nil {
@@ -157,18 +157,28 @@ func (t *Table) Find(name string) (*Known, error) {
 }
 
 // Name is what a state goes by.
-type Name struct{ Operator, OperatorName, State string }
+type Name struct {
+	Operator, OperatorName, State string
+	OperatorKind                  string // only of a SQL operator
+}
+
+// namesOperator reports whether name stands for the state's operator.
+func (n Name) namesOperator(name string) bool {
+	return n.Operator == name || n.OperatorName == name || n.OperatorKind != "" && n.OperatorKind == name
+}
 
 // String is the whole of it.
 func (n Name) String() string { return n.Operator + "/" + n.State }
 
 // Choose finds a state as users name it: by OPERATOR/NAME, or either of them where no other state has it. Operators go
-// by their ids and names.
+// by their ids and names, and SQL operators also by their kinds.
 func Choose(all []Name, name string) (int, error) {
 	for _, has := range []func(Name) bool{
 		func(n Name) bool { return n.String() == name },
 		func(n Name) bool { return n.OperatorName+"/"+n.State == name },
-		func(n Name) bool { return n.Operator == name || n.OperatorName == name },
+		func(n Name) bool { return n.OperatorKind != "" && n.OperatorKind+"/"+n.State == name },
+		func(n Name) bool { return n.OperatorKind != "" && n.State == resultState && n.namesOperator(name) },
+		func(n Name) bool { return n.namesOperator(name) },
 		func(n Name) bool { return n.State == name },
 	} {
 		var found []Name

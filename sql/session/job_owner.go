@@ -28,12 +28,29 @@ func (n *Session) prepareOwn(ctx context.Context, inserts []*parse.Insert, o hos
 	if _, rejected := errors.AsType[*RejectedEditError](err); !rejected {
 		return job, err
 	}
-	o.State.Fresh, o.State.From = true, ""
-	if fresh, failed := n.prepare(ctx, inserts, o); failed == nil {
-		fresh.defaultName = "" // The job has a checkpoint or a savepoint, so it was not renamed.
-		err = cmp.Or(n.checkOwner(ctx, fresh), err)
+	empty := o
+	empty.State.Fresh, empty.State.From = true, ""
+	fresh, failed := n.prepare(ctx, inserts, empty)
+	if failed != nil {
+		return nil, err
 	}
-	return nil, err
+	fresh.defaultName = "" // The job has a checkpoint or a savepoint, so it was not renamed.
+	if t, failed := n.runner().CheckResume(ctx, fresh.Plan, o); failed == nil && t.Finished {
+		err = &finishedEditError{job: o.Job, edit: err}
+	}
+	return nil, cmp.Or(n.checkOwner(ctx, fresh), err)
+}
+
+// finishedEditError is a rejected edit of a finished job, which does not run again even if state may be dropped.
+type finishedEditError struct {
+	job  flow.JobID
+	edit error
+}
+
+func (e *finishedEditError) Unwrap() error { return e.edit }
+
+func (e *finishedEditError) Error() string {
+	return fmt.Sprintf("job %q already finished, and its SQL has been edited since: use --fresh to run the new SQL from the start", e.job)
 }
 
 // checkOwner returns an error if the checkpoints under the job's name belong to an unrelated job, or if the job's own

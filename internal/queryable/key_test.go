@@ -146,8 +146,10 @@ func TestOtherKeys(t *testing.T) {
 
 // TestChoose finds states by all that they go by.
 func TestChoose(t *testing.T) {
-	all := []Name{{"a1", "sums", "sum"}, {"a1", "sums", "last"}, {"a2", "visits", "value"}, {"a3", "other", "last"}}
-	for name, want := range map[string]int{"a1/sum": 0, "sums/last": 1, "a2": 2, "visits": 2, "value": 2, "sum": 0, "sums": -1, "last": -1, "none": -1} {
+	all := []Name{{"a1", "sums", "sum", ""}, {"a1", "sums", "last", ""}, {"a2", "visits", "value", ""}, {"a3", "other", "last", ""},
+		{"a4", "GroupAggregate", "extremes", "group"}, {"a4", "GroupAggregate", "running", "group"}}
+	for name, want := range map[string]int{"a1/sum": 0, "sums/last": 1, "a2": 2, "visits": 2, "value": 2, "sum": 0, "sums": -1, "last": -1, "none": -1,
+		"group": 5, "GroupAggregate": 5, "group/extremes": 4, "": -1} {
 		if i, err := Choose(all, name); (err != nil) != (want < 0) || err == nil && i != want {
 			t.Errorf("%s is state %d, %v; want %d", name, i, err, want)
 		}

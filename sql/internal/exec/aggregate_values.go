@@ -31,9 +31,7 @@ func (o *streamAggregate) changeValues(h flow.Hash, key string, j int, values []
 	a, p, stale := o.aggregates[j], o.accumulator(j), false
 	for _, encoded := range values {
 		sign, encoded := 1-2*int64(encoded[0]), encoded[1:]
-		v := &o.value
-		rowenc.Empty(v)
-		rowenc.ReadValue(encoded, a.Store, v, v.Grow(a.Store))
+		v := o.decodeValue(j, encoded)
 		o.buf = append(o.buf[:0], byte(j), byte(j>>8))
 		if a.Distinct {
 			o.buf = rowenc.AppendKey(o.buf, a.ArgType, v, 0) // 1.0 equals 1.00

@@ -6,6 +6,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/ordered"
 )
 
 // streamAggregate builds a GroupAggregate or a WindowAggregate.
@@ -18,6 +19,9 @@ func (b *build) streamAggregate(n *logical.Aggregate) ([]graph.Edge, error) {
 	states := []graph.State{valueState("running", "exec.runningGroup")}
 	if slices.ContainsFunc(spec.calls, spec.storesValues) {
 		states = append(states, counted("values"))
+	}
+	if slices.ContainsFunc(spec.calls, spec.ordersValues) {
+		states = append(states, ordered.States(extremesState)...)
 	}
 	if len(spec.windowKeys) > 0 {
 		states = append(states, ends)

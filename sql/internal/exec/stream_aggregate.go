@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
 	"github.com/weirflow/weir/table"
@@ -28,16 +29,17 @@ type streamAggregate struct {
 	eventTime
 	spec       *streamAggregateSpec
 	aggregates []*eval.AggregateFunction // of spec.calls
-	// By aggregate: its index in runningGroup.Own or -1, and the results of storesValues and sumsExactly.
-	ownIndex                  []int
-	storesValues, sumsExactly []bool
-	owned                     int // the length of runningGroup.Own
-	keyTypes                  []table.Type
-	output                    *changes
+	// By aggregate: its index in runningGroup.Own or -1, and the results of the spec's methods of these names.
+	ownIndex                                []int
+	storesValues, ordersValues, sumsExactly []bool
+	owned                                   int // the length of runningGroup.Own
+	keyTypes                                []table.Type
+	output                                  *changes
 
 	groups *state.Cells[string, struct{}, runningGroup]
 	// values has the multiplicity of each stored value, or for an append-only input a bit set: see [fellows].
 	values    *state.Maps[string, string, int64]
+	extremes  *ordered.Multisets // see [extremesState]
 	distincts distincts
 
 	// The current group, decoded.
@@ -72,6 +74,7 @@ func newStreamAggregate(spec *streamAggregateSpec) *streamAggregate {
 		}
 		o.aggregates, o.ownIndex = append(o.aggregates, a), append(o.ownIndex, ownIndex)
 		o.storesValues, o.sumsExactly = append(o.storesValues, spec.storesValues(call)), append(o.sumsExactly, spec.sumsExactly(call))
+		o.ordersValues = append(o.ordersValues, spec.ordersValues(call))
 	}
 	return o
 }
@@ -86,6 +89,11 @@ func (o *streamAggregate) Open(ctx *operator.Context) (err error) {
 	}
 	if slices.Contains(o.storesValues, true) {
 		if o.values, err = state.NewMaps[string, string, int64](ctx.State, named("values")); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(o.ordersValues, true) {
+		if o.extremes, err = ordered.Open(ctx.State, ctx.Operator, extremesState); err != nil {
 			return err
 		}
 	}
@@ -192,6 +200,8 @@ func (o *streamAggregate) merge(h flow.Hash, key, partials string) (err error) {
 	}
 	for j, a := range o.aggregates {
 		switch partials = o.incoming.Read(partials); {
+		case o.ordersValues[j]:
+			err = o.changeExtremes(h, key, j, o.incoming.Values)
 		case o.storesValues[j] && o.spec.retracting:
 			err = o.changeValues(h, key, j, o.incoming.Values)
 		case o.storesValues[j]:
@@ -290,6 +300,10 @@ func (o *streamAggregate) delete(h flow.Hash, key string) {
 	o.groups.Delete(h, key, struct{}{})
 	if o.values != nil {
 		o.values.Clear(h, key)
+	}
+	if o.extremes != nil {
+		set := o.extremes.Of(h, key)
+		set.Clear()
 	}
 }
 

@@ -84,3 +84,16 @@ func (s *sqlSubmission) completeSQL(spec *api.JobSpec) error {
 	s.spec = *spec
 	return nil
 }
+
+// checkSQLRan returns an error if a submitted SQL job has ended without processing its input.
+func checkSQLRan(ctx context.Context, cl *client.Client, done api.Submitted) error {
+	j, err := cl.Job(ctx, done.Job, client.Wait{})
+	if err == nil && j.Spec.Version == done.Version && j.Status == api.JobFinished && j.Result == sqljob.AlreadyFinished {
+		return errAlreadyFinished(done.Job)
+	}
+	return err
+}
+
+func errAlreadyFinished(job string) error {
+	return fmt.Errorf("job %q finished in an earlier run, so it processes no input: use --fresh to run it again from the start", job)
+}

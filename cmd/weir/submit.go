@@ -186,13 +186,18 @@ func (s *submission) send(ctx context.Context, c *cluster, cl *client.Client, cm
 	_, isSQL := s.spec.SQL()
 	switch {
 	case isSQL && done.Finished:
-		return fmt.Errorf("job %q finished in an earlier run, so it processes no input: use --fresh to run it again from the start", done.Job)
+		return errAlreadyFinished(done.Job)
 	case s.dry || s.noWait:
 		return nil
 	case s.wait:
-		return waitForJob(ctx, cl, cmd.ErrOrStderr(), done.Job, done.Version)
+		err = waitForJob(ctx, cl, cmd.ErrOrStderr(), done.Job, done.Version)
+	default:
+		err = waitUntilRuns(ctx, cl, cmd.ErrOrStderr(), done.Job, done.Version)
 	}
-	return waitUntilRuns(ctx, cl, cmd.ErrOrStderr(), done.Job, done.Version)
+	if err == nil && isSQL {
+		return checkSQLRan(ctx, cl, done)
+	}
+	return err
 }
 
 // complete puts what flags say into the spec. A job whose parallelism is chosen begins with the

@@ -112,6 +112,10 @@ func (e *executor) coordinate(ctx context.Context, x *execution.Execution, event
 	if o.Shipped, err = s.ShipJob(job); err != nil {
 		return err
 	}
+	// The submitter has not been told that the job is finished if no agent was available to validate it.
+	if t, err := node.CheckResume(ctx, job.Plan, o); err == nil && t.Finished && t.Written < e.spec.Submitted {
+		o.Result = func() string { return AlreadyFinished }
+	}
 	return x.Run(ctx, events, job.Plan, o)
 }
 

@@ -8,6 +8,9 @@ import (
 // intervalEnv holds the checkpoint interval in a job's environment, as it does for Go programs.
 const intervalEnv = "WEIR_CHECKPOINT_INTERVAL"
 
+// AlreadyFinished is the result of a version of a job that processed no input, because an earlier one had finished.
+const AlreadyFinished = "already finished"
+
 // Spec returns the specification of the job that runs a script. The options take precedence over the script's SET
 // statements. Each variable in a table option becomes the secret of that name. Parallelism is 0 if neither sets it.
 //

@@ -360,6 +360,10 @@ func (t *Task) loop() error {
 			if err := t.fireTimers(); err != nil {
 				return err
 			}
+			// A timer may have released the operator that held up the end, and nothing else would wake the task.
+			if t.ending > 0 && !t.ended && !holds(t.nodes[t.ending-1]) {
+				continue
+			}
 		}
 		if now, at := t.barriersPending(); now || at != flow.MaxTime {
 			if err := t.pollBarriers(); err != nil {

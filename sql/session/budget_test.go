@@ -39,10 +39,12 @@ func askWithin(t *testing.T, s *Session, pool *mempool.Pool, text string) (got [
 const hugeSeries = " FROM generate_series(1, 1000000000) g (n)"
 
 func TestQueryThatCannotSpillFails(t *testing.T) {
+	const oneKey = "(SELECT n / 1000000 AS k, n FROM generate_series(1, 200000) g (n))"
 	for query, want := range map[string][]string{
-		"CREATE TABLE t AS SELECT n" + hugeSeries:                                    {"the memory table t needs", "connector = 'file'"},
-		"SELECT lag(n) OVER (ORDER BY n)" + hugeSeries:                               {"window function lag", "add columns to PARTITION BY"},
-		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)": {"window function array_agg"},
+		"SELECT max(a.n + b.n) FROM " + oneKey + " a JOIN " + oneKey + " b ON a.k = b.k": {"the hash join", "the same join key"},
+		"CREATE TABLE t AS SELECT n" + hugeSeries:                                        {"the memory table t needs", "connector = 'file'"},
+		"SELECT lag(n) OVER (ORDER BY n)" + hugeSeries:                                   {"window function lag", "add columns to PARTITION BY"},
+		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)":     {"window function array_agg"},
 	} {
 		s := Session{Options: Options{Memory: 8 << 20}}
 		_, err := s.ask(t, query)

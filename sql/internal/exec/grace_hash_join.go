@@ -25,11 +25,13 @@ const (
 	joinedBeforeMark = "\xfe"
 	// minPartitionBytes is the size up to which small partitions are joined together, to keep chunks large.
 	minPartitionBytes = 256 << 10
+	// maxUnreservedPartition is the size up to which a partition is joined even if the memory pool refuses it.
+	maxUnreservedPartition = 4 << 20
 )
 
 func newGraceJoin(ctx *operator.Context, p *hashProbe) *graceJoin {
 	g := &graceJoin{hashProbe: p, task: ctx, stored: p.types,
-		memory: mempool.Reserve(ctx.Task.Context(), "the hash join", "filter its inputs")}
+		memory: mempool.Reserve(ctx.Task.Context(), "the hash join", "reduce the number of rows that have the same join key")}
 	if g.keysOnly() {
 		g.stored[1] = nil
 	}
@@ -63,8 +65,14 @@ func (g *graceJoin) joinSome(sides [2]*partitions, from int) (to int, err error)
 		if sides[1].depth+1 < maxPartitionDepth && bytes > minPartitionBytes {
 			return to, g.repartition(sides, from)
 		}
-		if !g.keysOnly() {
+		switch { // The partition cannot be divided further, because it is small or its rows have the same key.
+		case g.keysOnly():
+		case size <= maxUnreservedPartition:
 			g.memory.Set(size)
+		default:
+			if err := g.memory.Resize(size); err != nil {
+				return to, err
+			}
 		}
 	}
 	if err := g.build(sides[1], from, to); err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/collect/sinktest"
 )
 
@@ -47,6 +48,7 @@ func TestOthers(t *testing.T) {
 	location := t.TempDir()
 	python(t, "write", location)
 	others(t, location, 60)
+	scantest.Check(t, openProvider(t, location), scantest.Options{Rounds: 60})
 	j := &sinktest.Job[ride]{Name: "job"}
 	no(t, j.Start(t.Context(), Sink[ride](location, PartitionBy("city"))))
 	write(t, j, 60, 70, 5)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -72,6 +73,7 @@ func TestOthers(t *testing.T) {
 	python(t, "write", location)
 	for _, table := range []string{"plain", "parted", "old"} {
 		agree(t, Source[ride](filepath.Join(location, table)), rides(60), "read", filepath.Join(location, table))
+		scantest.Check(t, openProvider(t, filepath.Join(location, table)), scantest.Options{Rounds: 60})
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/delta"
 	"github.com/weirflow/weir/connector/iceberg"
 	"github.com/weirflow/weir/connector/mysql"
@@ -28,6 +29,7 @@ import (
 	"github.com/weirflow/weir/connector/postgres"
 	"github.com/weirflow/weir/connector/redis"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
 )
 
 func withServers() Session {
@@ -64,8 +66,16 @@ func TestLakes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gives(t, "SELECT * FROM '"+dir+"/delta'", "error: is a Delta Lake table")
 	metadata, snapshot, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
+	// These tables have widened, added and renamed columns, and decimals.
+	for path, d := range map[string]connector.Driver{metadata: iceberg.Driver(), dir + "/delta": delta.Driver()} {
+		opened, err := d.Open(t.Context(), connector.Define("t", table.Schema{}, map[string]string{"path": path}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		scantest.Check(t, connector.ProviderOf(opened), scantest.Options{})
+	}
+	gives(t, "SELECT * FROM '"+dir+"/delta'", "error: is a Delta Lake table")
 	for name, c := range map[string]struct{ path, first, city string }{
 		"iceberg": {metadata, "snapshot = '" + snapshot + "'", "town"},
 		"delta":   {filepath.Join(dir, "delta"), "version = '0'", "city"},

@@ -76,12 +76,12 @@ func randomCondition(r *rand.Rand) string {
 // filter, as a database does, and records the requests.
 type trusting struct {
 	*file.Table
-	unbounded bool
-	mu        sync.Mutex
-	requests  []table.ScanRequest
+	properties table.Properties
+	mu         sync.Mutex
+	requests   []table.ScanRequest
 }
 
-func (c *trusting) Properties() table.Properties { return table.Properties{Unbounded: c.unbounded} }
+func (c *trusting) Properties() table.Properties { return c.properties }
 
 func (c *trusting) Supports(p table.Predicate) table.Support {
 	switch {
@@ -166,7 +166,7 @@ func TestScanRequests(t *testing.T) {
 	const windows = "SELECT count(*) FROM TABLE(TUMBLE(TABLE timed, DESCRIPTOR(ts), INTERVAL '1' DAY)) WHERE b = 5 GROUP BY window_start, window_end"
 	for _, test := range []struct {
 		query, request, explained string
-		unbounded                 bool
+		unbounded, retracting     bool
 	}{
 		{query: "SELECT s FROM remote WHERE b = 5 LIMIT 2 OFFSET 1", request: "[s] [b = 5] 3", explained: "columns=[s] filter=[(b#0 = bigint '5')] limit=3"},
 		{query: "SELECT b FROM remote WHERE s LIKE 'j%' LIMIT 2", request: `[b s] [s >= "j" s < "k"] 0`, explained: "inexact_filter=[like(s#0, "},
@@ -177,9 +177,11 @@ func TestScanRequests(t *testing.T) {
 		// The casts of CREATE TABLE: only the one that rounds prevents pushdown.
 		{query: "SELECT b FROM narrow WHERE b = 5 AND d = '1970-01-06' AND n = 1.3", request: "[b n] [b = 5 d = 1970-01-06 00:00:00 +0000 UTC] 0"},
 		{query: "SELECT s FROM remote WHERE b = 5 LIMIT 2", request: "[s] [b = 5] 0", unbounded: true},
+		// A changelog must deliver the update that moves a row out of the filter.
+		{query: "SELECT s FROM remote WHERE b = 5", request: "[b s] [] 0", unbounded: true, retracting: true},
 		{query: windows, request: "[b ts] [] 0", unbounded: true},
 	} {
-		c.requests, c.unbounded = nil, test.unbounded
+		c.requests, c.properties = nil, table.Properties{Unbounded: test.unbounded, Retracting: test.retracting}
 		if _, err := s.ask(t, test.query); err != nil || len(c.requests) != 1 {
 			t.Fatalf("%s: %v, with %d scans", test.query, err, len(c.requests))
 		}

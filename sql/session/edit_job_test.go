@@ -27,6 +27,7 @@ type editedJob struct {
 	parallelism int
 	backend     host.Backend
 	from        string
+	lifetime    time.Duration      // of a run, whose first checkpoint is after one second
 	drivers     []connector.Driver // in addition to the sinks
 	// written holds the committed changes of each table with the connector 'changes', by its option 'table'.
 	written map[string]*collect.Sink[connector.Message]
@@ -34,7 +35,8 @@ type editedJob struct {
 }
 
 func newEditedJob(t *testing.T) *editedJob {
-	return &editedJob{t: t, dir: t.TempDir(), parallelism: 2, backend: host.Memory, written: map[string]*collect.Sink[connector.Message]{}}
+	return &editedJob{t: t, dir: t.TempDir(), parallelism: 2, backend: host.Memory, lifetime: 2500 * time.Millisecond,
+		written: map[string]*collect.Sink[connector.Message]{}}
 }
 
 // add appends lines to a file.
@@ -75,7 +77,7 @@ func (j *editedJob) run(script string, allowDropped bool) *evolve.RejectedError 
 	}}
 	s.Drivers = append(s.Drivers, j.drivers...)
 	s.testing.node.Interval, s.testing.node.State.Backend = time.Second, j.backend
-	ctx, cancel := context.WithTimeout(j.t.Context(), 3500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(j.t.Context(), j.lifetime)
 	defer cancel()
 	err := run(ctx, j.t, strings.ReplaceAll(script, "$DIR", j.dir), s)
 	rejected, ok := errors.AsType[*evolve.RejectedError](err)
@@ -83,6 +85,13 @@ func (j *editedJob) run(script string, allowDropped bool) *evolve.RejectedError 
 		j.t.Fatalf("%s\nended with: %v", script, err)
 	}
 	return rejected
+}
+
+// crash is like run, but kills the job before its first checkpoint.
+func (j *editedJob) crash(script string, allowDropped bool) {
+	defer func(lifetime time.Duration) { j.lifetime = lifetime }(j.lifetime)
+	j.lifetime = 900 * time.Millisecond
+	_ = j.run(script, allowDropped) // The next run reports a rejection.
 }
 
 // content applies the committed changes of a table and returns its rows, as sorted JSON objects. It fails the test if

@@ -149,6 +149,9 @@ func (r *randomJob) editAndRun() string {
 	r.feed()
 
 	written := r.sink("").Len()
+	if q.IntN(4) == 0 { // A version that has taken no checkpoint leaves no trace, whatever it was allowed to drop.
+		r.crash(r.script(), true)
+	}
 	if err := r.run(r.script(), outcome == harmless && q.IntN(2) == 0); err != nil {
 		if outcome == harmless || r.sink("").Len() != written {
 			r.t.Fatalf("%s\nwas rejected, and the sink has %d more changes: %v", &r.history, r.sink("").Len()-written, err)

@@ -51,6 +51,17 @@ var editCases = map[string]editCase{
 		want: "a 0, b 70, c 3",
 	},
 	"watermark delay": {script: insertInto("k text, n bigint", tumbling), edit: []string{"'1' SECOND", "'2' SECOND"}, want: "a 1, a 2, b 1"},
+	"projection of a window before a keyed sink": {
+		script: insertInto(keyedColumns, tumbling), edit: []string{"count(*)", "count(*) * 10"}, want: "a 20, b 10",
+	},
+	"grouping sets": {
+		script: insertInto(keyedColumns, "SELECT coalesce(k, 'all'), sum(v) FROM e GROUP BY ROLLUP (k)"),
+		edit:   []string{"'all'", "'total'", "FROM e", "FROM e AS x"}, want: "a 0, b 70, c 3, total 73",
+	},
+	"order of the keys of a shared aggregate": {
+		script: insertInto("k text, n bigint", tumbling+" UNION ALL "+strings.Replace(tumbling, "count(*)", "max(v)", 1)),
+		edit:   []string{"k, window_start, window_end UNION", "window_end, window_start, k UNION"}, want: "a 1, a 2, a 2, a 3, b 1, b 70",
+	},
 	"swapped join sides": {
 		script: insertInto("v int, rate int", "SELECT e.v, r.v FROM e JOIN r ON e.k = r.k"),
 		edit:   []string{"e JOIN r ON e.k = r.k", "r JOIN e ON r.k = e.k"}, want: "-5 7, 2 7, 3 7",
@@ -283,7 +294,7 @@ func TestStatementsOfASetAreIndependent(t *testing.T) {
 	const (
 		summed  = "INSERT INTO sums " + sums
 		counted = "INSERT INTO counts SELECT k, count(*) FROM e WHERE v > 0 GROUP BY k"
-		large   = "INSERT INTO large SELECT k, count(*) FROM e WHERE v > 2 GROUP BY k"
+		large   = "INSERT INTO large SELECT k, max(v) FROM e GROUP BY k" // It could share the aggregate of sums.
 	)
 	synctest.Test(t, func(t *testing.T) {
 		j := newEditedJob(t)
@@ -297,6 +308,6 @@ func TestStatementsOfASetAreIndependent(t *testing.T) {
 		j.mustRun(script(large, counted, summed), true)
 		j.want("sums", "a 0, b 70, c 3")
 		j.want("counts", "a 2, b 1, c 1")
-		j.want("large", "c 1")
+		j.want("large", "a -5, c 3")
 	})
 }

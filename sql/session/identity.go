@@ -120,7 +120,7 @@ func cleanPath(location string) string {
 	if user, after, found := strings.Cut(host, "@"); found && strings.Contains(user, ":") {
 		host = after
 	}
-	return strings.TrimPrefix(scheme+"://"+host, "file://") + path.Clean("/"+rest)
+	return scheme + "://" + host + path.Clean("/"+rest)
 }
 
 // databaseInDSN finds the database in PostgreSQL's keyword form and in the form of Go's MySQL driver.

@@ -12,7 +12,7 @@ func TestTableIdentity(t *testing.T) {
 		"connector = 'kafka', topic = 'clicks', brokers = 'a:1', 'scan.startup.mode' = 'latest-offset'": "kafka topic='clicks'",
 		"connector = 'kafka', topic = '${TEST_TOPIC}'":                                                  "kafka topic='#31510842'",
 		"connector = 'filesystem', path = './in//', format = 'json', follow = '1 s'":                    "file format='json' path='in'",
-		"connector = 'file', path = 'file:///in', 'source.monitor-interval' = '1 s'":                    "file mode='monitor' path='/in'",
+		"connector = 'file', path = 'file:///in', 'source.monitor-interval' = '1 s'":                    "file mode='monitor' path='file:///in'",
 		"connector = 'delta', path = 's3://id:secret@bucket/t/?token=secret', version = '3'":            "delta path='s3://bucket/t' version='3'",
 		"connector = 'delta', path = 't', version = '3', follow = '1 s'":                                "delta path='t'",
 		"connector = 'postgres', url = 'postgres://me:secret@db/shop?password=secret'":                  "postgres database='shop' table='t'",

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -108,6 +109,9 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 	}
 	v := &version{Query: evolve.Query{Digest: q.digest, Generation: o.Generation}}
 	result := evolve.Reconcile(stored.plan, next, o)
+	if result.Losses() > 0 {
+		result = cmp.Or(q.better(result, stored, compile.Options{Unshared: true}, o), result)
+	}
 	if stored.Version1 && !result.Identical {
 		if older := q.reconcileWithOlderRules(stored, o, result); older != nil {
 			result, v.Version1 = older, true
@@ -115,6 +119,16 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 	}
 	v.plan, err = q.session.reopen(ctx, result.Plan)
 	return v, result, err
+}
+
+// better compiles the SQL with other options, and returns the outcome of the edit if it then loses less, or else nil.
+func (q jobSQL) better(than *evolve.Result, stored *version, with compile.Options, o evolve.Options) *evolve.Result {
+	if next, err := q.plan(with); err == nil {
+		if r := evolve.Reconcile(stored.plan, next, o); r.Losses() < than.Losses() {
+			return r
+		}
+	}
+	return nil
 }
 
 // storedSQL returns the SQL part of a graph that runs some versions.

@@ -49,12 +49,7 @@ func (q jobSQL) reconcileWithOlderRules(stored *version, o evolve.Options, withA
 			return r
 		}
 	}
-	if next, err := q.plan(compile.Options{Rules: optimize.Options{Conservative: true}}); err == nil {
-		if r := evolve.Reconcile(stored.plan, next, o); r.Losses() < withAll.Losses() {
-			return r
-		}
-	}
-	return nil
+	return q.better(withAll, stored, compile.Options{Unshared: true, Rules: optimize.Options{Conservative: true}}, o)
 }
 
 // version1Job returns the version that wrote a checkpoint of weir sql.

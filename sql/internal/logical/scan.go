@@ -15,9 +15,8 @@ type Scan struct {
 	Table Table
 	// Projection holds the indexes, in the table's schema, of the columns that are read.
 	Projection []int
-	// From is how the table was named, and Was the columns that are read where the plan was saved.
+	// From is the reference by which the table is resolved again for a stored plan.
 	From *parse.Table
-	Was  []table.Column
 	// Predicates and Limit are pushed down to the table. Limit is 0 if all rows are needed.
 	Predicates []ScanPredicate
 	Limit      int64

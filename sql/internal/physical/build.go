@@ -17,6 +17,9 @@ type Output struct {
 type Options struct {
 	// Checkpoints indicates that the job may be restored from a checkpoint.
 	Checkpoints bool
+	// Unshared evaluates each reference to a sub-plan separately, and shares only the sources. A shared operator has the
+	// columns of all its consumers, so adding a consumer to a running job would change what it stores.
+	Unshared bool
 	// Legacy is set for a job that was stored without a physical plan. It returns the id that was stored for a logical
 	// node. The plan then shares only the sub-plans that such a job has shared, and has the same state ids.
 	Legacy func(logical.Node) string

@@ -206,6 +206,9 @@ func (s *sharer) worthSharing(r *reference) bool {
 	case *logical.Values:
 		return false
 	}
+	if _, scan := r.node.(*logical.Scan); s.Unshared && !scan {
+		return false
+	}
 	// After an edit, a bounded input of a streaming job is read again for an operator that starts from empty state. If
 	// the input were shared, its other consumers would have to be reset too.
 	return r.unbounded || !s.unbounded || !s.Checkpoints

@@ -2,6 +2,7 @@ package physical
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -78,9 +79,7 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 	case *logical.Aggregate:
 		// Over a stream, only an aggregation without calls is append-only.
 		prefix += fmt.Sprint(len(n.Aggregates) > 0, n.InitialRow)
-		withoutCalls := *n
-		withoutCalls.Aggregates = nil
-		return v.structure(prefix, inputs, func(m *message) { specFields(m, &withoutCalls) })
+		return v.structure(prefix, inputs, func(m *message) { specFields(m, v.grouping(n, inputs[0])) })
 	case *logical.Expand:
 		prefix += fmt.Sprint(n.InitialRow)
 	case *logical.Scan, *logical.Values, *logical.Union, *logical.Join, *logical.TemporalJoin:
@@ -90,6 +89,25 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 		}
 	}
 	return v.structure(prefix, inputs, func(m *message) { specFields(m, n) })
+}
+
+// grouping returns an aggregation without its calls, and with its keys in a canonical order. If the order mattered,
+// reordering the keys would split a shared operator, whose state only one of the parts could keep.
+func (v *numbering) grouping(n *logical.Aggregate, values []int) *logical.Aggregate {
+	numbers := make([]int, len(n.Keys))
+	for i, k := range n.Keys {
+		numbers[i] = v.expr(k.Expr, values)
+	}
+	out, sorted := *n, slices.Sorted(slices.Values(numbers))
+	out.Aggregates, out.Keys, out.WindowKeys = nil, nil, nil
+	for _, number := range sorted {
+		out.Keys = append(out.Keys, n.Keys[slices.Index(numbers, number)])
+	}
+	for _, k := range n.WindowKeys {
+		out.WindowKeys = append(out.WindowKeys, logical.WatermarkKey{Key: slices.Index(sorted, numbers[k.Key]), Lag: k.Lag})
+	}
+	slices.SortFunc(out.WindowKeys, func(a, b logical.WatermarkKey) int { return a.Key - b.Key })
+	return &out
 }
 
 // extendsInput reports whether the output of a node has the columns of its only input, followed by its own.
@@ -132,8 +150,8 @@ func (v *numbering) values(n logical.Node, class int, inputs [][]int, width int)
 			add(-1, v.number(fmt.Sprint(tuple)))
 		}
 	case *logical.Aggregate:
-		for i := range n.Keys {
-			add(-1, -i)
+		for _, k := range n.Keys {
+			add(-1, -v.expr(k.Expr, inputs[0]))
 		}
 		for _, a := range n.Aggregates {
 			add(-1, v.aggregateCall(a, inputs[0]))

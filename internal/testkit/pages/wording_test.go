@@ -101,18 +101,12 @@ func TestSearches(t *testing.T) {
 
 // TestWording checks that the manual uses standard terms, including in the messages that it quotes.
 func TestWording(t *testing.T) {
-	// The SQL references share their wording with the messages and the EXPLAIN output of package sql. State ids are
-	// hashes of that output, so its wording cannot change without a migration, and the references follow it until then.
-	exempt := []string{filepath.Join(root, "docs/reference/sql.md"), filepath.Join(root, "docs/reference/sql-differences.md")}
 	examples, err := filepath.Glob(filepath.Join(root, "examples/*/README.md"))
 	if err != nil || len(examples) == 0 {
 		t.Fatalf("found no READMEs of examples: %v", err)
 	}
 	others := []string{filepath.Join(root, "CHANGELOG.md"), filepath.Join(root, "examples/README.md")}
 	for _, file := range slices.Concat(manual(t), examples, others) {
-		if slices.Contains(exempt, file) {
-			continue
-		}
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

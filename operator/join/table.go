@@ -29,14 +29,13 @@ func NewTable[K comparable, L, R, Out any](cfg Table[K, L, R], out func(Pair[L, 
 	case cfg.Key == nil || cfg.RowKey == nil:
 		return nil, errors.New("join: no key; records and rows need one, of the same type")
 	}
-	r := &rows[K, R]{key: cfg.RowKey}
-	r.hash, _ = keyhash.For[K]() // not all keys have one
+	hash, _ := keyhash.For[K]() // not all keys have one
 	t, err := newTable(cfg.Kind, cfg.Source.Info(), cfg.Source.Enumerator, func(ctx *operator.ReaderContext) (_ rowReader, err error) {
-		r.at, r.rowList = map[K]int32{}, newRowList(reflect.TypeFor[R]())
+		r := &rows[K, R]{key: cfg.RowKey, hash: hash, at: map[K]int32{}, rowList: newRowList(reflect.TypeFor[R]())}
 		r.Reader, err = cfg.Source.Reader(ctx)
 		return r, err
 	})
-	return func() operator.Operator { return &tabled[K, L, R, Out]{cfg: &cfg, make: out, table: t, rows: r} }, err
+	return func() operator.Operator { return &tabled[K, L, R, Out]{cfg: &cfg, make: out, table: t} }, err
 }
 
 // tabled is an instance.
@@ -45,7 +44,6 @@ type tabled[K comparable, L, R, Out any] struct {
 	cfg    *Table[K, L, R]
 	make   func(Pair[L, R]) Out
 	table  *table
-	rows   *rows[K, R] // which nobody changes once the table was read
 	cursor operator.Cursor
 	output operator.Output[Out]
 	out    operator.Emitter[Out]
@@ -65,10 +63,11 @@ func (o *tabled[K, L, R, Out]) Open(ctx *operator.Context) error {
 // Receive joins a batch.
 func (o *tabled[K, L, R, Out]) Receive(b *flow.Batch[L]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
+	loaded := o.table.loaded.(*rows[K, R]) // final since Open
 	operator.Enter(&o.cursor, b)
 	for i := range b.Values {
 		o.cursor.I = i
-		of := o.rows.with(o.cfg.Key(b.Values[i]))
+		of := loaded.with(o.cfg.Key(b.Values[i]))
 		o.out.At(b.Time(i))
 		for j := range of {
 			o.out.Emit(o.make(both(b.Values[i], of[j])))

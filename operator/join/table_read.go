@@ -18,7 +18,9 @@ type table struct {
 	enumerator func() (operator.Enumerator, error)
 	reader     func(*operator.ReaderContext) (rowReader, error)
 	turn       chan struct{} // holds one while somebody reads, or looks whether that was done
-	read       bool
+	// loaded is the reader that has read the whole table. Each read has a reader of its own, because a subtask whose
+	// read has failed still describes the failing row while the next subtask reads.
+	loaded rowReader
 }
 
 // rowReader is a reader that keeps what it reads.
@@ -46,7 +48,7 @@ func newTable(kind Kind, info operator.SourceInfo, enumerator func() (operator.E
 	return &table{enumerator: enumerator, reader: reader, turn: make(chan struct{}, 1)}, nil
 }
 
-// load returns when the table was read.
+// load reads the table, unless another subtask has read it.
 func (t *table) load(ctx *operator.Context, at *operator.Cursor) error {
 	done := ctx.Task.Context()
 	select {
@@ -55,11 +57,14 @@ func (t *table) load(ctx *operator.Context, at *operator.Cursor) error {
 		return context.Cause(done)
 	}
 	defer func() { <-t.turn }()
-	if t.read {
+	if t.loaded != nil {
 		return nil
 	}
-	err := t.readAll(ctx, at)
-	t.read = err == nil
+	r := reading{ctx: ctx, at: at, wake: make(chan struct{}, 1)}
+	err := t.readAll(ctx, &r)
+	if err == nil {
+		t.loaded = r.reader
+	}
 	if err == nil || done.Err() != nil {
 		return err
 	}
@@ -71,8 +76,7 @@ func (t *table) load(ctx *operator.Context, at *operator.Cursor) error {
 }
 
 // readAll reads all splits to their ends, one after the other.
-func (t *table) readAll(ctx *operator.Context, at *operator.Cursor) (err error) {
-	r := reading{ctx: ctx, at: at, wake: make(chan struct{}, 1)}
+func (t *table) readAll(ctx *operator.Context, r *reading) (err error) {
 	r.reader, err = t.reader(&operator.ReaderContext{
 		Context: ctx.Task.Context(), Job: ctx.Job, Operator: ctx.Operator, Name: ctx.Name, Parallelism: 1, Log: ctx.Log, Metrics: ctx.Metrics,
 		Wake: func() {

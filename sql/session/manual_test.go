@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/datagen"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
@@ -28,7 +30,7 @@ func TestManual(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Session{Options: Options{Parallelism: 2}}
+		s := &Session{Options: Options{Parallelism: 2, Drivers: []connector.Driver{datagen.Driver()}}}
 		updated := sqlExample.ReplaceAllStringFunc(string(page), func(block string) string {
 			m := sqlExample.FindStringSubmatch(block)
 			statements, err := parse.Parse(m[1])

@@ -36,7 +36,7 @@ func (g *generator) joins() string {
 	return fmt.Sprintf("SELECT %s, %s, count(*) FROM %s WHERE %s GROUP BY 1, 2", pick(), pick(), f.text, where)
 }
 
-// TestStages wants joins to give the same rows whether their sides are run ahead, in any order, or turn out to have no room, or are run as they are written.
+// TestStages checks that joins return the same rows as written, reordered with broadcasts, and partitioned.
 func TestStages(t *testing.T) {
 	const seed = 2112
 	some := 0

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -9,38 +8,37 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Grouped is what is known of one group of rows.
-type Grouped struct {
+// partialGroup holds the partial aggregates of one group.
+type partialGroup struct {
 	Key string
-	// Shown has the values of the key as they are written, where equal ones may be written in several ways: 1.0 and 1.00.
+	// Shown is the encoded key as it was written, if equal keys can be written in several ways, such as 1.0 and 1.00.
 	Shown string
 	Parts []eval.Partial
 }
 
-// maxGroups is how many groups are combined before they are sent on, and maxHeld how many bytes of values that are all kept.
+// A combiner is flushed when it has maxGroups groups, or retains maxHeld bytes of argument values.
 const (
 	maxGroups = 1 << 15
 	maxHeld   = 16 << 20
 )
 
-// combiner makes less of rows before they are sent to the task of their group.
+// combiner pre-aggregates rows before the exchange.
 type combiner struct {
-	step[Grouped]
-	group      *logical.Aggregate
-	keys       []eval.Program
-	args       []eval.Program // nil for count(*)
-	filters    []eval.Program // nil where all rows count
-	aggregates []*eval.AggregateFunction
-	types      []table.Type
-	shown      bool
+	step[table.Chunk] // only counts the input rows; a combiner is not an operator
+	group             *logical.Aggregate
+	keys              []eval.Program
+	args              []eval.Program // nil for count(*)
+	filters           []eval.Program // nil where all rows count
+	aggregates        []*eval.AggregateFunction
+	types             []table.Type
+	shown             bool
 
 	index  *index
-	groups []Grouped
+	groups []partialGroup
 	parts  [][]eval.Partial // of groupsPerPiece groups each
 	once   []*distinctValues
 	values int // in all of them
 	held   int // bytes of texts that have come to aggregates with steps of their own
-	batch  flow.Batch[Grouped]
 
 	// Of the chunk in hand: the groups of its rows, what an aggregate's filter leaves of both, and the partials of these.
 	ids, someRows, someIDs []int32
@@ -82,23 +80,7 @@ func newCombiner(g *logical.Aggregate) (*combiner, error) {
 	return c, nil
 }
 
-func (c *combiner) Inlet(flow.Port) any { return c }
-
-func (c *combiner) Receive(b *flow.Batch[table.Chunk]) error {
-	for i := range b.Values {
-		if err := c.add(&b.Values[i]); err != nil {
-			return err
-		}
-		if c.full() {
-			if err := c.flush(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// full reports whether it has as much as it may.
+// full reports whether the combiner must be flushed.
 func (c *combiner) full() bool {
 	return len(c.groups) >= maxGroups || c.values >= maxGroups || c.held >= maxHeld
 }
@@ -184,7 +166,7 @@ func (c *combiner) filtered(j int, chunk *table.Chunk, rows, ids []int32) (someR
 // groupsPerPiece is how many groups have their partials in one piece of memory.
 const groupsPerPiece = 128
 
-// begin makes the groups that the index has found for the first time.
+// begin creates the groups that are new in the index.
 func (c *combiner) begin() {
 	n := len(c.aggregates)
 	for _, key := range c.index.keys[len(c.groups):] {
@@ -192,7 +174,7 @@ func (c *combiner) begin() {
 		if piece == len(c.parts) {
 			c.parts = append(c.parts, make([]eval.Partial, groupsPerPiece*n))
 		}
-		g := Grouped{Key: key, Parts: c.parts[piece][at : at+n : at+n]}
+		g := partialGroup{Key: key, Parts: c.parts[piece][at : at+n : at+n]}
 		if c.shown {
 			g.Shown = string(rowenc.AppendRow(nil, c.types, c.index.values, len(c.groups)))
 		}
@@ -200,45 +182,25 @@ func (c *combiner) begin() {
 	}
 }
 
-// complete are the groups with all that is known of them.
-func (c *combiner) complete() []Grouped {
+// complete returns the groups, including their distinct values.
+func (c *combiner) complete() []partialGroup {
 	for _, d := range c.once {
 		d.handOver(c.groups)
 	}
 	return c.groups
 }
 
-// flush sends them.
-func (c *combiner) flush() error {
-	for groups := c.complete(); len(groups) > 0; {
-		n := min(len(groups), c.BatchSize)
-		c.batch.Values = append(c.batch.Values[:0], groups[:n]...)
-		if err := c.out.Send(&c.batch); err != nil {
-			return err
-		}
-		groups = groups[n:]
-	}
-	c.forget(false)
-	return nil
-}
-
-// forget begins anew, with the memory that there is: that of partials too, if nobody else has it.
-func (c *combiner) forget(own bool) {
-	if !own {
-		c.parts = nil
-	}
-	for i := 0; own && i < len(c.groups); i++ {
+// forget removes all groups and keeps their memory for reuse.
+func (c *combiner) forget() {
+	for i := range c.groups {
 		clear(c.groups[i].Parts)
 	}
-	clear(c.groups) // who has them now may forget them
+	clear(c.groups)
 	c.index.forget()
 	c.groups, c.values, c.held = c.groups[:0], 0, 0
 }
 
-func (c *combiner) Barrier(flow.Barrier) ([]byte, error) { return nil, c.flush() }
-func (c *combiner) EndInput(flow.Port) error             { return c.flush() }
-
-// packing sends the groups of a combiner as bytes, and so has their memory for the next ones. A record's row is how its key is shown, behind its length, and the partials.
+// packing emits the groups of a combiner as records. A record's row is the length-prefixed Shown, then the partials.
 type packing struct {
 	packedOut
 	combiner *combiner
@@ -249,10 +211,10 @@ func (t *packing) Open(ctx *operator.Context) error {
 	return t.step.Open(ctx)
 }
 
-// flush sends what is known of all groups.
+// flush emits and forgets all groups.
 func (t *packing) flush() error {
 	groups := t.combiner.complete()
-	defer t.combiner.forget(true)
+	defer t.combiner.forget()
 	for i := range groups {
 		g := &groups[i]
 		t.buf = append(t.buf, g.Key...)

@@ -84,7 +84,7 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 }
 
 // handOver gives the values to their groups, and forgets them.
-func (d *distinctValues) handOver(groups []Grouped) {
+func (d *distinctValues) handOver(groups []partialGroup) {
 	if len(d.bits) == 0 {
 		return
 	}

@@ -6,8 +6,8 @@
 // pipeline: the router finds a row's task by the hash of its key, records under way are saved and dealt out anew one by one, state lies in
 // key groups and moves with them, on disk where there is one, and books count rows. None of it knows of SQL.
 //
-// A query that ends and keeps nothing needs none of that for its joins: one side is run ahead into a [Held], which all tasks share, and the other one's chunks are
-// looked up there within their chain.
+// A bounded join with a small build side needs no such exchange. That side is broadcast to one hash table in each
+// process, which the other side probes within its chain. See buildStage.
 //
 // The next thing to try would be chunks in exchanges as well. Their rows belong to many keys: a chunk would have to be cut into one for each key
 // group, as nobody knows the parallelism of who reads a saved one, and such parts have a few rows each. Or rows of structs that are made at run

@@ -37,7 +37,8 @@ func (l *legacyGroups) open(ctx *operator.Context) (err error) {
 	text, named := reflect.TypeFor[string](), func(name string) state.Descriptor {
 		return state.Descriptor{Operator: ctx.Operator, Name: name}
 	}
-	if l.groups, err = state.NewUntyped(ctx.State, named("groups"), text, reflect.TypeFor[struct{}](), reflect.TypeFor[group]()); err != nil {
+	l.groups, err = state.NewUntyped(ctx.State, named("groups"), text, reflect.TypeFor[struct{}](), reflect.TypeFor[group]())
+	if err != nil {
 		return err
 	}
 	l.counted, err = state.NewUntyped(ctx.State, named("once"), text, text, reflect.TypeFor[uint64]())

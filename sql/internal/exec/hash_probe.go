@@ -64,7 +64,8 @@ func (p *hashProbe) begin(h *hashTable) {
 // onlyFilters reports whether the output is just the left rows that have a match.
 func (p *hashProbe) onlyFilters() bool {
 	leftOnly := len(p.used) == 0 || p.used[len(p.used)-1] < len(p.types[0])
-	return p.residual == nil && (p.kind == logical.Semi || p.kind == logical.Inner && p.cursor.unique && leftOnly && p.joinedBefore[0] == nil)
+	return p.residual == nil &&
+		(p.kind == logical.Semi || p.kind == logical.Inner && p.cursor.unique && leftOnly && p.joinedBefore[0] == nil)
 }
 
 // probe joins the selected rows of a chunk, whose key is given.

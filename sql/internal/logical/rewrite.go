@@ -136,25 +136,6 @@ func Conjuncts(e Expr) []Expr {
 	return []Expr{e}
 }
 
-// Condition is a conjunct over just the columns that it uses, which it numbers from 0.
-type Condition struct {
-	Expr
-	// Columns are the positions of those columns in the node.
-	Columns []int
-}
-
-// Conditions returns the conjuncts of a predicate, in order.
-func Conditions(e Expr) (all []Condition) {
-	for _, c := range Conjuncts(e) {
-		columns, at := ColumnsOf(c), map[int]int{}
-		for i, position := range columns {
-			at[position] = i
-		}
-		all = append(all, Condition{Remap(c, at), columns})
-	}
-	return all
-}
-
 // AtMostOneRow reports whether n never has more than one row.
 func AtMostOneRow(n Node) bool {
 	switch n := n.(type) {

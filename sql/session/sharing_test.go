@@ -1,10 +1,14 @@
 package session
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/weirflow/weir/sql/internal/parse"
 )
 
 // TestSharedResults checks that a CTE that is evaluated once gives each of its references the rows that the reference
@@ -80,6 +84,18 @@ func TestSharedVolatile(t *testing.T) {
 	if err != nil || !slices.Equal(got, []string{"3000|1000"}) {
 		t.Errorf("got %v, %v, want 3000|1000", got, err)
 	}
+	t.Chdir("testdata")
+	for _, query := range []string{
+		"WITH c AS (SELECT random() AS r) SELECT a.r = b.r FROM c a, c b",
+		"WITH c AS (SELECT id, random() AS r FROM 'people.csv') SELECT bool_and(a.r = b.r) FROM c a JOIN c b ON a.id = b.id",
+		"WITH c AS (SELECT id, random() AS r FROM 'people.csv') SELECT bool_and(a.r = b.r) FROM c a JOIN c b ON a.id = b.id WHERE a.id > 3",
+		"WITH c AS (SELECT id FROM 'people.csv' WHERE random() < 0.5) SELECT count(*) = 0 FROM c WHERE id NOT IN (SELECT id FROM c)",
+		"WITH c AS (SELECT random() AS r FROM 'people.csv') SELECT count(*) = 1 FROM c WHERE r = (SELECT max(r) FROM c)",
+	} {
+		if got, err := ask(t, query, Session{}); err != nil || !slices.Equal(got, []string{"true"}) {
+			t.Errorf("%s: got %v, %v, want true\n%s", query, got, err, explained(t, &Session{}, "EXPLAIN "+query))
+		}
+	}
 }
 
 // An expression is computed once for all references, but not for rows that a CASE keeps from it.
@@ -92,5 +108,21 @@ func TestSharedExpressions(t *testing.T) {
 	}
 	if plan := explained(t, &Session{}, "EXPLAIN "+query); strings.Count(plan, "md5(") != 1 {
 		t.Errorf("md5 is not computed once:\n%s", plan)
+	}
+}
+
+// The references to a CTE use the value of a subquery that reads the same CTE, and so have to wait for it.
+func TestSharedWithSubquery(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	q, err := parse.ParseQuery(`WITH c AS (SELECT n % 3 AS k, sum(n) AS v FROM generate_series(1, 6) g (n) GROUP BY 1),
+		m AS (SELECT v + (SELECT max(v + 1) FROM c) AS v FROM c)
+		SELECT sum(v) FROM (SELECT v FROM m UNION ALL SELECT 2 * v FROM m) u`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := &rows{}
+	if err := new(Session).Run(ctx, q, out); err != nil || !slices.Equal(out.got, []string{"153"}) {
+		t.Errorf("got %v, %v, want 153", out.got, err)
 	}
 }

@@ -27,7 +27,9 @@ func push(n logical.Node, predicates []logical.Expr) logical.Node {
 		}
 		return push(n.Input, append(stable, predicates...))
 	case *logical.Project:
-		below, above := substituted(predicates, n.Items, func(logical.Expr) bool { return true })
+		// The references to a CTE see the same random values only if their sub-plans stay equal, and so are shared.
+		random := slices.ContainsFunc(n.Items, callsRandom)
+		below, above := substituted(predicates, n.Items, func(logical.Expr) bool { return !random })
 		return logical.WithFilter(&logical.Project{Input: push(n.Input, below), Items: n.Items}, above)
 	case *logical.Aggregate:
 		// A predicate without columns stays above: a global aggregate has a row even if its input has none.
@@ -57,6 +59,15 @@ func push(n logical.Node, predicates []logical.Expr) logical.Node {
 		return pushRank(n, predicates)
 	}
 	return through(func(logical.Expr) bool { return false })
+}
+
+func callsRandom(item logical.Item) (calls bool) {
+	logical.Visit(item.Expr, func(e logical.Expr) {
+		if c, ok := e.(*logical.Call); ok && c.Name == "random" {
+			calls = true
+		}
+	})
+	return calls
 }
 
 func partition(all []logical.Expr, test func(logical.Expr) bool) (yes, no []logical.Expr) {

@@ -16,6 +16,9 @@ import (
 // pushed therefore stay separate above the point where they differ. References that were pruned to different columns
 // are merged into a node with the union of these columns, from which each parent projects its own.
 func (b *builder) shareSubplans(roots []logical.Node) []logical.Node {
+	if !repeatsLeaf(roots) {
+		return roots
+	}
 	s := &sharer{builder: b, numbering: numbering{map[any]int{}}, classes: map[int][]*reference{}}
 	s.findEventTimes(roots)
 	var references []*reference
@@ -31,6 +34,24 @@ func (b *builder) shareSubplans(roots []logical.Node) []logical.Node {
 		shared[i] = s.exactly([]*reference{r}, r.values).node
 	}
 	return shared
+}
+
+// repeatsLeaf reports whether two leaves may be equal, without which no larger sub-plans are.
+func repeatsLeaf(roots []logical.Node) (repeats bool) {
+	seen := map[string]bool{}
+	for _, root := range roots {
+		logical.Walk(root, func(n logical.Node) {
+			if len(n.Children()) > 0 {
+				return
+			}
+			name := ""
+			if scan, ok := n.(*logical.Scan); ok {
+				name = scan.Name
+			}
+			repeats, seen[name] = repeats || seen[name], true
+		})
+	}
+	return repeats
 }
 
 type sharer struct {
@@ -129,6 +150,9 @@ func (s *sharer) reference(n logical.Node) *reference {
 	if scan, ok := n.(*logical.Scan); ok {
 		extra, r.unbounded = s.eventTimes[scan], logical.HasUnboundedInput(scan)
 	}
+	if a, ok := n.(*logical.Aggregate); ok && r.unbounded && len(a.Aggregates) == 0 {
+		extra = 1 // It is append-only, which it would not be with the calls of another reference.
+	}
 	if projection {
 		r.class, r.core.projections = classes[0], append(r.core.projections, r)
 	} else {
@@ -170,6 +194,7 @@ func (s *sharer) group(references []*reference) {
 	for _, r := range references {
 		var k key
 		switch {
+		case !s.Unshared && r.volatile(): // Whatever that costs, all references must see the same values.
 		case s.worthSharing(r):
 			if _, build := r.node.(*logical.HashBuild); !build && !r.reduced {
 				k.stage = r.stage() // Rows that two stages share must be stored, which costs more than a scan.

@@ -50,6 +50,9 @@ func (s *sharer) withCommonExpressions(g *group) *relation {
 		if added[value] || !common[value] {
 			return !added[value]
 		}
+		if len(logical.BuildsOf(e)) > 0 { // The stage that it reads may itself be one of the consumers.
+			return true
+		}
 		if logical.Volatile(e) {
 			// Only the call itself is moved. Within a larger expression, it would be evaluated once for each such one.
 			if len(operandsOf(e)) > 0 {
@@ -132,4 +135,25 @@ func (s *sharer) translateItem(e logical.Expr, from *reference, to *relation) lo
 		c := to.columns[i]
 		return &logical.Column{Place: logical.PlaceOf(e), Index: i, Name: c.Name, DataType: c.Type, Optional: c.Optional}, true
 	})
+}
+
+// volatile reports whether a reference, or a projection above it, calls a volatile function.
+func (r *reference) volatile() bool {
+	for _, r := range append([]*reference{r}, r.projections...) {
+		var all []logical.Expr
+		switch n := r.node.(type) {
+		case *logical.Values:
+			all = slices.Concat(n.Rows...)
+		case *logical.Filter:
+			all = append(all, n.Predicate)
+		case *logical.Project:
+			for _, item := range n.Items {
+				all = append(all, item.Expr)
+			}
+		}
+		if slices.ContainsFunc(all, logical.Volatile) {
+			return true
+		}
+	}
+	return false
 }

@@ -77,8 +77,7 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 	case *logical.Watermark:
 		return v.number(fmt.Sprint(prefix, inputs[0][n.Column], n.Delay))
 	case *logical.Aggregate:
-		// Over a stream, only an aggregation without calls is append-only.
-		prefix += fmt.Sprint(len(n.Aggregates) > 0, n.InitialRow)
+		prefix += fmt.Sprint(n.InitialRow)
 		return v.structure(prefix, inputs, func(m *message) { specFields(m, v.grouping(n, inputs[0])) })
 	case *logical.Expand:
 		prefix += fmt.Sprint(n.InitialRow)

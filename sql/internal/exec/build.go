@@ -137,6 +137,9 @@ func (b *build) operator() ([]graph.Edge, error) {
 	switch b.op.Kind {
 	case physical.Buffer:
 		return b.buffer()
+	case physical.DropUpdateBefore:
+		columns, key := b.op.Columns(), b.op.Sink.Key
+		return stateless(b, "upsert", func() (*dropUpdateBefore, error) { return newDropUpdateBefore(columns, key), nil })
 	case physical.UpsertMaterialize:
 		return b.upsertMaterialize()
 	case physical.SinkKind:

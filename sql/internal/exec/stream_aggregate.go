@@ -258,6 +258,11 @@ func (o *streamAggregate) update(h flow.Hash, key string) error {
 	if previous == o.emitted {
 		return nil
 	}
+	if o.output.Rows == eval.RowsPerChunk-1 { // dropUpdateBefore needs both rows of an update in one chunk.
+		if err := o.send(o.output.take()); err != nil {
+			return err
+		}
+	}
 	if err := o.emit(key, previous, true); err != nil {
 		return err
 	}

@@ -51,6 +51,9 @@ func Build(outputs []Output, o Options) (*Plan, error) {
 		}
 		b.sink(in, outputs[i].Sink)
 	}
+	if o.Legacy == nil {
+		b.plan.removeProjections()
+	}
 	b.scheduleStages()
 	return b.plan, nil
 }

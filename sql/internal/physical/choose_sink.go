@@ -5,6 +5,11 @@ func (b *builder) sink(in *Operator, s Sink) {
 	x := Forward
 	switch {
 	case len(s.Key) == 0:
+	case in.Retracting() && !b.Checkpoints && in.updatesInOrder(s.Key):
+		// A job with checkpoints needs the materializer anyway: after an edit, it deletes the rows that the old query wrote.
+		o := &Operator{Kind: DropUpdateBefore, Inputs: []Input{{in, Forward}}, Sink: &s, Properties: in.Properties}
+		o.Changelog = Upsert
+		in = b.append(o, nil)
 	case in.Retracting():
 		// The rows of one key may come from several subtasks, so a retraction may arrive after the row that replaces it.
 		o := &Operator{Kind: UpsertMaterialize, Inputs: []Input{{in, Hash}}, Sink: &s}
@@ -19,4 +24,16 @@ func (b *builder) sink(in *Operator, s Sink) {
 		o.Distribution = hashed(s.Key)
 	}
 	b.append(o, nil)
+}
+
+// updatesInOrder reports whether each value of a key has at most one row, all of whose changes come from one subtask,
+// with the retraction of an update directly before its insertion.
+func (o *Operator) updatesInOrder(key []int) bool {
+	if !o.Unique(key) || o.Distribution.Kind == Arbitrary || !subset(o.Distribution.Columns, key) {
+		return false
+	}
+	for o.Kind == Project || o.Kind == Filter {
+		o = o.Inputs[0].From
+	}
+	return o.Kind == GroupAggregate
 }

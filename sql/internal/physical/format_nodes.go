@@ -50,7 +50,7 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.Over{}
 	case Sort, Limit:
 		n = &logical.Sort{}
-	case Buffer, UpsertMaterialize, SinkKind:
+	case Buffer, DropUpdateBefore, UpsertMaterialize, SinkKind:
 	default:
 		return nil, false
 	}

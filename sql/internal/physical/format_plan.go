@@ -141,7 +141,7 @@ func choiceFields(m *message, o *Operator) {
 	if is(UpsertMaterialize) {
 		field(m, "previous", &o.Previous, listOf(columnDefinition))
 	}
-	if is(UpsertMaterialize, SinkKind) {
+	if is(DropUpdateBefore, UpsertMaterialize, SinkKind) {
 		field(m, "sink", &o.Sink, optional(messageOf(func(m *message, s *Sink) {
 			field(m, "table", &s.Table, text)
 			field(m, "key", &s.Key, columns)

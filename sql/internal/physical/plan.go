@@ -100,6 +100,7 @@ const (
 	MaterializeExprs Kind = "MaterializeExprs" // stores non-deterministic values until their row is retracted
 	WindowOrder      Kind = "WindowOrder"      // orders the rows of each sink key by their windows
 
+	DropUpdateBefore  Kind = "DropUpdateBefore"  // turns a retraction stream into upserts by its unique key, without state
 	UpsertMaterialize Kind = "UpsertMaterialize" // turns a retraction stream into upserts by the sink's key
 	SinkKind          Kind = "Sink"
 )

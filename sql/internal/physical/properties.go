@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
 )
 
 // Properties describe the output of an operator. Those of a sink describe its input.
@@ -206,7 +207,7 @@ func plainColumns(all []logical.Expr) (columns []int) {
 func (o *Operator) projectKeys(n *logical.Project) {
 	in, at := o.Inputs[0].From, map[int]int{}
 	for i, item := range slices.Backward(n.Items) {
-		if c, ok := item.Expr.(*logical.Column); ok {
+		if c, ok := withoutIntegerCast(item.Expr).(*logical.Column); ok {
 			at[c.Index] = i
 		}
 	}
@@ -228,6 +229,17 @@ func (o *Operator) projectKeys(n *logical.Project) {
 	if columns, ok := project(in.Distribution.Columns); ok {
 		o.Distribution = Distribution{in.Distribution.Kind, columns}
 	}
+}
+
+// withoutIntegerCast strips a cast between integer types, which keeps different values different.
+func withoutIntegerCast(e logical.Expr) logical.Expr {
+	integer := func(e logical.Expr) bool {
+		return slices.Contains([]table.Kind{table.Int16, table.Int32, table.Int64}, e.Type().Kind)
+	}
+	if c, ok := e.(*logical.Call); ok && c.Name == "cast" && integer(c) && integer(c.Args[0]) {
+		return c.Args[0]
+	}
+	return e
 }
 
 func (o *Operator) joinKeys(n *logical.Join) {

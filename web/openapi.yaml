@@ -1767,6 +1767,9 @@ components:
         fresh:
           description: "Fresh, in a submission, starts the job with empty state and ignores the checkpoints of earlier versions."
           type: boolean
+        replace:
+          description: "Replace, in the submission of a SQL job, allows it to replace a job of the same name that reads or writes other tables."
+          type: boolean
         unchecked:
           description: "Unchecked, in a submission, skips the validation run of the program."
           type: boolean
@@ -2446,6 +2449,9 @@ components:
           type: integer
         dry_run:
           description: "DryRun reports that nothing was changed."
+          type: boolean
+        finished:
+          description: "Finished reports that the job's latest checkpoint is its final one, so that the new version processes no input."
           type: boolean
         notes:
           description: "Notes holds human-readable remarks on what happens or would happen, such as which version is replaced and what the job waits for."

@@ -1550,6 +1550,8 @@ export interface components {
             autoscale?: components["schemas"]["Autoscale"];
             /** @description Fresh, in a submission, starts the job with empty state and ignores the checkpoints of earlier versions. */
             fresh?: boolean;
+            /** @description Replace, in the submission of a SQL job, allows it to replace a job of the same name that reads or writes other tables. */
+            replace?: boolean;
             /** @description Unchecked, in a submission, skips the validation run of the program. */
             unchecked?: boolean;
             /** @description microseconds since 1970 */
@@ -1958,6 +1960,8 @@ export interface components {
             version: number;
             /** @description DryRun reports that nothing was changed. */
             dry_run: boolean;
+            /** @description Finished reports that the job's latest checkpoint is its final one, so that the new version processes no input. */
+            finished?: boolean;
             /** @description Notes holds human-readable remarks on what happens or would happen, such as which version is replaced and what the job waits for. */
             notes?: string[];
             index: number;

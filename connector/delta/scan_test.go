@@ -11,7 +11,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-var scanColumns = scantest.Columns(table.Bool, table.Int64, table.Float32, table.Float64, table.Decimal, table.Text, table.Bytes, table.Date, table.Instant)
+var scanColumns = scantest.Columns(table.Bool, table.Int64, table.Float32, table.Float64, table.Decimal, table.Text,
+	table.Bytes, table.Date, table.Instant)
 
 func openProvider(t *testing.T, location string) connector.TableProvider {
 	t.Helper()

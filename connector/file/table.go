@@ -158,8 +158,8 @@ func (t *Table) As(kinds map[string]table.Kind) *Table {
 	return &as
 }
 
-// WithInferred returns the table with columns as an earlier call of [OpenTable] inferred them, so that a query keeps its
-// types when files are added. It returns t if the types of the table are not inferred.
+// WithInferred returns the table with columns as an earlier call of [OpenTable] inferred them, so that a query keeps
+// its types when files are added. It returns t if the types of the table are not inferred.
 func (t *Table) WithInferred(columns []table.Column) *Table {
 	if t.format == "parquet" || t.declared {
 		return t

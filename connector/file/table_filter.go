@@ -20,7 +20,8 @@ type pushedFilter struct {
 }
 
 func (c *parquetChunks) addFilter(columns []int, filter table.RowFilter) {
-	c.filters = append(c.filters, &pushedFilter{columns: columns, filter: filter, chunk: table.Chunk{Columns: make([]table.Vector, len(columns))}})
+	chunk := table.Chunk{Columns: make([]table.Vector, len(columns))}
+	c.filters = append(c.filters, &pushedFilter{columns: columns, filter: filter, chunk: chunk})
 }
 
 // filterRows narrows the selection of the current n rows. Each filter sees only the rows that passed the previous ones.

@@ -80,7 +80,7 @@ func (t *Table) Sifts() bool { return t.format == "parquet" }
 // for each split. Only the columns marked in wanted have values; nil means all columns.
 //
 // Deprecated: Use [Table.Source], which also skips row groups.
-func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] { //nolint:staticcheck // deprecated together
+func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] {
 	s := t.source(columns, func(c *parquetChunks) {
 		if c.gives = wanted; sieves != nil {
 			for _, sieve := range sieves() {

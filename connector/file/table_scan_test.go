@@ -129,3 +129,20 @@ func TestLimitEndsScan(t *testing.T) {
 		t.Errorf("a scan of 3 rows reads %d files of 2 rows", len(j.Records))
 	}
 }
+
+func TestSift(t *testing.T) {
+	columns := []table.Column{{Name: "id", Type: table.Int64.Of()}, {Name: "v", Type: table.Int64.Of()}}
+	files := writeRows(t, "parquet", columns, 0, []connector.Row{{{Integer: 1}, {Integer: 10}}, {{Integer: 2}, {Integer: 20}}})
+	p, err := table.PredicateOf(table.Equal("id", int64(2)), columns[0].Type)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sieves := func() []table.Sieve { //nolint:staticcheck // The deprecated API must keep working.
+		return []table.Sieve{{Columns: []int{0}, Choose: p.NewFilter()}} //nolint:staticcheck // as above
+	}
+	j := sourcetest.Start(t, files.Sift([]string{"id", "v"}, []bool{false, true}, sieves), sourcetest.Options{}, nil)
+	j.ReadAll()
+	if c := j.Values()[0]; c.Rows != 1 || c.Columns[0].Integers != nil || c.Columns[1].Integers[0] != 20 {
+		t.Errorf("the scan returns %+v", c)
+	}
+}

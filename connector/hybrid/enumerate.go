@@ -9,6 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -30,7 +31,8 @@ type enumerator[T any] struct {
 	early []string
 	// read and reads are the table versions of the previous phase and of this one, if they have any.
 	read, reads *table.Version
-	// tail holds the newest rows of phase 0 until the initial splits of phase 1 have them. It is nil if no overlap is skipped.
+	// tail holds the newest rows of phase 0 until the initial splits of phase 1 have them. It is nil if no overlap is
+	// skipped.
 	tail *tail
 }
 
@@ -86,6 +88,8 @@ func (e *enumerator[T]) markOverlap(ctx context.Context, d *operator.Discovery) 
 	t, o := e.tail, e.source.overlap
 	switch {
 	case t == nil || o == nil:
+		return nil
+	case e.phase == 0 && t.Cut == flow.MaxTime:
 		return nil
 	case e.phase == 0:
 		return o.examine(ctx, t, d.Splits)
@@ -195,6 +199,11 @@ func (e *enumerator[T]) Restore(data []byte) error {
 	e.backfill = p.Backfill
 	if e.tail = p.Tail; e.tail != nil && len(e.tail.Times) != len(e.tail.Hashes) {
 		return errors.New("hybrid: restoring the enumerator: the rows of the archive are incomplete")
+	}
+	if e.tail == nil && e.source.overlap != nil && p.Phase == 0 { // The snapshot is from a job without SkipOverlap.
+		if e.tail = newTail(); p.Begun {
+			e.tail.Truncated, e.tail.Cut = true, flow.MaxTime // Splits that have finished cannot be examined.
+		}
 	}
 	for _, id := range p.Unfinished {
 		e.unfinished[id] = true

@@ -36,9 +36,9 @@ type Overlap[T any] struct {
 // phase, a stream. It modifies and returns s.
 //
 // The greatest event time of the archive is not enough to tell the two apart: an archive that was written from a topic
-// lacks the out-of-order rows and the lagging partitions of its last moments. The enumerator therefore reads the archive
-// once more before the job does, and remembers its newest 131,072 rows. Each initial split of the stream gets the newest
-// of these, an equal share, as part of its position. A row of the split is
+// lacks the out-of-order rows and the lagging partitions of its last moments. The enumerator therefore reads the
+// archive once more before the job does, and remembers its newest 131,072 rows. Each initial split of the stream gets
+// the newest of these, an equal share, as part of its position. A row of the split is
 //
 //   - new if it is newer than the whole archive;
 //   - skipped if it is one of the remembered rows, and new if it is in their time range but none of them;

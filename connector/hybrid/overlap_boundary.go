@@ -134,8 +134,8 @@ func (b *boundary) archived(r Row) (bool, error) {
 func (b *boundary) report(log *slog.Logger, split, remedy string) {
 	switch {
 	case b.Newest == flow.MinTime && b.Truncated:
-		log.Warn("the archive has no event times and is too large to compare with the stream; rows that are in both are read twice",
-			"split", split, "remedy", remedy)
+		log.Warn("the stream cannot be compared with the archive, which is large and has no event times, or was read by an earlier "+
+			"version of the job; rows that are in both are read twice", "split", split, "remedy", remedy)
 	case b.Assumed > 0:
 		log.Warn("rows of the stream were skipped because they are older than the end of the archive; they were not compared with it",
 			"split", split, "rows", b.Assumed, "remedy", remedy)
@@ -178,7 +178,8 @@ func (t *trimmer[T]) trim(read *operator.Records[T]) error {
 		kept++
 	}
 	clear(read.Values[kept:])
-	read.Values, read.Times, read.Hashes = read.Values[:kept], read.Times[:min(kept, len(read.Times))], read.Hashes[:min(kept, len(read.Hashes))]
+	read.Values = read.Values[:kept]
+	read.Times, read.Hashes = read.Times[:min(kept, len(read.Times))], read.Hashes[:min(kept, len(read.Hashes))]
 	if b.passed || read.Done {
 		b.report(t.log, read.Split, t.Remedy)
 		delete(t.boundaries, read.Split)

@@ -35,8 +35,12 @@ func between(id int, from, to flow.Time) (all []event) {
 	return all
 }
 
+func sequence(archive []event, partitions ...[]event) *hybrid.Source[event] {
+	return hybrid.New[event](slice.Of(archive...), hybrid.Then[event](slice.Splits(partitions...))).Bounded()
+}
+
 func withoutOverlap(archive []event, partitions ...[]event) operator.Source[event] {
-	return hybrid.New[event](slice.Of(archive...), hybrid.Then[event](slice.Splits(partitions...))).Bounded().SkipOverlap(hybrid.Overlap[event]{
+	return sequence(archive, partitions...).SkipOverlap(hybrid.Overlap[event]{
 		OutOfOrder: 10 * time.Microsecond,
 		Identify: func() func(*event, []hybrid.Row) []hybrid.Row {
 			return func(e *event, rows []hybrid.Row) []hybrid.Row {
@@ -127,5 +131,18 @@ func TestOverlapWithoutEventTime(t *testing.T) {
 	err := sourcetest.Start(t, withoutOverlap([]event{a, b}, []event{b, c}), sourcetest.Options{}, nil).Fail()
 	if !strings.Contains(fmt.Sprint(err), "begins with a row that is also in the archive") {
 		t.Errorf("the error for a stream that overlaps the archive is %v", err)
+	}
+}
+
+// TestOverlapAfterUpgrade resumes in the archive from a checkpoint that has no tail.
+func TestOverlapAfterUpgrade(t *testing.T) {
+	archive, stream := between(0, 0, 10), between(0, 5, 15)
+	before := sourcetest.Start(t, sequence(archive, stream), sourcetest.Options{Max: 2}, nil)
+	before.Read(1)
+	var log bytes.Buffer
+	o := sourcetest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))}
+	after := sourcetest.Start(t, withoutOverlap(archive, stream), o, before.Snapshot())
+	if after.ReadAll(); len(before.Records)+len(after.Records) != 20 || !strings.Contains(log.String(), "are read twice") {
+		t.Errorf("the source returns %v and %v, and logs %q", before.Values(), after.Values(), &log)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-var scanColumns = scantest.Columns(table.Bool, table.Int64, table.Float32, table.Float64, table.Decimal, table.Text, table.Bytes, table.Date, table.Timestamp,
-	table.Instant)
+var scanColumns = scantest.Columns(table.Bool, table.Int64, table.Float32, table.Float64, table.Decimal, table.Text,
+	table.Bytes, table.Date, table.Timestamp, table.Instant)
 
 func openProvider(t *testing.T, location string) connector.TableProvider {
 	t.Helper()
@@ -41,7 +41,8 @@ func sampleTable(t *testing.T, partitions string) connector.TableProvider {
 }
 
 func TestScanContract(t *testing.T) {
-	for seed, partitions := range []string{"", "c_text", "c_boolean, day(c_timestamptz)", "bucket(id, 2), month(c_date)", "truncate(c_text, 1), truncate(id, 10)"} {
+	for seed, partitions := range []string{"", "c_text", "c_boolean, day(c_timestamptz)",
+		"bucket(id, 2), month(c_date)", "truncate(c_text, 1), truncate(id, 10)"} {
 		t.Run(partitions, func(t *testing.T) {
 			scantest.Check(t, sampleTable(t, partitions), scantest.Options{Seed: uint64(seed), Rounds: 50})
 		})

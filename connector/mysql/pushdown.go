@@ -59,7 +59,8 @@ func (s *selection) translate(field int, declared table.Type, c table.Condition)
 	return sql + dbrow.Comparison("CAST(CONVERT("+name+" USING utf8mb4) AS BINARY)", c, bind), true
 }
 
-// comparesAs reports whether the server compares a column's values as SQL does after reading them with the declared type.
+// comparesAs reports whether the server compares a column's values as SQL does after reading them with the declared
+// type.
 func comparesAs(declared table.Type, c *column) bool {
 	integer := (c.form == signed || c.form == unsigned) && c.kind != gomysql.MYSQL_TYPE_YEAR // For a YEAR, 5 means 2005.
 	switch declared.Kind {

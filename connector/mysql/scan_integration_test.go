@@ -15,10 +15,11 @@ import (
 )
 
 // The indexes make the server use range scans, which convert operands in their own way.
-const scanColumns = `(id int PRIMARY KEY, tiny tinyint unsigned, huge bigint unsigned, born year, single float, wide double, fixed double(8,2),
-	money decimal(12,3), word varchar(20) COLLATE utf8mb4_general_ci, latin varchar(20) CHARACTER SET latin1, padded char(6),
-	mood enum('sad', 'ok', 'happy'), raw varbinary(20), filled binary(4), day date, clock datetime(6), moment timestamp(3) NULL,
-	KEY (tiny), KEY (huge), KEY (wide), KEY (money), KEY (word), KEY (latin), KEY (mood), KEY (filled), KEY (day), KEY (clock), KEY (moment))`
+const scanColumns = `(id int PRIMARY KEY, tiny tinyint unsigned, huge bigint unsigned, born year, single float, wide double,
+	fixed double(8,2), money decimal(12,3), word varchar(20) COLLATE utf8mb4_general_ci, latin varchar(20) CHARACTER SET latin1,
+	padded char(6), mood enum('sad', 'ok', 'happy'), raw varbinary(20), filled binary(4), day date, clock datetime(6),
+	moment timestamp(3) NULL, KEY (tiny), KEY (huge), KEY (wide), KEY (money),
+	KEY (word), KEY (latin), KEY (mood), KEY (filled), KEY (day), KEY (clock), KEY (moment))`
 
 func TestScanContract(t *testing.T) { over(t, testScanContract) }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-const scanColumns = `(id int PRIMARY KEY, small smallint, big bigint, flag boolean, single real, wide float8, money numeric(12,3), word text,
-	folded text COLLATE scan_folded, sorted varchar(20) COLLATE "und-x-icu", padded char(6), mood scan_mood, raw bytea, token uuid, day date,
-	clock timestamp, moment timestamptz, lunch time)`
+const scanColumns = `(id int PRIMARY KEY, small smallint, big bigint, flag boolean, single real, wide float8, money numeric(12,3),
+	word text, folded text COLLATE scan_folded, sorted varchar(20) COLLATE "und-x-icu", padded char(6), mood scan_mood, raw bytea,
+	token uuid, day date, clock timestamp, moment timestamptz, lunch time)`
 
 const scanRows = ` SELECT i, nullif(i % 9, 0), (i - 60)::bigint << 40, nullif(i % 3, 2) = 1, f / 10, f / 10, (i - 60) * 1.125, w, w, w, w,
 		(ARRAY['sad', 'ok', 'happy'])[1 + i % 4]::scan_mood, convert_to(w, 'UTF8'), md5(i::text)::uuid, date '1969-12-01' + i,

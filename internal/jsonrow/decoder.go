@@ -1,5 +1,5 @@
-// Package jsonrow decodes JSON objects into chunks. Files and message streams share this decoder, so the same bytes give
-// the same rows in a backfill and in a live job.
+// Package jsonrow decodes JSON objects into chunks. Files and message streams share this decoder, so the same bytes
+// give the same rows in a backfill and in a live job.
 //
 // With a declared schema:
 //

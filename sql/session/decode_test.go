@@ -50,7 +50,8 @@ func TestFilesAndStreamsDecodeJSON(t *testing.T) {
 	}
 }
 
-// TestFilesAndStreamsAgree declares random columns over random objects. Both readers return the same rows, or both fail.
+// TestFilesAndStreamsAgree declares random columns over random objects. Both readers return the same rows, or both
+// fail.
 func TestFilesAndStreamsAgree(t *testing.T) {
 	numbers := []string{"0", "-1", "7", "2.5", "1e3", `"12"`, "-0.0", "32768"}
 	times := []string{`"2026-01-01"`, `"2026-01-01T01:00:00+01:00"`, `"2026-03-01 07:08:09.1234567"`, `"1969-12-31 23:59:59Z"`}

@@ -111,7 +111,8 @@ const unknownDisorder = time.Hour
 // findEventTime takes the event time from the table's watermark, or else from its first timestamp column.
 func (h *historyTable) findEventTime(ctx context.Context, n *Session, t *parse.CreateTable) error {
 	columns := h.Schema().Columns
-	if i := slices.IndexFunc(columns, func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant }); i >= 0 {
+	isTimestamp := func(c table.Column) bool { return c.Type.Kind == table.Timestamp || c.Type.Kind == table.Instant }
+	if i := slices.IndexFunc(columns, isTimestamp); i >= 0 {
 		h.eventTime, h.outOfOrder = logical.Identity(columns)[i].Expr, unknownDisorder
 	}
 	if t.Watermark == nil {

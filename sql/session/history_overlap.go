@@ -54,7 +54,8 @@ func (h *historyTable) withoutOverlap(columns []string) operator.Source[table.Ch
 		},
 	})
 	type records = operator.Records[historyBatch]
-	return connector.Convert(&loggedSource{batches, h.warnings}, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
+	logged := &loggedSource{batches, h.warnings}
+	return connector.Convert(logged, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
 		d := jsonrow.Declared(&schema, columns)
 		return func(read *records, into *operator.Records[table.Chunk]) (err error) {
 			for i := 0; i < len(read.Values) && err == nil; i++ {
@@ -178,8 +179,8 @@ func (h *historyTable) probe(after flow.Time) operator.Source[historyBatch] {
 	return chunkBatches(h.readFiles(schema.Names(), predicates), true)
 }
 
-// newIdentifier implements the field Identify of [hybrid.Overlap]. It passes over a message that cannot be decoded, which
-// is then handled like any other bad record.
+// newIdentifier implements the field Identify of [hybrid.Overlap]. It passes over a message that cannot be decoded,
+// which is then handled like any other bad record.
 func (h *historyTable) newIdentifier() func(*historyBatch, []hybrid.Row) []hybrid.Row {
 	schema := h.Schema()
 	d := jsonrow.Declared(&schema, schema.Names())

@@ -161,7 +161,8 @@ func (s *summing) Rows(c *table.Chunk) error {
 	return nil
 }
 
-// TestHistoryOfQuietTopic archives a whole topic, which then gets no new rows. The windows fire, and count each row once.
+// TestHistoryOfQuietTopic archives a whole topic, which then gets no new rows. The windows fire, and count each row
+// once.
 func TestHistoryOfQuietTopic(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "e"))
 	if err != nil {
@@ -186,7 +187,8 @@ func TestHistoryOfQuietTopic(t *testing.T) {
 		if err := run(t.Context(), t, topic(", history = '"+dir+"'"), s); err != nil {
 			t.Fatal(err)
 		}
-		q, err := parse.ParseQuery("SELECT count(*) FROM TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '1' HOUR)) GROUP BY window_start, window_end")
+		q, err := parse.ParseQuery(`SELECT count(*) FROM TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '1' HOUR))
+			GROUP BY window_start, window_end`)
 		if err != nil {
 			t.Fatal(err)
 		}

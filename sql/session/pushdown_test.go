@@ -48,9 +48,11 @@ func randomCondition(r *rand.Rand) string {
 	var constant func() string
 	switch r.IntN(7) {
 	case 0, 1, 2:
-		column = one("i", "b", "n", "r", "f", "i::bigint", "b::int", "i::numeric", "i::float8", "n::numeric(8,1)", "n::int", "r::float8", "f::real")
+		column = one("i", "b", "n", "r", "f", "i::bigint", "b::int", "i::numeric", "i::float8", "n::numeric(8,1)", "n::int",
+			"r::float8", "f::real")
 		constant = func() string {
-			return one(fmt.Sprint(n()), fmt.Sprint(n()/3), fmt.Sprintf("%d.5", n()/2), fmt.Sprintf("%d.1::real", n()/10), "0", "'NaN'::float8", "NULL")
+			return one(fmt.Sprint(n()), fmt.Sprint(n()/3), fmt.Sprintf("%d.5", n()/2), fmt.Sprintf("%d.1::real", n()/10),
+				"0", "'NaN'::float8", "NULL")
 		}
 	case 3:
 		column, constant = "s", func() string { return fmt.Sprintf("'%c%s'", 104+n()/4, one("", "a", " ", "%")) }
@@ -67,13 +69,14 @@ func randomCondition(r *rand.Rand) string {
 		return one("flag", "NOT flag", "flag IS TRUE", "flag IS NOT TRUE", "flag IS NULL", "flag = false")
 	}
 	compare := one("=", "=", "<>", "<", "<=", ">", ">=", "IS DISTINCT FROM", "IS NOT DISTINCT FROM")
-	return one("", "", "NOT ") + "(" + one(column+" "+compare+" "+constant(), constant()+" "+compare+" "+column, column+" "+compare+" "+constant(),
-		column+" IN ("+constant()+", "+constant()+")", column+" = "+constant()+" OR "+column+" = "+constant(),
+	return one("", "", "NOT ") + "(" + one(column+" "+compare+" "+constant(), constant()+" "+compare+" "+column,
+		column+" "+compare+" "+constant(), column+" IN ("+constant()+", "+constant()+")",
+		column+" = "+constant()+" OR "+column+" = "+constant(),
 		column+" BETWEEN "+constant()+" AND "+constant(), column+" IS NULL") + ")"
 }
 
-// trusting is a connector over Parquet files that evaluates the conditions of an equivalent predicate instead of its row
-// filter, as a database does, and records the requests.
+// trusting is a connector over Parquet files that evaluates the conditions of an equivalent predicate instead of its
+// row filter, as a database does, and records the requests.
 type trusting struct {
 	*file.Table
 	properties table.Properties
@@ -163,19 +166,22 @@ func TestScanRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const windows = "SELECT count(*) FROM TABLE(TUMBLE(TABLE timed, DESCRIPTOR(ts), INTERVAL '1' DAY)) WHERE b = 5 GROUP BY window_start, window_end"
+	const windows = "SELECT count(*) FROM TABLE(TUMBLE(TABLE timed, DESCRIPTOR(ts), INTERVAL '1' DAY)) " +
+		"WHERE b = 5 GROUP BY window_start, window_end"
 	for _, test := range []struct {
 		query, request, explained string
 		unbounded, retracting     bool
 	}{
-		{query: "SELECT s FROM remote WHERE b = 5 LIMIT 2 OFFSET 1", request: "[s] [b = 5] 3", explained: "columns=[s] filter=[(b#0 = bigint '5')] limit=3"},
+		{query: "SELECT s FROM remote WHERE b = 5 LIMIT 2 OFFSET 1", request: "[s] [b = 5] 3",
+			explained: "columns=[s] filter=[(b#0 = bigint '5')] limit=3"},
 		{query: "SELECT b FROM remote WHERE s LIKE 'j%' LIMIT 2", request: `[b s] [s >= "j" s < "k"] 0`, explained: "inexact_filter=[like(s#0, "},
 		{query: "SELECT s FROM remote WHERE b % 2 = 0 AND i > 1 + 2 LIMIT 2", request: "[b s] [i > 3] 0"},
 		{query: "SELECT s FROM remote ORDER BY s LIMIT 2", request: "[s] [] 0"},
 		{query: "SELECT count(*) FROM remote WHERE f > 1 LIMIT 1", request: "[f] [] 0"},
 		{query: "SELECT count(*) FROM remote WHERE b < random()", request: "[b] [] 0"},
 		// The casts of CREATE TABLE: only the one that rounds prevents pushdown.
-		{query: "SELECT b FROM narrow WHERE b = 5 AND d = '1970-01-06' AND n = 1.3", request: "[b n] [b = 5 d = 1970-01-06 00:00:00 +0000 UTC] 0"},
+		{query: "SELECT b FROM narrow WHERE b = 5 AND d = '1970-01-06' AND n = 1.3",
+			request: "[b n] [b = 5 d = 1970-01-06 00:00:00 +0000 UTC] 0"},
 		{query: "SELECT s FROM remote WHERE b = 5 LIMIT 2", request: "[s] [b = 5] 0", unbounded: true},
 		// A changelog must deliver the update that moves a row out of the filter.
 		{query: "SELECT s FROM remote WHERE b = 5", request: "[b s] [] 0", unbounded: true, retracting: true},

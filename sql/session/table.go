@@ -1,9 +1,9 @@
 package session
 
 import (
-	"maps"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,8 +61,8 @@ func (t fileTable) Pin(columns []table.Column) logical.Table {
 // overFiles returns the view of a CREATE TABLE over a fixed set of files.
 func overFiles(t *parse.CreateTable) (*parse.CreateView, error) { return viewOfFiles(t, true) }
 
-// inferFileTypes makes the tables over JSON files cast inferred types until restore is called, as the plans of version 1
-// did. The ids of their operators depend on these casts.
+// inferFileTypes makes the tables over JSON files cast inferred types until restore is called, as the plans of version
+// 1 did. The ids of their operators depend on these casts.
 func (n *Session) inferFileTypes() (restore func()) {
 	views := n.views
 	n.views = maps.Clone(views)
@@ -149,7 +149,8 @@ func required(t *parse.CreateTable, c *parse.ColumnDefinition) bool {
 	return c.NotNull || slices.Contains(t.Key, c.Name)
 }
 
-// fieldsOf flattens the fields of a ROW column, recursively. Each becomes a column whose name is qualified by the row's.
+// fieldsOf flattens the fields of a ROW column, recursively. Each becomes a column whose name is qualified by the
+// row's.
 func fieldsOf(name string, column parse.Expr, t *parse.Type) (all []parse.Item) {
 	if t.Name != "row" {
 		return nil

@@ -44,8 +44,8 @@ func (n *Values) Columns() []table.Column { return n.Schema }
 func (*Scan) Children() []*Node   { return nil }
 func (*Values) Children() []*Node { return nil }
 
-// TableName returns the name of the table as the user has written it. The catalog has the rows of a connector's table in
-// a hidden schema.
+// TableName returns the name of the table as the user has written it. The catalog has the rows of a connector's table
+// in a hidden schema.
 func (n *Scan) TableName() string { return strings.TrimPrefix(n.Name, "connector.") }
 
 // Describe implements [Node].
@@ -60,8 +60,8 @@ func (n *Values) Describe() string { return fmt.Sprintf("Values rows=%d", len(n.
 // Table is what a catalog knows by a name.
 type Table interface{ Schema() table.Schema }
 
-// Provider is the part of connector.TableProvider that planning needs. A table that is not a Provider is bounded, has no
-// statistics and supports no predicates.
+// Provider is the part of connector.TableProvider that planning needs. A table that is not a Provider is bounded, has
+// no statistics and supports no predicates.
 type Provider interface {
 	Table
 	Properties() table.Properties

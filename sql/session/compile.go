@@ -99,7 +99,8 @@ func typed(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, erro
 	}
 	for _, name := range given {
 		if !slices.Contains(stored, name) {
-			return nil, parse.Errorf(s.Place, name, "is not a writable column of the table").Instead("use one of %s", strings.Join(stored, ", "))
+			return nil, parse.Errorf(s.Place, name, "is not a writable column of the table").
+				Instead("use one of %s", strings.Join(stored, ", "))
 		}
 	}
 	from := &parse.Derived{Place: s.Place, Query: s.Query, Alias: parse.Alias{Name: "given", Columns: given}}

@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Function finds one of the program's.
+// Function returns the user-defined function with a name, or nil.
 func (n *Session) Function(name string) *logical.Function { return n.Functions[name] }
 
 // Embed compiles a text that a program runs as a part of its own job: definitions, followed by one query. If the
@@ -32,7 +32,7 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 	for _, s := range all[:len(all)-1] {
 		t, isTable := s.(*parse.CreateTable)
 		if _, isView := s.(*parse.CreateView); !isView && (!isTable || t.Options == nil) {
-			return nil, parse.Errorf(s.At(), "", "stands before the query, where tables and views are defined").Instead("write CREATE VIEW, or CREATE TABLE … WITH (…)")
+			return nil, parse.Errorf(s.At(), "", "only definitions may precede the query").Instead("use CREATE VIEW or CREATE TABLE … WITH (…)")
 		}
 		if err := n.Run(ctx, s, nil); err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 	}
 	q, ok := all[len(all)-1].(*parse.Query)
 	if !ok {
-		return nil, parse.Errorf(all[len(all)-1].At(), "", "is the last statement, and gives no rows").Instead("end the text with SELECT")
+		return nil, parse.Errorf(all[len(all)-1].At(), "", "the last statement is not a query").Instead("end the text with SELECT")
 	}
 	statement := compile.Statement{Query: q, Unordered: true, Columns: records.Columns}
 	for _, name := range records.Key {

@@ -15,7 +15,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Session runs statements one after the other. Later ones know the tables and views of those before.
+// Session runs statements in order. A statement sees the tables and views that earlier ones have created.
 type Session struct {
 	Options
 	views       map[string]*parse.CreateView
@@ -29,10 +29,10 @@ type Session struct {
 	restored string         // the savepoint that the last job started from
 
 	testing struct {
-		plain     bool // run plans as they are written
-		disk      bool // keep on disk what queries keep
-		endless   bool // take all files for such as may always get more rows
-		live      bool // and tables of connectors
+		plain     bool // apply only the required rules
+		disk      bool // use the LSM state backend
+		endless   bool // treat files as unbounded
+		live      bool // treat the tables of connectors as unbounded
 		node      host.Options
 		broadcast int64 // see optimize.Options.BroadcastBytes
 		// compiled, if set, returns the plan to use instead of a compiled one.
@@ -75,7 +75,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		if err != nil {
 			return err
 		}
-		// There may be no files yet: it is found out where it is read whether its columns fit.
+		// The files may not exist yet, so their columns are checked when the table is read.
 		if err := n.create(v, false, s.IfNotExists); err != nil {
 			return err
 		}
@@ -124,10 +124,10 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		}
 		return texts(to, []string{"column", "type", "nullable"}, rows)
 	}
-	return parse.Errorf(s.At(), "", "this statement is not supported yet").Instead("what runs is SELECT, EXPLAIN SELECT, DESCRIBE, SHOW TABLES, CREATE VIEW, CREATE TABLE and INSERT INTO")
+	return parse.Errorf(s.At(), "", "this statement is not supported")
 }
 
-// Names are those of all tables and views, in order.
+// Names returns the sorted names of all tables and views.
 func (n *Session) Names() []string {
 	return slices.Sorted(func(yield func(string) bool) {
 		for name := range n.views {
@@ -143,12 +143,13 @@ func (n *Session) Names() []string {
 	})
 }
 
-// Columns are those that a statement describes.
+// Columns returns the columns of the table in a DESCRIBE statement.
 func (n *Session) Columns(ctx context.Context, d *parse.Describe) ([]table.Column, error) {
-	return n.columns(ctx, &parse.Query{Place: d.Place, Body: &parse.Select{Place: d.Place, Items: []parse.Item{{Expr: &parse.Star{Place: d.Place}}}, From: []parse.From{d.Table}}})
+	all := &parse.Select{Place: d.Place, Items: []parse.Item{{Expr: &parse.Star{Place: d.Place}}}, From: []parse.From{d.Table}}
+	return n.columns(ctx, &parse.Query{Place: d.Place, Body: all})
 }
 
-// columns are those that a query gives.
+// columns returns the columns of a query's result.
 func (n *Session) columns(ctx context.Context, q *parse.Query) ([]table.Column, error) {
 	p, err := bind.Query(ctx, q, n)
 	if err != nil {
@@ -157,7 +158,7 @@ func (n *Session) columns(ctx context.Context, q *parse.Query) ([]table.Column, 
 	return p.Columns(), nil
 }
 
-// inQuery is the part of a job's failure that is about the text of its query, and not about its tasks.
+// inQuery reduces a job's failure to the error in the statement that caused it, if there is one.
 func inQuery(err error) error {
 	if at, ok := errors.AsType[*parse.Error](err); ok {
 		return at
@@ -165,27 +166,27 @@ func inQuery(err error) error {
 	return err
 }
 
-// create gives a query a name.
-func (n *Session) create(v *parse.CreateView, replace, once bool) error {
+// create adds a view to the catalog.
+func (n *Session) create(v *parse.CreateView, replace, ifNotExists bool) error {
 	name := strings.Join(v.Name, ".")
 	switch known := n.views[name] != nil || n.memory[name] != nil || n.Given[name] != nil; {
-	case known && once:
+	case known && ifNotExists:
 		return nil
 	case known && !replace:
-		return parse.Errorf(v.Place, name, "is the name of a table or a view already").Instead("write CREATE OR REPLACE VIEW, or another name")
+		return parse.Errorf(v.Place, name, "is already the name of a table or view").Instead("use CREATE OR REPLACE VIEW, or another name")
 	}
 	if n.views == nil {
 		n.views = map[string]*parse.CreateView{}
 	}
 	n.views[name] = v
-	delete(n.tables, name) // CREATE OR REPLACE VIEW: nothing can be written to it
+	delete(n.tables, name) // A view that replaces a table is not writable.
 	return nil
 }
 
-// View finds a query by its name.
+// View returns the view with a name, or nil. A table with a connector is a view too.
 func (n *Session) View(name []string) *parse.CreateView { return n.views[strings.Join(name, ".")] }
 
-// Table finds one that is in memory, or what is behind a view over a connector's rows. All that has another name is a view.
+// Table returns a memory table, a program's table, or the stored rows that the view of a connector's table reads.
 func (n *Session) Table(ctx context.Context, name []string) (logical.Table, error) {
 	if k := n.memory[strings.Join(name, ".")]; k != nil {
 		return k, nil
@@ -199,7 +200,7 @@ func (n *Session) Table(ctx context.Context, name []string) (logical.Table, erro
 	return nil, fmt.Errorf("%w: %q", bind.ErrNoTable, name)
 }
 
-// texts gives rows that are no query's.
+// texts writes a result whose columns are all text.
 func texts(to Output, names []string, rows [][]string) error {
 	columns := make([]table.Column, len(names))
 	c := table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(names))}

@@ -24,7 +24,8 @@ func TestSharedResults(t *testing.T) {
 			" ON o.person = p.id AND p.age > o.id % 90",
 		"SELECT o.id AS a, p.age AS b, o.id AS c, p.id + o.id AS d FROM " + orders + " FULL JOIN " + people + " ON o.person = p.id",
 		"SELECT id AS a, id AS b, age AS c, 1 AS d FROM " + people + " UNION ALL SELECT id, person, person, length(note) FROM " + orders,
-		"SELECT id AS a, age AS b, length(city) AS c, length(name) AS d FROM " + people + " WHERE id IN (SELECT person FROM " + orders + ")",
+		"SELECT id AS a, age AS b, length(city) AS c, length(name) AS d FROM " + people +
+			" WHERE id IN (SELECT person FROM " + orders + ")",
 		"SELECT id AS a, n AS b, age AS c, length(city) AS d FROM (SELECT *, row_number() OVER (PARTITION BY city ORDER BY id) AS n FROM " +
 			people + ") r WHERE n < 4",
 		"SELECT x + x AS a, x AS b, y * y AS c, x + y AS d FROM (SELECT id + 1 AS x, age + 1 AS y FROM " + people + ") e",

@@ -122,7 +122,8 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 		}
 		return fileTarget(s, path, format, columns)
 	case format != "json" && format != "":
-		return nil, parse.Errorf(s.Place, name, "has the format %q, which its connector cannot write", format).Instead("set format = 'json'")
+		return nil, parse.Errorf(s.Place, name, "has the format %q, which its connector cannot write", format).
+			Instead("set format = 'json'")
 	case driver.Write == nil:
 		return nil, parse.Errorf(s.Place, name, "has the connector %s, which can only be read", driver.Name)
 	case driver.Name == "upsert-kafka" && key == nil:

@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Feed is a table whose rows are records of other operators in the graph.
+// Feed is a table whose rows are the records of a program's stream.
 type Feed struct {
 	schema           table.Schema
 	edges            []graph.Edge
@@ -21,8 +21,9 @@ type Feed struct {
 	feeder           func(columns []int, clock *wall) operator.Operator
 }
 
-// FeedOf is the table of records T that come on edges of a graph. row finds the struct R in one, and tells whether it is taken back, which only those
-// of changes may be. The column that time names, if any, has their event times: it is added, or stands for a field.
+// FeedOf returns a table over the records T on some edges of a graph. row returns the struct R in a record, and whether
+// it is a retraction, which requires changes. time, unless it is "", names a column with the records' event time, which
+// is added or replaces a field.
 func FeedOf[T, R any](g *graph.Graph, edges []graph.Edge, time string, changes bool, row func(*T) (r *R, gone bool)) (*Feed, error) {
 	s, columns, err := table.Bind(reflect.TypeFor[R]())
 	if err != nil {
@@ -58,7 +59,7 @@ func (f *Feed) Edges() []graph.Edge {
 	return edges
 }
 
-// unbounded reports whether records of a source without an end may come on edges.
+// unbounded reports whether an unbounded source is upstream of some edges.
 func unbounded(g *graph.Graph, edges []graph.Edge, seen map[flow.OperatorID]bool) bool {
 	return slices.ContainsFunc(edges, func(e graph.Edge) bool {
 		if seen[e.From] {
@@ -70,7 +71,7 @@ func unbounded(g *graph.Graph, edges []graph.Edge, seen map[flow.OperatorID]bool
 	})
 }
 
-// Schema has the columns of the records.
+// Schema returns the columns of the records.
 func (f *Feed) Schema() table.Schema { return f.schema }
 
 // Properties implements [logical.Provider]. A changelog is treated as unbounded.
@@ -84,20 +85,20 @@ func (*Feed) Statistics(...string) table.Statistics { return table.Statistics{} 
 // Supports implements [logical.Provider].
 func (*Feed) Supports(table.Predicate) table.Support { return table.Unsupported }
 
-// feeder makes a chunk of each batch.
+// feeder converts each batch of records into a chunk.
 type feeder[T, R any] struct {
 	step[table.Chunk]
 	row     func(*T) (*R, bool)
-	records []*R // of the batch in hand
+	records []*R // of the current batch
 	columns []table.Binding
-	time    int   // the column with the event time, -1: none
+	time    int   // the event-time column, or -1
 	of      []int // the columns that are read
-	// clock, where it is set, tells the event time behind this step in place of the stream, and passed is how far it has come.
+	// clock, if set, replaces the stream's watermarks. passed is the last watermark that was emitted.
 	clock  *wall
 	passed flow.Time
 }
 
-// tick is how often a clock is read, in microseconds.
+// tick is the interval at which the clock is read, in microseconds.
 const tick = 200_000
 
 func (f *feeder[T, R]) Open(ctx *operator.Context) error {
@@ -108,7 +109,7 @@ func (f *feeder[T, R]) Open(ctx *operator.Context) error {
 }
 
 func (f *feeder[T, R]) ProcessingTime(now flow.Time) error {
-	if f.clock == nil || f.passed == flow.MaxTime { // a task also calls those that have not asked
+	if f.clock == nil || f.passed == flow.MaxTime { // A task also calls operators that have set no timer.
 		return nil
 	}
 	f.Task.WakeAt(f, now+tick)

@@ -9,25 +9,26 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// step is what all operators have: one output.
+// step is embedded in every operator. It has the only output.
 type step[Out any] struct {
 	operator.Base
 	transition
 	out   operator.Output[Out]
 	batch flow.Batch[table.Chunk]
-	// stopped says that the input ends before its time. What needs the whole of it sends nothing then, and keeps what it has.
+	// stopped indicates that the job is stopping before the end of its input. An operator that needs all of its input
+	// then emits nothing, and retains its state.
 	stopped bool
-	whole   bool // it never does
-	first   bool // in its chain
+	whole   bool // bounded input is read to its end even then
+	first   bool // the operator is the first of its chain
 }
 
-// Stop is of [operator.Stopper].
+// Stop implements [operator.Stopper].
 func (s *step[Out]) Stop() error { s.stopped = !s.whole; return nil }
 
 func (s *step[Out]) hasWhole() { s.whole = true }
 
 func (s *step[Out]) Open(ctx *operator.Context) error {
-	if _, chunks := any(&s.out).(*operator.Output[table.Chunk]); !chunks { // whose rows send counts
+	if _, chunks := any(&s.out).(*operator.Output[table.Chunk]); !chunks { // For chunks, send counts the rows.
 		s.out.Metrics = ctx.Metrics
 	}
 	s.first = ctx.First
@@ -42,7 +43,8 @@ func (s *step[Out]) Outlet(p flow.Outlet) operator.Attacher {
 	return nil
 }
 
-// count counts the rows of a chunk that has come. An exchange counts a chunk as one record: so does the step behind it, or the books would not balance.
+// count adds the rows of a received chunk to the metrics. An exchange counts a chunk as one record, and so must the
+// operator after it, or the record counts of a checkpoint would not reconcile.
 func (s *step[Out]) count(c *table.Chunk) {
 	if s.first {
 		s.Metrics.RecordsIn.Add(1)
@@ -51,13 +53,13 @@ func (s *step[Out]) count(c *table.Chunk) {
 	}
 }
 
-// send sends a chunk if it has rows.
+// send emits a chunk, unless it is empty.
 func (s *step[Out]) send(c table.Chunk) error {
 	n := c.Len()
 	if n == 0 {
 		return nil
 	}
-	if err := s.Task.Context().Err(); err != nil { // one row may have given millions
+	if err := s.Task.Context().Err(); err != nil { // One input row may produce millions.
 		return err
 	}
 	s.Metrics.RecordsOut.Add(int64(n))
@@ -81,7 +83,7 @@ var hashText = func() func(string) flow.Hash {
 	return h
 }()
 
-// hashOf hashes the keys of records.
+// hashOf returns a function that hashes the keys of records.
 func hashOf[T any](key func(*T) string) operator.HashFunc[T] {
 	return func(vals []T, dst []flow.Hash) []flow.Hash {
 		for i := range vals {
@@ -91,7 +93,7 @@ func hashOf[T any](key func(*T) string) operator.HashFunc[T] {
 	}
 }
 
-// union passes on what several steps give.
+// union forwards the rows of all its inputs.
 type union struct{ step[table.Chunk] }
 
 func (u *union) Inlet(flow.Port) any { return u }
@@ -106,7 +108,7 @@ func (u *union) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// filter names the rows for which a condition is true.
+// filter selects the rows for which a predicate is true.
 type filter struct {
 	step[table.Chunk]
 	is eval.Predicate
@@ -137,7 +139,7 @@ func (f *filter) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// project computes columns.
+// project evaluates expressions.
 type project struct {
 	step[table.Chunk]
 	items []eval.Program
@@ -172,7 +174,7 @@ func (p *project) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// of computes the columns of a chunk.
+// of returns the projection of a chunk.
 func (p *project) of(c *table.Chunk) (table.Chunk, error) {
 	to := table.Chunk{Rows: c.Rows, Chosen: c.Chosen, Gone: c.Gone, Columns: make([]table.Vector, len(p.items))}
 	for j, item := range p.items {
@@ -185,7 +187,7 @@ func (p *project) of(c *table.Chunk) (table.Chunk, error) {
 	return to, nil
 }
 
-// Computed returns a function that computes the columns of a step for the rows below it. Each task needs one of its own.
+// Computed returns a function that applies a projection to a chunk. Each task needs its own.
 func Computed(n *logical.Project) (func(*table.Chunk) (table.Chunk, error), error) {
 	p, err := newProject(n)
 	if err != nil {

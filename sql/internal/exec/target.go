@@ -67,7 +67,8 @@ func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Si
 	in, parallelism := b.forward(in)
 	b.stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
 		Guarantee: info.Guarantee, Inputs: []graph.Input{{Name: "in", Type: recordType, Edges: in}},
-		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) }, Sink: &operator.SinkImpl{Committer: to.Committer}},
+		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) },
+			Sink: &operator.SinkImpl{Committer: to.Committer}},
 	}, nil)
 	return nil
 }

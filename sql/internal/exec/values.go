@@ -10,20 +10,20 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// given is the source of rows that stand in a query.
+// given is the source of a VALUES list.
 type given struct{ *logical.Values }
 
 const onlySplit = "rows"
 
-// Info describes it.
+// Info implements [operator.Source].
 func (g *given) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "values"} }
 
-// Enumerator finds the one split there is.
+// Enumerator returns an enumerator of one split.
 func (g *given) Enumerator() (operator.Enumerator, error) { return &onlyOnce{}, nil }
 
-// Reader computes the rows.
+// Reader returns a reader that evaluates the rows.
 func (g *given) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
-	return &givenReader{of: g.Values}, nil
+	return &valuesReader{of: g.Values}, nil
 }
 
 type onlyOnce struct{ found bool }
@@ -49,14 +49,14 @@ func (e *onlyOnce) Snapshot() ([]byte, error) {
 
 func (e *onlyOnce) Restore(data []byte) error { e.found = len(data) > 0; return nil }
 
-type givenReader struct {
+type valuesReader struct {
 	of    *logical.Values
 	split *operator.Split
 }
 
-func (r *givenReader) Add(s operator.Split) error { r.split = &s; return nil }
+func (r *valuesReader) Add(s operator.Split) error { r.split = &s; return nil }
 
-func (r *givenReader) Read(into *operator.Records[table.Chunk], _ int) (operator.Status, error) {
+func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operator.Status, error) {
 	if r.split == nil {
 		return operator.WaitForWake, nil
 	}
@@ -88,14 +88,14 @@ func (r *givenReader) Read(into *operator.Records[table.Chunk], _ int) (operator
 	return operator.More, nil
 }
 
-func (r *givenReader) Where() string { return "the rows of the query" }
+func (r *valuesReader) Where() string { return "the rows of the query" }
 
-func (r *givenReader) Snapshot() ([]operator.Split, error) {
+func (r *valuesReader) Snapshot() ([]operator.Split, error) {
 	if r.split == nil {
 		return nil, nil
 	}
 	return []operator.Split{*r.split}, nil
 }
 
-func (r *givenReader) Pause(string, bool) {}
-func (r *givenReader) Close() error       { return nil }
+func (r *valuesReader) Pause(string, bool) {}
+func (r *valuesReader) Close() error       { return nil }

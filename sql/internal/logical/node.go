@@ -7,10 +7,10 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Node gives rows: one of [*Scan], [*Values], [*Filter], [*Project], [*Group], [*Join], [*Union] and [*Sort].
+// Node is an operator of a logical plan.
 type Node interface {
 	Columns() []table.Column
-	// Children are the nodes whose rows it reads.
+	// Children returns pointers to the node's inputs, through which a rule can replace them.
 	Children() []*Node
 	Describe() string
 }
@@ -23,7 +23,7 @@ func List[E fmt.Stringer](all []E) string {
 	return strings.Join(out, ", ")
 }
 
-// Explain shows a node and what it reads, each in a line.
+// Explain formats a logical plan with one node on each line.
 func Explain(n Node) string {
 	var b strings.Builder
 	var show func(n Node, depth int)
@@ -37,7 +37,7 @@ func Explain(n Node) string {
 	return b.String()
 }
 
-// Walk calls f for a node and all below it.
+// Walk calls f for a node and its descendants, in pre-order.
 func Walk(n Node, f func(Node)) {
 	f(n)
 	for _, in := range n.Children() {

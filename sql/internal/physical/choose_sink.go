@@ -6,7 +6,7 @@ func (b *builder) sink(in *Operator, s Sink) {
 	switch {
 	case len(s.Key) == 0:
 	case in.Retracting() && !b.Checkpoints && in.updatesInOrder(s.Key):
-		// A job with checkpoints needs the materializer anyway: after an edit, it deletes the rows that the old query wrote.
+		// With checkpoints the materializer stays: after an edit, it deletes the rows that the old query wrote.
 		o := &Operator{Kind: DropUpdateBefore, Inputs: []Input{{in, Forward}}, Sink: &s, Properties: in.Properties}
 		o.Changelog = Upsert
 		in = b.append(o, nil)

@@ -40,7 +40,8 @@ func Encode(p *Plan) ([]byte, error) {
 	}
 	data := fmt.Appendf(nil, `{"format":%q,"version":%d,"checksum":%q,"plan":%s}`, formatName, FormatVersion, checksum(body), body)
 	if len(data) > MaxEncodedSize {
-		return nil, fmt.Errorf("the SQL plan has %d bytes, and the limit is %d: split the statement into several jobs", len(data), MaxEncodedSize)
+		return nil, fmt.Errorf("the SQL plan has %d bytes, and the limit is %d: split the statement into several jobs",
+			len(data), MaxEncodedSize)
 	}
 	return data, nil
 }

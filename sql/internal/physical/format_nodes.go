@@ -68,7 +68,9 @@ func specFields(m *message, n logical.Node) {
 	case *logical.Values:
 		field(m, "columns", &n.Schema, listOf(columnDefinition))
 		field(m, "rows", &n.Rows, listOf(exprs))
-		m.require(!slices.ContainsFunc(n.Rows, func(row []logical.Expr) bool { return len(row) != len(n.Schema) }), "a row has the wrong width")
+		for _, row := range n.Rows {
+			m.require(len(row) == len(n.Schema), "a row has the wrong width")
+		}
 	case *logical.Filter:
 		field(m, "predicate", &n.Predicate, expr)
 	case *logical.TemporalFilter:

@@ -131,7 +131,7 @@ create table t (id bigint not null, name varchar(20), double as id * 2, watermar
 
 create view v as select 1; create view v as select 2
 ----
-line 1, column 28: "v" is the name of a table or a view already; write CREATE OR REPLACE VIEW, or another name
+line 1, column 28: "v" is already the name of a table or view; use CREATE OR REPLACE VIEW, or another name
 
 insert into t select 1
 ----

@@ -65,7 +65,8 @@ type modelNode struct {
 	n      int          // the constant that a semantic edit changes
 	// The following fields change the SQL but not the result.
 	alias   string
-	reverse bool // the order of union branches, join sides, aggregates and columns
+	reverse bool // the order of union branches, conditions, aggregates and columns
+	swapped bool // the sides of a join
 	// missed holds, for each append-only operator upstream, the rows that it emitted before this node was reset.
 	missed map[*modelNode]bag
 	first  int // of a window: the first row of the stream that it has seen
@@ -79,6 +80,10 @@ func (m *modelNode) stateless() bool {
 
 func (m *modelNode) retracting() bool {
 	return slices.Contains([]string{"aggregate", "top", "left", "full", "anti"}, m.kind) || slices.ContainsFunc(m.inputs, (*modelNode).retracting)
+}
+
+func (m *modelNode) windowed() bool {
+	return m.kind == "window" || slices.ContainsFunc(m.inputs, (*modelNode).windowed)
 }
 
 func (m *modelNode) walk(f func(*modelNode)) {
@@ -245,11 +250,12 @@ func (m *modelNode) view() string {
 		not := map[string]string{"anti": "NOT "}[m.kind]
 		query = selected("k", "v", fmt.Sprintf("%s WHERE %sEXISTS (SELECT 1 FROM %s WHERE %s)", in, not, m.inputs[1].from("b"), on))
 	default:
-		kind := m.kind
-		if m.reverse && kind == "left" {
-			kind = "right"
+		kind, sides := m.kind, []string{in, m.inputs[1].from("b")}
+		if m.swapped {
+			kind = strings.Replace(kind, "left", "right", 1)
+			slices.Reverse(sides)
 		}
-		query = selected("coalesce(a.k, b.k)", joined, m.ordered(in, " "+kind+" JOIN ", m.inputs[1].from("b"))+" ON "+on)
+		query = selected("coalesce(a.k, b.k)", joined, strings.Join(sides, " "+kind+" JOIN ")+" ON "+on)
 	}
 	return "CREATE VIEW " + m.alias + " AS " + query + ";"
 }
@@ -271,7 +277,7 @@ func (q *modelQuery) node(kind string, inputs ...*modelNode) *modelNode {
 	m := &modelNode{kind: kind, inputs: inputs, alias: q.name("view"), stream: q.streams[q.IntN(len(q.streams))]}
 	m.id, m.n = q.names, q.IntN(5)
 	if kind == "window" {
-		m.n += 10 * m.id // Equal views would be one operator.
+		m.n += 10 * m.id // Equal windows could exchange their state.
 	}
 	return m
 }
@@ -300,6 +306,10 @@ func (q *modelQuery) harmlessEdit() {
 		}
 		if q.IntN(2) == 0 {
 			m.reverse = !m.reverse
+		}
+		// If neither of two windowed sides is preferred, a keyed sink orders its rows by the window of the left one.
+		if len(m.inputs) == 2 && q.IntN(2) == 0 && (m.kind == "left" || !m.inputs[0].windowed() || !m.inputs[1].windowed()) {
+			m.swapped = !m.swapped
 		}
 	}
 	for _, s := range q.streams {

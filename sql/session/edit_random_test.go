@@ -197,13 +197,11 @@ func (r *randomJob) editAndRun() string {
 // verify compares the sink with the model and, if no rows were missed, with the engine's batch result.
 func (r *randomJob) verify() {
 	r.read = map[*modelStream]bool{}
-	windows := false
 	for _, m := range r.query.nodes() {
 		if len(m.inputs) == 0 {
 			r.read[m.stream] = true
 			m.stream.watermark = max(m.stream.watermark, len(m.stream.rows)-1-m.stream.delay)
 		}
-		windows = windows || m.kind == "window"
 	}
 	r.live = r.query.root.input(r.consumer)
 	var want []string
@@ -220,7 +218,7 @@ func (r *randomJob) verify() {
 		}
 	}
 	compare("the sink", r.content(""))
-	if r.exact && !windows { // A batch query also emits the windows that are still open.
+	if r.exact && !r.query.root.windowed() { // A batch query also emits the windows that are still open.
 		text := fmt.Sprintf("CREATE VIEW names AS SELECT * FROM '%s/names.jsonl';", r.dir)
 		for i, s := range r.query.streams {
 			text += fmt.Sprintf("CREATE VIEW %s AS SELECT k, v FROM '%s/%d.jsonl';", s.name, r.dir, i)

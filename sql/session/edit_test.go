@@ -58,7 +58,7 @@ var editCases = map[string]editCase{
 		script: insertInto(keyedColumns, "SELECT coalesce(k, 'all'), sum(v) FROM e GROUP BY ROLLUP (k)"),
 		edit:   []string{"'all'", "'total'", "FROM e", "FROM e AS x"}, want: "a 0, b 70, c 3, total 73",
 	},
-	"order of the keys of a shared aggregate": {
+	"order of the keys of one of two aggregates": {
 		script: insertInto("k text, n bigint", tumbling+" UNION ALL "+strings.Replace(tumbling, "count(*)", "max(v)", 1)),
 		edit:   []string{"k, window_start, window_end UNION", "window_end, window_start, k UNION"}, want: "a 1, a 2, a 2, a 3, b 1, b 70",
 	},
@@ -86,6 +86,10 @@ var editCases = map[string]editCase{
 			"SELECT 'all', 1, sum(n) FROM (SELECT k, count(*) n FROM e GROUP BY k) x"),
 		edit: []string{"1, sum(n)", "count(*), sum(n)"}, want: "all 3 5",
 	},
+	"new consumer of an equal aggregate": {
+		script: insertInto(keyedColumns, sums), edit: []string{"BY k", "BY k UNION ALL SELECT upper(k), sum(v) FROM e GROUP BY k"},
+		want: "A 0, B 70, C 3, a 0, b 70, c 3",
+	},
 	"filter of an append-only query": {
 		script: insertInto("k text, v int", "SELECT k, v FROM e"), edit: []string{"FROM e", "FROM e WHERE v > 0"}, want: "a 2, a 3, b 70, c 3",
 	},
@@ -102,6 +106,14 @@ var editCases = map[string]editCase{
 		script:  insertInto(keyedColumns, sums),
 		edit:    []string{"(k text, n", "(k text, s text, c int, n", "SELECT k,", "SELECT k, 'x', count(*),"},
 		rejects: "are deleted unless", want: "a x 1 -5, c x 1 3",
+	},
+	"one of two aggregates with the same keys": {
+		script: insertInto(keyedColumns, sums+" UNION ALL SELECT upper(k), count(*) FROM e GROUP BY k"),
+		edit:   []string{"count(*)", "max(v)"}, rejects: "aggregates=[max(v#1)] (line 2) starts empty", want: "A -5, C 3, a 0, b 70, c 3",
+	},
+	"new consumer that would widen a shared aggregate": {
+		script: insertInto(keyedColumns, "WITH t AS (SELECT k, sum(v) AS s, max(v) AS m FROM e GROUP BY k) SELECT k, s FROM t"),
+		edit:   []string{"s FROM t", "s FROM t UNION ALL SELECT upper(k), m FROM t"}, rejects: "max(v#1)", want: "A -5, C 3, a 0, b 70, c 3",
 	},
 	"filter before a lookup join": {
 		script: insertInto("v int, name text", "SELECT v, name FROM e LEFT JOIN '$DIR/users.csv' u ON e.k = u.k"),

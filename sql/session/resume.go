@@ -109,8 +109,11 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 	}
 	v := &version{Query: evolve.Query{Digest: q.digest, Generation: o.Generation}}
 	result := evolve.Reconcile(stored.plan, next, o)
-	if result.Losses() > 0 {
-		result = cmp.Or(q.better(result, stored, compile.Options{Unshared: true}, o), result)
+	// Sharing more lets a new consumer use a stored operator, and sharing less keeps it from widening one.
+	for _, sharing := range []physical.Sharing{physical.ShareEqual, physical.ShareNothing} {
+		if result.Losses() > 0 {
+			result = cmp.Or(q.better(result, stored, compile.Options{Sharing: sharing}, o), result)
+		}
 	}
 	if stored.Version1 && !result.Identical {
 		if older := q.reconcileWithOlderRules(stored, o, result); older != nil {
@@ -124,7 +127,7 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 // better compiles the SQL with other options, and returns the outcome of the edit if it then loses less, or else nil.
 func (q jobSQL) better(than *evolve.Result, stored *version, with compile.Options, o evolve.Options) *evolve.Result {
 	if next, err := q.plan(with); err == nil {
-		if r := evolve.Reconcile(stored.plan, next, o); r.Losses() < than.Losses() {
+		if r := evolve.Reconcile(stored.plan, next, o); r.LosesLess(than) {
 			return r
 		}
 	}

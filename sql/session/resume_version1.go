@@ -49,7 +49,7 @@ func (q jobSQL) reconcileWithOlderRules(stored *version, o evolve.Options, withA
 			return r
 		}
 	}
-	return q.better(withAll, stored, compile.Options{Unshared: true, Rules: optimize.Options{Conservative: true}}, o)
+	return q.better(withAll, stored, compile.Options{Rules: optimize.Options{Conservative: true}}, o)
 }
 
 // version1Job returns the version that wrote a checkpoint of weir sql.

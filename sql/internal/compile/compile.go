@@ -35,8 +35,8 @@ type Statement struct {
 type Options struct {
 	// Checkpoints indicates that the job may be restored from a checkpoint.
 	Checkpoints bool
-	// Unshared is that of [physical.Options].
-	Unshared bool
+	// Sharing is that of [physical.Options].
+	Sharing physical.Sharing
 	// Rules select the optimizer's rules.
 	Rules optimize.Options
 	// Legacy, if set, is called with the optimized plan of the only statement. It returns the plan to run instead, and the
@@ -46,7 +46,7 @@ type Options struct {
 
 // Compile returns the plan of a job that runs some statements. It has one sink for each, in the same order.
 func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Options) (*physical.Plan, error) {
-	outputs, choices := make([]physical.Output, len(statements)), physical.Options{Checkpoints: o.Checkpoints, Unshared: o.Unshared}
+	outputs, choices := make([]physical.Output, len(statements)), physical.Options{Checkpoints: o.Checkpoints, Sharing: o.Sharing}
 	if o.Rules.Now.IsZero() {
 		o.Rules.Now = time.Now()
 	}

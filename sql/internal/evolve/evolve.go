@@ -44,6 +44,11 @@ func (r *Result) Losses() (n int) {
 	return n
 }
 
+// LosesLess reports whether r is lossless and other is not, or else whether r drops less state.
+func (r *Result) LosesLess(other *Result) bool {
+	return other.Losses() > 0 && (r.Losses() == 0 || len(r.Dropped) < len(other.Dropped))
+}
+
 // Effect is a consequence of an edit.
 type Effect struct {
 	Severity Severity

@@ -87,7 +87,7 @@ func compiled(t *testing.T, text string) *physical.Plan {
 		}
 		statements = append(statements, compile.Statement{Query: insert.Query, Sink: sink})
 	}
-	p, err := compile.Compile(t.Context(), catalog{}, statements, compile.Options{Checkpoints: true})
+	p, err := compile.Compile(t.Context(), catalog{}, statements, compile.Options{Checkpoints: true, Sharing: physical.ShareEqual})
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}

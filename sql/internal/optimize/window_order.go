@@ -212,7 +212,8 @@ func traceJoin(n *logical.Join) windowTrace {
 	default:
 		return windowTrace{n, keys[0], true}
 	}
-	if len(sides[0].columns) == 0 || !sides[0].grouped && sides[1].grouped {
+	preservedRight := n.Kind == logical.Right && len(sides[1].columns) > 0 && sides[0].grouped == sides[1].grouped
+	if len(sides[0].columns) == 0 || !sides[0].grouped && sides[1].grouped || preservedRight {
 		if hasRight {
 			return traceThrough(n, 1, sides[1])
 		}

@@ -17,13 +17,23 @@ type Output struct {
 type Options struct {
 	// Checkpoints indicates that the job may be restored from a checkpoint.
 	Checkpoints bool
-	// Unshared evaluates each reference to a sub-plan separately, and shares only the sources. A shared operator has the
-	// columns of all its consumers, so adding a consumer to a running job would change what it stores.
-	Unshared bool
+	// Sharing selects the stateful operators that a streaming job with checkpoints evaluates only once.
+	Sharing Sharing
 	// Legacy is set for a job that was stored without a physical plan. It returns the id that was stored for a logical
 	// node. The plan then shares only the sub-plans that such a job has shared, and has the same state ids.
 	Legacy func(logical.Node) string
 }
+
+// Sharing says which equal sub-plans become one. A shared operator has the columns of all its consumers and one state for
+// them, so an edit of one consumer may affect the others. Sources are always shared.
+type Sharing uint8
+
+// The kinds of sharing.
+const (
+	ShareReferences Sharing = iota // the references to one CTE or view
+	ShareEqual                     // also equal sub-plans that are written separately, as in other jobs
+	ShareNothing
+)
 
 // Build chooses the operators for some statements, which run as one job. It does not modify the logical plans.
 func Build(outputs []Output, o Options) (*Plan, error) {

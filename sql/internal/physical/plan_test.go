@@ -77,9 +77,22 @@ func TestSharing(t *testing.T) {
 		for text := range strings.SplitSeq(c.texts, ";") {
 			queries = append(queries, query{text: text})
 		}
-		p := compiled(t, compile.Options{Checkpoints: true}, queries...)
+		p := compiled(t, compile.Options{Checkpoints: true, Sharing: physical.ShareEqual}, queries...)
 		if count(p, physical.TableScan) != c.scans || count(p, physical.GroupAggregate) != c.aggregates {
 			t.Errorf("%s\nwant %d scans and %d group aggregations:\n%s", c.texts, c.scans, c.aggregates, p.Explain())
+		}
+	}
+}
+
+// With checkpoints, operators that are written separately have separate state, so that they can be edited separately.
+func TestSharingOfState(t *testing.T) {
+	const sums = "SELECT k, sum(v) FROM clicks GROUP BY k"
+	text := "WITH c AS (" + sums + ") SELECT * FROM c UNION ALL SELECT * FROM c UNION ALL " + sums
+	for want, o := range map[int]compile.Options{
+		1: {}, 2: {Checkpoints: true}, 3: {Checkpoints: true, Sharing: physical.ShareNothing},
+	} {
+		if p := compiled(t, o, query{text: text}); count(p, physical.TableScan) != 1 || count(p, physical.GroupAggregate) != want {
+			t.Errorf("want 1 scan and %d group aggregations:\n%s", want, p.Explain())
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
@@ -149,6 +150,8 @@ func (s *sharer) reference(n logical.Node) *reference {
 	extra := 0
 	if scan, ok := n.(*logical.Scan); ok {
 		extra, r.unbounded = s.eventTimes[scan], logical.HasUnboundedInput(scan)
+	} else if s.Checkpoints && r.unbounded && s.Sharing == ShareReferences {
+		extra = s.positionOfState(n)
 	}
 	if a, ok := n.(*logical.Aggregate); ok && r.unbounded && len(a.Aggregates) == 0 {
 		extra = 1 // It is append-only, which it would not be with the calls of another reference.
@@ -161,6 +164,15 @@ func (s *sharer) reference(n logical.Node) *reference {
 	}
 	r.relation = s.relate(n, r.class, inputs)
 	return r
+}
+
+// positionOfState numbers the position in the text of a node that has state over a stream, and returns 0 for other nodes.
+func (s *sharer) positionOfState(n logical.Node) int {
+	switch n.(type) {
+	case *logical.Aggregate, *logical.Join, *logical.TemporalJoin, *logical.Rank, *logical.Over, *logical.SessionWindow:
+		return s.number(n.(interface{ At() parse.Place }).At())
+	}
+	return 0
 }
 
 // relate returns the relation of a node whose inputs are known.
@@ -194,7 +206,7 @@ func (s *sharer) group(references []*reference) {
 	for _, r := range references {
 		var k key
 		switch {
-		case !s.Unshared && r.volatile(): // Whatever that costs, all references must see the same values.
+		case r.volatile(): // Whatever that costs, all references must see the same values.
 		case s.worthSharing(r):
 			if _, build := r.node.(*logical.HashBuild); !build && !r.reduced {
 				k.stage = r.stage() // Rows that two stages share must be stored, which costs more than a scan.
@@ -231,7 +243,7 @@ func (s *sharer) worthSharing(r *reference) bool {
 	case *logical.Values:
 		return false
 	}
-	if _, scan := r.node.(*logical.Scan); s.Unshared && !scan {
+	if _, scan := r.node.(*logical.Scan); s.Sharing == ShareNothing && !scan {
 		return false
 	}
 	// After an edit, a bounded input of a streaming job is read again for an operator that starts from empty state. If

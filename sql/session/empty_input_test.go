@@ -61,7 +61,8 @@ func TestAggregatesOfNoRowsInSubqueries(t *testing.T) {
 	}
 }
 
-// TestInitialRowDoesNotDivideByZero expects an aggregate whose count is a divisor to wait for input, instead of failing.
+// TestInitialRowDoesNotDivideByZero expects an aggregate whose count is a divisor to wait for input, instead of
+// failing.
 func TestInitialRowDoesNotDivideByZero(t *testing.T) {
 	for _, query := range []string{
 		"SELECT 100 * count(*) FILTER (WHERE v >= 500) / count(*) FROM e",

@@ -22,7 +22,8 @@ type lateRows struct {
 	reported map[string]int64
 }
 
-// reportLateRows reports the new late rows of a job periodically. The returned function stops that, and reports the totals.
+// reportLateRows reports the new late rows of a job periodically. The returned function stops that, and reports the
+// totals.
 func (n *Session) reportLateRows(p *physical.Plan, registry *obs.Registry, interval time.Duration) (finish func()) {
 	l := &lateRows{registry: registry, say: n.say, counters: map[*obs.Operator]struct{}{}, reported: map[string]int64{}}
 	for _, o := range p.Operators {

@@ -5,6 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/sql/internal/physical"
 )
 
 const tumblingRows = "TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '10' SECOND))"
@@ -120,16 +125,54 @@ func TestLateRowsAreReported(t *testing.T) {
 			j.add("e", timedRow("late", 1, 2), timedRow("late", 1, 2), timedRow("late", 1, 3), timedRow("c", 1, 60))
 			j.await("a", "b")
 			j.stop()
-			if last := len(j.notes) - 1; last < 0 || !strings.Contains(j.notes[last], operator) || !strings.Contains(j.notes[last], "3 late rows") {
+			last := len(j.notes) - 1
+			if last < 0 || !strings.Contains(j.notes[last], operator) || !strings.Contains(j.notes[last], "3 late rows") {
 				t.Errorf("the notes are %q, want 3 late rows of %s", j.notes, operator)
 			}
 		})
 	}
 }
 
-// TestKeyedSinkEndsWithLatestWindow writes a backlog of ten windows for each of 20 keys to a table with one row per key.
+// TestLateRowsAreReportedWhileRunning expects one report for each interval in which the count grows, and a final one.
+// The count includes the subtasks of an attempt that has failed.
+func TestLateRowsAreReportedWhileRunning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var notes []string
+		s, registry := &Session{Options: Options{Say: func(note string) { notes = append(notes, strings.Split(note, ";")[0]) }}}, &obs.Registry{}
+		window := &physical.Operator{Kind: physical.WindowAggregate, StateID: "group", Properties: physical.Properties{Unbounded: true}}
+		finish := s.reportLateRows(&physical.Plan{Operators: []*physical.Operator{window}}, registry, lateReportInterval)
+		for _, late := range []int64{0, 1, 0, 4} {
+			registry.Operator(&obs.Task{}, "group", "WindowAggregate", "group", 0).Late.Add(late)
+			time.Sleep(lateReportInterval)
+			synctest.Wait()
+		}
+		finish()
+		want := []string{"1 late row dropped so far", "5 late rows dropped so far", "5 late rows dropped in this run"}
+		if !slices.Equal(notes, want) {
+			t.Errorf("the reports are %q, want %q", notes, want)
+		}
+	})
+}
+
+// TestBoundedInsertEndsWithLatestWindow expects a backfill to leave a keyed table as the streaming job would.
+func TestBoundedInsertEndsWithLatestWindow(t *testing.T) {
+	j := newLiveJob(t)
+	j.start(`CREATE VIEW e AS SELECT n % 20 AS k, n / 20 AS v, TIMESTAMP '2026-01-01' + n / 20 * INTERVAL '1' MINUTE AS ts
+		FROM generate_series(0, 199) g (n);`+updating("k int, v int, PRIMARY KEY (k) NOT ENFORCED")+
+		"SELECT k, x FROM (SELECT k, max(v) AS v FROM "+tumblingRows+" GROUP BY k, window_end) w JOIN generate_series(0, 9) g (x) ON v = x", 3)
+	<-j.ended
+	rows := j.rows()
+	if j.err != nil || len(rows) != 20 || slices.ContainsFunc(rows, func(row string) bool { return !strings.HasSuffix(row, "|9") }) {
+		t.Errorf("the table has %q, want the value 9 for 20 keys: %v", rows, j.err)
+	}
+}
+
+// TestKeyedSinkEndsWithLatestWindow writes a backlog of ten windows for each of 20 keys to a table with one row per
+// key.
 func TestKeyedSinkEndsWithLatestWindow(t *testing.T) {
 	const minutes = "TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '1' MINUTE))"
+	const growing = "TABLE(CUMULATE(TABLE e, DESCRIPTOR(ts), INTERVAL '1' MINUTE, INTERVAL '10' MINUTE))"
+	const ranked = "(SELECT *, rank() OVER (PARTITION BY window_end ORDER BY v) AS n FROM c) x"
 	const counts = "WITH c AS (SELECT k, window_end, max(v) AS v FROM " + minutes + " GROUP BY k, window_start, window_end) "
 	for name, c := range map[string]struct {
 		query  string
@@ -137,8 +180,8 @@ func TestKeyedSinkEndsWithLatestWindow(t *testing.T) {
 	}{
 		"aggregate":        {counts + "SELECT k, v FROM c", true},
 		"window selected":  {counts + "SELECT k, extract(minute FROM window_end) - 1 FROM c WHERE v >= 0", true},
-		"cumulate":         {"SELECT k, max(v) FROM TABLE(CUMULATE(TABLE e, DESCRIPTOR(ts), INTERVAL '1' MINUTE, INTERVAL '10' MINUTE)) GROUP BY k, window_start, window_end", true},
-		"window top-n":     {counts + "SELECT k, v FROM (SELECT *, rank() OVER (PARTITION BY window_end ORDER BY v) AS n FROM c) x WHERE n <= 20", true},
+		"cumulate":         {"SELECT k, max(v) FROM " + growing + " GROUP BY k, window_start, window_end", true},
+		"window top-n":     {counts + "SELECT k, v FROM " + ranked + " WHERE n <= 20", true},
 		"window join":      {counts + "SELECT a.k, b.v FROM c a JOIN c b ON a.k = b.k AND a.window_end = b.window_end", true},
 		"full window join": {counts + "SELECT a.k, b.v FROM c a FULL JOIN c b ON a.k = b.k AND a.window_end = b.window_end", false},
 		"join with values": {counts + "SELECT k, x FROM (SELECT k, v FROM c) s JOIN generate_series(0, 9) g (x) ON v = x", true},

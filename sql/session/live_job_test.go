@@ -27,6 +27,7 @@ type liveJob struct {
 	t       *testing.T
 	dir     string
 	results *collect.Sink[connector.Message]
+	sources []connector.Driver // besides files
 	// clockAhead is added to the processing time of the runs that start later.
 	clockAhead time.Duration
 
@@ -96,13 +97,14 @@ func (j *liveJob) start(text string, parallelism int) {
 	write := func(*connector.Definition) (operator.Sink[connector.Message], error) { return j.results, nil }
 	s := &Session{Options: Options{Parallelism: parallelism, State: filepath.Join(j.dir, "state"), Drivers: []connector.Driver{
 		{Name: "results", Takes: flow.AllChanges, Write: write}, {Name: "appended results", Takes: flow.Appends, Write: write}}}}
+	s.Drivers, s.Now = append(s.Drivers, j.sources...), time.Now().Add(j.clockAhead)
 	s.Say = func(note string) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.notes = append(j.notes, note)
 	}
 	ahead := j.clockAhead
-	s.testing.node.Interval = 5 * time.Millisecond
+	s.testing.node.Interval, s.testing.node.BatchSize = 5*time.Millisecond, 16
 	s.testing.node.Now = func() flow.Time { return flow.Time(time.Now().Add(ahead).UnixMicro()) }
 	s.testing.node.Listener.Committed = func(flow.Barrier) {
 		select {
@@ -167,7 +169,8 @@ func (j *liveJob) await(want ...string) {
 	j.until(fmt.Sprintf("%q", want), func() bool { return slices.Equal(j.rows(), want) })
 }
 
-// changes returns the committed changes in order: a sign, and the values of the row (or of the deleted key) between bars.
+// changes returns the committed changes in order: a sign, and the values of the row (or of the deleted key) between
+// bars.
 func (j *liveJob) changes() (all []string) {
 	for _, m := range j.results.Results() {
 		sign, object := "+", m.Value

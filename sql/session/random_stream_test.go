@@ -63,7 +63,8 @@ func (g *generator) streamTables() (tables []streamTable) {
 			from = "(SELECT *, row_number() OVER (PARTITION BY id ORDER BY seq DESC) AS n FROM " + log + ") v WHERE n = 1 AND NOT deleted"
 		}
 		tables = append(tables, streamTable{log: log, columns: "seq integer, deleted boolean, " + strings.Join(columns, ", "),
-			rows: strings.Join(rows, ", "), view: fmt.Sprintf("CREATE VIEW %s AS SELECT %s FROM %s;", t.name, strings.Join(names, ", "), from)})
+			rows: strings.Join(rows, ", "),
+			view: fmt.Sprintf("CREATE VIEW %s AS SELECT %s FROM %s;", t.name, strings.Join(names, ", "), from)})
 		g.tables = append(g.tables, t)
 	}
 	return tables
@@ -126,7 +127,8 @@ func (r *trickleReader) Read(into *operator.Records[connector.Message], _ int) (
 	return r.Reader.Read(into, 3)
 }
 
-// loadStreamTables creates the tables in a batch session, and returns their definitions and connectors for a streaming session.
+// loadStreamTables creates the tables in a batch session, and returns their definitions and connectors for a streaming
+// session.
 func loadStreamTables(t *testing.T, batch *Session, tables []streamTable) (definitions string, drivers []connector.Driver) {
 	for _, table := range tables {
 		text := fmt.Sprintf("CREATE TABLE %s (%s); %s", table.log, table.columns, table.view)
@@ -145,10 +147,12 @@ func loadStreamTables(t *testing.T, batch *Session, tables []streamTable) (defin
 		for line := range bytes.Lines(log.Bytes()) {
 			messages = append(messages, connector.Message{Value: line, Time: flow.MinTime})
 		}
-		definitions += fmt.Sprintf("CREATE TABLE %s (%s, WATERMARK FOR ts AS ts) WITH (connector = '%[1]s'); %[3]s", table.log, table.columns, table.view)
-		drivers = append(drivers, connector.Driver{Name: table.log, Read: func(*connector.Definition) (operator.Source[connector.Message], error) {
+		definitions += fmt.Sprintf("CREATE TABLE %s (%s, WATERMARK FOR ts AS ts) WITH (connector = '%[1]s'); %[3]s",
+			table.log, table.columns, table.view)
+		read := func(*connector.Definition) (operator.Source[connector.Message], error) {
 			return trickle{slice.Splits(messages)}, nil
-		}})
+		}
+		drivers = append(drivers, connector.Driver{Name: table.log, Read: read})
 	}
 	return definitions, drivers
 }
@@ -185,7 +189,8 @@ func TestRandomStreams(t *testing.T) {
 				continue
 			}
 			if err != nil || !slices.Equal(got, want) {
-				t.Fatalf("seed %d, round %d, parallelism %d: %+v\n%s\n%v %s", seed, round, stream.Parallelism, tables, query, err, difference(got, want))
+				t.Fatalf("seed %d, round %d, parallelism %d: %+v\n%s\n%v %s",
+					seed, round, stream.Parallelism, tables, query, err, difference(got, want))
 			}
 			if compared++; len(want) == 0 {
 				empty++

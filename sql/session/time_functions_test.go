@@ -7,6 +7,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/session/host"
 )
 
 // rowAt returns a row whose time is some way from now.
@@ -33,7 +38,8 @@ func TestTemporalFilter(t *testing.T) {
 	} {
 		t.Run(condition, func(t *testing.T) {
 			j := newLiveJob(t)
-			j.add("e", rowAt("old", -10*day), rowAt("recent", -time.Hour), rowAt("soon", 2*day+time.Hour), rowAt("future", 90*day), `{"k":"none"}`)
+			j.add("e", rowAt("old", -10*day), rowAt("recent", -time.Hour), rowAt("soon", 2*day+time.Hour),
+				rowAt("future", 90*day), `{"k":"none"}`)
 			text := j.source("e", "k text, at timestamptz") + updating("k text") + "SELECT k FROM e WHERE " + condition
 			j.start(text, 2)
 			j.await(strings.Fields(want[0])...)
@@ -53,8 +59,11 @@ func TestTemporalFilterFollowsTheClock(t *testing.T) {
 	for lifetime := 100 * time.Millisecond; len(j.changes()) == 0; lifetime *= 4 {
 		name, start := fmt.Sprint(lifetime.Milliseconds(), " ms"), time.Now()
 		j.add("e", rowAt(name, lifetime))
-		j.until("the end of the lifetime", func() bool { return len(j.changes()) >= 2 || time.Since(start) > 4*lifetime && len(j.changes()) == 0 })
-		if got := j.changes(); len(got) > 0 && (got[0][0] != '+' || got[1] != "-"+got[0][1:] || got[0][1:] == name && time.Since(start) < 2*lifetime) {
+		j.until("the end of the lifetime", func() bool {
+			return len(j.changes()) >= 2 || time.Since(start) > 4*lifetime && len(j.changes()) == 0
+		})
+		got := j.changes()
+		if len(got) > 0 && (got[0][0] != '+' || got[1] != "-"+got[0][1:] || got[0][1:] == name && time.Since(start) < 2*lifetime) {
 			t.Fatalf("after %v the changes are %q", time.Since(start), got)
 		}
 	}
@@ -73,7 +82,8 @@ func TestTemporalFilterInJoins(t *testing.T) {
 			rows := []string{rowAt("old", -time.Hour), rowAt("soon", time.Hour), rowAt("later", 3*time.Hour)}
 			j.add("e", rows...)
 			j.add("file.jsonl", rows...)
-			text := fmt.Sprintf("CREATE TABLE file (k text, at timestamptz) WITH (connector = 'file', path = '%s');", filepath.Join(j.dir, "file.jsonl")) +
+			text := fmt.Sprintf("CREATE TABLE file (k text, at timestamptz) WITH (connector = 'file', path = '%s');",
+				filepath.Join(j.dir, "file.jsonl")) +
 				j.source("e", "k text, at timestamptz") + updating("k text") + query
 			for i, want := range [][]string{{"soon", "later"}, {"later"}, nil} {
 				j.clockAhead = time.Duration(2*i) * time.Hour
@@ -180,5 +190,41 @@ func TestBoundedQueryHasOneTime(t *testing.T) {
 		Session{Options: Options{Parallelism: 2}})
 	if want := []string{"1|t"}; err != nil || !slices.Equal(got, want) && !slices.Equal(got, []string{"1|true"}) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+// TestBoundedJobKeepsItsTime stops a bounded job in the middle, and resumes it a day later.
+func TestBoundedJobKeepsItsTime(t *testing.T) {
+	definition, source := streamed(t, "numbers", "SELECT n FROM generate_series(1, 200) g (n)", "", 1)
+	j := newLiveJob(t)
+	j.sources = []connector.Driver{source}
+	text := definition + appending("at timestamptz") + "SELECT now() FROM numbers"
+	resting.Store(true)
+	defer resting.Store(false)
+	j.start(text, 1)
+	j.until("the first rows", func() bool { return j.results.Len() > 0 })
+	j.stop()
+	if j.results.Len() == 200 {
+		t.Fatal("the job was not stopped in the middle")
+	}
+	resting.Store(false)
+	j.clockAhead = 24 * time.Hour
+	j.start(text, 2)
+	<-j.ended
+	if rows := j.rows(); j.err != nil || len(rows) != 200 || rows[0] != rows[199] {
+		t.Errorf("%d rows have the times %q: %v", len(rows), slices.Compact(rows), j.err)
+	}
+}
+
+// TestStopEndsTemporalFilterOfBoundedInput stops a job in which a filter outlives its input, because a row is not due.
+func TestStopEndsTemporalFilterOfBoundedInput(t *testing.T) {
+	j := newLiveJob(t)
+	sink := connector.Driver{Name: "results", Takes: flow.AllChanges,
+		Write: func(*connector.Definition) (operator.Sink[connector.Message], error) { return j.results, nil }}
+	text := j.source("e", "k text") + updating("k text") +
+		"SELECT k FROM e UNION ALL SELECT k FROM (VALUES ('a', TIMESTAMP '2999-01-01')) v (k, at) WHERE at > now()"
+	stop(t, text, []connector.Driver{sink}, host.State{Location: t.TempDir()}, func() {})
+	if got := j.changes(); !slices.Equal(got, []string{"+a"}) {
+		t.Errorf("the changes are %q, want only the insertion", got)
 	}
 }

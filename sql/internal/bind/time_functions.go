@@ -16,7 +16,8 @@ func (s *scope) currentTime(e *parse.Call, kind table.Kind) (logical.Expr, error
 }
 
 // checkRepeatable rejects a correlated subquery whose decorrelation would evaluate a volatile call of the outer query
-// twice. values computes the correlated values from the rows of the outer query, which the plan then reads a second time.
+// twice. values computes the correlated values from the rows of the outer query, which the plan then reads a second
+// time.
 func checkRepeatable(values *logical.Project) error {
 	call := volatileOrigin(values, logical.AllColumns(values), logical.HasUnboundedInput(values))
 	if call == nil {

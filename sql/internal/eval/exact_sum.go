@@ -106,8 +106,8 @@ func (s *ExactSum) roundHuge() float64 {
 
 // Store writes the sum to a partial and resets s. It appends the bytes of p.Text to buf, and returns buf.
 //
-// Float is the rounded sum, and Number has the counts of the non-finite values, as [Partial.FloatValue] expects. Text is
-// empty if Float is exact. Otherwise it has the huge count and then terms: the rounding error if the count is zero,
+// Float is the rounded sum, and Number has the counts of the non-finite values, as [Partial.FloatValue] expects. Text
+// is empty if Float is exact. Otherwise it has the huge count and then terms: the rounding error if the count is zero,
 // or else all terms.
 func (s *ExactSum) Store(p *Partial, buf []byte) []byte {
 	p.Number = table.Number{High: s.nans, Low: uint64(s.positiveInfs), Scale: int32(s.negativeInfs)}

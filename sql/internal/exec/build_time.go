@@ -12,7 +12,9 @@ import (
 
 // partitionedOperator adds b.op as one keyed operator after the exchange of its only input. It creates one instance at
 // once, so that an invalid expression is reported before the job starts.
-func partitionedOperator[O operator.Operator](b *build, kind string, instance func() (O, error), states ...graph.State) ([]graph.Edge, error) {
+func partitionedOperator[O operator.Operator](
+	b *build, kind string, instance func() (O, error), states ...graph.State,
+) ([]graph.Edge, error) {
 	if _, err := instance(); err != nil {
 		return nil, err
 	}
@@ -47,7 +49,8 @@ func (b *build) materializeExprs(n *logical.MaterializeExprs) ([]graph.Edge, err
 }
 
 func (b *build) deduplicate(n *logical.Rank) ([]graph.Edge, error) {
-	return partitionedOperator(b, "deduplicate", func() (*deduplicate, error) { return newDeduplicate(n), nil }, valueState("counts", "int64"))
+	return partitionedOperator(b, "deduplicate", func() (*deduplicate, error) { return newDeduplicate(n), nil },
+		valueState("counts", "int64"))
 }
 
 func (b *build) windowOrder(n *logical.WindowOrder) ([]graph.Edge, error) {

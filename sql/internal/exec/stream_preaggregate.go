@@ -24,7 +24,8 @@ type streamAggregateSpec struct {
 	retracting bool
 	// calls are the aggregates that a group stores: those of the output, followed by count(*) if the input retracts.
 	calls []*logical.AggregateCall
-	// partials are the aggregates that are exchanged: calls, followed by count(*) if a window needs it to count late rows.
+	// partials are the aggregates that are exchanged: calls, followed by count(*) if a window needs it to count late
+	// rows.
 	partials []*logical.AggregateCall
 	// rowCount is the index in partials of a count(*), or -1.
 	rowCount int

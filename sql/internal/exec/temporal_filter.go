@@ -80,7 +80,8 @@ func (f *temporalFilter) Open(ctx *operator.Context) (err error) {
 	if err := f.step.Open(ctx); err != nil {
 		return err
 	}
-	if f.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "pending"}); err != nil {
+	f.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "pending"})
+	if err != nil {
 		return err
 	}
 	f.timers, err = state.NewTimers[string, struct{}](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "thresholds"})
@@ -237,8 +238,8 @@ func (f *temporalFilter) replay() (err error) {
 	return f.send(f.output.take())
 }
 
-// scheduleWakeUp requests a wake-up at the first tick at which the earliest timer is due, or at the next midnight (UTC) if
-// that is earlier. A bound that adds months is monotonic only within a day.
+// scheduleWakeUp requests a wake-up at the first tick at which the earliest timer is due, or at the next midnight (UTC)
+// if that is earlier. A bound that adds months is monotonic only within a day.
 func (f *temporalFilter) scheduleWakeUp(now flow.Time) error {
 	next, ok := f.timers.Next()
 	if !ok || next >= f.scheduled {

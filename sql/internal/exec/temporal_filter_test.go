@@ -87,7 +87,8 @@ func newFilterJob(t *testing.T, stores *teststore.Job, op string, offset table.S
 	bound := &logical.Call{Name: "+", DataType: instant, Args: []logical.Expr{&logical.Call{Name: "now", DataType: instant},
 		&logical.Const{DataType: table.Interval.Of(), Value: table.Vector{Intervals: []table.Span{offset}}}}}
 	j := &filterJob{t: t, stores: stores, clock: &manualClock{now: now}, result: timeMultiset{}, node: &logical.TemporalFilter{
-		Input: &logical.Values{Schema: []table.Column{{Name: "at", Type: instant}}}, Value: &logical.Column{DataType: instant}, Op: op, Bound: bound}}
+		Input: &logical.Values{Schema: []table.Column{{Name: "at", Type: instant}}},
+		Value: &logical.Column{DataType: instant}, Op: op, Bound: bound}}
 	j.open()
 	return j
 }

@@ -35,7 +35,8 @@ func (o *windowOrder) Open(ctx *operator.Context) (err error) {
 	if err := o.step.Open(ctx); err != nil {
 		return err
 	}
-	if o.rows, err = state.NewCells[string, flow.Time, []byte](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "buffered"}); err != nil {
+	o.rows, err = state.NewCells[string, flow.Time, []byte](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "buffered"})
+	if err != nil {
 		return err
 	}
 	o.timers, err = state.NewTimers[string, struct{}](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "ends"})

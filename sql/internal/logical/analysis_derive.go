@@ -62,7 +62,8 @@ func (a *Analysis) derive(n Node, in []Properties) (Properties, error) {
 				Instead("add a LIMIT clause after ORDER BY to maintain the top rows, or remove ORDER BY")
 		}
 	default:
-		return out, parse.Errorf(nodeAt(n), "", "%s requires a bounded input", n.Describe()).Instead("read files, or remove this part of the query")
+		return out, parse.Errorf(nodeAt(n), "", "%s requires a bounded input", n.Describe()).
+			Instead("read files, or remove this part of the query")
 	}
 	return out, nil
 }

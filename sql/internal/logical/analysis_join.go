@@ -52,7 +52,8 @@ func (a *Analysis) join(n *Join, in []Properties) (Properties, error) {
 			set(side, column, watermarkColumn{s.Interval.outputLag(side), matchedOnly || in[side].watermarks[column].closes})
 		}
 	case n.Residual != nil && s.BuildSide < 0:
-		return out, parse.Errorf(n.Place, "join", "has a condition other than equalities, which requires a bounded input or a time interval").
+		return out, parse.Errorf(n.Place, "join",
+			"has a condition other than equalities, which requires a bounded input or a time interval").
 			Instead("add an interval on the WATERMARK FOR columns, such as a.at BETWEEN b.at - INTERVAL '5' MINUTE AND b.at")
 	case s.Lookup:
 		if in[0].Retracting {
@@ -88,7 +89,8 @@ func temporalJoinProperties(n *TemporalJoin, in []Properties) (Properties, error
 	for side, name := range []string{"left input", "versioned table"} {
 		lag, ok := in[side].WatermarkLag(n.Times[side])
 		if !ok || in[side].Retracting {
-			return Properties{}, parse.Errorf(n.Place, "join", "is an event-time temporal join, whose %s must be append-only and have a watermark", name).
+			return Properties{}, parse.Errorf(n.Place, "join",
+				"is an event-time temporal join, whose %s must be append-only and have a watermark", name).
 				Instead("write FOR SYSTEM_TIME AS OF with the WATERMARK FOR column of an append-only table, or AS OF PROCTIME()")
 		}
 		wait = max(wait, lag)

@@ -55,8 +55,8 @@ func setWindowKeys(n Node, keys []WatermarkKey) {
 	}
 }
 
-// followsArrival reports whether numbering the rows of a partition as they arrive satisfies the order: the sort keys are
-// constant within a partition, except for an ascending processing time.
+// followsArrival reports whether numbering the rows of a partition as they arrive satisfies the order: the sort keys
+// are constant within a partition, except for an ascending processing time.
 func (n *Rank) followsArrival() bool {
 	return n.Name == "row_number" && !slices.ContainsFunc(n.Keys, func(k SortKey) bool {
 		return !slices.Contains(n.Partition, k.Column) && (k.Descending || !isProcessingTime(n.Input, k.Column))
@@ -129,7 +129,8 @@ func (a *Analysis) watermarkKeys(n Node) (keys []watermarkKey) {
 // outputKeys returns the keys of an operator that the watermark still applies to in its output.
 //
 // An operator that closes delays its rows until their window is complete, so only the window keys remain. One that does
-// not close changes its output for a key only when an input row with that key arrives, so all its watermark keys remain.
+// not close changes its output for a key only when an input row with that key arrives, so all its watermark keys
+// remain.
 func (a *Analysis) outputKeys(n Node, windowKeys []WatermarkKey) (keys []watermarkKey) {
 	if len(windowKeys) == 0 {
 		return a.watermarkKeys(n)

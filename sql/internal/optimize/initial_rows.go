@@ -23,7 +23,8 @@ func addInitialRows(root logical.Node) logical.Node {
 		}
 		if a, ok := (*at).(*logical.Aggregate); ok {
 			expand := expandBelow(a)
-			if (len(a.Keys) == 0 || expand != nil && expand.Total()) && logical.HasUnboundedInput(a) && !failsDownstream(emptyResult(a), path) {
+			global := len(a.Keys) == 0 || expand != nil && expand.Total()
+			if global && logical.HasUnboundedInput(a) && !failsDownstream(emptyResult(a), path) {
 				if expand != nil {
 					expand.InitialRow = true
 				} else {
@@ -50,7 +51,7 @@ func expandBelow(a *logical.Aggregate) *logical.Expand {
 	}
 }
 
-// partialRow has the values of the columns of a row, or nil for those that are unknown.
+// partialRow has the values of those columns of a row that are known.
 type partialRow map[int]logical.Expr
 
 // emptyResult returns the aggregates of a group without rows.

@@ -26,7 +26,8 @@ func materializeVolatile(root logical.Node, _ *Options) (logical.Node, error) {
 		}
 		visitExprs(n, func(e logical.Expr) {
 			if isVolatileCall(e) && err == nil {
-				err = parse.Errorf(logical.PlaceOf(e), e.(*logical.Call).Name, "is non-deterministic, and the join has an input with retractions").
+				err = parse.Errorf(logical.PlaceOf(e), e.(*logical.Call).Name,
+					"is non-deterministic, and the join has an input with retractions").
 					Instead("select it as a column in a subquery, and join on that column")
 			}
 		})
@@ -56,7 +57,8 @@ func materializeCalls(n logical.Node) logical.Node {
 			}
 			c := e.(*logical.Call)
 			m.Items = append(m.Items, logical.Item{Expr: c, Name: c.Name})
-			return &logical.Column{Place: c.Place, Index: width + len(m.Items) - 1, Name: c.Name, DataType: c.DataType, Optional: logical.Nullable(c)}, true
+			return &logical.Column{Place: c.Place, Index: width + len(m.Items) - 1, Name: c.Name,
+				DataType: c.DataType, Optional: logical.Nullable(c)}, true
 		})
 	})
 	if len(m.Items) == 0 {

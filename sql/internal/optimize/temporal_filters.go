@@ -96,7 +96,8 @@ func negate(e logical.Expr) logical.Expr {
 	case !ok || negated[c.Name] == "":
 		return nil
 	case c.Name == "and" || c.Name == "or":
-		return logical.BoolCall(c.Place, negated[c.Name], logical.BoolCall(c.Place, "not", c.Args[0]), logical.BoolCall(c.Place, "not", c.Args[1]))
+		return logical.BoolCall(c.Place, negated[c.Name],
+			logical.BoolCall(c.Place, "not", c.Args[0]), logical.BoolCall(c.Place, "not", c.Args[1]))
 	}
 	return logical.BoolCall(c.Place, negated[c.Name], c.Args...)
 }
@@ -113,7 +114,8 @@ func moveTerm(at parse.Place, op string, difference, distance logical.Expr) logi
 		return nil
 	}
 	if c.DataType.Kind == table.Interval { // A comparison of intervals counts a month as 30 days.
-		c = &logical.Const{Place: c.Place, DataType: c.DataType, Value: table.Vector{Intervals: []table.Span{{Micros: c.Value.Intervals[0].Order()}}}}
+		length := table.Span{Micros: c.Value.Intervals[0].Order()}
+		c = &logical.Const{Place: c.Place, DataType: c.DataType, Value: table.Vector{Intervals: []table.Span{length}}}
 	}
 	sum := &logical.Call{Place: d.Place, Name: "+", Args: []logical.Expr{d.Args[1], c}, DataType: d.Args[1].Type()}
 	return logical.BoolCall(at, op, d.Args[0], sum)

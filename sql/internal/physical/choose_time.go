@@ -47,7 +47,8 @@ func (o *Operator) partitionByColumns(columns []int) {
 	}
 }
 
-// DropsLateRows reports whether the operator drops, and counts, the rows that arrive after the watermark has passed them.
+// DropsLateRows reports whether the operator drops, and counts, the rows that arrive after the watermark has passed
+// them.
 func (o *Operator) DropsLateRows() bool {
 	switch o.Kind {
 	case WindowAggregate, WindowTopN, WindowOver, WindowJoin, SessionWindow, IntervalJoin, TemporalJoin:
@@ -56,7 +57,8 @@ func (o *Operator) DropsLateRows() bool {
 	return false
 }
 
-// AppendOnlyRemedy says how to rewrite a query so that the operator that [Operator.RetractionCause] names is append-only.
+// AppendOnlyRemedy says how to rewrite a query so that the operator that [Operator.RetractionCause] names is
+// append-only.
 func (o *Operator) AppendOnlyRemedy() string {
 	for _, in := range o.Inputs {
 		if in.From.Retracting() {

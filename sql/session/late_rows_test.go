@@ -154,6 +154,32 @@ func TestLateRowsAreReportedWhileRunning(t *testing.T) {
 	})
 }
 
+// TestResultsOfBoundedOperatorsAreNotLate applies windows to operators that emit their rows at the end of their input.
+// They must not pass the final watermark on before these rows.
+func TestResultsOfBoundedOperatorsAreNotLate(t *testing.T) {
+	const times = "CREATE VIEW times AS SELECT n, TIMESTAMP '2026-01-01' + n * INTERVAL '1' SECOND AS ts FROM generate_series(0, 9) g (n);"
+	const sessions = "SELECT count(*) FROM (%s) x GROUP BY SESSION(ts, INTERVAL '5' SECOND)"
+	for _, input := range []string{
+		"SELECT DISTINCT ts FROM times",
+		"SELECT ts FROM times ORDER BY n LIMIT 10",
+		"SELECT ts FROM (SELECT ts, rank() OVER (PARTITION BY n % 2 ORDER BY n) AS r FROM times) ranked WHERE r <= 5",
+		"SELECT max(ts) OVER (PARTITION BY n) AS ts FROM times",
+		"SELECT a.ts FROM times a FULL JOIN times b ON a.n = b.n",
+	} {
+		got, err := ask(t, times+fmt.Sprintf(sessions, input), Session{Options: Options{Parallelism: 2}})
+		if err != nil || !slices.Equal(got, []string{"10"}) {
+			t.Errorf("%s: the sessions have %q rows, want 10: %v", input, got, err)
+		}
+		// A job with checkpoints has other operators. In the union, the stream's watermark is far ahead.
+		j := newLiveJob(t)
+		j.add("e", timedRow("z", 1, 9999))
+		j.start(times+j.source("e", timedColumns)+appending("n bigint")+
+			fmt.Sprintf(sessions, "("+input+") UNION ALL SELECT ts FROM e"), 2)
+		j.await("10")
+		j.stop()
+	}
+}
+
 // TestBoundedInsertEndsWithLatestWindow expects a backfill to leave a keyed table as the streaming job would.
 func TestBoundedInsertEndsWithLatestWindow(t *testing.T) {
 	j := newLiveJob(t)

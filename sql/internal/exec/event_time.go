@@ -43,3 +43,12 @@ func (c *eventTime) Barrier(flow.Barrier) ([]byte, error) {
 	}
 	return nil, nil
 }
+
+// endWith emits the result of an operator that needs all of its input, and then the final watermark. The operator must
+// have held back all watermarks, because the final one arrives before EndInput and would make the result late.
+func endWith(op operator.Operator, task operator.Task, emit func() error) error {
+	if err := emit(); err != nil {
+		return err
+	}
+	return task.Advance(op, flow.MaxTime)
+}

@@ -200,7 +200,12 @@ func (a *hashAggregate) Barrier(flow.Barrier) (_ []byte, err error) {
 	return nil, err
 }
 
-func (a *hashAggregate) EndInput(flow.Port) error {
+// Watermark holds back event time until the result has been emitted.
+func (a *hashAggregate) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
+
+func (a *hashAggregate) EndInput(flow.Port) error { return endWith(a, a.Task, a.emitResult) }
+
+func (a *hashAggregate) emitResult() error {
 	if a.stopped {
 		return nil
 	}

@@ -31,6 +31,8 @@ type keyedJob[O operator.Operator] struct {
 // backgroundTask is a task that is never cancelled.
 type backgroundTask struct{ operator.Task }
 
+func (backgroundTask) Advance(operator.Operator, flow.Time) error { return nil }
+
 func (backgroundTask) Context() context.Context { return context.Background() }
 
 func startKeyedJob[O operator.Operator](t testing.TB, stores *teststore.Job, output []table.Column, create func() O) *keyedJob[O] {

@@ -65,8 +65,13 @@ func (w *windower) partition(rows []string) error {
 	return w.evaluate(rows, false)
 }
 
-// EndInput emits the rows of all partitions, and removes them from the state.
-func (w *windower) EndInput(flow.Port) error {
+// Watermark holds back event time until the result has been emitted.
+func (w *windower) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
+
+func (w *windower) EndInput(flow.Port) error { return endWith(w, w.Task, w.emitResult) }
+
+// emitResult emits the rows of all partitions, and removes them from the state.
+func (w *windower) emitResult() error {
 	if w.stopped {
 		return nil
 	}

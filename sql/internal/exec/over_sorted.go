@@ -46,8 +46,13 @@ func (o *sortedOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	return o.input.add(b)
 }
 
-// EndInput emits the rows of all partitions.
-func (o *sortedOver) EndInput(flow.Port) error {
+// Watermark holds back event time until the result has been emitted.
+func (o *sortedOver) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
+
+func (o *sortedOver) EndInput(flow.Port) error { return endWith(o, o.Task, o.emitResult) }
+
+// emitResult emits the rows of all partitions.
+func (o *sortedOver) emitResult() error {
 	if o.stopped {
 		return nil
 	}

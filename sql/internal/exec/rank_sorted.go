@@ -124,8 +124,13 @@ func (o *sortedRank) putIfTied(r, last keyedRow) error {
 	return nil
 }
 
-// EndInput emits the rows of all partitions.
-func (o *sortedRank) EndInput(flow.Port) error {
+// Watermark holds back event time until the result has been emitted.
+func (o *sortedRank) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
+
+func (o *sortedRank) EndInput(flow.Port) error { return endWith(o, o.Task, o.emitResult) }
+
+// emitResult emits the rows of all partitions.
+func (o *sortedRank) emitResult() error {
 	if o.stopped {
 		return nil
 	}

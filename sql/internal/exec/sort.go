@@ -133,8 +133,13 @@ func (o *mergeSort) Open(ctx *operator.Context) error {
 func (o *mergeSort) Inlet(flow.Port) any { return &o.runs }
 func (o *mergeSort) Close() error        { return o.runs.Close() }
 
-// EndInput emits the rows. If the job was stopped before the end of its input, the runs stay in the state.
-func (o *mergeSort) EndInput(flow.Port) error {
+// Watermark holds back event time until the result has been emitted.
+func (o *mergeSort) Watermark(flow.Time) (flow.Time, error) { return flow.MinTime, nil }
+
+func (o *mergeSort) EndInput(flow.Port) error { return endWith(o, o.Task, o.emitResult) }
+
+// emitResult emits the rows. If the job was stopped before the end of its input, the runs stay in the state.
+func (o *mergeSort) emitResult() error {
 	if o.stopped {
 		return nil
 	}

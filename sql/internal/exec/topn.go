@@ -315,8 +315,12 @@ func (t *topN) emit(r rankedRow, retraction bool) error {
 	return nil
 }
 
-// Watermark emits and deletes the partitions whose windows have closed.
+// Watermark emits and deletes the partitions whose windows have closed. Over a bounded input it holds back event
+// time until the result has been emitted.
 func (t *topN) Watermark(now flow.Time) (flow.Time, error) {
+	if t.spec.bounded {
+		return flow.MinTime, nil
+	}
 	if t.now = max(t.now, now); t.timers == nil {
 		return now, nil
 	}
@@ -333,8 +337,10 @@ func (t *topN) Watermark(now flow.Time) (flow.Time, error) {
 	}
 }
 
-// EndInput emits and deletes all partitions of a bounded input.
-func (t *topN) EndInput(flow.Port) error {
+func (t *topN) EndInput(flow.Port) error { return endWith(t, t.Task, t.emitResult) }
+
+// emitResult emits and deletes all partitions of a bounded input.
+func (t *topN) emitResult() error {
 	if !t.spec.bounded || t.stopped {
 		return nil
 	}

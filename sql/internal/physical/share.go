@@ -1,6 +1,7 @@
 package physical
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -160,6 +161,9 @@ func (s *sharer) reference(n logical.Node) *reference {
 		r.class, r.core.projections = classes[0], append(r.core.projections, r)
 	} else {
 		r.class = s.class(n, classes, valuesOf(inputs), extra)
+		if stages := r.projectedStages(); len(stages) > 0 {
+			r.class = s.number(fmt.Sprint("stages", r.class, stages))
+		}
 		s.classes[r.class] = append(s.classes[r.class], r)
 	}
 	r.relation = s.relate(n, r.class, inputs)
@@ -173,6 +177,19 @@ func (s *sharer) positionOfState(n logical.Node) int {
 		return s.number(n.(interface{ At() parse.Place }).At())
 	}
 	return 0
+}
+
+// projectedStages returns the build stages that the projections directly below a reference read. References that differ
+// in them are not merged: one of the references may be part of such a stage, which would then wait for itself.
+func (r *reference) projectedStages() (stages []int) {
+	for _, c := range r.children {
+		for ; c.isProjection(); c = c.children[0] {
+			for _, item := range c.node.(*logical.Project).Items {
+				stages = logical.UnionOf(stages, logical.BuildsOf(item.Expr))
+			}
+		}
+	}
+	return stages
 }
 
 // relate returns the relation of a node whose inputs are known.

@@ -271,7 +271,7 @@ func TestRefused(t *testing.T) {
 		"only definitions may precede the query": ask[int]("CREATE TABLE t AS SELECT * FROM orders; SELECT 1"),
 		"already has a function upper":           ask[int]("SELECT 1", sql.Function("upper", strings.ToUpper)),
 		"two functions are named shout":          ask[int]("SELECT 1", sql.Function("Shout", strings.ToLower)),
-		"which no column holds":                  ask[int]("SELECT 1", sql.Function("whole", orderOf)),
+		"which has no SQL type":                  ask[int]("SELECT 1", sql.Function("whole", orderOf)),
 		"needs Add, Merge and Result":            ask[int]("SELECT 1", sql.Aggregate("none", sdk.Aggregator[int, int, int]{})),
 		"pipeline":                               ask[int]("SELECT 1", sql.Table("other", sdk.Read(sdk.New("other"), slice.Of(1)))),
 		"deletes": func(p *sdk.Pipeline, orders sql.Option) {

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
@@ -32,4 +32,4 @@ func Complete(text string) bool { return parse.Ended(text) }
 func Keywords() []string { return parse.Keywords() }
 
 // Functions returns the sorted names of all built-in functions.
-func Functions() []string { return bind.Functions() }
+func Functions() []string { return function.Names() }

@@ -27,7 +27,7 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, errors.New("the text has no query")
+		return nil, errors.New("the SQL text has no query")
 	}
 	for _, s := range all[:len(all)-1] {
 		t, isTable := s.(*parse.CreateTable)

@@ -177,6 +177,3 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	}
 	return c, err
 }
-
-// Functions returns the sorted names of all built-in functions.
-func Functions() []string { return function.Names() }

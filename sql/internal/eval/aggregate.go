@@ -13,19 +13,20 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Partial is what is known of an aggregate after some rows of a group. It goes through exchanges, and lies in state.
+// Partial is the accumulator of an aggregate for some rows of a group. It is sent over exchanges and stored in state.
 type Partial struct {
-	// Rows is how many have counted: those with a value, or all for count(*).
+	// Rows is the number of rows that have been added: those that are not NULL, or all for count(*).
 	Rows int64
-	// Of these one has the sum, or the least or greatest value, by its type. An interval is in Number, an integer in its lower half.
+	// One of these fields has the sum, minimum or maximum, depending on its type. An interval is in Number, and an
+	// integer in its lower half.
 	Number table.Number
 	Float  float64
 	Text   string
-	// Values are those that count once, packed, and were not counted yet.
+	// Values are encoded values that have not been aggregated yet, as for DISTINCT.
 	Values []string
 }
 
-// The bits that tell which fields of a packed partial are not zero. Its rows are counted above them.
+// These bits mark the fields of an encoded partial that are not zero. The row count is stored above them.
 const (
 	hasNumber = 1 << iota
 	hasFloat
@@ -34,10 +35,10 @@ const (
 	fieldBits = iota
 )
 
-// Append packs a partial.
+// Append appends the encoding of p.
 func (p *Partial) Append(b []byte) []byte {
 	float := math.Float64bits(p.Float)
-	has := hasNumber*Bit(p.Number != table.Number{}) | hasFloat*Bit(float != 0) | hasText*Bit(p.Text != "") | hasValues*Bit(len(p.Values) > 0)
+	has := hasNumber*function.Bit(p.Number != table.Number{}) | hasFloat*function.Bit(float != 0) | hasText*function.Bit(p.Text != "") | hasValues*function.Bit(len(p.Values) > 0)
 	if b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has)); has&hasNumber != 0 {
 		b = rowenc.AppendNumber(b, p.Number)
 	}
@@ -56,7 +57,8 @@ func (p *Partial) Append(b []byte) []byte {
 	return b
 }
 
-// Read reads what append has written, and returns what is left behind it. Texts are parts of s, and the memory of Values is used again.
+// Read decodes what Append has written, and returns the rest of s. Strings refer to s, and the memory of Values is
+// reused.
 func (p *Partial) Read(s string) string {
 	has := rowenc.Varint(&s)
 	p.Rows, p.Number, p.Float = has>>fieldBits, table.Number{}, 0
@@ -82,22 +84,22 @@ func (p *Partial) Read(s string) string {
 	return s
 }
 
-// AggregateFunction adds rows to partials.
+// AggregateFunction is the compiled form of an aggregate call, which adds rows to partials.
 type AggregateFunction struct {
 	*logical.AggregateCall
-	ArgType table.Type // of count(*) it has no kind
+	ArgType table.Type // has no kind for count(*)
 	Store   table.Store
-	Compare Comparator
-	want    int // how a better value compares with the one there is
+	Compare function.Comparator
+	want    int // the sign with which a new minimum or maximum compares to the current one
 	Own     *steps
-	kept    [2]table.Vector // for the values of two partials
+	kept    [2]table.Vector // scratch space for the values of two partials
 }
 
 func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
 	g := &AggregateFunction{AggregateCall: a}
 	if a.Arg != nil {
 		g.ArgType = a.Arg.Type()
-		g.Store, g.Compare = g.ArgType.Kind.Store(), ComparatorOf(g.ArgType)
+		g.Store, g.Compare = g.ArgType.Kind.Store(), function.ComparatorOf(g.ArgType)
 	}
 	g.want = 1
 	if a.Name == "min" || a.Name == "bool_and" {
@@ -111,7 +113,7 @@ func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
 	return g
 }
 
-// AddAll adds rows to their groups. The partial of row i's group is at[i*step].
+// AddAll adds the selected rows to the partials of their groups.
 func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32) error {
 	if a.Arg == nil {
 		for _, p := range at {
@@ -135,7 +137,7 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 			p.Float += v.Floats[rows[i]]
 		}
 		return nil
-	case a.Own == nil && !sum && a.Store == table.InIntegers: // the least or the greatest
+	case a.Own == nil && !sum && a.Store == table.InIntegers: // min or max
 		for i, p := range at {
 			if x := v.Integers[rows[i]]; p.Rows == 0 || cmp.Compare(x, int64(p.Number.Low)) == a.want {
 				p.Number.Low = uint64(x)
@@ -167,7 +169,7 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 	return nil
 }
 
-// AddNumber adds to a sum. One below 2¹²⁰ has room for a number of 64 bits within its 38 digits.
+// AddNumber adds x to a sum. A sum below 2¹²⁰ can take any 64-bit number without exceeding 38 digits.
 func (p *Partial) AddNumber(x *table.Number) (err error) {
 	p.Rows++
 	if n := &p.Number; n.Scale == x.Scale && x.High == int64(x.Low)>>63 && uint64(n.High+1<<56) < 1<<57 {
@@ -178,7 +180,7 @@ func (p *Partial) AddNumber(x *table.Number) (err error) {
 	return err
 }
 
-// addInteger adds to the units of a number. 2⁶³ integers can't make it too large.
+// addInteger adds x to the unscaled value of n. Even 2⁶³ additions cannot overflow it.
 func addInteger(n *table.Number, x int64) {
 	low, carry := bits.Add64(n.Low, uint64(x), 0)
 	n.Low = low
@@ -211,7 +213,7 @@ func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) 
 	return err
 }
 
-// Best is the value that keep has kept, as a vector that is lent until the next call.
+// Best returns the minimum or maximum in p, as a vector that is valid until the next call.
 func (a *AggregateFunction) Best(p *Partial) *table.Vector { return a.into(p, &a.kept[0]) }
 
 func (a *AggregateFunction) into(p *Partial, v *table.Vector) *table.Vector {
@@ -220,7 +222,7 @@ func (a *AggregateFunction) into(p *Partial, v *table.Vector) *table.Vector {
 	return v
 }
 
-// keep makes a value the one of p.
+// keep stores a value as the minimum or maximum of p.
 func (a *AggregateFunction) keep(p *Partial, v *table.Vector, i int) {
 	switch a.Store {
 	case table.InBools:
@@ -233,7 +235,7 @@ func (a *AggregateFunction) keep(p *Partial, v *table.Vector, i int) {
 	case table.InFloats:
 		p.Float = v.Floats[i]
 	case table.InTexts:
-		p.Text = strings.Clone(v.Texts[i]) // it may be a part of a file's block, or of many rows
+		p.Text = strings.Clone(v.Texts[i]) // do not retain a file's block or other rows
 	case table.InNumbers:
 		p.Number = v.Numbers[i]
 	case table.InIntervals:
@@ -242,7 +244,7 @@ func (a *AggregateFunction) keep(p *Partial, v *table.Vector, i int) {
 	}
 }
 
-// value sets row i to the value that keep has kept.
+// value sets row i to the minimum or maximum in p.
 func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
 	switch a.Store {
 	case table.InBools:
@@ -289,12 +291,12 @@ func (p *Partial) FloatValue() float64 {
 	return p.Float
 }
 
-// Merge adds what is known of other rows.
+// Merge adds another partial to p.
 func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 	switch {
 	case a.Name == "count":
 		p.Rows += other.Rows
-	case a.Name == "sum" || a.Name == "avg": // also of no rows, where some were taken back
+	case a.Name == "sum" || a.Name == "avg": // with retractions, a partial of zero rows can have a sum
 		p.Rows += other.Rows
 		p.Float += other.Float
 		if a.Store != table.InFloats {
@@ -310,7 +312,7 @@ func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 	return err
 }
 
-// Finish sets row i, which is the last one, to the result.
+// Finish sets row i, which must be the last, to the aggregate's result.
 func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err error) {
 	switch {
 	case a.Own != nil:

@@ -15,24 +15,24 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// steps are those of an aggregate that knows itself how rows are added. A value that comes to add is not NULL.
+// steps implements an aggregate that has a kernel of its own. add is never called with NULL.
 type steps struct {
 	Add func(p *Partial, v *table.Vector, i int) error
-	// addAll, where it is set, is cheaper than add for each row.
+	// addAll, if set, is faster than calling add for each row.
 	addAll func(at []*Partial, v *table.Vector, rows []int32) error
 	Merge  func(p, other *Partial) error
-	// finish sets row i, and leaves p as it is.
+	// finish sets row i to the result, and does not change p.
 	finish func(p *Partial, to *table.Vector, i int) error
 }
 
-// OwnKernel are the aggregates with steps of their own.
+// OwnKernel has the aggregates that have a kernel of their own.
 var OwnKernel = map[string]func(*logical.AggregateCall) *steps{
 	"var_samp": variance, "var_pop": variance, "stddev_samp": variance, "stddev_pop": variance, "bit_and": bits64, "bit_or": bits64, "bit_xor": bits64,
 	"string_agg": collect, "array_agg": collect, "jsonb_agg": collect, "jsonb_object_agg": collect, "percentile_cont": collect, "percentile_disc": collect, "mode": collect,
 	"first_value": extremeRow, "last_value": extremeRow, "any_value": extremeRow, "arg_min": extremeRow, "arg_max": extremeRow, "single": extremeRow,
 }
 
-// variance keeps the mean of the values in Float, and the sum of their squared distances from it in the bits of Number.Low.
+// variance stores the mean in Float, and the sum of squared deviations in the bits of Number.Low.
 func variance(a *logical.AggregateCall) *steps {
 	squares := func(p *Partial) float64 { return math.Float64frombits(p.Number.Low) }
 	return &steps{
@@ -96,7 +96,7 @@ func bits64(a *logical.AggregateCall) *steps {
 	}
 }
 
-// packs reads what the function pack has made of the values of a row.
+// packs decodes the values that the function pack has encoded.
 type packs struct {
 	types   []table.Type
 	sorted  bool
@@ -105,7 +105,7 @@ type packs struct {
 
 func packsOf(a *logical.AggregateCall) packs {
 	keys := a.OrderBy
-	if a.Distinct && keys == nil { // so that the result is the same each time
+	if a.Distinct && keys == nil { // makes the result deterministic
 		keys = []logical.SortKey{{}}
 	}
 	return packs{types: a.ArgTypes, sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
@@ -120,7 +120,7 @@ func (p *packs) read(all ...string) table.Chunk {
 	return b.Take()
 }
 
-// extremeRow keeps the first row in an order, or the last one: the first value of that is the result.
+// extremeRow stores the first or the last row in an order. The result is that row's first value.
 func extremeRow(a *logical.AggregateCall) *steps {
 	p, last := packsOf(a), a.Name == "last_value"
 	add := func(to *Partial, row string, rows int64) error {
@@ -153,14 +153,15 @@ func extremeRow(a *logical.AggregateCall) *steps {
 			if c.Columns[0].Null(0) {
 				to.SetNull(i, i+1)
 			} else {
-				Copy(a.DataType.Kind.Store(), to, i, &c.Columns[0], 0)
+				function.Copy(a.DataType.Kind.Store(), to, i, &c.Columns[0], 0)
 			}
 			return nil
 		},
 	}
 }
 
-// collect keeps all rows, and computes the result of them in their order. A group may have a quarter of what the process may take.
+// collect stores all rows of a group, and computes the result from them in order. A group may use a quarter of the
+// process's memory limit.
 func collect(a *logical.AggregateCall) *steps {
 	most := int64(1 << 30)
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
@@ -169,12 +170,12 @@ func collect(a *logical.AggregateCall) *steps {
 	return CollectUpTo(a, most)
 }
 
-// CollectUpTo refuses groups whose values take more than some bytes, of which Number.Low counts those that are there.
+// CollectUpTo is collect with a limit on the bytes of a group, which it counts in Number.Low.
 func CollectUpTo(a *logical.AggregateCall, most int64) *steps {
 	const each = int64(unsafe.Sizeof(""))
 	take := func(to *Partial, bytes int64) error {
 		if to.Number.Low += uint64(bytes); to.Number.Low > uint64(most) {
-			return parse.Errorf(a.Place, a.Name, "keeps all values of a group, and those of one take more than %d MB", most>>20).
+			return parse.Errorf(a.Place, a.Name, "stores all values of a group, and one group needs more than %d MB", most>>20).
 				Instead("increase --memory, group by more columns, or filter the rows first")
 		}
 		return nil
@@ -209,7 +210,7 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *steps {
 	}
 }
 
-// collected computes an aggregate of rows in their order.
+// collected computes an aggregate over sorted rows.
 func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.Type, to *table.Vector, i int) error {
 	v := &c.Columns[0]
 	switch a.Name {
@@ -220,7 +221,7 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 				b.WriteString(a.DirectArg.Value.Texts[0])
 			}
 			if b.WriteString(v.Texts[row]); b.Len() > function.MaxString {
-				return errors.New("the text becomes too long")
+				return errors.New("the result would be longer than 256 MiB")
 			}
 		}
 		to.Texts[i] = b.String()
@@ -243,7 +244,7 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 		var o function.Object
 		for _, row := range rows {
 			if v.Null(int(row)) {
-				return errors.New("a key of JSON cannot be NULL")
+				return errors.New("the key of a JSON object must not be NULL")
 			}
 			o.Set(v.Texts[row], function.JSONOrNull(&c.Columns[1], int(row)))
 		}
@@ -254,10 +255,10 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 		to.Floats[i] = low + (high-low)*(at-math.Floor(at))
 	case "percentile_disc":
 		at := max(int(math.Ceil(a.DirectArg.Value.Floats[0]*float64(len(rows))))-1, 0)
-		Copy(t.Kind.Store(), to, i, v, int(rows[at]))
+		function.Copy(t.Kind.Store(), to, i, v, int(rows[at]))
 	case "mode":
 		best, most := rows[0], 0
-		compare := ComparatorOf(t)
+		compare := function.ComparatorOf(t)
 		for j := 0; j < len(rows); {
 			end := j
 			for end < len(rows) && compare(v, int(rows[j]), v, int(rows[end])) == 0 {
@@ -268,7 +269,7 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 			}
 			j = end
 		}
-		Copy(t.Kind.Store(), to, i, v, int(best))
+		function.Copy(t.Kind.Store(), to, i, v, int(best))
 	}
 	return nil
 }

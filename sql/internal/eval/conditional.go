@@ -1,18 +1,19 @@
 package eval
 
 import (
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// both is AND and OR. The right side is computed only where the left one does not decide.
+// both compiles AND and OR. It evaluates the right operand only for the rows that the left one does not decide.
 func both(e *logical.Call, sent bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
-	decides := e.Name == "or" // the value that needs no other
+	decides := e.Name == "or" // the value that decides the result alone
 	out := output{store: table.InBools, sent: sent}
 	var open []int32
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
@@ -73,7 +74,7 @@ func distinct(e *logical.Call, sent bool) (Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	compare := ComparatorOf(e.Args[0].Type())
+	compare := function.ComparatorOf(e.Args[0].Type())
 	out, same := output{store: table.InBools, sent: sent}, e.Name == "is not distinct from"
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		a, err := args[0](c, rows)
@@ -93,14 +94,14 @@ func distinct(e *logical.Call, sent bool) (Program, error) {
 	}, nil
 }
 
-// in is true if a value of the list is equal, and else NULL if one is, or the argument.
+// in compiles IN, which is true if a list value is equal, and otherwise NULL if the argument or a list value is NULL.
 func in(e *logical.Call, sent bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	t := e.Args[0].Type()
-	compare := ComparatorOf(t)
+	compare := function.ComparatorOf(t)
 	out := output{store: table.InBools, sent: sent}
 	known, null := constants(e.Args[1:], t)
 	vectors := make([]*table.Vector, len(args))
@@ -149,7 +150,7 @@ func in(e *logical.Call, sent bool) (Program, error) {
 	}, nil
 }
 
-// constants are the keys of a list in which all values are known; nil where one is not.
+// constants returns the encoded keys of a list of constants, or nil if an item is not a constant.
 func constants(list []logical.Expr, t table.Type) (known map[string]bool, null bool) {
 	known = map[string]bool{}
 	for _, e := range list {
@@ -166,7 +167,7 @@ func constants(list []logical.Expr, t table.Type) (known map[string]bool, null b
 	return known, null
 }
 
-// coalesce computes each argument only for the rows in which those before are NULL.
+// coalesce evaluates each argument only for the rows in which all earlier ones are NULL.
 func coalesce(e *logical.Call, sent bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
@@ -187,7 +188,7 @@ func coalesce(e *logical.Call, sent bool) (Program, error) {
 				if v.Null(int(i)) {
 					open = append(open, i)
 				} else {
-					Copy(store, to, int(i), v, int(i))
+					function.Copy(store, to, int(i), v, int(i))
 				}
 			}
 			if rows = open; len(rows) == 0 {

@@ -8,14 +8,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Predicate is a compiled condition: it gives those of some rows for which it is true. They are good until the next call. Loops write each row's place and
-// count it only if it is chosen, as a processor cannot guess which are.
+// Predicate is a compiled condition. It returns the selected rows for which the condition is true, in a slice that is
+// valid until the next call. Its loops are branch-free, because the processor cannot predict which rows pass.
 type Predicate func(c *table.Chunk, rows []int32) ([]int32, error)
 
-// FirstRows are the places of a chunk's rows, to be read only.
+// FirstRows is the selection vector of a full chunk. It must not be modified.
 var FirstRows = AllRows(RowsPerChunk)
 
-// Selection are the places of the rows that a chunk means, to be read only.
+// Selection returns the selection vector of a chunk, which must not be modified.
 func Selection(c *table.Chunk) []int32 { return orAll(c.Chosen, c.Rows) }
 
 func orAll(rows []int32, n int) []int32 {
@@ -28,7 +28,7 @@ func orAll(rows []int32, n int) []int32 {
 	return AllRows(n)
 }
 
-// Sized has n elements, in the memory of s if that is enough. It is not nil.
+// Sized returns a non-nil slice of n elements, which reuses s if it is large enough.
 func Sized[T any](s []T, n int) []T {
 	if s == nil || cap(s) < n {
 		return make([]T, n)
@@ -56,13 +56,13 @@ func CompilePredicate(e logical.Expr) (Predicate, error) {
 		n := 0
 		for _, i := range rows {
 			to[n] = i
-			n += Bit(v.Bools[i])
+			n += function.Bit(v.Bools[i])
 		}
 		return NonNull(v, to[:n], to), nil
 	}, err
 }
 
-// NonNull are those of some rows that have a value: in to, which may be their own memory, if there are others.
+// NonNull returns the rows that are not NULL. If some are NULL, the result is written to to, which may be rows itself.
 func NonNull(v *table.Vector, rows, to []int32) []int32 {
 	if v.Nulls == nil {
 		return rows
@@ -70,7 +70,7 @@ func NonNull(v *table.Vector, rows, to []int32) []int32 {
 	n := 0
 	for _, i := range rows {
 		to[n] = i
-		n += Bit(!v.Nulls[i])
+		n += function.Bit(!v.Nulls[i])
 	}
 	return to[:n]
 }
@@ -90,19 +90,19 @@ func bothChoices(e *logical.Call) (Predicate, error) {
 	}, err
 }
 
-// loopCompares reports whether there is a loop for the arguments of a comparison.
+// loopCompares reports whether a comparison has a vectorised implementation.
 func loopCompares(e *logical.Call) bool {
 	t := e.Args[0].Type()
 	s := t.Kind.Store()
 	return t.Kind != table.Array && s == e.Args[1].Type().Kind.Store() && (s == table.InIntegers || s == table.InNumbers || s == table.InTexts)
 }
 
-// comparing is for = <> < <= > >=.
+// comparing compiles =, <>, <, <=, > and >=.
 func comparing(e *logical.Call) (Predicate, error) {
 	args, err := CompileAll(e.Args)
-	var wants [3]int // by how the values compare, from 0 on
+	var wants [3]int // 1 if the row passes, for less, equal and greater
 	for i := range wants {
-		wants[i] = Bit(function.Meets[e.Name](i - 1))
+		wants[i] = function.Bit(function.Meets[e.Name](i - 1))
 	}
 	store := e.Args[0].Type().Kind.Store()
 	var to []int32
@@ -131,7 +131,7 @@ func compareIntegers(a, b []int64, wants [3]int, rows, to []int32) []int32 {
 	n := 0
 	for _, i := range rows {
 		to[n] = i
-		n += wants[Bit(a[i] >= b[i])+Bit(a[i] > b[i])]
+		n += wants[function.Bit(a[i] >= b[i])+function.Bit(a[i] > b[i])]
 	}
 	return to[:n]
 }
@@ -141,7 +141,7 @@ func CompareNumbers(a, b []table.Number, wants [3]int, rows, to []int32) []int32
 	for _, i := range rows {
 		to[n] = i
 		if x, y, ok := function.Aligned(&a[i], &b[i]); ok {
-			n += wants[Bit(x >= y)+Bit(x > y)]
+			n += wants[function.Bit(x >= y)+function.Bit(x > y)]
 		} else {
 			n += wants[a[i].Compare(b[i])+1]
 		}
@@ -154,7 +154,7 @@ func compareTexts(a, b []string, wants [3]int, rows, to []int32) []int32 {
 	if wants[0] == wants[2] {
 		for _, i := range rows {
 			to[n] = i
-			n += wants[Bit(a[i] == b[i])]
+			n += wants[function.Bit(a[i] == b[i])]
 		}
 		return to[:n]
 	}

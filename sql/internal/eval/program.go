@@ -5,16 +5,18 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
-// Program computes a vector of the rows of a chunk that are in rows; nil: of all. What it returns for others means nothing. It is good until the
-// next call; the values stay for good if the program was compiled for them to be sent.
+// Program is a compiled expression. It computes the selected rows of a chunk, or all rows if rows is nil; the other
+// values of its result are undefined. The result is valid until the next call, unless the program was compiled with
+// sent.
 type Program func(c *table.Chunk, rows []int32) (*table.Vector, error)
 
-// Compile makes a program. With sent its results are never written again.
+// Compile compiles an expression. With sent, the program never overwrites its results, so they can be sent downstream.
 func Compile(e logical.Expr, sent bool) (Program, error) {
 	switch e := e.(type) {
 	case *logical.Column:
@@ -27,7 +29,7 @@ func Compile(e logical.Expr, sent bool) (Program, error) {
 	case *logical.Call:
 		return call(e, sent)
 	}
-	return nil, fmt.Errorf("exec: no program for %T", e)
+	return nil, fmt.Errorf("eval: cannot compile an expression of type %T", e)
 }
 
 func CompileAll(all []logical.Expr) ([]Program, error) {
@@ -41,7 +43,7 @@ func CompileAll(all []logical.Expr) ([]Program, error) {
 	return out, nil
 }
 
-// EvaluateAll is what programs make of a chunk's chosen rows; nil makes nothing.
+// EvaluateAll runs programs on the selected rows of a chunk. A nil program gives a nil vector.
 func EvaluateAll(all []Program, c *table.Chunk) ([]*table.Vector, error) {
 	out := make([]*table.Vector, len(all))
 	for i, p := range all {
@@ -56,15 +58,15 @@ func EvaluateAll(all []Program, c *table.Chunk) ([]*table.Vector, error) {
 	return out, nil
 }
 
-// Must is what was made of an expression that has been compiled before.
+// Must returns the result of compiling an expression that has already been compiled once without an error.
 func Must[T any](made T, err error) T {
 	if err != nil {
-		panic("exec: a program that was compiled before cannot be compiled again: " + err.Error())
+		panic("eval: an expression that compiled once failed to compile again: " + err.Error())
 	}
 	return made
 }
 
-// constant repeats a value. The vector is made once for as many rows as there were at most.
+// constant repeats a value. Its vector is reused, and grows to the largest chunk.
 func constant(e *logical.Const) Program {
 	store := e.DataType.Kind.Store()
 	var all table.Vector
@@ -89,7 +91,7 @@ type output struct {
 	have  int
 }
 
-// of is a vector for n rows, without NULLs.
+// of returns a vector of at least n rows, without NULLs.
 func (r *output) of(n int) *table.Vector {
 	if r.sent || r.have < n {
 		r.v, r.have = table.NewVector(r.store, n), n
@@ -98,7 +100,7 @@ func (r *output) of(n int) *table.Vector {
 	return &r.v
 }
 
-// Locate says in which expression of the query something went wrong: as a [*parse.Error], as if the text was to blame.
+// Locate adds the position of the failing call to an error, as a [*parse.Error].
 func Locate(e *logical.Call, err error) error {
 	if e.At() == (parse.Place{}) {
 		return err
@@ -109,7 +111,7 @@ func Locate(e *logical.Call, err error) error {
 	return parse.Errorf(e.At(), "", "%v", err)
 }
 
-// merge sets the rows for which one of some vectors has no value.
+// merge marks the rows that are NULL in any of the vectors.
 func merge(to []bool, all []*table.Vector) {
 	clear(to)
 	for _, v := range all {
@@ -136,7 +138,7 @@ func EachRow(rows []int32, n int, f func(i int) error) error {
 	return nil
 }
 
-// AllRows are the places of n rows.
+// AllRows returns the selection vector of n rows.
 func AllRows(n int) []int32 {
 	rows := make([]int32, n)
 	for i := range rows {
@@ -151,10 +153,10 @@ func set(s table.Store, to, from *table.Vector, i, n int) {
 		to.SetNull(i, n)
 		return
 	}
-	Copy(s, to, i, from, i)
+	function.Copy(s, to, i, from, i)
 }
 
-// Chosen are the rows of some for which a condition is true, appended to to.
+// Chosen appends to to the selected rows in which v is true.
 func Chosen(v *table.Vector, rows []int32, n int, to []int32) []int32 {
 	if rows == nil {
 		for i, is := range v.Bools[:n] {
@@ -172,7 +174,8 @@ func Chosen(v *table.Vector, rows []int32, n int, to []int32) []int32 {
 	return to
 }
 
-// cases computes each result only for the rows whose condition is true, so that a division by zero elsewhere does not matter.
+// cases compiles CASE. It evaluates each result only for the rows that take its branch, so that an error in another row
+// does not count.
 func cases(e *logical.Case, sent bool) (Program, error) {
 	branches := slices.Clone(e.When)
 	if e.Else != nil {
@@ -225,7 +228,7 @@ func cases(e *logical.Case, sent bool) (Program, error) {
 	}, nil
 }
 
-// without are the rows that are not in some, which are of them.
+// without returns rows without some, which must be a subsequence of it.
 func without(rows, some []int32) []int32 {
 	if len(some) == 0 {
 		return rows
@@ -241,14 +244,14 @@ func without(rows, some []int32) []int32 {
 	return out
 }
 
-// RowsPerChunk is how many rows a chunk has at most that is made here.
+// RowsPerChunk is the greatest number of rows in a chunk that SQL operators produce.
 const RowsPerChunk = 4096
 
 // CompareBy compares two rows of a chunk in the order of some keys.
 func CompareBy(keys []logical.SortKey, types []table.Type) func(c *table.Chunk, a, b int32) int {
-	orders := make([]Comparator, len(keys))
+	orders := make([]function.Comparator, len(keys))
 	for i, k := range keys {
-		orders[i] = ComparatorOf(types[k.Column])
+		orders[i] = function.ComparatorOf(types[k.Column])
 	}
 	return func(c *table.Chunk, a, b int32) int {
 		for i, k := range keys {

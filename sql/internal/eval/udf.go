@@ -12,20 +12,20 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// signature binds what a function of Go takes, a value or a struct of several, and the one value that it gives.
+// signature binds the parameter of a Go function, which is a value or a struct of several, and its result.
 func signature[In, Out any](name string) (f *logical.Function, in []table.Binding, out *table.Binding, err error) {
 	args, in, err := table.Bind(reflect.TypeFor[In]())
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("what %s takes: %w", name, err)
+		return nil, nil, nil, fmt.Errorf("the parameter of %s: %w", name, err)
 	}
 	_, of, err := table.Bind(reflect.TypeFor[Out]())
 	if err != nil || of[0].Name != "" {
-		return nil, nil, nil, fmt.Errorf("%s gives a %s, which no column holds", name, reflect.TypeFor[Out]())
+		return nil, nil, nil, fmt.Errorf("%s returns the type %s, which has no SQL type", name, reflect.TypeFor[Out]())
 	}
 	return &logical.Function{Name: name, Args: args.Columns, Result: of[0].Column}, in, &of[0], nil
 }
 
-// arguments fills what a function takes. It reports false where a value is NULL that can't be.
+// arguments fills the parameter of a function from row i. It reports false if a parameter that is not nullable is NULL.
 func arguments(in []table.Binding, column func(int) *table.Vector, i int, to reflect.Value) (bool, error) {
 	for j := range in {
 		v := column(j)
@@ -39,10 +39,10 @@ func arguments(in []table.Binding, column func(int) *table.Vector, i int, to ref
 	return true, nil
 }
 
-// userFunc computes row i of n, whatever is NULL there. It belongs to one task.
+// userFunc computes row i of n, including rows with NULL arguments. It belongs to one task.
 type userFunc func(args []*table.Vector, to *table.Vector, i, n int) error
 
-// NewUDF makes one of SQL of one of Go.
+// NewUDF returns a scalar SQL function that calls a Go function.
 func NewUDF[In, Out any](name string, compute func(In) (Out, error)) (*logical.Function, error) {
 	f, in, out, err := signature[In, Out](name)
 	if err != nil {
@@ -87,7 +87,7 @@ func userCall(e *logical.Call, sent bool) (Program, error) {
 	}, nil
 }
 
-// NewUDAF makes one of SQL of an aggregator.
+// NewUDAF returns a SQL aggregate function that uses an aggregator.
 func NewUDAF[In, Acc, Out any](name string, of operator.Aggregator[In, Acc, Out]) (*logical.Function, error) {
 	f, in, out, err := signature[In, Out](name)
 	if err != nil {
@@ -109,7 +109,8 @@ func NewUDAF[In, Acc, Out any](name string, of operator.Aggregator[In, Acc, Out]
 	return f, nil
 }
 
-// userAggregate keeps an accumulator in a partial's Text, with the names of its fields: so the next version of the program may have others.
+// userAggregate stores an accumulator in a partial's Text, with its field names, so that a later version of the program
+// may change the fields.
 type userAggregate[In, Acc, Out any] struct {
 	operator.Aggregator[In, Acc, Out]
 	name  string
@@ -118,14 +119,14 @@ type userAggregate[In, Acc, Out any] struct {
 	out   *table.Binding
 	types []table.Type
 
-	open    map[*Partial]int // groups of the rows in hand, with the places of their accumulators
+	open    map[*Partial]int // the groups of the current rows, with the positions of their accumulators
 	accs    []Acc
 	arg     In
 	result  Out
 	encoded []byte
 }
 
-// load appends a group's accumulator to those in hand.
+// load decodes a group's accumulator, and appends it to the current ones.
 func (u *userAggregate[In, Acc, Out]) load(p *Partial) error {
 	var none Acc
 	u.accs = append(u.accs, none)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/sql/internal/teststore"
@@ -30,7 +31,7 @@ func extremesSpec() *streamAggregateSpec {
 // extremesRecord returns the partial aggregates of one insertion or retraction.
 func extremesRecord(r testRow, count int) rowenc.Encoded {
 	change := func(value any) *eval.Partial {
-		return &eval.Partial{Values: []string{string([]byte{byte(eval.Bit(count < 0))}) + encodeValues(value)[1:]}}
+		return &eval.Partial{Values: []string{string([]byte{byte(function.Bit(count < 0))}) + encodeValues(value)[1:]}}
 	}
 	value := &eval.Partial{}
 	if !r.null {

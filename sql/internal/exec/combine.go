@@ -3,6 +3,7 @@ package exec
 import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
@@ -38,9 +39,10 @@ type combiner struct {
 	parts  [][]eval.Partial // of groupsPerPiece groups each
 	once   []*distinctValues
 	values int // in all of them
-	held   int // bytes of texts that have come to aggregates with steps of their own
+	held   int // bytes of strings that aggregates with their own kernels have received
 
-	// Of the chunk in hand: the groups of its rows, what an aggregate's filter leaves of both, and the partials of these.
+	// For the current chunk: the group of each row, the rows and groups that pass an aggregate's filter, and their
+	// partials.
 	ids, someRows, someIDs []int32
 	at                     []*eval.Partial
 }
@@ -124,7 +126,7 @@ func (c *combiner) add(chunk *table.Chunk) error {
 	return nil
 }
 
-// find gives a chunk's rows, and for each of them the number of its group.
+// find returns the selected rows of a chunk, and the group number of each.
 func (c *combiner) find(chunk *table.Chunk) (rows, ids []int32, err error) {
 	c.count(chunk)
 	rows = eval.Selection(chunk)
@@ -137,7 +139,8 @@ func (c *combiner) find(chunk *table.Chunk) (rows, ids []int32, err error) {
 	return rows, c.ids, nil
 }
 
-// argument gives the rows that an aggregate's filter leaves, with their groups, and what it takes of them: nil for count(*).
+// argument returns the rows that pass an aggregate's filter, their groups, and the aggregate's argument, which is nil
+// for count(*).
 func (c *combiner) argument(j int, chunk *table.Chunk, rows, ids []int32) (v *table.Vector, someRows, someIDs []int32, err error) {
 	if rows, ids, err = c.filtered(j, chunk, rows, ids); len(rows) > 0 && c.args[j] != nil {
 		v, err = c.args[j](chunk, rows)
@@ -145,7 +148,7 @@ func (c *combiner) argument(j int, chunk *table.Chunk, rows, ids []int32) (v *ta
 	return v, rows, ids, err
 }
 
-// filtered are the rows that an aggregate's filter leaves, with their groups.
+// filtered returns the rows that pass an aggregate's filter, and their groups.
 func (c *combiner) filtered(j int, chunk *table.Chunk, rows, ids []int32) (someRows, someIDs []int32, err error) {
 	if c.filters[j] == nil {
 		return rows, ids, nil
@@ -158,12 +161,12 @@ func (c *combiner) filtered(j int, chunk *table.Chunk, rows, ids []int32) (someR
 	n := 0
 	for i, row := range rows {
 		c.someRows[n], c.someIDs[n] = row, ids[i]
-		n += eval.Bit(is.Bools[row]) &^ eval.Bit(is.Null(int(row)))
+		n += function.Bit(is.Bools[row]) &^ function.Bit(is.Null(int(row)))
 	}
 	return c.someRows[:n], c.someIDs[:n], nil
 }
 
-// groupsPerPiece is how many groups have their partials in one piece of memory.
+// groupsPerPiece is the number of groups whose partials share one allocation.
 const groupsPerPiece = 128
 
 // begin creates the groups that are new in the index.

@@ -10,10 +10,11 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Aggregates with DISTINCT that have one argument, and differ in their functions or filters, keep each of its values once for all of them: with a bit for each that
-// has counted it. On its way to the group a value is among those of the first one's partial, behind its bits.
+// DISTINCT aggregates with the same argument share one set of its values, with a bit for each aggregate that has
+// counted a value. In an exchange, a value travels in the partial of the first such aggregate, after its bits.
 
-// fellows has for the first of such aggregates the places of all, and nil for others.
+// fellows returns, for the first aggregate of each such set, the positions of all its members, and nil for the other
+// aggregates.
 func fellows(all []*logical.AggregateCall) [][]int {
 	of := make([][]int, len(all))
 	for j, a := range all {
@@ -31,14 +32,14 @@ func fellows(all []*logical.AggregateCall) [][]int {
 	return of
 }
 
-// distinctValues are those of one argument that a combiner has seen, with their groups.
+// distinctValues has the values of one argument that a combiner has seen, with their groups.
 type distinctValues struct {
 	fellows []int
 	of      table.Type
 	index   *index
-	bits    []uint64 // of each in the index
+	bits    []uint64 // for each entry of the index
 
-	// Of the chunk in hand.
+	// For the current chunk.
 	ofRows    []uint64
 	groups    table.Vector
 	rows, ids []int32
@@ -48,7 +49,7 @@ func newDistinctValues(fellows []int, of table.Type) *distinctValues {
 	return &distinctValues{fellows: fellows, of: of, index: newIndex([]table.Type{table.Int32.Of(), of})}
 }
 
-// add takes the values of some rows, which are of the groups ids. It returns how many of them are new.
+// add adds the values of some rows, which belong to the groups ids. It returns how many values are new.
 func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32) (int, error) {
 	d.ofRows = eval.Sized(d.ofRows, chunk.Rows)
 	clear(d.ofRows)
@@ -83,12 +84,12 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 	return more, nil
 }
 
-// handOver gives the values to their groups, and forgets them.
+// handOver moves the values into the partials of their groups.
 func (d *distinctValues) handOver(groups []partialGroup) {
 	if len(d.bits) == 0 {
 		return
 	}
-	var b []byte // What was written to it does not change any more.
+	var b []byte // Bytes that have been written are never modified.
 	for id, bits := range d.bits {
 		if need := 2*binary.MaxVarintLen64 + len(d.index.keys[id]); cap(b)-len(b) < need {
 			b = make([]byte, 0, max(need, 4<<10))
@@ -102,23 +103,24 @@ func (d *distinctValues) handOver(groups []partialGroup) {
 	d.bits = d.bits[:0]
 }
 
-// distincts adds such values to the aggregates of a group.
+// distincts adds shared DISTINCT values to the aggregates of a group.
 type distincts struct {
 	fellows [][]int
 	value   table.Vector
 	name    []byte
 }
 
-// read takes a value of aggregate j, and returns what tells it from all others of its group, lent until the next call, and its bits.
+// read decodes a value of aggregate j. It returns the value's key within its group, which is valid until the next call,
+// and its bits.
 func (d *distincts) read(a *eval.AggregateFunction, j int, packed string) (name string, bits uint64) {
 	bits = rowenc.Uvarint(&packed)
 	rowenc.Empty(&d.value)
 	rowenc.ReadValue(packed, a.Store, &d.value, d.value.Grow(a.Store))
-	d.name = rowenc.AppendKey(append(d.name[:0], byte(j), byte(j>>8)), a.ArgType, &d.value, 0) // 1.0 is 1.00
+	d.name = rowenc.AppendKey(append(d.name[:0], byte(j), byte(j>>8)), a.ArgType, &d.value, 0) // 1.0 equals 1.00
 	return rowenc.Lent(d.name), bits
 }
 
-// count adds the value that was read to those of its aggregates that some bits name.
+// count adds the value that read has decoded to the aggregates whose bits are set.
 func (d *distincts) count(aggregates []*eval.AggregateFunction, j int, bits uint64, part func(j int) *eval.Partial) error {
 	for at, j := range d.fellows[j] {
 		if bits&(1<<at) == 0 {

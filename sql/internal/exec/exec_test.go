@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
@@ -23,11 +24,11 @@ func random(r *rand.Rand, t table.Type, n int) table.Vector {
 		case table.InBools:
 			v.Bools[i] = r.IntN(2) == 0
 		case table.InIntegers:
-			v.Integers[i] = []int64{r.Int64N(9) - 4, r.Int64(), eval.MaxOf(t.Kind), -eval.MaxOf(t.Kind) - 1}[r.IntN(20)/17]
+			v.Integers[i] = []int64{r.Int64N(9) - 4, r.Int64(), function.MaxOf(t.Kind), -function.MaxOf(t.Kind) - 1}[r.IntN(20)/17]
 			if r.IntN(20) == 0 {
-				v.Integers[i] = []int64{eval.MaxOf(t.Kind), -eval.MaxOf(t.Kind) - 1}[r.IntN(2)]
+				v.Integers[i] = []int64{function.MaxOf(t.Kind), -function.MaxOf(t.Kind) - 1}[r.IntN(2)]
 			}
-			if !eval.Fits(v.Integers[i], t.Kind) {
+			if !function.Fits(v.Integers[i], t.Kind) {
 				v.Integers[i] = int64(int16(v.Integers[i]))
 			}
 		case table.InFloats:
@@ -220,12 +221,12 @@ func TestLike(t *testing.T) {
 		{"", "", true}, {"", "%", true}, {"", "_", false}, {"abc", "abc", true}, {"abc", "a%", true}, {"abc", "%c", true}, {"abc", "%b%", true}, {"abc", "a_c", true}, {"abc", "_", false},
 		{"aXbXc", "a%b%c", true}, {"abab", "%ab", true}, {"aab", "%ab", true}, {"ab", "ab%ab", false}, {"é€", "__", true}, {"a%b", `a\%b`, true}, {"axb", `a\%b`, false}, {"aaa", "%a_a%", true}, {"aa", "%a_a%", false},
 	} {
-		p, err := eval.LikeParts(c.pattern, '\\', false)
-		if err != nil || eval.MatchesLike(c.text, p) != c.want {
+		p, err := function.LikeParts(c.pattern, '\\', false)
+		if err != nil || function.MatchesLike(c.text, p) != c.want {
 			t.Errorf("%q like %q is %v, error %v", c.text, c.pattern, !c.want, err)
 		}
 	}
-	if _, err := eval.LikeParts(`a\`, '\\', false); err == nil {
+	if _, err := function.LikeParts(`a\`, '\\', false); err == nil {
 		t.Error("an escape at the end")
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
@@ -17,7 +18,7 @@ type extremumFilter struct {
 	keys    []eval.Program
 	value   eval.Program
 	store   table.Store
-	compare eval.Comparator
+	compare function.Comparator
 	better  int // the result of comparing a better value with the best one
 
 	index       *index
@@ -32,7 +33,7 @@ type extremumFilter struct {
 }
 
 func newExtremumFilter(n *logical.ExtremumFilter) (f *extremumFilter, err error) {
-	f = &extremumFilter{of: n, store: n.Value.Type().Kind.Store(), compare: eval.ComparatorOf(n.Value.Type()), better: 1 - 2*eval.Bit(n.Minimum)}
+	f = &extremumFilter{of: n, store: n.Value.Type().Kind.Store(), compare: function.ComparatorOf(n.Value.Type()), better: 1 - 2*function.Bit(n.Minimum)}
 	var types []table.Type
 	for _, k := range n.Keys {
 		types = append(types, k.Type())
@@ -116,7 +117,7 @@ func (f *extremumFilter) observe(c *table.Chunk) (*table.Vector, error) {
 	for n, row := range rows {
 		if id := int(f.ids[n]); !v.Null(int(row)) && (f.best.Nulls[id] || f.compare(v, int(row), &f.best, id)*f.better > 0) {
 			f.best.Nulls[id] = false
-			if eval.Copy(f.store, &f.best, id, v, int(row)); f.store == table.InTexts {
+			if function.Copy(f.store, &f.best, id, v, int(row)); f.store == table.InTexts {
 				f.best.Texts[id] = strings.Clone(v.Texts[row]) // do not retain the whole input buffer
 				f.stringBytes += len(v.Texts[row])
 			}

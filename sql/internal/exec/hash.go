@@ -5,27 +5,28 @@ import (
 	"math/bits"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// hasher hashes and compares keys as they lie in vectors. Its hashes hold in this process only.
+// hasher hashes and compares keys in vectors. Its hashes are valid only in this process.
 type hasher struct {
 	types  []table.Type
-	orders []eval.Comparator
+	orders []function.Comparator
 	buf    []byte
 }
 
 var (
 	seed = maphash.MakeSeed()
-	// salt keeps whoever writes the input from choosing keys that have one hash.
+	// salt prevents crafted input from causing hash collisions.
 	salt = maphash.String(seed, "")
 )
 
 func newHasher(types []table.Type) *hasher {
 	h := &hasher{types: types}
 	for _, t := range types {
-		h.orders = append(h.orders, eval.ComparatorOf(t))
+		h.orders = append(h.orders, function.ComparatorOf(t))
 	}
 	return h
 }
@@ -35,7 +36,7 @@ func mix(hash, value uint64) uint64 {
 	return (high ^ low) * 0xd6e8feb86659fd93
 }
 
-// hash gives the hashes of some rows, in the memory of to.
+// hash returns the hashes of the selected rows, and reuses to.
 func (h *hasher) hash(key []*table.Vector, rows []int32, to []uint64) []uint64 {
 	to = eval.Sized(to, len(rows))
 	for n := range to {
@@ -80,7 +81,7 @@ func textHash(s string) uint64 {
 	return maphash.String(seed, s)
 }
 
-// equal compares row i of some vectors with row j of others. NULL is equal to itself.
+// equal compares row i of a with row j of b. NULL equals NULL.
 func (h *hasher) equal(a []*table.Vector, i int, b []*table.Vector, j int) bool {
 	for k, x := range a {
 		switch y := b[k]; {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
@@ -187,7 +188,7 @@ func (p *hashProbe) newPairs(lefts, rights []int32) (_, _ []int32) {
 	n := 0
 	for i := range lefts {
 		lefts[n], rights[n] = lefts[i], rights[i]
-		n += eval.Bit(!flagged(0, lefts[i]) || !flagged(1, rights[i]))
+		n += function.Bit(!flagged(0, lefts[i]) || !flagged(1, rights[i]))
 	}
 	return lefts[:n], rights[:n]
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/table"
 )
 
@@ -227,7 +228,7 @@ func (f *tableCursor) find(key []*table.Vector, rows []int32, wantMatches bool) 
 	for i, row := range found {
 		at := f.match(key, row, matches[i])
 		found[n], matches[n] = row, at
-		n += eval.Bit(at != 0)
+		n += function.Bit(at != 0)
 	}
 	return found[:n], matches[:n]
 }

@@ -5,19 +5,21 @@ import (
 
 	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// index numbers groups by their keys. A key that is one integer is looked up as it is, and others by their hashes.
+// index assigns consecutive numbers to group keys. It looks up a single integer key directly, and other keys by their
+// hashes.
 type index struct {
 	*hasher
 	integers integers
-	values   []*table.Vector  // the keys of the groups, where they are found by hashes
-	others   map[string]int32 // by their bytes: NULL among integers, and keys whose hash another one has
+	values   []*table.Vector  // the group keys, if they are found by hashes
+	others   map[string]int32 // by encoded key: a NULL integer, and keys whose hashes collide
 	keys     []string
 	hashes   []uint64
-	memory   strings.Builder // of keys, some at a time
+	memory   strings.Builder // an arena for keys
 }
 
 func newIndex(types []table.Type) *index {
@@ -28,9 +30,9 @@ func newIndex(types []table.Type) *index {
 	return x
 }
 
-// forget begins anew, with the memory that there is.
+// forget removes all groups, and keeps the memory.
 func (x *index) forget() {
-	if t := &x.integers; 16*t.used < len(t.slots) { // To clear it would cost more than its groups did.
+	if t := &x.integers; 16*t.used < len(t.slots) { // Clearing a sparse table would cost more than filling it did.
 		t.slots = make([]integerSlot, max(len(t.slots)/4, 16))
 	} else {
 		clear(t.slots)
@@ -44,7 +46,7 @@ func (x *index) forget() {
 	x.integers.used, x.keys = 0, x.keys[:0]
 }
 
-// find gives the groups of some rows, in the memory of ids.
+// find returns the group of each selected row, and reuses ids.
 func (x *index) find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
 	ids = eval.Sized(ids, len(rows))
 	switch {
@@ -59,7 +61,7 @@ func (x *index) find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
 				ids[n] = x.other(keys, i)
 				continue
 			}
-			if n > 0 && v.Integers[i] == v.Integers[rows[n-1]] && v.Nulls == nil { // as in files that are sorted by it
+			if n > 0 && v.Integers[i] == v.Integers[rows[n-1]] && v.Nulls == nil { // common in files that are sorted by the key
 				ids[n] = ids[n-1]
 				continue
 			}
@@ -84,7 +86,7 @@ func (x *index) find(keys []*table.Vector, rows []int32, ids []int32) []int32 {
 	return ids
 }
 
-// check compares the keys of rows with those of the groups that their hashes have led to, column by column.
+// check verifies, column by column, that each row has the key of the group that its hash found.
 func (x *index) check(keys []*table.Vector, rows, ids []int32) {
 	same := true
 	for j, v := range keys {
@@ -130,7 +132,7 @@ func (x *index) other(keys []*table.Vector, i int32) int32 {
 	return id
 }
 
-// keysAtOnce is how much memory is taken for keys. One that is kept keeps as much.
+// keysAtOnce is the size of an arena for keys, in bytes. A retained key retains its whole arena.
 const keysAtOnce = 512
 
 func (x *index) add(keys []*table.Vector, i int32) int32 {
@@ -144,7 +146,7 @@ func (x *index) add(keys []*table.Vector, i int32) int32 {
 	return int32(len(x.keys) - 1)
 }
 
-// keep adds the values of the newest group's key.
+// keep stores the key values of the newest group.
 func (x *index) keep(keys []*table.Vector, i int) {
 	for j, v := range keys {
 		own, store := x.values[j], x.types[j].Kind.Store()
@@ -153,15 +155,15 @@ func (x *index) keep(keys []*table.Vector, i int) {
 		case v.Null(i):
 			own.SetNull(at, at+1)
 		case store == table.InTexts:
-			own.Texts[at] = strings.Clone(v.Texts[i]) // it may be a part of a file's block
+			own.Texts[at] = strings.Clone(v.Texts[i]) // do not retain a file's block
 		default:
-			eval.Copy(store, own, at, v, i)
+			function.Copy(store, own, at, v, i)
 		}
 		own.Settle(at + 1)
 	}
 }
 
-// pack makes the key by which the rows of a group meet.
+// pack appends the encoded key of row i.
 func (x *index) pack(b []byte, keys []*table.Vector, i int) []byte {
 	for j, v := range keys {
 		if v.Null(i) {
@@ -173,7 +175,7 @@ func (x *index) pack(b []byte, keys []*table.Vector, i int) []byte {
 	return b
 }
 
-// integers is a hash table with open addresses. A slot without id is free.
+// integers is a hash table with open addressing. A slot without an id is free.
 type integers struct {
 	slots []integerSlot
 	used  int
@@ -184,7 +186,7 @@ type integerSlot struct {
 	id  int32 // from 1 on
 }
 
-// slot is that of a key, or the free one which it gets.
+// slot returns the slot of a key, or the free slot for it.
 func (t *integers) slot(key int64) *integerSlot {
 	if s := t.at(key); s.id != 0 {
 		return s

@@ -78,7 +78,7 @@ func typesOf(columns []table.Column) []table.Type {
 var hashText = func() func(string) flow.Hash {
 	h, err := keyhash.For[string]()
 	if err != nil {
-		panic("exec: texts have no hash: " + err.Error())
+		panic("exec: strings have no hash function: " + err.Error())
 	}
 	return h
 }()

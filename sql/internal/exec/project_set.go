@@ -9,11 +9,12 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
 
-// projectSet gives each row once for each row of some functions.
+// projectSet repeats each row for each result of its set-returning functions.
 type projectSet struct {
 	step[table.Chunk]
 	of    *logical.ProjectSet
@@ -23,8 +24,8 @@ type projectSet struct {
 	build *changes
 }
 
-// rows begins to give those of a function for row i of its arguments, none of which is NULL. What it returns appends the next one to the columns, which have
-// one row more then, and reports false if there is none.
+// rows starts a set-returning function for row i of its arguments, none of which is NULL. The function that it returns
+// appends the next result to the columns, or reports false if there is none.
 type rows func(args []*table.Vector, i int) (next func(to []table.Vector, at int) (bool, error), err error)
 
 func newProjectSet(n *logical.ProjectSet) (*projectSet, error) {
@@ -36,7 +37,7 @@ func newProjectSet(n *logical.ProjectSet) (*projectSet, error) {
 		}
 		f := rowsOf(s)
 		if f == nil {
-			return nil, fmt.Errorf("exec: %q has a plan and no program", s.Name)
+			return nil, fmt.Errorf("the plan calls the table function %q, which this release does not implement", s.Name)
 		}
 		e.args, e.gives = append(e.args, args), append(e.gives, f)
 	}
@@ -85,7 +86,7 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 		}
 	}
 	for number := int64(1); ; number++ {
-		// What was appended for a row that there is not is taken back.
+		// Values that were appended for a row that does not exist are removed again.
 		b, some, at := e.build, false, len(e.input)
 		for j, s := range e.of.Functions {
 			columns := b.Columns[at : at+len(s.Columns)]
@@ -119,7 +120,7 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 			if from.Null(i) {
 				b.Columns[j].SetNull(b.Rows, b.Rows+1)
 			} else {
-				eval.Copy(store, &b.Columns[j], b.Rows, from, i)
+				function.Copy(store, &b.Columns[j], b.Rows, from, i)
 			}
 		}
 		if e.of.Ordinality {
@@ -133,13 +134,13 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 	}
 }
 
-// cut leaves the first n rows, and keeps the memory of the others.
+// cut truncates a vector to n rows, and keeps its memory.
 func cut(v *table.Vector, n int) {
 	v.Nulls, v.Bools, v.Integers, v.Floats = v.Nulls[:min(n, len(v.Nulls))], v.Bools[:min(n, len(v.Bools))], v.Integers[:min(n, len(v.Integers))], v.Floats[:min(n, len(v.Floats))]
 	v.Texts, v.Numbers, v.Intervals = v.Texts[:min(n, len(v.Texts))], v.Numbers[:min(n, len(v.Numbers))], v.Intervals[:min(n, len(v.Intervals))]
 }
 
-// texts gives a row for each of some texts.
+// texts produces a row for each string.
 func texts(all []string, err error) (func([]table.Vector, int) (bool, error), error) {
 	i := 0
 	return func(to []table.Vector, at int) (bool, error) {
@@ -175,10 +176,10 @@ func rowsOf(s *logical.TableFunction) rows {
 		}
 	case "string_to_table":
 		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
-			return texts(eval.Split(a[0].Texts[i], a[1].Texts[i]), nil)
+			return texts(function.Split(a[0].Texts[i], a[1].Texts[i]), nil)
 		}
 	case "regexp_split_to_table", "regexp_matches":
-		var p eval.Patterns
+		var p function.Patterns
 		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
 			flags := ""
 			if len(a) > 2 {
@@ -189,7 +190,7 @@ func rowsOf(s *logical.TableFunction) rows {
 				return nil, err
 			}
 			if s.Name == "regexp_split_to_table" {
-				return texts(eval.SplitBy(re, a[0].Texts[i]), nil)
+				return texts(function.SplitBy(re, a[0].Texts[i]), nil)
 			}
 			most := 1
 			if strings.Contains(flags, "g") {
@@ -197,7 +198,7 @@ func rowsOf(s *logical.TableFunction) rows {
 			}
 			var all []string
 			for _, m := range re.FindAllStringSubmatchIndex(a[0].Texts[i], most) {
-				all = append(all, eval.GroupsOf(re, a[0].Texts[i], m))
+				all = append(all, function.GroupsOf(re, a[0].Texts[i], m))
 			}
 			return texts(all, nil)
 		}
@@ -234,11 +235,11 @@ func unnest(s *logical.TableFunction) rows {
 	}
 }
 
-var errStep = errors.New("a step of zero never comes to an end")
+var errStep = errors.New("the step must not be zero")
 
-// seriesOf counts from the first argument to the second one.
+// seriesOf implements generate_series and range.
 func seriesOf(s *logical.TableFunction) rows {
-	t, open := s.Columns[0].Type, s.Name == "range" // which ends before its last value
+	t, open := s.Columns[0].Type, s.Name == "range" // range excludes its end
 	switch t.Kind {
 	case table.Decimal:
 		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
@@ -273,7 +274,7 @@ func seriesOf(s *logical.TableFunction) rows {
 				to[0].Integers[at] = n
 				next, ok := step.Add(n)
 				if !ok {
-					return true, eval.ErrTime
+					return true, function.ErrTime
 				}
 				if (next-n > 0) != (order > 0) {
 					return true, errStep
@@ -296,7 +297,7 @@ func seriesOf(s *logical.TableFunction) rows {
 				return false, nil
 			}
 			to[0].Integers[at] = n
-			next, ok, _ := eval.IntegerOf("+", n, step)
+			next, ok, _ := function.IntegerOf("+", n, step)
 			n, over = next, !ok
 			return true, nil
 		}, nil
@@ -307,20 +308,20 @@ func fromJSON(name, text string) (func([]table.Vector, int) (bool, error), error
 	if strings.HasPrefix(name, "jsonb_array") {
 		var list []json.RawMessage
 		if err := json.Unmarshal([]byte(text), &list); err != nil || list == nil {
-			return nil, fmt.Errorf("%.40q is no array of JSON", text)
+			return nil, fmt.Errorf("%.40q is not a JSON array", text)
 		}
 		i := 0
 		return func(to []table.Vector, at int) (bool, error) {
 			if i == len(list) {
 				return false, nil
 			}
-			eval.SetJSON(&to[0], at, list[i], name == "jsonb_array_elements_text")
+			function.SetJSON(&to[0], at, list[i], name == "jsonb_array_elements_text")
 			i++
 			return true, nil
 		}, nil
 	}
 	if trimmed := strings.TrimSpace(text); trimmed == "" || trimmed[0] != '{' {
-		return nil, fmt.Errorf("%.40q is no object of JSON", text)
+		return nil, fmt.Errorf("%.40q is not a JSON object", text)
 	}
 	var keys []string
 	values := map[string]json.RawMessage{}
@@ -328,7 +329,7 @@ func fromJSON(name, text string) (func([]table.Vector, int) (bool, error), error
 		if _, known := values[k]; !known {
 			keys = append(keys, k)
 		}
-		values[k] = v // of equal keys the last counts
+		values[k] = v // the last of duplicate keys wins
 	})
 	i := 0
 	return func(to []table.Vector, at int) (bool, error) {
@@ -336,7 +337,7 @@ func fromJSON(name, text string) (func([]table.Vector, int) (bool, error), error
 			return false, nil
 		}
 		if to[0].Texts[at] = keys[i]; len(to) > 1 {
-			eval.SetJSON(&to[1], at, values[keys[i]], name == "jsonb_each_text")
+			function.SetJSON(&to[1], at, values[keys[i]], name == "jsonb_each_text")
 		}
 		i++
 		return true, nil

@@ -84,7 +84,7 @@ func compact(c *table.Chunk, rows []int32, width int) *table.Chunk {
 	return out
 }
 
-// resultSink writes to a Result. Nothing is committed: a job that fails ends the query.
+// resultSink writes to a Result. It commits nothing, because a failure of the job ends the query.
 type resultSink struct{ r *Result }
 
 // Info implements [operator.Sink].

@@ -132,7 +132,7 @@ func TestCollectedIsBounded(t *testing.T) {
 			err = s.Merge(&sum, &one)
 		}
 		if err != nil {
-			if i < 1000 || !strings.Contains(err.Error(), "keeps all values of a group, and those of one take more than 1 MB") {
+			if i < 1000 || !strings.Contains(err.Error(), "stores all values of a group, and one group needs more than 1 MB") {
 				t.Errorf("after %d values: %v", i, err)
 			}
 			return

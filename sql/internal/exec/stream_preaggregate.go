@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
@@ -133,9 +134,9 @@ func (p *streamPreaggregate) addChanges(chunk *table.Chunk) error {
 				continue
 			}
 			partial, retracted := &p.combiner.groups[ids[i]].Parts[j], chunk.Back(row)
-			switch sign := 1 - 2*int64(eval.Bit(retracted)); {
+			switch sign := 1 - 2*int64(function.Bit(retracted)); {
 			case storesValues: // Each value follows a byte that is 1 for a retraction.
-				partial.Values = append(partial.Values, string(rowenc.AppendValue([]byte{byte(eval.Bit(retracted))}, a.ArgType, v, row)))
+				partial.Values = append(partial.Values, string(rowenc.AppendValue([]byte{byte(function.Bit(retracted))}, a.ArgType, v, row)))
 				p.combiner.values++
 			case sumsExactly:
 				partial.Rows += sign

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -55,7 +56,7 @@ func starts(times []int64, rows []int32, length int64, to []int64) {
 	start := int64(0)
 	for _, row := range rows {
 		if at := times[row]; at < start || uint64(at-start) >= uint64(length) {
-			start = eval.FloorDiv(at, length) * length
+			start = function.FloorDiv(at, length) * length
 		}
 		to[row] = start
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 )
 
 // rankChange is an insertion (count > 0) or a retraction (count < 0) of copies of an entry.
@@ -73,7 +74,7 @@ func (t *topN) emitChanges(changes []rankChange) ([]rankChange, error) {
 			}
 			if from = end; r.dense {
 				peers := r.rows.Rank(end) - r.rows.Rank(key)
-				added = int64(eval.Bit(peers+added > 0) - eval.Bit(peers > 0))
+				added = int64(function.Bit(peers+added > 0) - function.Bit(peers > 0))
 			}
 		}
 		shift += added

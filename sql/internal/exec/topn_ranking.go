@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 )
@@ -119,7 +119,7 @@ func (r *ranking) add(entry string, n int64) {
 		key := r.peerKey(entry)
 		c := r.rows.Seek(key)
 		present := c.Valid() && strings.HasPrefix(c.Value(), key)
-		r.peers.Add(key, int64(eval.Bit(present))-r.peers.Count(key))
+		r.peers.Add(key, int64(function.Bit(present))-r.peers.Count(key))
 	}
 }
 

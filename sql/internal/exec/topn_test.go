@@ -11,7 +11,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/sql/internal/teststore"
@@ -36,7 +36,7 @@ func naiveTopN(n *logical.Rank, rows []testRow) rowBag {
 		encoded string
 	}
 	order := func(a, b encodedRow) int {
-		c := cmp.Or(cmp.Compare(a.key, b.key), eval.Bit(b.null)-eval.Bit(a.null), cmp.Compare(b.value, a.value))
+		c := cmp.Or(cmp.Compare(a.key, b.key), function.Bit(b.null)-function.Bit(a.null), cmp.Compare(b.value, a.value))
 		if len(n.Keys) > 1 {
 			c = cmp.Or(c, strings.Compare(a.payload, b.payload))
 		}
@@ -56,7 +56,7 @@ func naiveTopN(n *logical.Rank, rows []testRow) rowBag {
 			ranks["rank"], ranks["dense_rank"] = ranks["row_number"], ranks["dense_rank"]+1
 		}
 		if rank := ranks[n.Name]; n.Limit == 0 || rank <= n.Limit {
-			result[r.encoded+encodeValues(rank*int64(eval.Bit(!n.Unnumbered)))]++
+			result[r.encoded+encodeValues(rank*int64(function.Bit(!n.Unnumbered)))]++
 		}
 	}
 	return result
@@ -79,7 +79,7 @@ func (in *rankInput) row(firstKey int64) testRow {
 }
 
 func (in *rankInput) batch(firstKey int64) (records []rowenc.Encoded) {
-	retractions := in.IntN(8) * eval.Bit(in.retracting) // in tenths
+	retractions := in.IntN(8) * function.Bit(in.retracting) // in tenths
 	for range 1 + in.IntN(1+in.IntN(50)) {
 		if i := in.IntN(len(in.rows) + 1); i < len(in.rows) && in.IntN(10) < retractions && in.rows[i].key >= firstKey {
 			records, in.rows = append(records, in.rows[i].record(-1)), slices.Delete(in.rows, i, i+1)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
@@ -79,7 +80,7 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 			if v.Null(0) {
 				b.Columns[i].SetNull(at, at+1)
 			} else {
-				eval.Copy(store, &b.Columns[i], at, v, 0)
+				function.Copy(store, &b.Columns[i], at, v, 0)
 			}
 		}
 		b.Rows++

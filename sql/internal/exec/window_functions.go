@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
@@ -169,7 +170,7 @@ func (p *windowPartition) compute(f *logical.WindowFunction, a *eval.AggregateFu
 			to.SetNull(i, n)
 			return
 		}
-		eval.Copy(f.DataType.Kind.Store(), to, i, v, from)
+		function.Copy(f.DataType.Kind.Store(), to, i, v, from)
 	}
 	for i := range n {
 		switch f.Name {
@@ -255,7 +256,7 @@ func (p *windowPartition) edge(kind string, e logical.FrameBound, i, last int) i
 	if key.Null(i) || bound.Null(i) { // The frame of a NULL is its peer group.
 		return p.first[p.peers[i]+last]
 	}
-	compare, nullFirst := eval.ComparatorOf(p.types[k.Column]), k.NullsFirst
+	compare, nullFirst := function.ComparatorOf(p.types[k.Column]), k.NullsFirst
 	return sort.Search(p.Rows, func(j int) bool {
 		if key.Null(j) {
 			return !nullFirst

@@ -7,22 +7,23 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// AggregateCall is computed of the rows of a group.
+// AggregateCall is a call of an aggregate function.
 type AggregateCall struct {
 	parse.Place
-	// Name is one of those that aggregates has, but that several names may mean one.
+	// Name is the function's name in the registry, never an alias.
 	Name string
-	// Arg is nil for count(*). Those that need several values of a row, or an order, have them as one, of the function pack, and their types in Parts.
+	// Arg is nil for count(*). An aggregate that needs several values of each row, or an order, has them in one call of
+	// pack, and their types in ArgTypes.
 	Arg      Expr
 	ArgTypes []table.Type
 	Distinct bool
-	Filter   Expr // nil: all rows
-	// OrderBy are the order of the rows, by what is packed.
+	Filter   Expr // nil if all rows count
+	// OrderBy is the order of the rows. Its columns are positions in the packed argument.
 	OrderBy []SortKey
-	// DirectArg is what stands between texts, or the fraction of a percentile.
+	// DirectArg is the separator of string_agg, or the fraction of a percentile.
 	DirectArg *Const
 	DataType  table.Type
-	// UDF is set where it is an aggregate of the program.
+	// UDF is set for a user-defined aggregate.
 	UDF *Function
 }
 
@@ -55,8 +56,8 @@ func (a *AggregateCall) String() string {
 	return a.Name + "(" + arg + ")" + filter
 }
 
-// Aggregate gives a row for each group of rows with equal keys: the keys, and then the aggregates. Without keys there is one group, also of no
-// rows.
+// Aggregate produces one row for each group of rows with equal keys: the keys, followed by the aggregates. Without keys
+// it produces exactly one row, even if its input has none.
 type Aggregate struct {
 	parse.Place
 	Input      Node
@@ -68,7 +69,7 @@ type Aggregate struct {
 	InitialRow bool
 }
 
-// Columns are keys and aggregates.
+// Columns returns the keys, followed by the aggregates.
 func (n *Aggregate) Columns() []table.Column {
 	out := itemColumns(n.Keys)
 	for _, a := range n.Aggregates {

@@ -8,19 +8,20 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Expand gives each row once for each of some sets of keys. Behind the other columns stand all keys, which are NULL where the set lacks them, the number of
-// the set, and whether there was a row: for a set without keys there is one more, as its group is there also of no rows.
+// Expand repeats each row for each grouping set. It appends all keys, which are NULL where the set lacks them, the
+// number of the set, and whether the row is an input row. An empty grouping set gets one extra row that is not, so that
+// its group exists even without input.
 type Expand struct {
 	parse.Place
 	Input Node
 	Keys  []Item
-	// Sets has for each set the keys that are in it.
+	// Sets has, for each grouping set, the positions of its keys.
 	Sets [][]int
 	// InitialRow makes the extra row of an empty set appear when a streaming job starts, not at the end of the input.
 	InitialRow bool
 }
 
-// Columns are those of the input, the keys, and two more.
+// Columns returns the input's columns, the keys and the two markers.
 func (n *Expand) Columns() []table.Column {
 	columns := slices.Clone(n.Input.Columns())
 	if n.Total() {
@@ -29,7 +30,7 @@ func (n *Expand) Columns() []table.Column {
 	return append(append(columns, optional(itemColumns(n.Keys), true)...), table.Column{Name: "set", Type: table.Int32.Of()}, table.Column{Name: "there", Type: table.Bool.Of()})
 }
 
-// Total reports whether a set has no keys.
+// Total reports whether one of the grouping sets is empty.
 func (n *Expand) Total() bool {
 	return slices.ContainsFunc(n.Sets, func(set []int) bool { return len(set) == 0 })
 }

@@ -11,11 +11,11 @@ import (
 // Expr is a typed expression over the columns of a node: one of [*Column], [*Const], [*Call] and [*Case].
 type Expr interface {
 	Type() table.Type
-	// String is the same for equal expressions over one node, and for no others.
+	// String is equal for two expressions over one node if and only if the expressions are equal.
 	String() string
 }
 
-// Column is one of the node's columns.
+// Column refers to a column of the node's input.
 type Column struct {
 	parse.Place
 	Index    int
@@ -24,29 +24,29 @@ type Column struct {
 	Optional bool
 }
 
-// Const has the same value for all rows: the one of its vector, which may be NULL. A text that was not given a type yet is a Const
-// of no kind, as is a bare NULL.
+// Const is a constant. Its vector has one value, which may be NULL. A string literal or a NULL that has not been given
+// a type has a type without a kind.
 type Const struct {
 	parse.Place
 	Value    table.Vector
 	DataType table.Type
-	// Untyped says that it had no type, and became a text only because nothing wanted another one.
+	// Untyped reports that the literal became text only because its context required no other type.
 	Untyped bool
 }
 
-// Call is a function or an operator, by its sign: "+", "=", "and", "is null", "cast".
+// Call is a call of a function or an operator, such as "+", "and", "is null" or "cast".
 type Call struct {
 	parse.Place
 	Name     string
 	Args     []Expr
 	DataType table.Type
-	// UDF is set where it is a function of the program.
+	// UDF is set for a user-defined function.
 	UDF *Function
 	// Build is the number of the [HashBuild] that a [RuntimeFilter] or a [SubqueryValue] reads, and otherwise 0.
 	Build int
 }
 
-// Case is the result behind the first condition that is true, or else Else.
+// Case is the result of the first branch whose condition is true, or else Else.
 type Case struct {
 	parse.Place
 	When     []When
@@ -57,22 +57,22 @@ type Case struct {
 // When is a branch of a [Case].
 type When struct{ If, Then Expr }
 
-// Type is the column's.
+// Type implements [Expr].
 func (c *Column) Type() table.Type { return c.DataType }
 
-// Type is the value's.
+// Type implements [Expr].
 func (c *Const) Type() table.Type { return c.DataType }
 
-// Type is the result's.
+// Type implements [Expr].
 func (c *Call) Type() table.Type { return c.DataType }
 
-// Type is that of all results.
+// Type implements [Expr].
 func (c *Case) Type() table.Type { return c.DataType }
 
-// String is the name with the place.
+// String returns the column's name and position.
 func (c *Column) String() string { return fmt.Sprintf("%s#%d", c.Name, c.Index) }
 
-// Null reports whether it is NULL.
+// Null reports whether the constant is NULL.
 func (c *Const) Null() bool { return c.Value.Null(0) }
 
 func (c *Const) String() string {

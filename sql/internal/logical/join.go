@@ -7,22 +7,23 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// JoinInput is one of several tables.
+// JoinInput is one input of a multi-way join.
 type JoinInput struct {
 	Node
-	From, To int // its columns among those of all tables
+	From, To int // the range of its columns among those of all inputs
 }
 
-// Join gives the pairs of rows whose keys are equal, with the columns of both.
+// Join produces the pairs of rows whose keys are equal.
 type Join struct {
 	parse.Place
 	Kind        JoinKind
 	Left, Right Node
-	// LeftKeys and RightKeys are compared one by one. There is one at least.
+	// LeftKeys and RightKeys are compared pairwise. There is at least one pair.
 	LeftKeys, RightKeys []Expr
-	// Residual is what partners must meet besides, over the columns of both sides; nil: nothing. Of an inner join it is a filter behind it, but for what [Near] is found in.
+	// Residual is a further condition over the columns of both sides, or nil. An inner join has one only if it is an
+	// interval join; otherwise the condition is a filter above the join.
 	Residual Expr
-	// Lookup says that a left row is joined with the right ones that are there when it comes, and never again.
+	// Lookup joins each left row once, with the right rows that exist when it arrives.
 	Lookup bool
 	// WindowKeys are the keys on which a join of two streams closes: see [ChooseEmitModes].
 	WindowKeys []WatermarkKey
@@ -33,24 +34,24 @@ func (n *Join) PadsWithNull(side int) bool {
 	return n.Kind == Full || n.Kind == [...]JoinKind{Right, Left}[side]
 }
 
-// JoinKind says what becomes of rows without a partner.
+// JoinKind says what happens to unmatched rows.
 type JoinKind uint8
 
 // The kinds of joins.
 const (
 	Inner JoinKind = iota
-	Left           // a left row without a partner comes with NULLs
+	Left           // pads unmatched left rows with NULLs
 	Right
 	Full
-	Semi // a left row with a partner comes once, alone
-	Anti // only left rows without a partner come, alone
+	Semi // produces each matched left row once, without right columns
+	Anti // produces only the unmatched left rows
 )
 
 var joinNames = [...]string{"inner", "left", "right", "full", "semi", "anti"}
 
 func (k JoinKind) String() string { return joinNames[k] }
 
-// Columns are those of both sides.
+// Columns returns the left columns, followed by the right ones unless the join is a semi or anti join.
 func (n *Join) Columns() []table.Column {
 	left := optional(n.Left.Columns(), n.Kind == Right || n.Kind == Full)
 	if n.Kind == Semi || n.Kind == Anti {

@@ -8,7 +8,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Over computes functions over the rows of each partition, in an order. What they give stands behind the other columns.
+// Over computes window functions that share a partitioning and an order, and appends their results.
 type Over struct {
 	parse.Place
 	Input     Node
@@ -17,35 +17,37 @@ type Over struct {
 	Functions []*WindowFunction
 }
 
-// WindowFunction is a function over some rows of a partition for each of them.
+// WindowFunction is a call of a window function.
 type WindowFunction struct {
 	parse.Place
-	// Name is lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist, or that of the aggregate.
+	// Name is lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist, or the name of an
+	// aggregate.
 	Name string
-	// Args are columns.
+	// Args are positions of input columns.
 	Args []int
-	// Aggregate is nil for those that are none. Its argument and its filter are columns.
+	// Aggregate is set if the function is an aggregate. Its argument and its filter are plain columns.
 	Aggregate *AggregateCall
 	Frame     Frame
 	DataType  table.Type
 }
 
-// Frame says which rows a function looks at: those of the partition between two bounds.
+// Frame is a window frame: the rows of a partition between two bounds.
 type Frame struct {
-	// Kind is "rows", "groups" or "range": what is counted between a row and a bound.
+	// Kind is "rows", "groups" or "range", and is the unit of the offsets.
 	Kind     string
 	From, To FrameBound
 }
 
-// FrameBound is one end of a frame. Offset is the distance from the row, backwards if it is negative. Of a "range" it is the column that has the value of the
-// order's key up to which rows are in it: -1 where there is none, and the bound is the row itself with its equals.
+// FrameBound is the start or the end of a frame. Offset is its distance from the current row, and is negative for a
+// preceding bound. In a "range" frame, Column has the sort key's value at the bound, or is -1 if the bound is the
+// current row with its peers.
 type FrameBound struct {
-	Unbounded bool // up to the end of the partition
+	Unbounded bool // the frame extends to the edge of the partition
 	Offset    int64
 	Column    int
 }
 
-// Columns are those of the input, and the functions.
+// Columns returns the input's columns, followed by the functions.
 func (n *Over) Columns() []table.Column {
 	columns := slices.Clone(n.Input.Columns())
 	for _, f := range n.Functions {

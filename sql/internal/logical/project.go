@@ -2,7 +2,7 @@ package logical
 
 import "github.com/weirflow/weir/table"
 
-// Filter gives the rows for which the condition is true.
+// Filter passes the rows for which its predicate is true.
 type Filter struct {
 	Input     Node
 	Predicate Expr
@@ -20,10 +20,10 @@ type Project struct {
 	Items []Item
 }
 
-// Union gives the rows of all its inputs, which have columns of the same types.
+// Union produces the rows of all its inputs, whose columns have the same types.
 type Union struct{ Inputs []Node }
 
-// Columns are those of the input.
+// Columns returns the input's columns.
 func (n *Filter) Columns() []table.Column { return n.Input.Columns() }
 
 func itemColumns(items []Item) []table.Column {
@@ -34,10 +34,10 @@ func itemColumns(items []Item) []table.Column {
 	return out
 }
 
-// Columns are the items.
+// Columns returns a column for each item.
 func (n *Project) Columns() []table.Column { return itemColumns(n.Items) }
 
-// Columns are those of the first input.
+// Columns returns the columns of the first input, which are nullable if they are in any input.
 func (n *Union) Columns() []table.Column {
 	out := append([]table.Column(nil), n.Inputs[0].Columns()...)
 	for _, in := range n.Inputs[1:] {
@@ -58,7 +58,7 @@ func (n *Union) Children() []*Node {
 	return out
 }
 
-// String is the expression, with its name where that is another one.
+// String returns the expression, with its alias if it has one.
 func (i Item) String() string {
 	if c, ok := i.Expr.(*Column); ok && c.Name == i.Name {
 		return c.String()
@@ -75,7 +75,7 @@ func (n *Project) Describe() string { return "Project [" + List(n.Items) + "]" }
 // Describe implements [Node].
 func (n *Union) Describe() string { return "Union" }
 
-// Identity are all columns of a node as they are.
+// Identity returns items that pass columns on unchanged.
 func Identity(columns []table.Column) []Item {
 	items := make([]Item, len(columns))
 	for i, c := range columns {

@@ -7,17 +7,17 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// ProjectSet gives each row once for each row that some functions give for it, whose columns stand behind the others. Of several functions the shorter
-// ones give NULL at their end.
+// ProjectSet evaluates set-returning functions for each row, and repeats the row with each of their results appended.
+// The results of several functions are zipped, and the shorter ones are padded with NULLs.
 type ProjectSet struct {
 	parse.Place
 	Input     Node
 	Functions []*TableFunction
-	// Ordinality adds the number of the row, from 1 on.
+	// Ordinality appends the number of each result, counting from 1.
 	Ordinality bool
 }
 
-// TableFunction is a function that gives rows.
+// TableFunction is a call of a set-returning function.
 type TableFunction struct {
 	Name    string
 	Args    []Expr
@@ -26,7 +26,7 @@ type TableFunction struct {
 
 func (s *TableFunction) String() string { return s.Name + "(" + List(s.Args) + ")" }
 
-// Columns are those of the input, and those of the functions.
+// Columns returns the input's columns, followed by those of the functions.
 func (n *ProjectSet) Columns() []table.Column {
 	columns := slices.Clone(n.Input.Columns())
 	for _, s := range n.Functions {

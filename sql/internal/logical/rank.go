@@ -8,17 +8,17 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Rank numbers the rows of each partition in an order, from 1 on. The number stands behind the other columns.
+// Rank appends the rank of each row within its partition, counting from 1.
 type Rank struct {
 	parse.Place
 	Input Node
-	// Name is row_number, rank or dense_rank: they differ in rows that are equal in the order.
+	// Name is row_number, rank or dense_rank, which differ in how they treat ties.
 	Name      string
 	Partition []int // columns
 	Keys      []SortKey
-	// Limit is how many rows of a partition are wanted, those with the least numbers; 0: all.
+	// Limit is the greatest rank that is needed, or 0 if all are.
 	Limit int64
-	// Unnumbered says that nobody looks at the numbers.
+	// Unnumbered reports that no downstream operator uses the rank.
 	Unnumbered bool
 	// WindowKeys are the elements of Partition on which the partitions of a stream close: see [ChooseEmitModes].
 	WindowKeys []WatermarkKey
@@ -26,7 +26,7 @@ type Rank struct {
 	KeepFirst bool
 }
 
-// Columns are those of the input, and the number.
+// Columns returns the input's columns, followed by the rank.
 func (n *Rank) Columns() []table.Column {
 	return append(slices.Clone(n.Input.Columns()), table.Column{Name: n.Name, Type: table.Int64.Of()})
 }

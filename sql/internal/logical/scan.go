@@ -22,13 +22,13 @@ type Scan struct {
 	Limit      int64
 }
 
-// Values are rows that stand in the query. Their expressions have no columns.
+// Values is a list of rows whose expressions refer to no columns.
 type Values struct {
 	Rows   [][]Expr
 	Schema []table.Column
 }
 
-// Columns are those that are read.
+// Columns returns the columns that are read.
 func (n *Scan) Columns() []table.Column {
 	s := n.Table.Schema()
 	out := make([]table.Column, len(n.Projection))
@@ -38,7 +38,7 @@ func (n *Scan) Columns() []table.Column {
 	return out
 }
 
-// Columns are those of the rows.
+// Columns returns the schema of the rows.
 func (n *Values) Columns() []table.Column { return n.Schema }
 
 func (*Scan) Children() []*Node   { return nil }
@@ -57,7 +57,7 @@ func (n *Scan) Describe() string {
 // Describe implements [Node].
 func (n *Values) Describe() string { return fmt.Sprintf("Values rows=%d", len(n.Rows)) }
 
-// Table is what a catalog knows by a name.
+// Table is a table of a catalog.
 type Table interface{ Schema() table.Schema }
 
 // Provider is the part of connector.TableProvider that planning needs. A table that is not a Provider is bounded, has
@@ -105,7 +105,7 @@ func (n *Scan) Statistics() table.Statistics {
 	return s
 }
 
-// HasUnboundedInput reports whether a node reads a table that has no end.
+// HasUnboundedInput reports whether a plan reads an unbounded table.
 func HasUnboundedInput(n Node) bool {
 	if _, ok := n.(*TemporalFilter); ok { // The clock is an unbounded input.
 		return true

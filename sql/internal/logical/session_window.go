@@ -5,17 +5,17 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// SessionWindow gives each row with the session that it is in: the rows of a partition between which there is no pause that is as long as the gap. Start, end and last moment
-// of the session stand behind the other columns; it ends a gap behind its last row.
+// SessionWindow assigns each row to its session: a run of a partition's rows without a pause as long as the gap. It
+// appends window_start, window_end and window_time. A session ends one gap after its last row.
 type SessionWindow struct {
 	parse.Place
 	Input     Node
 	Partition []int
-	Column    int   // of the time
+	Column    int   // has the event time
 	Gap       int64 // microseconds
 }
 
-// Columns are those of the input, and three more.
+// Columns returns the input's columns, followed by those of the window.
 func (n *SessionWindow) Columns() []table.Column {
 	return (&TimeWindow{Input: n.Input, Column: n.Column}).Columns()
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Sort gives rows in an order, or some of them.
+// Sort is ORDER BY with LIMIT and OFFSET. It may have no keys.
 type Sort struct {
 	parse.Place
 	Input Node
 	Keys  []SortKey
-	// Limit is how many rows there are at most, -1: all; Offset is how many are left out before.
+	// Limit is the greatest number of rows, or -1 for no limit. Offset is the number of rows to skip first.
 	Limit, Offset int64
-	// Visible is how many columns there are: those behind are only for the order.
+	// Visible is the number of output columns. Any further input columns are only sort keys.
 	Visible int
 }
 
@@ -24,7 +24,7 @@ type SortKey struct {
 	Descending, NullsFirst bool
 }
 
-// Columns are the visible ones.
+// Columns returns the visible columns.
 func (n *Sort) Columns() []table.Column { return n.Input.Columns()[:n.Visible] }
 func (n *Sort) Children() []*Node       { return []*Node{&n.Input} }
 

@@ -7,21 +7,22 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// TimeWindow gives each row once for each window that its time is in, with the window's start, its end, and the last moment within it
-// behind the other columns.
+// TimeWindow repeats each row for each window that contains its time, and appends window_start, window_end and
+// window_time.
 type TimeWindow struct {
 	parse.Place
 	Input  Node
 	Kind   WindowKind
-	Column int // of the time
-	// Size is the length of a window, and Step how far one begins behind another. Windows begin at multiples of it since 1970. Both are microseconds.
+	Column int // has the event time
+	// Size is the length of a window, and Step the distance between the starts of two windows, in microseconds. Windows
+	// are aligned to 1970-01-01.
 	Size, Step int64
 }
 
-// WindowKind says which windows there are.
+// WindowKind is the kind of a time window.
 type WindowKind uint8
 
-// The kinds of windows. Those of Cumulate begin each Size anew and end at multiples of Step.
+// The kinds of windows. Cumulative windows start at multiples of Size, and end at multiples of Step.
 const (
 	Tumble WindowKind = iota
 	Hop
@@ -30,7 +31,7 @@ const (
 
 var WindowNames = [...]string{"tumble", "hop", "cumulate"}
 
-// Columns are those of the input, and three more.
+// Columns returns the input's columns, followed by those of the window.
 func (n *TimeWindow) Columns() []table.Column {
 	columns := slices.Clone(n.Input.Columns())
 	t := columns[n.Column].Type

@@ -2,16 +2,17 @@ package logical
 
 import "github.com/weirflow/weir/table"
 
-// Function is a function or an aggregate that a program brings. A plan with one can't be saved.
+// Function is a user-defined function or aggregate.
 type Function struct {
 	Name string
-	// Args are what it takes. Where one that is not optional is NULL, a function is NULL, and an aggregate leaves out the row.
+	// Args are the parameters. If the argument of one that is not optional is NULL, a function returns NULL and an
+	// aggregate skips the row.
 	Args      []table.Column
 	Result    table.Column
 	Aggregate bool
-	// Impl is what computes it, for who runs the plan.
+	// Impl is the implementation, which package eval calls.
 	Impl any
 }
 
-// PlanName is the name in a plan, which is none that the planner gives to calls of its own.
+// PlanName returns the function's name in a plan, which cannot collide with a built-in name.
 func (f *Function) PlanName() string { return "go." + f.Name }

@@ -1,4 +1,4 @@
 package rowenc
 
-// Encoded is a row on its way to those with the same key.
+// Encoded is a row with its key, as it is sent over a hash exchange.
 type Encoded struct{ Key, Row string }

@@ -8,13 +8,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// AppendKey appends a value, which is not NULL, so that equal ones have equal bytes, and that no key is the beginning of another.
+// AppendKey appends the key encoding of a value that is not NULL. Equal values have equal bytes, and no key is a prefix
+// of another.
 func AppendKey(b []byte, t table.Type, v *table.Vector, i int) []byte {
 	switch t.Kind.Store() {
 	case table.InFloats:
 		f := v.Floats[i]
 		if f == 0 {
-			f = 0 // -0 is equal to it
+			f = 0 // normalises -0
 		}
 		if f != f {
 			f = math.NaN()
@@ -34,7 +35,7 @@ func AppendKey(b []byte, t table.Type, v *table.Vector, i int) []byte {
 
 // appendElements appends the keys of an array's elements.
 func appendElements(b []byte, t table.Type, array string) []byte {
-	v, all, _ := ElementVector(t, array) // it was read before
+	v, all, _ := ElementVector(t, array) // stored arrays are valid
 	b = binary.AppendUvarint(b, uint64(len(all)))
 	for i := range all {
 		if v.Null(i) {
@@ -46,7 +47,7 @@ func appendElements(b []byte, t table.Type, array string) []byte {
 	return b
 }
 
-// Variable reports whether equal values of a type may be written in several ways: 1.0 and 1.00.
+// Variable reports whether equal values of a type can have different representations, such as 1.0 and 1.00.
 func Variable(t table.Type) bool {
 	if t.Kind == table.Array {
 		return Variable(*t.Element)
@@ -59,7 +60,7 @@ func AppendNumber(b []byte, n table.Number) []byte {
 	return binary.AppendUvarint(binary.AppendVarint(binary.AppendVarint(b, n.High), int64(n.Low)), uint64(n.Scale))
 }
 
-// AppendValue appends a value as it is.
+// AppendValue appends a value without normalising it.
 func AppendValue(b []byte, t table.Type, v *table.Vector, i int) []byte {
 	switch t.Kind.Store() {
 	case table.InBools:
@@ -80,12 +81,12 @@ func AppendValue(b []byte, t table.Type, v *table.Vector, i int) []byte {
 	return AppendText(b, v.Texts[i])
 }
 
-// AppendText appends a text behind its length.
+// AppendText appends a length-prefixed string.
 func AppendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// CutText reads what appendText has written, and what is left behind it.
+// CutText decodes what AppendText has written, and returns the rest of s.
 func CutText(s string) (text, rest string) {
 	n := Uvarint(&s)
 	return s[:n], s[n:]
@@ -101,13 +102,13 @@ func CutFloat(s string) (f float64, rest string) {
 	return math.Float64frombits(binary.LittleEndian.Uint64([]byte(s[:8]))), s[8:]
 }
 
-// CutNumber reads what appendNumber has written.
+// CutNumber decodes what AppendNumber has written, and returns the rest of s.
 func CutNumber(s string) (n table.Number, rest string) {
 	n = table.Number{High: Varint(&s), Low: uint64(Varint(&s)), Scale: int32(Uvarint(&s))}
 	return n, s
 }
 
-// AppendRow appends the values of a row: a mark for each, which tells NULL, and the value.
+// AppendRow appends the values of a row, each after a byte that marks NULL.
 func AppendRow(b []byte, types []table.Type, columns []*table.Vector, i int) []byte {
 	for j, v := range columns {
 		switch s := types[j].Kind.Store(); {
@@ -124,7 +125,7 @@ func AppendRow(b []byte, types []table.Type, columns []*table.Vector, i int) []b
 	return b
 }
 
-// IntegerIn reads an integer from a row that appendRow has written. It is false where there is NULL.
+// IntegerIn returns an integer column of an encoded row. It reports false for NULL.
 func IntegerIn(row string, types []table.Type, column int) (int64, bool) {
 	for i := 0; ; i++ {
 		null := row[0] == 0
@@ -141,7 +142,7 @@ func IntegerIn(row string, types []table.Type, column int) (int64, bool) {
 	}
 }
 
-// skipValue cuts off a value that appendValue has written.
+// skipValue skips a value that AppendValue has written.
 func skipValue(row string, s table.Store) string {
 	switch s {
 	case table.InIntegers:
@@ -156,35 +157,36 @@ func skipValue(row string, s table.Store) string {
 	return row
 }
 
-// Lent is bytes as a text, for as long as they stay. Maps of the state copy a key that they keep.
+// Lent returns b as a string without copying, so b must not change while the string is in use. Keyed state copies the
+// keys that it stores.
 func Lent(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// Builder makes chunks of rows that come one by one.
+// Builder builds chunks row by row.
 type Builder struct {
 	Types   []table.Type
 	Columns []table.Vector
 	Rows    int
 	lent    []table.Vector
-	expect  int // how many the last chunk had
+	expect  int // the number of rows in the previous chunk
 }
 
 func NewBuilder(types []table.Type) *Builder {
 	return &Builder{Types: types, Columns: make([]table.Vector, len(types))}
 }
 
-// Take is the chunk of the rows that came since the last one.
+// Take returns a chunk of the rows that were added since the previous chunk.
 func (b *Builder) Take() table.Chunk {
 	c := table.Chunk{Rows: b.Rows, Columns: b.Columns}
 	for i := range c.Columns {
 		c.Columns[i].Settle(b.Rows)
 	}
-	if b.Rows > 0 { // Nobody keeps a chunk without rows.
+	if b.Rows > 0 { // An empty chunk is never retained.
 		b.Columns, b.Rows, b.expect = make([]table.Vector, len(b.Types)), 0, b.Rows
 	}
 	return c
 }
 
-// Lend is take for who needs the chunk only until the next row comes.
+// Lend is like Take, but the chunk is valid only until the next row is added.
 func (b *Builder) Lend() table.Chunk {
 	b.lent = append(b.lent[:0], b.Columns...)
 	for i := range b.lent {
@@ -196,12 +198,12 @@ func (b *Builder) Lend() table.Chunk {
 	return c
 }
 
-// Empty leaves a vector its memory, and no rows.
+// Empty truncates a vector, and keeps its memory.
 func Empty(v *table.Vector) {
 	*v = table.Vector{Bools: v.Bools[:0], Integers: v.Integers[:0], Floats: v.Floats[:0], Texts: v.Texts[:0], Numbers: v.Numbers[:0], Intervals: v.Intervals[:0]}
 }
 
-// ReadSome is read of the columns that are wanted, from the first one on. The others stay without rows.
+// ReadSome is like Read from the first column, but decodes only the wanted columns. The others get no value.
 func (b *Builder) ReadSome(packed string, wanted []bool) {
 	for j, is := range wanted {
 		if is {
@@ -214,8 +216,8 @@ func (b *Builder) ReadSome(packed string, wanted []bool) {
 	}
 }
 
-// Read appends values that appendRow has written to the columns from at on. What it reads was written by this process or a checkpoint's, whose sums
-// were checked.
+// Read decodes an encoded row into the columns that start at at. It trusts its input, which comes from this job or from
+// a checkpoint whose checksums have been verified.
 func (b *Builder) Read(packed string, at, columns int) (rest string) {
 	for j := at; j < at+columns; j++ {
 		v, s := &b.Columns[j], b.Types[j].Kind.Store()
@@ -240,7 +242,7 @@ func (b *Builder) Read(packed string, at, columns int) (rest string) {
 	return packed
 }
 
-// Nulls appends a row without values to some columns.
+// Nulls appends NULL to a range of columns.
 func (b *Builder) Nulls(at, columns int) {
 	for j := at; j < at+columns; j++ {
 		i := b.Columns[j].Grow(b.Types[j].Kind.Store())
@@ -277,7 +279,7 @@ func Uvarint(s *string) (u uint64) {
 	}
 }
 
-// ElementVector has the elements of an array as values.
+// ElementVector decodes the elements of an array into a vector.
 func ElementVector(t table.Type, s string) (table.Vector, []table.Element, error) {
 	all, err := table.Elements(s)
 	v := table.NewVector(t.Kind.Store(), len(all))
@@ -291,7 +293,7 @@ func ElementVector(t table.Type, s string) (table.Vector, []table.Element, error
 	return v, all, err
 }
 
-// SkipKey cuts off a value that appendKey has written.
+// SkipKey skips a value that AppendKey has written.
 func SkipKey(key string, s table.Store) string {
 	numbers := 0
 	switch s {

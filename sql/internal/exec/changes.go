@@ -2,7 +2,6 @@ package exec
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
@@ -14,24 +13,20 @@ import (
 // changes builds chunks of insertions and retractions.
 type changes struct {
 	*rowenc.Builder
-	gone       []bool // the retraction flags; nil until there is a retraction
-	hasStrings bool
-	arena      []byte // see retain
+	gone  []bool // the retraction flags; nil until there is a retraction
+	arena []byte // see retain
 }
 
 // arenaSize is the size in bytes of the blocks into which [changes.retain] copies rows.
 const arenaSize = 16 << 10
 
 func newChanges(types []table.Type) *changes {
-	hasStrings := slices.ContainsFunc(types, func(t table.Type) bool { return t.Kind.Store() == table.InTexts })
-	return &changes{Builder: rowenc.NewBuilder(types), hasStrings: hasStrings}
+	return &changes{Builder: rowenc.NewBuilder(types)}
 }
 
-// retain makes an encoded row whose bytes will be overwritten safe to pass to Read, which does not copy strings.
+// retain copies an encoded row whose bytes will be overwritten. The copy can be decoded later, and the output may
+// reference its strings.
 func (c *changes) retain(row string) string {
-	if !c.hasStrings {
-		return row
-	}
 	if len(row) > cap(c.arena)-len(c.arena) {
 		c.arena = make([]byte, 0, max(len(row), arenaSize))
 	}

@@ -16,9 +16,10 @@ import (
 type joinCore struct {
 	step[table.Chunk]
 	eventTime
-	kind   logical.JoinKind
-	types  [2][]table.Type
-	output *changes
+	kind    logical.JoinKind
+	types   [2][]table.Type
+	output  *changes
+	pending []pendingPair
 
 	residual  eval.Program    // nil if matching keys are sufficient
 	candidate *rowenc.Builder // the pair for which residual is evaluated
@@ -65,7 +66,24 @@ func (in *streamJoinInlet) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	return c.flush()
 }
 
-func (c *joinCore) flush() error { return c.send(c.output.take()) }
+// pendingPair is an output row that has not been decoded yet.
+type pendingPair struct {
+	left, right string
+	retraction  bool
+}
+
+// flush sends the output. Rows are decoded only now, so that each column is allocated once, with the exact size.
+func (c *joinCore) flush() error {
+	c.output.Expect(len(c.pending))
+	for _, p := range c.pending {
+		if c.appendSide(p.left, 0, len(c.types[0])); !c.filtering() {
+			c.appendSide(p.right, len(c.types[0]), len(c.types[1]))
+		}
+		c.output.end(p.retraction)
+	}
+	c.pending = slices.Delete(c.pending, 0, len(c.pending))
+	return c.send(c.output.take())
+}
 
 // preserved reports whether the rows of a side are in the result if they have no match.
 func (c *joinCore) preserved(side int) bool { return emitsAlone(c.kind, side, false) }
@@ -103,10 +121,7 @@ const noRow = ""
 func (c *joinCore) emit(side int, row, other string, n int64) error {
 	left, right := leftRight(side, row, other)
 	for range max(n, -n) {
-		if c.appendSide(left, 0, len(c.types[0])); !c.filtering() {
-			c.appendSide(right, len(c.types[0]), len(c.types[1]))
-		}
-		if c.output.end(n < 0); c.output.Rows == eval.RowsPerChunk {
+		if c.pending = append(c.pending, pendingPair{left, right, n < 0}); len(c.pending) == eval.RowsPerChunk {
 			if err := c.flush(); err != nil {
 				return err
 			}

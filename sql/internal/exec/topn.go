@@ -92,6 +92,7 @@ type topN struct {
 	sortColumns    []bool          // for each column up to the last one in the order, whether it is in the order
 	sortValues     *rowenc.Builder // of the current batch
 	output         *changes
+	pending        []pendingRank
 
 	rows, peers *ordered.Multisets
 	legacy      lists // unsorted partitions in checkpoints of earlier releases; each is migrated on first access
@@ -164,7 +165,7 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			return err
 		}
 	}
-	return t.send(t.output.take())
+	return t.flush()
 }
 
 // scheduleClose sets the timer of a partition's window. If the window is closed, it counts the partition's rows in the
@@ -198,17 +199,15 @@ func (t *topN) seek(h flow.Hash, key string) {
 		decoder.ReadSome(row, t.sortColumns)
 		decoder.Rows++
 		sortValues := decoder.Lend()
-		t.current.add(t.entry(&sortValues, 0, row), 1)
-		t.scratch = t.scratch[:0]
+		t.scratch = sortkey.Append(t.scratch[:0], t.order, &sortValues, 0)
+		t.current.add(t.finishEntry(0, row), 1)
 	}
 	t.legacy.Delete(h, key)
 	t.truncate()
 }
 
-// entry encodes a row in the scratch buffer.
-func (t *topN) entry(sortValues *table.Chunk, i int, row string) string {
-	start := len(t.scratch)
-	t.scratch = sortkey.Append(t.scratch, t.order, sortValues, i)
+// finishEntry completes the entry whose sort key is at the end of the scratch buffer, from the offset start.
+func (t *topN) finishEntry(start int, row string) string {
 	t.scratch = finishRankEntry(t.scratch, len(t.scratch)-start, row)
 	return rowenc.Lent(t.scratch[start:])
 }
@@ -248,7 +247,12 @@ func (t *topN) update(records []rowenc.Encoded, sortValues *table.Chunk, first i
 	for i := first; i >= 0; i = t.partitions.next[i] {
 		start := len(t.scratch)
 		row, n := signed(records[i].Row)
-		entry := t.entry(sortValues, int(i), row)
+		t.scratch = sortkey.Append(t.scratch, t.order, sortValues, int(i))
+		if stateFull && rowenc.Lent(t.scratch[start:]) > lastStored { // the usual case needs no copy of the row
+			t.scratch = t.scratch[:start]
+			continue
+		}
+		entry := t.finishEntry(start, row)
 		switch key := t.current.peerKey(entry); {
 		case stateFull && key > lastStored:
 		case !t.spec.incremental() || resultFull && key > lastEmitted:
@@ -274,8 +278,10 @@ func (t *topN) update(records []rowenc.Encoded, sortValues *table.Chunk, first i
 	for _, c := range relevant {
 		t.current.add(c.entry, c.count)
 	}
-	clear(t.changes) // they reference the batch
-	t.truncate()
+	clear(t.changes)                                // they reference the batch
+	if t.spec.retracting || !t.spec.incremental() { // otherwise the displaced rows were all that had to be deleted
+		t.truncate()
+	}
 	return err
 }
 
@@ -302,17 +308,34 @@ func (t *topN) rowOf(entry string) string {
 
 // emit appends a row to the output.
 func (t *topN) emit(r rankedRow, retraction bool) error {
-	width := len(t.sortValues.Types)
-	t.output.Read(r.row, 0, width)
 	if t.spec.Unnumbered {
 		r.rank = 0 // a row that only moves must remain equal to the one that was emitted
 	}
-	ranks := &t.output.Columns[width]
-	ranks.Integers = append(ranks.Integers, r.rank)
-	if t.output.end(retraction); t.output.Rows == eval.RowsPerChunk {
-		return t.send(t.output.take())
+	if t.pending = append(t.pending, pendingRank{r, retraction}); len(t.pending) == eval.RowsPerChunk {
+		return t.flush()
 	}
 	return nil
+}
+
+// pendingRank is an output row that has not been decoded yet.
+type pendingRank struct {
+	rankedRow
+	retraction bool
+}
+
+// flush sends the output. Rows are decoded only now, so that each column is allocated once, with the exact size.
+func (t *topN) flush() error {
+	width := len(t.sortValues.Types)
+	t.output.Expect(len(t.pending))
+	ranks := make([]int64, len(t.pending))
+	for i, p := range t.pending {
+		t.output.Read(p.row, 0, width)
+		t.output.end(p.retraction)
+		ranks[i] = p.rank
+	}
+	t.output.Columns[width].Integers = ranks
+	t.pending = slices.Delete(t.pending, 0, len(t.pending))
+	return t.send(t.output.take())
 }
 
 // Watermark emits and deletes the partitions whose windows have closed. Over a bounded input it holds back event
@@ -327,7 +350,7 @@ func (t *topN) Watermark(now flow.Time) (flow.Time, error) {
 	for {
 		h, key, _, _, due := t.timers.Pop(now)
 		if !due {
-			return now, t.send(t.output.take())
+			return now, t.flush()
 		}
 		t.seek(h, key)
 		if err := t.emitPartition(&t.current.rows); err != nil {
@@ -352,7 +375,7 @@ func (t *topN) emitResult() error {
 	if err := t.rows.Drain(t.emitPartition); err != nil {
 		return err
 	}
-	return t.send(t.output.take())
+	return t.flush()
 }
 
 // replay emits the current result of an incremental Top-N again, as insertions.
@@ -361,7 +384,7 @@ func (t *topN) replay() error {
 	if err := t.rows.Each(t.emitPartition); err != nil {
 		return err
 	}
-	return t.send(t.output.take())
+	return t.flush()
 }
 
 // migrateAll migrates the legacy partitions that have not been accessed.

@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/sql/internal/teststore"
 )
@@ -173,7 +175,26 @@ func TestIncrementalTopN(t *testing.T) {
 		if len(result) == 0 {
 			t.Error("the result is empty")
 		}
+		if !spec.retracting {
+			expectOnlyResultStored(t, job, result)
+		}
 	})
+}
+
+// expectOnlyResultStored checks that every stored row is in the result.
+func expectOnlyResultStored(t *testing.T, job *keyedJob[*topN], result rowBag) {
+	emitted := slices.Collect(maps.Keys(result))
+	for _, o := range job.subtasks {
+		job.check(o.rows.Each(func(rows *ordered.Set) error {
+			for c := rows.Seek(""); c.Valid(); c.Next() {
+				_, row := splitRankEntry(c.Value())
+				if !slices.ContainsFunc(emitted, func(ranked string) bool { return strings.HasPrefix(ranked, row) }) {
+					t.Fatalf("%q is stored, but can never enter the result", row)
+				}
+			}
+			return nil
+		}))
+	}
 }
 
 // expectFreeNumber checks that a row is not inserted just before the row with the same number is retracted.

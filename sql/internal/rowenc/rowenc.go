@@ -174,6 +174,9 @@ func NewBuilder(types []table.Type) *Builder {
 	return &Builder{Types: types, Columns: make([]table.Vector, len(types))}
 }
 
+// Expect sets the capacity of the next chunk, which is otherwise the size of the previous one.
+func (b *Builder) Expect(rows int) { b.expect = rows }
+
 // Take returns a chunk of the rows that were added since the previous chunk.
 func (b *Builder) Take() table.Chunk {
 	c := table.Chunk{Rows: b.Rows, Columns: b.Columns}

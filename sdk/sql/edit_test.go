@@ -52,7 +52,8 @@ func (e *editedProgram) run(allowDropped bool, build func(*sdk.Pipeline, *sdk.St
 	build(p, sdk.TryMap(lines, func(line string) (int64, error) { return strconv.ParseInt(line, 10, 64) }))
 	ctx, cancel := context.WithTimeout(e.t.Context(), 2500*time.Millisecond)
 	defer cancel()
-	err := run.Run(ctx, p, run.Options{Parallelism: 2, Durable: run.Durable{State: filepath.Join(e.dir, "state"), AllowDroppedState: allowDropped}})
+	err := run.Run(ctx, p, run.Options{Parallelism: 2,
+		Durable: run.Durable{State: filepath.Join(e.dir, "state"), AllowDroppedState: allowDropped}})
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil
 	}

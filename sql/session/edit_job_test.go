@@ -71,9 +71,11 @@ func (j *editedJob) run(script string, allowDropped bool) *evolve.RejectedError 
 	}
 	j.notes = nil
 	s := &Session{Options: Options{
-		Parallelism: j.parallelism, State: filepath.Join(j.dir, "state"), Job: "edited", From: j.from, AllowDroppedState: allowDropped,
-		Drivers: []connector.Driver{{Name: "changes", Takes: flow.AllChanges, Write: write}, {Name: "print", Takes: flow.AllChanges, Write: write}},
-		Say:     func(note string) { j.notes = append(j.notes, note) },
+		Parallelism: j.parallelism, State: filepath.Join(j.dir, "state"), Job: "edited", From: j.from,
+		AllowDroppedState: allowDropped,
+		Drivers: []connector.Driver{{Name: "changes", Takes: flow.AllChanges, Write: write},
+			{Name: "print", Takes: flow.AllChanges, Write: write}},
+		Say: func(note string) { j.notes = append(j.notes, note) },
 	}}
 	s.Drivers = append(s.Drivers, j.drivers...)
 	s.testing.node.Interval, s.testing.node.State.Backend = time.Second, j.backend
@@ -148,7 +150,8 @@ func (j *editedJob) values(table string) string {
 
 // followed defines a table over a growing file of the job's directory.
 func followed(name, file, columns string) string {
-	return fmt.Sprintf("CREATE TABLE %s (%s) WITH (connector = 'file', path = '$DIR/%s', format = 'json', follow = '500 ms');", name, columns, file)
+	return fmt.Sprintf("CREATE TABLE %s (%s) WITH (connector = 'file', path = '$DIR/%s', format = 'json', follow = '500 ms');",
+		name, columns, file)
 }
 
 // event is a line of such a file. Its time is in seconds.

@@ -79,7 +79,8 @@ func (m *modelNode) stateless() bool {
 }
 
 func (m *modelNode) retracting() bool {
-	return slices.Contains([]string{"aggregate", "top", "left", "full", "anti"}, m.kind) || slices.ContainsFunc(m.inputs, (*modelNode).retracting)
+	return slices.Contains([]string{"aggregate", "top", "left", "full", "anti"}, m.kind) ||
+		slices.ContainsFunc(m.inputs, (*modelNode).retracting)
 }
 
 func (m *modelNode) windowed() bool {
@@ -243,7 +244,8 @@ func (m *modelNode) view() string {
 		query = selected(key, "("+m.ordered(fmt.Sprintf("sum(v + %d)", m.id), " + ", "max(v)")+")::bigint", in+" GROUP BY "+key)
 	case "top":
 		query = selected("k", fmt.Sprintf("v + %d", m.id), fmt.Sprintf(
-			"(SELECT k, v, row_number() OVER (PARTITION BY k ORDER BY v + %d DESC) AS place FROM %s) r WHERE place <= %d", m.id, in, 1+m.n%3))
+			"(SELECT k, v, row_number() OVER (PARTITION BY k ORDER BY v + %d DESC) AS place FROM %s) r WHERE place <= %d",
+			m.id, in, 1+m.n%3))
 	case "lookup":
 		query = selected("a.k", joined, in+" LEFT JOIN names b ON "+on)
 	case "semi", "anti":

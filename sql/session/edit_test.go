@@ -15,7 +15,8 @@ const (
 	editedColumns = "k text, v int, ts timestamp, WATERMARK FOR ts AS ts - INTERVAL '1' SECOND"
 	keyedColumns  = "k text, n bigint, PRIMARY KEY (k) NOT ENFORCED"
 	sums          = "SELECT k, sum(v) FROM e GROUP BY k"
-	tumbling      = "SELECT k, count(*) FROM TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '10' SECOND)) GROUP BY k, window_start, window_end"
+	tumbling      = "SELECT k, count(*) FROM TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), INTERVAL '10' SECOND)) " +
+		"GROUP BY k, window_start, window_end"
 )
 
 // insertInto returns a script that reads the growing files e and r, and writes the table o.
@@ -50,7 +51,9 @@ var editCases = map[string]editCase{
 		script: insertInto(keyedColumns, sums), edit: []string{"500 ms", "400 ms", "(k text, v int,", "(more text, v int, k text,"},
 		want: "a 0, b 70, c 3",
 	},
-	"watermark delay": {script: insertInto("k text, n bigint", tumbling), edit: []string{"'1' SECOND", "'2' SECOND"}, want: "a 1, a 2, b 1"},
+	"watermark delay": {
+		script: insertInto("k text, n bigint", tumbling), edit: []string{"'1' SECOND", "'2' SECOND"}, want: "a 1, a 2, b 1",
+	},
 	"projection of a window before a keyed sink": {
 		script: insertInto(keyedColumns, tumbling), edit: []string{"count(*)", "count(*) * 10"}, want: "a 20, b 10",
 	},
@@ -67,10 +70,12 @@ var editCases = map[string]editCase{
 		edit:   []string{"e JOIN r ON e.k = r.k", "r JOIN e ON r.k = e.k"}, want: "-5 7, 2 7, 3 7",
 	},
 	"removed aggregate": {
-		script: insertInto(keyedColumns, "SELECT k, count(*) + sum(v) FROM e GROUP BY k"), edit: []string{" + sum(v)", ""}, want: "a 3, b 1, c 1",
+		script: insertInto(keyedColumns, "SELECT k, count(*) + sum(v) FROM e GROUP BY k"), edit: []string{" + sum(v)", ""},
+		want: "a 3, b 1, c 1",
 	},
 	"projection of an aggregate": {
-		script: insertInto(keyedColumns, sums+" HAVING sum(v) > 0"), edit: []string{"k, sum(v)", "k, sum(v) * 100"}, want: "b 7000, c 300",
+		script: insertInto(keyedColumns, sums+" HAVING sum(v) > 0"), edit: []string{"k, sum(v)", "k, sum(v) * 100"},
+		want: "b 7000, c 300",
 	},
 	"stricter HAVING": {script: insertInto(keyedColumns, sums+" HAVING sum(v) < 100"), edit: []string{"< 100", "< 50"}, want: "a 0, c 3"},
 	"column in the middle": {
@@ -78,8 +83,9 @@ var editCases = map[string]editCase{
 		edit:   []string{"(k text, n", "(k text, s text, n", "SELECT k,", "SELECT k, upper(k),"}, want: "b B 70, c C 3",
 	},
 	"projection of a Top-N": {
-		script: insertInto(keyedColumns, "SELECT k, v FROM (SELECT k, v, row_number() OVER (PARTITION BY k ORDER BY v DESC) AS n FROM e) t WHERE n = 1"),
-		edit:   []string{"SELECT k, v FROM", "SELECT k, v + 1 FROM"}, want: "a 4, b 71, c 4",
+		script: insertInto(keyedColumns,
+			"SELECT k, v FROM (SELECT k, v, row_number() OVER (PARTITION BY k ORDER BY v DESC) AS n FROM e) t WHERE n = 1"),
+		edit: []string{"SELECT k, v FROM", "SELECT k, v + 1 FROM"}, want: "a 4, b 71, c 4",
 	},
 	"aggregate over an aggregate": {
 		script: insertInto("k text, a bigint, b bigint, PRIMARY KEY (k) NOT ENFORCED",
@@ -91,11 +97,13 @@ var editCases = map[string]editCase{
 		want: "A 0, B 70, C 3, a 0, b 70, c 3",
 	},
 	"filter of an append-only query": {
-		script: insertInto("k text, v int", "SELECT k, v FROM e"), edit: []string{"FROM e", "FROM e WHERE v > 0"}, want: "a 2, a 3, b 70, c 3",
+		script: insertInto("k text, v int", "SELECT k, v FROM e"), edit: []string{"FROM e", "FROM e WHERE v > 0"},
+		want: "a 2, a 3, b 70, c 3",
 	},
 	"branch over a new source": {
-		script: insertInto("k text, v int", "SELECT k, v FROM e WHERE v > 9"), edit: []string{"INTO o", "INTO o SELECT k, v FROM r WHERE v > 0 UNION ALL"},
-		want: "a 7, b 70",
+		script: insertInto("k text, v int", "SELECT k, v FROM e WHERE v > 9"),
+		edit:   []string{"INTO o", "INTO o SELECT k, v FROM r WHERE v > 0 UNION ALL"},
+		want:   "a 7, b 70",
 	},
 
 	"filter before an aggregate": {
@@ -277,13 +285,15 @@ func TestSavepointHoldsThePlan(t *testing.T) {
 // The materializer must decode the old keys to delete their rows, whatever their type.
 func TestOldRowsAreDeletedByKey(t *testing.T) {
 	for typ, key := range map[string]string{
-		"text": "k", "numeric(9, 2)": "v * 1.5", "double precision": "v / 4.0", "interval": "v * INTERVAL '1' DAY", "date": "DATE '2026-01-01' + v",
+		"text": "k", "numeric(9, 2)": "v * 1.5", "double precision": "v / 4.0", "interval": "v * INTERVAL '1' DAY",
+		"date":    "DATE '2026-01-01' + v",
 		"boolean": "v > 9", "numeric[]": "ARRAY[v * 1.5, NULL]", "int[]": "ARRAY[v]",
 	} {
 		t.Run(typ, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				j := newEditedJob(t)
-				script := insertInto("n bigint, id "+typ+", PRIMARY KEY (id) NOT ENFORCED", fmt.Sprintf("SELECT count(*), %s FROM e GROUP BY 2", key))
+				script := insertInto("n bigint, id "+typ+", PRIMARY KEY (id) NOT ENFORCED",
+					fmt.Sprintf("SELECT count(*), %s FROM e GROUP BY 2", key))
 				j.addFirstInput()
 				if j.mustRun(script, false); len(j.content("")) < 2 {
 					t.Fatalf("the table has only %s", j.values(""))

@@ -31,8 +31,9 @@ func reconcileProgram(g, last *graph.Graph, allowDropped bool) (*graph.Graph, er
 	versions, results := make([]*version, len(queries)), make([]*evolve.Result, len(queries))
 	try := func(i int, from *version) (*version, *evolve.Result, error) {
 		e := queries[i]
-		return e.sql.continueFrom(ctx, e.withCurrentStreams(from, g, last), evolve.Options{Generation: generation, Prefix: fmt.Sprintf("q%d", i+1),
-			Fixed: func(source *physical.Operator) bool { return e.advanced(source.Identity, g, last) }})
+		return e.sql.continueFrom(ctx, e.withCurrentStreams(from, g, last), evolve.Options{Generation: generation,
+			Prefix: fmt.Sprintf("q%d", i+1),
+			Fixed:  func(source *physical.Operator) bool { return e.advanced(source.Identity, g, last) }})
 	}
 	// A query continues from the stored one with the same text, or else from one that it fits, or else from the next.
 	for pass := range 3 {

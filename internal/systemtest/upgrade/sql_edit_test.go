@@ -48,9 +48,10 @@ func TestEditStoredSQL(t *testing.T) {
 			t.Run("renamed/"+name, func(t *testing.T) {
 				t.Parallel()
 				w := unpack(t, name)
-				renamed := strings.NewReplacer("TABLE ev", "TABLE events", "FROM ev ", "FROM events ", "'1' SECOND) WITH", "'2' SECOND) WITH",
+				renamed := strings.NewReplacer("TABLE ev", "TABLE events", "FROM ev ", "FROM events ",
+					"'1' SECOND) WITH", "'2' SECOND) WITH",
 					"TABLE small", "TABLE lookup", "JOIN small", "JOIN lookup").Replace(w.read("job.sql"))
-				if out, err := w.dryRun(renamed); err == nil || !strings.Contains(out, "Run the job once with the SQL that wrote the checkpoint") {
+				if out, err := w.dryRun(renamed); err == nil || !strings.Contains(out, "Run the job once with the SQL that wrote") {
 					t.Errorf("the release has not stored what its tables read, so they cannot be renamed yet: %v\n%s", err, out)
 				}
 				job := w.start("job.sql")

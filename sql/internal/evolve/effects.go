@@ -47,7 +47,8 @@ func (r *reporter) source(v *vertex) {
 	r.repeats[v] = v.stored != nil
 	switch {
 	case r.Fixed(v.op) && (v.op.Retracting() || !v.op.Unbounded):
-		r.add(Impossible, "%s would have to be read again, but it is a stream of the program; give its source a new id (sdk.ID)", name(v.op))
+		r.add(Impossible, "%s would have to be read again, but it is a stream of the program; give its source a new id (sdk.ID)",
+			name(v.op))
 	case r.Fixed(v.op):
 		r.partial[v] = true
 		r.add(Lossy, "%s lacks the records that the program has already read", name(v.op))

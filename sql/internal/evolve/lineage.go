@@ -78,7 +78,8 @@ func unionOf(branches []branch) relation {
 	}
 	all := mapped(branches, func(b branch) relation { return relation{b.id(), b.columns} })
 	slices.SortFunc(all, func(a, b relation) int {
-		return cmp.Or(cmp.Compare(a.rows, b.rows), slices.Compare(sorted(a.columns), sorted(b.columns)), slices.Compare(a.columns, b.columns))
+		return cmp.Or(cmp.Compare(a.rows, b.rows), slices.Compare(sorted(a.columns), sorted(b.columns)),
+			slices.Compare(a.columns, b.columns))
 	})
 	out := relation{rows: hashOf("union", mapped(all, func(r relation) hash { return r.rows }))}
 	for i := range all[0].columns {
@@ -164,7 +165,8 @@ func output(o *physical.Operator, in []relation) relation {
 	case *logical.Rank:
 		c := in[0].columns
 		keys := mapped(n.Partition, c.at)
-		return extended(o, in[0], sorted(keys), closing(o.WatermarkKeys, keys), c.sortKeys(n.Keys), c.rest(n, "Partition", "Keys", "WindowKeys"))
+		return extended(o, in[0], sorted(keys), closing(o.WatermarkKeys, keys), c.sortKeys(n.Keys),
+			c.rest(n, "Partition", "Keys", "WindowKeys"))
 	case *logical.SessionWindow:
 		c := in[0].columns
 		return extended(o, in[0], sorted(mapped(n.Partition, c.at)), c[n.Column], c.rest(n, "Partition", "Column"))
@@ -239,8 +241,8 @@ func joined(o *physical.Operator, n *logical.Join, in []relation) relation {
 	if b := o.Join.Interval; b != nil { // The residual condition determines Lower and Upper.
 		bounds = []hash{hashOf(all[b.Columns[0]], b.Lag[0]), hashOf(all[len(in[0].columns)+b.Columns[1]], b.Lag[1])}
 	}
-	rows := hashOf(o.Kind, o.Changelog, sorted(pairs), sorted(all.conjuncts(n.Residual)), closing(o.Join.WatermarkKeys, pairs), sorted(bounds),
-		all.rest(n, "Kind", "LeftKeys", "RightKeys", "Residual", "WindowKeys"))
+	rows := hashOf(o.Kind, o.Changelog, sorted(pairs), sorted(all.conjuncts(n.Residual)), closing(o.Join.WatermarkKeys, pairs),
+		sorted(bounds), all.rest(n, "Kind", "LeftKeys", "RightKeys", "Residual", "WindowKeys"))
 	return relation{rows, all[:len(o.Columns())]}
 }
 

@@ -92,7 +92,7 @@ func match(stored, next *physical.Plan) (*matcher, []*vertex) {
 	return m, all
 }
 
-// matchSinks pairs the sinks that write to the same place. If there are several, the same input and then the same name decide.
+// matchSinks pairs the sinks that write to the same place. If there are several, their inputs and names decide.
 func (m *matcher) matchSinks() {
 	for _, same := range []func(n, o *physical.Operator) bool{
 		func(n, o *physical.Operator) bool { return m.is.of(n).rows == m.was.of(o).rows },

@@ -77,7 +77,8 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		if !known {
 			at = len(m.keys)
 			m.indexes[p.Key], m.keys = at, slices.Grow(m.keys, 1)[:at+1]
-			m.keys[at] = upsertKey{key: p.Key, hash: h, inserted: m.keys[at].inserted[:0], stale: m.reconciling && m.rows.Len(h, p.Key) == 0}
+			m.keys[at] = upsertKey{key: p.Key, hash: h, inserted: m.keys[at].inserted[:0],
+				stale: m.reconciling && m.rows.Len(h, p.Key) == 0}
 		}
 		row, by := signed(p.Row)
 		if before, _ := m.rows.Get(h, p.Key, row); before+by == 0 {
@@ -116,7 +117,7 @@ func (m *upsertMaterializer) update(k *upsertKey) error {
 	return m.emit(row, false)
 }
 
-// current chooses among the rows of a key: the latest of the batch, or else the one that the sink has, or else the greatest.
+// current chooses a row of a key: the latest of the batch, or else the one that the sink has, or else the greatest.
 func (m *upsertMaterializer) current(k *upsertKey, sent string) (row string, found bool) {
 	for _, row := range slices.Backward(k.inserted) {
 		if times, _ := m.rows.Get(k.hash, k.key, row); times > 0 {

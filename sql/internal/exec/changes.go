@@ -52,12 +52,12 @@ func (c *changes) take() table.Chunk {
 	return chunk
 }
 
-// takenBack is the prefix of an encoded row that is a retraction. No row begins with this byte.
-const takenBack = "\xff"
+// retractionPrefix is the prefix of an encoded row that is a retraction. No row begins with this byte.
+const retractionPrefix = "\xff"
 
 // signed returns an encoded row without the retraction prefix, and 1 for an insertion or -1 for a retraction.
 func signed(row string) (string, int64) {
-	if len(row) > 0 && row[0] == takenBack[0] {
+	if len(row) > 0 && row[0] == retractionPrefix[0] {
 		return row[1:], -1
 	}
 	return row, 1

@@ -95,7 +95,7 @@ func (e *recordEncoder) encode(c *table.Chunk, key []*table.Vector) []rowenc.Enc
 		b = e.keys.pack(append(b, mark), key, i)
 		ends = append(ends, len(b))
 		if c.Back(i) {
-			b = append(b, takenBack...)
+			b = append(b, retractionPrefix...)
 		}
 		b = rowenc.AppendRow(b, e.types, e.columns, i)
 		ends = append(ends, len(b))

@@ -174,7 +174,7 @@ func encodeValues(values ...any) string {
 // keyedRecord returns the record that the exchange delivers for a row with an integer key.
 func keyedRecord(key int64, row string, count int) rowenc.Encoded {
 	if count < 0 {
-		row = takenBack + row
+		row = retractionPrefix + row
 	}
 	return rowenc.Encoded{Key: "\x01" + encodeValues(key), Row: row}
 }

@@ -122,7 +122,7 @@ func (j *filterJob) send(at int64, retracted bool) {
 	row := string(rowenc.AppendRow(nil, []table.Type{table.Instant.Of()}, []*table.Vector{{Integers: []int64{at}}}, 0))
 	record := rowenc.Encoded{Key: string(rune('a' + at/int64(clockTick)%5)), Row: row}
 	if retracted {
-		record.Row = takenBack + row
+		record.Row = retractionPrefix + row
 	}
 	f := j.filters[j.stores.Subtask(hashText(record.Key))]
 	if err := f.Receive(&flow.Batch[rowenc.Encoded]{Values: []rowenc.Encoded{record}}); err != nil {

@@ -221,8 +221,12 @@ func (n *Session) resumeFrom(ctx context.Context, q jobSQL, inserts []*parse.Ins
 	if err != nil {
 		return nil, nil, fmt.Errorf("job %q cannot resume: %w", o.Job, err)
 	}
-	return q.continueFrom(ctx, stored[0], evolve.Options{
+	v, result, err := q.continueFrom(ctx, stored[0], evolve.Options{
 		Generation: stored[0].Generation + 1,
 		Discards:   func(sink *physical.Operator) bool { return slices.Contains(discardingConnectors, sink.Identity) },
 	})
+	if err == nil && q.hasOlderSemantics(v) {
+		result.Effects = append(result.Effects, evolve.Effect{Severity: evolve.Harmless, Text: olderSemanticsNote})
+	}
+	return v, result, err
 }

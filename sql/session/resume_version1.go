@@ -52,6 +52,19 @@ func (q jobSQL) reconcileWithOlderRules(stored *version, o evolve.Options, withA
 	return q.better(withAll, stored, compile.Options{Rules: optimize.Options{Conservative: true}}, o)
 }
 
+const olderSemanticsNote = "the job keeps the plan of the earlier release that started it, and lacks this release's changes to its " +
+	"results, such as an advancing now() or ordered windows (see the changelog); to get them, start it with empty state (--fresh)"
+
+// hasOlderSemantics reports whether a streaming job has a plan of version 1 that computes something else than a new job
+// with its SQL would.
+func (q jobSQL) hasOlderSemantics(v *version) bool {
+	if !v.Version1 || !slices.ContainsFunc(v.plan.Operators, func(o *physical.Operator) bool { return o.Unbounded }) {
+		return false
+	}
+	current, err := q.plan(compile.Options{Rules: optimize.Options{Conservative: true}})
+	return err != nil || !evolve.Reconcile(v.plan, current, evolve.Options{}).Identical
+}
+
 // version1Job returns the version that wrote a checkpoint of weir sql.
 func (n *Session) version1Job(ctx context.Context, q jobSQL, inserts []*parse.Insert, last *graph.Graph, o host.Options) (*version, error) {
 	if len(inserts) > 1 {

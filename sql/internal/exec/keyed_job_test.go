@@ -53,7 +53,8 @@ func (j *keyedJob[O]) open() {
 	for _, store := range j.Stores {
 		o := j.create()
 		j.check(o.Outlet(0).Attach(j))
-		j.check(o.Open(&operator.Context{Operator: "test", State: store, Metrics: &j.metrics, Task: backgroundTask{}, Log: slog.New(slog.DiscardHandler)}))
+		j.check(o.Open(&operator.Context{Operator: "test", State: store, Metrics: &j.metrics,
+			Task: backgroundTask{}, Log: slog.New(slog.DiscardHandler)}))
 		j.subtasks = append(j.subtasks, o)
 	}
 }

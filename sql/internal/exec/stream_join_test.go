@@ -222,7 +222,8 @@ func TestTemporalJoin(t *testing.T) {
 	teststore.Backends(t, func(t *testing.T, newStores func() *teststore.Job) {
 		for i := range 4 {
 			j, stores := joinOnKey(logical.Inner), newStores()
-			n := &logical.TemporalJoin{Left: j.Left, Right: j.Right, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, Times: [2]int{1, 1}, Outer: i%2 == 1}
+			n := &logical.TemporalJoin{Left: j.Left, Right: j.Right, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, Times: [2]int{1, 1},
+				Outer: i%2 == 1}
 			in := &timedInput{Rand: rand.New(rand.NewPCG(31, uint64(i))), watermark: -100}
 			naive := func() rowBag {
 				result := rowBag{}

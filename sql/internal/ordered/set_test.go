@@ -231,8 +231,9 @@ func TestPageFormat(t *testing.T) {
 	internal := newPage(1, 0).insertChild(0, 2, "", 5).insertChild(1, 1, "m", 1)
 	internal.setLastNumber(2)
 	for want, p := range map[string]page{
-		"0200 00 0000000000 61 6263 09000000 ffffffffffffffff 0b000000 0200000000000000":                             emptyLeaf.insert(0, "bc", 2).insert(0, "a", -1),
-		"0200 01 0200000000 0200000000000000 01000000000000006d 10000000 0500000000000000 19000000 0100000000000000": internal,
+		"0200 00 0000000000 61 6263 09000000 ffffffffffffffff 0b000000 0200000000000000": emptyLeaf.insert(0, "bc", 2).insert(0, "a", -1),
+		"0200 01 0200000000 0200000000000000 01000000000000006d " +
+			"10000000 0500000000000000 19000000 0100000000000000": internal,
 	} {
 		if got := hex.EncodeToString(p); got != strings.ReplaceAll(want, " ", "") {
 			t.Errorf("got %s, want %s", got, want)

@@ -34,13 +34,13 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Is:
 		return s.is(e)
 	case *parse.Between:
-		return s.between(e)
+		return withinSize(s.between(e))
 	case *parse.In:
-		return s.in(e)
+		return withinSize(s.in(e))
 	case *parse.Like:
 		return s.like(e)
 	case *parse.Case:
-		return s.cases(e)
+		return withinSize(s.cases(e))
 	case *parse.Cast:
 		return s.cast(e)
 	case *parse.Call:
@@ -50,7 +50,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Exists:
 		return s.exists(e)
 	case *parse.Quantified:
-		return s.quantified(e)
+		return withinSize(s.quantified(e))
 	case *parse.Array:
 		return s.array(e)
 	case *parse.Index:

@@ -163,11 +163,12 @@ func (p *parser) among(x Expr) Expr {
 	p.advance()
 	switch t.value {
 	case "between":
-		symmetric := p.take("symmetric")
+		symmetric, terms := p.take("symmetric"), p.terms
 		b := &Between{Place: at, X: x, Not: not, From: p.above(bindsIn)}
 		p.expect("and")
 		b.To = p.above(bindsIn)
 		if symmetric {
+			p.terms += p.terms - terms // The tree has both bounds twice.
 			ends := []Expr{b.From, b.To}
 			b.From, b.To = &Call{Place: at, Name: "least", Args: ends}, &Call{Place: at, Name: "greatest", Args: ends}
 		}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -257,28 +258,57 @@ func TestSavepointHoldsThePlan(t *testing.T) {
 		j, first := newEditedJob(t), insertInto(keyedColumns, sums)
 		j.addFirstInput()
 		j.mustRun(first, false)
-		st, err := store.Open(t.Context(), j.dir+"/state")
-		if err != nil {
-			t.Fatal(err)
-		}
-		job := store.OpenJob(st, "edited", store.JobOptions{})
-		m, err := job.Load(t.Context(), 0)
-		if err == nil {
-			err = job.Savepoint(t.Context(), st, "saved", m)
-		}
-		if err != nil || st.Close() != nil {
-			t.Fatal(err)
-		}
-		j.from = filepath.Join(j.dir, "saved")
-		if err := os.Rename(j.dir+"/state/saved", j.from); err != nil || os.RemoveAll(j.dir+"/state") != nil {
-			t.Fatal(err)
-		}
+		saved := j.savepoint()
+		j.restartFrom(saved)
 		j.addSecondInput()
 		if j.run(strings.Replace(first, "sum(v)", "max(v)", 1), false) == nil {
 			t.Error("a different aggregate was restored from the savepoint")
 		}
 		j.mustRun(strings.Replace(first, "FROM e", "FROM e AS renamed", 1), false)
 		j.want("", "a 0, b 70, c 3")
+	})
+}
+
+// savepoint copies the job's latest checkpoint to a savepoint, and returns its path.
+func (j *editedJob) savepoint() string {
+	j.t.Helper()
+	st, err := store.Open(j.t.Context(), j.dir+"/state")
+	if err != nil {
+		j.t.Fatal(err)
+	}
+	job := store.OpenJob(st, "edited", store.JobOptions{})
+	m, err := job.Load(j.t.Context(), 0)
+	if err == nil {
+		err = job.Savepoint(j.t.Context(), st, "saved", m)
+	}
+	if err = errors.Join(err, st.Close(), os.Rename(j.dir+"/state/saved", j.dir+"/saved")); err != nil {
+		j.t.Fatal(err)
+	}
+	return filepath.Join(j.dir, "saved")
+}
+
+// restartFrom deletes the job's checkpoints, so that its next run starts from a savepoint.
+func (j *editedJob) restartFrom(savepoint string) {
+	j.t.Helper()
+	j.from = savepoint
+	if err := os.RemoveAll(j.dir + "/state"); err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+// An edit must also write the rows that equal those in its savepoint, because the target may have changed since.
+func TestEditFromOlderSavepoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j, first := newEditedJob(t), insertInto(keyedColumns, sums)
+		j.addFirstInput()
+		j.mustRun(first, false)
+		saved := j.savepoint()
+		j.addSecondInput()
+		j.mustRun(first, false)
+		j.want("", "a 0, b 70, c 3")
+		j.restartFrom(saved)
+		j.mustRun(strings.Replace(first, "sum(v)", "CASE sum(v) WHEN 0 THEN 5 ELSE sum(v) END", 1), false)
+		j.want("", "a 5, b 70, c 3")
 	})
 }
 

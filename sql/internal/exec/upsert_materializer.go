@@ -107,7 +107,8 @@ func (m *upsertMaterializer) update(k *upsertKey) error {
 	}
 	row, found := m.current(k, sent)
 	switch {
-	case !found && !hasSent, found && hasSent && row == sent:
+	// A stale key is always written: if the job started from a savepoint, the sink may have a later row than sent.
+	case !found && !hasSent, found && hasSent && row == sent && !k.stale:
 		return nil
 	case !found:
 		m.sent.Delete(k.hash, k.key, struct{}{})

@@ -120,7 +120,8 @@ var plants = []plant{
 	{"a restart forgets how far splits have come", "operator/source.go",
 		[]string{"at.watermark, s.resumed = sp.Reached", "_, s.resumed = sp.Reached"}, "", "TestSurvives"},
 	{"a changed program begins anew where it stands elsewhere", "scheduler/resume.go",
-		[]string{"m.Keeps(), allowDropped); err != nil", "m.Keeps(), true); false", "AllowDroppedState: allowDropped", "AllowDroppedState: true", "res, allowDropped)", "res, true)"},
+		[]string{"o.Anew, err = graph.Compare(last, plan.Graph, m.Keeps(), allowDropped)", "o.Anew, _ = graph.Compare(last, plan.Graph, m.Keeps(), true)",
+			"err == nil && !allowDropped", "false", "res, allowDropped)", "res, true)"},
 		"", "TestSurvives"},
 }
 

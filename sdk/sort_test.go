@@ -114,7 +114,7 @@ func TestSortSpills(t *testing.T) {
 func TestSortHoldsBackTheWatermark(t *testing.T) {
 	p, got := sdk.New("windows"), collect.New[int64]()
 	readings := timed(p, reading{"a", 0, 1}, reading{"a", 10, 2}, reading{"a", 600, 3})
-	sorted := sdk.Sort(readings, sdk.Desc(func(r reading) int { return int(r.Value) }))
+	sorted := sdk.Sort(readings, sdk.Desc(func(r reading) int { return r.Value }))
 	counts, _ := sdk.AggregateWindow(sdk.Window(sdk.KeyBy(sorted, sensor), sdk.Tumbling(time.Minute)), sdk.Count[reading]())
 	sdk.Write(sdk.Map(counts, func(r sdk.WindowResult[string, int64]) int64 { return r.Value }), got)
 	if err := run.Run(t.Context(), p, run.Options{Parallelism: 2, BatchSize: 1}); err != nil || !slices.Equal(got.Results(), []int64{2, 1}) {

@@ -66,7 +66,8 @@ func TestStateFormat(t *testing.T) {
 			t.Errorf("key %x has %v, want %q", key, got, want)
 		}
 	}
-	if !m.HasFormat([]byte("one")) || !m.HasFormat([]byte("one")) || m.HasFormat([]byte("another")) {
+	first, again := m.HasFormat([]byte("one")), m.HasFormat([]byte("one")) // the first call records the format
+	if !first || !again || m.HasFormat([]byte("another")) {
 		t.Error("a changed format is not detected")
 	}
 	// The state is empty afterwards even if the consumer stops early, so that a restart emits nothing again.

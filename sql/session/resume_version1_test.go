@@ -16,7 +16,9 @@ import (
 // A job of version 1 is told that it keeps older semantics, but only if they matter to its query.
 func TestOlderSemantics(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write := func(*connector.Definition) (operator.Sink[connector.Message], error) { return collect.New[connector.Message](), nil }
+	write := func(*connector.Definition) (operator.Sink[connector.Message], error) {
+		return collect.New[connector.Message](), nil
+	}
 	s := &Session{Options: Options{Drivers: []connector.Driver{{Name: "changes", Takes: flow.AllChanges, Write: write}}}}
 	err := run(t.Context(), t, `CREATE TABLE e (`+timedColumns+`) WITH (connector = 'file', path = 'e', format = 'json', follow = '1 s');
 		CREATE TABLE o (k text, n bigint) WITH (connector = 'changes');

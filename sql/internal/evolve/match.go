@@ -47,10 +47,10 @@ type mapping struct {
 
 // A stored operator may have an input column that the new query no longer reads. It is padded with NULL. Its lineage
 // equals no other, so whatever is computed from it never matches again.
-const (
-	padding     hash = "padding"
-	paddingName      = "$removed"
-)
+const padding hash = "padding"
+
+// paddingName is the name of such a column.
+const paddingName = "$removed"
 
 // matcher pairs the stateful operators of two plans.
 type matcher struct {

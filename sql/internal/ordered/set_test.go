@@ -216,7 +216,7 @@ func TestLostPages(t *testing.T) {
 		}
 		for i := range 600 {
 			s.Select(s.Rank(value(i)))
-			s.Add(value(i), int64(i%3-1)*int64(lost%2))
+			s.Add(value(i), int64(i%3-1)*(lost%2))
 		}
 		s.DeleteFrom(value(400))
 		s.DeleteBefore(value(200))

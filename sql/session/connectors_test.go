@@ -272,7 +272,7 @@ func TestFollowed(t *testing.T) {
 			d.do("INSERT INTO " + orders + " VALUES (1, 'a', 10), (2, 'a', 20), (3, 'b', 5), (4, 'c', 1)")
 			source := "CREATE TABLE orders WITH (connector = '" + d.connector + "-cdc', " + from + d.followed(orders) + "); "
 			const insert = "); INSERT INTO totals SELECT shop, sum(cents) FROM orders WHERE id IN (SELECT id FROM orders) GROUP BY shop" // from one slot
-			gives(t, source+"CREATE TABLE totals (shop text, cents bigint) WITH ("+to.with+insert, "error: has no key")
+			gives(t, source+"CREATE TABLE totals (shop text, cents bigint) WITH ("+to.with+insert, "error: has no primary key")
 			statements, err := parse.Parse(source + "CREATE TABLE totals (shop text, cents bigint, PRIMARY KEY (shop) NOT ENFORCED) WITH (" + to.with + insert)
 			if err != nil {
 				t.Fatal(err)

@@ -139,6 +139,35 @@ func impliedPredicate(e logical.Expr, in *joinInput) logical.Expr {
 	return b
 }
 
+// factored returns the conjuncts of a predicate that cannot fail, and takes those that both operands of an OR have out
+// of the OR. The remaining OR often has a single column, so a Parquet scan evaluates it once per dictionary entry.
+func factored(e logical.Expr) []logical.Expr {
+	c, ok := e.(*logical.Call)
+	if !ok || c.Name != "and" && c.Name != "or" {
+		return []logical.Expr{e}
+	}
+	left, right := factored(c.Args[0]), factored(c.Args[1])
+	if c.Name == "and" {
+		return append(left, right...)
+	}
+	if min(len(left), len(right)) == 1 { // keeps the cost of a long chain of ORs linear
+		return []logical.Expr{e}
+	}
+	among := func(all []logical.Expr) func(logical.Expr) bool {
+		texts := map[string]bool{}
+		for _, e := range all {
+			texts[e.String()] = true
+		}
+		return func(e logical.Expr) bool { return texts[e.String()] }
+	}
+	common, onlyLeft := partition(left, among(right))
+	_, onlyRight := partition(right, among(left))
+	if len(onlyLeft) == 0 || len(onlyRight) == 0 {
+		return common
+	}
+	return append(common, logical.BoolCall(c.Place, "or", logical.And(onlyLeft), logical.And(onlyRight)))
+}
+
 // onlyCompares reports whether a predicate consists of comparisons of columns and constants, and so cannot fail.
 func onlyCompares(e logical.Expr) bool {
 	switch e := e.(type) {
@@ -157,7 +186,7 @@ func (g *joinGraph) filterInputs() {
 	for _, in := range g.inputs {
 		for _, c := range g.pending {
 			if e := impliedPredicate(c, in); e != nil && onlyCompares(e) {
-				in.Node = push(in.Node, logical.Conjuncts(logical.Shift(e, -in.From)))
+				in.Node = push(in.Node, factored(logical.Shift(e, -in.From)))
 			}
 		}
 		in.size = g.of(in.Node)

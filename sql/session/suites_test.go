@@ -134,7 +134,7 @@ var (
 
 // theirs makes a text of other engines one that means the same here.
 func theirs(text string) string {
-	text = regexp.MustCompile(`(?i)(create|drop) materialized view`).ReplaceAllString(text, "$1 view") //nolint:misspell // their word
+	text = regexp.MustCompile(`(?i)(create|drop) materialized view`).ReplaceAllString(text, "$1 view")
 	text = regexp.MustCompile(`(?i)(drop (?:table|view)[^;]*?) cascade`).ReplaceAllString(text, "$1")
 	return text
 }

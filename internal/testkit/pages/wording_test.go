@@ -12,13 +12,12 @@ import (
 // searches maps each page under docs/ to the terms that someone who knows Flink, Kafka or PostgreSQL searches for to
 // find it.
 var searches = map[string][]string{
-	"guide/alerting.md":         {"alert"},
-	"guide/browser.md":          {"web UI", "flame graph"},
-	"guide/changes.md":          {"change data capture", "changelog", "retraction", "upsert", "append-only"},
-	"guide/checkpoints.md":      {"checkpoint interval", "in-flight", "unaligned checkpoint"},
-	"guide/cluster-security.md": {"mTLS", "permission"},
-	"guide/cluster.md":          {"rolling upgrade"},
-	//nolint:misspell // SQL's spelling
+	"guide/alerting.md":          {"alert"},
+	"guide/browser.md":           {"web UI", "flame graph"},
+	"guide/changes.md":           {"change data capture", "changelog", "retraction", "upsert", "append-only"},
+	"guide/checkpoints.md":       {"checkpoint interval", "in-flight", "unaligned checkpoint"},
+	"guide/cluster-security.md":  {"mTLS", "permission"},
+	"guide/cluster.md":           {"rolling upgrade"},
 	"guide/coming-from-flink.md": {"schema registry", "Debezium", "materialized view"},
 	"guide/connectors.md":        {"backfill"},
 	"guide/delta.md":             {"time travel"},

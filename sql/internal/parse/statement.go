@@ -98,7 +98,7 @@ func (p *parser) create() Statement {
 		v.Query = p.query()
 		return v
 	}
-	if p.tok.is("materialized") { //nolint:misspell // SQL's word
+	if p.tok.is("materialized") {
 		p.refuse(p.tok, "use CREATE VIEW, and INSERT INTO a table to store its rows", "is not supported")
 	}
 	if replace || !p.tok.is("table") {

@@ -144,7 +144,7 @@ func (p *joinPlanner) fixedJoin(n *logical.Join, wanted []int) logical.Node {
 		}
 		j.Left = p.plan(j.Left, left)
 	}
-	at := identityMap(logical.AllColumns(j.Left))
+	at := compacted(logical.AllColumns(j.Left))
 	for i, c := range right {
 		at[width+c] = width + i
 	}

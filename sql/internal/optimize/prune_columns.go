@@ -90,15 +90,6 @@ func compacted(columns []int) map[int]int {
 	return at
 }
 
-// identityMap maps each column to its own position.
-func identityMap(all []int) map[int]int {
-	at := map[int]int{}
-	for _, c := range all {
-		at[c] = c
-	}
-	return at
-}
-
 // ownColumns returns the input columns that the expressions of a node with one input refer to.
 func ownColumns(n logical.Node) (columns []int) {
 	logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {

@@ -11,6 +11,9 @@ type Element struct {
 	Null bool
 }
 
+// arraySpace is the white space of an array literal. Other spaces, such as U+00A0, are part of an unquoted element.
+const arraySpace = " \t\r\n\v\f"
+
 // Elements parses an array in PostgreSQL's text format, such as {1,NULL,"a b"}. A [Vector] also stores arrays in this
 // format.
 func Elements(s string) ([]Element, error) {
@@ -20,7 +23,7 @@ func Elements(s string) ([]Element, error) {
 		return nil, bad
 	}
 	s = s[1 : len(s)-1]
-	if strings.TrimSpace(s) == "" {
+	if strings.Trim(s, arraySpace) == "" {
 		return nil, nil
 	}
 	var all []Element
@@ -50,7 +53,7 @@ func Elements(s string) ([]Element, error) {
 			if end < 0 {
 				end = len(s)
 			}
-			if e.Text = strings.TrimSpace(s[:end]); e.Text == "" || strings.ContainsAny(e.Text, `{}"\`) {
+			if e.Text = strings.Trim(s[:end], arraySpace); e.Text == "" || strings.ContainsAny(e.Text, `{}"\`) {
 				return nil, bad
 			}
 			if e.Null = strings.EqualFold(e.Text, "null"); e.Null {

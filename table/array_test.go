@@ -30,6 +30,11 @@ func TestArray(t *testing.T) {
 		}
 	}
 	v := NewVector(InTexts, 1)
+	for _, text := range []string{"{\u00a0}", "{\u3000a,b\u0085}"} {
+		if err := v.SetText(ArrayOf(Text.Of()), 0, text); err != nil || v.Texts[0] != text {
+			t.Errorf("%q is %q, %v", text, v.Texts[0], err)
+		}
+	}
 	if err := v.SetText(ArrayOf(Int32.Of()), 0, "{a}"); err == nil {
 		t.Error("a letter is a number")
 	}

@@ -300,6 +300,7 @@ func bytesIn(s string) (string, bool) {
 // ParseSpan parses an interval, such as 1 day 2 hours or 10:20:30. Bare numbers are interpreted in the given unit.
 func ParseSpan(s, unit string) (Span, bool) {
 	var months, days, micros float64
+	var exact int64 // the microseconds that are written as a clock time, which a float64 would round
 	words := strings.Fields(strings.ToLower(s))
 	if len(words) == 0 {
 		return Span{}, false
@@ -307,7 +308,7 @@ func ParseSpan(s, unit string) (Span, bool) {
 	for i := 0; i < len(words); i++ {
 		w := words[i]
 		if strings.Contains(w, ":") {
-			sign := 1.0
+			sign := int64(1)
 			if w[0] == '-' || w[0] == '+' {
 				if w[0] == '-' {
 					sign = -1
@@ -315,10 +316,10 @@ func ParseSpan(s, unit string) (Span, bool) {
 				w = w[1:]
 			}
 			clock, ok := clockIn(w)
-			if !ok {
+			if !ok || math.Abs(float64(exact)+float64(sign*clock)) > 1<<62 {
 				return Span{}, false
 			}
-			micros += sign * float64(clock)
+			exact += sign * clock
 			continue
 		}
 		letters := strings.IndexFunc(w, func(r rune) bool { return r >= 'a' && r <= 'z' })
@@ -364,10 +365,10 @@ func ParseSpan(s, unit string) (Span, bool) {
 	days += 30 * part
 	wholeDays, part := math.Modf(days)
 	micros = math.Round(micros + part*microsPerDay)
-	if math.Abs(whole) > math.MaxInt32 || math.Abs(wholeDays) > math.MaxInt32 || math.Abs(micros) > 1<<62 {
+	if math.Abs(whole) > math.MaxInt32 || math.Abs(wholeDays) > math.MaxInt32 || math.Abs(micros+float64(exact)) > 1<<62 {
 		return Span{}, false
 	}
-	return Span{Months: int32(whole), Days: int32(wholeDays), Micros: int64(micros)}, true
+	return Span{Months: int32(whole), Days: int32(wholeDays), Micros: int64(micros) + exact}, true
 }
 
 // Add adds the interval to a time in microseconds. If the day does not exist in the resulting month, the last day of

@@ -2,6 +2,7 @@ package dbrow
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,8 +13,15 @@ import (
 
 // Provider is a database table that SQL reads.
 type Provider struct {
-	Of  table.Schema
-	Tag string
+	// Name is the name of the table in the database.
+	Name string
+	Of   table.Schema
+	Tag  string
+	// BadValues is the policy for values that their declared types cannot hold.
+	BadValues BadValues
+	// PrimaryKey queries the columns of the table's primary key, by which a message about a bad value identifies the row
+	// if the definition declares no key. It may be nil.
+	PrimaryKey func(ctx context.Context) ([]string, error)
 	// Changes is true for change data capture. It supports no pushdown: an update that moves a row out of a filter must
 	// still retract the old row.
 	Changes bool
@@ -76,26 +84,31 @@ func (p *Provider) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 			supported.Predicates = append(supported.Predicates, predicate)
 		}
 	}
-	if len(supported.Predicates) == len(r.Predicates) && !p.Changes {
+	// The server does not know which rows and values are bad, so its LIMIT could count rows that the source drops.
+	if len(supported.Predicates) == len(r.Predicates) && !p.Changes && p.BadValues == FailOnBadValues {
 		supported.Limit = r.Limit
 	}
-	pushdown, names := &Pushdown{request: supported}, supported.ColumnsRead()
-	if len(names) == 0 { // Rows are only counted, but a row struct needs a field.
-		return withoutColumns(p.Read(ShapeOf(p.Of.Columns[:1], p.Tag), pushdown))
-	}
-	for _, name := range names {
-		pushdown.read.Columns = append(pushdown.read.Columns, p.Of.Columns[p.Of.Find(name)])
-	}
-	return connector.Filtered(p.Read(ShapeOf(pushdown.read.Columns, p.Tag), pushdown), supported)
+	shape := p.shape(supported.ColumnsRead())
+	pushdown := &Pushdown{request: supported, read: table.Schema{Columns: shape.Columns}, addsNulls: p.BadValues == NullBadValues}
+	return connector.Filtered(p.Read(shape, pushdown), supported)
 }
 
-func withoutColumns(from operator.Source[table.Chunk]) operator.Source[table.Chunk] {
-	return connector.Convert(from, func(*operator.ReaderContext) func(read, into *operator.Records[table.Chunk]) error {
-		return func(read, into *operator.Records[table.Chunk]) error {
-			for _, c := range read.Values {
-				into.Values = append(into.Values, table.Chunk{Rows: c.Rows, Gone: c.Gone})
-			}
-			return nil
+// shape returns the shape of a source that emits the given columns.
+func (p *Provider) shape(emitted []string) *Shape {
+	var columns []table.Column
+	for _, name := range emitted {
+		columns = append(columns, p.Of.Columns[p.Of.Find(name)])
+	}
+	for _, c := range p.Of.Columns {
+		// Which rows are skipped must not depend on the columns that a query uses.
+		if !slices.Contains(emitted, c.Name) && (p.BadValues == SkipBadValues || p.Changes && slices.Contains(p.Of.Key, c.Name)) {
+			columns = append(columns, c)
 		}
-	})
+	}
+	if len(columns) == 0 { // Rows are only counted, but a row struct needs a field.
+		columns = p.Of.Columns[:1]
+	}
+	s := ShapeOf(columns, p.Tag)
+	s.provider, s.emitted = p, len(emitted)
+	return s
 }

@@ -13,6 +13,8 @@ import (
 type Pushdown struct {
 	request table.ScanRequest
 	read    table.Schema // the columns of the shape
+	// addsNulls is true if the source reads some values as NULL that are not NULL on the server.
+	addsNulls bool
 }
 
 // Filters reports whether there are predicates.
@@ -40,7 +42,8 @@ func (p *Pushdown) Clauses(split string, translate Translator) string {
 		limited = limited && predicate.Equivalent
 		for _, c := range predicate.Conditions {
 			sql, exact := "", false
-			if field := p.read.Find(c.Column); field >= 0 && c.Validate() == nil && operands+len(c.Values) <= maxOperands {
+			sound := !p.addsNulls || c.Relation != table.IsNull
+			if field := p.read.Find(c.Column); field >= 0 && sound && c.Validate() == nil && operands+len(c.Values) <= maxOperands {
 				sql, exact = translate(field, p.read.Columns[field].Type, c)
 			}
 			if limited = limited && exact && sql != ""; sql != "" {

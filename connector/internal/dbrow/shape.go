@@ -1,10 +1,10 @@
 package dbrow
 
 import (
-	"fmt"
 	"reflect"
 	"strconv"
 	"time"
+	"unicode/utf8"
 	"unsafe"
 
 	"github.com/weirflow/weir/connector"
@@ -20,6 +20,12 @@ type Shape struct {
 	Row     reflect.Type
 	// Record is the equivalent of flow.Change for the type Row.
 	Record reflect.Type
+
+	// provider is the table that a source reads; it is nil for a sink.
+	provider *Provider
+	// emitted is the number of leading columns that a source emits. It reads the others only to check their values or
+	// to identify a row in a message.
+	emitted int
 }
 
 // ShapeOf returns a shape whose field tags name the columns. Values without a corresponding Go type are strings.
@@ -33,7 +39,8 @@ func ShapeOf(columns []table.Column, tag string) *Shape {
 		fields[i] = reflect.StructField{Name: "C" + strconv.Itoa(i), Type: reflect.PointerTo(t), Tag: reflect.StructTag(tag + ":" + strconv.Quote(c.Name))}
 	}
 	row := reflect.StructOf(fields)
-	return &Shape{columns, row, reflect.StructOf([]reflect.StructField{{Name: "Row", Type: row}, {Name: "Kind", Type: reflect.TypeFor[flow.ChangeKind]()}})}
+	record := reflect.StructOf([]reflect.StructField{{Name: "Row", Type: row}, {Name: "Kind", Type: reflect.TypeFor[flow.ChangeKind]()}})
+	return &Shape{Columns: columns, Row: row, Record: record}
 }
 
 var goTypes = map[table.Kind]reflect.Type{table.Bool: reflect.TypeFor[bool](), table.Int16: reflect.TypeFor[int16](), table.Int32: reflect.TypeFor[int32](),
@@ -43,7 +50,10 @@ var goTypes = map[table.Kind]reflect.Type{table.Bool: reflect.TypeFor[bool](), t
 const secondsPerDay = 24 * 60 * 60
 
 // Held is the record type of a source whose rows have a shape.
-type Held struct{ row unsafe.Pointer }
+type Held struct {
+	row unsafe.Pointer
+	bad *badValue // the values that their fields cannot hold
+}
 
 // fields are the pointers of a row.
 func (s *Shape) fields(row unsafe.Pointer) []unsafe.Pointer {
@@ -52,32 +62,53 @@ func (s *Shape) fields(row unsafe.Pointer) []unsafe.Pointer {
 
 // Table describes how a [Held] holds its row.
 func (s *Shape) Table() Table {
-	t := Table{Row: s.Row}
+	t := Table{Row: s.Row, Declared: s.Columns}
 	for i, c := range s.Columns {
 		t.Fields = append(t.Fields, Field{c.Name, []int{i}})
 	}
 	return t
 }
 
-// chunk has n rows.
-func (s *Shape) chunk(n int, row func(i int) Held) (table.Chunk, error) {
-	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(s.Columns))}
+// converter converts the records of one reader to chunks.
+type converter struct {
+	*Shape
+	task   *operator.ReaderContext
+	warned map[int]bool // the columns in which a bad value has been logged
+}
+
+// chunk converts n records. gone holds their retraction flags, and may be nil.
+func (s *converter) chunk(n int, gone []bool, record func(i int) Held) (table.Chunk, error) {
+	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(s.Columns)), Gone: gone}
 	for j, of := range s.Columns {
 		c.Columns[j] = table.NewVector(of.Type.Kind.Store(), n)
 	}
+	var skipped []int
 	for i := range n {
-		for j, p := range s.fields(row(i).row) {
+		h := record(i)
+		for j, p := range s.fields(h.row) {
 			if p == nil {
 				c.Columns[j].SetNull(i, n)
-			} else if err := put(&c.Columns[j], s.Columns[j].Type, i, p); err != nil {
-				return c, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("the column %q: %w; give it another type in the table's definition, such as text", s.Columns[j].Name, err)}
+			} else if !put(&c.Columns[j], s.Columns[j].Type, i, p) {
+				h.bad = &badValue{column: j, text: *(*string)(p), next: h.bad}
 			}
 		}
+		if h.bad == nil {
+			continue
+		}
+		skip, err := s.handle(&c, i, h.bad)
+		if err != nil {
+			return table.Chunk{}, err
+		}
+		if skip {
+			skipped = append(skipped, i)
+		}
 	}
-	return c, nil
+	c.Columns = c.Columns[:s.emitted]
+	return without(c, skipped), nil
 }
 
-func put(to *table.Vector, t table.Type, i int, p unsafe.Pointer) error {
+// put stores a value in row i, and reports whether the type can hold it. Only a value that is a string can be invalid.
+func put(to *table.Vector, t table.Type, i int, p unsafe.Pointer) bool {
 	switch t.Kind {
 	case table.Bool:
 		to.Bools[i] = *(*bool)(p)
@@ -97,18 +128,25 @@ func put(to *table.Vector, t table.Type, i int, p unsafe.Pointer) error {
 		to.Integers[i] = (*time.Time)(p).Truncate(secondsPerDay*time.Second).Unix() / secondsPerDay
 	case table.Timestamp, table.Instant:
 		to.Integers[i] = (*time.Time)(p).UnixMicro()
+	case table.Text:
+		to.Texts[i] = *(*string)(p)
+		return utf8.ValidString(to.Texts[i])
 	default:
-		return to.SetText(t, i, *(*string)(p))
+		return to.SetText(t, i, *(*string)(p)) == nil
 	}
-	return nil
+	return true
 }
 
 // Rows converts the records of a source to chunks.
 func (s *Shape) Rows(from operator.Source[Held]) operator.Source[table.Chunk] {
-	return connector.Convert(from, func(*operator.ReaderContext) func(*operator.Records[Held], *operator.Records[table.Chunk]) error {
-		return func(read *operator.Records[Held], into *operator.Records[table.Chunk]) error {
-			c, err := s.chunk(len(read.Values), func(i int) Held { return read.Values[i] })
-			into.Values = append(into.Values, c)
+	type records = operator.Records[Held]
+	return connector.Convert(from, func(task *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
+		to := &converter{s, task, map[int]bool{}}
+		return func(read *records, into *operator.Records[table.Chunk]) error {
+			c, err := to.chunk(len(read.Values), nil, func(i int) Held { return read.Values[i] })
+			if c.Rows > 0 {
+				into.Values = append(into.Values, c)
+			}
 			return err
 		}
 	})
@@ -116,18 +154,24 @@ func (s *Shape) Rows(from operator.Source[Held]) operator.Source[table.Chunk] {
 
 // Changes converts changes to chunks. The changes must include the whole old row, which is emitted as a retraction.
 func (s *Shape) Changes(from operator.Source[flow.Change[Held]]) operator.Source[table.Chunk] {
-	return connector.Convert(from, func(*operator.ReaderContext) func(*operator.Records[flow.Change[Held]], *operator.Records[table.Chunk]) error {
-		return func(read *operator.Records[flow.Change[Held]], into *operator.Records[table.Chunk]) error {
-			c, err := s.chunk(len(read.Values), func(i int) Held { return read.Values[i].Row })
+	type records = operator.Records[flow.Change[Held]]
+	from = withPolicy{from, s.provider.BadValues}
+	return connector.Convert(from, func(task *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
+		to := &converter{s, task, map[int]bool{}}
+		return func(read *records, into *operator.Records[table.Chunk]) error {
+			var gone []bool
 			for i := range read.Values {
 				if !read.Values[i].Kind.There() {
-					if c.Gone == nil {
-						c.Gone = make([]bool, c.Rows)
+					if gone == nil {
+						gone = make([]bool, len(read.Values))
 					}
-					c.Gone[i] = true
+					gone[i] = true
 				}
 			}
-			into.Values = append(into.Values, c)
+			c, err := to.chunk(len(read.Values), gone, func(i int) Held { return read.Values[i].Row })
+			if c.Rows > 0 {
+				into.Values = append(into.Values, c)
+			}
 			return err
 		}
 	})

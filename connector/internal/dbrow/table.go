@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"strings"
 	"unsafe"
 
 	"github.com/weirflow/weir/table"
@@ -15,12 +16,38 @@ type Table struct {
 	Fields []Field
 	// At locates the pointer to the row within the record; it is -1 if the record is the row itself.
 	At int
+	// Declared holds the column of each field if SQL reads the table. It is nil if the rows are a program's structs.
+	Declared []table.Column
+
+	tag string // the key of the struct tags
+}
+
+// SQL reports whether SQL reads the table, in which case messages must offer remedies that exist in SQL.
+func (t *Table) SQL() bool { return t.Declared != nil }
+
+// Exclusion returns the advice to leave a column out.
+func (t *Table) Exclusion() string {
+	if t.SQL() {
+		return "leave the column out of the table's definition"
+	}
+	return "exclude the field with `" + t.tag + `:"-"` + "`"
+}
+
+// Mismatch returns the error of a field that can hold no value of its column. has describes the column, as in "has type
+// money", and fits is a kind that can hold all of its values.
+func (t *Table) Mismatch(f Field, has string, fits table.Kind) error {
+	if t.SQL() {
+		return fmt.Errorf("the column %s, which cannot be read as %s; declare it as %s in the table's definition, or leave it out",
+			has, t.Declared[f.Index[0]].Type, fits.Of())
+	}
+	return fmt.Errorf("the column %s, which cannot be converted to %s; give the field another type, such as %s, or %s",
+		has, t.Row.FieldByIndex(f.Index).Type, strings.Replace(goTypes[fits].String(), "uint8", "byte", 1), t.Exclusion())
 }
 
 // NewTable returns the Table of a source whose records are the rows themselves.
 func NewTable(row reflect.Type, tag string) (Table, error) {
 	fields, err := Fields(row, tag)
-	return Table{Row: row, Fields: fields, At: -1}, err
+	return Table{Row: row, Fields: fields, At: -1, tag: tag}, err
 }
 
 // Tables returns the tables of a record type that has one pointer field per table. The tag of each field names its

@@ -24,12 +24,21 @@ type Entry struct {
 	Name     string // relative to the directory
 	Size     int64
 	Modified time.Time
+	// Version is the entity tag or generation of an object, and "" on a disk.
+	Version string
+}
+
+// Same reports whether two results of Stat describe the same contents of a file.
+func (e Entry) Same(other Entry) bool {
+	return e.Size == other.Size && e.Version == other.Version && e.Modified.Equal(other.Modified)
 }
 
 // Store is the storage that holds tables. Its errors wrap fs.ErrNotExist and fs.ErrExist.
 type Store interface {
 	// List returns the files of a directory in sorted order, or no files if the directory does not exist.
 	List(ctx context.Context, folder string) ([]Entry, error)
+	// Stat describes one file. The entry has no name.
+	Stat(ctx context.Context, path string) (Entry, error)
 	Read(ctx context.Context, path string) ([]byte, error)
 	// Add stores a small file if the path does not exist. After any error other than fs.ErrExist it is unknown whether
 	// the file was stored. store.ErrUnconditional reports a store that does not support conditional writes.
@@ -123,10 +132,19 @@ func (s *inBucket) List(ctx context.Context, folder string) ([]Entry, error) {
 			return nil, err
 		}
 		if !o.Folder {
-			all = append(all, Entry{strings.TrimPrefix(o.Name, prefix), o.Size, o.Modified})
+			all = append(all, Entry{strings.TrimPrefix(o.Name, prefix), o.Size, o.Modified, o.Version})
 		}
 	}
 	return all, nil
+}
+
+func (s *inBucket) Stat(ctx context.Context, path string) (Entry, error) {
+	name, err := s.name(path)
+	if err != nil {
+		return Entry{}, err
+	}
+	info, err := s.Bucket.Stat(ctx, name)
+	return Entry{Size: info.Size, Modified: info.Modified, Version: info.Version}, like(err)
 }
 
 func (s *inBucket) Read(ctx context.Context, path string) ([]byte, error) {
@@ -135,7 +153,7 @@ func (s *inBucket) Read(ctx context.Context, path string) ([]byte, error) {
 		return nil, err
 	}
 	for {
-		info, err := s.Stat(ctx, name)
+		info, err := s.Bucket.Stat(ctx, name)
 		if err != nil {
 			return nil, like(err)
 		}
@@ -220,9 +238,20 @@ func (disk) List(_ context.Context, folder string) ([]Entry, error) {
 		if ierr != nil {
 			return nil, ierr
 		}
-		all = append(all, Entry{f.Name(), info.Size(), info.ModTime()})
+		all = append(all, Entry{Name: f.Name(), Size: info.Size(), Modified: info.ModTime()})
 	}
 	return all, err
+}
+
+func (disk) Stat(_ context.Context, path string) (Entry, error) {
+	if err := confine.Check(path); err != nil {
+		return Entry{}, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return Entry{}, err
+	}
+	return Entry{Size: info.Size(), Modified: info.ModTime()}, nil
 }
 
 func (disk) Read(_ context.Context, path string) ([]byte, error) { return confine.ReadFile(path) }

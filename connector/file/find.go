@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -92,29 +94,42 @@ type fixed struct {
 	text  string
 }
 
-// fix has a field set to the value that all rows have. It reports false if the file's table says nothing of the column.
+// fix sets a field to the file's partition value. It reports false if the file belongs to no table, so that a column
+// that it lacks is not null.
 func (c *parquetRows) fix(f field) bool {
-	for name, text := range c.d.Values {
-		if column([]string{name}, f.name) < 0 {
-			continue
-		}
-		if text != nil {
-			values := &values{}
-			c.fixed = append(c.fixed, fixed{field: f, set: values.setterOf(f), text: *text})
-		}
-		return true
+	if text, _ := c.partitionValue(f.name); text != nil {
+		values := &values{}
+		c.fixed = append(c.fixed, fixed{field: f, set: values.setterOf(f), text: *text})
 	}
 	return c.d.Named
 }
 
-// isFixed reports whether a column has the same value in all rows.
-func (d *splitData) isFixed(name string) bool {
-	for n := range d.Values {
-		if column([]string{n}, name) >= 0 {
-			return true
-		}
+// partitionValue returns the value that all rows of the file have in a column, and whether it is a partition column.
+func (c *parquetRows) partitionValue(name string) (text *string, ok bool) {
+	names := slices.Sorted(maps.Keys(c.d.Values))
+	if i := c.column(names, name); i >= 0 {
+		return c.d.Values[names[i]], true
 	}
-	return false
+	return nil, false
+}
+
+// isPartition reports whether a column has the same value in all rows of the file.
+func (c *parquetRows) isPartition(name string) bool {
+	_, ok := c.partitionValue(name)
+	return ok
+}
+
+// missingDataFile returns the error for a file that a table's metadata references, but that does not exist.
+func missingDataFile(path string) error {
+	return external(false, fmt.Errorf("%w: the data file %s is part of the table version that is being read, but no longer exists, "+
+		"probably because of VACUUM or snapshot expiry; read the current version by starting the job from scratch (--fresh), "+
+		"and give the table a retention period that is longer than the job's lag", ErrVanished, path))
+}
+
+// resizedDataFile returns the error for a file whose size is not the one in its table's metadata.
+func resizedDataFile(path string, recorded, actual int64) error {
+	return external(false, fmt.Errorf("%w: the data file %s has %d bytes, but the table's metadata records %d, so the file was "+
+		"overwritten or copied incompletely; restore the file, or register it in the table again", ErrChanged, path, actual, recorded))
 }
 
 // setFixed sets the fields of n records at p that have the same value in all rows.

@@ -72,6 +72,7 @@ type input struct {
 	sample  uint64
 	fresh   bool  // nothing was read of the file before
 	trusted bool  // it is the same if it has the same size
+	named   bool  // a table's metadata references it
 	read    int64 // bytes read from the file so far
 
 	// follows says that the file grows. It is read as if it ended at end.
@@ -90,7 +91,7 @@ func openInput(fsys fileSystem, d *splitData) (*input, error) {
 		return nil, external(true, fmt.Errorf("opening %s to read it: %w", d.Path, err))
 	}
 	in := &input{inFile: f, path: d.Path, size: d.Size, modTime: d.ModTime, sample: d.Sample, follows: d.follows, end: d.Size,
-		fresh: d.whole() && !d.At.Started && d.Sample == 0, trusted: d.trusted || d.Named}
+		fresh: d.whole() && !d.At.Started && d.Sample == 0, trusted: d.trusted || d.Named, named: d.Named}
 	err = in.check(d.At.Offset)
 	if err == nil && in.sample == 0 && !in.follows && d.Version == "" && !d.Named {
 		in.sample, err = in.sum()
@@ -146,6 +147,8 @@ func (in *input) check(offset int64) error {
 	}
 	what := "grew"
 	switch written := info.ModTime().UnixNano(); {
+	case in.named && info.Size() != in.size:
+		return resizedDataFile(in.path, in.size, info.Size())
 	case info.Size() < in.size:
 		what = "shrank"
 	case info.Size() > in.size:

@@ -1,7 +1,9 @@
 package file
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"reflect"
 
 	"github.com/weirflow/weir/flow"
@@ -72,6 +74,9 @@ func planRowGroups(fsys fileSystem, f found, set *settings) ([]extent, error) {
 		return []extent{{0, allGroups, f.size}}, nil
 	}
 	in, err := openFound(fsys, f)
+	if f.named && errors.Is(err, fs.ErrNotExist) {
+		return nil, missingDataFile(f.path)
+	}
 	if err != nil {
 		return nil, external(true, fmt.Errorf("file: opening %s to list its row groups: %w", f.path, err))
 	}

@@ -108,9 +108,9 @@ func (c *parquetRows) setAside(p unsafe.Pointer, records int) (good int, err err
 func (c *parquetRows) match(names []string, fields []field) error {
 	taken, some := make([]string, len(names)), false
 	for _, field := range fields {
-		i := column(names, field.name)
+		i := c.column(names, field.name)
 		if field.pointer {
-			c.optional = append(c.optional, wanted{Name: field.name, Optional: true, Had: i >= 0 || c.d.isFixed(field.name)})
+			c.optional = append(c.optional, wanted{Name: field.name, Optional: true, Had: i >= 0 || c.isPartition(field.name)})
 		}
 		if i < 0 {
 			if c.fix(field) || field.pointer {

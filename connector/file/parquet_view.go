@@ -40,6 +40,21 @@ func (c *parquetRows) askView() (err error) {
 	return err
 }
 
+// column returns the index of a name among the file's names, or -1. A name that the table binds to a field id must
+// match exactly, because the table may have another column whose name differs only in case.
+func (c *parquetRows) column(names []string, name string) int {
+	i := column(names, name)
+	if i < 0 || names[i] == name || c.view == nil {
+		return i
+	}
+	for _, bound := range c.view.Columns {
+		if bound == name {
+			return -1
+		}
+	}
+	return i
+}
+
 // matchDeleted finds the columns that tell which rows are deleted.
 func (c *parquetRows) matchDeleted() error {
 	if c.view == nil || len(c.view.Gone)+len(c.view.Without) == 0 {

@@ -104,9 +104,9 @@ func (c *parquetRows) may(group int) bool {
 func (c *parquetRows) matchConditions(names []string, fields []field) error {
 	for _, w := range c.env.set.where {
 		f := fieldOf(fields, w.Column)
-		i := column(names, w.Column)
+		i := c.column(names, w.Column)
 		switch {
-		case i < 0 && c.d.isFixed(w.Column):
+		case i < 0 && c.isPartition(w.Column):
 			continue
 		case i < 0 && !c.d.Named && (f == nil || !f.pointer):
 			return refused(c.d.Path, "has no column %q, which Where refers to; its columns are %q", w.Column, names)

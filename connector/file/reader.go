@@ -91,6 +91,9 @@ func (r *reader[T]) Read(into *operator.Records[T], max int) (operator.Status, e
 		before := h.data.At.Read
 		done, err := r.step(h, into, max)
 		if err != nil {
+			if h.data.Named && errors.Is(err, ErrVanished) {
+				err = missingDataFile(h.data.Path)
+			}
 			return operator.More, err
 		}
 		if done {

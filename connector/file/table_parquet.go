@@ -49,19 +49,19 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 		return err
 	}
 	for _, of := range columns {
-		v := &vectorColumn{is: of, index: column(names, of.Name)}
+		v := &vectorColumn{is: of, index: c.column(names, of.Name)}
 		if v.index >= 0 && c.d.Named && c.footer.Columns[v.index].Meaning == parquet.Null {
 			v.index = -1
 		}
 		if v.index >= 0 {
 			v.schema = &c.footer.Columns[v.index]
-			if got, ok := parquetType(v.schema); !ok || !got.Equal(of.Type) && !(c.d.Named && widens(got, of.Type)) {
-				return refused(c.d.Path, "has the column %q of type %s, but other files have it as %s: read the files separately, or write them with the same schema", of.Name, v.schema.Type(), of.Type)
+			if err := c.checkType(v.schema, of); err != nil {
+				return err
 			}
 			if v.Column, err = c.footer.Column(c.in, v.index); err != nil {
 				return err
 			}
-		} else if err := v.fix(&c.d); err != nil {
+		} else if err := c.fixVector(v); err != nil {
 			return err
 		} else if v.fixed == nil && !of.Optional {
 			return refused(c.d.Path, "has no column %q, which other files have; its columns are %q", of.Name, names)
@@ -96,33 +96,17 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 	return nil
 }
 
-// widens reports whether a table's column of type to may be stored as from. Spark writes instants without marking
-// them as UTC.
-func widens(from, to table.Type) bool {
-	switch from.Kind {
-	case table.Int16, table.Int32:
-		return to.Kind == table.Int32 || to.Kind == table.Int64
-	case table.Float32:
-		return to.Kind == table.Float64
-	case table.Decimal:
-		return to.Kind == table.Decimal && from.Scale == to.Scale && from.Digits <= to.Digits
-	case table.Timestamp:
-		return to.Kind == table.Instant
+// fixVector sets a column to the file's partition value, if it has one.
+func (c *parquetChunks) fixVector(v *vectorColumn) error {
+	text, _ := c.partitionValue(v.is.Name)
+	if text == nil {
+		return nil
 	}
-	return false
-}
-
-// fix looks up the partition value of the column.
-func (c *vectorColumn) fix(d *splitData) error {
-	for name, text := range d.Values {
-		if text != nil && column([]string{name}, c.is.Name) >= 0 {
-			v := table.NewVector(c.is.Type.Kind.Store(), 1)
-			if err := v.SetText(c.is.Type, 0, *text); err != nil {
-				return refused(d.Path, "has the partition value %q in the column %q: %v", *text, c.is.Name, err)
-			}
-			c.fixed = &v
-		}
+	value := table.NewVector(v.is.Type.Kind.Store(), 1)
+	if err := value.SetText(v.is.Type, 0, *text); err != nil {
+		return refused(c.d.Path, "has the partition value %q in the column %q: %v", *text, v.is.Name, err)
 	}
+	v.fixed = &value
 	return nil
 }
 
@@ -247,66 +231,6 @@ func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
 		return refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(c.rows[row])+1, v.is.Name, reason)
 	}
 	return nil
-}
-
-// parquetType returns the SQL type of a column, and whether it has one.
-func parquetType(s *parquet.Schema) (table.Type, bool) {
-	whole := s.Physical == parquet.Int32 || s.Physical == parquet.Int64
-	switch s.Meaning {
-	case parquet.Text:
-		return table.Text.Of(), true
-	case parquet.Decimal:
-		return table.Type{Kind: table.Decimal, Digits: s.Digits, Scale: s.Scale}, s.Digits <= table.MaxDigits && s.Scale >= 0 && s.Scale <= s.Digits
-	case parquet.Date:
-		return table.Date.Of(), s.Physical == parquet.Int32
-	case parquet.TimeOfDay:
-		return table.TimeOfDay.Of(), whole
-	case parquet.Timestamp:
-		if s.Local {
-			return table.Timestamp.Of(), s.Physical == parquet.Int64
-		}
-		return table.Instant.Of(), s.Physical == parquet.Int64
-	case parquet.Signed:
-		switch {
-		case s.Bits <= 16:
-			return table.Int16.Of(), whole
-		case s.Bits <= 32:
-			return table.Int32.Of(), whole
-		}
-		return table.Int64.Of(), whole
-	case parquet.Unsigned:
-		switch {
-		case s.Bits <= 8:
-			return table.Int16.Of(), whole
-		case s.Bits <= 16:
-			return table.Int32.Of(), whole
-		case s.Bits <= 32:
-			return table.Int64.Of(), whole
-		}
-		return table.Type{Kind: table.Decimal, Digits: 20}, s.Physical == parquet.Int64
-	case parquet.UUID:
-		return table.UUID.Of(), s.Physical == parquet.Fixed && s.Length == 16
-	case parquet.Null:
-		return table.Text.Of(), true
-	case parquet.Plain:
-		switch s.Physical {
-		case parquet.Bool:
-			return table.Bool.Of(), true
-		case parquet.Int32:
-			return table.Int32.Of(), true
-		case parquet.Int64:
-			return table.Int64.Of(), true
-		case parquet.Int96:
-			return table.Timestamp.Of(), true
-		case parquet.Float:
-			return table.Float32.Of(), true
-		case parquet.Double:
-			return table.Float64.Of(), true
-		case parquet.Bytes, parquet.Fixed:
-			return table.Bytes.Of(), true
-		}
-	}
-	return table.Type{}, false
 }
 
 // findParquet returns the flat columns of the first file, and the footers of the sampled files. Some writers decide per

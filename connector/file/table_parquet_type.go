@@ -1,0 +1,105 @@
+package file
+
+import (
+	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/table"
+)
+
+// checkType returns an error unless a column of the file can be read as the given column of the table.
+func (c *parquetChunks) checkType(s *parquet.Schema, want table.Column) error {
+	got, ok := parquetType(s)
+	if ok && (got.Equal(want.Type) || c.d.Named && storedAs(want.Type, got, s)) {
+		return nil
+	}
+	name := s.Type()
+	if ok {
+		name = got.String()
+	}
+	if c.d.Named {
+		return refused(c.d.Path, "has the column %q of type %s, but the table has it as %s: if the table's schema was changed, "+
+			"start the job again; otherwise rewrite the file, or do not select the column", want.Name, name, want.Type)
+	}
+	return refused(c.d.Path, "has the column %q of type %s, but other files have it as %s: read the files separately, "+
+		"or write them with the same schema", want.Name, name, want.Type)
+}
+
+// storedAs reports whether a data file may store a table's column of the type declared as s, which has the type stored.
+// The file may be older than a type promotion, and the table's schema takes precedence over the annotations of
+// strings, UUIDs and timestamps, which writers omit or set differently.
+func storedAs(declared, stored table.Type, s *parquet.Schema) bool {
+	switch to := declared.Kind; stored.Kind {
+	case table.Int16, table.Int32:
+		return to == table.Int32 || to == table.Int64
+	case table.Float32:
+		return to == table.Float64
+	case table.Decimal:
+		return to == table.Decimal && stored.Scale == declared.Scale && stored.Digits <= declared.Digits
+	case table.Timestamp, table.Instant:
+		return to == table.Timestamp || to == table.Instant
+	case table.Text, table.UUID:
+		return to == table.Bytes
+	case table.Bytes:
+		return to == table.Text && s.Physical == parquet.Bytes || to == table.UUID && s.Physical == parquet.Fixed && s.Length == 16
+	}
+	return false
+}
+
+// parquetType returns the SQL type of a column, and whether it has one.
+func parquetType(s *parquet.Schema) (table.Type, bool) {
+	whole := s.Physical == parquet.Int32 || s.Physical == parquet.Int64
+	switch s.Meaning {
+	case parquet.Text:
+		return table.Text.Of(), true
+	case parquet.Decimal:
+		return table.Type{Kind: table.Decimal, Digits: s.Digits, Scale: s.Scale}, s.Digits <= table.MaxDigits && s.Scale >= 0 && s.Scale <= s.Digits
+	case parquet.Date:
+		return table.Date.Of(), s.Physical == parquet.Int32
+	case parquet.TimeOfDay:
+		return table.TimeOfDay.Of(), whole
+	case parquet.Timestamp:
+		if s.Local {
+			return table.Timestamp.Of(), s.Physical == parquet.Int64
+		}
+		return table.Instant.Of(), s.Physical == parquet.Int64
+	case parquet.Signed:
+		switch {
+		case s.Bits <= 16:
+			return table.Int16.Of(), whole
+		case s.Bits <= 32:
+			return table.Int32.Of(), whole
+		}
+		return table.Int64.Of(), whole
+	case parquet.Unsigned:
+		switch {
+		case s.Bits <= 8:
+			return table.Int16.Of(), whole
+		case s.Bits <= 16:
+			return table.Int32.Of(), whole
+		case s.Bits <= 32:
+			return table.Int64.Of(), whole
+		}
+		return table.Type{Kind: table.Decimal, Digits: 20}, s.Physical == parquet.Int64
+	case parquet.UUID:
+		return table.UUID.Of(), s.Physical == parquet.Fixed && s.Length == 16
+	case parquet.Null:
+		return table.Text.Of(), true
+	case parquet.Plain:
+		switch s.Physical {
+		case parquet.Bool:
+			return table.Bool.Of(), true
+		case parquet.Int32:
+			return table.Int32.Of(), true
+		case parquet.Int64:
+			return table.Int64.Of(), true
+		case parquet.Int96:
+			return table.Timestamp.Of(), true
+		case parquet.Float:
+			return table.Float32.Of(), true
+		case parquet.Double:
+			return table.Float64.Of(), true
+		case parquet.Bytes, parquet.Fixed:
+			return table.Bytes.Of(), true
+		}
+	}
+	return table.Type{}, false
+}

@@ -274,8 +274,11 @@ func (c *publisher) recover(epoch flow.Epoch) error {
 		err = c.patiently(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error {
 			return guard(func() error { return rec.Recover(c.ctx, epoch) })
 		})
+		if err != nil && passing(err) { // A sink that rejects its target says so itself.
+			err = fmt.Errorf("cleaning up the uncommitted output of earlier attempts: %w", err)
+		}
 		if err != nil {
-			return c.failure(o.ID, fmt.Errorf("cleaning up the uncommitted output of earlier attempts: %w", err))
+			return c.failure(o.ID, err)
 		}
 	}
 	return nil

@@ -287,12 +287,15 @@ type Ack struct {
 	Snapshot []byte
 }
 
-// Decline is sent when a task can no longer align the barriers of a checkpoint.
+// Decline is sent when a task can no longer align the barriers of a checkpoint, or cannot emit its barrier yet.
 type Decline struct {
 	Attempt uint64
 	Task    Task
 	Epoch   uint64
 	Reason  string
+	// Deferred makes the message a progress report: a source task is still reading the transaction that the barrier
+	// waits for. The checkpoint is not aborted, and its timeout starts again.
+	Deferred bool `msgpack:",omitempty"`
 }
 
 // RequestSplit is sent by a source subtask that can accept another split.

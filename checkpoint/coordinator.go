@@ -37,6 +37,8 @@ type Decline struct {
 	Task    flow.TaskID
 	Epoch   flow.Epoch
 	Reason  string
+	// Deferred means that the task cannot do it yet, but is making progress: it is a source inside a transaction.
+	Deferred bool
 }
 
 // Coordinator starts, gathers and ends the epochs of one attempt of a job. It is
@@ -204,14 +206,18 @@ func (c *Coordinator) Ack(a Ack, _ flow.Time) ([]Action, error) {
 	return c.commitNext(nil), nil
 }
 
-// Decline notes that a task can't do its part, and aborts the epoch unless it is
-// acknowledged by all.
+// Decline aborts an epoch that a task cannot take part in, unless all tasks have acknowledged it. A deferral restarts
+// the epoch's timeout instead: a restart would read the same long transaction again, and time out again.
 func (c *Coordinator) Decline(d Decline, now flow.Time) ([]Action, error) {
 	if _, err := c.check(d.Attempt, d.Task, d.Epoch, "decline"); err != nil {
 		return nil, err
 	}
 	e := c.find(d.Epoch)
 	if e == nil || e.missing == 0 {
+		return nil, nil
+	}
+	if d.Deferred {
+		e.deadline = now.Add(c.opts.Timeout)
 		return nil, nil
 	}
 	acts := c.abort(e, now, fmt.Sprintf("task %s: %s", d.Task, d.Reason), nil, nil)

@@ -19,7 +19,7 @@ type settings struct {
 	relist, poll, timeout, patience time.Duration
 	rate                            float64
 	parallel, buffer                int
-	streams                         bool
+	streams, transactional          bool
 }
 
 func (s *settings) withDefaults() *settings {
@@ -49,6 +49,8 @@ type page struct {
 	refused []refused
 	typed   any
 	own     bool // its memory may be filled again
+
+	inTransaction bool // see Page.InTransaction
 
 	start []byte // the position that it was fetched from
 	skip  int    // how many of its records were read before a restart
@@ -94,6 +96,8 @@ type split struct {
 	size int64    // records left, 0 where it is not known
 	page *page    // in hand
 	read int      // records of it that were read
+	// inTransaction is true if a checkpoint after the last record read might cut a transaction.
+	inTransaction bool
 
 	permit chan struct{}
 	// All else is guarded by fetching.mu.
@@ -107,6 +111,8 @@ type split struct {
 	asking  time.Time // since when a stream waits for its next page
 	// published is the position for Source.Backlog, as of the last Read.
 	published []byte
+	// uncommitted is true if the last page that was fetched ends inside a transaction.
+	uncommitted bool
 }
 
 // add begins to fetch a split.
@@ -246,8 +252,10 @@ func (f *fetching) grantLocked() {
 			return false
 		}
 		// A stream waits for what comes, which may take for ever: it holds nothing up.
-		full = full || !f.streams && m.calls >= f.parallel || m.bytes >= f.buffer || m.bytes > 0 && m.bytes+s.expect > f.buffer
-		if full {
+		busy := !f.streams && m.calls >= f.parallel
+		full = full || busy || m.bytes >= f.buffer || m.bytes > 0 && m.bytes+s.expect > f.buffer
+		// While a barrier waits for this split's transaction, the pages that fill the buffer are not read.
+		if starved := s.uncommitted && s.bytes == 0; busy || full && !starved {
 			return false
 		}
 		m.calls++
@@ -268,7 +276,9 @@ func (f *fetching) done(s *split, p *page) {
 	wake := false
 	if p != nil {
 		m.reached = true
-		if n := p.rows.Values.Len; n > 0 || p.done || len(p.refused) > 0 || string(p.next) != string(p.start) {
+		commits := s.uncommitted && !p.inTransaction
+		s.uncommitted = p.inTransaction
+		if n := p.rows.Values.Len; n > 0 || p.done || commits || len(p.refused) > 0 || string(p.next) != string(p.start) {
 			grown += p.bytes
 			s.pages = append(s.pages, p)
 			wake = f.readyLocked(s)

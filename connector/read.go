@@ -25,6 +25,8 @@ type reader struct {
 	told   *newest
 	// publishes is true if the source has a Backlog function, which needs split.published.
 	publishes bool
+	// transactions is the number of splits that are inside a transaction.
+	transactions int
 }
 
 func newReader(s *settings, ctx *operator.ReaderContext, record reflect.Type, open func(context.Context, string, []byte) (connection, error)) *reader {
@@ -63,15 +65,33 @@ func (r *reader) read(into *flow.Rows, limit int) (got, error) {
 	for {
 		s, err := r.take()
 		if s == nil || err != nil {
-			return got{Status: operator.WaitForWake}, err
+			return got{Status: operator.Status{Wait: true, InTransaction: r.transactions > 0}}, err
 		}
 		g := got{Status: operator.More, split: s.id}
 		r.last, r.first, r.before = s, s.read, position{At: s.page.start}
 		err = r.readSplit(s, into, limit, &g)
 		r.put(s, g.done)
-		if err != nil || into.Values.Len > 0 || g.done {
+		g.InTransaction = r.transactions > 0
+		if err != nil || into.Values.Len > 0 || g.done || r.barrierPending() {
 			return g, err
 		}
+	}
+}
+
+// barrierPending reports whether the task is waiting for all splits to reach a transaction boundary.
+func (r *reader) barrierPending() bool {
+	return r.transactional && r.task.BarrierPending != nil && r.task.BarrierPending()
+}
+
+// setInTransaction records whether a split is inside a transaction.
+func (r *reader) setInTransaction(s *split, inside bool) {
+	if !r.transactional || s.inTransaction == inside {
+		return
+	}
+	if s.inTransaction = inside; inside {
+		r.transactions++
+	} else {
+		r.transactions--
 	}
 }
 
@@ -88,6 +108,7 @@ func (r *reader) readSplit(s *split, into *flow.Rows, limit int, g *got) error {
 			}
 		}
 		whole := s.read == all
+		r.setInTransaction(s, !whole || p.inTransaction)
 		for _, bad := range p.refused {
 			// One goes with the record behind it, or with the page's end.
 			if bad.index >= from && bad.index < s.read || whole && bad.index == all {
@@ -102,7 +123,7 @@ func (r *reader) readSplit(s *split, into *flow.Rows, limit int, g *got) error {
 		g.bytes += int64(p.bytes)
 		s.at, s.page, s.read = position{At: p.next, Skip: p.rest}, nil, 0
 		g.done = p.done
-		if !r.nextPage(s, p) || g.done || into.Values.Len == limit {
+		if !r.nextPage(s, p) || g.done || into.Values.Len == limit || !s.inTransaction && r.barrierPending() {
 			break
 		}
 	}
@@ -135,15 +156,18 @@ func (r *reader) refuse(s *split, p *page, bad refused) error {
 	return r.task.Bad(bad.BadRecord)
 }
 
-// take is the next split to read, with a page in hand; nil where none has one.
+// take returns the next split to read, or nil if none has a page. While a barrier is pending, no split begins another
+// transaction.
 func (r *reader) take() (*split, error) {
+	finishing := r.transactions > 0 && r.barrierPending()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.err != nil || len(r.mu.ready) == 0 {
+	i := slices.IndexFunc(r.mu.ready, func(s *split) bool { return s.inTransaction || !finishing })
+	if r.mu.err != nil || i < 0 {
 		return nil, r.mu.err
 	}
-	s := r.mu.ready[0]
-	r.mu.ready = slices.Delete(r.mu.ready, 0, 1)
+	s := r.mu.ready[i]
+	r.mu.ready = slices.Delete(r.mu.ready, i, i+1)
 	s.queued, s.reading = false, true
 	if s.page == nil {
 		s.shiftLocked()

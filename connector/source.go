@@ -48,6 +48,9 @@ type Source[T, P any] struct {
 
 	// Endless declares that the splits are unbounded, like Kafka partitions. All splits are then read concurrently.
 	Endless bool
+	// Transactional declares that the records form transactions, which a checkpoint must not cut. Checkpoints are then
+	// taken only at the end of a page for which [Page.InTransaction] is false.
+	Transactional bool
 	// Relist is the interval at which List is called to discover new splits; 0 means that it is called once.
 	Relist time.Duration
 	// Poll is how long to wait before fetching a split again after an empty page that did not advance the position. The
@@ -90,6 +93,9 @@ type Page[T, P any] struct {
 	After func(i int) P
 	// Done reports that this is the last page of the split.
 	Done bool
+	// InTransaction reports that the page ends inside a transaction; see [Source.Transactional]. The page that completes
+	// this transaction should end with it, or checkpoints could be delayed indefinitely. That page may be empty.
+	InTransaction bool
 	// Bytes is the number of bytes read from the external system for the page; if it is 0, the memory size of the
 	// records is used.
 	Bytes int
@@ -143,7 +149,8 @@ func (s Source[T, P]) Validate() error {
 
 // Info describes the source.
 func (s Source[T, P]) Info() operator.SourceInfo {
-	info := operator.SourceInfo{Kind: s.Kind, Attrs: s.Attrs, Unbounded: s.Endless || s.Relist > 0, Changes: s.Changes}
+	info := operator.SourceInfo{Kind: s.Kind, Attrs: s.Attrs, Unbounded: s.Endless || s.Relist > 0, Changes: s.Changes,
+		Transactional: s.Transactional}
 	if s.Endless {
 		info.Assign = operator.AssignSpread
 	}
@@ -179,7 +186,7 @@ func (s Split[P]) Encode() operator.Split {
 
 func (s Source[T, P]) settings() *settings {
 	return (&settings{kind: s.Kind, relist: s.Relist, poll: s.Poll, rate: s.Rate, parallel: s.Parallel, buffer: s.Buffer,
-		timeout: s.Timeout, patience: s.Patience, streams: s.Open != nil}).withDefaults()
+		timeout: s.Timeout, patience: s.Patience, streams: s.Open != nil, transactional: s.Transactional}).withDefaults()
 }
 
 // Reader creates the reader of one subtask.
@@ -280,6 +287,7 @@ func fill[T, P any](used *page, by func(*Page[T, P]) error) (*page, error) {
 		return nil, err
 	}
 	p := &page{rows: flow.RowsOf(&typed.Batch), next: encode(&typed.Next), done: typed.Done, bytes: typed.Bytes, refused: typed.refused, typed: typed, own: typed.own}
+	p.inTransaction = typed.InTransaction && !typed.Done
 	if after := typed.After; after != nil {
 		p.after = func(i int) []byte { at := after(i); return encode(&at) }
 		if n := len(typed.Values); n > 0 && string(p.next) == string(encode(new(P))) {

@@ -31,6 +31,9 @@ type SourceInfo struct {
 	// Changes is the changelog mode of a source of [flow.Change]: the kinds of change that it can emit. 0 means
 	// unspecified.
 	Changes flow.Changes
+	// Transactional is true if the readers report transactions; see [Status.InTransaction]. All checkpoints of the job
+	// are then aligned, because an unaligned checkpoint would cut a transaction that is in flight.
+	Transactional bool
 }
 
 // Assign determines how splits are assigned to subtasks.
@@ -114,6 +117,10 @@ type ReaderContext struct {
 	// Bad reports a record that could not be read, and applies the source's bad-record policy. An error must be
 	// returned from Read and fails the job; nil means that the record was skipped or sent to the dead-letter output.
 	Bad func(BadRecord) error
+	// BarrierPending reports whether a checkpoint or a stop is waiting for the end of a transaction; see
+	// [Status.InTransaction]. While it is true, Read should return at the next transaction boundary even if the batch
+	// is not full. It may be called only during Read, and is nil outside a job.
+	BarrierPending func() bool
 }
 
 // Records is the result of one call of Read: records from a single split.
@@ -139,6 +146,10 @@ type Status struct {
 	// Settle and Clock are set by Settled.
 	Settle bool
 	Clock  flow.Time
+	// InTransaction is true if the reader has returned some, but not all, records of a source transaction. The task
+	// defers checkpoint barriers and stop requests, and keeps reading, until a Read returns false. The source must set
+	// [SourceInfo.Transactional].
+	InTransaction bool
 }
 
 // More requests the next Read immediately.
@@ -186,6 +197,8 @@ type SourceImpl struct {
 	AlignDrift time.Duration
 	// HoldBackfill is that of the [WatermarkStrategy]. No subtask becomes idle until the backfill is complete.
 	HoldBackfill bool
+	// Transactional is that of the [SourceInfo].
+	Transactional bool
 }
 
 // EpochReader is implemented by readers that report the job's progress to the external system once it is durable, such

@@ -84,6 +84,11 @@ type Context struct {
 	Staging Staging
 	// Batch describes the resources for operators in batch mode.
 	Batch Batch
+	// Transactional is true if the job has a transactional source (see [SourceInfo]). An operator should then emit its
+	// pending records at a barrier instead of storing them, so that sinks commit whole transactions.
+	Transactional bool
+	// BarrierPending is passed to a source's reader; see [ReaderContext]. It may be nil.
+	BarrierPending func() bool
 }
 
 // Task is the interface through which an operator uses its running task.

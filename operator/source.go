@@ -61,6 +61,7 @@ type source struct {
 
 	noMore, stopped    bool
 	whole              bool // Stop does nothing
+	inTransaction      bool // as of the last read
 	requested, starved bool
 	expecting          bool      // it tells first that it is active, and then asks for a split
 	resumed            bool      // it tells first what its splits had reached before a restart
@@ -108,7 +109,7 @@ func (s *source) Open(ctx *Context) error {
 	r, err := s.in.open(&ReaderContext{
 		Context: ctx.Task.Context(), Job: ctx.Job, Operator: ctx.Operator, Name: ctx.Name,
 		Subtask: ctx.Subtask, Parallelism: ctx.Parallelism, Log: ctx.Log, Metrics: ctx.Metrics,
-		Wake: s.wakes.calls(ctx.Task.Wake), Now: ctx.Task.Now, Bad: s.refuse,
+		Wake: s.wakes.calls(ctx.Task.Wake), Now: ctx.Task.Now, Bad: s.refuse, BarrierPending: ctx.BarrierPending,
 	})
 	if err != nil {
 		return external(err)
@@ -220,14 +221,16 @@ func (s *source) Pull() (Pulled, error) {
 		s.resumed = false
 		s.merge()
 		s.sent = s.watermark
-		return Pulled{Status: More, Watermark: s.sent}, nil
+		return Pulled{Status: Status{InTransaction: s.inTransaction}, Watermark: s.sent}, nil
 	}
+	s.resumeForBarrier()
 	s.got.Truncate()
 	s.got.Split, s.got.Done, s.got.Bytes, s.got.Progress = "", false, 0, 0
 	st, err := s.in.read(s.BatchSize)
 	if err != nil {
 		return Pulled{}, external(err)
 	}
+	s.inTransaction = st.InTransaction
 	n := s.got.Values.Len
 	if n > 0 || s.got.Done {
 		if err := s.deliver(); err != nil {
@@ -388,12 +391,31 @@ func (s *source) Align(group string, t flow.Time) error {
 	s.align = t.Add(w.AlignDrift)
 	s.waits = false
 	for _, sp := range s.splits {
-		if paused := sp.splitWatermark() > s.align; paused != sp.paused {
+		if paused := sp.splitWatermark() > s.align && !s.barrierWaits(); paused != sp.paused {
 			sp.paused, sp.heard = paused, flow.MinTime // it is silent from when it goes on
 			s.reader.Pause(sp.id, paused)
 		}
 	}
 	return nil
+}
+
+// barrierWaits reports whether a barrier is waiting for the end of the current transaction.
+func (s *source) barrierWaits() bool {
+	return s.inTransaction && s.BarrierPending != nil && s.BarrierPending()
+}
+
+// resumeForBarrier resumes the paused splits while a barrier waits for the end of a transaction. The sources that they
+// wait for may be blocked by that barrier's alignment.
+func (s *source) resumeForBarrier() {
+	if !s.barrierWaits() {
+		return
+	}
+	for _, sp := range s.splits {
+		if sp.paused {
+			sp.paused, sp.heard = false, flow.MinTime
+			s.reader.Pause(sp.id, false)
+		}
+	}
 }
 
 // holdBack pauses a split that ran beyond the limit, and reports how far the
@@ -403,7 +425,7 @@ func (s *source) holdBack(idle bool) {
 		return
 	}
 	for _, sp := range s.splits {
-		if sp.splitWatermark() > s.align && !sp.paused {
+		if sp.splitWatermark() > s.align && !sp.paused && !s.barrierWaits() {
 			sp.paused = true
 			s.reader.Pause(sp.id, true)
 		}

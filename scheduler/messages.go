@@ -92,14 +92,14 @@ func committables(m *api.Ack) (all []checkpoint.Committable) {
 	return all
 }
 
-// Decline notes that a task cannot take part in an epoch.
+// Decline notes that a task cannot take part in an epoch, or not yet.
 func (s *Scheduler) Decline(m *api.Decline) {
 	s.post(func() {
 		if s.cur.epochs == nil {
 			return
 		}
 		acts, err := s.cur.epochs.Decline(checkpoint.Decline{Attempt: flow.Attempt(m.Attempt), Task: taskID(m.Task),
-			Epoch: flow.Epoch(m.Epoch), Reason: m.Reason}, s.opt.Now())
+			Epoch: flow.Epoch(m.Epoch), Reason: m.Reason, Deferred: m.Deferred}, s.opt.Now())
 		s.warn(err)
 		s.do(acts)
 	})

@@ -21,7 +21,8 @@
 //
 // An operator that is at capacity waits in Task.Yield, in the middle of a batch, and so does one whose input has ended.
 // A barrier does not wait: in-flight records are stored in the checkpoint, and their calls are repeated after a
-// restore. Only if the record type cannot be serialized does the barrier wait for the calls to complete.
+// restore. The barrier waits for the calls to complete only if the record type cannot be serialized, or if the job has
+// a transactional source.
 //
 // Invariants:
 //

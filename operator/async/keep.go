@@ -24,8 +24,8 @@ type kept[In any] struct {
 // keptName is the state's name.
 const keptName = "asked"
 
-// Barrier notes the records inside. Those of types that cannot be stored are waited
-// for.
+// Barrier encodes the in-flight records. It waits for them instead if they cannot be stored, or if they may belong to
+// a source transaction.
 func (o *caller[In, Q, R, Out]) Barrier(flow.Barrier) ([]byte, error) {
 	if err := o.askAgain(); err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (o *caller[In, Q, R, Out]) Barrier(flow.Barrier) ([]byte, error) {
 	}
 	for tk := o.oldest; tk != nil; tk = tk.newer {
 		b, ok := o.encode(&kept[In]{tk.entry.in, tk.entry.time})
-		if !ok {
+		if !ok || o.Transactional {
 			o.kept = nil
 			return nil, o.wait(o.order.empty)
 		}

@@ -142,3 +142,17 @@ func TestRecordsThatCannotBeStoredAreWaitedFor(t *testing.T) {
 		d.close()
 	})
 }
+
+// In a job with a transactional source, a barrier waits for the calls, so that its checkpoint has whole transactions.
+func TestBarrierWaitsInTransactionalJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDrive[int, string](t, NewMap(after, Options{Ordered: true, Capacity: 2}))
+		d.ctx.Transactional = true
+		d.send(50, 20)
+		if kept := d.epoch(); kept != nil {
+			t.Errorf("the checkpoint has the in-flight records %v", kept)
+		}
+		d.want("r50 r20")
+		d.close()
+	})
+}

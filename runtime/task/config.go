@@ -58,6 +58,8 @@ type Config struct {
 	// AlignTimeout is how long barriers are aligned before the epoch overtakes what
 	// is under way; 0 is for ever. Without Snapshots it is for ever too.
 	AlignTimeout time.Duration
+	// Transactional is true if the job has a transactional source. AlignTimeout then has no effect.
+	Transactional bool
 	// Stuck, if set, is called on a separate goroutine if an operator has not returned CancelTimeout after the task was
 	// cancelled. The default is DefaultCancelTimeout.
 	Stuck         func(error)
@@ -135,6 +137,9 @@ type Listener struct {
 	Ack func(e flow.Epoch, prepared []checkpoint.Committable, s *checkpoint.TaskSnapshot)
 	// Decline: the epoch can no longer be aligned here.
 	Decline func(e flow.Epoch, reason string)
+	// Defer reports that a source is still reading the transaction that the checkpoint's barrier waits for. It is
+	// repeated for as long as the source makes progress.
+	Defer func(e flow.Epoch)
 	// RequestSplit, FinishedSplit and SourceWatermark are from sources.
 	RequestSplit    func(op flow.OperatorID)
 	FinishedSplit   func(op flow.OperatorID, split string)

@@ -33,6 +33,10 @@ func (t *Task) stepSource() (bool, error) {
 		return true, err
 	}
 	if p.Ended {
+		t.deferral.inTransaction = false
+		if err := t.runDeferred(); err != nil {
+			return true, err
+		}
 		return true, t.endInput()
 	}
 	// A record or watermark makes an input behind active, so that idleness is told
@@ -44,6 +48,14 @@ func (t *Task) stepSource() (bool, error) {
 	}
 	if p.Settle {
 		t.settle(p.Clock)
+	}
+	if t.deferral.inTransaction = p.InTransaction; t.deferral.pending() {
+		if p.Worked && p.InTransaction {
+			t.reportDeferral()
+		}
+		if err := t.runDeferred(); err != nil {
+			return true, err
+		}
 	}
 	return p.Worked || !p.Wait, t.stateErr()
 }
@@ -255,9 +267,9 @@ type finalBarrier struct {
 	barrier flow.Barrier
 }
 
-// toSource runs f with the task's source, if op is it and it has not ended.
-func (t *Task) toSource(f func(operator.SplitReceiver) error) {
-	t.toSourceAlways(func(r operator.SplitReceiver) error {
+// toSource returns a command that calls f with the task's source, unless it has ended.
+func (t *Task) toSource(f func(operator.SplitReceiver) error) func() error {
+	return t.toSourceAlways(func(r operator.SplitReceiver) error {
 		if t.ending > 0 {
 			return nil
 		}
@@ -265,8 +277,9 @@ func (t *Task) toSource(f func(operator.SplitReceiver) error) {
 	})
 }
 
-func (t *Task) toSourceAlways(f func(operator.SplitReceiver) error) {
-	t.command(func() error {
+// toSourceAlways returns a command that calls f with the task's source, if it has one.
+func (t *Task) toSourceAlways(f func(operator.SplitReceiver) error) func() error {
+	return func() error {
 		if t.source == nil {
 			return nil
 		}
@@ -276,7 +289,7 @@ func (t *Task) toSourceAlways(f func(operator.SplitReceiver) error) {
 			return t.failure(t.nodes[0], err)
 		}
 		return nil
-	})
+	}
 }
 
 // AddSplits gives the task's source splits; it reads nothing between two of them. A
@@ -285,7 +298,7 @@ func (t *Task) toSourceAlways(f func(operator.SplitReceiver) error) {
 //
 // Without splits it tells the source that it may get one.
 func (t *Task) AddSplits(splits []operator.Split) {
-	t.toSourceAlways(func(r operator.SplitReceiver) error {
+	t.afterBarriers(t.toSourceAlways(func(r operator.SplitReceiver) error {
 		if w, ok := r.(operator.SplitWaiter); ok && len(splits) == 0 {
 			return w.Expect()
 		}
@@ -295,42 +308,42 @@ func (t *Task) AddSplits(splits []operator.Split) {
 			}
 		}
 		return nil
-	})
+	}))
 }
 
 // NoMoreSplits tells the task's source that it gets no more splits.
-func (t *Task) NoMoreSplits() { t.toSource(operator.SplitReceiver.NoMoreSplits) }
+func (t *Task) NoMoreSplits() { t.afterBarriers(t.toSource(operator.SplitReceiver.NoMoreSplits)) }
 
 // NoSplitYet tells the task's source that there is no split for it now, and what it had reached
 // in event time before a restart, 0 for nothing.
 func (t *Task) NoSplitYet(reached flow.Time) {
-	t.toSource(func(r operator.SplitReceiver) error {
+	t.afterBarriers(t.toSource(func(r operator.SplitReceiver) error {
 		if w, ok := r.(operator.SplitWaiter); ok && reached != 0 {
 			if err := w.Reached(reached); err != nil {
 				return err
 			}
 		}
 		return r.NoSplitYet()
-	})
+	}))
 }
 
 // Align tells the task's source the least watermark of a group.
 func (t *Task) Align(group string, at flow.Time) {
-	t.toSource(func(r operator.SplitReceiver) error { return r.Align(group, at) })
+	t.command(t.toSource(func(r operator.SplitReceiver) error { return r.Align(group, at) }))
 }
 
 // cutShort comes before the end of an input where the job was stopped before. It is a barrier of no epoch, which tasks
 // of releases that don't know it take for a late one.
 var cutShort = flow.BarrierControl(flow.Barrier{})
 
-// StopSource ends the task's source before its time, and what other operators would do by
-// themselves. These hear of it first, as the source's end may follow at once.
+// StopSource ends the task's source at the next transaction boundary, and stops the operators that produce records on
+// their own. They are notified first, because the source's end of input may follow immediately.
 func (t *Task) StopSource() {
 	t.command(t.tellStop)
-	t.toSource(func(r operator.SplitReceiver) error {
+	t.atBoundary(0, t.toSource(func(r operator.SplitReceiver) error {
 		t.pull.settling = settling{}
 		return r.Stop()
-	})
+	}))
 }
 
 // tellStop tells all operators but the source that the job is to end. The worker says it to each task, and so do the

@@ -31,6 +31,8 @@
 // acknowledges the epoch; what the state store has put off meanwhile it does in steps
 // between batches, for a share of their time.
 //
+// A source task defers a barrier while its source is inside a transaction; see deferral.
+//
 // After a restore comes, in this order: the keyed state, all operators' Open, what they
 // kept beside keyed state, and only then the first record.
 //

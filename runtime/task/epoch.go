@@ -246,18 +246,13 @@ func (t *Task) unblock() {
 	}
 }
 
-// InjectBarrier starts an epoch at a source task.
+// InjectBarrier starts an epoch at a source task, at the next transaction boundary.
 func (t *Task) InjectBarrier(b flow.Barrier) { t.inject(b, false) }
 
 func (t *Task) inject(b flow.Barrier, hold bool) {
-	t.command(func() error {
+	t.atBoundary(b.Epoch, func() error {
 		if hold {
 			t.holdEpoch = b.Epoch
-		}
-		if len(t.replays) > 0 {
-			// What is still to be taken in would be in no snapshot.
-			t.heldBarriers = append(t.heldBarriers, b)
-			return nil
 		}
 		return t.barrier(0, b)
 	})
@@ -275,6 +270,7 @@ func (t *Task) AbortEpoch(e flow.Epoch) {
 		if t.holdEpoch == e {
 			t.holdEpoch = 0
 		}
+		t.deferral.drop(e)
 		if d := t.aligner.Abort(e); d.Unblock {
 			t.unblock()
 		}

@@ -32,7 +32,7 @@ var errLost = errors.New("task: a newer barrier arrived before the barrier of th
 
 // overtakes reports whether epochs may overtake here.
 func (t *Task) overtakes() bool {
-	return t.cfg.AlignTimeout > 0 && t.cfg.Snapshots != nil && len(t.gates) > 0
+	return t.cfg.AlignTimeout > 0 && !t.cfg.Transactional && t.cfg.Snapshots != nil && len(t.gates) > 0
 }
 
 // setOvertaking tells the aligner of it.

@@ -150,15 +150,7 @@ func (t *Task) stepReplay() (bool, error) {
 		Index: r.from.Index, Producer: r.from.Producer, Consumer: t.cfg.ID.Subtask, Records: n.Records, Sum: checkpoint.Sum(n.Sum)})
 	t.replays[0] = nil
 	t.replays = t.replays[1:]
-	if len(t.replays) == 0 {
-		for _, b := range t.heldBarriers {
-			if err := t.barrier(0, b); err != nil {
-				return true, err
-			}
-		}
-		t.heldBarriers = nil
-	}
-	return true, nil
+	return true, t.runDeferred()
 }
 
 // write puts the records into a file of the snapshot.

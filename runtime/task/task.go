@@ -67,13 +67,13 @@ type Task struct {
 	views        epochViews
 	asks         atomic.Int32 // questions that wait
 
-	overtaking   bool      // epochs may overtake
-	overtaken    *inFlight // of the epoch that has overtaken records which still come
-	arrivals     []shuffle.Arrival
-	replays      []*replay      // records of the snapshot that are to be taken in first
-	heldBarriers []flow.Barrier // of a source, until they are
-	replayed     []checkpoint.Entry
+	overtaking bool      // epochs may overtake
+	overtaken  *inFlight // of the epoch that has overtaken records which still come
+	arrivals   []shuffle.Arrival
+	replays    []*replay // records of the snapshot that are to be taken in first
+	replayed   []checkpoint.Entry
 
+	deferral  deferral     // of barriers at a source
 	holdEpoch flow.Epoch   // behind which a source reads nothing; 0: none
 	mail      mailbox      // from operators: what Yield runs
 	commands  mailbox      // from the worker
@@ -220,6 +220,8 @@ func (t *Task) context(n *node) *operator.Context {
 		Restored:       c.Restored,
 		Staging:        c.Staging,
 		Batch:          c.Batch,
+		Transactional:  c.Transactional,
+		BarrierPending: t.deferral.pending,
 		Metrics:        c.Registry.Operator(t.times, string(n.spec.ID), n.spec.Name, n.spec.Kind, c.ID.Subtask),
 		Log:            c.Log.With("operator", n.spec.Name, "subtask", c.ID.Subtask),
 		Task:           t,

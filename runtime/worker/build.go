@@ -123,6 +123,16 @@ func shared(all operator.Batch, c *graph.Chain) operator.Batch {
 	return all
 }
 
+// transactional reports whether a plan has a transactional source.
+func transactional(p *graph.Plan) bool {
+	for i := range p.Chains {
+		if impl, ok := p.Chains[i].Head().Impl.(*operator.Impl); ok && impl.Source != nil && impl.Source.Transactional {
+			return true
+		}
+	}
+	return false
+}
+
 func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore) error {
 	w := b.w
 	id := flow.TaskID{Chain: c.ID, Subtask: subtask}
@@ -131,7 +141,7 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 		Job: b.job, Attempt: b.attempt, ID: id, Chain: c, MaxParallelism: w.opt.Plan.MaxParallelism,
 		BatchSize: w.opt.BatchSize, Credit: w.opt.Credit, State: keyed.open, Registry: w.opt.Registry, Log: w.opt.Log.With("task", id.String(), "attempt", uint64(b.attempt)), Now: w.opt.Now,
 		Listener: w.listener(uint64(b.attempt), id, keyed.read), Rand: w.rand(n), Restored: b.restored, Restore: r, Clock: b.clock,
-		AlignTimeout: w.opt.AlignTimeout, Hashes: w.opt.Hashes, Batch: shared(w.opt.Batch, c),
+		AlignTimeout: w.opt.AlignTimeout, Transactional: transactional(w.opt.Plan), Hashes: w.opt.Hashes, Batch: shared(w.opt.Batch, c),
 	}
 	if b.unit == nil { // In batch mode one call may sort a whole input, and other tasks do not wait for a cancelled one.
 		cfg.Stuck, cfg.CancelTimeout = w.opt.Stuck, w.opt.CancelTimeout

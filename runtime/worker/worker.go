@@ -140,6 +140,9 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 		b.abandon()
 		return fmt.Errorf("deploy: %w", err)
 	}
+	if w.opt.AlignTimeout > 0 && transactional(w.opt.Plan) {
+		w.opt.Log.Warn("the alignment timeout is ignored: checkpoints stay aligned so that they contain whole source transactions")
+	}
 	w.mu.attempt, w.mu.tasks, w.mu.order = b.attempt, map[flow.TaskID]*task.Task{}, b.tasks
 	w.mu.living, w.mu.remote = len(b.tasks), b.remote
 	w.mu.running = &queryable.Running{Attempt: b.attempt, Plan: w.opt.Plan, Tasks: map[flow.TaskID]queryable.Task{}, Places: b.remote.at}
@@ -313,6 +316,9 @@ func (w *Worker) listener(attempt uint64, id flow.TaskID, read *restored) task.L
 		},
 		Decline: func(e flow.Epoch, reason string) {
 			s.Decline(&api.Decline{Attempt: attempt, Task: at, Epoch: uint64(e), Reason: reason})
+		},
+		Defer: func(e flow.Epoch) {
+			s.Decline(&api.Decline{Attempt: attempt, Task: at, Epoch: uint64(e), Deferred: true})
 		},
 		RequestSplit: func(op flow.OperatorID) {
 			s.RequestSplit(&api.RequestSplit{Attempt: attempt, Task: at, Operator: string(op)})

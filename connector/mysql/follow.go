@@ -78,7 +78,11 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 	_ = f.SetReadDeadline(time.Now().Add(silence))
 	defer f.within(ctx)()
 	f.size, f.log.given = 0, 0
+	continued := f.log.Read > 0
 	for f.log.given < pageRows && f.size < pageMemory {
+		if continued && f.log.Read == 0 {
+			break // The page ends with the transaction that it has completed, so that a checkpoint can follow.
+		}
 		n, err := f.log.inner(to) // of what was received last
 		if f.size += n; err != nil {
 			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
@@ -147,7 +151,7 @@ func (s *logSource[T]) open(gate *dbrow.Gate) func(context.Context, connector.Sp
 
 func (s *logSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
 	gate := dbrow.NewGate()
-	r, err := connector.Source[flow.Change[T], place]{Kind: "mysql", Err: s.err, Open: s.open(gate), Endless: true,
+	r, err := connector.Source[flow.Change[T], place]{Kind: "mysql", Err: s.err, Open: s.open(gate), Endless: true, Transactional: true,
 		Committed: func(context.Context, []connector.Split[place]) error { gate.Open(); return nil }}.Reader(ctx)
 	if err != nil {
 		return nil, err
@@ -168,6 +172,6 @@ func (s *logStream[T]) Next(ctx context.Context, page *connector.Page[flow.Chang
 		s.log.Behind = false
 	}
 	err := s.read(ctx, &dbrow.Changes[T, place]{Page: page})
-	page.Next, page.Bytes = s.log.now(), s.size
+	page.Next, page.Bytes, page.InTransaction = s.log.now(), s.size, s.log.Read > 0
 	return err
 }

@@ -147,7 +147,7 @@ func (s *source) info() operator.SourceInfo {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: s.address + "/" + s.database})
 	}
 	if !s.bounded {
-		info.Changes = flow.AllChanges
+		info.Changes, info.Transactional = flow.AllChanges, true
 	}
 	return info
 }

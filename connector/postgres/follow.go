@@ -175,6 +175,9 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 				}
 			}
 		}
+		if from.Read > 0 && f.at.Read == 0 {
+			break // The page ends with the transaction that it has completed, so that a checkpoint can follow.
+		}
 	}
 	return context.Cause(ctx) // whose end is a deadline, too
 }
@@ -219,7 +222,7 @@ func (s *logSource[T]) open(c *committed, log *slog.Logger) func(context.Context
 
 func (s *logSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
 	c := &committed{Gate: dbrow.NewGate()}
-	r, err := connector.Source[flow.Change[T], place]{Kind: "postgres", Err: s.err, Open: s.open(c, ctx.Log), Endless: true,
+	r, err := connector.Source[flow.Change[T], place]{Kind: "postgres", Err: s.err, Open: s.open(c, ctx.Log), Endless: true, Transactional: true,
 		Committed: func(_ context.Context, splits []connector.Split[place]) error {
 			for _, split := range splits {
 				c.set(split.At)
@@ -236,6 +239,6 @@ type logStream[T any] struct{ *following }
 
 func (s *logStream[T]) Next(ctx context.Context, page *connector.Page[flow.Change[T], place]) error {
 	err := s.read(ctx, &dbrow.Changes[T, place]{Page: page})
-	page.Next, page.Bytes = s.at, s.size
+	page.Next, page.Bytes, page.InTransaction = s.at, s.size, s.at.Read > 0
 	return err
 }

@@ -199,7 +199,7 @@ func (s *source) info() operator.SourceInfo {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: fmt.Sprintf("%s:%d/%s", s.config.Host, s.config.Port, s.config.Database)})
 	}
 	if !s.bounded {
-		info.Assign, info.Changes = operator.AssignSpread, flow.AllChanges
+		info.Assign, info.Changes, info.Transactional = operator.AssignSpread, flow.AllChanges, true
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "slot", Value: s.slot})
 	}
 	return info

@@ -105,8 +105,8 @@ type logReader[T any] interface {
 	operator.PlaceReader
 }
 
-// Together keeps the two changes of an update within one checkpoint; otherwise a sink would briefly show the row as
-// deleted. r must be a reader of a [connector.Source].
+// Together keeps the two changes of an update within one batch; otherwise a sink without transactions would briefly
+// show the row as deleted. r must be a reader of a [connector.Source].
 func Together[T any](r operator.Reader[flow.Change[T]]) operator.Reader[flow.Change[T]] {
 	return &together[T]{logReader: r.(logReader[T])}
 }

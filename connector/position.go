@@ -2,6 +2,7 @@ package connector
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -33,11 +34,17 @@ func decodePosition(s operator.Split) (position, error) {
 	return p, nil
 }
 
-// text is the position for people.
+// maxShownText is the length up to which a string field of a position appears in messages.
+const maxShownText = 200
+
+// text formats the position for messages. It omits long string fields, such as a stored table definition.
 func (p position) text() string {
 	var at any
 	if err := msgpack.Unmarshal(p.At, &at); err != nil {
 		return "an unknown position"
+	}
+	if fields, ok := at.(map[string]any); ok {
+		maps.DeleteFunc(fields, func(_ string, v any) bool { s, _ := v.(string); return len(s) > maxShownText })
 	}
 	return fmt.Sprintf("position %v", at)
 }

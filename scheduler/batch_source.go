@@ -141,7 +141,7 @@ func (src *batchSource) discovered(d operator.Discovery) {
 // discover runs the enumerator until it is done or the job ends.
 func (src *batchSource) discover() {
 	s, ctx := src.s, src.s.ctx
-	if err := src.look(ctx); err != nil && ctx.Err() == nil {
+	if err := src.look(describeJob(ctx, &src.s.opt.Options, src.op)); err != nil && ctx.Err() == nil {
 		f := *flow.FailureOf(err)
 		if _, given := errors.AsType[*flow.Failure](err); !given {
 			f.Domain, f.Cause = flow.DomainExternal, err

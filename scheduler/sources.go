@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/scheduler/split"
 )
 
@@ -135,6 +136,7 @@ func (src *source) discover(ctx context.Context) {
 		}
 	}
 	defer src.closeEnumerator(en)
+	ctx = describeJob(ctx, &src.s.opt, src.op)
 	for {
 		var d operator.Discovery
 		err := guard(func() (err error) { d, err = en.Discover(ctx); return err })
@@ -159,6 +161,11 @@ func (src *source) discover(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// describeJob returns the context in which a source discovers its splits.
+func describeJob(ctx context.Context, o *Options, source *graph.Operator) context.Context {
+	return discovery.With(ctx, discovery.Context{Job: o.Job, Operator: source.ID, Durable: o.Storage != nil, Graph: o.Plan.Graph, Log: o.Log})
 }
 
 func (src *source) newEnumerator() (en operator.Enumerator, err error) {

@@ -67,6 +67,7 @@ const stateExpansion = 4
 func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, build func() (*graph.Plan, error)) error {
 	ctx, end := n.openAccount(ctx)
 	defer end()
+	o = n.sayJobLog(o)
 	o.State.Memory, o.Registry = mempool.From(ctx).Share(), cmp.Or(o.Registry, &obs.Registry{})
 	defer n.reportLateRows(p, o.Registry, lateReportInterval)()
 	if o.State.Location == "" {

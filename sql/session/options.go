@@ -26,6 +26,9 @@ type Options struct {
 	Functions map[string]*logical.Function
 	// Say, if set, receives notices and warnings.
 	Say func(text string)
+	// SayJobLog also passes the warnings and restarts of running jobs to Say, such as waits and retries. Say is then
+	// called from the jobs' goroutines.
+	SayJobLog bool
 	// Now is the time of now() in bounded queries. Default: the time at which the statement is compiled.
 	Now time.Time
 

@@ -1,0 +1,63 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/scheduler"
+	"github.com/weirflow/weir/sql/session/host"
+)
+
+// sayJobLog returns options with which a job's warnings and restarts become notices of the session.
+func (n *Session) sayJobLog(o host.Options) host.Options {
+	if !n.SayJobLog || o.Log != nil {
+		return o
+	}
+	log := slog.New(&noticeHandler{session: n})
+	o.Log = log
+	o.Listener = o.Listener.And(scheduler.Listener{Restarting: func(_ flow.Attempt, delay time.Duration, cause *flow.Failure) {
+		log.Warn(fmt.Sprintf("the job has failed, and restarts in %v", delay.Round(100*time.Millisecond)), "err", cause)
+	}})
+	return o
+}
+
+// noticeHandler passes warnings to a session. It omits the attributes that loggers inherit, such as task ids, which
+// mean nothing to the author of a query.
+type noticeHandler struct {
+	mu      sync.Mutex // serializes the notices of concurrent tasks
+	session *Session
+}
+
+func (*noticeHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
+}
+func (h *noticeHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h *noticeHandler) WithGroup(string) slog.Handler      { return h }
+
+func (h *noticeHandler) Handle(_ context.Context, r slog.Record) error {
+	if strings.Contains(r.Message, "sdk.OutOfOrder") {
+		return nil // reportLateRows reports late rows, with the remedy in SQL.
+	}
+	var details []string
+	text, cause := r.Message, ""
+	r.Attrs(func(a slog.Attr) bool {
+		if a.Key == "err" {
+			cause = ": " + a.Value.String()
+		} else {
+			details = append(details, a.String())
+		}
+		return true
+	})
+	if len(details) > 0 {
+		text += " (" + strings.Join(details, ", ") + ")"
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.session.say("%s%s", text, cause)
+	return nil
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/compile"
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/optimize"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
@@ -34,7 +35,7 @@ func TestAnyText(t *testing.T) {
 			parts = append(parts, words.FindAllString(text, -1))
 		}
 	}
-	of, r := everyKind(), rand.New(rand.NewPCG(21, 12))
+	of, r := allTypes(), rand.New(rand.NewPCG(21, 12))
 	planned := 0
 	for range 3000 {
 		q := parts[r.IntN(len(parts))]
@@ -62,7 +63,7 @@ func TestAnyText(t *testing.T) {
 }
 
 // compiled reports whether a text has a plan, which has a graph then, with the rules and without.
-func compiled(t *testing.T, of everything, text string) (has bool) {
+func compiled(t *testing.T, of anyCatalog, text string) (has bool) {
 	all, err := parse.Parse(text)
 	for _, s := range all {
 		q, ok := s.(*parse.Query)
@@ -77,14 +78,14 @@ func compiled(t *testing.T, of everything, text string) (has bool) {
 			continue
 		}
 		has = true
-		columns := fmt.Sprint(typesOf(n.Columns()))
+		columns := fmt.Sprint(logical.ColumnTypes(n.Columns()))
 		for _, rules := range []optimize.Options{{RequiredOnly: true}, {}} {
 			p, err := compile.Compile(t.Context(), of, []compile.Statement{{Query: q}}, compile.Options{Rules: rules})
 			if err != nil {
 				t.Fatalf("%s: %v", text, err)
 			}
 			sink := p.Sinks()[0]
-			if got := fmt.Sprint(typesOf(sink.Columns())); got != columns {
+			if got := fmt.Sprint(logical.ColumnTypes(sink.Columns())); got != columns {
 				t.Fatalf("%s has columns of %v, and without the rules %v", text, got, columns)
 			}
 			g := &graph.Graph{}

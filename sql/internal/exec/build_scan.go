@@ -6,6 +6,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/opgraph"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -34,7 +35,7 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 			return nil, &parse.Error{Place: n.Place, Word: n.Name, Reason: "cannot be read: " + err.Error()}
 		}
 	}
-	if src.Info().Unbounded && !b.op.Unbounded {
+	if src.Info().Unbounded && !b.Op.Unbounded {
 		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
 	}
 	return b.source(src, t)
@@ -50,7 +51,7 @@ func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 	for _, pushed := range n.Predicates {
 		p := pushed.Describe()
 		var err error
-		if p.NewFilter, err = b.rowFilter(pushed.Expr); err != nil {
+		if p.NewFilter, err = b.stages.RowFilter(pushed.Expr); err != nil {
 			return nil, err
 		}
 		r.Predicates = append(r.Predicates, p)
@@ -58,59 +59,45 @@ func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 	return t.Source(r), nil
 }
 
-// rowFilter returns the function that compiles a pushed predicate for one reader.
-func (b *build) rowFilter(e logical.Expr) (func() table.RowFilter, error) {
-	stages := b.stages
-	_, err := stages.compilePredicate(e)
-	return func() table.RowFilter {
-		passes := stages.lazyPredicate(e)
-		return func(c *table.Chunk) ([]int32, error) { return passes(c, eval.Selection(c)) }
-	}, err
-}
-
 // timing returns the event time of a scan, or nil if it has none.
-func (b *build) timing(n *logical.Scan) (*timing, error) {
-	e := b.op.EventTime
+func (b *build) timing(n *logical.Scan) (*sourceEventTime, error) {
+	e := b.Op.EventTime
 	if e == nil {
 		return nil, nil
 	}
 	if _, err := eval.Compile(e.Expr, false); err != nil {
 		return nil, err
 	}
-	return &timing{at: e.Expr, delay: time.Duration(e.Delay) * time.Microsecond, idle: n.Properties().IdleTimeout}, nil
+	return &sourceEventTime{at: e.Expr, delay: time.Duration(e.Delay) * time.Microsecond, idle: n.Properties().IdleTimeout}, nil
 }
 
-func (b *build) source(src operator.Source[table.Chunk], t *timing) ([]graph.Edge, error) {
-	info, whole := src.Info(), b.unbounded && !b.op.Unbounded
-	awaited, err := b.stages.some(b.op.Await)
+func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime) ([]graph.Edge, error) {
+	info, whole := src.Info(), b.Unbounded && !b.Op.Unbounded
+	gate, err := b.stages.Gate(b.Op.Await, whole)
 	if err != nil {
 		return nil, err
 	}
-	return b.stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
+	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
-				source := operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole})
-				if len(awaited) > 0 {
-					return newGatedSource(source, awaited, whole)
-				}
-				return source
+				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole}))
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill()},
-		}}, chunks), nil
+		}}, opgraph.ChunkEdge), nil
 }
 
 // feed adds the operator that converts the records of a program's stream into chunks.
-func (b *build) feed(f *Feed, n *logical.Scan, t *timing) []graph.Edge {
-	var clock *wall
+func (b *build) feed(f *Feed, n *logical.Scan, t *sourceEventTime) []graph.Edge {
+	var clock *clockWatermarks
 	if t != nil && logical.IsClock(t.at) {
-		clock = new(wall(t.delay))
+		clock = new(clockWatermarks(t.delay))
 	}
 	edges := f.Edges()
-	if b.StreamEdges != nil {
-		edges = b.StreamEdges(f)
+	if b.streamEdges != nil {
+		edges = b.streamEdges(f)
 	}
-	in, parallelism := b.forward(edges)
-	return b.pinned(b.describe(&graph.Operator{IDName: n.Name, Kind: "table", Parallelism: parallelism,
+	in, parallelism := b.Forward(edges)
+	return b.Pinned(b.Describe(&graph.Operator{IDName: n.Name, Kind: "table", Parallelism: parallelism,
 		Inputs: []graph.Input{{Name: "in", Type: f.typ, Edges: in}},
-		Impl:   &operator.Impl{New: func() operator.Operator { return f.feeder(n.Projection, clock) }}}), chunks)
+		Impl:   &operator.Impl{New: func() operator.Operator { return f.feeder(n.Projection, clock) }}}), opgraph.ChunkEdge)
 }

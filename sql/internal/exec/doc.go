@@ -1,4 +1,6 @@
-// Package exec builds a job graph from a physical plan, and implements its operators.
+// Package exec builds a job graph from a physical plan, and implements the sources, the sinks and the simple operators.
+// The other operators are in the packages join, aggregate, topn, window and sort below it. They add themselves to the
+// graph through opgraph, and share base, hashkey and recordstore at run time.
 //
 // Data is columnar within a chain, and row-oriented between chains. Within a task, operators pass a [table.Chunk] of some
 // thousand rows: a filter only sets its selection vector, an expression is a loop over vectors, and no value is boxed.
@@ -7,7 +9,7 @@
 // checkpoints, and rescales their state by key group. It knows nothing of SQL.
 //
 // A bounded join with a small build side needs no such exchange. That side is broadcast to one hash table in each
-// process, which the other side probes within its chain. See buildStage.
+// process, which the other side probes within its chain. See package join.
 //
 // Exchanging chunks instead would not pay. A stored chunk may be restored at any parallelism, so it would have to be
 // split by key group, into parts of a few rows. Structs generated with reflect.StructOf would need codecs for each query,

@@ -3,6 +3,7 @@ package exec
 import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
 )
@@ -10,7 +11,7 @@ import (
 // dropUpdateBefore turns a retraction stream into upserts without state: it drops each retraction that is directly
 // followed by a row with the same key. The key must be unique, and both rows of an update must be in the same chunk.
 type dropUpdateBefore struct {
-	step[table.Chunk]
+	base.Operator[table.Chunk]
 	compare func(c *table.Chunk, a, b int32) int
 }
 
@@ -19,14 +20,14 @@ func newDropUpdateBefore(columns []table.Column, key []int) *dropUpdateBefore {
 	for i, c := range key {
 		keys[i].Column = c
 	}
-	return &dropUpdateBefore{compare: eval.CompareBy(keys, typesOf(columns))}
+	return &dropUpdateBefore{compare: eval.CompareBy(keys, logical.ColumnTypes(columns))}
 }
 
 func (d *dropUpdateBefore) Inlet(flow.Port) any { return d }
 
 func (d *dropUpdateBefore) Receive(b *flow.Batch[table.Chunk]) error {
 	for _, c := range b.Values {
-		if d.count(&c); c.Gone != nil {
+		if d.Count(&c); c.Gone != nil {
 			rows := eval.Selection(&c)
 			c.Chosen = make([]int32, 0, len(rows))
 			for i, row := range rows {
@@ -36,7 +37,7 @@ func (d *dropUpdateBefore) Receive(b *flow.Batch[table.Chunk]) error {
 				}
 			}
 		}
-		if err := d.send(c); err != nil {
+		if err := d.Send(c); err != nil {
 			return err
 		}
 	}

@@ -12,17 +12,18 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/optest"
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
-// everything is a catalog whose one table has a column of each type, and some more.
-type everything struct{ columns []table.Column }
+// anyCatalog is a catalog whose one table has a column of each type, and some more.
+type anyCatalog struct{ columns []table.Column }
 
-func everyKind() everything {
-	var e everything
+func allTypes() anyCatalog {
+	var e anyCatalog
 	for k := table.Bool; k <= table.JSON; k++ {
 		t := k.Of()
 		if k == table.Array {
@@ -36,26 +37,26 @@ func everyKind() everything {
 	return e
 }
 
-func (e everything) Schema() table.Schema { return table.Schema{Columns: e.columns} }
+func (e anyCatalog) Schema() table.Schema { return table.Schema{Columns: e.columns} }
 
-func (e everything) Table(context.Context, []string) (logical.Table, error) { return e, nil }
-func (e everything) Files(context.Context, string, map[string]table.Kind) (logical.Table, error) {
+func (e anyCatalog) Table(context.Context, []string) (logical.Table, error) { return e, nil }
+func (e anyCatalog) Files(context.Context, string, map[string]table.Kind) (logical.Table, error) {
 	return e, nil
 }
-func (e everything) View([]string) *parse.CreateView { return nil }
+func (e anyCatalog) View([]string) *parse.CreateView { return nil }
 
-func (e everything) Source(table.ScanRequest) operator.Source[table.Chunk] {
-	return &given{&logical.Values{Rows: [][]logical.Expr{{}}}}
+func (e anyCatalog) Source(table.ScanRequest) operator.Source[table.Chunk] {
+	return &valuesSource{&logical.Values{Rows: [][]logical.Expr{{}}}}
 }
 
 // TestEvery computes each function and operator of all types that the planner lets pass.
 func TestEvery(t *testing.T) {
-	of := everyKind()
+	of := allTypes()
 	r := rand.New(rand.NewPCG(21, 8))
 	c := &table.Chunk{Rows: 12}
 	var args []string
 	for _, column := range of.columns {
-		v := random(r, column.Type, c.Rows)
+		v := optest.RandomVector(r, column.Type, c.Rows)
 		for i := range v.Texts {
 			switch column.Type.Kind {
 			case table.UUID:
@@ -148,7 +149,7 @@ func FuzzQuery(f *testing.F) {
 	for line := range strings.Lines(string(b)) {
 		f.Add(line)
 	}
-	of := everyKind()
+	of := allTypes()
 	f.Fuzz(func(t *testing.T, text string) {
 		compiled(t, of, text)
 	})

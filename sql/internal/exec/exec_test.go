@@ -10,51 +10,18 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/optest"
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// random makes values of a type, with NULLs and what is at the ends of its range.
-func random(r *rand.Rand, t table.Type, n int) table.Vector {
-	v := table.NewVector(t.Kind.Store(), n)
-	for i := range n {
-		switch t.Kind.Store() {
-		case table.InBools:
-			v.Bools[i] = r.IntN(2) == 0
-		case table.InIntegers:
-			v.Integers[i] = []int64{r.Int64N(9) - 4, r.Int64(), function.MaxOf(t.Kind), -function.MaxOf(t.Kind) - 1}[r.IntN(20)/17]
-			if r.IntN(20) == 0 {
-				v.Integers[i] = []int64{function.MaxOf(t.Kind), -function.MaxOf(t.Kind) - 1}[r.IntN(2)]
-			}
-			if !function.Fits(v.Integers[i], t.Kind) {
-				v.Integers[i] = int64(int16(v.Integers[i]))
-			}
-		case table.InFloats:
-			v.Floats[i] = []float64{float64(r.IntN(9)) / 4, -1e200, math.Copysign(0, -1), math.NaN(), math.Inf(1), math.MaxFloat64}[max(0, r.IntN(40)-34)]
-		case table.InTexts:
-			v.Texts[i] = fmt.Sprint(r.IntN(9))
-		case table.InNumbers:
-			v.Numbers[i] = table.Number{Low: uint64(r.IntN(50)), Scale: int32(r.IntN(3))}
-		case table.InIntervals:
-			v.Intervals[i] = table.Span{Months: int32(r.IntN(2)), Days: int32(r.IntN(3) * 30)}
-		}
-		if r.IntN(8) == 0 {
-			v.SetNull(i, n)
-		}
-	}
-	v.Settle(n)
-	return v
-}
-
-var kinds = []table.Kind{table.Bool, table.Int16, table.Int32, table.Int64, table.Float64, table.Text, table.Decimal, table.Interval, table.Timestamp}
-
 // TestLoops compares what is computed for all rows at once with what is computed row by row.
 func TestLoops(t *testing.T) {
 	r := rand.New(rand.NewPCG(21, 5))
 	for range 4000 {
-		kind := kinds[r.IntN(len(kinds))]
+		kind := optest.Kinds[r.IntN(len(optest.Kinds))]
 		of, ops := table.Bool.Of(), []string{"=", "<>", "<", "<=", ">", ">=", "and", "or"}
 		if kind == table.Int16 || kind == table.Int32 || kind == table.Int64 || kind == table.Float64 {
 			of, ops = kind.Of(), []string{"+", "-", "*"}
@@ -65,7 +32,7 @@ func TestLoops(t *testing.T) {
 		}
 		e := &logical.Call{Name: op, DataType: of, Args: []logical.Expr{&logical.Column{Index: 0, DataType: kind.Of()}, &logical.Column{Index: 1, DataType: kind.Of()}}}
 		n := 1 + r.IntN(12)
-		c := &table.Chunk{Rows: n, Columns: []table.Vector{random(r, kind.Of(), n), random(r, kind.Of(), n)}}
+		c := &table.Chunk{Rows: n, Columns: []table.Vector{optest.RandomVector(r, kind.Of(), n), optest.RandomVector(r, kind.Of(), n)}}
 		p, err := eval.Compile(e, true)
 		if err != nil {
 			t.Fatal(err)
@@ -95,63 +62,11 @@ func TestLoops(t *testing.T) {
 	}
 }
 
-// TestIndex compares groups with those that the texts of keys make, and wants keys to be read as they were.
-func TestIndex(t *testing.T) {
-	r := rand.New(rand.NewPCG(21, 6))
-	for range 300 {
-		var types []table.Type
-		for range r.IntN(4) {
-			types = append(types, kinds[r.IntN(len(kinds))].Of())
-		}
-		x, ids := newIndex(types), map[string]int32{}
-		for range 3 {
-			n := 1 + r.IntN(500)
-			columns, keys := make([]table.Vector, len(types)), make([]*table.Vector, len(types))
-			for i, typ := range types {
-				columns[i] = random(r, typ, n)
-				keys[i] = &columns[i]
-			}
-			for i, id := range x.find(keys, eval.AllRows(n), nil) {
-				text := ""
-				for j, v := range keys {
-					switch {
-					case v.Null(i):
-						text += "null"
-					case types[j].Kind == table.Decimal:
-						text += v.Numbers[i].Plain().String()
-					case types[j].Kind == table.Interval:
-						text += fmt.Sprint(v.Intervals[i].Order())
-					case types[j].Kind == table.Float64 && v.Floats[i] == 0:
-						text += "0"
-					default:
-						text += v.Text(types[j], i)
-					}
-					text += "|"
-				}
-				if want, known := ids[text]; known && want != id || !known && int(id) != len(ids) {
-					t.Fatalf("%s is group %d of %d, want %d", text, id, len(ids), want)
-				}
-				ids[text] = id
-				packed := string(rowenc.AppendRow(nil, types, keys, i))
-				b := rowenc.NewBuilder(types)
-				b.Read(packed, 0, len(types))
-				b.Rows++
-				c := b.Take()
-				for j, v := range keys {
-					if got := &c.Columns[j]; got.Null(0) != v.Null(i) || !v.Null(i) && got.Text(types[j], 0) != v.Text(types[j], i) {
-						t.Fatalf("%s is read as %s", v.Text(types[j], i), got.Text(types[j], 0))
-					}
-				}
-			}
-		}
-	}
-}
-
 // TestPartials wants the same of rows that were added one by one, all at once, and in parts that were merged.
 func TestPartials(t *testing.T) {
 	r := rand.New(rand.NewPCG(21, 7))
 	for range 3000 {
-		kind := kinds[r.IntN(len(kinds))]
+		kind := optest.Kinds[r.IntN(len(optest.Kinds))]
 		name := []string{"count", "min", "max", "sum", "avg"}[r.IntN(5)]
 		a := &logical.AggregateCall{Name: name, Arg: &logical.Column{DataType: kind.Of()}, DataType: kind.Of()}
 		switch name {
@@ -164,7 +79,7 @@ func TestPartials(t *testing.T) {
 			a.DataType = table.Decimal.Of()
 		}
 		g, n := eval.AggregateOf(a), r.IntN(20)
-		v := random(r, kind.Of(), n)
+		v := optest.RandomVector(r, kind.Of(), n)
 		var together, single, left, right eval.Partial
 		at, rows := make([]*eval.Partial, n), eval.AllRows(n)
 		for i := range n {
@@ -236,13 +151,13 @@ func TestBlocks(t *testing.T) {
 	block := strings.Repeat("some text ", 100)
 	c := table.Chunk{Rows: 2, Columns: []table.Vector{{Texts: []string{block[5:9], block[:4]}}}}
 	text := table.Column{Name: "s", Type: table.Text.Of()}
-	var sorted stringArena
+	var sorted rowenc.Arena
 	var least eval.Partial
 	if err := eval.AggregateOf(&logical.AggregateCall{Name: "min", Arg: &logical.Column{DataType: text.Type}, DataType: text.Type}).Add(&least, &c.Columns[0], 1); err != nil {
 		t.Fatal(err)
 	}
 	from := uintptr(unsafe.Pointer(unsafe.StringData(block)))
-	for i, s := range []string{sorted.copy(unsafe.Slice(unsafe.StringData(block[5:]), 4)), least.Text} {
+	for i, s := range []string{sorted.Copy(unsafe.Slice(unsafe.StringData(block[5:]), 4)), least.Text} {
 		if want := []string{"text", "some"}[i]; s != want {
 			t.Errorf("text %d is %q, want %q", i, s, want)
 		}
@@ -250,4 +165,55 @@ func TestBlocks(t *testing.T) {
 			t.Errorf("%q is a part of the block", s)
 		}
 	}
+}
+
+// TestQuickNumbers compares the loops over decimals with what package table computes, at the bounds of both.
+func TestQuickNumbers(t *testing.T) {
+	var all []table.Number
+	for _, units := range []int64{0, 1, -1, 150, math.MaxInt32, math.MinInt32, 1 << 31, 3 << 30, 1<<61 - 1, -1 << 61, 1 << 61, 1 << 62, math.MaxInt64, math.MinInt64} {
+		for _, scale := range []int32{0, 2, 9, 10} {
+			all = append(all, table.Number{High: units >> 63, Low: uint64(units), Scale: scale}, table.Number{High: 1, Low: uint64(units), Scale: scale})
+		}
+	}
+	for _, a := range all {
+		for _, b := range all {
+			for _, op := range []string{"+", "-", "*"} {
+				var got [1]table.Number
+				if want, err := function.NumberOf(op, a, b); function.NumberLoop(op, []table.Number{a}, []table.Number{b}, got[:]) && (err != nil || got[0] != want) {
+					t.Errorf("%v %s %v is %v, and not %v (%v)", a, op, b, got[0], want, err)
+				}
+			}
+			var wants [3]int
+			wants[a.Compare(b)+1] = 1
+			if len(eval.CompareNumbers([]table.Number{a}, []table.Number{b}, wants, []int32{0}, []int32{0})) != 1 {
+				t.Errorf("%v and %v are compared wrongly", a, b)
+			}
+			p := eval.Partial{Number: a}
+			if want, err := a.Add(b); (p.AddNumber(&b) != nil) != (err != nil) || err == nil && p.Number != want {
+				t.Errorf("the sum of %v and %v is %v, and not %v", a, b, p.Number, want)
+			}
+		}
+	}
+}
+
+// TestCollectedIsBounded refuses a group whose values are more than there is room for, however they come together.
+func TestCollectedIsBounded(t *testing.T) {
+	a := &logical.AggregateCall{Name: "array_agg", Arg: &logical.Column{DataType: table.Text.Of()}, DataType: table.ArrayOf(table.Text.Of()), ArgTypes: []table.Type{table.Text.Of()}}
+	s := eval.CollectUpTo(a, 1<<20)
+	v := table.Vector{Texts: []string{strings.Repeat("x", 1000)}}
+	var sum eval.Partial
+	for i := range 2000 {
+		one := eval.Partial{}
+		err := s.Add(&one, &v, 0)
+		if err == nil {
+			err = s.Merge(&sum, &one)
+		}
+		if err != nil {
+			if i < 1000 || !strings.Contains(err.Error(), "stores all values of a group, and one group needs more than 1 MB") {
+				t.Errorf("after %d values: %v", i, err)
+			}
+			return
+		}
+	}
+	t.Error("2 MB were taken")
 }

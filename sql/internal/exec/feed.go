@@ -8,17 +8,18 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/table"
 )
 
 // Feed is a table whose rows are the records of a program's stream.
 type Feed struct {
-	schema           table.Schema
-	edges            []graph.Edge
-	producers        []*graph.Operator // of the edges; their ids change when the graph is completed
-	typ              string
-	endless, changes bool
-	feeder           func(columns []int, clock *wall) operator.Operator
+	schema                table.Schema
+	edges                 []graph.Edge
+	producers             []*graph.Operator // of the edges; their ids change when the graph is completed
+	typ                   string
+	unbounded, retracting bool
+	feeder                func(columns []int, clock *clockWatermarks) operator.Operator
 }
 
 // FeedOf returns a table over the records T on some edges of a graph. row returns the struct R in a record, and whether
@@ -43,9 +44,9 @@ func FeedOf[T, R any](g *graph.Graph, edges []graph.Edge, time string, changes b
 	for i, e := range edges {
 		producers[i] = g.Operator(e.From)
 	}
-	return &Feed{schema: s, edges: edges, producers: producers, typ: reflect.TypeFor[T]().String(), changes: changes,
-		endless: changes || unbounded(g, edges, map[flow.OperatorID]bool{}),
-		feeder: func(of []int, clock *wall) operator.Operator {
+	return &Feed{schema: s, edges: edges, producers: producers, typ: reflect.TypeFor[T]().String(), retracting: changes,
+		unbounded: changes || unbounded(g, edges, map[flow.OperatorID]bool{}),
+		feeder: func(of []int, clock *clockWatermarks) operator.Operator {
 			return &feeder[T, R]{row: row, columns: columns, time: at, of: of, clock: clock, passed: flow.MinTime}
 		}}, nil
 }
@@ -76,7 +77,7 @@ func (f *Feed) Schema() table.Schema { return f.schema }
 
 // Properties implements [logical.Provider]. A changelog is treated as unbounded.
 func (f *Feed) Properties() table.Properties {
-	return table.Properties{Unbounded: f.endless, Retracting: f.changes}
+	return table.Properties{Unbounded: f.unbounded, Retracting: f.retracting}
 }
 
 // Statistics implements [logical.Provider]. Nothing is known about a stream.
@@ -87,14 +88,14 @@ func (*Feed) Supports(table.Predicate) table.Support { return table.Unsupported 
 
 // feeder converts each batch of records into a chunk.
 type feeder[T, R any] struct {
-	step[table.Chunk]
+	base.Operator[table.Chunk]
 	row     func(*T) (*R, bool)
 	records []*R // of the current batch
 	columns []table.Binding
 	time    int   // the event-time column, or -1
 	of      []int // the columns that are read
 	// clock, if set, replaces the stream's watermarks. passed is the last watermark that was emitted.
-	clock  *wall
+	clock  *clockWatermarks
 	passed flow.Time
 }
 
@@ -105,7 +106,7 @@ func (f *feeder[T, R]) Open(ctx *operator.Context) error {
 	if f.clock != nil {
 		ctx.Task.WakeAt(f, ctx.Task.Now()+tick)
 	}
-	return f.step.Open(ctx)
+	return f.Operator.Open(ctx)
 }
 
 func (f *feeder[T, R]) ProcessingTime(now flow.Time) error {
@@ -161,5 +162,5 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 		}
 	}
 	clear(f.records)
-	return f.send(c)
+	return f.Send(c)
 }

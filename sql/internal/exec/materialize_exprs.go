@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
@@ -17,21 +18,21 @@ import (
 // materializeExprs appends non-deterministic values to each inserted row and stores them, so that the retraction of
 // the row carries the same values.
 type materializeExprs struct {
-	step[table.Chunk]
+	base.Operator[table.Chunk]
 	items []eval.Program
 	// stored maps a row to its multiplicity followed by the values of its first copy. The values of copy n > 1 are
 	// stored under the row followed by n. A retraction removes the last copy.
 	stored *state.Maps[string, string, string]
 
-	input       *changes
+	input       *base.ChangeBuilder
 	values      *rowenc.Builder
 	hashes      []flow.Hash
 	name, entry []byte
 }
 
 func newMaterializeExprs(n *logical.MaterializeExprs) (*materializeExprs, error) {
-	types, width := typesOf(n.Columns()), len(n.Input.Columns())
-	m := &materializeExprs{input: newChanges(types[:width]), values: rowenc.NewBuilder(types[width:])}
+	types, width := logical.ColumnTypes(n.Columns()), len(n.Input.Columns())
+	m := &materializeExprs{input: base.NewChangeBuilder(types[:width]), values: rowenc.NewBuilder(types[width:])}
 	for _, item := range n.Items {
 		p, err := eval.Compile(item.Expr, false)
 		if err != nil {
@@ -43,7 +44,7 @@ func newMaterializeExprs(n *logical.MaterializeExprs) (*materializeExprs, error)
 }
 
 func (m *materializeExprs) Open(ctx *operator.Context) (err error) {
-	if err := m.step.Open(ctx); err != nil {
+	if err := m.Operator.Open(ctx); err != nil {
 		return err
 	}
 	m.stored, err = state.NewMaps[string, string, string](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "materialized"})
@@ -54,15 +55,15 @@ func (m *materializeExprs) Inlet(flow.Port) any { return m }
 
 func (m *materializeExprs) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	m.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	c := m.input.decode(b.Values)
+	c := m.input.Decode(b.Values)
 	evaluated, err := eval.EvaluateAll(m.items, &c)
 	if err != nil {
 		return err
 	}
 	m.hashes = m.hashes[:0]
-	for i, h := range operator.HashesOf(b, packedHash, m.hashes) {
+	for i, h := range operator.HashesOf(b, base.HashRecords, m.hashes) {
 		key, values := b.Values[i].Key, ""
-		row, sign := signed(b.Values[i].Row)
+		row, sign := rowenc.CutSign(b.Values[i].Row)
 		if sign < 0 {
 			values = m.retract(h, key, row)
 		}
@@ -77,7 +78,7 @@ func (m *materializeExprs) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		m.values.Rows++
 	}
 	c.Columns = append(c.Columns[:len(c.Columns):len(c.Columns)], m.values.Take().Columns...)
-	return m.send(c)
+	return m.Send(c)
 }
 
 func (m *materializeExprs) insert(h flow.Hash, key, row, values string) {
@@ -120,8 +121,10 @@ func (m *materializeExprs) nameOfCopy(row string, n uint64) string {
 	return rowenc.Lent(m.name)
 }
 
-// replay emits the current rows as insertions, with their stored values.
-func (m *materializeExprs) replay() (err error) {
+var _ base.Replayer = (*materializeExprs)(nil)
+
+// Replay emits the current rows as insertions, with their stored values.
+func (m *materializeExprs) Replay() (err error) {
 	output, width := rowenc.NewBuilder(slices.Concat(m.input.Types, m.values.Types)), len(m.input.Types)
 	m.stored.EachKey(func(h flow.Hash, key string) bool {
 		m.stored.Each(h, key, func(name, values string) bool {
@@ -130,7 +133,7 @@ func (m *materializeExprs) replay() (err error) {
 			}
 			output.Read(strings.Clone(values), width, len(m.items))
 			if output.Rows++; output.Rows == eval.RowsPerChunk {
-				err = m.send(output.Take())
+				err = m.Send(output.Take())
 			}
 			return err == nil
 		})
@@ -139,5 +142,5 @@ func (m *materializeExprs) replay() (err error) {
 	if err != nil {
 		return err
 	}
-	return m.send(output.Take())
+	return m.Send(output.Take())
 }

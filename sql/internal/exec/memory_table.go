@@ -86,7 +86,7 @@ func (s *storedSource) Info() operator.SourceInfo { return operator.SourceInfo{K
 
 // Enumerator creates an enumerator of one split for each chunk.
 func (s *storedSource) Enumerator() (operator.Enumerator, error) {
-	return &chunksOnce{chunks: len(s.of.Chunks)}, nil
+	return &chunkSplits{chunks: len(s.of.Chunks)}, nil
 }
 
 // Reader implements [operator.Source].
@@ -94,13 +94,13 @@ func (s *storedSource) Reader(*operator.ReaderContext) (operator.Reader[table.Ch
 	return &storedReader{of: s}, nil
 }
 
-// chunksOnce discovers all splits at once.
-type chunksOnce struct {
-	onlyOnce
+// chunkSplits discovers all splits at once.
+type chunkSplits struct {
+	singleSplit
 	chunks int
 }
 
-func (e *chunksOnce) Discover(context.Context) (operator.Discovery, error) {
+func (e *chunkSplits) Discover(context.Context) (operator.Discovery, error) {
 	d := operator.Discovery{Done: true}
 	for i := 0; i < e.chunks && !e.found; i++ {
 		d.Splits = append(d.Splits, operator.Split{ID: strconv.Itoa(i), Size: 1})

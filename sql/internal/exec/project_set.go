@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/table"
@@ -16,30 +17,30 @@ import (
 
 // projectSet repeats each row for each result of its set-returning functions.
 type projectSet struct {
-	step[table.Chunk]
-	of    *logical.ProjectSet
-	args  [][]eval.Program
-	gives []rows
-	input []table.Type
-	build *changes
+	base.Operator[table.Chunk]
+	of        *logical.ProjectSet
+	args      [][]eval.Program
+	functions []setFunction
+	input     []table.Type
+	build     *base.ChangeBuilder
 }
 
-// rows starts a set-returning function for row i of its arguments, none of which is NULL. The function that it returns
+// setFunction starts a set-returning function for row i of its arguments, none of which is NULL. The function that it returns
 // appends the next result to the columns, or reports false if there is none.
-type rows func(args []*table.Vector, i int) (next func(to []table.Vector, at int) (bool, error), err error)
+type setFunction func(args []*table.Vector, i int) (next func(to []table.Vector, at int) (bool, error), err error)
 
 func newProjectSet(n *logical.ProjectSet) (*projectSet, error) {
-	e := &projectSet{of: n, input: typesOf(n.Input.Columns()), build: newChanges(typesOf(n.Columns()))}
+	e := &projectSet{of: n, input: logical.ColumnTypes(n.Input.Columns()), build: base.NewChangeBuilder(logical.ColumnTypes(n.Columns()))}
 	for _, s := range n.Functions {
 		args, err := eval.CompileAll(s.Args)
 		if err != nil {
 			return nil, err
 		}
-		f := rowsOf(s)
+		f := setFunctionOf(s)
 		if f == nil {
 			return nil, fmt.Errorf("the plan calls the table function %q, which this release does not implement", s.Name)
 		}
-		e.args, e.gives = append(e.args, args), append(e.gives, f)
+		e.args, e.functions = append(e.args, args), append(e.functions, f)
 	}
 	return e, nil
 }
@@ -52,11 +53,11 @@ func (e *projectSet) Receive(b *flow.Batch[table.Chunk]) error {
 			return err
 		}
 	}
-	return e.send(e.build.take())
+	return e.Send(e.build.Take())
 }
 
 func (e *projectSet) chunk(c *table.Chunk) error {
-	e.count(c)
+	e.Count(c)
 	vectors := make([][]*table.Vector, len(e.args))
 	for j, args := range e.args {
 		for _, a := range args {
@@ -71,8 +72,8 @@ func (e *projectSet) chunk(c *table.Chunk) error {
 }
 
 func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error {
-	next := make([]func([]table.Vector, int) (bool, error), len(e.gives))
-	for j, f := range e.gives {
+	next := make([]func([]table.Vector, int) (bool, error), len(e.functions))
+	for j, f := range e.functions {
 		null := false
 		for _, v := range vectors[j] {
 			null = null || v.Null(i)
@@ -110,7 +111,7 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 		}
 		if !some {
 			for j := len(e.input); j < at; j++ {
-				cut(&b.Columns[j], b.Rows)
+				truncateVector(&b.Columns[j], b.Rows)
 			}
 			return nil
 		}
@@ -126,19 +127,21 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 		if e.of.Ordinality {
 			b.Columns[at].Integers = append(b.Columns[at].Integers, number)
 		}
-		if b.end(c.Back(i)); b.Rows == eval.RowsPerChunk {
-			if err := e.send(b.take()); err != nil {
+		if b.EndRow(c.Back(i)); b.Rows == eval.RowsPerChunk {
+			if err := e.Send(b.Take()); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// cut truncates a vector to n rows, and keeps its memory.
-func cut(v *table.Vector, n int) {
-	v.Nulls, v.Bools, v.Integers, v.Floats = v.Nulls[:min(n, len(v.Nulls))], v.Bools[:min(n, len(v.Bools))], v.Integers[:min(n, len(v.Integers))], v.Floats[:min(n, len(v.Floats))]
-	v.Texts, v.Numbers, v.Intervals = v.Texts[:min(n, len(v.Texts))], v.Numbers[:min(n, len(v.Numbers))], v.Intervals[:min(n, len(v.Intervals))]
+// truncateVector truncates a vector to n rows, and keeps its memory.
+func truncateVector(v *table.Vector, n int) {
+	v.Nulls, v.Bools, v.Integers = firstN(v.Nulls, n), firstN(v.Bools, n), firstN(v.Integers, n)
+	v.Floats, v.Texts, v.Numbers, v.Intervals = firstN(v.Floats, n), firstN(v.Texts, n), firstN(v.Numbers, n), firstN(v.Intervals, n)
 }
+
+func firstN[V any](values []V, n int) []V { return values[:min(n, len(values))] }
 
 // texts produces a row for each string.
 func texts(all []string, err error) (func([]table.Vector, int) (bool, error), error) {
@@ -153,7 +156,7 @@ func texts(all []string, err error) (func([]table.Vector, int) (bool, error), er
 	}, err
 }
 
-func rowsOf(s *logical.TableFunction) rows {
+func setFunctionOf(s *logical.TableFunction) setFunction {
 	switch s.Name {
 	case "generate_series", "range":
 		return seriesOf(s)
@@ -210,7 +213,7 @@ func rowsOf(s *logical.TableFunction) rows {
 	return nil
 }
 
-func unnest(s *logical.TableFunction) rows {
+func unnest(s *logical.TableFunction) setFunction {
 	return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
 		arrays := make([][]table.Element, len(a))
 		for j, v := range a {
@@ -238,7 +241,7 @@ func unnest(s *logical.TableFunction) rows {
 var errStep = errors.New("the step must not be zero")
 
 // seriesOf implements generate_series and range.
-func seriesOf(s *logical.TableFunction) rows {
+func seriesOf(s *logical.TableFunction) setFunction {
 	t, open := s.Columns[0].Type, s.Name == "range" // range excludes its end
 	switch t.Kind {
 	case table.Decimal:

@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/opgraph"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/table"
@@ -39,7 +40,7 @@ func ResultOf(sink *physical.Operator, each func(*table.Chunk) error) *Result {
 
 // Target returns the target for the plan's sink.
 func (r *Result) Target() Target {
-	return func(b *build, rows []graph.Edge) error { return addSink(b, chunkType, rows, resultSink{r}) }
+	return func(b *build, rows []graph.Edge) error { return addSink(b, opgraph.ChunkType, rows, resultSink{r}) }
 }
 
 // add receives a chunk from one of the job's tasks.

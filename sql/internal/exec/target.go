@@ -8,6 +8,8 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
+	"github.com/weirflow/weir/sql/internal/exec/opgraph"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -22,7 +24,7 @@ func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T
 			*to, err = record(c, row)
 			return err
 		})
-		return addSink(b, reflect.TypeFor[T]().String(), b.add(recorder, nil), to)
+		return addSink(b, reflect.TypeFor[T]().String(), b.Add(recorder, nil), to)
 	}
 }
 
@@ -30,11 +32,11 @@ func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T
 // them.
 func ChunkStream(last **graph.Operator) Target {
 	return func(b *build, rows []graph.Edge) error {
-		if b.op.StateID != "" { // The ids of the program's operators downstream are derived from this one.
-			o, _ := chained(b, "union", "Output", rows, func() (*union, error) { return &union{}, nil }) // It cannot fail.
-			rows = b.pinned(o, chunks)
+		if b.Op.StateID != "" { // The ids of the program's operators downstream are derived from this one.
+			o, _ := opgraph.Chained(b.Builder, "union", "Output", rows, newUnion) // It cannot fail.
+			rows = b.Pinned(o, opgraph.ChunkEdge)
 		}
-		*last = b.byID[rows[0].From]
+		*last = b.Producer(rows[0])
 		return nil
 	}
 }
@@ -44,7 +46,7 @@ func ChunkStream(last **graph.Operator) Target {
 func RecordStream[T any](last **graph.Operator, time int, fill func(c *table.Chunk, row int, to *T) error) Target {
 	return func(b *build, rows []graph.Edge) error {
 		*last = newRecorder(b, rows, time, fill)
-		b.pinned(*last, nil)
+		b.Pinned(*last, nil)
 		return nil
 	}
 }
@@ -52,7 +54,7 @@ func RecordStream[T any](last **graph.Operator, time int, fill func(c *table.Chu
 // newRecorder returns the operator that converts rows into records.
 func newRecorder[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) *graph.Operator {
 	instance := func() (*recorder[T], error) { return &recorder[T]{fill: fill, time: time}, nil }
-	o, _ := chained(b, "records", "ToRecords", rows, instance) // instance cannot fail.
+	o, _ := opgraph.Chained(b.Builder, "records", "ToRecords", rows, instance) // instance cannot fail.
 	o.Outputs = []graph.Output{{Type: reflect.TypeFor[T]().String(), Impl: operator.EdgeOf[T]()}}
 	return o
 }
@@ -64,8 +66,8 @@ func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Si
 		}
 	}
 	info := to.Info()
-	in, parallelism := b.forward(in)
-	b.stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
+	in, parallelism := b.Forward(in)
+	b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
 		Guarantee: info.Guarantee, Inputs: []graph.Input{{Name: "in", Type: recordType, Edges: in}},
 		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) },
 			Sink: &operator.SinkImpl{Committer: to.Committer}},
@@ -73,26 +75,22 @@ func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Si
 	return nil
 }
 
-// unpacker decodes each batch of encoded rows into a chunk.
-type unpacker struct {
-	step[table.Chunk]
+// exchangeDecoder decodes each batch of encoded rows into a chunk.
+type exchangeDecoder struct {
+	base.Operator[table.Chunk]
 	build *rowenc.Builder
 }
 
-func (u *unpacker) Inlet(flow.Port) any { return u }
+func (u *exchangeDecoder) Inlet(flow.Port) any { return u }
 
-func (u *unpacker) Receive(b *flow.Batch[rowenc.Encoded]) error {
+func (u *exchangeDecoder) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	u.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	for _, p := range b.Values {
-		u.build.Read(p.Row, 0, len(u.build.Types))
-		u.build.Rows++
-	}
-	return u.send(u.build.Take())
+	return u.Send(rowenc.DecodeRows(u.build, b.Values))
 }
 
 // recorder converts rows into records.
 type recorder[T any] struct {
-	step[T]
+	base.Operator[T]
 	fill  func(c *table.Chunk, row int, to *T) error
 	time  int
 	batch flow.Batch[T]
@@ -103,7 +101,7 @@ func (r *recorder[T]) Inlet(flow.Port) any { return r }
 func (r *recorder[T]) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
-		r.count(c)
+		r.Count(c)
 		r.batch.Reset()
 		err := eval.EachRow(c.Chosen, c.Rows, func(row int) error {
 			var none T
@@ -121,7 +119,7 @@ func (r *recorder[T]) Receive(b *flow.Batch[table.Chunk]) error {
 			return err
 		}
 		if len(r.batch.Values) > 0 {
-			if err := r.out.Send(&r.batch); err != nil {
+			if err := r.Out.Send(&r.batch); err != nil {
 				return err
 			}
 		}

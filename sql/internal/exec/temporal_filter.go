@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/rowenc"
@@ -25,7 +26,7 @@ import (
 // Timers are set to thresholds, not to times, because a bound such as date_trunc('month', now()) has no inverse. The
 // time at which the earliest timer is due is found by bisection.
 type temporalFilter struct {
-	step[table.Chunk]
+	base.Operator[table.Chunk]
 	node                 *logical.TemporalFilter
 	value, unless, bound eval.Program // unless may be nil
 	// outlivesInput makes the task wait for the timers after a bounded input has ended.
@@ -37,8 +38,8 @@ type temporalFilter struct {
 	// reached is the highest value of the bound so far, and scheduled is the threshold that the next wake-up is for.
 	reached, scheduled flow.Time
 
-	input  *changes
-	output *changes
+	input  *base.ChangeBuilder
+	output *base.ChangeBuilder
 	clock  table.Chunk // the input of bound: one row with the time
 	hashes []flow.Hash
 	buf    []byte
@@ -59,9 +60,10 @@ const (
 )
 
 func newTemporalFilter(n *logical.TemporalFilter, boundedInput bool) (f *temporalFilter, err error) {
-	types := typesOf(n.Columns())
+	types := logical.ColumnTypes(n.Columns())
 	f = &temporalFilter{node: n, outlivesInput: boundedInput, reached: flow.MinTime, scheduled: flow.MaxTime,
-		input: newChanges(types), output: newChanges(types), clock: table.Chunk{Rows: 1, Columns: []table.Vector{{Integers: []int64{0}}}}}
+		input: base.NewChangeBuilder(types), output: base.NewChangeBuilder(types),
+		clock: table.Chunk{Rows: 1, Columns: []table.Vector{{Integers: []int64{0}}}}}
 	if f.value, err = eval.Compile(n.Value, false); err != nil {
 		return nil, err
 	}
@@ -77,7 +79,7 @@ func newTemporalFilter(n *logical.TemporalFilter, boundedInput bool) (f *tempora
 }
 
 func (f *temporalFilter) Open(ctx *operator.Context) (err error) {
-	if err := f.step.Open(ctx); err != nil {
+	if err := f.Operator.Open(ctx); err != nil {
 		return err
 	}
 	f.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "pending"})
@@ -108,7 +110,7 @@ func (f *temporalFilter) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		return err
 	}
 	f.reached = max(f.reached, bound)
-	c := f.input.decode(b.Values)
+	c := f.input.Decode(b.Values)
 	var unless *table.Vector
 	if f.unless != nil {
 		if unless, err = f.unless(&c, nil); err != nil {
@@ -121,7 +123,7 @@ func (f *temporalFilter) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	}
 	f.hashes = f.hashes[:0]
 	c.Chosen = make([]int32, 0, c.Rows)
-	for i, h := range operator.HashesOf(b, packedHash, f.hashes) {
+	for i, h := range operator.HashesOf(b, base.HashRecords, f.hashes) {
 		passes := unless != nil && unless.Bools[i] && !unless.Null(i)
 		if !passes && hasBound && !values.Null(i) {
 			passes = f.change(h, &b.Values[i], flow.Time(values.Integers[i]))
@@ -130,7 +132,7 @@ func (f *temporalFilter) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			c.Chosen = append(c.Chosen, int32(i))
 		}
 	}
-	if err := f.send(c); err != nil {
+	if err := f.Send(c); err != nil {
 		return err
 	}
 	return f.scheduleWakeUp(now)
@@ -141,7 +143,7 @@ func (f *temporalFilter) change(h flow.Hash, in *rowenc.Encoded, threshold flow.
 	if f.node.Op == ">=" || f.node.Op == "<" { // The result changes only when the bound exceeds the value.
 		threshold = threshold.Plus(1)
 	}
-	row, sign := signed(in.Row)
+	row, sign := rowenc.CutSign(in.Row)
 	if sign > 0 && threshold <= f.reached {
 		return !f.node.Expires()
 	}
@@ -181,7 +183,7 @@ func (f *temporalFilter) ProcessingTime(now flow.Time) error {
 			return err
 		}
 	}
-	if err := f.send(f.output.take()); err != nil {
+	if err := f.Send(f.output.Take()); err != nil {
 		return err
 	}
 	return f.scheduleWakeUp(now)
@@ -213,18 +215,20 @@ func (f *temporalFilter) fire(h flow.Hash, key string) error {
 func (f *temporalFilter) emit(row storedRow, retraction bool) error {
 	for range row.count {
 		f.output.Read(row.name[thresholdBytes:], 0, len(f.output.Types))
-		if f.output.end(retraction); f.output.Rows < eval.RowsPerChunk {
+		if f.output.EndRow(retraction); f.output.Rows < eval.RowsPerChunk {
 			continue
 		}
-		if err := f.send(f.output.take()); err != nil {
+		if err := f.Send(f.output.Take()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// replay emits the stored rows as insertions. They are the current result of an expiring filter that no row bypasses.
-func (f *temporalFilter) replay() (err error) {
+var _ base.Replayer = (*temporalFilter)(nil)
+
+// Replay emits the stored rows as insertions. They are the current result of an expiring filter that no row bypasses.
+func (f *temporalFilter) Replay() (err error) {
 	f.rows.EachKey(func(h flow.Hash, key string) bool {
 		f.rows.Each(h, key, func(name string, count int64) bool {
 			err = f.emit(storedRow{strings.Clone(name), count}, false)
@@ -235,7 +239,7 @@ func (f *temporalFilter) replay() (err error) {
 	if err != nil {
 		return err
 	}
-	return f.send(f.output.take())
+	return f.Send(f.output.Take())
 }
 
 // scheduleWakeUp requests a wake-up at the first tick at which the earliest timer is due, or at the next midnight (UTC)

@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/sql/internal/teststore"
@@ -122,9 +123,9 @@ func (j *filterJob) send(at int64, retracted bool) {
 	row := string(rowenc.AppendRow(nil, []table.Type{table.Instant.Of()}, []*table.Vector{{Integers: []int64{at}}}, 0))
 	record := rowenc.Encoded{Key: string(rune('a' + at/int64(clockTick)%5)), Row: row}
 	if retracted {
-		record.Row = retractionPrefix + row
+		record.Row = rowenc.RetractionPrefix + row
 	}
-	f := j.filters[j.stores.Subtask(hashText(record.Key))]
+	f := j.filters[j.stores.Subtask(base.HashKey(record.Key))]
 	if err := f.Receive(&flow.Batch[rowenc.Encoded]{Values: []rowenc.Encoded{record}}); err != nil {
 		j.t.Fatal(err)
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/state"
@@ -20,10 +22,10 @@ import (
 // After an edit that changes its input, the input starts again from an empty result, and the operator reconciles the
 // sink: see upsert_reconcile.go.
 type upsertMaterializer struct {
-	step[table.Chunk]
+	base.Operator[table.Chunk]
 	of    *physical.Operator
 	width int
-	build *changes
+	build *base.ChangeBuilder
 
 	rows *state.Maps[string, string, int64]     // by key: how often each row is in the input
 	sent *state.Cells[string, struct{}, string] // by key: the row that the sink has
@@ -47,13 +49,14 @@ type upsertKey struct {
 
 func newUpsertMaterializer(o *physical.Operator) *upsertMaterializer {
 	columns := o.Columns()
-	return &upsertMaterializer{of: o, width: len(columns), build: newChanges(typesOf(columns)), indexes: map[string]int{},
+	return &upsertMaterializer{of: o, width: len(columns), build: base.NewChangeBuilder(logical.ColumnTypes(columns)),
+		indexes:    map[string]int{},
 		sameLayout: slices.EqualFunc(columns, o.Previous, func(a, b table.Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })}
 }
 
 func (m *upsertMaterializer) Open(ctx *operator.Context) (err error) {
 	ctx.Task.Mail(m.checkKey) // before the transition
-	if err := m.step.Open(ctx); err != nil {
+	if err := m.Operator.Open(ctx); err != nil {
 		return err
 	}
 	if m.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "rows"}); err != nil {
@@ -68,7 +71,7 @@ func (m *upsertMaterializer) Inlet(flow.Port) any { return m }
 func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	m.Metrics.RecordsIn.Add(int64(len(b.Values)))
 	m.hashes = m.hashes[:0]
-	hashes := operator.HashesOf(b, packedHash, m.hashes)
+	hashes := operator.HashesOf(b, base.HashRecords, m.hashes)
 	clear(m.indexes)
 	m.keys = m.keys[:0]
 	for i, p := range b.Values {
@@ -80,7 +83,7 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			m.keys[at] = upsertKey{key: p.Key, hash: h, inserted: m.keys[at].inserted[:0],
 				stale: m.reconciling && m.rows.Len(h, p.Key) == 0}
 		}
-		row, by := signed(p.Row)
+		row, by := rowenc.CutSign(p.Row)
 		if before, _ := m.rows.Get(h, p.Key, row); before+by == 0 {
 			m.rows.Delete(h, p.Key, row)
 		} else {
@@ -96,7 +99,7 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		}
 		clear(m.keys[i].inserted) // The rows refer to the memory of the batch.
 	}
-	return m.send(m.build.take())
+	return m.Send(m.build.Take())
 }
 
 // update emits the upsert or delete that brings the sink's row for a key up to date.
@@ -139,8 +142,8 @@ func (m *upsertMaterializer) current(k *upsertKey, sent string) (row string, fou
 
 func (m *upsertMaterializer) emit(row string, deleted bool) error {
 	m.build.Read(row, 0, m.width)
-	if m.build.end(deleted); m.build.Rows == eval.RowsPerChunk {
-		return m.send(m.build.take())
+	if m.build.EndRow(deleted); m.build.Rows == eval.RowsPerChunk {
+		return m.Send(m.build.Take())
 	}
 	return nil
 }

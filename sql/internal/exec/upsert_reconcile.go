@@ -6,6 +6,8 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/base"
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -39,8 +41,10 @@ func (s *scanned) add(h flow.Hash, key, row string) bool {
 
 func (s *scanned) full() bool { return s.bytes >= maxScanBytes }
 
-// replay is the materializer's transition.
-func (m *upsertMaterializer) replay() error {
+var _ base.Replayer = (*upsertMaterializer)(nil)
+
+// Replay is the materializer's transition.
+func (m *upsertMaterializer) Replay() error {
 	for m.reconciling = true; ; {
 		var s scanned
 		m.rows.EachKey(func(h flow.Hash, key string) bool { return s.add(h, key, "") })
@@ -70,7 +74,7 @@ func (m *upsertMaterializer) sweep() error {
 			for _, e := range entries {
 				m.sent.Delete(e.hash, e.key, struct{}{})
 			}
-			if err := m.send(m.deletes(entries)); err != nil {
+			if err := m.Send(m.deletes(entries)); err != nil {
 				return err
 			}
 		}
@@ -85,7 +89,7 @@ func (m *upsertMaterializer) sweep() error {
 // deletes converts stale rows to deletes with the current columns. A column that the previous query lacked is NULL. The
 // keys in the state cannot serve, because they are normalised: 1.50 is stored as 1.5.
 func (m *upsertMaterializer) deletes(entries []scannedEntry) table.Chunk {
-	previous := rowenc.NewBuilder(typesOf(m.of.Previous))
+	previous := rowenc.NewBuilder(logical.ColumnTypes(m.of.Previous))
 	for _, e := range entries {
 		previous.Read(e.row, 0, len(m.of.Previous))
 		previous.Rows++
@@ -96,7 +100,7 @@ func (m *upsertMaterializer) deletes(entries []scannedEntry) table.Chunk {
 		if i := slices.IndexFunc(m.of.Previous, func(p table.Column) bool { return p.Name == c.Name && p.Type.Equal(c.Type) }); i >= 0 {
 			out.Columns = append(out.Columns, old.Columns[i])
 		} else {
-			out.Columns = append(out.Columns, nulls(c.Type, old.Rows))
+			out.Columns = append(out.Columns, eval.NullVector(c.Type, old.Rows))
 		}
 	}
 	return out
@@ -110,7 +114,7 @@ func (m *upsertMaterializer) checkKey() (err error) {
 	for i, c := range m.of.Sink.Key {
 		keyNames[i] = columns[c].Name
 	}
-	if m.restored != m.generation {
+	if m.Edited() {
 		columns = m.of.Previous
 	}
 	m.sent.Each(func(_ flow.Hash, key string, _ struct{}, row *string) bool {
@@ -128,7 +132,7 @@ func (m *upsertMaterializer) checkKey() (err error) {
 // hasKey reports whether an encoded row has exactly the given columns, and the given key.
 func hasKey(row string, columns []table.Column, keyNames []string, key string) (ok bool) {
 	defer func() { ok = recover() == nil && ok }() // The decoder trusts its input.
-	b := rowenc.NewBuilder(typesOf(columns))
+	b := rowenc.NewBuilder(logical.ColumnTypes(columns))
 	rest := b.Read(row, 0, len(columns))
 	b.Rows++
 	values, want := b.Take().Columns, []byte{1}

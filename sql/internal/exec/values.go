@@ -11,25 +11,25 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// given is the source of a VALUES list.
-type given struct{ *logical.Values }
+// valuesSource is the source of a VALUES list.
+type valuesSource struct{ *logical.Values }
 
 const onlySplit = "rows"
 
 // Info implements [operator.Source].
-func (g *given) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "values"} }
+func (g *valuesSource) Info() operator.SourceInfo { return operator.SourceInfo{Kind: "values"} }
 
 // Enumerator returns an enumerator of one split.
-func (g *given) Enumerator() (operator.Enumerator, error) { return &onlyOnce{}, nil }
+func (g *valuesSource) Enumerator() (operator.Enumerator, error) { return &singleSplit{}, nil }
 
 // Reader returns a reader that evaluates the rows.
-func (g *given) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
+func (g *valuesSource) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
 	return &valuesReader{of: g.Values}, nil
 }
 
-type onlyOnce struct{ found bool }
+type singleSplit struct{ found bool }
 
-func (e *onlyOnce) Discover(context.Context) (operator.Discovery, error) {
+func (e *singleSplit) Discover(context.Context) (operator.Discovery, error) {
 	d := operator.Discovery{Done: true}
 	if !e.found {
 		d.Splits = []operator.Split{{ID: onlySplit, Size: 1}}
@@ -38,17 +38,17 @@ func (e *onlyOnce) Discover(context.Context) (operator.Discovery, error) {
 	return d, nil
 }
 
-func (*onlyOnce) Finished([]string) {}
-func (*onlyOnce) Close() error      { return nil }
+func (*singleSplit) Finished([]string) {}
+func (*singleSplit) Close() error      { return nil }
 
-func (e *onlyOnce) Snapshot() ([]byte, error) {
+func (e *singleSplit) Snapshot() ([]byte, error) {
 	if e.found {
 		return []byte{1}, nil
 	}
 	return nil, nil
 }
 
-func (e *onlyOnce) Restore(data []byte) error { e.found = len(data) > 0; return nil }
+func (e *singleSplit) Restore(data []byte) error { e.found = len(data) > 0; return nil }
 
 type valuesReader struct {
 	of    *logical.Values
@@ -63,7 +63,7 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 	}
 	into.Split, into.Done, into.Progress = onlySplit, true, 1
 	r.split = nil
-	types := typesOf(r.of.Schema)
+	types := logical.ColumnTypes(r.of.Schema)
 	b, one := rowenc.NewBuilder(types), table.Chunk{Rows: 1}
 	for _, row := range r.of.Rows {
 		for i, e := range row {

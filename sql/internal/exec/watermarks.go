@@ -10,8 +10,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// timing specifies the event time and the watermarks of a source.
-type timing struct {
+// sourceEventTime specifies the event time and the watermarks of a source.
+type sourceEventTime struct {
 	at    logical.Expr // over the source's columns
 	delay time.Duration
 	idle  time.Duration
@@ -19,7 +19,7 @@ type timing struct {
 
 // strategy returns the watermark strategy of one subtask. A bounded source whose splits are read one after another has
 // none: its event time advances only at its end.
-func (t *timing) strategy(info *operator.SourceInfo) (w operator.WatermarkStrategy[table.Chunk]) {
+func (t *sourceEventTime) strategy(info *operator.SourceInfo) (w operator.WatermarkStrategy[table.Chunk]) {
 	if t == nil || !info.Unbounded && info.Assign == operator.AssignOnDemand {
 		return w
 	}
@@ -39,18 +39,20 @@ func (t *timing) strategy(info *operator.SourceInfo) (w operator.WatermarkStrate
 	}
 	w.Generator, w.Idle, w.HoldBackfill = operator.BoundedOutOfOrder(t.delay), t.idle, t.holdsBackfill()
 	if logical.IsClock(t.at) {
-		w.Generator = func() operator.WatermarkGenerator { return wall(t.delay) }
+		w.Generator = func() operator.WatermarkGenerator { return clockWatermarks(t.delay) }
 	}
 	return w
 }
 
 // holdsBackfill reports whether the watermark waits for the end of a table's history or snapshot. t may be nil.
-func (t *timing) holdsBackfill() bool { return t != nil && !logical.IsClock(t.at) }
+func (t *sourceEventTime) holdsBackfill() bool { return t != nil && !logical.IsClock(t.at) }
 
-// wall generates watermarks that follow processing time with a delay, even if there are no rows.
-type wall time.Duration
+// clockWatermarks generates watermarks that follow processing time with a delay, even if there are no rows.
+type clockWatermarks time.Duration
 
-func (wall) Observe([]flow.Time) {}
+func (clockWatermarks) Observe([]flow.Time) {}
 
 // Watermark returns the current time minus the delay.
-func (w wall) Watermark() flow.Time { return flow.Time(time.Now().Add(-time.Duration(w)).UnixMicro()) }
+func (w clockWatermarks) Watermark() flow.Time {
+	return flow.Time(time.Now().Add(-time.Duration(w)).UnixMicro())
+}

@@ -47,3 +47,6 @@ func (c *Cursor) nextLeaf() {
 		c.index = 0
 	}
 }
+
+// afterEntry, appended to a value, gives the least string that is greater.
+const Successor = "\x00"

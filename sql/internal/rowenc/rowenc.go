@@ -317,3 +317,15 @@ func SkipKey(key string, s table.Store) string {
 	}
 	return key
 }
+
+// AppendKeys appends the encoded key of row i, which has one column of each type.
+func AppendKeys(b []byte, types []table.Type, keys []*table.Vector, i int) []byte {
+	for j, v := range keys {
+		if v.Null(i) {
+			b = append(b, 0)
+			continue
+		}
+		b = AppendKey(append(b, 1), types[j], v, i)
+	}
+	return b
+}

@@ -1,0 +1,135 @@
+package aggregate
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/exec/hashkey"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// DISTINCT aggregates with the same argument share one set of its values, with a bit for each aggregate that has
+// counted a value. In an exchange, a value travels in the partial of the first such aggregate, after its bits.
+
+// distinctSets returns, for the first aggregate of each such set, the positions of all its members, and nil for the other
+// aggregates.
+func distinctSets(all []*logical.AggregateCall) [][]int {
+	of := make([][]int, len(all))
+	for j, a := range all {
+		if !a.Distinct {
+			continue
+		}
+		first := slices.IndexFunc(of[:j], func(some []int) bool {
+			return some != nil && len(some) < 64 && all[some[0]].Arg.String() == a.Arg.String()
+		})
+		if first < 0 {
+			first = j
+		}
+		of[first] = append(of[first], j)
+	}
+	return of
+}
+
+// distinctValues has the values of one argument that a combiner has seen, with their groups.
+type distinctValues struct {
+	members []int
+	of      table.Type
+	index   *hashkey.Index
+	bits    []uint64 // for each entry of the index
+
+	// For the current chunk.
+	ofRows    []uint64
+	groups    table.Vector
+	rows, ids []int32
+}
+
+func newDistinctValues(fellows []int, of table.Type) *distinctValues {
+	return &distinctValues{members: fellows, of: of, index: hashkey.NewIndex([]table.Type{table.Int32.Of(), of})}
+}
+
+// add adds the values of some rows, which belong to the groups ids. It returns how many values are new.
+func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32) (int, error) {
+	d.ofRows = eval.Sized(d.ofRows, chunk.Rows)
+	clear(d.ofRows)
+	for at, j := range d.members {
+		some, _, err := c.filtered(j, chunk, rows, ids)
+		if err != nil {
+			return 0, err
+		}
+		for _, row := range some {
+			d.ofRows[row] |= 1 << at
+		}
+	}
+	d.rows, d.groups.Integers = d.rows[:0], eval.Sized(d.groups.Integers, chunk.Rows)
+	for i, row := range rows {
+		if d.ofRows[row] != 0 {
+			d.rows, d.groups.Integers[row] = append(d.rows, row), int64(ids[i])
+		}
+	}
+	if len(d.rows) == 0 {
+		return 0, nil
+	}
+	v, err := c.args[d.members[0]](chunk, d.rows)
+	if err != nil {
+		return 0, err
+	}
+	d.ids = d.index.Find([]*table.Vector{&d.groups, v}, eval.NonNull(v, d.rows, d.rows), d.ids)
+	more := len(d.index.Keys()) - len(d.bits)
+	d.bits = append(d.bits, make([]uint64, more)...)
+	for i, id := range d.ids {
+		d.bits[id] |= d.ofRows[d.rows[i]]
+	}
+	return more, nil
+}
+
+// moveTo moves the values into the partials of their groups.
+func (d *distinctValues) moveTo(groups []partialGroup) {
+	if len(d.bits) == 0 {
+		return
+	}
+	var b []byte // Bytes that have been written are never modified.
+	for id, bits := range d.bits {
+		if need := 2*binary.MaxVarintLen64 + len(d.index.Keys()[id]); cap(b)-len(b) < need {
+			b = make([]byte, 0, max(need, 4<<10))
+		}
+		from := len(b)
+		b = rowenc.AppendValue(binary.AppendUvarint(b, bits), d.of, d.index.Values()[1], id)
+		p := &groups[d.index.Values()[0].Integers[id]].Parts[d.members[0]]
+		p.Values = append(p.Values, rowenc.Lent(b[from:]))
+	}
+	d.index.Reset()
+	d.bits = d.bits[:0]
+}
+
+// distincts adds shared DISTINCT values to the aggregates of a group.
+type distincts struct {
+	sets  [][]int
+	value table.Vector
+	name  []byte
+}
+
+// read decodes a value of aggregate j. It returns the value's key within its group, which is valid until the next call,
+// and its bits.
+func (d *distincts) read(a *eval.AggregateFunction, j int, packed string) (name string, bits uint64) {
+	bits = rowenc.Uvarint(&packed)
+	rowenc.Empty(&d.value)
+	rowenc.ReadValue(packed, a.Store, &d.value, d.value.Grow(a.Store))
+	d.name = rowenc.AppendKey(append(d.name[:0], byte(j), byte(j>>8)), a.ArgType, &d.value, 0) // 1.0 equals 1.00
+	return rowenc.Lent(d.name), bits
+}
+
+// count adds the value that read has decoded to the aggregates whose bits are set.
+func (d *distincts) count(aggregates []*eval.AggregateFunction, j int, bits uint64, part func(j int) *eval.Partial) error {
+	for at, j := range d.sets[j] {
+		if bits&(1<<at) == 0 {
+			continue
+		}
+		if err := aggregates[j].Add(part(j), &d.value, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}

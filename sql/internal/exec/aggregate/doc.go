@@ -1,0 +1,18 @@
+// Package aggregate implements GROUP BY. The aggregate functions themselves are in package eval.
+//
+// Each aggregation has two phases. The first is chained to the input, and merges the rows of a group into partial results
+// (combiner). The second receives these through a hash exchange:
+//
+//	input      first phase         second phase     groups are stored in
+//	bounded    partialAggregate    hashAggregate    a private hash table that spills, with an input log for recovery
+//	unbounded  streamPreaggregate  streamAggregate  keyed state
+//
+// The first phase has no state: it flushes its groups before each barrier. streamAggregate emits a group once if it
+// belongs to a window, and otherwise a retraction and an insertion for each change. For DISTINCT, and for functions from
+// which a retracted value cannot be subtracted, it also stores the values (values.go, extremes.go).
+//
+// Two operators may precede an aggregation: expand repeats each row for its grouping sets, and extremumFilter drops rows
+// that cannot be the minimum or maximum of their group.
+//
+// The Build functions are called while the graph is built. An operator belongs to its task.
+package aggregate

@@ -1,0 +1,157 @@
+package join
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/exec/recordstore"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// graceJoin joins two partitioned inputs of encoded rows, one partition at a time. It builds a hash table on the encoded
+// keys of the right partition, and partitions both inputs again if that table does not fit in memory.
+type graceJoin struct {
+	*hashProbe
+	task *operator.Context
+	// stored are the types of the encoded rows of both sides.
+	stored [2][]table.Type
+	memory *mempool.Reservation
+}
+
+const (
+	// joinedBeforeMark precedes a row of which all pairs with other such rows have been emitted. No row begins with it.
+	joinedBeforeMark = "\xfe"
+	// maxUnreservedPartition is the size up to which a partition is joined even if the memory pool refuses it.
+	maxUnreservedPartition = 4 << 20
+)
+
+func newGraceJoin(ctx *operator.Context, p *hashProbe) *graceJoin {
+	g := &graceJoin{hashProbe: p, task: ctx, stored: p.types,
+		memory: mempool.Reserve(ctx.Task.Context(), "the hash join", "reduce the number of rows that have the same join key")}
+	if g.keysOnly() {
+		g.stored[1] = nil
+	}
+	return g
+}
+
+// keysOnly reports whether only the distinct keys of the right input matter.
+func (g *graceJoin) keysOnly() bool { return g.existence() && g.residual == nil }
+
+// joinAll joins all partitions.
+func (g *graceJoin) joinAll(sides [2]*recordstore.Partitions) (err error) {
+	for from := 0; from < recordstore.PartitionCount && err == nil; {
+		from, err = g.joinSome(sides, from)
+	}
+	return err
+}
+
+// joinSome joins the partition from, and any small ones after it. It returns the next partition.
+func (g *graceJoin) joinSome(sides [2]*recordstore.Partitions, from int) (to int, err error) {
+	var bytes, records int64
+	for to = from; to < recordstore.PartitionCount; to++ {
+		partBytes, partRecords := sides[1].Size(to)
+		if to > from && bytes+partBytes > recordstore.MinPartitionBytes {
+			break
+		}
+		bytes, records = bytes+partBytes, records+partRecords
+	}
+	defer g.memory.Free()
+	size := bytes + records*int64(indexBytesPerRow+16*(len(g.stored[1])+1))
+	if !g.memory.TryResize(size) || records > maxHashTableRows {
+		if sides[1].Depth()+1 < recordstore.MaxPartitionDepth && bytes > recordstore.MinPartitionBytes {
+			return to, g.repartition(sides, from)
+		}
+		switch { // The partition cannot be divided further, because it is small or its rows have the same key.
+		case g.keysOnly():
+		case size <= maxUnreservedPartition:
+			g.memory.Set(size)
+		default:
+			if err := g.memory.Resize(size); err != nil {
+				return to, err
+			}
+		}
+	}
+	if err := g.build(sides[1], from, to); err != nil {
+		return to, err
+	}
+	left := rowenc.NewBuilder(g.stored[0])
+	for i := from; i < to; i++ {
+		if err := sides[0].Read(g.ctx, i, func(records []rowenc.Encoded) error { return g.probeRecords(left, records) }); err != nil {
+			return to, err
+		}
+	}
+	return to, g.end()
+}
+
+func (g *graceJoin) repartition(sides [2]*recordstore.Partitions, index int) error {
+	g.memory.Free()
+	var smaller [2]*recordstore.Partitions
+	for side, from := range sides {
+		to := recordstore.NewPartitions(g.task, from.Depth()+1)
+		defer to.Close()
+		if err := from.Read(g.ctx, index, func(records []rowenc.Encoded) error { return to.AddAll(records, nil, nil) }); err != nil {
+			return err
+		}
+		smaller[side] = to
+	}
+	return g.joinAll(smaller)
+}
+
+// build loads some partitions into a hash table whose last column is the encoded key.
+func (g *graceJoin) build(right *recordstore.Partitions, from, to int) error {
+	h := &hashTable{types: append(slices.Clone(g.stored[1]), table.Text.Of())}
+	rows, seen := rowenc.NewBuilder(g.stored[1]), map[string]struct{}{}
+	for i := from; i < to; i++ {
+		err := right.Read(g.ctx, i, func(records []rowenc.Encoded) error {
+			if g.keysOnly() && right.Depth()+1 == recordstore.MaxPartitionDepth { // The partition is large because of duplicates.
+				records = distinctKeys(records, seen)
+			}
+			c, key := decodeRecords(rows, records, &g.joinedBefore[1], h.rows)
+			c.Columns = append(slices.Clip(c.Columns), key)
+			h.add(&c)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	h.index([]int{len(g.stored[1])})
+	g.begin(h)
+	return nil
+}
+
+func distinctKeys(records []rowenc.Encoded, seen map[string]struct{}) (fresh []rowenc.Encoded) {
+	for _, r := range records {
+		if _, ok := seen[r.Key]; !ok {
+			key := strings.Clone(r.Key)
+			seen[key], fresh = struct{}{}, append(fresh, rowenc.Encoded{Key: key})
+		}
+	}
+	return fresh
+}
+
+func (g *graceJoin) probeRecords(rows *rowenc.Builder, records []rowenc.Encoded) error {
+	g.joinedBefore[0] = nil
+	c, key := decodeRecords(rows, records, &g.joinedBefore[0], 0)
+	return g.probe(&c, []*table.Vector{&key})
+}
+
+// decodeRecords returns the rows of records as a chunk, and their keys as a column. It flags the rows that have the
+// joinedBeforeMark, counting from offset.
+func decodeRecords(b *rowenc.Builder, records []rowenc.Encoded, joinedBefore *[]bool, offset int) (table.Chunk, table.Vector) {
+	key := table.NewVector(table.InTexts, len(records))
+	for i := range records {
+		row := records[i].Row
+		if row != "" && row[0] == joinedBeforeMark[0] {
+			row = row[1:]
+			*joinedBefore = append(append(*joinedBefore, make([]bool, offset+i-len(*joinedBefore))...), true)
+		}
+		key.Texts[i] = records[i].Key
+		b.Read(row, 0, len(b.Types))
+		b.Rows++
+	}
+	return b.Take(), key
+}

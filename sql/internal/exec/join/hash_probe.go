@@ -1,0 +1,224 @@
+package join
+
+import (
+	"context"
+	"slices"
+
+	"github.com/weirflow/weir/sql/internal/eval"
+	"github.com/weirflow/weir/sql/internal/function"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/table"
+)
+
+// hashProbe is the core of all bounded joins: it joins chunks of the left input with a hash table of the right input.
+type hashProbe struct {
+	kind  logical.JoinKind
+	types [2][]table.Type // of the left and the right columns of a pair
+	// used lists the output columns that get values.
+	used            []int
+	residual        eval.Predicate // nil if there is none
+	residualColumns []int
+	ctx             context.Context
+	emit            func(table.Chunk) error
+
+	cursor tableCursor
+	// matched flags the rows of the current chunk and, for right and full joins, the rows of the table.
+	matched [2][]bool
+	// joinedBefore flags rows of the current chunk and of the table; a pair of two such rows has already been emitted.
+	// Either slice may be too short. See hashJoin.migrate.
+	joinedBefore [2][]bool
+	// lefts and rights are the candidate pairs that have not been emitted yet.
+	lefts, rights []int32
+}
+
+func newHashProbe(n *logical.Join, used []int) (p *hashProbe, err error) {
+	p = &hashProbe{kind: n.Kind,
+		types: [2][]table.Type{logical.ColumnTypes(n.Left.Columns()), logical.ColumnTypes(n.Right.Columns())}, used: used}
+	if n.Residual != nil {
+		p.residualColumns = logical.ColumnsUsed(n.Residual)
+		p.residual, err = eval.CompilePredicate(n.Residual)
+	}
+	return p, err
+}
+
+// emitsAlone reports whether a join emits a row of one side by itself, depending on whether it has a match.
+func emitsAlone(kind logical.JoinKind, side int, matched bool) bool {
+	switch {
+	case matched:
+		return kind == logical.Semi && side == 0
+	case side == 0:
+		return kind == logical.Left || kind == logical.Full || kind == logical.Anti
+	}
+	return kind == logical.Right || kind == logical.Full
+}
+
+// existence reports whether the join only tests if a left row has a match.
+func (p *hashProbe) existence() bool { return p.kind == logical.Semi || p.kind == logical.Anti }
+
+// begin starts to probe a table.
+func (p *hashProbe) begin(h *hashTable) {
+	p.cursor.attach(h)
+	if emitsAlone(p.kind, 1, false) {
+		p.matched[1] = make([]bool, h.rows)
+	}
+}
+
+// onlyFilters reports whether the output is just the left rows that have a match.
+func (p *hashProbe) onlyFilters() bool {
+	leftOnly := len(p.used) == 0 || p.used[len(p.used)-1] < len(p.types[0])
+	return p.residual == nil &&
+		(p.kind == logical.Semi || p.kind == logical.Inner && p.cursor.unique && leftOnly && p.joinedBefore[0] == nil)
+}
+
+// probe joins the selected rows of a chunk, whose key is given.
+func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
+	t := &p.cursor
+	if p.onlyFilters() {
+		rows, _ := t.find(key, eval.Selection(c), false)
+		out := *c
+		if p.kind == logical.Inner {
+			out.Columns = slices.Concat(c.Columns, make([]table.Vector, len(p.types[1])))
+		}
+		if len(rows) < c.Len() {
+			out.Chosen = append([]int32{}, rows...)
+		}
+		return p.emit(out)
+	}
+	rows, matches := t.find(key, eval.Selection(c), true)
+	p.matched[0] = eval.Sized(p.matched[0], c.Rows)
+	matched, existence := p.matched[0], p.existence()
+	clear(matched)
+	for n, row := range rows {
+		if existence && p.residual == nil {
+			matched[row] = true
+			continue
+		}
+		for at := matches[n]; at != 0 && (!existence || !matched[row]); at = t.match(key, row, t.after(at)) {
+			if len(p.lefts) == eval.RowsPerChunk {
+				if err := p.emitPairs(c, false); err != nil {
+					return err
+				}
+			}
+			if p.lefts, p.rights = append(p.lefts, row), append(p.rights, at-1); t.unique {
+				break
+			}
+		}
+	}
+	if err := p.emitPairs(c, t.unique); err != nil || p.kind == logical.Inner || p.kind == logical.Right {
+		return err
+	}
+	alone := table.Chunk{Rows: c.Rows, Columns: c.Columns, Chosen: make([]int32, 0, c.Len())}
+	for _, row := range eval.Selection(c) {
+		if emitsAlone(p.kind, 0, matched[row]) {
+			alone.Chosen = append(alone.Chosen, row)
+		}
+	}
+	if !existence && len(alone.Chosen) > 0 {
+		alone.Columns = slices.Concat(c.Columns, nullColumns(p.types[1], c.Rows))
+	}
+	return p.emit(alone)
+}
+
+func nullColumns(types []table.Type, rows int) []table.Vector {
+	columns := make([]table.Vector, len(types))
+	for i, t := range types {
+		columns[i] = eval.NullVector(t, rows)
+	}
+	return columns
+}
+
+// emitPairs emits the candidate pairs that satisfy the residual predicate. distinct reports that no left row occurs in
+// two of them.
+func (p *hashProbe) emitPairs(c *table.Chunk, distinct bool) error {
+	lefts, rights := p.lefts, p.rights
+	p.lefts, p.rights = lefts[:0], rights[:0]
+	if err := p.ctx.Err(); err != nil || len(lefts) == 0 { // There may be many pairs of which none is emitted.
+		return err
+	}
+	width := len(c.Columns) + len(p.types[1])
+	if p.residual != nil {
+		candidates := table.Chunk{Rows: len(lefts), Columns: make([]table.Vector, width)}
+		for _, j := range p.residualColumns {
+			candidates.Columns[j] = p.column(c, j, lefts, rights)
+		}
+		passed, err := p.residual(&candidates, eval.Selection(&candidates))
+		if err != nil {
+			return err
+		}
+		for n, at := range passed {
+			lefts[n], rights[n] = lefts[at], rights[at]
+		}
+		lefts, rights = lefts[:len(passed)], rights[:len(passed)]
+	}
+	if p.kind != logical.Inner {
+		p.mark(lefts, rights)
+	}
+	if p.existence() {
+		return nil
+	}
+	if p.joinedBefore[0] != nil {
+		lefts, rights = p.newPairs(lefts, rights)
+	}
+	out, shared := table.Chunk{Rows: len(lefts), Columns: make([]table.Vector, width)}, 0
+	if distinct && len(lefts) == c.Rows {
+		shared = copy(out.Columns, c.Columns)
+	}
+	for _, j := range p.used {
+		if j >= shared {
+			out.Columns[j] = p.column(c, j, lefts, rights)
+		}
+	}
+	return p.emit(out)
+}
+
+func (p *hashProbe) mark(lefts, rights []int32) {
+	for _, row := range lefts {
+		p.matched[0][row] = true
+	}
+	if p.matched[1] != nil {
+		for _, row := range rights {
+			p.matched[1][row] = true
+		}
+	}
+}
+
+func (p *hashProbe) newPairs(lefts, rights []int32) (_, _ []int32) {
+	flagged := func(side int, row int32) bool {
+		return int(row) < len(p.joinedBefore[side]) && p.joinedBefore[side][row]
+	}
+	n := 0
+	for i := range lefts {
+		lefts[n], rights[n] = lefts[i], rights[i]
+		n += function.Bit(!flagged(0, lefts[i]) || !flagged(1, rights[i]))
+	}
+	return lefts[:n], rights[:n]
+}
+
+// column gathers one column of some pairs.
+func (p *hashProbe) column(c *table.Chunk, j int, lefts, rights []int32) table.Vector {
+	if j < len(c.Columns) {
+		return c.Columns[j].Pick(lefts)
+	}
+	return p.cursor.columns[j-len(c.Columns)].Pick(rights)
+}
+
+// end emits the unmatched rows of the table if the join is a right or full join, and releases the table.
+func (p *hashProbe) end() error {
+	defer func() { p.cursor.hashTable, p.matched[1], p.joinedBefore = nil, nil, [2][]bool{} }()
+	var rows []int32
+	for row, matched := range p.matched[1] {
+		if !matched {
+			rows = append(rows, int32(row))
+		}
+	}
+	for some := range slices.Chunk(rows, eval.RowsPerChunk) {
+		out := table.Chunk{Rows: len(some), Columns: nullColumns(p.types[0], len(some))}
+		for j := range p.types[1] {
+			out.Columns = append(out.Columns, p.cursor.columns[j].Pick(some))
+		}
+		if err := p.emit(out); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,269 @@
+package join
+
+import (
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/exec/base"
+	"github.com/weirflow/weir/sql/internal/exec/opgraph"
+	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/table"
+)
+
+// streamJoin is a hash join of which at least one input is unbounded. It has three strategies:
+//
+//   - Regular join. Both sides are stored indefinitely. An unmatched row is emitted at once, and retracted when its
+//     first match arrives.
+//   - Window join. Matches are emitted as they arrive. When the watermark completes a key, its unmatched rows are
+//     emitted and its state is deleted.
+//   - Lookup join. Only the build side is stored. If it is bounded, probe rows are buffered until it has ended.
+type streamJoin struct {
+	joinCore
+	strategy   logical.JoinStrategy
+	appendOnly [2]bool // selects a logSide
+	keyTypes   []table.Type
+
+	sides    [2]joinSide // nil for the probe side of a lookup join
+	buffered base.Lists  // probe rows
+	built    bool        // probe rows need not wait
+
+	// The row that is being probed. The callback is created once, because a closure per row would be allocated.
+	probe struct {
+		side    int
+		row     string
+		count   int64
+		matched bool
+		err     error
+		visit   rowVisitor
+	}
+}
+
+func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, appendOnly [2]bool) *streamJoin {
+	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, appendOnly: appendOnly, built: strategy.Lookup}
+	for _, k := range j.LeftKeys {
+		s.keyTypes = append(s.keyTypes, k.Type())
+	}
+	s.probe.visit = s.joinCandidate
+	return s
+}
+
+// streamJoinStates returns the states of a [streamJoin].
+func streamJoinStates(strategy logical.JoinStrategy, appendOnly [2]bool) (states []graph.State) {
+	for side := range appendOnly {
+		if strategy.BuildSide != 1-side {
+			states = append(states, sideStates(side, appendOnly[side])...)
+		}
+	}
+	if strategy.BuildSide >= 0 {
+		return append(states, opgraph.ValueState("waiting", "[]string"))
+	}
+	if len(strategy.WatermarkKeys) > 0 {
+		states = append(states, opgraph.TimerState)
+	}
+	return states
+}
+
+func (s *streamJoin) Open(ctx *operator.Context) (err error) {
+	if err := s.Operator.Open(ctx); err != nil {
+		return err
+	}
+	for side := range s.sides {
+		if s.strategy.BuildSide == 1-side {
+			continue
+		}
+		if s.sides[side], err = openSide(ctx, side, s.appendOnly[side]); err != nil {
+			return err
+		}
+	}
+	if s.strategy.BuildSide >= 0 {
+		s.buffered, err = base.OpenLists(ctx, "waiting")
+	} else if len(s.strategy.WatermarkKeys) > 0 {
+		err = s.EventTime.OpenEventTime(ctx)
+	}
+	return err
+}
+
+func (s *streamJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&s.joinCore, int(p), s} }
+
+func (s *streamJoin) windowed() bool { return s.Timers != nil }
+
+func (s *streamJoin) prefetch(hashes []flow.Hash) {
+	for _, side := range s.sides {
+		if side != nil {
+			side.prefetch(hashes)
+		}
+	}
+}
+
+func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
+	row, n := rowenc.CutSign(change)
+	own := s.sides[side]
+	switch {
+	case s.strategy.BuildSide == side:
+		own.add(h, key, row, n)
+		return nil
+	case s.strategy.BuildSide >= 0 && !s.built:
+		s.buffered.Append(h, key, change)
+		return nil
+	case s.strategy.BuildSide >= 0:
+		return s.join(side, h, key, row, n)
+	case s.windowed():
+		at := base.ClosingWatermark(key[1:], s.keyTypes, s.strategy.WatermarkKeys)
+		if at <= s.CurrentWatermark {
+			s.Metrics.Late.Add(1)
+			return nil
+		}
+		s.Timers.Add(h, key, struct{}{}, at)
+	}
+	sign := s.firstMatchEffect(1 - side)
+	if sign == 0 {
+		own.add(h, key, row, n)
+		return s.join(side, h, key, row, n)
+	}
+	before := own.has(h, key)
+	own.add(h, key, row, n)
+	after := own.has(h, key)
+	if !before && after {
+		if err := s.emitAlone(1-side, h, key, sign); err != nil {
+			return err
+		}
+	}
+	if err := s.join(side, h, key, row, n); err != nil || after || !before {
+		return err
+	}
+	return s.emitAlone(1-side, h, key, -sign)
+}
+
+// firstMatchEffect returns 1 if a row of a side is inserted into the result on its own when it gets its first match, -1
+// if it is retracted, and 0 otherwise. Losing the last match has the opposite effect.
+func (s *streamJoin) firstMatchEffect(side int) int64 {
+	switch {
+	case s.kind == logical.Semi && side == 0:
+		return 1
+	case s.preserved(side) && !s.windowed():
+		return -1
+	}
+	return 0
+}
+
+// join emits the result for n copies of a row and the stored rows of the other side.
+func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error {
+	if s.filtering() && side == 1 {
+		return nil // see firstMatchEffect
+	}
+	p := &s.probe
+	p.side, p.row, p.count, p.matched = side, row, n, false
+	s.sides[1-side].each(h, key, p.visit)
+	if p.row = ""; p.err != nil {
+		return p.err
+	}
+	if p.matched && s.kind == logical.Semi || !p.matched && s.preserved(side) && !s.windowed() {
+		return s.emit(side, row, noRow, n)
+	}
+	return nil
+}
+
+// joinCandidate joins the probed row with a stored row that has the same key.
+func (s *streamJoin) joinCandidate(other string, count int64) (more bool) {
+	p := &s.probe
+	var match bool
+	if match, p.err = s.matches(p.side, p.row, other); !match {
+		return p.err == nil
+	}
+	if p.matched = true; s.filtering() {
+		return false
+	}
+	p.err = s.emit(p.side, p.row, s.sides[1-p.side].retain(s.output, other), p.count*count)
+	return p.err == nil
+}
+
+// emitAlone inserts (sign 1) or retracts (sign -1) the rows that a side has for a key, without a matching row.
+func (s *streamJoin) emitAlone(side int, h flow.Hash, key string, sign int64) (err error) {
+	rows := s.sides[side]
+	if !rows.has(h, key) {
+		return nil
+	}
+	rows.each(h, key, func(row string, count int64) bool {
+		err = s.emit(side, rows.retain(s.output, row), noRow, sign*count)
+		return err == nil
+	})
+	return err
+}
+
+// Watermark closes the complete keys of a window join. It holds the watermark back while probe rows are buffered.
+func (s *streamJoin) Watermark(t flow.Time) (flow.Time, error) {
+	s.CurrentWatermark = max(s.CurrentWatermark, t)
+	switch {
+	case s.strategy.BuildSide >= 0 && !s.built:
+		return flow.MinTime, nil
+	case !s.windowed():
+		return t, nil
+	}
+	return t, s.fireTimers(t, s.closeKey)
+}
+
+func (s *streamJoin) closeKey(h flow.Hash, key string) error {
+	for side := range s.sides {
+		if s.preserved(side) && !s.sides[1-side].has(h, key) {
+			if err := s.emitAlone(side, h, key, 1); err != nil {
+				return err
+			}
+		}
+	}
+	s.sides[0].clear(h, key)
+	s.sides[1].clear(h, key)
+	return nil
+}
+
+// EndInput joins the buffered probe rows when the build side has ended.
+func (s *streamJoin) EndInput(p flow.Port) error {
+	if s.strategy.BuildSide != int(p) {
+		return nil
+	}
+	s.built = true
+	err := s.buffered.Take(func(h flow.Hash, key string, rows []string) error {
+		for _, change := range rows {
+			row, n := rowenc.CutSign(change)
+			if err := s.join(1-s.strategy.BuildSide, h, key, row, n); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		err = s.flush()
+	}
+	if err != nil || s.CurrentWatermark == flow.MinTime {
+		return err
+	}
+	return s.Task.Advance(s, s.CurrentWatermark)
+}
+
+var _ base.Replayer = (*streamJoin)(nil)
+
+// Replay emits the current result of a regular join again, as insertions.
+func (s *streamJoin) Replay() (err error) {
+	for _, side := range s.sides {
+		if m, ok := side.(*multisetSide); ok {
+			m.rows.migrateAll()
+		}
+	}
+	left, right := s.sides[0], s.sides[1]
+	left.eachKey(func(h flow.Hash, key, row string, count int64) bool {
+		err = s.join(0, h, key, left.retain(s.output, row), count)
+		return err == nil
+	})
+	if err == nil && s.preserved(1) {
+		right.eachKey(func(h flow.Hash, key, row string, count int64) bool {
+			if !left.has(h, key) {
+				err = s.emit(1, right.retain(s.output, row), noRow, count)
+			}
+			return err == nil
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return s.flush()
+}

@@ -73,6 +73,8 @@ type Deploy struct {
 	// Restore holds an encoded checkpoint.TaskRestore for each of Tasks, or nil for a task with nothing to restore. It
 	// is either empty or as long as Tasks.
 	Restore [][]byte
+	// Resync lists the sinks that must receive the whole result again, because the job starts from an older savepoint.
+	Resync []string `msgpack:",omitempty"`
 	// Places holds the locations of all tasks of the attempt. If it is empty, all tasks run on this worker.
 	Places []Place
 	// Parallelism is the parallelism of operators that do not set their own. With 0 the worker's initial parallelism is

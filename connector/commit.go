@@ -48,15 +48,22 @@ func (s *staged) refuse(bad operator.BadRecord) error {
 	return nil
 }
 
+func decodePrepared(data []byte) (p prepared, _ claim.Writer, _ error) {
+	if err := msgpack.Unmarshal(data, &p); err != nil {
+		return p, claim.Writer{}, fmt.Errorf("cannot decode the pre-commit data: %w", err)
+	}
+	return p, claim.Writer{Origin: claim.Origin{Job: p.Job, Operator: p.Operator}, Attempt: p.Attempt, Subtask: p.Subtask}, nil
+}
+
 // decode groups what was prepared by whose it is, in the order of subtasks.
 func (s *staged) decode(data [][]byte) (parts map[claim.Origin][]prepared, order []claim.Origin, err error) {
 	parts = map[claim.Origin][]prepared{}
 	for _, d := range data {
-		var p prepared
-		if err := msgpack.Unmarshal(d, &p); err != nil {
-			return nil, nil, fmt.Errorf("cannot decode the pre-commit data: %w", err)
+		p, w, err := decodePrepared(d)
+		if err != nil {
+			return nil, nil, err
 		}
-		o := claim.Origin{Job: p.Job, Operator: p.Operator}
+		o := w.Origin
 		if parts[o] == nil {
 			order = append(order, o)
 		}
@@ -168,6 +175,9 @@ func (c *repeater) Close() error { return c.target.hangUp() }
 type transaction struct {
 	untypedTransaction
 	write writeFunc
+	// recover and apply are set if it applies a checkpoint as a whole; see package resync.
+	recover func(context.Context, flow.Epoch) (bool, error)
+	apply   func(context.Context, wholeCheckpoint) error
 }
 
 type untypedTransaction interface {
@@ -182,13 +192,16 @@ type marker struct {
 	staged
 	limits
 	claim.Claim
-	start func(context.Context) (transaction, error)
+	start       func(context.Context) (transaction, error)
+	needsResync bool
 }
 
 var (
-	_ operator.Recoverer = (*marker)(nil)
-	_ operator.Auditor   = (*marker)(nil)
-	_ operator.Auditor   = (*repeater)(nil)
+	_ operator.Recoverer       = (*marker)(nil)
+	_ operator.AtomicCommitter = (*marker)(nil)
+	_ operator.Resyncer        = (*marker)(nil)
+	_ operator.Auditor         = (*marker)(nil)
+	_ operator.Auditor         = (*repeater)(nil)
 )
 
 func newMarker(ctx *operator.CommitterContext, form *rowForm, l limits, begin func(context.Context) (transaction, error)) *marker {
@@ -207,6 +220,11 @@ func (c *marker) Recover(ctx context.Context, restored flow.Epoch) error {
 		if now.Run != c.Run { // and not of an earlier try
 			before = now
 		}
+		if tx.recover != nil {
+			if c.needsResync, err = tx.recover(ctx, restored); err != nil {
+				return err
+			}
+		}
 		return c.set(ctx, tx, c.Own, mark{c.Attempt, restored, c.Run})
 	})
 	if err != nil {
@@ -217,81 +235,6 @@ func (c *marker) Recover(ctx context.Context, restored flow.Epoch) error {
 		c.ctx.Tell("the target contains rows that this job wrote before it was restarted from scratch; they remain alongside the new rows")
 	}
 	return nil
-}
-
-// Commit writes the epoch's rows, unless they have been written.
-func (c *marker) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
-	parts, order, err := c.decode(data)
-	for _, o := range order {
-		if err != nil {
-			break
-		}
-		at := newestOf(epoch, parts[o])
-		err = c.try(ctx, func(ctx context.Context, tx transaction) error { return c.put(ctx, tx, o, at, parts[o]) })
-		if err != nil && !mends(err) && !errors.Is(err, ErrReplaced) && !errors.Is(err, ErrUnknown) {
-			// The epoch is part of a checkpoint, and each start begins with it.
-			err = fmt.Errorf("%w. No rows of this checkpoint were written; to resume without them, set the commit marker %q to %q", err, o, mark{at.Attempt, at.Epoch, "-"})
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.kind, epoch, c.ctx.Name, err)
-	}
-	return nil
-}
-
-// errDone ends a transaction that has nothing to do.
-var errDone = errors.New("already written")
-
-// put writes an epoch within a transaction. What becomes of rows that the target refuses is decided before the commit: the
-// epoch is not written again, so a job that fails by one must leave nothing of it.
-func (c *marker) put(ctx context.Context, tx transaction, o claim.Origin, at mark, parts []prepared) error {
-	c.begin(o, at)
-	now, there, err := c.read(ctx, tx, o)
-	if err != nil {
-		return err
-	}
-	if done, err := decide(&c.Claim, o, now, there, at); done || err != nil {
-		return cmp.Or(err, errDone)
-	}
-	filling, batches := &batch{}, 0
-	flush := func() error {
-		if filling.Values.Len == 0 {
-			return nil
-		}
-		id := fmt.Sprintf("%v/%d/%d/%d", o, at.Attempt, at.Epoch, batches)
-		said, err := call(ctx, "Write", c.timeout, func(ctx context.Context) (verdicts, error) { return tx.write(ctx, &filling.Rows, id) })
-		if err == nil && len(said.again) > 0 {
-			err = said.again[0].err // with all others of the transaction
-		}
-		if err != nil {
-			return err
-		}
-		for _, v := range said.refused {
-			if err := c.refuse(badRow(c.form, c.kind, &filling.Rows, v)); err != nil {
-				return err
-			}
-		}
-		filling, batches = &batch{}, batches+1
-		return nil
-	}
-	err = c.each(ctx, parts, func(rows *flow.Rows) error {
-		for i := range rows.Values.Len {
-			filling.add(c.form, rows, i, c.form.keyOf(rows, i))
-			if filling.full(&c.limits) {
-				if err := flush(); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	})
-	if err == nil {
-		err = flush()
-	}
-	if err == nil {
-		err = c.set(ctx, tx, o, mark(c.Next(o, claim.Mark(now), claim.Mark(at))))
-	}
-	return err
 }
 
 func (f *rowForm) keyOf(rows *flow.Rows, i int) string {

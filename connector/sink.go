@@ -8,6 +8,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -170,6 +171,9 @@ func (s Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error)
 	}
 	if s.staged() {
 		w, err := newStager(s.Kind, ctx, s.form())
+		if err == nil && s.Begin != nil && s.Key != nil && s.Takes == flow.AllChanges {
+			w.complete = resync.CompletenessOf(ctx)
+		}
 		return &typedWriter[T]{w}, err
 	}
 	return &typedWriter[T]{newDirect(s.limits(), ctx, s.form(), s.target())}, nil
@@ -177,8 +181,14 @@ func (s Sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error)
 
 // Committer creates the job's committer. It returns nil if rows are written as they arrive.
 func (s Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
-	if err := s.Validate(); err != nil || !s.staged() {
+	if err := s.Validate(); err != nil {
 		return nil, err
+	}
+	if s.Begin == nil && s.Key != nil {
+		warnOfStaleRows(s.Kind, ctx)
+	}
+	if !s.staged() {
+		return nil, nil
 	}
 	if s.Begin == nil {
 		if err := ctx.DeadLetters(); err != nil {
@@ -191,9 +201,16 @@ func (s Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, 
 		if err != nil {
 			return transaction{}, err
 		}
-		return transaction{tx, func(ctx context.Context, rows *flow.Rows, id string) (verdicts, error) {
+		t := transaction{untypedTransaction: tx, write: func(ctx context.Context, rows *flow.Rows, id string) (verdicts, error) {
 			return give(ctx, tx.Write, rows, id)
-		}}, nil
+		}}
+		if whole, ok := tx.(resync.Transaction[T]); ok {
+			t.recover = whole.Recover
+			t.apply = func(ctx context.Context, w wholeCheckpoint) error {
+				return whole.Apply(ctx, typedCheckpoint[T](ctx, w))
+			}
+		}
+		return t, nil
 	}), nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/operator"
@@ -34,6 +35,8 @@ type prepared struct {
 	Files   []stagedRows `msgpack:"files,omitempty"`
 	// Parts is of writers that stage by themselves: an array of what they hand over.
 	Parts msgpack.RawMessage `msgpack:"parts,omitempty"`
+	// Complete is set in the first data of a changelog sink's writer that has received the whole result.
+	Complete resync.Completeness `msgpack:"complete,omitempty"`
 }
 
 type stagedRows struct {
@@ -60,6 +63,8 @@ type stager struct {
 	ready  []stagedRows
 	newest batch // rows with keys that are in no file yet, the last one of each
 	given  int64 // rows of the epoch, with those that were replaced
+	// complete marks the next pre-commit data, which are then sent even without rows.
+	complete resync.Completeness
 }
 
 func newStager(kind string, ctx *operator.WriterContext, form *rowForm) (*stager, error) {
@@ -189,11 +194,11 @@ func (w *stager) Prepare(flow.Barrier) ([]byte, error) {
 	if err := w.end(); err != nil {
 		return nil, fmt.Errorf(staging, w.kind, err)
 	}
-	if len(w.ready) == 0 {
+	if len(w.ready) == 0 && w.complete == 0 {
 		return nil, nil
 	}
-	p := prepared{Records: w.given, Files: w.ready}
-	w.ready, w.given = nil, 0
+	p := prepared{Records: w.given, Files: w.ready, Complete: w.complete}
+	w.ready, w.given, w.complete = nil, 0, 0
 	return prepare(w.task, p)
 }
 

@@ -34,6 +34,9 @@ type SourceInfo struct {
 	// Transactional is true if the readers report transactions; see [Status.InTransaction]. All checkpoints of the job
 	// are then aligned, because an unaligned checkpoint would cut a transaction that is in flight.
 	Transactional bool
+	// Snapshot is true if an unbounded source begins with all current rows of its table, and the job's first checkpoint
+	// covers them. A keyed sink may then delete the rows that an earlier run wrote and that the snapshot lacks.
+	Snapshot bool
 }
 
 // Assign determines how splits are assigned to subtasks.
@@ -197,8 +200,8 @@ type SourceImpl struct {
 	AlignDrift time.Duration
 	// HoldBackfill is that of the [WatermarkStrategy]. No subtask becomes idle until the backfill is complete.
 	HoldBackfill bool
-	// Transactional is that of the [SourceInfo].
-	Transactional bool
+	// Transactional and Snapshot are those of the [SourceInfo].
+	Transactional, Snapshot bool
 }
 
 // EpochReader is implemented by readers that report the job's progress to the external system once it is durable, such
@@ -278,7 +281,8 @@ type Sink[T any] interface {
 	// Writer creates the writer of one subtask.
 	Writer(ctx *WriterContext) (Writer[T], error)
 	// Committer creates the committer, which runs once per job, or returns nil if there is nothing to commit. The
-	// committer may also implement [Recoverer], [Totaler], [Ender], [Clearer] and [Auditor].
+	// committer may also implement [Recoverer], [Totaler], [Ender], [Clearer], [Auditor], [AtomicCommitter] and
+	// [Resyncer].
 	Committer(ctx *CommitterContext) (Committer, error)
 }
 
@@ -318,6 +322,9 @@ type WriterContext struct {
 	// Restored is the checkpoint that the job was restored from, or 0 on a fresh start. Checkpoints passed to Prepare
 	// have higher numbers.
 	Restored flow.Epoch
+	// Complete indicates that the records before the first Prepare describe the job's whole result at that checkpoint,
+	// not only its changes. That is so on a fresh start, and after a [Resyncer] has asked for it.
+	Complete bool
 }
 
 // Writer is the part of a sink that runs in a task. Its methods are called on the task's goroutine.

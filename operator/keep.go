@@ -52,6 +52,13 @@ type CommitterContext struct {
 	// Anew indicates a fresh start: the job was restored neither from its own checkpoint nor from a savepoint. Any data
 	// in the sink's target is from earlier runs.
 	Anew bool
+	// Savepoint is set if the job starts from a savepoint instead of its own checkpoint.
+	Savepoint *Savepoint
+	// Snapshot indicates that the sink has an unbounded source upstream, and that all such sources begin with a
+	// snapshot; see [SourceInfo].
+	Snapshot bool
+	// CanResync indicates that the operator before the sink can emit its whole result again; see [Resyncer].
+	CanResync bool
 	// Forgets indicates that the job does not persist checkpoints, so data that it has prepared is never committed
 	// after its process has ended.
 	Forgets bool

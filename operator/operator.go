@@ -80,6 +80,8 @@ type Context struct {
 	Task    Task
 	// Restored is the checkpoint that the job was restored from, or 0 on a fresh start.
 	Restored flow.Epoch
+	// Resync lists the sinks that must receive the whole result before the next barrier; see [Resyncer].
+	Resync []flow.OperatorID
 	// Staging stores the files of sinks with the checkpoints.
 	Staging Staging
 	// Batch describes the resources for operators in batch mode.

@@ -119,7 +119,7 @@ func (a *attempt) restored(r *restored, err error) {
 	}
 	s.told(r)
 	m := &api.Deploy{Job: string(s.opt.Job), Attempt: a.id(), Tasks: s.apiTasks, Epoch: uint64(r.epoch), Restore: r.tasks,
-		Parallelism: s.opt.Plan.Options.Parallelism, Clock: int64(r.clock)}
+		Parallelism: s.opt.Plan.Options.Parallelism, Clock: int64(r.clock), Resync: r.resync}
 	a.deployed = true
 	for _, id := range s.tasks {
 		a.live[id] = true

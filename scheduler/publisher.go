@@ -23,6 +23,10 @@ type publisher struct {
 	impl   map[flow.OperatorID]*operator.SinkImpl
 	name   map[flow.OperatorID]string
 	open   map[flow.OperatorID]operator.Committer
+	// contexts are those of the open committers.
+	contexts map[flow.OperatorID]*operator.CommitterContext
+	// savepoint is set, before the first committer is created, if the attempt starts from one.
+	savepoint *operator.Savepoint
 	// firstRun says that the job begins, and forgets that nothing can go on where it ends without a
 	// word. Both are set before the first committer is made.
 	firstRun, forgets bool
@@ -35,7 +39,8 @@ type publisher struct {
 
 func newPublisher(opt *Options, number flow.Attempt) (*publisher, error) {
 	c := &publisher{opt: opt, number: number, impl: map[flow.OperatorID]*operator.SinkImpl{}, name: map[flow.OperatorID]string{},
-		open: map[flow.OperatorID]operator.Committer{}, stopping: make(chan struct{})}
+		open: map[flow.OperatorID]operator.Committer{}, contexts: map[flow.OperatorID]*operator.CommitterContext{},
+		stopping: make(chan struct{})}
 	for _, o := range opt.Plan.Graph.Operators {
 		impl, err := implOf(o)
 		if err != nil {
@@ -66,15 +71,21 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 		if err != nil {
 			return c.failure(o.Operator, err)
 		}
+		atomic, _ := k.(operator.AtomicCommitter)
 		for cs := o.Committables; len(cs) > 0; {
 			n := 1
-			for n < len(cs) && cs[n].Epoch == cs[0].Epoch {
+			for n < len(cs) && (atomic != nil || cs[n].Epoch == cs[0].Epoch) {
 				n++
 			}
-			e, data := cs[0].Epoch, prepared(cs[:n])
+			e, some := cs[n-1].Epoch, cs[:n]
 			cs = cs[n:]
 			err := c.patiently(fmt.Sprintf("committing checkpoint %d of operator %q", e, c.name[o.Operator]), func() error {
-				return guard(func() error { return k.Commit(c.ctx, e, slices.Clone(data)) })
+				return guard(func() error {
+					if atomic != nil {
+						return atomic.CommitAll(c.ctx, byEpoch(some))
+					}
+					return k.Commit(c.ctx, e, prepared(some))
+				})
 			})
 			if err != nil {
 				return c.failure(o.Operator, err)
@@ -82,6 +93,18 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 		}
 	}
 	return nil
+}
+
+// byEpoch groups committables that are sorted by their checkpoints.
+func byEpoch(cs []checkpoint.Committable) (all []operator.Committable) {
+	for i, c := range cs {
+		if i == 0 || c.Epoch != cs[i-1].Epoch {
+			all = append(all, operator.Committable{Epoch: c.Epoch})
+		}
+		last := &all[len(all)-1]
+		last.Prepared = append(last.Prepared, c.Data)
+	}
+	return all
 }
 
 // patiently tries again for a while what fails because of something outside: the
@@ -148,6 +171,7 @@ func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 	}
 	ctx := &operator.CommitterContext{Job: c.opt.Job, Attempt: c.number, Operator: op, Name: c.name[op], Log: c.opt.Log,
 		Anew: c.firstRun, Forgets: c.forgets, Bounded: bounded(c.opt.Plan.Graph), Replace: c.opt.Replace,
+		Savepoint: c.savepoint, Snapshot: readsSnapshots(c.opt.Plan.Graph, op),
 		Tell: func(text string) { c.tell(op, text) }}
 	if c.opt.Staging != nil {
 		ctx.Staging = c.opt.Staging(c.number)
@@ -157,7 +181,7 @@ func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.open[op] = k
+	c.open[op], c.contexts[op] = k, ctx
 	return k, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
 )
 
 // Storage keeps what a job needs to go on after a failure: it is that of
@@ -48,6 +49,7 @@ type restored struct {
 	manifest  *checkpoint.Manifest
 	savepoint bool // it is not the job's own
 	dropped   []checkpoint.Dropped
+	resync    []string // as in api.Deploy
 }
 
 // Restored tells what an attempt starts from.
@@ -103,6 +105,8 @@ func (c *committers) restore() (*restored, error) {
 			return nil, storageFailure("reading the checkpoint to restore", err)
 		}
 		r.savepoint, r.first = true, max(r.first, flow.Epoch(r.manifest.Epoch)+1)
+		c.savepoint = &operator.Savepoint{Job: flow.JobID(r.manifest.Job), Epoch: flow.Epoch(r.manifest.Epoch),
+			Created: flow.Time(r.manifest.Created)}
 	}
 	if r.manifest != nil {
 		var err error
@@ -138,6 +142,7 @@ func (c *committers) restore() (*restored, error) {
 	if err := c.recover(r.first - 1); err != nil {
 		return nil, err
 	}
+	r.resync = c.resyncs()
 	if res == nil || r.final {
 		return r, nil
 	}

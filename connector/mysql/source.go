@@ -147,7 +147,7 @@ func (s *source) info() operator.SourceInfo {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: s.address + "/" + s.database})
 	}
 	if !s.bounded {
-		info.Changes, info.Transactional = flow.AllChanges, true
+		info.Changes, info.Transactional, info.Snapshot = flow.AllChanges, true, true
 	}
 	return info
 }

@@ -200,6 +200,7 @@ func (s *source) info() operator.SourceInfo {
 	}
 	if !s.bounded {
 		info.Assign, info.Changes, info.Transactional = operator.AssignSpread, flow.AllChanges, true
+		info.Snapshot = true
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "slot", Value: s.slot})
 	}
 	return info

@@ -48,6 +48,8 @@ type Config struct {
 	// is the business of State.
 	Restored flow.Epoch
 	Restore  *checkpoint.TaskRestore
+	// Resync is that of [operator.Context].
+	Resync []flow.OperatorID
 	// Snapshots keeps the task's snapshots. Where it is nil nothing is saved, and
 	// epochs only commit sinks.
 	Snapshots Snapshots

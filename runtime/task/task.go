@@ -218,6 +218,7 @@ func (t *Task) context(n *node) *operator.Context {
 		KeyGroups:      flow.RangeOf(c.MaxParallelism, c.Chain.Parallelism, c.ID.Subtask),
 		BatchSize:      c.BatchSize,
 		Restored:       c.Restored,
+		Resync:         c.Resync,
 		Staging:        c.Staging,
 		Batch:          c.Batch,
 		Transactional:  c.Transactional,

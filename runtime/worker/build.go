@@ -23,6 +23,7 @@ type builder struct {
 	job      flow.JobID
 	attempt  flow.Attempt
 	restored flow.Epoch
+	resync   []flow.OperatorID
 	clock    flow.Time
 	ends     map[endID]end
 	tasks    []*task.Task
@@ -141,6 +142,7 @@ func (b *builder) task(c *graph.Chain, subtask, n int, r *checkpoint.TaskRestore
 		Job: b.job, Attempt: b.attempt, ID: id, Chain: c, MaxParallelism: w.opt.Plan.MaxParallelism,
 		BatchSize: w.opt.BatchSize, Credit: w.opt.Credit, State: keyed.open, Registry: w.opt.Registry, Log: w.opt.Log.With("task", id.String(), "attempt", uint64(b.attempt)), Now: w.opt.Now,
 		Listener: w.listener(uint64(b.attempt), id, keyed.read), Rand: w.rand(n), Restored: b.restored, Restore: r, Clock: b.clock,
+		Resync:       b.resync,
 		AlignTimeout: w.opt.AlignTimeout, Transactional: transactional(w.opt.Plan), Hashes: w.opt.Hashes, Batch: shared(w.opt.Batch, c),
 	}
 	if b.unit == nil { // In batch mode one call may sort a whole input, and other tasks do not wait for a cancelled one.

@@ -136,6 +136,9 @@ func (w *Worker) Deploy(m *api.Deploy) error {
 		return fmt.Errorf("worker: attempt %d cannot be deployed: %d tasks of attempt %d have not ended", m.Attempt, n, w.mu.attempt)
 	}
 	b := &builder{w: w, job: flow.JobID(m.Job), attempt: flow.Attempt(m.Attempt), restored: flow.Epoch(m.Epoch), clock: flow.Time(m.Clock), ends: map[endID]end{}}
+	for _, sink := range m.Resync {
+		b.resync = append(b.resync, flow.OperatorID(sink))
+	}
 	if err := b.build(m); err != nil {
 		b.abandon()
 		return fmt.Errorf("deploy: %w", err)

@@ -114,7 +114,7 @@ func (r *Roster) Deploy(m *api.Deploy) ([]Part, error) {
 		places[i] = api.Place{Task: t, Data: at.hello.Data}
 		p := parts[at.id]
 		if p == nil {
-			p = &api.Deploy{Job: m.Job, Attempt: m.Attempt, Epoch: m.Epoch, Parallelism: m.Parallelism, Clock: m.Clock}
+			p = &api.Deploy{Job: m.Job, Attempt: m.Attempt, Epoch: m.Epoch, Parallelism: m.Parallelism, Clock: m.Clock, Resync: m.Resync}
 			parts[at.id] = p
 		}
 		p.Tasks = append(p.Tasks, t)

@@ -1,0 +1,144 @@
+package connector
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// Commit writes the rows of a checkpoint, unless they have been written.
+func (c *marker) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
+	return c.CommitAll(ctx, []operator.Committable{{Epoch: epoch, Prepared: data}})
+}
+
+// CommitAll writes the rows of several checkpoints in one transaction, except those that have been written.
+func (c *marker) CommitAll(ctx context.Context, all []operator.Committable) error {
+	groups, err := claim.Groups(all, decodePrepared)
+	for i := 0; i < len(groups) && err == nil; i++ {
+		g := groups[i]
+		err = c.try(ctx, func(ctx context.Context, tx transaction) error { return c.put(ctx, tx, g) })
+		if err != nil && !mends(err) && !errors.Is(err, ErrReplaced) && !errors.Is(err, ErrUnknown) && !errors.Is(err, resync.ErrUndecided) {
+			// Every restart repeats this commit.
+			err = fmt.Errorf("%w. No rows of this checkpoint were written; to resume without them, set the commit marker %q to %q",
+				err, g.Origin, mark{g.Last().Attempt, g.Last().Epoch, "-"})
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.kind, all[len(all)-1].Epoch, c.ctx.Name, err)
+	}
+	return nil
+}
+
+// errDone ends a transaction that has nothing to do.
+var errDone = errors.New("already written")
+
+// put writes checkpoints within a transaction. The bad-record policy is applied before the commit, so that a job that
+// fails because of a rejected row has written nothing.
+func (c *marker) put(ctx context.Context, tx transaction, g claim.Group[prepared]) error {
+	o, at := g.Origin, mark(g.Last())
+	c.begin(o, at)
+	now, there, err := c.read(ctx, tx, o)
+	if err != nil {
+		return err
+	}
+	parts, err := g.Unwritten(func(at claim.Mark) (bool, error) { return decide(&c.Claim, o, now, there, mark(at)) })
+	switch {
+	case err != nil:
+	case len(parts) == 0:
+		return errDone
+	case tx.apply != nil:
+		err = tx.apply(ctx, wholeCheckpoint{c, o, at.Epoch, parts})
+	default:
+		err = c.writeBatches(ctx, tx, o, at, parts)
+	}
+	if err != nil {
+		return err
+	}
+	return c.set(ctx, tx, o, mark(c.Next(o, claim.Mark(now), claim.Mark(at))))
+}
+
+// writeBatches passes the staged rows to the transaction's Write.
+func (c *marker) writeBatches(ctx context.Context, tx transaction, o claim.Origin, at mark, parts []prepared) error {
+	filling, batches := &batch{}, 0
+	flush := func() error {
+		if filling.Values.Len == 0 {
+			return nil
+		}
+		id := fmt.Sprintf("%v/%d/%d/%d", o, at.Attempt, at.Epoch, batches)
+		said, err := call(ctx, "Write", c.timeout, func(ctx context.Context) (verdicts, error) { return tx.write(ctx, &filling.Rows, id) })
+		if err == nil && len(said.again) > 0 {
+			err = said.again[0].err // The whole transaction is retried.
+		}
+		if err != nil {
+			return err
+		}
+		for _, v := range said.refused {
+			if err := c.refuse(badRow(c.form, c.kind, &filling.Rows, v)); err != nil {
+				return err
+			}
+		}
+		filling, batches = &batch{}, batches+1
+		return nil
+	}
+	err := c.each(ctx, parts, func(rows *flow.Rows) error {
+		for i := range rows.Values.Len {
+			filling.add(c.form, rows, i, c.form.keyOf(rows, i))
+			if filling.full(&c.limits) {
+				if err := flush(); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+// wholeCheckpoint is a [resync.Checkpoint] without the type of its rows.
+type wholeCheckpoint struct {
+	committer *marker
+	origin    claim.Origin
+	epoch     flow.Epoch
+	parts     []prepared
+}
+
+func typedCheckpoint[T any](ctx context.Context, w wholeCheckpoint) resync.Checkpoint[T] {
+	c := w.committer
+	return resync.Checkpoint[T]{Origin: w.origin, Epoch: w.epoch,
+		Complete: resync.Complete(w.parts, func(p prepared) resync.Completeness { return p.Complete }),
+		Each: func(do func([]T, func(int, error) error) error) error {
+			return c.each(ctx, w.parts, func(rows *flow.Rows) error {
+				return do(flow.BatchOf[T](rows).Values, func(i int, err error) error {
+					return c.refuse(badRow(c.form, c.kind, rows, verdict{i, err}))
+				})
+			})
+		}}
+}
+
+// NeedsResync implements [operator.Resyncer].
+func (c *marker) NeedsResync() bool { return c.needsResync }
+
+// NeedsResync implements [operator.Resyncer]. The sink cannot list the keys of its target, so it only warns.
+func (*repeater) NeedsResync() bool { return false }
+
+// warnOfStaleRows tells the user of a keyed sink without transactions that keys of earlier runs may remain in the target.
+func warnOfStaleRows(kind string, ctx *operator.CommitterContext) {
+	const remedy = "To get exactly the job's result, delete the keys or write to an empty target, and restart the job with --fresh"
+	switch {
+	case ctx.Log == nil:
+	case ctx.Savepoint != nil:
+		ctx.Log.Warn(kind+": the job starts from a savepoint. Keys that it wrote after that savepoint remain in the target "+
+			"unless it writes them again. "+remedy, "sink", ctx.Name)
+	case ctx.Anew && ctx.Snapshot:
+		ctx.Log.Warn(kind+": the job takes a new snapshot. If the target has keys from an earlier run that the snapshot lacks, "+
+			"they remain. "+remedy, "sink", ctx.Name)
+	}
+}

@@ -1,0 +1,171 @@
+package resync
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// Database is a transaction of a sink's database.
+type Database interface {
+	// Record returns the text that is stored under a name in the table of commit markers, or "".
+	Record(ctx context.Context, name claim.Origin) (string, error)
+	SetRecord(ctx context.Context, name claim.Origin, text string) error
+	// MarkedEpoch returns the checkpoint in a commit marker, or 0.
+	MarkedEpoch(ctx context.Context, o claim.Origin) (flow.Epoch, error)
+	HasRows(ctx context.Context) (bool, error)
+}
+
+// Tracker maintains the [Record] of a committer's table. A nil Tracker does nothing.
+type Tracker struct {
+	Target
+	job    *operator.CommitterContext
+	since  flow.Time
+	resync bool
+}
+
+// NewTracker returns the tracker of a changelog sink. A job with bounded input needs none, unless it deletes stale rows.
+func NewTracker(t Target, job *operator.CommitterContext) *Tracker {
+	if job.Bounded && t.Policy != Delete {
+		return nil
+	}
+	return &Tracker{Target: t, job: job}
+}
+
+// NeedsResync implements [operator.Resyncer].
+func (t *Tracker) NeedsResync() bool { return t != nil && t.resync }
+
+// Recover begins an attempt. It must be called before the commit marker is reset.
+func (t *Tracker) Recover(ctx context.Context, db Database, restored flow.Epoch) error {
+	if t == nil {
+		return nil
+	}
+	own := claim.Origin{Job: string(t.job.Job), Operator: string(t.job.Operator)}
+	start := Start{Fresh: t.job.Anew || restored == 0, Savepoint: t.job.Savepoint, Snapshot: t.job.Snapshot, CanResync: t.job.CanResync}
+	origins := []claim.Origin{own}
+	if start.Savepoint != nil {
+		origins = append(origins, claim.Origin{Job: string(start.Savepoint.Job), Operator: own.Operator})
+	}
+	r, err := t.inherit(ctx, db, origins)
+	if err != nil {
+		return err
+	}
+	if start.Fresh || start.Savepoint != nil {
+		t.since = flow.TimeOf(time.Now())
+	}
+	p := t.Plan(start, r)
+	if t.resync = p.Resync; p.Warning != "" {
+		hasRows, err := db.HasRows(ctx)
+		if err != nil {
+			return err
+		}
+		if hasRows {
+			t.job.Log.Warn(t.Package + ": " + p.Warning)
+		}
+	}
+	return db.SetRecord(ctx, t.recordName(own), p.Record.String())
+}
+
+// inherit returns the first record that one of the origins has. Without one, their commit markers tell whether they wrote.
+func (t *Tracker) inherit(ctx context.Context, db Database, origins []claim.Origin) (r Record, err error) {
+	for _, o := range origins {
+		text, err := db.Record(ctx, t.recordName(o))
+		if stored, ok := parseRecord(text); ok || err != nil {
+			return stored, err
+		}
+		epoch, err := db.MarkedEpoch(ctx, o)
+		if err != nil {
+			return r, err
+		}
+		r.Epoch = max(r.Epoch, epoch)
+	}
+	return r, nil
+}
+
+// Check receives the number of rows in the table before a complete checkpoint is applied, and how many of them are stale.
+// If it returns nil, the caller must delete the stale rows.
+type Check func(total, stale int64) error
+
+// Commit calls apply, which writes a checkpoint and returns the number of rows that it has inserted less those that it
+// has deleted. apply must look for stale rows if it receives a Check.
+func (t *Tracker) Commit(ctx context.Context, db Database, o claim.Origin, epoch flow.Epoch, complete bool,
+	apply func(Check) (added int64, err error),
+) error {
+	if t == nil {
+		_, err := apply(nil)
+		return err
+	}
+	text, err := db.Record(ctx, t.recordName(o))
+	if err != nil {
+		return err
+	}
+	r, _ := parseRecord(text)
+	var check Check
+	if complete && t.LooksForStaleRows(r) {
+		check = func(total, stale int64) error {
+			if stale > 0 {
+				if err := t.Permit(countOf(stale), r.Rows == total); err != nil {
+					return err
+				}
+				t.job.Log.Warn(fmt.Sprintf("%s: deleting %s that the job's new result lacks from table %s", t.Package, countOf(stale), t.Table))
+			}
+			r.Rows = total // All rows that remain are part of the result.
+			return nil
+		}
+	}
+	added, err := apply(check)
+	if err != nil {
+		return err
+	}
+	r = Record{Rows: r.Rows + added, Epoch: epoch, Since: max(r.Since, t.since)}
+	return db.SetRecord(ctx, t.recordName(o), r.String())
+}
+
+func countOf(rows int64) string {
+	if rows == 1 {
+		return "1 row"
+	}
+	return fmt.Sprintf("%d rows", rows)
+}
+
+// Checkpoint gives a transaction repeated access to the staged records of a checkpoint.
+type Checkpoint[T any] struct {
+	Origin   claim.Origin
+	Epoch    flow.Epoch
+	Complete bool
+	// Each passes over the records, in the same order every time. refuse applies the bad-record policy to one of them.
+	Each func(func(records []T, refuse func(i int, err error) error) error) error
+}
+
+// Transaction is implemented by a connector.Transaction that applies a checkpoint as a whole, instead of batch by batch.
+type Transaction[T any] interface {
+	// Recover is called when an attempt begins, before the commit marker is reset.
+	Recover(ctx context.Context, restored flow.Epoch) (needsResync bool, err error)
+	Apply(ctx context.Context, c Checkpoint[T]) error
+}
+
+// Completeness is the part of a writer's pre-commit data that marks a complete checkpoint: the sink's parallelism, or 0.
+type Completeness int
+
+// Complete reports whether the pre-commit data of a transaction include the first data of every subtask.
+func Complete[P any](parts []P, of func(P) Completeness) bool {
+	var marked, parallelism Completeness
+	for _, p := range parts {
+		if n := of(p); n > 0 {
+			marked, parallelism = marked+1, n
+		}
+	}
+	return marked > 0 && marked == parallelism
+}
+
+// CompletenessOf returns the mark for the first pre-commit data of a writer.
+func CompletenessOf(ctx *operator.WriterContext) Completeness {
+	if !ctx.Complete {
+		return 0
+	}
+	return Completeness(ctx.Parallelism)
+}

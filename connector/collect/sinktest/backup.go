@@ -43,7 +43,7 @@ func Backup[T any](t TB, sink operator.Sink[T], record func(n int) T, has func(T
 			t.Fatalf("checkpoint %d: %v", j.Epoch, err)
 		}
 		if j.Epoch == saved {
-			backup = Job[T]{Name: j.Name, Staging: j.Staging, Attempt: j.Attempt, Epoch: j.Epoch, Prepared: j.Prepared}
+			backup = j.backup()
 		}
 	}
 	j.Stop()

@@ -35,6 +35,8 @@ type Job[T any] struct {
 	// Epoch is the latest checkpoint in the manifest, and Prepared is the pre-commit data of its writers.
 	Epoch    flow.Epoch
 	Prepared [][]byte
+	// Total is the committer's state in that checkpoint, if the committer is an [operator.Totaler].
+	Total []byte
 	// BeforeManifest can fail a checkpoint that is pre-committed but not yet in the manifest. BeforeCommit can fail one
 	// that is in the manifest but not yet committed to the sink.
 	BeforeManifest, BeforeCommit func() error
@@ -63,6 +65,11 @@ func (j *Job[T]) Start(ctx context.Context, sink operator.Sink[T]) error {
 		return err
 	}
 	j.Committer = c
+	if t, ok := c.(operator.Totaler); ok {
+		if err := t.Resume(j.Total); err != nil {
+			return fmt.Errorf("restoring the committer's state: %w", err)
+		}
+	}
 	if j.Epoch > 0 && len(j.Prepared) > 0 {
 		if err := c.Commit(ctx, j.Epoch, j.Prepared); err != nil {
 			return fmt.Errorf("repeating the commit of checkpoint %d: %w", j.Epoch, err)
@@ -120,6 +127,13 @@ func (j *Job[T]) End(ctx context.Context) (bool, error) {
 			return false, err
 		}
 	}
+	if t, ok := j.Committer.(operator.Totaler); ok {
+		total, err := t.Total()
+		if err != nil {
+			return false, err
+		}
+		j.Total = total
+	}
 	j.Epoch, j.Prepared = e, prepared
 	if len(prepared) == 0 {
 		return true, nil
@@ -130,6 +144,11 @@ func (j *Job[T]) End(ctx context.Context) (bool, error) {
 		}
 	}
 	return true, j.Committer.Commit(ctx, e, prepared)
+}
+
+// backup returns a stopped job with a copy of the state.
+func (j *Job[T]) backup() Job[T] {
+	return Job[T]{Name: j.Name, Staging: j.Staging, Attempt: j.Attempt, Epoch: j.Epoch, Prepared: j.Prepared, Total: j.Total}
 }
 
 // Stop ends the attempt as a failure does: everything that is not in the manifest is discarded.

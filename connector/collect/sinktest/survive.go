@@ -149,8 +149,7 @@ func (s *survivor[T]) epoch() error {
 		return err
 	}
 	if in {
-		j := *s.j
-		s.saved = append(s.saved, Job[T]{Name: j.Name, Staging: j.Staging, Attempt: j.Attempt, Epoch: j.Epoch, Prepared: j.Prepared})
+		s.saved = append(s.saved, s.j.backup())
 		s.ends = append(s.ends, len(s.fates))
 	} else if dies && s.j.BeforeManifest == nil {
 		return err // of Prepare

@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
 )
 
 // csvTable says which column goes to which field.
@@ -225,6 +226,13 @@ func (c *values) typed(f field) setter {
 		}
 	}
 	switch kindOf(f.typ) {
+	case reflect.Array: // a UUID, which is a string only as a partition value
+		parsed := table.NewVector(table.UUID.Store(), 1)
+		return func(p unsafe.Pointer, v string) error {
+			err := parsed.SetText(table.UUID.Of(), 0, v)
+			copy((*[16]byte)(unsafe.Add(p, off))[:], parsed.Texts[0])
+			return err
+		}
 	case reflect.String:
 		return func(p unsafe.Pointer, v string) error {
 			*(*string)(unsafe.Add(p, off)) = v

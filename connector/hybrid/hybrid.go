@@ -99,6 +99,7 @@ func (s *Source[T]) Info() operator.SourceInfo {
 	info.Attrs = append(info.Attrs, graph.Attr{Key: "phases", Value: strconv.Itoa(1 + len(s.next))})
 	if s.first != nil {
 		first := s.first.Info()
+		info.Transactional = first.Transactional
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "first", Value: first.Kind})
 		for _, a := range first.Attrs {
 			info.Attrs = append(info.Attrs, graph.Attr{Key: "first " + a.Key, Value: a.Value})

@@ -137,7 +137,12 @@ func (o *options) describe(ctx context.Context, conn *pgx.Conn, columns []string
 	rows, _ := conn.Query(ctx, `SELECT format_type(a.atttypid, a.atttypmod) AS sql, t.typtype = 'd' AS domain,
 			t.typnotnull OR a.attnotnull AND c.relkind = 'r' AND NOT EXISTS (SELECT FROM pg_trigger g WHERE g.tgrelid = c.oid AND g.tgtype & 7 = 7) AS full,
 			coalesce(p.proname::text, '') AS receive, ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = b.oid) AS labels,
-			current_setting('server_encoding') AS encoding
+			current_setting('server_encoding') AS encoding, scale(0::money::numeric) AS moneyscale,
+			CASE WHEN 1234.5::money::text = '$1,234.50' THEN false ELSE EXISTS (
+				WITH RECURSIVE part (oid) AS (SELECT b.oid UNION SELECT inner_type FROM part JOIN pg_type o USING (oid), LATERAL (
+					SELECT o.typelem UNION SELECT o.typbasetype UNION SELECT atttypid FROM pg_attribute WHERE attrelid = o.typrelid
+					UNION SELECT rngsubtype FROM pg_range WHERE rngtypid = o.oid) AS parts (inner_type))
+				SELECT FROM part WHERE oid = 'money'::regtype) END AS localmoney
 		FROM unnest($1::text[], $2::int8[]) WITH ORDINALITY AS f (name, base, n)
 		JOIN pg_class c ON c.oid = to_regclass($3)
 		JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = f.name

@@ -50,7 +50,7 @@ func TestSourceErrors(t *testing.T) {
 	wantRefused(t, postgres.Changes[note](s.url, "nothing_there"), "does not exist")
 	wantRefused(t, postgres.Changes[note](s.url, table), "ALTER TABLE", "REPLICA IDENTITY FULL", "postgres.Maybe")
 	wantRefused(t, postgres.Changes[id](s.url, bare), "has no primary key")
-	wantRefused(t, postgres.Table[note](s.url, bare), `column "text"`, "which cannot be converted to string")
+	wantRefused(t, postgres.Table[struct{ Text bool }](s.url, bare), `column "text"`, "which cannot be converted to bool")
 	wantRefused(t, postgres.Table[struct{ Other int }](s.url, bare), `has no column "other"`)
 	wantRefused(t, postgres.Changes[struct {
 		ID   int64

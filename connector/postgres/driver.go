@@ -59,7 +59,11 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 		s.add(name, t)
 		return s
 	}
-	t := &dbrow.Provider{Of: d.Schema, Tag: "pg", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
+	t := &dbrow.Provider{Name: name, Of: d.Schema, Tag: "pg", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
+	t.PrimaryKey = of(dbrow.Table{}).primaryKey
+	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
+		return nil, err
+	}
 	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 		s := of(shape.Table())
 		s.pushdown = pushdown
@@ -96,7 +100,7 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 
 // typeNamed is the type that format_type has written. What package table has no kind for is text.
 func typeNamed(name string) table.Type {
-	if element, ok := strings.CutSuffix(name, "[]"); ok {
+	if element, ok := strings.CutSuffix(name, "[]"); ok && element != "box" { // Boxes are separated by semicolons.
 		return table.ArrayOf(typeNamed(element))
 	}
 	var digits, scale int

@@ -4,7 +4,9 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"math"
+	"math/big"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +24,11 @@ type catalogued struct {
 	Receive  string // the function that reads the type's binary form
 	Labels   []string
 	Encoding string // of the database
+	// MoneyScale is the number of fractional digits of money in the session's lc_monetary.
+	MoneyScale int32
+	// LocalMoney is true if the type has money among its elements or fields, and the session's lc_monetary formats money
+	// differently from the C locale.
+	LocalMoney bool
 }
 
 const (
@@ -105,7 +112,10 @@ func (c *column) stranger(in catalogued, types *pgtype.Map, field, t reflect.Typ
 		c.cast(pgtype.NumericOID) // the only one that has a cast to money without loss
 	case c.oid == moneyOID && own == pgtype.TextOID:
 		c.cast(pgtype.NumericOID) // how money reads a text depends on lc_monetary (PostgreSQL's docs, "Monetary Types")
-		c.parse = parsers[pgtype.NumericOID]
+		c.parse = func(s string) (any, error) { return parseMoney(s, in.MoneyScale) }
+	case own == pgtype.TextOID && in.LocalMoney:
+		return fmt.Errorf("the type %s contains money, which the server would parse by the rules of its lc_monetary; "+
+			"run ALTER ROLE … SET lc_monetary = 'C' for the user of the sink", c.sql)
 	case own != 0:
 		c.cast(own)
 	default:
@@ -204,6 +214,19 @@ func parseNumeric(s string) (any, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// moneyText matches money as the C locale formats it, and therefore as a source reads it.
+var moneyText = regexp.MustCompile(`^-?\$[0-9,]+\.[0-9]{2}$`)
+
+// parseMoney parses an amount, or the text of a money value. The server stores money as a number of the currency's
+// smallest unit, which the text shows with two fractional digits whatever the currency has; scale is how many it has.
+func parseMoney(s string, scale int32) (any, error) {
+	if !moneyText.MatchString(s) {
+		return parseNumeric(s)
+	}
+	units, err := strconv.ParseInt(strings.NewReplacer("$", "", ",", "", ".", "").Replace(s), 10, 64)
+	return pgtype.Numeric{Int: big.NewInt(units), Exp: -scale, Valid: true}, err
 }
 
 func parseBits(s string) (any, error) {

@@ -71,8 +71,11 @@ func (s *source) follow(ctx context.Context, from place, c *committed, log *slog
 	if f.feed, err = s.dial(ctx, "database"); err != nil {
 		return nil, err
 	}
-	err = f.start(ctx, fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s', binary 'true')",
-		s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''")))
+	if f.text, err = s.streamFormat(ctx, f.feed); err != nil {
+		return nil, errors.Join(s.failure("reading the WAL", err), f.feed.close())
+	}
+	err = f.start(ctx, fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s', binary '%t')",
+		s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''"), !f.text))
 	if err != nil {
 		return nil, errors.Join(s.failure("reading the WAL", err), f.feed.close())
 	}
@@ -157,13 +160,13 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			break
 		}
 		if err != nil {
-			return f.failure("reading the WAL", err)
+			return f.failure("reading the WAL", f.noteFormat(err))
 		}
 		f.size += len(b)
 		switch {
 		case len(b) >= 25 && b[0] == pglogrepl.XLogDataByteID:
 			if err := f.message(b[25:], to); err != nil {
-				return f.failure("reading the WAL after LSN "+pglogrepl.LSN(f.at.LSN).String(), err)
+				return f.failure("reading the WAL after LSN "+pglogrepl.LSN(f.at.LSN).String(), f.noteFormat(err))
 			}
 		case len(b) >= 18 && b[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
 			if end := binary.BigEndian.Uint64(b[1:]); !f.open && end > f.at.LSN {

@@ -32,6 +32,7 @@ type decoder struct {
 	tables   []*sourceTable
 	types    map[uint32]sentType
 	values   *pgtype.Map
+	text     bool // the stream has the text format
 	texts    dbrow.Texts
 	at       place
 	skip     int64 // changes of the transaction in hand that were read before
@@ -40,13 +41,6 @@ type decoder struct {
 	time     flow.Time
 	of       map[uint32]*relation
 	old, new []value
-}
-
-// sentType is how values of a type are sent.
-type sentType struct {
-	Send string // the function that writes its binary form
-	Base uint32 // of a domain, or the type itself
-	SQL  string
 }
 
 // relation is a table as the log has it from some point on.
@@ -93,6 +87,8 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 	case 'C':
 		d.open = false
 		d.at.LSN, d.at.Read = binary.BigEndian.Uint64(b[10:]), 0
+	case 'Y':
+		d.typeMessage(b[1:])
 	case 'R':
 		return d.relation(b[1:])
 	case 'I', 'U', 'D':
@@ -152,13 +148,13 @@ func (d *decoder) relation(b []byte) error {
 			continue
 		}
 		delete(missing, column)
-		t, known := d.types[oid]
-		if !known {
-			return fmt.Errorf("%w: column %q of table %s has type %d", errNewType, column, quoted(r.name), oid)
-		}
-		read, err := readingOf(r.Row, f, sourceColumn{Send: t.Send, Type: t.Base, SQL: t.SQL}, d.values)
+		described := d.column(oid)
+		read, err := readingOf(&r.Table, f, described, d.values)
 		if err != nil {
 			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was changed: %w", column, quoted(r.name), err)}
+		}
+		if read.binary == nil && !d.text {
+			return fmt.Errorf("column %q of table %s has type %s: %w", column, quoted(r.name), described.SQL, errNeedsText)
 		}
 		r.reads = append(r.reads, &read)
 	}
@@ -176,9 +172,6 @@ func (d *decoder) relation(b []byte) error {
 
 // errAltered is for tables that lack a column, and of which the source knows only how they were before. It looks at them again then.
 var errAltered = errors.New("a table has lost a column since it was inspected")
-
-// errNewType is for types that were made after the source has asked for them.
-var errNewType = errors.New("the replication stream has a type that did not exist when the stream was opened")
 
 // change handles a row that was inserted, updated or deleted.
 func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err error) {
@@ -265,7 +258,8 @@ func (d *decoder) emit(r *relation, row, old []value, kind flow.ChangeKind, to d
 }
 
 func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
-	p := r.In(to.Next())
+	record := to.Next()
+	p := r.In(record)
 	for i, v := range row {
 		if i >= len(r.reads) || r.reads[i] == nil {
 			continue
@@ -276,19 +270,15 @@ func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
 		}
 		var err error
 		switch v.kind {
-		case 'n':
-			err = read.put(p, nil, &d.texts)
-		case 'b':
-			err = read.put(p, v.data, &d.texts)
-		case 't':
-			err = errors.New("its type has no binary format")
+		case 'n', 'b', 't':
+			err = read.put(record, p, v.data, v.kind == 't' || read.binary == nil, &d.texts)
 		case 'u':
 			if read.sent == 0 {
-				err = errUnsent
+				err = fmt.Errorf("column %q: %w", r.names[i], errUnsent)
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("column %q: %w", r.names[i], err)
+			return err
 		}
 	}
 	return nil

@@ -14,18 +14,6 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// sourceColumn is what the server's catalogue says of a column.
-type sourceColumn struct {
-	Name string
-	Type uint32 // a domain's base type
-	Send string // the function that writes its binary form
-	SQL  string // its type
-	// Apart says that long values are stored apart, and so may be missing in the log.
-	Apart bool
-	// Made says that the table makes the values itself, which the log leaves out.
-	Made bool
-}
-
 // catalogue is what it says of a table.
 type catalogue struct {
 	Schema, Name string
@@ -49,6 +37,7 @@ func (s *source) resolve(ctx context.Context, conn *pgx.Conn) (*source, error) {
 			return s, err
 		}
 	}
+	found.alignFormats()
 	return &found, nil
 }
 
@@ -66,11 +55,7 @@ func (t *sourceTable) look(ctx context.Context, conn *pgx.Conn) (*catalogue, err
 		return nil, userFailure("table %s does not exist; create it first, or correct the name", quoted(t.name))
 	}
 	c := &found[0]
-	rows, _ = conn.Query(ctx, `SELECT a.attname::text AS name, coalesce(nullif(t.typbasetype, 0), t.oid) AS type, coalesce(p.proname::text, '') AS send,
-			format_type(a.atttypid, a.atttypmod) AS sql, a.attlen = -1 AND a.attstorage IN ('x', 'e') AS apart, a.attgenerated <> '' AS made
-		FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_proc p ON p.oid = t.typsend
-		WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`, quoted(t.name))
-	c.columns, err = pgx.CollectRows(rows, pgx.RowToStructByName[sourceColumn])
+	c.columns, err = sourceColumns(ctx, conn, t.name)
 	return c, err
 }
 
@@ -108,14 +93,14 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 			return nil, userFailure("table %s has no column %q for a field of %s; correct the tag `pg:\"column\"`, or exclude the field with `pg:\"-\"`", quoted(t.name), f.Column, t.Row)
 		}
 		col := c.columns[at]
-		r, err := readingOf(t.Row, f, col, types)
+		r, err := readingOf(&t.Table, f, col, types)
 		if err != nil {
 			return nil, userFailure("column %q of table %s: %w", f.Column, quoted(t.name), err)
 		}
 		switch {
 		case !followed:
 		case col.Made:
-			return nil, userFailure("column %q of %s is a generated column, which logical replication omits; exclude the field with `pg:\"-\"`", f.Column, quoted(t.name))
+			return nil, t.generated(col)
 		case col.Apart && c.Identity != "f" && r.sent == 0:
 			return nil, userFailure("an update of table %s that does not change column %q may omit its value (TOAST): run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
 				"make the field a postgres.Maybe, or exclude it with `pg:\"-\"`", quoted(t.name), f.Column)
@@ -134,20 +119,6 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 
 func userFailure(format string, args ...any) error {
 	return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("postgres: "+format, args...)}
-}
-
-// typesSent asks how the values of all types are sent. The log may have some that no table has any more.
-func typesSent(ctx context.Context, conn *pgx.Conn) (map[uint32]sentType, error) {
-	rows, err := conn.Query(ctx, `SELECT t.oid, coalesce(nullif(t.typbasetype, 0), t.oid), p.proname::text, format_type(t.oid, NULL)
-		FROM pg_type t JOIN pg_proc p ON p.oid = t.typsend WHERE t.typtype <> 'c' AND t.typtype <> 'p'`)
-	if err != nil {
-		return nil, err
-	}
-	types := map[uint32]sentType{}
-	var oid uint32
-	var t sentType
-	_, err = pgx.ForEachRow(rows, []any{&oid, &t.Base, &t.Send, &t.SQL}, func() error { types[oid] = t; return nil })
-	return types, err
 }
 
 // checkServer refuses a server that keeps no log that can be read.

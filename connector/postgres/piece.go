@@ -118,7 +118,8 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 		if !s.bounded {
 			set += "SET row_security = off; " // an error, and not less rows than the log has
 		}
-		if _, err := c.do(ctx, set+"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '"+at.Snapshot+"'"); err != nil {
+		if _, err := c.do(ctx, set+"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '"+at.Snapshot+"'; "+
+			s.textSettings("LOCAL")); err != nil {
 			err = s.failure("importing the snapshot", err)
 			if pg, ok := errors.AsType[*pgconn.PgError](err); ok && (pg.Code == "22023" || pg.Code == "42704") { // it went with the connection that had it
 				err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err})
@@ -188,7 +189,8 @@ func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) 
 
 // row reads the fields of a row: each has its length before it, -1 for NULL.
 func (c *copying) row(b []byte, to dbrow.To) error {
-	p := c.table.In(to.Next())
+	record := to.Next()
+	p := c.table.In(record)
 	for _, r := range c.table.reads {
 		n := int(int32(binary.BigEndian.Uint32(b)))
 		b = b[4:]
@@ -196,8 +198,8 @@ func (c *copying) row(b []byte, to dbrow.To) error {
 		if n >= 0 {
 			v, b = b[:n:n], b[n:]
 		}
-		if err := r.put(p, v, &c.texts); err != nil {
-			return fmt.Errorf("column %q: %w", r.Column, err)
+		if err := r.put(record, p, v, r.binary == nil, &c.texts); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 
@@ -61,6 +62,8 @@ type source struct {
 	bounded bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
 	pushdown *dbrow.Pushdown
+	// textStream is set once a replication stream has met a type that needs the text format.
+	textStream *atomic.Bool
 }
 
 // sourceTable is a table that is read, and the type of its rows.
@@ -81,11 +84,6 @@ type sourceTable struct {
 func (t *sourceTable) notWhole() error {
 	return userFailure("the WAL of table %s does not contain the whole old row of an update or a deletion, which SQL needs to retract it: run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
 		"and restart the job from scratch", quoted(t.name))
-}
-
-// selected are the columns of the fields, in SQL.
-func (t *sourceTable) selected() string {
-	return names(dbrow.Columns(t.Fields))
 }
 
 // Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the
@@ -134,7 +132,7 @@ func Table[T any](url, table string) operator.Source[T] {
 }
 
 func newSource(url string, bounded bool) *source {
-	s := &source{bounded: bounded}
+	s := &source{bounded: bounded, textStream: new(atomic.Bool)}
 	s.reads = true
 	config, err := parseConfig(url)
 	if err != nil {

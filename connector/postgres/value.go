@@ -1,21 +1,23 @@
 package postgres
 
 import (
+	"database/sql"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"reflect"
 	"strings"
-	"sync"
+	"time"
 	"unsafe"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/table"
 )
 
-// setter puts a column's value, in its binary form, into a field of a row. What is kept of b is copied.
+// setter decodes a column's value into a field of a row. It copies what it keeps of b.
 type setter func(p unsafe.Pointer, b []byte, texts *dbrow.Texts) error
 
 // Maybe is the type of a field that may be an unchanged TOAST value. Unless the table has REPLICA IDENTITY FULL, the
@@ -30,54 +32,93 @@ func (Maybe[V]) maybe() {}
 
 var maybeType = reflect.TypeFor[interface{ maybe() }]()
 
-// y2k is the beginning of PostgreSQL's times, in microseconds.
+// y2k is the epoch of PostgreSQL's dates and timestamps, in microseconds since 1970.
 const y2k = 946_684_800_000_000
 
-var errInfinite = errors.New("the value is infinite, which Go's time.Time cannot represent")
+var (
+	errInfinite = errors.New("the value is infinite, which Go's time.Time cannot represent; give the field the type string")
+	errTooLate  = errors.New("the value is after the year 294246; give the field the type string")
 
-// setterOf makes the setter of a field of type t for a column whose type is sent by a function of the server: what it sends
-// depends on that alone, also for domains and enums. oid is the type's, or that of the domain's base type. It returns nil where the one can't
-// become the other.
+	scannerType = reflect.TypeFor[sql.Scanner]()
+	timeType    = reflect.TypeFor[time.Time]()
+)
+
+// setterOf returns the setter that decodes a column's binary format into a field of type t, or nil if there is none. The
+// format depends only on the type's send function, also for domains and enums. oid is the type, or a domain's base type.
 func setterOf(send string, oid uint32, t reflect.Type, types *pgtype.Map) setter {
+	var set setter
+	switch {
+	case sendsText(send):
+		set = copySetter(t, 0)
+	case send == "jsonb_send":
+		set = copySetter(t, 1) // after the version
+	case isPlainString(t) && formatters[send] != nil:
+		set = formatSetter(formatters[send])
+	case isPlainString(t), send == "xml_send", send == "charsend":
+		return nil
+	default:
+		set = scalarSetter(send, t)
+	}
+	if set != nil || send == "" {
+		return set
+	}
+	return pgxSetter(oid, pgtype.BinaryFormatCode, t, types)
+}
+
+// sendsText reports whether the binary format that a send function writes is the text format.
+func sendsText(send string) bool {
 	switch send {
-	case "textsend", "varcharsend", "bpcharsend", "namesend", "enum_send", "citextsend", "citext_send", "json_send", "xml_send", "charsend":
-		return textSetter(t, 0)
-	case "jsonb_send":
-		if s := textSetter(t, 1); s != nil { // behind its version
-			return s
-		}
+	case "textsend", "varcharsend", "bpcharsend", "namesend", "enum_send", "citextsend", "citext_send", "json_send":
+		return true
+	}
+	return false
+}
+
+// isPlainString reports whether a field receives the text of a value as it is.
+func isPlainString(t reflect.Type) bool {
+	return t.Kind() == reflect.String && !reflect.PointerTo(t).Implements(scannerType)
+}
+
+func isBytes(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+}
+
+// scalarSetter returns the setter of a number, a boolean, bytes or a time for a field of the corresponding kind, or nil.
+func scalarSetter(send string, t reflect.Type) setter {
+	switch send {
 	case "int2send", "int4send", "int8send", "oidsend":
-		if s := intSetter(t, send == "oidsend"); s != nil {
-			return s
-		}
+		return intSetter(t, send == "oidsend")
 	case "float4send", "float8send":
-		if s := floatSetter(t); s != nil {
-			return s
+		if set := checkedFloat(t); set != nil {
+			return func(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error { return set(p, float(b)) }
 		}
 	case "boolsend":
 		if t.Kind() == reflect.Bool {
 			return func(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error { *(*bool)(p) = b[0] != 0; return nil }
 		}
 	case "byteasend":
-		if t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8 {
-			return textSetter(t, 0)
+		if isBytes(t) {
+			return copySetter(t, 0)
 		}
 	case "timestamp_send", "timestamptz_send":
-		if s := timeSetter(t); s != nil {
-			return s
+		return timeSetter(t)
+	case "date_send":
+		if t == timeType {
+			return setDate
 		}
 	}
-	return pgxSetter(oid, t, types)
+	return nil
 }
 
-func textSetter(t reflect.Type, from int) setter {
+// copySetter returns a setter that copies a value from the given offset on, or nil unless t is a string or bytes.
+func copySetter(t reflect.Type, from int) setter {
 	switch {
 	case t.Kind() == reflect.String:
 		return func(p unsafe.Pointer, b []byte, texts *dbrow.Texts) error {
 			*(*string)(p) = texts.Keep(b[from:])
 			return nil
 		}
-	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+	case isBytes(t):
 		return func(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error {
 			*(*[]byte)(p) = append([]byte{}, b[from:]...)
 			return nil
@@ -86,7 +127,7 @@ func textSetter(t reflect.Type, from int) setter {
 	return nil
 }
 
-// integer reads one of two, four or eight bytes.
+// integer decodes an integer of two, four or eight bytes.
 func integer(b []byte, unsigned bool) int64 {
 	switch {
 	case len(b) == 2:
@@ -120,12 +161,30 @@ func float(b []byte) float64 {
 	return math.Float64frombits(binary.BigEndian.Uint64(b))
 }
 
-func floatSetter(t reflect.Type) setter {
-	set := dbrow.Float(t)
-	if set == nil {
-		return nil
+// checkedFloat is like [dbrow.Float], but refuses a finite number that would become infinite.
+func checkedFloat(t reflect.Type) func(unsafe.Pointer, float64) error {
+	switch t.Kind() {
+	case reflect.Float64:
+		return func(p unsafe.Pointer, f float64) error { *(*float64)(p) = f; return nil }
+	case reflect.Float32:
+		return func(p unsafe.Pointer, f float64) error {
+			if tooLarge(f) {
+				return fmt.Errorf("%g is too large for a field of type %s", f, t)
+			}
+			*(*float32)(p) = float32(f)
+			return nil
+		}
 	}
-	return func(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error { set(p, float(b)); return nil }
+	return nil
+}
+
+// isInfinite reports whether a date or a timestamp in its binary format is infinity or -infinity.
+func isInfinite(b []byte) bool {
+	n := integer(b, false)
+	if len(b) == 4 {
+		return n == math.MinInt32 || n == math.MaxInt32
+	}
+	return n == math.MinInt64 || n == math.MaxInt64
 }
 
 func timeSetter(t reflect.Type) setter {
@@ -134,26 +193,35 @@ func timeSetter(t reflect.Type) setter {
 		return nil
 	}
 	return func(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error {
-		v := integer(b, false)
-		if v == math.MinInt64 || v == math.MaxInt64 {
+		switch v := integer(b, false); {
+		case v == math.MinInt64 || v == math.MaxInt64:
 			return errInfinite
+		case v > math.MaxInt64-y2k:
+			return errTooLate
+		default:
+			set(p, v+y2k)
+			return nil
 		}
-		set(p, v+y2k)
-		return nil
 	}
 }
 
-// pgxSetter has pgx read the value: it knows more types, and takes longer.
-func pgxSetter(oid uint32, t reflect.Type, types *pgtype.Map) setter {
-	known, ok := types.TypeForOID(oid)
-	if !ok {
+func dateOf(days int64) time.Time { return time.Unix(y2k/1e6+days*24*60*60, 0).UTC() }
+
+func setDate(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error {
+	if isInfinite(b) {
+		return errInfinite
+	}
+	*(*time.Time)(p) = dateOf(integer(b, false))
+	return nil
+}
+
+// pgxSetter returns a setter that lets pgx decode the value, or nil. pgx supports more types of fields, but is slower.
+func pgxSetter(oid uint32, format int16, t reflect.Type, types *pgtype.Map) setter {
+	if known, ok := types.TypeForOID(oid); !ok || !known.Codec.FormatSupported(format) {
 		return nil
 	}
-	plan := types.PlanScan(oid, pgtype.BinaryFormatCode, reflect.New(t).Interface())
-	if strings.HasSuffix(fmt.Sprintf("%T", plan), "scanPlanFail") { // the library does not export it
-		if t.Kind() == reflect.String && known.Codec.FormatSupported(pgtype.BinaryFormatCode) {
-			return textForm(known)
-		}
+	plan := types.PlanScan(oid, format, reflect.New(t).Interface())
+	if strings.HasSuffix(fmt.Sprintf("%T", plan), "scanPlanFail") { // The library does not export the type.
 		return nil
 	}
 	return func(p unsafe.Pointer, b []byte, _ *dbrow.Texts) error {
@@ -161,61 +229,56 @@ func pgxSetter(oid uint32, t reflect.Type, types *pgtype.Map) setter {
 	}
 }
 
-// textForm writes a value as the server would take it, where pgx does not read it into a string: an array, an interval, a range.
-func textForm(known *pgtype.Type) setter {
-	_, array := known.Codec.(*pgtype.ArrayCodec)
-	return func(p unsafe.Pointer, b []byte, texts *dbrow.Texts) (err error) {
-		types := textTypes.Get().(*pgtype.Map)
-		defer textTypes.Put(types)
-		var v any
-		if array { // DecodeValue would give all elements in one dimension
-			var a pgtype.Array[any]
-			err = types.Scan(known.OID, pgtype.BinaryFormatCode, b, &a)
-			v = a
-		} else {
-			v, err = known.Codec.DecodeValue(types, known.OID, pgtype.BinaryFormatCode, b)
-		}
-		if err != nil {
-			return err
-		}
-		text, err := types.Encode(known.OID, pgtype.TextFormatCode, v, []byte{})
-		*(*string)(p) = texts.Keep(text)
-		return err
-	}
-}
-
-// textTypes are for one goroutine each: they remember how values were written.
-var textTypes = sync.Pool{New: func() any { return pgtype.NewMap() }}
-
-// reading is how a column's values become those of a field.
+// reading decodes the values of a column into a field.
 type reading struct {
 	dbrow.Place
-	set setter
-	// sent is where a field that may have no value says that it has one; 0 for others.
+	table *dbrow.Table
+	send  string
+	// binary and text decode the two formats. binary is nil if the column must be read as text.
+	binary, text setter
+	// library is true if pgx decodes the values; see alignFormats.
+	library bool
+	// sent is the offset of the field Sent of a [Maybe]; it is 0 for other fields.
 	sent uintptr
 }
 
-// readingOf makes it, or says why there is none. Fields that are no pointers are zero where the column is NULL.
-func readingOf(of reflect.Type, f dbrow.Field, c sourceColumn, types *pgtype.Map) (r reading, err error) {
+// readingOf returns the reading of a column, or an error if the field can hold none of its values. A field that is not
+// a pointer is zero if the column is NULL.
+func readingOf(of *dbrow.Table, f dbrow.Field, c sourceColumn, types *pgtype.Map) (reading, error) {
+	r := reading{table: of, send: c.Send}
 	var t reflect.Type
-	r.Place, t = dbrow.PlaceOf(of, f)
+	r.Place, t = dbrow.PlaceOf(of.Row, f)
 	if t.Implements(maybeType) {
 		r.sent = r.Offset + t.Field(1).Offset
 		r.Place, t = r.Inner(t, 0)
 	}
-	if r.set = setterOf(c.Send, c.Type, t, types); r.set == nil {
-		return r, fmt.Errorf("the column has type %s, which cannot be converted to %s; give the field another type, such as string, or exclude it with the tag `pg:\"-\"`", c.SQL, of.FieldByIndex(f.Index).Type)
+	r.text, r.library = textSetterOf(c.Send, c.Type, t, types)
+	r.binary = setterOf(c.Send, c.Type, t, types)
+	// pgx copies the text of any type into bytes. A sink would take them for the binary format.
+	if r.text == nil || r.library && isBytes(t) && r.binary == nil {
+		return r, of.Mismatch(f, "has type "+c.SQL, table.Text)
 	}
 	return r, nil
 }
 
-// put sets the field of a row that is zero. b is nil for NULL.
-func (r *reading) put(row unsafe.Pointer, b []byte, texts *dbrow.Texts) error {
+// put sets the field in the empty row of a record. b is nil for NULL; text says which format it has.
+func (r *reading) put(record, row unsafe.Pointer, b []byte, text bool, texts *dbrow.Texts) error {
 	if r.sent > 0 {
 		*(*bool)(unsafe.Add(row, r.sent)) = true
 	}
 	if b == nil {
 		return nil
 	}
-	return r.set(r.In(row), b, texts)
+	set := r.binary
+	if text {
+		set = r.text
+	}
+	err := set(r.In(row), b, texts)
+	if err == nil {
+		return nil
+	}
+	if !text {
+		b = display(r.send, b)
+	}
+	return r.table.Reject(record, r.Field, b, err)
 }

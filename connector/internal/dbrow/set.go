@@ -10,7 +10,11 @@ import (
 )
 
 // Texts is a string arena: it stores the strings of many rows in one allocation.
-type Texts struct{ free []byte }
+type Texts struct {
+	free []byte
+	// Scratch is a reusable buffer in which a string can be formatted before it is kept.
+	Scratch []byte
+}
 
 // textsAtOnce is how much is allocated for them. A row that is kept keeps as much.
 const textsAtOnce = 16 << 10

@@ -397,7 +397,7 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := typeOf(e.Type)
+	t, err := TypeOf(e.Type)
 	if err != nil {
 		return nil, err
 	}

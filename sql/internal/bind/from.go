@@ -132,7 +132,7 @@ func (p *binder) openFiles(t *parse.Table) (logical.Table, error) {
 func declared(columns []parse.ColumnDefinition) map[string]table.Kind {
 	known := map[string]table.Kind{}
 	for _, c := range columns {
-		if t, err := typeOf(c.Type); err == nil && (t.Kind == table.Text || t.Kind == table.Decimal) {
+		if t, err := TypeOf(c.Type); err == nil && (t.Kind == table.Text || t.Kind == table.Decimal) {
 			known[c.Name] = t.Kind
 		}
 	}

@@ -118,7 +118,7 @@ func SchemaOf(lines string) (s table.Schema, err error) {
 			return s, err
 		}
 		cast := trees[0].(*parse.Query).Body.(*parse.Select).Items[0].Expr.(*parse.Cast)
-		t, err := typeOf(cast.Type)
+		t, err := TypeOf(cast.Type)
 		if err != nil {
 			return s, err
 		}

@@ -126,14 +126,11 @@ var typeNames = map[string]table.Kind{
 }
 
 // TypeOf returns the type that a type name denotes.
-func TypeOf(t *parse.Type) (table.Type, error) { return typeOf(t) }
-
-// typeOf returns the type that a type name denotes.
-func typeOf(t *parse.Type) (table.Type, error) {
+func TypeOf(t *parse.Type) (table.Type, error) {
 	k := typeNames[t.Name]
 	word := parse.Print(t)
 	if t.Name == "array" && len(t.Fields) == 1 {
-		element, err := typeOf(t.Fields[0].Type)
+		element, err := TypeOf(t.Fields[0].Type)
 		if err == nil && element.Kind == table.Array {
 			err = parse.Errorf(t.Place, word, "is an array of arrays, which is not supported").Instead("use a one-dimensional array")
 		}

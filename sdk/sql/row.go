@@ -70,8 +70,8 @@ func (v Value) MarshalJSON() ([]byte, error) {
 	return json.Marshal(x)
 }
 
-// rowsOf is what fills rows of these columns.
-func rowsOf(columns []table.Column) (func(c *table.Chunk, i int, to reflect.Value) error, error) {
+// rowFiller returns the function that fills a [Row] from a chunk with some columns.
+func rowFiller(columns []table.Column) (func(c *table.Chunk, i int, to reflect.Value) error, error) {
 	s := table.Schema{Columns: columns}
 	if err := s.Validate(); err != nil {
 		return nil, fmt.Errorf("%w; name the columns of the query with AS", err)

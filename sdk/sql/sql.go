@@ -42,30 +42,30 @@ func Table[T any](name string, s *sdk.Stream[T]) Option { return TimedTable(name
 // TimedTable is like [Table], but exposes the event time of the records as a column, which is added or replaces the
 // field of that name. The stream's watermarks close the windows on this column.
 func TimedTable[T any](name string, s *sdk.Stream[T], column string) Option {
-	return fed(name, s, column, false, func(v *T) (*T, bool) { return v, false })
+	return streamTable(name, s, column, false, func(v *T) (*T, bool) { return v, false })
 }
 
 // ChangeTable registers a changelog stream, such as CDC from a database, as an updating table. The changes must be
 // keyed by the primary key. [sdk.Newest], which receives opts, stores the rows so that retractions carry the complete
 // old row.
 func ChangeTable[K comparable, T any](name string, changes *sdk.Keyed[K, sdk.Change[T]], opts ...sdk.Option) Option {
-	return fed(name, sdk.Newest(changes, opts...), "", true, func(c *sdk.Change[T]) (*T, bool) { return &c.Row, !c.Kind.There() })
+	return streamTable(name, sdk.Newest(changes, opts...), "", true, func(c *sdk.Change[T]) (*T, bool) { return &c.Row, !c.Kind.There() })
 }
 
-func fed[T, R any](name string, s *sdk.Stream[T], time string, changes bool, row func(*T) (*R, bool)) Option {
+func streamTable[T, R any](name string, s *sdk.Stream[T], time string, changes bool, row func(*T) (*R, bool)) Option {
 	return Option{s, func(n *session.Session, g *graph.Graph, edges []graph.Edge) error {
 		t, err := session.StreamTable(g, edges, time, changes, row)
 		if err != nil {
 			return fmt.Errorf("the table %s: %w", name, err)
 		}
-		return once[session.Table](n.Given, "tables", name, t)
+		return register[session.Table](n.Given, "tables", name, t)
 	}}
 }
 
-// once registers a table or function under a name that must be new. SQL folds unquoted names to lower case.
-func once[V any](all map[string]V, what, name string, v V) error {
+// register adds a table or function under a name that must be new. SQL folds unquoted names to lower case.
+func register[V any](all map[string]V, what, name string, v V) error {
 	name = strings.ToLower(name)
-	if _, there := all[name]; there {
+	if _, exists := all[name]; exists {
 		return fmt.Errorf("two %s are named %s", what, name)
 	}
 	all[name] = v
@@ -91,11 +91,11 @@ func Function[In, Out any](name string, f func(In) Out) Option {
 
 // Function2 is like [Function], for a function of two arguments.
 func Function2[A, B, Out any](name string, f func(A, B) Out) Option {
-	type both struct {
+	type arguments struct {
 		First  A
 		Second B
 	}
-	return Function(name, func(in both) Out { return f(in.First, in.Second) })
+	return Function(name, func(in arguments) Out { return f(in.First, in.Second) })
 }
 
 // TryFunction is like [Function], for a function that can fail. An error fails the job.
@@ -118,7 +118,7 @@ func function(f *session.Function, err error) Option {
 		case slices.Contains(session.Functions(), strings.ToLower(f.Name)):
 			return fmt.Errorf("SQL already has a function %s; give yours another name", f.Name)
 		}
-		return once(n.Functions, "functions", f.Name, f)
+		return register(n.Functions, "functions", f.Name, f)
 	}}
 }
 
@@ -143,7 +143,7 @@ func Changes[T any](p *sdk.Pipeline, text string, opts ...Option) *sdk.Stream[sd
 // columns. Each chunk flags its retracted rows.
 func Chunks(p *sdk.Pipeline, text string, opts ...Option) (s *sdk.Stream[table.Chunk], columns []table.Column) {
 	s = sdk.Splice[table.Chunk](p, "sql", streamsOf(opts), func(g *graph.Graph, edges [][]graph.Edge) (*graph.Operator, error) {
-		query, err := planned(g, edges, text, opts, table.Schema{})
+		query, err := compileQuery(g, edges, text, opts, table.Schema{})
 		if err != nil {
 			return nil, err
 		}
@@ -162,9 +162,9 @@ func streamsOf(opts []Option) (in []sdk.AnyStream) {
 	return in
 }
 
-// planned compiles a text. Its result is converted to the columns of records, if there are any. edges has an entry for
+// compileQuery compiles a text. Its result is converted to the columns of records, if there are any. edges has an entry for
 // each option that is a table.
-func planned(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, records table.Schema) (*session.Embedded, error) {
+func compileQuery(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, records table.Schema) (*session.Embedded, error) {
 	n := &session.Session{Options: session.Options{Given: map[string]session.Table{}, Functions: map[string]*session.Function{}}}
 	for _, o := range opts {
 		var own []graph.Edge
@@ -187,7 +187,7 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 		if err != nil {
 			return nil, err
 		}
-		there, kinds := flow.Inserted, flow.Appends
+		inserted, kinds := flow.Inserted, flow.Appends
 		if r.query.Retracting() {
 			if !changes {
 				what, at := r.query.RetractionCause()
@@ -195,14 +195,14 @@ func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool,
 					Instead("group by a window, or call sql.Changes instead of sql.Query")
 			}
 			if kinds |= 1 << flow.Deleted; len(r.schema.Key) > 0 {
-				there, kinds = flow.UpdatedTo, flow.AllChanges
+				inserted, kinds = flow.UpdatedTo, flow.AllChanges
 			}
 		}
 		last, err := session.Into(g, r.query, func(c *table.Chunk, i int, to *T) error {
 			if c.Back(i) {
 				return r.fill(c, i, reflect.ValueOf(row(to, flow.Deleted)).Elem())
 			}
-			return r.fill(c, i, reflect.ValueOf(row(to, there)).Elem())
+			return r.fill(c, i, reflect.ValueOf(row(to, inserted)).Elem())
 		})
 		if err == nil && changes {
 			last.Outputs[0].Changes = kinds
@@ -226,11 +226,11 @@ func resultOf(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, 
 			return nil, err
 		}
 	}
-	if r.query, err = planned(g, edges, text, opts, r.schema); err != nil {
+	if r.query, err = compileQuery(g, edges, text, opts, r.schema); err != nil {
 		return nil, err
 	}
 	if fields == nil {
-		r.fill, err = rowsOf(r.query.Columns())
+		r.fill, err = rowFiller(r.query.Columns())
 		return r, err
 	}
 	r.fill = func(c *table.Chunk, i int, row reflect.Value) error {

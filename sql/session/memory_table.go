@@ -24,7 +24,8 @@ func (n *Session) createMemoryTable(ctx context.Context, t *parse.CreateTable) e
 		if t.IfNotExists {
 			return nil
 		}
-		return parse.Errorf(t.Place, name, "already exists as a table or view").Instead("run DROP TABLE %s first, or choose another name", name)
+		return parse.Errorf(t.Place, name, "already exists as a table or view").
+			Instead("run DROP TABLE %s first, or choose another name", name)
 	}
 	k := &memoryTable{definition: t}
 	if t.Query != nil {
@@ -47,7 +48,8 @@ func (n *Session) createMemoryTable(ctx context.Context, t *parse.CreateTable) e
 					Instead("compute it in a view")
 			}
 			typ := inFiles(c.Type)
-			q.Items = append(q.Items, parse.Item{Expr: &parse.Cast{Place: c.Place, X: &parse.Null{Place: c.Place}, Type: &typ}, Name: c.Name})
+			q.Items = append(q.Items,
+				parse.Item{Expr: &parse.Cast{Place: c.Place, X: &parse.Null{Place: c.Place}, Type: &typ}, Name: c.Name})
 		}
 		columns, err := n.columns(ctx, &parse.Query{Place: t.Place, Body: q})
 		if err != nil {

@@ -32,7 +32,8 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 	for _, s := range all[:len(all)-1] {
 		t, isTable := s.(*parse.CreateTable)
 		if _, isView := s.(*parse.CreateView); !isView && (!isTable || t.Options == nil) {
-			return nil, parse.Errorf(s.At(), "", "only definitions may precede the query").Instead("use CREATE VIEW or CREATE TABLE … WITH (…)")
+			return nil, parse.Errorf(s.At(), "", "only definitions may precede the query").
+				Instead("use CREATE VIEW or CREATE TABLE … WITH (…)")
 		}
 		if err := n.Run(ctx, s, nil); err != nil {
 			return nil, err

@@ -44,14 +44,15 @@ func (n *Session) ShipJob(job *Job) ([]byte, error) {
 	}
 	data, err := msgpack.Marshal(&s)
 	if err == nil && len(data) > maxShipment {
-		return nil, parse.Errorf(at, "", "the job's plan and its tables without a connector take %d MB, and the limit on a cluster is %d MB",
+		return nil, parse.Errorf(at, "",
+			"the job's plan and its tables without a connector take %d MB, and the limit on a cluster is %d MB",
 			len(data)>>20, maxShipment>>20).Instead("use CREATE VIEW instead of CREATE TABLE … AS")
 	}
 	return data, err
 }
 
-// LoadJob builds the graph of a job from its script and the result of [Session.ShipJob]. It compiles nothing, so the graph
-// equals the coordinator's whatever the clock or the tables' statistics say.
+// LoadJob builds the graph of a job from its script and the result of [Session.ShipJob]. It compiles nothing, so the
+// graph equals the coordinator's whatever the clock or the tables' statistics say.
 func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *graph.Plan, err error) {
 	defer n.substituted.maskIn(&err)
 	var s shipment

@@ -45,14 +45,14 @@ func ExecutorMain(protocol string, drivers []connector.Driver) int {
 		return 130
 	}
 	fmt.Fprintln(os.Stderr, "weir:", err)
-	if x == nil || permanent(err, x.Config.Alloc.Coordinator) {
+	if x == nil || isPermanent(err, x.Config.Alloc.Coordinator) {
 		return api.ExitMisuse
 	}
 	return 1
 }
 
-// permanent reports whether a restart would fail with the same error.
-func permanent(err error, coordinator bool) bool {
+// isPermanent reports whether a restart would fail with the same error.
+func isPermanent(err error, coordinator bool) bool {
 	_, edited := errors.AsType[*session.RejectedEditError](err)
 	// Only the coordinator compiles the script. Another executor with such an error has failed to reach a table.
 	_, inScript := errors.AsType[*session.Error](err)
@@ -200,11 +200,11 @@ func (e *executor) answer(ctx context.Context, ask string) (string, bool) {
 		t, err = s.CheckJob(ctx, job)
 	}
 	if t.Looked = true; err != nil {
-		t.Refused = api.Shorten(err.Error(), maxRefusal)
+		t.Refused = api.Shorten(err.Error(), maxRejection)
 	}
 	text, err := json.Marshal(&t)
 	return string(text), err == nil
 }
 
-// maxRefusal is the maximum length of the reason for rejecting a job, in bytes.
-const maxRefusal = 16 << 10
+// maxRejection is the maximum length of the reason for rejecting a job, in bytes.
+const maxRejection = 16 << 10

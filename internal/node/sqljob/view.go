@@ -48,25 +48,25 @@ func serveView(ctx context.Context, x *execution.Execution, r *api.SQLRequest, d
 	defer stop()
 	memory := x.Config.Job.Memory
 	defer local.LimitMemory(memory)()
-	running.Go(func() { show(ctx, session.Options{Drivers: drivers, Memory: memory}, r, v) })
+	running.Go(func() { runView(ctx, session.Options{Drivers: drivers, Memory: memory}, r, v) })
 	return x.Serve(events)
 }
 
-// show runs a request and records its result, or its error, in v.
-func show(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) {
+// runView runs a request and records its result, or its error, in v.
+func runView(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) {
 	o.Runner = local.Runner{}
-	o.Say = func(text string) { v.change(func(to *api.SQLView) { to.Notes = append(to.Notes, text) }) }
+	o.Say = func(text string) { v.update(func(to *api.SQLView) { to.Notes = append(to.Notes, text) }) }
 	s := &session.Session{Options: o}
 	p, err := s.Preview(ctx, r.Text)
-	v.change(func(to *api.SQLView) { to.Tables, to.Inserts = p.Tables, p.Inserts })
+	v.update(func(to *api.SQLView) { to.Tables, to.Inserts = p.Tables, p.Inserts })
 	switch {
 	case err != nil:
 	case r.Job:
-		err = showJob(ctx, o, r, v)
+		err = describeJob(ctx, o, r, v)
 	case p.Result != nil:
 		err = s.Run(ctx, p.Result, v)
 	}
-	v.change(func(to *api.SQLView) {
+	v.update(func(to *api.SQLView) {
 		if to.Done = true; err == nil {
 			return
 		}
@@ -77,8 +77,8 @@ func show(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) 
 	})
 }
 
-// showJob records the specification of the request's job. It compiles the job, so that the editor can point at errors.
-func showJob(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) error {
+// describeJob records the specification of the request's job. It compiles the job, so that the editor can point at errors.
+func describeJob(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewer) error {
 	script, err := session.AsJobScript(r.Text, r.Into)
 	if err != nil {
 		return err
@@ -92,6 +92,6 @@ func showJob(ctx context.Context, o session.Options, r *api.SQLRequest, v *viewe
 		return err
 	}
 	spec.Parallelism = max(spec.Parallelism, 1)
-	v.change(func(to *api.SQLView) { to.Job, to.Notes = &spec, append(to.Notes, job.Notes...) })
+	v.update(func(to *api.SQLView) { to.Job, to.Notes = &spec, append(to.Notes, job.Notes...) })
 	return nil
 }

@@ -32,7 +32,7 @@ func seen(t *testing.T, v *viewer) (view api.SQLView) {
 func viewOf(t *testing.T, r api.SQLRequest) api.SQLView {
 	t.Helper()
 	v := &viewer{}
-	show(t.Context(), session.Options{}, &r, v)
+	runView(t.Context(), session.Options{}, &r, v)
 	return seen(t, v)
 }
 
@@ -85,7 +85,7 @@ func TestViewFollows(t *testing.T) {
 	defer func() { stop(); <-ended }()
 	go func() {
 		defer close(ended)
-		show(ctx, session.Options{Drivers: []connector.Driver{datagen.Driver()}}, &api.SQLRequest{Text: `
+		runView(ctx, session.Options{Drivers: []connector.Driver{datagen.Driver()}}, &api.SQLRequest{Text: `
 			CREATE TABLE t (n integer) WITH (connector = 'datagen', 'rows-per-second' = '1000'); SELECT n % 2 = 0, count(*) >= 100 FROM t GROUP BY 1`}, v)
 	}()
 	tick := time.NewTicker(10 * time.Millisecond) // Poll, as a server does.

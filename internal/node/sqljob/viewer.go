@@ -31,27 +31,27 @@ type viewer struct {
 	cached   string             // the last answer, or "" if the view has changed since
 }
 
-func (v *viewer) change(f func(*api.SQLView)) {
+func (v *viewer) update(f func(*api.SQLView)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	f(&v.view)
 	v.cached = ""
 }
 
-func (v *viewer) Live() { v.change(func(to *api.SQLView) { to.Live = true }) }
+func (v *viewer) Live() { v.update(func(to *api.SQLView) { to.Live = true }) }
 
 func (v *viewer) Changing(order []host.SortKey) (end func()) {
-	v.change(func(*api.SQLView) { v.snapshot = sqlprint.NewSnapshot(order) })
+	v.update(func(*api.SQLView) { v.snapshot = sqlprint.NewSnapshot(order) })
 	return func() {}
 }
 
 func (v *viewer) Begin(columns []table.Column) error {
-	v.change(func(to *api.SQLView) { v.columns, to.Columns = columns, session.DescribeColumns(columns) })
+	v.update(func(to *api.SQLView) { v.columns, to.Columns = columns, session.DescribeColumns(columns) })
 	return nil
 }
 
 func (v *viewer) Rows(c *table.Chunk) (err error) {
-	v.change(func(to *api.SQLView) {
+	v.update(func(to *api.SQLView) {
 		if v.snapshot != nil {
 			err = v.snapshot.Apply(v.columns, c)
 			return
@@ -61,7 +61,7 @@ func (v *viewer) Rows(c *table.Chunk) (err error) {
 			from, end = max(c.Rows-maxViewRows, 0), c.Rows
 		}
 		for i := from; i < end; i++ {
-			to.Rows = append(to.Rows, shortened(sqlprint.MarkedCells(v.columns, c, i)))
+			to.Rows = append(to.Rows, truncateCells(sqlprint.MarkedCells(v.columns, c, i)))
 		}
 		to.Rows, to.Count = to.Rows[max(len(to.Rows)-maxViewRows, 0):], to.Count+int64(c.Rows)
 	})
@@ -70,7 +70,7 @@ func (v *viewer) Rows(c *table.Chunk) (err error) {
 
 func (v *viewer) End() error { return nil }
 
-func shortened(row []string) []string {
+func truncateCells(row []string) []string {
 	for i, cell := range row {
 		if utf8.RuneCountInString(cell) > maxCellRunes {
 			cell = fmt.Sprintf("%.*s…", maxCellRunes, cell)
@@ -91,7 +91,7 @@ func (v *viewer) answer() string {
 	if v.snapshot != nil {
 		rows, all := v.snapshot.FirstMarked(maxViewRows)
 		for _, row := range rows {
-			shortened(row)
+			truncateCells(row)
 		}
 		view.Rows, view.Count = rows, int64(all)
 	}

@@ -31,23 +31,26 @@ type grouping struct {
 // aggregateColumn is a placeholder for the result of an aggregate, until its position is known.
 type aggregateColumn struct {
 	parse.Place
-	index int
-	of    *logical.AggregateCall
+	index    int
+	dataType *logical.AggregateCall
 }
 
-func (c *aggregateColumn) Type() table.Type { return c.of.DataType }
-func (c *aggregateColumn) String() string   { return c.of.String() }
+func (c *aggregateColumn) Type() table.Type { return c.dataType.DataType }
+func (c *aggregateColumn) String() string   { return c.dataType.String() }
 
 func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 	if s.grouped == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "is an aggregate function, which is not allowed in %s", s.clause).Instead("compute it in a subquery in FROM, or move the condition to HAVING")
+		return nil, parse.Errorf(e.Place, e.Name, "is an aggregate function, which is not allowed in %s", s.clause).
+			Instead("compute it in a subquery in FROM, or move the condition to HAVING")
 	}
 	a, filter, err := s.newAggregate(e, s.grouped.inner)
 	if err != nil {
 		return nil, err
 	}
-	if a.Arg != nil && has[*correlated](a.Arg) && !has[*logical.Column](a.Arg) { // PostgreSQL would evaluate it in the outer query
-		return nil, parse.Errorf(e.Place, e.Name, "refers only to columns of the outer query").Instead("move the aggregate to the outer query, or refer to a column of this one")
+	// PostgreSQL would evaluate such an aggregate in the outer query.
+	if a.Arg != nil && containsExpr[*correlated](a.Arg) && !containsExpr[*logical.Column](a.Arg) {
+		return nil, parse.Errorf(e.Place, e.Name, "refers only to columns of the outer query").
+			Instead("move the aggregate to the outer query, or refer to a column of this one")
 	}
 	a.Filter = filter
 	for i, other := range s.grouped.aggregates {
@@ -78,11 +81,11 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 		a.DataType = table.Int64.Of()
 		return a, filter, nil
 	}
-	args, err := in.binds(e.Args)
+	args, err := in.bindAll(e.Args)
 	if err != nil {
 		return nil, nil, err
 	}
-	if f := s.user(e.Name); f != nil {
+	if f := s.udf(e.Name); f != nil {
 		return a, filter, bindUDAF(f, a, e, args)
 	}
 	for i := range args {
@@ -187,7 +190,8 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 	if a.Distinct {
 		for _, k := range keys {
 			if !slices.ContainsFunc(args, func(x logical.Expr) bool { return x.String() == k.String() }) {
-				return parse.Errorf(e.Place, e.Name, "has DISTINCT, so its ORDER BY expressions must be among its arguments").Instead("sort by the argument")
+				return parse.Errorf(e.Place, e.Name, "has DISTINCT, so its ORDER BY expressions must be among its arguments").
+					Instead("sort by the argument")
 			}
 		}
 	}

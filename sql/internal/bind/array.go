@@ -32,7 +32,8 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		}
 		var ok bool
 		if element, ok = commonType(element, t); !ok {
-			return nil, parse.Errorf(logical.PlaceOf(a), "", "the elements for %s must have a common type, and this one is %s", e.Name, t).Instead("add a cast")
+			return nil, parse.Errorf(logical.PlaceOf(a), "", "the elements for %s must have a common type, and this one is %s", e.Name, t).
+				Instead("add a cast")
 		}
 	}
 	if element.Kind == 0 {
@@ -70,7 +71,7 @@ func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	if e.Query != nil {
 		return s.arrayOfQuery(e.Place, e.Query)
 	}
-	args, err := s.binds(e.Elements)
+	args, err := s.bindAll(e.Elements)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,8 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 		return nil, err
 	}
 	if x.Type().Kind != table.Array {
-		return nil, parse.Errorf(e.Place, "[", "follows a value of type %s, which has no elements", typeName(x)).Instead("subscripts apply only to arrays")
+		return nil, parse.Errorf(e.Place, "[", "follows a value of type %s, which has no elements", typeName(x)).
+			Instead("subscripts apply only to arrays")
 	}
 	place := func(i parse.Expr, none int64) (logical.Expr, error) {
 		if i == nil {
@@ -127,7 +129,7 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	if a, ok := e.Of.(*parse.Array); ok && a.Query == nil && len(a.Elements) > 0 && (e.Op == "=" && !e.All || e.Op == "<>" && e.All) {
 		return s.in(&parse.In{Place: e.Place, X: e.X, Not: e.All, List: a.Elements})
 	}
-	all, err := s.binds([]parse.Expr{e.X, e.Of})
+	all, err := s.bindAll([]parse.Expr{e.X, e.Of})
 	if err != nil {
 		return nil, err
 	}
@@ -138,11 +140,12 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 		}
 	}
 	if a.Type().Kind != table.Array {
-		return nil, parse.Errorf(e.Place, e.Op, "needs an array or a subquery, not the type %s", typeName(a)).Instead("write = ANY (ARRAY[…])")
+		return nil, parse.Errorf(e.Place, e.Op, "needs an array or a subquery, not the type %s", typeName(a)).
+			Instead("write = ANY (ARRAY[…])")
 	}
 	t, ok := commonType(x.Type(), *a.Type().Element)
 	if !ok || t.Kind == table.JSON {
-		return nil, mismatch(e.Place, e.Op, x, a, "cast one of them")
+		return nil, operandMismatch(e.Place, e.Op, x, a, "cast one of them")
 	}
 	if x, err = convert(x, withoutModifiers(t)); err != nil {
 		return nil, err

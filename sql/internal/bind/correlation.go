@@ -119,11 +119,11 @@ func uncorrelated(e logical.Expr, level int) logical.Expr {
 	})
 }
 
-// count returns the number of nodes in a plan.
-func count(n logical.Node) int {
+// countNodes returns the number of nodes in a plan.
+func countNodes(n logical.Node) int {
 	all := 1
 	for _, in := range n.Children() {
-		all += count(*in)
+		all += countNodes(*in)
 	}
 	return all
 }

@@ -38,15 +38,17 @@ var (
 //
 // Otherwise the distinct outer values are joined with the subquery's tables (T. Neumann and A. Kemper, Unnesting
 // Arbitrary Queries, 2015).
-func (p *binder) decorrelate(inner, n logical.Node, level int, complete bool, above func(logical.Expr) (logical.Expr, error)) (*decorrelated, error) {
+func (p *binder) decorrelate(
+	inner, n logical.Node, level int, complete bool, above func(logical.Expr) (logical.Expr, error),
+) (*decorrelated, error) {
 	of := correlatedRefs(inner, level)
-	l := &lift{decorrelated: decorrelated{width: len(inner.Columns())}, level: level}
+	l := &decorrelator{decorrelated: decorrelated{width: len(inner.Columns())}, level: level}
 	if len(of) == 0 {
 		l.Node = inner
 		return &l.decorrelated, nil
 	}
 	at := of[0].At()
-	if l.simple(inner) {
+	if l.onlyEqualities(inner) {
 		err := l.all(inner)
 		if err == nil && !(complete && l.empty != nil) {
 			return &l.decorrelated, nil
@@ -55,11 +57,11 @@ func (p *binder) decorrelate(inner, n logical.Node, level int, complete bool, ab
 			return nil, err
 		}
 	}
-	if p.selects += count(n); p.selects > maxNodes {
+	if p.selects += countNodes(n); p.selects > maxNodes {
 		return nil, tooLarge(at)
 	}
 	values := &logical.Project{Input: n}
-	l = &lift{decorrelated: decorrelated{width: l.width, exact: true}, level: level, of: of}
+	l = &decorrelator{decorrelated: decorrelated{width: l.width, exact: true}, level: level, of: of}
 	for _, o := range of {
 		x, err := above(o.Expr)
 		if err != nil {
@@ -73,7 +75,8 @@ func (p *binder) decorrelate(inner, n logical.Node, level int, complete bool, ab
 	}
 	l.domain = &logical.Aggregate{Input: values, Keys: logical.Identity(values.Columns())}
 	if err := l.all(inner); err != nil {
-		return nil, parse.Errorf(at, "", "this part of a subquery cannot refer to columns of the outer query").Instead("rewrite the subquery as a join")
+		return nil, parse.Errorf(at, "", "this part of a subquery cannot refer to columns of the outer query").
+			Instead("rewrite the subquery as a join")
 	}
 	return &l.decorrelated, nil
 }
@@ -99,8 +102,8 @@ func (u *decorrelated) join(kind logical.JoinKind, n logical.Node, above func(lo
 	return j, nil
 }
 
-// lift carries the correlated values up through the operators of a subquery.
-type lift struct {
+// decorrelator carries the correlated values up through the operators of a subquery.
+type decorrelator struct {
 	decorrelated
 	level int
 	// at is the only correlated filter. It equates keys with own.
@@ -111,13 +114,13 @@ type lift struct {
 	domain logical.Node
 }
 
-func (l *lift) all(n logical.Node) (err error) {
+func (l *decorrelator) all(n logical.Node) (err error) {
 	l.Node, err = l.node(n)
 	return err
 }
 
-// simple reports whether all correlated references are equalities in one filter.
-func (l *lift) simple(n logical.Node) bool {
+// onlyEqualities reports whether all correlated references are equalities in one filter.
+func (l *decorrelator) onlyEqualities(n logical.Node) bool {
 	ok := true
 	var visit func(logical.Node)
 	visit = func(n logical.Node) {
@@ -167,8 +170,8 @@ func correlatedEquality(e logical.Expr, level int) (theirs, own logical.Expr) {
 	return nil, nil
 }
 
-// in rewrites an expression over a node as one over the lifted node, whose own columns come first.
-func (l *lift) in(e logical.Expr, width int) logical.Expr {
+// rewriteExpr rewrites an expression over a node as one over the lifted node, whose own columns come first.
+func (l *decorrelator) rewriteExpr(e logical.Expr, width int) logical.Expr {
 	if e == nil {
 		return nil
 	}
@@ -185,23 +188,23 @@ func (l *lift) in(e logical.Expr, width int) logical.Expr {
 }
 
 // value returns the column with the i-th correlated value.
-func (l *lift) value(at, i int) *logical.Column {
+func (l *decorrelator) value(at, i int) *logical.Column {
 	return &logical.Column{Index: at, Name: "value", DataType: typedAsText(l.of[i]).Type(), Optional: true}
 }
 
-func (l *lift) touches(n logical.Node) bool {
+func (l *decorrelator) isCorrelated(n logical.Node) bool {
 	return n == logical.Node(l.at) || len(correlatedRefs(n, l.level)) > 0
 }
 
 // node lifts one operator. The result has the operator's columns, followed by one for each key.
-func (l *lift) node(n logical.Node) (logical.Node, error) {
-	if !l.touches(n) {
+func (l *decorrelator) node(n logical.Node) (logical.Node, error) {
+	if !l.isCorrelated(n) {
 		if l.domain == nil {
 			return nil, errExact
 		}
 		return &logical.Join{Left: n, Right: l.domain, LeftKeys: logical.ConstantKey(), RightKeys: logical.ConstantKey()}, nil
 	}
-	if f, ok := n.(*logical.Filter); ok && !l.touches(f.Input) {
+	if f, ok := n.(*logical.Filter); ok && !l.isCorrelated(f.Input) {
 		return l.filter(f), nil
 	}
 	if j, ok := n.(*logical.Join); ok {
@@ -242,7 +245,7 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 	own := len(n.Columns())
 	switch n := n.(type) {
 	case *logical.Filter:
-		return &logical.Filter{Input: in, Predicate: l.in(n.Predicate, width)}, nil
+		return &logical.Filter{Input: in, Predicate: l.rewriteExpr(n.Predicate, width)}, nil
 	case *logical.Aggregate:
 		return l.group(n, in, width)
 	case *logical.Rank:
@@ -261,7 +264,7 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 		s := *n
 		s.Input, s.Keys = in, nil
 		for _, k := range n.Keys {
-			s.Keys = append(s.Keys, logical.Item{Expr: l.in(k.Expr, width), Name: k.Name})
+			s.Keys = append(s.Keys, logical.Item{Expr: l.rewriteExpr(k.Expr, width), Name: k.Name})
 		}
 		out = &s
 	case *logical.ProjectSet:
@@ -271,7 +274,7 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 			c := *s
 			c.Args = nil
 			for _, a := range s.Args {
-				c.Args = append(c.Args, l.in(a, width))
+				c.Args = append(c.Args, l.rewriteExpr(a, width))
 			}
 			e.Functions = append(e.Functions, &c)
 		}
@@ -279,11 +282,11 @@ func (l *lift) node(n logical.Node) (logical.Node, error) {
 	default:
 		return nil, errNotDecorrelated
 	}
-	return last(out, width, len(values), own), nil
+	return moveToEnd(out, width, len(values), own), nil
 }
 
 // side lifts one of several inputs, which must have its rows for every correlated value.
-func (l *lift) side(n logical.Node) (logical.Node, error) {
+func (l *decorrelator) side(n logical.Node) (logical.Node, error) {
 	out, err := l.node(n)
 	if err == nil && l.empty != nil {
 		err = errExact
@@ -291,15 +294,15 @@ func (l *lift) side(n logical.Node) (logical.Node, error) {
 	return out, err
 }
 
-// last moves some columns, starting at a position, after the node's own columns.
-func last(n logical.Node, at, some, own int) logical.Node {
+// moveToEnd moves some columns, starting at a position, after the node's own columns.
+func moveToEnd(n logical.Node, at, some, own int) logical.Node {
 	all := logical.Identity(n.Columns())
 	items := append(append([]logical.Item(nil), all[:at]...), all[at+some:own+some]...)
 	return &logical.Project{Input: n, Items: append(items, all[at:at+some]...)}
 }
 
 // filter lifts a filter whose input is not correlated.
-func (l *lift) filter(f *logical.Filter) logical.Node {
+func (l *decorrelator) filter(f *logical.Filter) logical.Node {
 	width := len(f.Input.Columns())
 	var rest []logical.Expr
 	if l.domain == nil {
@@ -318,11 +321,11 @@ func (l *lift) filter(f *logical.Filter) logical.Node {
 	for _, c := range logical.Conjuncts(f.Predicate) {
 		if k, own := correlatedEquality(c, l.level); k != nil {
 			if _, some := refersTo(own, l.level); some {
-				j.LeftKeys, j.RightKeys = append(j.LeftKeys, own), append(j.RightKeys, l.in(k, 0))
+				j.LeftKeys, j.RightKeys = append(j.LeftKeys, own), append(j.RightKeys, l.rewriteExpr(k, 0))
 				continue
 			}
 		}
-		rest = append(rest, l.in(c, width))
+		rest = append(rest, l.rewriteExpr(c, width))
 	}
 	if j.LeftKeys == nil {
 		j.LeftKeys, j.RightKeys = logical.ConstantKey(), logical.ConstantKey()
@@ -330,10 +333,10 @@ func (l *lift) filter(f *logical.Filter) logical.Node {
 	return logical.WithFilter(j, rest)
 }
 
-func (l *lift) project(p *logical.Project, in logical.Node, width int) logical.Node {
+func (l *decorrelator) project(p *logical.Project, in logical.Node, width int) logical.Node {
 	out := &logical.Project{Input: in}
 	for _, i := range p.Items {
-		out.Items = append(out.Items, logical.Item{Expr: l.in(i.Expr, width), Name: i.Name})
+		out.Items = append(out.Items, logical.Item{Expr: l.rewriteExpr(i.Expr, width), Name: i.Name})
 	}
 	out.Items = append(out.Items, logical.Identity(in.Columns())[width:width+len(l.keys)]...)
 	if l.empty != nil {
@@ -350,19 +353,19 @@ func (l *lift) project(p *logical.Project, in logical.Node, width int) logical.N
 }
 
 // group lifts an aggregation, by also grouping by the correlated values.
-func (l *lift) group(n *logical.Aggregate, in logical.Node, width int) (logical.Node, error) {
+func (l *decorrelator) group(n *logical.Aggregate, in logical.Node, width int) (logical.Node, error) {
 	g := *n
 	g.Input, g.Keys, g.Aggregates = in, nil, nil
 	for _, k := range n.Keys {
-		g.Keys = append(g.Keys, logical.Item{Expr: l.in(k.Expr, width), Name: k.Name})
+		g.Keys = append(g.Keys, logical.Item{Expr: l.rewriteExpr(k.Expr, width), Name: k.Name})
 	}
 	g.Keys = append(g.Keys, logical.Identity(in.Columns())[width:width+len(l.keys)]...)
 	for _, a := range n.Aggregates {
 		c := *a
-		c.Arg, c.Filter = l.in(a.Arg, width), l.in(a.Filter, width)
+		c.Arg, c.Filter = l.rewriteExpr(a.Arg, width), l.rewriteExpr(a.Filter, width)
 		g.Aggregates = append(g.Aggregates, &c)
 	}
-	out := last(&g, len(n.Keys), len(l.keys), len(n.Columns()))
+	out := moveToEnd(&g, len(n.Keys), len(l.keys), len(n.Columns()))
 	if len(n.Keys) > 0 {
 		return out, nil
 	}
@@ -397,7 +400,7 @@ func (l *lift) group(n *logical.Aggregate, in logical.Node, width int) (logical.
 }
 
 // join lifts one side of a join if that suffices. Otherwise it lifts both, and adds the correlated values to the keys.
-func (l *lift) join(n *logical.Join) (logical.Node, error) {
+func (l *decorrelator) join(n *logical.Join) (logical.Node, error) {
 	some := func(all ...logical.Expr) bool {
 		for _, e := range all {
 			if e != nil {
@@ -408,7 +411,7 @@ func (l *lift) join(n *logical.Join) (logical.Node, error) {
 		}
 		return false
 	}
-	left, right := l.touches(n.Left) || some(n.LeftKeys...), l.touches(n.Right) || some(n.RightKeys...)
+	left, right := l.isCorrelated(n.Left) || some(n.LeftKeys...), l.isCorrelated(n.Right) || some(n.RightKeys...)
 	if some(n.Residual) && !left && !right {
 		left = true
 	}
@@ -435,7 +438,8 @@ func (l *lift) join(n *logical.Join) (logical.Node, error) {
 	}
 	j.LeftKeys, j.RightKeys = nil, nil
 	for i := range n.LeftKeys {
-		j.LeftKeys, j.RightKeys = append(j.LeftKeys, l.in(n.LeftKeys[i], widths[0])), append(j.RightKeys, l.in(n.RightKeys[i], widths[1]))
+		j.LeftKeys = append(j.LeftKeys, l.rewriteExpr(n.LeftKeys[i], widths[0]))
+		j.RightKeys = append(j.RightKeys, l.rewriteExpr(n.RightKeys[i], widths[1]))
 	}
 	if left && right {
 		if l.domain == nil {
@@ -463,7 +467,7 @@ func (l *lift) join(n *logical.Join) (logical.Node, error) {
 		j.Residual = logical.Transform(n.Residual, func(e logical.Expr) (logical.Expr, bool) {
 			switch e := e.(type) {
 			case *correlated:
-				if x := l.in(e, at); x != logical.Expr(e) {
+				if x := l.rewriteExpr(e, at); x != logical.Expr(e) {
 					return x, true
 				}
 			case *logical.Column:

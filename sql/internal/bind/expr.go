@@ -40,7 +40,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	case *parse.Like:
 		return s.like(e)
 	case *parse.Case:
-		return withinSize(s.cases(e))
+		return withinSize(s.caseExpr(e))
 	case *parse.Cast:
 		return s.cast(e)
 	case *parse.Call:
@@ -61,7 +61,7 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 	return nil, parse.Errorf(e.At(), parse.Print(e), "is not supported")
 }
 
-func (s *scope) binds(all []parse.Expr) ([]logical.Expr, error) {
+func (s *scope) bindAll(all []parse.Expr) ([]logical.Expr, error) {
 	out := make([]logical.Expr, len(all))
 	for i, e := range all {
 		var err error
@@ -83,7 +83,8 @@ func (s *scope) condition(e parse.Expr, where string) (logical.Expr, error) {
 
 func asBoolean(x logical.Expr, where string) (logical.Expr, error) {
 	if k := x.Type().Kind; k != table.Bool && k != 0 {
-		return nil, parse.Errorf(logical.PlaceOf(x), "", "%s needs a boolean, not the type %s", where, x.Type()).Instead("write a comparison")
+		return nil, parse.Errorf(logical.PlaceOf(x), "", "%s needs a boolean, not the type %s", where, x.Type()).
+			Instead("write a comparison")
 	}
 	return castTo(x, table.Bool.Of())
 }
@@ -115,7 +116,8 @@ func interval(e *parse.Interval) (logical.Expr, error) {
 	c := &logical.Const{Place: e.Place, Value: table.NewVector(table.InIntervals, 1), DataType: table.Interval.Of()}
 	span, ok := table.ParseSpan(e.Text, e.Unit)
 	if !ok {
-		return nil, parse.Errorf(e.Place, parse.Print(e), "is not a valid interval").Instead("write, for example, INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'")
+		return nil, parse.Errorf(e.Place, parse.Print(e), "is not a valid interval").
+			Instead("write, for example, INTERVAL '10' SECOND or INTERVAL '1 day 2 hours'")
 	}
 	c.Value.Intervals[0] = span
 	return c, nil
@@ -131,7 +133,7 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	}
 	if e.Op == "~" {
 		if !isInteger(x.Type()) {
-			return nil, parse.Errorf(e.Place, e.Op, "needs an integer, not the type %s", name(x.Type()))
+			return nil, parse.Errorf(e.Place, e.Op, "needs an integer, not the type %s", typeLabel(x.Type()))
 		}
 		return &logical.Call{Place: e.Place, Name: "inverse", Args: []logical.Expr{x}, DataType: x.Type()}, nil
 	}
@@ -144,7 +146,7 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	t := x.Type()
 	switch {
 	case !isNumber(t) && (t.Kind != table.Interval || e.Op == "+"):
-		return nil, parse.Errorf(e.Place, e.Op, "needs a number or an interval, not the type %s", name(t))
+		return nil, parse.Errorf(e.Place, e.Op, "needs a number or an interval, not the type %s", typeLabel(t))
 	case e.Op == "+":
 		return x, nil
 	}
@@ -152,8 +154,8 @@ func (s *scope) unary(e *parse.Unary) (logical.Expr, error) {
 	return &logical.Call{Place: e.Place, Name: "negative", Args: []logical.Expr{x}, DataType: t}, nil
 }
 
-// name returns the name of a type for messages.
-func name(t table.Type) string {
+// typeLabel returns the name of a type for messages.
+func typeLabel(t table.Type) string {
 	if t.Kind == 0 {
 		return "text"
 	}
@@ -173,21 +175,21 @@ func (s *scope) binary(e *parse.Binary) (logical.Expr, error) {
 	if first := chain[len(chain)-1]; first.Op == "=" || first.Op == "<>" {
 		l, lok := first.Left.(*parse.Row)
 		if r, ok := first.Right.(*parse.Row); ok && lok {
-			x, err := s.rows(first, l, r)
-			return s.chained(chain[:len(chain)-1], x, err)
+			x, err := s.rowComparison(first, l, r)
+			return s.applyChain(chain[:len(chain)-1], x, err)
 		}
 	}
 	x, err := s.bind(chain[len(chain)-1].Left)
-	return s.chained(chain, x, err)
+	return s.applyChain(chain, x, err)
 }
 
-// rows binds a comparison of two row values, field by field.
-func (s *scope) rows(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err error) {
+// rowComparison binds a comparison of two row values, field by field.
+func (s *scope) rowComparison(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err error) {
 	if len(l.Parts) != len(r.Parts) {
 		return nil, parse.Errorf(e.Place, e.Op, "compares rows of %d and %d values", len(l.Parts), len(r.Parts))
 	}
 	for i := range l.Parts {
-		pair, err := s.binds([]parse.Expr{l.Parts[i], r.Parts[i]})
+		pair, err := s.bindAll([]parse.Expr{l.Parts[i], r.Parts[i]})
 		if err != nil {
 			return nil, err
 		}
@@ -204,8 +206,8 @@ func (s *scope) rows(e *parse.Binary, l, r *parse.Row) (out logical.Expr, err er
 	return negated(out, e.Op == "<>"), nil
 }
 
-// chained applies a chain of operators to x, starting with the last.
-func (s *scope) chained(chain []*parse.Binary, x logical.Expr, err error) (logical.Expr, error) {
+// applyChain applies a chain of operators to x, starting with the last.
+func (s *scope) applyChain(chain []*parse.Binary, x logical.Expr, err error) (logical.Expr, error) {
 	for i := len(chain) - 1; i >= 0 && err == nil; i-- {
 		var y logical.Expr
 		if y, err = s.bind(chain[i].Right); err == nil {
@@ -226,7 +228,8 @@ func (s *scope) is(e *parse.Is) (logical.Expr, error) {
 		if x, err = asBoolean(x, "IS"); err != nil {
 			return nil, err
 		}
-		out = &logical.Call{Place: e.Place, Name: "is not distinct from", Args: []logical.Expr{x, boolean(e.Place, e.What == "true")}, DataType: table.Bool.Of()}
+		out = &logical.Call{Place: e.Place, Name: "is not distinct from", Args: []logical.Expr{x, boolean(e.Place, e.What == "true")},
+			DataType: table.Bool.Of()}
 	default:
 		out = &logical.Call{Place: e.Place, Name: "is null", Args: []logical.Expr{typedAsText(x)}, DataType: table.Bool.Of()}
 	}
@@ -241,7 +244,7 @@ func negated(e logical.Expr, not bool) logical.Expr {
 }
 
 func (s *scope) between(e *parse.Between) (logical.Expr, error) {
-	all, err := s.binds([]parse.Expr{e.X, e.From, e.To})
+	all, err := s.bindAll([]parse.Expr{e.X, e.From, e.To})
 	if err != nil {
 		return nil, err
 	}
@@ -268,9 +271,10 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 		for _, x := range e.List {
 			r, ok := x.(*parse.Row)
 			if !ok {
-				return nil, parse.Errorf(x.At(), parse.Print(x), "is not a row of %d values", len(l.Parts)).Instead("write (a, b) IN ((1, 2), (3, 4))")
+				return nil, parse.Errorf(x.At(), parse.Print(x), "is not a row of %d values", len(l.Parts)).
+					Instead("write (a, b) IN ((1, 2), (3, 4))")
 			}
-			equal, err := s.rows(&parse.Binary{Place: e.Place, Op: "="}, l, r)
+			equal, err := s.rowComparison(&parse.Binary{Place: e.Place, Op: "="}, l, r)
 			if err != nil {
 				return nil, err
 			}
@@ -282,7 +286,7 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 		}
 		return negated(out, e.Not), nil
 	}
-	all, err := s.binds(append([]parse.Expr{e.X}, e.List...))
+	all, err := s.bindAll(append([]parse.Expr{e.X}, e.List...))
 	if err != nil {
 		return nil, err
 	}
@@ -290,7 +294,7 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	for _, x := range all[1:] {
 		var ok bool
 		if t, ok = commonType(t, x.Type()); !ok {
-			return nil, mismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
+			return nil, operandMismatch(logical.PlaceOf(x), "in", all[0], x, "use values of one type")
 		}
 	}
 	if t.Kind == 0 {
@@ -309,13 +313,14 @@ func (s *scope) like(e *parse.Like) (logical.Expr, error) {
 	if e.Esc != nil {
 		all = append(all, e.Esc)
 	}
-	args, err := s.binds(all)
+	args, err := s.bindAll(all)
 	if err != nil {
 		return nil, err
 	}
 	for i := range args {
 		if k := args[i].Type().Kind; k != 0 && k != table.Text {
-			return nil, parse.Errorf(logical.PlaceOf(args[i]), "", "LIKE needs text, not the type %s", args[i].Type()).Instead("cast it to text")
+			return nil, parse.Errorf(logical.PlaceOf(args[i]), "", "LIKE needs text, not the type %s", args[i].Type()).
+				Instead("cast it to text")
 		}
 		args[i] = typedAsText(args[i])
 	}
@@ -332,7 +337,7 @@ func (s *scope) like(e *parse.Like) (logical.Expr, error) {
 	return negated(&logical.Call{Place: e.Place, Name: name, Args: args, DataType: table.Bool.Of()}, e.Not), nil
 }
 
-func (s *scope) cases(e *parse.Case) (logical.Expr, error) {
+func (s *scope) caseExpr(e *parse.Case) (logical.Expr, error) {
 	c := &logical.Case{Place: e.Place}
 	var of logical.Expr
 	var err error
@@ -377,7 +382,8 @@ func castToCommonType(what string, all []*logical.Expr) (t table.Type, err error
 	for _, e := range all {
 		next, ok := commonType(t, (*e).Type())
 		if !ok {
-			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s has the type %s here, but %s earlier", what, name((*e).Type()), name(t)).Instead("cast one of them")
+			return t, parse.Errorf(logical.PlaceOf(*e), "", "%s has the type %s here, but %s earlier", what, typeLabel((*e).Type()),
+				typeLabel(t)).Instead("cast one of them")
 		}
 		t = next
 	}

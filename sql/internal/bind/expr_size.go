@@ -13,7 +13,7 @@ func withinSize(e logical.Expr, err error) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if budget := maxExprNodes; !fits(e, &budget) {
+	if budget := maxExprNodes; !fitsBudget(e, &budget) {
 		return nil, parse.Errorf(logical.PlaceOf(e), "",
 			"the expression has more than %d parts, counting an operand once for each comparison", maxExprNodes).
 			Instead("compute the inner expression as a column of a subquery")
@@ -21,23 +21,23 @@ func withinSize(e logical.Expr, err error) (logical.Expr, error) {
 	return e, nil
 }
 
-// fits subtracts the nodes of e from the budget. It stops and returns false when the budget is used up.
-func fits(e logical.Expr, budget *int) bool {
+// fitsBudget subtracts the nodes of e from the budget. It stops and returns false when the budget is used up.
+func fitsBudget(e logical.Expr, budget *int) bool {
 	*budget--
 	switch e := e.(type) {
 	case *logical.Call:
 		for _, a := range e.Args {
-			if !fits(a, budget) {
+			if !fitsBudget(a, budget) {
 				return false
 			}
 		}
 	case *logical.Case:
 		for _, w := range e.When {
-			if !fits(w.If, budget) || !fits(w.Then, budget) {
+			if !fitsBudget(w.If, budget) || !fitsBudget(w.Then, budget) {
 				return false
 			}
 		}
-		return e.Else == nil || fits(e.Else, budget)
+		return e.Else == nil || fitsBudget(e.Else, budget)
 	}
 	return *budget >= 0
 }

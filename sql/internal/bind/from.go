@@ -27,7 +27,7 @@ func (p *binder) from(all []parse.From, where parse.Expr) (logical.Node, *scope,
 		for _, c := range conditions {
 			conditions = append(conditions, commonConjuncts(c)...)
 		}
-		if n, s, conditions, err = p.product(all[1:], n, s, conditions); err != nil {
+		if n, s, conditions, err = p.crossJoinList(all[1:], n, s, conditions); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -56,11 +56,13 @@ func (p *binder) relation(f parse.From) (logical.Node, *scope, error) {
 
 func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	if t.AsOf != nil {
-		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "is in FOR SYSTEM_TIME AS OF, which is supported only on the right side of a join").Instead("join the table, or remove the clause")
+		return nil, nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf),
+			"is in FOR SYSTEM_TIME AS OF, which is supported only on the right side of a join").
+			Instead("join the table, or remove the clause")
 	}
 	if len(t.Name) == 1 {
 		if w := p.with[t.Name[0]]; w != nil {
-			return p.named(t, w.Query, w, parse.Alias{Name: w.Name, Columns: w.Columns})
+			return p.viewOrCTE(t, w.Query, w, parse.Alias{Name: w.Name, Columns: w.Columns})
 		}
 	}
 	if t.Name != nil {
@@ -70,7 +72,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	}
 	var got logical.Table
 	var err error
-	name, word := dotted(t.Name), dotted(t.Name)
+	name, word := qualifiedName(t.Name), qualifiedName(t.Name)
 	a := t.Alias
 	if t.Name == nil {
 		name, word = "'"+t.Path+"'", t.Path
@@ -89,7 +91,8 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		}
 	}
 	if errors.Is(err, ErrNoTable) {
-		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").Instead("to read files, put their path in single quotes: 'folder/*.parquet'")
+		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").
+			Instead("to read files, put their path in single quotes: 'folder/*.parquet'")
 	}
 	if err != nil {
 		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error()}
@@ -114,22 +117,22 @@ type DeclaringCatalog interface {
 func (p *binder) openFiles(t *parse.Table) (logical.Table, error) {
 	c, ok := p.catalog.(DeclaringCatalog)
 	if !ok || !t.Declared {
-		return p.catalog.Files(p.ctx, t.Path, declared(t.Of))
+		return p.catalog.Files(p.ctx, t.Path, declaredKinds(t.Of))
 	}
 	columns := make([]table.Column, len(t.Of))
 	for i, d := range t.Of {
 		typ, err := TypeOf(d.Type)
 		if err != nil {
-			return p.catalog.Files(p.ctx, t.Path, declared(t.Of)) // The cast of the column reports the error.
+			return p.catalog.Files(p.ctx, t.Path, declaredKinds(t.Of)) // The cast of the column reports the error.
 		}
 		columns[i] = table.Column{Name: d.Name, Type: typ, Optional: !d.NotNull}
 	}
 	return c.DeclaredFiles(p.ctx, t.Path, columns)
 }
 
-// declared returns the columns for which type inference would lose data: a string its leading zeros, and a numeric its
-// digits.
-func declared(columns []parse.ColumnDefinition) map[string]table.Kind {
+// declaredKinds returns the columns for which type inference would lose data: a string its leading zeros, and a numeric
+// its digits.
+func declaredKinds(columns []parse.ColumnDefinition) map[string]table.Kind {
 	known := map[string]table.Kind{}
 	for _, c := range columns {
 		if t, err := TypeOf(c.Type); err == nil && (t.Kind == table.Text || t.Kind == table.Decimal) {
@@ -142,22 +145,22 @@ func declared(columns []parse.ColumnDefinition) map[string]table.Kind {
 // view binds a view of the catalog. An error in the view is reported where the view is used.
 func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope, error) {
 	if slices.Contains(p.views, v) {
-		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "is a view that refers to itself")
+		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "is a view that refers to itself")
 	}
 	p.views = append(p.views, v)
 	defer func() { p.views = p.views[:len(p.views)-1] }()
-	n, s, err := p.named(t, v.Query, &cte{}, parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns})
+	n, s, err := p.viewOrCTE(t, v.Query, &cte{}, parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns})
 	if err == nil {
 		n, err = p.addWatermark(n, v)
 	}
 	if inner, ok := errors.AsType[*parse.Error](err); ok {
-		return nil, nil, parse.Errorf(t.Place, dotted(t.Name), "cannot be read: in its definition, %v", inner)
+		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "cannot be read: in its definition, %v", inner)
 	}
 	return n, s, err
 }
 
-// named binds a view or a CTE, in the scope in which it was defined.
-func (p *binder) named(t *parse.Table, q *parse.Query, in *cte, a parse.Alias) (logical.Node, *scope, error) {
+// viewOrCTE binds a view or a CTE, in the scope in which it was defined.
+func (p *binder) viewOrCTE(t *parse.Table, q *parse.Query, in *cte, a parse.Alias) (logical.Node, *scope, error) {
 	with, around, level := p.with, p.parent, p.level
 	p.with, p.parent, p.level = in.with, in.parent, in.level
 	n, err := p.unsorted(q)
@@ -197,7 +200,7 @@ func Table(ctx context.Context, c Catalog, from *parse.Table) (logical.Table, er
 	}
 	scan, ok := n.(*logical.Scan)
 	if !ok {
-		return nil, parse.Errorf(from.Place, dotted(from.Name), "is a view now, and the stored plan reads it as a table")
+		return nil, parse.Errorf(from.Place, qualifiedName(from.Name), "is a view now, and the stored plan reads it as a table")
 	}
 	return scan.Table, nil
 }

@@ -14,21 +14,21 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	switch {
 	case e.Over != nil:
 		return s.over(e)
-	case s.aggregates(e.Name):
+	case s.isAggregate(e.Name):
 		return s.aggregate(e)
 	case e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil || e.Within != nil:
 		return nil, parse.Errorf(e.Place, e.Name, "is not an aggregate function, so it does not take *, DISTINCT, ORDER BY or FILTER")
 	}
-	args, err := s.binds(e.Args)
+	args, err := s.bindAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	f := function.Named(e.Name)
 	if f == nil {
-		if udf := s.user(e.Name); udf != nil {
+		if udf := s.udf(e.Name); udf != nil {
 			return callUDF(udf, e, args)
 		}
-		return nil, unknown(e)
+		return nil, unknownFunction(e)
 	}
 	switch {
 	case f.Typing == function.Clock:
@@ -43,7 +43,8 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case f.Class == function.Table:
 		return s.setReturning(e, args)
 	case f.Class == function.Window:
-		return nil, parse.Errorf(e.Place, e.Name, "is a window function and needs an OVER clause").Instead("write %s(…) OVER (ORDER BY column)", e.Name)
+		return nil, parse.Errorf(e.Place, e.Name, "is a window function and needs an OVER clause").
+			Instead("write %s(…) OVER (ORDER BY column)", e.Name)
 	case e.Name == "grouping":
 		if s.grouped == nil || len(args) == 0 {
 			return nil, parse.Errorf(e.Place, e.Name, "is allowed only in the SELECT list, HAVING and ORDER BY of a query with GROUP BY")
@@ -53,7 +54,7 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case e.Name == "date" && len(args) == 1:
 		return s.cast(&parse.Cast{Place: e.Place, X: e.Args[0], Type: &parse.Type{Place: e.Place, Name: "date"}})
 	case e.Name == "pg_typeof" && len(args) == 1:
-		return text(e.Place, typeName(args[0])), nil
+		return textConstant(e.Place, typeName(args[0])), nil
 	case e.Name == "age" && len(args) == 1:
 		today, err := s.currentTime(&parse.Call{Place: e.Place, Name: "current_date"}, table.Date)
 		if err != nil {
@@ -68,9 +69,9 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	f := function.Named(e.Name)
 	if f == nil {
-		return nil, unknown(e)
+		return nil, unknownFunction(e)
 	}
-	best, least := function.Signature{}, noFit
+	best, least := function.Signature{}, noMatchingOverload
 	var known []string
 	for _, s := range f.Overloads() {
 		if n := castsNeeded(s, args); n < least {
@@ -78,8 +79,8 @@ func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		}
 		known = append(known, e.Name+s.String())
 	}
-	if least == noFit {
-		err := parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", typesOf(args))
+	if least == noMatchingOverload {
+		err := parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args))
 		if known == nil {
 			return nil, err
 		}
@@ -100,29 +101,29 @@ func overloaded(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	return c, err
 }
 
-// text returns a string constant.
-func text(at parse.Place, s string) logical.Expr {
+// textConstant returns a string constant.
+func textConstant(at parse.Place, s string) logical.Expr {
 	c := &logical.Const{Place: at, Value: table.NewVector(table.InTexts, 1), DataType: table.Text.Of()}
 	c.Value.Texts[0] = s
 	return c
 }
 
-func typeName(e logical.Expr) string { return name(e.Type()) }
+func typeName(e logical.Expr) string { return typeLabel(e.Type()) }
 
-// noFit is more casts than any call needs.
-const noFit = math.MaxInt
+// noMatchingOverload is more casts than any call needs.
+const noMatchingOverload = math.MaxInt
 
-// castsNeeded returns how many arguments need an implicit cast to match a signature, or noFit.
+// castsNeeded returns how many arguments need an implicit cast to match a signature, or noMatchingOverload.
 func castsNeeded(s function.Signature, args []logical.Expr) int {
 	if len(args) > len(s.Args) || len(args) < len(s.Args)-s.Optional {
-		return noFit
+		return noMatchingOverload
 	}
 	n := 0
 	for i, a := range args {
 		switch t, want := a.Type(), s.Args[i]; {
 		case want.Kind == 0 || t.Kind == want.Kind:
 		case !castsImplicitly(want, t):
-			return noFit
+			return noMatchingOverload
 		case t.Kind == 0 && want.Kind == table.Text: // an untyped literal prefers to be a string
 		default:
 			n++
@@ -131,7 +132,7 @@ func castsNeeded(s function.Signature, args []logical.Expr) int {
 	return n
 }
 
-func unknown(e *parse.Call) error {
+func unknownFunction(e *parse.Call) error {
 	err := parse.Errorf(e.Place, e.Name, "is not a known function")
 	if near := parse.Nearest(e.Name, function.Names()); near != "" {
 		return err.Instead("did you mean %s?", near)
@@ -141,7 +142,8 @@ func unknown(e *parse.Call) error {
 
 // variadic binds a variadic function. Its arguments are cast to their common type, to text or to JSON.
 func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
-	if len(args) == 0 && !strings.HasPrefix(e.Name, "jsonb") || e.Name == "nullif" && len(args) != 2 || e.Name == "jsonb_build_object" && len(args)%2 == 1 {
+	if len(args) == 0 && !strings.HasPrefix(e.Name, "jsonb") || e.Name == "nullif" && len(args) != 2 ||
+		e.Name == "jsonb_build_object" && len(args)%2 == 1 {
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("check the number of arguments")
 	}
 	c := &logical.Call{Place: e.Place, Name: e.Name, Args: args}
@@ -149,7 +151,8 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	case "concat", "concat_ws", "format":
 		for i := range args {
 			if x := args[i]; x.Type().Kind == table.Bool { // PostgreSQL's output form, which differs from its cast
-				args[i] = &logical.Case{Place: e.Place, When: []logical.When{{If: x, Then: text(e.Place, "t")}, {If: logical.BoolCall(e.Place, "not", x), Then: text(e.Place, "f")}}, DataType: table.Text.Of()}
+				args[i] = &logical.Case{Place: e.Place, When: []logical.When{{If: x, Then: textConstant(e.Place, "t")},
+					{If: logical.BoolCall(e.Place, "not", x), Then: textConstant(e.Place, "f")}}, DataType: table.Text.Of()}
 				continue
 			}
 			args[i] = asText(args[i])
@@ -162,7 +165,8 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 			if e.Name == "jsonb_build_object" && i%2 == 0 {
 				args[i] = asText(args[i])
 			} else {
-				args[i] = &logical.Call{Place: logical.PlaceOf(args[i]), Name: "to_jsonb", Args: []logical.Expr{typedAsText(args[i])}, DataType: c.DataType}
+				args[i] = &logical.Call{Place: logical.PlaceOf(args[i]), Name: "to_jsonb", Args: []logical.Expr{typedAsText(args[i])},
+					DataType: c.DataType}
 			}
 		}
 		return c, nil

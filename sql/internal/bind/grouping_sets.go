@@ -37,8 +37,8 @@ func group(at parse.Place, n logical.Node, keys []logical.Item, sets [][]int, ag
 	return g
 }
 
-// above rewrites an expression over the input rows as one over the groups.
-func (g *groups) above(e logical.Expr) (logical.Expr, error) {
+// overGroups rewrites an expression over the input rows as one over the groups.
+func (g *groups) overGroups(e logical.Expr) (logical.Expr, error) {
 	var err error
 	columns := g.Columns()
 	at := func(place parse.Place, i int) logical.Expr {
@@ -65,7 +65,8 @@ func (g *groups) above(e logical.Expr) (logical.Expr, error) {
 			}
 		}
 		if c, ok := e.(*logical.Column); ok && err == nil {
-			err = parse.Errorf(c.Place, c.Name, "must appear in GROUP BY or be used in an aggregate function").Instead("add it to GROUP BY, or write min(%s)", c.Name)
+			err = parse.Errorf(c.Place, c.Name, "must appear in GROUP BY or be used in an aggregate function").
+				Instead("add it to GROUP BY, or write min(%s)", c.Name)
 		}
 		return e, false
 	})
@@ -79,7 +80,8 @@ func (g *groups) grouping(c *logical.Call, key func(logical.Expr) int) (logical.
 	for _, a := range c.Args {
 		i := key(a)
 		if i < 0 {
-			return c, parse.Errorf(logical.PlaceOf(a), a.String(), "is not a grouping expression").Instead("the arguments of grouping(…) must appear in GROUP BY")
+			return c, parse.Errorf(logical.PlaceOf(a), a.String(), "is not a grouping expression").
+				Instead("the arguments of grouping(…) must appear in GROUP BY")
 		}
 		keys = append(keys, i)
 	}
@@ -96,7 +98,8 @@ func (g *groups) grouping(c *logical.Call, key func(logical.Expr) int) (logical.
 				bits++
 			}
 		}
-		out.When = append(out.When, logical.When{If: logical.BoolCall(c.Place, "=", number, logical.Integer(c.Place, int64(i))), Then: logical.Integer(c.Place, bits)})
+		out.When = append(out.When, logical.When{If: logical.BoolCall(c.Place, "=", number, logical.Integer(c.Place, int64(i))),
+			Then: logical.Integer(c.Place, bits)})
 	}
 	return out, nil
 }
@@ -145,7 +148,8 @@ func (s *scope) sets(by []parse.Group, items []logical.Item) (keys []logical.Ite
 			own = all
 		}
 		if len(sets)*len(own) > maxSets {
-			return nil, nil, parse.Errorf(g.Place, g.Kind, "expands to more than %d grouping sets", maxSets).Instead("list the sets that you need in GROUPING SETS")
+			return nil, nil, parse.Errorf(g.Place, g.Kind, "expands to more than %d grouping sets", maxSets).
+				Instead("list the sets that you need in GROUPING SETS")
 		}
 		var product [][]int
 		for _, a := range sets {
@@ -185,14 +189,16 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 	if err != nil {
 		return logical.Item{}, err
 	}
-	if has[*aggregateColumn](x) {
-		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is an aggregate, which is not allowed in GROUP BY").Instead("group by a column")
+	if containsExpr[*aggregateColumn](x) {
+		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is an aggregate, which is not allowed in GROUP BY").
+			Instead("group by a column")
 	}
 	if err := checkEvaluatedBefore(e.At(), parse.Print(e), x); err != nil {
 		return logical.Item{}, err
 	}
-	if result && has[*subqueryColumn](x) {
-		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is a subquery in the SELECT list, which GROUP BY cannot refer to").Instead("select it in a subquery in FROM")
+	if result && containsExpr[*subqueryColumn](x) {
+		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is a subquery in the SELECT list, which GROUP BY cannot refer to").
+			Instead("select it in a subquery in FROM")
 	}
 	if x = typedAsText(x); x.Type().Kind == table.JSON {
 		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is JSON, which cannot be a grouping key").Instead("cast it to text")
@@ -200,8 +206,8 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 	return logical.Item{Expr: x, Name: name}, nil
 }
 
-// has reports whether an expression contains a subexpression of type T.
-func has[T logical.Expr](e logical.Expr) (found bool) {
+// containsExpr reports whether an expression contains a subexpression of type T.
+func containsExpr[T logical.Expr](e logical.Expr) (found bool) {
 	logical.Transform(e, func(e logical.Expr) (logical.Expr, bool) {
 		_, ok := e.(T)
 		found = found || ok

@@ -9,7 +9,9 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-var joinKinds = map[string]logical.JoinKind{"inner": logical.Inner, "cross": logical.Inner, "left": logical.Left, "right": logical.Right, "full": logical.Full}
+var joinKinds = map[string]logical.JoinKind{
+	"inner": logical.Inner, "cross": logical.Inner, "left": logical.Left, "right": logical.Right, "full": logical.Full,
+}
 
 func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
 	left, ls, err := p.relation(f.Left)
@@ -26,11 +28,11 @@ func (p *binder) join(f *parse.Join) (logical.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return p.joined(f, left, right, ls, rs, false)
+	return p.joinBound(f, left, right, ls, rs, false)
 }
 
-// joined joins two bound tables. With now, the join is a lookup join.
-func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, now bool) (logical.Node, *scope, error) {
+// joinBound joins two bound tables. With now, the join is a lookup join.
+func (p *binder) joinBound(f *parse.Join, left, right logical.Node, ls, rs *scope, now bool) (logical.Node, *scope, error) {
 	if err := checkUniqueAlias(f.Right, ls, rs); err != nil {
 		return nil, nil, err
 	}
@@ -46,7 +48,8 @@ func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, 
 	for _, part := range splitAnd(f.On) {
 		if parse.HasQuery(part) {
 			if j.Kind != logical.Inner {
-				return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of an outer join is not supported").Instead("join with the subquery first")
+				return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of an outer join is not supported").
+					Instead("join with the subquery first")
 			}
 			asking = append(asking, part)
 			continue
@@ -56,7 +59,7 @@ func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, 
 			return nil, nil, err
 		}
 		for _, c := range logical.Conjuncts(on) {
-			l, r := sides(c, width)
+			l, r := equalityOperands(c, width)
 			if l == nil {
 				rest = append(rest, c)
 			} else if err := addEquality(j, l, r); err != nil {
@@ -79,15 +82,16 @@ func (p *binder) joined(f *parse.Join, left, right logical.Node, ls, rs *scope, 
 	return n, p.open(s), nil
 }
 
-// pair has the positions of a USING column on both sides.
-type pair struct{ left, right int }
+// usingColumn has the positions of a USING column on both sides.
+type usingColumn struct{ left, right int }
 
 // using adds the equalities of USING and NATURAL.
-func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []pair, err error) {
+func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []usingColumn, err error) {
 	names := f.Using
 	if f.Natural {
 		for _, l := range ls.names {
-			if !l.hidden && slices.ContainsFunc(rs.names, func(r named) bool { return strings.EqualFold(r.Name, l.Name) && !r.hidden }) {
+			sameName := func(r scopedColumn) bool { return strings.EqualFold(r.Name, l.Name) && !r.hidden }
+			if !l.hidden && slices.ContainsFunc(rs.names, sameName) {
 				names = append(names, l.Name)
 			}
 		}
@@ -105,13 +109,13 @@ func (p *binder) using(f *parse.Join, j *logical.Join, ls, rs *scope) (pairs []p
 		if err := addEquality(j, l, r); err != nil {
 			return nil, err
 		}
-		pairs = append(pairs, pair{l.Index, len(ls.names) + r.Index})
+		pairs = append(pairs, usingColumn{l.Index, len(ls.names) + r.Index})
 	}
 	return pairs, nil
 }
 
 // usingFirst puts each USING column first, once. The original columns are then found only by their qualified names.
-func usingFirst(n logical.Node, s *scope, using []pair, kind logical.JoinKind, width int) (logical.Node, *scope) {
+func usingFirst(n logical.Node, s *scope, using []usingColumn, kind logical.JoinKind, width int) (logical.Node, *scope) {
 	all := logical.Identity(n.Columns())
 	p, out := &logical.Project{Input: n}, &scope{}
 	for _, u := range using {
@@ -121,15 +125,15 @@ func usingFirst(n logical.Node, s *scope, using []pair, kind logical.JoinKind, w
 			x = all[u.right]
 		case logical.Full:
 			t, _ := commonType(l.Type(), r.Type()) // the join has compared them
-			l, r, _ = both(l, r, t)
+			l, r, _ = convertBoth(l, r, t)
 			x.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{l, r}, DataType: t}
 		}
 		x.Name = s.names[u.left].Name
 		p.Items = append(p.Items, x)
-		out.names = append(out.names, named{Column: table.Column{Name: x.Name, Type: x.Type(), Optional: logical.Nullable(x.Expr)}})
+		out.names = append(out.names, scopedColumn{Column: table.Column{Name: x.Name, Type: x.Type(), Optional: logical.Nullable(x.Expr)}})
 	}
 	for i, c := range s.names {
-		c.hidden = c.hidden || slices.ContainsFunc(using, func(u pair) bool { return u.left == i || u.right == i })
+		c.hidden = c.hidden || slices.ContainsFunc(using, func(u usingColumn) bool { return u.left == i || u.right == i })
 		p.Items, out.names = append(p.Items, all[i]), append(out.names, c)
 	}
 	return p, out
@@ -188,7 +192,8 @@ func (p *binder) joinLateral(f *parse.Join, left logical.Node, ls *scope) (logic
 		return nil, nil, err
 	}
 	if kind := joinKinds[f.Kind]; kind != logical.Inner && kind != logical.Left {
-		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not allowed with a LATERAL subquery").Instead("write LEFT JOIN LATERAL or JOIN LATERAL")
+		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not allowed with a LATERAL subquery").
+			Instead("write LEFT JOIN LATERAL or JOIN LATERAL")
 	}
 	width := len(ls.names)
 	s := p.open(&scope{names: append(slices.Clone(ls.names), rs.names...), clause: "ON"})
@@ -241,9 +246,9 @@ func isTrue(e logical.Expr) bool {
 	return ok && c.DataType.Kind == table.Bool && !c.Null() && c.Value.Bools[0]
 }
 
-// sides returns the operands of an equality between the first width columns and the others, or nil if e is not one. The
-// columns of right are numbered from 0.
-func sides(e logical.Expr, width int) (left, right logical.Expr) {
+// equalityOperands returns the operands of an equality between the first width columns and the others, or nil if e is
+// not one. The columns of right are numbered from 0.
+func equalityOperands(e logical.Expr, width int) (left, right logical.Expr) {
 	c, ok := e.(*logical.Call)
 	if !ok || c.Name != "=" {
 		return nil, nil
@@ -267,16 +272,18 @@ func sides(e logical.Expr, width int) (left, right logical.Expr) {
 func addEquality(j *logical.Join, left, right logical.Expr) error {
 	t, ok := commonType(left.Type(), right.Type())
 	if !ok || t.Kind == table.JSON {
-		return mismatch(j.Place, "=", left, right, "cast one of them")
+		return operandMismatch(j.Place, "=", left, right, "cast one of them")
 	}
-	left, right, err := both(left, right, withoutModifiers(t))
+	left, right, err := convertBoth(left, right, withoutModifiers(t))
 	j.LeftKeys, j.RightKeys = append(j.LeftKeys, left), append(j.RightKeys, right)
 	return err
 }
 
-// product joins the tables of a comma-separated FROM list by the equalities in WHERE. It always takes the first table
-// that has an equality with those joined so far, or else the next table. It returns the remaining conditions.
-func (p *binder) product(all []parse.From, n logical.Node, s *scope, conditions []parse.Expr) (logical.Node, *scope, []parse.Expr, error) {
+// crossJoinList joins the tables of a comma-separated FROM list by the equalities in WHERE. It always takes the first
+// table that has an equality with those joined so far, or else the next table. It returns the remaining conditions.
+func (p *binder) crossJoinList(
+	all []parse.From, n logical.Node, s *scope, conditions []parse.Expr,
+) (logical.Node, *scope, []parse.Expr, error) {
 	for len(all) > 0 {
 		if lateral(all[0]) {
 			var err error
@@ -300,7 +307,9 @@ func (p *binder) product(all []parse.From, n logical.Node, s *scope, conditions 
 	return n, s, conditions, nil
 }
 
-func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditions []parse.Expr) (logical.Node, *scope, []parse.Expr, error) {
+func (p *binder) tables(
+	all []parse.From, first logical.Node, s *scope, conditions []parse.Expr,
+) (logical.Node, *scope, []parse.Expr, error) {
 	parts := []logical.JoinInput{{Node: first, From: 0, To: len(s.names)}}
 	whole := p.open(&scope{names: slices.Clone(s.names), clause: "WHERE"})
 	for _, f := range all {
@@ -359,7 +368,8 @@ func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditio
 		}
 		if j.LeftKeys == nil {
 			next = 0
-			j = &logical.Join{Place: all[0].At(), Left: n, Right: left[0].Node, LeftKeys: logical.ConstantKey(), RightKeys: logical.ConstantKey()}
+			j = &logical.Join{Place: all[0].At(), Left: n, Right: left[0].Node, LeftKeys: logical.ConstantKey(),
+				RightKeys: logical.ConstantKey()}
 		}
 		width, t := len(n.Columns()), left[next]
 		for c := t.From; c < t.To; c++ {
@@ -377,7 +387,8 @@ func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditio
 	columns := n.Columns()
 	order := &logical.Project{Input: n}
 	for i, c := range whole.names {
-		order.Items = append(order.Items, logical.Item{Expr: &logical.Column{Index: places[i], Name: c.Name, DataType: c.Type, Optional: columns[places[i]].Optional}, Name: c.Name})
+		order.Items = append(order.Items, logical.Item{Expr: &logical.Column{Index: places[i], Name: c.Name, DataType: c.Type,
+			Optional: columns[places[i]].Optional}, Name: c.Name})
 	}
 	return order, whole, rest, nil
 }
@@ -385,7 +396,7 @@ func (p *binder) tables(all []parse.From, first logical.Node, s *scope, conditio
 // checkUniqueAlias rejects a table name that is already in scope.
 func checkUniqueAlias(f parse.From, s, t *scope) error {
 	for _, r := range t.names {
-		if r.table != "" && slices.ContainsFunc(s.names, func(l named) bool { return l.table == r.table }) {
+		if r.table != "" && slices.ContainsFunc(s.names, func(l scopedColumn) bool { return l.table == r.table }) {
 			return parse.Errorf(f.At(), r.table, "is used as a table name more than once").Instead("add an alias: %s AS other", r.table)
 		}
 	}

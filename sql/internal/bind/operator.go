@@ -26,9 +26,9 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 			t = table.Text.Of()
 		}
 		if !ok || t.Kind == table.JSON || t.Kind.Store() == 0 {
-			return nil, mismatch(at, op, x, y, "cast one of them")
+			return nil, operandMismatch(at, op, x, y, "cast one of them")
 		}
-		if x, y, err = both(x, y, withoutModifiers(t)); err != nil {
+		if x, y, err = convertBoth(x, y, withoutModifiers(t)); err != nil {
 			return nil, err
 		}
 	case "||":
@@ -41,7 +41,7 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		}
 		of = table.Text.Of()
 		if k := x.Type().Kind; k != table.Text && k != 0 && y.Type().Kind != table.Text && y.Type().Kind != 0 {
-			return nil, mismatch(at, op, x, y, "cast one of them to text")
+			return nil, operandMismatch(at, op, x, y, "cast one of them to text")
 		}
 		x, y = asText(x), asText(y)
 	case "->", "->>":
@@ -53,7 +53,7 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 			to = table.Int64.Of()
 		}
 		if x.Type().Kind != table.JSON || !castsImplicitly(to, y.Type()) {
-			return nil, mismatch(at, op, x, y, "it needs JSON, and a key or an array index")
+			return nil, operandMismatch(at, op, x, y, "it needs JSON, and a key or an array index")
 		}
 		if y, err = convert(y, to); err != nil {
 			return nil, err
@@ -61,20 +61,20 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 	case "~", "!~", "~*", "!~*":
 		args := []logical.Expr{x, y}
 		if strings.HasSuffix(op, "*") {
-			args = append(args, text(at, "i"))
+			args = append(args, textConstant(at, "i"))
 		}
 		found, err := overloaded(&parse.Call{Place: at, Name: "regexp_like"}, args)
 		return negated(found, op[0] == '!'), err
 	case "&", "|", "#", "<<", ">>":
 		t, _ := commonType(x.Type(), y.Type())
 		if !isInteger(x.Type()) || !isInteger(y.Type()) {
-			return nil, mismatch(at, op, x, y, "it needs two integers")
+			return nil, operandMismatch(at, op, x, y, "it needs two integers")
 		}
 		if op == "<<" || op == ">>" {
 			t = x.Type()
 			y, err = convert(y, table.Int64.Of())
 		} else {
-			x, y, err = both(x, y, t)
+			x, y, err = convertBoth(x, y, t)
 		}
 		return &logical.Call{Place: at, Name: op, Args: []logical.Expr{x, y}, DataType: t}, err
 	case "@>", "<@", "&&":
@@ -83,25 +83,26 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		}
 		t, ok := commonType(x.Type(), y.Type())
 		if !ok || t.Kind != table.Array && (t.Kind != table.JSON || op == "&&") {
-			return nil, mismatch(at, op, x, y, "it needs two arrays")
+			return nil, operandMismatch(at, op, x, y, "it needs two arrays")
 		}
-		if x, y, err = both(x, y, t); err != nil {
+		if x, y, err = convertBoth(x, y, t); err != nil {
 			return nil, err
 		}
-		return &logical.Call{Place: at, Name: map[bool]string{true: "overlaps", false: "contains"}[op == "&&"], Args: []logical.Expr{x, y}, DataType: of}, nil
+		return &logical.Call{Place: at, Name: map[bool]string{true: "overlaps", false: "contains"}[op == "&&"], Args: []logical.Expr{x, y},
+			DataType: of}, nil
 	case "#>", "#>>":
 		if of = table.JSON.Of(); op == "#>>" {
 			of = table.Text.Of()
 		}
 		if x.Type().Kind != table.JSON {
-			return nil, mismatch(at, op, x, y, "it needs JSON and an array of keys")
+			return nil, operandMismatch(at, op, x, y, "it needs JSON and an array of keys")
 		}
 		if y, err = castTo(y, table.ArrayOf(table.Text.Of())); err != nil {
 			return nil, err
 		}
 	case "?":
 		if x.Type().Kind != table.JSON || y.Type().Kind != 0 && y.Type().Kind != table.Text {
-			return nil, mismatch(at, op, x, y, "it needs JSON and a key")
+			return nil, operandMismatch(at, op, x, y, "it needs JSON and a key")
 		}
 		y = typedAsText(y)
 	default:
@@ -126,7 +127,7 @@ func withoutModifiers(t table.Type) table.Type {
 	return t
 }
 
-func both(x, y logical.Expr, t table.Type) (logical.Expr, logical.Expr, error) {
+func convertBoth(x, y logical.Expr, t table.Type) (logical.Expr, logical.Expr, error) {
 	x, err := convert(x, t)
 	if err != nil {
 		return nil, nil, err
@@ -143,8 +144,8 @@ func convert(e logical.Expr, t table.Type) (logical.Expr, error) {
 	return castTo(e, t)
 }
 
-func mismatch(at parse.Place, op string, x, y logical.Expr, advice string) error {
-	return parse.Errorf(at, op, "is not defined for the types %s and %s", name(x.Type()), name(y.Type())).Instead("%s", advice)
+func operandMismatch(at parse.Place, op string, x, y logical.Expr, advice string) error {
+	return parse.Errorf(at, op, "is not defined for the types %s and %s", typeLabel(x.Type()), typeLabel(y.Type())).Instead("%s", advice)
 }
 
 // arithmetic binds +, -, *, /, % and ^ on numbers and times.
@@ -158,16 +159,16 @@ func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, err
 	}
 	switch {
 	case op == "^":
-		x, y, err := both(x, y, table.Float64.Of())
+		x, y, err := convertBoth(x, y, table.Float64.Of())
 		if isNumber(a) && isNumber(b) {
 			return call(table.Float64, x, y, err)
 		}
 	case (isNumber(a) || a.Kind == 0) && (isNumber(b) || b.Kind == 0) && a.Kind+b.Kind > 0:
 		t, _ := commonType(a, b)
 		if op == "%" && numeric[t.Kind] > 4 {
-			return nil, mismatch(at, op, x, y, "cast both to numeric")
+			return nil, operandMismatch(at, op, x, y, "cast both to numeric")
 		}
-		x, y, err := both(x, y, withoutModifiers(t))
+		x, y, err := convertBoth(x, y, withoutModifiers(t))
 		return call(t.Kind, x, y, err)
 	case (op == "+" || op == "-") && isTime(a) && b.Kind == table.Interval:
 		if a.Kind == table.Date {
@@ -175,7 +176,8 @@ func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, err
 		}
 		x, err := castTo(x, a)
 		return call(a.Kind, x, y, err)
-	case op == "+" && (a.Kind == table.Interval && (isTime(b) || b.Kind == table.TimeOfDay) || isInteger(a) && b.Kind == table.Date || a.Kind == table.TimeOfDay && b.Kind == table.Date),
+	case op == "+" && (a.Kind == table.Interval && (isTime(b) || b.Kind == table.TimeOfDay) || isInteger(a) && b.Kind == table.Date ||
+		a.Kind == table.TimeOfDay && b.Kind == table.Date),
 		op == "*" && isNumber(a) && b.Kind == table.Interval:
 		return arithmetic(at, op, y, x)
 	case (op == "*" || op == "/") && a.Kind == table.Interval && isNumber(b):
@@ -199,12 +201,12 @@ func arithmetic(at parse.Place, op string, x, y logical.Expr) (logical.Expr, err
 		return call(table.Int32, x, y, err)
 	case op == "-" && (isTime(a) || a.Kind == 0) && (isTime(b) || b.Kind == 0) && a.Kind+b.Kind > 0:
 		t, _ := commonType(a, b)
-		x, y, err := both(x, y, t)
+		x, y, err := convertBoth(x, y, t)
 		return call(table.Interval, x, y, err)
 	case (op == "+" || op == "-") && a.Kind == table.Interval && b.Kind == table.Interval:
 		return call(table.Interval, x, y, nil)
 	}
-	return nil, mismatch(at, op, x, y, "cast the operands to numbers")
+	return nil, operandMismatch(at, op, x, y, "cast the operands to numbers")
 }
 
 // joinedArrays binds || where at least one operand is an array. The other may be an element.

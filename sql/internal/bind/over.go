@@ -24,16 +24,16 @@ type overCall struct {
 // windowColumn is a placeholder for the result of an overCall.
 type windowColumn struct {
 	parse.Place
-	index int
-	of    table.Type
+	index    int
+	dataType table.Type
 }
 
-func (c *windowColumn) Type() table.Type { return c.of }
+func (c *windowColumn) Type() table.Type { return c.dataType }
 func (c *windowColumn) String() string   { return fmt.Sprintf("window %d", c.index) }
 
 // over binds a window function call.
 func (s *scope) over(e *parse.Call) (logical.Expr, error) {
-	defined, err := s.defined(e.Over)
+	defined, err := s.mergeNamedWindow(e.Over)
 	if err != nil {
 		return nil, err
 	}
@@ -43,15 +43,18 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	}
 	e = &call
 	if s.windows == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").Instead("select it in a subquery in FROM, and filter the result")
+		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").
+			Instead("select it in a subquery in FROM, and filter the result")
 	}
-	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name}, WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name}}
+	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name},
+		WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name}}
 	if err := s.window(e, &w.windowSpec); err != nil {
 		return nil, err
 	}
-	if s.aggregates(e.Name) && !function.Is(e.Name, function.Window) {
+	if s.isAggregate(e.Name) && !function.Is(e.Name, function.Window) {
 		if e.Distinct || e.OrderBy != nil {
-			return nil, parse.Errorf(e.Place, e.Name, "does not support DISTINCT or ORDER BY as a window function").Instead("compute it in a query with GROUP BY, and join with the result")
+			return nil, parse.Errorf(e.Place, e.Name, "does not support DISTINCT or ORDER BY as a window function").
+				Instead("compute it in a query with GROUP BY, and join with the result")
 		}
 		plain := *e
 		plain.Over = nil
@@ -79,8 +82,8 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 	return &windowColumn{e.Place, len(*s.windows) - 1, w.DataType}, nil
 }
 
-// defined merges a window definition with the named window that it refers to.
-func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
+// mergeNamedWindow merges a window definition with the named window that it refers to.
+func (s *scope) mergeNamedWindow(o *parse.Window) (*parse.Window, error) {
 	if o.Name == "" {
 		return o, nil
 	}
@@ -88,13 +91,14 @@ func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
 		if w.Name != o.Name {
 			continue
 		}
-		base, err := (&scope{named: s.named[:i]}).defined(w.Window)
+		base, err := (&scope{named: s.named[:i]}).mergeNamedWindow(w.Window)
 		if err != nil {
 			return nil, err
 		}
 		out := *base
 		if len(o.PartitionBy) > 0 || len(o.OrderBy) > 0 && len(base.OrderBy) > 0 {
-			return nil, parse.Errorf(o.Place, o.Name, "already has PARTITION BY or ORDER BY, which cannot be overridden").Instead("remove the clause here")
+			return nil, parse.Errorf(o.Place, o.Name, "already has PARTITION BY or ORDER BY, which cannot be overridden").
+				Instead("remove the clause here")
 		}
 		if len(o.OrderBy) > 0 {
 			out.OrderBy = o.OrderBy
@@ -104,12 +108,13 @@ func (s *scope) defined(o *parse.Window) (*parse.Window, error) {
 		}
 		return &out, nil
 	}
-	return nil, parse.Errorf(o.Place, o.Name, "is not a known window").Instead("define it after the FROM clause: WINDOW %s AS (PARTITION BY …)", o.Name)
+	return nil, parse.Errorf(o.Place, o.Name, "is not a known window").
+		Instead("define it after the FROM clause: WINDOW %s AS (PARTITION BY …)", o.Name)
 }
 
 // window binds PARTITION BY and ORDER BY.
 func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
-	if r.partition, err = s.binds(e.Over.PartitionBy); err != nil {
+	if r.partition, err = s.bindAll(e.Over.PartitionBy); err != nil {
 		return err
 	}
 	for _, o := range e.Over.OrderBy {
@@ -130,8 +135,9 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 // checkEvaluatedBefore rejects window functions and set-returning functions in a clause that is evaluated before them.
 func checkEvaluatedBefore(at parse.Place, word string, all ...logical.Expr) error {
 	for _, x := range all {
-		if x != nil && (has[*rankColumn](x) || has[*windowColumn](x) || has[*seriesColumn](x)) {
-			return parse.Errorf(at, word, "depends on a window function or a set-returning function, which is evaluated later").Instead("select that function in a subquery in FROM")
+		if x != nil && (containsExpr[*rankColumn](x) || containsExpr[*windowColumn](x) || containsExpr[*seriesColumn](x)) {
+			return parse.Errorf(at, word, "depends on a window function or a set-returning function, which is evaluated later").
+				Instead("select that function in a subquery in FROM")
 		}
 	}
 	return nil
@@ -141,11 +147,13 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 	f := function.Named(e.Name)
 	switch {
 	case !function.Is(e.Name, function.Window):
-		return parse.Errorf(e.Place, e.Name, "is not a window function").Instead("use row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, ntile, percent_rank, cume_dist or an aggregate")
+		return parse.Errorf(e.Place, e.Name, "is not a window function").
+			Instead("use row_number, rank, dense_rank, lag, lead, first_value, last_value, nth_value, " +
+				"ntile, percent_rank, cume_dist or an aggregate")
 	case len(e.Args) < f.MinArgs || len(e.Args) > f.MaxArgs || e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil:
 		return parse.Errorf(e.Place, e.Name, "takes %d to %d arguments", f.MinArgs, f.MaxArgs)
 	}
-	if w.args, err = s.binds(e.Args); err != nil {
+	if w.args, err = s.bindAll(e.Args); err != nil {
 		return err
 	}
 	whole := func(i int) error {
@@ -179,7 +187,8 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 
 // frame binds the window frame of a call.
 func (s *scope) frame(o *parse.Window, w *overCall) error {
-	w.Frame = logical.Frame{Kind: o.Frame, From: logical.FrameBound{Unbounded: true, Column: -1}, To: logical.FrameBound{Unbounded: len(o.OrderBy) == 0, Column: -1}}
+	w.Frame = logical.Frame{Kind: o.Frame, From: logical.FrameBound{Unbounded: true, Column: -1},
+		To: logical.FrameBound{Unbounded: len(o.OrderBy) == 0, Column: -1}}
 	if o.Frame == "" { // the default: all preceding rows and the current row's peers
 		w.Frame.Kind = "range"
 		return nil
@@ -188,7 +197,8 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		edge := []*logical.FrameBound{&w.Frame.From, &w.Frame.To}[i]
 		*edge = logical.FrameBound{Unbounded: strings.HasPrefix(b.Kind, "unbounded"), Column: -1}
 		if edge.Unbounded && (b.Kind == "unbounded following") != (i == 1) {
-			return parse.Errorf(o.Place, b.Kind, "is not allowed at this end of a frame").Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING")
+			return parse.Errorf(o.Place, b.Kind, "is not allowed at this end of a frame").
+				Instead("write BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING")
 		}
 		if b.By == nil {
 			continue
@@ -207,7 +217,7 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 			}
 			at, err := arithmetic(b.By.At(), op, w.by[0], x)
 			if err == nil {
-				at, err = ofKey(b.By.At(), at, w.by[0])
+				at, err = castFrameBound(b.By.At(), at, w.by[0])
 			}
 			if err != nil {
 				return err
@@ -226,13 +236,13 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 	return nil
 }
 
-// ofKey casts the bound of a RANGE frame to the type of its sort key.
-func ofKey(at parse.Place, bound, key logical.Expr) (logical.Expr, error) {
+// castFrameBound casts the bound of a RANGE frame to the type of its sort key.
+func castFrameBound(at parse.Place, bound, key logical.Expr) (logical.Expr, error) {
 	if key.Type().Kind == table.Date && bound.Type().Kind == table.Timestamp {
 		return nil, parse.Errorf(at, "", "a RANGE frame over dates needs an offset in whole days").Instead("cast the key to timestamp")
 	}
 	if !castsImplicitly(withoutModifiers(key.Type()), bound.Type()) {
-		return nil, mismatch(at, "range", key, bound, "cast the offset")
+		return nil, operandMismatch(at, "range", key, bound, "cast the offset")
 	}
 	return convert(bound, withoutModifiers(key.Type()))
 }
@@ -258,7 +268,7 @@ func addOver(n logical.Node, all []overCall, items []logical.Item, above func(lo
 			return nil, err
 		}
 		for _, w := range all[i:end] {
-			f, err := w.placed(add, p)
+			f, err := w.addInputs(add, p)
 			if err != nil {
 				return nil, err
 			}
@@ -286,8 +296,8 @@ func (w *overCall) spec() string {
 	return logical.List(w.partition) + "|" + logical.List(w.by) + fmt.Sprint(w.keys)
 }
 
-// placed adds the inputs of a window function to p as columns.
-func (w *overCall) placed(add func(logical.Expr) (int, error), p *logical.Project) (*logical.WindowFunction, error) {
+// addInputs adds the inputs of a window function to p as columns.
+func (w *overCall) addInputs(add func(logical.Expr) (int, error), p *logical.Project) (*logical.WindowFunction, error) {
 	f := w.WindowFunction
 	column := func(e logical.Expr) (logical.Expr, error) {
 		if e == nil {
@@ -298,7 +308,8 @@ func (w *overCall) placed(add func(logical.Expr) (int, error), p *logical.Projec
 			return nil, err
 		}
 		i := p.Items[c]
-		return &logical.Column{Place: logical.PlaceOf(e), Index: c, Name: i.Name, DataType: i.Type(), Optional: logical.Nullable(i.Expr)}, nil
+		return &logical.Column{Place: logical.PlaceOf(e), Index: c, Name: i.Name, DataType: i.Type(),
+			Optional: logical.Nullable(i.Expr)}, nil
 	}
 	for _, a := range w.args {
 		c, err := add(a)

@@ -94,8 +94,8 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 		}
 		sort.Keys = append(sort.Keys, k)
 	}
-	if sort.Limit, err = rows(q.Limit, "LIMIT", -1); err == nil {
-		sort.Offset, err = rows(q.Offset, "OFFSET", 0)
+	if sort.Limit, err = rowCount(q.Limit, "LIMIT", -1); err == nil {
+		sort.Offset, err = rowCount(q.Offset, "OFFSET", 0)
 	}
 	if err != nil {
 		return nil, err
@@ -132,8 +132,8 @@ func numberRows(n *logical.Sort) (logical.Node, logical.Item) {
 	return logical.WithFilter(rank, wanted), number
 }
 
-// rows returns the value of a LIMIT or OFFSET clause.
-func rows(e parse.Expr, what string, none int64) (int64, error) {
+// rowCount returns the value of a LIMIT or OFFSET clause.
+func rowCount(e parse.Expr, what string, none int64) (int64, error) {
 	if e == nil {
 		return none, nil
 	}
@@ -149,7 +149,8 @@ func rows(e parse.Expr, what string, none int64) (int64, error) {
 		return none, nil
 	}
 	if !ok || !isInteger(c.DataType) || c.Value.Integers[0] < 0 {
-		return 0, parse.Errorf(e.At(), parse.Print(e), "is not a valid row count").Instead("%s needs an integer constant that is not negative", what)
+		return 0, parse.Errorf(e.At(), parse.Print(e), "is not a valid row count").
+			Instead("%s needs an integer constant that is not negative", what)
 	}
 	return min(c.Value.Integers[0], maxRows), nil
 }
@@ -158,7 +159,8 @@ func rows(e parse.Expr, what string, none int64) (int64, error) {
 const maxRows = 1 << 58
 
 func tooLarge(at parse.Place) error {
-	return parse.Errorf(at, "", "the query has more than %d parts, counting a CTE once for each reference", maxNodes).Instead("write an intermediate result to files first")
+	return parse.Errorf(at, "", "the query has more than %d parts, counting a CTE once for each reference", maxNodes).
+		Instead("write an intermediate result to files first")
 }
 
 // order lists the columns by which a query is sorted. Those that are not selected are added after the others.
@@ -182,7 +184,7 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 	case *parse.Values:
 		n, err = p.values(b)
 	case *parse.Combined:
-		n, err = p.combined(b)
+		n, err = p.setOperation(b)
 	default:
 		err = fmt.Errorf("bind: unexpected syntax node %T", b)
 	}
@@ -208,7 +210,8 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 		}
 		c, ok := x.(*logical.Column)
 		if !ok {
-			return nil, o, parse.Errorf(key.At(), parse.Print(key.Expr), "is not a column of the result").Instead("use the name or the number of a column")
+			return nil, o, parse.Errorf(key.At(), parse.Print(key.Expr), "is not a column of the result").
+				Instead("use the name or the number of a column")
 		}
 		o.keys = append(o.keys, c.Index)
 	}
@@ -243,5 +246,5 @@ func distinct(at parse.Place, n logical.Node) (logical.Node, error) {
 	return &logical.Aggregate{Place: at, Input: n, Keys: keys}, nil
 }
 
-// dotted returns a qualified name as it is written.
-func dotted(name []string) string { return strings.Join(name, ".") }
+// qualifiedName returns a qualified name as it is written.
+func qualifiedName(name []string) string { return strings.Join(name, ".") }

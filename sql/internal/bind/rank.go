@@ -63,7 +63,8 @@ func (c *rankColumn) String() string   { return fmt.Sprintf("%s over %d", c.name
 func (s *scope) rank(e *parse.Call) (logical.Expr, error) {
 	switch {
 	case s.ranks == nil:
-		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").Instead("select it in a subquery in FROM, and filter the result")
+		return nil, parse.Errorf(e.Place, e.Name, "is a window function, which is allowed only in the SELECT list and ORDER BY").
+			Instead("select it in a subquery in FROM, and filter the result")
 	case len(e.Args) > 0 || e.Star || e.Filter != nil:
 		return nil, parse.Errorf(e.Place, e.Name, "takes no arguments")
 	case e.Over.Frame != "":

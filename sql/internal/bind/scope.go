@@ -11,7 +11,7 @@ import (
 
 // scope has the names by which an expression refers to the columns of a node.
 type scope struct {
-	names []named
+	names []scopedColumn
 	// grouped collects aggregates. It is nil where they are not allowed.
 	grouped *grouping
 	// ranks, windows and series collect ranking, window and set-returning functions. They are nil where those are not
@@ -31,8 +31,8 @@ type scope struct {
 	p      *binder // nil where an expression must be constant
 }
 
-// named is a column with the name of its table.
-type named struct {
+// scopedColumn is a column with the name of its table.
+type scopedColumn struct {
 	table  string
 	hidden bool // * omits it: it was merged by USING, or is a field (see Within)
 	table.Column
@@ -41,7 +41,7 @@ type named struct {
 func scopeOf(name string, columns []table.Column) *scope {
 	s := &scope{}
 	for _, c := range columns {
-		s.names = append(s.names, named{table: name, hidden: strings.Contains(c.Name, Within), Column: c})
+		s.names = append(s.names, scopedColumn{table: name, hidden: strings.Contains(c.Name, Within), Column: c})
 	}
 	return s
 }
@@ -72,7 +72,7 @@ func (s *scope) column(n *parse.Name) (*logical.Column, error) {
 	if len(n.Parts) > 1 {
 		from = n.Parts[0]
 	}
-	return nil, s.missing(n, from, n.Parts[len(n.Parts)-1])
+	return nil, s.unknownColumn(n, from, n.Parts[len(n.Parts)-1])
 }
 
 // Within separates the name of a row column from the name of a field, in the name of the column that holds the field.
@@ -84,23 +84,24 @@ func (s *scope) lookup(n *parse.Name) (c *logical.Column, err error) {
 	parts := n.Parts
 	switch len(parts) {
 	case 1:
-		return s.one(n, "", parts[0])
+		return s.findInTable(n, "", parts[0])
 	case 2:
-		c, err = s.one(n, parts[0], parts[1])
+		c, err = s.findInTable(n, parts[0], parts[1])
 	}
 	if c == nil && err == nil {
-		c, err = s.one(n, "", strings.Join(parts, Within))
+		c, err = s.findInTable(n, "", strings.Join(parts, Within))
 	}
 	if c == nil && err == nil && len(parts) > 2 {
-		if c, err = s.one(n, parts[0], strings.Join(parts[1:], Within)); c == nil && err == nil {
-			err = parse.Errorf(n.Place, strings.Join(parts, "."), "has too many qualifiers").Instead("write table.column, with an alias if two tables have the same name")
+		if c, err = s.findInTable(n, parts[0], strings.Join(parts[1:], Within)); c == nil && err == nil {
+			err = parse.Errorf(n.Place, strings.Join(parts, "."), "has too many qualifiers").
+				Instead("write table.column, with an alias if two tables have the same name")
 		}
 	}
 	return c, err
 }
 
-// one finds a column of the table from, or of any table if from is empty.
-func (s *scope) one(n *parse.Name, from, name string) (*logical.Column, error) {
+// findInTable finds a column of the table from, or of any table if from is empty.
+func (s *scope) findInTable(n *parse.Name, from, name string) (*logical.Column, error) {
 	word, found, field := strings.Join(n.Parts, "."), -1, strings.Contains(name, Within)
 	for _, same := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
 		for i := range s.names {
@@ -109,7 +110,8 @@ func (s *scope) one(n *parse.Name, from, name string) (*logical.Column, error) {
 				continue
 			}
 			if found >= 0 {
-				return nil, parse.Errorf(n.Place, word, "is ambiguous: it is a column of %s and of %s", orSelf(s.names[found].table), orSelf(c.table)).Instead("qualify it with the table's name")
+				return nil, parse.Errorf(n.Place, word, "is ambiguous: it is a column of %s and of %s", orSelf(s.names[found].table),
+					orSelf(c.table)).Instead("qualify it with the table's name")
 			}
 			found = i
 		}
@@ -128,7 +130,7 @@ func orSelf(table string) string {
 	return table
 }
 
-func (s *scope) missing(n *parse.Name, from, name string) error {
+func (s *scope) unknownColumn(n *parse.Name, from, name string) error {
 	word := strings.Join(n.Parts, ".")
 	var names []string
 	tables := false
@@ -165,7 +167,8 @@ func (s *scope) star(n *parse.Star) ([]logical.Item, error) {
 		if from == "" && c.hidden || from != "" && c.table != from || strings.Contains(c.Name, Within) {
 			continue
 		}
-		all = append(all, logical.Item{Expr: &logical.Column{Place: n.Place, Index: i, Name: c.Name, DataType: c.Type, Optional: c.Optional}, Name: c.Name})
+		all = append(all, logical.Item{Expr: &logical.Column{Place: n.Place, Index: i, Name: c.Name, DataType: c.Type,
+			Optional: c.Optional}, Name: c.Name})
 	}
 	if len(all) == 0 {
 		return nil, parse.Errorf(n.Place, parse.Print(n), "matches no column").Instead("name a table in the FROM clause")

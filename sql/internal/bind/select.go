@@ -24,7 +24,7 @@ type selection struct {
 // selectClause binds a SELECT. Columns that only by needs follow the selected ones.
 func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, order, error) {
 	var o order
-	q, err := windowed(q)
+	q, err := rewriteGroupWindow(q)
 	if err != nil {
 		return nil, o, err
 	}
@@ -35,31 +35,32 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 	sel := &selection{Select: q}
 	sel.grouping.inner = s
 	s.clause, s.subqueries = "an aggregate", &sel.inner
-	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series, subqueries: &sel.subqueries, named: q.Windows})
+	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series,
+		subqueries: &sel.subqueries, named: q.Windows})
 	if err := sel.bind(s, outer); err != nil {
 		return nil, o, err
 	}
-	if o, sel.items, err = outer.ordered(by, sel.items); err != nil {
+	if o, sel.items, err = outer.sortColumns(by, sel.items); err != nil {
 		return nil, o, err
 	}
 	var first []int
 	for _, e := range q.On {
-		x, err := outer.item(e, sel.items[:sel.visible])
+		x, err := outer.orderItem(e, sel.items[:sel.visible])
 		if err != nil {
 			return nil, o, err
 		}
-		at := sel.place(x)
+		at := sel.columnFor(x)
 		if at == len(sel.items) {
 			sel.items = append(sel.items, logical.Item{Expr: x, Name: nameOf(e)})
 			o.added++
 		}
 		first = append(first, at)
 	}
-	n, above, err := sel.grouped(p, n, s, outer)
+	n, above, err := sel.addGrouping(p, n, s, outer)
 	if err != nil {
 		return nil, o, err
 	}
-	if n, err = sel.computed(p, n, above); err != nil {
+	if n, err = sel.addComputed(p, n, above); err != nil {
 		return nil, o, err
 	}
 	n = &logical.Project{Input: n, Items: sel.items}
@@ -67,7 +68,8 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 	case q.On != nil:
 		n = sel.distinctOn(n, o, by, first)
 	case q.Distinct && o.added > 0:
-		err = parse.Errorf(by[0].At(), parse.Print(by[0].Expr), "must appear in the SELECT list of a SELECT DISTINCT").Instead("select it, or sort by a selected column")
+		err = parse.Errorf(by[0].At(), parse.Print(by[0].Expr), "must appear in the SELECT list of a SELECT DISTINCT").
+			Instead("select it, or sort by a selected column")
 	case q.Distinct:
 		n, err = distinct(q.Place, n)
 	}
@@ -99,9 +101,11 @@ func (sel *selection) bind(s, outer *scope) error {
 	return nil
 }
 
-// grouped adds GROUP BY and HAVING. It returns a function that rewrites expressions over the input as expressions over
-// the groups.
-func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logical.Node, func(logical.Expr) (logical.Expr, error), error) {
+// addGrouping adds GROUP BY and HAVING. It returns a function that rewrites expressions over the input as expressions
+// over the groups.
+func (sel *selection) addGrouping(
+	p *binder, n logical.Node, s, outer *scope,
+) (logical.Node, func(logical.Expr) (logical.Expr, error), error) {
 	same := func(e logical.Expr) (logical.Expr, error) { return e, nil }
 	var having logical.Expr
 	var err error
@@ -133,26 +137,26 @@ func (sel *selection) grouped(p *binder, n logical.Node, s, outer *scope) (logic
 	}
 	g := group(sel.Place, n, keys, sets, sel.aggregates)
 	if having == nil {
-		return g.Aggregate, g.above, nil
+		return g.Aggregate, g.overGroups, nil
 	}
-	if having, err = g.above(having); err != nil {
+	if having, err = g.overGroups(having); err != nil {
 		return nil, nil, err
 	}
 	// HAVING shares its subqueries with the SELECT list, so all of them are joined here.
-	n, answers, err := p.joinSubqueries(g.Aggregate, sel.subqueries, g.above)
+	n, answers, err := p.joinSubqueries(g.Aggregate, sel.subqueries, g.overGroups)
 	if err != nil {
 		return nil, nil, err
 	}
 	sel.subqueries = nil
 	above := func(e logical.Expr) (logical.Expr, error) {
-		x, err := g.above(e)
+		x, err := g.overGroups(e)
 		return answers(x), err
 	}
 	return logical.WithFilter(n, []logical.Expr{answers(having)}), above, nil
 }
 
-// computed adds the subqueries, window functions and set-returning functions of the SELECT list.
-func (sel *selection) computed(p *binder, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+// addComputed adds the subqueries, window functions and set-returning functions of the SELECT list.
+func (sel *selection) addComputed(p *binder, n logical.Node, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
 	var err error
 	if len(sel.subqueries) > 0 {
 		var answers func(logical.Expr) logical.Expr
@@ -179,8 +183,8 @@ func (sel *selection) computed(p *binder, n logical.Node, above func(logical.Exp
 	return addProjectSet(n, sel.series, sel.items, above)
 }
 
-// place returns the position of the column that computes x, and appends one if necessary.
-func (sel *selection) place(x logical.Expr) int {
+// columnFor returns the position of the column that computes x, and appends one if necessary.
+func (sel *selection) columnFor(x logical.Expr) int {
 	if at := slices.IndexFunc(sel.items, func(i logical.Item) bool { return i.Expr.String() == x.String() }); at >= 0 {
 		return at
 	}
@@ -232,9 +236,9 @@ func nameOf(e parse.Expr) string {
 	return "?column?"
 }
 
-// item binds an item of ORDER BY or DISTINCT ON, where the number or name of an output column takes precedence over an
-// input column.
-func (s *scope) item(e parse.Expr, items []logical.Item) (logical.Expr, error) {
+// orderItem binds an item of ORDER BY or DISTINCT ON, where the number or name of an output column takes precedence
+// over an input column.
+func (s *scope) orderItem(e parse.Expr, items []logical.Item) (logical.Expr, error) {
 	if i, ok, err := ordinal(e, len(items)); ok || err != nil {
 		if err != nil {
 			return nil, err
@@ -253,8 +257,8 @@ func (s *scope) item(e parse.Expr, items []logical.Item) (logical.Expr, error) {
 	return typedAsText(x), nil
 }
 
-// ordered finds the sort columns of a query, and appends those that are not selected.
-func (s *scope) ordered(by []parse.Order, items []logical.Item) (o order, _ []logical.Item, err error) {
+// sortColumns finds the sort columns of a query, and appends those that are not selected.
+func (s *scope) sortColumns(by []parse.Order, items []logical.Item) (o order, _ []logical.Item, err error) {
 	visible := len(items)
 	for _, key := range by {
 		if i, ok, err := ordinal(key.Expr, visible); ok || err != nil {
@@ -270,7 +274,7 @@ func (s *scope) ordered(by []parse.Order, items []logical.Item) (o order, _ []lo
 				continue
 			}
 		}
-		x, err := s.item(key.Expr, items[:visible])
+		x, err := s.orderItem(key.Expr, items[:visible])
 		if err != nil {
 			return o, nil, err
 		}
@@ -290,31 +294,34 @@ func (s *scope) arrayOfQuery(at parse.Place, q *parse.Query) (logical.Expr, erro
 	if err := s.checkSubqueryAllowed(at, "array"); err != nil {
 		return nil, err
 	}
-	n, err := s.p.placed(s, q)
+	n, err := s.p.withOrdinals(s, q)
 	if err != nil {
 		return nil, err
 	}
-	return s.elements(at, n)
+	return s.arrayOfColumn(at, n)
 }
 
-// elements builds an array of the first column of n, in the order of the second.
-func (s *scope) elements(at parse.Place, n logical.Node) (logical.Expr, error) {
+// arrayOfColumn builds an array of the first column of n, in the order of the second.
+func (s *scope) arrayOfColumn(at parse.Place, n logical.Node) (logical.Expr, error) {
 	columns := logical.Identity(n.Columns())
 	if len(columns) != 2 {
 		return nil, parse.Errorf(at, "array", "has a subquery with %d columns", len(columns)-1).Instead("select one column")
 	}
 	if columns[0].Type().Kind == table.Array {
-		return nil, parse.Errorf(at, "array", "would be an array of arrays, which is not supported").Instead("select a column that is not an array")
+		return nil, parse.Errorf(at, "array", "would be an array of arrays, which is not supported").
+			Instead("select a column that is not an array")
 	}
-	a := &logical.AggregateCall{Place: at, Name: "array_agg", OrderBy: []logical.SortKey{{Column: 1}}, DataType: table.ArrayOf(columns[0].Type())}
+	a := &logical.AggregateCall{Place: at, Name: "array_agg", OrderBy: []logical.SortKey{{Column: 1}},
+		DataType: table.ArrayOf(columns[0].Type())}
 	packArguments(a, columns[0].Expr, columns[1].Expr)
 	none := &logical.Const{Place: at, Value: table.NewVector(table.InTexts, 1), DataType: a.DataType}
 	none.Value.Texts[0] = "{}"
-	return &logical.Call{Place: at, Name: "coalesce", Args: []logical.Expr{s.addSubquery(at, globalAggregate(at, n, a))[0], none}, DataType: a.DataType}, nil
+	return &logical.Call{Place: at, Name: "coalesce", Args: []logical.Expr{s.addSubquery(at, globalAggregate(at, n, a))[0], none},
+		DataType: a.DataType}, nil
 }
 
-// placed binds a subquery, and appends the position of each row in the subquery's order.
-func (p *binder) placed(s *scope, q *parse.Query) (logical.Node, error) {
+// withOrdinals binds a subquery, and appends the position of each row in the subquery's order.
+func (p *binder) withOrdinals(s *scope, q *parse.Query) (logical.Node, error) {
 	around, level := p.parent, p.level
 	defer func() { p.parent, p.level = around, level }()
 	p.parent, p.level = s, s.level+1

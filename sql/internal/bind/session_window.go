@@ -7,13 +7,13 @@ import (
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
-// windowed rewrites a group window, such as GROUP BY SESSION(at, INTERVAL '10' SECOND), as a query over the table
-// function of that name. TUMBLE_START(…), SESSION_END(…) and the like become the window's columns.
-func windowed(q *parse.Select) (*parse.Select, error) {
+// rewriteGroupWindow rewrites a group window, such as GROUP BY SESSION(at, INTERVAL '10' SECOND), as a query over the
+// table function of that name. TUMBLE_START(…), SESSION_END(…) and the like become the window's columns.
+func rewriteGroupWindow(q *parse.Select) (*parse.Select, error) {
 	at := -1
 	var call *parse.Call
 	for i, g := range q.GroupBy {
-		c, ok := single(g).(*parse.Call)
+		c, ok := singleGroupExpr(g).(*parse.Call)
 		if !ok || !slices.Contains([]string{"tumble", "hop", "session"}, c.Name) {
 			continue
 		}
@@ -30,7 +30,8 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 		name, _ = call.Args[0].(*parse.Name)
 	}
 	if name == nil {
-		return nil, parse.Errorf(call.Place, call.Name, "takes a time column and a window size").Instead("write %s(at, INTERVAL '10' SECOND)", strings.ToUpper(call.Name))
+		return nil, parse.Errorf(call.Place, call.Name, "takes a time column and a window size").
+			Instead("write %s(at, INTERVAL '10' SECOND)", strings.ToUpper(call.Name))
 	}
 	alias := parse.Alias{Name: "windows"}
 	if len(q.From) == 1 {
@@ -57,9 +58,10 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 			if i == at {
 				continue
 			}
-			column, ok := single(g).(*parse.Name)
+			column, ok := singleGroupExpr(g).(*parse.Name)
 			if !ok {
-				return nil, parse.Errorf(g.Place, "session", "needs the other grouping keys to be plain columns").Instead("compute the key in a subquery in FROM")
+				return nil, parse.Errorf(g.Place, "session", "needs the other grouping keys to be plain columns").
+					Instead("compute the key in a subquery in FROM")
 			}
 			by = append(by, column.Parts[len(column.Parts)-1])
 		}
@@ -90,8 +92,8 @@ func windowed(q *parse.Select) (*parse.Select, error) {
 	return &out, nil
 }
 
-// single returns the expression of a GROUP BY item, or nil if the item has grouping sets.
-func single(g parse.Group) parse.Expr {
+// singleGroupExpr returns the expression of a GROUP BY item, or nil if the item has grouping sets.
+func singleGroupExpr(g parse.Group) parse.Expr {
 	if g.Kind != "" {
 		return nil
 	}

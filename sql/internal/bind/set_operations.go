@@ -13,15 +13,16 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 	s := p.open(&scope{clause: "VALUES"})
 	theirs := false
 	for _, row := range v.Rows {
-		out, err := s.binds(row)
+		out, err := s.bindAll(row)
 		if err != nil {
 			return nil, err
 		}
 		if len(n.Rows) > 0 && len(out) != len(n.Rows[0]) {
-			return nil, parse.Errorf(logical.PlaceOf(out[0]), "", "this row has %d values, but the first row has %d", len(out), len(n.Rows[0]))
+			return nil, parse.Errorf(logical.PlaceOf(out[0]), "", "this row has %d values, but the first row has %d", len(out),
+				len(n.Rows[0]))
 		}
 		for _, e := range out {
-			theirs = theirs || has[*correlated](e)
+			theirs = theirs || containsExpr[*correlated](e)
 		}
 		n.Rows = append(n.Rows, out)
 	}
@@ -55,7 +56,7 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 	return u, nil
 }
 
-func (p *binder) combined(c *parse.Combined) (logical.Node, error) {
+func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 	var inputs []logical.Node
 	for _, b := range []parse.Body{c.Left, c.Right} {
 		n, _, err := p.body(b, nil)
@@ -68,13 +69,15 @@ func (p *binder) combined(c *parse.Combined) (logical.Node, error) {
 	typeLiterals(inputs[0], left, right)
 	typeLiterals(inputs[1], right, left)
 	if len(left) != len(right) {
-		return nil, parse.Errorf(c.Place, c.Kind, "combines queries with %d and %d columns", len(left), len(right)).Instead("select the same number of columns in both")
+		return nil, parse.Errorf(c.Place, c.Kind, "combines queries with %d and %d columns", len(left), len(right)).
+			Instead("select the same number of columns in both")
 	}
 	sides := [2]*logical.Project{{Input: inputs[0]}, {Input: inputs[1]}}
 	for i := range left {
 		t, ok := commonType(left[i].Type, right[i].Type)
 		if !ok {
-			return nil, parse.Errorf(c.Place, c.Kind, "has the type %s in column %d on the left, but %s on the right", left[i].Type, i+1, right[i].Type).Instead("cast one of them")
+			return nil, parse.Errorf(c.Place, c.Kind, "has the type %s in column %d on the left, but %s on the right", left[i].Type, i+1,
+				right[i].Type).Instead("cast one of them")
 		}
 		for side, from := range []table.Column{left[i], right[i]} {
 			x, err := castTo(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)
@@ -113,8 +116,8 @@ func typeLiterals(n logical.Node, own, other []table.Column) {
 	}
 }
 
-// intersectOrExcept binds INTERSECT and EXCEPT, which group the rows and count those of each side. With ALL, duplicates are
-// numbered, and the nth on one side matches the nth on the other.
+// intersectOrExcept binds INTERSECT and EXCEPT, which group the rows and count those of each side. With ALL, duplicates
+// are numbered, and the nth on one side matches the nth on the other.
 func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.Node, error) {
 	width := len(sides[0].Items)
 	u := &logical.Union{}
@@ -127,7 +130,8 @@ func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.No
 			}
 			n = r
 		}
-		u.Inputs = append(u.Inputs, &logical.Project{Input: n, Items: append(logical.Identity(n.Columns()), logical.Item{Expr: boolean(c.Place, i == 0), Name: "left"})})
+		u.Inputs = append(u.Inputs, &logical.Project{Input: n,
+			Items: append(logical.Identity(n.Columns()), logical.Item{Expr: boolean(c.Place, i == 0), Name: "left"})})
 	}
 	keys, err := distinct(c.Place, u)
 	if err != nil {
@@ -136,7 +140,7 @@ func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.No
 	g, all := keys.(*logical.Aggregate), logical.Identity(u.Columns())
 	left := all[len(all)-1].Expr
 	g.Keys = all[:len(all)-1]
-	mine, theirs := counted(c.Place, nil), counted(c.Place, nil)
+	mine, theirs := countOf(c.Place, nil), countOf(c.Place, nil)
 	mine.Filter, theirs.Filter = left, logical.BoolCall(c.Place, "not", left)
 	g.Aggregates = []*logical.AggregateCall{mine, theirs}
 	counts, op := logical.Identity(g.Columns())[len(g.Keys):], ">"
@@ -144,6 +148,7 @@ func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.No
 		op = "="
 	}
 	zero := logical.Bigint(c.Place, 0)
-	rows := logical.WithFilter(g, []logical.Expr{logical.BoolCall(c.Place, ">", counts[0].Expr, zero), logical.BoolCall(c.Place, op, counts[1].Expr, zero)})
+	rows := logical.WithFilter(g,
+		[]logical.Expr{logical.BoolCall(c.Place, ">", counts[0].Expr, zero), logical.BoolCall(c.Place, op, counts[1].Expr, zero)})
 	return &logical.Project{Input: rows, Items: logical.Identity(g.Columns())[:width]}, nil
 }

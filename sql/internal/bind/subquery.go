@@ -19,11 +19,11 @@ type subquery struct {
 type subqueryColumn struct {
 	parse.Place
 	query, column int
-	of            table.Column
+	dataType      table.Column
 }
 
-func (a *subqueryColumn) Type() table.Type { return a.of.Type }
-func (a *subqueryColumn) Nullable() bool   { return a.of.Optional }
+func (a *subqueryColumn) Type() table.Type { return a.dataType.Type }
+func (a *subqueryColumn) Nullable() bool   { return a.dataType.Optional }
 func (a *subqueryColumn) String() string   { return fmt.Sprintf("query %d.%d", a.query, a.column) }
 
 // addSubquery registers a subquery that has at most one row, and returns its columns.
@@ -50,7 +50,9 @@ func (s *scope) checkSubqueryAllowed(at parse.Place, word string) error {
 }
 
 // joinSubqueries joins n with subqueries. It returns a function that replaces their placeholders in an expression.
-func (p *binder) joinSubqueries(n logical.Node, all []subquery, above func(logical.Expr) (logical.Expr, error)) (logical.Node, func(logical.Expr) logical.Expr, error) {
+func (p *binder) joinSubqueries(
+	n logical.Node, all []subquery, above func(logical.Expr) (logical.Expr, error),
+) (logical.Node, func(logical.Expr) logical.Expr, error) {
 	places := make([][]logical.Expr, len(all))
 	replace := func(e logical.Expr) logical.Expr {
 		if e == nil || len(all) == 0 {
@@ -114,13 +116,15 @@ func (s *scope) scalarSubquery(e *parse.Subquery) (logical.Expr, error) {
 	if logical.AtMostOneRow(n) {
 		return s.addSubquery(e.Place, n)[0], nil
 	}
-	one := packArguments((&logical.AggregateCall{Place: e.Place, Name: "single", DataType: columns[0].Type}), logical.Identity(columns)[0].Expr)
+	one := packArguments(&logical.AggregateCall{Place: e.Place, Name: "single", DataType: columns[0].Type},
+		logical.Identity(columns)[0].Expr)
 	if !isCorrelated(n, s.level) {
 		return s.addSubquery(e.Place, globalAggregate(e.Place, n, one))[0], nil
 	}
 	// The subquery may also be computed for values that no outer row has, where several rows are not an error.
 	one.Name = "first_value"
-	return &logical.Call{Place: e.Place, Name: "single", Args: s.addSubquery(e.Place, globalAggregate(e.Place, n, one, counted(e.Place, nil))), DataType: one.DataType}, nil
+	return &logical.Call{Place: e.Place, Name: "single",
+		Args: s.addSubquery(e.Place, globalAggregate(e.Place, n, one, countOf(e.Place, nil))), DataType: one.DataType}, nil
 }
 
 // isCorrelated reports whether a query is correlated with the enclosing query at a level, or with any outside it.
@@ -138,7 +142,7 @@ func globalAggregate(at parse.Place, n logical.Node, all ...*logical.AggregateCa
 	return &logical.Aggregate{Place: at, Input: n, Aggregates: all}
 }
 
-func counted(at parse.Place, arg logical.Expr) *logical.AggregateCall {
+func countOf(at parse.Place, arg logical.Expr) *logical.AggregateCall {
 	return &logical.AggregateCall{Place: at, Name: "count", Arg: arg, DataType: table.Int64.Of()}
 }
 
@@ -151,11 +155,11 @@ func (s *scope) exists(e *parse.Exists) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.some(e.Place, n), nil
+	return s.hasRows(e.Place, n), nil
 }
 
-func (s *scope) some(at parse.Place, n logical.Node) logical.Expr {
-	return logical.BoolCall(at, ">", s.addSubquery(at, globalAggregate(at, n, counted(at, nil)))[0], logical.Bigint(at, 0))
+func (s *scope) hasRows(at parse.Place, n logical.Node) logical.Expr {
+	return logical.BoolCall(at, ">", s.addSubquery(at, globalAggregate(at, n, countOf(at, nil)))[0], logical.Bigint(at, 0))
 }
 
 // inSubquery binds x IN (query) and x = ANY (query).
@@ -163,20 +167,20 @@ func (s *scope) inSubquery(at parse.Place, left parse.Expr, q *parse.Query) (log
 	if err := s.checkSubqueryAllowed(at, "in"); err != nil {
 		return nil, err
 	}
-	xs, n, err := s.compared(at, left, q)
+	xs, n, err := s.comparisonOperand(at, left, q)
 	if err != nil {
 		return nil, err
 	}
 	return s.inRows(at, xs, n)
 }
 
-// compared binds the left side of a comparison with a subquery, and casts both sides to their common types.
-func (s *scope) compared(at parse.Place, left parse.Expr, q *parse.Query) ([]logical.Expr, logical.Node, error) {
+// comparisonOperand binds the left side of a comparison with a subquery, and casts both sides to their common types.
+func (s *scope) comparisonOperand(at parse.Place, left parse.Expr, q *parse.Query) ([]logical.Expr, logical.Node, error) {
 	parts := []parse.Expr{left}
 	if r, ok := left.(*parse.Row); ok {
 		parts = r.Parts
 	}
-	xs, err := s.binds(parts)
+	xs, err := s.bindAll(parts)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -186,14 +190,15 @@ func (s *scope) compared(at parse.Place, left parse.Expr, q *parse.Query) ([]log
 	}
 	columns := logical.Identity(n.Columns())
 	if len(columns) != len(xs) {
-		return nil, nil, parse.Errorf(at, "", "%d values are compared with a subquery of %d columns", len(xs), len(columns)).Instead("select as many columns as there are values")
+		return nil, nil, parse.Errorf(at, "", "%d values are compared with a subquery of %d columns", len(xs), len(columns)).
+			Instead("select as many columns as there are values")
 	}
 	for i := range xs {
 		t, ok := commonType(xs[i].Type(), columns[i].Type())
 		if !ok || t.Kind == table.JSON {
-			return nil, nil, mismatch(at, "=", xs[i], columns[i].Expr, "cast one of them")
+			return nil, nil, operandMismatch(at, "=", xs[i], columns[i].Expr, "cast one of them")
 		}
-		if xs[i], columns[i].Expr, err = both(xs[i], columns[i].Expr, withoutModifiers(t)); err != nil {
+		if xs[i], columns[i].Expr, err = convertBoth(xs[i], columns[i].Expr, withoutModifiers(t)); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -209,14 +214,15 @@ func (s *scope) inRows(at parse.Place, xs []logical.Expr, n logical.Node) (logic
 		equal = append(equal, logical.BoolCall(at, "=", own[i].Expr, &correlated{x, s.level}))
 		unsure = unsure || logical.Nullable(x) || logical.Nullable(own[i].Expr)
 	}
-	found := s.some(at, logical.WithFilter(n, equal))
+	found := s.hasRows(at, logical.WithFilter(n, equal))
 	if !unsure {
 		return found, nil
 	}
 	if len(xs) > 1 {
-		return nil, parse.Errorf(at, "in", "compares several nullable columns, which is supported only as a separate condition in WHERE").Instead("write EXISTS (SELECT … WHERE inner.column = outer.column)")
+		return nil, parse.Errorf(at, "in", "compares several nullable columns, which is supported only as a separate condition in WHERE").
+			Instead("write EXISTS (SELECT … WHERE inner.column = outer.column)")
 	}
-	rows := s.addSubquery(at, globalAggregate(at, n, counted(at, nil), counted(at, own[0].Expr)))
+	rows := s.addSubquery(at, globalAggregate(at, n, countOf(at, nil), countOf(at, own[0].Expr)))
 	null := boolean(at, false)
 	null.Value.SetNull(0, 1)
 	return &logical.Case{Place: at, DataType: table.Bool.Of(), When: []logical.When{
@@ -242,7 +248,7 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 	if err := s.checkSubqueryAllowed(e.Place, e.Op); err != nil {
 		return nil, err
 	}
-	xs, n, err := s.compared(e.Place, e.X, q.Query)
+	xs, n, err := s.comparisonOperand(e.Place, e.X, q.Query)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +262,7 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 			return nil, err
 		}
 	}
-	rows := s.addSubquery(at, globalAggregate(at, n, counted(at, nil), counted(at, y), least, greatest))
+	rows := s.addSubquery(at, globalAggregate(at, n, countOf(at, nil), countOf(at, y), least, greatest))
 	var met logical.Expr
 	switch lower := e.Op == "<" || e.Op == "<="; {
 	case e.Op == "=": // ALL

@@ -20,7 +20,8 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 	wants := func(kinds ...table.Kind) error {
 		for i := range args {
 			if len(args) > len(kinds) || !castsImplicitly(kinds[i].Of(), args[i].Type()) {
-				return parse.Errorf(at, name, "does not accept the argument types (%s)", typesOf(args)).Instead("write %s(%s)", name, kindNames(kinds))
+				return parse.Errorf(at, name, "does not accept the argument types (%s)", describeTypes(args)).
+					Instead("write %s(%s)", name, kindNames(kinds))
 			}
 			var err error
 			if args[i], err = convert(args[i], kinds[i].Of()); err != nil {
@@ -51,7 +52,8 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		switch {
 		case ok && isTime(t):
 			if step = table.Interval; len(args) < 3 {
-				return nil, parse.Errorf(at, name, "needs a step for a series of timestamps").Instead("write %s(from, to, INTERVAL '1 day')", name)
+				return nil, parse.Errorf(at, name, "needs a step for a series of timestamps").
+					Instead("write %s(from, to, INTERVAL '1 day')", name)
 			}
 		case ok && isNumber(t):
 			if len(args) == 3 {
@@ -63,7 +65,8 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 			step = t.Kind
 		}
 		if !ok || step == t.Kind && !isNumber(t) {
-			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", typesOf(args)).Instead("it takes two numbers, or two timestamps and an interval")
+			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", describeTypes(args)).
+				Instead("it takes two numbers, or two timestamps and an interval")
 		}
 		column(name, t)
 		return out, wants([]table.Kind{t.Kind, t.Kind, step}[:len(args)]...)
@@ -80,17 +83,18 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		return out, nil
 	case "generate_subscripts":
 		if len(args) < 2 || args[0].Type().Kind != table.Array {
-			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", typesOf(args)).Instead("write generate_subscripts(array, 1)")
+			return nil, parse.Errorf(at, name, "does not accept the argument types (%s)", describeTypes(args)).
+				Instead("write generate_subscripts(array, 1)")
 		}
 		column(name, table.Int32.Of())
 		args = args[1:]
 		return out, wants(table.Int32, table.Bool)
 	case "regexp_split_to_table", "string_to_table":
 		column(name, table.Text.Of())
-		return out, first(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
+		return out, firstError(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
 	case "regexp_matches":
 		column(name, table.ArrayOf(table.Text.Of()))
-		return out, first(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
+		return out, firstError(few(2), func() error { return wants(table.Text, table.Text, table.Text) })
 	case "jsonb_array_elements":
 		column("value", table.JSON.Of())
 	case "jsonb_array_elements_text":
@@ -101,17 +105,17 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		column("key", table.Text.Of())
 		column("value", map[bool]table.Type{true: table.JSON.Of(), false: table.Text.Of()}[name == "jsonb_each"])
 	}
-	return out, first(few(1), func() error { return wants(table.JSON) })
+	return out, firstError(few(1), func() error { return wants(table.JSON) })
 }
 
-func first(err error, next func() error) error {
+func firstError(err error, next func() error) error {
 	if err != nil {
 		return err
 	}
 	return next()
 }
 
-func typesOf(args []logical.Expr) string {
+func describeTypes(args []logical.Expr) string {
 	var all []string
 	for _, a := range args {
 		all = append(all, typeName(a))
@@ -162,7 +166,7 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 	if name.Name == "" {
 		name.Name = f.Name
 	}
-	values, err := s.binds(args)
+	values, err := s.bindAll(args)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -187,17 +191,18 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 // seriesColumn is a placeholder for the result of a set-returning function in the SELECT list.
 type seriesColumn struct {
 	parse.Place
-	index int
-	of    table.Type
+	index    int
+	dataType table.Type
 }
 
-func (c *seriesColumn) Type() table.Type { return c.of }
+func (c *seriesColumn) Type() table.Type { return c.dataType }
 func (c *seriesColumn) String() string   { return fmt.Sprintf("series %d", c.index) }
 
 // setReturning binds a set-returning function in the SELECT list.
 func (s *scope) setReturning(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	if s.series == nil {
-		return nil, parse.Errorf(e.Place, e.Name, "is a set-returning function, which is allowed only in the SELECT list and FROM").Instead("call it in the FROM clause")
+		return nil, parse.Errorf(e.Place, e.Name, "is a set-returning function, which is allowed only in the SELECT list and FROM").
+			Instead("call it in the FROM clause")
 	}
 	of, err := s.tableFunction(e.Place, e.Name, args)
 	if err != nil {
@@ -215,7 +220,9 @@ func (s *scope) setReturning(e *parse.Call, args []logical.Expr) (logical.Expr, 
 
 // addProjectSet adds the node that computes the set-returning functions of the SELECT list above n, and replaces their
 // placeholders in items.
-func addProjectSet(n logical.Node, all []*logical.TableFunction, items []logical.Item, above func(logical.Expr) (logical.Expr, error)) (logical.Node, error) {
+func addProjectSet(
+	n logical.Node, all []*logical.TableFunction, items []logical.Item, above func(logical.Expr) (logical.Expr, error),
+) (logical.Node, error) {
 	if len(all) == 0 {
 		return n, nil
 	}

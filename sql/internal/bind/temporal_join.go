@@ -46,9 +46,10 @@ func (p *binder) versionsOf(t *parse.Table, n logical.Node) *versions {
 	return v
 }
 
-// newest returns the latest version of each row.
-func (v *versions) newest(n logical.Node) logical.Node {
-	r := &logical.Rank{Input: n, Name: "row_number", Partition: v.key, Keys: []logical.SortKey{{Column: v.time, Descending: true}}, Limit: 1, Unnumbered: true}
+// latest returns the latest version of each row.
+func (v *versions) latest(n logical.Node) logical.Node {
+	r := &logical.Rank{Input: n, Name: "row_number", Partition: v.key, Keys: []logical.SortKey{{Column: v.time, Descending: true}},
+		Limit: 1, Unnumbered: true}
 	return &logical.Project{Input: r, Items: logical.Identity(n.Columns())}
 }
 
@@ -79,7 +80,8 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 		return nil, nil, err
 	}
 	if !isTime(at.Type()) {
-		return nil, nil, parse.Errorf(t.AsOf.At(), word, "has the type %s, which is not a timestamp", name(at.Type())).Instead("use a timestamp column or PROCTIME()")
+		return nil, nil, parse.Errorf(t.AsOf.At(), word, "has the type %s, which is not a timestamp", typeLabel(at.Type())).
+			Instead("use a timestamp column or PROCTIME()")
 	}
 	always := *t
 	always.AsOf = nil
@@ -91,24 +93,26 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	column, isColumn := at.(*logical.Column)
 	switch kind := joinKinds[f.Kind]; {
 	case v == nil && !logical.HasUnboundedInput(right):
-		return p.joined(f, left, right, ls, rs, false)
+		return p.joinBound(f, left, right, ls, rs, false)
 	case kind != logical.Inner && kind != logical.Left:
 		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN")
 	case now:
 		if v != nil {
-			right = v.newest(right)
+			right = v.latest(right)
 		}
-		return p.joined(f, left, right, ls, rs, logical.HasUnboundedInput(right))
+		return p.joinBound(f, left, right, ls, rs, logical.HasUnboundedInput(right))
 	case v == nil:
 		return nil, nil, parse.Errorf(t.AsOf.At(), word, "refers to a table that is not versioned").
 			Instead("give the table a PRIMARY KEY and a WATERMARK FOR, or write AS OF PROCTIME()")
-	case !isColumn || !isMoment(column.DataType) || !isMoment(right.Columns()[v.time].Type):
-		return nil, nil, parse.Errorf(t.AsOf.At(), word, "must be a timestamp column, as must the event time of the versioned table").Instead("use the column of WATERMARK FOR")
+	case !isColumn || !isTimestamp(column.DataType) || !isTimestamp(right.Columns()[v.time].Type):
+		return nil, nil, parse.Errorf(t.AsOf.At(), word, "must be a timestamp column, as must the event time of the versioned table").
+			Instead("use the column of WATERMARK FOR")
 	}
-	return p.joinVersions(f, &logical.TemporalJoin{Place: f.Place, Left: left, Right: right, Times: [2]int{column.Index, v.time}, Outer: joinKinds[f.Kind] == logical.Left}, v, ls, rs)
+	return p.joinVersions(f, &logical.TemporalJoin{Place: f.Place, Left: left, Right: right, Times: [2]int{column.Index, v.time},
+		Outer: joinKinds[f.Kind] == logical.Left}, v, ls, rs)
 }
 
-func isMoment(t table.Type) bool { return t.Kind == table.Timestamp || t.Kind == table.Instant }
+func isTimestamp(t table.Type) bool { return t.Kind == table.Timestamp || t.Kind == table.Instant }
 
 // joinVersions sets the keys of a temporal join. Its other conditions apply to the version that was found.
 func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *versions, ls, rs *scope) (logical.Node, *scope, error) {
@@ -121,14 +125,15 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	var rest []logical.Expr
 	for _, part := range splitAnd(f.On) {
 		if parse.HasQuery(part) {
-			return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of a temporal join is not supported").Instead("move it to WHERE")
+			return nil, nil, parse.Errorf(part.At(), "", "a subquery in the condition of a temporal join is not supported").
+				Instead("move it to WHERE")
 		}
 		on, err := s.condition(part, "ON")
 		if err != nil {
 			return nil, nil, err
 		}
 		for _, c := range logical.Conjuncts(on) {
-			l, r := sides(c, width)
+			l, r := equalityOperands(c, width)
 			key := slices.Index(missing, uncast(r))
 			if key < 0 {
 				rest = append(rest, c)
@@ -142,7 +147,9 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	}
 	if len(missing) > 0 {
 		lacks := rs.names[missing[0]].Name
-		return nil, nil, parse.Errorf(f.Place, "join", "needs an equality on each primary key column of the versioned table, and has none on %s", lacks).Instead("write ON … = %s", strings.TrimPrefix(rs.names[0].table+"."+lacks, "."))
+		return nil, nil, parse.Errorf(f.Place, "join",
+			"needs an equality on each primary key column of the versioned table, and has none on %s", lacks).
+			Instead("write ON … = %s", strings.TrimPrefix(rs.names[0].table+"."+lacks, "."))
 	}
 	n.LeftKeys, n.RightKeys = j.LeftKeys, j.RightKeys
 	for i, c := range n.Columns() {
@@ -153,7 +160,8 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	}
 	items := logical.Identity(n.Columns())
 	for i := width; i < len(items); i++ {
-		items[i].Expr = &logical.Case{Place: f.Place, When: []logical.When{{If: logical.And(rest), Then: items[i].Expr}}, DataType: items[i].Type()}
+		items[i].Expr = &logical.Case{Place: f.Place, When: []logical.When{{If: logical.And(rest), Then: items[i].Expr}},
+			DataType: items[i].Type()}
 	}
 	return &logical.Project{Input: n, Items: items}, s, nil
 }

@@ -43,8 +43,10 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 		if name == "partition" {
 			continue // without it, all rows form one partition
 		}
-		if a == nil || name == "data" && a.Table == nil || name == "timecol" && len(a.Columns) != 1 || len(names) > 2 && slices.Index(names, name) > 1 && a.Expr == nil {
-			return nil, nil, parse.Errorf(f.Place, f.Name, "lacks its argument %s", name).Instead("write, for example, TUMBLE(TABLE name, DESCRIPTOR(time), INTERVAL '10' SECOND)")
+		if a == nil || name == "data" && a.Table == nil || name == "timecol" && len(a.Columns) != 1 ||
+			len(names) > 2 && slices.Index(names, name) > 1 && a.Expr == nil {
+			return nil, nil, parse.Errorf(f.Place, f.Name, "lacks its argument %s", name).
+				Instead("write, for example, TUMBLE(TABLE name, DESCRIPTOR(time), INTERVAL '10' SECOND)")
 		}
 	}
 	in, s, err := p.relation(args["data"].Table)
@@ -56,7 +58,8 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 		return nil, nil, err
 	}
 	if c.DataType.Kind != table.Timestamp && c.DataType.Kind != table.Instant {
-		return nil, nil, parse.Errorf(f.Place, c.Name, "has the type %s, but a window needs a timestamp", c.DataType).Instead("cast it in a subquery: TABLE (SELECT …)")
+		return nil, nil, parse.Errorf(f.Place, c.Name, "has the type %s, but a window needs a timestamp", c.DataType).
+			Instead("cast it in a subquery: TABLE (SELECT …)")
 	}
 	if kind < 0 {
 		n := &logical.SessionWindow{Place: f.Place, Input: in, Column: c.Index}
@@ -69,37 +72,39 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 				n.Partition = append(n.Partition, key.Index)
 			}
 		}
-		if n.Gap, err = length(args["gap"].Expr); err != nil {
+		if n.Gap, err = intervalMicros(args["gap"].Expr); err != nil {
 			return nil, nil, err
 		}
 		return aliased(f.Place, n, f.Alias)
 	}
 	n := &logical.TimeWindow{Place: f.Place, Input: in, Kind: logical.WindowKind(kind), Column: c.Index}
-	if n.Size, err = length(args["size"].Expr); err != nil {
+	if n.Size, err = intervalMicros(args["size"].Expr); err != nil {
 		return nil, nil, err
 	}
 	n.Step = n.Size
 	if len(names) > 3 {
-		if n.Step, err = length(args[names[2]].Expr); err != nil {
+		if n.Step, err = intervalMicros(args[names[2]].Expr); err != nil {
 			return nil, nil, err
 		}
 	}
 	if n.Step > n.Size || n.Kind == logical.Cumulate && n.Size%n.Step != 0 || n.Size/n.Step > maxWindows {
-		return nil, nil, parse.Errorf(f.Place, f.Name, "has a size of %s and a step of %s", table.Span{Micros: n.Size}, table.Span{Micros: n.Step}).
+		return nil, nil, parse.Errorf(f.Place, f.Name, "has a size of %s and a step of %s", table.Span{Micros: n.Size},
+			table.Span{Micros: n.Step}).
 			Instead("write the step first, and a size that is a multiple of it, up to %d times", maxWindows)
 	}
 	return aliased(f.Place, n, f.Alias)
 }
 
-// length returns a fixed-length interval in microseconds.
-func length(e parse.Expr) (int64, error) {
+// intervalMicros returns a fixed-length interval in microseconds.
+func intervalMicros(e parse.Expr) (int64, error) {
 	x, err := (&scope{clause: "a window"}).bind(e)
 	if err != nil {
 		return 0, err
 	}
 	c, ok := x.(*logical.Const)
 	if !ok || c.Null() || c.DataType.Kind != table.Interval || c.Value.Intervals[0].Months != 0 || c.Value.Intervals[0].Order() <= 0 {
-		return 0, parse.Errorf(e.At(), parse.Print(e), "is not a valid window size").Instead("use a positive interval without months, such as INTERVAL '10' SECOND")
+		return 0, parse.Errorf(e.At(), parse.Print(e), "is not a valid window size").
+			Instead("use a positive interval without months, such as INTERVAL '10' SECOND")
 	}
 	return c.Value.Intervals[0].Order(), nil
 }

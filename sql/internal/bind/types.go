@@ -118,11 +118,14 @@ func castable(from, to table.Kind) bool {
 }
 
 var typeNames = map[string]table.Kind{
-	"boolean": table.Bool, "bool": table.Bool, "smallint": table.Int16, "int2": table.Int16, "integer": table.Int32, "int": table.Int32, "int4": table.Int32,
-	"bigint": table.Int64, "int8": table.Int64, "real": table.Float32, "float4": table.Float32, "double precision": table.Float64, "double": table.Float64, "float8": table.Float64,
-	"float": table.Float64, "numeric": table.Decimal, "decimal": table.Decimal, "dec": table.Decimal, "text": table.Text, "string": table.Text, "varchar": table.Text,
-	"character varying": table.Text, "bytea": table.Bytes, "bytes": table.Bytes, "uuid": table.UUID, "date": table.Date, "time": table.TimeOfDay, "timestamp": table.Timestamp,
-	"timestamptz": table.Instant, "timestamp with time zone": table.Instant, "timestamp_ltz": table.Instant, "interval": table.Interval, "json": table.JSON, "jsonb": table.JSON,
+	"boolean": table.Bool, "bool": table.Bool, "smallint": table.Int16, "int2": table.Int16, "integer": table.Int32,
+	"int": table.Int32, "int4": table.Int32, "bigint": table.Int64, "int8": table.Int64, "real": table.Float32,
+	"float4": table.Float32, "double precision": table.Float64, "double": table.Float64, "float8": table.Float64,
+	"float": table.Float64, "numeric": table.Decimal, "decimal": table.Decimal, "dec": table.Decimal, "text": table.Text,
+	"string": table.Text, "varchar": table.Text, "character varying": table.Text, "bytea": table.Bytes, "bytes": table.Bytes,
+	"uuid": table.UUID, "date": table.Date, "time": table.TimeOfDay, "timestamp": table.Timestamp, "timestamptz": table.Instant,
+	"timestamp with time zone": table.Instant, "timestamp_ltz": table.Instant, "interval": table.Interval, "json": table.JSON,
+	"jsonb": table.JSON,
 }
 
 // TypeOf returns the type that a type name denotes.
@@ -144,20 +147,24 @@ func TypeOf(t *parse.Type) (table.Type, error) {
 	case k == 0 && len(t.Fields) > 0:
 		return table.Type{}, parse.Errorf(t.Place, word, "is a type that is not supported here")
 	case k == 0:
-		return table.Type{}, parse.Errorf(t.Place, word, "is not a known type").Instead("use a type such as bigint, numeric(12,2), text or timestamp")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not a known type").
+			Instead("use a type such as bigint, numeric(12,2), text or timestamp")
 	case k == table.Decimal && len(t.Args) > 0:
 		d := table.Type{Kind: k, Digits: t.Args[0]}
 		if len(t.Args) > 1 {
 			d.Scale = t.Args[1]
 		}
 		if len(t.Args) > 2 || d.Digits < 1 || d.Digits > table.MaxDigits || d.Scale > d.Digits {
-			return d, parse.Errorf(t.Place, word, "has an invalid precision or scale").Instead("the precision must be from 1 to %d, and the scale must not exceed it", table.MaxDigits)
+			return d, parse.Errorf(t.Place, word, "has an invalid precision or scale").
+				Instead("the precision must be from 1 to %d, and the scale must not exceed it", table.MaxDigits)
 		}
 		return d, nil
 	case k == table.Text && len(t.Args) > 0:
-		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it would truncate longer strings").Instead("use text, with left(…, %d) to truncate", t.Args[0])
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it would truncate longer strings").
+			Instead("use text, with left(…, %d) to truncate", t.Args[0])
 	case len(t.Args) > 0 && !(isTime(k.Of()) && t.Args[0] >= 6):
-		return table.Type{}, parse.Errorf(t.Place, word, "is not supported: times always have microsecond precision").Instead("remove the precision")
+		return table.Type{}, parse.Errorf(t.Place, word, "is not supported: times always have microsecond precision").
+			Instead("remove the precision")
 	}
 	return k.Of(), nil
 }

@@ -17,7 +17,7 @@ type Extended interface {
 	Function(name string) *logical.Function
 }
 
-func (s *scope) user(name string) *logical.Function {
+func (s *scope) udf(name string) *logical.Function {
 	if s.p == nil {
 		return nil
 	}
@@ -27,9 +27,9 @@ func (s *scope) user(name string) *logical.Function {
 	return nil
 }
 
-// aggregates reports whether a name is that of a built-in or user-defined aggregate.
-func (s *scope) aggregates(name string) bool {
-	f := s.user(name)
+// isAggregate reports whether a name is that of a built-in or user-defined aggregate.
+func (s *scope) isAggregate(name string) bool {
+	f := s.udf(name)
 	return function.Is(name, function.Aggregate) || f != nil && f.Aggregate
 }
 
@@ -39,8 +39,9 @@ func convertArguments(f *logical.Function, e *parse.Call, args []logical.Expr) (
 	for _, c := range f.Args {
 		s.Args = append(s.Args, c.Type)
 	}
-	if castsNeeded(s, args) == noFit {
-		return parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", typesOf(args)).Instead("its signature is %s%s, so add a cast", e.Name, s)
+	if castsNeeded(s, args) == noMatchingOverload {
+		return parse.Errorf(e.Place, e.Name, "does not accept the argument types (%s)", describeTypes(args)).
+			Instead("its signature is %s%s, so add a cast", e.Name, s)
 	}
 	for i := 0; i < len(args) && err == nil; i++ {
 		args[i], err = convert(args[i], s.Args[i])
@@ -79,13 +80,16 @@ func Fit(n logical.Node, to []table.Column) (logical.Node, error) {
 		}
 		switch {
 		case at < 0 && c.Name == "":
-			return nil, fmt.Errorf("the query has the columns %s, but a record is a single %s: select one column, or use a struct", strings.Join(have.Names(), ", "), c.Type)
+			return nil, fmt.Errorf("the query has the columns %s, but a record is a single %s: select one column, or use a struct",
+				strings.Join(have.Names(), ", "), c.Type)
 		case at < 0:
-			return nil, fmt.Errorf("the record type has a field for the column %q, but the query has %s: name a column with AS", c.Name, strings.Join(have.Names(), ", "))
+			return nil, fmt.Errorf("the record type has a field for the column %q, but the query has %s: name a column with AS", c.Name,
+				strings.Join(have.Names(), ", "))
 		}
 		from := all[at].Type()
 		if !castsImplicitly(c.Type, from) && !(isNumber(from) && isNumber(c.Type)) && c.Type.Kind != table.Text {
-			return nil, fmt.Errorf("the column %q has the type %s, but the record's field needs %s: cast the column, or change the field's type", all[at].Name, from, c.Type)
+			return nil, fmt.Errorf("the column %q has the type %s, but the record's field needs %s: "+
+				"cast the column, or change the field's type", all[at].Name, from, c.Type)
 		}
 		x, err := castTo(all[at].Expr, c.Type)
 		if err != nil {

@@ -29,7 +29,8 @@ func (p *binder) addWatermark(n logical.Node, v *parse.CreateView) (logical.Node
 		return nil, err
 	}
 	if column.DataType.Kind != table.Timestamp && column.DataType.Kind != table.Instant {
-		return nil, parse.Errorf(w.Place, w.Column, "has the type %s, but event time must be a timestamp", column.DataType).Instead("cast it in a computed column: at AS …")
+		return nil, parse.Errorf(w.Place, w.Column, "has the type %s, but event time must be a timestamp", column.DataType).
+			Instead("cast it in a computed column: at AS …")
 	}
 	e, err := s.bind(w.As)
 	if err != nil {
@@ -38,7 +39,8 @@ func (p *binder) addWatermark(n logical.Node, v *parse.CreateView) (logical.Node
 	node := &logical.Watermark{Place: w.Place, Input: n, Column: column.Index}
 	by, delay, ok := logical.ColumnOffset(e)
 	if !ok || by != column.Index || delay > 0 {
-		return nil, parse.Errorf(w.As.At(), parse.Print(w.As), "is not a supported watermark expression").Instead("write %s - INTERVAL '5' SECOND", w.Column)
+		return nil, parse.Errorf(w.As.At(), parse.Print(w.As), "is not a supported watermark expression").
+			Instead("write %s - INTERVAL '5' SECOND", w.Column)
 	}
 	node.Delay = -delay
 	if scan, _ := node.Source(); scan == nil {

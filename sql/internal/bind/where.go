@@ -66,7 +66,7 @@ func (p *binder) filter(n logical.Node, s *scope, e parse.Expr, where string) (l
 // inToJoin turns x IN (query) into a join. It returns nil for NOT IN over nullable columns, which no join expresses.
 func (p *binder) inToJoin(n logical.Node, s *scope, in *parse.In, not bool) (logical.Node, error) {
 	s.p = p
-	xs, inner, err := s.compared(in.Place, in.X, in.Query)
+	xs, inner, err := s.comparisonOperand(in.Place, in.X, in.Query)
 	if err != nil {
 		return nil, err
 	}
@@ -163,8 +163,8 @@ func (p *binder) decorrelatedSemiJoin(j *logical.Join, s *scope, inner logical.N
 	return out, nil
 }
 
-// commonConjuncts returns the conjuncts that all operands of an OR have in common, such as a in (a AND b) OR (a AND c). They may
-// be join conditions.
+// commonConjuncts returns the conjuncts that all operands of an OR have in common, such as a in (a AND b) OR (a AND c).
+// They may be join conditions.
 func commonConjuncts(e parse.Expr) []parse.Expr {
 	b, ok := e.(*parse.Binary)
 	if !ok || b.Op != "or" {

@@ -38,7 +38,8 @@ const (
 // Append appends the encoding of p.
 func (p *Partial) Append(b []byte) []byte {
 	float := math.Float64bits(p.Float)
-	has := hasNumber*function.Bit(p.Number != table.Number{}) | hasFloat*function.Bit(float != 0) | hasText*function.Bit(p.Text != "") | hasValues*function.Bit(len(p.Values) > 0)
+	has := hasNumber*function.Bit(p.Number != table.Number{}) | hasFloat*function.Bit(float != 0) |
+		hasText*function.Bit(p.Text != "") | hasValues*function.Bit(len(p.Values) > 0)
 	if b = binary.AppendVarint(b, p.Rows<<fieldBits|int64(has)); has&hasNumber != 0 {
 		b = rowenc.AppendNumber(b, p.Number)
 	}
@@ -91,8 +92,8 @@ type AggregateFunction struct {
 	Store   table.Store
 	Compare function.Comparator
 	want    int // the sign with which a new minimum or maximum compares to the current one
-	Own     *steps
-	kept    [2]table.Vector // scratch space for the values of two partials
+	Own     *ownKernel
+	best    [2]table.Vector // scratch space for the values of two partials
 }
 
 func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
@@ -108,7 +109,7 @@ func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
 	if f := OwnKernel[a.Name]; f != nil {
 		g.Own = f(a)
 	} else if a.UDF != nil {
-		g.Own = a.UDF.Impl.(func(*logical.AggregateCall) *steps)(a)
+		g.Own = a.UDF.Impl.(func(*logical.AggregateCall) *ownKernel)(a)
 	}
 	return g
 }
@@ -208,22 +209,22 @@ func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) 
 		if p.Rows > 1 && a.Compare(v, i, a.Best(p), 0)*a.want <= 0 {
 			return nil
 		}
-		a.keep(p, v, i)
+		a.setBest(p, v, i)
 	}
 	return err
 }
 
 // Best returns the minimum or maximum in p, as a vector that is valid until the next call.
-func (a *AggregateFunction) Best(p *Partial) *table.Vector { return a.into(p, &a.kept[0]) }
+func (a *AggregateFunction) Best(p *Partial) *table.Vector { return a.bestVector(p, &a.best[0]) }
 
-func (a *AggregateFunction) into(p *Partial, v *table.Vector) *table.Vector {
+func (a *AggregateFunction) bestVector(p *Partial, v *table.Vector) *table.Vector {
 	rowenc.Empty(v)
 	a.value(p, v, v.Grow(a.Store))
 	return v
 }
 
-// keep stores a value as the minimum or maximum of p.
-func (a *AggregateFunction) keep(p *Partial, v *table.Vector, i int) {
+// setBest stores a value as the minimum or maximum of p.
+func (a *AggregateFunction) setBest(p *Partial, v *table.Vector, i int) {
 	switch a.Store {
 	case table.InBools:
 		p.Number = table.Number{}
@@ -306,7 +307,7 @@ func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 	case a.Own != nil:
 		err = a.Own.Merge(p, other)
 	default:
-		err = a.Add(p, a.into(other, &a.kept[1]), 0)
+		err = a.Add(p, a.bestVector(other, &a.best[1]), 0)
 		p.Rows += other.Rows - 1
 	}
 	return err

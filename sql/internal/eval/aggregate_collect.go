@@ -15,8 +15,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// steps implements an aggregate that has a kernel of its own. add is never called with NULL.
-type steps struct {
+// ownKernel implements an aggregate that has a kernel of its own. add is never called with NULL.
+type ownKernel struct {
 	Add func(p *Partial, v *table.Vector, i int) error
 	// addAll, if set, is faster than calling add for each row.
 	addAll func(at []*Partial, v *table.Vector, rows []int32) error
@@ -26,16 +26,18 @@ type steps struct {
 }
 
 // OwnKernel has the aggregates that have a kernel of their own.
-var OwnKernel = map[string]func(*logical.AggregateCall) *steps{
-	"var_samp": variance, "var_pop": variance, "stddev_samp": variance, "stddev_pop": variance, "bit_and": bits64, "bit_or": bits64, "bit_xor": bits64,
-	"string_agg": collect, "array_agg": collect, "jsonb_agg": collect, "jsonb_object_agg": collect, "percentile_cont": collect, "percentile_disc": collect, "mode": collect,
-	"first_value": extremeRow, "last_value": extremeRow, "any_value": extremeRow, "arg_min": extremeRow, "arg_max": extremeRow, "single": extremeRow,
+var OwnKernel = map[string]func(*logical.AggregateCall) *ownKernel{
+	"var_samp": variance, "var_pop": variance, "stddev_samp": variance, "stddev_pop": variance, "bit_and": bitwiseKernel,
+	"bit_or": bitwiseKernel, "bit_xor": bitwiseKernel, "string_agg": collect, "array_agg": collect, "jsonb_agg": collect,
+	"jsonb_object_agg": collect, "percentile_cont": collect, "percentile_disc": collect, "mode": collect,
+	"first_value": extremeRow, "last_value": extremeRow, "any_value": extremeRow, "arg_min": extremeRow, "arg_max": extremeRow,
+	"single": extremeRow,
 }
 
 // variance stores the mean in Float, and the sum of squared deviations in the bits of Number.Low.
-func variance(a *logical.AggregateCall) *steps {
+func variance(a *logical.AggregateCall) *ownKernel {
 	squares := func(p *Partial) float64 { return math.Float64frombits(p.Number.Low) }
-	return &steps{
+	return &ownKernel{
 		Add: func(p *Partial, v *table.Vector, i int) error {
 			x, sum := v.Floats[i], squares(p)
 			p.Rows++
@@ -70,7 +72,7 @@ func variance(a *logical.AggregateCall) *steps {
 	}
 }
 
-func bits64(a *logical.AggregateCall) *steps {
+func bitwiseKernel(a *logical.AggregateCall) *ownKernel {
 	add := func(p *Partial, x uint64, rows int64) {
 		switch {
 		case p.Rows == 0:
@@ -84,7 +86,7 @@ func bits64(a *logical.AggregateCall) *steps {
 		}
 		p.Rows += rows
 	}
-	return &steps{
+	return &ownKernel{
 		Add:   func(p *Partial, v *table.Vector, i int) error { add(p, uint64(v.Integers[i]), 1); return nil },
 		Merge: func(p, other *Partial) error { add(p, other.Number.Low, other.Rows); return nil },
 		finish: func(p *Partial, to *table.Vector, i int) error {
@@ -96,22 +98,22 @@ func bits64(a *logical.AggregateCall) *steps {
 	}
 }
 
-// packs decodes the values that the function pack has encoded.
-type packs struct {
+// argumentDecoder decodes the values that the function pack has encoded.
+type argumentDecoder struct {
 	types   []table.Type
 	sorted  bool
 	compare func(c *table.Chunk, a, b int32) int
 }
 
-func packsOf(a *logical.AggregateCall) packs {
+func newArgumentDecoder(a *logical.AggregateCall) argumentDecoder {
 	keys := a.OrderBy
 	if a.Distinct && keys == nil { // makes the result deterministic
 		keys = []logical.SortKey{{}}
 	}
-	return packs{types: a.ArgTypes, sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
+	return argumentDecoder{types: a.ArgTypes, sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
 }
 
-func (p *packs) read(all ...string) table.Chunk {
+func (p *argumentDecoder) read(all ...string) table.Chunk {
 	b := rowenc.NewBuilder(p.types)
 	for _, row := range all {
 		b.Read(row, 0, len(p.types))
@@ -121,11 +123,12 @@ func (p *packs) read(all ...string) table.Chunk {
 }
 
 // extremeRow stores the first or the last row in an order. The result is that row's first value.
-func extremeRow(a *logical.AggregateCall) *steps {
-	p, last := packsOf(a), a.Name == "last_value"
+func extremeRow(a *logical.AggregateCall) *ownKernel {
+	p, last := newArgumentDecoder(a), a.Name == "last_value"
 	add := func(to *Partial, row string, rows int64) error {
 		c := p.read(row)
-		if (a.Name == "any_value" || a.Name == "arg_min" || a.Name == "arg_max") && (c.Columns[0].Null(0) || c.Columns[len(c.Columns)-1].Null(0)) {
+		if (a.Name == "any_value" || a.Name == "arg_min" || a.Name == "arg_max") &&
+			(c.Columns[0].Null(0) || c.Columns[len(c.Columns)-1].Null(0)) {
 			return nil
 		}
 		if to.Rows += rows; to.Rows == rows {
@@ -141,7 +144,7 @@ func extremeRow(a *logical.AggregateCall) *steps {
 		}
 		return nil
 	}
-	return &steps{
+	return &ownKernel{
 		Add:   func(to *Partial, v *table.Vector, i int) error { return add(to, v.Texts[i], 1) },
 		Merge: func(to, other *Partial) error { return add(to, other.Text, other.Rows) },
 		finish: func(from *Partial, to *table.Vector, i int) error {
@@ -162,7 +165,7 @@ func extremeRow(a *logical.AggregateCall) *steps {
 
 // collect stores all rows of a group, and computes the result from them in order. A group may use a quarter of the
 // process's memory limit.
-func collect(a *logical.AggregateCall) *steps {
+func collect(a *logical.AggregateCall) *ownKernel {
 	most := int64(1 << 30)
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		most = limit / 4
@@ -171,7 +174,7 @@ func collect(a *logical.AggregateCall) *steps {
 }
 
 // CollectUpTo is collect with a limit on the bytes of a group, which it counts in Number.Low.
-func CollectUpTo(a *logical.AggregateCall, most int64) *steps {
+func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 	const each = int64(unsafe.Sizeof(""))
 	take := func(to *Partial, bytes int64) error {
 		if to.Number.Low += uint64(bytes); to.Number.Low > uint64(most) {
@@ -180,9 +183,9 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *steps {
 		}
 		return nil
 	}
-	p := packsOf(a)
+	p := newArgumentDecoder(a)
 	skip := a.Name == "string_agg" || a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode" // NULLs
-	return &steps{
+	return &ownKernel{
 		Add: func(to *Partial, v *table.Vector, i int) error {
 			row := v.Texts[i]
 			if skip && row[0] != 1 {

@@ -9,22 +9,22 @@ import (
 )
 
 // call compiles a call of a function or an operator.
-func call(e *logical.Call, sent bool) (Program, error) {
+func call(e *logical.Call, retained bool) (Program, error) {
 	if e.UDF != nil {
-		return userCall(e, sent)
+		return userCall(e, retained)
 	}
 	// These have no kernel: they evaluate arguments lazily, or work on whole vectors.
 	switch e.Name {
 	case "and", "or":
-		return both(e, sent)
+		return andOr(e, retained)
 	case "is null":
-		return isNull(e, sent)
+		return isNull(e, retained)
 	case "is distinct from", "is not distinct from":
-		return distinct(e, sent)
+		return distinct(e, retained)
 	case "in":
-		return in(e, sent)
+		return in(e, retained)
 	case "coalesce":
-		return coalesce(e, sent)
+		return coalesce(e, retained)
 	}
 	args, err := CompileAll(e.Args)
 	if err != nil {
@@ -41,7 +41,7 @@ func call(e *logical.Call, sent bool) (Program, error) {
 		return nil, fmt.Errorf("%s: the plan calls %q, which this release does not implement", e.At(), e.Name)
 	}
 	loop, strict := function.LoopOf(described), !f.CalledOnNull
-	out := output{store: e.DataType.Kind.Store(), sent: sent}
+	out := output{store: e.DataType.Kind.Store(), retained: retained}
 	vectors := make([]*table.Vector, len(args))
 	var nulls []bool
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
@@ -56,11 +56,11 @@ func call(e *logical.Call, sent bool) (Program, error) {
 		}
 		to := out.of(c.Rows)
 		if hasNulls && strict {
-			if sent || len(nulls) < c.Rows {
+			if retained || len(nulls) < c.Rows {
 				nulls = make([]bool, c.Rows)
 			}
 			to.Nulls = nulls[:c.Rows]
-			merge(to.Nulls, vectors)
+			mergeNulls(to.Nulls, vectors)
 		}
 		if loop != nil && (rows == nil || len(rows) > c.Rows/4) && loop(vectors, to, c.Rows) {
 			return to, nil

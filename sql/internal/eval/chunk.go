@@ -52,8 +52,8 @@ func NullVector(t table.Type, rows int) table.Vector {
 	return v
 }
 
-// RoundDown rounds the times of some rows down to a multiple of length. It avoids the division if the result is the same as
-// for the previous row, as it usually is.
+// RoundDown rounds the times of some rows down to a multiple of length. It avoids the division if the result is the
+// same as for the previous row, as it usually is.
 func RoundDown(times []int64, rows []int32, length int64, to []int64) {
 	start := int64(0)
 	for _, row := range rows {

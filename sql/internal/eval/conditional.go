@@ -7,14 +7,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// both compiles AND and OR. It evaluates the right operand only for the rows that the left one does not decide.
-func both(e *logical.Call, sent bool) (Program, error) {
+// andOr compiles AND and OR. It evaluates the right operand only for the rows that the left one does not decide.
+func andOr(e *logical.Call, retained bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	decides := e.Name == "or" // the value that decides the result alone
-	out := output{store: table.InBools, sent: sent}
+	out := output{store: table.InBools, retained: retained}
 	var open []int32
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		l, err := args[0](c, rows)
@@ -51,12 +51,12 @@ func both(e *logical.Call, sent bool) (Program, error) {
 	}, nil
 }
 
-func isNull(e *logical.Call, sent bool) (Program, error) {
+func isNull(e *logical.Call, retained bool) (Program, error) {
 	arg, err := Compile(e.Args[0], false)
 	if err != nil {
 		return nil, err
 	}
-	out := output{store: table.InBools, sent: sent}
+	out := output{store: table.InBools, retained: retained}
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		v, err := arg(c, rows)
 		if err != nil {
@@ -69,13 +69,13 @@ func isNull(e *logical.Call, sent bool) (Program, error) {
 	}, nil
 }
 
-func distinct(e *logical.Call, sent bool) (Program, error) {
+func distinct(e *logical.Call, retained bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	compare := function.ComparatorOf(e.Args[0].Type())
-	out, same := output{store: table.InBools, sent: sent}, e.Name == "is not distinct from"
+	out, same := output{store: table.InBools, retained: retained}, e.Name == "is not distinct from"
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		a, err := args[0](c, rows)
 		if err != nil {
@@ -95,14 +95,14 @@ func distinct(e *logical.Call, sent bool) (Program, error) {
 }
 
 // in compiles IN, which is true if a list value is equal, and otherwise NULL if the argument or a list value is NULL.
-func in(e *logical.Call, sent bool) (Program, error) {
+func in(e *logical.Call, retained bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	t := e.Args[0].Type()
 	compare := function.ComparatorOf(t)
-	out := output{store: table.InBools, sent: sent}
+	out := output{store: table.InBools, retained: retained}
 	known, null := constants(e.Args[1:], t)
 	vectors := make([]*table.Vector, len(args))
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
@@ -168,13 +168,13 @@ func constants(list []logical.Expr, t table.Type) (known map[string]bool, null b
 }
 
 // coalesce evaluates each argument only for the rows in which all earlier ones are NULL.
-func coalesce(e *logical.Call, sent bool) (Program, error) {
+func coalesce(e *logical.Call, retained bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	store := e.DataType.Kind.Store()
-	out := output{store: store, sent: sent}
+	out := output{store: store, retained: retained}
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		to := out.of(c.Rows)
 		rows = orAll(rows, c.Rows)

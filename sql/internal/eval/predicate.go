@@ -40,9 +40,9 @@ func CompilePredicate(e logical.Expr) (Predicate, error) {
 	if c, ok := e.(*logical.Call); ok && c.UDF == nil {
 		switch {
 		case c.Name == "and":
-			return bothChoices(c)
-		case function.Meets[c.Name] != nil && loopCompares(c):
-			return comparing(c)
+			return compileConjunction(c)
+		case function.Meets[c.Name] != nil && hasVectorisedComparison(c):
+			return compileComparison(c)
 		}
 	}
 	is, err := Compile(e, false)
@@ -75,7 +75,7 @@ func NonNull(v *table.Vector, rows, to []int32) []int32 {
 	return to[:n]
 }
 
-func bothChoices(e *logical.Call) (Predicate, error) {
+func compileConjunction(e *logical.Call) (Predicate, error) {
 	first, err := CompilePredicate(e.Args[0])
 	if err != nil {
 		return nil, err
@@ -90,15 +90,16 @@ func bothChoices(e *logical.Call) (Predicate, error) {
 	}, err
 }
 
-// loopCompares reports whether a comparison has a vectorised implementation.
-func loopCompares(e *logical.Call) bool {
+// hasVectorisedComparison reports whether a comparison has a vectorised implementation.
+func hasVectorisedComparison(e *logical.Call) bool {
 	t := e.Args[0].Type()
 	s := t.Kind.Store()
-	return t.Kind != table.Array && s == e.Args[1].Type().Kind.Store() && (s == table.InIntegers || s == table.InNumbers || s == table.InTexts)
+	return t.Kind != table.Array && s == e.Args[1].Type().Kind.Store() &&
+		(s == table.InIntegers || s == table.InNumbers || s == table.InTexts)
 }
 
-// comparing compiles =, <>, <, <=, > and >=.
-func comparing(e *logical.Call) (Predicate, error) {
+// compileComparison compiles =, <>, <, <=, > and >=.
+func compileComparison(e *logical.Call) (Predicate, error) {
 	args, err := CompileAll(e.Args)
 	var wants [3]int // 1 if the row passes, for less, equal and greater
 	for i := range wants {

@@ -16,8 +16,9 @@ import (
 // sent.
 type Program func(c *table.Chunk, rows []int32) (*table.Vector, error)
 
-// Compile compiles an expression. With sent, the program never overwrites its results, so they can be sent downstream.
-func Compile(e logical.Expr, sent bool) (Program, error) {
+// Compile compiles an expression. With retained, the program never overwrites its results, so they can be sent
+// downstream.
+func Compile(e logical.Expr, retained bool) (Program, error) {
 	switch e := e.(type) {
 	case *logical.Column:
 		i := e.Index
@@ -25,9 +26,9 @@ func Compile(e logical.Expr, sent bool) (Program, error) {
 	case *logical.Const:
 		return constant(e), nil
 	case *logical.Case:
-		return cases(e, sent)
+		return compileCase(e, retained)
 	case *logical.Call:
-		return call(e, sent)
+		return call(e, retained)
 	}
 	return nil, fmt.Errorf("eval: cannot compile an expression of type %T", e)
 }
@@ -85,16 +86,16 @@ func constant(e *logical.Const) Program {
 
 // output is the vector that a program computes into.
 type output struct {
-	v     table.Vector
-	store table.Store
-	sent  bool
-	have  int
+	v        table.Vector
+	store    table.Store
+	retained bool
+	capacity int
 }
 
 // of returns a vector of at least n rows, without NULLs.
 func (r *output) of(n int) *table.Vector {
-	if r.sent || r.have < n {
-		r.v, r.have = table.NewVector(r.store, n), n
+	if r.retained || r.capacity < n {
+		r.v, r.capacity = table.NewVector(r.store, n), n
 	}
 	r.v.Nulls = nil
 	return &r.v
@@ -111,8 +112,8 @@ func Locate(e *logical.Call, err error) error {
 	return parse.Errorf(e.At(), "", "%v", err)
 }
 
-// merge marks the rows that are NULL in any of the vectors.
-func merge(to []bool, all []*table.Vector) {
+// mergeNulls marks the rows that are NULL in any of the vectors.
+func mergeNulls(to []bool, all []*table.Vector) {
 	clear(to)
 	for _, v := range all {
 		for i, null := range v.Nulls[:min(len(v.Nulls), len(to))] {
@@ -174,9 +175,9 @@ func Chosen(v *table.Vector, rows []int32, n int, to []int32) []int32 {
 	return to
 }
 
-// cases compiles CASE. It evaluates each result only for the rows that take its branch, so that an error in another row
-// does not count.
-func cases(e *logical.Case, sent bool) (Program, error) {
+// compileCase compiles CASE. It evaluates each result only for the rows that take its branch, so that an error in
+// another row does not count.
+func compileCase(e *logical.Case, retained bool) (Program, error) {
 	branches := slices.Clone(e.When)
 	if e.Else != nil {
 		branches = append(branches, logical.When{Then: e.Else})
@@ -194,7 +195,7 @@ func cases(e *logical.Case, sent bool) (Program, error) {
 		}
 	}
 	store := e.DataType.Kind.Store()
-	out := output{store: store, sent: sent}
+	out := output{store: store, retained: retained}
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		to := out.of(c.Rows)
 		rows = orAll(rows, c.Rows)

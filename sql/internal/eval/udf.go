@@ -66,13 +66,14 @@ func NewUDF[In, Out any](name string, compute func(In) (Out, error)) (*logical.F
 	return f, nil
 }
 
-func userCall(e *logical.Call, sent bool) (Program, error) {
+func userCall(e *logical.Call, retained bool) (Program, error) {
 	args, err := CompileAll(e.Args)
 	if err != nil {
 		return nil, err
 	}
 	f := e.UDF
-	row, out, vectors := f.Impl.(func() userFunc)(), output{store: e.DataType.Kind.Store(), sent: sent}, make([]*table.Vector, len(args))
+	row, out := f.Impl.(func() userFunc)(), output{store: e.DataType.Kind.Store(), retained: retained}
+	vectors := make([]*table.Vector, len(args))
 	return func(c *table.Chunk, rows []int32) (_ *table.Vector, err error) {
 		for i, a := range args {
 			if vectors[i], err = a(c, rows); err != nil {
@@ -101,9 +102,10 @@ func NewUDAF[In, Acc, Out any](name string, of operator.Aggregator[In, Acc, Out]
 		return nil, fmt.Errorf("the accumulator of %s: %w", name, err)
 	}
 	f.Aggregate = true
-	f.Impl = func(a *logical.AggregateCall) *steps {
-		u := &userAggregate[In, Acc, Out]{Aggregator: of, name: name, codec: c, in: in, out: out, types: a.ArgTypes, open: map[*Partial]int{}}
-		return &steps{addAll: u.addAll, Merge: u.merge, finish: u.finish,
+	f.Impl = func(a *logical.AggregateCall) *ownKernel {
+		u := &userAggregate[In, Acc, Out]{Aggregator: of, name: name, codec: c, in: in, out: out, types: a.ArgTypes,
+			open: map[*Partial]int{}}
+		return &ownKernel{addAll: u.addAll, Merge: u.merge, finish: u.finish,
 			Add: func(p *Partial, v *table.Vector, i int) error { return u.addAll([]*Partial{p}, v, []int32{int32(i)}) }}
 	}
 	return f, nil
@@ -141,7 +143,7 @@ func (u *userAggregate[In, Acc, Out]) load(p *Partial) error {
 	return nil
 }
 
-func (u *userAggregate[In, Acc, Out]) keep(p *Partial, acc *Acc) {
+func (u *userAggregate[In, Acc, Out]) store(p *Partial, acc *Acc) {
 	u.encoded = u.codec.AppendNamed(u.encoded[:0], acc)
 	p.Text = string(u.encoded)
 }
@@ -175,7 +177,7 @@ func (u *userAggregate[In, Acc, Out]) addAll(at []*Partial, v *table.Vector, row
 		p.Rows++
 	}
 	for p, place := range u.open {
-		u.keep(p, &u.accs[place])
+		u.store(p, &u.accs[place])
 	}
 	return nil
 }
@@ -190,7 +192,7 @@ func (u *userAggregate[In, Acc, Out]) merge(p, other *Partial) error {
 		return err
 	}
 	u.Merge(&u.accs[0], &u.accs[1])
-	u.keep(p, &u.accs[0])
+	u.store(p, &u.accs[0])
 	p.Rows += other.Rows
 	return nil
 }

@@ -69,7 +69,7 @@ func (s *Stored) columnStatistics(column int) (all table.ColumnStatistics) {
 
 // Source returns a source of the requested columns.
 func (s *Stored) Source(request table.ScanRequest) operator.Source[table.Chunk] {
-	r := &storedSource{of: s}
+	r := &storedSource{table: s}
 	for _, c := range request.Columns {
 		r.columns = append(r.columns, s.Of.Find(c))
 	}
@@ -77,7 +77,7 @@ func (s *Stored) Source(request table.ScanRequest) operator.Source[table.Chunk] 
 }
 
 type storedSource struct {
-	of      *Stored
+	table   *Stored
 	columns []int
 }
 
@@ -86,12 +86,12 @@ func (s *storedSource) Info() operator.SourceInfo { return operator.SourceInfo{K
 
 // Enumerator creates an enumerator of one split for each chunk.
 func (s *storedSource) Enumerator() (operator.Enumerator, error) {
-	return &chunkSplits{chunks: len(s.of.Chunks)}, nil
+	return &chunkSplits{chunks: len(s.table.Chunks)}, nil
 }
 
 // Reader implements [operator.Source].
 func (s *storedSource) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
-	return &storedReader{of: s}, nil
+	return &storedReader{source: s}, nil
 }
 
 // chunkSplits discovers all splits at once.
@@ -110,7 +110,7 @@ func (e *chunkSplits) Discover(context.Context) (operator.Discovery, error) {
 }
 
 type storedReader struct {
-	of     *storedSource
+	source *storedSource
 	splits []operator.Split
 }
 
@@ -126,9 +126,9 @@ func (r *storedReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 	if err != nil {
 		return operator.More, err
 	}
-	from := &r.of.of.Chunks[i]
-	c := table.Chunk{Rows: from.Rows, Chosen: from.Chosen, Columns: make([]table.Vector, len(r.of.columns))}
-	for j, at := range r.of.columns {
+	from := &r.source.table.Chunks[i]
+	c := table.Chunk{Rows: from.Rows, Chosen: from.Chosen, Columns: make([]table.Vector, len(r.source.columns))}
+	for j, at := range r.source.columns {
 		c.Columns[j] = from.Columns[at]
 	}
 	into.Values = append(into.Values, c)

@@ -18,19 +18,20 @@ import (
 // projectSet repeats each row for each result of its set-returning functions.
 type projectSet struct {
 	base.Operator[table.Chunk]
-	of        *logical.ProjectSet
+	node      *logical.ProjectSet
 	args      [][]eval.Program
 	functions []setFunction
 	input     []table.Type
-	build     *base.ChangeBuilder
+	output    *base.ChangeBuilder
 }
 
-// setFunction starts a set-returning function for row i of its arguments, none of which is NULL. The function that it returns
-// appends the next result to the columns, or reports false if there is none.
+// setFunction starts a set-returning function for row i of its arguments, none of which is NULL. The function that it
+// returns appends the next result to the columns, or reports false if there is none.
 type setFunction func(args []*table.Vector, i int) (next func(to []table.Vector, at int) (bool, error), err error)
 
 func newProjectSet(n *logical.ProjectSet) (*projectSet, error) {
-	e := &projectSet{of: n, input: logical.ColumnTypes(n.Input.Columns()), build: base.NewChangeBuilder(logical.ColumnTypes(n.Columns()))}
+	e := &projectSet{node: n, input: logical.ColumnTypes(n.Input.Columns()),
+		output: base.NewChangeBuilder(logical.ColumnTypes(n.Columns()))}
 	for _, s := range n.Functions {
 		args, err := eval.CompileAll(s.Args)
 		if err != nil {
@@ -53,7 +54,7 @@ func (e *projectSet) Receive(b *flow.Batch[table.Chunk]) error {
 			return err
 		}
 	}
-	return e.Send(e.build.Take())
+	return e.Send(e.output.Take())
 }
 
 func (e *projectSet) chunk(c *table.Chunk) error {
@@ -88,8 +89,8 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 	}
 	for number := int64(1); ; number++ {
 		// Values that were appended for a row that does not exist are removed again.
-		b, some, at := e.build, false, len(e.input)
-		for j, s := range e.of.Functions {
+		b, some, at := e.output, false, len(e.input)
+		for j, s := range e.node.Functions {
 			columns := b.Columns[at : at+len(s.Columns)]
 			for k := range columns {
 				columns[k].Grow(s.Columns[k].Type.Kind.Store())
@@ -124,7 +125,7 @@ func (e *projectSet) row(c *table.Chunk, vectors [][]*table.Vector, i int) error
 				function.Copy(store, &b.Columns[j], b.Rows, from, i)
 			}
 		}
-		if e.of.Ordinality {
+		if e.node.Ordinality {
 			b.Columns[at].Integers = append(b.Columns[at].Integers, number)
 		}
 		if b.EndRow(c.Back(i)); b.Rows == eval.RowsPerChunk {
@@ -143,8 +144,8 @@ func truncateVector(v *table.Vector, n int) {
 
 func firstN[V any](values []V, n int) []V { return values[:min(n, len(values))] }
 
-// texts produces a row for each string.
-func texts(all []string, err error) (func([]table.Vector, int) (bool, error), error) {
+// stringRows produces a row for each string.
+func stringRows(all []string, err error) (func([]table.Vector, int) (bool, error), error) {
 	i := 0
 	return func(to []table.Vector, at int) (bool, error) {
 		if i == len(all) {
@@ -179,7 +180,7 @@ func setFunctionOf(s *logical.TableFunction) setFunction {
 		}
 	case "string_to_table":
 		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {
-			return texts(function.Split(a[0].Texts[i], a[1].Texts[i]), nil)
+			return stringRows(function.Split(a[0].Texts[i], a[1].Texts[i]), nil)
 		}
 	case "regexp_split_to_table", "regexp_matches":
 		var p function.Patterns
@@ -193,7 +194,7 @@ func setFunctionOf(s *logical.TableFunction) setFunction {
 				return nil, err
 			}
 			if s.Name == "regexp_split_to_table" {
-				return texts(function.SplitBy(re, a[0].Texts[i]), nil)
+				return stringRows(function.SplitBy(re, a[0].Texts[i]), nil)
 			}
 			most := 1
 			if strings.Contains(flags, "g") {
@@ -203,7 +204,7 @@ func setFunctionOf(s *logical.TableFunction) setFunction {
 			for _, m := range re.FindAllStringSubmatchIndex(a[0].Texts[i], most) {
 				all = append(all, function.GroupsOf(re, a[0].Texts[i], m))
 			}
-			return texts(all, nil)
+			return stringRows(all, nil)
 		}
 	case "jsonb_array_elements", "jsonb_array_elements_text", "jsonb_object_keys", "jsonb_each", "jsonb_each_text":
 		return func(a []*table.Vector, i int) (func([]table.Vector, int) (bool, error), error) {

@@ -24,7 +24,7 @@ func (g *valuesSource) Enumerator() (operator.Enumerator, error) { return &singl
 
 // Reader returns a reader that evaluates the rows.
 func (g *valuesSource) Reader(*operator.ReaderContext) (operator.Reader[table.Chunk], error) {
-	return &valuesReader{of: g.Values}, nil
+	return &valuesReader{node: g.Values}, nil
 }
 
 type singleSplit struct{ found bool }
@@ -51,7 +51,7 @@ func (e *singleSplit) Snapshot() ([]byte, error) {
 func (e *singleSplit) Restore(data []byte) error { e.found = len(data) > 0; return nil }
 
 type valuesReader struct {
-	of    *logical.Values
+	node  *logical.Values
 	split *operator.Split
 }
 
@@ -63,9 +63,9 @@ func (r *valuesReader) Read(into *operator.Records[table.Chunk], _ int) (operato
 	}
 	into.Split, into.Done, into.Progress = onlySplit, true, 1
 	r.split = nil
-	types := logical.ColumnTypes(r.of.Schema)
+	types := logical.ColumnTypes(r.node.Schema)
 	b, one := rowenc.NewBuilder(types), table.Chunk{Rows: 1}
-	for _, row := range r.of.Rows {
+	for _, row := range r.node.Rows {
 		for i, e := range row {
 			p, err := eval.Compile(e, false)
 			if err != nil {

@@ -39,12 +39,12 @@ func LoopOf(e *Call) Loop {
 		switch store {
 		case table.InIntegers:
 			return func(a []*table.Vector, to *table.Vector, n int) bool {
-				compared(op, a[0].Integers, a[1].Integers, to.Bools[:n])
+				compareVectors(op, a[0].Integers, a[1].Integers, to.Bools[:n])
 				return true
 			}
 		case table.InTexts:
 			return func(a []*table.Vector, to *table.Vector, n int) bool {
-				compared(op, a[0].Texts, a[1].Texts, to.Bools[:n])
+				compareVectors(op, a[0].Texts, a[1].Texts, to.Bools[:n])
 				return true
 			}
 		}
@@ -59,7 +59,8 @@ func LoopOf(e *Call) Loop {
 		return func(a []*table.Vector, to *table.Vector, n int) bool {
 			return floatLoop(op, a[0].Floats, a[1].Floats, to.Floats[:n])
 		}
-	case store == table.InIntegers && (op == "+" || op == "-" || op == "*") && (e.DataType.Kind == table.Int32 || e.DataType.Kind == table.Int64 || e.DataType.Kind == table.Int16):
+	case store == table.InIntegers && (op == "+" || op == "-" || op == "*") &&
+		(e.DataType.Kind == table.Int32 || e.DataType.Kind == table.Int64 || e.DataType.Kind == table.Int16):
 		limit := MaxOf(e.DataType.Kind)
 		return func(a []*table.Vector, to *table.Vector, n int) bool {
 			return integerLoop(op, a[0].Integers, a[1].Integers, to.Integers[:n], limit)
@@ -249,8 +250,8 @@ func numberArithmetic(e *Call) Kernel {
 	}
 }
 
-// tens are the powers of ten by which a 32-bit number can be multiplied without exceeding 62 bits.
-var tens = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
+// powersOfTen are the powers of ten by which a 32-bit number can be multiplied without exceeding 62 bits.
+var powersOfTen = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
 
 // Aligned returns the unscaled values of two decimals at the greater of their scales, if both fit in 62 bits.
 func Aligned(a, b *table.Number) (x, y int64, ok bool) {
@@ -261,10 +262,10 @@ func Aligned(a, b *table.Number) (x, y int64, ok bool) {
 		return 0, 0, false
 	case by == 0:
 		return x, y, true
-	case by > 0 && by < len(tens):
-		return x, y * tens[by], y >= math.MinInt32 && y <= math.MaxInt32
-	case by < 0 && -by < len(tens):
-		return x * tens[-by], y, x >= math.MinInt32 && x <= math.MaxInt32
+	case by > 0 && by < len(powersOfTen):
+		return x, y * powersOfTen[by], y >= math.MinInt32 && y <= math.MaxInt32
+	case by < 0 && -by < len(powersOfTen):
+		return x * powersOfTen[-by], y, x >= math.MinInt32 && x <= math.MaxInt32
 	}
 	return 0, 0, false
 }

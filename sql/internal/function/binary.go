@@ -64,7 +64,7 @@ var binaryFunctions = []Function{
 			}
 			to.Texts[i] = out.String()
 		default:
-			return errForm(a[1].Texts[i])
+			return errFormat(a[1].Texts[i])
 		}
 		return nil
 	}},
@@ -76,9 +76,9 @@ var binaryFunctions = []Function{
 		case "base64":
 			b, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(s), ""))
 		case "escape":
-			b, err = unescaped(s)
+			b, err = decodeEscapes(s)
 		default:
-			err = errForm(a[1].Texts[i])
+			err = errFormat(a[1].Texts[i])
 		}
 		to.Texts[i] = string(b)
 		return err
@@ -141,7 +141,7 @@ func bytesAt(bit, sets bool) Kernel {
 	}
 }
 
-func errForm(name string) error {
+func errFormat(name string) error {
 	return fmt.Errorf("%q is not a supported format: use hex, base64 or escape", name)
 }
 
@@ -152,8 +152,8 @@ func charset(name string) error {
 	return nil
 }
 
-// unescaped decodes the escape format of bytea, in which \ooo is a byte in octal.
-func unescaped(s string) (out []byte, err error) {
+// decodeEscapes decodes the escape format of bytea, in which \ooo is a byte in octal.
+func decodeEscapes(s string) (out []byte, err error) {
 	for i := 0; i < len(s); i++ {
 		n := 0
 		switch {

@@ -31,7 +31,9 @@ func ComparatorOf(t table.Type) Comparator {
 			return cmp.Compare(a.Integers[i], b.Integers[j])
 		}
 	case table.InFloats:
-		return func(a *table.Vector, i int, b *table.Vector, j int) int { return floats(a.Floats[i], b.Floats[j]) }
+		return func(a *table.Vector, i int, b *table.Vector, j int) int {
+			return compareFloats(a.Floats[i], b.Floats[j])
+		}
 	case table.InNumbers:
 		return func(a *table.Vector, i int, b *table.Vector, j int) int { return a.Numbers[i].Compare(b.Numbers[j]) }
 	case table.InIntervals:
@@ -42,7 +44,7 @@ func ComparatorOf(t table.Type) Comparator {
 	return func(a *table.Vector, i int, b *table.Vector, j int) int { return cmp.Compare(a.Texts[i], b.Texts[j]) }
 }
 
-func floats(a, b float64) int {
+func compareFloats(a, b float64) int {
 	if a != a || b != b { // cmp.Compare sorts NaN first
 		return -cmp.Compare(a, b)
 	}
@@ -55,8 +57,8 @@ var Meets = map[string]func(int) bool{
 	"<=": func(c int) bool { return c <= 0 }, ">": func(c int) bool { return c > 0 }, ">=": func(c int) bool { return c >= 0 },
 }
 
-// compared compares two vectors with Go's own operators.
-func compared[V int64 | string](op string, a, b []V, to []bool) {
+// compareVectors compares two vectors with Go's own operators.
+func compareVectors[V int64 | string](op string, a, b []V, to []bool) {
 	a, b = a[:len(to)], b[:len(to)]
 	switch op {
 	case "=":

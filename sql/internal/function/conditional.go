@@ -38,8 +38,8 @@ func extreme(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// single returns the value of a scalar subquery, and fails if the subquery had more than one row.
-func single(e *Call) (Kernel, error) {
+// scalarSubqueryValue returns the value of a scalar subquery, and fails if the subquery had more than one row.
+func scalarSubqueryValue(e *Call) (Kernel, error) {
 	store := e.DataType.Kind.Store()
 	return func(all []*table.Vector, to *table.Vector, i int) error {
 		if all[1].Integers[i] > 1 && !all[1].Null(i) {
@@ -56,7 +56,8 @@ func single(e *Call) (Kernel, error) {
 
 // ErrMultipleRows returns the error of a scalar subquery that has more than one row.
 func ErrMultipleRows(at parse.Place) error {
-	return parse.Errorf(at, "(", "begins a scalar subquery that returned more than one row").Instead("select an aggregate such as max(column), or add LIMIT 1")
+	return parse.Errorf(at, "(", "begins a scalar subquery that returned more than one row").
+		Instead("select an aggregate such as max(column), or add LIMIT 1")
 }
 func nullif(e *Call) (Kernel, error) {
 	compare, store := ComparatorOf(e.DataType), e.DataType.Kind.Store()

@@ -8,18 +8,19 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// spanToChar is to_char of an interval.
-func spanToChar(pattern Argument) (Kernel, error) {
+// intervalToChar is to_char of an interval.
+func intervalToChar(pattern Argument) (Kernel, error) {
 	forms := parseTimeFormat(pattern.Value.Texts[0])
 	for _, f := range forms {
-		if _, ok := f.ofSpan(table.Span{}); !ok {
-			return nil, parse.Errorf(pattern.At(), f.as, "is not a field of an interval").Instead("use YYYY, MM, DD, HH24, HH12, MI, SS, MS or US")
+		if _, ok := f.formatInterval(table.Span{}); !ok {
+			return nil, parse.Errorf(pattern.At(), f.written, "is not a field of an interval").
+				Instead("use YYYY, MM, DD, HH24, HH12, MI, SS, MS or US")
 		}
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		var b strings.Builder
 		for _, f := range forms {
-			text, _ := f.ofSpan(a[0].Intervals[i])
+			text, _ := f.formatInterval(a[0].Intervals[i])
 			b.WriteString(text)
 		}
 		to.Texts[i] = b.String()
@@ -27,9 +28,9 @@ func spanToChar(pattern Argument) (Kernel, error) {
 	}, nil
 }
 
-// ofSpan formats a field of an interval. As in PostgreSQL, each field has its own sign, which counts towards the width
-// of some fields.
-func (f *formatElement) ofSpan(s table.Span) (text string, ok bool) {
+// formatInterval formats a field of an interval. As in PostgreSQL, each field has its own sign, which counts towards
+// the width of some fields.
+func (f *formatElement) formatInterval(s table.Span) (text string, ok bool) {
 	signed := func(n, of int64, digits int) (string, bool) { return f.number(n, digits+Bit(of < 0)), true }
 	hours, minutes, seconds := s.Micros/(3600*second), s.Micros/(60*second)%60, s.Micros/second%60
 	years, months := int64(s.Months/12), int64(s.Months%12)
@@ -52,7 +53,7 @@ func (f *formatElement) ofSpan(s table.Span) (text string, ok bool) {
 		return f.number(s.Micros%second, 6), true
 	case "FF1", "FF2", "FF4", "FF5":
 		digits := int(f.word[2] - '0')
-		return f.number(s.Micros%second/tens[6-digits], digits), true
+		return f.number(s.Micros%second/powersOfTen[6-digits], digits), true
 	case "DDD":
 		return f.number(30*int64(s.Months)+int64(s.Days), 3), true
 	case "DD":
@@ -62,7 +63,7 @@ func (f *formatElement) ofSpan(s table.Span) (text string, ok bool) {
 	case "YYYY":
 		return signed(years, years, 4)
 	case "YYY", "YY", "Y":
-		return signed(years%tens[len(f.word)], years, len(f.word))
+		return signed(years%powersOfTen[len(f.word)], years, len(f.word))
 	}
 	return "", false
 }

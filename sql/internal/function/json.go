@@ -43,25 +43,27 @@ var jsonFunctions = []Function{
 		return err
 	}},
 	{Name: "to_jsonb", Signatures: "any → jsonb", New: infallible(toJSONB)},
-	{Name: "jsonb_build_array", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: func(all []*table.Vector, to *table.Vector, i int) error {
-		parts := make([]string, len(all))
-		for j, v := range all {
-			parts[j] = JSONOrNull(v, i)
-		}
-		to.Texts[i] = "[" + strings.Join(parts, ", ") + "]"
-		return nil
-	}},
-	{Name: "jsonb_build_object", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: func(all []*table.Vector, to *table.Vector, i int) error {
-		var o Object
-		for j := 0; j < len(all); j += 2 {
-			if all[j].Null(i) {
-				return fmt.Errorf("key %d of jsonb_build_object is NULL", j/2+1)
+	{Name: "jsonb_build_array", Typing: Variadic, CalledOnNull: true, Result: NotNull,
+		Kernel: func(all []*table.Vector, to *table.Vector, i int) error {
+			parts := make([]string, len(all))
+			for j, v := range all {
+				parts[j] = JSONOrNull(v, i)
 			}
-			o.Set(all[j].Texts[i], JSONOrNull(all[j+1], i))
-		}
-		to.Texts[i] = o.String()
-		return nil
-	}},
+			to.Texts[i] = "[" + strings.Join(parts, ", ") + "]"
+			return nil
+		}},
+	{Name: "jsonb_build_object", Typing: Variadic, CalledOnNull: true, Result: NotNull,
+		Kernel: func(all []*table.Vector, to *table.Vector, i int) error {
+			var o Object
+			for j := 0; j < len(all); j += 2 {
+				if all[j].Null(i) {
+					return fmt.Errorf("key %d of jsonb_build_object is NULL", j/2+1)
+				}
+				o.Set(all[j].Texts[i], JSONOrNull(all[j+1], i))
+			}
+			to.Texts[i] = o.String()
+			return nil
+		}},
 }
 
 func toJSONB(e *Call) Kernel {
@@ -280,7 +282,8 @@ func jsonPath(asText bool) Kernel {
 			if trimmed := bytes.TrimSpace(value); len(trimmed) > 0 && trimmed[0] == '[' {
 				var list []json.RawMessage
 				at := int64(0)
-				if v := (table.Vector{Integers: []int64{0}}); v.SetText(table.Int64.Of(), 0, k.Text) == nil && json.Unmarshal(value, &list) == nil {
+				v := table.Vector{Integers: []int64{0}}
+				if v.SetText(table.Int64.Of(), 0, k.Text) == nil && json.Unmarshal(value, &list) == nil {
 					if at = v.Integers[0]; at < 0 {
 						at += int64(len(list))
 					}

@@ -17,20 +17,12 @@ func like(e *Call) (Kernel, error) {
 	if same && pattern.Null() {
 		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // every result is NULL
 	}
-	escape := '\\'
-	if len(e.Args) > 2 {
-		c := e.Args[2]
-		if c.Null() {
-			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil
-		}
-		switch s := c.Value.Texts[0]; utf8.RuneCountInString(s) {
-		case 0:
-			escape = -1
-		case 1:
-			escape, _ = utf8.DecodeRuneInString(s)
-		default:
-			return nil, parse.Errorf(e.At(), s, "is not a valid escape for LIKE").Instead("use a single character")
-		}
+	if len(e.Args) > 2 && e.Args[2].Null() {
+		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // every result is NULL
+	}
+	escape, err := escapeOf(e, "LIKE")
+	if err != nil {
+		return nil, err
 	}
 	fold := e.Name == "ilike"
 	last, known := "", [][]rune(nil)
@@ -43,9 +35,9 @@ func like(e *Call) (Kernel, error) {
 			return nil, parse.Errorf(e.At(), "", "%v", err)
 		}
 	}
-	if texts := plainParts(known); texts != nil && !fold {
+	if texts := literalParts(known); texts != nil && !fold {
 		return func(a []*table.Vector, to *table.Vector, i int) error {
-			to.Bools[i] = matchesPlain(a[0].Texts[i], texts)
+			to.Bools[i] = matchesLiterals(a[0].Texts[i], texts)
 			return nil
 		}, nil
 	}
@@ -97,8 +89,8 @@ func LikeParts(pattern string, escape rune, fold bool) ([][]rune, error) {
 	return all, nil
 }
 
-// plainParts returns the parts of a pattern as strings, or nil unless the pattern has a % and no _.
-func plainParts(parts [][]rune) (texts []string) {
+// literalParts returns the parts of a pattern as strings, or nil unless the pattern has a % and no _.
+func literalParts(parts [][]rune) (texts []string) {
 	for _, p := range parts {
 		if len(parts) == 1 || slices.Contains(p, anyOne) || slices.Contains(p, utf8.RuneError) {
 			return nil
@@ -108,8 +100,8 @@ func plainParts(parts [][]rune) (texts []string) {
 	return texts
 }
 
-// matchesPlain is MatchesLike for the result of plainParts.
-func matchesPlain(s string, parts []string) bool {
+// matchesLiterals is MatchesLike for the result of literalParts.
+func matchesLiterals(s string, parts []string) bool {
 	s, ok := strings.CutPrefix(s, parts[0])
 	for _, p := range parts[1 : len(parts)-1] {
 		if !ok {
@@ -123,7 +115,7 @@ func matchesPlain(s string, parts []string) bool {
 // MatchesLike reports whether s matches a parsed pattern. It takes the earliest match of each part, which never needs
 // backtracking.
 func MatchesLike(s string, parts [][]rune) bool {
-	n := begins(s, parts[0])
+	n := matchPrefix(s, parts[0])
 	if n < 0 {
 		return false
 	}
@@ -133,7 +125,7 @@ func MatchesLike(s string, parts [][]rune) bool {
 	}
 	for _, p := range parts[1 : len(parts)-1] {
 		for {
-			if n = begins(s, p); n >= 0 {
+			if n = matchPrefix(s, p); n >= 0 {
 				s = s[n:]
 				break
 			}
@@ -153,11 +145,11 @@ func MatchesLike(s string, parts [][]rune) bool {
 		_, n := utf8.DecodeLastRuneInString(s[:at])
 		at -= n
 	}
-	return begins(s[at:], last) >= 0
+	return matchPrefix(s[at:], last) >= 0
 }
 
-// begins returns the length in bytes of the prefix of s that part matches, or -1.
-func begins(s string, part []rune) int {
+// matchPrefix returns the length in bytes of the prefix of s that part matches, or -1.
+func matchPrefix(s string, part []rune) int {
 	at := 0
 	for _, want := range part {
 		if at == len(s) {
@@ -195,4 +187,20 @@ func regexpExtract(e *Call) (Kernel, error) {
 		to.SetNull(i, len(to.Texts))
 		return nil
 	}, nil
+}
+
+// escapeOf returns the escape character of a call of LIKE or SIMILAR TO, or -1 if there is none. The call's third
+// argument, if it has one, must be a constant that is not NULL.
+func escapeOf(e *Call, operator string) (rune, error) {
+	if len(e.Args) <= 2 {
+		return '\\', nil
+	}
+	s := e.Args[2].Value.Texts[0]
+	switch escape, size := utf8.DecodeRuneInString(s); {
+	case s == "":
+		return -1, nil
+	case size == len(s):
+		return escape, nil
+	}
+	return 0, parse.Errorf(e.At(), s, "is not a valid escape for %s", operator).Instead("use a single character")
 }

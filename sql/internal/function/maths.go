@@ -10,7 +10,8 @@ import (
 )
 
 var mathFunctions = []Function{
-	{Name: "abs", Signatures: "smallint → smallint; integer → integer; bigint → bigint; numeric → numeric; real → real; double → double", New: byResultType},
+	{Name: "abs", Signatures: "smallint → smallint; integer → integer; bigint → bigint; numeric → numeric; real → real; double → double",
+		New: byResultType},
 	{Name: "mod", Signatures: "integer integer → integer; bigint bigint → bigint; numeric numeric → numeric", New: byResultType},
 	{Name: "sign", Signatures: "double → double; numeric → numeric", New: byResultType},
 	{Name: "ceil", Aliases: "ceiling", Signatures: "double → double; numeric → numeric", New: byResultType},
@@ -21,24 +22,25 @@ var mathFunctions = []Function{
 	{Name: "exp", Signatures: "double → double", New: byResultType},
 	{Name: "ln", Signatures: "double → double", New: byResultType},
 	{Name: "power", Aliases: "pow", Signatures: "double double → double", New: byResultType},
-	{Name: "log", Aliases: "log10", Signatures: "double → double; numeric numeric → double", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		var x, base float64
-		if len(a) == 1 {
-			x, base = a[0].Floats[i], 10
-		} else {
-			x, base = a[1].Numbers[i].Float(), a[0].Numbers[i].Float()
-		}
-		if x <= 0 || base <= 0 {
-			return errors.New("cannot take the logarithm of zero or of a negative number")
-		}
-		if to.Floats[i] = math.Log(x) / math.Log(base); base == 10 {
-			to.Floats[i] = math.Log10(x)
-		}
-		if base == 1 {
-			return table.ErrZero
-		}
-		return nil
-	}},
+	{Name: "log", Aliases: "log10", Signatures: "double → double; numeric numeric → double",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+			var x, base float64
+			if len(a) == 1 {
+				x, base = a[0].Floats[i], 10
+			} else {
+				x, base = a[1].Numbers[i].Float(), a[0].Numbers[i].Float()
+			}
+			if x <= 0 || base <= 0 {
+				return errors.New("cannot take the logarithm of zero or of a negative number")
+			}
+			if to.Floats[i] = math.Log(x) / math.Log(base); base == 10 {
+				to.Floats[i] = math.Log10(x)
+			}
+			if base == 1 {
+				return table.ErrZero
+			}
+			return nil
+		}},
 	{Name: "div", Signatures: "numeric numeric → numeric", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		n, err := a[0].Numbers[i].Divide(a[1].Numbers[i])
 		if err == nil {
@@ -48,7 +50,7 @@ var mathFunctions = []Function{
 		return err
 	}},
 	{Name: "gcd", Signatures: "bigint bigint → bigint", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		if to.Integers[i] = divisor(a[0].Integers[i], a[1].Integers[i]); to.Integers[i] < 0 {
+		if to.Integers[i] = gcd(a[0].Integers[i], a[1].Integers[i]); to.Integers[i] < 0 {
 			return OutOfRange(table.Int64)
 		}
 		return nil
@@ -58,14 +60,16 @@ var mathFunctions = []Function{
 		if to.Integers[i] = 0; x == 0 || y == 0 {
 			return nil
 		}
-		r, ok, _ := IntegerOf("*", x/divisor(x, y), y)
+		r, ok, _ := IntegerOf("*", x/gcd(x, y), y)
 		if to.Integers[i] = max(r, -r); !ok || r == math.MinInt64 {
 			return OutOfRange(table.Int64)
 		}
 		return nil
 	}},
-	{Name: "scale", Signatures: "numeric → integer", Kernel: count(func(a []*table.Vector, i int) int { return int(a[0].Numbers[i].Scale) })},
-	{Name: "min_scale", Signatures: "numeric → integer", Kernel: count(func(a []*table.Vector, i int) int { return int(a[0].Numbers[i].Plain().Scale) })},
+	{Name: "scale", Signatures: "numeric → integer",
+		Kernel: count(func(a []*table.Vector, i int) int { return int(a[0].Numbers[i].Scale) })},
+	{Name: "min_scale", Signatures: "numeric → integer",
+		Kernel: count(func(a []*table.Vector, i int) int { return int(a[0].Numbers[i].Plain().Scale) })},
 	{Name: "trim_scale", Signatures: "numeric → numeric", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		to.Numbers[i] = a[0].Numbers[i].Plain()
 		return nil
@@ -104,13 +108,13 @@ var mathFunctions = []Function{
 	ofDouble("acosh", math.Acosh),
 	ofDouble("atanh", math.Atanh),
 	ofDouble("cot", cotangent),
-	ofDouble("sind", ofDegrees(math.Sin, 360, exact{0: 0, 30: 0.5, 90: 1, 150: 0.5, 180: 0, 210: -0.5, 270: -1, 330: -0.5})),
-	ofDouble("cosd", ofDegrees(math.Cos, 360, exact{0: 1, 60: 0.5, 90: 0, 120: -0.5, 180: -1, 240: -0.5, 270: 0, 300: 0.5})),
-	ofDouble("tand", ofDegrees(math.Tan, 180, exact{0: 0, 45: 1, 90: math.Inf(1), 135: -1})),
-	ofDouble("cotd", ofDegrees(cotangent, 180, exact{0: math.Inf(1), 45: 1, 90: 0, 135: -1})),
-	ofDouble("asind", toDegrees(math.Asin, exact{0.5: 30, -0.5: -30, 1: 90, -1: -90})),
-	ofDouble("acosd", toDegrees(math.Acos, exact{0.5: 60, -0.5: 120, 0: 90, -1: 180})),
-	ofDouble("atand", toDegrees(math.Atan, exact{1: 45, -1: -45})),
+	ofDouble("sind", ofDegrees(math.Sin, 360, exactInDegrees{0: 0, 30: 0.5, 90: 1, 150: 0.5, 180: 0, 210: -0.5, 270: -1, 330: -0.5})),
+	ofDouble("cosd", ofDegrees(math.Cos, 360, exactInDegrees{0: 1, 60: 0.5, 90: 0, 120: -0.5, 180: -1, 240: -0.5, 270: 0, 300: 0.5})),
+	ofDouble("tand", ofDegrees(math.Tan, 180, exactInDegrees{0: 0, 45: 1, 90: math.Inf(1), 135: -1})),
+	ofDouble("cotd", ofDegrees(cotangent, 180, exactInDegrees{0: math.Inf(1), 45: 1, 90: 0, 135: -1})),
+	ofDouble("asind", toDegrees(math.Asin, exactInDegrees{0.5: 30, -0.5: -30, 1: 90, -1: -90})),
+	ofDouble("acosd", toDegrees(math.Acos, exactInDegrees{0.5: 60, -0.5: 120, 0: 90, -1: 180})),
+	ofDouble("atand", toDegrees(math.Atan, exactInDegrees{1: 45, -1: -45})),
 }
 
 func ofDouble(name string, f func(float64) float64) Function {
@@ -119,10 +123,10 @@ func ofDouble(name string, f func(float64) float64) Function {
 
 func cotangent(x float64) float64 { return 1 / math.Tan(x) }
 
-// exact has the well-known values of a trigonometric function in degrees, which must not have a rounding error.
-type exact map[float64]float64
+// exactInDegrees has the well-known values of a trigonometric function in degrees, which must not have a rounding error.
+type exactInDegrees map[float64]float64
 
-func ofDegrees(f func(float64) float64, period float64, known exact) func(float64) float64 {
+func ofDegrees(f func(float64) float64, period float64, known exactInDegrees) func(float64) float64 {
 	return func(x float64) float64 {
 		r := math.Mod(x, period)
 		if r < 0 {
@@ -135,7 +139,7 @@ func ofDegrees(f func(float64) float64, period float64, known exact) func(float6
 	}
 }
 
-func toDegrees(f func(float64) float64, known exact) func(float64) float64 {
+func toDegrees(f func(float64) float64, known exactInDegrees) func(float64) float64 {
 	return func(x float64) float64 {
 		if y, ok := known[x]; ok {
 			return y
@@ -144,8 +148,8 @@ func toDegrees(f func(float64) float64, known exact) func(float64) float64 {
 	}
 }
 
-// divisor returns the greatest common divisor.
-func divisor(x, y int64) int64 {
+// gcd returns the greatest common divisor.
+func gcd(x, y int64) int64 {
 	for y != 0 {
 		x, y = y, x%y
 	}
@@ -177,7 +181,8 @@ func numericKernel(name string, kind table.Kind) Kernel {
 			}
 		}
 	case table.InFloats:
-		f := map[string]func(float64) float64{"negative": func(x float64) float64 { return -x }, "abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "trunc": math.Trunc,
+		f := map[string]func(float64) float64{"negative": func(x float64) float64 { return -x }, "abs": math.Abs, "ceil": math.Ceil,
+			"floor": math.Floor, "trunc": math.Trunc,
 			"round": math.RoundToEven, "sqrt": math.Sqrt, "exp": math.Exp, "ln": math.Log, "sign": func(x float64) float64 {
 				if x == 0 || x != x {
 					return x

@@ -10,11 +10,11 @@ import (
 
 // numberFormat is a parsed to_char pattern for numbers.
 type numberFormat struct {
-	whole, parts []byte // 9, 0 and commas, before and after the decimal point
-	point, plain bool
-	sign         string // S, MI, PL or SG; empty for a minus before the first digit
-	behind       bool   // the sign follows the number
-	text         string // follows the number
+	integerDigits, fractionDigits []byte // 9, 0 and commas, before and after the decimal point
+	point, fillMode               bool
+	sign                          string // S, MI, PL or SG; empty for a minus before the first digit
+	trailingSign                  bool   // the sign follows the number
+	text                          string // follows the number
 }
 
 func parseNumberFormat(pattern string) (*numberFormat, error) {
@@ -22,30 +22,31 @@ func parseNumberFormat(pattern string) (*numberFormat, error) {
 	for s := strings.ToUpper(pattern); s != ""; {
 		switch {
 		case strings.HasPrefix(s, "FM"):
-			f.plain, s = true, s[2:]
+			f.fillMode, s = true, s[2:]
 			continue
 		case strings.HasPrefix(s, "MI"), strings.HasPrefix(s, "PL"), strings.HasPrefix(s, "SG"):
-			f.sign, f.behind, s = s[:2], len(f.whole) > 0, s[2:]
+			f.sign, f.trailingSign, s = s[:2], len(f.integerDigits) > 0, s[2:]
 			continue
 		case s[0] == 'S':
-			f.sign, f.behind = "S", len(f.whole) > 0
+			f.sign, f.trailingSign = "S", len(f.integerDigits) > 0
 		case s[0] == '.' || s[0] == 'D':
 			if f.point {
 				return nil, fmt.Errorf("has two decimal points")
 			}
 			f.point = true
 		case s[0] == ',' || s[0] == 'G':
-			f.whole = append(f.whole, ',')
+			f.integerDigits = append(f.integerDigits, ',')
 		case s[0] == '9' || s[0] == '0':
 			if f.point {
-				f.parts = append(f.parts, s[0])
+				f.fractionDigits = append(f.fractionDigits, s[0])
 			} else {
-				f.whole = append(f.whole, s[0])
+				f.integerDigits = append(f.integerDigits, s[0])
 			}
 		case s[0] == ' ' || s[0] == '%':
 			f.text += s[:1]
 		default:
-			return nil, fmt.Errorf("has %q, which is not supported for numbers: use 9, 0, the decimal point, the comma, FM, S, MI, PL or SG", s[:1])
+			return nil, fmt.Errorf("has %q, which is not supported for numbers: "+
+				"use 9, 0, the decimal point, the comma, FM, S, MI, PL or SG", s[:1])
 		}
 		s = s[1:]
 	}
@@ -53,25 +54,25 @@ func parseNumberFormat(pattern string) (*numberFormat, error) {
 }
 
 func (f *numberFormat) write(n table.Number) (string, error) {
-	n, err := n.Round(int32(len(f.parts)))
+	n, err := n.Round(int32(len(f.fractionDigits)))
 	if err != nil {
 		return "", err
 	}
 	negative := n.Sign() < 0
 	whole, parts, _ := strings.Cut(strings.TrimPrefix(n.String(), "-"), ".")
-	room := len(f.whole) - strings.Count(string(f.whole), ",")
+	room := len(f.integerDigits) - strings.Count(string(f.integerDigits), ",")
 	over := len(strings.TrimLeft(whole, "0")) > room
-	if whole == "0" && (len(f.parts) > 0 || room == 0) {
+	if whole == "0" && (len(f.fractionDigits) > 0 || room == 0) {
 		whole = ""
 	}
 	var out []byte // from right to left
-	digits, zeros := whole, slices.Index(f.whole, '0')
-	for i := len(f.whole) - 1; i >= 0; i-- {
-		switch c := f.whole[i]; {
+	digits, zeros := whole, slices.Index(f.integerDigits, '0')
+	for i := len(f.integerDigits) - 1; i >= 0; i-- {
+		switch c := f.integerDigits[i]; {
 		case c == ',':
 			if digits != "" || zeros >= 0 && zeros < i {
 				out = append(out, ',')
-			} else if !f.plain {
+			} else if !f.fillMode {
 				out = append(out, ' ')
 			}
 		case over:
@@ -81,7 +82,7 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 			digits = digits[:len(digits)-1]
 		case zeros >= 0 && zeros <= i:
 			out = append(out, '0')
-		case !f.plain:
+		case !f.fillMode:
 			out = append(out, ' ')
 		}
 	}
@@ -89,10 +90,10 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 	s := string(out)
 	if f.point {
 		if over {
-			parts = strings.Repeat("#", len(f.parts))
-		} else if f.plain {
-			least := slices.Index(f.parts, '0') // trailing zeros are kept up to the pattern's last 0
-			for i, c := range f.parts {
+			parts = strings.Repeat("#", len(f.fractionDigits))
+		} else if f.fillMode {
+			least := slices.Index(f.fractionDigits, '0') // trailing zeros are kept up to the pattern's last 0
+			for i, c := range f.fractionDigits {
 				if c == '0' {
 					least = i
 				}
@@ -111,11 +112,11 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 		mark = map[bool]string{true: " ", false: "+"}[negative]
 	case negative:
 		mark = "-"
-	case !f.plain:
+	case !f.fillMode:
 		mark = " "
 	}
-	if f.behind {
-		if f.plain {
+	if f.trailingSign {
+		if f.fillMode {
 			mark = strings.TrimSpace(mark)
 		}
 		return s + mark + f.text, nil

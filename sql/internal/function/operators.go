@@ -43,7 +43,7 @@ func operators() (all []Function) {
 	add(Function{Result: Nullable, New: infallible(subscript)}, "element")
 	add(Function{New: infallible(subscript)}, "slice")
 	add(Function{CalledOnNull: true, Result: NotNull, Expands: true, New: pack}, "pack")
-	add(Function{CalledOnNull: true, New: single}, "single")
+	add(Function{CalledOnNull: true, New: scalarSubqueryValue}, "single")
 	return all
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -141,7 +140,7 @@ func regexpKernel(e *Call) (Kernel, error) {
 		for _, m := range re.FindAllStringSubmatchIndex(s, most) {
 			b.WriteString(s[from:m[0]])
 			if from = m[1]; b.Len() > MaxString {
-				return errLong
+				return errTooLong
 			}
 			expand(&b, by, s, m)
 		}
@@ -201,20 +200,12 @@ func Split(s, by string) []string {
 
 // similar implements SIMILAR TO, by translating its pattern into a regular expression.
 func similar(e *Call) (Kernel, error) {
-	escape := '\\'
-	if len(e.Args) > 2 {
-		c := e.Args[2]
-		if c.Null() {
-			return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // every result is NULL
-		}
-		switch s := c.Value.Texts[0]; utf8.RuneCountInString(s) {
-		case 0:
-			escape = -1
-		case 1:
-			escape, _ = utf8.DecodeRuneInString(s)
-		default:
-			return nil, parse.Errorf(e.At(), s, "is not a valid escape for SIMILAR TO").Instead("use a single character")
-		}
+	if len(e.Args) > 2 && e.Args[2].Null() {
+		return func([]*table.Vector, *table.Vector, int) error { return nil }, nil // every result is NULL
+	}
+	escape, err := escapeOf(e, "SIMILAR TO")
+	if err != nil {
+		return nil, err
 	}
 	var p Patterns
 	return func(a []*table.Vector, to *table.Vector, i int) error {

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// requiredLiteral is a literal that every match of a regular expression contains, at a bounded distance from its start. Package
-// regexp searches only for a literal prefix, and otherwise tries every position of the input.
+// requiredLiteral is a literal that every match of a regular expression contains, at a bounded distance from its start.
+// Package regexp searches only for a literal prefix, and otherwise tries every position of the input.
 type requiredLiteral struct {
 	*regexp.Regexp
 	text   string // empty if there is no such literal
@@ -22,11 +22,12 @@ func requiredLiteralOf(re *regexp.Regexp) requiredLiteral {
 		return n
 	}
 	for _, part := range tree.Sub {
-		if part.Op == syntax.OpLiteral && part.Flags&syntax.FoldCase == 0 && len(part.Rune) > 1 && !strings.ContainsRune(string(part.Rune), utf8.RuneError) {
+		if part.Op == syntax.OpLiteral && part.Flags&syntax.FoldCase == 0 && len(part.Rune) > 1 &&
+			!strings.ContainsRune(string(part.Rune), utf8.RuneError) {
 			n.text = string(part.Rune)
 			break
 		}
-		most, bounded := longest(part)
+		most, bounded := maxMatchLength(part)
 		if !bounded {
 			break
 		}
@@ -35,8 +36,8 @@ func requiredLiteralOf(re *regexp.Regexp) requiredLiteral {
 	return n
 }
 
-// longest returns the greatest length in bytes of a match of re.
-func longest(re *syntax.Regexp) (n int, bounded bool) {
+// maxMatchLength returns the greatest length in bytes of a match of re.
+func maxMatchLength(re *syntax.Regexp) (n int, bounded bool) {
 	switch re.Op {
 	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
 		return 0, false
@@ -46,7 +47,7 @@ func longest(re *syntax.Regexp) (n int, bounded bool) {
 		return utf8.UTFMax, true
 	}
 	for _, part := range re.Sub {
-		most, ok := longest(part)
+		most, ok := maxMatchLength(part)
 		if !ok {
 			return 0, false
 		}

@@ -13,8 +13,10 @@ import (
 )
 
 var stringFunctions = []Function{
-	{Name: "lower", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.ToLower(a[0].Texts[i]) })},
-	{Name: "upper", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.ToUpper(a[0].Texts[i]) })},
+	{Name: "lower", Signatures: "text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return strings.ToLower(a[0].Texts[i]) })},
+	{Name: "upper", Signatures: "text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return strings.ToUpper(a[0].Texts[i]) })},
 	{Name: "initcap", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return initcap(a[0].Texts[i]) })},
 	{Name: "length", Aliases: "char_length character_length", Signatures: "text → integer; bytea → integer", New: length},
 	{Name: "octet_length", Signatures: "text → integer; bytea → integer", Kernel: octetLength},
@@ -26,18 +28,19 @@ var stringFunctions = []Function{
 		}
 		return string(r)
 	})},
-	{Name: "substring", Aliases: "substr", Signatures: "text integer ?integer → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		from := a[1].Integers[i] - 1
-		end := int64(math.MaxInt64)
-		if len(a) > 2 {
-			if a[2].Integers[i] < 0 {
-				return errors.New("the length of a substring must not be negative")
+	{Name: "substring", Aliases: "substr", Signatures: "text integer ?integer → text",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+			from := a[1].Integers[i] - 1
+			end := int64(math.MaxInt64)
+			if len(a) > 2 {
+				if a[2].Integers[i] < 0 {
+					return errors.New("the length of a substring must not be negative")
+				}
+				end = from + a[2].Integers[i]
 			}
-			end = from + a[2].Integers[i]
-		}
-		to.Texts[i] = runeSlice(a[0].Texts[i], max(from, 0), max(end, 0))
-		return nil
-	}},
+			to.Texts[i] = runeSlice(a[0].Texts[i], max(from, 0), max(end, 0))
+			return nil
+		}},
 	{Name: "left", Signatures: "text integer → text", Kernel: text(func(a []*table.Vector, i int) string {
 		s, n := a[0].Texts[i], a[1].Integers[i]
 		if n < 0 {
@@ -129,31 +132,35 @@ var stringFunctions = []Function{
 		}
 		return nil
 	}},
-	{Name: "split_index", Signatures: "text text integer → text", Result: Nullable, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		s, by, n := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
-		for ; n > 0 && by != ""; n-- {
-			_, rest, found := strings.Cut(s, by)
-			if s = rest; !found {
+	{Name: "split_index", Signatures: "text text integer → text", Result: Nullable,
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+			s, by, n := a[0].Texts[i], a[1].Texts[i], a[2].Integers[i]
+			for ; n > 0 && by != ""; n-- {
+				_, rest, found := strings.Cut(s, by)
+				if s = rest; !found {
+					to.SetNull(i, len(to.Texts))
+					return nil
+				}
+			}
+			if n < 0 || by == "" {
 				to.SetNull(i, len(to.Texts))
 				return nil
 			}
-		}
-		if n < 0 || by == "" {
-			to.SetNull(i, len(to.Texts))
+			to.Texts[i], _, _ = strings.Cut(s, by)
 			return nil
-		}
-		to.Texts[i], _, _ = strings.Cut(s, by)
-		return nil
-	}},
+		}},
 	{Name: "count_char", Signatures: "text text → bigint", Kernel: count(func(a []*table.Vector, i int) int {
 		if a[1].Texts[i] == "" {
 			return 0
 		}
 		return strings.Count(a[0].Texts[i], a[1].Texts[i])
 	})},
-	{Name: "btrim", Aliases: "trim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.Trim(a[0].Texts[i], trimCharacters(a, i)) })},
-	{Name: "ltrim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimLeft(a[0].Texts[i], trimCharacters(a, i)) })},
-	{Name: "rtrim", Signatures: "text ?text → text", Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimRight(a[0].Texts[i], trimCharacters(a, i)) })},
+	{Name: "btrim", Aliases: "trim", Signatures: "text ?text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return strings.Trim(a[0].Texts[i], trimCharacters(a, i)) })},
+	{Name: "ltrim", Signatures: "text ?text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimLeft(a[0].Texts[i], trimCharacters(a, i)) })},
+	{Name: "rtrim", Signatures: "text ?text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimRight(a[0].Texts[i], trimCharacters(a, i)) })},
 	{Name: "lpad", Signatures: "text integer ?text → text", Expands: true, Kernel: pad(true)},
 	{Name: "rpad", Signatures: "text integer ?text → text", Expands: true, Kernel: pad(false)},
 	{Name: "ascii", Signatures: "text → integer", Kernel: count(func(a []*table.Vector, i int) int { return firstRune(a[0].Texts[i]) })},
@@ -165,8 +172,10 @@ var stringFunctions = []Function{
 		to.Texts[i] = string(rune(n))
 		return nil
 	}},
-	{Name: "quote_ident", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return quoteIdentifier(a[0].Texts[i]) })},
-	{Name: "quote_literal", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return quoteLiteral(a[0].Texts[i]) })},
+	{Name: "quote_ident", Signatures: "text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return quoteIdentifier(a[0].Texts[i]) })},
+	{Name: "quote_literal", Signatures: "text → text",
+		Kernel: text(func(a []*table.Vector, i int) string { return quoteLiteral(a[0].Texts[i]) })},
 	{Name: "concat", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: concat},
 	{Name: "concat_ws", Typing: Variadic, CalledOnNull: true, Kernel: concatWithSeparator},
 	{Name: "format", Typing: Variadic, CalledOnNull: true, Kernel: format},
@@ -293,7 +302,7 @@ func runeSlice(s string, from, to int64) string {
 // MaxString is the greatest length in bytes of a string that a function expands.
 const MaxString = 256 << 20
 
-var errLong = errors.New("the result would be longer than 256 MiB")
+var errTooLong = errors.New("the result would be longer than 256 MiB")
 
 // quoteLiteral returns s as a string literal.
 func quoteLiteral(s string) string {
@@ -306,7 +315,8 @@ func quoteLiteral(s string) string {
 
 // quoteIdentifier returns s as an identifier, in quotes if it needs them.
 func quoteIdentifier(s string) string {
-	if s != "" && strings.IndexFunc(s, func(r rune) bool { return r != '_' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }) < 0 && s[0] > '9' && !parse.Reserved(s) {
+	if s != "" && strings.IndexFunc(s, func(r rune) bool { return r != '_' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }) < 0 &&
+		s[0] > '9' && !parse.Reserved(s) {
 		return s
 	}
 	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
@@ -345,7 +355,7 @@ func pad(left bool) Kernel {
 			to.Texts[i] = runeSlice(s, 0, n)
 			return nil
 		case n > MaxString/4:
-			return errLong
+			return errTooLong
 		}
 		size := int64(utf8.RuneCountInString(fill))
 		more := runeSlice(strings.Repeat(fill, int(missing/size)+1), 0, missing)

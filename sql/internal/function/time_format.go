@@ -11,16 +11,19 @@ import (
 )
 
 // timePatterns are the template patterns of to_char, to_date and to_timestamp. The longest one that matches is used.
-var timePatterns = []string{"HH24", "HH12", "HH", "MI", "SSSSS", "SSSS", "SS", "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6", "AM", "PM", "A.M.", "P.M.", "Y,YYY", "YYYY", "YYY", "YY", "Y",
-	"IYYY", "IYY", "IY", "I", "MONTH", "MON", "MM", "DAY", "DDD", "DD", "DY", "D", "IDDD", "ID", "WW", "IW", "W", "CC", "J", "Q", "RM", "TZH", "TZM", "TZ", "OF", "AD", "BC"}
+var timePatterns = []string{
+	"HH24", "HH12", "HH", "MI", "SSSSS", "SSSS", "SS", "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6", "AM", "PM", "A.M.",
+	"P.M.", "Y,YYY", "YYYY", "YYY", "YY", "Y", "IYYY", "IYY", "IY", "I", "MONTH", "MON", "MM", "DAY", "DDD", "DD", "DY", "D",
+	"IDDD", "ID", "WW", "IW", "W", "CC", "J", "Q", "RM", "TZH", "TZM", "TZ", "OF", "AD", "BC",
+}
 
 // formatElement is an element of a format string: a template pattern or literal text.
 type formatElement struct {
-	word    string // in upper case
-	as      string // as written, which decides the case of names
-	text    string
-	plain   bool // prefix FM: no padding
-	ordinal bool // suffix TH
+	word     string // in upper case
+	written  string // as written, which decides the case of names
+	text     string
+	fillMode bool // prefix FM: no padding
+	ordinal  bool // suffix TH
 }
 
 // parseTimeFormat parses a format string for times.
@@ -61,7 +64,7 @@ func parseTimeFormat(pattern string) []formatElement {
 			pattern = pattern[1:]
 			continue
 		}
-		f := formatElement{word: best, as: pattern[:len(best)], plain: plain}
+		f := formatElement{word: best, written: pattern[:len(best)], fillMode: plain}
 		pattern, plain = pattern[len(best):], false
 		if len(pattern) > 1 && strings.EqualFold(pattern[:2], "th") && !strings.HasPrefix(best, "TZ") {
 			f.ordinal = true
@@ -95,7 +98,7 @@ func toChar(e *Call) (Kernel, error) {
 			return err
 		}, nil
 	case table.Interval:
-		return spanToChar(e.Args[1])
+		return intervalToChar(e.Args[1])
 	}
 	forms := parseTimeFormat(pattern)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
@@ -112,7 +115,7 @@ func toChar(e *Call) (Kernel, error) {
 // number formats n with leading zeros.
 func (f *formatElement) number(n int64, width int) string {
 	s := fmt.Sprintf("%0*d", width, n)
-	if f.plain {
+	if f.fillMode {
 		s = strconv.FormatInt(n, 10)
 	}
 	if !f.ordinal {
@@ -131,12 +134,12 @@ func (f *formatElement) number(n int64, width int) string {
 // name formats s in the case of the pattern, with trailing spaces.
 func (f *formatElement) name(s string, width int) string {
 	switch {
-	case f.as == strings.ToUpper(f.as):
+	case f.written == strings.ToUpper(f.written):
 		s = strings.ToUpper(s)
-	case f.as == strings.ToLower(f.as):
+	case f.written == strings.ToLower(f.written):
 		s = strings.ToLower(s)
 	}
-	if f.plain {
+	if f.fillMode {
 		return s
 	}
 	return fmt.Sprintf("%-*s", width, s)
@@ -232,7 +235,7 @@ func (f *formatElement) write(t time.Time) string {
 func fromChar(e *Call) Kernel {
 	forms := parseTimeFormat(e.Args[1].Value.Texts[0])
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		at, err := read(forms, a[0].Texts[i])
+		at, err := parseByFormat(forms, a[0].Texts[i])
 		if to.Integers[i] = at; e.DataType.Kind == table.Date {
 			to.Integers[i] = FloorDiv(at, day)
 		}
@@ -240,9 +243,9 @@ func fromChar(e *Call) Kernel {
 	}
 }
 
-// read parses s by a format string, and returns microseconds since 1970. A separator in the format matches any
+// parseByFormat parses s by a format string, and returns microseconds since 1970. A separator in the format matches any
 // separator in s.
-func read(forms []formatElement, s string) (int64, error) {
+func parseByFormat(forms []formatElement, s string) (int64, error) {
 	whole := s
 	year, month, dayOf, yearDay, hour, minute, sec, micros, offset := 1, 1, 1, 0, 0, 0, 0, 0, 0
 	afternoon, half := false, false
@@ -250,7 +253,8 @@ func read(forms []formatElement, s string) (int64, error) {
 	for _, f := range forms {
 		if f.word == "" {
 			for range len(f.text) {
-				if s != "" && (s[0]|0x20 < 'a' || s[0]|0x20 > 'z') && (s[0] < '0' || s[0] > '9') && !(s[0] == '-' && strings.TrimSpace(f.text) == "") {
+				if s != "" && (s[0]|0x20 < 'a' || s[0]|0x20 > 'z') && (s[0] < '0' || s[0] > '9') &&
+					!(s[0] == '-' && strings.TrimSpace(f.text) == "") {
 					s = s[1:]
 				} else if s != "" && strings.ContainsRune(f.text, rune(s[0])) && s[0]|0x20 >= 'a' {
 					s = s[1:]
@@ -269,7 +273,7 @@ func read(forms []formatElement, s string) (int64, error) {
 			}
 			n, err := strconv.Atoi(s[:end])
 			if err != nil {
-				return 0, fmt.Errorf("%.40q has no number where the pattern has %s", whole, f.as)
+				return 0, fmt.Errorf("%.40q has no number where the pattern has %s", whole, f.written)
 			}
 			s = s[end:]
 			return n, nil
@@ -285,7 +289,7 @@ func read(forms []formatElement, s string) (int64, error) {
 					return i, nil
 				}
 			}
-			return 0, fmt.Errorf("%.40q has no name where the pattern has %s", whole, f.as)
+			return 0, fmt.Errorf("%.40q has no name where the pattern has %s", whole, f.written)
 		}
 		monthName := func(i int) string { return time.Month(i + 1).String() }
 		dayName := func(i int) string { return time.Weekday(i).String() }
@@ -350,7 +354,7 @@ func read(forms []formatElement, s string) (int64, error) {
 			}
 			offset, err = offset+minutes, mErr
 		default:
-			err = fmt.Errorf("the pattern %s is not supported for parsing", f.as)
+			err = fmt.Errorf("the pattern %s is not supported for parsing", f.written)
 		}
 		if err != nil {
 			return 0, err

@@ -12,65 +12,72 @@ import (
 )
 
 var timeFunctions = []Function{
-	{Name: "now", Aliases: "current_timestamp transaction_timestamp statement_timestamp", Signatures: "→ timestamptz", Typing: Clock, Volatile: true, Kernel: wallClock},
+	{Name: "now", Aliases: "current_timestamp transaction_timestamp statement_timestamp", Signatures: "→ timestamptz", Typing: Clock,
+		Volatile: true, Kernel: wallClock},
 	{Name: "localtimestamp", Signatures: "→ timestamp", Typing: Clock, Volatile: true},
 	{Name: "current_date", Signatures: "→ date", Typing: Clock, Volatile: true},
 	{Name: "localtime", Aliases: "current_time", Signatures: "→ time", Typing: Clock, Volatile: true},
 	{Name: "proctime", Signatures: "→ timestamptz", Volatile: true, Kernel: wallClock},
 	{Name: "date_trunc", Signatures: "text timestamp → timestamp; text timestamptz → timestamptz",
-		Check: checkUnit, New: infallible(ofUnit)},
+		Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "date_part", Signatures: "text timestamp → double; text timestamptz → double; text interval → double",
-		Check: checkUnit, New: infallible(ofUnit)},
+		Check: checkUnit, New: infallible(unitKernel)},
 	{Name: "extract", Signatures: "text timestamp → numeric; text timestamptz → numeric; text interval → numeric",
-		Check: checkUnit, New: infallible(ofUnit)},
-	{Name: "date_bin", Signatures: "interval timestamp timestamp → timestamp; interval timestamptz timestamptz → timestamptz", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		s, at, from := a[0].Intervals[i], a[1].Integers[i], a[2].Integers[i]
-		size := int64(s.Days)*day + s.Micros
-		if s.Months != 0 || size <= 0 {
-			return errors.New("the stride of date_bin must be greater than zero, and must not contain months")
-		}
-		to.Integers[i] = from + FloorDiv(at-from, size)*size
-		return nil
-	}},
+		Check: checkUnit, New: infallible(unitKernel)},
+	{Name: "date_bin", Signatures: "interval timestamp timestamp → timestamp; interval timestamptz timestamptz → timestamptz",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+			s, at, from := a[0].Intervals[i], a[1].Integers[i], a[2].Integers[i]
+			size := int64(s.Days)*day + s.Micros
+			if s.Months != 0 || size <= 0 {
+				return errors.New("the stride of date_bin must be greater than zero, and must not contain months")
+			}
+			to.Integers[i] = from + FloorDiv(at-from, size)*size
+			return nil
+		}},
 	{Name: "date_format", Signatures: "timestamp text → text; timestamptz text → text",
 		Check: constantPattern, New: dateFormat},
-	{Name: "age", Signatures: "timestamp timestamp → interval; timestamptz timestamptz → interval", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		to.Intervals[i] = age(a[0].Integers[i], a[1].Integers[i])
-		return nil
-	}},
-	{Name: "justify_hours", Signatures: "interval → interval", Kernel: justified(true, false)},
-	{Name: "justify_days", Signatures: "interval → interval", Kernel: justified(false, true)},
-	{Name: "justify_interval", Signatures: "interval → interval", Kernel: justified(true, true)},
+	{Name: "age", Signatures: "timestamp timestamp → interval; timestamptz timestamptz → interval",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+			to.Intervals[i] = age(a[0].Integers[i], a[1].Integers[i])
+			return nil
+		}},
+	{Name: "justify_hours", Signatures: "interval → interval", Kernel: justifyKernel(true, false)},
+	{Name: "justify_days", Signatures: "interval → interval", Kernel: justifyKernel(false, true)},
+	{Name: "justify_interval", Signatures: "interval → interval", Kernel: justifyKernel(true, true)},
 	{Name: "make_date", Signatures: "integer integer integer → date", Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
-		at, err := moment(a, i, 0, 0, 0)
+		at, err := makeTimestamp(a, i, 0, 0, 0)
 		to.Integers[i] = FloorDiv(at, day)
 		return err
 	}},
 	{Name: "make_time", Signatures: "integer integer double → time", Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
-		to.Integers[i], err = clock(a[0].Integers[i], a[1].Integers[i], a[2].Floats[i])
+		to.Integers[i], err = makeTime(a[0].Integers[i], a[1].Integers[i], a[2].Floats[i])
 		return err
 	}},
-	{Name: "make_timestamp", Signatures: "integer integer integer integer integer double → timestamp", Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
-		to.Integers[i], err = moment(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i])
-		return err
-	}},
-	{Name: "make_timestamptz", Signatures: "integer integer integer integer integer double ?text → timestamptz", Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
-		if to.Integers[i], err = moment(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i]); err != nil || len(a) < 7 {
+	{Name: "make_timestamp", Signatures: "integer integer integer integer integer double → timestamp",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			to.Integers[i], err = makeTimestamp(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i])
 			return err
-		}
-		l, err := zones{}.find(a[6].Texts[i])
-		if err == nil {
-			to.Integers[i] = localToInstant(l, to.Integers[i])
-		}
-		return err
-	}},
+		}},
+	{Name: "make_timestamptz", Signatures: "integer integer integer integer integer double ?text → timestamptz",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			if to.Integers[i], err = makeTimestamp(a, i, a[3].Integers[i], a[4].Integers[i], a[5].Floats[i]); err != nil || len(a) < 7 {
+				return err
+			}
+			l, err := zones{}.find(a[6].Texts[i])
+			if err == nil {
+				to.Integers[i] = localToInstant(l, to.Integers[i])
+			}
+			return err
+		}},
 	{Name: "to_timestamp", Signatures: "double → timestamptz; text text → timestamptz",
 		Check: constantPattern, New: toTimestamp},
 	{Name: "to_date", Signatures: "text text → date",
 		Check: constantPattern, New: infallible(fromChar)},
-	{Name: "to_char", Signatures: "timestamp text → text; timestamptz text → text; numeric text → text; double text → text; interval text → text",
+	{Name: "to_char", Signatures: "timestamp text → text; timestamptz text → text; " +
+		"numeric text → text; double text → text; interval text → text",
 		Check: constantPattern, New: toChar},
-	{Name: "timezone", Signatures: "text timestamp → timestamptz; text timestamptz → timestamp", New: infallible(func(e *Call) Kernel { return atTimeZone(e.Args[1].Type().Kind) })},
+	{Name: "timezone", Signatures: "text timestamp → timestamptz; text timestamptz → timestamp",
+		New: infallible(func(e *Call) Kernel { return atTimeZone(e.Args[1].Type().Kind) })},
 	timeField("year"),
 	timeField("month"),
 	timeField("day"),
@@ -86,11 +93,12 @@ func wallClock(_ []*table.Vector, to *table.Vector, i int) error {
 
 // timeField returns Flink's function that extracts one field of a timestamp.
 func timeField(unit string) Function {
-	return Function{Name: unit, Signatures: "timestamp → bigint; timestamptz → bigint", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		n, _ := partOfTime(unit, a[0].Integers[i]).Truncate(0)
-		to.Integers[i], _ = n.Integer()
-		return nil
-	}}
+	return Function{Name: unit, Signatures: "timestamp → bigint; timestamptz → bigint",
+		Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
+			n, _ := extractFromTime(unit, a[0].Integers[i]).Truncate(0)
+			to.Integers[i], _ = n.Integer()
+			return nil
+		}}
 }
 
 func toTimestamp(e *Call) (Kernel, error) {

@@ -10,20 +10,20 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-func clock(hour, minute int64, seconds float64) (int64, error) {
+func makeTime(hour, minute int64, seconds float64) (int64, error) {
 	if hour < 0 || hour > 24 || minute < 0 || minute > 59 || !(seconds >= 0 && seconds < 61) || hour == 24 && (minute > 0 || seconds > 0) {
 		return 0, fmt.Errorf("%d:%02d:%v is not a valid time", hour, minute, seconds)
 	}
 	return (hour*60+minute)*60*second + int64(math.Round(seconds*1e6)), nil
 }
 
-func moment(a []*table.Vector, i int, hour, minute int64, seconds float64) (int64, error) {
+func makeTimestamp(a []*table.Vector, i int, hour, minute int64, seconds float64) (int64, error) {
 	year, month, d := a[0].Integers[i], a[1].Integers[i], a[2].Integers[i]
 	t := time.Date(int(year), time.Month(month), int(d), 0, 0, 0, 0, time.UTC)
 	if year < 1 || year > 200_000 || int64(t.Month()) != month || int64(t.Day()) != d {
 		return 0, fmt.Errorf("%04d-%02d-%02d is not a valid date", year, month, d)
 	}
-	at, err := clock(hour, minute, seconds)
+	at, err := makeTime(hour, minute, seconds)
 	return t.UnixMicro() + at, err
 }
 
@@ -47,8 +47,8 @@ func age(at, from int64) table.Span {
 	return table.Span{Months: int32(months), Days: int32(days), Micros: micros}
 }
 
-// justified returns a kernel that converts 24 hours to a day, 30 days to a month, or both.
-func justified(hours, days bool) Kernel {
+// justifyKernel returns a kernel that converts 24 hours to a day, 30 days to a month, or both.
+func justifyKernel(hours, days bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s := a[0].Intervals[i]
 		if hours {
@@ -128,8 +128,8 @@ func offsetIn(l *time.Location, at int64) int64 {
 	return int64(offset) * second
 }
 
-// localToInstant converts a local time to an instant. As in PostgreSQL, an ambiguous time is the later instant, and a time
-// that the clocks skip uses the offset before the transition.
+// localToInstant converts a local time to an instant. As in PostgreSQL, an ambiguous time is the later instant, and a
+// time that the clocks skip uses the offset before the transition.
 func localToInstant(l *time.Location, clock int64) int64 {
 	after := offsetIn(l, clock+day)
 	if offsetIn(l, clock-after) == after {

@@ -47,7 +47,8 @@ func timeArithmetic(e *Call) Kernel {
 			x, y := a[0].Intervals[i], a[1].Intervals[i]
 			months, days := int64(x.Months)+sign*int64(y.Months), int64(x.Days)+sign*int64(y.Days)
 			micros := x.Micros + sign*y.Micros
-			if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
+			if months != int64(int32(months)) || days != int64(int32(days)) ||
+				math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
 				return OutOfRange(table.Interval)
 			}
 			to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: micros}
@@ -84,7 +85,8 @@ func timeArithmetic(e *Call) Kernel {
 	}
 }
 
-// scaleInterval multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24 hours.
+// scaleInterval multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24
+// hours.
 func scaleInterval(divides bool) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		s, by := a[0].Intervals[i], a[1].Floats[i]
@@ -111,12 +113,12 @@ func scaleInterval(divides bool) Kernel {
 	}
 }
 
-// ofUnit returns the kernel of a function whose first argument is a constant unit.
-func ofUnit(e *Call) Kernel {
+// unitKernel returns the kernel of a function whose first argument is a constant unit.
+func unitKernel(e *Call) Kernel {
 	unit := strings.TrimSuffix(strings.ToLower(e.Args[0].Value.Texts[0]), "s")
 	if e.Name == "date_trunc" {
 		return func(a []*table.Vector, to *table.Vector, i int) error {
-			to.Integers[i] = truncated(unit, a[1].Integers[i])
+			to.Integers[i] = truncateTime(unit, a[1].Integers[i])
 			return nil
 		}
 	}
@@ -124,9 +126,9 @@ func ofUnit(e *Call) Kernel {
 	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
 		var n table.Number
 		if interval {
-			n = partOfSpan(unit, a[1].Intervals[i])
+			n = extractFromInterval(unit, a[1].Intervals[i])
 		} else {
-			n = partOfTime(unit, a[1].Integers[i])
+			n = extractFromTime(unit, a[1].Integers[i])
 		}
 		if e.DataType.Kind == table.Float64 {
 			to.Floats[i] = n.Float()
@@ -137,8 +139,11 @@ func ofUnit(e *Call) Kernel {
 	}
 }
 
-func truncated(unit string, at int64) int64 {
-	if n := map[string]int64{"microsecond": 1, "millisecond": 1000, "second": second, "minute": 60 * second, "hour": 3600 * second, "day": day}[unit]; n > 0 {
+func truncateTime(unit string, at int64) int64 {
+	micros := map[string]int64{
+		"microsecond": 1, "millisecond": 1000, "second": second, "minute": 60 * second, "hour": 3600 * second, "day": day,
+	}
+	if n := micros[unit]; n > 0 {
 		return FloorDiv(at, n) * n
 	}
 	t := time.UnixMicro(at).UTC()
@@ -162,27 +167,27 @@ func truncated(unit string, at int64) int64 {
 	return time.Date(year, month, today, 0, 0, 0, 0, time.UTC).UnixMicro()
 }
 
-func scaled(n int64, scale int32) table.Number {
+func decimalOf(n int64, scale int32) table.Number {
 	d := table.NumberOf(n)
 	d.Scale = scale
 	return d
 }
 
-func partOfTime(unit string, at int64) table.Number {
+func extractFromTime(unit string, at int64) table.Number {
 	clock := at - FloorDiv(at, day)*day
 	switch unit {
 	case "microsecond":
 		return table.NumberOf(clock % (60 * second))
 	case "millisecond":
-		return scaled(clock%(60*second), 3)
+		return decimalOf(clock%(60*second), 3)
 	case "second":
-		return scaled(clock%(60*second), 6)
+		return decimalOf(clock%(60*second), 6)
 	case "minute":
 		return table.NumberOf(clock / (60 * second) % 60)
 	case "hour":
 		return table.NumberOf(clock / (3600 * second))
 	case "epoch":
-		return scaled(at, 6)
+		return decimalOf(at, 6)
 	}
 	t := time.UnixMicro(at).UTC()
 	n := t.Year()
@@ -215,12 +220,12 @@ func partOfTime(unit string, at int64) table.Number {
 	return table.NumberOf(int64(n))
 }
 
-func partOfSpan(unit string, s table.Span) table.Number {
+func extractFromInterval(unit string, s table.Span) table.Number {
 	switch unit {
 	case "microsecond":
 		return table.NumberOf(s.Micros % (60 * second))
 	case "millisecond":
-		return scaled(s.Micros%(60*second), 3)
+		return decimalOf(s.Micros%(60*second), 3)
 	case "quarter":
 		return table.NumberOf(int64(s.Months%12/3) + 1)
 	case "year":
@@ -240,10 +245,10 @@ func partOfSpan(unit string, s table.Span) table.Number {
 	case "minute":
 		return table.NumberOf(s.Micros / (60 * second) % 60)
 	case "second":
-		return scaled(s.Micros%(60*second), 6)
+		return decimalOf(s.Micros%(60*second), 6)
 	case "epoch": // PostgreSQL counts 365.25 days to a year
 		days := int64(s.Months/12)*1461*day/4 + int64(s.Months%12)*30*day
-		return scaled(days+int64(s.Days)*day+s.Micros, 6)
+		return decimalOf(days+int64(s.Days)*day+s.Micros, 6)
 	}
 	return table.NumberOf(0)
 }
@@ -259,12 +264,14 @@ func dateFormat(e *Call) (Kernel, error) {
 			n++
 		}
 		word := pattern[i : i+n]
-		form, known := map[string]string{"yyyy": "2006", "yy": "06", "MM": "01", "dd": "02", "HH": "15", "mm": "04", "ss": "05", "SSS": "000"}[word]
+		form, known := map[string]string{"yyyy": "2006", "yy": "06", "MM": "01", "dd": "02", "HH": "15", "mm": "04", "ss": "05",
+			"SSS": "000"}[word]
 		switch letter := pattern[i]|0x20 >= 'a' && pattern[i]|0x20 <= 'z' || pattern[i] == '\''; {
 		case known:
 			layout = append(layout, form)
 		case letter:
-			return nil, parse.Errorf(c.At(), word, "is not a pattern that date_format supports").Instead("use yyyy, yy, MM, dd, HH, mm, ss or SSS")
+			return nil, parse.Errorf(c.At(), word, "is not a pattern that date_format supports").
+				Instead("use yyyy, yy, MM, dd, HH, mm, ss or SSS")
 		default:
 			layout = append(layout, "", word)
 		}

@@ -104,7 +104,8 @@ func describe(n logical.Node) string {
 		return s
 	case *logical.SessionWindow:
 		name := columnOf(n.Input)
-		return fmt.Sprintf("session by %s: gap %s", name(n.Column), table.Span{Micros: n.Gap}) + prefixed(" of each ", list(n.Partition, name))
+		return fmt.Sprintf("session by %s: gap %s", name(n.Column), table.Span{Micros: n.Gap}) +
+			prefixed(" of each ", list(n.Partition, name))
 	case *logical.Expand:
 		return "grouping sets: " + list(n.Sets, func(set []int) string {
 			return "(" + list(set, func(k int) string { return exprText(n.Keys[k].Expr) }) + ")"

@@ -115,7 +115,8 @@ func (r *reader) node(v any) logical.Node {
 		return &logical.TimeWindow{Place: parse.Place(n.Place), Input: r.node(n.Input), Kind: logical.WindowKind(n.Kind),
 			Column: n.Column, Size: n.Size, Step: n.Step}
 	case *sessions:
-		return &logical.SessionWindow{Place: parse.Place(n.Place), Input: r.node(n.Input), Partition: n.Partition, Column: n.Column, Gap: n.Gap}
+		return &logical.SessionWindow{Place: parse.Place(n.Place), Input: r.node(n.Input), Partition: n.Partition, Column: n.Column,
+			Gap: n.Gap}
 	case *over:
 		return &logical.Over{Place: parse.Place(n.Place), Input: r.node(n.Input), Partition: n.Partition, Keys: sortKeys(n.Keys),
 			Functions: convert(n.Functions, r.windowFunction)}

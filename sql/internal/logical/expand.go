@@ -27,7 +27,8 @@ func (n *Expand) Columns() []table.Column {
 	if n.Total() {
 		columns = optional(columns, true)
 	}
-	return append(append(columns, optional(itemColumns(n.Keys), true)...), table.Column{Name: "set", Type: table.Int32.Of()}, table.Column{Name: "there", Type: table.Bool.Of()})
+	return append(append(columns, optional(itemColumns(n.Keys), true)...), table.Column{Name: "set", Type: table.Int32.Of()},
+		table.Column{Name: "there", Type: table.Bool.Of()})
 }
 
 // Total reports whether one of the grouping sets is empty.

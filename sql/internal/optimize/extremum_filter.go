@@ -33,7 +33,8 @@ func addExtremumFilters(n logical.Node, above []logical.Expr) {
 		conditions = append(conditions, logical.Conjuncts(j.Residual)...)
 	}
 	for i, left := range j.LeftKeys {
-		conditions = append(conditions, &logical.Call{Name: "=", Args: []logical.Expr{left, logical.Shift(j.RightKeys[i], len(j.Left.Columns()))}})
+		conditions = append(conditions,
+			&logical.Call{Name: "=", Args: []logical.Expr{left, logical.Shift(j.RightKeys[i], len(j.Left.Columns()))}})
 	}
 	for side, rows := range j.Children() {
 		if filter := extremumFilterFor(j, side, conditions); filter != nil {
@@ -139,7 +140,8 @@ func (c *extremumJoin) compared(column int, of logical.Expr, sign string) logica
 			if own == nil || other == nil || call.Name != "=" && call.Name != sign {
 				continue
 			}
-			if at, ok := logical.Substitute(other, c.columns).(*logical.Column); ok && at.Index == column && c.rows.of(own).String() == c.members.of(of).String() {
+			if at, ok := logical.Substitute(other, c.columns).(*logical.Column); ok && at.Index == column &&
+				c.rows.of(own).String() == c.members.of(of).String() {
 				return own
 			}
 		}

@@ -12,10 +12,11 @@ func inferPredicates(n logical.Node) logical.Node {
 	if j, ok := n.(*logical.Join); ok {
 		left, right := restrictions(j.Left), restrictions(j.Right)
 		c := *j
-		if inferred := carried(right, left, j.RightKeys, j.LeftKeys); len(inferred) > 0 && dropsUnmatchedLeft(j) {
+		if inferred := transferRestrictions(right, left, j.RightKeys, j.LeftKeys); len(inferred) > 0 && dropsUnmatchedLeft(j) {
 			c.Left = push(j.Left, predicatesOf(inferred, j.Left))
 		}
-		if inferred := carried(left, right, j.LeftKeys, j.RightKeys); len(inferred) > 0 && j.Kind != logical.Right && j.Kind != logical.Full {
+		if inferred := transferRestrictions(left, right, j.LeftKeys, j.RightKeys); len(inferred) > 0 && j.Kind != logical.Right &&
+			j.Kind != logical.Full {
 			c.Right = push(j.Right, predicatesOf(inferred, j.Right))
 		}
 		n = &c
@@ -76,7 +77,8 @@ func restrictions(n logical.Node) (all []restriction) {
 func joinRestrictions(j *logical.Join) (all []restriction) {
 	left, right := restrictions(j.Left), restrictions(j.Right)
 	if j.Kind == logical.Inner || j.Kind == logical.Semi {
-		left, right = append(left, carried(right, left, j.RightKeys, j.LeftKeys)...), append(right, carried(left, right, j.LeftKeys, j.RightKeys)...)
+		left, right = append(left, transferRestrictions(right, left, j.RightKeys, j.LeftKeys)...),
+			append(right, transferRestrictions(left, right, j.LeftKeys, j.RightKeys)...)
 	}
 	if j.Kind != logical.Right && j.Kind != logical.Full {
 		all = left
@@ -107,8 +109,9 @@ func restrictionOf(e logical.Expr) (restriction, bool) {
 
 var mirroredComparisons = map[string]string{"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
-// carried returns the restrictions on the keys of one side as restrictions on the other side, except those known there.
-func carried(from, known []restriction, fromKeys, toKeys []logical.Expr) (inferred []restriction) {
+// transferRestrictions returns the restrictions on the keys of one side as restrictions on the other side, except those
+// known there.
+func transferRestrictions(from, known []restriction, fromKeys, toKeys []logical.Expr) (inferred []restriction) {
 	for i := range fromKeys {
 		source, ok := fromKeys[i].(*logical.Column)
 		target, isColumn := toKeys[i].(*logical.Column)

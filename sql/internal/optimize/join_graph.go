@@ -285,7 +285,7 @@ func (p *joinPlanner) innerJoins(n logical.Node, wanted []int) logical.Node {
 	for _, c := range wanted {
 		at[c] = j.at[logical.ColumnsOf(columns[c].Expr)[0]]
 	}
-	return rearranged(j.Node, at, n.Columns())
+	return projectColumns(j.Node, at, n.Columns())
 }
 
 // joinChildren filters an input by the keys of its children, and joins it with those that are not deferred.

@@ -45,7 +45,8 @@ func lineageOf(n logical.Node) (o lineage, ok bool) {
 			o.derive(kind + at.String())
 		}
 		for _, c := range n.Columns()[len(o.columns):] {
-			o.columns = append(o.columns, logical.Item{Expr: &logical.Call{Name: c.Name + kind, Args: []logical.Expr{at}, DataType: c.Type}})
+			o.columns = append(o.columns,
+				logical.Item{Expr: &logical.Call{Name: c.Name + kind, Args: []logical.Expr{at}, DataType: c.Type}})
 		}
 	case *logical.Aggregate:
 		columns := o.all(n.Keys)

@@ -133,7 +133,7 @@ func (p *joinPlanner) fixedJoin(n *logical.Join, wanted []int) logical.Node {
 		for i, c := range left {
 			at[c] = i
 		}
-		j.Left = rearranged(side.build, at, j.Left.Columns())
+		j.Left = projectColumns(side.build, at, j.Left.Columns())
 		j.Right = push(j.Right, []logical.Expr{side.runtimeFilter(j.RightKeys)})
 	}
 	side := p.buildSide(p.plan(j.Right, logical.UnionOf(right, logical.ColumnsUsed(j.RightKeys...))), right, j.RightKeys)
@@ -152,7 +152,7 @@ func (p *joinPlanner) fixedJoin(n *logical.Join, wanted []int) logical.Node {
 	if out.Place = j.Place; j.Residual != nil {
 		out.Residual = logical.Remap(j.Residual, at)
 	}
-	return rearranged(out, at, n.Columns())
+	return projectColumns(out, at, n.Columns())
 }
 
 // reducesRight reports whether the keys of the left input should filter the right input, most of whose rows
@@ -179,11 +179,11 @@ func asLeftJoin(n *logical.Join) logical.Node {
 	if n.Residual != nil {
 		j.Residual = logical.Remap(n.Residual, at)
 	}
-	return rearranged(j, at, n.Columns())
+	return projectColumns(j, at, n.Columns())
 }
 
-// rearranged projects n onto other columns. at maps each of them to a column of n; those that it lacks are NULL.
-func rearranged(n logical.Node, at map[int]int, columns []table.Column) logical.Node {
+// projectColumns projects n onto other columns. at maps each of them to a column of n; those that it lacks are NULL.
+func projectColumns(n logical.Node, at map[int]int, columns []table.Column) logical.Node {
 	p, own := &logical.Project{Input: n}, logical.Identity(n.Columns())
 	for i, c := range columns {
 		item := logical.Item{Expr: logical.NullOf(c.Type), Name: c.Name}

@@ -26,7 +26,7 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 		return &s, compacted(wanted)
 	case *logical.Filter, *logical.TemporalFilter:
 		out, at := pruneInput(n, logical.UnionOf(wanted, ownColumns(n)))
-		return exactly(out, at, wanted), compacted(wanted)
+		return dropUnwanted(out, at, wanted), compacted(wanted)
 	case *logical.Project:
 		p := &logical.Project{Input: n.Input}
 		var needs []int
@@ -38,7 +38,7 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 	case *logical.Union:
 		return logical.MapInputs(n, func(in logical.Node) logical.Node {
 			out, at := prune(in, wanted)
-			return exactly(out, at, wanted)
+			return dropUnwanted(out, at, wanted)
 		}), compacted(wanted)
 	case *logical.Sort:
 		return pruneInput(n, logical.AllColumns(n.Input))
@@ -47,7 +47,7 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 	case *logical.Join:
 		j, at := pruneJoin(n, wanted)
 		if j.Broadcast() { // it gathers only the columns that a projection above it uses
-			return exactly(j, at, wanted), compacted(wanted)
+			return dropUnwanted(j, at, wanted), compacted(wanted)
 		}
 		return j, at
 	case *logical.TemporalJoin:
@@ -121,8 +121,8 @@ func pruneAppending[N logical.Node](n N, wanted, needs []int) (N, map[int]int) {
 	return out, at
 }
 
-// exactly drops the columns of a pruned node that are not wanted.
-func exactly(n logical.Node, at map[int]int, wanted []int) logical.Node {
+// dropUnwanted drops the columns of a pruned node that are not wanted.
+func dropUnwanted(n logical.Node, at map[int]int, wanted []int) logical.Node {
 	columns := n.Columns()
 	if len(columns) == len(wanted) {
 		return n

@@ -33,16 +33,16 @@ func push(n logical.Node, predicates []logical.Expr) logical.Node {
 		return logical.WithFilter(&logical.Project{Input: push(n.Input, below), Items: n.Items}, above)
 	case *logical.Aggregate:
 		// A predicate without columns stays above: a global aggregate has a row even if its input has none.
-		below, above := substituted(predicates, n.Keys, onFirst(len(n.Keys)))
+		below, above := substituted(predicates, n.Keys, readsFirstColumns(len(n.Keys)))
 		a := *n
 		a.Input = push(n.Input, below)
 		return logical.WithFilter(&a, above)
 	case *logical.Union, *logical.Watermark, *logical.TemporalFilter:
 		return through(func(logical.Expr) bool { return true })
 	case *logical.TimeWindow:
-		return through(onFirst(len(n.Input.Columns())))
+		return through(readsFirstColumns(len(n.Input.Columns())))
 	case *logical.ProjectSet:
-		return through(onFirst(len(n.Input.Columns())))
+		return through(readsFirstColumns(len(n.Input.Columns())))
 	case *logical.SessionWindow: // a predicate on any other column would open gaps between rows
 		return through(func(p logical.Expr) bool {
 			columns := logical.ColumnsOf(p)
@@ -51,7 +51,7 @@ func push(n logical.Node, predicates []logical.Expr) logical.Node {
 	case *logical.Join:
 		return pushJoin(n, predicates)
 	case *logical.TemporalJoin: // a filter on the versions would let an older version replace one that it removes
-		left, above := partition(predicates, onFirst(len(n.Left.Columns())))
+		left, above := partition(predicates, readsFirstColumns(len(n.Left.Columns())))
 		t := *n
 		t.Left, t.Right = push(n.Left, left), push(n.Right, nil)
 		return logical.WithFilter(&t, above)
@@ -81,8 +81,8 @@ func partition(all []logical.Expr, test func(logical.Expr) bool) (yes, no []logi
 	return yes, no
 }
 
-// onFirst returns a test for predicates that refer only to the first columns.
-func onFirst(width int) func(logical.Expr) bool {
+// readsFirstColumns returns a test for predicates that refer only to the first columns.
+func readsFirstColumns(width int) func(logical.Expr) bool {
 	return func(p logical.Expr) bool { return logical.Within(p, 0, width) }
 }
 
@@ -94,7 +94,7 @@ const maxSubstituted = 10_000
 func substituted(predicates []logical.Expr, items []logical.Item, passes func(logical.Expr) bool) (below, above []logical.Expr) {
 	for _, p := range predicates {
 		if passes(p) {
-			if s := logical.Substitute(p, items); !logical.Volatile(s) && size(s) <= max(maxSubstituted, size(p)) {
+			if s := logical.Substitute(p, items); !logical.Volatile(s) && exprSize(s) <= max(maxSubstituted, exprSize(p)) {
 				below = append(below, s)
 				continue
 			}
@@ -104,7 +104,7 @@ func substituted(predicates []logical.Expr, items []logical.Item, passes func(lo
 	return below, above
 }
 
-func size(e logical.Expr) (n int) {
+func exprSize(e logical.Expr) (n int) {
 	logical.Visit(e, func(logical.Expr) { n++ })
 	return n
 }

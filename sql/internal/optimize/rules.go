@@ -13,8 +13,8 @@ type Options struct {
 	// Version1 applies only the rules that existed in version 1 of the stored format, so that package legacy can derive
 	// the operator ids of a job that stored no plan.
 	Version1 bool
-	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as possible,
-	// the operators of that version, so that an edited job of that version can keep their state.
+	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as
+	// possible, the operators of that version, so that an edited job of that version can keep their state.
 	Conservative bool
 	// Now is the value of now() in a bounded query. Default: the current time.
 	Now time.Time
@@ -23,7 +23,8 @@ type Options struct {
 	// SinkRetracts indicates that the table accepts retractions.
 	SinkRetracts bool
 	// BroadcastBytes is the largest estimated size of a join input that is broadcast to all executors; a join with
-	// larger inputs partitions both. The default is [DefaultBroadcastBytes]. If it is negative, plans have no build stages.
+	// larger inputs partitions both. The default is [DefaultBroadcastBytes]. If it is negative, plans have no build
+	// stages.
 	BroadcastBytes int64
 	// LastStage is the highest number of a build stage in the other statements of the job.
 	LastStage int
@@ -48,30 +49,30 @@ const (
 // rules are applied once each, in this order. Each has a file of its name.
 var rules = []rule{
 	{"time_functions", resolveTimeFunctions, required | version1},
-	{"fold_constants", plain(foldConstants), 0},
-	{"simplify_outer_joins", plain(simplifyOuterJoins), 0},
-	{"push_predicates", plain(pushPredicates), version1},
-	{"infer_predicates", plain(inferPredicates), 0},
-	{"prune_columns", plain(pruned), version1},
-	{"fold_constants", plain(foldConstants), 0}, // pushdown and merged projections have substituted constants
+	{"fold_constants", infallible(foldConstants), 0},
+	{"simplify_outer_joins", infallible(simplifyOuterJoins), 0},
+	{"push_predicates", infallible(pushPredicates), version1},
+	{"infer_predicates", infallible(inferPredicates), 0},
+	{"prune_columns", infallible(pruned), version1},
+	{"fold_constants", infallible(foldConstants), 0}, // pushdown and merged projections have substituted constants
 
 	// These rules change only plans with unbounded input.
 	{"processing_time", addProcessingTime, required | version1},
 	{"interval_join", intervalJoins, required | version1},
 	{"emit_modes", chooseEmitModes, required | version1},
-	{"temporal_filters", plain(pushTemporalFilters), 0},
-	{"extremum_filter", plain(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
-	{"top_n", plain(sortToTopN), required | version1},
+	{"temporal_filters", infallible(pushTemporalFilters), 0},
+	{"extremum_filter", infallible(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
+	{"top_n", infallible(sortToTopN), required | version1},
 	{"materialize_volatile", materializeVolatile, required},
-	{"initial_rows", plain(addInitialRows), required},
+	{"initial_rows", infallible(addInitialRows), required},
 	{"window_order", orderWindows, required},
 
-	{"order_joins", orderJoins, 0},             // changes only plans with bounded input
-	{"push_into_scan", plain(pushIntoScan), 0}, // must be last
+	{"order_joins", orderJoins, 0},                  // changes only plans with bounded input
+	{"push_into_scan", infallible(pushIntoScan), 0}, // must be last
 }
 
-// plain adapts a rule that needs no options and cannot fail.
-func plain(f func(logical.Node) logical.Node) func(logical.Node, *Options) (logical.Node, error) {
+// infallible adapts a rule that needs no options and cannot fail.
+func infallible(f func(logical.Node) logical.Node) func(logical.Node, *Options) (logical.Node, error) {
 	return func(n logical.Node, _ *Options) (logical.Node, error) { return f(n), nil }
 }
 

@@ -9,7 +9,8 @@ func sortToTopN(n logical.Node) logical.Node {
 	if !ok || len(s.Keys) == 0 || s.Limit < 0 || !logical.HasUnboundedInput(s.Input) {
 		return n
 	}
-	r := &logical.Rank{Place: s.Place, Input: s.Input, Name: "row_number", Keys: s.Keys, Limit: s.Limit + s.Offset, Unnumbered: s.Offset == 0}
+	r := &logical.Rank{Place: s.Place, Input: s.Input, Name: "row_number", Keys: s.Keys, Limit: s.Limit + s.Offset,
+		Unnumbered: s.Offset == 0}
 	columns := logical.Identity(r.Columns())
 	var out logical.Node = r
 	if s.Offset > 0 {

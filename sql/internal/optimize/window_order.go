@@ -126,7 +126,8 @@ func traceWindow(n logical.Node) windowTrace {
 		return traceUnion(n)
 	case *logical.Join:
 		return traceJoin(n)
-	case *logical.Filter, *logical.ExtremumFilter, *logical.TemporalFilter, *logical.ProjectSet, *logical.MaterializeExprs, *logical.TemporalJoin:
+	case *logical.Filter, *logical.ExtremumFilter, *logical.TemporalFilter, *logical.ProjectSet, *logical.MaterializeExprs,
+		*logical.TemporalJoin:
 		return traceThrough(n, 0, traceWindow(*n.Children()[0]))
 	}
 	return none
@@ -182,7 +183,8 @@ func traceUnion(n *logical.Union) windowTrace {
 	out := &logical.Union{}
 	for _, w := range inputs {
 		items := logical.Identity(w.node.Columns())
-		out.Inputs = append(out.Inputs, &logical.Project{Input: w.node, Items: append(items[:width:width], items[w.columns[len(w.columns)-1]])})
+		out.Inputs = append(out.Inputs,
+			&logical.Project{Input: w.node, Items: append(items[:width:width], items[w.columns[len(w.columns)-1]])})
 	}
 	return windowTrace{out, []int{width}, true}
 }

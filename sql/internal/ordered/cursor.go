@@ -48,5 +48,5 @@ func (c *Cursor) nextLeaf() {
 	}
 }
 
-// afterEntry, appended to a value, gives the least string that is greater.
+// Successor, appended to a value, gives the least string that is greater.
 const Successor = "\x00"

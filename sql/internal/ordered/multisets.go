@@ -14,13 +14,13 @@ import (
 type Multisets struct {
 	roots    *state.Untyped // string -> []byte
 	pages    *state.Cells[string, int64, []byte]
-	path     []step // from the root to the leaf that is being modified
-	spare    page   // the memory of a deleted root
+	path     []pathEntry // from the root to the leaf that is being modified
+	spare    page        // the memory of a deleted root
 	accesses int64
 }
 
-// step is an internal page on the path to a leaf, with the index of the child that the path follows.
-type step struct {
+// pathEntry is an internal page on the path to a leaf, with the index of the child that the path follows.
+type pathEntry struct {
 	number int64
 	page   page
 	index  int

@@ -124,7 +124,7 @@ func (s *Set) descend(value string, n int64) (number int64, stored *page, last b
 		p := *stored
 		i := p.route(value)
 		p.addCount(i, n)
-		s.m.path = append(s.m.path, step{number, p, i})
+		s.m.path = append(s.m.path, pathEntry{number, p, i})
 		number, last = p.child(i), last && i == p.len()-1
 	}
 	return number, stored, last

@@ -16,9 +16,9 @@ func (p *parser) call() Expr {
 			return c
 		}
 	case "position":
-		part := p.above(bindsIn)
+		part := p.exprAbove(bindsIn)
 		if p.take("in") {
-			c.Name, c.Args = "strpos", []Expr{p.above(bindsIn), part}
+			c.Name, c.Args = "strpos", []Expr{p.exprAbove(bindsIn), part}
 		} else {
 			p.unexpected("IN")
 		}
@@ -56,7 +56,7 @@ func (p *parser) call() Expr {
 			p.substring(c)
 		}
 		if p.takeAll("order", "by") {
-			c.OrderBy = p.orders()
+			c.OrderBy = p.orderBy()
 		}
 		p.expect(")")
 	}
@@ -64,7 +64,7 @@ func (p *parser) call() Expr {
 		p.expect("(")
 		p.expect("order")
 		p.expect("by")
-		c.Within = p.orders()
+		c.Within = p.orderBy()
 		p.expect(")")
 	}
 	if p.tok.is("filter") && p.ahead.is("(") {
@@ -131,7 +131,7 @@ func (p *parser) window() *Window {
 		w.PartitionBy = list(p, p.expr)
 	}
 	if p.takeAll("order", "by") {
-		w.OrderBy = p.orders()
+		w.OrderBy = p.orderBy()
 	}
 	if p.oneOf("rows", "range", "groups") {
 		w.Frame = p.tok.value
@@ -144,7 +144,7 @@ func (p *parser) window() *Window {
 			w.From, w.To = p.bound(), Bound{Kind: "current row"}
 		}
 		if p.tok.is("exclude") {
-			p.refuse(p.tok, "", "is not supported")
+			p.failAt(p.tok, "", "is not supported")
 		}
 	}
 	p.expect(")")
@@ -159,7 +159,7 @@ func (p *parser) bound() Bound {
 	if p.take("unbounded") {
 		b.Kind = "unbounded "
 	} else {
-		b.By = p.above(bindsIn)
+		b.By = p.exprAbove(bindsIn)
 	}
 	if !p.oneOf("preceding", "following") {
 		p.unexpected("PRECEDING or FOLLOWING")

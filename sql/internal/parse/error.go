@@ -51,7 +51,7 @@ func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: ", e.Place)
 	if e.Word != "" {
-		fmt.Fprintf(&b, "%q ", short(e.Word))
+		fmt.Fprintf(&b, "%q ", truncateToken(e.Word))
 	}
 	b.WriteString(e.Reason)
 	if e.Advice != "" {
@@ -60,8 +60,8 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// short truncates a token for a message.
-func short(word string) string {
+// truncateToken truncates a token for a message.
+func truncateToken(word string) string {
 	const most = 40
 	for i := range word {
 		if i >= most {
@@ -74,7 +74,7 @@ func short(word string) string {
 // Nearest returns the name of which word is probably a misspelling, or "".
 func Nearest(word string, names []string) string {
 	for _, n := range names {
-		if like(lower(word), lower(n)) {
+		if isNearMiss(lower(word), lower(n)) {
 			return n
 		}
 	}

@@ -23,32 +23,34 @@ const (
 )
 
 var binary = map[string]int{
-	"or": bindsOr, "and": bindsAnd, "=": bindsComparison, "<>": bindsComparison, "!=": bindsComparison, "<": bindsComparison, "<=": bindsComparison,
-	">": bindsComparison, ">=": bindsComparison, "||": bindsOther, "->": bindsOther, "->>": bindsOther, "~": bindsOther, "!~": bindsOther, "~*": bindsOther,
-	"!~*": bindsOther, "&": bindsOther, "|": bindsOther, "#": bindsOther, "<<": bindsOther, ">>": bindsOther, "@>": bindsOther, "<@": bindsOther, "&&": bindsOther,
-	"#>": bindsOther, "#>>": bindsOther, "?": bindsOther, "+": bindsSum, "-": bindsSum, "*": bindsProduct, "/": bindsProduct, "%": bindsProduct, "^": bindsPower,
+	"or": bindsOr, "and": bindsAnd, "=": bindsComparison, "<>": bindsComparison, "!=": bindsComparison, "<": bindsComparison,
+	"<=": bindsComparison, ">": bindsComparison, ">=": bindsComparison, "||": bindsOther, "->": bindsOther, "->>": bindsOther,
+	"~": bindsOther, "!~": bindsOther, "~*": bindsOther, "!~*": bindsOther, "&": bindsOther, "|": bindsOther, "#": bindsOther,
+	"<<": bindsOther, ">>": bindsOther, "@>": bindsOther, "<@": bindsOther, "&&": bindsOther, "#>": bindsOther,
+	"#>>": bindsOther, "?": bindsOther, "+": bindsSum, "-": bindsSum, "*": bindsProduct, "/": bindsProduct, "%": bindsProduct,
+	"^": bindsPower,
 }
 
-func (p *parser) expr() Expr { return p.above(0) }
+func (p *parser) expr() Expr { return p.exprAbove(0) }
 
-// above parses an expression whose operators have a higher precedence than least.
-func (p *parser) above(least int) Expr {
+// exprAbove parses an expression whose operators have a higher precedence than least.
+func (p *parser) exprAbove(least int) Expr {
 	defer p.enter()()
 	x := p.prefix()
 	for {
-		next := p.suffix(x, least)
+		next := p.infixOrPostfix(x, least)
 		if next == nil {
 			return x
 		}
 		if p.terms++; p.terms > maxTerms {
-			p.refuse(p.tok, "put the data into files, and join with them", "exceeds the limit of %d operators", maxTerms)
+			p.failAt(p.tok, "put the data into files, and join with them", "exceeds the limit of %d operators", maxTerms)
 		}
 		x = next
 	}
 }
 
-// suffix parses an operator that follows x, if its precedence is higher than least, and otherwise returns nil.
-func (p *parser) suffix(x Expr, least int) Expr {
+// infixOrPostfix parses an operator that follows x, if its precedence is higher than least, and otherwise returns nil.
+func (p *parser) infixOrPostfix(x Expr, least int) Expr {
 	t := p.tok
 	if t.kind != word && t.kind != sign {
 		return nil
@@ -65,14 +67,14 @@ func (p *parser) suffix(x Expr, least int) Expr {
 		if p.oneOf("any", "some", "all") && b == bindsComparison && p.ahead.is("(") {
 			q := &Quantified{Place: t.Place, X: x, Op: op, All: p.tok.value == "all"}
 			p.advance()
-			if q.Of = p.signed(); q.Of == nil {
+			if q.Of = p.unary(); q.Of == nil {
 				p.unexpected("a subquery or an array")
 			}
 			return q
 		}
-		r := p.above(b)
+		r := p.exprAbove(b)
 		if n := binary[p.tok.value]; b == bindsComparison && n == b && p.tok.kind == sign {
-			p.refuse(p.tok, "combine two comparisons with AND", "follows another comparison")
+			p.failAt(p.tok, "combine two comparisons with AND", "follows another comparison")
 		}
 		return &Binary{t.Place, op, x, r}
 	}
@@ -96,10 +98,11 @@ func (p *parser) suffix(x Expr, least int) Expr {
 		if least >= bindsIn {
 			return nil
 		}
-		if t.value == "not" && !p.ahead.is("between") && !p.ahead.is("in") && !p.ahead.is("like") && !p.ahead.is("ilike") && !p.ahead.is("similar") {
+		if t.value == "not" && !p.ahead.is("between") && !p.ahead.is("in") && !p.ahead.is("like") && !p.ahead.is("ilike") &&
+			!p.ahead.is("similar") {
 			return nil
 		}
-		return p.among(x)
+		return p.inBetweenOrLike(x)
 	case "at":
 		if least >= bindsZone || !p.ahead.is("time") {
 			return nil
@@ -107,9 +110,9 @@ func (p *parser) suffix(x Expr, least int) Expr {
 		p.advance()
 		p.advance()
 		p.expect("zone")
-		return &Call{Place: t.Place, Name: "timezone", Args: []Expr{p.above(bindsZone), x}}
+		return &Call{Place: t.Place, Name: "timezone", Args: []Expr{p.exprAbove(bindsZone), x}}
 	case "collate":
-		p.refuse(t, "remove it: strings are sorted by their bytes", "is not supported")
+		p.failAt(t, "remove it: strings are sorted by their bytes", "is not supported")
 	case "::":
 		if least >= bindsCast {
 			return nil
@@ -146,7 +149,7 @@ func (p *parser) is(x Expr) Expr {
 		if not {
 			op = "is not distinct from"
 		}
-		return &Binary{at, op, x, p.above(bindsComparison)}
+		return &Binary{at, op, x, p.exprAbove(bindsComparison)}
 	}
 	what := p.tok.value
 	if !p.oneOf("null", "true", "false", "unknown") {
@@ -156,7 +159,7 @@ func (p *parser) is(x Expr) Expr {
 	return &Is{at, x, not, what}
 }
 
-func (p *parser) among(x Expr) Expr {
+func (p *parser) inBetweenOrLike(x Expr) Expr {
 	at := p.tok.Place
 	not := p.take("not")
 	t := p.tok
@@ -164,9 +167,9 @@ func (p *parser) among(x Expr) Expr {
 	switch t.value {
 	case "between":
 		symmetric, terms := p.take("symmetric"), p.terms
-		b := &Between{Place: at, X: x, Not: not, From: p.above(bindsIn)}
+		b := &Between{Place: at, X: x, Not: not, From: p.exprAbove(bindsIn)}
 		p.expect("and")
-		b.To = p.above(bindsIn)
+		b.To = p.exprAbove(bindsIn)
 		if symmetric {
 			p.terms += p.terms - terms // The tree has both bounds twice.
 			ends := []Expr{b.From, b.To}
@@ -175,7 +178,7 @@ func (p *parser) among(x Expr) Expr {
 		return b
 	case "in":
 		in := &In{Place: at, X: x, Not: not}
-		if p.tok.is("(") && p.begins() {
+		if p.tok.is("(") && p.queryFollows() {
 			p.advance()
 			in.Query = p.query()
 		} else {
@@ -187,9 +190,9 @@ func (p *parser) among(x Expr) Expr {
 	case "similar":
 		p.expect("to")
 	}
-	l := &Like{Place: at, X: x, Not: not, AnyCase: t.value == "ilike", Similar: t.value == "similar", Pattern: p.above(bindsIn)}
+	l := &Like{Place: at, X: x, Not: not, AnyCase: t.value == "ilike", Similar: t.value == "similar", Pattern: p.exprAbove(bindsIn)}
 	if p.take("escape") {
-		l.Esc = p.above(bindsIn)
+		l.Esc = p.exprAbove(bindsIn)
 	}
 	return l
 }
@@ -208,12 +211,12 @@ func (p *parser) prefix() Expr {
 	case quoted:
 		return p.column()
 	case sign:
-		return p.signed()
+		return p.unary()
 	}
 	switch t.value {
 	case "not":
 		p.advance()
-		return &Unary{t.Place, "not", p.above(bindsNot - 1)}
+		return &Unary{t.Place, "not", p.exprAbove(bindsNot - 1)}
 	case "null":
 		p.advance()
 		return &Null{t.Place}
@@ -223,7 +226,7 @@ func (p *parser) prefix() Expr {
 	case "interval":
 		return p.interval()
 	case "case":
-		return p.cases()
+		return p.caseExpr()
 	case "cast":
 		p.advance()
 		p.expect("(")
@@ -241,7 +244,7 @@ func (p *parser) prefix() Expr {
 	case "array":
 		p.advance()
 		a := &Array{Place: t.Place}
-		if p.tok.is("(") && p.begins() {
+		if p.tok.is("(") && p.queryFollows() {
 			p.advance()
 			a.Query = p.query()
 			p.expect(")")
@@ -287,8 +290,11 @@ func (p *parser) prefix() Expr {
 
 // literal reports whether a typed literal follows, such as DATE '2026-12-23'.
 func (p *parser) literal() bool {
-	if !slices.Contains([]string{"date", "time", "timestamp", "timestamptz", "timestamp_ltz", "uuid", "json", "jsonb", "bytea", "numeric", "decimal", "bool", "boolean", "smallint", "int", "integer",
-		"bigint", "int2", "int4", "int8", "real", "float4", "float8", "text", "varchar"}, p.tok.value) {
+	names := []string{
+		"date", "time", "timestamp", "timestamptz", "timestamp_ltz", "uuid", "json", "jsonb", "bytea", "numeric", "decimal", "bool",
+		"boolean", "smallint", "int", "integer", "bigint", "int2", "int4", "int8", "real", "float4", "float8", "text", "varchar",
+	}
+	if !slices.Contains(names, p.tok.value) {
 		return false
 	}
 	if p.ahead.kind == text {
@@ -310,17 +316,18 @@ func (p *parser) literal() bool {
 	return false
 }
 
-func (p *parser) signed() Expr {
+func (p *parser) unary() Expr {
 	t := p.tok
 	switch t.value {
 	case "|/", "||/", "@":
 		p.advance()
-		return &Call{Place: t.Place, Name: map[string]string{"|/": "sqrt", "||/": "cbrt", "@": "abs"}[t.value], Args: []Expr{p.above(bindsOther)}}
+		return &Call{Place: t.Place, Name: map[string]string{"|/": "sqrt", "||/": "cbrt", "@": "abs"}[t.value],
+			Args: []Expr{p.exprAbove(bindsOther)}}
 	case "-", "+", "~":
 		p.advance()
-		return &Unary{t.Place, t.value, p.above(bindsMinus)}
+		return &Unary{t.Place, t.value, p.exprAbove(bindsMinus)}
 	case "(":
-		if p.begins() {
+		if p.queryFollows() {
 			p.advance()
 			q := &Subquery{t.Place, p.query()}
 			p.expect(")")
@@ -340,7 +347,7 @@ func (p *parser) signed() Expr {
 
 // column reads a.b.c or a.*.
 func (p *parser) column() Expr {
-	n := &Name{Place: p.here(), Parts: []string{p.name("an expression")}}
+	n := &Name{Place: p.position(), Parts: []string{p.name("an expression")}}
 	for p.tok.is(".") {
 		p.advance()
 		if p.take("*") {
@@ -351,7 +358,7 @@ func (p *parser) column() Expr {
 	return n
 }
 
-func (p *parser) cases() Expr {
+func (p *parser) caseExpr() Expr {
 	c := &Case{Place: p.tok.Place}
 	p.advance()
 	if !p.tok.is("when") {

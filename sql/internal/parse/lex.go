@@ -35,8 +35,8 @@ type lexer struct {
 	column, counted int
 }
 
-// place returns the position of a byte offset. Offsets must not decrease from one call to the next.
-func (l *lexer) place(at int) Place {
+// position returns the position of a byte offset. Offsets must not decrease from one call to the next.
+func (l *lexer) position(at int) Place {
 	if at > l.counted {
 		l.column += utf8.RuneCountInString(l.text[l.counted:at])
 		l.counted = at
@@ -69,7 +69,7 @@ func (l *lexer) skip() *Error {
 				l.at = len(l.text)
 			}
 		case strings.HasPrefix(l.text[l.at:], "/*"):
-			at := l.place(start)
+			at := l.position(start)
 			open := 0
 			for {
 				rest := l.text[l.at:]
@@ -100,7 +100,7 @@ func (l *lexer) next() (token, *Error) {
 		return token{}, err
 	}
 	start := l.at
-	t := token{Place: l.place(start)}
+	t := token{Place: l.position(start)}
 	if start == len(l.text) {
 		return t, nil
 	}
@@ -137,7 +137,7 @@ func (l *lexer) next() (token, *Error) {
 		t.value, err = l.number()
 	default:
 		t.kind = sign
-		if t.value = l.sign(); t.value == "" {
+		if t.value = l.operator(); t.value == "" {
 			_, n := utf8.DecodeRuneInString(l.text[start:])
 			return t, Errorf(t.Place, l.text[start:start+n], "is not valid in SQL")
 		}
@@ -217,7 +217,8 @@ func (l *lexer) string(at Place, quote byte, escapes bool) (string, *Error) {
 func (l *lexer) number() (string, *Error) {
 	start := l.at
 	digits := func() {
-		for l.at < len(l.text) && (digit(l.text[l.at]) || l.text[l.at] == '_' && l.at+1 < len(l.text) && digit(l.text[l.at+1]) && digit(l.text[l.at-1])) {
+		for l.at < len(l.text) &&
+			(digit(l.text[l.at]) || l.text[l.at] == '_' && l.at+1 < len(l.text) && digit(l.text[l.at+1]) && digit(l.text[l.at-1])) {
 			l.at++
 		}
 	}
@@ -237,21 +238,25 @@ func (l *lexer) number() (string, *Error) {
 		}
 	}
 	if l.at < len(l.text) && letter(l.text[l.at]) {
-		at, from := l.place(start), start
+		at, from := l.position(start), start
 		for l.at < len(l.text) && (letter(l.text[l.at]) || digit(l.text[l.at])) {
 			l.at++
 		}
-		return "", Errorf(at, l.text[from:l.at], "is neither a number nor a name").Instead("a name that begins with a digit needs double quotes")
+		return "", Errorf(at, l.text[from:l.at], "is neither a number nor a name").
+			Instead("a name that begins with a digit needs double quotes")
 	}
 	return lower(strings.ReplaceAll(l.text[start:l.at], "_", "")), nil
 }
 
-// signs are the operators, longest first.
-var signs = []string{"||/", "|/", "->>", "!~*", "#>>", "#>", "@>", "<@", "<<", ">>", "<=", ">=", "<>", "!=", "||", "::", "->", "=>", "==", "&&", "~*", "!~",
-	"(", ")", "[", "]", ",", ";", ".", ":", "+", "-", "*", "/", "%", "^", "<", ">", "=", "~", "!", "?", "&", "|", "#", "@"}
+// operators are the operators, longest first.
+var operators = []string{
+	"||/", "|/", "->>", "!~*", "#>>", "#>", "@>", "<@", "<<", ">>", "<=", ">=", "<>", "!=", "||", "::", "->", "=>", "==", "&&",
+	"~*", "!~", "(", ")", "[", "]", ",", ";", ".", ":", "+", "-", "*", "/", "%", "^", "<", ">", "=", "~", "!", "?", "&", "|",
+	"#", "@",
+}
 
-func (l *lexer) sign() string {
-	for _, s := range signs {
+func (l *lexer) operator() string {
+	for _, s := range operators {
 		if strings.HasPrefix(l.text[l.at:], s) {
 			l.at += len(s)
 			return s

@@ -63,7 +63,7 @@ func (p *parser) statements() ([]Statement, error) {
 		}
 		all = append(all, p.statement())
 		if p.tok.kind != end && !p.tok.is(";") {
-			p.refuse(p.tok, "end the previous statement with a semicolon", "is not expected here")
+			p.failAt(p.tok, "end the previous statement with a semicolon", "is not expected here")
 		}
 	}
 	if p.failed != nil {
@@ -101,13 +101,14 @@ type parser struct {
 
 func newParser(text string) (*parser, error) {
 	if len(text) > MaxSize {
-		return nil, Errorf(Place{1, 1}, "", "the SQL text has %d bytes, and the limit is %d", len(text), MaxSize).Instead("put the data into files")
+		return nil, Errorf(Place{1, 1}, "", "the SQL text has %d bytes, and the limit is %d", len(text), MaxSize).
+			Instead("put the data into files")
 	}
 	if !utf8.ValidString(text) {
 		at := strings.IndexRune(text, utf8.RuneError)
 		l := lexer{text: text, line: 1, at: max(at, 0)}
 		l.newlines(0)
-		return nil, Errorf(l.place(l.at), "", "the SQL text is not valid UTF-8")
+		return nil, Errorf(l.position(l.at), "", "the SQL text is not valid UTF-8")
 	}
 	p := &parser{lexer: lexer{text: text, line: 1}}
 	p.advance()
@@ -115,9 +116,9 @@ func newParser(text string) (*parser, error) {
 	return p, nil
 }
 
-// here returns the position of the current token. It is a method so that Go evaluates it before the calls that follow
+// position returns the position of the current token. It is a method so that Go evaluates it before the calls that follow
 // it in a composite literal.
-func (p *parser) here() Place { return p.tok.Place }
+func (p *parser) position() Place { return p.tok.Place }
 
 func (p *parser) advance() {
 	if p.failed != nil {
@@ -139,8 +140,8 @@ func (p *parser) fail(err *Error) {
 	}
 }
 
-// refuse fails at a token.
-func (p *parser) refuse(t token, advice, format string, args ...any) {
+// failAt fails at a token.
+func (p *parser) failAt(t token, advice, format string, args ...any) {
 	err := Errorf(t.Place, t.raw, format, args...)
 	err.Advice = advice
 	p.fail(err)
@@ -151,23 +152,23 @@ func (p *parser) unexpected(want string) {
 	t := p.tok
 	switch {
 	case t.kind == end:
-		p.refuse(t, "write "+want, "the SQL text ends unexpectedly")
+		p.failAt(t, "write "+want, "the SQL text ends unexpectedly")
 	case t.is("=="):
-		p.refuse(t, "write =", "is not an operator")
+		p.failAt(t, "write =", "is not an operator")
 	case t.is("&&"):
-		p.refuse(t, "write AND", "is not an operator")
+		p.failAt(t, "write AND", "is not an operator")
 	case t.kind == word:
 		for w := range strings.FieldsSeq(want) {
-			if w = strings.Trim(w, ",.()"); len(w) > 2 && w == strings.ToUpper(w) && like(t.value, lower(w)) {
-				p.refuse(t, "write "+w, "is not expected here")
+			if w = strings.Trim(w, ",.()"); len(w) > 2 && w == strings.ToUpper(w) && isNearMiss(t.value, lower(w)) {
+				p.failAt(t, "write "+w, "is not expected here")
 			}
 		}
 	}
-	p.refuse(t, "write "+want, "is not expected here")
+	p.failAt(t, "write "+want, "is not expected here")
 }
 
-// like reports whether two words differ by one substituted, missing or extra letter, or by two transposed letters.
-func like(a, b string) bool {
+// isNearMiss reports whether two words differ by one substituted, missing or extra letter, or by two transposed letters.
+func isNearMiss(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
@@ -213,7 +214,7 @@ func (p *parser) expect(v string) {
 func (p *parser) enter() func() {
 	p.depth++
 	if p.depth > MaxDepth {
-		p.refuse(p.tok, "move the inner parts into CTEs (WITH)", "is nested more than %d levels deep", MaxDepth)
+		p.failAt(p.tok, "move the inner parts into CTEs (WITH)", "is nested more than %d levels deep", MaxDepth)
 	}
 	return func() { p.depth-- }
 }
@@ -222,11 +223,12 @@ func (p *parser) enter() func() {
 var reserved = map[string]bool{}
 
 func init() {
-	for w := range strings.FieldsSeq(`all and any array as asc between both case cast check collate column constraint create cross current_date
-		current_time current_timestamp default desc distinct do else end except exists false fetch for foreign from full grant group having ilike in
-		inner intersect interval into is join lateral leading left like limit localtime localtimestamp natural not null offset on only or
-		order outer over partition primary references right row select some symmetric table tablesample then to trailing true union unique using values when
-		where window with`) {
+	for w := range strings.FieldsSeq(`
+		all and any array as asc between both case cast check collate column constraint create cross current_date current_time
+		current_timestamp default desc distinct do else end except exists false fetch for foreign from full grant group having ilike
+		in inner intersect interval into is join lateral leading left like limit localtime localtimestamp natural not null offset on
+		only or order outer over partition primary references right row select some symmetric table tablesample then to trailing
+		true union unique using values when where window with`) {
 		reserved[w] = true
 	}
 }
@@ -242,9 +244,9 @@ func (p *parser) name(what string) string {
 		p.advance()
 		return t.value
 	case t.kind == word:
-		p.refuse(t, `put it between double quotes if it is a name: "`+t.value+`"`, "is a keyword, and %s is expected", what)
+		p.failAt(t, `put it between double quotes if it is a name: "`+t.value+`"`, "is a keyword, and %s is expected", what)
 	case t.kind == text:
-		p.refuse(t, "use double quotes or no quotes", "is a string, and %s is expected", what)
+		p.failAt(t, "use double quotes or no quotes", "is a string, and %s is expected", what)
 	}
 	p.unexpected(what)
 	return ""
@@ -287,7 +289,7 @@ func list[T any](p *parser, part func() T) []T {
 		comma := p.tok
 		p.advance()
 		if p.tok.is("from") || p.tok.is(")") || p.tok.kind == end {
-			p.refuse(comma, "remove it", "is not followed by an item")
+			p.failAt(comma, "remove it", "is not followed by an item")
 		}
 		all = append(all, part())
 	}

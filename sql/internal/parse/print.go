@@ -11,8 +11,8 @@ func Print(n interface{ print(*printer) }) string {
 
 type printer struct{ strings.Builder }
 
-// say writes strings as they are, and prints nodes.
-func (p *printer) say(parts ...any) {
+// write writes strings as they are, and prints nodes.
+func (p *printer) write(parts ...any) {
 	for _, x := range parts {
 		switch x := x.(type) {
 		case string:
@@ -29,7 +29,7 @@ func (p *printer) inner(x Expr) {
 	case *Name, *Star, *Number, *String, *Bool, *Null, *Call, *Cast, *Case, *Subquery, *Exists, *Row, *Array:
 		x.print(p)
 	default:
-		p.say("(", x, ")")
+		p.write("(", x, ")")
 	}
 }
 
@@ -67,7 +67,7 @@ func namesOf(names []string) string {
 func each[T any](p *printer, all []T, f func(T)) {
 	for i, x := range all {
 		if i > 0 {
-			p.say(", ")
+			p.write(", ")
 		}
 		f(x)
 	}
@@ -75,35 +75,35 @@ func each[T any](p *printer, all []T, f func(T)) {
 
 func (p *printer) exprs(all []Expr) { each(p, all, func(x Expr) { x.print(p) }) }
 
-func (n *Name) print(p *printer)   { p.say(dotted(n.Parts)) }
-func (n *Number) print(p *printer) { p.say(n.Text) }
-func (n *String) print(p *printer) { p.say(literal(n.Text)) }
-func (n *Null) print(p *printer)   { p.say("null") }
+func (n *Name) print(p *printer)   { p.write(dotted(n.Parts)) }
+func (n *Number) print(p *printer) { p.write(n.Text) }
+func (n *String) print(p *printer) { p.write(literal(n.Text)) }
+func (n *Null) print(p *printer)   { p.write("null") }
 
 func (n *Star) print(p *printer) {
 	if len(n.Table) > 0 {
-		p.say(dotted(n.Table), ".")
+		p.write(dotted(n.Table), ".")
 	}
-	p.say("*")
+	p.write("*")
 }
 
 func (n *Bool) print(p *printer) {
 	if n.True {
-		p.say("true")
+		p.write("true")
 	} else {
-		p.say("false")
+		p.write("false")
 	}
 }
 
 func (n *Interval) print(p *printer) {
-	p.say("interval ", literal(n.Text))
+	p.write("interval ", literal(n.Text))
 	if n.Unit != "" {
-		p.say(" ", n.Unit)
+		p.write(" ", n.Unit)
 	}
 }
 
 func (n *Unary) print(p *printer) {
-	p.say(n.Op, " ")
+	p.write(n.Op, " ")
 	p.inner(n.X)
 }
 
@@ -119,7 +119,7 @@ func (n *Binary) print(p *printer) {
 	}
 	p.inner(chain[len(chain)-1].Left)
 	for i := len(chain) - 1; i >= 0; i-- {
-		p.say(" ", chain[i].Op, " ")
+		p.write(" ", chain[i].Op, " ")
 		p.inner(chain[i].Right)
 	}
 }
@@ -133,25 +133,25 @@ func not(is bool) string {
 
 func (n *Is) print(p *printer) {
 	p.inner(n.X)
-	p.say(" is", not(n.Not), " ", n.What)
+	p.write(" is", not(n.Not), " ", n.What)
 }
 
 func (n *Between) print(p *printer) {
 	p.inner(n.X)
-	p.say(not(n.Not), " between ")
+	p.write(not(n.Not), " between ")
 	p.inner(n.From)
-	p.say(" and ")
+	p.write(" and ")
 	p.inner(n.To)
 }
 
 func (n *In) print(p *printer) {
 	p.inner(n.X)
-	p.say(not(n.Not), " in (")
+	p.write(not(n.Not), " in (")
 	if n.Query != nil {
 		n.Query.print(p)
 	}
 	p.exprs(n.List)
-	p.say(")")
+	p.write(")")
 }
 
 func (n *Like) print(p *printer) {
@@ -163,128 +163,128 @@ func (n *Like) print(p *printer) {
 	case n.Similar:
 		word = " similar to "
 	}
-	p.say(not(n.Not), word)
+	p.write(not(n.Not), word)
 	p.inner(n.Pattern)
 	if n.Esc != nil {
-		p.say(" escape ")
+		p.write(" escape ")
 		p.inner(n.Esc)
 	}
 }
 
 func (n *Case) print(p *printer) {
-	p.say("case")
+	p.write("case")
 	if n.Of != nil {
-		p.say(" ", n.Of)
+		p.write(" ", n.Of)
 	}
 	for _, w := range n.When {
-		p.say(" when ", w.If, " then ", w.Then)
+		p.write(" when ", w.If, " then ", w.Then)
 	}
 	if n.Else != nil {
-		p.say(" else ", n.Else)
+		p.write(" else ", n.Else)
 	}
-	p.say(" end")
+	p.write(" end")
 }
 
-func (n *Cast) print(p *printer) { p.say("cast(", n.X, " as ", n.Type, ")") }
+func (n *Cast) print(p *printer) { p.write("cast(", n.X, " as ", n.Type, ")") }
 
 func (n *Call) print(p *printer) {
 	switch n.Name {
 	case "left", "right", "current_date", "current_time", "current_timestamp", "localtime", "localtimestamp":
-		p.say(n.Name, "(")
+		p.write(n.Name, "(")
 	default:
-		p.say(quote(n.Name), "(")
+		p.write(quote(n.Name), "(")
 	}
 	if n.Star {
-		p.say("*")
+		p.write("*")
 	}
 	if n.Distinct {
-		p.say("distinct ")
+		p.write("distinct ")
 	}
 	p.exprs(n.Args)
-	p.orders(n.OrderBy)
-	p.say(")")
+	p.orderBy(n.OrderBy)
+	p.write(")")
 	if n.Within != nil {
-		p.say(" within group (")
-		p.orders(n.Within)
-		p.say(")")
+		p.write(" within group (")
+		p.orderBy(n.Within)
+		p.write(")")
 	}
 	if n.Filter != nil {
-		p.say(" filter (where ", n.Filter, ")")
+		p.write(" filter (where ", n.Filter, ")")
 	}
 	if n.Over != nil {
-		p.say(" over ", n.Over)
+		p.write(" over ", n.Over)
 	}
 }
 
 func (w *Window) print(p *printer) {
 	if w.Name != "" && len(w.PartitionBy)+len(w.OrderBy) == 0 && w.Frame == "" {
-		p.say(quote(w.Name))
+		p.write(quote(w.Name))
 		return
 	}
-	p.say("(")
+	p.write("(")
 	if w.Name != "" {
-		p.say(quote(w.Name), " ")
+		p.write(quote(w.Name), " ")
 	}
 	if len(w.PartitionBy) > 0 {
-		p.say("partition by ")
+		p.write("partition by ")
 		p.exprs(w.PartitionBy)
 	}
-	p.orders(w.OrderBy)
+	p.orderBy(w.OrderBy)
 	if w.Frame != "" {
-		p.say(" ", w.Frame, " between ", &w.From, " and ", &w.To)
+		p.write(" ", w.Frame, " between ", &w.From, " and ", &w.To)
 	}
-	p.say(")")
+	p.write(")")
 }
 
 func (n *Quantified) print(p *printer) {
 	p.inner(n.X)
-	p.say(" ", n.Op, " ", map[bool]string{true: "all", false: "any"}[n.All], " ")
+	p.write(" ", n.Op, " ", map[bool]string{true: "all", false: "any"}[n.All], " ")
 	if q, ok := n.Of.(*Subquery); ok {
-		p.say(q)
+		p.write(q)
 	} else {
-		p.say("(", n.Of, ")")
+		p.write("(", n.Of, ")")
 	}
 }
 
 func (b *Bound) print(p *printer) {
 	if b.By != nil {
 		p.inner(b.By)
-		p.say(" ")
+		p.write(" ")
 	}
-	p.say(b.Kind)
+	p.write(b.Kind)
 }
 
-func (n *Subquery) print(p *printer) { p.say("(", n.Query, ")") }
-func (n *Exists) print(p *printer)   { p.say("exists (", n.Query, ")") }
+func (n *Subquery) print(p *printer) { p.write("(", n.Query, ")") }
+func (n *Exists) print(p *printer)   { p.write("exists (", n.Query, ")") }
 
 func (n *Array) print(p *printer) {
 	if n.Query != nil {
-		p.say("array(", n.Query, ")")
+		p.write("array(", n.Query, ")")
 		return
 	}
-	p.say("array[")
+	p.write("array[")
 	p.exprs(n.Elements)
-	p.say("]")
+	p.write("]")
 }
 
 func (n *Row) print(p *printer) {
-	p.say("row(")
+	p.write("row(")
 	p.exprs(n.Parts)
-	p.say(")")
+	p.write(")")
 }
 
 func (n *Index) print(p *printer) {
 	p.inner(n.X)
 	if !n.Slice {
-		p.say("[", n.I, "]")
+		p.write("[", n.I, "]")
 		return
 	}
-	p.say("[")
+	p.write("[")
 	if n.From != nil {
-		p.say(n.From)
+		p.write(n.From)
 	}
-	if p.say(":"); n.To != nil {
-		p.say(n.To)
+	if p.write(":"); n.To != nil {
+		p.write(n.To)
 	}
-	p.say("]")
+	p.write("]")
 }

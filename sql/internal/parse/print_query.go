@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-func (p *printer) orders(all []Order) {
+func (p *printer) orderBy(all []Order) {
 	if len(all) == 0 {
 		return
 	}
-	p.say(" order by ")
+	p.write(" order by ")
 	each(p, all, func(o Order) {
-		p.say(o.Expr)
+		p.write(o.Expr)
 		if o.Descending {
-			p.say(" desc")
+			p.write(" desc")
 		}
 		if o.Nulls != "" {
-			p.say(" nulls ", o.Nulls)
+			p.write(" nulls ", o.Nulls)
 		}
 	})
 }
@@ -25,128 +25,128 @@ func (p *printer) orders(all []Order) {
 func (q *Query) print(p *printer) {
 	for i, w := range q.With {
 		if i == 0 {
-			p.say("with ")
+			p.write("with ")
 		} else {
-			p.say(", ")
+			p.write(", ")
 		}
-		p.say(quote(w.Name))
+		p.write(quote(w.Name))
 		if w.Columns != nil {
-			p.say(" ", namesOf(w.Columns))
+			p.write(" ", namesOf(w.Columns))
 		}
-		p.say(" as (", w.Query, ")")
+		p.write(" as (", w.Query, ")")
 	}
 	if q.With != nil {
-		p.say(" ")
+		p.write(" ")
 	}
 	p.body(q.Body)
-	p.orders(q.OrderBy)
+	p.orderBy(q.OrderBy)
 	if q.Limit != nil {
-		p.say(" limit ", q.Limit)
+		p.write(" limit ", q.Limit)
 	}
 	if q.Offset != nil {
-		p.say(" offset ", q.Offset)
+		p.write(" offset ", q.Offset)
 	}
 }
 
 func (p *printer) body(b Body) {
 	if q, ok := b.(*Query); ok {
-		p.say("(", q, ")")
+		p.write("(", q, ")")
 		return
 	}
 	b.print(p)
 }
 
 func (s *Select) print(p *printer) {
-	p.say("select ")
+	p.write("select ")
 	if s.Distinct {
-		p.say("distinct ")
+		p.write("distinct ")
 	}
 	if s.On != nil {
-		p.say("on (")
+		p.write("on (")
 		p.exprs(s.On)
-		p.say(") ")
+		p.write(") ")
 	}
 	each(p, s.Items, func(i Item) {
-		p.say(i.Expr)
+		p.write(i.Expr)
 		if i.Name != "" {
-			p.say(" as ", quote(i.Name))
+			p.write(" as ", quote(i.Name))
 		}
 	})
 	if len(s.From) > 0 {
-		p.say(" from ")
+		p.write(" from ")
 		each(p, s.From, func(f From) { f.print(p) })
 	}
 	if s.Where != nil {
-		p.say(" where ", s.Where)
+		p.write(" where ", s.Where)
 	}
 	if len(s.GroupBy) > 0 {
-		p.say(" group by ")
+		p.write(" group by ")
 		each(p, s.GroupBy, func(g Group) { g.print(p) })
 	}
 	if s.Having != nil {
-		p.say(" having ", s.Having)
+		p.write(" having ", s.Having)
 	}
 	if len(s.Windows) > 0 {
-		p.say(" window ")
-		each(p, s.Windows, func(w NamedWindow) { p.say(quote(w.Name), " as ", w.Window) })
+		p.write(" window ")
+		each(p, s.Windows, func(w NamedWindow) { p.write(quote(w.Name), " as ", w.Window) })
 	}
 }
 
 func (g *Group) print(p *printer) {
 	if g.Kind == "" {
 		if len(g.Sets[0]) > 1 {
-			p.say("row(")
+			p.write("row(")
 			p.exprs(g.Sets[0])
-			p.say(")")
+			p.write(")")
 			return
 		}
 		p.exprs(g.Sets[0])
 		return
 	}
-	p.say(g.Kind, " (")
+	p.write(g.Kind, " (")
 	each(p, g.Sets, func(set []Expr) {
-		p.say("(")
+		p.write("(")
 		p.exprs(set)
-		p.say(")")
+		p.write(")")
 	})
-	p.say(")")
+	p.write(")")
 }
 
 func (c *Combined) print(p *printer) {
 	p.body(c.Left)
-	p.say(" ", c.Kind, " ")
+	p.write(" ", c.Kind, " ")
 	if c.All {
-		p.say("all ")
+		p.write("all ")
 	}
 	p.body(c.Right)
 }
 
 func (v *Values) print(p *printer) {
-	p.say("values ")
+	p.write("values ")
 	each(p, v.Rows, func(row []Expr) {
-		p.say("(")
+		p.write("(")
 		p.exprs(row)
-		p.say(")")
+		p.write(")")
 	})
 }
 
 func (a *Alias) print(p *printer) {
 	if a.Name != "" {
-		p.say(" as ", quote(a.Name))
+		p.write(" as ", quote(a.Name))
 	}
 	if a.Columns != nil {
-		p.say(" ", namesOf(a.Columns))
+		p.write(" ", namesOf(a.Columns))
 	}
 }
 
 func (t *Table) print(p *printer) {
 	if t.Name == nil {
-		p.say(literal(t.Path))
+		p.write(literal(t.Path))
 	} else {
-		p.say(dotted(t.Name))
+		p.write(dotted(t.Name))
 	}
 	if t.AsOf != nil {
-		p.say(" for system_time as of ")
+		p.write(" for system_time as of ")
 		p.inner(t.AsOf)
 	}
 	t.Alias.print(p)
@@ -154,127 +154,127 @@ func (t *Table) print(p *printer) {
 
 func (d *Derived) print(p *printer) {
 	if d.Lateral {
-		p.say("lateral ")
+		p.write("lateral ")
 	}
-	p.say("(", d.Query, ")", &d.Alias)
+	p.write("(", d.Query, ")", &d.Alias)
 }
 
 func (f *Function) print(p *printer) {
-	p.say(quote(f.Name), "(")
+	p.write(quote(f.Name), "(")
 	each(p, f.Args, func(a Arg) {
 		if a.Name != "" {
-			p.say(quote(a.Name), " => ")
+			p.write(quote(a.Name), " => ")
 		}
 		switch {
 		case a.Table != nil:
-			p.say("table ", a.Table)
+			p.write("table ", a.Table)
 		case a.Columns != nil:
-			p.say("descriptor", namesOf(a.Columns))
+			p.write("descriptor", namesOf(a.Columns))
 		default:
-			p.say(a.Expr)
+			p.write(a.Expr)
 		}
 	})
-	p.say(")", iff(f.Numbered, " with ordinality"), &f.Alias)
+	p.write(")", iff(f.Numbered, " with ordinality"), &f.Alias)
 }
 
 func (j *Join) print(p *printer) {
-	p.say(j.Left)
+	p.write(j.Left)
 	if j.Natural {
-		p.say(" natural")
+		p.write(" natural")
 	}
-	p.say(" ", j.Kind, " join ")
+	p.write(" ", j.Kind, " join ")
 	if _, ok := j.Right.(*Join); ok {
-		p.say("(", j.Right, ")")
+		p.write("(", j.Right, ")")
 	} else {
-		p.say(j.Right)
+		p.write(j.Right)
 	}
 	switch {
 	case j.On != nil:
-		p.say(" on ", j.On)
+		p.write(" on ", j.On)
 	case j.Using != nil:
-		p.say(" using ", namesOf(j.Using))
+		p.write(" using ", namesOf(j.Using))
 	}
 }
 
 func (t *Type) print(p *printer) {
 	name, zone := strings.CutSuffix(t.Name, " with time zone")
-	p.say(name)
+	p.write(name)
 	if len(t.Fields) > 0 {
-		p.say("<")
+		p.write("<")
 		each(p, t.Fields, func(f Field) {
 			if f.Name != "" {
-				p.say(quote(f.Name), " ")
+				p.write(quote(f.Name), " ")
 			}
-			p.say(f.Type)
+			p.write(f.Type)
 		})
-		p.say(">")
+		p.write(">")
 	}
 	if len(t.Args) > 0 {
-		p.say("(")
-		each(p, t.Args, func(n int) { p.say(strconv.Itoa(n)) })
-		p.say(")")
+		p.write("(")
+		each(p, t.Args, func(n int) { p.write(strconv.Itoa(n)) })
+		p.write(")")
 	}
-	p.say(iff(zone, " with time zone"))
+	p.write(iff(zone, " with time zone"))
 }
 
 func (t *CreateTable) print(p *printer) {
-	p.say("create ", iff(t.Temporary, "temporary "), "table ", iff(t.IfNotExists, "if not exists "), dotted(t.Name))
+	p.write("create ", iff(t.Temporary, "temporary "), "table ", iff(t.IfNotExists, "if not exists "), dotted(t.Name))
 	parts := 0
 	next := func() {
 		if parts++; parts == 1 {
-			p.say(" (")
+			p.write(" (")
 		} else {
-			p.say(", ")
+			p.write(", ")
 		}
 	}
 	for _, c := range t.Columns {
 		next()
-		p.say(cmp.Or(c.Written, quote(c.Name)))
+		p.write(cmp.Or(c.Written, quote(c.Name)))
 		if c.As != nil {
-			p.say(" as ", c.As)
+			p.write(" as ", c.As)
 		} else {
-			p.say(" ", c.Type)
+			p.write(" ", c.Type)
 		}
 		if c.From != "" {
-			p.say(" metadata from ", literal(c.From), iff(c.Virtual, " virtual"))
+			p.write(" metadata from ", literal(c.From), iff(c.Virtual, " virtual"))
 		}
-		p.say(iff(c.NotNull, " not null"))
+		p.write(iff(c.NotNull, " not null"))
 	}
 	if w := t.Watermark; w != nil {
 		next()
-		p.say("watermark for ", quote(w.Column), " as ", w.As)
+		p.write("watermark for ", quote(w.Column), " as ", w.As)
 	}
 	if t.Key != nil {
 		next()
-		p.say("primary key ", namesOf(t.Key))
+		p.write("primary key ", namesOf(t.Key))
 	}
 	if parts > 0 {
-		p.say(")")
+		p.write(")")
 	}
 	if t.Options != nil {
-		p.say(" with (")
-		each(p, t.Options, func(o Option) { p.say(literal(o.Key), " = ", literal(o.Value)) })
-		p.say(")")
+		p.write(" with (")
+		each(p, t.Options, func(o Option) { p.write(literal(o.Key), " = ", literal(o.Value)) })
+		p.write(")")
 	}
 	if t.Query != nil {
-		p.say(" as ", t.Query)
+		p.write(" as ", t.Query)
 	}
 }
 
 func (c *Change) print(p *printer) {
 	if c.Set == nil {
-		p.say("delete from ", dotted(c.Table))
+		p.write("delete from ", dotted(c.Table))
 	} else {
-		p.say("update ", dotted(c.Table), " set ")
-		each(p, c.Set, func(i Item) { p.say(quote(i.Name), " = ", i.Expr) })
+		p.write("update ", dotted(c.Table), " set ")
+		each(p, c.Set, func(i Item) { p.write(quote(i.Name), " = ", i.Expr) })
 	}
 	if c.Where != nil {
-		p.say(" where ", c.Where)
+		p.write(" where ", c.Where)
 	}
 }
 
 func (d *Drop) print(p *printer) {
-	p.say("drop ", map[bool]string{true: "view ", false: "table "}[d.View], iff(d.IfExists, "if exists "), dotted(d.Name))
+	p.write("drop ", map[bool]string{true: "view ", false: "table "}[d.View], iff(d.IfExists, "if exists "), dotted(d.Name))
 }
 
 // iff returns word if a condition holds, and otherwise nothing.
@@ -286,27 +286,28 @@ func iff(is bool, word string) string {
 }
 
 func (v *CreateView) print(p *printer) {
-	p.say("create ", iff(v.Replace, "or replace "), iff(v.Temporary, "temporary "), "view ", iff(v.IfNotExists, "if not exists "), dotted(v.Name))
+	p.write("create ", iff(v.Replace, "or replace "), iff(v.Temporary, "temporary "), "view ", iff(v.IfNotExists, "if not exists "),
+		dotted(v.Name))
 	if v.Columns != nil {
-		p.say(" ", namesOf(v.Columns))
+		p.write(" ", namesOf(v.Columns))
 	}
-	p.say(" as ", v.Query)
+	p.write(" as ", v.Query)
 }
 
 func (i *Insert) print(p *printer) {
-	p.say("insert into ", dotted(i.Table), " ")
+	p.write("insert into ", dotted(i.Table), " ")
 	if i.Columns != nil {
-		p.say(namesOf(i.Columns), " ")
+		p.write(namesOf(i.Columns), " ")
 	}
-	p.say(i.Query)
+	p.write(i.Query)
 }
 
-func (d *Describe) print(p *printer) { p.say("describe ", d.Table) }
-func (*ShowTables) print(p *printer) { p.say("show tables") }
+func (d *Describe) print(p *printer) { p.write("describe ", d.Table) }
+func (*ShowTables) print(p *printer) { p.write("show tables") }
 
 func (e *Explain) print(p *printer) {
-	if p.say("explain "); e.Analyze {
-		p.say("analyze ")
+	if p.write("explain "); e.Analyze {
+		p.write("analyze ")
 	}
-	p.say(e.Statement)
+	p.write(e.Statement)
 }

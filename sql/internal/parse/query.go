@@ -11,10 +11,10 @@ func (p *parser) query() *Query {
 	q := &Query{Place: p.tok.Place}
 	if p.take("with") {
 		if p.tok.is("recursive") && p.ahead.isName() {
-			p.refuse(p.tok, "compute the recursive part outside SQL, and read it as a table", "is not supported")
+			p.failAt(p.tok, "compute the recursive part outside SQL, and read it as a table", "is not supported")
 		}
 		q.With = list(p, func() With {
-			w := With{Place: p.here(), Name: p.name("a name")}
+			w := With{Place: p.position(), Name: p.name("a name")}
 			if p.tok.is("(") {
 				w.Columns = p.names("the name of a column")
 			}
@@ -25,9 +25,9 @@ func (p *parser) query() *Query {
 			return w
 		})
 	}
-	q.Body = p.combined(0)
+	q.Body = p.setOperation(0)
 	if p.takeAll("order", "by") {
-		q.OrderBy = p.orders()
+		q.OrderBy = p.orderBy()
 	}
 	for {
 		switch {
@@ -38,7 +38,7 @@ func (p *parser) query() *Query {
 			}
 			q.Limit = p.expr()
 			if p.tok.is(",") {
-				p.refuse(p.tok, "write LIMIT rows OFFSET rows", "is not expected here")
+				p.failAt(p.tok, "write LIMIT rows OFFSET rows", "is not expected here")
 			}
 		case p.tok.is("offset") && q.Offset == nil:
 			p.advance()
@@ -63,7 +63,7 @@ func (p *parser) query() *Query {
 	}
 }
 
-func (p *parser) orders() []Order {
+func (p *parser) orderBy() []Order {
 	return list(p, func() Order {
 		o := Order{Expr: p.expr()}
 		if !p.take("asc") {
@@ -79,8 +79,8 @@ func (p *parser) orders() []Order {
 	})
 }
 
-// combined parses queries joined by UNION, EXCEPT and INTERSECT, which has the higher precedence.
-func (p *parser) combined(least int) Body {
+// setOperation parses queries joined by UNION, EXCEPT and INTERSECT, which has the higher precedence.
+func (p *parser) setOperation(least int) Body {
 	left := p.body()
 	for terms := 0; ; terms++ {
 		binds := 1
@@ -94,14 +94,14 @@ func (p *parser) combined(least int) Body {
 			return left
 		}
 		if terms > MaxDepth {
-			p.refuse(p.tok, "read the files as one table, with a pattern in the path", "combines more than %d queries", MaxDepth)
+			p.failAt(p.tok, "read the files as one table, with a pattern in the path", "combines more than %d queries", MaxDepth)
 		}
 		c := &Combined{Place: p.tok.Place, Kind: p.tok.value, Left: left}
 		p.advance()
 		if c.All = p.take("all"); !c.All {
 			p.take("distinct")
 		}
-		c.Right = p.combined(binds)
+		c.Right = p.setOperation(binds)
 		left = c
 	}
 }
@@ -122,19 +122,19 @@ func (p *parser) body() Body {
 		})}
 	case p.tok.is("table") && p.ahead.isName():
 		p.advance()
-		t := &Table{Place: p.here(), Name: p.tableName("a table")}
+		t := &Table{Place: p.position(), Name: p.tableName("a table")}
 		return &Select{Place: at, Items: []Item{{Expr: &Star{Place: at}}}, From: []From{t}}
 	case !p.tok.is("select"):
 		p.unexpected("SELECT")
 	}
-	return p.selected()
+	return p.selectClause()
 }
 
-func (p *parser) selected() *Select {
+func (p *parser) selectClause() *Select {
 	s := &Select{Place: p.tok.Place}
 	p.advance()
 	if p.tok.is("top") && p.ahead.kind == number {
-		p.refuse(p.tok, "write LIMIT at the end of the query", "is not PostgreSQL syntax")
+		p.failAt(p.tok, "write LIMIT at the end of the query", "is not PostgreSQL syntax")
 	}
 	if !p.take("all") {
 		s.Distinct = p.take("distinct")
@@ -157,12 +157,13 @@ func (p *parser) selected() *Select {
 		if p.take("as") {
 			i.Name = p.label("a name for the column")
 		} else if p.tok.isName() {
-			if p.tok.kind == word && like(p.tok.value, "from") && (p.ahead.isName() || p.ahead.kind == text) {
+			if p.tok.kind == word && isNearMiss(p.tok.value, "from") && (p.ahead.isName() || p.ahead.kind == text) {
 				p.unexpected("FROM")
 			}
 			i.Name = p.name("a name")
 		} else if p.tok.kind == text {
-			p.refuse(p.tok, "write AS and a name, in double quotes or without quotes", "is a string, and the name of the column is expected")
+			p.failAt(p.tok, "write AS and a name, in double quotes or without quotes",
+				"is a string, and the name of the column is expected")
 		}
 		return i
 	})
@@ -187,7 +188,7 @@ func (p *parser) selected() *Select {
 		})
 	}
 	if p.tok.is("where") {
-		p.refuse(p.tok, "move it before GROUP BY, or use HAVING", "is not expected here")
+		p.failAt(p.tok, "move it before GROUP BY, or use HAVING", "is not expected here")
 	}
 	return s
 }
@@ -233,7 +234,7 @@ func (p *parser) group() Group {
 func (p *parser) from() From {
 	left := p.relation()
 	for joins := 0; ; joins++ {
-		j := &Join{Place: p.here(), Kind: "inner", Left: left, Natural: p.take("natural")}
+		j := &Join{Place: p.position(), Kind: "inner", Left: left, Natural: p.take("natural")}
 		switch {
 		case p.tok.is("left") || p.tok.is("right") || p.tok.is("full"):
 			j.Kind = p.tok.value
@@ -251,7 +252,7 @@ func (p *parser) from() From {
 			}
 		}
 		if joins > MaxDepth {
-			p.refuse(p.tok, "join fewer tables", "joins more than %d tables", MaxDepth)
+			p.failAt(p.tok, "join fewer tables", "joins more than %d tables", MaxDepth)
 		}
 		p.expect("join")
 		j.Right = p.relation()
@@ -274,7 +275,7 @@ func (p *parser) relation() From {
 	at := p.tok.Place
 	lateral := p.take("lateral")
 	switch {
-	case p.tok.is("(") && !lateral && !p.begins():
+	case p.tok.is("(") && !lateral && !p.queryFollows():
 		p.advance()
 		f := p.from()
 		p.expect(")")
@@ -294,7 +295,7 @@ func (p *parser) relation() From {
 	case p.tok.kind == text:
 		t := &Table{Place: at, Path: p.tok.value}
 		if t.Path == "" {
-			p.refuse(p.tok, "write the path of a file, or a pattern such as 'clicks/*.jsonl'", "is an empty path")
+			p.failAt(p.tok, "write the path of a file, or a pattern such as 'clicks/*.jsonl'", "is an empty path")
 		}
 		p.paths = append(p.paths, t.Path)
 		p.advance()
@@ -316,8 +317,8 @@ func (p *parser) relation() From {
 	return t
 }
 
-// begins reports whether a query follows the current parenthesis.
-func (p *parser) begins() bool {
+// queryFollows reports whether a query follows the current parenthesis.
+func (p *parser) queryFollows() bool {
 	return p.ahead.is("select") || p.ahead.is("with") || p.ahead.is("values") || p.ahead.is("(") && p.queryWithin()
 }
 
@@ -351,7 +352,7 @@ func (p *parser) alias() (a Alias) {
 	} else if p.tok.isName() {
 		// A name cannot follow an alias, so the alias is probably a misspelt keyword.
 		for _, w := range []string{"where", "group", "order", "limit", "join", "having", "union"} {
-			if p.tok.kind == word && like(p.tok.value, w) && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text) {
+			if p.tok.kind == word && isNearMiss(p.tok.value, w) && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text) {
 				p.unexpected(strings.ToUpper(w))
 			}
 		}
@@ -365,7 +366,7 @@ func (p *parser) alias() (a Alias) {
 
 // function reads a table function: TUMBLE(TABLE bids, DESCRIPTOR(at), INTERVAL '10' SECOND).
 func (p *parser) function() *Function {
-	f := &Function{Place: p.here(), Name: p.name("the name of a table function")}
+	f := &Function{Place: p.position(), Name: p.name("the name of a table function")}
 	p.expect("(")
 	if p.take(")") {
 		return f

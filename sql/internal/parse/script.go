@@ -53,11 +53,12 @@ func (p *parser) statementSet() Statement {
 				p.expect(";")
 			}
 		case p.tok.kind == end:
-			p.refuse(p.tok, "add END after its last INSERT", "the statement set is not closed")
+			p.failAt(p.tok, "add END after its last INSERT", "the statement set is not closed")
 		case p.tok.is("end"):
-			p.refuse(p.tok, "add an INSERT INTO statement before it", "closes an empty statement set")
+			p.failAt(p.tok, "add an INSERT INTO statement before it", "closes an empty statement set")
 		default:
-			p.refuse(p.tok, "move other statements before the set", "is not allowed in a statement set, which contains only INSERT statements")
+			p.failAt(p.tok, "move other statements before the set",
+				"is not allowed in a statement set, which contains only INSERT statements")
 		}
 	}
 	return set
@@ -70,7 +71,7 @@ func (p *parser) set() Statement {
 	if p.tok.kind == end || p.tok.is(";") {
 		return s
 	}
-	s.Option = Option{Place: p.here(), Key: p.settingKey()}
+	s.Option = Option{Place: p.position(), Key: p.settingKey()}
 	if !p.take("to") {
 		p.expect("=")
 	}
@@ -112,22 +113,22 @@ func (p *parser) settingKey() string {
 }
 
 func (n *StatementSet) print(p *printer) {
-	p.say("execute statement set begin ")
+	p.write("execute statement set begin ")
 	for _, insert := range n.Inserts {
-		p.say(insert, "; ")
+		p.write(insert, "; ")
 	}
-	p.say("end")
+	p.write("end")
 }
 
 func (n *Set) print(p *printer) {
-	if p.say("set"); n.Option.Key != "" {
-		p.say(" ", literal(n.Option.Key), " = ", literal(n.Option.Value))
+	if p.write("set"); n.Option.Key != "" {
+		p.write(" ", literal(n.Option.Key), " = ", literal(n.Option.Value))
 	}
 }
 
 func (n *Reset) print(p *printer) {
-	if p.say("reset"); n.Key != "" {
-		p.say(" ", literal(n.Key))
+	if p.write("reset"); n.Key != "" {
+		p.write(" ", literal(n.Key))
 	}
 }
 

@@ -18,7 +18,7 @@ func (p *parser) statement() Statement {
 	case p.take("insert"):
 		p.expect("into")
 		i := &Insert{Place: at, Table: p.path("the name of a table")}
-		if p.tok.is("(") && !p.begins() {
+		if p.tok.is("(") && !p.queryFollows() {
 			i.Columns = p.names("the name of a column")
 		}
 		i.Query = p.query()
@@ -77,7 +77,8 @@ func (p *parser) statement() Statement {
 	}
 	for _, w := range []string{"merge", "truncate", "copy", "begin", "commit", "alter"} {
 		if p.tok.is(w) {
-			p.refuse(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, DESCRIBE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
+			p.failAt(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
+				"DESCRIBE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
 		}
 	}
 	p.unexpected("SELECT, INSERT, CREATE, DROP, DESCRIBE, SHOW or EXPLAIN")
@@ -90,7 +91,8 @@ func (p *parser) create() Statement {
 	replace := p.takeAll("or", "replace")
 	temporary := p.take("temporary") || p.take("temp")
 	if p.take("view") {
-		v := &CreateView{Place: at, Replace: replace, Temporary: temporary, IfNotExists: p.ifNotExists(), Name: p.path("a name for the view")}
+		v := &CreateView{Place: at, Replace: replace, Temporary: temporary, IfNotExists: p.ifNotExists(),
+			Name: p.path("a name for the view")}
 		if p.tok.is("(") {
 			v.Columns = p.names("the name of a column")
 		}
@@ -99,7 +101,7 @@ func (p *parser) create() Statement {
 		return v
 	}
 	if p.tok.is("materialized") {
-		p.refuse(p.tok, "use CREATE VIEW, and INSERT INTO a table to store its rows", "is not supported")
+		p.failAt(p.tok, "use CREATE VIEW, and INSERT INTO a table to store its rows", "is not supported")
 	}
 	if replace || !p.tok.is("table") {
 		p.unexpected("TABLE or VIEW")
@@ -107,11 +109,11 @@ func (p *parser) create() Statement {
 	p.advance()
 	t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: p.ifNotExists(), Name: p.path("a name for the table")}
 	if p.take("(") {
-		list(p, func() bool { p.part(t); return true })
+		list(p, func() bool { p.tableElement(t); return true })
 		p.expect(")")
 	}
 	if p.tok.is("partitioned") {
-		p.refuse(p.tok, "set the partitioning with an option of the connector", "is not supported")
+		p.failAt(p.tok, "set the partitioning with an option of the connector", "is not supported")
 	}
 	if p.take("as") {
 		t.Query = p.query()
@@ -151,8 +153,8 @@ func (p *parser) ifNotExists() bool {
 	return true
 }
 
-// part parses a column definition or a table constraint.
-func (p *parser) part(t *CreateTable) {
+// tableElement parses a column definition or a table constraint.
+func (p *parser) tableElement(t *CreateTable) {
 	at := p.tok.Place
 	if p.take("constraint") {
 		p.name("the constraint's name")
@@ -163,7 +165,7 @@ func (p *parser) part(t *CreateTable) {
 	switch {
 	case p.takeAll("watermark", "for"):
 		if t.Watermark != nil {
-			p.refuse(p.tok, "remove one of them", "defines a second watermark")
+			p.failAt(p.tok, "remove one of them", "defines a second watermark")
 		}
 		t.Watermark = &Watermark{Place: at, Column: p.name("the name of a column")}
 		p.expect("as")
@@ -173,7 +175,7 @@ func (p *parser) part(t *CreateTable) {
 		p.key(t, at, p.names("the name of a column"))
 		return
 	case p.tok.is("unique") || p.tok.is("check") || p.tok.is("foreign"):
-		p.refuse(p.tok, "remove it", "is not supported, because it would not be enforced")
+		p.failAt(p.tok, "remove it", "is not supported, because it would not be enforced")
 	}
 	written := p.tok
 	c := ColumnDefinition{Place: at, Name: p.name("the name of a column")}
@@ -206,7 +208,7 @@ func (p *parser) part(t *CreateTable) {
 			p.advance()
 			p.advance()
 		case p.tok.is("default") || p.tok.is("references") || p.tok.is("unique") || p.tok.is("check"):
-			p.refuse(p.tok, "remove it", "is not supported")
+			p.failAt(p.tok, "remove it", "is not supported")
 		default:
 			t.Columns = append(t.Columns, c)
 			return

@@ -62,7 +62,7 @@ func (p *parser) typ() *Type {
 			return t
 		}
 		if dimensions == MaxDepth {
-			p.refuse(p.tok, "", "has too many dimensions")
+			p.failAt(p.tok, "", "has too many dimensions")
 		}
 		t = &Type{Place: t.Place, Name: "array", Fields: []Field{{Type: t}}}
 	}

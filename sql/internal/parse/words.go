@@ -7,9 +7,11 @@ func Reserved(word string) bool { return reserved[word] }
 
 // Keywords returns the sorted keywords of the dialect.
 func Keywords() []string {
-	all := []string{"asc", "by", "cube", "describe", "drop", "execute", "begin", "statement", "set", "reset",
-		"exists", "explain", "filter", "first", "grouping", "if", "ilike", "insert", "last", "nulls", "ordinality", "over", "range", "rollup",
-		"rows", "sets", "show", "tables", "view", "within"}
+	all := []string{
+		"asc", "by", "cube", "describe", "drop", "execute", "begin", "statement", "set", "reset", "exists", "explain", "filter",
+		"first", "grouping", "if", "ilike", "insert", "last", "nulls", "ordinality", "over", "range", "rollup", "rows", "sets",
+		"show", "tables", "view", "within",
+	}
 	for w := range reserved {
 		if w != "grant" && w != "tablesample" && w != "foreign" && w != "references" {
 			all = append(all, w)

@@ -203,7 +203,8 @@ func (b *Builder) Lend() table.Chunk {
 
 // Empty truncates a vector, and keeps its memory.
 func Empty(v *table.Vector) {
-	*v = table.Vector{Bools: v.Bools[:0], Integers: v.Integers[:0], Floats: v.Floats[:0], Texts: v.Texts[:0], Numbers: v.Numbers[:0], Intervals: v.Intervals[:0]}
+	*v = table.Vector{Bools: v.Bools[:0], Integers: v.Integers[:0], Floats: v.Floats[:0], Texts: v.Texts[:0], Numbers: v.Numbers[:0],
+		Intervals: v.Intervals[:0]}
 }
 
 // ReadSome is like Read from the first column, but decodes only the wanted columns. The others get no value.

@@ -1,7 +1,6 @@
 package stateview
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
+	"github.com/weirflow/weir/sql/internal/sortkey"
 	"github.com/weirflow/weir/sql/session/rowjson"
 	"github.com/weirflow/weir/table"
 )
@@ -145,11 +145,8 @@ func (l *Layout) unwrap(value string) string {
 	case ByTime:
 		return value[8:]
 	case ByRank:
-		end := len(value) - 1
-		if value[end] < 0xff {
-			return value[value[end]:end]
-		}
-		return value[binary.LittleEndian.Uint32([]byte(value[end-4:end])) : end-4]
+		_, row := sortkey.SplitEntry(value)
+		return row
 	}
 	return value
 }
@@ -165,13 +162,10 @@ func (l *Layout) decodeRows(encoded []string) (json.RawMessage, error) {
 	return json.Marshal(rows)
 }
 
-// retractionMark precedes a buffered row that is a retraction.
-const retractionMark = 0xff
-
 func (l *Layout) decodeRow(encoded string) (json.RawMessage, error) {
 	row := newObject()
-	if encoded != "" && encoded[0] == retractionMark {
-		encoded = encoded[1:]
+	encoded, sign := rowenc.CutSign(encoded)
+	if sign < 0 {
 		row.add("$retraction", table.Bool.Of(), &table.Vector{Bools: []bool{true}})
 	}
 	for _, c := range l.Columns {

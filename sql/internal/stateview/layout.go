@@ -120,7 +120,8 @@ func Parse(text string) (*Layout, error) {
 	if err := json.Unmarshal([]byte(text), l); err != nil {
 		return nil, fmt.Errorf("reading the layout of a SQL state: %w", err)
 	}
-	if !slices.Contains([]Form{"", Group, Row, Rows, Block, Counted, Page}, l.Form) || !slices.Contains([]Order{"", ByTime, ByRank}, l.Order) {
+	if !slices.Contains([]Form{"", Group, Row, Rows, Block, Counted, Page}, l.Form) ||
+		!slices.Contains([]Order{"", ByTime, ByRank}, l.Order) {
 		return nil, fmt.Errorf("the layout of a SQL state has the unknown form %q or order %q", l.Form, l.Order)
 	}
 	for _, c := range slices.Concat(l.Keys, l.Columns) {

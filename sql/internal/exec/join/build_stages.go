@@ -35,7 +35,7 @@ func reading[O interface {
 	operator.Operator
 	read([]*buildStage)
 }](b *opgraph.Builder, all Stages, kind string, numbers []int, instance func() (O, error)) (*graph.Operator, error) {
-	stages, err := all.some(numbers)
+	stages, err := all.byNumbers(numbers)
 	if err != nil {
 		return nil, err
 	}

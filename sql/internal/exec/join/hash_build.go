@@ -56,7 +56,8 @@ type buildSender struct {
 
 func newBuildSender(n *logical.HashBuild, checkpoints bool) *buildSender {
 	stored, types, _ := buildLayout(n)
-	return &buildSender{checkpoints: checkpoints, stored: stored, types: types, encoder: base.NewRecordEncoder(types, nil, base.MatchingKey)}
+	return &buildSender{checkpoints: checkpoints, stored: stored, types: types,
+		encoder: base.NewRecordEncoder(types, nil, base.MatchingKey)}
 }
 
 func (s *buildSender) Open(ctx *operator.Context) (err error) {

@@ -190,15 +190,15 @@ func (h *hashTable) after(row int32) int32 {
 // tableCursor probes a hash table for one task.
 type tableCursor struct {
 	*hashTable
-	by             *hashkey.Hasher
-	at             []uint64
+	keyHasher      *hashkey.Hasher
+	probePositions []uint64
 	found, matches []int32
 }
 
 // attach directs the cursor to an indexed table, or to none.
 func (f *tableCursor) attach(h *hashTable) {
-	if f.hashTable = h; h != nil && f.by == nil {
-		f.by = hashkey.NewHasher(h.keyTypes)
+	if f.hashTable = h; h != nil && f.keyHasher == nil {
+		f.keyHasher = hashkey.NewHasher(h.keyTypes)
 	}
 }
 
@@ -209,8 +209,8 @@ func (f *tableCursor) find(key []*table.Vector, rows []int32, wantMatches bool) 
 	for _, v := range key {
 		rows = eval.NonNull(v, rows, f.found)
 	}
-	f.at = f.positions(f.by, key, rows, f.at)
-	found, positions, n := f.found, f.at, 0
+	f.probePositions = f.positions(f.keyHasher, key, rows, f.probePositions)
+	found, positions, n := f.found, f.probePositions, 0
 	for i, p := range positions {
 		found[n], positions[n] = rows[i], p
 		n += f.bit(p)

@@ -14,7 +14,7 @@ import (
 // Stages are the stages of a plan by their numbers.
 type Stages map[int]*buildStage
 
-func (all Stages) some(numbers []int) ([]*buildStage, error) {
+func (all Stages) byNumbers(numbers []int) ([]*buildStage, error) {
 	stages := make([]*buildStage, len(numbers))
 	for i, n := range numbers {
 		if stages[i] = all[n]; stages[i] == nil {

@@ -25,8 +25,8 @@ type sourceOperator interface {
 type gatedSource struct {
 	sourceOperator
 	reader stageReader
-	// whole reports that the source is read to its end even if the job is stopped.
-	whole      bool
+	// readsToEnd reports that the source is read to its end even if the job is stopped.
+	readsToEnd bool
 	passing    bool
 	withheld   []operator.Split
 	checkpoint flow.Epoch
@@ -36,12 +36,12 @@ type gatedSource struct {
 // Gate returns a function that makes an instance of a source wait for some stages. whole reports that the source is
 // read to its end even if the job is stopped.
 func (all Stages) Gate(await []int, whole bool) (func(source operator.Operator) operator.Operator, error) {
-	stages, err := all.some(await)
+	stages, err := all.byNumbers(await)
 	return func(source operator.Operator) operator.Operator {
 		if len(stages) == 0 {
 			return source
 		}
-		s := &gatedSource{sourceOperator: source.(sourceOperator), whole: whole}
+		s := &gatedSource{sourceOperator: source.(sourceOperator), readsToEnd: whole}
 		s.reader.read(stages)
 		return s
 	}, err
@@ -76,7 +76,7 @@ func (s *gatedSource) Barrier(b flow.Barrier) ([]byte, error) {
 }
 
 func (s *gatedSource) Stop() error {
-	if err := s.sourceOperator.Stop(); err != nil || s.whole {
+	if err := s.sourceOperator.Stop(); err != nil || s.readsToEnd {
 		return err
 	}
 	return s.pass()

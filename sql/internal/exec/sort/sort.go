@@ -18,9 +18,9 @@ import (
 
 // sortSpec describes a parallel sort: a partialSort in each input task, followed by one mergeSort.
 //
-// An entry's key is the normalised sort key, and its value is the encoded row. If the rows are ranked, the row is appended
-// to the key instead, and the value is the length of the sort key. Ties are then broken by content and not by arrival, so
-// a subquery that is evaluated twice selects the same rows both times.
+// An entry's key is the normalised sort key, and its value is the encoded row. If the rows are ranked, the row is
+// appended to the key instead, and the value is the length of the sort key. Ties are then broken by content and not by
+// arrival, so a subquery that is evaluated twice selects the same rows both times.
 type sortSpec struct {
 	keys  []sortkey.Column
 	types []table.Type // of the columns that are emitted, which are the first of the input
@@ -164,7 +164,7 @@ func (o *mergeSort) emitResult() error {
 
 // sortOutput decodes sorted rows into chunks.
 type sortOutput struct {
-	build   *rowenc.Builder
+	builder *rowenc.Builder
 	width   int  // of an encoded row
 	ranked  bool // the rank follows the other columns
 	emit    func(table.Chunk) error
@@ -180,18 +180,18 @@ func newSortOutput(types []table.Type, ranked bool, emit func(table.Chunk) error
 	if ranked {
 		types = append(slices.Clip(types), table.Int64.Of())
 	}
-	o.build = rowenc.NewBuilder(types)
+	o.builder = rowenc.NewBuilder(types)
 	return o
 }
 
 // add appends a row, which it does not retain.
 func (o *sortOutput) add(row []byte, rank int64) error {
-	if o.build.Read(o.strings.Copy(row), 0, o.width); o.ranked {
-		ranks := &o.build.Columns[o.width]
+	if o.builder.Read(o.strings.Copy(row), 0, o.width); o.ranked {
+		ranks := &o.builder.Columns[o.width]
 		ranks.Integers = append(ranks.Integers, rank)
 	}
-	o.build.Rows++
-	if o.bytes += len(row); o.build.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
+	o.builder.Rows++
+	if o.bytes += len(row); o.builder.Rows == eval.RowsPerChunk || o.bytes >= maxChunkBytes {
 		return o.flush()
 	}
 	return nil
@@ -199,5 +199,5 @@ func (o *sortOutput) add(row []byte, rank int64) error {
 
 func (o *sortOutput) flush() error {
 	o.bytes = 0
-	return o.emit(o.build.Take())
+	return o.emit(o.builder.Take())
 }

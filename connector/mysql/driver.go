@@ -29,8 +29,12 @@ func Driver() connector.Driver {
 // ChangeDriver exposes change data capture to SQL as connector = 'mysql-cdc'. Tables are read as by [Changes].
 func ChangeDriver() connector.Driver {
 	return connector.Driver{Name: "mysql-cdc", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+		opts, err := sourceOptions(d)
+		if err != nil {
+			return nil, err
+		}
 		return open(ctx, d, false, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
-			return shape.Changes(follow[dbrow.Held](s))
+			return shape.Changes(follow[dbrow.Held](s.with(opts)))
 		})
 	}}
 }

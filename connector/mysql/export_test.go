@@ -12,3 +12,10 @@ func SmallParts(t *testing.T) {
 func Step(fn func(step string) error) Option {
 	return option(func(s *sink) { s.testing.step = fn })
 }
+
+// SmallXABuffer makes sources read all but the smallest XA transactions from the server again.
+func SmallXABuffer(t *testing.T) {
+	size := xaBufferBytes
+	xaBufferBytes = 1 << 10
+	t.Cleanup(func() { xaBufferBytes = size })
+}

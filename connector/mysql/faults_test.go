@@ -124,7 +124,7 @@ func TestLogFaults(t *testing.T) {
 			does func(table string)
 			want string
 		}{
-			{func(table string) { other.do(t, "TRUNCATE TABLE "+table) }, "a statement removed its rows"},
+			{func(table string) { other.do(t, "TRUNCATE TABLE "+table) }, "it removed the table's rows"},
 			{func(table string) {
 				other.do(t, "SET SESSION binlog_row_image = MINIMAL", "UPDATE "+table+" SET a = 9", "SET SESSION binlog_row_image = FULL")
 			}, "binlog_row_image"},
@@ -133,13 +133,18 @@ func TestLogFaults(t *testing.T) {
 			}, "binlog_format = STATEMENT"},
 			{func(table string) {
 				other.do(t, "ALTER TABLE "+table+" DROP COLUMN id, ADD COLUMN x int", "UPDATE "+table+" SET a = 9")
-			}, "a field has no column in the table"},
+			}, `it dropped the column "id"`},
 			{func(table string) {
 				other.do(t, "ALTER TABLE "+table+" DROP PRIMARY KEY, MODIFY id varchar(10)", "UPDATE "+table+" SET a = 9")
+			}, `it may have changed the values of the column "id"`},
+			{func(table string) { // Only the table map reveals DDL that is not logged.
+				other.do(t, "SET SESSION sql_log_bin = 0", "ALTER TABLE "+table+" DROP PRIMARY KEY, MODIFY id varchar(10)",
+					"SET SESSION sql_log_bin = 1", "UPDATE "+table+" SET a = 9")
 			}, "was changed: the column holds strings"},
 			{func(table string) {
-				other.do(t, "XA START 'x'", "UPDATE "+table+" SET a = 9", "XA END 'x'", "XA PREPARE 'x'", "XA ROLLBACK 'x'")
-			}, "XA transaction"},
+				other.do(t, "SET SESSION sql_log_bin = 0", "ALTER TABLE "+table+" DROP COLUMN id, ADD COLUMN x int",
+					"SET SESSION sql_log_bin = 1", "UPDATE "+table+" SET a = 9")
+			}, "a field has no column in the table"},
 		} {
 			table := d.table(t, "(id bigint PRIMARY KEY, a int)")
 			d.do(t, "INSERT INTO "+table+" VALUES (1, 1), (2, 2)")
@@ -190,7 +195,7 @@ func TestLostLog(t *testing.T) {
 		}
 		ctx, cancel = context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := job.run(ctx); err == nil || !strings.Contains(err.Error(), mysql.ErrGap.Error()) || !strings.Contains(err.Error(), "Restart the job from scratch") {
+		if err := job.run(ctx); err == nil || !strings.Contains(err.Error(), mysql.ErrGap.Error()) || !strings.Contains(err.Error(), "restart the job with --fresh") {
 			t.Error(err)
 		}
 	})

@@ -1,10 +1,12 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -22,28 +25,49 @@ type following struct {
 	*feed
 	log  *decoder
 	size int // of the page, in bytes
+
+	// second is the connection that reads an XA transaction again, or nil. It reads no further than its position end.
+	second *following
+	end    place
 }
 
-// follow begins to read the log behind a place.
-func (s *source) follow(ctx context.Context, from place) (*following, error) {
+// follow begins to read the binlog after a position. ctx must last as long as the result.
+func (s *source) follow(ctx context.Context, from place, log *slog.Logger) (*following, error) {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	f := &following{feed: newFeed(c)}
-	if s, err = s.resolve(ctx, c); err == nil {
-		err = s.about.goesOn(from)
-	}
-	if err == nil {
-		f.log, err = newDecoder(s, from)
-	}
-	if err == nil {
-		err = f.dump(ctx, &f.log.reached)
-	}
-	if err != nil {
+	if err := f.start(ctx, s, from, log); err != nil {
 		return nil, errors.Join(s.failure("reading the binlog", err), c.Close())
 	}
 	return f, nil
+}
+
+func (f *following) start(ctx context.Context, s *source, from place, log *slog.Logger) (err error) {
+	if s, err = s.resolve(ctx, f.session, log); err != nil {
+		return err
+	}
+	if err := s.about.goesOn(from); err != nil {
+		return err
+	}
+	if from, err = s.switchServer(ctx, f.session, from); err != nil {
+		return err
+	}
+	if f.log, err = newDecoder(s, from); err != nil {
+		return err
+	}
+	f.log.logger = log
+	f.log.schema.listObjects = func() ([]ddl.Object, error) { return s.listObjects(ctx) }
+	if err := f.log.completeSchema(ctx, f.session); err != nil {
+		return err
+	}
+	if f.log.set != nil {
+		if f.log.purged, err = f.one(ctx, "SELECT @@GLOBAL.gtid_purged"); err != nil {
+			return err
+		}
+	}
+	return f.dump(ctx, &f.log.reached)
 }
 
 // goesOn says why a server's log is not the one that a place is in.
@@ -67,7 +91,7 @@ func (a *about) goesOn(from place) error {
 }
 
 func gapped(why string) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. Restart the job from scratch to take a new snapshot of the tables", ErrGap, why)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. To continue, %s", ErrGap, why, resnapshot)}
 }
 
 // gather is how long a change may wait for others: the server sends each event by itself, and a page of one would cost more than what is in it.
@@ -83,6 +107,9 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 		if continued && f.log.Read == 0 {
 			break // The page ends with the transaction that it has completed, so that a checkpoint can follow.
 		}
+		if err := f.rereadXA(ctx); err != nil {
+			return f.log.failure("reading an XA transaction from the binlog again", err)
+		}
 		n, err := f.log.inner(to) // of what was received last
 		if f.size += n; err != nil {
 			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
@@ -96,19 +123,24 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 		if ctx.Err() != nil {
 			break // soon has set another deadline than that of the end
 		}
-		b, err := f.answer()
-		if err == nil && isEnd(b) {
-			err = io.ErrUnexpectedEOF // the server stops
-		}
-		if err != nil {
-			return f.log.failure("reading the binlog", lost(err))
-		}
-		f.size += len(b)
-		if err := f.log.event(b[1:], to); err != nil {
+		n, err = f.nextEvent(to)
+		if f.size += n; err != nil {
 			return f.log.failure(fmt.Sprintf("reading the binlog after %v", f.log.now()), err)
 		}
 	}
-	return context.Cause(ctx)
+	return cmp.Or(context.Cause(ctx), f.log.adoptCatalog())
+}
+
+// nextEvent receives and handles one event, and returns its size.
+func (f *following) nextEvent(to dbrow.To) (int, error) {
+	b, err := f.answer()
+	if err == nil && isEnd(b) {
+		err = io.ErrUnexpectedEOF // The server is shutting down.
+	}
+	if err != nil {
+		return 0, lost(err)
+	}
+	return len(b), f.log.event(b[1:], to)
 }
 
 // lost tells of errors that the log is gone, or was never the job's.
@@ -121,6 +153,9 @@ func lost(err error) error {
 
 func (f *following) Close() error {
 	f.log.packed.close()
+	if f.second != nil {
+		return errors.Join(f.second.Close(), f.feed.Close())
+	}
 	return f.feed.Close()
 }
 
@@ -137,21 +172,23 @@ func (s *logSource[T]) Enumerator() (operator.Enumerator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connector.Source[flow.Change[T], place]{Kind: "mysql", Open: s.open(nil), Endless: true, List: func(context.Context) ([]connector.Split[place], error) {
+	return connector.Source[flow.Change[T], place]{Kind: "mysql", Open: s.open(nil, nil), Endless: true, List: func(context.Context) ([]connector.Split[place], error) {
 		return []connector.Split[place]{{ID: "log", At: at}}, nil
 	}}.Enumerator()
 }
 
-func (s *logSource[T]) open(gate *dbrow.Gate) func(context.Context, connector.Split[place]) (connector.Stream[flow.Change[T], place], error) {
+type openBinlog[T any] = func(context.Context, connector.Split[place]) (connector.Stream[flow.Change[T], place], error)
+
+func (s *logSource[T]) open(gate *dbrow.Gate, log *slog.Logger) openBinlog[T] {
 	return func(ctx context.Context, from connector.Split[place]) (connector.Stream[flow.Change[T], place], error) {
-		f, err := s.follow(ctx, from.At)
+		f, err := s.follow(ctx, from.At, log)
 		return &logStream[T]{f, gate}, err
 	}
 }
 
 func (s *logSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
 	gate := dbrow.NewGate()
-	r, err := connector.Source[flow.Change[T], place]{Kind: "mysql", Err: s.err, Open: s.open(gate), Endless: true, Transactional: true,
+	r, err := connector.Source[flow.Change[T], place]{Kind: "mysql", Err: s.err, Open: s.open(gate, ctx.Log), Endless: true, Transactional: true,
 		Committed: func(context.Context, []connector.Split[place]) error { gate.Open(); return nil }}.Reader(ctx)
 	if err != nil {
 		return nil, err

@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
+
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -27,7 +31,7 @@ type copying struct {
 }
 
 // copy has a lane take the snapshot with the others, and begin to read.
-func (s *source) copy(ctx context.Context, at lane) (*copying, error) {
+func (s *source) copy(ctx context.Context, at lane, log *slog.Logger) (*copying, error) {
 	if at.Read > 0 {
 		return nil, connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New("the connection that held the snapshot was lost, and the same snapshot cannot be taken again")})
 	}
@@ -35,8 +39,8 @@ func (s *source) copy(ctx context.Context, at lane) (*copying, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s, err = s.resolve(ctx, c); err == nil {
-		err = c.join(ctx, &at, s.about.mariadb)
+	if s, err = s.resolve(ctx, c, log); err == nil {
+		err = s.join(ctx, c, &at)
 	}
 	l := &copying{source: s, feed: newFeed(c), at: at}
 	if err == nil {
@@ -49,18 +53,17 @@ func (s *source) copy(ctx context.Context, at lane) (*copying, error) {
 }
 
 // join begins the lane's transaction, at the time of all others; see [snapshot].
-func (c *session) join(ctx context.Context, at *lane, mariadb bool) error {
+func (s *source) join(ctx context.Context, c *session, at *lane) error {
 	// The job may take its time, and the rows too.
 	limits := "SET SESSION net_write_timeout = 86400, SESSION wait_timeout = 86400, SESSION max_execution_time = 0"
-	if mariadb {
+	if s.about.mariadb {
 		limits = "SET SESSION net_write_timeout = 86400, SESSION wait_timeout = 86400, SESSION max_statement_time = 0, SESSION idle_transaction_timeout = 0, SESSION idle_readonly_transaction_timeout = 0"
 	}
 	if err := c.do(ctx, limits, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"); err != nil {
 		return err
 	}
-	const begin = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
-	if at.Gate == "" {
-		return c.do(ctx, begin)
+	if at.Gate == "" { // The only query locks the table's metadata first, and then takes its own snapshot.
+		return c.do(ctx, "START TRANSACTION READ ONLY")
 	}
 	mine, gate := laneLock(at.Gate, at.Number), textOf(at.Gate)
 	got, err := c.one(ctx, "SELECT GET_LOCK("+mine+", 0)")
@@ -71,13 +74,27 @@ func (c *session) join(ctx context.Context, at *lane, mariadb bool) error {
 		err = errors.New("the other snapshot connections were not established")
 	}
 	if err == nil {
-		err = c.do(ctx, begin)
+		err = s.beginSnapshot(ctx, c, at)
 	}
 	if err == nil {
 		got, err = c.one(ctx, fmt.Sprintf("SELECT IS_USED_LOCK(%s) IS NOT NULL, RELEASE_LOCK(%s), RELEASE_LOCK(%s)", textOf(at.Gate+".held"), gate, mine))
 	}
 	if err == nil && got != "1" { // whoever has locked the tables is gone
 		err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New("the job has restarted in the meantime")})
+	}
+	return err
+}
+
+// beginSnapshot begins a reader's transaction and takes the metadata locks of its tables. A consistent snapshot does not
+// hide DDL: without the locks, a table that is swapped or truncated before its first query would appear empty.
+func (s *source) beginSnapshot(ctx context.Context, c *session, at *lane) error {
+	statements := []string{"SET SESSION lock_wait_timeout = 1", "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"}
+	for _, p := range at.Parts {
+		statements = append(statements, "SELECT 1 FROM "+s.tables[p.Table].name.String()+" LIMIT 0")
+	}
+	err := c.do(ctx, slices.Compact(statements)...)
+	if my, ok := errors.AsType[*gomysql.MyError](err); ok && my.Code == 1205 { // DDL is queued after the enumerator's lock.
+		return connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errConcurrentDDL})
 	}
 	return err
 }

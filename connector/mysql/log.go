@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"runtime"
 	"slices"
 	"strings"
@@ -30,11 +31,16 @@ type decoder struct {
 	skip   int64 // changes behind the place that were read before
 	given  int   // changes of the page, with those that were refused
 	open   bool  // in a transaction
-	xa     bool  // which is committed by another one
 	time   flow.Time
 	end    uint64 // of the event in hand, in its file
 	sum    int    // bytes of the checksum that events have
 	packed packed // the compressed transaction in hand
+
+	logger *slog.Logger
+	schema schema
+	xa     xaState
+	file   binlogFile
+	purged string // MySQL's gtid_purged
 }
 
 // relation is a table as the log has it from some point on.
@@ -48,9 +54,12 @@ type relation struct {
 
 func newDecoder(s *source, from place) (*decoder, error) {
 	r, err := newReached(from, s.about.mariadb)
-	d := &decoder{source: s, reached: r, skip: from.Read}
+	if err != nil {
+		return nil, err
+	}
+	d := &decoder{source: s, reached: r, skip: from.Read, logger: slog.New(slog.DiscardHandler)}
 	d.forget()
-	return d, err
+	return d, d.loadSchema()
 }
 
 // forget is for the beginning of each file of the log. The server numbers tables anew whenever it opens them, and so there would be more and more of them.
@@ -62,10 +71,6 @@ func (d *decoder) forget() {
 	}
 	d.parser.SetFlavor(flavour)
 }
-
-// errEmptied ends a source whose table was emptied in one stroke.
-var errEmptied = errors.New("a statement removed its rows, and the binlog does not identify them: restart the job from scratch so that it takes a new snapshot, " +
-	"or set mysql.SkipTruncate to ignore such statements")
 
 // errAltered is for tables that lack a column, and of which the source knows only how they were before. It looks at them again then.
 var errAltered = errors.New("a table has lost a column since it was inspected")
@@ -98,9 +103,13 @@ func (d *decoder) event(b []byte, to dbrow.To) (err error) {
 	return d.handle(b, to)
 }
 
-// inner handles the next event of a compressed transaction, and says how long it is: 0 where there is none.
+// inner handles the next event of a committed XA transaction or of a compressed transaction. It returns the event's
+// size, or 0 if there is none.
 func (d *decoder) inner(to dbrow.To) (size int, err error) {
 	defer caught(&err)
+	if d.xa.committing != nil {
+		return d.emitXA(to)
+	}
 	b, err := d.packed.next(d.sum)
 	if b == nil || err != nil {
 		return 0, err
@@ -132,7 +141,9 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 	case replication.INCIDENT_EVENT:
 		return d.gap("the binlog has an incident event, which means that the server may have omitted changes")
 	case replication.XA_PREPARE_LOG_EVENT:
-		return d.through(d.end)
+		return d.prepareXA(body[0] != 0)
+	case replication.PREVIOUS_GTIDS_EVENT, replication.MARIADB_GTID_LIST_EVENT:
+		return d.verifyFile(b)
 	case replication.TRANSACTION_PAYLOAD_EVENT:
 		return d.packed.begin(body)
 	case replication.EXECUTE_LOAD_QUERY_EVENT: // LOAD DATA as a statement: before what the others have there are 13 bytes about its file
@@ -140,14 +151,14 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		if err := e.Decode(slices.Concat(body[:13], body[26:])); err != nil {
 			return err
 		}
-		return d.query(string(e.Schema), string(e.Query))
+		return d.query(&e)
 	case replication.FORMAT_DESCRIPTION_EVENT:
 		d.forget()
 	case replication.ROTATE_EVENT, replication.QUERY_EVENT, replication.MARIADB_QUERY_COMPRESSED_EVENT, replication.XID_EVENT,
 		replication.GTID_EVENT, replication.ANONYMOUS_GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT, replication.MARIADB_GTID_EVENT:
 	case replication.STOP_EVENT, replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2, replication.IGNORABLE_EVENT, replication.ROWS_QUERY_EVENT,
-		replication.PREVIOUS_GTIDS_EVENT, replication.TRANSACTION_CONTEXT_EVENT, replication.VIEW_CHANGE_EVENT, replication.MARIADB_ANNOTATE_ROWS_EVENT,
-		replication.MARIADB_BINLOG_CHECKPOINT_EVENT, replication.MARIADB_GTID_LIST_EVENT, replication.MARIADB_START_ENCRYPTION_EVENT,
+		replication.TRANSACTION_CONTEXT_EVENT, replication.VIEW_CHANGE_EVENT, replication.MARIADB_ANNOTATE_ROWS_EVENT,
+		replication.MARIADB_BINLOG_CHECKPOINT_EVENT, replication.MARIADB_START_ENCRYPTION_EVENT,
 		// These belong to statements, which come behind them.
 		replication.INTVAR_EVENT, replication.RAND_EVENT, replication.USER_VAR_EVENT, replication.BEGIN_LOAD_QUERY_EVENT, replication.APPEND_BLOCK_EVENT, replication.DELETE_FILE_EVENT:
 		return nil
@@ -167,12 +178,13 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		if d.sum = 0; e.ChecksumAlgorithm == replication.BINLOG_CHECKSUM_ALG_CRC32 {
 			d.sum = replication.BinlogChecksumLength
 		}
+		return d.beginFile(int64(at / 1e6))
 	case *replication.RotateEvent:
-		if file := string(e.NextLogName); d.File != "" && file != d.File {
-			d.File, d.Offset, d.Read = file, e.Position, 0
+		if d.file.name = string(e.NextLogName); d.File != "" && d.file.name != d.File {
+			d.File, d.Offset, d.Read = d.file.name, e.Position, 0
 		}
 	case *replication.QueryEvent:
-		return d.query(string(e.Schema), string(e.Query))
+		return d.query(e)
 	case *replication.XIDEvent:
 		return d.commit()
 	case *replication.GTIDEvent:
@@ -181,17 +193,19 @@ func (d *decoder) handle(b []byte, to dbrow.To) error {
 		d.begin(e, at, e.ImmediateCommitTime())
 	case *replication.MariadbGTIDEvent:
 		d.begin(e, at, time.Time{})
-		d.open, d.xa = !e.IsStandalone(), e.Flags&preparedXA != 0
+		if d.open = !e.IsStandalone(); e.Flags&flagPreparedXA != 0 {
+			d.beginXA()
+		}
 	}
 	return nil
 }
 
-// preparedXA is the flag of MariaDB's transactions that another one commits (FL_PREPARED_XA in its log_event.h).
-const preparedXA = 64
+// flagPreparedXA marks the GTID event of an XA transaction in MariaDB (FL_PREPARED_XA in its log_event.h).
+const flagPreparedXA = 64
 
 // begin notes the id of the transaction that comes. MySQL says when it was committed to the microsecond.
 func (d *decoder) begin(id replication.Event, at flow.Time, exact time.Time) {
-	d.next, d.time, d.open, d.xa = id, at, false, false
+	d.next, d.time, d.open, d.xa.current = id, at, false, nil
 	if !exact.IsZero() {
 		d.time = flow.TimeOf(exact)
 	}
@@ -203,62 +217,7 @@ func (d *decoder) commit() error {
 }
 
 func (d *decoder) gap(why string) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w after %v: %s. Restart the job from scratch to take a new snapshot of the tables", ErrGap, d.place, why)}
-}
-
-// query handles a statement. Changes of rows are none: it is the frame of a transaction, or alters tables.
-func (d *decoder) query(database, sql string) error {
-	switch sql {
-	case "BEGIN":
-		d.open = true
-		return nil
-	case "COMMIT":
-		return d.commit()
-	}
-	effect, names := effectOf(sql)
-	for _, of := range names {
-		for _, t := range d.tables {
-			if !d.names(of, database, t) {
-				continue
-			}
-			if effect == written {
-				return userFailure("a session wrote to table %v with binlog_format = STATEMENT, so the binlog does not contain the rows: make all sessions use ROW, and restart the job from scratch", t.name)
-			}
-			if effect == emptied && !d.skipTruncate {
-				return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("table %v: %w (%s)", t.name, errEmptied, operator.Excerpt(sql, 100))}
-			}
-		}
-	}
-	switch effect {
-	case undone:
-		// Only where a table without transactions was changed in it, too, it is in the log at all.
-		if d.open && d.Read > 0 {
-			return d.gap("the binlog contains a transaction that was rolled back, at least in part")
-		}
-		if d.open && sql != "ROLLBACK" { // to a savepoint
-			return nil
-		}
-		return d.commit()
-	case prepared:
-		d.xa, d.open = true, true
-		return nil
-	}
-	if d.open && !d.xa {
-		return nil // CREATE TABLE … SELECT, or a savepoint
-	}
-	return d.commit()
-}
-
-// names reports whether words of a statement name a table.
-func (d *decoder) names(of []string, database string, t *sourceTable) bool {
-	same := d.about.same
-	switch {
-	case len(of) == 1:
-		return same(database, t.name.database) && same(of[0], t.name.table)
-	case len(of) == 2:
-		return same(of[0], t.name.database) && (of[1] == "" || same(of[1], t.name.table))
-	}
-	return false
+	return gapped(fmt.Sprintf("after %v, %s", d.now(), why))
 }
 
 func tableID(b []byte) uint64 {
@@ -297,7 +256,8 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent) (*relatio
 	r := &relation{sourceTable: t, key: e.PrimaryKey}
 	names := e.ColumnNameString()
 	if len(names) != int(e.ColumnCount) {
-		return nil, userFailure("the binlog no longer contains the column names of table %v: run SET GLOBAL binlog_row_metadata = FULL, and restart the job from scratch", t.name)
+		return nil, userFailure("the binlog no longer contains the column names of table %v: run SET GLOBAL binlog_row_metadata = FULL, "+
+			"and %s", t.name, resnapshot)
 	}
 	missing := map[string]dbrow.Field{}
 	for _, f := range t.Fields {
@@ -325,22 +285,29 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent) (*relatio
 	}
 	for _, f := range missing {
 		if !t.there[strings.ToLower(f.Column)] { // else it was added later than this place in the log
-			return nil, userFailure("column %q of table %v was dropped; remove its field from %s and restart the job, which resumes from this position", f.Column, t.name, t.Row)
+			return nil, userFailure("column %q of table %v was dropped; %s and restart the job, which resumes from this position",
+				f.Column, t.name, t.Exclusion())
 		}
 	}
 	return r, nil
 }
 
-// rows handles an event with rows of one table. It has, behind the table's number and flags, in newer forms more about itself; which
-// columns there are; and the rows, of an update each as it was and as it is.
+// rows handles a row event.
 func (d *decoder) rows(kind replication.EventType, b []byte, to dbrow.To) error {
 	r := d.of[tableID(b)]
 	if r == nil {
 		return nil
 	}
-	if d.xa {
-		return userFailure("table %v was changed by an XA transaction, whose changes appear in the binlog before it is known whether they commit; such changes cannot be captured", r.name)
+	if d.xa.current != nil || d.xa.rereading != nil {
+		d.bufferXA(rowsEvent{r, kind, b})
+		return nil
 	}
+	return d.decodeRows(r, kind, b, to)
+}
+
+// decodeRows emits the changes of a row event. The event holds the table id and flags, extra data in version 2, the
+// bitmaps of the columns that are present, and the rows. An update has a before image and an after image of each row.
+func (d *decoder) decodeRows(r *relation, kind replication.EventType, b []byte, to dbrow.To) error {
 	b = b[8:]
 	if kind >= replication.WRITE_ROWS_EVENTv2 && kind <= replication.PARTIAL_UPDATE_ROWS_EVENT {
 		b = b[binary.LittleEndian.Uint16(b):]
@@ -399,7 +366,8 @@ func whole(bits []byte, n int) bool {
 }
 
 func partial(of name, variable, value string) error {
-	return userFailure("a session changed table %v with a different %s than the server's, so the binlog contains partial rows: make all sessions use %s, and restart the job from scratch", of, variable, value)
+	return userFailure("a session changed table %v with a different %s than the server's, so the binlog contains partial rows: "+
+		"make all sessions use %s, and %s", of, variable, value, resnapshot)
 }
 
 // update adds both halves. An old half alone would delete the row, so it goes where the new one can't be read. Where the old one can't, nobody has it.

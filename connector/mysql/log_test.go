@@ -271,8 +271,8 @@ func FuzzLog(f *testing.F) {
 
 // TestPlaces: what is kept of a place goes on from there.
 func TestPlaces(t *testing.T) {
-	for _, p := range []place{{GTID: "0-1-7,3-1-9", Server: "mariadb 1", Behind: true}, {File: "log.000004", Offset: 1 << 33, Server: "mysql x", Behind: true}} {
-		if got, err := placeOf(p.version()); err != nil || got != p {
+	for _, p := range []place{{GTID: "0-1-7,3-1-9", Server: "mariadb 1", Behind: true}, {File: "log.000004", Offset: 1 << 33, Server: "mysql x", Behind: true, Time: 9, Schema: "{}"}} {
+		if got, err := placeOf(p.version()); err != nil || !reflect.DeepEqual(got, p) {
 			t.Errorf("got %+v, %v, want %+v", got, err, p)
 		}
 	}
@@ -296,6 +296,14 @@ func TestForm(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := fmt.Sprint(kept), "map[at:map[behind:true file:f gtid:0-1-7 offset:4 read:2 server:mariadb 1]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	s = connector.Split[place]{ID: "log", At: place{Time: 9, Schema: "{}", Prepared: []preparedXA{{"x'61',x'',1", "0-1-6", "f", 4}}}}.Encode()
+	if err := msgpack.Unmarshal(s.Data, &kept); err != nil {
+		t.Fatal(err)
+	}
+	want := "map[at:map[prepared:[map[file:f gtid:0-1-6 offset:4 xid:x'61',x'',1]] schema:{} server: time:9]]"
+	if got := fmt.Sprint(kept); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	const marks = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"

@@ -66,7 +66,7 @@ func (d *decoder) columnsOf(e *replication.TableMapEvent) ([]column, error) {
 		case gomysql.MYSQL_TYPE_STRING:
 			collation = c.short(meta, collation, ofLabels[i], enums[i], sets[i])
 		case gomysql.MYSQL_TYPE_TIMESTAMP, gomysql.MYSQL_TYPE_DATETIME, gomysql.MYSQL_TYPE_TIME:
-			return nil, userFailure("it has temporal columns in the storage format of very old servers; run ALTER TABLE … FORCE, and restart the job from scratch")
+			return nil, userFailure("it has temporal columns in the storage format of very old servers; run ALTER TABLE … FORCE, and %s", resnapshot)
 		case compressedBlob, compressedVarchar:
 			return nil, userFailure("it has COMPRESSED columns, which cannot be read from the binlog")
 		default:

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 
@@ -33,7 +35,8 @@ type about struct {
 
 func (a *about) same(x, y string) bool { return x == y || a.fold && strings.EqualFold(x, y) }
 
-const wanted = "'version', 'log_bin', 'binlog_format', 'binlog_row_image', 'binlog_row_metadata', 'binlog_row_value_options', 'gtid_mode', 'server_id', 'server_uuid', 'lower_case_table_names', 'read_only', 'log_slave_updates', 'log_replica_updates'"
+const wanted = "'version', 'log_bin', 'binlog_format', 'binlog_row_image', 'binlog_row_metadata', 'binlog_row_value_options', 'gtid_mode', 'server_id', 'server_uuid', 'lower_case_table_names', 'read_only', 'log_slave_updates', 'log_replica_updates', " +
+	"'explicit_defaults_for_timestamp'"
 
 func (c *session) about(ctx context.Context) (a about, err error) {
 	rows, err := c.ask(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+wanted+")")
@@ -84,7 +87,7 @@ func (a *about) check() error {
 		says  string
 	}{
 		{set["log_bin"] != "ON", "binary logging is disabled on the server, but change data capture requires it: start the server with log_bin, or enable backups on a managed service"},
-		{set["binlog_row_metadata"] == "", "the server is " + set["version"] + ", but change data capture requires at least MySQL 8.0.1 or MariaDB 10.5; mysql.Table works with any version"},
+		{set["binlog_row_metadata"] == "", "the server is " + set["version"] + ", but change data capture requires at least MySQL 8.0.1 or MariaDB 10.5; reading a table once works with any version"},
 		{set["binlog_format"] != "" && !strings.EqualFold(set["binlog_format"], "ROW"), "the server logs statements instead of rows: run SET GLOBAL binlog_format = ROW, and reconnect its clients"},
 		{!strings.EqualFold(set["binlog_row_image"], "FULL"), "the server logs partial rows: run SET GLOBAL binlog_row_image = FULL, and reconnect its clients"},
 		{!strings.EqualFold(set["binlog_row_metadata"], "FULL"), "the binlog does not contain column names, so it could not be read reliably after a table is altered: run SET GLOBAL binlog_row_metadata = FULL"},
@@ -159,7 +162,8 @@ func hidden(alone, out string, is func(string) bool) bool {
 }
 
 // resolve is the source with its tables as the server has them now.
-func (s *source) resolve(ctx context.Context, c *session) (*source, error) {
+func (s *source) resolve(ctx context.Context, c *session, log *slog.Logger) (*source, error) {
+	defer warnIfSlow(log, "mysql: waiting for the tables' definitions; DDL may hold or await a metadata lock (see SHOW PROCESSLIST)")()
 	found := *s
 	var err error
 	if found.about, err = c.about(ctx); err != nil {
@@ -174,13 +178,23 @@ func (s *source) resolve(ctx context.Context, c *session) (*source, error) {
 		if found.tables[i], err = t.look(ctx, c, s.database, !s.bounded); err != nil {
 			return s, err
 		}
-		if !s.bounded && !s.skipCascades {
-			if err := found.tables[i].cascades(ctx, c); err != nil {
-				return s, err
-			}
+		if s.bounded {
+			continue
+		}
+		t = found.tables[i]
+		if t.definition, err = found.describe(ctx, c, t, t.name); err != nil {
+			return s, err
+		}
+		if err := s.checkCascades(t); err != nil {
+			return s, err
 		}
 	}
 	return &found, nil
+}
+
+// warnIfSlow logs a warning unless the returned function is called soon.
+func warnIfSlow(log *slog.Logger, message string) (done func() bool) {
+	return time.AfterFunc(3*time.Second, func() { log.Warn(message) }).Stop
 }
 
 // look asks for a table, and says why it can't be read. followed is for those whose log is read.
@@ -204,7 +218,12 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 	switch {
 	case !followed:
 	case found.kind != "BASE TABLE":
-		return nil, userFailure("%v is a %s, whose changes cannot be captured; use mysql.Table to read its current contents", found.name, strings.ToLower(found.kind))
+		reader := "mysql.Table"
+		if t.SQL() {
+			reader = "connector = 'mysql'"
+		}
+		return nil, userFailure("%v is a %s, whose changes cannot be captured; use %s to read its current contents",
+			found.name, strings.ToLower(found.kind), reader)
 	case r[5] != "YES":
 		return nil, userFailure("table %v uses the engine %s, which has no transactions, so a consistent snapshot is not possible; run ALTER TABLE %[1]v ENGINE = InnoDB", found.name, r[4])
 	}
@@ -219,6 +238,10 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 			return nil, userFailure("column %q of table %v cannot be read from the binlog: %s; exclude its field with `mysql:\"-\"`, or change the column", r[0], found.name, why)
 		}
 	}
+	if i := slices.IndexFunc(t.Fields, func(f dbrow.Field) bool { return !found.there[strings.ToLower(f.Column)] }); i >= 0 && t.SQL() {
+		return nil, userFailure("table %v has no column %q that the user may read; correct the name, or %s",
+			found.name, t.Fields[i].Column, t.Exclusion())
+	}
 	columns, err := found.try(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("reading table %v: %w", found.name, err)
@@ -230,17 +253,6 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 	}
 	found.columns = columns
 	return &found, nil
-}
-
-// cascades refuses a table whose rows are changed by foreign keys: storage engines do that by themselves, and it is not in the log.
-func (t *sourceTable) cascades(ctx context.Context, c *session) error {
-	key, err := c.one(ctx, "SELECT CONSTRAINT_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = "+textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table)+
-		" AND (DELETE_RULE IN ('CASCADE', 'SET NULL') OR UPDATE_RULE IN ('CASCADE', 'SET NULL'))")
-	if err != nil || key == "" {
-		return err
-	}
-	return userFailure("rows of table %v are deleted or updated by its foreign key %s (ON DELETE or ON UPDATE), and the binlog does not record these changes: change the key's action to RESTRICT, "+
-		"or set mysql.SkipCascades to ignore such changes", t.name, quoted(key))
 }
 
 // unlogged says why the log does not have what a query has of a column.

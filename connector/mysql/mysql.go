@@ -20,7 +20,8 @@
 //  2. No change is read before the rows of the snapshot have passed through the job.
 //  3. A position consists of the end of a complete transaction and the number of changes that were read after it.
 //  4. Anything that the binlog omits, or records in a way that cannot be read reliably, is an error: never a missing
-//     row or a wrong value.
+//     row or a wrong value. Package internal/ddl classifies the statements that may change rows without row events.
+//  5. The changes of an XA transaction are emitted when it commits; see xaState.
 //
 // # Writing
 //

@@ -25,6 +25,13 @@ type place struct {
 	Behind bool `msgpack:"behind,omitempty"`
 	// Server is whose log it is: MariaDB's and MySQL's ids differ, and files are one server's.
 	Server string `msgpack:"server"`
+	// Time is a time by the server's clock, in seconds since 1970, at which the binlog file of the position existed. It
+	// is 0 if it is unknown.
+	Time int64 `msgpack:"time,omitempty"`
+	// Schema holds the definitions of the captured tables at the position, as JSON.
+	Schema string `msgpack:"schema,omitempty"`
+	// Prepared lists the XA transactions that changed a captured table and are undecided at the position.
+	Prepared []preparedXA `msgpack:"prepared,omitempty"`
 }
 
 func (p place) String() string {
@@ -36,12 +43,17 @@ func (p place) String() string {
 
 // version is the place as what a snapshot has read; placeOf is the way back.
 func (p place) version() table.Version {
-	return table.Version{ID: p.Server, After: table.Position{"gtid": p.GTID, "file": p.File, "offset": strconv.FormatUint(p.Offset, 10)}}
+	return table.Version{ID: p.Server, After: table.Position{"gtid": p.GTID, "file": p.File, "offset": strconv.FormatUint(p.Offset, 10),
+		"time": strconv.FormatInt(p.Time, 10), "schema": p.Schema}}
 }
 
 func placeOf(v table.Version) (place, error) {
-	offset, err := strconv.ParseUint(cmp.Or(v.After["offset"], "0"), 10, 64)
-	return place{GTID: v.After["gtid"], File: v.After["file"], Offset: offset, Server: v.ID, Behind: true}, err
+	p := place{GTID: v.After["gtid"], File: v.After["file"], Schema: v.After["schema"], Server: v.ID, Behind: true}
+	var err error
+	if p.Offset, err = strconv.ParseUint(cmp.Or(v.After["offset"], "0"), 10, 64); err == nil {
+		p.Time, err = strconv.ParseInt(cmp.Or(v.After["time"], "0"), 10, 64)
+	}
+	return p, err
 }
 
 // reached is a place that moves on. It holds back the newest of MySQL's ids, which mostly follow each other.

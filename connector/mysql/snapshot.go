@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"
 )
 
@@ -54,6 +56,8 @@ type snapshot struct {
 	opened bool
 	left   map[string]bool
 	after  place
+	// layouts holds the result of snapshot.layout from before the tables were split into chunks.
+	layouts string
 }
 
 func (s *source) snapshot() *snapshot { return &snapshot{source: s, left: map[string]bool{}} }
@@ -135,7 +139,7 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 		return nil, err
 	}
 	e.holder = c
-	if e.source, err = e.resolve(ctx, c); err != nil {
+	if e.source, err = e.resolve(ctx, c, discovery.From(ctx).Log); err != nil {
 		return nil, err
 	}
 	if !e.bounded {
@@ -148,6 +152,9 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 		if err := e.tryLog(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if e.layouts, err = e.layout(ctx); err != nil {
+		return nil, err
 	}
 	var parts []part
 	for i, t := range e.tables {
@@ -187,7 +194,7 @@ func (e *snapshot) tryLog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f, err := e.follow(ctx, at)
+	f, err := e.follow(ctx, at, discovery.From(ctx).Log)
 	if err != nil {
 		return err
 	}
@@ -219,10 +226,8 @@ func (e *snapshot) open(ctx context.Context) (bool, error) {
 	if err := e.lock(ctx); err != nil {
 		return false, err
 	}
-	if !e.bounded {
-		if e.after, err = c.position(ctx, &e.about); err != nil {
-			return false, err
-		}
+	if err := e.readLocked(ctx); err != nil {
+		return false, err
 	}
 	got, err := c.one(ctx, "SELECT GET_LOCK("+textOf(e.gate+".held")+", 0) AND RELEASE_LOCK("+textOf(e.gate)+")")
 	for i := 0; i < e.lanes && err == nil && got == "1"; i++ {
@@ -231,16 +236,77 @@ func (e *snapshot) open(ctx context.Context) (bool, error) {
 	if err == nil && got != "1" {
 		err = errors.New("a snapshot connection did not begin its transaction in time")
 	}
-	return err == nil, errors.Join(err, c.do(ctx, "UNLOCK TABLES"))
+	if err = errors.Join(err, c.do(ctx, "UNLOCK TABLES")); err != nil || e.bounded {
+		return err == nil, err
+	}
+	// Shadow tables cannot be described under LOCK TABLES. DDL on them in between is applied again, with the same result.
+	catalog, err := e.readCatalog(ctx, c)
+	if err == nil {
+		e.after.Schema, err = encodeSchema(catalog)
+	}
+	return err == nil, err
 }
 
-// lock keeps others from writing to the tables. It waits until those that have written have committed.
+var errConcurrentDDL = errors.New("DDL ran on a table while its snapshot was being taken; the snapshot must start again")
+
+// layout returns a text that changes if the order of a table's primary key does, on which the chunks depend.
+func (e *snapshot) layout(ctx context.Context) (string, error) {
+	var all [][]string
+	for _, t := range e.tables {
+		if t.size < 2*partBytes {
+			continue
+		}
+		rows, err := e.holder.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLLATION_NAME FROM information_schema.COLUMNS WHERE COLUMN_KEY = 'PRI' "+
+			"AND TABLE_SCHEMA = "+textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table)+" ORDER BY 1")
+		if err != nil {
+			return "", err
+		}
+		all = append(all, rows...)
+	}
+	return fmt.Sprint(all), nil
+}
+
+// readLocked reads the state that must belong to the snapshot, while the tables are locked.
+func (e *snapshot) readLocked(ctx context.Context) error {
+	c := e.holder
+	layouts, err := e.layout(ctx)
+	if err == nil && layouts != e.layouts {
+		err = errConcurrentDDL
+	}
+	if err != nil || e.bounded {
+		return err
+	}
+	for _, t := range e.tables {
+		if t.definition, err = e.describe(ctx, c, t, t.name); err != nil {
+			return err
+		}
+		if err := e.checkCascades(t); err != nil {
+			return err
+		}
+	}
+	if e.after, err = c.position(ctx, &e.about); err != nil {
+		return err
+	}
+	now, err := c.one(ctx, "SELECT UNIX_TIMESTAMP()")
+	if err == nil {
+		e.after.Time, err = strconv.ParseInt(now, 10, 64)
+	}
+	return err
+}
+
+// lock blocks writes to the tables. It waits for the transactions that have written to them, including prepared XA
+// transactions. In MariaDB those hold only InnoDB's table lock, which LOCK TABLES requests only if autocommit is off.
 func (e *snapshot) lock(ctx context.Context) error {
 	names := make([]string, len(e.tables))
 	for i, t := range e.tables {
 		names[i] = t.name.String() + " READ"
 	}
-	statements := []string{fmt.Sprintf("SET SESSION lock_wait_timeout = %d, SESSION wait_timeout = %d", lockWait, lostWait), "LOCK TABLES " + strings.Join(names, ", ")}
+	statements := []string{
+		"SET SESSION autocommit = 0, SESSION innodb_table_locks = ON",
+		fmt.Sprintf("SET SESSION lock_wait_timeout = %d, SESSION innodb_lock_wait_timeout = %[1]d, SESSION wait_timeout = %d", lockWait, lostWait),
+		"LOCK TABLES " + strings.Join(names, ", "),
+	}
+	const blocker = "a transaction that has written to them is still open or prepared (see information_schema.INNODB_TRX and XA RECOVER)"
 	for try := 1; ; try++ {
 		err := e.holder.do(ctx, statements...)
 		my, ok := errors.AsType[*gomysql.MyError](err)
@@ -250,8 +316,9 @@ func (e *snapshot) lock(ctx context.Context) error {
 		case ok && (my.Code == 1044 || my.Code == 1142):
 			return userFailure("the user lacks a privilege: it needs LOCK TABLES on the tables' databases, to lock the tables briefly when the snapshot is taken: %w", err)
 		case !ok || my.Code != 1205 || try == lockings:
-			return fmt.Errorf("locking the tables briefly for the snapshot; a transaction that has written to them is still open: %w", err)
+			return fmt.Errorf("locking the tables briefly for the snapshot; %s: %w", blocker, err)
 		}
+		discovery.From(ctx).Log.Warn("mysql: waiting to lock the tables for the snapshot; "+blocker, "attempt", try, "of", lockings)
 		select {
 		case <-time.After(time.Second): // those who write have their turn
 		case <-ctx.Done():
@@ -272,8 +339,9 @@ func (s snapshotSource[T]) Info() operator.SourceInfo {
 func (s snapshotSource[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(), s.err }
 
 func (s snapshotSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
+	log := ctx.Log
 	return connector.Source[flow.Change[T], lane]{Kind: "mysql", Err: s.err, Open: func(ctx context.Context, from connector.Split[lane]) (connector.Stream[flow.Change[T], lane], error) {
-		c, err := s.copy(ctx, from.At)
+		c, err := s.copy(ctx, from.At, log)
 		return &snapshotStream[T]{c}, err
 	}}.Reader(ctx)
 }
@@ -293,8 +361,9 @@ func (s readTable[T]) Info() operator.SourceInfo                { return s.info(
 func (s readTable[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(), s.err }
 
 func (s readTable[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
+	log := ctx.Log
 	return connector.Source[T, lane]{Kind: "mysql", Err: s.err, Open: func(ctx context.Context, from connector.Split[lane]) (connector.Stream[T, lane], error) {
-		c, err := s.copy(ctx, from.At)
+		c, err := s.copy(ctx, from.At, log)
 		return &tableStream[T]{c}, err
 	}}.Reader(ctx)
 }

@@ -7,26 +7,12 @@ import (
 
 	"github.com/weirflow/weir/connector/hybrid"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
-
-// SourceOption is an option of a source.
-type SourceOption interface{ source(*source) }
-
-type sourceOption func(*source)
-
-func (o sourceOption) source(s *source) { o(s) }
-
-// SkipTruncate ignores statements that truncate or drop a table or remove one of its partitions. By default such a
-// statement fails the job, because the binlog does not identify the deleted rows.
-func SkipTruncate() SourceOption { return sourceOption(func(s *source) { s.skipTruncate = true }) }
-
-// SkipCascades ignores the changes that foreign keys make to a table through ON DELETE or ON UPDATE. By default such a
-// table is rejected, because the server does not record these changes in the binlog.
-func SkipCascades() SourceOption { return sourceOption(func(s *source) { s.skipCascades = true }) }
 
 // source is what sources of all types of rows have in common.
 type source struct {
@@ -34,6 +20,7 @@ type source struct {
 	err          error
 	tables       []*sourceTable
 	skipTruncate bool
+	skipAlter    bool
 	skipCascades bool
 	// bounded says that the tables are read, and not followed.
 	bounded bool
@@ -53,6 +40,8 @@ type sourceTable struct {
 	kind    string          // "BASE TABLE", or that of a view
 	columns []column        // of the fields
 	size    int64           // about how many bytes it has
+
+	definition *ddl.Definition // nil for a bounded source
 }
 
 // Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the

@@ -1,147 +1,175 @@
 package mysql
 
 import (
+	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+
+	"github.com/weirflow/weir/connector/mysql/internal/ddl"
+	"github.com/weirflow/weir/operator"
 )
 
-// effect is what a statement in the log has done to rows that the log does not have.
-type effect uint8
-
-const (
-	none effect = iota
-	emptied
-	written // in the form of statements, although the log is to have rows
-	undone  // a part of a transaction
-	prepared
-)
-
-// effectOf reads a statement of the log as far as that takes: which tables it concerns, with the words that name them, and what has become
-// of their rows.
-func effectOf(sql string) (effect, [][]string) {
-	w := wordsOf(sql)
-	next := func(words ...string) bool { // passes over words
-		if len(w) < len(words) {
-			return false
-		}
-		for i, word := range words {
-			if !strings.EqualFold(w[i], word) {
-				return false
-			}
-		}
-		w = w[len(words):]
-		return true
+// query handles a query event: a transaction boundary, DDL, or DML in statement format.
+func (d *decoder) query(e *replication.QueryEvent) error {
+	switch string(e.Query) {
+	case "BEGIN":
+		d.open = true
+		return nil
+	case "COMMIT":
+		return d.commit()
 	}
-	table := func() []string { // the name that comes
-		if len(w) == 0 {
-			return nil
-		}
-		name := w[:1]
-		if len(w) > 2 && w[1] == "." {
-			name = []string{w[0], w[2]}
-		}
-		w = w[min(len(w), 2*len(name)-1):]
-		return name
+	if err := d.adoptCatalog(); err != nil {
+		return err
 	}
-	switch {
-	case next("TRUNCATE"):
-		next("TABLE")
-		return emptied, [][]string{table()}
-	case next("DROP", "TABLE"), next("CREATE", "OR", "REPLACE", "TABLE"):
-		next("IF", "EXISTS")
-		tables := [][]string{table()}
-		for next(",") {
-			tables = append(tables, table())
-		}
-		return emptied, tables
-	case next("DROP", "DATABASE"), next("DROP", "SCHEMA"):
-		next("IF", "EXISTS")
-		return emptied, [][]string{append(table(), "")}
-	case next("ALTER"):
-		_ = next("ONLINE") || next("OFFLINE") || next("IGNORE")
-		if !next("TABLE") {
-			return none, nil
-		}
-		next("IF", "EXISTS")
-		name := table()
-		for i := range w[:max(len(w)-1, 0)] {
-			what, of := strings.ToUpper(w[i]), strings.ToUpper(w[i+1])
-			if slices.Contains([]string{"DROP", "TRUNCATE", "EXCHANGE", "DISCARD", "IMPORT"}, what) && (of == "PARTITION" || of == "TABLESPACE") {
-				return emptied, [][]string{name}
-			}
-		}
-		return none, nil
-	case next("INSERT"), next("UPDATE"), next("DELETE"), next("REPLACE"), next("LOAD"), next("WITH"), next("CALL"):
-		var tables [][]string
-		for i, word := range w {
-			if i > 1 && w[i-1] == "." { // and not of the default database
-				tables = append(tables, []string{w[i-2], word})
-			} else if word != "." {
-				tables = append(tables, []string{word})
-			}
-		}
-		return written, tables
-	case next("ROLLBACK"):
-		return undone, nil
-	case next("XA", "START"), next("XA", "BEGIN"):
-		return prepared, nil
+	statement := d.statement(e)
+	result := d.schema.Apply(statement)
+	if err := d.enforce(statement, result.Findings); err != nil {
+		return err
 	}
-	return none, nil
+	switch result.Kind {
+	case ddl.Rollback, ddl.RollbackToSavepoint:
+		// The server logs a rollback only if the transaction also changed a non-transactional table.
+		if d.open && (d.Read > 0 || d.xa.current != nil && d.xa.current.captured) {
+			return d.gap("the binlog contains a transaction that was rolled back, at least in part")
+		}
+		if result.Kind == ddl.Rollback {
+			d.open = false
+		}
+	case ddl.XAStart:
+		d.beginXA()
+	case ddl.XAEnd:
+		if d.xa.current != nil {
+			d.xa.current.XID = result.XID
+		}
+	case ddl.XACommit, ddl.XARollback:
+		return d.completeXA(result.XID, result.Kind == ddl.XACommit)
+	case ddl.Write:
+		if err := d.checkIndirectWrite(statement, result.Invoked); err != nil {
+			return err
+		}
+	case ddl.Other:
+		d.schema.writers = nil
+		if err := d.storeSchema(); err != nil {
+			return err
+		}
+	}
+	if d.open {
+		return nil
+	}
+	return d.commit()
 }
 
-// wordsOf are the words, names and signs of a statement. What stands in quotes is one without them, and comments are left out, but for those that
-// the server runs.
-func wordsOf(sql string) (words []string) {
-	for i := 0; i < len(sql); {
-		rest := sql[i:]
-		switch b := sql[i]; {
-		case strings.HasPrefix(rest, "/*!"), strings.HasPrefix(rest, "/*M!"):
-			i += strings.IndexByte(rest, '!') + 1
-			for i < len(sql) && '0' <= sql[i] && sql[i] <= '9' { // the version from which on it is run
-				i++
-			}
-		case strings.HasPrefix(rest, "/*"):
-			i += through(rest, "*/")
-		case b == '#', strings.HasPrefix(rest, "-- "):
-			i += through(rest, "\n")
-		case strings.HasPrefix(rest, "*/"):
-			i += 2
-		case b == '\'' || b == '"' || b == '`':
-			var word []byte
-			for i++; i < len(sql); i++ {
-				if sql[i] == b {
-					if i++; i >= len(sql) || sql[i] != b { // two stand for one
-						break
-					}
-				} else if sql[i] == '\\' && b != '`' && i+1 < len(sql) {
-					i++
-				}
-				word = append(word, sql[i])
-			}
-			words = append(words, string(word))
-		case inName(b):
-			from := i
-			for i < len(sql) && inName(sql[i]) {
-				i++
-			}
-			words = append(words, sql[from:i])
+// statement returns the text of a query event in UTF-8, with the settings of its session.
+func (d *decoder) statement(e *replication.QueryEvent) ddl.Statement {
+	mode, collation := sessionSettings(e.StatusVars)
+	text := e.Query
+	// The text is in the client's character set, unless the server generated it.
+	if set := charsets[d.about.collations[collation]]; set != nil && !utf8.Valid(text) {
+		if decoded, err := set.decode(text); err == nil { // A binary literal may be invalid in any character set.
+			text = decoded
+		}
+	}
+	return ddl.Statement{Text: string(text), Database: string(e.Schema), Mode: mode}
+}
+
+// sessionSettings returns sql_mode and the collation id of character_set_client from the status variables of a query
+// event. Both servers write the variables below first, in this order.
+func sessionSettings(b []byte) (mode ddl.Mode, collation uint64) {
+	const flags2, sqlMode, catalog, autoIncrement, characterSets = 0, 1, 6, 3, 4
+	for len(b) > 0 {
+		switch b[0] {
+		case flags2, autoIncrement:
+			b = b[1+4:]
+		case sqlMode:
+			mode, b = ddl.Mode(binary.LittleEndian.Uint64(b[1:])), b[1+8:]
+		case catalog:
+			b = b[2+int(b[1]):]
+		case characterSets:
+			return mode, uint64(binary.LittleEndian.Uint16(b[1:]))
 		default:
-			if b > ' ' {
-				words = append(words, sql[i:i+1])
-			}
-			i++
+			return mode, 0
 		}
 	}
-	return words
+	return mode, 0
 }
 
-func through(text, end string) int {
-	if i := strings.Index(text, end); i >= 0 {
-		return i + len(end)
+// resnapshot is the remedy for changes that the binlog does not record.
+const resnapshot = "restart the job with --fresh to take a new snapshot"
+
+// enforce fails for the first finding that the source's options do not skip, and otherwise logs them.
+func (d *decoder) enforce(s ddl.Statement, findings []ddl.Finding) error {
+	if len(findings) == 0 {
+		return nil
 	}
-	return len(text)
+	text := operator.Excerpt(strings.Join(strings.Fields(s.Text[:min(len(s.Text), 4096)]), " "), 300)
+	for _, f := range findings {
+		i := slices.IndexFunc(d.tables, func(t *sourceTable) bool { return t.name.qualified() == f.Table })
+		if remedy := d.remedy(d.tables[i], f.Effect); remedy != "" {
+			return userFailure("the binlog does not record how a statement changes the rows of table %v: %s. The statement is: %s. To continue, %s",
+				f.Table, f.Reason, text, remedy)
+		}
+	}
+	for _, f := range findings {
+		message := "mysql: ignoring a statement whose row changes the binlog does not record, as configured"
+		if f.Effect == ddl.CutOver {
+			message = "mysql: following an online schema change"
+		}
+		d.logger.Warn(message, "table", f.Table.String(), "reason", f.Reason, "statement", text)
+	}
+	return nil
 }
 
-func inName(b byte) bool {
-	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '_' || b == '$' || b >= 0x80
+// remedy returns what the user can do about an effect on a table, or "" if the job continues.
+func (s *source) remedy(t *sourceTable, effect ddl.Effect) string {
+	switch {
+	case effect == ddl.RowsReplaced && !s.skipTruncate:
+		return resnapshot + "; or set " + t.option(skipTruncateOption) + " to ignore such statements and keep the rows that they remove"
+	case effect == ddl.ValuesChanged && !s.skipAlter:
+		return resnapshot + "; or, if you know that no value changed, set " + t.option(skipAlterOption) + " to ignore such statements"
+	case effect == ddl.CascadeAdded && !s.skipCascades:
+		return "change the key's action to RESTRICT and " + resnapshot + "; or set " + t.option(skipCascadesOption) +
+			" to accept that its changes are missed"
+	case effect == ddl.ColumnDropped:
+		return t.Exclusion() + " and restart the job; or, if the column exists again, " + resnapshot
+	case effect == ddl.ColumnRenamed:
+		return "make the job read the columns by their current names, and " + resnapshot
+	case effect == ddl.StatementFormat:
+		return "make all sessions use binlog_format = ROW, and " + resnapshot
+	}
+	return ""
+}
+
+// checkIndirectWrite handles DML in statement format that names no captured table as its target. A view, a trigger or a
+// stored function may still write to one, and the binlog would not have those rows either.
+func (d *decoder) checkIndirectWrite(s ddl.Statement, invoked []string) error {
+	if d.xa.rereading != nil {
+		return nil // The first connection has checked the statement.
+	}
+	if d.schema.writers == nil {
+		objects, err := d.schema.listObjects()
+		if err != nil {
+			return fmt.Errorf("listing views, triggers and stored routines: %w", err)
+		}
+		d.schema.writers = map[ddl.Name]map[string]bool{}
+		for _, t := range d.schema.Tables {
+			d.schema.writers[t.Name] = d.schema.Writers(t.Name.Table, objects)
+		}
+	}
+	var findings []ddl.Finding
+	for _, t := range d.schema.Tables {
+		if i := slices.IndexFunc(invoked, func(name string) bool { return d.schema.writers[t.Name][name] }); i >= 0 {
+			findings = append(findings, ddl.Finding{Table: t.Name, Effect: ddl.StatementFormat, Reason: "a session with binlog_format = " +
+				"STATEMENT or MIXED may have written to the table through the view, function or triggers of " + quoted(invoked[i])})
+		}
+	}
+	if len(findings) == 0 && !d.schema.warned {
+		d.schema.warned = true
+		d.logger.Warn("mysql: a session writes to other tables with binlog_format = STATEMENT or MIXED; if it changes a captured table " +
+			"through a view, trigger or function that this user has no privilege to see, the change is missed")
+	}
+	return d.enforce(s, findings)
 }

@@ -1,0 +1,58 @@
+package mysql
+
+import "github.com/weirflow/weir/connector"
+
+// SourceOption is an option of a source.
+type SourceOption interface{ source(*source) }
+
+type sourceOption func(*source)
+
+func (o sourceOption) source(s *source) { o(s) }
+
+// SkipTruncate logs and ignores statements that remove or replace rows without row events: those that truncate, drop,
+// rename or replace a table, or remove or exchange one of its partitions. The job then keeps the removed rows, and
+// misses those that replaced them. By default such a statement fails the job.
+func SkipTruncate() SourceOption { return sourceOption(func(s *source) { s.skipTruncate = true }) }
+
+// SkipAlter logs and ignores statements that may change the values of a captured column, such as an ALTER TABLE that
+// reduces its scale, and statements whose effect is unknown. If values did change, the job keeps the old ones, and its
+// aggregates and joins become wrong. By default such a statement fails the job.
+func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlter = true }) }
+
+// SkipCascades ignores the changes that foreign keys make to a table through ON DELETE or ON UPDATE. By default such a
+// table is rejected, because the server does not record these changes in the binlog.
+func SkipCascades() SourceOption { return sourceOption(func(s *source) { s.skipCascades = true }) }
+
+// skipOption is an option that exists in SQL and in Go.
+type skipOption struct {
+	sqlName, goName string
+	option          func() SourceOption
+}
+
+var (
+	skipTruncateOption = skipOption{"skip-truncate", "mysql.SkipTruncate", SkipTruncate}
+	skipAlterOption    = skipOption{"skip-alter", "mysql.SkipAlter", SkipAlter}
+	skipCascadesOption = skipOption{"skip-cascades", "mysql.SkipCascades", SkipCascades}
+)
+
+// option returns an option as the table's user writes it.
+func (t *sourceTable) option(o skipOption) string {
+	if t.SQL() {
+		return "the table option '" + o.sqlName + "' = 'true'"
+	}
+	return o.goName
+}
+
+// sourceOptions returns the options that the definition of a CDC table sets.
+func sourceOptions(d *connector.Definition) (opts []SourceOption, err error) {
+	for _, o := range []skipOption{skipTruncateOption, skipAlterOption, skipCascadesOption} {
+		switch value := d.Option(o.sqlName); value {
+		case "true":
+			opts = append(opts, o.option())
+		case "", "false":
+		default:
+			return nil, &connector.OptionError{Option: o.sqlName, Reason: "is " + textOf(value) + ", but must be 'true' or 'false'"}
+		}
+	}
+	return opts, nil
+}

@@ -45,8 +45,11 @@ type Overlap[T any] struct {
 //   - skipped if it is older than the remembered rows. A split is archived in order, so a later row that is remembered
 //     confirms this. The job fails if the next rows contradict it, and logs a warning if they cannot confirm it.
 //
-// Rows without event times cannot be resolved: the job fails if a split begins with an archived row. Rows that are
-// identical in all values are counted per split.
+// Rows without event times cannot be resolved: the job fails if a split begins with an archived row.
+//
+// Values cannot tell a new row from an archived one that is identical, including its time. A split skips no more copies
+// than the archive has, and logs how many rows it skipped. It logs a warning before it skips a row if there is a sign of
+// such rows: the archive has identical rows and the stream has several splits, or the row follows one that the archive lacks.
 func (s *Source[T]) SkipOverlap(o Overlap[T]) *Source[T] {
 	if o.Probe == nil {
 		o.Probe = func(flow.Time) operator.Source[T] { return s.first }

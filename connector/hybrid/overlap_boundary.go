@@ -33,6 +33,10 @@ type boundary struct {
 	// Skipped counts the archived rows, and Missing the other rows in the archive's time range.
 	Skipped int64 `msgpack:"skipped"`
 	Missing int64 `msgpack:"missing"`
+	// Shared is true if the archive has identical rows, which other splits may match too.
+	Shared bool `msgpack:"shared"`
+	// Doubtful counts the skipped rows that may have been new copies of archived ones.
+	Doubtful int64 `msgpack:"doubtful"`
 	// Position is the split's own data, in the encoded form only.
 	Position []byte `msgpack:"position"`
 
@@ -50,6 +54,7 @@ func (o *Overlap[T]) attach(t *tail, splits []operator.Split) (err error) {
 	share := t.newest(max(tailRows/len(splits), 1))
 	b := boundary{Hashes: slices.Sorted(slices.Values(share.Hashes)), Used: make([]byte, (len(share.Hashes)+7)/8),
 		Truncated: share.Truncated, Cut: share.Cut, Newest: share.Newest, Until: share.Newest.Add(o.OutOfOrder)}
+	b.Shared = len(splits) > 1 && len(slices.Compact(slices.Clone(b.Hashes))) < len(b.Hashes)
 	for i := 0; i < len(splits) && err == nil; i++ {
 		splits[i].Data, err = b.encode(splits[i].Data)
 	}
@@ -117,7 +122,10 @@ func (b *boundary) archived(r Row) (bool, error) {
 		}
 		b.Assumed++
 	case b.match(r.Hash):
-		b.Assumed = 0
+		// Whatever follows a row that was written after the archive is new too, unless the archive was filtered.
+		if b.Assumed = 0; b.Shared || b.Missing > 0 {
+			b.Doubtful++
+		}
 	case b.Assumed > 0 && !b.Ended:
 		return false, fmt.Errorf("its row of %s is not in the archive, so the %d older rows before it may not be either",
 			r.Time.Std().UTC(), b.Assumed)
@@ -140,7 +148,8 @@ func (b *boundary) report(log *slog.Logger, split, remedy string) {
 		log.Warn("rows of the stream were skipped because they are older than the end of the archive; they were not compared with it",
 			"split", split, "rows", b.Assumed, "remedy", remedy)
 	case b.Skipped+b.Missing > 0:
-		log.Info("the stream has passed the end of the archive", "split", split, "skipped", b.Skipped, "not archived", b.Missing)
+		log.Info("the stream has passed the end of the archive", "split", split, "skipped", b.Skipped, "doubtful", b.Doubtful,
+			"not_archived", b.Missing)
 	}
 }
 
@@ -159,7 +168,7 @@ func (t *trimmer[T]) trim(read *operator.Records[T]) error {
 	if b == nil {
 		return nil
 	}
-	kept := 0
+	kept, doubted := 0, b.Doubtful > 0
 	for i := range read.Values {
 		dropped, err := t.trimRecord(b, &read.Values[i])
 		if err != nil {
@@ -176,6 +185,10 @@ func (t *trimmer[T]) trim(read *operator.Records[T]) error {
 			read.Hashes[kept] = read.Hashes[i]
 		}
 		kept++
+	}
+	if !doubted && b.Doubtful > 0 {
+		t.log.Warn("rows of the stream are skipped because they equal archived rows, but some may be new rows with the same values and time",
+			"split", read.Split, "remedy", t.Remedy)
 	}
 	clear(read.Values[kept:])
 	read.Values = read.Values[:kept]

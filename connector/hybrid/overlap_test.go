@@ -122,6 +122,28 @@ func TestOverlapOfLargeArchive(t *testing.T) {
 	}
 }
 
+// TestOverlapReportsIdenticalRows has new rows that equal archived ones.
+func TestOverlapReportsIdenticalRows(t *testing.T) {
+	const warning = "some may be new rows"
+	for name, c := range map[string]struct {
+		archive    []event
+		partitions [][]event
+		warns      bool
+	}{
+		"in two partitions":    {events(0, 5, 5), [][]event{events(0, 5, 5, 50), events(0, 5, 50)}, true},
+		"after a missing row":  {events(0, 3, 5), [][]event{events(0, 4, 5, 50)}, true},
+		"in one partition":     {events(0, 5, 5), [][]event{events(0, 5, 5, 5, 50)}, false},
+		"no sign of such rows": {events(0, 4, 5), [][]event{events(0, 4, 50), events(0, 5, 50)}, false},
+	} {
+		var log bytes.Buffer
+		o := sourcetest.Options{Log: slog.New(slog.NewTextHandler(&log, nil))}
+		sourcetest.Start(t, withoutOverlap(c.archive, c.partitions...), o, nil).ReadAll()
+		if text := log.String(); strings.Contains(text, warning) != c.warns || !strings.Contains(text, "skipped=") {
+			t.Errorf("%s: the log is %q; want the number of skipped rows, and a warning: %v", name, text, c.warns)
+		}
+	}
+}
+
 func TestOverlapWithoutEventTime(t *testing.T) {
 	a, b, c := event{flow.MinTime, 1}, event{flow.MinTime, 2}, event{flow.MinTime, 3}
 	j := sourcetest.Start(t, withoutOverlap([]event{a, b}, []event{c, a}), sourcetest.Options{}, nil)

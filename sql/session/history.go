@@ -39,8 +39,8 @@ type historyTable struct {
 	// Either the boundary is the time until, or the overlap is skipped, or there is no overlap.
 	until       *flow.Time
 	skipOverlap bool
-	// warnings tells the user about rows whose overlap could not be verified.
-	warnings *slog.Logger
+	// notices tells the user how many rows were skipped, and which of them could not be verified.
+	notices *slog.Logger
 }
 
 // withHistory returns the provider of a table, preceded by its history if it has one.
@@ -65,7 +65,7 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	}
 	if until == "" {
 		h.skipOverlap = overlap != "none" && !h.Properties().Retracting
-		h.warnings = n.warnings("the history of " + strings.Join(t.Name, "."))
+		h.notices = n.notices("the history of " + strings.Join(t.Name, "."))
 		return h, nil
 	}
 	v := table.NewVector(table.InIntegers, 1)

@@ -3,9 +3,14 @@ package session
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
+	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
+	"strconv"
 
 	"github.com/zeebo/xxh3"
 
@@ -54,7 +59,7 @@ func (h *historyTable) withoutOverlap(columns []string) operator.Source[table.Ch
 		},
 	})
 	type records = operator.Records[historyBatch]
-	logged := &loggedSource{batches, h.warnings}
+	logged := &loggedSource{batches, h.notices}
 	return connector.Convert(logged, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
 		d := jsonrow.Declared(&schema, columns)
 		return func(read *records, into *operator.Records[table.Chunk]) (err error) {
@@ -83,9 +88,9 @@ func (s *loggedSource) Reader(ctx *operator.ReaderContext) (operator.Reader[hist
 	return s.Source.Reader(&with)
 }
 
-// warnings returns a logger whose warnings become notices of the session.
-func (n *Session) warnings(subject string) *slog.Logger {
-	return slog.New(slog.NewTextHandler(noticeWriter{n, subject}, &slog.HandlerOptions{Level: slog.LevelWarn,
+// notices returns a logger whose messages become notices of the session.
+func (n *Session) notices(subject string) *slog.Logger {
+	return slog.New(slog.NewTextHandler(noticeWriter{n, subject}, &slog.HandlerOptions{
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
 				return slog.Attr{}
@@ -235,7 +240,11 @@ func appendRowKey(key []byte, columns []table.Column, c *table.Chunk, row int) [
 	word := binary.LittleEndian.AppendUint64
 	for i := range columns {
 		v, kind := &c.Columns[i], columns[i].Type.Kind
-		if v.Null(row) || kind == table.JSON || kind.Store() == table.InTexts && v.Texts[row] == "" {
+		if kind == table.JSON && !v.Null(row) {
+			key = appendJSONKey(key, v.Texts[row])
+			continue
+		}
+		if v.Null(row) || kind.Store() == table.InTexts && v.Texts[row] == "" {
 			key = append(key, 0)
 			continue
 		}
@@ -262,6 +271,41 @@ func appendRowKey(key []byte, columns []table.Column, c *table.Chunk, row int) [
 		}
 	}
 	return key
+}
+
+// appendJSONKey appends a JSON document, regardless of its white space, key order, escapes and spelling of numbers.
+func appendJSONKey(key []byte, document string) []byte {
+	var v any
+	if json.Unmarshal([]byte(document), &v) != nil {
+		v = document
+	}
+	if v == nil || v == "" {
+		return append(key, 0)
+	}
+	return appendJSONValue(key, v)
+}
+
+// appendJSONValue leaves out members that are null, because a Parquet struct does not distinguish them from absent ones.
+func appendJSONValue(key []byte, v any) []byte {
+	switch v := v.(type) {
+	case map[string]any:
+		key = append(key, '{')
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			if v[name] != nil {
+				key = appendJSONValue(strconv.AppendQuote(key, name), v[name])
+			}
+		}
+		return append(key, '}')
+	case []any:
+		key = append(key, '[')
+		for _, element := range v {
+			key = appendJSONValue(key, element)
+		}
+		return append(key, ']')
+	case string:
+		return strconv.AppendQuote(key, v)
+	}
+	return fmt.Appendf(key, "%v,", v)
 }
 
 // selectedRows yields the indexes of the selected rows of a chunk.

@@ -112,6 +112,19 @@ func TestHistoryOverlap(t *testing.T) {
 	}
 }
 
+// TestHistoryComparesJSON has rows that differ only in a JSON column, which the archive spells differently.
+func TestHistoryComparesJSON(t *testing.T) {
+	row := func(payload string) string { return `{"ts":"2026-01-01 00:00:00","payload":` + payload + `}` }
+	history := writeLines(t, "past.jsonl", []string{row(`{"b": [1.0, "\u0078"], "a": 1, "c": null}`)})
+	var notices []string
+	o := Options{Parallelism: 1, Say: func(s string) { notices = append(notices, s) },
+		Drivers: []connector.Driver{topicOf([]string{row(`{"a":1,"b":[1,"x"]}`)}, []string{row(`{"a":2,"b":[1,"x"]}`)})}}
+	got, err := overHistory(t, "ts timestamp, payload jsonb", "history = '"+history+"'", "SELECT sum((payload ->> 'a')::int) FROM e", o)
+	if err != nil || got != "3" || !strings.Contains(strings.Join(notices, "\n"), "skipped=1") {
+		t.Errorf("the sum is %s, %v; the notices are %q", got, err, notices)
+	}
+}
+
 func TestHistoryErrors(t *testing.T) {
 	history := "history = '" + writeLines(t, "past.jsonl", timedEvents(0, 8, 1)) + "'"
 	o := Options{Drivers: []connector.Driver{topicOf(timedEvents(4, 10, 1))}}

@@ -45,7 +45,7 @@ func (b *backend) Submit(ctx context.Context, spec *api.JobSpec, request string,
 	}
 	s.Notes = append(s.Notes, fmt.Sprintf("needs %d slots, %d are free", set.Parallelism, freeSlots(v, set.Zone)))
 	if set.State == "" {
-		s.Notes = append(s.Notes, "has no checkpoint location (--state): after a failure it restarts from scratch and emits its results again")
+		s.Notes = append(s.Notes, "has no checkpoint location (--state): after a failure it restarts from scratch, and repeats any output that it has committed by then")
 	}
 	set.Fresh, set.Unchecked, set.Replace = false, false, false // they are about the submission
 	if spec.Fresh {

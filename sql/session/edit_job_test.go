@@ -67,6 +67,7 @@ func (j *editedJob) sink(table string) *collect.Sink[connector.Message] {
 func (j *editedJob) run(script string, allowDropped bool) *evolve.RejectedError {
 	j.t.Helper()
 	write := func(d *connector.Definition) (operator.Sink[connector.Message], error) {
+		d.Option("url")
 		return j.sink(d.Option("table")), nil
 	}
 	j.notes = nil

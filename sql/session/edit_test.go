@@ -26,6 +26,11 @@ func insertInto(columns, query string) string {
 		"CREATE TABLE o (" + columns + ") WITH (connector = 'changes');\nINSERT INTO o " + query
 }
 
+// targetAt returns a script that writes the sums to a table on a server.
+func targetAt(url string) string {
+	return strings.Replace(insertInto(keyedColumns, sums), "'changes'", "'changes', url = '"+url+"'", 1)
+}
+
 // editCase runs a script over the first input, edits it, and continues with the second input.
 type editCase struct {
 	script string
@@ -52,6 +57,8 @@ var editCases = map[string]editCase{
 		script: insertInto(keyedColumns, sums), edit: []string{"500 ms", "400 ms", "(k text, v int,", "(more text, v int, k text,"},
 		want: "a 0, b 70, c 3",
 	},
+	"password of the target": {script: targetAt("db://me:old@one/shop"), edit: []string{":old@", ":new@"}, want: "a 0, b 70, c 3"},
+	"added server":           {script: targetAt("one:1"), edit: []string{"one:1", "two:1,one:1"}, want: "a 0, b 70, c 3"},
 	"watermark delay": {
 		script: insertInto("k text, n bigint", tumbling), edit: []string{"'1' SECOND", "'2' SECOND"}, want: "a 1, a 2, b 1",
 	},
@@ -107,6 +114,10 @@ var editCases = map[string]editCase{
 		want:   "a 7, b 70",
 	},
 
+	"server of the target": {
+		script: targetAt("db://me:old@one/shop"), edit: []string{"@one", "@two"},
+		rejects: "is at two instead of one, and lacks the rows", want: "a 0, b 70, c 3",
+	},
 	"filter before an aggregate": {
 		script: insertInto(keyedColumns, sums+" HAVING sum(v) > 0"), edit: []string{"FROM e", "FROM e WHERE v < 1000"},
 		rejects: "misses the rows already read from e", want: "c 3",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/url"
 	"path"
 	"regexp"
@@ -16,14 +17,26 @@ import (
 )
 
 // A job recognises its sources and sinks by their identity: the connector, and the options that select the data. The
-// addresses of servers are not among them, so that a job can follow a server that has moved.
+// addresses of servers are compared separately, so that a job can follow a server that has moved.
 
-// identifyingOptions maps the options that select a table's data, and their synonyms, to their names in an identity.
-var identifyingOptions = map[string]string{
+// locatingOptions maps the options that say where on its server a table is, and their synonyms, to their names in an
+// identity.
+var locatingOptions = map[string]string{
 	"path": "path", "topic": "topic", "table": "table", "table-name": "table", "index": "index", "key-prefix": "key-prefix",
-	"warehouse": "warehouse", "slot": "slot", "slot.name": "slot", "url": "database", "number-of-rows": "number-of-rows",
+	"warehouse": "warehouse", "url": "database",
+}
+
+// selectingOptions is like locatingOptions, for the options that decide which rows of that table are read.
+var selectingOptions = map[string]string{
+	"slot": "slot", "slot.name": "slot", "number-of-rows": "number-of-rows",
 	"history": "history", "history.until": "history.until", "history.overlap": "history.overlap",
 }
+
+// serverOptions hold the addresses of servers.
+var serverOptions = []string{"url", "hosts", "brokers", "properties.bootstrap.servers", "catalog", "uri"}
+
+// verifyingConnectors store the identity of their topic or server with their read positions.
+var verifyingConnectors = []string{"kafka", "upsert-kafka", "postgres-cdc", "mysql-cdc"}
 
 // snapshotOptions select the version of a lake table. With the option follow they only say where a new job starts.
 var snapshotOptions = []string{"at", "snapshot", "version"}
@@ -39,72 +52,115 @@ var discardingConnectors = []string{"print", "blackhole"}
 
 const streamIdentity = "stream "
 
-// identify sets the identities of a plan's sources and sinks from the session's tables. It leaves out the tables that
-// the session does not have.
+// location says where a table's rows are. Its maps have the names of options as keys.
+type location struct {
+	connector string
+	servers   []string
+	place     map[string]string
+	selection map[string]string
+}
+
+// locate derives a table's location from its options, whose values it obtains from value.
+func locate(t *parse.CreateTable, value func(parse.Option) string) location {
+	given := map[string]string{}
+	for _, o := range t.Options {
+		given[o.Key] = value(o)
+	}
+	l := location{connector: cmp.Or(strings.Replace(given["connector"], "filesystem", "file", 1), "file"),
+		place: map[string]string{}, selection: map[string]string{}}
+	for key, value := range given {
+		if slices.Contains(serverOptions, key) {
+			l.servers = append(l.servers, serverAddresses(value)...)
+		}
+		switch key {
+		case "url":
+			value = databaseName(value)
+		case "path", "history":
+			value = cleanPath(value)
+		}
+		switch {
+		case locatingOptions[key] != "":
+			l.place[locatingOptions[key]] = value
+		case selectingOptions[key] != "":
+			l.selection[selectingOptions[key]] = value
+		case slices.Contains(snapshotOptions, key) && given["follow"] == "", l.connector == "datagen" && strings.HasPrefix(key, "fields."):
+			l.selection[key] = value
+		}
+	}
+	slices.Sort(l.servers)
+	if l.connector == "file" {
+		l.selection["format"] = given["format"]
+		if given["source.monitor-interval"] != "" { // A directory's positions differ from those of a growing file.
+			l.selection["mode"] = "monitor"
+		}
+	}
+	if option := namedByDefault[l.connector]; option != "" && l.place[option] == "" && l.place["path"] == "" {
+		l.place[option] = strings.Join(t.Name, ".")
+	}
+	return l
+}
+
+// identify sets the identities and servers of a plan's sources and sinks from the session's tables. It leaves out the
+// tables that the session does not have.
 func (n *Session) identify(p *physical.Plan) {
 	for _, o := range p.Operators {
 		if scan, ok := o.Node.(*logical.Scan); ok {
-			o.Identity = n.sourceIdentity(scan.From)
+			o.Identity, o.Servers = n.sourceIdentity(scan.From)
 		} else if o.Sink != nil && n.tables[o.Sink.Table] != nil {
-			o.Identity = n.tableIdentity(n.tables[o.Sink.Table])
+			o.Identity, o.Servers = n.tableIdentity(n.tables[o.Sink.Table])
 		}
 	}
 }
 
-func (n *Session) sourceIdentity(from *parse.Table) string {
+// sameTable reports whether two operators have the same identity and servers.
+func sameTable(a, b *physical.Operator) bool {
+	return a.Identity == b.Identity && slices.Equal(a.Servers, b.Servers)
+}
+
+// verifiesPositions implements the field Verifies of [evolve.Options].
+func verifiesPositions(source *physical.Operator) bool {
+	connector, _, _ := strings.Cut(source.Identity, " ")
+	return slices.Contains(verifyingConnectors, connector)
+}
+
+func (n *Session) sourceIdentity(from *parse.Table) (identity string, servers []string) {
 	switch {
 	case from == nil:
-		return ""
+		return "", nil
 	case from.Path != "":
-		return fmt.Sprintf("file path='%s'", cleanPath(from.Path))
+		return fmt.Sprintf("file path='%s'", cleanPath(from.Path)), nil
 	case len(from.Name) > 1 && from.Name[0] == behind && n.tables[strings.Join(from.Name[1:], ".")] != nil:
 		return n.tableIdentity(n.tables[strings.Join(from.Name[1:], ".")])
 	case n.Given[strings.Join(from.Name, ".")] != nil:
-		return streamIdentity + strings.Join(from.Name, ".")
+		return streamIdentity + strings.Join(from.Name, "."), nil
 	}
-	return "table " + strings.Join(from.Name, ".")
+	return "table " + strings.Join(from.Name, "."), nil
 }
 
-// tableIdentity returns the identity of a table, such as kafka topic='clicks'. It contains no secrets.
-func (n *Session) tableIdentity(t *parse.CreateTable) string {
-	given := map[string]string{}
-	for _, o := range t.Options {
-		given[o.Key], _ = n.option(o) // Opening the table reports a variable that is not set.
-	}
-	connector := cmp.Or(strings.Replace(given["connector"], "filesystem", "file", 1), "file")
-	chosen := map[string]string{}
-	for key, value := range given {
-		switch name := identifyingOptions[key]; {
-		case name == "database":
-			chosen[name] = databaseName(value)
-		case name == "path", name == "history":
-			chosen[name] = cleanPath(value)
-		case name != "":
-			chosen[name] = value
-		case slices.Contains(snapshotOptions, key) && given["follow"] == "", connector == "datagen" && strings.HasPrefix(key, "fields."):
-			chosen[key] = value
+// tableIdentity returns the identity of a table, such as kafka topic='clicks', and its servers. They contain no secrets.
+func (n *Session) tableIdentity(t *parse.CreateTable) (identity string, servers []string) {
+	l := locate(t, func(o parse.Option) string {
+		value, _ := n.option(o) // Opening the table reports a variable that is not set.
+		return value
+	})
+	conceal := func(value string) string {
+		if n.substituted.set().String(value) != value {
+			return fmt.Sprintf("#%.4x", sha256.Sum256([]byte(value)))
 		}
-	}
-	if connector == "file" {
-		chosen["format"] = given["format"]
-		if given["source.monitor-interval"] != "" { // A directory's positions differ from those of a growing file.
-			chosen["mode"] = "monitor"
-		}
-	}
-	if option := namedByDefault[connector]; option != "" && chosen[option] == "" && chosen["path"] == "" {
-		chosen[option] = strings.Join(t.Name, ".")
+		return value
 	}
 	var parts []string
-	for name, value := range chosen {
-		if n.substituted.set().String(value) != value {
-			value = fmt.Sprintf("#%.4x", sha256.Sum256([]byte(value)))
-		}
+	maps.Copy(l.selection, l.place)
+	for name, value := range l.selection {
 		if value != "" {
-			parts = append(parts, fmt.Sprintf("%s='%s'", name, value))
+			parts = append(parts, fmt.Sprintf("%s='%s'", name, conceal(value)))
 		}
 	}
 	slices.Sort(parts)
-	return strings.Join(append([]string{connector}, parts...), " ")
+	for _, s := range l.servers {
+		servers = append(servers, conceal(s))
+	}
+	return strings.Join(append([]string{l.connector}, parts...), " "), servers
 }
 
 // cleanPath normalises a path or URL, and removes credentials from the latter.
@@ -135,4 +191,39 @@ func databaseName(connection string) string {
 		return m[1] + m[2]
 	}
 	return ""
+}
+
+// Addresses in PostgreSQL's keyword form and in the form of Go's MySQL driver.
+var (
+	hostInDSN    = regexp.MustCompile(`(?:^|\s)(?:host|hostaddr)\s*=\s*'?([^\s']+)`)
+	portInDSN    = regexp.MustCompile(`(?:^|\s)port\s*=\s*'?(\d+)`)
+	addressInDSN = regexp.MustCompile(`(?:^|@)(?:tcp|unix)\(([^()]*)\)/[^@]*$`)
+	plainAddress = regexp.MustCompile(`^[\w.:\[\]-]+$`)
+)
+
+// serverAddresses returns the hosts and ports in a connection string, or in a list of URLs or addresses. It leaves out
+// whatever it does not recognise, which could be a password.
+func serverAddresses(connection string) (all []string) {
+	if m := addressInDSN.FindStringSubmatch(connection); m != nil {
+		return []string{m[1]}
+	}
+	if u, err := url.Parse(strings.TrimPrefix(connection, "jdbc:")); err == nil && u.Host != "" && strings.Count(connection, "://") == 1 {
+		connection = u.Host
+	} else if m := hostInDSN.FindStringSubmatch(connection); m != nil {
+		if port := portInDSN.FindStringSubmatch(connection); port != nil {
+			return []string{m[1] + ":" + port[1]}
+		}
+		return m[1:]
+	} else if strings.Count(connection, "://") < 2 && strings.ContainsAny(connection, "@=/") {
+		return nil
+	}
+	for address := range strings.FieldsFuncSeq(connection, func(r rune) bool { return r == ',' || r == ';' || r == ' ' }) {
+		if u, err := url.Parse(address); err == nil && u.Host != "" {
+			address = u.Host
+		}
+		if plainAddress.MatchString(address) {
+			all = append(all, strings.ToLower(address))
+		}
+	}
+	return all
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -27,8 +28,27 @@ func TestTableIdentity(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := new(Session).tableIdentity(all[0].(*parse.CreateTable)); got != want {
+		if got, _ := new(Session).tableIdentity(all[0].(*parse.CreateTable)); got != want {
 			t.Errorf("%s: got %s, want %s", options, got, want)
+		}
+	}
+}
+
+func TestServerAddresses(t *testing.T) {
+	for connection, want := range map[string]string{
+		"a:9092, B:9092": "a:9092 b:9092",
+		"postgres://me:se,cret@db:5432/shop?password=secret": "db:5432",
+		"postgres://me:secret@one:1,two:2/shop":              "one:1 two:2",
+		"jdbc:mysql://db/shop":                               "db",
+		"password='a secret' host=db port=5433 dbname=shop":  "db:5433",
+		"password='a secret' dbname=shop":                    "",
+		"me:secret@tcp(db:3306)/shop?tls=true":               "db:3306",
+		"me:a secret@/shop":                                  "",
+		"https://me:secret@one:9200;https://two:9200":        "one:9200 two:9200",
+		"redis://:secret@[::1]:6379/2":                       "[::1]:6379",
+	} {
+		if got := strings.Join(serverAddresses(connection), " "); got != want {
+			t.Errorf("%s has the addresses %q, want %q", connection, got, want)
 		}
 	}
 }

@@ -28,6 +28,7 @@ func TestTimeColumnsDropNoRows(t *testing.T) {
 		"shifted":       {"SELECT max(k) FROM e GROUP BY ts + INTERVAL '1' HOUR", false, true},
 		"date_trunc":    {"SELECT max(k) FROM e GROUP BY date_trunc('second', ts)", false, true},
 		"top-n":         {fmt.Sprintf(numbered, "v DESC"), false, true},
+		"over":          {"SELECT DISTINCT max(k) OVER (PARTITION BY ts) FROM e", false, true},
 		"deduplication": {fmt.Sprintf(numbered, "ts"), true, true},
 		"first arrival": {fmt.Sprintf(numbered, "proctime()"), true, true},
 		"inner join":    {"SELECT a.k FROM e a JOIN (SELECT DISTINCT ts FROM e) b ON a.ts = b.ts GROUP BY a.k", true, false},
@@ -53,6 +54,22 @@ func TestTimeColumnsDropNoRows(t *testing.T) {
 	}
 }
 
+// TestOverUpdatesItsPartition changes the results of earlier rows with a late row, across a restart.
+func TestOverUpdatesItsPartition(t *testing.T) {
+	j := newLiveJob(t)
+	text := j.source("e", timedColumns) + updating("k text, previous text") + "SELECT k, lag(k) OVER (PARTITION BY ts ORDER BY v) FROM e"
+	j.add("e", timedRow("a", 1, 10), timedRow("c", 3, 10), timedRow("d", 4, 10), timedRow("z", 1, 60))
+	j.start(text, 2)
+	j.await("a|NULL", "c|a", "d|c", "z|NULL")
+	j.start(text, 1)
+	before := len(j.changes())
+	j.add("e", timedRow("b", 2, 10))
+	j.await("a|NULL", "b|a", "c|b", "d|c", "z|NULL")
+	if changes := j.changes()[before:]; len(changes) != 3 {
+		t.Errorf("the late row causes the changes %q, want one insertion and one update", changes)
+	}
+}
+
 // TestWindowsCloseAfterTimeKeys expects the watermark to pass through operators whose keys include the event time.
 func TestWindowsCloseAfterTimeKeys(t *testing.T) {
 	for _, input := range []string{
@@ -60,6 +77,7 @@ func TestWindowsCloseAfterTimeKeys(t *testing.T) {
 		"SELECT k, ts, count(*) AS n FROM e GROUP BY k, ts HAVING count(*) > 0",
 		"SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY k, ts ORDER BY v) AS n FROM e) x WHERE n = 1",
 		"SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY k) AS n FROM e) x WHERE n = 1",
+		"SELECT DISTINCT k, ts, sum(v) OVER (PARTITION BY k, ts) FROM e",
 		"SELECT DISTINCT a.k, a.ts FROM e a LEFT JOIN e b ON a.ts = b.ts AND a.k = b.k",
 	} {
 		j := newLiveJob(t)
@@ -94,6 +112,7 @@ func TestAppendOnlySinkNamesTheWindowToWrite(t *testing.T) {
 		"SELECT max(k) FROM e GROUP BY ts":                                                             "DESCRIPTOR(ts), INTERVAL '1' SECOND",
 		"SELECT max(k) FROM e GROUP BY date_trunc('minute', ts)":                                       "DESCRIPTOR(ts), INTERVAL '1' MINUTE",
 		"SELECT k FROM (SELECT *, rank() OVER (PARTITION BY ts ORDER BY v) AS n FROM e) x WHERE n = 1": "PARTITION BY window_start, window_end",
+		"SELECT lag(k) OVER (PARTITION BY ts ORDER BY v) FROM e":                                       "PARTITION BY window_start, window_end",
 		"SELECT a.k FROM e a LEFT JOIN e b ON a.ts = b.ts":                                             "BETWEEN",
 		"SELECT k FROM e WHERE ts > now() - INTERVAL '1' HOUR":                                         "proctime()",
 	} {

@@ -79,7 +79,7 @@ func (g *generator) timeQuery() string {
 	where := pick("", "", " WHERE "+g.condition(a.columns, 0), " WHERE "+k+" > 100", " WHERE "+ts+" <= now()",
 		" WHERE "+ts+" IS NULL OR "+ts+" > now() - INTERVAL '1' DAY")
 	aggregates := fmt.Sprintf("count(*), sum(%s), avg(%[1]s), min(%s), count(DISTINCT %s)", f, ts, k)
-	switch g.IntN(8) {
+	switch g.IntN(9) {
 	case 0:
 		return fmt.Sprintf("SELECT DISTINCT %s, %s FROM %s%s", k, key, a.text, where)
 	case 1:
@@ -98,6 +98,10 @@ func (g *generator) timeQuery() string {
 	case 6:
 		return fmt.Sprintf("SELECT %s FROM %s WHERE %s (SELECT %s FROM %s WHERE %s > %d)", id, a.text,
 			pick(ts+" IN", ts+" NOT IN", ts+" >= ALL"), b.columns[2].name, b.text, b.columns[1].name, g.IntN(12))
+	case 7:
+		return fmt.Sprintf("SELECT id, %s OVER (PARTITION BY %s ORDER BY id) FROM %s", // The versioned tables have no watermark.
+			pick("count(*)", "lag(k)", "lead(ts)", "min(f)"), pick("ts", "k > 3, ts", "ts + INTERVAL '1' HOUR"),
+			pick("t0", "(SELECT k, ts, max(id) AS id, max(f) AS f FROM t0 GROUP BY k, ts) x"))
 	}
 	return fmt.Sprintf("SELECT %s, (SELECT %s FROM %s%s) FROM %s", b.columns[0].name, pick("count(*)", "sum("+f+")", "max("+ts+")"),
 		a.text, where, b.text)

@@ -52,19 +52,14 @@ func scriptLocations(text string) (reads, writes []string, err error) {
 	return reads, writes, nil
 }
 
-// locationOptions are the table options that say where a table's rows are, with Flink's names for them.
-var locationOptions = []string{
-	"brokers", "catalog", "database-name", "hostname", "hosts", "index", "key-prefix", "path", "port", "properties.bootstrap.servers",
-	"schema-name", "table", "table-name", "topic", "url", "warehouse",
-}
-
-// tableLocation identifies where a table's rows are. Tables of connectors such as print and datagen have no location,
-// and are identified by their names.
+// tableLocation identifies where a table's rows are, without the values of variables. Tables of connectors such as print
+// and datagen have no location, and are identified by their names.
 func tableLocation(t *parse.CreateTable) string {
-	var parts []string
-	for _, o := range t.Options {
-		if slices.Contains(locationOptions, o.Key) {
-			parts = append(parts, cleanLocation(o.Value))
+	l := locate(t, func(o parse.Option) string { return o.Value })
+	parts := l.servers
+	for _, value := range l.place {
+		if value != "" {
+			parts = append(parts, cleanLocation(value))
 		}
 	}
 	if parts == nil {
@@ -74,6 +69,7 @@ func tableLocation(t *parse.CreateTable) string {
 	return strings.Join(parts, "\x00")
 }
 
+// cleanLocation is cleanPath for comparing jobs, where a local path and its URL are the same location.
 func cleanLocation(location string) string {
-	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(location, "file://"), "./"), "/")
+	return strings.TrimPrefix(cleanPath(location), "file://")
 }

@@ -80,7 +80,7 @@ func (q jobSQL) unchanged(ctx context.Context, stored *version) *physical.Plan {
 		return nil // A table has changed, which is treated as an edit.
 	}
 	q.session.identify(p)
-	if !slices.EqualFunc(p.Operators, stored.plan.Operators, func(a, b *physical.Operator) bool { return a.Identity == b.Identity }) {
+	if !slices.EqualFunc(p.Operators, stored.plan.Operators, sameTable) {
 		return nil
 	}
 	return p
@@ -107,6 +107,7 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 	if err != nil {
 		return nil, nil, err
 	}
+	o.Verifies = verifiesPositions
 	v := &version{Query: evolve.Query{Digest: q.digest, Generation: o.Generation}}
 	result := evolve.Reconcile(stored.plan, next, o)
 	// Sharing more lets a new consumer use a stored operator, and sharing less keeps it from widening one.

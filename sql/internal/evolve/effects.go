@@ -1,6 +1,7 @@
 package evolve
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ type reporter struct {
 func (m *matcher) effects(vertices []*vertex, o Options) []Effect {
 	r := &reporter{matcher: m, Options: o, partial: map[*vertex]bool{}, repeats: map[*vertex]bool{}}
 	for _, v := range vertices {
+		r.servers(v)
 		switch {
 		case isSink(v.op):
 			r.sink(v)
@@ -40,6 +42,25 @@ func (m *matcher) effects(vertices []*vertex, o Options) []Effect {
 func (r *reporter) add(s Severity, format string, args ...any) {
 	if e := (Effect{s, fmt.Sprintf(format, args...)}); !slices.Contains(r.effects, e) {
 		r.effects = append(r.effects, e)
+	}
+}
+
+// servers reports a source or sink that continues at other addresses. The plans cannot tell a server that has moved from
+// another one with a table of the same name. Lists with an address in common, such as bootstrap brokers, name one cluster.
+func (r *reporter) servers(v *vertex) {
+	if v.stored == nil || len(v.stored.Servers) == 0 || isSource(v.op) && v.restart ||
+		slices.ContainsFunc(v.op.Servers, func(s string) bool { return slices.Contains(v.stored.Servers, s) }) {
+		return
+	}
+	moved := fmt.Sprintf("%s is at %s instead of %s", name(v.op), cmp.Or(strings.Join(v.op.Servers, ","), "the default address"),
+		strings.Join(v.stored.Servers, ","))
+	switch {
+	case isSink(v.op):
+		r.add(Lossy, "%s, and lacks the rows that the job has written unless the data has moved too", moved)
+	case r.Verifies(v.op):
+		r.add(Harmless, "%s; the job fails if its read positions do not belong to the data there", moved)
+	default:
+		r.add(Lossy, "%s, and continues at its read positions, which skips rows unless the data has moved too", moved)
 	}
 }
 

@@ -18,6 +18,8 @@ type Options struct {
 	Fixed func(source *physical.Operator) bool
 	// Discards, if set, reports whether a sink stores no rows, so that it does not matter which rows it has received.
 	Discards func(sink *physical.Operator) bool
+	// Verifies, if set, reports whether a source fails when its positions belong to another server's data.
+	Verifies func(source *physical.Operator) bool
 }
 
 // Result is the outcome of an edit.
@@ -75,6 +77,9 @@ func Reconcile(stored, next *physical.Plan, o Options) *Result {
 	}
 	if o.Discards == nil {
 		o.Discards = never
+	}
+	if o.Verifies == nil {
+		o.Verifies = never
 	}
 	m, vertices := match(stored, next)
 	m.closure(vertices)

@@ -106,14 +106,15 @@ func (a *Analysis) rank(n *Rank, in Properties) Properties {
 	return out
 }
 
-// over closes on every watermark key, because a window function has no implementation that updates its results.
+// over requires a partition key that advances with the watermark. Each change to a partition that does not close
+// evaluates it again, so the cost would otherwise grow with the age of the job.
 func (a *Analysis) over(n *Over) (Properties, error) {
-	out, keys := Properties{watermarks: watermarkColumns{}}, a.WatermarkKeys(n)
-	if len(keys) == 0 {
+	out := Properties{Retracting: len(n.WindowKeys) == 0, watermarks: watermarkColumns{}}
+	if len(a.WatermarkKeys(n)) == 0 {
 		return out, parse.Errorf(n.Place, "over", "requires complete partitions, and its input is unbounded").
 			Instead("read from a TUMBLE, HOP, CUMULATE or SESSION window, and add window_end to PARTITION BY")
 	}
-	for _, k := range a.outputKeys(n, keys) {
+	for _, k := range a.outputKeys(n, n.WindowKeys) {
 		out.watermarks[n.Partition[k.key]] = k.watermarkColumn
 	}
 	return out, nil

@@ -16,8 +16,8 @@ type watermarkKey struct {
 	watermarkColumn
 }
 
-// ChooseEmitModes decides when each aggregation, rank and join of a plan emits its results, and sets the fields of the
-// nodes in place.
+// ChooseEmitModes decides when each aggregation, rank, window function and join of a plan emits its results, and sets
+// the fields of the nodes in place.
 //
 // An operator closes on the keys that are window bounds, or that can be neither late nor NULL: it emits the result of a
 // key once, when the watermark has passed it, and then deletes its state. On any other time column it must not close,
@@ -49,6 +49,8 @@ func setWindowKeys(n Node, keys []WatermarkKey) {
 	case *Aggregate:
 		n.WindowKeys = keys
 	case *Rank:
+		n.WindowKeys = keys
+	case *Over:
 		n.WindowKeys = keys
 	case *Join:
 		n.WindowKeys = keys

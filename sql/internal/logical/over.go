@@ -15,6 +15,8 @@ type Over struct {
 	Partition []int // columns
 	Keys      []SortKey
 	Functions []*WindowFunction
+	// WindowKeys are the elements of Partition on which the partitions of a stream close: see [ChooseEmitModes].
+	WindowKeys []WatermarkKey
 }
 
 // WindowFunction is a call of a window function.

@@ -110,8 +110,10 @@ func (b *builder) over(n *logical.Over) (*Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.WatermarkKeys = b.analysis.WatermarkKeys(n); len(o.WatermarkKeys) > 0 {
+	if o.WatermarkKeys = n.WindowKeys; len(o.WatermarkKeys) > 0 {
 		o.Kind = WindowOver
+	} else if o.Inputs[0].From.Unbounded {
+		o.Kind = StreamOver
 	} else {
 		o.Transient = b.transient()
 	}

@@ -75,7 +75,7 @@ func (o *Operator) AppendOnlyRemedy() string {
 		return "group by a window"
 	case o.Kind == GroupAggregate:
 		return window + " and GROUP BY window_start, window_end instead of " + column
-	case o.Kind == TopN:
+	case o.Kind == TopN, o.Kind == StreamOver:
 		return window + " and PARTITION BY window_start, window_end instead of " + column
 	}
 	return fmt.Sprintf("join on an interval, as in a.%s BETWEEN b.%[1]s AND b.%[1]s + INTERVAL '1' SECOND, or %s and join on window_end",
@@ -85,7 +85,7 @@ func (o *Operator) AppendOnlyRemedy() string {
 // timeKey returns the name of a watermark column that a key of the operator is, or truncates, and the unit of the
 // corresponding window. The name is "" if there is no such key.
 func (o *Operator) timeKey() (column, unit string) {
-	if o.Kind != GroupAggregate && o.Kind != TopN && o.Kind != StreamJoin {
+	if o.Kind != GroupAggregate && o.Kind != TopN && o.Kind != StreamOver && o.Kind != StreamJoin {
 		return "", ""
 	}
 	in := o.Inputs[0].From

@@ -109,6 +109,10 @@ func (o *Operator) growingState() string {
 		case len(n.Partition) > 0:
 			return "the first rows of every partition"
 		}
+	case *logical.Over:
+		if o.Kind == StreamOver {
+			return "all input rows"
+		}
 	case *logical.Join:
 		if o.Kind == LookupJoin {
 			return "all rows of its right input"

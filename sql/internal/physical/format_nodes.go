@@ -46,7 +46,7 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.WindowOrder{}
 	case Rank, TopN, WindowTopN, Deduplicate:
 		n = &logical.Rank{}
-	case Over, WindowOver:
+	case Over, StreamOver, WindowOver:
 		n = &logical.Over{}
 	case Sort, Limit:
 		n = &logical.Sort{}
@@ -158,6 +158,7 @@ func specFields(m *message, n logical.Node) {
 		field(m, "partition", &n.Partition, columns)
 		field(m, "order_by", &n.Keys, sortKeys(column))
 		field(m, "functions", &n.Functions, listOf(optional(messageOf(windowFunctionFields))))
+		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.Partition)))
 		label(m, "at", &n.Place, position)
 	case *logical.Sort:
 		field(m, "order_by", &n.Keys, sortKeys(column))

@@ -58,6 +58,7 @@ func operatorFields(m *message, o *Operator) {
 	field(m, "parallelism", &o.Parallelism, natural)
 	field(m, "state_id", &o.StateID, text)
 	field(m, "identity", &o.Identity, text)
+	field(m, "servers", &o.Servers, listOf(text[string]))
 	field(m, "generation", &o.Generation, natural)
 	m.scope = scope{columns: o.Columns()}
 	m.require(len(m.scope.columns) <= maxColumns, "there are too many columns")

@@ -74,6 +74,7 @@ var goldenPlans = map[string][]query{
 		{text: `SELECT k, v FROM changes ORDER BY v DESC LIMIT 10`},
 		{text: `SELECT k FROM (SELECT k, row_number() OVER (PARTITION BY window_end ORDER BY v) AS n FROM ` + tumble + `) r WHERE n = 1`},
 		{text: `SELECT k, sum(v) OVER (PARTITION BY window_end) FROM ` + tumble},
+		{text: `SELECT k, lag(v) OVER (PARTITION BY at ORDER BY v) FROM clicks`},
 		{text: `SELECT c.k FROM clicks c JOIN (SELECT max(v) AS v, window_start, window_end FROM ` + tumble + `
 			GROUP BY window_start, window_end) m ON c.v = m.v AND c.at >= m.window_start AND c.at < m.window_end`},
 	},

@@ -30,6 +30,8 @@ type Operator struct {
 	StateID string
 	// Identity describes the external data that a table scan reads or a sink writes, without secrets.
 	Identity string
+	// Servers has the addresses through which that data is reached, if the table's options name any.
+	Servers []string
 	// Generation counts the edits after which the operator had to emit its result again.
 	Generation int
 	Properties
@@ -91,6 +93,7 @@ const (
 	TopN       Kind = "TopN"       // emits updates to the first rows of each partition
 	WindowTopN Kind = "WindowTopN" // emits the first rows of a partition when the watermark closes it
 	Over       Kind = "Over"       // evaluates window functions over its bounded input
+	StreamOver Kind = "StreamOver" // evaluates them again for each partition that changes, and emits the difference
 	WindowOver Kind = "WindowOver" // evaluates them for a partition when the watermark closes it
 	Sort       Kind = "Sort"       // the outermost ORDER BY, with its LIMIT and OFFSET
 	Limit      Kind = "Limit"      // the outermost LIMIT and OFFSET, without ORDER BY

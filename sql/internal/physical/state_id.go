@@ -13,7 +13,7 @@ var statePrefixes = map[Kind]string{
 	TableScan: "source", Values: "source", Expand: "sets", SessionWindow: "session",
 	HashAggregate: "group", GroupAggregate: "group", WindowAggregate: "group",
 	HashJoin: "join", StreamJoin: "join", WindowJoin: "join", LookupJoin: "join", IntervalJoin: "join", TemporalJoin: "join",
-	Rank: "rank", TopN: "rank", WindowTopN: "rank", Over: "over", WindowOver: "over",
+	Rank: "rank", TopN: "rank", WindowTopN: "rank", Over: "over", StreamOver: "over", WindowOver: "over",
 	HashBuild: "build", BroadcastHashJoin: "probe", Buffer: "buffer",
 	Sort: "sort", UpsertMaterialize: "newest", SinkKind: "sink",
 	Deduplicate: "deduplicate", TemporalFilter: "filter", MaterializeExprs: "materialize", WindowOrder: "order",

@@ -35,7 +35,7 @@ func keyLayout(op *physical.Operator) (l stateview.Layout, ok bool) {
 	case physical.GroupAggregate, physical.WindowAggregate:
 		keys = op.Columns()[:len(op.Node.(*logical.Aggregate).Keys)]
 	case physical.StreamJoin, physical.WindowJoin, physical.LookupJoin, physical.IntervalJoin, physical.TemporalJoin,
-		physical.TopN, physical.WindowTopN, physical.WindowOver, physical.UpsertMaterialize:
+		physical.TopN, physical.WindowTopN, physical.StreamOver, physical.WindowOver, physical.UpsertMaterialize:
 		l.Marked = true
 		for _, k := range op.ExchangeKeys(0) {
 			key := table.Column{Name: "key", Type: k.Type()}

@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/physical"
 )
 
-// BuildOver builds an Over or a WindowOver.
+// BuildOver builds an Over, a StreamOver or a WindowOver.
 func BuildOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 	in, err := b.Partitioned()
 	if err != nil {
@@ -21,6 +21,9 @@ func BuildOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 	}
 	if op.Kind == physical.Over {
 		return b.Keyed("over", in, states, func() operator.Operator { return newCheckpointedOver(n) }), nil
+	}
+	if op.Kind == physical.StreamOver {
+		return b.Keyed("over", in, states, func() operator.Operator { return newStreamOver(n) }), nil
 	}
 	return b.Keyed("over", in, append(states, opgraph.TimerState), func() operator.Operator { return newWindowOver(n, op) }), nil
 }

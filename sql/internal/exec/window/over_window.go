@@ -50,14 +50,10 @@ func (c *windowOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			continue
 		}
 		c.Timers.Add(h, p.Key, struct{}{}, at)
-		row, n := rowenc.CutSign(p.Row)
-		if n > 0 {
+		if row, sign := rowenc.CutSign(p.Row); sign > 0 {
 			c.rows.Append(h, p.Key, strings.Clone(row))
-			continue
-		}
-		rows := slices.Clone(c.rows.Get(h, p.Key))
-		if i := slices.Index(rows, row); i >= 0 {
-			c.rows.Set(h, p.Key, slices.Delete(rows, i, i+1))
+		} else {
+			c.rows.Set(h, p.Key, applyChange(slices.Clone(c.rows.Get(h, p.Key)), p.Row))
 		}
 	}
 	return nil

@@ -3,74 +3,52 @@ package iceberg
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// newFile is one that a commit adds.
+// newFile is a file that a commit adds.
 type newFile struct {
 	e          entry
 	spec       int
-	generation int // of its epoch
+	generation int              // within its checkpoint; see changeWriter
+	columns    map[int32]string // the names in the file, by field id
+	// global marks a delete file that lacks a partition column, so that its rows may be in any partition.
+	global bool
 }
 
-// looking is how many files are looked at side by side.
-const looking = 16
-
-// found are an epoch's files, with what their footers say of the values.
-func (w *writing) found(ctx context.Context, t *lakeTable, p parts) ([]*newFile, error) {
-	data, deletes := w.folders(t)
-	var all []*newFile
-	add := func(folder string, content int32, prepared [][]byte, specs []int) error {
-		folder = strings.TrimSuffix(folder, t.query)
-		for i, one := range prepared {
-			files, err := file.WrittenIn([][]byte{one})
-			if err != nil {
-				return err
-			}
-			for _, f := range files {
-				n := &newFile{spec: specs[i], generation: generationOf(f.Name)}
-				n.e = entry{Status: added, File: dataFile{Content: content, Path: uri(folder + "/" + f.Name), Format: "PARQUET", Records: f.Records, Size: f.Size}}
-				all = append(all, n)
-			}
-		}
-		return nil
-	}
-	if err := errors.Join(add(data, rows, p.data, p.specs), add(deletes, equals, p.deletes, p.deletesSpecs)); err != nil {
-		return nil, err
-	}
+// inspectAll reads the metrics and partition values of a checkpoint's files.
+func (t *lakeTable) inspectAll(ctx context.Context, files []*newFile) error {
+	const parallelism = 16
 	group, gctx := errgroup.WithContext(ctx)
-	group.SetLimit(looking)
-	for _, f := range all {
+	group.SetLimit(parallelism)
+	for _, f := range files {
 		group.Go(func() error {
-			if err := f.look(gctx, t); err != nil {
+			if err := f.inspect(gctx, t); err != nil {
 				return fmt.Errorf("iceberg: inspecting %s: %w", f.e.File.Path, err)
 			}
 			return nil
 		})
 	}
-	return all, group.Wait()
+	return group.Wait()
 }
 
 // longestBound is the longest text that a manifest has as the least or the greatest.
 const longestBound = 64
 
-// look reads the file's statistics and its partition.
-func (f *newFile) look(ctx context.Context, t *lakeTable) error {
+// inspect reads the file's metrics from its footer, and its partition values unless they are set.
+func (f *newFile) inspect(ctx context.Context, t *lakeTable) error {
 	r, err := t.File(ctx, plain(f.e.File.Path), f.e.File.Size)
 	if err != nil {
 		return err
@@ -81,8 +59,10 @@ func (f *newFile) look(ctx context.Context, t *lakeTable) error {
 		return err
 	}
 	d := &f.e.File
+	f.columns = make(map[int32]string, len(footer.Columns))
 	for i := range footer.Columns {
 		c := &footer.Columns[i]
+		f.columns[c.ID] = c.Name
 		if d.Content == equals { // It has the columns of the key alone.
 			d.EqualityIDs = append(d.EqualityIDs, c.ID)
 		}
@@ -114,18 +94,27 @@ func (f *newFile) look(ctx context.Context, t *lakeTable) error {
 			d.Greatest = append(d.Greatest, bound{c.ID, []byte(greatest)})
 		}
 	}
-	sp, _, err := t.specOf(f.spec)
-	if err != nil {
-		return err
+	if f.e.partition != nil {
+		return nil
+	}
+	sp := t.spec(f.spec)
+	if sp == nil {
+		return fmt.Errorf("%w: the partition spec %d, for which the file was written, was removed from %s; %s",
+			ErrConflict, f.spec, t.name, fromScratch)
 	}
 	f.e.partition = make(tuple, len(sp.Fields))
 	for i, part := range sp.Fields {
+		if part.Transform == void {
+			continue
+		}
+		f.global = f.global || d.Content == equals && f.columns[part.Source] == ""
 		v, err := firstValue(r, footer, part.Source)
 		if err != nil {
 			return err
 		}
 		if v != nil { // All rows have the same partition, so that any of them tells it.
-			of, err := part.Transform.of(t.typeOf(part.Source), *v)
+			typ := t.typeOf(part.Source)
+			of, err := part.Transform.of(typ, promote(typ, *v))
 			if err != nil {
 				return err
 			}
@@ -164,14 +153,13 @@ func firstValue(r lake.File, footer *parquet.Footer, id int32) (*string, error) 
 	return &value, nil
 }
 
-// appending makes the snapshots by which an epoch's files may come into the table: another one where somebody else was first.
+// appending builds the snapshot that adds a checkpoint's files, once for each attempt of the commit.
 type appending struct {
-	c       *committer
-	epoch   flow.Epoch
-	files   []*newFile
-	sum     string
-	after   map[string]int64
-	expired []snapshot // by the newest try
+	c     *committer
+	epoch flow.Epoch
+	files []*newFile
+	sum   string
+	after map[string]int64
 }
 
 func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
@@ -195,6 +183,10 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if parent == nil && last == 0 { // There is nothing that could be deleted.
 		files = slices.DeleteFunc(slices.Clone(files), func(f *newFile) bool { return f.e.File.Content != rows })
 	}
+	files, err := t.scopeDeletes(files, list)
+	if err != nil {
+		return nil, err
+	}
 	m := &manifests{t: t, s: s, ctx: ctx}
 	fresh, err := m.of(files, last)
 	if err == nil {
@@ -210,12 +202,10 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if err := t.goOn(s, parent, a.after); err != nil {
 		return nil, err
 	}
-	c := &change{snapshot: s, set: a.c.set(a.epoch), written: m.written}
-	a.expired = a.c.w.old(t, time.Now())
-	for _, e := range a.expired {
-		c.expired = append(c.expired, e.ID)
+	if a.c.w.expire > 0 && !t.collectsGarbage() {
+		a.c.warnOnce("snapshots are not expired, because the table has the property gc.enabled = false")
 	}
-	return c, nil
+	return &change{snapshot: s, set: a.c.markerOf(a.epoch), expired: t.expirable(a.c.w.expire, time.Now()), written: m.written}, nil
 }
 
 // summary is what people and tools read of a snapshot ("Optional Snapshot Summary Fields" in the specification's Appendix F).
@@ -237,7 +227,7 @@ func (a *appending) summary(parent *snapshot, files []*newFile) map[string]strin
 	}
 	total := map[string]string{"total-data-files": "added-data-files", "total-records": "added-records", "total-files-size": "added-files-size",
 		"total-delete-files": "added-delete-files", "total-equality-deletes": "added-equality-deletes", "total-position-deletes": ""}
-	text := map[string]string{"operation": operation, jobSummary: a.c.job, epochSummary: strconv.FormatInt(int64(a.epoch), 10), filesSummary: a.sum}
+	text := map[string]string{"operation": operation, jobSummary: a.c.job, epochSummary: epochText(a.epoch), filesSummary: a.sum}
 	for name, of := range total {
 		before, err := int64(0), error(nil)
 		if parent != nil {

@@ -19,19 +19,15 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 	if s.err != nil {
 		return nil, s.err
 	}
-	at, err := s.w.place(ctx.Context)
+	to, err := s.w.target(ctx)
 	if err != nil {
-		return nil, failed(err)
-	}
-	w := &changeWriter[T]{newest: newNewest(s.w), at: at}
-	if w.data, err = files[T](s.w, at, ctx, at.data, at.ids, &w.newest.generation); err != nil {
 		return nil, err
 	}
-	keys := map[string]int32{}
-	for _, k := range s.w.keys {
-		keys[k] = at.ids[k]
+	w := &changeWriter[T]{newest: newNewest(s.w), to: to}
+	if w.data, err = fileWriter[T](to, ctx, rows, &w.newest.generation); err != nil {
+		return nil, err
 	}
-	if w.deletes, err = files[T](s.w, at, ctx, at.deletes, keys, &w.newest.generation); err != nil {
+	if w.deletes, err = fileWriter[T](to, ctx, equals, &w.newest.generation); err != nil {
 		return nil, errors.Join(err, w.data.Close())
 	}
 	return w, nil
@@ -46,7 +42,7 @@ type changeWriter[T any] struct {
 	data, deletes operator.Writer[T]
 	newest        *newest
 	rows          []T
-	at            *place
+	to            *target
 }
 
 // newest tells which rows of a writer have which keys.
@@ -107,6 +103,9 @@ func (n *newest) clear() {
 func (w *changeWriter[T]) Write(b *flow.Batch[flow.Change[T]]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
+		if err := w.to.checkRequired(unsafe.Pointer(&c.Row), c.Kind.There()); err != nil {
+			return err
+		}
 		if at := w.newest.place(unsafe.Pointer(&c.Row), c.Kind.There(), len(w.rows)); at < len(w.rows) {
 			w.rows[at] = c.Row
 		} else {
@@ -150,7 +149,8 @@ func (w *changeWriter[T]) Prepare(b flow.Barrier) ([]byte, error) {
 	if err := w.write(); err != nil {
 		return nil, err
 	}
-	p := prepared{Table: w.at.table, Spec: w.at.spec, Changes: w.newest.changes}
+	p := w.to.committable
+	p.Changes = w.newest.changes
 	w.newest.changes, w.newest.generation = 0, 0
 	var err error
 	if p.Data, err = w.data.Prepare(b); err != nil {

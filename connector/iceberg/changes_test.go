@@ -3,6 +3,7 @@ package iceberg
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,7 +114,14 @@ func TestKeyRenamed(t *testing.T) {
 	if got, err := readAll(t, Source[renamed](location)); err != nil || len(got) != 2 {
 		t.Errorf("%v: %v", got, err)
 	}
-	if err := j.Start(t.Context(), ChangeSink[ride](location, Key("n"))); err == nil || !strings.Contains(err.Error(), "which Key names") {
-		t.Errorf("the key has no column any more: %v", err)
+	no(t, j.Start(t.Context(), ChangeSink[ride](location, Key("n"))))
+	no(t, j.Write(flow.Change[ride]{Row: rideOf(0), Kind: flow.Deleted}))
+	_, err := j.End(t.Context())
+	no(t, err)
+	if got, err := readAll(t, Source[renamed](location)); err != nil || !slices.Equal(got, []renamed{{1}}) {
+		t.Errorf("after a restart: %v: %v", got, err)
 	}
+	other := &sinktest.Job[flow.Change[ride]]{Name: "other"}
+	defer other.Stop()
+	wantStop(t, other.Start(t.Context(), ChangeSink[ride](location, Key("n"), AddColumns())), `renamed to "number"`, "Key includes")
 }

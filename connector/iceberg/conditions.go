@@ -116,7 +116,7 @@ func (p *plan) mayList(m *manifest, sp *spec, types []string) bool {
 
 // between reports whether a row may meet the condition whose partition is from one to another.
 func (t *test) between(by transform, from, to string) bool {
-	if t.May == nil || isDecimal(t.typ) { // Decimal partition values are not in the binary form.
+	if t.May == nil || isDecimal(t.typ) && by != identity {
 		return t.relation != table.IsNull // all rows have a value
 	}
 	least, _, err := by.span(t.typ, from)
@@ -161,7 +161,7 @@ func (t *test) inPartition(by transform, v *string) bool {
 		return t.null
 	case kind == "bucket":
 		return t.inBucket(by, *v)
-	case by == identity && t.Is != nil && !isDecimal(t.typ): // Files may lack the column, so that nobody else asks.
+	case by == identity && t.Is != nil: // A file may lack the column, so the reader cannot evaluate the condition.
 		return t.Is(*v)
 	}
 	return t.between(by, *v, *v)

@@ -2,16 +2,18 @@ package iceberg
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/vmihailenco/msgpack/v5"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/parquet"
 )
@@ -30,8 +32,14 @@ type deletes struct {
 
 // deletedRows are those of a partition.
 type deletedRows struct {
-	positions map[string][]int64 // by the file's name in the metadata
+	positions map[string][]deletedPositions // by the data file's path in the metadata
 	equal     []*deletedKeys
+}
+
+// deletedPositions are the positions in one data file that one delete file lists.
+type deletedPositions struct {
+	sequence int64
+	rows     []int64
 }
 
 // deletedKeys tell rows by the values of some columns. A key has the sequence number of the newest deletion: it is for all files that are older.
@@ -43,12 +51,8 @@ type deletedKeys struct {
 // mostDeleted bounds the memory of deleted rows.
 const mostDeleted = 1 << 30
 
-// view is told what the plan has noted of a file.
-func (r *reading) view(ctx context.Context, data []byte) (*parquet.View, error) {
-	var n note
-	if err := msgpack.Unmarshal(data, &n); err != nil {
-		return nil, fmt.Errorf("iceberg: cannot decode the scan task for a file of %s: %w", r.name, err)
-	}
+// view returns the columns and the deleted rows of a data file.
+func (r *reading) view(ctx context.Context, n *note) (*parquet.View, error) {
 	v := &parquet.View{Columns: n.Columns, Names: n.Names}
 	if n.Snapshot == 0 {
 		return v, nil
@@ -59,18 +63,75 @@ func (r *reading) view(ctx context.Context, data []byte) (*parquet.View, error) 
 	if err := d.load(ctx, r, n.Snapshot); err != nil {
 		return nil, failed(err)
 	}
-	for _, partition := range []string{"", n.Partition} {
+	sp, types, values, err := d.t.parseKey(n.Partition)
+	if err != nil {
+		return nil, failed(err)
+	}
+	for _, partition := range []string{"", values.key(sp.ID, types)} {
 		rows, err := d.rows(ctx, partition)
 		if err != nil {
 			return nil, failed(err)
 		}
-		v.Gone = append(v.Gone, rows.positions[n.Path]...)
+		for _, p := range rows.positions[n.Path] {
+			if p.sequence >= n.Sequence { // Otherwise the file was removed and added again.
+				v.Gone = append(v.Gone, p.rows...)
+			}
+		}
 		for _, k := range rows.equal {
-			v.Without = append(v.Without, parquet.Without{IDs: k.ids, Deleted: func(key []byte) bool { return k.newest[string(key)] > n.Sequence }})
+			deleted := func(key []byte) bool { return k.newest[string(key)] > n.Sequence }
+			v.Without = append(v.Without, parquet.Without{IDs: k.ids, Deleted: d.t.withConstants(k.ids, values.identityValues(sp), deleted)})
 		}
 	}
 	slices.Sort(v.Gone)
 	return v, nil
+}
+
+// withConstants adapts a test of equality delete keys to a data file that may lack its identity partition columns. The
+// reader encodes such a column as null, which is replaced by the partition value.
+func (t *lakeTable) withConstants(ids []int32, constants map[int32]string, deleted func(key []byte) bool) func(key []byte) bool {
+	stored, encoded := make([]parquet.Schema, len(ids)), make([][]byte, len(ids))
+	needed := 0 // the length of the key's prefix that has partition columns
+	for i, id := range ids {
+		var known bool
+		if stored[i], known = storageOf(t.typeOf(id)); !known {
+			break
+		}
+		if value, ok := constants[id]; ok {
+			encoded[i], needed = parquet.AppendKey(nil, &stored[i], constantColumn(&stored[i], value), 0), i+1
+		}
+	}
+	if needed == 0 {
+		return deleted
+	}
+	var filled []byte
+	return func(key []byte) bool {
+		filled = filled[:0]
+		for i := 0; i < needed && len(key) > 0; i++ {
+			size := min(len(key), keySize(&stored[i], key))
+			if size == 1 && encoded[i] != nil {
+				filled = append(filled, encoded[i]...)
+			} else {
+				filled = append(filled, key[:size]...)
+			}
+			key = key[size:]
+		}
+		filled = append(filled, key...)
+		return deleted(filled)
+	}
+}
+
+// keySize returns the length of the first value in a key that [parquet.AppendKey] has encoded.
+func keySize(s *parquet.Schema, key []byte) int {
+	switch {
+	case key[0] == 0: // null
+		return 1
+	case s.Meaning == parquet.Decimal || s.Physical == parquet.Bytes || s.Physical == parquet.Fixed:
+		size, n := binary.Uvarint(key[1:])
+		return 1 + max(n, 0) + int(min(size, uint64(len(key))))
+	case s.Physical == parquet.Bool:
+		return 2
+	}
+	return 9
 }
 
 // load finds the files with a snapshot's deletions.
@@ -85,7 +146,8 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 	defer c.Close() // It was only read.
 	s := t.snapshot(id)
 	if s == nil {
-		return fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read; retain snapshots for longer, and restart the job from scratch", ErrConflict, id, t.name)
+		return fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read; retain snapshots for longer, and %s",
+			ErrConflict, id, t.name, fromScratch)
 	}
 	list, err := t.manifests(ctx, s)
 	if err != nil {
@@ -100,6 +162,10 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 		err := t.entries(ctx, m, func(e *entry) error {
 			if e.Status == deleted {
 				return nil
+			}
+			if strings.EqualFold(e.File.Format, "puffin") {
+				return fmt.Errorf("%w: deletion vectors; apply them to the data files, as rewrite_data_files in Spark does, "+
+					"and set write.delete.mode, write.update.mode and write.merge.mode to copy-on-write", ErrUnsupported)
 			}
 			if !strings.EqualFold(e.File.Format, "parquet") {
 				return fmt.Errorf("%w: delete files in the format %s", ErrUnsupported, e.File.Format)
@@ -121,7 +187,7 @@ func (t *lakeTable) scope(e *entry, spec int) string {
 	if e.File.Content == equals && !slices.ContainsFunc(t.spec(spec).Fields, func(p partition) bool { return p.Transform != void }) {
 		return ""
 	}
-	return e.partition.key(spec)
+	return e.partitionKey(spec)
 }
 
 // rows reads the deletions of a partition, once.
@@ -129,7 +195,7 @@ func (d *deletes) rows(ctx context.Context, partition string) (*deletedRows, err
 	if rows := d.parts[partition]; rows != nil {
 		return rows, nil
 	}
-	rows := &deletedRows{positions: map[string][]int64{}}
+	rows := &deletedRows{positions: map[string][]deletedPositions{}}
 	if len(d.files[partition]) == 0 {
 		return rows, nil
 	}
@@ -144,7 +210,11 @@ func (d *deletes) rows(ctx context.Context, partition string) (*deletedRows, err
 	for i := range d.files[partition] {
 		e := &d.files[partition][i]
 		group.Go(func() error {
-			if err := d.read(gctx, s, e, rows, &mu); err != nil {
+			switch err := d.read(gctx, s, e, rows, &mu); {
+			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
+				return fmt.Errorf("iceberg: %w: the delete file %s no longer exists, probably because snapshot %d of %s has expired; "+
+					"retain snapshots for longer, and %s", ErrConflict, e.File.Path, d.of, d.t.name, fromScratch)
+			case err != nil:
 				return fmt.Errorf("iceberg: reading the delete file %s: %w", e.File.Path, err)
 			}
 			return nil
@@ -196,7 +266,7 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 		mu.Lock()
 		defer mu.Unlock()
 		for path, all := range found {
-			rows.positions[path] = append(rows.positions[path], all...)
+			rows.positions[path] = append(rows.positions[path], deletedPositions{*e.Sequence, all})
 			if d.bytes += int64(8 * len(all)); d.bytes > mostDeleted {
 				return errTooMany
 			}
@@ -204,7 +274,7 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 		return err
 	}
 	for _, id := range e.File.EqualityIDs {
-		if typ := d.t.typeOf(id); typ == "float" || typ == "double" || typ == "" {
+		if typ := d.t.typeOf(id); typ == "float" || typ == "double" || typ == "" || d.t.nested(id) {
 			return fmt.Errorf("%w: equality deletes on the column %d of type %q", ErrUnsupported, id, typ)
 		}
 	}
@@ -266,6 +336,9 @@ func eachRow(f io.ReaderAt, footer *parquet.Footer, ids []int32, each func(c []*
 	})
 }
 
+// batchRows is the largest number of rows that are read at a time.
+const batchRows = 4096
+
 // stretches reads columns side by side, some rows at a time. each finds the next n values of each column in values.
 func stretches(footer *parquet.Footer, columns []*parquet.Column, values []*parquet.Values, each func(n int) error) error {
 	for g := range footer.Groups {
@@ -275,7 +348,7 @@ func stretches(footer *parquet.Footer, columns []*parquet.Column, values []*parq
 			}
 		}
 		for left := footer.Groups[g].Rows; left > 0; {
-			n := int(min(left, 4096))
+			n := int(min(left, batchRows))
 			for _, c := range columns {
 				some, err := c.Left()
 				if err != nil {

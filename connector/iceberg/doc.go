@@ -23,6 +23,8 @@
 //     commits.
 //  2. The rows of a checkpoint are added to the table exactly once: the commit that adds the files also updates the
 //     commit marker.
-//  3. Columns are identified by field id, so they may be renamed.
-//  4. A table feature that this package does not support is an error.
+//  3. Columns are identified by field id, and a job keeps the ids in its state, so columns may be renamed.
+//  4. Each commit and each poll validates the table's UUID, and that the table descends from the job's last snapshot.
+//  5. A file is deleted only if no retained snapshot reaches it.
+//  6. A table feature that this package does not support is an error.
 package iceberg

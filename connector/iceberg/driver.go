@@ -3,6 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -23,7 +24,7 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
-		for _, writers := range []string{"partition-by", "expire-after", "merge-files"} {
+		for _, writers := range []string{"partition-by", "expire-after", "merge-files", "add-columns", "ignore-rollbacks"} {
 			d.Option(writers)
 		}
 		m, err := lake.Choose(d, "snapshot")
@@ -31,7 +32,7 @@ func Driver() connector.Driver {
 			return nil, err
 		}
 		of := func(columns table.Schema) *reading {
-			return &reading{name: name, catalog: in, snapshot: m.Number, time: m.Time, follow: m.Follow, columns: columns}
+			return &reading{name: name, catalog: in, snapshot: m.Number, time: m.Time, follow: m.Follow, columns: columns, sql: true}
 		}
 		t := &lake.Defined{Follow: m.Follow != 0}
 		t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
@@ -80,6 +81,10 @@ func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 			typ = "binary"
 		}
 		to.Add(c.Name, typ, kinds)
+	}
+	if len(to.Of.Columns) == 0 {
+		return fmt.Errorf("iceberg: reading %s: %w: its columns %q are all lists, maps, structs or other types that cannot be read",
+			t.name, ErrUnsupported, r.schemaOf(t, s).names())
 	}
 	var estimate table.Statistics
 	if s != nil { // Writers may leave out the totals.

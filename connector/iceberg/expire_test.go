@@ -79,7 +79,7 @@ func TestRolledBack(t *testing.T) {
 	}
 }
 
-// TestFollowExpired follows a table from before its first snapshot, which has expired when it looks again.
+// TestFollowExpired lets snapshots expire between polls. That is harmless only as long as nothing was read.
 func TestFollowExpired(t *testing.T) {
 	location := t.TempDir()
 	j := &sinktest.Job[ride]{Name: "job"}
@@ -89,6 +89,10 @@ func TestFollowExpired(t *testing.T) {
 	_, err := f.Find(t.Context())
 	no(t, err)
 	write(t, j, 0, 4, 1)
+	if finds, err := f.Find(t.Context()); err != nil || len(finds.Files) != 4 {
+		t.Errorf("%d of 4 files are found: %v", len(finds.Files), err)
+	}
+	write(t, j, 4, 8, 1)
 	j.Stop()
 	if _, err := f.Find(t.Context()); !errors.Is(err, ErrConflict) {
 		t.Errorf("rows are missing: %v", err)

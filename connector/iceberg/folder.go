@@ -28,6 +28,7 @@ type folder struct {
 	store lake.Store
 	root  string
 	query string // of the URL
+	cache metadataCache
 }
 
 const (
@@ -100,11 +101,12 @@ func (f *folder) load(ctx context.Context) (*lakeTable, error) {
 }
 
 func (f *folder) table(data []byte, name, root string, version int) (*lakeTable, error) {
-	m, err := parseMetadata(data)
+	m, err := f.cache.parse(data)
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: the metadata %s of %s cannot be read: %w", name, root, err)
 	}
-	return &lakeTable{metadata: m, Store: f.store, name: f.root, root: root, query: f.query, file: m.Location + "/metadata/" + name, version: version}, nil
+	return &lakeTable{metadata: m, Store: f.store, name: f.root, root: root, query: f.query, file: m.Location + "/metadata/" + name,
+		version: version, head: data[:min(len(data), headSize)]}, nil
 }
 
 // newest is the metadata file that is the newest one, or a little older.
@@ -186,7 +188,7 @@ func (f *folder) commit(ctx context.Context, t *lakeTable, c *change) (*lakeTabl
 			return nil, errRace
 		}
 	}
-	if err := f.same(ctx, t); err != nil {
+	if err := t.checkHead(ctx); err != nil {
 		return nil, err
 	}
 	return t.replace(ctx, c, func(m *metadata) (*lakeTable, error) { return f.add(ctx, m, t.version+1) })
@@ -207,26 +209,23 @@ func (t *lakeTable) replace(ctx context.Context, c *change, put func(*metadata) 
 	return next, err
 }
 
-// same makes sure that the metadata which is to be replaced is there: a table that was dropped, or made anew, must not get another version of the
-// old one.
-func (f *folder) same(ctx context.Context, t *lakeTable) error {
-	const glance = 128 // bytes, in which the UUID is
-	gone := fmt.Errorf("iceberg: %w: %s was dropped or recreated while the job was writing to it; restart the job from scratch with empty state (--state, --fresh)", ErrConflict, t.name)
-	file, err := t.File(ctx, t.path(t.file), glance)
-	if errors.Is(err, fs.ErrNotExist) {
-		return gone
+// headSize is a length of a metadata file's beginning that includes the table's UUID and the time of the commit.
+const headSize = 1024
+
+// checkHead returns errRace unless the metadata file that a commit replaces is still the one that was loaded. A table
+// that was dropped or recreated must not get another version of the old table's metadata.
+func (t *lakeTable) checkHead(ctx context.Context) error {
+	head := make([]byte, len(t.head))
+	file, err := t.File(ctx, t.path(t.file), int64(len(head)))
+	if err == nil {
+		defer file.Close()
+		_, err = file.ReadAt(head, 0)
 	}
-	if err != nil {
+	switch {
+	case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, store.ErrNotFound):
 		return fmt.Errorf("iceberg: inspecting %s: %w", t.file, err)
-	}
-	defer file.Close()
-	head := make([]byte, glance)
-	n, err := file.ReadAt(head, 0)
-	switch head = head[:n]; {
-	case errors.Is(err, store.ErrNotFound), bytes.Contains(head, []byte(`"table-uuid"`)) && !bytes.Contains(head, []byte(t.UUID)):
-		return gone
-	case err != nil && !errors.Is(err, io.EOF):
-		return fmt.Errorf("iceberg: inspecting %s: %w", t.file, err)
+	case !bytes.Equal(head, t.head):
+		return errRace
 	}
 	return nil
 }
@@ -259,6 +258,7 @@ func (f *folder) add(ctx context.Context, m *metadata, version int) (*lakeTable,
 	}
 	// Without the hint, or with an older one, our readers look for newer versions, and others list the folder or read an older one.
 	_ = f.store.Set(ctx, f.entry(hint), []byte(strconv.Itoa(version)))
+	f.cache = metadataCache{data, m}
 	return f.table(data, numbered(version), f.root, version)
 }
 

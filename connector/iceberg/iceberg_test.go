@@ -383,7 +383,8 @@ func TestColumns(t *testing.T) {
 	no(t, err)
 	a.Stop()
 	j := &sinktest.Job[ride]{Name: "job", Attempt: a.Attempt, Epoch: a.Epoch, Prepared: a.Prepared}
-	no(t, j.Start(t.Context(), Sink[ride](location)))
+	wantStop(t, j.Start(t.Context(), Sink[ride](location)), `no column "city"`, "iceberg.AddColumns()")
+	no(t, j.Start(t.Context(), Sink[ride](location, AddColumns())))
 	write(t, j, 1, 3, 1)
 	j.Stop()
 	type optional struct {
@@ -438,6 +439,10 @@ func TestOptions(t *testing.T) {
 		Source[ride]("sales.orders", SQL(Database{Driver: "none", Name: "lake"})), Sink[ride]("sales.orders", SQL(Database{})),
 		Sink[ride](location, PartitionBy(Identity("none"))), Sink[ride](location, PartitionBy(Day("city"))), Sink[ride](location, PartitionBy(Bucket("n", 0))),
 		Sink[ride](location, PartitionBy(Day("at"), Day("at"))), Sink[ride](location, PartitionBy(Identity("tip"))), Sink[struct{ N uint32 }](location), Sink[ride](location, ExpireAfter(0)), Sink[ride](location, MergeFiles(1)),
+		Sink[struct {
+			At  time.Time `parquet:"at"`
+			Day int32     `parquet:"at_day"`
+		}](location, PartitionBy(Day("at"))),
 		ChangeSink[ride](location), ChangeSink[ride](location, Key("tip")), ChangeSink[ride](location, Key("n"), PartitionBy(Identity("city"))),
 	} {
 		err := v.(interface{ Validate() error }).Validate()

@@ -42,6 +42,9 @@ type manifest struct {
 	OldDeleted  int32 `avro:"deleted_data_files_count"`
 }
 
+// empty reports whether the manifest only records deleted files.
+func (m *manifest) empty() bool { return m.DeletedFiles > 0 && m.AddedFiles+m.ExistingFiles == 0 }
+
 // summary is of the values that one field of the spec has.
 type summary struct {
 	Null     bool    `avro:"contains_null"`
@@ -92,7 +95,11 @@ type entry struct {
 	File         dataFile `avro:"data_file"`
 	// partition is File's, in the order of the spec.
 	partition tuple
+	types     []string // of the partition values, in an entry that was read
 }
+
+// partitionKey identifies the entry's partition; see [tuple.key].
+func (e *entry) partitionKey(spec int) string { return e.partition.key(spec, e.types) }
 
 type dataFile struct {
 	Content      int32          `avro:"content"`
@@ -140,7 +147,7 @@ func (b bound) pair() (int32, string) { return b.Column, string(b.Value) }
 func entrySchema(s *spec, types []string) (*avro.Schema, error) {
 	parts := make([]string, len(s.Fields))
 	for i, f := range s.Fields {
-		typ := avroTypes[types[i]]
+		typ := avroType(f, types[i])
 		if typ == "" {
 			return nil, fmt.Errorf("%w: writing partitions of type %s", ErrUnsupported, types[i])
 		}
@@ -252,9 +259,12 @@ func parseManifest(data []byte, m *manifest, s *spec, types []string, each func(
 		if e.FileSequence == nil {
 			e.FileSequence = &m.Sequence
 		}
-		e.partition = make(tuple, len(s.Fields))
+		e.partition, e.types = make(tuple, len(s.Fields)), types
 		for i, name := range names {
-			e.partition[i] = fromAvro(types[i], e.File.Partition[name])
+			var err error
+			if e.partition[i], err = fromAvro(types[i], e.File.Partition[name]); err != nil {
+				return err
+			}
 		}
 		return each(e)
 	})

@@ -21,7 +21,7 @@ type manifests struct {
 func (w *manifests) put(name string, data []byte) (string, error) {
 	path := w.t.root + "/metadata/" + name
 	w.written = append(w.written, path)
-	return uri(path), w.t.Set(w.ctx, path, data)
+	return w.t.uri(path), w.t.Set(w.ctx, path, data)
 }
 
 // of writes manifests for an epoch's files, of which the last generation is given. Files of earlier ones are older.
@@ -130,7 +130,7 @@ const (
 func (w *manifests) merge(list []manifest) ([]manifest, error) {
 	type kind struct{ content, spec int32 }
 	// What only says which files were deleted was for the snapshot that did it.
-	list = slices.DeleteFunc(list, func(m manifest) bool { return m.DeletedFiles > 0 && m.AddedFiles+m.ExistingFiles == 0 })
+	list = slices.DeleteFunc(list, func(m manifest) bool { return m.empty() })
 	small := map[kind][]int{}
 	for i, m := range list {
 		if m.Length < smallerThan && len(m.KeyMetadata) == 0 {

@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/vmihailenco/msgpack/v5"
 )
 
 // MergeFiles enables compaction: whenever a commit finds at least many small files in a partition, it merges them into
@@ -58,19 +56,22 @@ func (c *committer) merge(ctx context.Context) {
 	c.unmerged = c.w.merge
 	m := &merging{c: c, t: c.t, s: c.t.current(), gone: map[string]bool{}, least: map[string]int64{}}
 	next, err := m.run(ctx)
-	if next != nil {
-		c.t = next
-		return
-	}
 	if err == nil {
+		if next != nil {
+			c.t = next
+			c.afterCommit(ctx, m.t, &change{snapshot: m.offered})
+		}
 		return
 	}
-	c.t, _ = c.catalog.load(ctx)                                     // If it can't be read, it is by the next commit.
-	if c.t != nil && (m.offered == nil || errors.Is(err, errRace)) { // After other errors the table may get it yet.
-		c.t.undo(ctx, m.offered, m.written)
+	conflict := errors.Is(err, errRace)
+	// After other errors the commit may still succeed, and a conflict may be with its own repetition by a proxy.
+	if m.offered == nil || conflict && c.load(ctx) == nil && c.t.snapshot(m.offered.ID) == nil {
+		c.t.discard(ctx, m.written)
 	}
-	if !errors.Is(err, errRace) {
-		c.warn("compaction of small files failed and will be retried later", err)
+	if conflict {
+		c.log.Info("compaction conflicted with another writer, and will be retried later", "table", c.w.name)
+	} else {
+		c.warn("compaction of small files failed and will be retried later", "err", err)
 	}
 }
 
@@ -115,7 +116,7 @@ func (m *merging) groups(ctx context.Context, list []manifest) (map[string][]gro
 			continue
 		}
 		err := m.t.entries(ctx, of, func(e *entry) error {
-			key := e.partition.key(int(of.Spec))
+			key := e.partitionKey(int(of.Spec))
 			switch {
 			case e.Status == deleted:
 			case e.File.Size < smallFile && strings.EqualFold(e.File.Format, "parquet") && len(e.File.KeyMetadata) == 0:
@@ -177,13 +178,9 @@ func (m *merging) mergeGroup(ctx context.Context, r *reading, columns []mergedCo
 	}
 	for i := range files {
 		f := &files[i]
-		about, err := msgpack.Marshal(&note{Columns: map[int32]string{}, Snapshot: m.s.ID, Sequence: *f.Sequence, Partition: key, Path: f.File.Path})
-		if err != nil {
-			return err
-		}
-		view, err := r.view(ctx, about)
+		view, err := r.view(ctx, &note{Snapshot: m.s.ID, Sequence: *f.Sequence, Partition: key, Path: f.File.Path})
 		if err == nil {
-			err = w.add(ctx, m.t, &f.File, view)
+			err = w.add(ctx, m.t, &f.File, view, f.partition.identityValues(m.t.spec(f.spec)))
 		}
 		if errors.Is(err, errOtherColumns) {
 			m.leave(key, files)
@@ -203,17 +200,16 @@ func (m *merging) mergeGroup(ctx context.Context, r *reading, columns []mergedCo
 	if rowsLeft == 0 {
 		return nil
 	}
-	folder, _ := m.c.w.folders(m.t)
-	path := fmt.Sprintf("%s/merged-%016x.parquet", strings.TrimSuffix(folder, m.t.query), rand.Uint64())
+	path := fmt.Sprintf("%s/merged-%016x.parquet", m.t.dataDir(), rand.Uint64())
 	m.written = append(m.written, path)
 	if err := m.t.Set(ctx, path, data); err != nil {
 		return err
 	}
-	f := &newFile{spec: files[0].spec, e: entry{Status: added, Sequence: &m.t.LastSequence,
-		File: dataFile{Content: rows, Path: uri(path), Format: "PARQUET", Records: rowsLeft, Size: int64(len(data))}}}
+	f := &newFile{spec: files[0].spec, e: entry{Status: added, Sequence: &m.t.LastSequence, partition: files[0].partition,
+		File: dataFile{Content: rows, Path: m.t.uri(path), Format: "PARQUET", Records: rowsLeft, Size: int64(len(data))}}}
 	m.fresh = append(m.fresh, f)
 	m.left(key, m.t.LastSequence)
-	return f.look(ctx, m.t)
+	return f.inspect(ctx, m.t)
 }
 
 // commit replaces the files, and removes deletions that are for no file any more.

@@ -19,20 +19,11 @@ type mergedColumn struct {
 // errOtherColumns is about files whose columns can't be copied as they are.
 var errOtherColumns = errors.New("it has different columns")
 
-// columnsOf are how the types of a table are stored that can be merged.
-var columnsOf = map[string]parquet.Schema{
-	"boolean": {Physical: parquet.Bool}, "int": {Physical: parquet.Int32}, "long": {Physical: parquet.Int64}, "float": {Physical: parquet.Float}, "double": {Physical: parquet.Double},
-	"string": {Physical: parquet.Bytes, Meaning: parquet.Text}, "binary": {Physical: parquet.Bytes}, "uuid": {Physical: parquet.Fixed, Length: 16, Meaning: parquet.UUID},
-	"date":        {Physical: parquet.Int32, Meaning: parquet.Date},
-	"timestamp":   {Physical: parquet.Int64, Meaning: parquet.Timestamp, Unit: parquet.Micros, Local: true},
-	"timestamptz": {Physical: parquet.Int64, Meaning: parquet.Timestamp, Unit: parquet.Micros},
-}
-
 // mergeable are the columns of a table, if all of them can be copied.
 func mergeable(s *schema) ([]mergedColumn, error) {
 	var all []mergedColumn
 	for _, f := range s.Fields {
-		as, ok := columnsOf[f.simple()]
+		as, ok := storageOf(f.simple())
 		if !ok {
 			return nil, fmt.Errorf("%w: compacting files with a column of type %s", ErrUnsupported, f.Type)
 		}
@@ -70,8 +61,8 @@ func (m *mergedFile) finish() ([]byte, int64, error) {
 	return m.buf.Bytes(), m.rows, err
 }
 
-// add copies the rows of a file that were not deleted.
-func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *parquet.View) error {
+// add copies the rows of a file that were not deleted. constants holds the partition values of columns that it may lack.
+func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *parquet.View, constants map[int32]string) error {
 	f, err := t.File(ctx, t.path(of.Path), of.Size)
 	if err != nil {
 		return err
@@ -98,15 +89,21 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 			columns, ids, schemas[s.ID] = append(columns, c), append(ids, s.ID), s
 		}
 	}
-	for _, c := range m.columns {
-		if schemas[c.ID] == nil && !c.Optional {
+	values := map[int32]*parquet.Values{}
+	for i := range m.columns {
+		c := &m.columns[i]
+		switch value, constant := constants[c.ID]; {
+		case schemas[c.ID] != nil:
+		case constant:
+			schemas[c.ID], values[c.ID] = &c.Schema, constantColumn(&c.Schema, value)
+		case !c.Optional:
 			return errOtherColumns
 		}
 	}
 	if len(columns) == 0 {
 		return errOtherColumns
 	}
-	taken, values, at := make([]*parquet.Values, len(columns)), map[int32]*parquet.Values{}, int64(0)
+	taken, at := make([]*parquet.Values, len(columns)), int64(0)
 	return stretches(footer, columns, taken, func(n int) error {
 		for i, id := range ids {
 			values[id] = taken[i]
@@ -119,8 +116,12 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 
 // copies reports whether values of a column can be taken over into another one.
 func copies(from, to *parquet.Schema) bool {
-	if !from.Flat || from.Unit != to.Unit || from.Meaning == parquet.Decimal || from.Meaning == parquet.Unsigned || from.Length != to.Length {
+	if !from.Flat || from.Unit != to.Unit || from.Meaning == parquet.Unsigned || from.Length != to.Length {
 		return false
+	}
+	if from.Meaning == parquet.Decimal || to.Meaning == parquet.Decimal {
+		return from.Meaning == to.Meaning && from.Scale == to.Scale &&
+			(from.Physical == to.Physical || from.Physical == parquet.Int32 && to.Physical == parquet.Int64)
 	}
 	return from.Physical == to.Physical || from.Physical == parquet.Int32 && to.Physical == parquet.Int64 && to.Meaning == parquet.Plain ||
 		from.Physical == parquet.Float && to.Physical == parquet.Double

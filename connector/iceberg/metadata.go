@@ -60,7 +60,8 @@ type snapshot struct {
 	Parent       *int64            `json:"parent-snapshot-id,omitempty"`
 	Sequence     int64             `json:"sequence-number"`
 	Time         int64             `json:"timestamp-ms"`
-	ManifestList string            `json:"manifest-list"`
+	ManifestList string            `json:"manifest-list,omitempty"`
+	Manifests    []string          `json:"manifests,omitempty"` // Version 1 allows these instead of a list.
 	Summary      map[string]string `json:"summary,omitempty"`
 	Schema       *int              `json:"schema-id,omitempty"`
 }
@@ -134,8 +135,25 @@ func parseMetadata(data []byte) (*metadata, error) {
 	return &m, nil
 }
 
-// maxMetadata bounds what a packed file becomes.
+// metadataCache avoids parsing a metadata file again that has not changed. Metadata is never modified.
+type metadataCache struct {
+	data []byte
+	m    *metadata
+}
+
+func (c *metadataCache) parse(data []byte) (*metadata, error) {
+	if c.m != nil && bytes.Equal(data, c.data) {
+		return c.m, nil
+	}
+	m, err := parseMetadata(data)
+	*c = metadataCache{data, m}
+	return m, err
+}
+
+// maxMetadata bounds the uncompressed size of a metadata file.
 const maxMetadata = 1 << 30
+
+func (m *metadata) updated() time.Time { return time.UnixMilli(m.LastUpdated) }
 
 // schema is the current one.
 func (m *metadata) schema() *schema { return m.schemaOf(m.CurrentSchema) }
@@ -158,9 +176,9 @@ func (m *metadata) spec(id int) *spec {
 	return nil
 }
 
-// snapshot is nil if there is none with the id, or no more.
+// snapshot returns nil if the table has no snapshot with the id.
 func (m *metadata) snapshot(id int64) *snapshot {
-	for i := range m.Snapshots {
+	for i := len(m.Snapshots) - 1; i >= 0; i-- {
 		if m.Snapshots[i].ID == id {
 			return &m.Snapshots[i]
 		}
@@ -190,31 +208,28 @@ func (m *metadata) at(t time.Time) *snapshot {
 	return m.snapshot(*id)
 }
 
-// since are the snapshots behind one, the oldest first; nil is before the first. It reports false if that one is not among the current one's
-// ancestors.
-func (m *metadata) since(id *int64) (all []*snapshot, ok bool) {
-	for s := m.current(); s != nil; s = m.snapshot(*s.Parent) {
-		if id != nil && s.ID == *id {
-			slices.Reverse(all)
-			return all, true
-		}
-		all = append(all, s)
-		if s.Parent == nil {
-			break
-		}
-	}
-	slices.Reverse(all)
-	return all, id == nil && (len(all) == 0 || all[0].Parent == nil)
-}
-
 // change is what a commit does to a table.
 type change struct {
-	schema   *schema   // becomes the current one
-	snapshot *snapshot // becomes the current one
-	set      map[string]string
-	expired  []int64 // snapshots
-	// written are the paths of files that are of no use if the commit is not done.
+	schema   *schema   // becomes the current schema
+	spec     *spec     // is added, but does not become the default
+	snapshot *snapshot // becomes the current snapshot
+	// restored snapshots are added for refs, which are set as given.
+	restored []snapshot
+	refs     map[string]ref
+	set      map[string]string // properties
+	expired  []int64           // snapshots
+	// written lists the files that are orphans if the commit fails.
 	written []string
+}
+
+// newRefs returns the references that the change sets. The main branch keeps its retention policy.
+func (c *change) newRefs(m *metadata) map[string]ref {
+	if c.snapshot == nil {
+		return c.refs
+	}
+	main := m.Refs[mainBranch]
+	main.Snapshot, main.Type = c.snapshot.ID, "branch"
+	return map[string]ref{mainBranch: main}
 }
 
 // changed is the metadata after a change.
@@ -236,14 +251,16 @@ func (m *metadata) changed(c *change, now time.Time) *metadata {
 		n.Snapshots = append(slices.Clip(n.Snapshots), *s)
 		n.SnapshotLog = append(slices.Clip(n.SnapshotLog), loggedSnapshot{s.ID, s.Time})
 		n.CurrentSnapshot, n.LastSequence = &s.ID, s.Sequence
-		n.Refs = maps.Clone(n.Refs)
-		if n.Refs == nil {
-			n.Refs = map[string]ref{}
-		}
-		r := n.Refs[mainBranch]
-		r.Snapshot, r.Type = s.ID, "branch"
-		n.Refs[mainBranch] = r
 	}
+	if c.spec != nil {
+		n.Specs = append(slices.Clip(n.Specs), *c.spec)
+	}
+	for _, s := range c.restored {
+		n.Snapshots, n.LastSequence = append(slices.Clip(n.Snapshots), s), s.Sequence
+	}
+	n.Refs = map[string]ref{}
+	maps.Copy(n.Refs, m.Refs)
+	maps.Copy(n.Refs, c.newRefs(m))
 	if len(c.expired) > 0 {
 		n.expire(c.expired)
 	}
@@ -251,7 +268,11 @@ func (m *metadata) changed(c *change, now time.Time) *metadata {
 }
 
 func (m *metadata) expire(ids []int64) {
-	gone := func(id int64) bool { return slices.Contains(ids, id) }
+	ids = slices.Sorted(slices.Values(ids))
+	gone := func(id int64) bool {
+		_, found := slices.BinarySearch(ids, id)
+		return found
+	}
 	m.Snapshots = slices.DeleteFunc(slices.Clone(m.Snapshots), func(s snapshot) bool { return gone(s.ID) })
 	// What the log has before a gap is no history any more.
 	log := slices.Clone(m.SnapshotLog)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"math/bits"
 	"slices"
 	"strconv"
@@ -190,17 +191,72 @@ func hash(typ, v string) uint32 {
 // tuple has a file's partitions, in the order of its spec.
 type tuple []*string
 
-// key tells the tuple from others of all specs.
-func (t tuple) key(spec int) string {
+// key identifies a partition among those of all specs. Equal values give equal keys, also across a type promotion.
+func (t tuple) key(spec int, types []string) string {
 	b := strconv.AppendInt(nil, int64(spec), 10)
-	for _, v := range t {
+	for i, v := range t {
 		if v == nil {
 			b = append(b, '/', '-')
 			continue
 		}
-		b = append(b, '/')
-		b = strconv.AppendInt(b, int64(len(*v)), 10)
-		b = append(append(b, ':'), *v...)
+		value := *v
+		switch typ := types[i]; {
+		case typ == "int":
+			value = promote("long", value)
+		case typ == "float":
+			value = promote("double", value)
+		case isDecimal(typ):
+			value = decimalNumber(typ, value).RatString()
+		}
+		b = strconv.AppendInt(append(b, '/'), int64(len(value)), 10)
+		b = append(append(b, ':'), value...)
 	}
 	return string(b)
+}
+
+// parseKey decodes the key of a partition, which a split may have stored before a type promotion.
+func (t *lakeTable) parseKey(key string) (sp *spec, types []string, values tuple, err error) {
+	malformed := fmt.Errorf("iceberg: the saved partition %q does not match the metadata of %s", key, t.name)
+	number, _, _ := strings.Cut(key, "/")
+	id, err := strconv.Atoi(number)
+	if err != nil {
+		return nil, nil, nil, malformed
+	}
+	if sp, types, err = t.specOf(id); err != nil {
+		return nil, nil, nil, err
+	}
+	rest := key[len(number):]
+	for _, typ := range types {
+		if after, null := strings.CutPrefix(rest, "/-"); null {
+			rest, values = after, append(values, nil)
+			continue
+		}
+		number, rest, _ = strings.Cut(strings.TrimPrefix(rest, "/"), ":")
+		size, err := strconv.Atoi(number)
+		if err != nil || size < 0 || size > len(rest) {
+			return nil, nil, nil, malformed
+		}
+		value := promote(typ, rest[:size])
+		if isDecimal(typ) {
+			n, ok := new(big.Rat).SetString(value)
+			if !ok {
+				return nil, nil, nil, malformed
+			}
+			value = decimalValue(typ, n)
+		}
+		rest, values = rest[size:], append(values, &value)
+	}
+	return sp, types, values, nil
+}
+
+// identityValues returns the non-null values of a partition's identity fields, by the field id of their column. A data
+// file may lack these columns ("Column Projection" in the specification).
+func (t tuple) identityValues(sp *spec) map[int32]string {
+	values := map[int32]string{}
+	for i, f := range sp.Fields {
+		if f.Transform == identity && t[i] != nil {
+			values[f.Source] = *t[i]
+		}
+	}
+	return values
 }

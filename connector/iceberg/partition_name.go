@@ -71,7 +71,7 @@ func (p *part) shorten(key []byte, at int) []byte {
 	}
 	v, err := p.by.of(p.typ, unsafe.String(unsafe.SliceData(key[at:]), len(key)-at))
 	if err != nil {
-		return key // which fits has refused
+		return key // checkSchema rejects such a transform.
 	}
 	return append(key[:at], v...)
 }

@@ -3,8 +3,10 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -23,21 +25,46 @@ type plan struct {
 	s      *snapshot
 	schema *schema
 	tests  []test
-	// added wants only files that the snapshot has added.
+	// added selects only the files that the snapshot has added.
 	added   bool
-	columns map[int32]string
-	names   map[string]string // of files without ids of columns
+	sql     bool
+	columns map[int32]string  // the job's names, by field id
+	names   map[string]string // the job's names, by the names in files without field ids
+	// undecided lists the columns with a Where condition that partition values cannot decide.
+	undecided []int32
 }
 
-// note is what a reader is told of a file.
+// note is the scan task of a file: what its reader needs to know.
 type note struct {
+	Table   string            `msgpack:"table,omitempty"` // the UUID
 	Columns map[int32]string  `msgpack:"columns"`
 	Names   map[string]string `msgpack:"names,omitempty"`
-	// The rest is there if the snapshot has deleted rows of older files.
+	// The other fields are set if the snapshot has delete files.
 	Snapshot  int64  `msgpack:"snapshot,omitempty"`
 	Sequence  int64  `msgpack:"sequence,omitempty"`
 	Partition string `msgpack:"partition,omitempty"`
 	Path      string `msgpack:"path,omitempty"`
+}
+
+// adapt maps the columns that the job has begun to read since the file was planned, as when it was edited after a rename.
+func (n *note) adapt(s *schema, wanted *table.Schema) {
+	mapped := slices.Collect(maps.Values(n.Columns))
+	for _, col := range wanted.Columns {
+		c := s.find(col.Name)
+		if c == nil || n.Columns == nil || slices.Contains(mapped, col.Name) {
+			continue
+		}
+		old := n.Columns[c.ID]
+		if old != "" && wanted.Find(old) >= 0 {
+			continue
+		}
+		n.Columns[c.ID] = col.Name
+		for inFile, name := range n.Names {
+			if name == old {
+				n.Names[inFile] = col.Name
+			}
+		}
+	}
 }
 
 // schemaOf is that by which a snapshot is read: the one that it was made with if it was asked for, and otherwise the current one.
@@ -50,41 +77,69 @@ func (r *reading) schemaOf(t *lakeTable, s *snapshot) *schema {
 	return t.schema()
 }
 
-// planOf is for a snapshot of the table.
-func (r *reading) planOf(t *lakeTable, s *snapshot, added bool) (*plan, error) {
-	p := &plan{t: t, s: s, added: added, schema: r.schemaOf(t, s), columns: map[int32]string{}}
-	for _, c := range r.columns.Columns {
-		if err := p.want(c.Name, c.Optional); err != nil {
-			return nil, err
-		}
+// columnName returns the job's spelling of a column in a condition.
+func (r *reading) columnName(w table.Condition) string {
+	if at := r.columns.Find(w.Column); at >= 0 {
+		return r.columns.Columns[at].Name
 	}
-	for _, name := range r.others {
-		if c := p.schema.find(name); c != nil && p.columns[c.ID] == "" {
-			p.columns[c.ID] = name
+	return w.Column
+}
+
+// names lists the columns that the job reads or filters by.
+func (r *reading) names() []string {
+	names := r.columns.Names()
+	for _, w := range slices.Concat(r.where, r.pushed) {
+		names = append(names, r.columnName(w))
+	}
+	return names
+}
+
+// planOf prepares the scan of a snapshot. previous is the job's mapping of columns so far.
+func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added bool) (*plan, error) {
+	p := &plan{t: t, s: s, added: added, sql: r.sql, schema: r.schemaOf(t, s), columns: map[int32]string{}}
+	ids := bind(p.schema, r.names(), previous)
+	for _, c := range r.columns.Columns {
+		if err := p.want(c.Name, ids[c.Name], c.Optional); err != nil {
+			return nil, err
 		}
 	}
 	for i, w := range slices.Concat(r.where, r.pushed) {
-		if err := p.want(w.Column, false); err != nil {
+		name := r.columnName(w)
+		if err := p.want(name, ids[name], false); err != nil {
 			return nil, err
 		}
-		of, pointer := p.schema.find(w.Column), true
+		pointer := true
 		if at := r.columns.Find(w.Column); at >= 0 && i < len(r.where) {
 			pointer = r.columns.Columns[at].Optional
 		}
-		if t := testOf(w, of, pointer); t.May != nil || w.Relation == table.IsNull || w.Relation == table.IsNotNull {
+		if t := testOf(w, p.schema.column(ids[name]), pointer); t.May != nil || w.Relation == table.IsNull || w.Relation == table.IsNotNull {
 			p.tests = append(p.tests, t)
+		} else if i < len(r.where) {
+			p.undecided = append(p.undecided, t.column)
+		}
+	}
+	for _, name := range r.others {
+		if c := p.schema.find(name); c != nil && p.columns[c.ID] == "" && ids[name] == 0 {
+			p.columns[c.ID] = name
 		}
 	}
 	return p, p.mapped()
 }
 
-func (p *plan) want(name string, optional bool) error {
-	c := p.schema.find(name)
+// want adds a column to the projection. id is 0 if the job has never found the column.
+func (p *plan) want(name string, id int32, optional bool) error {
+	c := p.schema.column(id)
+	remedy := "map the column with a `parquet:\"...\"` tag, or make the field a pointer"
+	if p.sql {
+		remedy = "remove it from the query and from CREATE TABLE"
+	}
 	switch {
 	case c == nil && optional:
 		return nil
+	case c == nil && id != 0:
+		return user("the column %q was dropped from the table %s; %s", name, p.t.name, remedy)
 	case c == nil:
-		return user("the table %s has no column %q; its columns are %q; map the column with a `parquet:\"...\"` tag, or make the field a pointer", p.t.name, name, p.schema.names())
+		return user("the table %s %s; %s", p.t.name, p.t.missingColumn(p.schema, name), remedy)
 	case len(c.InitialDefault) > 0 && string(c.InitialDefault) != "null":
 		return fmt.Errorf("iceberg: reading %s: %w: the column %q has a default value for older rows", p.t.name, ErrUnsupported, name)
 	}
@@ -197,13 +252,22 @@ func (t *lakeTable) entries(ctx context.Context, m *manifest, each func(*entry) 
 		return err
 	}
 	data, err := t.read(ctx, m.Path, m.Length)
-	if err != nil {
-		return err
+	if err == nil {
+		var rejected error
+		err = parseManifest(data, m, sp, types, func(e *entry) error {
+			rejected = each(e)
+			return rejected
+		})
+		if err == nil || rejected != nil {
+			return rejected
+		}
+		err = fmt.Errorf("iceberg: the manifest %s cannot be read: %w", m.Path, err)
 	}
-	if err := parseManifest(data, m, sp, types, each); err != nil {
-		return fmt.Errorf("iceberg: the manifest %s: %w", m.Path, err)
+	if actual, serr := t.Stat(ctx, t.path(m.Path)); serr == nil && actual.Size != m.Length {
+		return fmt.Errorf("iceberg: %w: the manifest %s of %s has %d bytes, but its manifest list records %d, so it was edited or "+
+			"copied incompletely; restore the file", errDamaged, m.Path, t.name, actual.Size, m.Length)
 	}
-	return nil
+	return err
 }
 
 // specOf is a partition spec, with the types of its partitions.
@@ -219,17 +283,22 @@ func (t *lakeTable) specOf(id int) (*spec, []string, error) {
 	return sp, types, nil
 }
 
-// typeOf is that of a column that the table has or had.
-func (t *lakeTable) typeOf(column int32) string {
-	if c := t.schema().column(column); c != nil {
+// typeOf returns the latest type of a column or struct field that the table has or had, or "" if it is not primitive.
+func (t *lakeTable) typeOf(id int32) string {
+	if c := findField(t.schema().Fields, id); c != nil {
 		return c.simple()
 	}
-	for i := range t.Schemas {
-		if c := t.Schemas[i].column(column); c != nil {
+	for _, s := range slices.Backward(t.Schemas) {
+		if c := findField(s.Fields, id); c != nil {
 			return c.simple()
 		}
 	}
 	return ""
+}
+
+// nested reports whether a field id has never been that of a top-level column.
+func (t *lakeTable) nested(id int32) bool {
+	return !slices.ContainsFunc(t.Schemas, func(s schema) bool { return s.column(id) != nil })
 }
 
 // find is a file as package file wants it.
@@ -248,9 +317,9 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 			return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in another bucket, such as %s", p.t.name, ErrUnsupported, path)
 		}
 	}
-	n := note{Columns: p.columns, Names: p.names}
+	n := note{Table: p.t.UUID, Columns: p.columns, Names: p.names}
 	if deletes {
-		n.Snapshot, n.Sequence, n.Partition, n.Path = p.s.ID, *e.Sequence, e.partition.key(sp.ID), f.Path
+		n.Snapshot, n.Sequence, n.Partition, n.Path = p.s.ID, *e.Sequence, e.partitionKey(sp.ID), f.Path
 	}
 	b, err := msgpack.Marshal(&n)
 	if err != nil {
@@ -259,11 +328,19 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 	find := file.Find{Path: path, Size: f.Size, Modified: time.UnixMilli(p.s.Time), Note: b}
 	for i, part := range sp.Fields {
 		if name := p.columns[part.Source]; name != "" && part.Transform == identity {
+			_, stored := valueOf[int64](f.Values, part.Source)
+			if !stored && len(f.Values) > 0 && slices.Contains(p.undecided, part.Source) {
+				return find, fmt.Errorf("iceberg: reading %s: %w: Where on the column %q of type %s, which %s has only as a partition value; "+
+					"use sdk.Filter instead", p.t.name, ErrUnsupported, name, types[i], path)
+			}
 			if find.Values == nil {
 				find.Values = map[string]*string{}
 			}
 			if v := e.partition[i]; v != nil {
 				text := textOf(types[i], *v)
+				if p.sql && (types[i] == "binary" || strings.HasPrefix(types[i], "fixed[")) {
+					text = `\x` + hex.EncodeToString([]byte(text))
+				}
 				find.Values[name] = &text
 			} else {
 				find.Values[name] = nil

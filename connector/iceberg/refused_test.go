@@ -47,7 +47,7 @@ func TestRefused(t *testing.T) {
 		{func(m object) { m["format-version"] = 4 }, "version 4", "version 4"},
 		{func(m object) { m["format-version"] = 3 }, "", "version 3"},
 		{func(m object) { m["properties"].(object)["write.format.default"] = "orc" }, "", "format orc"},
-		{func(m object) { field(m, 1)["name"] = "town" }, `no column "city"`, ""}, // and the column is added
+		{func(m object) { field(m, 1)["name"] = "town" }, `no column "city"`, `no column "city"`},
 		{func(m object) { field(m, 1)["name"] = "City" }, "", `not "city"`},
 		{func(m object) { field(m, 0)["type"] = "int" }, "", "of type"},
 		{func(m object) { field(m, 1)["initial-default"] = "Oslo" }, "default value", ""},

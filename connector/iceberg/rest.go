@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,10 +78,12 @@ type restTable struct {
 	space []string
 	table string
 
-	prefix string // of the paths, once the catalog was asked
-	asked  bool
-	files  lastStore
-	mu     struct {
+	// base, prefix and separator are set from the catalog's configuration. base is "" until then.
+	base, prefix, separator string
+
+	cache metadataCache
+	files lastStore
+	mu    struct {
 		sync.Mutex
 		grant  object.Grant
 		loaded time.Time
@@ -117,7 +120,7 @@ func (t *restTable) send(ctx context.Context, method, path string, body, to any)
 		}
 		text = bytes.NewReader(b)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, t.url+"/v1/"+path, text)
+	req, err := http.NewRequestWithContext(ctx, method, cmp.Or(t.base, t.url)+"/v1/"+path, text)
 	if err != nil {
 		return 0, fmt.Errorf("iceberg: %w", err)
 	}
@@ -147,7 +150,8 @@ func (t *restTable) send(ctx context.Context, method, path string, body, to any)
 		}
 		return resp.StatusCode, nil
 	}
-	return resp.StatusCode, t.refusal(resp.StatusCode, data)
+	err = t.refusal(resp.StatusCode, data)
+	return resp.StatusCode, &statusError{err, resp.StatusCode, parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())}
 }
 
 // expired is the status about a token that was valid ("AuthenticationTimeoutResponse").
@@ -169,7 +173,8 @@ func (t *restTable) refusal(status int, data []byte) error {
 	advice := ""
 	switch status {
 	case http.StatusUnauthorized, expired:
-		advice = ": the token is missing, wrong or has expired; set a new one with iceberg.Token, or use iceberg.Login, which renews it"
+		advice = ": the token is missing, wrong or has expired; set a new one with iceberg.Token (in SQL: token), " +
+			"or use iceberg.Login (credential), which renews it"
 	case http.StatusForbidden:
 		advice = ": the token's owner lacks the permission"
 	case http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
@@ -178,35 +183,42 @@ func (t *restTable) refusal(status int, data []byte) error {
 	return fmt.Errorf("iceberg: %w (%s, %s): status %d, %s%s", errRefused, redacted(t.url), t.name, status, text, advice)
 }
 
-// get asks for something that can be asked for again.
-func (t *restTable) get(ctx context.Context, path string, to any) (status int, err error) {
-	err = store.RetryPolicy{}.Do(ctx, 0, func(ctx context.Context) (err error) {
-		status, err = t.ask(ctx, http.MethodGet, path, nil, to)
+// configure reads the catalog's configuration, once.
+func (t *restTable) configure(ctx context.Context) error {
+	if t.base != "" {
+		return nil
+	}
+	var c struct {
+		Defaults  map[string]string `json:"defaults"`
+		Overrides map[string]string `json:"overrides"`
+	}
+	path := "config"
+	if t.warehouse != "" {
+		path += "?warehouse=" + url.QueryEscape(t.warehouse)
+	}
+	if _, err := t.get(ctx, path, &c); err != nil {
 		return err
-	})
-	return status, err
+	}
+	base := cmp.Or(strings.TrimRight(c.Overrides["uri"], "/"), t.url)
+	if u, err := url.Parse(base); err != nil || u.Scheme != "https" && (u.Scheme != "http" || strings.HasPrefix(t.url, "https:")) {
+		return fmt.Errorf("iceberg: %w: the catalog %s redirects its clients to %s, which does not use HTTPS; if that is intended, "+
+			"use that URL for the catalog", errRefused, redacted(t.url), redacted(base))
+	}
+	t.base, t.prefix = base, cmp.Or(c.Overrides["prefix"], c.Defaults["prefix"])
+	t.separator = cmp.Or(c.Overrides["namespace-separator"], c.Defaults["namespace-separator"], "%1F")
+	return nil
 }
 
-// path is that of the table's namespace.
+// path returns the path of the tables in the table's namespace.
 func (t *restTable) path(ctx context.Context) (string, error) {
-	if !t.asked {
-		var c struct {
-			Defaults  map[string]string `json:"defaults"`
-			Overrides map[string]string `json:"overrides"`
-		}
-		path := "config"
-		if t.warehouse != "" {
-			path += "?warehouse=" + url.QueryEscape(t.warehouse)
-		}
-		if _, err := t.get(ctx, path, &c); err != nil {
-			return "", err
-		}
-		if t.prefix = c.Overrides["prefix"]; t.prefix == "" {
-			t.prefix = c.Defaults["prefix"]
-		}
-		t.asked = true
+	if err := t.configure(ctx); err != nil {
+		return "", err
 	}
-	path := "namespaces/" + url.PathEscape(strings.Join(t.space, "\x1f")) + "/tables"
+	levels := make([]string, len(t.space))
+	for i, level := range t.space {
+		levels[i] = url.PathEscape(level)
+	}
+	path := "namespaces/" + strings.Join(levels, t.separator) + "/tables"
 	if t.prefix != "" {
 		path = t.prefix + "/" + path
 	}
@@ -239,14 +251,17 @@ func (t *restTable) answer(ctx context.Context) (*loaded, error) {
 
 // opened is a table with the store that it is in.
 func (t *restTable) opened(ctx context.Context, l *loaded) (*lakeTable, error) {
-	m, err := parseMetadata(l.Metadata)
+	m, err := t.cache.parse(l.Metadata)
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: the metadata of %s cannot be read: %w", t.name, err)
 	}
 	lt := &lakeTable{metadata: m, name: t.name, root: plain(m.Location), file: l.Location, version: -1}
 	config := l.configFor(m.Location)
 	if object.IsURL(lt.root) {
-		query := url.Values{}
+		_, query := azureLocation(m.Location)
+		if query == nil {
+			query = url.Values{}
+		}
 		for key, name := range map[string]string{"s3.endpoint": "endpoint", "client.region": "region", "s3.region": "region"} {
 			if v := config[key]; v != "" && strings.HasPrefix(lt.root, "s3://") {
 				query.Set(name, v)
@@ -337,57 +352,6 @@ func (t *restTable) create(ctx context.Context, m *metadata) (*lakeTable, error)
 		return nil, err
 	}
 	return t.opened(ctx, &l)
-}
-
-// commit implements catalog.
-func (t *restTable) commit(ctx context.Context, lt *lakeTable, c *change) (*lakeTable, error) {
-	path, err := t.path(ctx)
-	if err != nil {
-		return nil, err
-	}
-	type object = map[string]any
-	must := []object{{"type": "assert-table-uuid", "uuid": lt.UUID}, {"type": "assert-ref-snapshot-id", "ref": mainBranch, "snapshot-id": lt.CurrentSnapshot}}
-	var do []object
-	if c.schema != nil {
-		must = append(must, object{"type": "assert-current-schema-id", "current-schema-id": lt.CurrentSchema}, object{"type": "assert-last-assigned-field-id", "last-assigned-field-id": lt.LastColumn})
-		do = append(do, object{"action": "add-schema", "schema": c.schema, "last-column-id": max(lt.LastColumn, c.schema.last())}, object{"action": "set-current-schema", "schema-id": -1})
-	}
-	if c.snapshot != nil {
-		do = append(do, object{"action": "add-snapshot", "snapshot": c.snapshot},
-			object{"action": "set-snapshot-ref", "ref-name": mainBranch, "type": "branch", "snapshot-id": c.snapshot.ID})
-	}
-	if len(c.set) > 0 {
-		do = append(do, object{"action": "set-properties", "updates": c.set})
-	}
-	if len(c.expired) > 0 {
-		do = append(do, object{"action": "remove-snapshots", "snapshot-ids": c.expired})
-	}
-	var l loaded
-	status, err := t.ask(ctx, http.MethodPost, path+"/"+url.PathEscape(t.table),
-		object{"identifier": object{"namespace": t.space, "name": t.table}, "requirements": must, "updates": do}, &l)
-	switch {
-	case status == http.StatusConflict:
-		return nil, fmt.Errorf("%w: %w", errRace, err)
-	case status == http.StatusBadRequest && t.changed(ctx, lt): // A branch may have got the snapshot's number meanwhile.
-		return nil, fmt.Errorf("%w: %w", errRace, err)
-	case errors.Is(err, store.ErrTemporary): // It may have been done.
-		return nil, fmt.Errorf("%w: %w", errUnknown, err)
-	case err != nil:
-		return nil, err
-	}
-	m, err := parseMetadata(l.Metadata)
-	if err != nil {
-		return nil, fmt.Errorf("%w: the metadata of %s cannot be read: %w", errUnknown, t.name, err)
-	}
-	next := *lt
-	next.metadata, next.file = m, l.Location
-	return &next, nil
-}
-
-// changed reports whether the table has other metadata by now.
-func (t *restTable) changed(ctx context.Context, lt *lakeTable) bool {
-	l, err := t.answer(ctx)
-	return err == nil && l.Location != lt.file
 }
 
 // Close implements catalog.

@@ -36,6 +36,8 @@ type fakeCatalog struct {
 	twice bool
 	// refuse gives the status of a request that is not done, 0 for the others.
 	refuse func(r *http.Request) int
+	// retryAfter is the header of those responses.
+	retryAfter string
 }
 
 func newFakeCatalog(t *testing.T, bucket string) *fakeCatalog {
@@ -51,6 +53,7 @@ func (c *fakeCatalog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.seen++
 	if c.refuse != nil {
 		if status := c.refuse(r); status != 0 {
+			w.Header().Set("Retry-After", c.retryAfter)
 			w.WriteHeader(status)
 			return
 		}

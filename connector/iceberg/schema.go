@@ -62,6 +62,25 @@ func (s *schema) column(id int32) *column {
 	return nil
 }
 
+// findField finds a column or a field of a struct by its id, or returns nil.
+func findField(fields []column, id int32) *column {
+	for i := range fields {
+		if fields[i].ID == id {
+			return &fields[i]
+		}
+	}
+	for i := range fields {
+		var inner schema
+		if json.Unmarshal(fields[i].Type, &inner) != nil {
+			continue // a primitive type
+		}
+		if c := findField(inner.Fields, id); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
 func (s *schema) names() []string {
 	names := make([]string, len(s.Fields))
 	for i, f := range s.Fields {

@@ -1,14 +1,11 @@
 package iceberg
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"time"
-	"unsafe"
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -38,6 +35,20 @@ type writing struct {
 	row        reflect.Type
 	columns    table.Schema
 	changes    bool
+
+	addColumns, ignoreRollbacks bool
+
+	testing struct {
+		backoff time.Duration // after the first attempt of a commit
+	}
+}
+
+// address identifies the table as the job names it.
+func (w *writing) address() string {
+	if w.catalog == nil {
+		return w.name
+	}
+	return w.name + " in " + w.catalog.String()
 }
 
 // Partition is a partition field: a column and a transform. Create one with [Identity], [Bucket], [Truncate], [Year],
@@ -73,8 +84,8 @@ func Day(column string) Partition { return Partition{column, "day", column + "_d
 // Hour partitions by the hour of a time.
 func Hour(column string) Partition { return Partition{column, "hour", column + "_hour"} }
 
-// PartitionBy sets the partition spec of a table that the sink creates. An existing table must have the same spec;
-// without this option it may have any spec.
+// PartitionBy sets the partition spec of a table that the sink creates. An existing table must have or have had the
+// same spec; without this option it may have any spec.
 func PartitionBy(by ...Partition) SinkOption {
 	return sinkOption(func(w *writing) { w.partitions = append(w.partitions, by...) })
 }
@@ -89,9 +100,17 @@ func RollSize(bytes int64) SinkOption {
 	return sinkOption(func(w *writing) { w.files = append(w.files, file.RollSize(bytes)) })
 }
 
-// ExpireAfter expires snapshots that are older than age, except for the latest one, and deletes the files that no other
-// snapshot references. Without this option all snapshots are retained, and the metadata file that each commit rewrites
-// keeps growing.
+// AddColumns allows the sink to add the columns that the table lacks when the job starts. Without this option such a
+// column is an error, and the sink never alters the schema of an existing table.
+func AddColumns() SinkOption { return sinkOption(func(w *writing) { w.addColumns = true }) }
+
+// IgnoreRollbacks continues the job after the table was rolled back or replaced, without the rows that this removed.
+// By default the job fails.
+func IgnoreRollbacks() SinkOption { return sinkOption(func(w *writing) { w.ignoreRollbacks = true }) }
+
+// ExpireAfter expires snapshots that are older than age, unless a tag, a branch or the table's retention settings
+// retain them, and deletes the files that no other snapshot references. Without this option all snapshots are retained,
+// and the metadata file that each commit rewrites keeps growing.
 func ExpireAfter(age time.Duration) SinkOption {
 	return sinkOption(func(w *writing) {
 		if w.expire = age; age == 0 {
@@ -101,9 +120,8 @@ func ExpireAfter(age time.Duration) SinkOption {
 }
 
 // Sink appends structs to a table, which it creates if it does not exist. Fields are mapped to columns as for
-// [file.ParquetSink]; a column that the table lacks is added to it. The table is named as for [Source]. Each checkpoint
-// creates one snapshot of the table, so a longer checkpoint interval (--checkpoint-interval 1m) produces fewer files
-// and snapshots.
+// [file.ParquetSink]; see also [AddColumns]. The table is named as for [Source]. Each checkpoint creates one snapshot
+// of the table, so a longer checkpoint interval (--checkpoint-interval 1m) produces fewer files and snapshots.
 func Sink[T any](name string, opts ...SinkOption) operator.Sink[T] {
 	return &sink[T]{newWriting(name, reflect.TypeFor[T](), false, opts)}
 }
@@ -171,6 +189,10 @@ func (w *writing) learn() (err error) {
 		if slices.ContainsFunc(w.partitions[:i], func(o Partition) bool { return o.name == p.name }) {
 			return fmt.Errorf("iceberg: PartitionBy names %q twice", p.name)
 		}
+		if p.by != identity && typeOf(p.name) != "" {
+			return fmt.Errorf("iceberg: the partition field %s of %q would be named like the column %q, which other engines reject; "+
+				"rename that column", p.by, p.column, p.name)
+		}
 	}
 	for _, k := range w.keys {
 		if typ := typeOf(k); typ == "" || !w.findsBy(k) || w.columns.Columns[w.columns.Find(k)].Optional {
@@ -217,105 +239,3 @@ func (s *written) Validate() error { return s.err }
 type sink[T any] struct{ written }
 
 func (s *sink[T]) Info() operator.SinkInfo { return s.info(0) }
-
-func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error) {
-	if s.err != nil {
-		return nil, s.err
-	}
-	at, err := s.w.place(ctx.Context)
-	if err != nil {
-		return nil, failed(err)
-	}
-	data, err := files[T](s.w, at, ctx, at.data, at.ids, nil)
-	if err != nil {
-		return nil, err
-	}
-	return &writer[T]{data, at, newProgress(s.w)}, nil
-}
-
-// writer hands over what package file has prepared, in the form of both sinks.
-type writer[T any] struct {
-	operator.Writer[T]
-	at    *place
-	after *progress // nil if nobody wants to know
-}
-
-func (w *writer[T]) Write(b *flow.Batch[T]) error {
-	if w.after != nil {
-		for i := range b.Values {
-			w.after.see(unsafe.Pointer(&b.Values[i]))
-		}
-	}
-	return w.Writer.Write(b)
-}
-
-func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
-	data, err := w.Writer.Prepare(b)
-	if err != nil || data == nil {
-		return nil, err
-	}
-	return (&prepared{Data: data, Table: w.at.table, Spec: w.at.spec, After: w.after.take()}).encode()
-}
-
-// files writes rows to a folder: the columns with an id. generation is a part of the epoch, see changeWriter.
-func files[T any](w *writing, at *place, ctx *operator.WriterContext, folder string, ids map[string]int32, generation *int) (operator.Writer[T], error) {
-	opts := append(slices.Clip(w.files), file.ColumnIDs(ids))
-	var s *file.Sink[T]
-	if w.row == rowType {
-		s = any(file.RowSink(folder, "parquet", w.columns.Columns, opts...)).(*file.Sink[T])
-	} else {
-		s = file.ParquetSink[T](folder, opts...)
-	}
-	if len(at.parts) > 0 || generation != nil {
-		names := &namer{parts: at.parts, generation: generation, known: map[string]string{}}
-		s = s.PartitionBy(func(v T) string { return names.name(unsafe.Pointer(&v)) })
-	}
-	own := *ctx
-	own.Context = at.with(ctx.Context)
-	return s.Writer(&own)
-}
-
-// place is where a writer writes, and how.
-type place struct {
-	data, deletes string
-	ids           map[string]int32 // of the columns
-	table         string           // its UUID
-	spec          int
-	parts         []part
-	with          func(context.Context) context.Context
-}
-
-// place asks the table, which the committer has made.
-func (w *writing) place(ctx context.Context) (*place, error) {
-	c, err := named(w.name, w.catalog)
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.load(ctx)
-	if err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	if err := w.fits(t); err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	p := &place{ids: map[string]int32{}, with: t.with, table: t.UUID, spec: t.DefaultSpec}
-	p.data, p.deletes = w.folders(t)
-	for _, col := range w.columns.Columns {
-		p.ids[col.Name] = t.schema().find(col.Name).ID
-	}
-	sp := t.spec(t.DefaultSpec)
-	for _, f := range sp.Fields {
-		field := w.field(t.schema().column(f.Source).Name)
-		p.parts = append(p.parts, part{rowField: field, typ: t.typeOf(f.Source), by: f.Transform, name: f.Name})
-	}
-	return p, c.Close()
-}
-
-// folders are those of the files with rows, and of those with the values of deleted rows.
-func (w *writing) folders(t *lakeTable) (data, deletes string) {
-	at := cmp.Or(plain(t.Properties["write.data.path"]), ".")
-	if at == "." {
-		at = t.root + "/data"
-	}
-	return at + t.query, at + "-deletes" + t.query
-}

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"reflect"
@@ -43,6 +44,12 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 			return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, but must be an integer of at least 2", text)}
 		}
 	}
+	if w.addColumns, err = boolOption(d, "add-columns"); err != nil {
+		return nil, err
+	}
+	if w.ignoreRollbacks, err = boolOption(d, "ignore-rollbacks"); err != nil {
+		return nil, err
+	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
 		if typeName(c.Type) == "" {
@@ -50,6 +57,15 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 		}
 	}
 	return w, w.learn()
+}
+
+func boolOption(d *connector.Definition, name string) (bool, error) {
+	text := d.Option(name)
+	on, err := strconv.ParseBool(cmp.Or(text, "false"))
+	if err != nil {
+		return false, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", text)}
+	}
+	return on, nil
 }
 
 // partitionForm is one of those in a list: city, day(at), bucket(id, 16).
@@ -103,6 +119,6 @@ func (w *writing) field(name string) rowField {
 		at := w.columns.Find(name)
 		return rowField{column: at, kind: w.columns.Columns[at].Type.Kind}
 	}
-	f, _ := fieldOf(w.row, name) // learn or fits has found it
+	f, _ := fieldOf(w.row, name) // learn has found it
 	return f
 }

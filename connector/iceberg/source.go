@@ -12,8 +12,8 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/hybrid"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -39,6 +39,7 @@ type reading struct {
 	pushed []table.Condition
 	// others are columns that scan tasks map although they are not read: a job may resume with a query that reads them.
 	others []string
+	sql    bool // whether SQL defines the source
 }
 
 // Snapshot reads the table as of the given snapshot (time travel). The default is the latest snapshot when the job
@@ -49,7 +50,8 @@ func Snapshot(id int64) SourceOption { return sourceOption(func(r *reading) { r.
 func At(t time.Time) SourceOption { return sourceOption(func(r *reading) { r.time = t }) }
 
 // Follow reads the table and then the rows that are appended to it, polling for new snapshots at the given interval. A
-// snapshot that deletes or updates rows fails the job, because rows that were read cannot be retracted.
+// snapshot that deletes or updates rows fails the job, as does a rollback, because rows that were read cannot be
+// retracted.
 func Follow(interval time.Duration) SourceOption {
 	return sourceOption(func(r *reading) {
 		if r.follow = interval; interval == 0 {
@@ -78,7 +80,7 @@ func Source[T any](name string, opts ...SourceOption) operator.Source[T] {
 		}
 		return file.Parquet[T](at, all...)
 	}}
-	s.err = r.validate(reflect.TypeFor[T](), s.files("/", nil))
+	s.err = r.validate(reflect.TypeFor[T](), s.files(&lakeTable{root: "/"}, nil))
 	return s
 }
 
@@ -88,9 +90,23 @@ type source[T any] struct {
 	err     error
 }
 
-// files reads the table's files, which are in a folder or a bucket.
-func (s *source[T]) files(at string, f *finder) operator.Source[T] {
-	return s.parquet(at, file.FoundBy(func() (file.Finder, error) { return f, nil }, s.r.follow != 0), file.ViewedBy(s.r.view))
+// files returns the source of the table's data files.
+func (s *source[T]) files(t *lakeTable, f *finder) operator.Source[T] {
+	r := s.r
+	view := func(ctx context.Context, data []byte) (*parquet.View, error) {
+		var n note
+		if err := msgpack.Unmarshal(data, &n); err != nil {
+			return nil, fmt.Errorf("iceberg: cannot decode the scan task for a file of %s: %w", r.name, err)
+		}
+		if n.Table != "" && n.Table != t.UUID {
+			return nil, failed(recreated(t.name))
+		}
+		if r.snapshot == nil && r.time.IsZero() {
+			n.adapt(t.schema(), &r.columns)
+		}
+		return r.view(ctx, &n)
+	}
+	return s.parquet(t.root+t.query, file.FoundBy(func() (file.Finder, error) { return f, nil }, r.follow != 0), file.ViewedBy(view))
 }
 
 func (r *reading) validate(t reflect.Type, files any) (err error) {
@@ -141,7 +157,7 @@ func (s *source[T]) Enumerator() (operator.Enumerator, error) {
 		return nil, s.err
 	}
 	f := &finder{r: s.r}
-	return &enumerator{finder: f, files: func(at string) (operator.Enumerator, error) { return s.files(at, f).Enumerator() }}, nil
+	return &enumerator{finder: f, files: func(t *lakeTable) (operator.Enumerator, error) { return s.files(t, f).Enumerator() }}, nil
 }
 
 // Reader makes the task's side.
@@ -149,13 +165,13 @@ func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], err
 	if s.err != nil {
 		return nil, s.err
 	}
-	t, c, err := s.r.load(ctx.Context)
+	t, c, err := s.r.load(withLog(ctx.Context, ctx.Log))
 	if err != nil {
 		return nil, failed(err)
 	}
 	own := *ctx
 	own.Context = t.with(ctx.Context)
-	r, err := s.files(t.root+t.query, nil).Reader(&own)
+	r, err := s.files(t, nil).Reader(&own)
 	return r, errors.Join(err, c.Close())
 }
 
@@ -175,7 +191,7 @@ func (r *reading) load(ctx context.Context) (*lakeTable, catalog, error) {
 // enumerator is package file's, which is made when it is known where the table is.
 type enumerator struct {
 	*finder
-	files func(at string) (operator.Enumerator, error)
+	files func(t *lakeTable) (operator.Enumerator, error)
 	in    operator.Enumerator // nil until then
 	table *lakeTable
 	saved []byte
@@ -189,10 +205,13 @@ func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
 		if err == nil {
 			err = c.Close()
 		}
+		if errors.Is(err, ErrNoTable) && len(e.saved) > 0 {
+			err = dropped(e.r.name, err)
+		}
 		if err != nil {
 			return operator.Discovery{}, failed(err)
 		}
-		in, err := e.files(t.root + t.query)
+		in, err := e.files(t)
 		if err == nil && len(e.saved) > 0 {
 			err = in.Restore(e.saved)
 		}
@@ -230,126 +249,4 @@ func (e *enumerator) Close() error {
 		return nil
 	}
 	return e.in.Close()
-}
-
-// finder finds the files of a snapshot, and then those of later ones.
-type finder struct {
-	r *reading
-	c catalog
-	found
-}
-
-// found is the finder's snapshot.
-type found struct {
-	// Begun says that a snapshot was read, or that the table had none.
-	Begun bool `msgpack:"begun"`
-	// ID is the newest snapshot that was read.
-	ID *int64 `msgpack:"id,omitempty"`
-	// Version is what was read first, for who goes on with a topic that the table was written from.
-	Version table.Version `msgpack:"version,omitempty"`
-}
-
-// Find implements file.Finder.
-func (f *finder) Find(ctx context.Context) (file.Finds, error) {
-	finds := file.Finds{After: f.r.follow}
-	if f.c == nil {
-		c, err := named(f.r.name, f.r.catalog)
-		if err != nil {
-			return finds, err
-		}
-		f.c = c
-	}
-	t, err := f.c.load(ctx)
-	if err != nil {
-		return finds, failed(err)
-	}
-	if !f.Begun {
-		s, err := f.r.choose(t)
-		if err != nil {
-			return finds, err
-		}
-		if s != nil {
-			p, err := f.r.planOf(t, s, false)
-			if err == nil {
-				finds.Files, err = p.files(ctx)
-			}
-			if err != nil {
-				return finds, failed(err)
-			}
-			f.ID = &s.ID
-			f.Version.ID = strconv.FormatInt(s.ID, 10)
-			if f.Version.After, err = t.after(s); err != nil {
-				return finds, failed(err)
-			}
-		}
-		f.Begun = true
-		return finds, nil
-	}
-	later, ok := t.since(f.ID)
-	if !ok {
-		was := "the first snapshot"
-		if f.ID != nil {
-			was = fmt.Sprintf("snapshot %d", *f.ID)
-		}
-		return finds, failed(fmt.Errorf("iceberg: %w: %s of %s, from which the job follows the table, has expired or was rolled back; retain snapshots for longer, and restart the job from scratch", ErrConflict, was, t.name))
-	}
-	for _, s := range later {
-		switch op := s.Summary["operation"]; op {
-		case "append", "": // the first version of the format needs none
-			p, err := f.r.planOf(t, s, true)
-			if err != nil {
-				return finds, failed(err)
-			}
-			files, err := p.files(ctx)
-			if err != nil {
-				return finds, failed(err)
-			}
-			finds.Files = append(finds.Files, files...)
-		case "replace": // old rows in new files
-		default:
-			return finds, failed(fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but Follow supports only append-only tables; restart the job from scratch to read the current contents of the table", ErrConflict, s.ID, t.name, op))
-		}
-		f.ID = &s.ID
-	}
-	return finds, nil
-}
-
-// choose finds the snapshot that is to be read, nil if the table has none yet.
-func (r *reading) choose(t *lakeTable) (*snapshot, error) {
-	switch {
-	case r.snapshot != nil:
-		if s := t.snapshot(*r.snapshot); s != nil {
-			return s, nil
-		}
-		ids := make([]int64, 0, 10)
-		for _, s := range t.Snapshots[max(0, len(t.Snapshots)-cap(ids)):] {
-			ids = append(ids, s.ID)
-		}
-		return nil, user("the table %s has no snapshot %d, or it has expired; the latest snapshots are %d", t.name, *r.snapshot, ids)
-	case !r.time.IsZero():
-		if s := t.at(r.time); s != nil {
-			return s, nil
-		}
-		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later", t.name, r.time.Format(time.RFC3339))
-	}
-	return t.current(), nil
-}
-
-// Snapshot implements file.Finder.
-func (f *finder) Snapshot() ([]byte, error) { return msgpack.Marshal(&f.found) }
-
-// Restore implements file.Finder.
-func (f *finder) Restore(data []byte) error {
-	if err := msgpack.Unmarshal(data, &f.found); err != nil {
-		return &flow.Failure{Domain: flow.DomainInternal, Cause: fmt.Errorf("iceberg: the saved position in the snapshots of %s cannot be read: %w", f.r.name, err)}
-	}
-	return nil
-}
-
-// Close implements file.Finder.
-func (f *finder) Close() error {
-	if f.c == nil {
-		return nil
-	}
-	return f.c.Close()
 }

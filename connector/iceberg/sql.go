@@ -64,6 +64,7 @@ type sqlTable struct {
 	db                 *sql.DB
 	name, space, table string
 	files              lastStore
+	cache              metadataCache
 }
 
 const (
@@ -140,7 +141,7 @@ func (t *sqlTable) load(ctx context.Context) (*lakeTable, error) {
 			return nil, err
 		}
 		at := plain(file)
-		s, err := t.files.open(ctx, storeOf(at)+t.query(at))
+		s, err := t.files.open(ctx, storeOf(at)+t.query(file))
 		if err != nil {
 			return nil, fmt.Errorf("iceberg: opening the table %s: %w", t.name, err)
 		}
@@ -152,7 +153,7 @@ func (t *sqlTable) load(ctx context.Context) (*lakeTable, error) {
 		if err != nil {
 			return nil, fmt.Errorf("iceberg: reading %s, the metadata of %s: %w", at, t.name, err)
 		}
-		m, err := parseMetadata(data)
+		m, err := t.cache.parse(data)
 		if err != nil {
 			return nil, fmt.Errorf("iceberg: the metadata of %s cannot be read: %w", t.name, err)
 		}
@@ -162,22 +163,15 @@ func (t *sqlTable) load(ctx context.Context) (*lakeTable, error) {
 
 func (t *sqlTable) tableOf(m *metadata, s lake.Store, file string) *lakeTable {
 	root := plain(m.Location)
-	return &lakeTable{metadata: m, Store: s, name: t.name, root: root, query: t.query(root), file: file, version: -1}
+	return &lakeTable{metadata: m, Store: s, name: t.name, root: root, query: t.query(m.Location), file: file, version: -1}
 }
 
-// storeOf is the bucket that a path is in, or the disk.
-func storeOf(at string) string {
-	scheme, rest, ok := strings.Cut(at, "://")
-	if !ok {
-		return "/"
-	}
-	bucket, _, _ := strings.Cut(rest, "/")
-	return scheme + "://" + bucket
-}
-
-// query has the warehouse's parameters, if a path is in the same kind of store.
+// query returns the URL parameters for a location: its own, or the warehouse's if that is in the same kind of store.
 func (d *database) query(at string) string {
-	scheme, _, isURL := strings.Cut(at, "://")
+	if _, query := azureLocation(at); query != nil {
+		return "?" + query.Encode()
+	}
+	scheme, _, isURL := strings.Cut(plain(at), "://")
 	if warehouse, query, ok := strings.Cut(d.Warehouse, "?"); ok && isURL && strings.HasPrefix(plain(warehouse), scheme+"://") {
 		return "?" + query
 	}
@@ -237,6 +231,7 @@ func (t *sqlTable) write(ctx context.Context, s lake.Store, m *metadata, version
 	if err := s.Set(ctx, plain(file), data); err != nil {
 		return nil, fmt.Errorf("iceberg: writing %s, the metadata of %s: %w", plain(file), t.name, err)
 	}
+	t.cache = metadataCache{data, m}
 	return t.tableOf(m, s, file), nil
 }
 

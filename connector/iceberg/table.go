@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -73,11 +72,14 @@ func (f *lastStore) Close() error {
 	return f.store.Close()
 }
 
-// errUnknown is about a commit that may have been done: who wants to know has to look.
+// errUnknown is returned by a commit that may have succeeded. Only the reloaded table tells.
 var errUnknown = errors.New("it is unknown whether the commit succeeded")
 
-// errRace is what a commit returns that may be tried again, once it was looked what the table is.
+// errRace is returned by a commit that conflicts with another one. It may be retried on the reloaded table.
 var errRace = errors.New("another writer committed first")
+
+// errDamaged is wrapped by the error for a file that contradicts the table's metadata.
+var errDamaged = errors.New("the table is damaged")
 
 // lakeTable is a table as it was read.
 type lakeTable struct {
@@ -90,6 +92,7 @@ type lakeTable struct {
 	file  string // the metadata's own, as the next one names it
 	// version is the metadata's number in a folder that is its own catalog, -1 if another one knows the table.
 	version int
+	head    []byte // the beginning of the metadata file, for a table without a catalog
 	// grant hands out credentials, nil where there are none.
 	grant func(context.Context) (object.Grant, error)
 }
@@ -109,55 +112,26 @@ func named(name string, in catalogs) (catalog, error) {
 	return &folder{at: name}, nil
 }
 
-// plain is a location as package file writes it: others have file:/x, file:///x and s3a://x.
-func plain(uri string) string {
-	if rest, ok := strings.CutPrefix(uri, "file:"); ok {
-		return filepath.Clean("/" + strings.TrimLeft(rest, "/"))
-	}
-	for _, other := range []string{"s3a://", "s3n://"} {
-		if rest, ok := strings.CutPrefix(uri, other); ok {
-			return "s3://" + strings.TrimRight(rest, "/")
-		}
-	}
-	if object.IsURL(uri) {
-		return strings.TrimRight(uri, "/")
-	}
-	return filepath.Clean(uri)
-}
-
-// uri is a path as the metadata has it: with a scheme.
-func uri(path string) string {
-	if object.IsURL(path) {
-		return path
-	}
-	return "file://" + filepath.ToSlash(path)
-}
-
-// path is where a file is that the metadata names. Of a table that was moved or copied, the files went with it.
-func (t *lakeTable) path(name string) string {
-	path, was := plain(name), plain(t.Location)
-	if rest, ok := strings.CutPrefix(path, was+"/"); ok && was != t.root {
-		return t.root + "/" + rest
-	}
-	return path
-}
-
-// read reads a file whose size is known, or is 0.
+// read reads a metadata file. size is the length that its referrer records, or 0.
 func (t *lakeTable) read(ctx context.Context, name string, size int64) (data []byte, err error) {
 	path := t.path(name)
-	if size == 0 {
+	if size <= 0 || size > maxMetadata {
 		data, err = t.Read(ctx, path)
 	} else {
 		var f lake.File
 		if f, err = t.File(ctx, path, size); err == nil {
 			data = make([]byte, size)
 			if _, err = f.ReadAt(data, 0); errors.Is(err, io.EOF) {
-				err = nil
+				err = nil // The decoder rejects the padding.
 			}
 			err = errors.Join(err, f.Close())
 		}
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
+		return nil, fmt.Errorf("iceberg: the metadata of %s references %s, but that %w; its snapshot has probably just expired, "+
+			"so retain snapshots for longer", t.name, path, fs.ErrNotExist)
+	case err != nil:
 		return nil, fmt.Errorf("iceberg: reading %s of %s: %w", path, t.name, err)
 	}
 	return data, nil
@@ -177,7 +151,7 @@ func failed(err error) error {
 		return err
 	}
 	stays := false
-	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission} {
+	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, errDamaged, store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission} {
 		stays = stays || errors.Is(err, is)
 	}
 	return &flow.Failure{Domain: flow.DomainExternal, Retryable: !stays, Cause: err}

@@ -3,6 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"math"
 	"math/big"
@@ -97,16 +98,19 @@ func (f *rowField) appendTo(b []byte, row unsafe.Pointer) ([]byte, bool) {
 	return append(b, *(*string)(p)...), true // also of bytes, which begin as a string does
 }
 
-// fromAvro is a value of a partition as a manifest has it, for a column of the type.
-func fromAvro(typ string, v any) *string {
+// fromAvro converts a partition value of a manifest to the binary form of its current type.
+func fromAvro(typ string, v any) (*string, error) {
 	var s string
 	switch v := v.(type) {
-	case time.Time:
-		if s = littleLong(v.UnixMicro()); typ == "date" {
-			s = littleInt(int32(v.Unix() / 86400))
-		}
 	case nil:
-		return nil
+		return nil, nil
+	case time.Time:
+		switch s = littleLong(v.UnixMicro()); typ {
+		case "date":
+			s = littleInt(int32(v.Unix() / 86400))
+		case "timestamp_ns", "timestamptz_ns":
+			s = littleLong(v.UnixNano())
+		}
 	case bool:
 		s = valueIn(&parquet.Slices{Bools: []bool{v}}, 0)
 	case int32:
@@ -125,12 +129,69 @@ func fromAvro(typ string, v any) *string {
 		s = string(v[:])
 	case time.Duration:
 		s = littleLong(v.Microseconds())
-	case *big.Rat: // the sign and the digits tell it from others, which is all that is asked of decimals
-		s = v.RatString()
+	case *big.Rat:
+		s = decimalValue(typ, v)
 	default:
-		return nil
+		return nil, fmt.Errorf("%w: a partition value of type %s that is stored as %T", ErrUnsupported, typ, v)
 	}
-	return &s
+	s = promote(typ, s)
+	return &s, nil
+}
+
+// promote converts a value that was stored with a narrower type, or a UUID that was stored as a string.
+func promote(typ, v string) string {
+	switch {
+	case typ == "long" && len(v) == 4:
+		n, _ := whole(v)
+		return littleLong(n)
+	case typ == "double" && len(v) == 4:
+		x, _ := double(v)
+		return littleLong(int64(math.Float64bits(x)))
+	case typ == "uuid" && len(v) == 36:
+		if b, err := hex.DecodeString(strings.ReplaceAll(v, "-", "")); err == nil {
+			return string(b)
+		}
+	}
+	return v
+}
+
+// decimalOf parses a decimal type.
+func decimalOf(typ string) (digits, scale int, ok bool) {
+	if !isDecimal(typ) {
+		return 0, 0, false
+	}
+	n, _ := fmt.Sscanf(strings.ReplaceAll(typ, " ", ""), "decimal(%d,%d)", &digits, &scale)
+	return digits, scale, n == 2 && 0 <= scale && scale <= 38 && 0 < digits && digits <= 38
+}
+
+func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
+
+// unscaledOf decodes the binary form of a decimal: big-endian two's complement.
+func unscaledOf(v string) *big.Int {
+	n := new(big.Int).SetBytes([]byte(v))
+	if v != "" && v[0] >= 0x80 {
+		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v))))
+	}
+	return n
+}
+
+// twosComplement encodes a number in size bytes, big-endian.
+func twosComplement(n *big.Int, size int) string {
+	modulus := new(big.Int).Lsh(big.NewInt(1), uint(8*size))
+	return string(new(big.Int).Mod(n, modulus).FillBytes(make([]byte, size)))
+}
+
+// decimalNumber decodes a decimal, and decimalValue encodes it.
+func decimalNumber(typ, v string) *big.Rat {
+	_, scale, _ := decimalOf(typ)
+	return new(big.Rat).SetFrac(unscaledOf(v), powerOfTen(min(max(scale, 0), 38)))
+}
+
+func decimalValue(typ string, number *big.Rat) string {
+	_, scale, _ := decimalOf(typ)
+	n := new(big.Int).Mul(number.Num(), powerOfTen(min(max(scale, 0), 38)))
+	n.Quo(n, number.Denom())
+	return twosComplement(n, n.BitLen()/8+1)
 }
 
 // toAvro is the way back, for the types that can be written.
@@ -150,7 +211,9 @@ func toAvro(typ string, v *string) any {
 	case "string":
 		return *v
 	case "uuid":
-		return [16]byte([]byte(*v))
+		var id [16]byte
+		copy(id[:], *v)
+		return id
 	}
 	return []byte(*v)
 }
@@ -162,10 +225,33 @@ var avroTypes = map[string]string{
 	"time":        `{"type":"long","logicalType":"time-micros"}`,
 	"timestamp":   `{"type":"long","logicalType":"timestamp-micros","adjust-to-utc":false}`,
 	"timestamptz": `{"type":"long","logicalType":"timestamp-micros","adjust-to-utc":true}`,
-	"uuid":        `{"type":"fixed","name":"uuid_fixed","size":16,"logicalType":"uuid"}`,
 }
 
-// textOf is a value for people and for package file, which reads it as it does the values of CSV.
+// avroType returns the Avro type of a partition field whose values have the given type, or "" if it cannot be written.
+// A void field can have any type, because its value is always null.
+func avroType(f partition, typ string) string {
+	fixed := func(size int, more string) string {
+		return fmt.Sprintf(`{"type":"fixed","name":"fixed_%d","size":%d%s}`, f.ID, size, more)
+	}
+	if typ == "uuid" {
+		return fixed(16, `,"logicalType":"uuid"`)
+	}
+	if known := avroTypes[typ]; known != "" || f.Transform != void {
+		return known
+	}
+	if digits, scale, ok := decimalOf(typ); ok {
+		return fixed(decimalSize(digits), fmt.Sprintf(`,"logicalType":"decimal","precision":%d,"scale":%d`, digits, scale))
+	}
+	if stored, ok := storageOf(typ); ok && stored.Physical == parquet.Fixed {
+		return fixed(stored.Length, "")
+	}
+	if typ == "float" || typ == "double" {
+		return strconv.Quote(typ)
+	}
+	return `"int"` // The source column was dropped, and its schema has expired.
+}
+
+// textOf formats a value for messages and for package file, which parses it like a value of a CSV file.
 func textOf(typ, v string) string {
 	n, _ := whole(v)
 	switch typ {
@@ -180,16 +266,17 @@ func textOf(typ, v string) string {
 		return time.Unix(86400*n, 0).UTC().Format(time.DateOnly)
 	case "timestamp", "timestamptz":
 		return time.UnixMicro(n).UTC().Format("2006-01-02 15:04:05.000000")
+	case "timestamp_ns", "timestamptz_ns":
+		return time.Unix(0, n).UTC().Format("2006-01-02 15:04:05.000000")
 	case "time":
 		return time.UnixMicro(n).UTC().Format("15:04:05.000000")
-	}
-	var digits, scale int
-	if n, _ := fmt.Sscanf(typ, "decimal(%d,%d)", &digits, &scale); n == 2 && v != "" { // units in two's complement, the highest byte first
-		units := new(big.Int).SetBytes([]byte(v))
-		if v[0] >= 0x80 {
-			units.Sub(units, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v))))
+	case "uuid":
+		if s := hex.EncodeToString([]byte(v)); len(v) == 16 {
+			return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 		}
-		return new(big.Rat).SetFrac(units, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)).FloatString(scale)
+	}
+	if _, scale, ok := decimalOf(typ); ok && v != "" {
+		return decimalNumber(typ, v).FloatString(scale)
 	}
 	return v
 }

@@ -1,0 +1,245 @@
+package iceberg
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/table"
+)
+
+// finder enumerates the files of a snapshot, and then those that later snapshots add.
+type finder struct {
+	r *reading
+	c catalog
+	found
+}
+
+// found is the finder's checkpointed state; docs/format/iceberg.md describes it.
+type found struct {
+	// Begun is true once the table was loaded.
+	Begun bool `msgpack:"begun"`
+	// ID is the latest snapshot that was read, or nil if the table had none. Sequence is its sequence number.
+	ID       *int64 `msgpack:"id,omitempty"`
+	Sequence int64  `msgpack:"sequence,omitempty"`
+	// Version is the snapshot that was read first, for a source that continues with the table's upstream topic.
+	Version table.Version `msgpack:"version,omitempty"`
+	// Table is the table's UUID.
+	Table   string   `msgpack:"table,omitempty"`
+	Columns fieldIDs `msgpack:"columns,omitempty"`
+}
+
+// Find implements file.Finder.
+func (f *finder) Find(ctx context.Context) (file.Finds, error) {
+	before := f.found
+	files, err := f.poll(ctx)
+	if err != nil {
+		f.found, files = before, nil
+	}
+	return file.Finds{Files: files, After: f.r.follow}, failed(err)
+}
+
+func (f *finder) poll(ctx context.Context) (files []file.Find, err error) {
+	if f.c == nil {
+		if f.c, err = named(f.r.name, f.r.catalog); err != nil {
+			return nil, err
+		}
+	}
+	t, err := f.c.load(ctx)
+	switch {
+	case errors.Is(err, ErrNoTable) && f.Begun:
+		return nil, dropped(f.r.name, err)
+	case err != nil:
+		return nil, err
+	case f.Table != "" && f.Table != t.UUID:
+		return nil, recreated(t.name)
+	case f.Begun && f.Columns == nil:
+		f.Columns = t.formerIDs(f.r.names())
+	}
+	if f.ID == nil { // Nothing was read yet, so the table's history does not matter.
+		files, err = f.first(ctx, t)
+	} else {
+		files, err = f.appended(ctx, t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var last *snapshot
+	if f.ID != nil {
+		last = t.snapshot(*f.ID)
+	}
+	if last != nil {
+		f.Sequence = last.Sequence
+	}
+	f.Begun, f.Table, f.Columns = true, t.UUID, bind(f.r.schemaOf(t, last), f.r.names(), f.Columns)
+	return files, nil
+}
+
+// first returns all files of the snapshot at which the job starts.
+func (f *finder) first(ctx context.Context, t *lakeTable) ([]file.Find, error) {
+	s, err := f.r.choose(t)
+	if s == nil {
+		return nil, err
+	}
+	f.ID, f.Version.ID = &s.ID, strconv.FormatInt(s.ID, 10)
+	if f.Version.After, err = t.after(s); err != nil {
+		return nil, err
+	}
+	return f.scan(ctx, t, s, false)
+}
+
+func (f *finder) scan(ctx context.Context, t *lakeTable, s *snapshot, added bool) ([]file.Find, error) {
+	p, err := f.r.planOf(t, s, f.Columns, added)
+	if err != nil {
+		return nil, err
+	}
+	return p.files(ctx)
+}
+
+// appended returns the files that were added since the last poll.
+func (f *finder) appended(ctx context.Context, t *lakeTable) (all []file.Find, err error) {
+	later, err := f.unread(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range later {
+		if f.ID = &s.ID; s.operation() == "replace" { // the same rows in other files
+			continue
+		}
+		if s.operation() != "append" {
+			if removes, err := t.removesRows(ctx, s); err != nil {
+				return nil, err
+			} else if removes {
+				return nil, fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but only an append-only table can be "+
+					"followed; to read the table's current contents, %s", ErrConflict, s.ID, t.name, s.operation(), fromScratch)
+			}
+		}
+		files, err := f.scan(ctx, t, s, true)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, files...)
+	}
+	return all, nil
+}
+
+// unread returns the snapshots after the finder's position.
+func (f *finder) unread(ctx context.Context, t *lakeTable) ([]*snapshot, error) {
+	later, relation := t.since(*f.ID, f.Sequence)
+	// A rollback of a compaction changes no rows.
+	for s, steps := t.snapshot(*f.ID), 0; relation == rolledBack && s != nil && steps < len(t.Snapshots); steps++ {
+		if s.operation() != "replace" {
+			break
+		}
+		if s = t.parent(s); s != nil {
+			if later, relation = t.since(s.ID, s.Sequence); relation == ancestor {
+				f.ID = &s.ID
+			}
+		}
+	}
+	if relation == expiredGap && later[0].Parent == nil && f.Sequence > 0 && later[0].Sequence == f.Sequence+1 {
+		// pyiceberg clears the id of an expired parent, but the next snapshot still has the parent's manifests.
+		list, err := t.manifests(ctx, later[0])
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(list, func(m manifest) bool { return m.Snapshot == *f.ID }) {
+			relation = ancestor
+		}
+	}
+	switch relation {
+	case rolledBack:
+		return nil, fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and no longer contains snapshot %d, which the job has read; "+
+			"make that snapshot current again, or %s", ErrConflict, t.name, *f.ID, fromScratch)
+	case expiredGap:
+		return nil, fmt.Errorf("iceberg: %w: snapshots of %s after %d have expired before the job could read them; "+
+			"retain snapshots for longer, and %s", ErrConflict, t.name, *f.ID, fromScratch)
+	}
+	return later, nil
+}
+
+// operation returns the snapshot's operation, which is optional in version 1.
+func (s *snapshot) operation() string { return cmp.Or(s.Summary["operation"], "append") }
+
+// removesRows reports whether a snapshot does more than add data files. A DELETE that matches nothing does not.
+func (t *lakeTable) removesRows(ctx context.Context, s *snapshot) (bool, error) {
+	for _, key := range []string{"deleted-data-files", "deleted-records", "added-delete-files", "removed-delete-files"} {
+		if n := s.Summary[key]; n != "" && n != "0" {
+			return true, nil
+		}
+	}
+	list, err := t.manifests(ctx, s)
+	if err != nil {
+		return false, err
+	}
+	var inherited [2]int64 // files by the manifest's content
+	for _, m := range list {
+		own := m.Snapshot == s.ID
+		if own && (m.DeletedFiles > 0 || m.Content != ofData && m.AddedFiles > 0) {
+			return true, nil
+		}
+		if inherited[m.Content&1] += int64(m.ExistingFiles); !own {
+			inherited[m.Content&1] += int64(m.AddedFiles)
+		}
+	}
+	// The summary is optional, and a writer may drop a manifest without recording its files as deleted.
+	parent := t.parent(s)
+	if parent == nil {
+		return s.Summary["total-data-files"] == "", nil
+	}
+	if list, err = t.manifests(ctx, parent); err != nil {
+		return false, err
+	}
+	for _, m := range list {
+		inherited[m.Content&1] -= int64(m.AddedFiles) + int64(m.ExistingFiles)
+	}
+	return inherited != [2]int64{}, nil
+}
+
+// choose finds the snapshot that is to be read, nil if the table has none yet.
+func (r *reading) choose(t *lakeTable) (*snapshot, error) {
+	switch {
+	case r.snapshot != nil:
+		if s := t.snapshot(*r.snapshot); s != nil {
+			return s, nil
+		}
+		ids := make([]int64, 0, 10)
+		for _, s := range t.Snapshots[max(0, len(t.Snapshots)-cap(ids)):] {
+			ids = append(ids, s.ID)
+		}
+		return nil, user("the table %s has no snapshot %d, or it has expired; the latest snapshots are %d", t.name, *r.snapshot, ids)
+	case !r.time.IsZero():
+		if s := t.at(r.time); s != nil {
+			return s, nil
+		}
+		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later", t.name, r.time.Format(time.RFC3339))
+	}
+	return t.current(), nil
+}
+
+// Snapshot implements file.Finder.
+func (f *finder) Snapshot() ([]byte, error) { return msgpack.Marshal(&f.found) }
+
+// Restore implements file.Finder.
+func (f *finder) Restore(data []byte) error {
+	if err := msgpack.Unmarshal(data, &f.found); err != nil {
+		return &flow.Failure{Domain: flow.DomainInternal, Cause: fmt.Errorf("iceberg: the saved position in the snapshots of %s cannot be read: %w", f.r.name, err)}
+	}
+	return nil
+}
+
+// Close implements file.Finder.
+func (f *finder) Close() error {
+	if f.c == nil {
+		return nil
+	}
+	return f.c.Close()
+}

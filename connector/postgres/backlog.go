@@ -26,13 +26,15 @@ func (c *changes[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.C
 	if err != nil || ctx.Subtask != 0 {
 		return r, err
 	}
-	return slotReader[T]{r.(changeReader[T]), c.source}, nil
+	return slotReader[T]{r.(changeReader[T]), c.source, c.temporaryPrefix(ctx.Job, ctx.Operator)}, nil
 }
 
 // slotReader is a reader that also reports the lag of the replication slot.
 type slotReader[T any] struct {
 	changeReader[T]
 	source *source
+	// temporary is the prefix of the names of the source's temporary slots.
+	temporary string
 }
 
 // Backlog returns the replication slot lag: the bytes of WAL between the slot's confirmed_flush_lsn and
@@ -46,11 +48,12 @@ func (r slotReader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
 		return operator.Backlog{}, err
 	}
 	defer hangUp(conn)
-	// During the initial snapshot, the slot is a temporary one with a random suffix; see snapshot.holdLog.
+	// During the initial snapshot, and in a job without checkpoints, the slot is a temporary one; see capture.
 	var lag int64
 	err = conn.QueryRow(ctx, `SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::bigint FROM pg_replication_slots
-		WHERE confirmed_flush_lsn IS NOT NULL AND (slot_name = $1 OR temporary AND slot_name ~ $2) ORDER BY temporary LIMIT 1`,
-		r.source.slot, "^"+r.source.slot+"_[0-9a-f]{8}$").Scan(&lag)
+		WHERE confirmed_flush_lsn IS NOT NULL AND (slot_name = $1 OR temporary AND starts_with(slot_name, $2))
+		ORDER BY temporary DESC LIMIT 1`,
+		r.source.slot, r.temporary).Scan(&lag)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows): // The slot has not been created yet.
 		return operator.Backlog{}, nil

@@ -20,9 +20,13 @@ import (
 // server's view of the slot while the table keeps changing.
 func TestSlotLag(t *testing.T) {
 	s := servers(t)["direct"]
-	for name, hangAt := range map[string]int64{"snapshot": 1, "stream": 2} {
+	for name, hangAt := range map[string]int64{"snapshot": 1, "stream": 2, "stateless": 2} {
 		t.Run(name, func(t *testing.T) {
 			from, _, conn := followed(t, s, 1)
+			state := t.TempDir()
+			if name == "stateless" {
+				state = ""
+			}
 			p := sdk.New("lag " + from)
 			seen := sdk.NewCounter(p, "seen")
 			changes := sdk.Read(p, postgres.Changes[stock](s.url, from, postgres.Publication(publication+from)))
@@ -32,14 +36,15 @@ func TestSlotLag(t *testing.T) {
 				}
 			}), blackhole.New[sdk.Change[stock]]())
 			j := scrape.Start(t, func(ctx context.Context, address string, log *slog.Logger) error {
-				return run.Run(ctx, p, run.Options{Parallelism: 2, Epoch: 50 * time.Millisecond, Metrics: address, Log: log})
+				return run.Run(ctx, p, run.Options{Parallelism: 2, Epoch: 50 * time.Millisecond, Metrics: address, Log: log,
+					Durable: run.Durable{State: state}})
 			})
 			j.Await(1, "weir_user_counter_total")
 			do(t, conn, "INSERT INTO "+from+" (id, name) VALUES (2, '')")
 			j.Await(float64(hangAt), "weir_user_counter_total")
 			serverLag := func() (bytes float64) {
 				must(t, conn.QueryRow(t.Context(), `SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::float8 FROM pg_replication_slots
-					WHERE starts_with(slot_name, $1) AND temporary = $2`, "weir_"+from, name == "snapshot").Scan(&bytes))
+					WHERE starts_with(slot_name, $1) AND temporary = $2`, "weir_"+from, name != "stream").Scan(&bytes))
 				return bytes
 			}
 			for round := range 2 {

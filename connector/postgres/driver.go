@@ -26,7 +26,8 @@ func Driver() connector.Driver {
 
 // ChangeDriver exposes change data capture to SQL as connector = 'postgres-cdc'. Tables are read as by [Changes] and
 // require REPLICA IDENTITY FULL. The option slot is mandatory, because the server continues to retain WAL for the
-// replication slot after the query has ended.
+// replication slot after a job with checkpoints has stopped. The options 'skip-truncate' and 'skip-alter' correspond to
+// [SkipTruncate] and [SkipAlter].
 func ChangeDriver() connector.Driver {
 	return connector.Driver{Name: "postgres-cdc", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		slot, err := d.Need("slot", "slot.name")
@@ -34,6 +35,15 @@ func ChangeDriver() connector.Driver {
 			return nil, err
 		}
 		opts := []SourceOption{Slot(slot), Publication(d.Option("publication"))}
+		for name, option := range map[string]SourceOption{"skip-truncate": SkipTruncate(), "skip-alter": SkipAlter()} {
+			switch value := d.Option(name); strings.ToLower(value) {
+			case "true":
+				opts = append(opts, option)
+			case "", "false":
+			default:
+				return nil, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", value)}
+			}
+		}
 		return open(ctx, d, false, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
 			s.tables[0].whole = true
 			return shape.Changes(follow[dbrow.Held](s.with(opts)))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/weirflow/weir/connector"
@@ -37,6 +38,9 @@ type following struct {
 	*source
 	*feed
 	*decoder
+	watcher *watcher
+	// held is a Begin message that waits for a check of the catalogs.
+	held      []byte
 	committed *committed
 	log       *slog.Logger
 	told      time.Time // when people were told last that the log becomes long
@@ -46,36 +50,51 @@ type following struct {
 	end       context.CancelFunc
 }
 
-// follow begins to read the log behind a place.
-func (s *source) follow(ctx context.Context, from place, c *committed, log *slog.Logger) (*following, error) {
-	conn, err := s.connect(ctx, "source")
+// follow starts to read the WAL after a position.
+func (s *source) follow(ctx context.Context, from place, c *committed, task *operator.ReaderContext) (_ *following, err error) {
+	if from.Temporary != "" {
+		temporary := *s
+		temporary.publication = from.Publication
+		s = &temporary
+	}
+	w, err := s.newWatcher(from, task.Log)
 	if err != nil {
 		return nil, err
 	}
-	defer hangUp(conn)
-	found, err := s.lookSlot(ctx, conn)
-	if err != nil {
-		return nil, s.failure("looking up the replication slot", err)
-	}
-	if err := found.goesOn(s.slot, from); err != nil {
+	defer func() {
+		if err != nil {
+			w.close()
+		}
+	}()
+	if err := w.connect(ctx); err != nil {
 		return nil, err
 	}
-	types, err := typesSent(ctx, conn)
+	if from.Temporary == "" {
+		if err := s.resumeSlot(ctx, w.conn, from, task.Job); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.open(ctx); err != nil {
+		return nil, s.failure("checking the tables", err)
+	}
+	types, err := typesSent(ctx, w.conn)
 	if err != nil {
 		return nil, s.failure("looking up the column types", err)
 	}
-	if s, err = s.resolve(ctx, conn); err != nil {
+	if s, err = w.identified().resolve(ctx, w.conn); err != nil {
 		return nil, s.failure("inspecting the tables", err)
 	}
-	f := &following{source: s, decoder: newDecoder(from, s.tables, types), committed: c, log: log}
+	f := &following{source: s, decoder: newDecoder(from, s.tables, types, w.guard), watcher: w, committed: c, log: task.Log}
 	if f.feed, err = s.dial(ctx, "database"); err != nil {
 		return nil, err
 	}
-	if f.text, err = s.streamFormat(ctx, f.feed); err != nil {
-		return nil, errors.Join(s.failure("reading the WAL", err), f.feed.close())
+	if f.text, err = s.streamFormat(ctx, f.feed); err == nil && from.Temporary != "" {
+		s.slot, err = f.copyTemporarySlot(ctx, from.Temporary) // s is a copy.
 	}
-	err = f.start(ctx, fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s', binary '%t')",
-		s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''"), !f.text))
+	if err == nil {
+		err = f.start(ctx, fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s', binary '%t')",
+			s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''"), !f.text))
+	}
 	if err != nil {
 		return nil, errors.Join(s.failure("reading the WAL", err), f.feed.close())
 	}
@@ -84,6 +103,22 @@ func (s *source) follow(ctx context.Context, from place, c *committed, log *slog
 	f.end = end
 	f.work.Go(func() { f.beat(beat) })
 	return f, nil
+}
+
+// resumeSlot checks that the permanent slot continues at a position, and records that it belongs to the job. That job
+// may have started from another's savepoint, or the slot may come from an earlier release.
+func (s *source) resumeSlot(ctx context.Context, conn *pgx.Conn, from place, job flow.JobID) error {
+	found, err := s.lookSlot(ctx, conn)
+	if err != nil {
+		return s.failure("looking up the replication slot", err)
+	}
+	if err := found.goesOn(s.slot, from); err != nil || found.Active {
+		return err
+	}
+	if err := s.recordOwner(ctx, conn, job); err != nil {
+		return s.failure("recording the owner of the replication slot", err)
+	}
+	return nil
 }
 
 // status is how often the server hears of the job. It ends a connection from which it has heard nothing for a minute (wal_sender_timeout).
@@ -104,9 +139,9 @@ func (f *following) beat(ctx context.Context) {
 		if err := f.confirm(true); err != nil {
 			return // Next fails too
 		}
-		if time.Since(looked) >= patrol {
+		if time.Since(looked) >= slotCheckInterval {
 			looked = time.Now()
-			f.patrol(ctx)
+			f.warnRetention(ctx)
 		}
 	}
 }
@@ -118,8 +153,8 @@ func (f *following) confirm(ask bool) error {
 	return pglogrepl.SendStandbyStatusUpdate(context.Background(), f.PgConn, pglogrepl.StandbyStatusUpdate{WALWritePosition: at, ReplyRequested: ask})
 }
 
-// patrol tells people when the slot holds back much of the server's disk.
-func (f *following) patrol(ctx context.Context) {
+// warnRetention logs a warning if the slot retains much WAL.
+func (f *following) warnRetention(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, connectWait)
 	defer cancel()
 	conn, err := f.connect(ctx, "source")
@@ -131,7 +166,7 @@ func (f *following) patrol(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	if text := found.warning(f.slot, pglogrepl.LSN(f.committed.lsn.Load())); text != "" && time.Since(f.told) > 10*patrol {
+	if text := found.warning(f.slot, pglogrepl.LSN(f.committed.lsn.Load())); text != "" && time.Since(f.told) > 10*slotCheckInterval {
 		f.told = time.Now()
 		f.log.Warn("postgres: " + text)
 	}
@@ -145,10 +180,23 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 		}
 		f.at.Behind = false
 	}
-	_ = f.Conn().SetReadDeadline(time.Now().Add(silence))
-	defer f.within(ctx)()
 	from, last := f.at, false
+	if err := f.checkCatalogs(ctx); err != nil {
+		return f.failure("checking the tables", err)
+	}
+	deadline, idle := time.Now().Add(silence), f.watcher.owed > 0 && !f.open && f.held == nil
+	if idle {
+		deadline = f.watcher.idleDeadline()
+	}
+	_ = f.Conn().SetReadDeadline(deadline)
+	defer f.within(ctx)()
 	f.size, f.given = 0, 0
+	if held := f.held; held != nil {
+		f.held = nil
+		if err := f.message(held, to); err != nil {
+			return f.failure("reading the WAL after LSN "+pglogrepl.LSN(f.at.LSN).String(), err)
+		}
+	}
 	for f.given == 0 || f.given < pageRows && f.size < pageMemory {
 		if f.at != from && !last && f.waits() {
 			// The server sends each change by itself, and a page of one would cost more than what is in it.
@@ -156,7 +204,7 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 			_ = f.Conn().SetReadDeadline(time.Now().Add(gather))
 		}
 		b, err := f.receive()
-		if last && pgconn.Timeout(err) {
+		if (last || idle) && pgconn.Timeout(err) {
 			break
 		}
 		if err != nil {
@@ -165,12 +213,18 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 		f.size += len(b)
 		switch {
 		case len(b) >= 25 && b[0] == pglogrepl.XLogDataByteID:
+			if xid, ok := beginXID(b[25:]); ok {
+				if f.guard.checked = f.watcher.seen.includes(xid); !f.guard.checked {
+					f.held = b[25:] // It stays valid until the next receive.
+					return context.Cause(ctx)
+				}
+			}
 			if err := f.message(b[25:], to); err != nil {
 				return f.failure("reading the WAL after LSN "+pglogrepl.LSN(f.at.LSN).String(), f.noteFormat(err))
 			}
 		case len(b) >= 18 && b[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
 			if end := binary.BigEndian.Uint64(b[1:]); !f.open && end > f.at.LSN {
-				f.at.LSN = end
+				f.at.LSN, f.watcher.owed = end, 2
 			}
 			if b[17] != 0 {
 				if err := f.confirm(false); err != nil {
@@ -185,6 +239,35 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 	return context.Cause(ctx) // whose end is a deadline, too
 }
 
+// beginXID returns the transaction id of a Begin message.
+func beginXID(message []byte) (xid uint32, ok bool) {
+	if len(message) < 21 || message[0] != 'B' {
+		return 0, false
+	}
+	return binary.BigEndian.Uint32(message[17:]), true
+}
+
+// checkCatalogs runs the checks that the held transaction needs, or one that is due, and updates the position.
+func (f *following) checkCatalogs(ctx context.Context) (err error) {
+	if f.open {
+		return nil
+	}
+	w := f.watcher
+	if xid, ok := beginXID(f.held); ok {
+		err = w.cover(ctx, xid)
+		// One more check follows, for DDL that was not visible yet.
+		w.checked, w.owed = w.seen.includes(xid), max(w.owed, 1)
+	} else if w.owed > 0 && !time.Now().Before(w.idleDeadline()) {
+		err = w.check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	f.saveBaselines()
+	f.at.Checked = w.xmin
+	return nil
+}
+
 // silence is how long nothing may come from a server that is asked to answer every few seconds: see beat.
 const silence = 2 * time.Minute
 
@@ -195,6 +278,7 @@ func (f *following) Close() error {
 	f.end()
 	_ = f.Conn().SetDeadline(time.Unix(1, 0)) // ends what is being written
 	f.work.Wait()
+	f.watcher.close()
 	return f.feed.close()
 }
 
@@ -205,27 +289,27 @@ type logSource[T any] struct {
 }
 
 func (s *logSource[T]) Enumerator() (operator.Enumerator, error) {
-	at, err := pglogrepl.ParseLSN(s.read.After[""])
+	at, err := startOf(s.read)
 	if err != nil {
 		return nil, err
 	}
 	return connector.Source[flow.Change[T], place]{Kind: "postgres", Open: s.open(nil, nil), Endless: true, List: func(context.Context) ([]connector.Split[place], error) {
-		return []connector.Split[place]{{ID: "log", At: place{LSN: uint64(at), Behind: true, System: s.read.ID}}}, nil
+		return []connector.Split[place]{{ID: "log", At: at}}, nil
 	}}.Enumerator()
 }
 
 func (s *logSource[T]) Info() operator.SourceInfo { return s.info() }
 
-func (s *logSource[T]) open(c *committed, log *slog.Logger) func(context.Context, connector.Split[place]) (connector.Stream[flow.Change[T], place], error) {
+func (s *logSource[T]) open(c *committed, task *operator.ReaderContext) func(context.Context, connector.Split[place]) (connector.Stream[flow.Change[T], place], error) {
 	return func(ctx context.Context, from connector.Split[place]) (connector.Stream[flow.Change[T], place], error) {
-		f, err := s.follow(ctx, from.At, c, log)
+		f, err := s.follow(ctx, from.At, c, task)
 		return &logStream[T]{f}, err
 	}
 }
 
 func (s *logSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
 	c := &committed{Gate: dbrow.NewGate()}
-	r, err := connector.Source[flow.Change[T], place]{Kind: "postgres", Err: s.err, Open: s.open(c, ctx.Log), Endless: true, Transactional: true,
+	r, err := connector.Source[flow.Change[T], place]{Kind: "postgres", Err: s.err, Open: s.open(c, ctx), Endless: true, Transactional: true,
 		Committed: func(_ context.Context, splits []connector.Split[place]) error {
 			for _, split := range splits {
 				c.set(split.At)

@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
+	"strconv"
 
 	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
 )
 
 // place is how far the log was read. The server sends a transaction when it is committed, whole, and one after the other.
@@ -25,11 +29,33 @@ type place struct {
 	Behind bool `msgpack:"behind,omitempty"`
 	// System is the server's own number: positions are of its log, and of no other.
 	System string `msgpack:"system,omitempty"`
+	// Tables holds the baselines of the tables, as JSON. Checked is the xmin of the snapshot in which they were last
+	// compared with the system catalogs.
+	Tables  string `msgpack:"tables,omitempty"`
+	Checked uint32 `msgpack:"checked,omitempty"`
+	// Temporary and Publication are set in a job without checkpoints; see [capture].
+	Temporary   string `msgpack:"temporary,omitempty"`
+	Publication string `msgpack:"publication,omitempty"`
+}
+
+// version returns the form in which the snapshot passes the start position to the next phase.
+func (p place) version() table.Version {
+	return table.Version{ID: p.System, After: table.Position{"": pglogrepl.LSN(p.LSN).String(), "tables": p.Tables,
+		"checked": strconv.FormatUint(uint64(p.Checked), 10), "temporary": p.Temporary, "publication": p.Publication}}
+}
+
+// startOf is the inverse of [place.version].
+func startOf(v table.Version) (place, error) {
+	lsn, err := pglogrepl.ParseLSN(v.After[""])
+	checked, _ := strconv.ParseUint(v.After["checked"], 10, 32) // Earlier releases have stored none.
+	return place{LSN: uint64(lsn), Behind: true, System: v.ID, Tables: v.After["tables"], Checked: uint32(checked),
+		Temporary: v.After["temporary"], Publication: v.After["publication"]}, err
 }
 
 // decoder makes changes of the messages of pgoutput (PostgreSQL's docs, "Logical Replication Message Formats"). It does no I/O.
 type decoder struct {
 	tables   []*sourceTable
+	guard    *guard
 	types    map[uint32]sentType
 	values   *pgtype.Map
 	text     bool // the stream has the text format
@@ -49,6 +75,15 @@ type relation struct {
 	reads        []*reading
 	names        []string
 	key          []bool
+
+	oid      uint32
+	title    string         // the quoted name at this point of the WAL
+	baseline *tableBaseline // nil if sourceTable is
+	// admitted indicates that the guard has seen a change since the relation was described.
+	admitted bool
+	// nullSoFar holds the positions of the columns whose use is columnNull.
+	nullSoFar []int
+	narrow    []narrowIdentity
 }
 
 // unknown is the kind of values that a row has which is there by its key alone. The log says NULL.
@@ -60,15 +95,19 @@ type value struct {
 	data []byte
 }
 
-func newDecoder(from place, tables []*sourceTable, types map[uint32]sentType) *decoder {
-	return &decoder{tables: tables, types: types, values: pgtype.NewMap(), at: from, of: map[uint32]*relation{}}
+func newDecoder(from place, tables []*sourceTable, types map[uint32]sentType, g *guard) *decoder {
+	return &decoder{tables: tables, guard: g, types: types, values: pgtype.NewMap(), at: from, of: map[uint32]*relation{}}
 }
 
 var errShort = errors.New("a replication message is truncated")
 
-// errTruncated ends a source whose table was emptied in one stroke.
-var errTruncated = errors.New("it was truncated, and the WAL does not identify the deleted rows: restart the job from scratch so that it takes a new snapshot, " +
-	"or set postgres.SkipTruncate to ignore the truncation")
+// saveBaselines copies the baselines into the position. It must be called only between transactions, because a
+// transaction is decoded from its beginning after a restart.
+func (d *decoder) saveBaselines() {
+	if d.guard.modified {
+		d.at.Tables, d.guard.modified = encodeBaselines(d.guard.baselines), false
+	}
+}
 
 // message handles one message of the log.
 func (d *decoder) message(b []byte, to dbrow.To) (err error) {
@@ -83,10 +122,12 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 	switch b[0] {
 	case 'B':
 		d.open, d.skip = true, d.at.Read
+		d.guard.commit = pglogrepl.LSN(binary.BigEndian.Uint64(b[1:]))
 		d.time = flow.Time(int64(binary.BigEndian.Uint64(b[9:])) + y2k)
 	case 'C':
 		d.open = false
 		d.at.LSN, d.at.Read = binary.BigEndian.Uint64(b[10:]), 0
+		d.saveBaselines()
 	case 'Y':
 		d.typeMessage(b[1:])
 	case 'R':
@@ -96,13 +137,18 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 		if !ok {
 			return fmt.Errorf("the replication stream has a change of relation %d, but has not described that relation", binary.BigEndian.Uint32(b[1:]))
 		}
+		if d.guard.described != nil || !r.admitted {
+			if err := d.guard.admit(r); err != nil {
+				return err
+			}
+		}
 		if r.sourceTable != nil {
 			return d.change(r, b[0], b[5:], to)
 		}
 	case 'T':
 		for ids := b[6:]; len(ids) > 0; ids = ids[4:] {
-			if r := d.of[binary.BigEndian.Uint32(ids)]; r != nil && r.sourceTable != nil && !r.skipTruncate {
-				return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("table %s: %w", quoted(r.name), errTruncated)}
+			if err := d.guard.truncated(d.of[binary.BigEndian.Uint32(ids)]); err != nil {
+				return err
 			}
 		}
 	}
@@ -114,41 +160,37 @@ func zeroEnded(b []byte) (string, []byte) {
 	return string(b[:n]), b[n+1:]
 }
 
-// relation notes what a table is from here on: the server says it before the first change, and when it was altered.
+// relation handles a Relation message, which precedes the first change of a table, and the first after it was altered.
 func (d *decoder) relation(b []byte) error {
-	id := binary.BigEndian.Uint32(b)
+	r := &relation{oid: binary.BigEndian.Uint32(b)}
 	schema, b := zeroEnded(b[4:])
 	name, b := zeroEnded(b)
-	r := &relation{}
-	d.of[id] = r
-	for _, t := range d.tables {
-		if t.name[0] == schema && t.name[1] == name {
-			r.sourceTable = t
-		}
-	}
-	if r.sourceTable == nil {
-		return nil
-	}
-	n := int(binary.BigEndian.Uint16(b[1:]))
+	r.title = quoted(pgx.Identifier{schema, name})
+	types := make([]uint32, binary.BigEndian.Uint16(b[1:]))
 	b = b[3:]
-	missing := map[string]dbrow.Field{}
-	for _, f := range r.Fields {
-		missing[f.Column] = f
-	}
-	for range n {
+	for i := range types {
 		key := b[0]&1 != 0
 		var column string
 		column, b = zeroEnded(b[1:])
-		oid := binary.BigEndian.Uint32(b)
-		b = b[8:]
+		types[i], b = binary.BigEndian.Uint32(b), b[8:]
 		r.names, r.key = append(r.names, column), append(r.key, key)
-		f, wanted := missing[column]
-		if !wanted {
+	}
+	d.of[r.oid], d.guard.described = r, r
+	at := slices.IndexFunc(d.guard.baselines, func(b *tableBaseline) bool { return b.OID == r.oid })
+	if at < 0 {
+		return nil
+	}
+	r.sourceTable, r.baseline = d.tables[at], d.guard.baselines[at]
+	if err := d.guard.matchColumns(r); err != nil {
+		return err
+	}
+	for i, column := range r.names {
+		field := slices.IndexFunc(r.Fields, func(f dbrow.Field) bool { return f.Column == column })
+		if field < 0 {
 			r.reads = append(r.reads, nil)
 			continue
 		}
-		delete(missing, column)
-		described := d.column(oid)
+		f, described := r.Fields[field], d.column(types[i])
 		read, err := readingOf(&r.Table, f, described, d.values)
 		if err != nil {
 			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was changed: %w", column, quoted(r.name), err)}
@@ -158,27 +200,16 @@ func (d *decoder) relation(b []byte) error {
 		}
 		r.reads = append(r.reads, &read)
 	}
-	if len(missing) > 0 && int64(d.time) >= r.Looked {
-		return fmt.Errorf("%w: %s", errAltered, quoted(r.name))
-	}
-	for column := range missing {
-		if !r.there[column] { // else it was added later than this place in the log
-			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was dropped; remove its field from %s and restart the job, which resumes from this position",
-				column, quoted(r.name), r.Row)}
-		}
-	}
 	return nil
 }
-
-// errAltered is for tables that lack a column, and of which the source knows only how they were before. It looks at them again then.
-var errAltered = errors.New("a table has lost a column since it was inspected")
 
 // change handles a row that was inserted, updated or deleted.
 func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err error) {
 	d.old, d.new = d.old[:0], d.new[:0]
 	form := b[0]
 	if r.whole && what != 'I' && form != 'O' {
-		return r.notWhole()
+		return userFailure("an update or a deletion of table %s was logged without the whole old row, which SQL needs to retract it: "+
+			"run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %s", r.baseline.Name, resnapshot)
 	}
 	if what != 'I' && form != 'N' { // how the row was: whole ('O'), or its key ('K')
 		if d.old, b, err = tuple(d.old, b[1:]); err != nil {
@@ -195,6 +226,11 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 			return fmt.Errorf("a change has a tuple of the unknown kind %q", b[0])
 		}
 		if d.new, _, err = tuple(d.new, b[1:]); err != nil {
+			return err
+		}
+	}
+	if len(r.nullSoFar) > 0 || len(r.narrow) > 0 {
+		if err := d.guard.inspect(r, what, d.old, d.new); err != nil {
 			return err
 		}
 	}

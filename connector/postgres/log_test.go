@@ -95,6 +95,9 @@ func message(t *testing.T, d *datadriven.TestData, f []string) []byte {
 		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{'C', 0}, 0), uint64(at)), 0)
 	case "table": // table NAME IDENTITY COLUMN:TYPE[:key]...
 		b := append([]byte{'R', 0, 0, 0, 7}, "public\x00"+f[1]+"\x00"+f[2]...)
+		if f[1] == "others" {
+			b[4] = 8
+		}
 		b = binary.BigEndian.AppendUint16(b, uint16(len(f)-3))
 		for _, c := range f[3:] {
 			parts := strings.Split(c, ":")
@@ -105,6 +108,14 @@ func message(t *testing.T, d *datadriven.TestData, f []string) []byte {
 			oid, _ := strconv.Atoi(parts[1])
 			b = append(append(append(b, key), parts[0]...), 0)
 			b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, uint32(oid)), math.MaxUint32)
+		}
+		return b
+	case "others": // others MESSAGE is that message for the table others
+		b := message(t, d, f[1:])
+		if b[0] == 'T' {
+			b[9] = 8
+		} else {
+			b[4] = 8
 		}
 		return b
 	case "insert":
@@ -127,14 +138,22 @@ func message(t *testing.T, d *datadriven.TestData, f []string) []byte {
 	return nil
 }
 
+// peopleGuard returns the guard of the table people, which has the OID 7. Its columns note and long are new.
+func peopleGuard() *guard {
+	return &guard{policy: &policy{}, checked: true, baselines: []*tableBaseline{{
+		OID: 7, Name: "public.people", Partitions: []partitionBaseline{{OID: 7, Written: true}},
+		Columns: []columnBaseline{{Num: 1, Name: "id", Use: columnRead, Identity: true}, {Num: 2, Name: "name", Use: columnRead},
+			{Num: 3, Name: "note", Use: columnRead, Pending: true}, {Num: 4, Name: "long", Use: columnRead, Pending: true}},
+	}}}
+}
+
 // TestLog runs the script testdata/log.txt: messages of the log, and what becomes of them. Rewrite it by -rewrite.
 func TestLog(t *testing.T) {
 	of, err := dbrow.NewTable(reflect.TypeFor[person](), "pg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	tables := []*sourceTable{{name: pgx.Identifier{"public", "people"}, Table: of,
-		catalogue: catalogue{Looked: math.MaxInt64}, there: map[string]bool{"id": true, "name": true, "note": true, "long": true}}}
+	tables := []*sourceTable{{name: pgx.Identifier{"public", "people"}, Table: of}}
 	var l *decoder
 	datadriven.RunTest(t, "testdata/log.txt", func(t *testing.T, d *datadriven.TestData) string {
 		to := &listing{}
@@ -148,12 +167,7 @@ func TestLog(t *testing.T) {
 			}
 			d.MaybeScanArgs(t, "read", &read)
 			n, _ := strconv.ParseInt(read, 10, 64)
-			l = newDecoder(place{LSN: uint64(from), Read: n}, tables, logged)
-			return ""
-		case "looked":
-			var at int64
-			d.ScanArgs(t, "at", &at)
-			tables[0].Looked = at
+			l = newDecoder(place{LSN: uint64(from), Read: n}, tables, logged, peopleGuard())
 			return ""
 		case "log":
 			for line := range strings.Lines(d.Input) {
@@ -164,7 +178,7 @@ func TestLog(t *testing.T) {
 				// One that is cut off is an error, and nothing worse.
 				for n := 1; n < len(b); n++ {
 					cut := *l
-					cut.of = maps.Clone(l.of)
+					cut.of, cut.guard = maps.Clone(l.of), peopleGuard()
 					_ = cut.message(b[:n:n], &listing{})
 				}
 			}
@@ -230,13 +244,13 @@ func FuzzLog(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	tables := []*sourceTable{{name: pgx.Identifier{"public", "people"}, Table: of, catalogue: catalogue{Looked: math.MaxInt64}, there: map[string]bool{"note": true}}}
+	tables := []*sourceTable{{name: pgx.Identifier{"public", "people"}, Table: of}}
 	table := append([]byte{'R', 0, 0, 0, 7}, "public\x00people\x00f\x00\x02\x01id\x00\x00\x00\x00\x14\xff\xff\xff\xff\x00name\x00\x00\x00\x00\x19\xff\xff\xff\xff"...)
 	f.Add([]byte("I\x00\x00\x00\x07N\x00\x02b\x00\x00\x00\x08\x00\x00\x00\x00\x00\x00\x00\x01t\x00\x00\x00\x01x"))
 	f.Add([]byte("U\x00\x00\x00\x07K\x00\x02n\x00\x00\x02un"))
 	f.Add(table)
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		l := newDecoder(place{}, tables, logged)
+		l := newDecoder(place{}, tables, logged, peopleGuard())
 		_ = l.message(table, &listing{})
 		if len(b) > 0 {
 			_ = l.message(b, &listing{})

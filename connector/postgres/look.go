@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,17 +13,16 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// catalogue is what it says of a table.
+// catalogue is the catalog's description of a table.
 type catalogue struct {
+	OID          int64
 	Schema, Name string
 	Kind         string // relkind: r a table, p a partitioned one, v a view
 	Identity     string // relreplident: d the primary key, i an index, f all columns, n nothing
-	Keyed        bool   // there is a key that the log has
-	Looked       int64  // the server's time when it was asked, in microseconds since 1970
 	columns      []sourceColumn
 }
 
-// resolve is the source with its tables as the server has them now.
+// resolve returns a copy of the source with the present descriptions of its tables.
 func (s *source) resolve(ctx context.Context, conn *pgx.Conn) (*source, error) {
 	found := *s
 	found.tables = make([]*sourceTable, len(s.tables))
@@ -41,12 +39,23 @@ func (s *source) resolve(ctx context.Context, conn *pgx.Conn) (*source, error) {
 	return &found, nil
 }
 
-// look asks for a table.
+// resolveReadable is like resolve, and also checks that the user may read the tables.
+func (s *source) resolveReadable(ctx context.Context, conn *pgx.Conn) (*source, error) {
+	s, err := s.resolve(ctx, conn)
+	for _, t := range s.tables {
+		if err == nil {
+			err = t.try(ctx, conn, !s.bounded)
+		}
+	}
+	return s, err
+}
+
+// look describes the table, which it finds by its OID if that is known.
 func (t *sourceTable) look(ctx context.Context, conn *pgx.Conn) (*catalogue, error) {
-	rows, _ := conn.Query(ctx, `SELECT n.nspname::text AS schema, c.relname::text AS name, c.relkind::text AS kind, c.relreplident::text AS identity,
-			EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident)) AS keyed,
-			(extract(epoch FROM clock_timestamp()) * 1000000)::bigint AS looked
-		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)`, quoted(t.name)) // its error is that of rows, too
+	rows, _ := conn.Query(ctx, `SELECT c.oid::int8 AS oid, n.nspname::text AS schema, c.relname::text AS name, c.relkind::text AS kind,
+			c.relreplident::text AS identity
+		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+		WHERE c.oid = coalesce(nullif($2::int8, 0)::oid, to_regclass($1)::oid)`, quoted(t.name), t.OID) // CollectRows returns its error.
 	found, err := pgx.CollectRows(rows, pgx.RowToStructByNameLax[catalogue])
 	if err != nil {
 		return nil, err
@@ -55,7 +64,7 @@ func (t *sourceTable) look(ctx context.Context, conn *pgx.Conn) (*catalogue, err
 		return nil, userFailure("table %s does not exist; create it first, or correct the name", quoted(t.name))
 	}
 	c := &found[0]
-	c.columns, err = sourceColumns(ctx, conn, t.name)
+	c.columns, err = sourceColumns(ctx, conn, c.OID)
 	return c, err
 }
 
@@ -78,19 +87,29 @@ func (t *sourceTable) try(ctx context.Context, conn *pgx.Conn, followed bool) er
 func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 	found := *t
 	t = &found
-	t.catalogue, t.name, t.there = *c, pgx.Identifier{c.Schema, c.Name}, map[string]bool{}
-	if t.whole && c.Identity != "f" {
-		return nil, t.notWhole()
-	}
-	for _, col := range c.columns {
-		t.there[col.Name] = true
+	t.catalogue, t.name = *c, pgx.Identifier{c.Schema, c.Name}
+	switch {
+	case !followed:
+	case c.Kind != "r" && c.Kind != "p":
+		once := "postgres.Table"
+		if t.SQL() {
+			once = "connector = 'postgres'"
+		}
+		return nil, userFailure("%s is not a table, so its changes cannot be captured; use %s to read its current contents", quoted(t.name), once)
+	case t.whole && c.Identity != "f":
+		return nil, userFailure("table %s does not log the whole old row of an update or a deletion, which SQL needs to retract it: "+
+			"run ALTER TABLE %[1]s REPLICA IDENTITY FULL", quoted(t.name))
 	}
 	types := pgtype.NewMap()
 	t.reads = make([]*reading, len(t.Fields))
 	for i, f := range t.Fields {
 		at := slices.IndexFunc(c.columns, func(col sourceColumn) bool { return col.Name == f.Column })
 		if at < 0 {
-			return nil, userFailure("table %s has no column %q for a field of %s; correct the tag `pg:\"column\"`, or exclude the field with `pg:\"-\"`", quoted(t.name), f.Column, t.Row)
+			if t.SQL() {
+				return nil, userFailure("table %s has no column %q; correct its name, or %s", quoted(t.name), f.Column, t.Exclusion())
+			}
+			return nil, userFailure("table %s has no column %q for a field of %s; correct the tag `pg:\"column\"`, or %s",
+				quoted(t.name), f.Column, t.Row, t.Exclusion())
 		}
 		col := c.columns[at]
 		r, err := readingOf(&t.Table, f, col, types)
@@ -107,13 +126,6 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 		}
 		t.reads[i] = &r
 	}
-	switch {
-	case !followed:
-	case c.Kind != "r" && c.Kind != "p":
-		return nil, userFailure("%s is not a table, so its changes cannot be captured; use postgres.Table to read its current contents", quoted(t.name))
-	case c.Identity != "f" && !c.Keyed:
-		return nil, userFailure("table %s has no primary key, so the WAL does not identify updated or deleted rows: add a primary key, or run ALTER TABLE %[1]s REPLICA IDENTITY FULL", quoted(t.name))
-	}
 	return t, nil
 }
 
@@ -125,60 +137,10 @@ func userFailure(format string, args ...any) error {
 func checkServer(version int, level string) error {
 	switch {
 	case version < 140000:
-		return userFailure("the server is PostgreSQL %d, but change data capture requires version 14 or later; postgres.Table works with any version", version/10000)
+		return userFailure("the server is PostgreSQL %d, but change data capture requires version 14 or later; upgrade it, or read the table once, without its changes", version/10000)
 	case level != "logical":
 		return userFailure("the server's wal_level is %s, but change data capture requires logical: run ALTER SYSTEM SET wal_level = logical, and restart the server "+
 			"(managed services have a setting for this, such as rds.logical_replication)", level)
-	}
-	return nil
-}
-
-// publish makes sure that there is a publication with the tables.
-func (s *source) publish(ctx context.Context, conn *pgx.Conn) error {
-	var there, root, whole, partitioned bool
-	name := quoted(pgx.Identifier{s.publication})
-	err := conn.QueryRow(ctx, `SELECT pubviaroot, pubinsert AND pubupdate AND pubdelete AND (pubtruncate OR $2) FROM pg_publication WHERE pubname = $1`,
-		s.publication, s.skipTruncate).Scan(&root, &whole)
-	if there = err == nil; err != nil && !errors.Is(err, pgx.ErrNoRows) {
-		return err
-	}
-	names := make([]string, len(s.tables))
-	for i, t := range s.tables {
-		names[i] = quoted(t.name)
-		partitioned = partitioned || t.Kind == "p"
-	}
-	if !there {
-		make := "CREATE PUBLICATION " + name + " FOR TABLE " + strings.Join(names, ", ") + " WITH (publish_via_partition_root = true)"
-		_, err := conn.Exec(ctx, make)
-		if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "42501" {
-			return userFailure("the user is not allowed to create a publication for the tables: have their owner run %s; and grant the user SELECT on them: %w", make, err)
-		}
-		return err
-	}
-	if !whole || partitioned && !root {
-		return userFailure("publication %s omits some changes: it needs publish = 'insert, update, delete, truncate' and, for partitioned tables, publish_via_partition_root = true", name)
-	}
-	for i, t := range s.tables {
-		var in, filtered, narrowed bool
-		columns := make([]string, len(t.Fields))
-		for i, f := range t.Fields {
-			columns[i] = f.Column
-		}
-		// Servers before version 15 filter nothing, and lack the last two columns.
-		err := conn.QueryRow(ctx, `SELECT count(*) > 0, coalesce(bool_or(to_jsonb(p)->>'rowfilter' IS NOT NULL), false), coalesce(bool_or(NOT to_jsonb(p)->'attnames' ?& $4), false)
-			FROM pg_publication_tables p WHERE pubname = $1 AND schemaname = $2 AND tablename = $3`, s.publication, t.name[0], t.name[1], columns).Scan(&in, &filtered, &narrowed)
-		if err != nil {
-			return err
-		}
-		if !in {
-			return userFailure("publication %s does not include table %s; run ALTER PUBLICATION %[1]s ADD TABLE %[2]s before the job starts, or name another publication with postgres.Publication", name, names[i])
-		}
-		if filtered {
-			return userFailure("publication %s filters out rows of table %s that the snapshot would include; remove its row filter (WHERE)", name, names[i])
-		}
-		if narrowed {
-			return userFailure("publication %s omits columns of table %s for which the program has fields; remove its column list, or remove the fields", name, names[i])
-		}
 	}
 	return nil
 }
@@ -193,7 +155,11 @@ func sourceAdvice(pg *pgconn.PgError) string {
 	case "53300":
 		return "the server has reached its connection limit: raise max_connections or max_wal_senders"
 	case "55006":
-		return "the replication slot is in use; each job needs its own slot, see postgres.Slot"
+		return "the replication slot is in use; stop its other consumer (see active_pid in pg_replication_slots), because each job needs its own slot"
+	case "42704":
+		if strings.Contains(pg.Message, "publication") {
+			return "the publication was dropped, so changes are missing: drop the job's slot with pg_drop_replication_slot, and " + resnapshot
+		}
 	case "42P01":
 		return "the table does not exist; create it first, or correct the name"
 	case "28000", "28P01":

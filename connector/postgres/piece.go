@@ -109,17 +109,21 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 			"and its rows may be returned in a different order next time", at.Of)})
 	}
 	c := &copying{source: s, at: at, table: t, skip: at.Read, done: func(f *feed) { shared.put(at.Snapshot, f) }}
+	first := ""
 	if c.feed = shared.take(at.Snapshot); c.feed == nil {
 		if c.feed, err = s.dial(ctx, ""); err != nil {
 			return nil, err
 		}
-		// A scan of all of a large table would begin in the middle, and in another place when the piece is read again.
-		set := "SET synchronize_seqscans = off; SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; "
+		// A synchronized scan starts in the middle of a large table, and elsewhere when the piece is read again.
+		set := disableTimeouts(true) + "; SET LOCAL synchronize_seqscans = off; " + readerLockTimeout
 		if !s.bounded {
-			set += "SET row_security = off; " // an error, and not less rows than the log has
+			set += "SET LOCAL row_security = off; " // A policy must cause an error, because it does not filter the WAL.
 		}
-		if _, err := c.do(ctx, set+"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '"+at.Snapshot+"'; "+
-			s.textSettings("LOCAL")); err != nil {
+		if at.LockAll {
+			first = s.lockStatements()
+		}
+		begin := "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '" + at.Snapshot + "'; "
+		if _, err := c.do(ctx, begin+set+s.textSettings("LOCAL")); err != nil {
 			err = s.failure("importing the snapshot", err)
 			if pg, ok := errors.AsType[*pgconn.PgError](err); ok && (pg.Code == "22023" || pg.Code == "42704") { // it went with the connection that had it
 				err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err})
@@ -127,9 +131,12 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 			return nil, errors.Join(err, c.feed.close())
 		}
 	}
-	from, pages := at.Of, ""
+	if err := c.lock(ctx, first); err != nil {
+		return nil, errors.Join(err, c.feed.close())
+	}
+	from, pages := at.relation(), ""
 	if at.To > 0 {
-		from, pages = "ONLY "+at.Of, fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)'", at.From, at.To)
+		pages = fmt.Sprintf("ctid >= '(%d,0)' AND ctid < '(%d,0)'", at.From, at.To)
 	}
 	q := statement{table: t, utf8: c.ParameterStatus("server_encoding") == "UTF8"}
 	sql := "SELECT " + t.selected() + " FROM " + from + s.pushdown.Clauses(pages, q.translate)

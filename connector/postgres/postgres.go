@@ -35,6 +35,10 @@
 //  2. No change is read before the rows of the snapshot have passed through the job.
 //  3. An LSN is confirmed to the server only after the checkpoint that covers it has completed.
 //  4. If the server no longer has all WAL after the job's position, the job fails with [ErrGap].
+//  5. Tables are identified by OID. A transaction is decoded only after the system catalogs, at a time after its commit,
+//     have been compared with the baselines in the job's position. An operation that may have changed rows without
+//     logging them therefore stops the job before it receives a later change.
+//  6. A slot is dropped only by the job that it belongs to. A job without checkpoints uses only temporary slots.
 //
 // The guide docs/guide/postgres.md lists the required privileges and the supported types, and covers databases behind
 // PgBouncer or with an encoding other than UTF8.

@@ -18,7 +18,8 @@ var ErrGap = errors.New("changes are missing")
 // slot is what the server says of a replication slot, and of itself.
 type slot struct {
 	There     bool
-	Active    bool          // somebody reads it
+	Local     bool          // it is a pgoutput slot of the source's database
+	Active    bool          // it has a consumer
 	Status    string        // wal_status: lost once the server has removed what it had kept
 	Restart   pglogrepl.LSN // from where on the server keeps its log for it
 	Confirmed pglogrepl.LSN // up to where its reader has confirmed
@@ -30,9 +31,10 @@ func (s *source) lookSlot(ctx context.Context, conn *pgx.Conn) (slot, error) {
 	var found slot
 	var restart, confirmed, now string
 	err := conn.QueryRow(ctx, `SELECT (SELECT system_identifier::text FROM pg_control_system()), pg_current_wal_lsn()::text, slot_name IS NOT NULL, coalesce(active, false),
-			coalesce(wal_status, ''), coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text
+			coalesce(wal_status, ''), coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text,
+			coalesce(plugin = 'pgoutput' AND database = current_database(), false)
 		FROM (SELECT) AS one LEFT JOIN pg_replication_slots ON slot_name = $1`, s.slot).
-		Scan(&found.System, &now, &found.There, &found.Active, &found.Status, &restart, &confirmed)
+		Scan(&found.System, &now, &found.There, &found.Active, &found.Status, &restart, &confirmed, &found.Local)
 	for _, p := range []struct {
 		to   *pglogrepl.LSN
 		text string
@@ -63,7 +65,7 @@ func (s *slot) goesOn(name string, at place) error {
 	default:
 		return nil
 	}
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. Restart the job from scratch to take a new snapshot of the tables", ErrGap, why)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s; %s", ErrGap, why, resnapshot)}
 }
 
 // muchLog is how much log a slot may hold back before people are told.
@@ -81,28 +83,10 @@ func (s *slot) warning(name string, confirmed pglogrepl.LSN) string {
 	}
 	more := ""
 	if s.Status == "unreserved" {
-		more = "; the server is about to remove this WAL, and the job would then have to restart from scratch"
+		more = "; the server is about to remove this WAL, and the job would then need a new snapshot"
 	}
 	return fmt.Sprintf("the replication slot %q retains %.1f GB of WAL on the server's disk: %s%s", name, float64(held)/1e9, why, more)
 }
 
-// dropSlot removes the slot of an earlier run, if nobody reads it. The server takes a moment to notice that a process was killed.
-func (s *source) dropSlot(ctx context.Context, conn *pgx.Conn, found slot) (err error) {
-	for since := time.Now(); found.Active && err == nil; found, err = s.lookSlot(ctx, conn) {
-		if time.Since(since) > connectWait {
-			return userFailure("the replication slot %q is in use by another job; give this job its own slot with postgres.Slot", s.slot)
-		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	if found.There && err == nil {
-		_, err = conn.Exec(ctx, "SELECT pg_drop_replication_slot($1)", s.slot)
-	}
-	return err
-}
-
-// patrol is how often the slot is looked at.
-const patrol = time.Minute
+// slotCheckInterval is how often the source checks how much WAL its slot retains.
+const slotCheckInterval = time.Minute

@@ -2,44 +2,49 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"math"
-	"math/rand/v2"
 	"time"
 
-	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"
 )
 
-// piece is some pages of a table, as a snapshot has them.
+// piece is a range of pages of a table, as of a snapshot. It is never part of a checkpoint.
 type piece struct {
-	Table    int    `msgpack:"table"` // of the source
-	Of       string `msgpack:"of"`    // the table itself, or a partition, as SQL has it
-	From, To int64  // pages; To is 0 for what has none
+	Table    int    `msgpack:"table"` // the index in the source's tables
+	Of       string `msgpack:"of"`    // the quoted name of the table, or of a partition or an inheritance child
+	Only     bool   `msgpack:"only"`  // the rows of its descendants are in other pieces
+	File     int64  `msgpack:"file"`  // the relfilenode that the snapshot sees, or 0
+	From, To int64  // pages; To is 0 for a relation that is not read by pages
 	Snapshot string `msgpack:"snapshot"`
-	Time     flow.Time
-	// Read is how many rows of it were read.
+	// LockAll tells a reader to lock all tables when it imports the snapshot, so that it never queues behind later DDL.
+	LockAll bool `msgpack:"lock_all"`
+	Time    flow.Time
+	// Read is the number of rows that have been read.
 	Read int64 `msgpack:"read"`
 }
 
-// snapshot is the job's side of reading tables as they were at one time. Its connection holds the snapshot, which goes with it: so a
-// job that fails begins again, and no epoch begins before all is read (operator.Discovery.Whole).
+// snapshot is the enumerator that reads tables as of one point in time. The snapshot ends with its connection, so a job
+// that fails starts again, and no checkpoint begins until all has been read (operator.Discovery.Whole).
 type snapshot struct {
 	*source
-	holder *feed
-	begun  bool
-	left   map[string]bool
-	slept  string // the slot that holds the log meanwhile; it is the connection's, and goes with it too
-	after  place
+	capture *capture // nil for a bounded source
+	// conn has the transaction that holds the locks.
+	conn  *pgx.Conn
+	begun bool
+	left  map[string]bool
 }
 
-func (s *source) snapshot() *snapshot { return &snapshot{source: s, left: map[string]bool{}} }
+func (s *source) snapshot(c *capture) *snapshot {
+	return &snapshot{source: s, capture: c, left: map[string]bool{}}
+}
 
 func (e *snapshot) Discover(ctx context.Context) (operator.Discovery, error) {
 	d := operator.Discovery{Whole: true}
@@ -58,8 +63,11 @@ func (e *snapshot) Discover(ctx context.Context) (operator.Discovery, error) {
 	if len(e.left) > 0 {
 		return d, nil
 	}
-	if err := e.end(ctx); err != nil {
-		return d, e.failure("retaining the WAL after the snapshot", err)
+	_ = e.Close() // It releases the locks, and cannot fail.
+	if e.capture != nil {
+		if err := e.capture.retainWAL(ctx); err != nil {
+			return d, e.failure("retaining the WAL after the snapshot", err)
+		}
 	}
 	return operator.Discovery{Done: true}, nil
 }
@@ -75,162 +83,106 @@ func (*snapshot) Snapshot() ([]byte, error) { return []byte{}, nil }
 func (*snapshot) Restore([]byte) error      { return nil }
 
 func (e *snapshot) Close() error {
-	if e.holder == nil {
-		return nil
-	}
-	err := e.holder.close()
-	e.holder = nil
-	return err
+	hangUp(e.conn)
+	e.conn = nil
+	return nil
 }
 
-// Version is what was read, and where the log goes on behind it.
+// Version returns the position at which the WAL continues after the snapshot.
 func (e *snapshot) Version() table.Version {
-	return table.Version{ID: e.after.System, After: table.Position{"": pglogrepl.LSN(e.after.LSN).String()}}
+	if e.capture == nil {
+		return place{}.version()
+	}
+	return e.capture.start.version()
 }
 
-// begin looks whether all is there that the source needs, and takes the snapshot.
+// snapshotAttempts is how often a snapshot is taken before concurrent DDL fails the job.
+const snapshotAttempts = 5
+
+// begin takes the snapshot, and divides the tables into pieces.
 func (e *snapshot) begin(ctx context.Context) ([]piece, error) {
-	conn, err := e.connect(ctx, "source")
-	if err != nil {
-		return nil, err
-	}
-	defer hangUp(conn)
-	if e.source, err = e.resolve(ctx, conn); err != nil {
-		return nil, err
-	}
-	for _, t := range e.tables {
-		if err := t.try(ctx, conn, !e.bounded); err != nil {
-			return nil, err
+	for attempt := 1; ; attempt++ {
+		pieces, err := e.take(ctx)
+		if !errors.Is(err, errStaleSnapshot) {
+			return pieces, err
+		}
+		if attempt == snapshotAttempts {
+			return nil, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf("%w; run the job again", err)}
+		}
+		discovery.From(ctx).Log.Warn("postgres: taking another snapshot of "+e.tableNames(), "err", err)
+		_ = e.Close() // It cannot fail.
+		if e.capture != nil {
+			if err := e.capture.close(); err != nil {
+				return nil, err
+			}
 		}
 	}
-	name := ""
-	if e.bounded {
-		name, err = e.export(ctx)
-	} else {
-		name, err = e.holdLog(ctx, conn)
+}
+
+func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
+	if e.conn, err = e.connect(ctx, "source"); err != nil {
+		return nil, err
 	}
+	resolved, name, err := e.open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	now := flow.TimeOf(time.Now())
-	var pieces []piece
-	for i, t := range e.tables {
-		of, err := t.pieces(ctx, conn)
+	defer e.reportWait(ctx, discovery.From(ctx).Log, e.conn.PgConn().PID(), "lock "+e.tableNames())()
+	if err := resolved.lockTables(ctx, e.conn); err != nil {
+		return nil, err
+	}
+	relations := 0
+	for i, t := range resolved.tables {
+		members, err := t.members(ctx, e.conn)
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range of {
-			p.Table, p.Snapshot, p.Time = i, name, now
+		relations += len(members)
+		for _, p := range divide(members) {
+			p.Table = i
 			pieces = append(pieces, p)
 		}
 	}
-	return pieces, nil
-}
-
-// export takes a snapshot and holds it, by a transaction that stays open.
-func (e *snapshot) export(ctx context.Context) (string, error) {
-	var err error
-	if e.holder, err = e.dial(ctx, ""); err != nil {
-		return "", err
+	now := flow.TimeOf(time.Now())
+	for i := range pieces {
+		pieces[i].Snapshot, pieces[i].Time, pieces[i].LockAll = name, now, relations <= maxReaderLocks
 	}
-	got, err := e.holder.do(ctx, "SET idle_in_transaction_session_timeout = 0; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT pg_export_snapshot()")
-	if err != nil || len(got) == 0 {
-		return "", fmt.Errorf("exporting it: %w", err)
+	if e.capture != nil {
+		err = e.capture.recordBaselines(ctx, e.conn)
 	}
-	return got[0], nil
-}
-
-// holdLog takes the snapshot at which a replication slot begins. That is the connection's own until all is read: a
-// job that fails before leaves nothing behind that would fill the server's disk.
-func (e *snapshot) holdLog(ctx context.Context, conn *pgx.Conn) (string, error) {
-	var version int
-	var level string
-	if err := conn.QueryRow(ctx, "SELECT current_setting('server_version_num')::int, current_setting('wal_level')").Scan(&version, &level); err != nil {
-		return "", err
-	}
-	if err := checkServer(version, level); err != nil {
-		return "", err
-	}
-	found, err := e.lookSlot(ctx, conn)
-	if err == nil {
-		err = e.dropSlot(ctx, conn, found)
-	}
-	if err == nil {
-		err = e.publish(ctx, conn)
-	}
-	if err != nil {
-		return "", err
-	}
-	if e.holder, err = e.dial(ctx, "database"); err != nil {
-		return "", err
-	}
-	if _, err := e.holder.do(ctx, "SET idle_in_transaction_session_timeout = 0"); err != nil {
-		return "", err
-	}
-	e.slept = fmt.Sprintf("%s_%08x", e.slot, rand.Uint32())
-	got, err := e.holder.do(ctx, "CREATE_REPLICATION_SLOT "+e.slept+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
-	if err != nil {
-		return "", fmt.Errorf("creating a replication slot: %w", err)
-	}
-	if len(got) < 3 {
-		return "", fmt.Errorf("the server responded with %q to the request for a replication slot", got)
-	}
-	at, err := pglogrepl.ParseLSN(got[1])
-	e.after = place{LSN: uint64(at), System: found.System}
-	return got[2], err
-}
-
-// end makes a slot that stays, at the place where the snapshot was taken.
-func (e *snapshot) end(ctx context.Context) error {
-	if e.bounded {
-		return nil
-	}
-	_, err := e.holder.do(ctx, fmt.Sprintf("SELECT pg_copy_logical_replication_slot('%s', '%s', false)", e.slept, e.slot))
-	return err
-}
-
-const (
-	// pieceBytes is how much of a table is read as one at least, and mostPieces how many of them a table has, if it is not so large that they
-	// would be larger than largePiece.
-	pieceBytes = 8 << 20
-	largePiece = 256 << 20
-	mostPieces = 64
-	pageBytes  = 8 << 10
-	// lastPage is behind all pages that a table may have.
-	lastPage = math.MaxUint32
-)
-
-// pieces divides a table into ranges of pages. Of a partitioned one each partition has its own.
-func (t *sourceTable) pieces(ctx context.Context, conn *pgx.Conn) ([]piece, error) {
-	rows, err := conn.Query(ctx, `SELECT quote_ident(n.nspname) || '.' || quote_ident(c.relname), c.relkind IN ('r', 'm'), pg_relation_size(c.oid)
-		FROM (SELECT relid FROM pg_partition_tree(to_regclass($1)) WHERE isleaf UNION SELECT to_regclass($1) WHERE NOT EXISTS (SELECT FROM pg_partitioned_table WHERE partrelid = to_regclass($1))) AS part
-		JOIN pg_class c ON c.oid = part.relid JOIN pg_namespace n ON n.oid = c.relnamespace ORDER BY 1`, quoted(t.name))
-	if err != nil {
-		return nil, err
-	}
-	var pieces []piece
-	var name string
-	var paged bool
-	var size int64
-	_, err = pgx.ForEachRow(rows, []any{&name, &paged, &size}, func() error {
-		if !paged {
-			pieces = append(pieces, piece{Of: name})
-			return nil
-		}
-		step := min(max(size/mostPieces, pieceBytes), largePiece) / pageBytes
-		from := int64(0)
-		for ; (from+step)*pageBytes < size; from += step {
-			pieces = append(pieces, piece{Of: name, From: from, To: from + step})
-		}
-		// Servers may have smaller pages, and extensions tables whose rows are not numbered by pages of their files.
-		pieces = append(pieces, piece{Of: name, From: from, To: lastPage})
-		return nil
-	})
 	return pieces, err
 }
 
+// open checks the tables, and begins the snapshot's transaction. It returns the source with resolved tables, and the name
+// by which readers import the snapshot.
+func (e *snapshot) open(ctx context.Context) (resolved *source, name string, err error) {
+	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; "
+	settings := disableTimeouts(true) + "; SET LOCAL jit = off"
+	if e.capture == nil {
+		stop := e.reportWait(ctx, discovery.From(ctx).Log, e.conn.PgConn().PID(), "read "+e.tableNames())
+		resolved, err = e.resolveReadable(ctx, e.conn)
+		if stop(); err == nil {
+			_, err = e.conn.Exec(ctx, begin+settings)
+		}
+		if err == nil {
+			err = e.conn.QueryRow(ctx, "SELECT pg_export_snapshot()").Scan(&name)
+		}
+		return resolved, name, err
+	}
+	if resolved, err = e.capture.prepare(ctx, e.conn); err != nil {
+		return nil, "", err
+	}
+	if name, err = e.capture.exportSnapshot(ctx, e.conn); err == nil {
+		_, err = e.conn.Exec(ctx, begin+"SET TRANSACTION SNAPSHOT '"+name+"'; "+settings)
+	}
+	return resolved, name, err
+}
+
 // snapshotSource is the first phase of a source of changes.
-type snapshotSource[T any] struct{ *source }
+type snapshotSource[T any] struct {
+	*source
+	capture *capture
+}
 
 func (s snapshotSource[T]) Info() operator.SourceInfo {
 	info := s.info()
@@ -238,7 +190,9 @@ func (s snapshotSource[T]) Info() operator.SourceInfo {
 	return info
 }
 
-func (s snapshotSource[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(), s.err }
+func (s snapshotSource[T]) Enumerator() (operator.Enumerator, error) {
+	return s.snapshot(s.capture), s.err
+}
 
 func (s snapshotSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow.Change[T]], error) {
 	shared := &shared{}
@@ -261,7 +215,7 @@ func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.
 type readTable[T any] struct{ *source }
 
 func (s readTable[T]) Info() operator.SourceInfo                { return s.info() }
-func (s readTable[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(), s.err }
+func (s readTable[T]) Enumerator() (operator.Enumerator, error) { return s.snapshot(nil), s.err }
 
 func (s readTable[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
 	shared := &shared{}

@@ -27,10 +27,10 @@ type sourceOption func(*source)
 
 func (o sourceOption) source(s *source) { o(s) }
 
-// Slot names the replication slot that retains WAL for the source. The source owns the slot: when a job starts from
-// scratch, an inactive slot of this name is dropped and recreated. Each source therefore needs a different name. The
-// default is weir_ followed by the name of the table, or of the database if there are several tables. A name that is
-// not valid for a slot gets a checksum as a suffix.
+// Slot names the replication slot that retains WAL for the source. Each source needs a different name. A job that takes
+// a new snapshot drops and recreates the slot if it belongs to that job, and fails if it belongs to another. A job
+// without checkpoints uses a temporary slot instead. The default is weir_ followed by the name of the table, or of the
+// database if there are several tables. A name that is not valid for a slot gets a checksum as a suffix.
 func Slot(name string) SourceOption {
 	return sourceOption(func(s *source) {
 		if !slotName.MatchString(name) {
@@ -43,21 +43,29 @@ func Slot(name string) SourceOption {
 var slotName = regexp.MustCompile(`^[a-z0-9_]{1,50}$`)
 
 // Publication names the publication that contains the tables. By default the source creates one with the name of the
-// slot, which requires its user to own the tables. The publication is not dropped when the job ends.
+// slot, which requires its user to own the tables. The publication remains for as long as the slot may be needed.
 func Publication(name string) SourceOption {
 	return sourceOption(func(s *source) { s.publication = name })
 }
 
-// SkipTruncate ignores TRUNCATE. By default a truncation fails the job, because the WAL does not identify the deleted
-// rows.
+// SkipTruncate makes the job continue, with a warning, after an operation that removes rows without logging them:
+// TRUNCATE, and dropping or detaching a partition. The job keeps those rows. By default such an operation stops the job.
 func SkipTruncate() SourceOption { return sourceOption(func(s *source) { s.skipTruncate = true }) }
+
+// SkipAlter makes the job continue, with a warning, after an operation that may have changed or added rows without
+// logging them, such as ALTER TYPE, ATTACH PARTITION or ALTER PUBLICATION. Use it if you know that the operation left
+// the rows as they were. By default such an operation stops the job.
+func SkipAlter() SourceOption { return sourceOption(func(s *source) { s.skipAlter = true }) }
 
 // source is what sources of all types of rows have in common.
 type source struct {
 	options
 	slot, publication string
 	skipTruncate      bool
-	tables            []*sourceTable
+	skipAlter         bool
+	// createdAt is the LSN at which this process has last created the slot, or 0.
+	createdAt *atomic.Uint64
+	tables    []*sourceTable
 	// bounded says that the tables are read, and not followed.
 	bounded bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
@@ -68,22 +76,27 @@ type source struct {
 
 // sourceTable is a table that is read, and the type of its rows.
 type sourceTable struct {
-	name pgx.Identifier // with its schema once the server was asked
+	name pgx.Identifier // qualified once the table is resolved
+	// configured is the quoted name that the user has given.
+	configured string
 	dbrow.Table
-	skipTruncate bool
-	// whole says that all of a row as it was is needed, to take it back.
+	// whole indicates that the whole old row is needed, to retract it.
 	whole bool
 
 	// What the server has said of it; see resolve.
 	catalogue
-	reads []*reading      // in the order of fields
-	there map[string]bool // the columns
+	reads []*reading // in the order of fields
 }
 
-// notWhole is the error of a table whose log lacks rows as they were.
-func (t *sourceTable) notWhole() error {
-	return userFailure("the WAL of table %s does not contain the whole old row of an update or a deletion, which SQL needs to retract it: run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
-		"and restart the job from scratch", quoted(t.name))
+// sql reports whether SQL reads the source.
+func (s *source) sql() bool { return len(s.tables) > 0 && s.tables[0].SQL() }
+
+// optionName returns the name of an option in the user's interface.
+func (s *source) optionName(inGo, inSQL string) string {
+	if s.sql() {
+		return "the table option " + inSQL
+	}
+	return inGo
 }
 
 // Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the
@@ -132,7 +145,7 @@ func Table[T any](url, table string) operator.Source[T] {
 }
 
 func newSource(url string, bounded bool) *source {
-	s := &source{bounded: bounded, textStream: new(atomic.Bool)}
+	s := &source{bounded: bounded, textStream: new(atomic.Bool), createdAt: new(atomic.Uint64)}
 	s.reads = true
 	config, err := parseConfig(url)
 	if err != nil {
@@ -151,7 +164,8 @@ func (s *source) addOne(name string, row reflect.Type) {
 }
 
 func (s *source) add(name string, t dbrow.Table) {
-	s.tables = append(s.tables, &sourceTable{name: s.identifier("the table", name), Table: t})
+	id := s.identifier("the table", name)
+	s.tables = append(s.tables, &sourceTable{name: id, configured: quoted(id), Table: t})
 }
 
 func (s *source) with(opts []SourceOption) *source {
@@ -168,9 +182,6 @@ func (s *source) with(opts []SourceOption) *source {
 		}
 	}
 	s.publication = cmp.Or(s.publication, s.slot)
-	for _, t := range s.tables {
-		t.skipTruncate = s.skipTruncate
-	}
 	return s
 }
 
@@ -187,12 +198,17 @@ func slotOf(name string) string {
 // Validate says what is wrong with the options or the types, before the job runs.
 func (s *source) Validate() error { return s.err }
 
-func (s *source) info() operator.SourceInfo {
+// tableNames lists the tables, separated by commas.
+func (s *source) tableNames() string {
 	names := make([]string, len(s.tables))
 	for i, t := range s.tables {
 		names[i] = strings.Join(t.name, ".")
 	}
-	info := operator.SourceInfo{Kind: "postgres", Unbounded: !s.bounded, Attrs: []graph.Attr{{Key: "table", Value: strings.Join(names, ","), Role: graph.Reads}}}
+	return strings.Join(names, ",")
+}
+
+func (s *source) info() operator.SourceInfo {
+	info := operator.SourceInfo{Kind: "postgres", Unbounded: !s.bounded, Attrs: []graph.Attr{{Key: "table", Value: s.tableNames(), Role: graph.Reads}}}
 	if s.config != nil {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "database", Value: fmt.Sprintf("%s:%d/%s", s.config.Host, s.config.Port, s.config.Database)})
 	}
@@ -204,11 +220,17 @@ func (s *source) info() operator.SourceInfo {
 	return info
 }
 
-// follow is the snapshot, and then the log.
+// follow returns the source that reads the snapshot, and then the WAL.
 func follow[T any](s *source) operator.Source[flow.Change[T]] {
-	return &changes[T]{s, hybrid.New[flow.Change[T]](snapshotSource[T]{s}, hybrid.After(func(_ context.Context, read table.Version) (operator.Source[flow.Change[T]], error) {
+	return &changes[T]{s, phases[T](s, nil)}
+}
+
+// phases returns the two phases of a CDC source. c is nil if they are used only to create readers.
+func phases[T any](s *source, c *capture) *hybrid.Source[flow.Change[T]] {
+	wal := hybrid.After(func(_ context.Context, read table.Version) (operator.Source[flow.Change[T]], error) {
 		return &logSource[T]{s, read}, nil
-	}))}
+	})
+	return hybrid.New[flow.Change[T]](snapshotSource[T]{s, c}, wal)
 }
 
 type changes[T any] struct {
@@ -218,3 +240,12 @@ type changes[T any] struct {
 
 func (c *changes[T]) Info() operator.SourceInfo { return c.info() }
 func (c *changes[T]) Validate() error           { return c.err }
+
+func (c *changes[T]) Enumerator() (operator.Enumerator, error) {
+	held := &capture{source: c.source, origin: c.source}
+	e, err := phases[T](c.source, held).Enumerator()
+	if err != nil {
+		return nil, err
+	}
+	return captureEnumerator{e, held}, nil
+}

@@ -28,14 +28,14 @@ const baseType = `CASE WHEN t.typbasetype = 0 THEN t.oid ELSE (
 	SELECT oid FROM chain WHERE typbasetype = 0) END`
 
 // sourceColumns queries the columns of a table.
-func sourceColumns(ctx context.Context, conn *pgx.Conn, table pgx.Identifier) ([]sourceColumn, error) {
+func sourceColumns(ctx context.Context, conn *pgx.Conn, oid int64) ([]sourceColumn, error) {
 	rows, _ := conn.Query(ctx, `SELECT a.attname::text AS name, `+baseType+` AS type, coalesce(p.proname::text, '') AS send,
 			format_type(a.atttypid, a.atttypmod) AS sql, a.attlen = -1 AND a.attstorage IN ('x', 'e') AS apart,
 			a.attgenerated = 'v' OR a.attgenerated = 's' AND current_setting('server_version_num')::int < 180000 AS made,
 			CASE WHEN a.attgenerated = '' THEN '' ELSE pg_get_expr(d.adbin, d.adrelid, true) END AS expression
 		FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_proc p ON p.oid = t.typsend
 		LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-		WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`, quoted(table))
+		WHERE a.attrelid = $1::int8::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`, oid)
 	return pgx.CollectRows(rows, pgx.RowToStructByName[sourceColumn]) // It also returns the error of Query.
 }
 

@@ -1,0 +1,63 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+)
+
+const (
+	// firstWaitReport is how long a wait lasts before it is logged, and waitReportInterval how often it is logged again.
+	firstWaitReport    = 2 * time.Second
+	waitReportInterval = 30 * time.Second
+)
+
+// reportWait logs that the backend pid is waiting to do something, and for which sessions, until stop is called.
+func (s *source) reportWait(ctx context.Context, log *slog.Logger, pid uint32, to string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for d := firstWaitReport; pause(ctx, d) == nil; d = waitReportInterval {
+			if blockers := s.blockers(ctx, pid); ctx.Err() == nil {
+				log.Warn("postgres: waiting to " + to + blockers)
+			}
+		}
+	}()
+	return func() { cancel(); <-ended }
+}
+
+// blockers describes the sessions for which a backend waits. It returns "" if there are none or they are unknown.
+func (s *source) blockers(ctx context.Context, pid uint32) string {
+	ctx, cancel := context.WithTimeout(ctx, connectWait)
+	defer cancel()
+	conn, err := s.connect(ctx, "source")
+	if err != nil {
+		return ""
+	}
+	defer hangUp(conn)
+	var pids string
+	if err := conn.QueryRow(ctx, "SELECT array_to_string(pg_blocking_pids($1::int), ', ')", int64(pid)).Scan(&pids); err != nil || pids == "" {
+		return ""
+	}
+	return fmt.Sprintf("; the transaction of process %s must end first (see pg_stat_activity, or pg_prepared_xacts for 0)", pids)
+}
+
+// pause waits for d, or returns the cause with which ctx has ended.
+func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}
+
+// disableTimeouts returns a statement that overrides the timeouts of the user or the database, for the session or, with
+// local, for the transaction. Not every version has all of them.
+func disableTimeouts(local bool) string {
+	return fmt.Sprintf(`SELECT count(set_config(name, '0', %t)) FROM pg_settings
+		WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')`, local)
+}

@@ -1,0 +1,238 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
+)
+
+const (
+	// minCheckPause is the shortest pause between two checks of the catalogs. The pause is also at least checkPauseFactor
+	// times as long as the query, which bounds the load on the server.
+	minCheckPause    = 25 * time.Millisecond
+	checkPauseFactor = 20
+	// idleCheckPause is the pause while the server writes WAL, but sends no changes.
+	idleCheckPause = time.Second
+	// visibilityChecks is how often the catalogs are read until a decoded transaction becomes visible. The wait must be
+	// bounded, because the transaction may be waiting for this very job as its synchronous standby.
+	visibilityChecks = 8
+)
+
+// watcher compares the system catalogs with the baselines. The reader decodes a transaction only after a check to which
+// the transaction was visible, so the job receives no change that follows an operation that must stop it. One check
+// covers any backlog.
+type watcher struct {
+	*guard
+	source *source
+	log    *slog.Logger
+	conn   *pgx.Conn
+	// xmin is that of the snapshot of the last check, which may have been in an earlier run.
+	xmin   uint32
+	seen   xidSnapshot
+	states string // the result of the last check
+	last   time.Time
+	pause  time.Duration
+	// owed is the number of checks that are due because the server has written WAL. There are two, because a transaction
+	// becomes visible only some time after its commit record was written.
+	owed int
+}
+
+// newWatcher returns the watcher of a position.
+func (s *source) newWatcher(at place, log *slog.Logger) (*watcher, error) {
+	p := &policy{skipTruncate: s.skipTruncate, skipAlter: s.skipAlter, sql: s.sql(), warn: func(text string) { log.Warn("postgres: " + text) }}
+	w := &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked}
+	if at.Tables != "" {
+		if err := json.Unmarshal([]byte(at.Tables), &w.baselines); err != nil {
+			return nil, userFailure("the table definitions in the checkpoint cannot be decoded: %s: %w", resnapshot, err)
+		}
+	}
+	return w, nil
+}
+
+func (w *watcher) close() {
+	hangUp(w.conn)
+	w.conn = nil
+}
+
+func (w *watcher) connect(ctx context.Context) error {
+	w.close()
+	within, cancel := context.WithTimeout(ctx, connectWait)
+	defer cancel()
+	conn, err := w.source.connect(within, "source")
+	if err != nil {
+		return err
+	}
+	w.conn = conn
+	// Planning the catalog query takes longer than running it.
+	_, err = w.conn.Exec(within, disableTimeouts(false)+"; SET plan_cache_mode = force_generic_plan; SET jit = off; SET enable_seqscan = off")
+	return err
+}
+
+// open orders the baselines like the source's tables, and runs the first check. A position without baselines, from an
+// earlier release, gets those of the present tables.
+func (w *watcher) open(ctx context.Context) error {
+	text, seen, err := w.read(ctx, w.source.newCatalogRequest())
+	if err != nil {
+		return err
+	}
+	named, err := decodeStates(text)
+	if err != nil {
+		return err
+	}
+	stored := w.baselines
+	if w.baselines = make([]*tableBaseline, len(named)); stored == nil {
+		w.xmin = seen.xmin
+	}
+	for i, t := range w.source.tables {
+		at := slices.IndexFunc(stored, func(b *tableBaseline) bool { return b.Configured == t.configured })
+		if at < 0 {
+			at = slices.IndexFunc(stored, func(b *tableBaseline) bool { return b.OID == named[i].OID })
+		}
+		if at >= 0 {
+			w.baselines[i], stored[at].Configured = stored[at], t.configured
+			continue
+		}
+		if named[i].OID == 0 {
+			return userFailure("table %s does not exist; create it first, or correct the name", t.configured)
+		}
+		if stored != nil {
+			if err := w.diverged(alteration, "table %s was not part of the job's snapshot", named[i].Name); err != nil {
+				return err
+			}
+		}
+		w.baselines[i] = newBaseline(t.configured, named[i], dbrow.Columns(t.Fields))
+		for j := range w.baselines[i].Columns {
+			w.baselines[i].Columns[j].Pending = true
+		}
+	}
+	return w.check(ctx)
+}
+
+// cover checks the catalogs until the transaction xid is visible to a check.
+func (w *watcher) cover(ctx context.Context, xid uint32) (err error) {
+	for n := 0; n < visibilityChecks && err == nil && !w.seen.includes(xid); n++ {
+		if err = pause(ctx, time.Until(w.last.Add(w.pause))); err == nil {
+			err = w.check(ctx)
+		}
+	}
+	return err
+}
+
+// idleDeadline returns the time of the next check that no transaction requires.
+func (w *watcher) idleDeadline() time.Time { return w.last.Add(max(w.pause, idleCheckPause)) }
+
+// check advances the baselines to the present state of the catalogs.
+func (w *watcher) check(ctx context.Context) error {
+	request := w.source.newCatalogRequest()
+	for i, b := range w.baselines {
+		request.oids[i] = int64(b.OID)
+		if n := len(b.Columns); n > 0 {
+			request.known[i] = int32(b.Columns[n-1].Num)
+		}
+	}
+	start := time.Now()
+	text, seen, err := w.read(ctx, request)
+	if err != nil && w.conn.IsClosed() && ctx.Err() == nil { // A proxy or an administrator may end idle connections.
+		w.log.Warn("postgres: reconnecting to check the definitions of the tables", "err", err)
+		if err = w.connect(ctx); err == nil {
+			text, seen, err = w.read(ctx, request)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	// A single slow query, such as the first, must not delay changes for long.
+	w.pause = max(minCheckPause, min(checkPauseFactor*time.Since(start), 2*w.pause, idleCheckPause))
+	if text != w.states {
+		w.modified = true
+		tables, err := decodeStates(text)
+		if err != nil {
+			return err
+		}
+		if err := w.advance(ctx, tables); err != nil {
+			return err
+		}
+	}
+	w.states, w.seen, w.xmin, w.last = text, seen, seen.xmin, time.Now()
+	w.owed = max(w.owed-1, 0)
+	return nil
+}
+
+func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, silence)
+	defer cancel()
+	return readCatalog(ctx, w.conn, r)
+}
+
+func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
+	s := w.source
+	defer s.reportWait(ctx, w.log, w.conn.PgConn().PID(), "inspect a table that has been altered")()
+	publication := quoted(pgx.Identifier{s.publication})
+	for i, now := range tables {
+		b, t := w.baselines[i], s.tables[i]
+		if now.Publication == "" {
+			return userFailure("publication %s was dropped, so changes are missing: run SELECT pg_drop_replication_slot('%s'), and %s",
+				publication, s.slot, resnapshot)
+		}
+		fields := dbrow.Columns(t.Fields)
+		if err := w.probe(ctx, b, now, b.alteredColumn(now, fields)); err != nil {
+			return err
+		}
+		if err := b.advance(now, fields, w.policy); err != nil {
+			return err
+		}
+		if err := b.advancePublication(now, publication, w.policy); err != nil {
+			return err
+		}
+		if names := now.insufficientIdentities(b.Full); len(names) == 0 {
+			b.warned = ""
+		} else if statements := setFullIdentity(names); statements != b.warned {
+			b.warned = statements
+			w.warn(fmt.Sprintf("the replica identity of %s is insufficient, so an update or a deletion in it will fail or stop the job: run %s",
+				names[0], statements))
+		}
+	}
+	return s.checkPublication(tables)
+}
+
+func (w *watcher) probe(ctx context.Context, b *tableBaseline, now *tableState, altered string) error {
+	for i := range now.Partitions {
+		p := &now.Partitions[i]
+		if p.Kind != "r" || !b.needsProbe(now, p, altered) {
+			continue
+		}
+		known := b.linked(p) != nil
+		levels := 0
+		if !known {
+			levels = b.newLevels(p)
+		}
+		if err := p.probe(ctx, w.conn, levels); err != nil {
+			return err
+		}
+		if known && p.EmptyAt == 0 {
+			if err := p.probeRows(ctx, w.conn, now.Name, w.xmin); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// identified returns a copy of the source that finds its tables by their OIDs, whatever their names are now.
+func (w *watcher) identified() *source {
+	s := *w.source
+	s.tables = make([]*sourceTable, len(w.baselines))
+	for i, b := range w.baselines {
+		t := *w.source.tables[i]
+		t.OID = int64(b.OID)
+		s.tables[i] = &t
+	}
+	return &s
+}

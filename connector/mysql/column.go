@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"unicode/utf8"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 )
@@ -19,12 +18,15 @@ type column struct {
 	decimals int // as the server reports them in the result of a query
 
 	// The rest is of the log.
-	size      int // of a number, or of the length before a value
-	precision int // digits of a decimal
-	pad       int // to how many bytes the server fills up
-	labels    []string
-	charset   *charset // nil for UTF-8
-	unread    bool     // nobody wants the values
+	size       int // of a number, or of the length before a value
+	precision  int // digits of a decimal
+	pad        int // to how many bytes the server fills up
+	labels     []string
+	charset    *charset // nil for UTF-8
+	unread     bool     // no field receives the values
+	compressed bool
+	// format converts the values of a [fixedType] to text; it is nil for other types.
+	format func(dst, b []byte) []byte
 }
 
 const binaryCharset = 63
@@ -213,8 +215,13 @@ func (c *column) logged(v *value, b []byte) (rest []byte, err error) {
 	return rest, c.decode(v)
 }
 
-// decode makes of the bytes of a value what they mean.
+// decode converts the bytes of a value in the binlog to those that a query returns.
 func (c *column) decode(v *value) (err error) {
+	if c.compressed {
+		if v.data, err = decompress(v.data); err != nil {
+			return err
+		}
+	}
 	switch {
 	case c.form == document:
 		if v.buf, err = appendDocument(v.buf[:0], v.data); err != nil {
@@ -222,14 +229,18 @@ func (c *column) decode(v *value) (err error) {
 		}
 		v.data = v.buf
 	case c.charset != nil:
-		v.data, err = c.charset.decode(v.data)
-	case c.form == text && !utf8.Valid(v.data):
-		return errNotUTF8
-	case len(v.data) < c.pad: // the log leaves out the zeros at the end of BINARY(n)
-		v.buf = append(append(v.buf[:0], v.data...), make([]byte, c.pad-len(v.data))...)
-		v.data = v.buf
+		var appended bool
+		if v.data, appended = c.charset.decode(v.buf, v.data); appended {
+			v.buf = v.data
+		}
+	case len(v.data) < c.pad || c.format != nil: // The binlog omits the zeros at the end of BINARY(n).
+		v.buf = append(append(v.buf[:0], v.data...), make([]byte, max(c.pad-len(v.data), 0))...)
+		if v.data = v.buf; c.format != nil {
+			v.buf = c.format(v.buf, v.buf[:c.pad])
+			v.data = v.buf[len(v.data):]
+		}
 	}
-	return err
+	return nil
 }
 
 // label makes of the number of a value of an enum or set its text.

@@ -54,7 +54,11 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 		s.add(name, t)
 		return s
 	}
-	t := &dbrow.Provider{Of: d.Schema, Tag: "mysql", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
+	t := &dbrow.Provider{Name: name, Of: d.Schema, Tag: "mysql", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
+	t.PrimaryKey = of(dbrow.Table{}).primaryKey
+	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
+		return nil, err
+	}
 	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 		s := of(shape.Table())
 		s.pushdown = pushdown
@@ -107,11 +111,32 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 	return all, nil
 }
 
-// kinds are those of the types that are no text. A time may be longer than a day, and less than nothing.
-var kinds = map[string]table.Kind{"tinyint": table.Int16, "smallint": table.Int16, "year": table.Int16, "mediumint": table.Int32, "int": table.Int32, "bigint": table.Int64,
-	"bit": table.Int64, "float": table.Float32, "double": table.Float64, "decimal": table.Decimal, "date": table.Date, "datetime": table.Timestamp, "timestamp": table.Instant,
-	"time": table.Interval, "json": table.JSON, "binary": table.Bytes, "varbinary": table.Bytes, "tinyblob": table.Bytes, "blob": table.Bytes, "mediumblob": table.Bytes,
-	"longblob": table.Bytes, "geometry": table.Bytes, "point": table.Bytes, "linestring": table.Bytes, "polygon": table.Bytes}
+// primaryKey queries the columns of the primary key of the source's table.
+func (s *source) primaryKey(ctx context.Context) (columns []string, err error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	n := s.tables[0].name
+	rows, err := c.ask(ctx, "SELECT COLUMN_NAME FROM information_schema.STATISTICS WHERE INDEX_NAME = 'PRIMARY' AND TABLE_SCHEMA = "+
+		textOf(cmp.Or(n.database, s.database))+" AND TABLE_NAME = "+textOf(n.table))
+	for _, r := range rows {
+		columns = append(columns, r[0])
+	}
+	return columns, err
+}
+
+// kinds lists the types that are not read as text. A time is an interval: it may be negative, or longer than a day.
+var kinds = map[string]table.Kind{
+	"tinyint": table.Int16, "smallint": table.Int16, "year": table.Int16, "mediumint": table.Int32, "int": table.Int32,
+	"bigint": table.Int64, "bit": table.Int64, "float": table.Float32, "double": table.Float64, "decimal": table.Decimal,
+	"date": table.Date, "datetime": table.Timestamp, "timestamp": table.Instant, "time": table.Interval, "json": table.JSON,
+	"binary": table.Bytes, "varbinary": table.Bytes, "tinyblob": table.Bytes, "blob": table.Bytes, "mediumblob": table.Bytes,
+	"longblob": table.Bytes, "vector": table.Bytes,
+	"geometry": table.Bytes, "point": table.Bytes, "linestring": table.Bytes, "polygon": table.Bytes, "multipoint": table.Bytes,
+	"multilinestring": table.Bytes, "multipolygon": table.Bytes, "geometrycollection": table.Bytes, "geomcollection": table.Bytes,
+}
 
 // wider are the kinds that hold integers without a sign.
 var wider = map[table.Kind]table.Kind{table.Int16: table.Int32, table.Int32: table.Int64, table.Int64: table.Decimal}

@@ -165,7 +165,7 @@ func appendString(dst, text []byte) []byte {
 // appendDouble appends a number as my_gcvt in MySQL's dtoa.cc does, and shows that it is no integer.
 func appendDouble(dst []byte, f float64) []byte {
 	from := len(dst)
-	if abs := math.Abs(f); abs == 0 || abs >= 1e-15 && abs < 1e17 {
+	if abs := math.Abs(f); abs == 0 || abs >= 1e-15 && (abs < 1e15 || abs != math.Trunc(abs)) {
 		dst = strconv.AppendFloat(dst, f, 'f', -1, 64)
 	} else {
 		dst = strconv.AppendFloat(dst, f, 'e', -1, 64)
@@ -223,5 +223,9 @@ func appendOpaque(dst []byte, kind byte, b []byte) ([]byte, error) {
 		return append(v.appendTo(append(dst, '"')), '"'), nil
 	}
 	dst = fmt.Appendf(dst, `"base64:type%d:`, kind)
+	const bytesPerLine = 57 // 76 characters
+	for ; len(b) > bytesPerLine; b = b[bytesPerLine:] {
+		dst = append(base64.StdEncoding.AppendEncode(dst, b[:bytesPerLine]), `\n`...)
+	}
 	return append(base64.StdEncoding.AppendEncode(dst, b), '"'), nil
 }

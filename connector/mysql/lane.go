@@ -113,7 +113,7 @@ func (c *copying) next(ctx context.Context) (err error) {
 	}
 	c.readings = make([]*reading, len(c.columns))
 	for i, f := range c.table.Fields {
-		if c.readings[i], err = readingOf(c.table.Row, f, &c.columns[i]); err != nil {
+		if c.readings[i], err = readingOf(&c.table.Table, f, &c.columns[i]); err != nil {
 			return userFailure("column %q of table %v: %w", f.Column, c.table.name, err)
 		}
 	}
@@ -175,14 +175,9 @@ func (c *copying) each(b []byte, do func(i int) error) (err error) {
 }
 
 func (c *copying) row(b []byte, to dbrow.To) error {
-	row := c.table.In(to.Next())
-	return c.each(b, func(i int) error {
-		r := c.readings[i]
-		if err := r.set(r.In(row), &c.value, &c.texts); err != nil {
-			return fmt.Errorf("column %q: %w", r.Column, err)
-		}
-		return nil
-	})
+	record := to.Next()
+	row := c.table.In(record)
+	return c.each(b, func(i int) error { return c.readings[i].put(record, row, &c.value, &c.texts) })
 }
 
 // raw is a row for people.

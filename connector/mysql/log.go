@@ -240,11 +240,11 @@ func (d *decoder) table(event, body []byte) error {
 	if i < 0 {
 		return nil
 	}
-	parsed, err := d.parse(event)
+	parsed, err := d.parse(withoutCompression(event))
 	if err != nil {
 		return err
 	}
-	r, err := d.relate(d.tables[i], parsed.(*replication.TableMapEvent))
+	r, err := d.relate(d.tables[i], parsed.(*replication.TableMapEvent), columnTypes(event))
 	if err == nil {
 		r.said = bytes.Clone(body)
 		d.of[id] = r
@@ -252,7 +252,7 @@ func (d *decoder) table(event, body []byte) error {
 	return err
 }
 
-func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent) (*relation, error) {
+func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent, types []byte) (*relation, error) {
 	r := &relation{sourceTable: t, key: e.PrimaryKey}
 	names := e.ColumnNameString()
 	if len(names) != int(e.ColumnCount) {
@@ -263,20 +263,19 @@ func (d *decoder) relate(t *sourceTable, e *replication.TableMapEvent) (*relatio
 	for _, f := range t.Fields {
 		missing[strings.ToLower(f.Column)] = f
 	}
-	columns, err := d.columnsOf(e)
+	columns, err := d.columnsOf(t, e, types)
 	if err != nil {
 		return nil, fmt.Errorf("table %v: %w", t.name, err)
 	}
 	r.columns, r.readings = columns, make([]*reading, len(columns))
 	for i := range columns {
 		c := &columns[i]
-		c.name = names[i]
 		f, wanted := missing[strings.ToLower(c.name)]
-		if c.unread = !wanted; c.unread {
+		if !wanted {
 			continue
 		}
 		delete(missing, strings.ToLower(c.name))
-		if r.readings[i], err = readingOf(t.Row, f, c); err != nil {
+		if r.readings[i], err = readingOf(&t.Table, f, c); err != nil {
 			return nil, userFailure("column %q of table %v was changed: %w", c.name, t.name, err)
 		}
 	}
@@ -393,7 +392,7 @@ func (d *decoder) change(r *relation, b []byte, kind flow.ChangeKind, to dbrow.T
 	}
 	d.Read++
 	d.given++
-	if rest, err = d.row(r, b, r.In(to.Next())); err == nil {
+	if rest, err = d.row(r, b, to.Next()); err == nil {
 		to.Add(kind, d.time)
 	}
 	return rest, true, err
@@ -401,6 +400,10 @@ func (d *decoder) change(r *relation, b []byte, kind flow.ChangeKind, to dbrow.T
 
 // row reads a row into a record, or passes over it. bad is why a value can't be read.
 func (d *decoder) row(r *relation, b []byte, record rowPointer) (rest []byte, bad error) {
+	var row rowPointer
+	if record != nil {
+		row = r.In(record)
+	}
 	nulls, b := b[:(len(r.columns)+7)/8], b[(len(r.columns)+7)/8:]
 	for i := range r.columns {
 		if nulls[i/8]&(1<<(i%8)) != 0 {
@@ -411,11 +414,10 @@ func (d *decoder) row(r *relation, b []byte, record rowPointer) (rest []byte, ba
 		if record == nil || r.readings[i] == nil || bad != nil {
 			continue
 		}
-		if err == nil {
-			err = r.readings[i].set(r.readings[i].In(record), &d.value, &d.texts)
-		}
 		if err != nil {
-			bad = fmt.Errorf("column %q: %w", r.columns[i].name, err)
+			bad = r.Reject(record, r.readings[i].Field, d.value.text(), err)
+		} else {
+			bad = r.readings[i].put(record, row, &d.value, &d.texts)
 		}
 	}
 	return b, bad

@@ -131,6 +131,12 @@ func recordedDecoder(t testing.TB, kind string, from place) *decoder {
 	}
 	s := &source{skipTruncate: true, tables: []*sourceTable{{name: name{"weir", "recorded"}, Table: of, there: map[string]bool{}}}}
 	s.about = about{mariadb: kind == "mariadb", ids: true, now: flow.MaxTime, collations: map[uint64]string{8: "latin1", 45: "utf8mb4", 46: "utf8mb4", 255: "utf8mb4"}}
+	latin1 := &codeTable{}
+	for b := range uint32(256) {
+		latin1.add(b, rune(b))
+	}
+	s.server = &server{}
+	s.charsets.tables.Store("latin1", latin1.charset())
 	d, err := newDecoder(s, from)
 	if err != nil {
 		t.Fatal(err)

@@ -1,29 +1,30 @@
 package mysql
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"unsafe"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-mysql-org/go-mysql/replication"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
 )
 
 type rowPointer = unsafe.Pointer
 
-// The numbers of MariaDB's types for columns that are COMPRESSED.
-const (
-	compressedBlob    = 140
-	compressedVarchar = 141
-)
-
-// columnsOf says how the log has the values of a table's columns.
-func (d *decoder) columnsOf(e *replication.TableMapEvent) ([]column, error) {
-	columns := make([]column, e.ColumnCount)
+// columnsOf describes how the binlog stores the columns of a table. types are the event's original type codes.
+func (d *decoder) columnsOf(t *sourceTable, e *replication.TableMapEvent, types []byte) ([]column, error) {
+	columns, names := make([]column, e.ColumnCount), e.ColumnNameString()
 	natural, collations, ofLabels := e.UnsignedMap(), e.CollationMap(), e.EnumSetCollationMap()
 	enums, sets := e.EnumStrValueMap(), e.SetStrValueMap()
 	for i := range columns {
 		c, meta := &columns[i], int(e.ColumnMeta[i])
 		c.kind, c.form = e.ColumnType[i], signed
+		c.name, c.compressed = names[i], types[i] == compressedBlob || types[i] == compressedVarchar
+		c.unread = !t.reads(c.name)
 		if natural[i] {
 			c.form = unsigned
 		}
@@ -67,15 +68,15 @@ func (d *decoder) columnsOf(e *replication.TableMapEvent) ([]column, error) {
 			collation = c.short(meta, collation, ofLabels[i], enums[i], sets[i])
 		case gomysql.MYSQL_TYPE_TIMESTAMP, gomysql.MYSQL_TYPE_DATETIME, gomysql.MYSQL_TYPE_TIME:
 			return nil, userFailure("it has temporal columns in the storage format of very old servers; run ALTER TABLE … FORCE, and %s", resnapshot)
-		case compressedBlob, compressedVarchar:
-			return nil, userFailure("it has COMPRESSED columns, which cannot be read from the binlog")
 		default:
 			return nil, fmt.Errorf("the binlog has a column of the unknown type %d", c.kind)
 		}
 		if c.form != text {
 			continue
 		}
-		if err := d.encoded(c, collation); err != nil {
+		if fixed, ok := fixedTypes[t.types[strings.ToLower(c.name)]]; ok && c.pad == fixed.size {
+			c.format = fixed.format
+		} else if err := d.encoded(c, collation); err != nil {
 			return nil, err
 		}
 	}
@@ -109,29 +110,62 @@ func widthOf(length int) int {
 	return 2
 }
 
-// encoded says in which character set the texts are. Labels are made UTF-8 at once.
+// encoded sets the character set of a string column, and converts the labels of an enum or a set.
 func (d *decoder) encoded(c *column, collation uint64) (err error) {
 	if collation == binaryCharset && c.labels == nil {
 		c.form = octets
 		return nil
 	}
-	name := d.about.collations[collation]
-	set, known := charsets[name]
-	if !known {
-		return userFailure("it has strings in the character set %q (collation %d), which cannot be read from the binlog", name, collation)
-	}
-	c.charset = set
-	if c.labels == nil || set == nil {
+	if c.unread {
 		return nil
+	}
+	name, known := d.about.collations[collation]
+	if !known {
+		return userFailure("column %q has the collation %d in the binlog, which the server does not know", c.name, collation)
+	}
+	if c.charset, err = d.charsets.get(name); err != nil || c.labels == nil {
+		return err
 	}
 	labels := make([]string, len(c.labels))
 	for i, l := range c.labels {
-		made, err := set.decode([]byte(l))
-		if err != nil {
-			return fmt.Errorf("a label of an enum or set: %w", err)
-		}
-		labels[i] = string(made)
+		text, _ := c.charset.decode(nil, []byte(l))
+		labels[i] = string(text)
 	}
 	c.labels, c.charset = labels, nil
 	return nil
+}
+
+// reads reports whether a field receives the values of a column.
+func (t *sourceTable) reads(column string) bool {
+	return slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, column) })
+}
+
+// inspectColumns records the table's columns in the catalog. If the table is followed, it checks that the binlog
+// contains those that are read, and loads the conversion tables of their character sets.
+func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed bool) error {
+	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, EXTRA, CHARACTER_SET_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = "+
+		textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table))
+	if err != nil {
+		return err
+	}
+	t.there, t.types = map[string]bool{}, map[string]string{}
+	var charsets []string
+	for _, r := range rows {
+		name, kind, extra, charset := r[0], r[1], r[2], r[3]
+		t.there[strings.ToLower(name)], t.types[strings.ToLower(name)] = true, kind
+		if !followed || !t.reads(name) {
+			continue
+		}
+		if strings.Contains(extra, "VIRTUAL") {
+			return userFailure("column %q of table %v cannot be read from the binlog: it is a virtual generated column; %s, or make it STORED",
+				name, t.name, t.Exclusion())
+		}
+		if charset != "" {
+			charsets = append(charsets, charset)
+		}
+	}
+	if !followed {
+		return nil
+	}
+	return c.charsets.load(ctx, c, charsets)
 }

@@ -227,16 +227,8 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 	case r[5] != "YES":
 		return nil, userFailure("table %v uses the engine %s, which has no transactions, so a consistent snapshot is not possible; run ALTER TABLE %[1]v ENGINE = InnoDB", found.name, r[4])
 	}
-	if rows, err = c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, EXTRA, CHARACTER_SET_NAME FROM information_schema.COLUMNS WHERE "+of); err != nil {
+	if err := found.inspectColumns(ctx, c, followed); err != nil {
 		return nil, err
-	}
-	found.there = map[string]bool{}
-	for _, r := range rows {
-		found.there[strings.ToLower(r[0])] = true
-		wanted := slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, r[0]) })
-		if why := unlogged(r[1], r[2], r[3], r[4]); followed && wanted && why != "" {
-			return nil, userFailure("column %q of table %v cannot be read from the binlog: %s; exclude its field with `mysql:\"-\"`, or change the column", r[0], found.name, why)
-		}
 	}
 	if i := slices.IndexFunc(t.Fields, func(f dbrow.Field) bool { return !found.there[strings.ToLower(f.Column)] }); i >= 0 && t.SQL() {
 		return nil, userFailure("table %v has no column %q that the user may read; correct the name, or %s",
@@ -247,28 +239,12 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 		return nil, fmt.Errorf("reading table %v: %w", found.name, err)
 	}
 	for i, f := range t.Fields {
-		if _, err := readingOf(t.Row, f, &columns[i]); err != nil {
+		if _, err := readingOf(&t.Table, f, &columns[i]); err != nil {
 			return nil, userFailure("column %q of table %v: %w", f.Column, found.name, err)
 		}
 	}
 	found.columns = columns
 	return &found, nil
-}
-
-// unlogged says why the log does not have what a query has of a column.
-func unlogged(kind, full, extra, set string) string {
-	_, known := charsets[set]
-	switch {
-	case strings.Contains(extra, "VIRTUAL"):
-		return "it is a virtual generated column"
-	case kind == "uuid" || kind == "inet4" || kind == "inet6":
-		return "the binlog stores values of the type " + kind + " in an internal format of the server"
-	case strings.Contains(full, "COMPRESSED"):
-		return "it is COMPRESSED"
-	case set != "" && !known:
-		return "it uses the character set " + set
-	}
-	return ""
 }
 
 // selected are the columns of the fields, in SQL.

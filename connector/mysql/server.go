@@ -23,6 +23,8 @@ type server struct {
 	host, address, user, password, database string
 
 	tls *tls.Config
+
+	charsets charsetCache
 }
 
 const urlForm = `it must look like "mysql://user:password@host:3306/database", and in a password "/", "#" and "%" are written as %2F, %23 and %25`
@@ -70,7 +72,10 @@ func (s *server) secure() *tls.Config {
 }
 
 // session is a connection for statements.
-type session struct{ *client.Conn }
+type session struct {
+	*client.Conn
+	charsets *charsetCache // of the server
+}
 
 const (
 	// connectWait is how long a connection may take to come about.
@@ -103,7 +108,7 @@ func (s *server) connect(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, s.failure("connecting", err)
 	}
-	c := &session{conn}
+	c := &session{conn, &s.charsets}
 	if err := c.do(ctx, settings); err != nil {
 		return nil, errors.Join(s.failure("connecting", err), c.Close())
 	}

@@ -36,10 +36,11 @@ type sourceTable struct {
 	name name
 
 	// What the server has said of it.
-	there   map[string]bool // its columns, in small letters
-	kind    string          // "BASE TABLE", or that of a view
-	columns []column        // of the fields
-	size    int64           // about how many bytes it has
+	there   map[string]bool   // its columns, in small letters
+	types   map[string]string // the DATA_TYPE of each of them
+	kind    string            // "BASE TABLE", or that of a view
+	columns []column          // of the fields
+	size    int64             // about how many bytes it has
 
 	definition *ddl.Definition // nil for a bounded source
 }

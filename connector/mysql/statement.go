@@ -25,7 +25,10 @@ func (d *decoder) query(e *replication.QueryEvent) error {
 	if err := d.adoptCatalog(); err != nil {
 		return err
 	}
-	statement := d.statement(e)
+	statement, err := d.statement(e)
+	if err != nil {
+		return err
+	}
 	result := d.schema.Apply(statement)
 	if err := d.enforce(statement, result.Findings); err != nil {
 		return err
@@ -64,16 +67,18 @@ func (d *decoder) query(e *replication.QueryEvent) error {
 }
 
 // statement returns the text of a query event in UTF-8, with the settings of its session.
-func (d *decoder) statement(e *replication.QueryEvent) ddl.Statement {
+func (d *decoder) statement(e *replication.QueryEvent) (ddl.Statement, error) {
 	mode, collation := sessionSettings(e.StatusVars)
 	text := e.Query
 	// The text is in the client's character set, unless the server generated it.
-	if set := charsets[d.about.collations[collation]]; set != nil && !utf8.Valid(text) {
-		if decoded, err := set.decode(text); err == nil { // A binary literal may be invalid in any character set.
-			text = decoded
+	if name, known := d.about.collations[collation]; known && !utf8.Valid(text) {
+		set, err := d.charsets.get(name)
+		if err != nil {
+			return ddl.Statement{}, err
 		}
+		text, _ = set.decode(nil, text)
 	}
-	return ddl.Statement{Text: string(text), Database: string(e.Schema), Mode: mode}
+	return ddl.Statement{Text: string(text), Database: string(e.Schema), Mode: mode}, nil
 }
 
 // sessionSettings returns sql_mode and the collation id of character_set_client from the status variables of a query

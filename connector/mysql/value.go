@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/table"
 )
 
 // form is what a value is, whichever way it comes: in the log, or as the result of a query.
@@ -272,20 +273,32 @@ func (v *value) scan(to sql.Scanner) error {
 	return to.Scan(string(v.text()))
 }
 
-// reading is how a column's values become those of a field.
+// reading decodes the values of a column into a field.
 type reading struct {
 	dbrow.Place
-	set setter
+	table *dbrow.Table
+	set   setter
 }
 
-// readingOf makes it, or says why there is none.
-func readingOf(row reflect.Type, f dbrow.Field, c *column) (*reading, error) {
-	place, t := dbrow.PlaceOf(row, f)
-	set := setterOf(t, c.form)
-	if set == nil {
-		return nil, fmt.Errorf("the column holds %s, which cannot be converted to %s; give the field another type, or exclude it with the tag `mysql:\"-\"`", c.form, row.FieldByIndex(f.Index).Type)
+// readingOf returns the reading of a column, or an error if the field can hold none of its values.
+func readingOf(of *dbrow.Table, f dbrow.Field, c *column) (*reading, error) {
+	place, t := dbrow.PlaceOf(of.Row, f)
+	if set := setterOf(t, c.form); set != nil {
+		return &reading{place, of, set}, nil
 	}
-	return &reading{place, set}, nil
+	fits := table.Text
+	if c.form == octets {
+		fits = table.Bytes
+	}
+	return nil, of.Mismatch(f, "holds "+c.form.String(), fits)
+}
+
+// put sets the field in the empty row of a record to a value that is not NULL.
+func (r *reading) put(record, row unsafe.Pointer, v *value, texts *dbrow.Texts) error {
+	if err := r.set(r.In(row), v, texts); err != nil {
+		return r.table.Reject(record, r.Field, v.text(), err)
+	}
+	return nil
 }
 
 // String is for people.

@@ -99,7 +99,11 @@ type fixed struct {
 func (c *parquetRows) fix(f field) bool {
 	if text, _ := c.partitionValue(f.name); text != nil {
 		values := &values{}
-		c.fixed = append(c.fixed, fixed{field: f, set: values.setterOf(f), text: *text})
+		set := values.setterOf(f)
+		if *text == "" && f.pointer && f.text() { // Unlike in CSV, an empty string is not null.
+			set = present(f)
+		}
+		c.fixed = append(c.fixed, fixed{field: f, set: set, text: *text})
 	}
 	return c.d.Named
 }

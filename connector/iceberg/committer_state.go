@@ -89,11 +89,12 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 		if err := c.checkPosition(t); err != nil {
 			return nil, err
 		}
-		do, after := &change{}, *t
+		do, after := &change{set: map[string]string{}}, *t
 		if ids = bind(t.schema(), c.w.columns.Names(), c.state.Columns); c.w.addColumns {
 			do.schema = c.w.withNewColumns(t.metadata, ids)
 		}
 		if do.schema != nil { // The table is altered only if the job can then write to it.
+			do.set = t.mapNewColumns(do.schema)
 			after.metadata = t.changed(do, t.updated())
 			ids = bind(do.schema, c.w.columns.Names(), c.state.Columns)
 		}
@@ -102,7 +103,7 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 		}
 		if !maps.Equal(ids, c.w.publishedIDs(&after, c.job)) {
 			text, err := json.Marshal(ids)
-			do.set = map[string]string{columnsProperty + c.job: string(text)}
+			do.set[columnsProperty+c.job] = string(text)
 			return do, err
 		}
 		if do.schema == nil {

@@ -254,6 +254,17 @@ func TestRecreatedDirectory(t *testing.T) {
 	}
 }
 
+func TestManifestMergeDisabled(t *testing.T) {
+	location := edited(t, func(m map[string]any) { m["properties"] = map[string]string{"commit.manifest-merge.enabled": "false"} })
+	lt := load(t, location)
+	list, err := lt.manifests(t.Context(), lt.current())
+	no(t, err)
+	got, err := (&manifests{t: lt, s: lt.current(), ctx: t.Context()}).merge(slices.Repeat(list, many))
+	if err != nil || len(got) != many*len(list) {
+		t.Errorf("%d of %d manifests are left: %v", len(got), many*len(list), err)
+	}
+}
+
 func TestUnreadableTables(t *testing.T) {
 	type object = map[string]any
 	nested := edited(t, func(m object) {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // manifests writes those of a new snapshot, and its list.
@@ -131,6 +132,9 @@ func (w *manifests) merge(list []manifest) ([]manifest, error) {
 	type kind struct{ content, spec int32 }
 	// What only says which files were deleted was for the snapshot that did it.
 	list = slices.DeleteFunc(list, func(m manifest) bool { return m.empty() })
+	if strings.EqualFold(w.t.Properties["commit.manifest-merge.enabled"], "false") {
+		return list, nil
+	}
 	small := map[kind][]int{}
 	for i, m := range list {
 		if m.Length < smallerThan && len(m.KeyMetadata) == 0 {

@@ -59,6 +59,7 @@ var sinkCases = []adminCase{
 	}},
 	{"void partition fields", func(t *testing.T, o *owner) {
 		o.do(`create(name, DecimalType(12, 2), partitioned=True, **{"format-version": "1"})`)
+		wantStop(t, newJob(t).restart(o.define("id long")), "format-version to 2")
 		o.do(`t.update_spec().remove_field("v").commit(); t.transaction().upgrade_table_version(2).commit_transaction()`)
 		o.want("t.spec().fields[0].transform", "void")
 		j := startJob(t, o.define("id long, v decimal", "merge-files", "2"))
@@ -166,9 +167,11 @@ t.add_files(["file://" + %[1]q])`, again, once, outside)
 	{"add columns", func(t *testing.T, o *owner) {
 		j := startJob(t, o.define(plainColumns))
 		j.commit("1|a")
+		o.do(`t.transaction().set_properties({%q: t.schema().name_mapping.model_dump_json()}).commit_transaction()`, nameMapping)
 		wantStop(t, j.restart(o.define(plainColumns+", w int")), `no column "w"`, "'add-columns' = 'true'")
 		o.want("t.schema().column_names", "['id', 'v']")
 		no(t, j.restart(o.define(plainColumns+", w int", "add-columns", "true")))
+		o.want("[(f.field_id, *f.names) for f in t.name_mapping()]", "[(1, 'id'), (2, 'v'), (3, 'w')]")
 		o.do(`t.update_schema().add_column("x", StringType()).move_first("x").commit()`)
 		j.commit("2|b|3")
 		o.wantRows("null|1|a|null null|2|b|3", "pyiceberg", "duckdb")
@@ -188,6 +191,13 @@ t.add_files(["file://" + %[1]q])`, again, once, outside)
 		no(t, j.restart(o.define(plainColumns)))
 		j.commit("5|e")
 		o.wantRows("1|null 2|null 3|null 4|null 5|e", "pyiceberg", "duckdb")
+	}},
+	{"drop a key column", func(t *testing.T, o *owner) {
+		o.do(`create(name, StringType())`)
+		j := startJob(t, o.define(keyedColumns))
+		o.do(`t.update_schema().delete_column("id").commit()`)
+		wantStop(t, j.try("1|a"), `key column "id" was dropped`)
+		o.want("len(t.snapshots())", "0")
 	}},
 	{"required columns", func(t *testing.T, o *owner) {
 		o.do(`create(name, StringType(), required=True)`)

@@ -87,6 +87,10 @@ var sourceCases = []adminCase{
 		if got, err := readAll(t, Source[identified](o.name, REST(o.catalog))); err != nil || len(got) != 1 || got[0].V != [16]byte{15: 5} {
 			t.Errorf("the UUIDs are %v: %v", got, err)
 		}
+		o.name = name + "_empty"
+		o.do(`create(name, StringType(), partitioned=True)`)
+		o.do(`import_file(t, [1], "")`)
+		wantNew(t, follow(t, followed[item](o)), "1|")
 		o.name = name + "_0"
 		o.do(`import_file(t, [2], Decimal("2.00"))`)
 		opened, err := Driver().Open(t.Context(), o.define(""))
@@ -131,12 +135,37 @@ var sourceCases = []adminCase{
 		o.do(`t.update_schema().add_column("v", StringType()).commit(); append(t, (3, "c"))`)
 		wantNew(t, f, "3|c")
 	}},
+	{"promote a followed column", func(t *testing.T, o *owner) {
+		type narrow struct {
+			V int32 `parquet:"v"`
+		}
+		o.do(`create(name, IntegerType())`)
+		opened, err := Driver().Open(t.Context(), o.define("", "follow", "1 s"))
+		no(t, err)
+		f, query := follow(t, followed[narrow](o)), follow(t, opened.Scan([]string{"v"}))
+		no(t, f.discover())
+		o.do(`t.update_schema().update_column("v", LongType()).commit(); append(t, (1, 7))`)
+		if got, err := f.poll(); err != nil || !slices.Equal(got, []narrow{{7}}) {
+			t.Errorf("the new rows are %v: %v", got, err)
+		}
+		_, err = query.poll()
+		wantStop(t, err, `"v"`, "promoted from int to long", "restart the job")
+		opened, err = Driver().Open(t.Context(), o.define("", "follow", "1 s"))
+		no(t, err)
+		query.restart(opened.Scan([]string{"v"}))
+		o.do(`append(t, (2, 2**40))`)
+		if got, err := query.poll(); err != nil || len(got) != 2 || got[0].Columns[0].Integers[0]+got[1].Columns[0].Integers[0] != 7+1<<40 {
+			t.Errorf("after a restart the new rows are %v: %v", got, err)
+		}
+	}},
 	{"maintain a followed table", func(t *testing.T, o *owner) {
 		f := followItems(t, o)
 		o.do(`append(t, (2, "b")); t.maintenance.expire_snapshots().by_id(%s).commit()`, firstID)
 		wantNew(t, f, "2|b")
 		o.do(`t.update_spec().add_identity("v").commit(); append(t, (3, "c"))`)
 		o.do(`t.manage_snapshots().create_branch(t.current_snapshot().snapshot_id, "b").commit()`)
+		o.do(`t.update_schema(allow_incompatible_changes=True).update_column("id", required=True).commit()`)
+		o.do(`t.transaction().set_properties({"write.data.path": %q}).commit_transaction()`, "file://"+t.TempDir())
 		wantNew(t, f, "3|c")
 		// Spark commits such a snapshot for a DELETE that matches nothing.
 		c, err := named(o.name, REST(o.catalog).c)

@@ -102,6 +102,10 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added boo
 		if err := p.want(c.Name, ids[c.Name], c.Optional); err != nil {
 			return nil, err
 		}
+		if now := p.schema.column(ids[c.Name]); r.sql && now != nil && promoted(typeName(c.Type), now.simple()) {
+			return nil, user("the column %q of the table %s was promoted from %s to %s; restart the job, after changing the type in "+
+				"CREATE TABLE if that declares it", c.Name, t.name, typeName(c.Type), now.simple())
+		}
 	}
 	for i, w := range slices.Concat(r.where, r.pushed) {
 		name := r.columnName(w)
@@ -126,6 +130,9 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added boo
 	return p, p.mapped()
 }
 
+// promoted reports whether the type to is wider than from.
+func promoted(from, to string) bool { return promotes(from, to) && !promotes(to, from) }
+
 // want adds a column to the projection. id is 0 if the job has never found the column.
 func (p *plan) want(name string, id int32, optional bool) error {
 	c := p.schema.column(id)
@@ -147,9 +154,12 @@ func (p *plan) want(name string, id int32, optional bool) error {
 	return nil
 }
 
+// nameMapping is the table property that assigns field ids to the columns of files that have none.
+const nameMapping = "schema.name-mapping.default"
+
 // mapped reads the names by which files are known that were not written for the table ("Column Projection").
 func (p *plan) mapped() error {
-	text := p.t.Properties["schema.name-mapping.default"]
+	text := p.t.Properties[nameMapping]
 	if text == "" {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -51,6 +52,22 @@ func (w *writing) withNewColumns(m *metadata, ids fieldIDs) *schema {
 		s.ID = max(s.ID, other.ID+1)
 	}
 	return &s
+}
+
+// mapNewColumns returns the properties that extend the table's name mapping, if it has one, by the columns that s adds.
+func (m *metadata) mapNewColumns(s *schema) map[string]string {
+	var fields []json.RawMessage
+	if json.Unmarshal([]byte(m.Properties[nameMapping]), &fields) != nil {
+		return map[string]string{}
+	}
+	for _, c := range s.Fields[len(m.schema().Fields):] {
+		name, _ := json.Marshal(c.Name)                                 // A string can always be encoded.
+		if !strings.Contains(m.Properties[nameMapping], string(name)) { // A dropped column may still have the name.
+			fields = append(fields, fmt.Appendf(nil, `{"field-id":%d,"names":[%s]}`, c.ID, name))
+		}
+	}
+	text, _ := json.Marshal(fields) // They are valid JSON.
+	return map[string]string{nameMapping: string(text)}
 }
 
 // option returns the wording for the interface that the job is written in.

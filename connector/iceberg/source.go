@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
 	"github.com/weirflow/weir/table"
 )
 
@@ -200,6 +201,7 @@ type enumerator struct {
 var _ hybrid.Versioned = (*enumerator)(nil)
 
 func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
+	ctx = withLog(ctx, discovery.From(ctx).Log)
 	if e.in == nil {
 		t, c, err := e.r.load(ctx)
 		if err == nil {

@@ -162,13 +162,19 @@ func user(format string, args ...any) error {
 	return &flow.Failure{Domain: flow.DomainUser, Message: "iceberg: " + fmt.Sprintf(format, args...)}
 }
 
-// writable refuses tables that writers have to know more about.
+// writable rejects a table that requires features which the sink lacks.
 func (t *lakeTable) writable() error {
-	if t.FormatVersion != 2 {
-		return fmt.Errorf("iceberg: writing to %s: %w: tables of format version %d are read-only; only version 2 can be written", t.name, ErrUnsupported, t.FormatVersion)
-	}
-	if f := t.Properties["write.format.default"]; f != "" && !strings.EqualFold(f, "parquet") {
-		return fmt.Errorf("iceberg: writing to %s: %w: it requires files in the format %s", t.name, ErrUnsupported, f)
+	remedy := "write to another table"
+	switch format := t.Properties["write.format.default"]; {
+	case t.FormatVersion == 1:
+		remedy = "set the table property format-version to 2"
+		fallthrough
+	case t.FormatVersion != 2:
+		return fmt.Errorf("iceberg: writing to %s: %w: tables of format version %d are read-only, because only version 2 can be written; %s",
+			t.name, ErrUnsupported, t.FormatVersion, remedy)
+	case format != "" && !strings.EqualFold(format, "parquet"):
+		return fmt.Errorf("iceberg: writing to %s: %w: it requires files in the format %s; set the table property write.format.default "+
+			"to parquet", t.name, ErrUnsupported, format)
 	}
 	return nil
 }

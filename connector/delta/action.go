@@ -5,26 +5,34 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"slices"
-	"strings"
+
+	"github.com/weirflow/weir/internal/parquet"
 )
 
-// action is a line of a commit: one of its fields is set. The names are those of Delta's protocol ("Actions" in PROTOCOL.md).
+// action is a line of a commit or a row of a checkpoint. One of its fields is set ("Actions" in PROTOCOL.md).
 type action struct {
-	Protocol   *protocol       `json:"protocol,omitempty"`
-	MetaData   *metaData       `json:"metaData,omitempty"`
-	Add        *add            `json:"add,omitempty"`
-	Remove     *remove         `json:"remove,omitempty"`
-	Txn        *txn            `json:"txn,omitempty"`
-	CommitInfo json.RawMessage `json:"commitInfo,omitempty"`
+	Protocol       *protocol       `json:"protocol,omitempty"`
+	MetaData       *metaData       `json:"metaData,omitempty"`
+	Add            *add            `json:"add,omitempty"`
+	Remove         *remove         `json:"remove,omitempty"`
+	Txn            *txn            `json:"txn,omitempty"`
+	DomainMetadata *domainMetadata `json:"domainMetadata,omitempty"`
+	CommitInfo     json.RawMessage `json:"commitInfo,omitempty"`
+	CDC            json.RawMessage `json:"cdc,omitempty"`
+
+	// unknown names a field of the stored action that this type lacks, so that a checkpoint would lose it.
+	unknown string
 }
 
-// protocol says what a program must know that reads or writes the table.
+// protocol lists what the readers and writers of the table must support. An empty list of features differs from none.
 type protocol struct {
 	MinReaderVersion int      `json:"minReaderVersion"`
 	MinWriterVersion int      `json:"minWriterVersion"`
-	ReaderFeatures   []string `json:"readerFeatures,omitempty"`
-	WriterFeatures   []string `json:"writerFeatures,omitempty"`
+	ReaderFeatures   []string `json:"readerFeatures,omitzero"`
+	WriterFeatures   []string `json:"writerFeatures,omitzero"`
 }
 
 type metaData struct {
@@ -43,31 +51,70 @@ type format struct {
 	Options  pairs  `json:"options"`
 }
 
+// logicalFile has the fields that add and remove actions share.
+type logicalFile struct {
+	Path                    string          `json:"path"`
+	DataChange              bool            `json:"dataChange"`
+	Stats                   string          `json:"stats,omitempty"`
+	Tags                    pairs           `json:"tags,omitempty"`
+	DeletionVector          *deletionVector `json:"deletionVector,omitempty"`
+	BaseRowID               *int64          `json:"baseRowId,omitempty"`
+	DefaultRowCommitVersion *int64          `json:"defaultRowCommitVersion,omitempty"`
+}
+
 type add struct {
-	Path             string          `json:"path"`
-	PartitionValues  pairs           `json:"partitionValues"`
-	Size             int64           `json:"size"`
-	ModificationTime int64           `json:"modificationTime"`
-	DataChange       bool            `json:"dataChange"`
-	Stats            string          `json:"stats,omitempty"`
-	Tags             pairs           `json:"tags,omitempty"`
-	DeletionVector   json.RawMessage `json:"deletionVector,omitempty"`
+	logicalFile
+	PartitionValues    pairs   `json:"partitionValues"`
+	Size               int64   `json:"size"`
+	ModificationTime   int64   `json:"modificationTime"`
+	ClusteringProvider *string `json:"clusteringProvider,omitempty"`
 }
 
 type remove struct {
-	Path              string `json:"path"`
-	DeletionTimestamp int64  `json:"deletionTimestamp,omitempty"`
-	DataChange        bool   `json:"dataChange"`
+	logicalFile
+	DeletionTimestamp    int64  `json:"deletionTimestamp,omitempty"`
+	ExtendedFileMetadata *bool  `json:"extendedFileMetadata,omitempty"`
+	PartitionValues      pairs  `json:"partitionValues,omitzero"`
+	Size                 *int64 `json:"size,omitempty"`
 }
 
-// txn is how far an application has come: its own mark, changed in one commit with its data.
+// deletionVector locates the bitmap of a file's deleted rows.
+type deletionVector struct {
+	StorageType    string `json:"storageType"`
+	PathOrInlineDv string `json:"pathOrInlineDv"`
+	Offset         *int32 `json:"offset,omitempty"`
+	SizeInBytes    int32  `json:"sizeInBytes"`
+	Cardinality    int64  `json:"cardinality"`
+	MaxRowIndex    *int64 `json:"maxRowIndex,omitempty"`
+}
+
+// fileKey is the primary key of a logical file: its path and the unique id of its deletion vector.
+type fileKey struct{ path, vector string }
+
+func (f *logicalFile) key() fileKey {
+	k := fileKey{path: f.Path}
+	if v := f.DeletionVector; v != nil {
+		if k.vector = v.StorageType + v.PathOrInlineDv; v.Offset != nil {
+			k.vector += fmt.Sprint("@", *v.Offset)
+		}
+	}
+	return k
+}
+
+// txn is a transaction identifier: the progress of an application, which is committed together with its data.
 type txn struct {
 	AppID       string `json:"appId"`
 	Version     int64  `json:"version"`
-	LastUpdated int64  `json:"lastUpdated,omitempty"`
+	LastUpdated *int64 `json:"lastUpdated,omitempty"`
 }
 
-// pairs is a map of texts, some of which may be null. In checkpoints it is a list of keys and values.
+type domainMetadata struct {
+	Domain        string `json:"domain"`
+	Configuration string `json:"configuration"`
+	Removed       bool   `json:"removed"`
+}
+
+// pairs is a map of strings, some of which may be null. A checkpoint stores it as a list of keys and values.
 type pairs map[string]*string
 
 func (p *pairs) UnmarshalJSON(b []byte) error {
@@ -90,90 +137,53 @@ type pair struct {
 	Value *string `json:"value"`
 }
 
-// ErrUnsupported is wrapped by the error for a table that uses a feature that this package does not support.
-var ErrUnsupported = errors.New("the table uses an unsupported feature")
-
-// harmless are features of tables that change nothing for who reads them, or appends to them.
-var (
-	harmlessToRead  = []string{"timestampNtz", "vacuumProtocolCheck"}
-	harmlessToWrite = []string{"appendOnly", "invariants", "timestampNtz", "vacuumProtocolCheck"}
-)
-
-func (p *protocol) readable(m *metaData) error {
-	unknown := slices.DeleteFunc(slices.Clone(p.ReaderFeatures), func(f string) bool { return slices.Contains(harmlessToRead, f) || f == "columnMapping" })
-	switch mode := m.Configuration["delta.columnMapping.mode"]; {
-	case p.MinReaderVersion > 3:
-		return fmt.Errorf("%w: reader version %d", ErrUnsupported, p.MinReaderVersion)
-	case len(unknown) > 0:
-		return fmt.Errorf("%w: %s; Spark can rewrite it: ALTER TABLE … DROP FEATURE", ErrUnsupported, strings.Join(unknown, ", "))
-	case mode != nil && *mode != "none" && p.MinReaderVersion > 1:
-		return fmt.Errorf("%w: column mapping (delta.columnMapping.mode)", ErrUnsupported)
-	case m.Format.Provider != "" && m.Format.Provider != "parquet":
-		return fmt.Errorf("%w: files in the format %s", ErrUnsupported, m.Format.Provider)
+// parseActions decodes a sequence of JSON objects.
+func parseActions(data []byte) (actions []action, err error) {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	for {
+		var a action
+		start := d.InputOffset()
+		if err := d.Decode(&a); errors.Is(err, io.EOF) {
+			return actions, nil
+		} else if err != nil && d.InputOffset() == start {
+			return nil, err
+		} else if err != nil { // The object is well-formed, but has an unknown field or a value of the wrong type.
+			if a, err = parseLeniently(data[start:d.InputOffset()]); err != nil {
+				return nil, err
+			}
+		}
+		actions = append(actions, a)
 	}
-	return nil
 }
 
-func (p *protocol) writable(m *metaData) error {
-	if err := p.readable(m); err != nil {
-		return err
+func parseLeniently(line []byte) (a action, err error) {
+	var members map[string]any
+	if err := errors.Join(json.Unmarshal(line, &a), json.Unmarshal(line, &members)); err != nil {
+		return a, err
 	}
-	unknown := slices.DeleteFunc(slices.Clone(p.WriterFeatures), func(f string) bool { return slices.Contains(harmlessToWrite, f) })
-	switch {
-	case p.MinWriterVersion > 2 && p.MinWriterVersion != 7:
-		return fmt.Errorf("%w: writer version %d; only version 2 can be written", ErrUnsupported, p.MinWriterVersion)
-	case len(unknown) > 0:
-		return fmt.Errorf("%w: %s, which writers must support", ErrUnsupported, strings.Join(unknown, ", "))
-	case strings.Contains(m.SchemaString, `delta.invariants`):
-		return fmt.Errorf("%w: column invariants, which writers must enforce", ErrUnsupported)
+	delete(members, "commitInfo") // No checkpoint has these.
+	delete(members, "cdc")
+	if tombstone, ok := members["remove"].(map[string]any); ok {
+		delete(tombstone, "stats")
+		delete(tombstone, "tags")
 	}
-	return nil
+	a.unknown = unknownField(members, checkpointSchema)
+	return a, nil
 }
 
-// column is one of a table's schema.
-type column struct {
-	Name     string          `json:"name"`
-	Type     json.RawMessage `json:"type"` // a text, or an object for nested types
-	Nullable bool            `json:"nullable"`
-	Metadata json.RawMessage `json:"metadata"`
-}
-
-type schema struct {
-	Type   string   `json:"type"`
-	Fields []column `json:"fields"`
-}
-
-func (m *metaData) schema() (schema, error) {
-	var s schema
-	if err := json.Unmarshal([]byte(m.SchemaString), &s); err != nil {
-		return s, fmt.Errorf("delta: the table's schema cannot be read: %w", err)
-	}
-	return s, nil
-}
-
-// find is a column by its name, in any case of letters as Delta has them; nil if there is none.
-func (s *schema) find(name string) *column {
-	for i := range s.Fields {
-		if strings.EqualFold(s.Fields[i].Name, name) {
-			return &s.Fields[i]
+// unknownField returns the path of a member that has a value and is not among the fields, or "".
+func unknownField(members map[string]any, fields []parquet.Field) string {
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		i := slices.IndexFunc(fields, func(f parquet.Field) bool { return f.Name == name })
+		if i < 0 && members[name] != nil {
+			return name
+		}
+		if nested, ok := members[name].(map[string]any); ok && fields[i].Meaning != parquet.Map {
+			if path := unknownField(nested, fields[i].Fields); path != "" {
+				return name + "." + path
+			}
 		}
 	}
-	return nil
-}
-
-// simple is a column's type, "" for a nested one.
-func (c *column) simple() string {
-	var t string
-	if json.Unmarshal(c.Type, &t) != nil {
-		return ""
-	}
-	return t
-}
-
-func (s *schema) names() []string {
-	names := make([]string, len(s.Fields))
-	for i, f := range s.Fields {
-		names[i] = f.Name
-	}
-	return names
+	return ""
 }

@@ -3,13 +3,15 @@ package delta
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -17,70 +19,83 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// looking is how many files are looked at side by side.
-const looking = 16
+// inspectors is the number of footers that are read concurrently.
+const inspectors = 16
 
-// adds are the actions that add files, with what their footers say of the values.
-func (c *committer) adds(ctx context.Context, files []file.Written) ([]action, error) {
-	actions := make([]action, len(files))
+// dataFile is a file that the sink has written.
+type dataFile struct {
+	add
+	columns []parquet.Schema
+	nulls   map[string]int64 // by column
+}
+
+// logPath returns the URI by which the log references a file.
+func logPath(f file.Written) string { return (&url.URL{Path: f.Name}).EscapedPath() }
+
+// inspectAll reads the footers of files that the file sink has committed.
+func (c *committer) inspectAll(ctx context.Context, written []file.Written) ([]dataFile, error) {
+	files := make([]dataFile, len(written))
 	group, gctx := errgroup.WithContext(ctx)
-	group.SetLimit(looking)
-	for i, f := range files {
-		group.Go(func() error {
-			folders, err := values(f.Name)
-			if err != nil {
-				return err
-			}
-			stats, err := c.stats(gctx, f)
-			if err != nil {
+	group.SetLimit(inspectors)
+	for i, f := range written {
+		group.Go(func() (err error) {
+			files[i], err = c.inspect(gctx, f)
+			switch {
+			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
+				return changed(c.log.at, "the job's file %s was deleted before the job committed it, probably by VACUUM; %s",
+					f.Name, rewrite)
+			case err != nil:
 				return fmt.Errorf("delta: inspecting %s/%s: %w", c.log.at, f.Name, err)
 			}
-			actions[i].Add = &add{Path: (&url.URL{Path: f.Name}).EscapedPath(), PartitionValues: folders, Size: f.Size,
-				ModificationTime: time.Now().UnixMilli(), DataChange: true, Stats: stats}
 			return nil
 		})
 	}
-	return actions, group.Wait()
+	return files, group.Wait()
 }
 
-// stats are a file's statistics, from its footer. Numbers with a point have none, since some of them may be NaN, which readers order
-// each in their way.
-func (c *committer) stats(ctx context.Context, f file.Written) (string, error) {
+// inspect derives a file's statistics from its footer. Floating-point columns have no bounds, because readers disagree
+// on the order of NaN.
+func (c *committer) inspect(ctx context.Context, f file.Written) (d dataFile, err error) {
+	d.Path, d.DataChange, d.Size, d.ModificationTime = logPath(f), true, f.Size, time.Now().UnixMilli()
+	if d.PartitionValues, err = c.w.partitionValues(f.Name); err != nil {
+		return d, err
+	}
 	r, err := c.log.File(ctx, c.log.root+"/"+f.Name, f.Size)
 	if err != nil {
-		return "", err
+		return d, err
 	}
 	defer r.Close()
 	footer, err := parquet.ReadFooter(r, f.Size)
 	if err != nil {
-		return "", err
+		return d, err
 	}
-	least, greatest, nulls := map[string]any{}, map[string]any{}, map[string]int64{}
+	d.columns, d.nulls = footer.Columns, map[string]int64{}
+	least, greatest := map[string]any{}, map[string]any{}
 	for i := range footer.Columns {
 		col := &footer.Columns[i]
-		if slices.Contains(c.w.partitions, col.Name) {
+		if _, partition := d.PartitionValues[col.Name]; partition {
 			continue
 		}
-		rows, ends := lake.Bounds(footer, i)
-		if rows >= 0 {
-			nulls[col.Name] = rows
+		nulls, bounds := lake.Bounds(footer, i)
+		if nulls >= 0 {
+			d.nulls[col.Name] = nulls
 		}
-		if ends.Len() > 0 {
-			least[col.Name], greatest[col.Name] = extremes(col, &ends)
+		if bounds.Len() == 0 {
+			continue
 		}
-		if least[col.Name] == nil {
-			delete(least, col.Name)
-			delete(greatest, col.Name)
+		if low, high := extremes(col, &bounds); low != nil {
+			least[col.Name], greatest[col.Name] = low, high
 		}
 	}
-	b, err := json.Marshal(map[string]any{"numRecords": f.Records, "minValues": least, "maxValues": greatest, "nullCount": nulls})
-	return string(b), err
+	b, err := json.Marshal(map[string]any{"numRecords": f.Records, "minValues": least, "maxValues": greatest, "nullCount": d.nulls})
+	d.Stats = string(b)
+	return d, err
 }
 
-// longest is the longest text that stands in the log.
+// longest is the length of the longest string that is recorded as a bound.
 const longest = 64
 
-// extremes are the least and the greatest value as the log has them, nil where they stand for nothing there.
+// extremes returns the minimum and the maximum in the form of the log, or nil if the column is to have none.
 func extremes(c *parquet.Schema, v *parquet.Slices) (least, greatest any) {
 	switch {
 	case v.Int32s != nil && c.Meaning == parquet.Decimal:
@@ -88,11 +103,11 @@ func extremes(c *parquet.Schema, v *parquet.Slices) (least, greatest any) {
 	case v.Int64s != nil && c.Meaning == parquet.Decimal:
 		return decimal(v.Int64s[0], c.Scale), decimal(v.Int64s[1], c.Scale)
 	case v.Int32s != nil && c.Meaning == parquet.Date:
-		return rowValue(table.Date, &connector.Value{Integer: int64(v.Int32s[0])}), rowValue(table.Date, &connector.Value{Integer: int64(v.Int32s[1])})
+		return date(v.Int32s[0]), date(v.Int32s[1])
 	case v.Int32s != nil:
 		return v.Int32s[0], v.Int32s[1]
 	case v.Int64s != nil && c.Meaning == parquet.Timestamp:
-		return moments(v.Int64s[0]), moments(v.Int64s[1])
+		return timestamp(v.Int64s[0], c.Local), timestamp(v.Int64s[1], c.Local)
 	case v.Int64s != nil:
 		return v.Int64s[0], v.Int64s[1]
 	case v.Texts != nil && c.Meaning == parquet.Text && len(v.Texts[0]) <= longest && len(v.Texts[1]) <= longest:
@@ -107,7 +122,13 @@ func decimal(units int64, scale int) json.Number {
 	return json.Number(n.String())
 }
 
-// moments is a time in microseconds as the log has it: in milliseconds, rounded down.
-func moments(micros int64) string {
-	return time.UnixMicro(micros).UTC().Truncate(time.Millisecond).Format("2006-01-02T15:04:05.000Z")
+func date(days int32) string { return rowValue(table.Date, &connector.Value{Integer: int64(days)}) }
+
+// timestamp formats a bound, truncated to milliseconds. A timestamp_ntz is local, and has no zone.
+func timestamp(micros int64, local bool) string {
+	text := time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.000")
+	if local {
+		return text
+	}
+	return text + "Z"
 }

@@ -2,9 +2,12 @@ package delta
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -13,14 +16,8 @@ import (
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// A checkpoint has the sum of all actions up to a version, as rows of a Parquet file with a column for each kind ("Checkpoints" in
-// PROTOCOL.md). So a reader need not read all commits.
-
-// every is how many commits there are from one checkpoint to the next.
-const every = 10
-
-// kept is how long it stays in checkpoints that a file was removed: the table's files are kept as long for older readers.
-const kept = 7 * 24 * time.Hour
+// A Delta checkpoint has the reconciled actions of a version as the rows of a Parquet file, so that readers need not
+// replay the whole log ("Checkpoints" in PROTOCOL.md).
 
 func leaf(name string, p parquet.Physical, m parquet.Meaning) parquet.Field {
 	return parquet.Field{Schema: parquet.Schema{Name: name, Physical: p, Meaning: m, Optional: true}}
@@ -33,52 +30,116 @@ func boolean(name string) parquet.Field    { return leaf(name, parquet.Bool, par
 func stringMap(name string) parquet.Field  { return parquet.MapOf(name, text(""), text("")) }
 func stringList(name string) parquet.Field { return parquet.ListOf(name, text("")) }
 
+// fileAction returns the column of add or remove actions: the fields that they share, and their own.
+func fileAction(name string, own ...parquet.Field) parquet.Field {
+	vector := parquet.StructOf("deletionVector", text("storageType"), text("pathOrInlineDv"), integer("offset"), integer("sizeInBytes"),
+		long("cardinality"), long("maxRowIndex"))
+	shared := []parquet.Field{text("path"), stringMap("partitionValues"), long("size"), boolean("dataChange"), vector, long("baseRowId"),
+		long("defaultRowCommitVersion")}
+	return parquet.StructOf(name, append(shared, own...)...)
+}
+
 // checkpointSchema has a column for each kind of action.
 var checkpointSchema = []parquet.Field{
 	parquet.StructOf("txn", text("appId"), long("version"), long("lastUpdated")),
-	parquet.StructOf("add", text("path"), stringMap("partitionValues"), long("size"), long("modificationTime"), boolean("dataChange"),
-		text("stats"), stringMap("tags")),
-	parquet.StructOf("remove", text("path"), long("deletionTimestamp"), boolean("dataChange")),
-	parquet.StructOf("metaData", text("id"), text("name"), text("description"), parquet.StructOf("format", text("provider"), stringMap("options")),
+	fileAction("add", long("modificationTime"), text("stats"), stringMap("tags"), text("clusteringProvider")),
+	fileAction("remove", long("deletionTimestamp"), boolean("extendedFileMetadata")),
+	parquet.StructOf("metaData", text("id"), text("name"), text("description"),
+		parquet.StructOf("format", text("provider"), stringMap("options")),
 		text("schemaString"), stringList("partitionColumns"), stringMap("configuration"), long("createdTime")),
-	parquet.StructOf("protocol", integer("minReaderVersion"), integer("minWriterVersion"), stringList("readerFeatures"), stringList("writerFeatures")),
+	parquet.StructOf("protocol", integer("minReaderVersion"), integer("minWriterVersion"), stringList("readerFeatures"),
+		stringList("writerFeatures")),
+	parquet.StructOf("domainMetadata", text("domain"), text("configuration"), boolean("removed")),
 }
 
-// checkpoint adds what a checkpoint's file has.
-func (l *log) checkpoint(ctx context.Context, name string, s *state) error {
+// readCheckpoint adds the actions in a file of a checkpoint to a state.
+func (l *log) readCheckpoint(ctx context.Context, name string, s *state) error {
 	data, err := l.Read(ctx, l.entry(name))
 	if err != nil {
 		return fmt.Errorf("delta: reading the checkpoint %s of %s: %w", name, l.at, err)
 	}
-	fail := func(err error) error {
-		return fmt.Errorf("delta: the checkpoint %s of %s cannot be read: %w", name, l.at, err)
-	}
 	r := bytes.NewReader(data)
 	footer, err := parquet.ReadFooter(r, r.Size())
-	if err != nil {
-		return fail(err)
-	}
-	err = footer.ReadJSON(r, wanted, func(row []byte) error {
-		var a action
-		if err := json.Unmarshal(row, &a); err != nil {
+	if err == nil {
+		each := func(row []byte) error {
+			actions, err := parseActions(row)
+			s.reconcile(actions)
 			return err
 		}
-		s.apply([]action{a})
-		return nil
-	})
+		if err = footer.ReadJSON(r, isStored, each); errors.Is(err, parquet.ErrUnsupported) {
+			s.unknown = "a column of " + name
+			err = footer.ReadJSON(r, isKnown, each)
+		}
+	}
 	if err != nil {
-		return fail(err)
+		return fmt.Errorf("delta: the checkpoint %s of %s cannot be read: %w", name, l.at, err)
 	}
 	return nil
 }
 
-// wanted selects the known kinds of actions, without their parsed statistics and partition values, which may be of any type.
-func wanted(path []string) bool {
-	known := slices.ContainsFunc(checkpointSchema, func(f parquet.Field) bool { return f.Name == path[0] })
-	return known && (len(path) < 2 || !strings.HasSuffix(path[1], "_parsed"))
+// isStored selects the columns of a checkpoint that the next one must retain. Parsed statistics and partition values
+// repeat other columns.
+func isStored(path []string) bool {
+	return path[0] != "commitInfo" && path[0] != "cdc" && (len(path) < 2 || !strings.HasSuffix(path[1], "_parsed"))
 }
 
-// listed makes pairs a list, as checkpoints have them.
+// isKnown selects the columns of checkpointSchema.
+func isKnown(path []string) bool {
+	fields := checkpointSchema
+	for _, name := range path[:min(len(path), 2)] {
+		i := slices.IndexFunc(fields, func(f parquet.Field) bool { return f.Name == name })
+		if i < 0 {
+			return false
+		}
+		fields = fields[i].Fields
+	}
+	return true
+}
+
+const lastCheckpointName = "_last_checkpoint"
+
+// lastCheckpoint returns the version in _last_checkpoint. That file is a hint, so it may be absent or malformed; the
+// result is then newest.
+func (l *log) lastCheckpoint(ctx context.Context) (version, error) {
+	data, err := l.Read(ctx, l.entry(lastCheckpointName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, fmt.Errorf("delta: reading %s of %s: %w", lastCheckpointName, l.at, err)
+	}
+	var hint struct {
+		Version *version `json:"version"`
+	}
+	if json.Unmarshal(data, &hint) != nil || hint.Version == nil {
+		return newest, nil
+	}
+	return *hint.Version, nil
+}
+
+// checkpointObstacle returns why a checkpoint of the state would not be what the table requires, or "".
+func (s *state) checkpointObstacle() string {
+	switch {
+	case s.unknown != "":
+		return fmt.Sprintf("its log contains %s, which this version of Weir does not know", s.unknown)
+	case s.metaData.enabled("delta.checkpoint.writeStatsAsStruct"):
+		return "delta.checkpoint.writeStatsAsStruct is true"
+	case strings.EqualFold(s.metaData.property("delta.checkpoint.writeStatsAsJson"), "false"):
+		return "delta.checkpoint.writeStatsAsJson is false"
+	}
+	for _, f := range s.files {
+		if f.DeletionVector != nil && f.Stats == "" {
+			return "a file with a deletion vector has only parsed statistics"
+		}
+	}
+	return ""
+}
+
+// expireTombstones drops the tombstones that are older than the table's retention period.
+func (s *state) expireTombstones(now time.Time) {
+	if retention := s.metaData.tombstoneRetention(); retention != forever {
+		maps.DeleteFunc(s.tombstones, func(_ fileKey, f remove) bool { return now.Sub(time.UnixMilli(f.DeletionTimestamp)) > retention })
+	}
+}
+
+// listed converts a map to the form that it has in checkpoints. The result is never nil.
 func (p pairs) listed() []pair {
 	list := make([]pair, 0, len(p))
 	for _, k := range slices.Sorted(maps.Keys(p)) {
@@ -87,53 +148,92 @@ func (p pairs) listed() []pair {
 	return list
 }
 
-// sum writes the checkpoint of a state.
-func (l *log) sum(ctx context.Context, s *state) error {
-	type object = map[string]any
-	lines := []object{{"protocol": s.protocol}, {"metaData": object{
-		"id": s.metaData.ID, "name": s.metaData.Name, "description": s.metaData.Description, "schemaString": s.metaData.SchemaString,
-		"format":           object{"provider": s.metaData.Format.Provider, "options": s.metaData.Format.Options.listed()},
-		"partitionColumns": append([]string{}, s.metaData.PartitionColumns...), "configuration": s.metaData.Configuration.listed(), "createdTime": s.metaData.CreatedTime,
-	}}}
+// listedOrNull is like listed for an optional field.
+func (p pairs) listedOrNull() []pair {
+	if p == nil {
+		return nil
+	}
+	return p.listed()
+}
+
+// checkpointRows yields the column and the value of each row of a checkpoint.
+func (s *state) checkpointRows(yield func(string, any) bool) {
+	p, m := s.protocol, s.metaData
+	if p.MinReaderVersion >= featuresReader { // Readers reject null here.
+		p.ReaderFeatures = append([]string{}, p.ReaderFeatures...)
+	}
+	if p.MinWriterVersion >= featuresWriter {
+		p.WriterFeatures = append([]string{}, p.WriterFeatures...)
+	}
+	m.PartitionColumns = append([]string{}, m.PartitionColumns...)
+	more := yield("protocol", p) && yield("metaData", struct {
+		metaData
+		Format        any    `json:"format"`
+		Configuration []pair `json:"configuration"`
+	}{m, map[string]any{"provider": m.Format.Provider, "options": m.Format.Options.listed()}, m.Configuration.listed()})
 	for _, id := range slices.Sorted(maps.Keys(s.txns)) {
-		lines = append(lines, object{"txn": s.txns[id]})
+		more = more && yield("txn", s.txns[id])
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.domains)) {
+		more = more && yield("domainMetadata", s.domains[name])
 	}
 	for _, f := range s.ordered() {
-		tags := any(f.Tags.listed())
-		if f.Tags == nil {
-			tags = nil
-		}
-		lines = append(lines, object{"add": object{"path": f.Path, "partitionValues": f.PartitionValues.listed(), "size": f.Size,
-			"modificationTime": f.ModificationTime, "dataChange": false, "stats": f.Stats, "tags": tags}})
+		f.DataChange = false
+		more = more && yield("add", struct {
+			add
+			PartitionValues []pair `json:"partitionValues"`
+			Tags            []pair `json:"tags"`
+		}{f, f.PartitionValues.listed(), f.Tags.listedOrNull()})
 	}
-	for _, path := range slices.Sorted(maps.Keys(s.removed)) {
-		if f := s.removed[path]; time.Since(time.UnixMilli(f.DeletionTimestamp)) < kept {
-			lines = append(lines, object{"remove": f})
-		}
+	byKey := func(a, b fileKey) int { return cmp.Or(cmp.Compare(a.path, b.path), cmp.Compare(a.vector, b.vector)) }
+	for _, key := range slices.SortedFunc(maps.Keys(s.tombstones), byKey) {
+		f := s.tombstones[key]
+		f.DataChange = false
+		more = more && yield("remove", struct {
+			remove
+			PartitionValues []pair `json:"partitionValues"`
+		}{f, f.PartitionValues.listedOrNull()})
 	}
+}
+
+// encodeCheckpoint returns the checkpoint of a state, and its number of rows.
+func (s *state) encodeCheckpoint() (data []byte, rows int, err error) {
 	var out bytes.Buffer
 	w, err := parquet.NewNestedWriter(&out, checkpointSchema, parquet.Snappy, parquet.CreatedBy("", ""))
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
-	for _, line := range lines {
-		b, err := json.Marshal(line)
+	for column, value := range s.checkpointRows {
+		row, err := json.Marshal(map[string]any{column: value})
+		if err == nil {
+			err = w.WriteJSON(row)
+		}
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
-		if err := w.WriteJSON(b); err != nil {
-			return err
-		}
+		rows++
 	}
-	if err := w.Close(); err != nil {
-		return err
-	}
-	if err := l.Set(ctx, l.entry(fmt.Sprintf("%020d.checkpoint.parquet", s.version)), out.Bytes()); err != nil {
-		return err
-	}
-	b, err := json.Marshal(object{"version": s.version, "size": len(lines)})
+	err = w.Close()
+	return out.Bytes(), rows, err
+}
+
+// writeCheckpoint writes the checkpoint of a state, unless another writer has done so.
+func (l *log) writeCheckpoint(ctx context.Context, s *state) error {
+	s.expireTombstones(time.Now())
+	data, rows, err := s.encodeCheckpoint()
 	if err != nil {
 		return err
 	}
-	return l.Set(ctx, l.entry("_last_checkpoint"), b)
+	if err := l.verify(ctx, s.position); err != nil {
+		return err
+	}
+	if err := l.Add(ctx, l.entry(fmt.Sprintf("%020d.checkpoint.parquet", s.Version)), data); errors.Is(err, fs.ErrExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if last, err := l.lastCheckpoint(ctx); err != nil || last > s.Version {
+		return err
+	}
+	return l.Set(ctx, l.entry(lastCheckpointName), fmt.Appendf(nil, `{"version":%d,"size":%d}`, s.Version, rows))
 }

@@ -194,7 +194,7 @@ func TestTable(t *testing.T) {
 					}
 				}
 			}
-			f := &finder{r: &reading{location: plain, version: newest, where: []table.Condition{table.Between("n", 10, 14)}}, next: newest}
+			f := newFinder(&reading{location: plain, version: newest, where: []table.Condition{table.Between("n", 10, 14)}})
 			finds, err := f.Find(t.Context())
 			no(t, err)
 			no(t, f.Close())
@@ -378,7 +378,7 @@ func TestFollow(t *testing.T) {
 	j := &sinktest.Job[ride]{Name: "job"}
 	no(t, j.Start(t.Context(), Sink[ride](location)))
 	write(t, j, 0, 3, 1)
-	f := &finder{r: &reading{location: location, version: newest, follow: time.Second}, next: newest}
+	f := newFinder(&reading{location: location, version: newest, follow: time.Second})
 	files := func(want int) {
 		t.Helper()
 		finds, err := f.Find(t.Context())
@@ -393,7 +393,7 @@ func TestFollow(t *testing.T) {
 	saved, err := f.Snapshot()
 	no(t, err)
 	no(t, f.Close())
-	f = &finder{r: f.r, next: newest}
+	f = newFinder(f.r)
 	no(t, f.Restore(saved))
 	files(2)
 	line := `{"remove":{"path":"x","dataChange":%v}}`
@@ -414,12 +414,27 @@ func TestRefused(t *testing.T) {
 	}
 	schema := `{"type":"struct","fields":[{"name":"n","type":"long","nullable":true,"metadata":{}},{"name":"city","type":"string","nullable":true,"metadata":{}},` +
 		`{"name":"at","type":"timestamp","nullable":true,"metadata":{}},{"name":"tip","type":"double","nullable":true,"metadata":{}}]}`
+	const writer6 = `{"minReaderVersion":2,"minWriterVersion":6}`
+	annotate := func(key string) string { return strings.Replace(schema, `{}`, `{"`+key+`":"1"}`, 1) }
+	extend := func(field string) string {
+		return strings.TrimSuffix(schema, "]}") + `,{"name":"x","type":` + field + `}]}`
+	}
 	for _, c := range []struct{ protocol, schema, partitions, read, write string }{
 		{`{"minReaderVersion":1,"minWriterVersion":2}`, schema, `[]`, "", ""},
 		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["timestampNtz"],"writerFeatures":["timestampNtz","appendOnly"]}`, schema, `[]`, "", ""},
-		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["deletionVectors"],"writerFeatures":["deletionVectors"]}`, schema, `[]`, "deletionVectors", "deletionVectors"},
+		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["deletionVectors"],"writerFeatures":["deletionVectors"]}`, schema, `[]`, "", ""},
+		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["v2Checkpoint"]}`, schema, `[]`, "v2Checkpoint", "v2Checkpoint"},
+		{`{"minReaderVersion":1,"minWriterVersion":7,"writerFeatures":["rowTracking"]}`, schema, `[]`, "", "rowTracking"},
 		{`{"minReaderVersion":4,"minWriterVersion":8}`, schema, `[]`, "reader version 4", "reader version 4"},
-		{`{"minReaderVersion":1,"minWriterVersion":4}`, schema, `[]`, "", "writer version 4"},
+		{`{"minReaderVersion":1,"minWriterVersion":8}`, schema, `[]`, "", "writer version 8"},
+		{writer6, schema, `[]`, "", ""},
+		{writer6, annotate("delta.invariants"), `[]`, "", `invariant on the column "n"`},
+		{writer6, annotate("delta.generationExpression"), `[]`, "", `generated column "n"`},
+		{writer6, annotate("delta.identity.start"), `[]`, "", `identity column "n"`},
+		{writer6, annotate("CURRENT_DEFAULT"), `[]`, "", ""},
+		{writer6, extend(`"string","nullable":true,"metadata":{"CURRENT_DEFAULT":"'a'"}`), `[]`, "", `default value for the column "x"`},
+		{writer6, extend(`"string","nullable":false,"metadata":{}`), `[]`, "", `NOT NULL column "x"`},
+		{writer6, extend(`{"type":"struct","fields":[{"metadata":{"delta.invariants" : "y"}}]},"nullable":true`), `[]`, "", `column "x"`},
 		{`{"minReaderVersion":1,"minWriterVersion":2}`, strings.Replace(schema, `"long"`, `"integer"`, 1), `[]`, "", "of type"},
 		{`{"minReaderVersion":1,"minWriterVersion":2}`, strings.Replace(schema, `"city"`, `"town"`, 1), `[]`, `no column "city"`, `no column "city"`},
 		{`{"minReaderVersion":1,"minWriterVersion":2}`, schema, `["city"]`, "", "is partitioned by"},

@@ -18,6 +18,9 @@
 //  2. The rows of a job's checkpoint are added to the table exactly once: the commit that adds the files also updates
 //     the commit marker.
 //  3. A reader or writer feature that the table requires and this package does not support is an error.
+//  4. A commit is written, and the result of a poll is used, only if the log still contains the version that was read
+//     last. Otherwise the table is loaded again, and must descend from that version: see position.go.
+//  5. A Delta checkpoint has every field of the actions that it replaces, or is not written.
 //
 // Tables in an S3 bucket require a server with conditional writes, as checkpoint storage does. HDFS has no conditional
 // writes, so tables on HDFS are read-only.

@@ -16,28 +16,31 @@ import (
 // Driver exposes tables to SQL as connector = 'delta'. They are read as by [Source], with all of their columns except
 // lists, maps and structs, and written as by [Sink].
 func Driver() connector.Driver {
-	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-		location, err := d.Need("path")
-		if err != nil {
-			return nil, err
-		}
-		d.Option("partition-by") // The same definition may be written.
-		m, err := lake.Choose(d, "version")
-		if err != nil {
-			return nil, err
-		}
-		r := reading{location: location, version: newest, time: m.Time, follow: m.Follow}
-		if m.Number != nil {
-			r.version = *m.Number
-		}
-		t := &lake.Defined{Follow: m.Follow != 0}
-		t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
-			r := r
-			r.columns, r.pushed = columns, conditions
-			return &source[table.Chunk]{Source: file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0)).Source(request), r: &r}
-		}
-		return t, r.describe(ctx, t)
-	}}
+	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: openTable}
+}
+
+func openTable(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	location, err := d.Need("path")
+	if err != nil {
+		return nil, err
+	}
+	d.Option("partition-by") // The same definition may be written.
+	m, err := lake.Choose(d, "version")
+	if err != nil {
+		return nil, err
+	}
+	r := reading{location: location, version: newest, time: m.Time, follow: m.Follow, sql: true}
+	if m.Number != nil {
+		r.version = *m.Number
+	}
+	t := &lake.Defined{Follow: m.Follow != 0}
+	t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
+		r := r
+		r.columns, r.pushed = columns, conditions
+		files := file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0))
+		return &source[table.Chunk]{Source: files.Source(request), r: &r}
+	}
+	return t, r.describe(ctx, t)
 }
 
 // describe finds the columns and the size of what is read.
@@ -55,13 +58,21 @@ func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
 		return fmt.Errorf("delta: reading %s: %w", l.at, err)
 	}
 	schema, err := s.metaData.schema()
+	if err != nil {
+		return err
+	}
 	for _, c := range schema.Fields {
 		t.Add(c.Name, c.simple(), kinds)
 	}
+	if len(t.Of.Columns) == 0 {
+		return fmt.Errorf("delta: reading %s: %w: all of its columns, %q, have types such as lists, maps and structs, which cannot be read",
+			l.at, ErrUnsupported, schema.names())
+	}
 	t.Estimate = sync.OnceValue(func() table.Statistics { return estimate(s.ordered()) })
-	return err
+	return nil
 }
 
-// kinds are those of Delta's types ("Primitive Types" in its protocol).
-var kinds = map[string]table.Kind{"boolean": table.Bool, "byte": table.Int16, "short": table.Int16, "integer": table.Int32, "long": table.Int64, "float": table.Float32,
-	"double": table.Float64, "string": table.Text, "binary": table.Bytes, "date": table.Date, "timestamp": table.Instant, "timestamp_ntz": table.Timestamp}
+// kinds maps the types of Delta Lake ("Primitive Types" in PROTOCOL.md) to the kinds of columns.
+var kinds = map[string]table.Kind{"boolean": table.Bool, "byte": table.Int16, "short": table.Int16, "integer": table.Int32,
+	"long": table.Int64, "float": table.Float32, "double": table.Float64, "string": table.Text, "binary": table.Bytes,
+	"date": table.Date, "timestamp": table.Instant, "timestamp_ntz": table.Timestamp}

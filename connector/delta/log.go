@@ -1,70 +1,46 @@
 package delta
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
 )
-
-// version is a commit's number; the first one is 0.
-type version = int64
-
-// state is a table as of a version: the sum of its commits.
-type state struct {
-	version  version
-	protocol protocol
-	metaData metaData
-	files    map[string]add // by path
-	txns     map[string]txn
-	removed  map[string]remove // for as long as readers of older versions may want the files
-}
-
-// apply adds a commit's actions.
-func (s *state) apply(actions []action) {
-	for _, a := range actions {
-		switch {
-		case a.Protocol != nil:
-			s.protocol = *a.Protocol
-		case a.MetaData != nil:
-			s.metaData = *a.MetaData
-		case a.Add != nil:
-			s.files[a.Add.Path] = *a.Add
-			delete(s.removed, a.Add.Path)
-		case a.Remove != nil:
-			delete(s.files, a.Remove.Path)
-			s.removed[a.Remove.Path] = *a.Remove
-		case a.Txn != nil:
-			s.txns[a.Txn.AppID] = *a.Txn
-		}
-	}
-}
-
-// ordered are the files, the oldest first.
-func (s *state) ordered() []add {
-	return slices.SortedFunc(maps.Values(s.files), func(a, b add) int {
-		if a.ModificationTime != b.ModificationTime {
-			return int(min(max(a.ModificationTime-b.ModificationTime, -1), 1))
-		}
-		return strings.Compare(a.Path, b.Path)
-	})
-}
 
 // ErrNoTable is wrapped by the error for a location that contains no table.
 var ErrNoTable = errors.New("there is no Delta table")
 
-// log reads and writes the log of one table.
+// errNoVersion is wrapped by the error for a version that the log cannot reconstruct.
+var errNoVersion = errors.New("has no version")
+
+// failed classifies an error by whether a retry may help.
+func failed(err error) error {
+	if _, ok := errors.AsType[*flow.Failure](err); ok || err == nil {
+		return err
+	}
+	permanent := []error{ErrUnsupported, ErrNoTable, ErrConflict, errNoVersion, store.ErrUnconditional, errors.ErrUnsupported,
+		fs.ErrPermission}
+	retryable := !slices.ContainsFunc(permanent, func(target error) bool { return errors.Is(err, target) })
+	return &flow.Failure{Domain: flow.DomainExternal, Retryable: retryable, Cause: err}
+}
+
+// log reads and writes the transaction log of one table.
 type log struct {
 	lake.Store
-	root string // what the paths of files begin with
-	at   string // where the table is, for messages
+	root string // the prefix of the paths of the table's files
+	at   string // the table's location, for messages
 }
 
 const logFolder = "_delta_log"
@@ -77,155 +53,185 @@ func open(ctx context.Context, location string) (*log, error) {
 	return &log{st, root, root}, nil
 }
 
-// entry is the path of a file of the log.
+// entry returns the path of a file of the log.
 func (l *log) entry(name string) string { return l.root + "/" + logFolder + "/" + name }
 
 func commitName(v version) string { return fmt.Sprintf("%020d.json", v) }
 
-// commit reads the actions of a version; fs.ErrNotExist if it is not there.
-func (l *log) commit(ctx context.Context, v version) ([]action, error) {
+// commit is an entry of the log.
+type commit struct {
+	version version
+	actions []action
+	hash    uint64     // of the file's contents
+	stat    lake.Entry // of the file, if the commit is to become a position
+}
+
+// readCommit reads a commit. The error wraps fs.ErrNotExist if the log does not have it.
+func (l *log) readCommit(ctx context.Context, v version) (*commit, error) {
 	data, err := l.Read(ctx, l.entry(commitName(v)))
 	if err != nil {
 		return nil, fmt.Errorf("delta: reading version %d of %s: %w", v, l.at, err)
 	}
-	return parse(data, v, l.at)
-}
-
-func parse(data []byte, v version, at string) ([]action, error) {
-	var actions []action
-	d := json.NewDecoder(bytes.NewReader(data))
-	for d.More() {
-		var a action
-		if err := d.Decode(&a); err != nil {
-			return nil, fmt.Errorf("delta: version %d of %s cannot be read: %w", v, at, err)
-		}
-		if a.Add != nil && len(a.Add.DeletionVector) > 0 && string(a.Add.DeletionVector) != "null" {
-			return nil, fmt.Errorf("delta: version %d of %s: %w: deletionVectors", v, at, ErrUnsupported)
-		}
-		actions = append(actions, a)
+	actions, err := parseActions(data)
+	if err != nil {
+		return nil, fmt.Errorf("delta: version %d of %s cannot be read: %w", v, l.at, err)
 	}
-	return actions, nil
+	return &commit{version: v, actions: actions, hash: xxh3.Hash(data)}, nil
 }
 
-// newest asks for the newest version.
-const newest version = -1
+// timestamp returns the in-commit timestamp in Unix milliseconds, or 0.
+func (c *commit) timestamp() int64 {
+	for _, a := range c.actions {
+		var info struct {
+			InCommitTimestamp int64 `json:"inCommitTimestamp"`
+		}
+		if a.CommitInfo != nil && json.Unmarshal(a.CommitInfo, &info) == nil {
+			return info.InCommitTimestamp
+		}
+	}
+	return 0
+}
 
-// load is the table as of a version or, where that is newest and until is set, as it was then.
+// listing has the files of a log.
+type listing struct {
+	commits     map[version]time.Time // the modification times
+	checkpoints map[version][]string  // the parts of one complete checkpoint
+	v2          bool                  // a checkpoint has a UUID in its name
+}
+
+// newListing sorts the entries of a log's directory by kind, and ignores all but commits and complete checkpoints.
+func newListing(entries []lake.Entry) *listing {
+	all := &listing{commits: map[version]time.Time{}, checkpoints: map[version][]string{}}
+	type multipart struct {
+		version
+		parts int
+	}
+	incomplete := map[multipart][]string{}
+	for _, e := range entries {
+		number, kind, _ := strings.Cut(e.Name, ".")
+		n, err := strconv.ParseUint(number, 10, 63)
+		if err != nil || len(number) != 20 {
+			continue
+		}
+		v, part, parts := version(n), 0, 0
+		switch _, err := fmt.Sscanf(kind, "checkpoint.%d.%d.parquet", &part, &parts); {
+		case kind == "json":
+			all.commits[v] = e.Modified
+		case kind == "checkpoint.parquet":
+			all.checkpoints[v] = []string{e.Name}
+		case err == nil && kind == fmt.Sprintf("checkpoint.%010d.%010d.parquet", part, parts):
+			k := multipart{v, parts}
+			if incomplete[k] = append(incomplete[k], e.Name); len(incomplete[k]) == parts {
+				all.checkpoints[v] = incomplete[k]
+			}
+		case strings.HasPrefix(kind, "checkpoint.") && strings.Count(kind, "-") == 4:
+			all.v2 = true
+		}
+	}
+	return all
+}
+
+// latest returns the highest version, or newest if the log is empty.
+func (all *listing) latest() version {
+	return slices.Max(slices.AppendSeq(slices.AppendSeq([]version{newest}, maps.Keys(all.commits)), maps.Keys(all.checkpoints)))
+}
+
+// checkpointFor returns the version of the latest checkpoint up to v, or newest if there is none.
+func (all *listing) checkpointFor(v version) version {
+	found := newest
+	for n := range all.checkpoints {
+		if n <= v {
+			found = max(found, n)
+		}
+	}
+	return found
+}
+
+// missing returns the error for a version that cannot be loaded because the log lacks the commit absent.
+func (l *log) missing(all *listing, v, absent version) error {
+	switch latest := all.latest(); {
+	case v > latest:
+		return fmt.Errorf("delta: %s %w %d: its latest version is %d", l.at, errNoVersion, v, latest)
+	case all.v2:
+		return fmt.Errorf("delta: reading %s: %w: v2Checkpoint; %s", l.at, ErrUnsupported, dropFeature)
+	case v < latest:
+		return fmt.Errorf("delta: %s %w %d any more, because its log was cleaned up; request a later version, up to %d",
+			l.at, errNoVersion, v, latest)
+	}
+	return fmt.Errorf("delta: %s %w %d in its log, and no checkpoint after it; restore the missing file %s",
+		l.at, errNoVersion, absent, l.entry(commitName(absent)))
+}
+
+// load returns a version of the table. If until is set, that is the version that was current then.
 func (l *log) load(ctx context.Context, v version, until time.Time) (*state, error) {
-	all, err := l.List(ctx, l.root+"/"+logFolder)
+	for attempt := 1; ; attempt++ {
+		// A log cleanup may delete a file between the listing and its use.
+		s, err := l.loadOnce(ctx, v, until)
+		if attempt == 3 || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errNoVersion) && !errors.Is(err, errStale) {
+			return s, err
+		}
+	}
+}
+
+func (l *log) loadOnce(ctx context.Context, v version, until time.Time) (*state, error) {
+	entries, err := l.List(ctx, l.root+"/"+logFolder)
 	if err != nil {
 		return nil, fmt.Errorf("delta: listing the log of %s: %w", l.at, err)
 	}
-	commits, checkpoints := map[version]bool{}, map[version][]string{}
-	first, last := newest, newest
-	for _, e := range all {
-		n, kind, ok := nameOf(e.Name)
-		switch {
-		case !ok || v != newest && n > v:
-		case kind == "json":
-			if !until.IsZero() && e.Modified.After(until) {
-				continue
-			}
-			if commits[n] = true; first == newest {
-				first = n
-			}
-			last = max(last, n)
-		default:
-			checkpoints[n] = append(checkpoints[n], e.Name)
-		}
-	}
-	if last == newest && len(checkpoints) == 0 {
-		if !until.IsZero() && len(all) > 0 {
-			return nil, fmt.Errorf("delta: %s has no version at or before %s: the table was created later, or its log was cleaned up", l.at, until.Format(time.RFC3339))
-		}
+	all := newListing(entries)
+	switch {
+	case all.latest() == newest && !all.v2:
 		return nil, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
+	case all.latest() == newest:
+		return nil, l.missing(all, newest, 0)
+	case !until.IsZero():
+		if v, err = l.versionAt(ctx, all, until); err != nil {
+			return nil, err
+		}
+	case v == newest:
+		v = all.latest()
 	}
-	s := &state{version: newest, files: map[string]add{}, txns: map[string]txn{}, removed: map[string]remove{}}
-	for _, n := range slices.Backward(slices.Sorted(maps.Keys(checkpoints))) {
-		if !until.IsZero() && n > last || !complete(checkpoints[n]) {
-			continue
+	return l.loadVersion(ctx, all, v)
+}
+
+func (l *log) loadVersion(ctx context.Context, all *listing, v version) (_ *state, err error) {
+	base, at := all.checkpointFor(v), position{Version: v, anchor: commitName(v)}
+	for n := base + 1; n <= v; n++ {
+		if _, ok := all.commits[n]; !ok {
+			return nil, l.missing(all, v, n)
 		}
-		for _, name := range checkpoints[n] {
-			if err := l.checkpoint(ctx, name, s); err != nil {
-				return nil, err
-			}
-		}
-		s.version = n
-		break
 	}
-	for n := s.version + 1; n <= max(last, v); n++ {
-		if !commits[n] {
-			return nil, fmt.Errorf("delta: %s has no version %d: its log has the versions from %d to %d; request one of those", l.at, n, first, last)
+	first := base + 1
+	if _, ok := all.commits[v]; ok {
+		first = min(first, v) // A checkpoint lacks the commit's hash and timestamp.
+	} else {
+		at.anchor = all.checkpoints[v][0]
+	}
+	if at.stat, err = l.Stat(ctx, l.entry(at.anchor)); err != nil {
+		return nil, fmt.Errorf("delta: reading version %d of %s: %w", v, l.at, err)
+	}
+	s := newState()
+	for _, name := range all.checkpoints[base] {
+		if err := l.readCheckpoint(ctx, name, s); err != nil {
+			return nil, err
 		}
-		actions, err := l.commit(ctx, n)
+	}
+	for n := first; n <= v; n++ {
+		c, err := l.readCommit(ctx, n)
 		if err != nil {
 			return nil, err
 		}
-		s.apply(actions)
-		s.version = n
+		if at.Hash, s.timestamp = c.hash, c.timestamp(); n > base {
+			s.reconcile(c.actions)
+		}
+	}
+	at.Table = s.metaData.ID
+	s.position = at
+	if err := l.verify(ctx, at); err != nil {
+		return nil, err
 	}
 	if s.metaData.SchemaString == "" {
-		return nil, fmt.Errorf("delta: the log of %s contains no schema for the table up to version %d", l.at, s.version)
+		return nil, fmt.Errorf("delta: the log of %s contains no schema for the table up to version %d", l.at, v)
 	}
 	return s, nil
-}
-
-// nameOf reads the name of a log's entry: 00000000000000000010.json, 00000000000000000010.checkpoint.parquet, or one with
-// .checkpoint.0000000001.0000000003.parquet for parts.
-func nameOf(name string) (v version, kind string, ok bool) {
-	number, kind, _ := strings.Cut(name, ".")
-	if len(number) != 20 || strings.Trim(number, "0123456789") != "" {
-		return 0, "", false
-	}
-	if _, err := fmt.Sscanf(number, "%d", &v); err != nil {
-		return 0, "", false
-	}
-	return v, kind, kind == "json" || strings.HasPrefix(kind, "checkpoint.") && strings.HasSuffix(kind, ".parquet")
-}
-
-// complete reports whether all parts of a checkpoint are there.
-func complete(names []string) bool {
-	_, kind, _ := nameOf(names[0])
-	var part, parts int
-	if n, _ := fmt.Sscanf(kind, "checkpoint.%d.%d.parquet", &part, &parts); n == 2 {
-		return len(names) == parts
-	}
-	return kind == "checkpoint.parquet"
-}
-
-// ErrConflict is wrapped by the error of a commit that conflicts with a commit of another writer.
-var ErrConflict = errors.New("another writer has changed the table")
-
-// append adds a commit behind a state, which it takes on to what others have committed meanwhile. check is asked about the state before each
-// try, and may end it with done. Appends don't conflict with others' commits; what has changed in the schema, check finds.
-func (l *log) append(ctx context.Context, s *state, check func(s *state) (actions []action, err error)) error {
-	for {
-		actions, err := check(s)
-		if err != nil || actions == nil {
-			return err
-		}
-		var b bytes.Buffer
-		e := json.NewEncoder(&b)
-		e.SetEscapeHTML(false)
-		for _, a := range actions {
-			if err := e.Encode(a); err != nil {
-				return fmt.Errorf("delta: encoding a commit to %s: %w", l.at, err)
-			}
-		}
-		next := s.version + 1
-		there, err := lake.Offer(ctx, l, l.entry(commitName(next)), b.Bytes())
-		if err != nil {
-			return fmt.Errorf("delta: writing version %d of %s: %w", next, l.at, err)
-		}
-		ours := bytes.Equal(there, b.Bytes())
-		if !ours {
-			if actions, err = parse(there, next, l.at); err != nil {
-				return err
-			}
-		}
-		s.apply(actions)
-		if s.version = next; ours {
-			return nil
-		}
-	}
 }

@@ -13,14 +13,19 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 )
 
-// python runs testdata/tables.py over the libraries that scripts/lake/python has installed.
 func python(t *testing.T, do, location string) []byte {
+	t.Helper()
+	return runScript(t, "testdata/tables.py", do, location)
+}
+
+// runScript runs a Python script with the libraries that scripts/lake/python has installed.
+func runScript(t *testing.T, script, do, location string) []byte {
 	t.Helper()
 	path := os.Getenv("WEIR_LAKE")
 	if path == "" {
 		t.Fatal("WEIR_LAKE is to name the Python that scripts/lake/python prints; make integration sets it")
 	}
-	cmd := exec.CommandContext(t.Context(), path, "-W", "ignore", "testdata/tables.py", do, location)
+	cmd := exec.CommandContext(t.Context(), path, "-W", "ignore", script, do, location)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	no(t, err)

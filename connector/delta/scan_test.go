@@ -40,7 +40,7 @@ func sampleTable(t *testing.T, partitions string) connector.TableProvider {
 }
 
 func TestScanContract(t *testing.T) {
-	for seed, partitions := range []string{"", "c_text", "c_boolean, c_date"} {
+	for seed, partitions := range []string{"", "c_text", "c_boolean, c_date", "c_timestamptz"} {
 		t.Run(partitions, func(t *testing.T) {
 			scantest.Check(t, sampleTable(t, partitions), scantest.Options{Seed: uint64(seed), Rounds: 50})
 		})

@@ -23,10 +23,11 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
 		if typeName(c.Type) == "" {
-			return nil, fmt.Errorf("delta: the column %q has type %s, which cannot be written to Delta Lake: use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type)
+			return nil, fmt.Errorf("delta: the column %q has type %s, which cannot be written to Delta Lake: "+
+				"use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type)
 		}
 	}
-	w := &writing{location: location, columns: d.Schema}
+	w := &writing{location: location, columns: d.Schema, sql: true}
 	if list := d.Option("partition-by"); list != "" {
 		for name := range strings.SplitSeq(list, ",") {
 			w.partitions = append(w.partitions, strings.TrimSpace(name))
@@ -38,7 +39,7 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 	s := &sink[connector.Row]{w: w, Sink: file.RowSink(location, "parquet", d.Schema.Columns)}
 	if len(w.partitions) > 0 {
 		s.Sink = s.PartitionBy(func(row connector.Row) string {
-			return w.folder(func(i int) string { return rowValue(w.columns.Columns[w.places[i]].Type.Kind, &row[w.places[i]]) })
+			return w.folder(func(i int) string { return rowValue(w.columns.Columns[w.indexes[i]].Type.Kind, &row[w.indexes[i]]) })
 		})
 	}
 	return s, nil
@@ -53,7 +54,7 @@ func rowValue(k table.Kind, v *connector.Value) string {
 		return strconv.FormatBool(v.Integer != 0)
 	case k == table.Date:
 		return time.Unix(v.Integer*24*60*60, 0).UTC().Format(time.DateOnly)
-	case k == table.Instant:
+	case k == table.Instant, k == table.Timestamp:
 		return time.UnixMicro(v.Integer).UTC().Format(partitionTime)
 	case k.Store() == table.InIntegers:
 		return strconv.FormatInt(v.Integer, 10)

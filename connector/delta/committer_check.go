@@ -1,0 +1,141 @@
+package delta
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/parquet"
+)
+
+// either returns the text for the interface by which the sink was defined.
+func (w *writing) either(inSQL, inGo string) string {
+	if w.sql {
+		return inSQL
+	}
+	return inGo
+}
+
+// rejected returns the error for a table that cannot take the sink's rows.
+func (c *committer) rejected(format string, args ...any) error {
+	return &flow.Failure{Domain: flow.DomainUser, Message: "delta: the table " + c.log.at + " " + fmt.Sprintf(format, args...)}
+}
+
+// checkTable returns an error unless the table accepts rows with the sink's columns.
+func (c *committer) checkTable(s *state) error {
+	if s.Version == newest {
+		return nil
+	}
+	if err := s.protocol.writable(&s.metaData); err != nil {
+		return fmt.Errorf("delta: writing to %s: %w", c.log.at, err)
+	}
+	schema, err := s.metaData.schema()
+	if err != nil {
+		return err
+	}
+	w := c.w
+	for _, col := range w.columns.Columns {
+		f := schema.find(col.Name)
+		switch want := typeName(col.Type); {
+		case f == nil:
+			return c.rejected("has no column %q; its columns are %q; add the column, or %s", col.Name, schema.names(),
+				w.either("remove it from CREATE TABLE", "exclude the field with the tag `parquet:\"-\"`"))
+		case f.Name != col.Name:
+			remedy := fmt.Sprintf(w.either("write its name as %q in CREATE TABLE", "map it with the tag `parquet:%q`"), f.Name)
+			return c.rejected("has the column %q, not %q; %s", f.Name, col.Name, remedy)
+		case f.simple() != want:
+			return c.rejected("has the column %q of type %s, but the job writes the type %s; change the type %s", col.Name, f.Type, want,
+				w.either("in CREATE TABLE", "of the field"))
+		case !f.Nullable && col.Optional:
+			return c.rejected("has the NOT NULL column %q; %s", col.Name,
+				w.either("declare it NOT NULL in CREATE TABLE", "its field must not be a pointer"))
+		}
+	}
+	for _, f := range schema.Fields {
+		switch add := w.either("add it to CREATE TABLE", "add a field for it"); {
+		case w.columns.Find(f.Name) >= 0:
+		case !f.Nullable:
+			return c.rejected("has the NOT NULL column %q, which the job does not write; %s", f.Name, add)
+		case f.annotated("CURRENT_DEFAULT"):
+			return c.rejected("has a default value for the column %q, which the job does not write and cannot compute; %s", f.Name, add)
+		}
+	}
+	if by := s.metaData.PartitionColumns; !slices.Equal(by, w.partitions) {
+		remedy := w.either(fmt.Sprintf("set 'partition-by' = '%s'", strings.Join(by, ", ")), "set delta.PartitionBy")
+		if len(by) == 0 {
+			remedy = "remove " + w.either("'partition-by'", "delta.PartitionBy")
+		}
+		return c.rejected("is partitioned by %q, not by %q; %s", by, w.partitions, remedy)
+	}
+	return nil
+}
+
+// checkFiles returns an error unless the table accepts the files. Those of a restored checkpoint may have been written
+// for another schema than the sink now has.
+func (c *committer) checkFiles(s *state, files []dataFile) error {
+	if s.Version == newest {
+		return nil
+	}
+	schema, err := s.metaData.schema()
+	if err != nil {
+		return err
+	}
+	for i := range files {
+		if reason := files[i].mismatch(&schema, s.metaData.PartitionColumns); reason != "" {
+			return c.rejected("does not accept the job's file %s, which %s; change the table back, or correct the job and %s",
+				files[i].Path, reason, rewrite)
+		}
+	}
+	return nil
+}
+
+// mismatch returns why the file does not conform to a table, or "".
+func (d *dataFile) mismatch(s *schema, partitions []string) string {
+	if by := slices.Sorted(maps.Keys(d.PartitionValues)); !slices.Equal(by, slices.Sorted(slices.Values(partitions))) {
+		return fmt.Sprintf("is partitioned by %q", by)
+	}
+	for _, f := range s.Fields {
+		i := slices.IndexFunc(d.columns, func(c parquet.Schema) bool { return strings.EqualFold(c.Name, f.Name) })
+		value, partition := d.PartitionValues[f.Name]
+		switch {
+		case i >= 0 && !stores(&d.columns[i], f.simple()):
+			return fmt.Sprintf("has the column %q with another type than %s", f.Name, f.Type)
+		case f.Nullable:
+		case partition && value == nil:
+			return fmt.Sprintf("has NULL or an empty string, which counts as NULL, in the NOT NULL partition column %q", f.Name)
+		case i < 0 || d.nulls[d.columns[i].Name] > 0:
+			return fmt.Sprintf("has NULL in the NOT NULL column %q", f.Name)
+		}
+	}
+	return ""
+}
+
+// stores reports whether a Parquet column holds a Delta type ("Delta Data Type to Parquet Type Mappings" in
+// PROTOCOL.md).
+func stores(c *parquet.Schema, typ string) bool {
+	switch typ {
+	case "boolean":
+		return c.Physical == parquet.Bool
+	case "short":
+		return c.Meaning == parquet.Signed && c.Bits == 16
+	case "integer":
+		return c.Physical == parquet.Int32 && (c.Meaning == parquet.Plain || c.Meaning == parquet.Signed)
+	case "long": // Fields of the types time.Duration and sdk.Time are annotated.
+		return c.Physical == parquet.Int64 && c.Meaning != parquet.Decimal
+	case "float":
+		return c.Physical == parquet.Float
+	case "double":
+		return c.Physical == parquet.Double
+	case "string":
+		return c.Meaning == parquet.Text
+	case "binary":
+		return c.Physical == parquet.Bytes
+	case "date":
+		return c.Meaning == parquet.Date
+	case "timestamp", "timestamp_ntz":
+		return c.Meaning == parquet.Timestamp && c.Local == (typ == "timestamp_ntz")
+	}
+	return c.Meaning == parquet.Decimal && strings.ReplaceAll(typ, " ", "") == fmt.Sprintf("decimal(%d,%d)", c.Digits, c.Scale)
+}

@@ -1,0 +1,98 @@
+package delta
+
+import (
+	"fmt"
+	"net/url"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weirflow/weir/table"
+)
+
+// findPartitions resolves the partition columns.
+func (w *writing) findPartitions() error {
+	for i, name := range w.partitions {
+		at := w.columns.Find(name)
+		if at < 0 {
+			return fmt.Errorf("delta: %s names the column %q, which the rows do not have; the columns are %q",
+				w.either("'partition-by'", "PartitionBy"), name, w.columns.Names())
+		}
+		if k := w.columns.Columns[at].Type.Kind; k == table.Bytes || k == table.Float32 || k == table.Float64 {
+			return fmt.Errorf("delta: the table cannot be partitioned by %q, which has type %s", name, k)
+		}
+		w.partitions[i], w.indexes = w.columns.Columns[at].Name, append(w.indexes, at)
+	}
+	return nil
+}
+
+const (
+	// noValue stands for null in the name of a directory, as in Hive.
+	noValue = "__HIVE_DEFAULT_PARTITION__"
+	// partitionTime is the layout of a timestamp in the name of a directory, and of a timestamp_ntz in the log.
+	partitionTime = "2006-01-02 15:04:05.000000"
+	// partitionInstant is the layout of a timestamp in the log. Without the zone, Spark would apply that of its session.
+	partitionInstant = "2006-01-02T15:04:05.000000Z"
+)
+
+// folder returns the directory of a record, column=value/..., given its value for each partition column.
+func (w *writing) folder(value func(partition int) string) string {
+	var b strings.Builder
+	for i, name := range w.partitions {
+		if i > 0 {
+			b.WriteByte('/')
+		}
+		b.WriteString(escape(name + "=" + value(i)))
+	}
+	return b.String()
+}
+
+// valueOf formats a partition value ("Partition Value Serialization" in PROTOCOL.md).
+func valueOf(v reflect.Value) string {
+	if v.Kind() == reflect.Pointer {
+		if v.IsNil() {
+			return noValue
+		}
+		v = v.Elem()
+	}
+	switch {
+	case v.Type() == reflect.TypeFor[time.Time]():
+		return v.Interface().(time.Time).UTC().Format(partitionTime)
+	case v.CanInt():
+		return strconv.FormatInt(v.Int(), 10)
+	case v.Kind() == reflect.Bool:
+		return strconv.FormatBool(v.Bool())
+	case v.String() == "":
+		return noValue // The protocol treats an empty string as null.
+	}
+	return v.String()
+}
+
+// escape keeps a column and its value within one folder. Package file replaces more of a name in the same way.
+func escape(folder string) string { return strings.NewReplacer("%", "%25", "/", "%2F").Replace(folder) }
+
+// partitionValues returns the values for the log from the directories in a file's name.
+func (w *writing) partitionValues(name string) (pairs, error) {
+	p := pairs{}
+	folders := strings.Split(name, "/")
+	for _, f := range folders[:len(folders)-1] {
+		for range 2 { // Once for package file, and once for escape.
+			text, err := url.PathUnescape(f)
+			if err != nil {
+				return nil, fmt.Errorf("delta: the directory %q: %w", f, err)
+			}
+			f = text
+		}
+		column, value, _ := strings.Cut(f, "=")
+		if at := w.columns.Find(column); at >= 0 && w.columns.Columns[at].Type.Kind == table.Instant {
+			if t, err := time.Parse(partitionTime, value); err == nil {
+				value = t.Format(partitionInstant)
+			}
+		}
+		if p[column] = &value; value == noValue {
+			p[column] = nil
+		}
+	}
+	return p, nil
+}

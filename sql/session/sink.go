@@ -105,6 +105,10 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 	}
 	name, key, columns := strings.Join(t.Name, "."), sink.Sink.Key, slices.Clone(sink.Columns())
 	for i, names := 0, written(t); i < len(columns); i++ {
+		// The key of a message may be NULL, like that of a group. A database or a lake table does not allow it.
+		columns[i].Optional = !slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool {
+			return c.Name == columns[i].Name && (c.NotNull || driver.Append != nil && required(t, &c))
+		})
 		columns[i].Name = cmp.Or(names[columns[i].Name], columns[i].Name)
 	}
 	var target exec.Target
@@ -112,7 +116,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 	case driver.Append != nil && (driver.Into == nil || len(key) == 0):
 		var to operator.Sink[connector.Row]
 		to, err = driver.Append(d)
-		target = appendTarget(to, columns)
+		target = appendTarget(to, name, columns)
 	case driver.Into != nil:
 		target, err = changeTarget(driver, d, columns)
 	case driver.Name == "file":
@@ -155,7 +159,7 @@ func messageTarget(driver *connector.Driver, d *connector.Definition, columns []
 		return nil, err
 	}
 	values := rowjson.New(columns)
-	return exec.Records(sink, func(c *table.Chunk, row int) (m connector.Message, err error) {
+	return checked(sink, d.Name, columns, func(c *table.Chunk, row int) (m connector.Message, err error) {
 		if key != nil {
 			part := table.Chunk{Rows: c.Rows}
 			for _, i := range key {
@@ -186,16 +190,16 @@ func fileTarget(s *parse.Insert, path, format string, columns []table.Column) (e
 	case "json":
 		objects := rowjson.New(columns)
 		record := func(c *table.Chunk, row int) (json.RawMessage, error) { return objects.Append(nil, c, row) }
-		return exec.Records(file.JSONLinesSink[json.RawMessage](path), record), nil
+		return checked(file.JSONLinesSink[json.RawMessage](path), name, columns, record), nil
 	case "csv", "parquet":
-		return appendTarget(file.RowSink(path, format, columns), columns), nil
+		return appendTarget(file.RowSink(path, format, columns), name, columns), nil
 	}
 	return nil, parse.Errorf(s.Place, name, "does not specify the format of its files").Instead("set format = 'parquet', 'csv' or 'json'")
 }
 
 // appendTarget writes to a sink of inserted rows.
-func appendTarget(to operator.Sink[connector.Row], columns []table.Column) exec.Target {
-	return exec.Records(to, func(c *table.Chunk, row int) (connector.Row, error) { return connector.RowOf(columns, c, row), nil })
+func appendTarget(to operator.Sink[connector.Row], name string, columns []table.Column) exec.Target {
+	return checked(to, name, columns, func(c *table.Chunk, row int) (connector.Row, error) { return connector.RowOf(columns, c, row), nil })
 }
 
 // changeTarget writes to a sink of changes to rows.
@@ -204,7 +208,7 @@ func changeTarget(driver *connector.Driver, d *connector.Definition, columns []t
 	if err != nil {
 		return nil, err
 	}
-	return exec.Records(sink, func(c *table.Chunk, row int) (flow.Change[connector.Row], error) {
+	return checked(sink, d.Name, columns, func(c *table.Chunk, row int) (flow.Change[connector.Row], error) {
 		change := flow.Change[connector.Row]{Row: connector.RowOf(columns, c, row)}
 		switch {
 		case c.Back(row):
@@ -214,4 +218,27 @@ func changeTarget(driver *connector.Driver, d *connector.Definition, columns []t
 		}
 		return change, nil
 	}), nil
+}
+
+// checked is [exec.Records] for a table whose NOT NULL constraints are enforced. A retraction is exempt, because it
+// may carry only the key.
+func checked[T any](to operator.Sink[T], name string, columns []table.Column, record func(*table.Chunk, int) (T, error)) exec.Target {
+	var required []int
+	for i, c := range columns {
+		if !c.Optional {
+			required = append(required, i)
+		}
+	}
+	if required == nil {
+		return exec.Records(to, record)
+	}
+	return exec.Records(to, func(c *table.Chunk, row int) (none T, _ error) {
+		for _, i := range required {
+			if c.Columns[i].Null(row) && !c.Back(row) {
+				return none, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("the column %q of table %s is NOT NULL or part of "+
+					"the primary key, but is NULL in a row; filter out such rows, or use coalesce", columns[i].Name, name)}
+			}
+		}
+		return record(c, row)
+	})
 }

@@ -21,7 +21,6 @@ func TestExpiredMarker(t *testing.T) {
 		o, j := newOwner(t, t.TempDir()), &sinktest.Job[ride]{Name: "job"}
 		no(t, j.Start(t.Context(), Sink[ride](o.location)))
 		write(t, j, 0, 1, 1)
-		sink := resuming(t, j, o.location)
 		o.set("delta.setTransactionRetentionDuration", "interval 1 day")
 		s := o.latest()
 		old := time.Now().AddDate(0, -1, 0)
@@ -30,7 +29,7 @@ func TestExpiredMarker(t *testing.T) {
 			clear(s.files)
 		}
 		no(t, o.writeCheckpoint(t.Context(), s))
-		if err := j.Start(t.Context(), sink); compacted {
+		if err := j.Start(t.Context(), Sink[ride](o.location)); compacted {
 			stops(t, err, "marker may have expired")
 		} else if err != nil || o.latest().Version != s.Version {
 			t.Errorf("the table went from version %d to %d: %v", s.Version, o.latest().Version, err)

@@ -152,24 +152,12 @@ func stops(t *testing.T, err error, cause string) {
 	}
 }
 
-// withTotal is a sink whose committer resumes from the state of the job's present one.
-type withTotal struct {
-	operator.Sink[ride]
-	total []byte
-}
-
-func resuming(t *testing.T, j *sinktest.Job[ride], location string) withTotal {
+// stopGracefully records the committer's state after its last commit, as a job does that is stopped.
+func stopGracefully(t *testing.T, j *sinktest.Job[ride]) {
 	total, err := j.Committer.(operator.Totaler).Total()
 	no(t, err)
-	return withTotal{Sink[ride](location), total}
-}
-
-func (s withTotal) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
-	c, err := s.Sink.Committer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return c, c.(operator.Totaler).Resume(s.total)
+	j.Total, j.Prepared = total, nil
+	j.Stop()
 }
 
 func TestSinkValidatesItsPosition(t *testing.T) {
@@ -178,12 +166,14 @@ func TestSinkValidatesItsPosition(t *testing.T) {
 		defer j.Stop()
 		no(t, j.Start(t.Context(), Sink[ride](o.location)))
 		write(t, j, 0, 3, 1)
-		sink := resuming(t, j, o.location)
+		if stopped {
+			stopGracefully(t, j)
+		}
 		operations[i].do(o)
 		before := o.rows()
 		var err error
 		if stopped {
-			err = j.Start(t.Context(), sink)
+			err = j.Start(t.Context(), Sink[ride](o.location))
 		}
 		if err == nil {
 			no(t, j.Write(rideOf(50)))
@@ -194,7 +184,7 @@ func TestSinkValidatesItsPosition(t *testing.T) {
 			if got := o.rows(); !slices.Equal(got, before) {
 				t.Fatalf("the stopped sink has changed the rows %v to %v", before, got)
 			}
-			j.Prepared = nil // The remedy: a start without the job's state.
+			j.Prepared, j.Total = nil, nil // The remedy: a start without the job's state.
 			no(t, j.Start(t.Context(), anew{Sink[ride](o.location), false}))
 			write(t, j, 50, 51, 1)
 		} else {
@@ -257,8 +247,8 @@ func TestSinkMovesToAnotherTable(t *testing.T) {
 	defer j.Stop()
 	no(t, j.Start(t.Context(), Sink[ride](first.location)))
 	write(t, j, 0, 2, 1)
-	j.Prepared = nil
-	no(t, j.Start(t.Context(), resuming(t, j, second.location)))
+	stopGracefully(t, j)
+	no(t, j.Start(t.Context(), Sink[ride](second.location)))
 	write(t, j, 2, 3, 1)
 	if got := second.rows(); !slices.Equal(got, []int64{2}) {
 		t.Errorf("the new table has %v", got)

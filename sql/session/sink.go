@@ -105,7 +105,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 	}
 	name, key, columns := strings.Join(t.Name, "."), sink.Sink.Key, slices.Clone(sink.Columns())
 	for i, names := 0, written(t); i < len(columns); i++ {
-		// The key of a message may be NULL, like that of a group. A database or a lake table does not allow it.
+		// The key of a message may be NULL, but not that of a lake table. A database checks its own keys.
 		columns[i].Optional = !slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool {
 			return c.Name == columns[i].Name && (c.NotNull || driver.Append != nil && required(t, &c))
 		})

@@ -113,7 +113,7 @@ type wholeCheckpoint struct {
 func typedCheckpoint[T any](ctx context.Context, w wholeCheckpoint) resync.Checkpoint[T] {
 	c := w.committer
 	return resync.Checkpoint[T]{Origin: w.origin, Epoch: w.epoch,
-		Complete: resync.Complete(w.parts, func(p prepared) resync.Completeness { return p.Complete }),
+		Complete: resync.Complete(c.ctx, w.parts, func(p prepared) resync.Completeness { return p.Complete }),
 		Each: func(do func([]T, func(int, error) error) error) error {
 			return c.each(ctx, w.parts, func(rows *flow.Rows) error {
 				return do(flow.BatchOf[T](rows).Values, func(i int, err error) error {

@@ -187,7 +187,7 @@ func (w *stager) end() error {
 }
 
 // Prepare ends the epoch's files.
-func (w *stager) Prepare(flow.Barrier) ([]byte, error) {
+func (w *stager) Prepare(b flow.Barrier) ([]byte, error) {
 	if err := w.stageNewest(); err != nil {
 		return nil, err
 	}
@@ -197,7 +197,7 @@ func (w *stager) Prepare(flow.Barrier) ([]byte, error) {
 	if len(w.ready) == 0 && w.complete == 0 {
 		return nil, nil
 	}
-	p := prepared{Records: w.given, Files: w.ready, Complete: w.complete}
+	p := prepared{Records: w.given, Files: w.ready, Complete: w.complete.At(b)}
 	w.ready, w.given, w.complete = nil, 0, 0
 	return prepare(w.task, p)
 }

@@ -296,7 +296,7 @@ func (c *publisher) recover(epoch flow.Epoch) error {
 			continue
 		}
 		err = c.patiently(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error {
-			return guard(func() error { return rec.Recover(c.ctx, epoch) })
+			return guard(func() error { return rec.Recover(describeJob(c.ctx, c.opt, o), epoch) })
 		})
 		if err != nil && passing(err) { // A sink that rejects its target says so itself.
 			err = fmt.Errorf("cleaning up the uncommitted output of earlier attempts: %w", err)

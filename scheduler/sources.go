@@ -108,6 +108,9 @@ func (src *source) begin() {
 	src.tellWaiting()
 	src.watchUnread()
 	if !src.done {
+		if impl, err := implOf(src.op); err == nil && impl.Source.Snapshot {
+			src.hold(true) // The first checkpoint must cover the snapshot, however long it takes to begin.
+		}
 		src.a.side.Add(1)
 		go src.discover(src.a.ctx)
 	}
@@ -163,9 +166,9 @@ func (src *source) discover(ctx context.Context) {
 	}
 }
 
-// describeJob returns the context in which a source discovers its splits.
-func describeJob(ctx context.Context, o *Options, source *graph.Operator) context.Context {
-	return discovery.With(ctx, discovery.Context{Job: o.Job, Operator: source.ID, Durable: o.Storage != nil, Graph: o.Plan.Graph, Log: o.Log})
+// describeJob returns the context in which a source discovers its splits, or a sink's committer recovers.
+func describeJob(ctx context.Context, o *Options, op *graph.Operator) context.Context {
+	return discovery.With(ctx, discovery.Context{Job: o.Job, Operator: op.ID, Durable: o.Storage != nil, Graph: o.Plan.Graph, Log: o.Log})
 }
 
 func (src *source) newEnumerator() (en operator.Enumerator, err error) {

@@ -95,6 +95,7 @@ type Plan struct {
 func (t Target) Plan(s Start, r Record) Plan {
 	r.Suspect = false
 	p := Plan{Record: r}
+	recompute := "To recompute the table, restart the job with --fresh, without --from, and with " + t.setting(Delete)
 	switch sp := s.Savepoint; {
 	case s.Fresh && t.Policy == Delete, s.Fresh && t.Policy == Auto && s.Snapshot && r.Epoch > 0:
 		p.Record.Suspect = true
@@ -105,13 +106,15 @@ func (t Target) Plan(s Start, r Record) Plan {
 				"To delete them, restart the job with --fresh and %s; to keep them without this warning, set %s",
 				t.Table, t.setting(Delete), t.setting(Keep))
 		}
+	case sp != nil && r.Epoch == 0 && t.Policy != Keep:
+		p.Warning = fmt.Sprintf("table %s has no record of the job that took the savepoint. If that job wrote to it afterwards, those "+
+			"changes remain unless this job writes their keys again. %s", t.Table, recompute)
 	case sp == nil, r.Epoch <= sp.Epoch && r.Since <= sp.Created:
 	case s.CanResync:
 		p.Record.Suspect, p.Resync = true, true
 	case t.Policy != Keep:
 		p.Warning = fmt.Sprintf("table %s has changes that the job wrote after the savepoint, and they remain unless the job writes "+
-			"their keys again. To recompute the table, restart the job with --fresh, without --from, and with %s",
-			t.Table, t.setting(Delete))
+			"their keys again. %s", t.Table, recompute)
 	}
 	return p
 }

@@ -31,6 +31,7 @@ func TestPlan(t *testing.T) {
 		"latest savepoint":         {start: Start{Savepoint: latest, CanResync: true}, stored: written, want: written},
 		"older savepoint":          {start: Start{Savepoint: older, CanResync: true}, stored: written, want: suspect, resync: true},
 		"savepoint of another run": {start: Start{Savepoint: ofAnotherRun, CanResync: true}, stored: written, want: suspect, resync: true},
+		"unknown savepoint":        {start: Start{Savepoint: older, CanResync: true}, warning: "has no record"},
 		"older savepoint in Go":    {start: Start{Savepoint: older}, stored: written, want: written, warning: "after the savepoint"},
 	} {
 		p := Target{Table: "t", Policy: c.policy}.Plan(c.start, c.stored)
@@ -66,11 +67,14 @@ func TestRecordFormat(t *testing.T) {
 func TestComplete(t *testing.T) {
 	itself := func(c Completeness) Completeness { return c }
 	for _, c := range []struct {
-		parts []Completeness
-		want  bool
-	}{{nil, false}, {[]Completeness{0, 0}, false}, {[]Completeness{2}, false}, {[]Completeness{0, 2}, false}, {[]Completeness{2, 0, 2}, true}} {
-		if got := Complete(c.parts, itself); got != c.want {
-			t.Errorf("%v: got %v", c.parts, got)
+		parts          []Completeness
+		snapshot, want bool
+	}{
+		{nil, true, false}, {[]Completeness{0, 0}, true, false}, {[]Completeness{2}, true, false}, {[]Completeness{0, 2}, true, false},
+		{[]Completeness{2, 0, 2}, true, true}, {[]Completeness{-2, -2}, false, true}, {[]Completeness{-2, -2}, true, false},
+	} {
+		if got := Complete(&operator.CommitterContext{Snapshot: c.snapshot}, c.parts, itself); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

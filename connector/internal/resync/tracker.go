@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
 )
 
 // Database is a transaction of a sink's database.
@@ -46,11 +47,14 @@ func (t *Tracker) Recover(ctx context.Context, db Database, restored flow.Epoch)
 	}
 	own := claim.Origin{Job: string(t.job.Job), Operator: string(t.job.Operator)}
 	start := Start{Fresh: t.job.Anew || restored == 0, Savepoint: t.job.Savepoint, Snapshot: t.job.Snapshot, CanResync: t.job.CanResync}
-	origins := []claim.Origin{own}
-	if start.Savepoint != nil {
-		origins = append(origins, claim.Origin{Job: string(start.Savepoint.Job), Operator: own.Operator})
+	var predecessors []claim.Origin
+	var err error
+	if job := discovery.From(ctx); job.Durable {
+		if predecessors, err = t.relink(ctx, db, job.Graph, start); err != nil {
+			return err
+		}
 	}
-	r, err := t.inherit(ctx, db, origins)
+	r, err := t.inherit(ctx, db, append([]claim.Origin{own}, predecessors...))
 	if err != nil {
 		return err
 	}
@@ -99,11 +103,10 @@ func (t *Tracker) Commit(ctx context.Context, db Database, o claim.Origin, epoch
 		_, err := apply(nil)
 		return err
 	}
-	text, err := db.Record(ctx, t.recordName(o))
+	r, err := t.Load(ctx, db, o)
 	if err != nil {
 		return err
 	}
-	r, _ := parseRecord(text)
 	var check Check
 	if complete && t.LooksForStaleRows(r) {
 		check = func(total, stale int64) error {
@@ -121,8 +124,20 @@ func (t *Tracker) Commit(ctx context.Context, db Database, o claim.Origin, epoch
 	if err != nil {
 		return err
 	}
-	r = Record{Rows: r.Rows + added, Epoch: epoch, Since: max(r.Since, t.since)}
-	return db.SetRecord(ctx, t.recordName(o), r.String())
+	r.Rows += added
+	return t.Store(ctx, db, o, epoch, r)
+}
+
+// Load returns the record of an origin.
+func (t *Tracker) Load(ctx context.Context, db Database, o claim.Origin) (Record, error) {
+	text, err := db.Record(ctx, t.recordName(o))
+	r, _ := parseRecord(text)
+	return r, err
+}
+
+// Store stores the record of an origin in the transaction that writes a checkpoint.
+func (t *Tracker) Store(ctx context.Context, db Database, o claim.Origin, epoch flow.Epoch, r Record) error {
+	return db.SetRecord(ctx, t.recordName(o), Record{Rows: r.Rows, Epoch: epoch, Since: max(r.Since, t.since)}.String())
 }
 
 func countOf(rows int64) string {
@@ -149,14 +164,24 @@ type Transaction[T any] interface {
 }
 
 // Completeness is the part of a writer's pre-commit data that marks a complete checkpoint: the sink's parallelism, or 0.
+// It is negated in a job's final checkpoint.
 type Completeness int
 
-// Complete reports whether the pre-commit data of a transaction include the first data of every subtask.
-func Complete[P any](parts []P, of func(P) Completeness) bool {
+// At returns the mark for the data that are prepared for a barrier.
+func (c Completeness) At(b flow.Barrier) Completeness {
+	if b.Kind == flow.BarrierFinal {
+		return -c
+	}
+	return c
+}
+
+// Complete reports whether the pre-commit data of a transaction include the first data of every subtask. The final
+// checkpoint of a job that reads snapshots does not count, because a job that is drained does not finish its snapshot.
+func Complete[P any](job *operator.CommitterContext, parts []P, of func(P) Completeness) bool {
 	var marked, parallelism Completeness
 	for _, p := range parts {
-		if n := of(p); n > 0 {
-			marked, parallelism = marked+1, n
+		if n := of(p); n > 0 || n < 0 && !job.Snapshot {
+			marked, parallelism = marked+1, max(n, -n)
 		}
 	}
 	return marked > 0 && marked == parallelism

@@ -81,7 +81,10 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 	if err != nil {
 		return nil, s.failure("looking up the column types", err)
 	}
-	if s, err = w.identified().resolve(ctx, w.conn); err != nil {
+	if s, err = w.identified().resolve(ctx, w.conn); err == nil {
+		err = s.findDeferrableKeys(ctx, w.conn)
+	}
+	if err != nil {
 		return nil, s.failure("inspecting the tables", err)
 	}
 	f := &following{source: s, decoder: newDecoder(from, s.tables, types, w.guard), watcher: w, committed: c, log: task.Log}

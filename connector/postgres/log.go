@@ -33,6 +33,8 @@ type place struct {
 	// compared with the system catalogs.
 	Tables  string `msgpack:"tables,omitempty"`
 	Checked uint32 `msgpack:"checked,omitempty"`
+	// Holding indicates that the changes counted in Read were reordered for a deferrable key; see [heldRows].
+	Holding bool `msgpack:"holding,omitempty"`
 	// Temporary and Publication are set in a job without checkpoints; see [capture].
 	Temporary   string `msgpack:"temporary,omitempty"`
 	Publication string `msgpack:"publication,omitempty"`
@@ -67,6 +69,7 @@ type decoder struct {
 	time     flow.Time
 	of       map[uint32]*relation
 	old, new []value
+	held     heldRows
 }
 
 // relation is a table as the log has it from some point on.
@@ -122,16 +125,24 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 	switch b[0] {
 	case 'B':
 		d.open, d.skip = true, d.at.Read
+		d.beginHolding()
 		d.guard.commit = pglogrepl.LSN(binary.BigEndian.Uint64(b[1:]))
 		d.time = flow.Time(int64(binary.BigEndian.Uint64(b[9:])) + y2k)
 	case 'C':
-		d.open = false
+		d.release(to)
+		d.open, d.at.Holding = false, false
 		d.at.LSN, d.at.Read = binary.BigEndian.Uint64(b[10:]), 0
 		d.saveBaselines()
 	case 'Y':
 		d.typeMessage(b[1:])
 	case 'R':
-		return d.relation(b[1:])
+		before := d.of[binary.BigEndian.Uint32(b[1:])]
+		if err := d.relation(b[1:]); err != nil {
+			return err
+		}
+		if before != nil && len(before.names) != len(d.of[before.oid].names) { // Its held rows could no longer be recognised.
+			d.release(to)
+		}
 	case 'I', 'U', 'D':
 		r, ok := d.of[binary.BigEndian.Uint32(b[1:])]
 		if !ok {
@@ -234,29 +245,37 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 			return err
 		}
 	}
+	if d.at.Holding && r.deferrableKey != nil {
+		return d.changeWithDeferrableKey(r, what, !slices.Contains(r.key, false) && (what == 'I' || form == 'O'), to)
+	}
+	d.emitChange(r, what, d.old, d.new, to)
+	return nil
+}
+
+// emitChange emits the records of an insertion, an update or a deletion.
+func (d *decoder) emitChange(r *relation, what byte, old, row []value, to dbrow.To) {
 	switch what {
 	case 'I':
-		if _, err := d.emit(r, d.new, nil, flow.Inserted, to); err != nil {
-			d.refuse(r, d.new, flow.Inserted, err, to)
+		if _, err := d.emit(r, row, nil, flow.Inserted, to); err != nil {
+			d.refuse(r, row, flow.Inserted, err, to)
 		}
 	case 'D':
-		if _, err := d.emit(r, d.old, nil, flow.Deleted, to); err != nil {
-			d.refuse(r, d.old, flow.Deleted, err, to)
+		if _, err := d.emit(r, old, nil, flow.Deleted, to); err != nil {
+			d.refuse(r, old, flow.Deleted, err, to)
 		}
 	default:
 		// An old half alone would delete the row, so it goes where the new one can't be read. Where the old one can't, nobody has it.
 		before := false
-		if len(d.old) > 0 {
-			before, _ = d.emit(r, d.old, nil, flow.UpdatedFrom, to)
+		if len(old) > 0 {
+			before, _ = d.emit(r, old, nil, flow.UpdatedFrom, to)
 		}
-		if _, err := d.emit(r, d.new, d.old, flow.UpdatedTo, to); err != nil {
+		if _, err := d.emit(r, row, old, flow.UpdatedTo, to); err != nil {
 			if before {
 				to.Undo()
 			}
-			d.refuse(r, d.new, flow.UpdatedTo, err, to)
+			d.refuse(r, row, flow.UpdatedTo, err, to)
 		}
 	}
-	return nil
 }
 
 func tuple(into []value, b []byte) ([]value, []byte, error) {

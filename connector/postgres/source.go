@@ -82,6 +82,8 @@ type sourceTable struct {
 	dbrow.Table
 	// whole indicates that the whole old row is needed, to retract it.
 	whole bool
+	// deferrableKey has the columns of the primary key if that is deferrable; see [heldRows].
+	deferrableKey []string
 
 	// What the server has said of it; see resolve.
 	catalogue

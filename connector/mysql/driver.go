@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -20,6 +21,7 @@ import (
 func Driver() connector.Driver {
 	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
 			return open(ctx, d, true, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
 				return shape.Rows(readTable[dbrow.Held]{s})
 			})
@@ -157,6 +159,9 @@ func into(d *connector.Definition) (operator.Sink[change], error) {
 	}
 	shape := dbrow.ShapeOf(d.Schema.Columns, "mysql")
 	s := newSink(url, name, shape.Row, []int{0}, opts)
-	s.changes = len(s.keys) > 0
+	s.changes, s.sqlSink = len(s.keys) > 0, true
+	if s.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), s.changes); err != nil {
+		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
+	}
 	return sinkOf(s, func() recordsOf[change] { return (&dbrow.Loader{Shape: shape}).Load }), nil
 }

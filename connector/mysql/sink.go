@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -49,12 +50,16 @@ func EpochTable(table string) Option {
 // NULL. The rows of a checkpoint are written in one transaction when the checkpoint completes.
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
 	s := newSink(url, table, reflect.TypeFor[T](), nil, opts)
+	if s.staleRows != resync.Auto {
+		s.refuse(errors.New("DeleteStaleRows and KeepStaleRows apply only to ChangeSink"))
+	}
 	return sinkOf[T](s, nil)
 }
 
 // ChangeSink writes a changelog stream to a table. An inserted or updated row replaces the row with the same [Key],
 // which is required, and a deleted row is deleted from the table. If a key changes several times between two
-// checkpoints, only the last change is applied. In all other respects it behaves like [Sink].
+// checkpoints, only the last change is applied. After a new CDC snapshot the sink deletes the rows that the snapshot
+// lacks; see [DeleteStaleRows]. In all other respects it behaves like [Sink].
 func ChangeSink[T any](url, table string, opts ...Option) operator.Sink[flow.Change[T]] {
 	s := newSink(url, table, reflect.TypeFor[T](), []int{0}, opts)
 	s.changes = true
@@ -73,8 +78,10 @@ type sink struct {
 	keys   []string
 	fields []dbrow.Field // by their index in a record
 	// changes says that records are changes.
-	changes bool
-	form    atomic.Pointer[shape] // what the server has said of the table, until something goes wrong
+	changes   bool
+	staleRows resync.Policy
+	sqlSink   bool                  // the sink is a SQL table
+	form      atomic.Pointer[shape] // what the server has said of the table, until something goes wrong
 
 	testing struct {
 		step func(step string) error // called between the steps of a transaction
@@ -126,27 +133,44 @@ func sinkOf[T any](s *sink, records func() recordsOf[T]) operator.Sink[T] {
 	} else {
 		records = func() recordsOf[T] { return func(values []T) reflect.Value { return reflect.ValueOf(values) } }
 	}
-	k := connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: func(ctx context.Context) (connector.Transaction[T], error) {
-		t, err := s.begin(ctx)
-		return &transactionOf[T]{t, records()}, err
-	}}
+	k := typedSink[T]{sink: s, records: records}
+	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: k.beginWith(nil)}
 	if len(s.keys) > 0 {
 		k.Key = keyOf
 	}
 	if s.changes {
 		k.Takes = flow.AllChanges
 	}
-	return late[T]{k}
+	return k
 }
 
-// late is a sink that hears only when an epoch is written which rows the table refuses.
-type late[T any] struct{ connector.Sink[T] }
+// typedSink is a sink with the type of its records.
+type typedSink[T any] struct {
+	connector.Sink[T]
+	sink    *sink
+	records func() recordsOf[T]
+}
 
-func (s late[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
+func (k typedSink[T]) beginWith(tracker *resync.Tracker) func(context.Context) (connector.Transaction[T], error) {
+	return func(ctx context.Context) (connector.Transaction[T], error) {
+		t, err := k.sink.begin(ctx)
+		if len(k.sink.keys) == 0 {
+			return &transactionOf[T]{t, k.records()}, err
+		}
+		return &keyedTransaction[T]{transactionOf[T]{t, k.records()}, tracker}, err
+	}
+}
+
+// Committer rejects the dead-letter policy, because the table rejects rows only when a checkpoint is committed.
+func (k typedSink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
 	if err := ctx.DeadLetters(); err != nil {
 		return nil, fmt.Errorf("mysql: %w; skip bad records instead", err)
 	}
-	return s.Sink.Committer(ctx)
+	if s := k.sink; s.changes {
+		table := strings.ReplaceAll(s.table.String(), "`", "")
+		k.Begin = k.beginWith(resync.NewTracker(resync.Target{Package: "mysql", Table: table, Policy: s.staleRows, SQL: s.sqlSink}, ctx))
+	}
+	return k.Sink.Committer(ctx)
 }
 
 func (s *sink) attrs() []graph.Attr {
@@ -185,5 +209,5 @@ type transactionOf[T any] struct {
 }
 
 func (t *transactionOf[T]) Write(ctx context.Context, b *connector.Batch[T]) error {
-	return t.write(ctx, t.load(b.Values), b.Refuse)
+	return t.appendAll(ctx, t.load(b.Values), b.Refuse)
 }

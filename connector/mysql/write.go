@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
@@ -19,6 +21,7 @@ type shape struct {
 	binary        []bool // by field: the column takes bytes, and not texts
 	textual       []bool // the column has texts: numbers are compared with it as such
 	guarded       bool   // the table has unique indexes beside that of the keys
+	collated      bool   // a key column has strings
 	packet        int    // bytes that the server takes at once
 }
 
@@ -70,6 +73,7 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 		}
 		kind := rows[at][1]
 		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
+		found.collated = found.collated || found.textual[i] && slices.Contains(s.keys, f.Column)
 		found.binary[i] = !found.textual[i] && takesBytes(kind)
 	}
 	engine, err := c.one(ctx, "SELECT t.ENGINE FROM information_schema.TABLES AS t JOIN information_schema.ENGINES AS e ON e.ENGINE = t.ENGINE WHERE e.TRANSACTIONS = 'NO' AND "+of)
@@ -129,7 +133,7 @@ func takesBytes(kind string) bool {
 func (s *sink) tryWrite(ctx context.Context, c *session, found *shape) error {
 	defer c.within(ctx)()
 	values := "(" + strings.Repeat(", ?", len(s.fields))[2:] + ")"
-	statements := []string{s.insert(found) + values + s.update(found)}
+	statements := []string{s.insert(found.table.String()) + values + s.update(found, false)}
 	if s.changes {
 		statements = append(statements, "DELETE FROM "+found.table.String()+" WHERE "+quoted(s.keys[0])+" = ?")
 	}
@@ -151,27 +155,33 @@ func sameNames(a, b []string) bool {
 	})
 }
 
-func (s *sink) insert(to *shape) string {
-	return "INSERT INTO " + to.table.String() + " (" + quotedAll(dbrow.Columns(s.fields)) + ") VALUES "
+func (s *sink) insert(table string) string {
+	return "INSERT INTO " + table + " (" + quotedAll(dbrow.Columns(s.fields)) + ") VALUES "
 }
 
-// update is the end of a statement that replaces rows.
-func (s *sink) update(to *shape) string {
+// update returns the ON DUPLICATE KEY UPDATE clause of an upsert. If counted is set, it increments [updatedVariable].
+func (s *sink) update(to *shape, counted bool) string {
 	if len(s.keys) == 0 {
 		return ""
 	}
 	key := quoted(s.keys[0])
-	set := []string{key + " = " + key}
-	if to.guarded {
-		// The server takes a row for another's that has any unique value of it. That must not be overwritten: there is no such value, and so an error.
-		same := make([]string, len(s.keys))
-		for i, k := range s.keys {
-			same[i] = quoted(k) + " <=> VALUES(" + quoted(k) + ")"
-		}
-		set[0] = key + " = IF(" + strings.Join(same, " AND ") + ", " + key + ", (SELECT 1 UNION SELECT 2))"
+	var conditions []string
+	if counted {
+		conditions = append(conditions, fmt.Sprintf("(%s := %[1]s + 1)", updatedVariable))
 	}
-	for _, f := range s.fields {
-		if !slices.Contains(s.keys, f.Column) {
+	for i := 0; to.guarded && i < len(s.keys); i++ {
+		conditions = append(conditions, fmt.Sprintf("%s <=> VALUES(%[1]s)", quoted(s.keys[i])))
+	}
+	set := []string{key + " = " + key}
+	otherwise := key
+	if to.guarded { // The server updates a row that has any unique value of the new one. If its key differs, this fails.
+		otherwise = "(SELECT 1 UNION SELECT 2)"
+	}
+	if len(conditions) > 0 {
+		set[0] = fmt.Sprintf("%s = IF(%s, %[1]s, %[3]s)", key, strings.Join(conditions, " AND "), otherwise)
+	}
+	for i, f := range s.fields {
+		if !slices.Contains(s.keys, f.Column) || s.changes && to.textual[i] { // A change may alter the spelling of a key.
 			set = append(set, quoted(f.Column)+" = VALUES("+quoted(f.Column)+")")
 		}
 	}
@@ -239,30 +249,25 @@ type row struct {
 	values []byte
 }
 
-// write writes records. Rows that are to go are deleted first: others may have the values of theirs.
-func (t *transaction) write(ctx context.Context, records reflect.Value, refuse func(int, error)) error {
-	var gone, rows []row
+// appendAll inserts the records of a sink without a key.
+func (t *transaction) appendAll(ctx context.Context, records reflect.Value, refuse func(int, error)) error {
+	var rows []row
 	for i := range records.Len() {
-		record := records.Index(i)
-		deletes := t.changes && !flow.ChangeKind(record.Field(1).Uint()).There()
-		values, err := t.literals(record, deletes)
-		switch {
-		case err != nil:
+		if values, err := t.literals(records.Index(i), false); err != nil {
 			refuse(i, err)
-		case deletes:
-			gone = append(gone, row{i, values})
-		default:
+		} else {
 			rows = append(rows, row{i, values})
 		}
 	}
-	keys := quotedAll(t.keys)
-	if len(t.keys) > 1 {
-		keys = "(" + keys + ")"
-	}
-	if err := t.put(ctx, "DELETE FROM "+t.shape.table.String()+" WHERE "+keys+" IN (", gone, ")", refuse); err != nil {
-		return t.failed("deleting from table "+t.shape.table.String(), err)
-	}
-	return t.failed("writing to table "+t.shape.table.String(), t.put(ctx, t.insert(t.shape), rows, t.update(t.shape), refuse))
+	err := t.put(ctx, statement{head: t.insert(t.shape.table.String())}, rows, func(i int, err error) error {
+		refuse(i, err)
+		return nil
+	})
+	return t.failed("writing to table "+t.shape.table.String(), err)
+}
+
+func (s *sink) isDeletion(record reflect.Value) bool {
+	return s.changes && !flow.ChangeKind(record.Field(1).Uint()).There()
 }
 
 // literals are the values of a record, or of its key alone, in the order of the keys.
@@ -304,32 +309,60 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 	return dst, nil
 }
 
-// put runs a statement over rows. Where the server refuses one of them it is found by halves: a statement that fails leaves nothing.
-func (t *transaction) put(ctx context.Context, head string, rows []row, tail string, refuse func(int, error)) error {
+// statement is SQL with a list of rows between its head and its tail.
+type statement struct {
+	head, tail string
+	// executed, if set, is called after each execution. The result is nil if the server has rejected a row.
+	executed func(rows int, result *gomysql.Result) error
+}
+
+// put runs a statement for some rows. It finds those that the server rejects by bisection, because a statement that
+// fails has no effect.
+func (t *transaction) put(ctx context.Context, s statement, rows []row, refuse func(int, error) error) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	sql := []byte(head)
+	sql := []byte(s.head)
 	for i, r := range rows {
 		if i > 0 {
 			sql = append(sql, ", "...)
 		}
 		sql = append(sql, r.values...)
 	}
-	sql = append(sql, tail...)
+	sql = append(sql, s.tail...)
 	var err error
 	if len(sql)+1 >= t.shape.packet {
 		err = fmt.Errorf("the row takes %d bytes as SQL, but the server accepts only %d; raise max_allowed_packet", len(sql), t.shape.packet)
-	} else if err = t.do(ctx, string(sql)); err == nil || !ofRow(err) {
-		return err
+	} else {
+		var result *gomysql.Result
+		if result, err = t.execute(ctx, string(sql)); err != nil && !ofRow(err) {
+			return err
+		}
+		if s.executed != nil {
+			if err := s.executed(len(rows), result); err != nil {
+				return err
+			}
+		}
 	}
-	if len(rows) == 1 {
-		refuse(rows[0].index, err)
+	switch half := len(rows) / 2; {
+	case err == nil:
 		return nil
+	case half == 0:
+		return refuse(rows[0].index, err)
+	default:
+		if err := t.put(ctx, s, rows[:half], refuse); err != nil {
+			return err
+		}
+		return t.put(ctx, s, rows[half:], refuse)
 	}
-	half := len(rows) / 2
-	if err := t.put(ctx, head, rows[:half], tail, refuse); err != nil {
-		return err
+}
+
+// execute runs a statement until ctx ends.
+func (t *transaction) execute(ctx context.Context, sql string) (*gomysql.Result, error) {
+	defer t.within(ctx)()
+	result, err := t.Execute(sql)
+	if err != nil {
+		return nil, errors.Join(context.Cause(ctx), err)
 	}
-	return t.put(ctx, head, rows[half:], tail, refuse)
+	return result, nil
 }

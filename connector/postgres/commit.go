@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -35,55 +36,55 @@ type committer struct {
 	conn *pgx.Conn
 	wait func(try int) <-chan time.Time
 
-	// What a new connection has found of the table.
-	byInsert   bool // COPY is refused: rows are inserted
-	nullsEqual bool // the keys' index takes NULLs for equal
+	// byInsert indicates that the table does not allow COPY.
+	byInsert bool
+	// tracker is nil unless the sink receives changes.
+	tracker *resync.Tracker
 }
 
 var (
-	_ operator.Recoverer = (*committer)(nil)
-	_ operator.Auditor   = (*committer)(nil)
+	_ operator.Recoverer       = (*committer)(nil)
+	_ operator.AtomicCommitter = (*committer)(nil)
+	_ operator.Resyncer        = (*committer)(nil)
+	_ operator.Auditor         = (*committer)(nil)
 
 	errKilled = errors.New("killed") // what tests end a commit with
 )
 
 func newCommitter(o *options, columns []string, ctx *operator.CommitterContext) *committer {
+	var tracker *resync.Tracker
+	if o.changes {
+		tracker = resync.NewTracker(resync.Target{Package: "postgres", Table: strings.Join(o.table, "."), Policy: o.staleRows, SQL: o.sqlSink}, ctx)
+	}
 	return &committer{
-		options: o, ctx: ctx, columns: columns,
+		options: o, ctx: ctx, columns: columns, tracker: tracker,
 		Claim: claim.Claim{Own: claim.Origin{Job: string(ctx.Job), Operator: string(ctx.Operator)}, Attempt: ctx.Attempt, Run: strconv.FormatUint(rand.Uint64(), 36)},
 		wait:  func(try int) <-chan time.Time { return time.After(time.Duration(try) * 200 * time.Millisecond) },
 	}
 }
 
-// Commit writes the epoch's rows, unless they have been written.
+// Commit writes the rows of a checkpoint, unless they have been written.
 func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
-	parts := map[claim.Origin][]prepared{}
-	var order []claim.Origin
-	for _, d := range data {
-		p, err := decode(d)
-		if err != nil {
-			return fmt.Errorf("postgres: committing checkpoint %d: %w", epoch, err)
-		}
-		if len(p.Files) == 0 {
-			continue
-		}
-		o := claim.Origin{Job: p.Job, Operator: p.Operator}
-		if parts[o] == nil {
-			order = append(order, o)
-		}
-		parts[o] = append(parts[o], p)
+	return c.CommitAll(ctx, []operator.Committable{{Epoch: epoch, Prepared: data}})
+}
+
+// CommitAll writes the rows of several checkpoints in one transaction, except those that have been written.
+func (c *committer) CommitAll(ctx context.Context, all []operator.Committable) error {
+	epoch := all[len(all)-1].Epoch
+	groups, err := claim.Groups(all, func(data []byte) (prepared, claim.Writer, error) {
+		p, err := decode(data)
+		return p, claim.Writer{Origin: claim.Origin{Job: p.Job, Operator: p.Operator}, Attempt: p.Attempt, Subtask: p.Subtask}, err
+	})
+	if err != nil {
+		return fmt.Errorf("postgres: committing checkpoint %d: %w", epoch, err)
 	}
-	for _, o := range order {
-		at := claim.Mark{Epoch: epoch}
-		for _, p := range parts[o] {
-			at.Attempt = max(at.Attempt, p.Attempt)
-		}
-		slices.SortStableFunc(parts[o], func(a, b prepared) int { return a.Subtask - b.Subtask })
+	for _, g := range groups {
 		err := c.try(ctx, func() error {
-			return c.transact(ctx, func(tx pgx.Tx) error { return c.write(ctx, tx, o, at, parts[o]) })
+			return c.transact(ctx, func(tx pgx.Tx) error { return c.write(ctx, tx, g) })
 		})
 		if err != nil {
-			return c.stuck(o, at, c.failure(fmt.Sprintf("committing checkpoint %d of %q to table %s", epoch, c.ctx.Name, quoted(c.table)), err))
+			doing := fmt.Sprintf("committing checkpoint %d of %q to table %s", epoch, c.ctx.Name, quoted(c.table))
+			return c.stuck(g.Origin, g.Last(), c.failure(doing, err))
 		}
 	}
 	return nil
@@ -109,7 +110,11 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	var before claim.Mark
 	err := c.try(ctx, func() error {
 		return c.transact(ctx, func(tx pgx.Tx) error {
-			if err := c.tryInsert(ctx, tx); err != nil {
+			explain := c.explainAppend
+			if len(c.keys) > 0 {
+				explain = c.explainUpsert
+			}
+			if err := explain(ctx, tx); err != nil {
 				return err
 			}
 			m, _, err := c.lock(ctx, tx, c.Own)
@@ -118,6 +123,9 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 			}
 			if m.Run != c.Run { // and not of an earlier try
 				before = m
+			}
+			if err := c.tracker.Recover(ctx, markerTable{c, tx}, restored); err != nil {
+				return err
 			}
 			return c.put(ctx, tx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
 		})
@@ -205,14 +213,15 @@ func (c *committer) transact(ctx context.Context, fn func(pgx.Tx) error) error {
 // errDone ends a transaction that has nothing to do.
 var errDone = errors.New("already written")
 
-func (c *committer) write(ctx context.Context, tx pgx.Tx, o claim.Origin, at claim.Mark, parts []prepared) error {
+func (c *committer) write(ctx context.Context, tx pgx.Tx, g claim.Group[prepared]) error {
+	o, at := g.Origin, g.Last()
 	now, there, err := c.lock(ctx, tx, o)
 	if err != nil {
 		return err
 	}
-	done, err := c.Written(o, now, there, at)
+	parts, err := g.Unwritten(func(at claim.Mark) (bool, error) { return c.Written(o, now, there, at) })
 	switch {
-	case done:
+	case err == nil && len(parts) == 0:
 		return errDone
 	case errors.Is(err, ErrReplaced):
 		return fmt.Errorf("%w: according to table %s (attempt %d, checkpoint %d; this is attempt %d); only one instance of a job may run at a time, so give the other instance a different name",
@@ -225,7 +234,18 @@ func (c *committer) write(ctx context.Context, tx pgx.Tx, o claim.Origin, at cla
 	if err := c.step("locked"); err != nil {
 		return err
 	}
-	if err := c.copyAll(ctx, tx, parts); err != nil {
+	columns, files, err := stagedFiles(parts)
+	switch {
+	case err != nil:
+	case len(c.keys) == 0:
+		err = c.appendAll(ctx, tx, columns, files)
+	default:
+		complete := resync.Complete(c.ctx, parts, func(p prepared) resync.Completeness { return p.Complete })
+		err = c.tracker.Commit(ctx, markerTable{c, tx}, o, at.Epoch, complete, func(check resync.Check) (int64, error) {
+			return c.upsertAll(ctx, tx, columns, files, check)
+		})
+	}
+	if err != nil {
 		return err
 	}
 	return c.put(ctx, tx, o, c.Next(o, now, at))

@@ -14,139 +14,109 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// aside is the temporary table through which rows go that can't be copied into the sink's own.
-const aside = "pg_temp.weir_rows"
-
-// goneColumn is the column of aside that says of a row that it is to be deleted.
-const goneColumn = "weir_gone"
-
-// staged is a file of an epoch, and whose it is.
+// staged is a staged file, and the subtask that wrote it.
 type staged struct {
 	rowFile
 	subtask int
 }
 
-// copyAll writes the files of an epoch to the table, in their order.
-func (c *committer) copyAll(ctx context.Context, tx pgx.Tx, parts []prepared) error {
-	columns := parts[0].Columns
-	var files []staged
+// stagedFiles returns the files of some pre-commit data in their order, and their columns.
+func stagedFiles(parts []prepared) (columns []string, files []staged, err error) {
+	columns = parts[0].Columns
 	for _, p := range parts {
 		if !slices.Equal(p.Columns, columns) {
-			return fmt.Errorf("subtask %d staged the columns %q, but another subtask staged %q", p.Subtask, p.Columns, columns)
+			return nil, nil, fmt.Errorf("subtask %d staged the columns %q, but another subtask staged %q", p.Subtask, p.Columns, columns)
 		}
 		for _, f := range p.Files {
 			files = append(files, staged{f, p.Subtask})
 		}
 	}
-	now, types, err := c.look(ctx, tx, columns)
+	return columns, files, nil
+}
+
+// byTypes groups consecutive files that have the same layout. A file that does not list its types has the table's.
+func byTypes(files []staged, current []uint32) (groups [][]staged) {
+	for _, f := range files {
+		if len(f.Types) != len(current) {
+			f.Types = current
+		}
+		if n := len(groups) - 1; n >= 0 && slices.Equal(groups[n][0].Types, f.Types) && groups[n][0].Changes == f.Changes {
+			groups[n] = append(groups[n], f)
+		} else {
+			groups = append(groups, []staged{f})
+		}
+	}
+	return groups
+}
+
+// appendAll appends staged files to a table without a key. Rows go through a temporary table if their types are not the
+// table's, which the binary format of COPY requires, or if the table does not allow COPY.
+func (c *committer) appendAll(ctx context.Context, tx pgx.Tx, columns []string, files []staged) error {
+	fields, types, err := c.columnTypes(ctx, tx, columns)
 	if err != nil {
 		return err
 	}
-	for i := range files {
-		if len(files[i].Types) != len(types) {
-			files[i].Types = types
+	for _, group := range byTypes(files, types) {
+		if slices.Equal(group[0].Types, types) && !c.byInsert {
+			if err := c.copyFiles(ctx, tx, quoted(c.table), columns, group); err != nil {
+				return err
+			}
+			continue
 		}
-	}
-	for len(files) > 0 {
-		n := 1
-		for n < len(files) && slices.Equal(files[n].Types, files[0].Types) && files[n].Changes == files[0].Changes {
-			n++
+		values, err := createTemporary(ctx, tx, appendedRows, columns, group[0].Types, fields, "")
+		if err == nil {
+			err = c.copyFiles(ctx, tx, appendedRows, columns, group)
 		}
-		if err := c.copyAlike(ctx, tx, columns, files[:n], now, slices.Equal(files[0].Types, types)); err != nil {
+		if err != nil {
 			return err
 		}
-		files = files[n:]
+		if _, err := tx.Exec(ctx, c.insert(columns, strings.Join(values, ", "), "FROM "+appendedRows)+"; DROP TABLE "+appendedRows); err != nil {
+			return fmt.Errorf("inserting the rows: %w", err)
+		}
 	}
 	return nil
 }
 
-// copyAlike writes files whose values have the same types. COPY's binary form fits no other types than
-// those it was made of, and COPY is refused where row-level security is on (PostgreSQL's docs, "COPY").
-func (c *committer) copyAlike(ctx context.Context, tx pgx.Tx, columns []string, files []staged, now []pgconn.FieldDescription, fit bool) error {
-	changes := files[0].Changes
-	direct := fit && len(c.keys) == 0 && !c.byInsert && !changes
-	target, insert, remove, copied := quoted(c.table), "", "", columns
-	if !direct {
-		var err error
-		if insert, remove, err = c.makeAside(ctx, tx, columns, files[0].Types, now, changes); err != nil {
-			return err
-		}
-		target = aside
-	}
-	if changes {
-		copied = append(slices.Clone(columns), goneColumn)
-	}
-	if slices.ContainsFunc(files, func(f staged) bool { return f.Gone > 0 }) {
-		insert = remove + "; " + insert // other unique columns of a new row may have the values of one that goes
-	}
+// appendedRows is the temporary table of a sink without a key.
+const appendedRows = "pg_temp.weir_rows"
+
+func (c *committer) copyFiles(ctx context.Context, tx pgx.Tx, table string, columns []string, files []staged) error {
 	for _, f := range files {
-		if err := c.copy(ctx, tx, target, copied, f.rowFile); err != nil {
+		if err := c.copy(ctx, tx, table, columns, f.rowFile); err != nil {
 			return fmt.Errorf("subtask %d: %w", f.subtask, err)
 		}
 		if err := c.step("file"); err != nil {
 			return err
 		}
 	}
-	if direct {
-		return nil
-	}
-	if _, err := tx.Exec(ctx, insert+"; DROP TABLE "+aside); err != nil {
-		return fmt.Errorf("inserting the rows: %w", err)
-	}
 	return nil
 }
 
-// makeAside makes the temporary table for rows with values of the given types. It returns the statements
-// that take them over into the table, whose columns are now what the server says, and that remove what they delete.
-func (c *committer) makeAside(ctx context.Context, tx pgx.Tx, columns []string, types []uint32, now []pgconn.FieldDescription, changes bool) (insert, remove string, err error) {
-	from, to, err := typeNames(ctx, tx, types, now)
+// createTemporary creates a temporary table with columns of the given types, followed by the definitions in more. It
+// returns the expressions that convert the columns to those of the target.
+func createTemporary(ctx context.Context, tx pgx.Tx, name string, columns []string, types []uint32, target []pgconn.FieldDescription,
+	more string,
+) (values []string, err error) {
+	from, to, err := typeNames(ctx, tx, types, target)
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
-	made, values, same := make([]string, len(columns)), make([]string, len(columns)), true
-	for i, col := range columns {
-		id := quoted(pgx.Identifier{col})
-		if from[i] == noType { // it was made anew, such as an enum: as good as the old one
+	definitions, settings := make([]string, len(columns)), ""
+	for i, column := range columns {
+		id := quoted(pgx.Identifier{column})
+		if from[i] == noType { // The type was dropped and created again, as is usual for an enum.
 			from[i] = to[i]
 		}
-		made[i], values[i] = id+" "+from[i], id
+		definitions[i], values = id+" "+from[i], append(values, id)
 		if from[i] != to[i] {
-			values[i] = "CAST(" + id + " AS " + to[i] + ") AS " + id
-			same = false
+			values[i] = "CAST(" + id + " AS " + to[i] + ")"
+			settings = "; SET LOCAL TimeZone = 'UTC'" // The writer has staged times without a zone in UTC.
 		}
 	}
-	statement := "CREATE TEMP TABLE weir_rows (" + strings.Join(made, ", ")
-	if changes {
-		statement += ", " + goneColumn + " boolean"
+	if _, err := tx.Exec(ctx, "CREATE TEMP TABLE "+name+" ("+strings.Join(definitions, ", ")+more+") ON COMMIT DROP"+settings); err != nil {
+		return nil, fmt.Errorf("creating a temporary table: %w", err)
 	}
-	if len(c.keys) > 0 {
-		statement += ", weir_n bigint GENERATED ALWAYS AS IDENTITY" // of rows with one key the last one stays
-	}
-	statement += ") ON COMMIT DROP"
-	if !same {
-		statement += "; SET LOCAL TimeZone = 'UTC'" // as which the writer has written times without a zone
-	}
-	if _, err := tx.Exec(ctx, statement); err != nil {
-		return "", "", fmt.Errorf("creating a temporary table: %w", err)
-	}
-	switch {
-	case changes:
-		last := c.lastOf(append(slices.Clone(columns), goneColumn), append(values, goneColumn))
-		return c.insert(columns, names(columns), "FROM "+last+" WHERE NOT "+goneColumn), c.remove(last), nil
-	case len(c.keys) > 0:
-		return c.insert(columns, names(columns), "FROM "+c.lastOf(columns, values)), "", nil
-	}
-	return c.insert(columns, strings.Join(values, ", "), "FROM "+aside), "", nil
-}
-
-// remove is the statement that deletes the rows whose last change says so.
-func (c *committer) remove(last string) string {
-	same := make([]string, len(c.keys))
-	for i, k := range c.keys {
-		id := quoted(pgx.Identifier{k})
-		same[i] = "it." + id + " = last." + id
-	}
-	return "DELETE FROM " + quoted(c.table) + " AS it USING " + last + " WHERE last." + goneColumn + " AND " + strings.Join(same, " AND ")
+	return values, nil
 }
 
 // noType is what format_type says of a type that is gone.
@@ -185,57 +155,24 @@ func typeNames(ctx context.Context, tx pgx.Tx, types []uint32, now []pgconn.Fiel
 	return all[:len(types)], all[len(types):], nil
 }
 
-// lastOf are the temporary table's rows, and of those with the same key the last one. Rows with NULL in a
-// key are no other's: a unique index has them beside each other, if it is not NULLS NOT DISTINCT
-// (PostgreSQL's docs, "CREATE INDEX").
-func (c *committer) lastOf(columns, values []string) string {
-	keys := names(c.keys)
-	distinct := keys
-	if !c.nullsEqual {
-		distinct += ", CASE WHEN num_nulls(" + keys + ") > 0 THEN weir_n END"
-	}
-	return "(SELECT DISTINCT ON (" + distinct + ") " + names(columns) + " FROM (SELECT " + strings.Join(values, ", ") + ", weir_n FROM " + aside +
-		") AS rows ORDER BY " + distinct + ", weir_n DESC) AS last"
-}
-
-// insert is the statement that adds rows, or updates those with the same keys. As COPY does, it writes
-// what the rows have for columns that are GENERATED ALWAYS AS IDENTITY (PostgreSQL's docs, "COPY").
+// insert returns an INSERT … SELECT. Like COPY, it writes the given values to columns that are GENERATED ALWAYS AS IDENTITY.
 func (c *committer) insert(columns []string, values, from string) string {
-	s := "INSERT INTO " + quoted(c.table) + " (" + names(columns) + ") OVERRIDING SYSTEM VALUE SELECT " + values + " " + from
-	if len(c.keys) == 0 {
-		return s
-	}
-	s += " ON CONFLICT (" + names(c.keys) + ") DO "
-	var set []string
-	for _, col := range columns {
-		if !slices.Contains(c.keys, col) {
-			id := quoted(pgx.Identifier{col})
-			set = append(set, id+" = EXCLUDED."+id)
-		}
-	}
-	if len(set) == 0 {
-		return s + "NOTHING"
-	}
-	return s + "UPDATE SET " + strings.Join(set, ", ")
+	return "INSERT INTO " + quoted(c.table) + " (" + names(columns) + ") OVERRIDING SYSTEM VALUE SELECT " + values + " " + from
 }
 
-// tryInsert has the server plan what a commit does, and so finds what is wrong with it.
-func (c *committer) tryInsert(ctx context.Context, tx pgx.Tx) error {
+// explainAppend has the server plan the statement of a commit, to find a missing column or privilege.
+func (c *committer) explainAppend(ctx context.Context, tx pgx.Tx) error {
 	insert := c.insert(c.columns, strings.Repeat(", NULL", len(c.columns))[len(", "):], "WHERE false")
-	if len(c.keys) > 0 || c.byInsert {
-		now, types, err := c.look(ctx, tx, c.columns)
+	if c.byInsert {
+		fields, types, err := c.columnTypes(ctx, tx, c.columns)
 		if err != nil {
 			return err
 		}
-		var remove string
-		if insert, remove, err = c.makeAside(ctx, tx, c.columns, types, now, c.changes); err != nil {
+		values, err := createTemporary(ctx, tx, appendedRows, c.columns, types, fields, "")
+		if err != nil {
 			return err
 		}
-		if c.changes {
-			if _, err := tx.Exec(ctx, "EXPLAIN "+remove); err != nil {
-				return fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
-			}
-		}
+		insert = c.insert(c.columns, strings.Join(values, ", "), "FROM "+appendedRows)
 	}
 	if _, err := tx.Exec(ctx, "EXPLAIN "+insert); err != nil {
 		return fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
@@ -243,9 +180,9 @@ func (c *committer) tryInsert(ctx context.Context, tx pgx.Tx) error {
 	return nil
 }
 
-// look asks for the table's columns, and for their types alone. The table keeps them until the transaction
-// ends: what reads it holds a lock that ALTER TABLE waits for (PostgreSQL's docs, "Explicit Locking").
-func (c *committer) look(ctx context.Context, tx pgx.Tx, columns []string) ([]pgconn.FieldDescription, []uint32, error) {
+// columnTypes describes columns of the table. They cannot change until the transaction ends, because the query takes a
+// lock for which ALTER TABLE waits.
+func (c *committer) columnTypes(ctx context.Context, tx pgx.Tx, columns []string) ([]pgconn.FieldDescription, []uint32, error) {
 	d, err := tx.Conn().Prepare(ctx, "", "SELECT "+names(columns)+" FROM "+quoted(c.table))
 	if err != nil {
 		return nil, nil, fmt.Errorf("inspecting the columns of table %s: %w", quoted(c.table), err)

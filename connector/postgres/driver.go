@@ -7,6 +7,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -18,6 +19,7 @@ import (
 func Driver() connector.Driver {
 	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
 			return open(ctx, d, true, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
 				return shape.Rows(readTable[dbrow.Held]{s})
 			})
@@ -145,7 +147,10 @@ func into(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], e
 	}
 	shape := dbrow.ShapeOf(d.Schema.Columns, "pg")
 	s := newSink[flow.Change[connector.Row]](url, name, shape.Row, []int{0}, opts)
-	s.changes, s.record = len(s.keys) > 0, shape.Record
+	s.changes, s.record, s.sqlSink = len(s.keys) > 0, shape.Record, true
+	if s.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), s.changes); err != nil {
+		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
+	}
 	s.records = func() recordsOf[flow.Change[connector.Row]] { return (&dbrow.Loader{Shape: shape}).Load }
 	return s, nil
 }

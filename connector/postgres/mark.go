@@ -78,15 +78,6 @@ func (c *committer) open(ctx context.Context) error {
 		quoted(c.epochs), quoted(c.table)).Scan(&there, &c.byInsert); err != nil {
 		return fmt.Errorf("looking up table %s: %w", quoted(c.epochs), err)
 	}
-	if len(c.keys) > 0 {
-		// The column is there from PostgreSQL 15 on.
-		if err := conn.QueryRow(within, `SELECT EXISTS (SELECT FROM pg_index i, LATERAL (SELECT array_agg(attname::text) AS names FROM pg_attribute
-				WHERE attrelid = i.indrelid AND attnum = ANY (i.indkey::int2[])) AS a
-			WHERE indrelid = to_regclass($1) AND indisunique AND (to_jsonb(i)->>'indnullsnotdistinct')::bool AND names @> $2::text[] AND names <@ $2::text[])`,
-			quoted(c.table), c.keys).Scan(&c.nullsEqual); err != nil {
-			return fmt.Errorf("inspecting the indexes of table %s: %w", quoted(c.table), err)
-		}
-	}
 	if there {
 		return nil
 	}

@@ -20,7 +20,7 @@
 // With [Key], rows are upserted: among rows with the same key, the last one that a subtask wrote wins, so records with
 // the same key must reach the same subtask. Rows with NULL in a key column are distinct from all others, as in the
 // server's own unique indexes. Without Key, rows are appended, also by a second run of the same job over the same
-// input. The run summary reports if the table already had rows; existing rows are never deleted.
+// input. The run summary reports if the table already had rows; they are not deleted.
 //
 // # Reading
 //
@@ -57,6 +57,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -78,7 +79,9 @@ type options struct {
 	err    error
 	reads  bool // it is a source's
 	// changes says that records are changes: the sink's rows are in them, and some are to be deleted.
-	changes bool
+	changes   bool
+	staleRows resync.Policy
+	sqlSink   bool // the sink is a SQL table
 
 	testing struct {
 		step func(step string) error // called between the steps of a commit
@@ -122,12 +125,17 @@ func (o *options) identifier(what, name string) pgx.Identifier {
 // can convert the field's type; columns without a time zone receive UTC. A string can be written to any type that the
 // server can parse it as, such as numeric, uuid and ltree.
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
-	return newSink[T](url, table, reflect.TypeFor[T](), nil, opts)
+	s := newSink[T](url, table, reflect.TypeFor[T](), nil, opts)
+	if s.staleRows != resync.Auto {
+		s.refuse("DeleteStaleRows and KeepStaleRows apply only to ChangeSink")
+	}
+	return s
 }
 
 // ChangeSink writes a changelog stream to a table. An inserted or updated row replaces the row with the same [Key],
 // which is required, and a deleted row is deleted from the table. If a key changes several times between two
-// checkpoints, only the last change is applied. In all other respects it behaves like [Sink].
+// checkpoints, only the last change is applied. After a new CDC snapshot the sink deletes the rows that the snapshot
+// lacks; see [DeleteStaleRows]. In all other respects it behaves like [Sink].
 func ChangeSink[T any](url, table string, opts ...Option) operator.Sink[flow.Change[T]] {
 	s := newSink[flow.Change[T]](url, table, reflect.TypeFor[T](), []int{0}, opts)
 	s.changes = true

@@ -15,6 +15,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/checkpoint"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -40,6 +41,8 @@ type prepared struct {
 	Subtask  int          `msgpack:"subtask"`
 	Columns  []string     `msgpack:"columns"`
 	Files    []rowFile    `msgpack:"files"`
+	// Complete is set in the first data of a changelog sink's writer that has received the whole result.
+	Complete resync.Completeness `msgpack:"complete,omitempty"`
 }
 
 type rowFile struct {
@@ -77,12 +80,17 @@ type writer[T any] struct {
 	looked  time.Time // when the table was looked at again
 	ready   []rowFile
 	load    recordsOf[T]
+	// complete marks the next pre-commit data, which are then sent even without rows.
+	complete resync.Completeness
 }
 
 func newWriter[T any](s *sink[T], ctx *operator.WriterContext) (operator.Writer[T], error) {
 	w := &writer[T]{sink: s, task: ctx, load: func(values []T) reflect.Value { return reflect.ValueOf(values) }}
 	if s.records != nil {
 		w.load = s.records()
+	}
+	if s.changes {
+		w.complete = resync.CompletenessOf(ctx)
 	}
 	w.judge.connect = func(ctx context.Context) (*pgx.Conn, error) { return w.connect(ctx, "writer") }
 	if err := w.look(); err != nil {
@@ -355,16 +363,16 @@ func (w *writer[T]) Prepare(b flow.Barrier) ([]byte, error) {
 	if err := w.end(); err != nil {
 		return nil, err
 	}
-	if len(w.ready) == 0 {
+	if len(w.ready) == 0 && w.complete == 0 {
 		return nil, nil
 	}
 	p := prepared{Job: string(w.task.Job), Operator: string(w.task.Operator), Attempt: w.task.Attempt, Subtask: w.task.Subtask,
-		Columns: w.sink.columns(), Files: w.ready}
+		Columns: w.sink.columns(), Files: w.ready, Complete: w.complete.At(b)}
 	data, err := msgpack.Marshal(&p)
 	if err != nil {
 		return nil, fmt.Errorf("postgres: preparing %s: %w", b, err)
 	}
-	w.ready = nil
+	w.ready, w.complete = nil, 0
 	return data, nil
 }
 

@@ -1,0 +1,350 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+
+	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/flow"
+)
+
+// keyedTransaction is the transaction of a sink with a key, which applies a checkpoint as a whole.
+type keyedTransaction[T any] struct {
+	transactionOf[T]
+	tracker *resync.Tracker
+}
+
+var _ resync.Transaction[int] = (*keyedTransaction[int])(nil)
+
+func (t *keyedTransaction[T]) Recover(ctx context.Context, restored flow.Epoch) (bool, error) {
+	err := t.tracker.Recover(ctx, markerTable{t.transaction}, restored)
+	return t.tracker.NeedsResync(), t.failed("inspecting table "+t.shape.table.String(), err)
+}
+
+func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T]) error {
+	a := &applier{transaction: t.transaction, records: func(do func(reflect.Value, func(int, error) error) error) error {
+		return c.Each(func(records []T, refuse func(int, error) error) error { return do(t.load(records), refuse) })
+	}}
+	err := t.tracker.Commit(ctx, markerTable{t.transaction}, c.Origin, c.Epoch, c.Complete, func(check resync.Check) (int64, error) {
+		err := a.apply(ctx, check)
+		return a.added, err
+	})
+	return t.failed("writing to table "+t.shape.table.String(), err)
+}
+
+// applier applies the changes of a checkpoint by key. It passes over the staged records several times, and stores two
+// bits for each.
+//
+// A checkpoint has lost the order of the changes to different keys, and the server checks constraints after each row. So
+// the applier works in rounds: it writes the upserts and then the deletions, and postpones each change that violates a
+// unique index or a foreign key. Deletions come last, so that they do not cascade to rows that have got another parent.
+type applier struct {
+	*transaction
+	records func(func(records reflect.Value, refuse func(int, error) error) error) error
+
+	total, deletions int
+	// live has the positions of the records that no later one is known to supersede, and pending those of them that have
+	// not been applied.
+	live, pending bitset
+	// final indicates that a change is rejected instead of postponed, with advice after the server's error.
+	final  bool
+	advice string
+
+	added   int64 // rows inserted, less those deleted
+	updated int64 // the last value of updatedVariable
+	pinged  time.Time
+}
+
+// updatedVariable counts the rows that upserts have found, because their affected-rows count is ambiguous.
+const updatedVariable = "@weir_updated"
+
+func (a *applier) apply(ctx context.Context, check resync.Check) error {
+	if err := a.survey(ctx); err != nil {
+		return err
+	}
+	stale, err := a.findStale(ctx, check)
+	if err != nil {
+		return err
+	}
+	if err := a.do(ctx, "SET "+updatedVariable+" = 0"); err != nil {
+		return err
+	}
+	for round, before := 1, a.pending.count(); ; round++ {
+		if err := a.round(ctx); err != nil {
+			return err
+		}
+		if round == 1 && stale > 0 {
+			if err := a.deleteStale(ctx, stale); err != nil {
+				return err
+			}
+		}
+		left := a.pending.count()
+		if left == 0 {
+			return nil
+		}
+		if round == 1 { // A postponed change must not overwrite a later one.
+			if err := a.dropSuperseded(ctx, left, func(at int, _ reflect.Value) bool { return a.pending.has(at) }); err != nil {
+				return err
+			}
+		}
+		if round > 1 && left >= before-before/8 { // What remains is a cycle, or a chain that would take a round per row.
+			break
+		}
+		before = left
+	}
+	if err := a.reinsert(ctx); err != nil {
+		return err
+	}
+	a.final = true
+	return a.round(ctx)
+}
+
+// survey counts the records, and drops those that a deletion supersedes or that are superseded deletions.
+func (a *applier) survey(ctx context.Context) error {
+	err := a.scan(ctx, func(_ int, record reflect.Value) {
+		if a.total++; a.isDeletion(record) {
+			a.deletions++
+		}
+	})
+	a.live, a.pending = fullBitset(a.total), fullBitset(a.total)
+	if err != nil || a.deletions == 0 {
+		return err
+	}
+	return a.dropSuperseded(ctx, a.deletions, func(_ int, record reflect.Value) bool { return a.isDeletion(record) })
+}
+
+// pingInterval is well below the session's wait_timeout.
+const pingInterval = 15 * time.Second
+
+// each passes over the runs of records. first is the position of a run in the checkpoint.
+func (a *applier) each(ctx context.Context, do func(first int, records reflect.Value, refuse func(int, error) error) error) error {
+	next := 0
+	return a.records(func(records reflect.Value, refuse func(int, error) error) error {
+		if time.Since(a.pinged) > pingInterval {
+			if err := a.do(ctx, "DO 0"); err != nil {
+				return err
+			}
+			a.pinged = time.Now()
+		}
+		first := next
+		next += records.Len()
+		return do(first, records, refuse)
+	})
+}
+
+// scan passes over the records.
+func (a *applier) scan(ctx context.Context, do func(at int, record reflect.Value)) error {
+	return a.each(ctx, func(first int, records reflect.Value, _ func(int, error) error) error {
+		for i := range records.Len() {
+			do(first+i, records.Index(i))
+		}
+		return nil
+	})
+}
+
+// recordFilter chooses records for a statement.
+type recordFilter struct {
+	chosen func(at int, record reflect.Value) bool
+	// keys selects the literals of the key instead of those of the row.
+	keys bool
+}
+
+// rowsOf returns the literals of the chosen records of a run. A record that has none is rejected, once.
+func (a *applier) rowsOf(s recordFilter, first int, records reflect.Value, refuse func(int, error) error) (rows []row, _ error) {
+	for i := range records.Len() {
+		if !s.chosen(first+i, records.Index(i)) {
+			continue
+		}
+		values, err := a.literals(records.Index(i), s.keys)
+		if err == nil {
+			rows = append(rows, row{i, values})
+		} else if a.pending.has(first + i) {
+			a.pending.remove(first + i)
+			if err := refuse(i, err); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return rows, nil
+}
+
+// eachRows calls do with the literals of the chosen records of each run.
+func (a *applier) eachRows(ctx context.Context, s recordFilter, do func(first int, rows []row, refuse func(int, error) error) error) error {
+	return a.each(ctx, func(first int, records reflect.Value, refuse func(int, error) error) error {
+		rows, err := a.rowsOf(s, first, records, refuse)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		return do(first, rows, refuse)
+	})
+}
+
+func (a *applier) pendingUpsert(at int, record reflect.Value) bool {
+	return a.pending.has(at) && !a.isDeletion(record)
+}
+
+// round tries to apply the pending changes.
+func (a *applier) round(ctx context.Context) error {
+	upsert := statement{head: a.insert(a.shape.table.String()), tail: a.update(a.shape, a.changes)}
+	err := a.eachRows(ctx, recordFilter{chosen: a.pendingUpsert}, func(first int, rows []row, refuse func(int, error) error) error {
+		return a.change(ctx, upsert, first, rows, refuse, a.countUpserts)
+	})
+	if err != nil || a.deletions == 0 {
+		return err
+	}
+	return a.deleteAll(ctx)
+}
+
+// change runs a statement for some pending records. count is called after each execution, also a failed one.
+func (a *applier) change(ctx context.Context, s statement, first int, rows []row, refuse func(int, error) error,
+	count func(ctx context.Context, rows int, result *gomysql.Result) error,
+) error {
+	for _, r := range rows {
+		a.pending.remove(first + r.index)
+	}
+	s.executed = func(rows int, result *gomysql.Result) error { return count(ctx, rows, result) }
+	return a.put(ctx, s, rows, func(i int, err error) error {
+		if !violatesConstraint(err) {
+			return refuse(i, err)
+		}
+		if !a.final {
+			a.pending.add(first + i)
+			return nil
+		}
+		if my, _ := errors.AsType[*gomysql.MyError](err); my.Code == errSubqueryRows {
+			err = errors.New("another row of the table has the same value in a unique index")
+		}
+		return refuse(i, errors.New(err.Error()+a.advice))
+	})
+}
+
+// errSubqueryRows is the error with which an upsert fails if it finds a row by an index other than that of the key.
+const errSubqueryRows = 1242
+
+// violatesConstraint reports whether a change has failed because of other rows: by a unique index or a foreign key.
+func violatesConstraint(err error) bool {
+	my, ok := errors.AsType[*gomysql.MyError](err)
+	return ok && slices.Contains([]uint16{errSubqueryRows, 1062, 1216, 1217, 1451, 1452, 1586}, my.Code)
+}
+
+func (a *applier) countUpserts(ctx context.Context, rows int, result *gomysql.Result) error {
+	if !a.changes {
+		return nil
+	}
+	text, err := a.one(ctx, "SELECT "+updatedVariable)
+	if err != nil {
+		return err
+	}
+	before := a.updated
+	if a.updated, err = strconv.ParseInt(text, 10, 64); result != nil {
+		a.added += int64(rows) - (a.updated - before)
+	}
+	return err
+}
+
+func (a *applier) countDeletions(_ context.Context, _ int, result *gomysql.Result) error {
+	if result != nil {
+		a.added -= int64(result.AffectedRows)
+	}
+	return nil
+}
+
+// byKey returns a statement whose rows are the keys of a WHERE clause.
+func (a *applier) byKey(head string) statement {
+	keys := quotedAll(a.keys)
+	if len(a.keys) > 1 {
+		keys = "(" + keys + ")"
+	}
+	return statement{head: head + " FROM " + a.shape.table.String() + " WHERE " + keys + " IN (", tail: ")"}
+}
+
+// deleteAll applies the pending deletions.
+//
+// The job regards two spellings of a key as two keys, but the table's collation may not. A deletion must therefore spare
+// a row that the checkpoint has written with another spelling. Only the server can compare keys, so it is asked which
+// rows the deletions match, and which of those the upserts match.
+func (a *applier) deleteAll(ctx context.Context) error {
+	for from := 0; from < a.total; {
+		to := a.total
+		deletions := recordFilter{keys: true, chosen: func(at int, record reflect.Value) bool {
+			return from <= at && at < to && a.pending.has(at) && a.isDeletion(record)
+		}}
+		matched, written := map[int][]string{}, map[string]bool{} // the rows of each run, and whether an upsert matches them
+		if a.shape.collated && a.deletions < a.total {
+			err := a.identify(ctx, deletions, func(first, end int, ids []string) {
+				matched[first] = append(matched[first], ids...)
+				for _, id := range ids {
+					written[id] = false
+				}
+				if len(written) >= maxKeys/4 { // An id is larger than a hash.
+					to = min(to, end)
+				}
+			})
+			if err == nil && len(written) > 0 {
+				err = a.markWritten(ctx, written)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		err := a.eachRows(ctx, deletions, func(first int, rows []row, refuse func(int, error) error) error {
+			s := a.byKey("DELETE")
+			if spared := slices.DeleteFunc(matched[first], func(id string) bool { return !written[id] }); len(spared) > 0 {
+				s.tail += " AND " + a.rowID() + " NOT IN ('" + strings.Join(spared, "', '") + "')"
+			}
+			return a.change(ctx, s, first, rows, refuse, a.countDeletions)
+		})
+		if err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
+}
+
+// markWritten sets the entries of those rows that the checkpoint's upserts match.
+func (a *applier) markWritten(ctx context.Context, rows map[string]bool) error {
+	upserts := recordFilter{keys: true, chosen: func(at int, record reflect.Value) bool { return a.live.has(at) && !a.isDeletion(record) }}
+	return a.identify(ctx, upserts, func(_, _ int, ids []string) {
+		for _, id := range ids {
+			if _, ok := rows[id]; ok {
+				rows[id] = true
+			}
+		}
+	})
+}
+
+// rowID is an expression that identifies a row by the stored bytes of its key.
+func (a *applier) rowID() string {
+	parts := make([]string, len(a.keys))
+	for i, k := range a.keys {
+		parts[i] = "HEX(CAST(" + quoted(k) + " AS BINARY))"
+	}
+	return "SHA2(CONCAT_WS(',', " + strings.Join(parts, ", ") + "), 256)"
+}
+
+// identify reports the ids of the rows that have the chosen keys, with the range of positions that they come from.
+func (a *applier) identify(ctx context.Context, keys recordFilter, found func(first, end int, ids []string)) error {
+	s := a.byKey("SELECT " + a.rowID())
+	return a.eachRows(ctx, keys, func(first int, rows []row, _ func(int, error) error) error {
+		s.executed = func(_ int, result *gomysql.Result) error {
+			if result == nil {
+				return nil
+			}
+			ids := make([]string, len(result.Values))
+			for i, values := range result.Values {
+				ids[i] = string(values[0].AsString())
+			}
+			found(first, first+rows[len(rows)-1].index+1, ids)
+			return nil
+		}
+		return a.put(ctx, s, rows, func(int, error) error { return nil }) // An invalid key matches no row.
+	})
+}

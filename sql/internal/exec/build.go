@@ -34,6 +34,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 		return fmt.Errorf("exec: the plan has %d sinks, but there are %d targets", sinks, len(env.Targets))
 	}
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
+	b.upsertSinks = map[*physical.Operator]*upsertSink{}
 	b.Identified, b.Added = env.Identified, env.Added
 	return b.Each(func() ([]graph.Edge, error) {
 		out, err := b.operator()
@@ -51,6 +52,7 @@ type build struct {
 	targets     []Target // of the sinks that have not been built yet
 	streamEdges func(*Feed) []graph.Edge
 	stages      join.Stages
+	upsertSinks map[*physical.Operator]*upsertSink // by materializer
 }
 
 // operator adds the graph operators for b.Op, and returns the edges that carry its rows.

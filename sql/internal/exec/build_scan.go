@@ -77,12 +77,16 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime) ([]
 	if err != nil {
 		return nil, err
 	}
+	if info.Snapshot && info.Transactional {
+		b.MarkCDC()
+	}
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
 				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole}))
 			},
-			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill()},
+			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill(),
+				Transactional: info.Transactional, Snapshot: info.Snapshot},
 		}}, opgraph.ChunkEdge), nil
 }
 

@@ -14,9 +14,10 @@ func (b *build) upsertMaterialize() ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
-	op := b.Op
+	op, sink := b.Op, &upsertSink{}
+	b.upsertSinks[op] = sink
 	states := []graph.State{opgraph.MultisetState("rows"), opgraph.ValueState("sent", "string")}
-	return b.Keyed("newest", in, states, func() operator.Operator { return newUpsertMaterializer(op) }), nil
+	return b.Keyed("newest", in, states, func() operator.Operator { return newUpsertMaterializer(op, sink) }), nil
 }
 
 // sink passes the rows to the next target.

@@ -67,11 +67,15 @@ func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Si
 	}
 	info := to.Info()
 	in, parallelism := b.Forward(in)
-	b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
+	impl := &operator.SinkImpl{Committer: to.Committer}
+	o := &graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
 		Guarantee: info.Guarantee, Inputs: []graph.Input{{Name: "in", Type: recordType, Edges: in}},
-		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) },
-			Sink: &operator.SinkImpl{Committer: to.Committer}},
-	}, nil)
+		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) }, Sink: impl}}
+	b.Stateful(o, nil)
+	if sink := b.upsertSinks[b.Op.Inputs[0].From]; sink != nil {
+		sink.set(o, b.Op)
+		impl.Committer = upsertCommitter(to)
+	}
 	return nil
 }
 

@@ -17,13 +17,15 @@ import (
 
 // upsertMaterializer turns a retraction stream into upserts and deletes by the sink's primary key. The rows of a key may
 // come from several subtasks, so a retraction may arrive after the row that replaces it. The operator therefore counts
-// the rows of each key, and emits the latest one that has not been retracted.
+// the rows of each key, and emits the latest one that has not been retracted. Directly after a CDC table, changes are
+// applied by key: a retraction removes the only row of its key even if their other columns differ.
 //
 // After an edit that changes its input, the input starts again from an empty result, and the operator reconciles the
 // sink: see upsert_reconcile.go.
 type upsertMaterializer struct {
 	base.Operator[table.Chunk]
 	of    *physical.Operator
+	sink  *upsertSink
 	width int
 	build *base.ChangeBuilder
 
@@ -47,9 +49,9 @@ type upsertKey struct {
 	stale    bool // the key had no rows of the current query
 }
 
-func newUpsertMaterializer(o *physical.Operator) *upsertMaterializer {
+func newUpsertMaterializer(o *physical.Operator, sink *upsertSink) *upsertMaterializer {
 	columns := o.Columns()
-	return &upsertMaterializer{of: o, width: len(columns), build: base.NewChangeBuilder(logical.ColumnTypes(columns)),
+	return &upsertMaterializer{of: o, sink: sink, width: len(columns), build: base.NewChangeBuilder(logical.ColumnTypes(columns)),
 		indexes:    map[string]int{},
 		sameLayout: slices.EqualFunc(columns, o.Previous, func(a, b table.Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })}
 }
@@ -59,6 +61,7 @@ func (m *upsertMaterializer) Open(ctx *operator.Context) (err error) {
 	if err := m.Operator.Open(ctx); err != nil {
 		return err
 	}
+	ctx.Task.Mail(m.resync) // after the transition
 	if m.rows, err = state.NewMaps[string, string, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "rows"}); err != nil {
 		return err
 	}
@@ -84,10 +87,13 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 				stale: m.reconciling && m.rows.Len(h, p.Key) == 0}
 		}
 		row, by := rowenc.CutSign(p.Row)
-		if before, _ := m.rows.Get(h, p.Key, row); before+by == 0 {
+		switch before, _ := m.rows.Get(h, p.Key, row); {
+		case before+by == 0:
 			m.rows.Delete(h, p.Key, row)
-		} else {
+		case before+by > 0 || by > 0 || !m.ReadsCDC(0):
 			m.rows.Put(h, p.Key, strings.Clone(row), before+by)
+		case !m.retractByKey(h, p.Key):
+			return m.Unmatched(0)
 		}
 		if by > 0 {
 			m.keys[at].inserted = append(m.keys[at].inserted, row)
@@ -102,6 +108,19 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	return m.Send(m.build.Take())
 }
 
+// retractByKey removes the row of a key, and reports whether the key had exactly one.
+func (m *upsertMaterializer) retractByKey(h flow.Hash, key string) bool {
+	rows := int64(0)
+	m.rows.Each(h, key, func(_ string, times int64) bool {
+		rows += times
+		return true
+	})
+	if rows == 1 {
+		m.rows.Clear(h, key)
+	}
+	return rows == 1
+}
+
 // update emits the upsert or delete that brings the sink's row for a key up to date.
 func (m *upsertMaterializer) update(k *upsertKey) error {
 	sent, hasSent := "", false
@@ -111,7 +130,7 @@ func (m *upsertMaterializer) update(k *upsertKey) error {
 	row, found := m.current(k, sent)
 	switch {
 	// A stale key is always written: if the job started from a savepoint, the sink may have a later row than sent.
-	case !found && !hasSent, found && hasSent && row == sent && !k.stale:
+	case !found && !hasSent, found && hasSent && row == sent && !k.stale && (!m.sink.collated || len(k.inserted) == 0):
 		return nil
 	case !found:
 		m.sent.Delete(k.hash, k.key, struct{}{})

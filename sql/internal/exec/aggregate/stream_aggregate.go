@@ -132,6 +132,9 @@ func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			o.displayKey = displayKey
 		}
 		err := o.merge(h, in.Key, partials)
+		if err == nil && o.ReadsCDC(0) && len(o.keyTypes) > 0 && o.accumulators[len(o.accumulators)-1].Rows < 0 {
+			err = o.Unmatched(0)
+		}
 		switch {
 		case err != nil:
 		case o.Timers == nil:

@@ -40,6 +40,9 @@ func (o *streamAggregate) changeValues(h flow.Hash, key string, j int, values []
 		}
 		name := rowenc.Lent(o.buf)
 		before, _ := o.values.Get(h, key, name)
+		if before <= 0 && sign < 0 && o.ReadsCDC(0) {
+			return o.Unmatched(0)
+		}
 		if before+sign == 0 {
 			o.values.Delete(h, key, name)
 		} else {

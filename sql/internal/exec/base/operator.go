@@ -15,8 +15,9 @@ type Operator[Out any] struct {
 	// Stopped indicates that the job is stopping before the end of its input. An operator that needs all of its input
 	// then emits nothing, and retains its state.
 	Stopped    bool
-	readsToEnd bool // bounded input is read to its end even then
-	first      bool // the operator is the first of its chain
+	readsToEnd bool     // bounded input is read to its end even then
+	first      bool     // the operator is the first of its chain
+	cdcTables  []string // by input; see WithCDCTables
 }
 
 // Stop implements [operator.Stopper].

@@ -15,8 +15,8 @@ import (
 
 // joinSide stores the rows of one input of a [streamJoin] by key.
 type joinSide interface {
-	// add inserts n copies of a row, or deletes -n copies.
-	add(h flow.Hash, key, row string, n int64)
+	// add inserts n copies of a row, or deletes -n copies. It returns false if the side had fewer.
+	add(h flow.Hash, key, row string, n int64) (matched bool)
 	// each calls f for the rows of a key, until f returns false. f must not modify the side.
 	each(h flow.Hash, key string, f rowVisitor)
 	// eachKey calls f for all rows of all keys, until f returns false. f must not access the side.
@@ -62,9 +62,9 @@ func openSide(ctx *operator.Context, side int, appendOnly bool) (_ joinSide, err
 // multisetSide counts equal rows, and supports retractions.
 type multisetSide struct{ rows multisets }
 
-func (s *multisetSide) add(h flow.Hash, key, row string, n int64) {
+func (s *multisetSide) add(h flow.Hash, key, row string, n int64) bool {
 	set := s.rows.Of(h, key)
-	set.Add(row, n)
+	return set.Add(row, n)+n >= 0 || n > 0
 }
 
 func (s *multisetSide) each(h flow.Hash, key string, f rowVisitor) {
@@ -115,7 +115,7 @@ type lastBlock struct {
 // blockBytes is the size at which a block is full.
 const blockBytes = 8 << 10
 
-func (s *logSide) add(h flow.Hash, key, row string, _ int64) {
+func (s *logSide) add(h flow.Hash, key, row string, _ int64) bool {
 	b, _ := s.last.Ref(h, key, struct{}{})
 	if len(b.Rows) > 0 && len(b.Rows)+len(row) > blockBytes {
 		s.full.Put(h, key, b.Number, b.Rows)
@@ -125,6 +125,7 @@ func (s *logSide) add(h flow.Hash, key, row string, _ int64) {
 		b.Rows = append(make([]byte, 0, max(need, min(2*len(b.Rows), blockBytes))), b.Rows...)
 	}
 	b.Rows = rowenc.AppendText(b.Rows, row)
+	return true
 }
 
 func (s *logSide) each(h flow.Hash, key string, f rowVisitor) {

@@ -101,8 +101,7 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	own := s.sides[side]
 	switch {
 	case s.strategy.BuildSide == side:
-		own.add(h, key, row, n)
-		return nil
+		return s.store(side, h, key, row, n)
 	case s.strategy.BuildSide >= 0 && !s.built:
 		s.buffered.Append(h, key, change)
 		return nil
@@ -118,11 +117,15 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	}
 	sign := s.firstMatchEffect(1 - side)
 	if sign == 0 {
-		own.add(h, key, row, n)
+		if err := s.store(side, h, key, row, n); err != nil {
+			return err
+		}
 		return s.join(side, h, key, row, n)
 	}
 	before := own.has(h, key)
-	own.add(h, key, row, n)
+	if err := s.store(side, h, key, row, n); err != nil {
+		return err
+	}
 	after := own.has(h, key)
 	if !before && after {
 		if err := s.emitAlone(1-side, h, key, sign); err != nil {
@@ -133,6 +136,14 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 		return err
 	}
 	return s.emitAlone(1-side, h, key, -sign)
+}
+
+// store applies a change to the rows of a side.
+func (s *streamJoin) store(side int, h flow.Hash, key, row string, n int64) error {
+	if s.sides[side].add(h, key, row, n) {
+		return nil
+	}
+	return s.Unmatched(side)
 }
 
 // firstMatchEffect returns 1 if a row of a side is inserted into the result on its own when it gets its first match, -1

@@ -39,12 +39,14 @@ type Builder struct {
 	outputs   map[*physical.Operator][]graph.Edge
 	byID      map[flow.OperatorID]*graph.Operator
 	consumers map[*physical.Operator][]*physical.Operator
+	cdc       map[*physical.Operator]bool // see MarkCDC
 }
 
 // NewBuilder returns a builder that adds a plan to a graph, which may have other operators already.
 func NewBuilder(g *graph.Graph, p *physical.Plan) *Builder {
 	b := &Builder{Checkpoints: p.Checkpoints, Unbounded: p.Unbounded(), g: g, plan: p, outputs: map[*physical.Operator][]graph.Edge{},
-		byID: map[flow.OperatorID]*graph.Operator{}, consumers: map[*physical.Operator][]*physical.Operator{}}
+		byID: map[flow.OperatorID]*graph.Operator{}, consumers: map[*physical.Operator][]*physical.Operator{},
+		cdc: map[*physical.Operator]bool{}}
 	for _, o := range p.Operators {
 		for _, in := range o.Inputs {
 			b.consumers[in.From] = append(b.consumers[in.From], o)
@@ -107,6 +109,7 @@ func (b *Builder) Stateful(o *graph.Operator, out operator.Edge) []graph.Edge {
 	if b.Op.Generation > 0 {
 		base.WithTransition(o.Impl.(*operator.Impl), b.Op.Generation)
 	}
+	base.WithCDCTables(o.Impl.(*operator.Impl), b.cdcInputs())
 	o.States = withLayouts(b.Op, o.States)
 	return b.Pinned(b.Describe(o), out)
 }

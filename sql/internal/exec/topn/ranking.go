@@ -21,6 +21,8 @@ type ranking struct {
 	rows    ordered.Set
 	peers   ordered.Set // each distinct sort key once
 	buffer  []byte
+	// unmatched indicates that a row was deleted that was not stored.
+	unmatched bool
 }
 
 // afterPeers, appended to a peer key, gives a string between the key's entries and all greater ones.
@@ -86,6 +88,7 @@ func (r *ranking) add(entry string, n int64) {
 	previous := r.rows.Add(entry, n)
 	if previous+n < 0 {
 		r.rows.Add(entry, -(previous + n))
+		r.unmatched = true
 	}
 	if r.indexed && (previous > 0) != (previous+n > 0) {
 		key := r.peerKey(entry)

@@ -167,6 +167,9 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			return err
 		}
 	}
+	if t.current.unmatched && t.ReadsCDC(0) {
+		return t.Unmatched(0)
+	}
 	return t.flush()
 }
 

@@ -15,25 +15,25 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// pair is a row whose columns have any type that parses its strings.
-type pair struct{ ID, V string }
+// textPair is a row whose columns have any type that parses its strings.
+type textPair struct{ ID, V string }
 
 // changesOf parses changes such as "1=20 -2", which sets key 1 and deletes key 2. An underscore is a space.
-func changesOf(text string) (all []flow.Change[pair]) {
+func changesOf(text string) (all []flow.Change[textPair]) {
 	for _, change := range strings.Fields(text) {
 		change = strings.ReplaceAll(change, "_", " ")
 		if id, ok := strings.CutPrefix(change, "-"); ok {
-			all = append(all, flow.Change[pair]{Row: pair{ID: id}, Kind: flow.Deleted})
+			all = append(all, flow.Change[textPair]{Row: textPair{ID: id}, Kind: flow.Deleted})
 		} else {
 			id, v, _ := strings.Cut(change, "=")
-			all = append(all, flow.Change[pair]{Row: pair{id, v}, Kind: flow.UpdatedTo})
+			all = append(all, flow.Change[textPair]{Row: textPair{id, v}, Kind: flow.UpdatedTo})
 		}
 	}
 	return all
 }
 
-// inSchema connects to a new schema, and returns its name.
-func inSchema(t *testing.T, s server) (string, *pgx.Conn) {
+// newSchema connects to a new schema, and returns its name.
+func newSchema(t *testing.T, s server) (string, *pgx.Conn) {
 	t.Helper()
 	table, conn := newTable(t, s, "()")
 	schema := "s" + table[max(0, len(table)-19):]
@@ -85,11 +85,11 @@ func TestChangesRespectConstraints(t *testing.T) {
 			changes: "Ann_=4 -Ann -Cy_", want: `("Ann ",4) ("Bob ",2)`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			schema, conn := inSchema(t, s)
+			schema, conn := newSchema(t, s)
 			do(t, conn, c.schema)
 			before, children := rowsOf(t, conn, "c"), rowsOf(t, conn, "child")
-			j := &sinktest.Job[flow.Change[pair]]{Name: flow.JobID(schema), Staging: &sinktest.Staging{}, Subtasks: 2}
-			must(t, j.Start(t.Context(), postgres.ChangeSink[pair](s.url, schema+".c", postgres.Key("id"))))
+			j := &sinktest.Job[flow.Change[textPair]]{Name: flow.JobID(schema), Staging: &sinktest.Staging{}, Subtasks: 2}
+			must(t, j.Start(t.Context(), postgres.ChangeSink[textPair](s.url, schema+".c", postgres.Key("id"))))
 			defer j.Stop()
 			must(t, j.Write(changesOf(c.changes)...))
 			if _, err := j.End(t.Context()); c.err == "" {
@@ -119,8 +119,8 @@ func (r recorded) Commit(_ context.Context, epoch flow.Epoch, data [][]byte) err
 func TestAbortedCheckpointIsNotVisibleAlone(t *testing.T) {
 	s := servers(t)["direct"]
 	table, conn := newTable(t, s, "(id int PRIMARY KEY, v int CONSTRAINT small CHECK (v < 100))")
-	j := &sinktest.Job[flow.Change[pair]]{Name: flow.JobID(table), Staging: &sinktest.Staging{}}
-	must(t, j.Start(t.Context(), postgres.ChangeSink[pair](s.url, table, postgres.Key("id"))))
+	j := &sinktest.Job[flow.Change[textPair]]{Name: flow.JobID(table), Staging: &sinktest.Staging{}}
+	must(t, j.Start(t.Context(), postgres.ChangeSink[textPair](s.url, table, postgres.Key("id"))))
 	defer j.Stop()
 	var all []operator.Committable
 	committer := j.Committer.(operator.AtomicCommitter)

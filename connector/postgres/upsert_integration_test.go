@@ -32,8 +32,8 @@ func changesOf(text string) (all []flow.Change[textPair]) {
 	return all
 }
 
-// newSchema connects to a new schema, and returns its name.
-func newSchema(t *testing.T, s server) (string, *pgx.Conn) {
+// scratchSchema connects to a new schema, and returns its name.
+func scratchSchema(t *testing.T, s server) (string, *pgx.Conn) {
 	t.Helper()
 	table, conn := newTable(t, s, "()")
 	schema := "s" + table[max(0, len(table)-19):]
@@ -85,7 +85,7 @@ func TestChangesRespectConstraints(t *testing.T) {
 			changes: "Ann_=4 -Ann -Cy_", want: `("Ann ",4) ("Bob ",2)`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			schema, conn := newSchema(t, s)
+			schema, conn := scratchSchema(t, s)
 			do(t, conn, c.schema)
 			before, children := rowsOf(t, conn, "c"), rowsOf(t, conn, "child")
 			j := &sinktest.Job[flow.Change[textPair]]{Name: flow.JobID(schema), Staging: &sinktest.Staging{}, Subtasks: 2}

@@ -145,9 +145,8 @@ var sourceCases = []adminCase{
 		f, query := follow(t, followed[narrow](o)), follow(t, opened.Scan([]string{"v"}))
 		no(t, f.discover())
 		o.do(`t.update_schema().update_column("v", LongType()).commit(); append(t, (1, 7))`)
-		if got, err := f.poll(); err != nil || !slices.Equal(got, []narrow{{7}}) {
-			t.Errorf("the new rows are %v: %v", got, err)
-		}
+		_, err = f.poll()
+		wantStop(t, err, `"v"`, "make it int64")
 		_, err = query.poll()
 		wantStop(t, err, `"v"`, "promoted from int to long", "restart the job")
 		opened, err = Driver().Open(t.Context(), o.define("", "follow", "1 s"))

@@ -31,14 +31,17 @@ func TestHarmlessOperations(t *testing.T) {
 		"columns that are not read": {plainTable, []string{"ALTER TABLE t ALTER x TYPE bigint USING x * 2", "ALTER TABLE t ADD y int DEFAULT 7",
 			"ALTER TABLE t ADD z float8 DEFAULT random()", "INSERT INTO t VALUES (4, 40)", "ALTER TABLE t DROP x"}},
 		"constraints and a rewrite": {plainTable, []string{"ALTER TABLE t ALTER v SET STATISTICS 10, ALTER v SET DEFAULT 0", "VACUUM FULL t"}},
-		"identity and back":         {plainTable, []string{"ALTER TABLE t REPLICA IDENTITY DEFAULT; INSERT INTO t VALUES (4, 40); ALTER TABLE t REPLICA IDENTITY FULL"}},
-		"another published table":   {plainTable, []string{likeT + "ALTER PUBLICATION $name ADD TABLE n; INSERT INTO n VALUES (9, 9); TRUNCATE n"}},
-		"schema publication":        {plainTable + inSchema, []string{"VACUUM FULL t"}},
-		"new enum label":            {enumTable, []string{"ALTER TYPE mood ADD VALUE 'happy'", "INSERT INTO t VALUES (4, 'happy')"}},
-		"maintenance of partitions": {partitioned, []string{"VACUUM (FULL, FREEZE) t", "CLUSTER t1 USING t1_pkey", "ALTER TABLE t2 RENAME TO second",
-			"UPDATE t SET id = 102 WHERE id = 2"}},
+		"identity and back": {plainTable, []string{
+			"ALTER TABLE t REPLICA IDENTITY DEFAULT; INSERT INTO t VALUES (4, 40); ALTER TABLE t REPLICA IDENTITY FULL"}},
+		"another published table": {plainTable, []string{
+			likeT + "ALTER PUBLICATION $name ADD TABLE n; INSERT INTO n VALUES (9, 9); TRUNCATE n"}},
+		"schema publication": {plainTable + inSchema, []string{"VACUUM FULL t"}},
+		"new enum label":     {enumTable, []string{"ALTER TYPE mood ADD VALUE 'happy'", "INSERT INTO t VALUES (4, 'happy')"}},
+		"maintenance of partitions": {partitioned, []string{"VACUUM (FULL, FREEZE) t", "CLUSTER t1 USING t1_pkey",
+			"ALTER TABLE t2 RENAME TO second", "UPDATE t SET id = 102 WHERE id = 2"}},
 		"new partitions": {partitioned, []string{
-			createT4, "INSERT INTO t VALUES (401, 1)", "ALTER TABLE t4 REPLICA IDENTITY FULL", "UPDATE t SET v = 2 WHERE id IN (2, 401)", likeT, attachN,
+			createT4, "INSERT INTO t VALUES (401, 1)", "ALTER TABLE t4 REPLICA IDENTITY FULL", "UPDATE t SET v = 2 WHERE id IN (2, 401)",
+			likeT, attachN,
 			`CREATE TABLE t5 PARTITION OF t FOR VALUES FROM (500) TO (600) PARTITION BY HASH (id); ALTER TABLE t5 REPLICA IDENTITY FULL;
 			CREATE TABLE t50 PARTITION OF t5 FOR VALUES WITH (MODULUS 1, REMAINDER 0); INSERT INTO t VALUES (501, 1)`}},
 		"empty partition removed": {partitioned, []string{"TRUNCATE t3", "ALTER TABLE t DETACH PARTITION t3 CONCURRENTLY", "DROP TABLE t3"}},
@@ -95,8 +98,9 @@ func TestHarmfulOperations(t *testing.T) {
 			"row filter or column list", alter},
 		"publish flags and back": {plainTable, "ALTER PUBLICATION $name SET (publish = 'insert');" + narrow +
 			"ALTER PUBLICATION $name SET (publish = 'insert, update, delete, truncate')", "was altered or replaced", alter},
-		"schema and back": {plainTable + inSchema, "CREATE SCHEMA $name_2; ALTER TABLE t SET SCHEMA $name_2; DELETE FROM $name_2.t WHERE id = 1;" +
-			"ALTER TABLE $name_2.t SET SCHEMA $name; DROP SCHEMA $name_2", "was removed from publication", alter},
+		"schema and back": {plainTable + inSchema, "CREATE SCHEMA $name_2; ALTER TABLE t SET SCHEMA $name_2;" +
+			"DELETE FROM $name_2.t WHERE id = 1; ALTER TABLE $name_2.t SET SCHEMA $name; DROP SCHEMA $name_2",
+			"was removed from publication", alter},
 		"partition truncated":          {partitioned, "TRUNCATE t2; INSERT INTO t VALUES (102, 1)", "t2 of table", remove},
 		"partition filled and emptied": {partitioned, "INSERT INTO t VALUES (201, 1); TRUNCATE t3", "while its rows were changing", remove},
 		"partition dropped":            {partitioned, "DROP TABLE t2", "was dropped or detached", remove},
@@ -232,7 +236,7 @@ func TestUnpublishableTables(t *testing.T) {
 			s := newSchema(t, c.setup)
 			j := s.job().start()
 			message := j.fails(c.cause)
-			if s.count("pg_publication WHERE starts_with(pubname, '$name')")+s.count("pg_replication_slots WHERE starts_with(slot_name, '$name')") > 0 {
+			if s.count(ownPublications)+s.count(ownSlots) > 0 {
 				t.Error("the job has left a publication or a slot")
 			}
 			s.do("UPDATE t SET v = 3 WHERE id = 2")

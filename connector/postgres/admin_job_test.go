@@ -249,7 +249,7 @@ func (j *journalJob) suspend() {
 	if await(j.t, "the job to stop", j.hasEnded); !errors.Is(j.err, run.ErrStopped) {
 		j.t.Fatalf("the job has ended with %v", j.err)
 	}
-	await(j.t, "the slot to become inactive", func() bool { return j.count("pg_replication_slots WHERE slot_name = '$name' AND active") == 0 })
+	await(j.t, "the slot to become inactive", func() bool { return j.count(ownSlots+" AND slot_name = '$name' AND active") == 0 })
 }
 
 // fails waits for the job to fail with all of the texts, and returns the message.

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -96,7 +97,8 @@ func (b *tableBaseline) column(num int) *columnBaseline {
 
 // partition returns the partition with an OID, or nil. Partitions are ordered by OID.
 func (b *tableBaseline) partition(oid uint32) *partitionBaseline {
-	if i, ok := slices.BinarySearchFunc(b.Partitions, oid, func(p partitionBaseline, oid uint32) int { return int(int64(p.OID) - int64(oid)) }); ok {
+	byOID := func(p partitionBaseline, oid uint32) int { return cmp.Compare(p.OID, oid) }
+	if i, ok := slices.BinarySearchFunc(b.Partitions, oid, byOID); ok {
 		return &b.Partitions[i]
 	}
 	return nil
@@ -147,7 +149,8 @@ func (b *tableBaseline) needsProbe(now *tableState, p *partitionState, altered s
 func (b *tableBaseline) advance(now *tableState, fields []string, p *policy) error {
 	switch {
 	case now.Named != 0 && now.Named != b.OID:
-		return userFailure("table %s was replaced by another table of the same name, whose rows the job has not read: %s", b.Configured, resnapshot)
+		return userFailure("table %s was replaced by another table of the same name, whose rows the job has not read: %s",
+			b.Configured, resnapshot)
 	case now.OID == 0:
 		return userFailure("table %s was dropped: create it again, and %s", b.Name, resnapshot)
 	case now.Named == 0 && now.Name != b.Name:
@@ -232,9 +235,9 @@ func (b *tableBaseline) advanceColumns(now *tableState, fields []string, p *poli
 func (c *columnBaseline) checkName(now *tableState, p *policy) error {
 	byName := slices.IndexFunc(now.Columns, func(n columnState) bool { return n.Name == c.Name })
 	byNum := slices.IndexFunc(now.Columns, func(n columnState) bool { return n.Num == c.Num })
-	where := "the program"
-	if p.sql {
-		where = "the SQL"
+	then := "the program and restart the job, which resumes from its position"
+	if p.sql { // SQL cannot keep the state of a changelog source whose columns change.
+		then = "the SQL, and " + resnapshot
 	}
 	switch {
 	case byName >= 0 && byName == byNum:
@@ -243,11 +246,9 @@ func (c *columnBaseline) checkName(now *tableState, p *policy) error {
 		return p.diverged(alteration, "column %q of table %s was replaced by another column of the same name, whose values are not in the WAL",
 			c.Name, now.Name)
 	case byNum >= 0:
-		return userFailure("column %q of table %s was renamed to %q: rename it in %s and restart the job, which resumes from its position",
-			c.Name, now.Name, now.Columns[byNum].Name, where)
+		return userFailure("column %q of table %s was renamed to %q: rename it in %s", c.Name, now.Name, now.Columns[byNum].Name, then)
 	}
-	return userFailure("column %q of table %s was dropped: remove it from %s and restart the job, which resumes from its position",
-		c.Name, now.Name, where)
+	return userFailure("column %q of table %s was dropped: remove it from %s", c.Name, now.Name, then)
 }
 
 // advanceUse records whether the job reads the column from now on.
@@ -317,8 +318,8 @@ func (b *partitionBaseline) admit(table *tableState, now *partitionState, isNew 
 	case isNew && !now.Created:
 		return p.diverged(alteration, "%s was attached, and may have had rows, which are not in the WAL", name)
 	case altered != "":
-		return p.diverged(alteration, "%s was rewritten and its column %q was altered, as by ALTER TYPE, which changes values without logging them",
-			name, altered)
+		return p.diverged(alteration, "%s was rewritten and its column %q was altered, as by ALTER TYPE, "+
+			"which changes values without logging them", name, altered)
 	}
 	return p.diverged(truncation, "%s was truncated, rewritten or unlogged for a time, and the WAL does not identify the affected rows", name)
 }

@@ -42,7 +42,8 @@ func TestStoredBaseline(t *testing.T) {
 
 func TestAdvanceBaseline(t *testing.T) {
 	added := func(t *tableState) *partitionState {
-		t.Partitions = append(t.Partitions, partitionState{relationState: relationState{OID: 7, Name: "public.new", Kind: "r"}, File: 7, Link: "70/"})
+		relation := relationState{OID: 7, Name: "public.new", Kind: "r"}
+		t.Partitions = append(t.Partitions, partitionState{relationState: relation, File: 7, Link: "70/"})
 		return &t.Partitions[2]
 	}
 	for name, c := range map[string]struct {

@@ -236,7 +236,8 @@ func (c *capture) awaitReader(ctx context.Context) (waiting bool, err error) {
 	if c.holder == nil {
 		return false, nil
 	}
-	got, err := c.holder.do(ctx, "SELECT 1 FROM pg_replication_slots WHERE slot_name = '"+c.temporary+"r' AND confirmed_flush_lsn IS NOT NULL")
+	// The copy gets its position last.
+	got, err := c.holder.do(ctx, "SELECT 1 FROM pg_replication_slots WHERE slot_name = '"+c.temporary+"r' AND confirmed_flush_lsn > '0/0'")
 	if err != nil || len(got) == 0 {
 		return true, err
 	}

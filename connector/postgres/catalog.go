@@ -25,9 +25,9 @@ type tableState struct {
 	// Membership identifies the catalog rows through which the publication includes the table.
 	Membership string
 	// Listed indicates that the publication names the table itself.
-	Listed bool
+	Listed    bool
 	Published publishedState
-	Key primaryKey
+	Key       primaryKey
 	// Deferrable indicates that the primary key is deferrable, and therefore cannot be a replica identity.
 	Deferrable bool
 	// Child is the name of an inheritance child, if there is any.

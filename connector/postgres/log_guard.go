@@ -79,7 +79,8 @@ func (g *guard) matchColumns(r *relation) error {
 		}
 	}
 	if suspect != "" {
-		return g.diverged(alteration, "column %q of table %s had another name for a time, so the WAL does not identify its values", suspect, b.Name)
+		return g.diverged(alteration, "column %q of table %s had another name for a time, so the WAL does not identify its values",
+			suspect, b.Name)
 	}
 	return nil
 }
@@ -125,7 +126,8 @@ func (g *guard) admitPartition(b *tableBaseline, from *relation) error {
 	case p == nil && !g.checked:
 		return errUnchecked
 	case p == nil:
-		return g.diverged(truncation, "partition %s of table %s was dropped or detached, and the WAL does not identify its rows", from.title, b.Name)
+		return g.diverged(truncation, "partition %s of table %s was dropped or detached, and the WAL does not identify its rows",
+			from.title, b.Name)
 	case p.Written:
 		return nil
 	}

@@ -24,8 +24,8 @@ func (s *source) checkPublication(tables []*tableState) error {
 		case t.Publication == "":
 			return userFailure("publication %s was dropped: %s", name, resnapshot)
 		case !p.DML || !p.Truncate && !s.skipTruncate:
-			return userFailure("publication %s omits some changes: run ALTER PUBLICATION %[1]s SET (publish = 'insert, update, delete, truncate'), "+
-				"or %s", name, other)
+			return userFailure("publication %s omits some changes: "+
+				"run ALTER PUBLICATION %[1]s SET (publish = 'insert, update, delete, truncate'), or %s", name, other)
 		case t.Kind == "p" && !p.ViaRoot:
 			return userFailure("publication %s omits some changes, because it sends those of partitions under their own names: "+
 				"run ALTER PUBLICATION %[1]s SET (publish_via_partition_root = true), or %s", name, other)
@@ -123,7 +123,8 @@ func runPublicationDDL(ctx context.Context, conn *pgx.Conn, statement, byHand st
 	}
 	_, err := conn.Exec(ctx, statement)
 	if hasCode(err, "42501") {
-		return userFailure("the user is not allowed to publish the tables: have their owner run %s; and grant the user SELECT on them: %w", byHand, err)
+		return userFailure("the user is not allowed to publish the tables: have their owner run %s; and grant the user SELECT on them: %w",
+			byHand, err)
 	}
 	return err
 }

@@ -171,7 +171,8 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	type small struct{ V int8 }
 	p := sdk.New("failed " + s.name)
 	sdk.Write(sdk.Read(p, postgres.Changes[small](s.url, "t", postgres.Slot(s.name))), blackhole.New[sdk.Change[small]]())
-	if err := run.Run(t.Context(), p, run.Options{Durable: run.Durable{State: t.TempDir()}}); err == nil || !strings.Contains(err.Error(), "1000") {
+	err := run.Run(t.Context(), p, run.Options{Durable: run.Durable{State: t.TempDir()}})
+	if err == nil || !strings.Contains(err.Error(), "1000") {
 		t.Fatalf("the job has ended with %v", err)
 	}
 	await(t, "the slot to be dropped", func() bool { return s.count(ownSlots) == 0 })
@@ -248,7 +249,8 @@ func TestPositionWithoutBaselines(t *testing.T) {
 	s := newSchema(t, partitioned+"INSERT INTO journal SELECT id, v, 1 FROM t;"+
 		"CREATE PUBLICATION $name FOR TABLE t WITH (publish_via_partition_root = true)")
 	j := s.job()
-	must(t, s.conn.QueryRow(t.Context(), "SELECT lsn::text FROM pg_create_logical_replication_slot($1, 'pgoutput')", s.name).Scan(&j.releasedAt))
+	const create = "SELECT lsn::text FROM pg_create_logical_replication_slot($1, 'pgoutput')"
+	must(t, s.conn.QueryRow(t.Context(), create, s.name).Scan(&j.releasedAt))
 	s.do("UPDATE t SET v = v + 1")
 	j.start().follows().suspend()
 	s.do("TRUNCATE t2")

@@ -46,7 +46,8 @@ type watcher struct {
 
 // newWatcher returns the watcher of a position.
 func (s *source) newWatcher(at place, log *slog.Logger) (*watcher, error) {
-	p := &policy{skipTruncate: s.skipTruncate, skipAlter: s.skipAlter, sql: s.sql(), warn: func(text string) { log.Warn("postgres: " + text) }}
+	p := &policy{skipTruncate: s.skipTruncate, skipAlter: s.skipAlter, sql: s.sql()}
+	p.warn = func(text string) { log.Warn("postgres: " + text) }
 	w := &watcher{guard: &guard{policy: p}, source: s, log: log, xmin: at.Checked}
 	if at.Tables != "" {
 		if err := json.Unmarshal([]byte(at.Tables), &w.baselines); err != nil {

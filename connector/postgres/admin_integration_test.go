@@ -249,3 +249,12 @@ func TestUnpublishableTables(t *testing.T) {
 		})
 	}
 }
+
+// TestNewPartitionWarning checks that the user hears of a partition's replica identity before it stops the job.
+func TestNewPartitionWarning(t *testing.T) {
+	t.Parallel()
+	s := newSchema(t, partitioned)
+	j := s.job().start().follows()
+	s.do(createT4)
+	j.logs("t4 REPLICA IDENTITY FULL")
+}

@@ -181,10 +181,8 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestTableLocksPartitions truncates a partition that a bounded source has not reached yet.
-func TestTableLocksPartitions(t *testing.T) {
-	t.Parallel()
-	s := newSchema(t, partitioned)
+// readBesideTruncate reads t, and truncates the partition t2 before the source has reached it.
+func readBesideTruncate(t *testing.T, s *schema) ([]pair, error) {
 	other, truncated := s.session(), make(chan error, 1)
 	var once sync.Once
 	p, got := sdk.New("locked "+s.name), collect.New[pair]()
@@ -212,10 +210,37 @@ func TestTableLocksPartitions(t *testing.T) {
 	}()
 	await(t, "TRUNCATE to wait", func() bool { return s.count("pg_locks WHERE relation = 't2'::regclass AND NOT granted") > 0 })
 	close(proceed)
-	must(t, <-ended)
+	err := <-ended
 	must(t, <-truncated)
-	if sum := sumOfIDs(got.Results()); sum != 104 {
-		t.Errorf("the rows are %v", got.Results())
+	return got.Results(), err
+}
+
+// TestTableLocksPartitions checks that TRUNCATE waits for a bounded source. On a stalled machine the reader may have
+// closed its idle connection meanwhile, and must then give way.
+func TestTableLocksPartitions(t *testing.T) {
+	t.Parallel()
+	for range 3 {
+		rows, err := readBesideTruncate(t, newSchema(t, partitioned))
+		if err != nil && strings.Contains(err.Error(), "was abandoned") {
+			continue
+		}
+		if err != nil || sumOfIDs(rows) != 104 {
+			t.Errorf("the rows are %v, and the error is %v", rows, err)
+		}
+		return
+	}
+	t.Error("the snapshot was abandoned every time")
+}
+
+// TestReaderGivesWayToDDL uses more partitions than a reader locks in advance, so the reader queues behind TRUNCATE,
+// which in turn waits for the enumerator.
+func TestReaderGivesWayToDDL(t *testing.T) {
+	t.Parallel()
+	s := newSchema(t, keylessRoot+partitions+`DO $$ BEGIN FOR i IN 1000..1256 LOOP
+		EXECUTE format('CREATE TABLE u%s PARTITION OF t FOR VALUES FROM (%1$s) TO (%s)', i, i + 1); END LOOP; END $$`)
+	_, err := readBesideTruncate(t, s)
+	if err == nil || !strings.Contains(err.Error(), "another session is waiting to alter or truncate it") {
+		t.Errorf("the job has ended with %v", err)
 	}
 }
 

@@ -40,7 +40,7 @@ var sqlLayers = [][]string{
 	{"sql/internal/logical", "sql/internal/ordered"},
 	{"sql/internal/eval"},
 	{"sql/internal/bind", "sql/internal/stateview"},
-	{"sql/internal/optimize"},
+	{"sql/internal/optimize", "sql/internal/catalog"},
 	{"sql/internal/physical"},
 	{"sql/internal/legacy"},
 	{"sql/internal/exec/base", "sql/internal/exec/hashkey"},

@@ -25,7 +25,7 @@ func (n *Session) openAccount(ctx context.Context) (_ context.Context, end func(
 	if n.Memory > 0 {
 		limit = n.runner().StateMemory(n.Memory)
 	}
-	for _, t := range n.memory {
+	for _, t := range n.catalog.MemoryTables() {
 		tables += t.bytes
 	}
 	account := mempool.Process().Open(limit)
@@ -94,7 +94,7 @@ func statementError(err error) error {
 	if exhausted, ok := errors.AsType[*mempool.ExhaustedError](err); ok {
 		return exhausted
 	}
-	return inQuery(err)
+	return causeInStatement(err)
 }
 
 func inputBytes(p *physical.Plan) (bytes int64) {

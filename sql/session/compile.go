@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -40,7 +41,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 		if err != nil {
 			return nil, err
 		}
-		if statements[i].Query, err = typed(s, t, len(given)); err != nil {
+		if statements[i].Query, err = castToTable(s, t, len(given)); err != nil {
 			return nil, err
 		}
 		if statements[i].Sink, err = n.sinkOf(t); err != nil {
@@ -68,7 +69,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 // targetTable returns the definition of the table that an INSERT writes.
 func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
 	name := strings.Join(s.Table, ".")
-	switch t := n.tables[name]; {
+	switch t := n.catalog.Table(name); {
 	case t == nil:
 		return nil, parse.Errorf(s.Place, name, "is not a known table with a connector").
 			Instead("define it first: CREATE TABLE %s (…) WITH (connector = 'file', path = 'folder/', format = 'json')", name)
@@ -80,9 +81,9 @@ func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
 	}
 }
 
-// typed returns the query of an INSERT, converted to the names and types of the table's columns. Omitted columns are
-// NULL. width is the number of columns that the query has.
-func typed(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, error) {
+// castToTable returns the query of an INSERT, converted to the names and types of the table's columns. Omitted
+// columns are NULL. width is the number of columns that the query has.
+func castToTable(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, error) {
 	var stored []string
 	for _, c := range t.Columns {
 		if c.As == nil {
@@ -113,7 +114,8 @@ func typed(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, erro
 		if slices.Contains(given, c.Name) {
 			x = &parse.Name{Place: s.Place, Parts: []string{c.Name}}
 		}
-		out.Items = append(out.Items, parse.Item{Expr: &parse.Cast{Place: s.Place, X: x, Type: new(inFiles(c.Type))}, Name: c.Name})
+		out.Items = append(out.Items,
+			parse.Item{Expr: &parse.Cast{Place: s.Place, X: x, Type: new(catalog.StoredType(c.Type))}, Name: c.Name})
 	}
 	return &parse.Query{Place: s.Place, Body: out}, nil
 }

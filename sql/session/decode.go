@@ -10,8 +10,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// written maps the names of a table's columns that were declared with capital letters to that spelling.
-func written(t *parse.CreateTable) map[string]string {
+// declaredNames maps the names of a table's columns that were declared with capital letters to that spelling.
+func declaredNames(t *parse.CreateTable) map[string]string {
 	all := map[string]string{}
 	for _, c := range t.Columns {
 		if c.Written != "" {

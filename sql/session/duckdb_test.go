@@ -126,7 +126,7 @@ func TestRandomInDuckDB(t *testing.T) {
 			t.Fatal(err)
 		}
 		streams := Session{Options: Options{Parallelism: s.Parallelism, Given: map[string]logical.Table{}}}
-		for name, k := range s.memory {
+		for name, k := range s.catalog.MemoryTables() {
 			streams.Given[name] = unbounded(k)
 		}
 		for i, query := range r.Queries {

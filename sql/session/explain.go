@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -33,7 +34,7 @@ func (n *Session) explain(ctx context.Context, e *parse.Explain, to Output) erro
 	for line := range strings.Lines(n.substituted.set().String(text)) {
 		rows = append(rows, []string{strings.TrimSuffix(line, "\n")})
 	}
-	return texts(to, []string{"plan"}, rows)
+	return writeTextRows(to, []string{"plan"}, rows)
 }
 
 // explainedPlan returns the plan that running a statement would compile.
@@ -41,7 +42,7 @@ func (n *Session) explainedPlan(ctx context.Context, s parse.Statement) (*physic
 	if q, ok := s.(*parse.Query); ok {
 		return n.compileQuery(ctx, q)
 	}
-	if insert, ok := s.(*parse.Insert); ok && n.memory[strings.Join(insert.Table, ".")] != nil {
+	if insert, ok := s.(*parse.Insert); ok && n.catalog.MemoryTable(catalog.Name(insert.Table)) != nil {
 		return n.compileQuery(ctx, insert.Query) // The session appends the rows of this query.
 	}
 	if inserts := jobInserts(s); inserts != nil {

@@ -106,8 +106,8 @@ func (n *Session) identify(p *physical.Plan) {
 	for _, o := range p.Operators {
 		if scan, ok := o.Node.(*logical.Scan); ok {
 			o.Identity, o.Servers = n.sourceIdentity(scan.From)
-		} else if o.Sink != nil && n.tables[o.Sink.Table] != nil {
-			o.Identity, o.Servers = n.tableIdentity(n.tables[o.Sink.Table])
+		} else if o.Sink != nil && n.catalog.Table(o.Sink.Table) != nil {
+			o.Identity, o.Servers = n.tableIdentity(n.catalog.Table(o.Sink.Table))
 		}
 	}
 }
@@ -129,8 +129,8 @@ func (n *Session) sourceIdentity(from *parse.Table) (identity string, servers []
 		return "", nil
 	case from.Path != "":
 		return fmt.Sprintf("file path='%s'", cleanPath(from.Path)), nil
-	case len(from.Name) > 1 && from.Name[0] == behind && n.tables[strings.Join(from.Name[1:], ".")] != nil:
-		return n.tableIdentity(n.tables[strings.Join(from.Name[1:], ".")])
+	case n.catalog.ScannedTable(from.Name) != nil:
+		return n.tableIdentity(n.catalog.ScannedTable(from.Name))
 	case n.Given[strings.Join(from.Name, ".")] != nil:
 		return streamIdentity + strings.Join(from.Name, "."), nil
 	}

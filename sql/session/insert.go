@@ -44,7 +44,7 @@ func (n *Session) runJob(ctx context.Context, job *Job) error {
 			return nil, err
 		}
 		g.SQL = job.Plan.Graph.SQL
-		return n.planned(g)
+		return n.planGraph(g)
 	})
 }
 
@@ -66,6 +66,6 @@ func (n *Session) prepare(ctx context.Context, inserts []*parse.Insert, o host.O
 	}
 	g.SQL = stored
 	job.Notes = append(job.Notes, job.physical.Notes()...)
-	job.Plan, err = n.planned(g)
+	job.Plan, err = n.planGraph(g)
 	return job, err
 }

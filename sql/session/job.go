@@ -26,8 +26,8 @@ func (n *Session) runner() host.Runner {
 	return fallbackRunner
 }
 
-// planned chains a graph's operators and sets their parallelism.
-func (n *Session) planned(g *graph.Graph) (*graph.Plan, error) {
+// planGraph chains a graph's operators and sets their parallelism.
+func (n *Session) planGraph(g *graph.Graph) (*graph.Plan, error) {
 	if err := n.checkBounded(g); err != nil {
 		return nil, err
 	}

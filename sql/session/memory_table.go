@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -17,21 +18,14 @@ type memoryTable struct {
 	bytes      int64
 }
 
-// createMemoryTable runs CREATE TABLE name (…) and CREATE TABLE name AS query.
-func (n *Session) createMemoryTable(ctx context.Context, t *parse.CreateTable) error {
+// newMemoryTable returns the table of CREATE TABLE name (…) or CREATE TABLE name AS query.
+func (n *Session) newMemoryTable(ctx context.Context, t *parse.CreateTable) (*memoryTable, error) {
 	name := strings.Join(t.Name, ".")
-	if n.memory[name] != nil || n.views[name] != nil {
-		if t.IfNotExists {
-			return nil
-		}
-		return parse.Errorf(t.Place, name, "already exists as a table or view").
-			Instead("run DROP TABLE %s first, or choose another name", name)
-	}
 	k := &memoryTable{definition: t}
 	if t.Query != nil {
 		rows, err := n.collect(ctx, name, t.Query)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		k.Chunks, k.bytes = rows.chunks, rows.bytes
 		for i, c := range rows.columns {
@@ -44,16 +38,16 @@ func (n *Session) createMemoryTable(ctx context.Context, t *parse.CreateTable) e
 		q := &parse.Select{Place: t.Place}
 		for _, c := range t.Columns {
 			if c.As != nil || c.From != "" {
-				return parse.Errorf(c.Place, c.Name, "is a computed column, which a memory table cannot have").
+				return nil, parse.Errorf(c.Place, c.Name, "is a computed column, which a memory table cannot have").
 					Instead("compute it in a view")
 			}
-			typ := inFiles(c.Type)
+			typ := catalog.StoredType(c.Type)
 			q.Items = append(q.Items,
 				parse.Item{Expr: &parse.Cast{Place: c.Place, X: &parse.Null{Place: c.Place}, Type: &typ}, Name: c.Name})
 		}
 		columns, err := n.columns(ctx, &parse.Query{Place: t.Place, Body: q})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for i := range columns {
 			columns[i].Optional = !t.Columns[i].NotNull
@@ -61,13 +55,9 @@ func (n *Session) createMemoryTable(ctx context.Context, t *parse.CreateTable) e
 		k.Of.Columns = columns
 	}
 	if err := k.Of.Validate(); err != nil {
-		return parse.Errorf(t.Place, name, "is not a valid table: %v", err)
+		return nil, parse.Errorf(t.Place, name, "is not a valid table: %v", err)
 	}
-	if n.memory == nil {
-		n.memory = map[string]*memoryTable{}
-	}
-	n.memory[name] = k
-	return nil
+	return k, nil
 }
 
 // insertIntoMemory appends the rows of a query to a table. The table is unchanged if it fails.
@@ -88,7 +78,7 @@ func (n *Session) insertIntoMemory(ctx context.Context, s *parse.Insert, k *memo
 			t.Columns = append(t.Columns, parse.ColumnDefinition{Place: s.Place, Name: c.Name, Type: cast.Type})
 		}
 	}
-	q, err := typed(s, &t, len(given))
+	q, err := castToTable(s, &t, len(given))
 	if err != nil {
 		return err
 	}
@@ -113,7 +103,7 @@ func (n *Session) insertIntoMemory(ctx context.Context, s *parse.Insert, k *memo
 // updateMemoryTable runs UPDATE and DELETE, by replacing the table's rows with those of a query over it.
 func (n *Session) updateMemoryTable(ctx context.Context, s *parse.Change) error {
 	name := strings.Join(s.Table, ".")
-	k := n.memory[name]
+	k := n.catalog.MemoryTable(name)
 	if k == nil {
 		return parse.Errorf(s.Place, name, "is not a memory table, so UPDATE and DELETE cannot modify it").
 			Instead("copy it with CREATE TABLE … AS SELECT …")
@@ -147,23 +137,6 @@ func (n *Session) updateMemoryTable(ctx context.Context, s *parse.Change) error 
 		return err
 	}
 	*k = *changed
-	return nil
-}
-
-// drop removes the definition of a table or a view. It deletes no data of a connector.
-func (n *Session) drop(s *parse.Drop) error {
-	name := strings.Join(s.Name, ".")
-	isView := n.views[name] != nil && n.tables[name] == nil
-	if n.memory[name] == nil && n.views[name] == nil || isView != s.View {
-		if s.IfExists {
-			return nil
-		}
-		return parse.Errorf(s.Place, name, "is not a known %s", map[bool]string{true: "view", false: "table"}[s.View]).
-			Instead("see SHOW TABLES")
-	}
-	delete(n.memory, name)
-	delete(n.views, name)
-	delete(n.tables, name)
 	return nil
 }
 

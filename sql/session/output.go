@@ -19,7 +19,7 @@ func announce(to Output, unbounded, retracting bool, order []logical.SortKey) (_
 	}
 	updating, ok := to.(host.UpdatingOutput)
 	if !ok {
-		return changed{to}, func() {}
+		return changelogOutput{to}, func() {}
 	}
 	keys := make([]host.SortKey, len(order))
 	for i, k := range order {

@@ -58,7 +58,7 @@ func (n *Session) Preview(ctx context.Context, text string) (p Preview, err erro
 func (n *Session) describeTables(ctx context.Context, text string) (all []api.SQLTable) {
 	add := func(name string, t *parse.Table) {
 		columns, _ := n.Columns(ctx, &parse.Describe{Table: t}) // A query that reads the table reports the error.
-		defined := n.tables[name]
+		defined := n.catalog.Table(name)
 		shown := api.SQLTable{Name: name, Columns: DescribeColumns(columns), Writable: defined != nil && len(defined.Columns) > 0}
 		if shown.Writable && columns == nil { // The table cannot be read, or has no files yet.
 			for _, c := range defined.Columns {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -18,9 +18,7 @@ import (
 // Session runs statements in order. A statement sees the tables and views that earlier ones have created.
 type Session struct {
 	Options
-	views       map[string]*parse.CreateView
-	tables      map[string]*parse.CreateTable
-	memory      map[string]*memoryTable
+	catalog     catalog.Catalog[memoryTable]
 	substituted substituted
 
 	initial  *Options       // before the first SET
@@ -56,38 +54,18 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		if _, err := bind.Query(ctx, s.Query, n); err != nil {
 			return err
 		}
-		return n.create(s, s.Replace, s.IfNotExists)
+		return n.catalog.CreateView(s, n.Given[catalog.Name(s.Name)] != nil)
 	case *parse.CreateTable:
 		if s.Options == nil {
-			return n.createMemoryTable(ctx, s)
+			return n.catalog.CreateMemoryTable(s, func() (*memoryTable, error) { return n.newMemoryTable(ctx, s) })
 		}
-		d, err := n.driver(s)
+		view, err := n.tableView(s)
 		if err != nil {
 			return err
 		}
-		of := overFiles
-		if d != nil {
-			if of = overConnector; len(s.Columns) == 0 && d.Open == nil {
-				return withoutColumns(s)
-			}
-		}
-		v, err := of(s)
-		if err != nil {
-			return err
-		}
-		// The files may not exist yet, so their columns are checked when the table is read.
-		if err := n.create(v, false, s.IfNotExists); err != nil {
-			return err
-		}
-		if n.tables == nil {
-			n.tables = map[string]*parse.CreateTable{}
-		}
-		if name := strings.Join(s.Name, "."); n.views[name] == v {
-			n.tables[name] = s
-		}
-		return nil
+		return n.catalog.CreateTable(s, view, n.Given[catalog.Name(s.Name)] != nil)
 	case *parse.Insert:
-		if k := n.memory[strings.Join(s.Table, ".")]; k != nil {
+		if k := n.catalog.MemoryTable(catalog.Name(s.Table)); k != nil {
 			return n.insertIntoMemory(ctx, s, k)
 		}
 		return n.insert(ctx, []*parse.Insert{s})
@@ -100,13 +78,13 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 	case *parse.Change:
 		return n.updateMemoryTable(ctx, s)
 	case *parse.Drop:
-		return n.drop(s)
+		return n.catalog.Drop(s)
 	case *parse.ShowTables:
 		var rows [][]string
 		for _, name := range n.Names() {
 			rows = append(rows, []string{name})
 		}
-		return texts(to, []string{"table"}, rows)
+		return writeTextRows(to, []string{"table"}, rows)
 	case *parse.Explain:
 		return n.explain(ctx, s, to)
 	case *parse.Describe:
@@ -122,26 +100,13 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 			}
 			rows = append(rows, []string{c.Name, c.Type.String(), null})
 		}
-		return texts(to, []string{"column", "type", "nullable"}, rows)
+		return writeTextRows(to, []string{"column", "type", "nullable"}, rows)
 	}
 	return parse.Errorf(s.At(), "", "this statement is not supported")
 }
 
 // Names returns the sorted names of all tables and views.
-func (n *Session) Names() []string {
-	return slices.Sorted(func(yield func(string) bool) {
-		for name := range n.views {
-			if !yield(name) {
-				return
-			}
-		}
-		for name := range n.memory {
-			if !yield(name) {
-				return
-			}
-		}
-	})
-}
+func (n *Session) Names() []string { return n.catalog.Names() }
 
 // Columns returns the columns of the table in a DESCRIBE statement.
 func (n *Session) Columns(ctx context.Context, d *parse.Describe) ([]table.Column, error) {
@@ -158,50 +123,33 @@ func (n *Session) columns(ctx context.Context, q *parse.Query) ([]table.Column, 
 	return p.Columns(), nil
 }
 
-// inQuery reduces a job's failure to the error in the statement that caused it, if there is one.
-func inQuery(err error) error {
+// causeInStatement reduces a job's failure to the error in the statement that caused it, if there is one.
+func causeInStatement(err error) error {
 	if at, ok := errors.AsType[*parse.Error](err); ok {
 		return at
 	}
 	return err
 }
 
-// create adds a view to the catalog.
-func (n *Session) create(v *parse.CreateView, replace, ifNotExists bool) error {
-	name := strings.Join(v.Name, ".")
-	switch known := n.views[name] != nil || n.memory[name] != nil || n.Given[name] != nil; {
-	case known && ifNotExists:
-		return nil
-	case known && !replace:
-		return parse.Errorf(v.Place, name, "is already the name of a table or view").Instead("use CREATE OR REPLACE VIEW, or another name")
-	}
-	if n.views == nil {
-		n.views = map[string]*parse.CreateView{}
-	}
-	n.views[name] = v
-	delete(n.tables, name) // A view that replaces a table is not writable.
-	return nil
-}
-
 // View returns the view with a name, or nil. A table with a connector is a view too.
-func (n *Session) View(name []string) *parse.CreateView { return n.views[strings.Join(name, ".")] }
+func (n *Session) View(name []string) *parse.CreateView { return n.catalog.View(catalog.Name(name)) }
 
 // Table returns a memory table, a program's table, or the stored rows that the view of a connector's table reads.
 func (n *Session) Table(ctx context.Context, name []string) (logical.Table, error) {
-	if k := n.memory[strings.Join(name, ".")]; k != nil {
+	if k := n.catalog.MemoryTable(catalog.Name(name)); k != nil {
 		return k, nil
 	}
 	if t := n.Given[strings.Join(name, ".")]; t != nil {
 		return t, nil
 	}
-	if t := n.tables[strings.Join(name[1:], ".")]; t != nil && name[0] == behind {
+	if t := n.catalog.ScannedTable(name); t != nil {
 		return n.connect(ctx, t)
 	}
 	return nil, fmt.Errorf("%w: %q", bind.ErrNoTable, name)
 }
 
-// texts writes a result whose columns are all text.
-func texts(to Output, names []string, rows [][]string) error {
+// writeTextRows writes a result whose columns are all text.
+func writeTextRows(to Output, names []string, rows [][]string) error {
 	columns := make([]table.Column, len(names))
 	c := table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(names))}
 	for i, n := range names {

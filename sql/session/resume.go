@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/weirflow/weir/flow"
@@ -40,11 +39,7 @@ type version struct {
 // because its options may contain passwords.
 func (n *Session) digest(statements ...string) string {
 	h := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(n.views)) {
-		var definition parse.Statement = n.views[name]
-		if t := n.tables[name]; t != nil {
-			definition = t
-		}
+	for _, definition := range n.catalog.Definitions() {
 		fmt.Fprintf(h, "%s;\n", parse.Print(definition))
 	}
 	for i, s := range statements {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
@@ -64,7 +64,7 @@ func (n *Session) changesSessionOnly(s parse.Statement) bool {
 	case *parse.Set:
 		return s.Option.Key != ""
 	case *parse.Insert:
-		return n.memory[strings.Join(s.Table, ".")] != nil
+		return n.catalog.MemoryTable(catalog.Name(s.Table)) != nil
 	}
 	return false
 }

@@ -51,7 +51,7 @@ func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, pro
 		if err != nil {
 			return nil, err
 		}
-		job, err := n.planned(g)
+		job, err := n.planGraph(g)
 		if err != nil {
 			return nil, err
 		}

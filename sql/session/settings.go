@@ -134,7 +134,7 @@ func (n *Session) set(s *parse.Set, to Output) error {
 		for _, s := range settings {
 			rows = append(rows, []string{s.key, s.get(&n.Options)})
 		}
-		return texts(to, []string{"key", "value"}, rows)
+		return writeTextRows(to, []string{"key", "value"}, rows)
 	}
 	found, err := findSetting(o.Place, o.Key)
 	if err != nil {

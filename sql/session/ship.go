@@ -38,7 +38,7 @@ func (n *Session) ShipJob(job *Job) ([]byte, error) {
 	var at parse.Place
 	for _, scan := range job.physical.Scans() {
 		name := strings.Join(scan.From.Name, ".")
-		if t := n.memory[name]; t != nil {
+		if t := n.catalog.MemoryTable(name); t != nil {
 			s.Tables[name], at = &t.Stored, scan.Place
 		}
 	}
@@ -67,9 +67,8 @@ func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *
 	if err != nil {
 		return nil, err
 	}
-	n.memory = map[string]*memoryTable{}
 	for name, t := range s.Tables {
-		n.memory[name] = &memoryTable{Stored: *t}
+		n.catalog.PutMemoryTable(name, &memoryTable{Stored: *t})
 	}
 	for _, statement := range before { // The plan refers to no view, and settings are for the coordinator.
 		if t, ok := statement.(*parse.CreateTable); ok && t.Options != nil {
@@ -88,5 +87,5 @@ func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *
 	if s.Stored != nil {
 		g.SQL = &graph.SQL{Plans: s.Stored}
 	}
-	return n.planned(g)
+	return n.planGraph(g)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -55,7 +56,7 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 // checkChangelog rejects a sink whose table cannot apply the retractions that it receives.
 func (n *Session) checkChangelog(sink *physical.Operator) error {
 	name := sink.Sink.Table
-	driver, err := n.sinkDriver(n.tables[name])
+	driver, err := n.sinkDriver(n.catalog.Table(name))
 	if err != nil || !sink.Retracting() {
 		return err
 	}
@@ -104,10 +105,10 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 		return nil, err
 	}
 	name, key, columns := strings.Join(t.Name, "."), sink.Sink.Key, slices.Clone(sink.Columns())
-	for i, names := 0, written(t); i < len(columns); i++ {
+	for i, names := 0, declaredNames(t); i < len(columns); i++ {
 		// The key of a message may be NULL, but not that of a lake table. A database checks its own keys.
 		columns[i].Optional = !slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool {
-			return c.Name == columns[i].Name && (c.NotNull || driver.Append != nil && required(t, &c))
+			return c.Name == columns[i].Name && (c.NotNull || driver.Append != nil && catalog.NotNull(t, &c))
 		})
 		columns[i].Name = cmp.Or(names[columns[i].Name], columns[i].Name)
 	}
@@ -122,7 +123,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 	case driver.Name == "file":
 		path, err := d.Need("path")
 		if err != nil {
-			return nil, placed(t, err)
+			return nil, atOption(t, err)
 		}
 		return fileTarget(s, path, format, columns)
 	case format != "json" && format != "":
@@ -139,7 +140,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 	if err == nil {
 		err = d.Unknown()
 	}
-	return target, placed(t, err)
+	return target, atOption(t, err)
 }
 
 // messageTarget writes each row as a JSON message. With a key, a deletion is a message without a value.

@@ -11,12 +11,10 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
-
-// behind is the hidden schema in which the view of a CREATE TABLE finds the table that its connector reads.
-const behind = "connector"
 
 // connectorTable is a table of a connector, with the properties that SQL's own options add.
 type connectorTable struct {
@@ -73,12 +71,12 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 		if c.As != nil || c.From != "" {
 			continue
 		}
-		typ := inFiles(c.Type)
+		typ := catalog.StoredType(c.Type)
 		of, err := bind.TypeOf(&typ)
 		if err != nil {
 			return nil, nil, err
 		}
-		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !required(t, &c)})
+		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !catalog.NotNull(t, &c)})
 	}
 	if err := s.Validate(); err != nil && len(t.Columns) > 0 {
 		return nil, nil, parse.Errorf(t.Place, strings.Join(t.Name, "."), "is not a valid table: %v", err)
@@ -101,8 +99,8 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 	return connector.Define(strings.Join(t.Name, "."), s, options), own, nil
 }
 
-// placed adds to an error about an option the option's position in the statement.
-func placed(t *parse.CreateTable, err error) error {
+// atOption adds to an error about an option the option's position in the statement.
+func atOption(t *parse.CreateTable, err error) error {
 	o, ok := errors.AsType[*connector.OptionError](err)
 	if !ok {
 		return err
@@ -128,23 +126,23 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	options := connector.Define(d.Name, d.Schema, own)
 	idle, err := options.Duration("scan.watermark.idle-timeout")
 	if err != nil {
-		return nil, placed(t, err)
+		return nil, atOption(t, err)
 	}
 	opened, err := openTable(ctx, driver, d, own["format"])
 	if err != nil {
-		return nil, placed(t, err)
+		return nil, atOption(t, err)
 	}
 	if len(opened.Schema().Columns) == 0 {
 		return nil, withoutColumns(t)
 	}
 	if err := d.Unknown(); err != nil {
-		return nil, placed(t, err)
+		return nil, atOption(t, err)
 	}
 	provider := connector.ProviderOf(opened)
 	properties := provider.Properties()
 	properties.Unbounded, properties.IdleTimeout = properties.Unbounded || n.testing.live, cmp.Or(idle, properties.IdleTimeout)
 	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {
-		return nil, placed(t, err)
+		return nil, atOption(t, err)
 	}
 	return &connectorTable{provider, properties}, nil
 }
@@ -165,20 +163,20 @@ func openTable(ctx context.Context, driver *connector.Driver, d *connector.Defin
 
 // Watermark returns the WATERMARK clause of a table's view, or nil.
 func (n *Session) Watermark(v *parse.CreateView) *parse.Watermark {
-	if t := n.tables[strings.Join(v.Name, ".")]; t != nil {
+	if t := n.catalog.Table(catalog.Name(v.Name)); t != nil {
 		return t.Watermark
 	}
 	return nil
 }
 
-// changed prepends a column to a changelog result: "+" for an insertion and "-" for a retraction.
-type changed struct{ Output }
+// changelogOutput prepends a column to a changelog result: "+" for an insertion and "-" for a retraction.
+type changelogOutput struct{ Output }
 
-func (c changed) Begin(columns []table.Column) error {
+func (c changelogOutput) Begin(columns []table.Column) error {
 	return c.Output.Begin(append([]table.Column{{Name: "change", Type: table.Text.Of()}}, columns...))
 }
 
-func (c changed) Rows(rows *table.Chunk) error {
+func (c changelogOutput) Rows(rows *table.Chunk) error {
 	signs := table.NewVector(table.InTexts, rows.Rows)
 	for i := range signs.Texts {
 		if signs.Texts[i] = "+"; rows.Back(i) {
@@ -192,7 +190,7 @@ func (c changed) Rows(rows *table.Chunk) error {
 
 // Key returns the primary key of a table's view, or nil.
 func (n *Session) Key(v *parse.CreateView) []string {
-	if t := n.tables[strings.Join(v.Name, ".")]; t != nil {
+	if t := n.catalog.Table(catalog.Name(v.Name)); t != nil {
 		return t.Key
 	}
 	return nil

@@ -51,13 +51,15 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	path, until, overlap := options.Option("history"), options.Option(historyUntil), options.Option(historyOverlap)
 	switch {
 	case path == "" && until+overlap != "":
-		return nil, &connector.OptionError{Option: "history", Reason: "is missing, but the table has an option for it: add history = 'folder/'"}
+		return nil, &connector.OptionError{Option: "history",
+			Reason: "is missing, but the table has an option for it: add history = 'folder/'"}
 	case path == "":
 		return h.TableProvider, nil
 	case overlap != "" && overlap != "skip" && overlap != "none":
 		return nil, &connector.OptionError{Option: historyOverlap, Reason: fmt.Sprintf("is %q, but must be skip or none", overlap)}
 	case overlap != "" && until != "":
-		return nil, &connector.OptionError{Option: historyOverlap, Reason: "and " + historyUntil + " are mutually exclusive; remove one of them"}
+		return nil, &connector.OptionError{Option: historyOverlap,
+			Reason: "and " + historyUntil + " are mutually exclusive; remove one of them"}
 	}
 	h.messages, _ = stream.(*messageTable)
 	if err := errors.Join(h.openFiles(ctx, n, t.Place, path), h.findEventTime(ctx, n, t)); err != nil {
@@ -74,7 +76,8 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 			Reason: fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 00:00:00'", until)}
 	}
 	if h.eventTime == nil {
-		return nil, &connector.OptionError{Option: historyUntil, Reason: "requires an event time: add WATERMARK FOR column AS … to the table"}
+		return nil, &connector.OptionError{Option: historyUntil,
+			Reason: "requires an event time: add WATERMARK FOR column AS … to the table"}
 	}
 	h.until = new(flow.Time(v.Integers[0]))
 	return h, nil
@@ -95,10 +98,12 @@ func (h *historyTable) openFiles(ctx context.Context, n *Session, at parse.Place
 			return &connector.OptionError{Option: "history",
 				Reason: fmt.Sprintf("names files that have no column %q; their columns are %q", c.Name, stored.Names())}
 		}
-		e, err := bind.Cast(at, &logical.Column{Place: at, Index: i, Name: c.Name, DataType: stored.Columns[i].Type, Optional: true}, c.Type)
+		e, err := bind.Cast(at,
+			&logical.Column{Place: at, Index: i, Name: c.Name, DataType: stored.Columns[i].Type, Optional: true}, c.Type)
 		if err != nil {
 			return &connector.OptionError{Option: "history",
-				Reason: fmt.Sprintf("names files whose column %q has type %s, which cannot be cast to %s", c.Name, stored.Columns[i].Type, c.Type)}
+				Reason: fmt.Sprintf("names files whose column %q has type %s, which cannot be cast to %s", c.Name,
+					stored.Columns[i].Type, c.Type)}
 		}
 		h.casts.Items = append(h.casts.Items, logical.Item{Expr: e, Name: c.Name})
 	}

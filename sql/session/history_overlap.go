@@ -151,14 +151,15 @@ func (b *historyBatch) project(s *table.Schema, columns []string) table.Chunk {
 }
 
 func chunkBatches(from operator.Source[table.Chunk], allColumns bool) operator.Source[historyBatch] {
-	return connector.Convert(from, func(*operator.ReaderContext) func(*operator.Records[table.Chunk], *operator.Records[historyBatch]) error {
-		return func(read *operator.Records[table.Chunk], into *operator.Records[historyBatch]) error {
-			for _, c := range read.Values {
-				into.Values = append(into.Values, historyBatch{chunk: c, allColumns: allColumns})
+	return connector.Convert(from,
+		func(*operator.ReaderContext) func(*operator.Records[table.Chunk], *operator.Records[historyBatch]) error {
+			return func(read *operator.Records[table.Chunk], into *operator.Records[historyBatch]) error {
+				for _, c := range read.Values {
+					into.Values = append(into.Values, historyBatch{chunk: c, allColumns: allColumns})
+				}
+				return nil
 			}
-			return nil
-		}
-	})
+		})
 }
 
 func messageBatches(from operator.Source[connector.Message]) operator.Source[historyBatch] {

@@ -103,7 +103,8 @@ func checkRenamed(ctx context.Context, storage store.Storage, job *Job) error {
 			continue
 		}
 		if overlap(writes, locations(g, graph.KindSink)) && overlap(reads, locations(g, graph.KindSource)) {
-			return fmt.Errorf("job %q has no checkpoints and would write its whole input again, but job %q reads and writes the same locations: "+
+			return fmt.Errorf("job %q has no checkpoints and would write its whole input again, "+
+				"but job %q reads and writes the same locations: "+
 				"use --job %[2]s to resume that job, or --job with a new name to start a separate one", job.Options.Job, other)
 		}
 	}

@@ -47,7 +47,7 @@ func FeedOf[T, R any](g *graph.Graph, edges []graph.Edge, time string, changes b
 	return &Feed{schema: s, edges: edges, producers: producers, typ: reflect.TypeFor[T]().String(), retracting: changes,
 		unbounded: changes || unbounded(g, edges, map[flow.OperatorID]bool{}),
 		feeder: func(of []int, clock *clockWatermarks) operator.Operator {
-			return &feeder[T, R]{row: row, columns: columns, time: at, of: of, clock: clock, passed: flow.MinTime}
+			return &feeder[T, R]{row: row, columns: columns, time: at, projection: of, clock: clock, watermark: flow.MinTime}
 		}}, nil
 }
 
@@ -89,14 +89,14 @@ func (*Feed) Supports(table.Predicate) table.Support { return table.Unsupported 
 // feeder converts each batch of records into a chunk.
 type feeder[T, R any] struct {
 	base.Operator[table.Chunk]
-	row     func(*T) (*R, bool)
-	records []*R // of the current batch
-	columns []table.Binding
-	time    int   // the event-time column, or -1
-	of      []int // the columns that are read
+	row        func(*T) (*R, bool)
+	records    []*R // projection the current batch
+	columns    []table.Binding
+	time       int   // the event-time column, or -1
+	projection []int // the columns that are read
 	// clock, if set, replaces the stream's watermarks. passed is the last watermark that was emitted.
-	clock  *clockWatermarks
-	passed flow.Time
+	clock     *clockWatermarks
+	watermark flow.Time
 }
 
 // tick is the interval at which the clock is read, in microseconds.
@@ -110,19 +110,19 @@ func (f *feeder[T, R]) Open(ctx *operator.Context) error {
 }
 
 func (f *feeder[T, R]) ProcessingTime(now flow.Time) error {
-	if f.clock == nil || f.passed == flow.MaxTime { // A task also calls operators that have set no timer.
+	if f.clock == nil || f.watermark == flow.MaxTime { // A task also calls operators that have set no timer.
 		return nil
 	}
 	f.Task.WakeAt(f, now+tick)
-	f.passed = max(f.passed, f.clock.Watermark())
-	return f.Task.Advance(f, f.passed)
+	f.watermark = max(f.watermark, f.clock.Watermark())
+	return f.Task.Advance(f, f.watermark)
 }
 
 func (f *feeder[T, R]) Watermark(t flow.Time) (flow.Time, error) {
 	if f.clock == nil || t == flow.MaxTime {
-		f.passed = t
+		f.watermark = t
 	}
-	return f.passed, nil
+	return f.watermark, nil
 }
 
 func (f *feeder[T, R]) Inlet(flow.Port) any { return f }
@@ -130,8 +130,8 @@ func (f *feeder[T, R]) Inlet(flow.Port) any { return f }
 func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 	n := b.Len()
 	f.Metrics.RecordsIn.Add(int64(n))
-	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(f.of))}
-	for j, at := range f.of {
+	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(f.projection))}
+	for j, at := range f.projection {
 		store := table.InIntegers
 		if at != f.time {
 			store = f.columns[at].Type.Kind.Store()
@@ -149,7 +149,7 @@ func (f *feeder[T, R]) Receive(b *flow.Batch[T]) error {
 		}
 		f.records[i] = r
 	}
-	for j, at := range f.of {
+	for j, at := range f.projection {
 		to := &c.Columns[j]
 		if at != f.time {
 			table.PutAll(&f.columns[at], to, f.records)

@@ -14,7 +14,8 @@ import (
 // partialGroup holds the partial aggregates of one group.
 type partialGroup struct {
 	Key string
-	// DisplayKey is the encoded key as it was written, if equal keys can be written in several ways, such as 1.0 and 1.00.
+	// DisplayKey is the encoded key as it was written, if equal keys can be written in several ways, such as 1.0 and
+	// 1.00.
 	DisplayKey string
 	Parts      []eval.Partial
 }
@@ -44,8 +45,8 @@ type combiner struct {
 
 	// For the current chunk: the group of each row, the rows and groups that pass an aggregate's filter, and their
 	// partials.
-	ids, someRows, someIDs []int32
-	at                     []*eval.Partial
+	ids, filteredRows, filteredIDs []int32
+	at                             []*eval.Partial
 }
 
 func newCombiner(g *logical.Aggregate) (*combiner, error) {
@@ -157,13 +158,13 @@ func (c *combiner) filtered(j int, chunk *table.Chunk, rows, ids []int32) (someR
 	if err != nil {
 		return nil, nil, err
 	}
-	c.someRows, c.someIDs = eval.Sized(c.someRows, len(rows)), eval.Sized(c.someIDs, len(rows))
+	c.filteredRows, c.filteredIDs = eval.Sized(c.filteredRows, len(rows)), eval.Sized(c.filteredIDs, len(rows))
 	n := 0
 	for i, row := range rows {
-		c.someRows[n], c.someIDs[n] = row, ids[i]
+		c.filteredRows[n], c.filteredIDs[n] = row, ids[i]
 		n += function.Bit(is.Bools[row]) &^ function.Bit(is.Null(int(row)))
 	}
-	return c.someRows[:n], c.someIDs[:n], nil
+	return c.filteredRows[:n], c.filteredIDs[:n], nil
 }
 
 // groupsPerAllocation is the number of groups whose partials share one allocation.
@@ -203,7 +204,8 @@ func (c *combiner) reset() {
 	c.groups, c.values, c.retainedBytes = c.groups[:0], 0, 0
 }
 
-// combinerOutput emits the groups of a combiner as records. A record's row is the length-prefixed DisplayKey, then the partials.
+// combinerOutput emits the groups of a combiner as records. A record's row is the length-prefixed DisplayKey, then the
+// partials.
 type combinerOutput struct {
 	recordOutput
 	combiner *combiner

@@ -36,36 +36,36 @@ func distinctSets(all []*logical.AggregateCall) [][]int {
 // distinctValues has the values of one argument that a combiner has seen, with their groups.
 type distinctValues struct {
 	members []int
-	of      table.Type
+	argType table.Type
 	index   *hashkey.Index
 	bits    []uint64 // for each entry of the index
 
 	// For the current chunk.
-	ofRows    []uint64
+	rowBits   []uint64
 	groups    table.Vector
 	rows, ids []int32
 }
 
 func newDistinctValues(fellows []int, of table.Type) *distinctValues {
-	return &distinctValues{members: fellows, of: of, index: hashkey.NewIndex([]table.Type{table.Int32.Of(), of})}
+	return &distinctValues{members: fellows, argType: of, index: hashkey.NewIndex([]table.Type{table.Int32.Of(), of})}
 }
 
 // add adds the values of some rows, which belong to the groups ids. It returns how many values are new.
 func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32) (int, error) {
-	d.ofRows = eval.Sized(d.ofRows, chunk.Rows)
-	clear(d.ofRows)
+	d.rowBits = eval.Sized(d.rowBits, chunk.Rows)
+	clear(d.rowBits)
 	for at, j := range d.members {
 		some, _, err := c.filtered(j, chunk, rows, ids)
 		if err != nil {
 			return 0, err
 		}
 		for _, row := range some {
-			d.ofRows[row] |= 1 << at
+			d.rowBits[row] |= 1 << at
 		}
 	}
 	d.rows, d.groups.Integers = d.rows[:0], eval.Sized(d.groups.Integers, chunk.Rows)
 	for i, row := range rows {
-		if d.ofRows[row] != 0 {
+		if d.rowBits[row] != 0 {
 			d.rows, d.groups.Integers[row] = append(d.rows, row), int64(ids[i])
 		}
 	}
@@ -80,7 +80,7 @@ func (d *distinctValues) add(c *combiner, chunk *table.Chunk, rows, ids []int32)
 	more := len(d.index.Keys()) - len(d.bits)
 	d.bits = append(d.bits, make([]uint64, more)...)
 	for i, id := range d.ids {
-		d.bits[id] |= d.ofRows[d.rows[i]]
+		d.bits[id] |= d.rowBits[d.rows[i]]
 	}
 	return more, nil
 }
@@ -96,7 +96,7 @@ func (d *distinctValues) moveTo(groups []partialGroup) {
 			b = make([]byte, 0, max(need, 4<<10))
 		}
 		from := len(b)
-		b = rowenc.AppendValue(binary.AppendUvarint(b, bits), d.of, d.index.Values()[1], id)
+		b = rowenc.AppendValue(binary.AppendUvarint(b, bits), d.argType, d.index.Values()[1], id)
 		p := &groups[d.index.Values()[0].Integers[id]].Parts[d.members[0]]
 		p.Values = append(p.Values, rowenc.Lent(b[from:]))
 	}
@@ -104,8 +104,8 @@ func (d *distinctValues) moveTo(groups []partialGroup) {
 	d.bits = d.bits[:0]
 }
 
-// distincts adds shared DISTINCT values to the aggregates of a group.
-type distincts struct {
+// distinctDecoder adds shared DISTINCT values to the aggregates of a group.
+type distinctDecoder struct {
 	sets  [][]int
 	value table.Vector
 	name  []byte
@@ -113,7 +113,7 @@ type distincts struct {
 
 // read decodes a value of aggregate j. It returns the value's key within its group, which is valid until the next call,
 // and its bits.
-func (d *distincts) read(a *eval.AggregateFunction, j int, packed string) (name string, bits uint64) {
+func (d *distinctDecoder) read(a *eval.AggregateFunction, j int, packed string) (name string, bits uint64) {
 	bits = rowenc.Uvarint(&packed)
 	rowenc.Empty(&d.value)
 	rowenc.ReadValue(packed, a.Store, &d.value, d.value.Grow(a.Store))
@@ -122,7 +122,7 @@ func (d *distincts) read(a *eval.AggregateFunction, j int, packed string) (name 
 }
 
 // count adds the value that read has decoded to the aggregates whose bits are set.
-func (d *distincts) count(aggregates []*eval.AggregateFunction, j int, bits uint64, part func(j int) *eval.Partial) error {
+func (d *distinctDecoder) count(aggregates []*eval.AggregateFunction, j int, bits uint64, part func(j int) *eval.Partial) error {
 	for at, j := range d.sets[j] {
 		if bits&(1<<at) == 0 {
 			continue

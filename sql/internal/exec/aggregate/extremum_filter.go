@@ -16,7 +16,7 @@ import (
 // are a cache, not checkpointed state: when the cache is reset, more rows pass.
 type extremumFilter struct {
 	base.Operator[table.Chunk]
-	of      *logical.ExtremumFilter
+	node    *logical.ExtremumFilter
 	keys    []eval.Program
 	value   eval.Program
 	store   table.Store
@@ -35,7 +35,7 @@ type extremumFilter struct {
 }
 
 func newExtremumFilter(n *logical.ExtremumFilter) (f *extremumFilter, err error) {
-	f = &extremumFilter{of: n, store: n.Value.Type().Kind.Store(), compare: function.ComparatorOf(n.Value.Type()),
+	f = &extremumFilter{node: n, store: n.Value.Type().Kind.Store(), compare: function.ComparatorOf(n.Value.Type()),
 		better: 1 - 2*function.Bit(n.Minimum)}
 	var types []table.Type
 	for _, k := range n.Keys {
@@ -77,7 +77,7 @@ func (f *extremumFilter) filter(c *table.Chunk) error {
 	rows := eval.Selection(c)
 	c.Chosen = []int32{}
 	for n, row := range rows {
-		atWindowStart := f.of.Size > 0 && c.Columns[f.of.Time].Integers[row] == f.windows.Integers[row]
+		atWindowStart := f.node.Size > 0 && c.Columns[f.node.Time].Integers[row] == f.windows.Integers[row]
 		if atWindowStart || v.Null(int(row)) || f.compare(v, int(row), &f.best, int(f.ids[n])) == 0 {
 			c.Chosen = append(c.Chosen, row)
 		}
@@ -104,11 +104,11 @@ func (f *extremumFilter) observe(c *table.Chunk) (*table.Vector, error) {
 		return nil, err
 	}
 	rows := eval.Selection(c)
-	if f.of.Size > 0 {
-		times := &c.Columns[f.of.Time]
+	if f.node.Size > 0 {
+		times := &c.Columns[f.node.Time]
 		f.windows.Integers = eval.Sized(f.windows.Integers, c.Rows)
 		f.windows.Nulls = times.Nulls
-		eval.RoundDown(times.Integers, rows, f.of.Size, f.windows.Integers)
+		eval.RoundDown(times.Integers, rows, f.node.Size, f.windows.Integers)
 		keys = append(keys, &f.windows)
 	}
 	known := len(f.index.Keys())

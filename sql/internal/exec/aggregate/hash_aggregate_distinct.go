@@ -17,8 +17,8 @@ import (
 // have been counted. With countedValue, its one Value is the bits and the name of a value that has been counted. A
 // positive number marks an ordinary accumulator.
 type distinctSet struct {
-	distincts
-	// The key of seen is the id of a group followed by the name of a value, as distincts.read returns it.
+	distinctDecoder
+	// The key of seen is the id of a group followed by the name of a value, as distinctDecoder.read returns it.
 	seen keyTable
 	bits []uint64 // for each entry, the aggregates that have counted it
 	key  []byte

@@ -42,7 +42,7 @@ type streamAggregate struct {
 	// values has the multiplicity of each stored value, or for an append-only input a bit set: see [distinctSets].
 	values    *state.Maps[string, string, int64]
 	extremes  *ordered.Multisets // see [extremesState]
-	distincts distincts
+	distincts distinctDecoder
 
 	// The current group, decoded.
 	group *runningGroup
@@ -67,7 +67,7 @@ func newStreamAggregate(spec *streamAggregateSpec) *streamAggregate {
 	types := logical.ColumnTypes(spec.Columns())
 	o := &streamAggregate{spec: spec, EventTime: base.EventTime{CurrentWatermark: flow.MinTime}, keyTypes: types[:len(spec.Keys)],
 		output: base.NewChangeBuilder(types), result: rowenc.NewBuilder(types[len(spec.Keys):]),
-		distincts:    distincts{sets: distinctSets(spec.calls)},
+		distincts:    distinctDecoder{sets: distinctSets(spec.calls)},
 		accumulators: make([]eval.Partial, len(spec.calls)), sumBytes: make([][]byte, len(spec.calls))}
 	for _, call := range spec.calls {
 		a, ownIndex := eval.AggregateOf(call), -1

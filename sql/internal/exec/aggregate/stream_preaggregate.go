@@ -138,7 +138,8 @@ func (p *streamPreaggregate) addChanges(chunk *table.Chunk) error {
 			partial, retracted := &p.combiner.groups[ids[i]].Parts[j], chunk.Back(row)
 			switch sign := 1 - 2*int64(function.Bit(retracted)); {
 			case storesValues: // Each value follows a byte that is 1 for a retraction.
-				partial.Values = append(partial.Values, string(rowenc.AppendValue([]byte{byte(function.Bit(retracted))}, a.ArgType, v, row)))
+				partial.Values = append(partial.Values,
+					string(rowenc.AppendValue([]byte{byte(function.Bit(retracted))}, a.ArgType, v, row)))
 				p.combiner.values++
 			case sumsExactly:
 				partial.Rows += sign

@@ -117,7 +117,8 @@ func newTopN(spec topNSpec) *topN {
 		t.partitionTypes = append(t.partitionTypes, types[c])
 	}
 	for _, k := range spec.Keys {
-		t.order = append(t.order, sortkey.Column{Index: k.Column, Type: types[k.Column], Descending: k.Descending, NullsFirst: k.NullsFirst})
+		t.order = append(t.order,
+			sortkey.Column{Index: k.Column, Type: types[k.Column], Descending: k.Descending, NullsFirst: k.NullsFirst})
 		t.sortColumns = append(t.sortColumns, make([]bool, max(k.Column+1-len(t.sortColumns), 0))...)
 		t.sortColumns[k.Column] = true
 	}

@@ -15,7 +15,7 @@ import (
 // belong to, and these chunks share the input columns.
 type windowAssign struct {
 	base.Operator[table.Chunk]
-	of *logical.TimeWindow
+	node *logical.TimeWindow
 	// For each row of the current chunk: the start of its step, and for CUMULATE the start of its windows.
 	steps, firsts []int64
 }
@@ -26,16 +26,16 @@ func (w *windowAssign) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
 		w.Count(c)
-		times, rows := &c.Columns[w.of.Column], eval.Selection(c)
+		times, rows := &c.Columns[w.node.Column], eval.Selection(c)
 		if times.Nulls != nil && slices.ContainsFunc(rows, func(row int32) bool { return times.Nulls[row] }) {
-			return nullTimeError(w.of.Place)
+			return nullTimeError(w.node.Place)
 		}
 		w.steps = eval.Sized(w.steps, c.Rows)
-		if eval.RoundDown(times.Integers, rows, w.of.Step, w.steps); w.of.Kind == logical.Cumulate {
+		if eval.RoundDown(times.Integers, rows, w.node.Step, w.steps); w.node.Kind == logical.Cumulate {
 			w.firsts = eval.Sized(w.firsts, c.Rows)
-			eval.RoundDown(times.Integers, rows, w.of.Size, w.firsts)
+			eval.RoundDown(times.Integers, rows, w.node.Size, w.firsts)
 		}
-		for offset := int64(0); offset < w.of.Size; offset += w.of.Step {
+		for offset := int64(0); offset < w.node.Size; offset += w.node.Step {
 			if err := w.Send(w.assign(c, offset)); err != nil {
 				return err
 			}
@@ -52,15 +52,15 @@ func nullTimeError(at parse.Place) error {
 
 // assign adds the columns of the window that starts offset before each row's step, or for CUMULATE ends offset after it.
 func (w *windowAssign) assign(c *table.Chunk, offset int64) table.Chunk {
-	n, rows, size := c.Rows, eval.Selection(c), w.of.Size
+	n, rows, size := c.Rows, eval.Selection(c), w.node.Size
 	all := make([]int64, 3*n)
 	from, to, last := all[:n:n], all[n:2*n:2*n], all[2*n:]
 	out := table.Chunk{Rows: n, Chosen: c.Chosen, Gone: c.Gone,
 		Columns: slices.Concat(c.Columns, []table.Vector{{Integers: from}, {Integers: to}, {Integers: last}})}
-	if w.of.Kind == logical.Cumulate {
+	if w.node.Kind == logical.Cumulate {
 		out.Chosen = make([]int32, 0, len(rows))
 		for _, i := range rows {
-			if end := w.steps[i] + offset + w.of.Step; end <= w.firsts[i]+size {
+			if end := w.steps[i] + offset + w.node.Step; end <= w.firsts[i]+size {
 				from[i], to[i], last[i], out.Chosen = w.firsts[i], end, end-1000, append(out.Chosen, i)
 			}
 		}
@@ -70,8 +70,8 @@ func (w *windowAssign) assign(c *table.Chunk, offset int64) table.Chunk {
 		start := w.steps[i] - offset
 		from[i], to[i], last[i] = start, start+size, start+size-1000
 	}
-	if offset+w.of.Step > size { // the size is not a multiple of the step, so only some rows are in this window
-		times := c.Columns[w.of.Column].Integers
+	if offset+w.node.Step > size { // the size is not a multiple of the step, so only some rows are in this window
+		times := c.Columns[w.node.Column].Integers
 		out.Chosen = slices.DeleteFunc(append([]int32{}, rows...), func(i int32) bool { return times[i] >= to[i] })
 	}
 	return out

@@ -36,14 +36,14 @@ func BuildSession(b *opgraph.Builder, n *logical.SessionWindow) ([]graph.Edge, e
 	}
 	states := []graph.State{opgraph.ValueState("open", "[]exec.session"), opgraph.TimerState}
 	return b.Keyed("session", in, states, func() operator.Operator {
-		return &sessionWindow{of: n, types: logical.ColumnTypes(n.Input.Columns()),
-			build: base.NewChangeBuilder(logical.ColumnTypes(n.Columns()))}
+		return &sessionWindow{node: n, types: logical.ColumnTypes(n.Input.Columns()),
+			output: base.NewChangeBuilder(logical.ColumnTypes(n.Columns()))}
 	}), nil
 }
 
 // BuildAssign builds the assignment of rows to tumbling, hopping or cumulating windows.
 func BuildAssign(b *opgraph.Builder, n *logical.TimeWindow) ([]graph.Edge, error) {
-	return opgraph.Stateless(b, "windows", func() (*windowAssign, error) { return &windowAssign{of: n}, nil })
+	return opgraph.Stateless(b, "windows", func() (*windowAssign, error) { return &windowAssign{node: n}, nil })
 }
 
 // BuildOrder builds a WindowOrder.

@@ -58,8 +58,8 @@ func (w *windowFunctions) close() {
 	w.reserved = 0
 }
 
-// reserve reserves the memory to evaluate a partition, unless that has been done for a larger one. bytes is the size of the
-// encoded rows.
+// reserve reserves the memory to evaluate a partition, unless that has been done for a larger one. bytes is the size of
+// the encoded rows.
 func (w *windowFunctions) reserve(rows int, bytes int64) error {
 	const step = 64 << 10
 	if need := bytes + int64(rows)*w.perRow; need >= w.reserved+step {
@@ -72,8 +72,8 @@ func (w *windowFunctions) reserve(rows int, bytes int64) error {
 // flush emits the rows that do not fill a chunk.
 func (w *windowFunctions) flush() error { return w.emit(w.build.Take()) }
 
-// evaluate emits the encoded rows of one partition with the results of the functions. sorted says that they are already in
-// the order of the window.
+// evaluate emits the encoded rows of one partition with the results of the functions. sorted says that they are already
+// in the order of the window.
 func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 	var bytes int64
 	for _, row := range rows {
@@ -141,8 +141,8 @@ func appendRange(to *table.Vector, length int, from *table.Vector, start, end in
 type windowPartition struct {
 	*windowFunctions
 	*table.Chunk
-	// peers is the peer group of each row: rows that are equal in the order are peers. first is the first row of each peer
-	// group, followed by the number of rows.
+	// peers is the peer group of each row: rows that are equal in the order are peers. first is the first row of each
+	// peer group, followed by the number of rows.
 	peers []int
 	first []int
 	bytes int64 // of the encoded rows and of the results that are strings

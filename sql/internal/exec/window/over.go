@@ -9,8 +9,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// checkpointedOver evaluates window functions in a job with checkpoints. It stores the rows of each partition in keyed state, and
-// emits them when its input ends. See sortedOver for other jobs.
+// checkpointedOver evaluates window functions in a job with checkpoints. It stores the rows of each partition in keyed
+// state, and emits them when its input ends. See sortedOver for other jobs.
 type checkpointedOver struct {
 	base.Operator[table.Chunk]
 	*windowFunctions
@@ -44,7 +44,8 @@ func (w *checkpointedOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	for i, h := range hashes {
 		w.rows.Append(h, b.Values[i].Key, b.Values[i].Row)
 	}
-	// A partition is one value of the state, and so is in memory while it grows. Sampling one per batch finds the large ones.
+	// A partition is one value of the state, and so is in memory while it grows. Sampling one per batch finds the large
+	// ones.
 	return w.reserveFor(w.rows.Get(hashes[0], b.Values[0].Key))
 }
 

@@ -14,9 +14,9 @@ import (
 // sessionWindow buffers the rows of open session windows. It emits a session when the watermark passes its end.
 type sessionWindow struct {
 	base.Operator[table.Chunk]
-	of    *logical.SessionWindow
-	types []table.Type
-	build *base.ChangeBuilder
+	node   *logical.SessionWindow
+	types  []table.Type
+	output *base.ChangeBuilder
 
 	base.EventTime
 	open   *state.Cells[string, struct{}, []session]
@@ -47,9 +47,9 @@ func (s *sessionWindow) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	s.hashes = s.hashes[:0]
 	for i, h := range operator.HashesOf(b, base.HashRecords, s.hashes) {
 		p := &b.Values[i] // the planner rejects an input with retractions
-		at, ok := rowenc.IntegerIn(p.Row, s.types, s.of.Column)
+		at, ok := rowenc.IntegerIn(p.Row, s.types, s.node.Column)
 		if !ok {
-			return nullTimeError(s.of.Place)
+			return nullTimeError(s.node.Place)
 		}
 		s.add(h, p.Key, p.Row, at)
 	}
@@ -58,7 +58,7 @@ func (s *sessionWindow) Receive(b *flow.Batch[rowenc.Encoded]) error {
 
 // lastTime returns the last instant of a session.
 func (s *sessionWindow) lastTime(current *session) flow.Time {
-	return flow.Time(current.Last + s.of.Gap - 1)
+	return flow.Time(current.Last + s.node.Gap - 1)
 }
 
 // add adds a row to its session, which may merge two sessions. Each session has a timer at or before its end.
@@ -66,7 +66,7 @@ func (s *sessionWindow) add(h flow.Hash, key, row string, at int64) {
 	open, _ := s.open.Ref(h, key, struct{}{})
 	current, rest := session{First: at, Last: at}, (*open)[:0]
 	for _, other := range *open {
-		if at-s.of.Gap >= other.Last || at+s.of.Gap <= other.First {
+		if at-s.node.Gap >= other.Last || at+s.node.Gap <= other.First {
 			rest = append(rest, other)
 			continue
 		}
@@ -95,7 +95,7 @@ func (s *sessionWindow) Watermark(t flow.Time) (flow.Time, error) {
 	for {
 		h, key, _, _, due := s.Timers.Pop(t)
 		if !due {
-			return t, s.Send(s.build.Take())
+			return t, s.Send(s.output.Take())
 		}
 		open := s.open.Find(h, key, struct{}{})
 		if open == nil {
@@ -123,13 +123,13 @@ func (s *sessionWindow) Watermark(t flow.Time) (flow.Time, error) {
 func (s *sessionWindow) emit(current *session) error {
 	width := len(s.types)
 	for rows := string(current.Rows); rows != ""; {
-		rows = s.build.Read(rows, 0, width)
-		for i, at := range [...]int64{current.First, current.Last + s.of.Gap, current.Last + s.of.Gap - 1000} {
-			v := &s.build.Columns[width+i]
+		rows = s.output.Read(rows, 0, width)
+		for i, at := range [...]int64{current.First, current.Last + s.node.Gap, current.Last + s.node.Gap - 1000} {
+			v := &s.output.Columns[width+i]
 			v.Integers = append(v.Integers, at)
 		}
-		if s.build.EndRow(false); s.build.Rows == eval.RowsPerChunk {
-			if err := s.Send(s.build.Take()); err != nil {
+		if s.output.EndRow(false); s.output.Rows == eval.RowsPerChunk {
+			if err := s.Send(s.output.Take()); err != nil {
 				return err
 			}
 		}

@@ -166,7 +166,7 @@ func (o *options) castable(ctx context.Context, conn *pgx.Conn, fields []dbrow.F
 		}
 		_, err := conn.PgConn().Prepare(ctx, "", "SELECT CAST($1 AS "+c.sql+")", []uint32{c.staged})
 		if pg, ok := errors.AsType[*pgconn.PgError](err); ok && !mends(err) {
-			return o.unfit(fields[i], fmt.Errorf("%s; give the field another type, such as string, or exclude it with the tag `pg:\"-\"`", pg.Message))
+			return o.unfit(fields[i], fmt.Errorf("%s; %s", pg.Message, writeOtherType))
 		}
 		if err != nil {
 			return err

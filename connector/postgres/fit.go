@@ -76,6 +76,8 @@ func columnOf(d pgconn.FieldDescription, in catalogued, types *pgtype.Map, t ref
 		}
 	}
 	switch {
+	case t.Kind() == reflect.String && !known.Codec.FormatSupported(pgtype.BinaryFormatCode):
+		c.cast(pgtype.TextOID) // pgx would send the text as the binary format, as for jsonpath.
 	case t.Kind() == reflect.Interface || encodes(c.oid, field, t):
 	case t.Kind() == reflect.String && parsers[c.oid] != nil:
 		c.parse = parsers[c.oid]
@@ -146,8 +148,10 @@ func (c *column) cast(from uint32) {
 }
 
 func (c *column) misfit(field reflect.Type) error {
-	return fmt.Errorf("the column has type %s, to which %s cannot be converted; give the field another type, such as string, or exclude it with the tag `pg:\"-\"`", c.sql, field)
+	return fmt.Errorf("the column has type %s, to which %s cannot be converted; %s", c.sql, field, writeOtherType)
 }
+
+const writeOtherType = "write it as another type, such as text (a string in Go), or " + leaveOut
 
 // encodes reports whether pgx makes a column's type of a field's. Its plans are kept by type, and
 // an empty value's is not always right for others: so they are made in a map of their own.

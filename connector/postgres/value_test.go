@@ -74,3 +74,33 @@ func TestValuesAreRefused(t *testing.T) {
 		t.Error("an infinite time was taken")
 	}
 }
+
+// TestDroppedTypes reads columns of types that the server describes in the stream, but no longer has in its catalog.
+func TestDroppedTypes(t *testing.T) {
+	d := &decoder{values: pgtype.NewMap(), types: map[uint32]sentType{pgtype.Int4OID: {"int4send", pgtype.Int4OID, "integer"}}}
+	d.typeMessage([]byte("\x00\x01\x00\x00" + "\x00int4\x00")) // a domain
+	d.typeMessage([]byte("\x00\x01\x00\x01" + "public\x00int4\x00"))
+	for oid, want := range map[uint32]sourceColumn{
+		0x10000: {Send: "int4send", Type: pgtype.Int4OID, SQL: "int4"},
+		0x10001: {Type: 0x10001, SQL: "int4"},
+	} {
+		if got := d.column(oid); got != want {
+			t.Errorf("type %d is %+v, want %+v", oid, got, want)
+		}
+	}
+}
+
+func TestParseTime(t *testing.T) {
+	for text, want := range map[string]time.Time{
+		"2026-02-03":                   time.Date(2026, 2, 3, 0, 0, 0, 0, time.UTC),
+		"12026-02-03 04:05:06":         time.Date(12026, 2, 3, 4, 5, 6, 0, time.UTC),
+		"0001-02-03 04:05:06.07+00 BC": time.Date(0, 2, 3, 4, 5, 6, 70e6, time.UTC),
+		"-infinity":                    {},
+		"2026-02-03 04:05:06+01":       {},
+		"03/02/2026":                   {},
+	} {
+		if got, err := parseTime([]byte(text)); got != want || (err != nil) != want.IsZero() {
+			t.Errorf("%s is %v, %v", text, got, err)
+		}
+	}
+}

@@ -173,7 +173,11 @@ func (s *Shape) remedy(column int) string {
 	if s.Columns[column].Type.Kind == table.Text {
 		return text
 	}
-	return text + ". To keep such values, declare the column as text"
+	text += ". To keep such values, declare the column as text"
+	if s.provider.Changes {
+		text += ", after which a job with state needs --fresh"
+	}
+	return text
 }
 
 // without returns a chunk without the given rows, which are in ascending order.

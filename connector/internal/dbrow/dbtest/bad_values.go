@@ -139,7 +139,7 @@ func (b *badTable) checkChanges(policy string) {
 func (b *badTable) checkScans() {
 	t := b.t
 	scan := func(policy string, s table.Schema, r table.ScanRequest) *Job[Row] {
-		return Start(t, b.Engine, b.open(b.Table, s, policy).Rows(r), t.TempDir())
+		return Start(t, b.Engine, b.open(b.Table, s, policy).Rows(r), "")
 	}
 	expect := func(job *Job[Row], want ...string) {
 		t.Helper()

@@ -17,8 +17,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Engine runs a job with checkpoints in a state directory, which passes the records of a source to a function. The
-// caller provides it, because this package is in a lower layer than the engine.
+// Engine runs a job that passes the records of a source to a function, with checkpoints in a state directory unless
+// that is "". The caller provides it, because this package is in a lower layer than the engine.
 type Engine[T any] func(ctx context.Context, source operator.Source[T], state string, each func(T)) error
 
 // Job is a running job.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -214,38 +213,42 @@ func (c *session) queryCharset(ctx context.Context, name string) (*charset, erro
 
 // charsetCache holds the conversion tables of one server. It is safe for concurrent use.
 type charsetCache struct {
-	// tables maps a name to its *charset, which is nil until the table has been loaded.
-	tables sync.Map
+	tables sync.Map // from name to *charset
 }
 
-// errCharsetNeeded ends a binlog stream, which is reopened after the conversion table has been loaded.
-var errCharsetNeeded = errors.New("the binlog is reopened after its conversion table has been loaded")
-
-// get returns a character set. If its table is missing, it requests the table and returns errCharsetNeeded.
-func (cache *charsetCache) get(name string) (*charset, error) {
-	if c, ok := unicodeCharsets[name]; ok {
-		return c, nil
+func (cache *charsetCache) get(name string) (c *charset, ok bool) {
+	if loaded, ok := cache.tables.Load(name); ok {
+		return loaded.(*charset), true
 	}
-	if c, _ := cache.tables.LoadOrStore(name, (*charset)(nil)); c.(*charset) != nil {
-		return c.(*charset), nil
-	}
-	return nil, fmt.Errorf("the character set %s is new to the source: %w", name, errCharsetNeeded)
+	c, ok = unicodeCharsets[name]
+	return c, ok
 }
 
-// load loads the tables of the named character sets, and those that get has requested.
-func (cache *charsetCache) load(ctx context.Context, c *session, names []string) error {
-	for _, name := range names {
-		_, _ = cache.get(name) // It only requests the table.
+// charset returns a character set, whose conversion table it loads on first use.
+func (c *session) charset(ctx context.Context, name string) (*charset, error) {
+	if set, ok := c.charsets.get(name); ok {
+		return set, nil
 	}
-	for name, loaded := range cache.tables.Range {
-		if loaded.(*charset) != nil {
-			continue
-		}
-		set, err := c.queryCharset(ctx, name.(string))
-		if err != nil {
-			return fmt.Errorf("loading the conversion table of the character set %s: %w", name, err)
-		}
-		cache.tables.Store(name, set)
+	set, err := c.queryCharset(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("loading the conversion table of the character set %s: %w", name, err)
 	}
-	return nil
+	c.charsets.tables.Store(name, set)
+	return set, nil
+}
+
+// charset returns a character set that occurs in the binlog. Those of the tables are loaded when the tables are
+// inspected. Any other, such as that of a column before an ALTER TABLE, is loaded over a connection of its own.
+func (s *server) charset(name string) (*charset, error) {
+	if set, ok := s.charsets.get(name); ok {
+		return set, nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*connectWait)
+	defer cancel()
+	c, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.charset(ctx, name)
 }

@@ -123,7 +123,7 @@ func (d *decoder) encoded(c *column, collation uint64) (err error) {
 	if !known {
 		return userFailure("column %q has the collation %d in the binlog, which the server does not know", c.name, collation)
 	}
-	if c.charset, err = d.charsets.get(name); err != nil || c.labels == nil {
+	if c.charset, err = d.charset(name); err != nil || c.labels == nil {
 		return err
 	}
 	labels := make([]string, len(c.labels))
@@ -149,7 +149,6 @@ func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed b
 		return err
 	}
 	t.there, t.types = map[string]bool{}, map[string]string{}
-	var charsets []string
 	for _, r := range rows {
 		name, kind, extra, charset := r[0], r[1], r[2], r[3]
 		t.there[strings.ToLower(name)], t.types[strings.ToLower(name)] = true, kind
@@ -160,12 +159,12 @@ func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed b
 			return userFailure("column %q of table %v cannot be read from the binlog: it is a virtual generated column; %s, or make it STORED",
 				name, t.name, t.Exclusion())
 		}
-		if charset != "" {
-			charsets = append(charsets, charset)
+		if charset == "" {
+			continue
+		}
+		if _, err := c.charset(ctx, charset); err != nil {
+			return err
 		}
 	}
-	if !followed {
-		return nil
-	}
-	return c.charsets.load(ctx, c, charsets)
+	return nil
 }

@@ -72,7 +72,7 @@ func (d *decoder) statement(e *replication.QueryEvent) (ddl.Statement, error) {
 	text := e.Query
 	// The text is in the client's character set, unless the server generated it.
 	if name, known := d.about.collations[collation]; known && !utf8.Valid(text) {
-		set, err := d.charsets.get(name)
+		set, err := d.charset(name)
 		if err != nil {
 			return ddl.Statement{}, err
 		}

@@ -281,3 +281,18 @@ func TestBadValues(t *testing.T) {
 		})
 	})
 }
+
+// TestBitsAsText copies BIT values through strings, as a SQL job does that declares the column as text or numeric.
+func TestBitsAsText(t *testing.T) {
+	over(t, func(t *testing.T, d database) {
+		from, to := d.table(t, "(bits bit(64))"), d.table(t, "(bits bit(64))")
+		d.do(t, "INSERT INTO "+from+" VALUES (5), (~0)")
+		type row struct{ Bits string }
+		p := sdk.New("bits " + to)
+		sdk.Write(sdk.Read(p, mysql.Table[row](d.url, from)), mysql.Sink[row](d.url, to))
+		must(t, run.Run(t.Context(), p, run.Options{Parallelism: 1}))
+		if got := d.ask(t, "SELECT CAST(bits + 0 AS CHAR) FROM "+to+" ORDER BY bits"); got != "5\n18446744073709551615" {
+			t.Errorf("the target has %q", got)
+		}
+	})
+}

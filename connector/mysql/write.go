@@ -20,6 +20,7 @@ type shape struct {
 	table, epochs name
 	binary        []bool // by field: the column takes bytes, and not texts
 	textual       []bool // the column has texts: numbers are compared with it as such
+	bits          []bool // the column has the type BIT
 	guarded       bool   // the table has unique indexes beside that of the keys
 	collated      bool   // a key column has strings
 	packet        int    // bytes that the server takes at once
@@ -69,12 +70,13 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 	for i, f := range s.fields {
 		at := slices.IndexFunc(rows, func(r []string) bool { return strings.EqualFold(r[0], f.Column) })
 		if at < 0 {
-			return nil, userFailure("table %v has no column %q; correct the tag `mysql:\"column\"`, exclude the field with `mysql:\"-\"`, or add the column", found.table, f.Column)
+			return nil, userFailure("table %v has no column %q; add the column, correct its name, or %s", found.table, f.Column, leaveOut)
 		}
 		kind := rows[at][1]
 		found.textual[i] = strings.HasSuffix(kind, "char") || strings.HasSuffix(kind, "text") || kind == "enum" || kind == "set"
 		found.collated = found.collated || found.textual[i] && slices.Contains(s.keys, f.Column)
 		found.binary[i] = !found.textual[i] && takesBytes(kind)
+		found.bits = append(found.bits, kind == "bit")
 	}
 	engine, err := c.one(ctx, "SELECT t.ENGINE FROM information_schema.TABLES AS t JOIN information_schema.ENGINES AS e ON e.ENGINE = t.ENGINE WHERE e.TRANSACTIONS = 'NO' AND "+of)
 	if err != nil {
@@ -95,7 +97,7 @@ func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 			}
 		}
 		if matching == 0 {
-			return nil, userFailure("table %v has no primary key or unique index on exactly the columns that Key names: %s", found.table, strings.Join(s.keys, ", "))
+			return nil, userFailure("table %v has no primary key or unique index on exactly the columns that Key names (in SQL, the PRIMARY KEY clause): %s", found.table, strings.Join(s.keys, ", "))
 		}
 		found.guarded = len(rows) > matching
 	}
@@ -280,6 +282,12 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 		f := t.fields[i]
 		if dst, err = appendLiteral(dst, record.FieldByIndex(f.Index), t.shape.binary[i]); err != nil {
 			return fmt.Errorf("column %q: %w", f.Column, err)
+		}
+		if t.shape.bits[i] && dst[from] == '\'' {
+			// A source reads BIT into a string as a number, but the server would store the bytes of a quoted one.
+			if n, err := strconv.ParseUint(string(dst[from+1:len(dst)-1]), 10, 64); err == nil {
+				dst = strconv.AppendUint(dst[:from], n, 10)
+			}
 		}
 		value := dst[from:]
 		if t.changes && string(value) == null && slices.Contains(t.keys, f.Column) {

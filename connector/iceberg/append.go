@@ -160,6 +160,8 @@ type appending struct {
 	files []*newFile
 	sum   string
 	after map[string]int64
+	// replaces indicates that the snapshot has none of the table's current files.
+	replaces bool
 }
 
 func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
@@ -171,16 +173,22 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	s := &snapshot{ID: rand.Int64N(1<<62) + 1, Sequence: t.LastSequence + 1 + int64(last), Time: max(now, t.LastUpdated), Schema: &t.CurrentSchema}
 	var list []manifest
 	parent := t.current()
+	base := parent // whose files remain
 	if parent != nil {
 		s.Parent = &parent.ID
-		all, err := t.manifests(ctx, parent)
+	}
+	if a.replaces {
+		base = nil
+	}
+	if base != nil {
+		all, err := t.manifests(ctx, base)
 		if err != nil {
 			return nil, err
 		}
 		list = all
 	}
 	files := a.files
-	if parent == nil && last == 0 { // There is nothing that could be deleted.
+	if base == nil && last == 0 { // There is nothing that could be deleted.
 		files = slices.DeleteFunc(slices.Clone(files), func(f *newFile) bool { return f.e.File.Content != rows })
 	}
 	files, err := t.scopeDeletes(files, list)
@@ -198,7 +206,9 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: writing a snapshot of %s: %w", t.name, err)
 	}
-	s.Summary = a.summary(parent, files)
+	if s.Summary = a.summary(base, files); a.replaces {
+		summariseRemoval(s.Summary, parent)
+	}
 	if err := t.goOn(s, parent, a.after); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"unsafe"
 
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
 	"github.com/weirflow/weir/operator"
@@ -23,7 +24,7 @@ func (s *changeSink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[flo
 	if err != nil {
 		return nil, err
 	}
-	w := &changeWriter[T]{newest: newNewest(s.w), to: to}
+	w := &changeWriter[T]{newest: newNewest(s.w), to: to, complete: resync.CompletenessOf(ctx)}
 	if w.data, err = fileWriter[T](to, ctx, rows, &w.newest.generation); err != nil {
 		return nil, err
 	}
@@ -43,6 +44,8 @@ type changeWriter[T any] struct {
 	newest        *newest
 	rows          []T
 	to            *target
+	// complete marks the next committable, which is then sent even without files.
+	complete resync.Completeness
 }
 
 // newest tells which rows of a writer have which keys.
@@ -150,13 +153,13 @@ func (w *changeWriter[T]) Prepare(b flow.Barrier) ([]byte, error) {
 		return nil, err
 	}
 	p := w.to.committable
-	p.Changes = w.newest.changes
+	p.Changes, p.Complete, w.complete = w.newest.changes, w.complete.At(b), 0
 	w.newest.changes, w.newest.generation = 0, 0
 	var err error
 	if p.Data, err = w.data.Prepare(b); err != nil {
 		return nil, err
 	}
-	if p.Deletes, err = w.deletes.Prepare(b); err != nil || p.Data == nil && p.Deletes == nil {
+	if p.Deletes, err = w.deletes.Prepare(b); err != nil || p.Data == nil && p.Deletes == nil && p.Complete == 0 {
 		return nil, err
 	}
 	return p.encode()

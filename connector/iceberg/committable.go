@@ -10,6 +10,8 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/flow"
 )
 
 // prepared is the committable that a writer hands to the committer; docs/format/iceberg.md describes it.
@@ -26,11 +28,15 @@ type prepared struct {
 	Changes int64 `msgpack:"changes,omitempty"`
 	// After holds the offset that follows the rows, for each partition of their source; see [After].
 	After map[string]int64 `msgpack:"after,omitempty"`
+	// Complete is set in the first committable of a changelog sink's writer that has received the whole result.
+	Complete resync.Completeness `msgpack:"complete,omitempty"`
+
+	epoch flow.Epoch // set by the committer
 }
 
 func (p *prepared) encode() ([]byte, error) { return msgpack.Marshal(p) }
 
-// committables are those of all writers for one checkpoint.
+// committables are those of all writers for one checkpoint, after those for any aborted checkpoints before it.
 type committables []prepared
 
 func decodeCommittables(encoded [][]byte) (committables, error) {
@@ -70,8 +76,38 @@ func (p *prepared) dir(t *lakeTable) string {
 	return p.Dir
 }
 
-// files lists the checkpoint's files, without their metrics and partition values.
-func (all committables) files(t *lakeTable) ([]*newFile, error) {
+// byEpoch splits the committables by their checkpoints.
+func (all committables) byEpoch() (groups []committables) {
+	for i, p := range all {
+		if i == 0 || p.epoch != all[i-1].epoch {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], p)
+	}
+	return groups
+}
+
+// files lists the files, without their metrics and partition values. The deletions of a checkpoint apply to the rows of
+// earlier ones, so its generations follow theirs.
+func (all committables) files(t *lakeTable) (files []*newFile, _ error) {
+	first := 0
+	for _, some := range all.byEpoch() {
+		more, err := some.filesOfEpoch(t)
+		if err != nil {
+			return nil, err
+		}
+		next := first
+		for _, f := range more {
+			if f.generation += first; f.e.File.Content == equals {
+				next = max(next, f.generation+1)
+			}
+		}
+		files, first = append(files, more...), next
+	}
+	return files, nil
+}
+
+func (all committables) filesOfEpoch(t *lakeTable) ([]*newFile, error) {
 	var files []*newFile
 	for _, content := range []int32{rows, equals} {
 		for _, p := range all {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -34,20 +35,26 @@ type committer struct {
 	dirs map[string]operator.Committer
 	// warned holds the warnings that are logged only once.
 	warned map[string]bool
+	// tracker is nil unless the sink receives changes. unsaved holds its properties until the next commit.
+	tracker *resync.Tracker
+	unsaved map[string]string
 }
 
 var (
-	_ operator.Recoverer = (*committer)(nil)
-	_ operator.Totaler   = (*committer)(nil)
-	_ operator.Ender     = (*committer)(nil)
-	_ operator.Clearer   = (*committer)(nil)
-	_ operator.Auditor   = (*committer)(nil)
+	_ operator.Recoverer       = (*committer)(nil)
+	_ operator.AtomicCommitter = (*committer)(nil)
+	_ operator.Resyncer        = (*committer)(nil)
+	_ operator.Totaler         = (*committer)(nil)
+	_ operator.Ender           = (*committer)(nil)
+	_ operator.Clearer         = (*committer)(nil)
+	_ operator.Auditor         = (*committer)(nil)
 )
 
 func newCommitter(ctx *operator.CommitterContext, w *writing) *committer {
 	own := *ctx
 	own.Tell, own.Replace = nil, false // The metadata determines which files belong to a table.
-	return &committer{ctx: &own, log: cmp.Or(ctx.Log, slog.New(slog.DiscardHandler)), w: w, job: jobName(ctx.Job, ctx.Operator),
+	own.Log = cmp.Or(ctx.Log, slog.New(slog.DiscardHandler))
+	return &committer{ctx: &own, log: own.Log, w: w, job: jobName(ctx.Job, ctx.Operator),
 		tell: ctx.Tell, replace: ctx.Replace, dirs: map[string]operator.Committer{}, warned: map[string]bool{}}
 }
 
@@ -164,11 +171,27 @@ func (c *committer) warnOnce(text string) {
 
 // Commit implements operator.Committer.
 func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, encoded [][]byte) error {
-	all, err := decodeCommittables(encoded)
-	if err != nil || !slices.ContainsFunc(all, func(p prepared) bool { return p.Data != nil || p.Deletes != nil }) {
-		return err
+	return c.CommitAll(ctx, []operator.Committable{{Epoch: epoch, Prepared: encoded}})
+}
+
+// CommitAll implements operator.AtomicCommitter.
+func (c *committer) CommitAll(ctx context.Context, checkpoints []operator.Committable) (err error) {
+	var all committables
+	for _, checkpoint := range checkpoints {
+		some, err := decodeCommittables(checkpoint.Prepared)
+		if err != nil {
+			return err
+		}
+		for _, p := range some {
+			if p.epoch = checkpoint.Epoch; p.Data != nil || p.Deletes != nil || p.Complete != 0 {
+				all = append(all, p)
+			}
+		}
 	}
-	if err = c.commit(ctx, epoch, all); errors.Is(err, ErrNoTable) {
+	if len(all) == 0 {
+		return nil
+	}
+	if err = c.commit(ctx, all[len(all)-1].epoch, all); errors.Is(err, ErrNoTable) {
 		err = dropped(c.w.name, err)
 	}
 	return failed(err)
@@ -178,6 +201,10 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, all committabl
 	if err := c.load(ctx); err != nil {
 		return err
 	}
+	if marker := c.marker(c.t); marker < epoch { // An earlier release committed them one by one.
+		all = slices.DeleteFunc(all, func(p prepared) bool { return p.epoch <= marker })
+	}
+	complete := resync.Complete(c.ctx, all, func(p prepared) resync.Completeness { return p.Complete })
 	files, err := all.files(c.t)
 	if err != nil {
 		return err
@@ -195,7 +222,7 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, all committabl
 			return nil, err
 		}
 		if !published {
-			if err := c.publish(ctx, epoch, all); err != nil {
+			if err := c.publishAll(ctx, all); err != nil {
 				return nil, err
 			}
 			if err := t.inspectAll(ctx, files); err != nil {
@@ -206,7 +233,7 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, all committabl
 		if err := c.checkFiles(t.schema(), files); err != nil {
 			return nil, err
 		}
-		return a.make(ctx, t)
+		return a.makeTracked(ctx, t, complete)
 	}
 	if err = c.update(ctx, plan); errors.Is(err, errNoUnpartitionedSpec) {
 		if err = c.update(ctx, addUnpartitionedSpec); err == nil {
@@ -218,8 +245,19 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, all committabl
 	}
 	c.state.Name, c.state.Table = c.w.address(), c.t.UUID
 	c.state.advance(c.snapshotOf(c.t, epoch))
-	if published {
+	if published && len(files) > 0 {
+		c.unsaved = nil
 		c.merge(ctx)
+	}
+	return nil
+}
+
+// publishAll publishes the files of each checkpoint.
+func (c *committer) publishAll(ctx context.Context, all committables) error {
+	for _, some := range all.byEpoch() {
+		if err := c.publish(ctx, some[0].epoch, some); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -267,6 +305,9 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err := c.attach(ctx, restored > 0 && !c.ctx.Anew); err != nil {
 		return failed(err)
 	}
+	if err := c.recoverRecord(ctx, restored); err != nil {
+		return failed(err)
+	}
 	if reset {
 		err := c.update(ctx, func(t *lakeTable) (*change, error) {
 			if c.marker(t) == 0 {
@@ -287,7 +328,7 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 
 // reportEarlierRows tells the user about the rows that the job wrote before it was restarted from scratch.
 func (c *committer) reportEarlierRows() {
-	if c.tell == nil || !c.ctx.Anew {
+	if c.tell == nil || !c.ctx.Anew || c.tracker != nil && (c.ctx.Snapshot || c.w.staleRows != resync.Auto) {
 		return
 	}
 	text := fmt.Sprintf("the table %s has rows that this job wrote before it was restarted from scratch, and they remain", c.t.name)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -37,6 +38,7 @@ type writing struct {
 	changes    bool
 
 	addColumns, ignoreRollbacks bool
+	staleRows                   resync.Policy
 
 	testing struct {
 		backoff time.Duration // after the first attempt of a commit
@@ -128,7 +130,8 @@ func Sink[T any](name string, opts ...SinkOption) operator.Sink[T] {
 
 // ChangeSink writes a changelog stream: a row replaces the row with the same [Key], and a deletion removes it. Changes
 // with the same key must reach the same subtask, as they do after sdk.KeyBy. Deleted rows are recorded in delete files,
-// which readers apply to the data files (merge-on-read); see [MergeFiles].
+// which readers apply to the data files (merge-on-read); see [MergeFiles]. A new CDC snapshot replaces the table's rows;
+// see [DeleteStaleRows].
 func ChangeSink[T any](name string, opts ...SinkOption) operator.Sink[flow.Change[T]] {
 	return &changeSink[T]{newWriting(name, reflect.TypeFor[T](), true, opts)}
 }
@@ -147,6 +150,9 @@ func newWriting(name string, row reflect.Type, changes bool, opts []SinkOption) 
 }
 
 func (w *writing) learn() (err error) {
+	if w.staleRows != resync.Auto && !w.changes {
+		return errors.New("iceberg: DeleteStaleRows and KeepStaleRows apply only to ChangeSink")
+	}
 	c, err := named(w.name, w.catalog)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -49,6 +50,9 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 	}
 	if w.ignoreRollbacks, err = boolOption(d, "ignore-rollbacks"); err != nil {
 		return nil, err
+	}
+	if w.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), changes); err != nil {
+		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
 	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {

@@ -39,8 +39,8 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 	}
 	err = a.do(ctx, "CREATE TEMPORARY TABLE weir_keys (UNIQUE ("+keys+")) SELECT "+keys+" FROM "+table+" LIMIT 0")
 	if deniesPrivilege(err) {
-		return 0, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("%w: looking for them needs a temporary table: %s, and restart the job",
-			resync.ErrUndecided, a.grantTemporary())}
+		return 0, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf(
+			"%w: looking for them needs a temporary table: %s, and restart the job", resync.ErrUndecided, a.grantTemporary())}
 	} else if err != nil {
 		return 0, err
 	}
@@ -49,7 +49,8 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 		for i := 0; i < len(rows) && len(a.keys) == 1; i++ {
 			rows[i].values = slices.Concat([]byte("("), rows[i].values, []byte(")"))
 		}
-		return a.put(ctx, statement{head: "INSERT IGNORE INTO weir_keys (" + keys + ") VALUES "}, rows, func(_ int, err error) error { return err })
+		insert := statement{head: "INSERT IGNORE INTO weir_keys (" + keys + ") VALUES "}
+		return a.put(ctx, insert, rows, func(_ int, err error) error { return err })
 	})
 	if err == nil {
 		stale, err = a.count(ctx, a.staleClauses())

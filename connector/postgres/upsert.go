@@ -207,7 +207,8 @@ func (u *upsert) upsertStatement() string {
 	if len(set) > 0 {
 		action = "UPDATE SET " + strings.Join(set, ", ")
 	}
-	return u.insert(u.columns, names(u.columns), "FROM "+u.last()+" WHERE NOT "+goneColumn) + " ON CONFLICT (" + names(u.keys) + ") DO " + action
+	return u.insert(u.columns, names(u.columns), "FROM "+u.last()+" WHERE NOT "+goneColumn) +
+		" ON CONFLICT (" + names(u.keys) + ") DO " + action
 }
 
 // statements returns the statements that apply the changes, with some others before the upsert. Deletions come first, to

@@ -50,7 +50,8 @@ func (u *upsert) resolve(ctx context.Context, conflict *pgconn.PgError) (added i
 		}
 		conflict = next
 	}
-	return 0, fmt.Errorf("%w; if rows have only exchanged their values, recreate constraint %q as DEFERRABLE", conflict, conflict.ConstraintName)
+	return 0, fmt.Errorf("%w; if rows have only exchanged their values, recreate constraint %q as DEFERRABLE",
+		conflict, conflict.ConstraintName)
 }
 
 // reinsertStatement deletes the changed rows, and inserts those that remain with their new values. The columns that the
@@ -110,7 +111,8 @@ func (c indexedColumn) temporaryValue(highest string) string {
 
 // displaceStatement returns an UPDATE that moves the changed rows out of the way in the violated index, or "".
 func (u *upsert) displaceStatement(ctx context.Context, conflict *pgconn.PgError) (string, error) {
-	rows, _ := u.tx.Query(ctx, indexedColumnsQuery, quoted(pgx.Identifier{conflict.SchemaName, conflict.ConstraintName})) // CollectRows returns its error.
+	index := quoted(pgx.Identifier{conflict.SchemaName, conflict.ConstraintName})
+	rows, _ := u.tx.Query(ctx, indexedColumnsQuery, index) // CollectRows returns its error.
 	indexed, err := pgx.CollectRows(rows, pgx.RowToStructByPos[indexedColumn])
 	if err != nil {
 		return "", fmt.Errorf("inspecting constraint %q: %w", conflict.ConstraintName, err)

@@ -61,20 +61,22 @@ func TestChangesRespectConstraints(t *testing.T) {
 	table := func(v string) string { return "CREATE TABLE c (id int PRIMARY KEY, v " + v + ", note text)" + rows }
 	s := servers(t)["direct"]
 	for name, c := range map[string]struct{ schema, changes, want, err string }{
-		"handover":    {schema: table("int UNIQUE") + plain, changes: "2=99 1=20 -3 4=30", want: "(1,20,a) (2,99,b) (4,30,)"},
-		"swap":        {schema: table("int NOT NULL UNIQUE CHECK (v <= 30)") + plain, changes: swap, want: swapped},
-		"exclusion":   {schema: table("int, EXCLUDE (v WITH =)") + plain, changes: swap, want: swapped},
-		"null":        {schema: table("int UNIQUE") + cascade, changes: swap, want: swapped},
-		"number":      {schema: table("int NOT NULL UNIQUE") + cascade, changes: swap, want: swapped},
-		"two indexes": {schema: table("varchar(9) NOT NULL UNIQUE") + cascade + "; CREATE UNIQUE INDEX ON c (lower(v))", changes: swap, want: swapped},
-		"duplicate":   {schema: table("int UNIQUE") + plain, changes: "1=30", err: "duplicate key"},
-		"no way":      {schema: table("int NOT NULL UNIQUE CHECK (v <= 30)") + cascade, changes: swap, err: `"c_v_key" as DEFERRABLE`},
-		"deferrable":  {schema: table("int NOT NULL UNIQUE DEFERRABLE CHECK (v <= 30)") + cascade, changes: swap, want: swapped},
+		"handover":  {schema: table("int UNIQUE") + plain, changes: "2=99 1=20 -3 4=30", want: "(1,20,a) (2,99,b) (4,30,)"},
+		"swap":      {schema: table("int NOT NULL UNIQUE CHECK (v <= 30)") + plain, changes: swap, want: swapped},
+		"exclusion": {schema: table("int, EXCLUDE (v WITH =)") + plain, changes: swap, want: swapped},
+		"null":      {schema: table("int UNIQUE") + cascade, changes: swap, want: swapped},
+		"number":    {schema: table("int NOT NULL UNIQUE") + cascade, changes: swap, want: swapped},
+		"two indexes": {schema: table("varchar(9) NOT NULL UNIQUE") + cascade + "; CREATE UNIQUE INDEX ON c (lower(v))",
+			changes: swap, want: swapped},
+		"duplicate":  {schema: table("int UNIQUE") + plain, changes: "1=30", err: "duplicate key"},
+		"no way":     {schema: table("int NOT NULL UNIQUE CHECK (v <= 30)") + cascade, changes: swap, err: `"c_v_key" as DEFERRABLE`},
+		"deferrable": {schema: table("int NOT NULL UNIQUE DEFERRABLE CHECK (v <= 30)") + cascade, changes: swap, want: swapped},
 		"partitioned": {
 			schema: "CREATE TABLE c (id int PRIMARY KEY, v int, note text) PARTITION BY RANGE (id); CREATE TABLE p PARTITION OF c DEFAULT; " +
 				"CREATE UNIQUE INDEX ON p (v)" + rows + cascade, changes: swap, want: swapped},
 		"new parent": {
-			schema:  "CREATE TABLE c (id int PRIMARY KEY, v int REFERENCES c ON DELETE CASCADE); INSERT INTO c VALUES (3, 3), (1, 3), (2, 1)" + cascade,
+			schema: "CREATE TABLE c (id int PRIMARY KEY, v int REFERENCES c ON DELETE CASCADE); " +
+				"INSERT INTO c VALUES (3, 3), (1, 3), (2, 1)" + cascade,
 			changes: "-3 4=4 1=4", want: "(1,4) (2,1) (4,4)"},
 		"citext": {
 			schema: "CREATE EXTENSION IF NOT EXISTS citext SCHEMA public; CREATE TABLE c (id citext PRIMARY KEY, v int)" + named +

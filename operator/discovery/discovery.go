@@ -1,5 +1,5 @@
 // Package discovery describes the job to a source's split enumerator. The description travels in the context of
-// Enumerator.Discover, so it reaches an enumerator through any sources that wrap it.
+// Enumerator.Discover, so it passes through any sources that wrap it. A committer's Recover receives it too.
 package discovery
 
 import (
@@ -15,7 +15,7 @@ type Context struct {
 	// Job identifies the job. It stays the same across restarts, also with --fresh, and differs between jobs that have
 	// the same name but different state locations.
 	Job flow.JobID
-	// Operator is the source.
+	// Operator is the source or the sink.
 	Operator flow.OperatorID
 	// Durable indicates that the job stores checkpoints, so that it can resume after its process has ended.
 	Durable bool

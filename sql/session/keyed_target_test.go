@@ -48,7 +48,8 @@ func newKeyedJob(t *testing.T, d database, columns, declared string) *keyedJob {
 	}
 	j.from = fmt.Sprintf("CREATE TABLE t WITH (connector = '%s-cdc', %s%s%%s); ", d.connector, from, j.from)
 	j.to = fmt.Sprintf("CREATE TABLE c (%s, PRIMARY KEY (id) NOT ENFORCED) WITH (connector = '%s', %s%%s); ", declared, d.connector, to)
-	j.read = fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', %s); CREATE TABLE c WITH (connector = '%[1]s', %[3]s); ", d.connector, from, to)
+	j.read = fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', %s); CREATE TABLE c WITH (connector = '%[1]s', %[3]s); ",
+		d.connector, from, to)
 	t.Cleanup(func() { j.stop() })
 	return j
 }
@@ -193,8 +194,7 @@ func TestNewSnapshotDeletesStaleRows(t *testing.T) {
 		// The source is empty, and the first attempt ends before its snapshot.
 		j.stop()
 		j.do("TRUNCATE $t")
-		j.start(strings.Replace(j.copying(""), "SELECT * FROM t", "SELECT * FROM t UNION ALL SELECT 1, 1 / (n - 1) FROM generate_series(1, 1) g (n)", 1),
-			Options{Fresh: true})
+		j.start(j.copying("")+" UNION ALL SELECT 1, 1 / (n - 1) FROM generate_series(1, 1) g (n)", Options{Fresh: true})
 		j.fails("division by zero")
 		j.start(j.copying(""), Options{Fresh: true})
 		j.reaches()

@@ -11,8 +11,8 @@ import (
 	"github.com/weirflow/weir/connector/internal/lake"
 )
 
-// update commits the change that plan returns for the table; nil means that nothing remains to be done. After a conflict
-// or an unknown outcome, update backs off, reloads the table and calls plan again.
+// update commits the change that plan returns for the table; nil means that nothing remains to be done. After a
+// conflict or an unknown outcome, update backs off, reloads the table and calls plan again.
 func (c *committer) update(ctx context.Context, plan func(t *lakeTable) (*change, error)) error {
 	retry := lake.Retry{Log: c.log, Table: c.t.name, Pause: c.w.testing.backoff}
 	for {

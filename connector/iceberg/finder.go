@@ -220,7 +220,8 @@ func (r *reading) choose(t *lakeTable) (*snapshot, error) {
 		if s := t.at(r.time); s != nil {
 			return s, nil
 		}
-		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later", t.name, r.time.Format(time.RFC3339))
+		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later",
+			t.name, r.time.Format(time.RFC3339))
 	}
 	return t.current(), nil
 }
@@ -231,7 +232,8 @@ func (f *finder) Snapshot() ([]byte, error) { return msgpack.Marshal(&f.found) }
 // Restore implements file.Finder.
 func (f *finder) Restore(data []byte) error {
 	if err := msgpack.Unmarshal(data, &f.found); err != nil {
-		return &flow.Failure{Domain: flow.DomainInternal, Cause: fmt.Errorf("iceberg: the saved position in the snapshots of %s cannot be read: %w", f.r.name, err)}
+		return &flow.Failure{Domain: flow.DomainInternal,
+			Cause: fmt.Errorf("iceberg: the saved position in the snapshots of %s cannot be read: %w", f.r.name, err)}
 	}
 	return nil
 }

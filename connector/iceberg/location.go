@@ -9,8 +9,8 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/object"
 )
 
-// plain converts a location in a table's metadata to the form of package file. Other engines also write file:/x, s3a://x
-// and abfss://x.
+// plain converts a location in a table's metadata to the form of package file. Other engines also write file:/x,
+// s3a://x and abfss://x.
 func plain(uri string) string {
 	if rest, ok := strings.CutPrefix(uri, "file:"); ok {
 		return filepath.Clean("/" + strings.TrimLeft(rest, "/"))

@@ -61,7 +61,7 @@ func (m *mergedFile) finish() ([]byte, int64, error) {
 	return m.buf.Bytes(), m.rows, err
 }
 
-// add copies the rows of a file that were not deleted. constants holds the partition values of columns that it may lack.
+// add copies the rows of a file that were not deleted. constants holds the values of columns that it may lack.
 func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *parquet.View, constants map[int32]string) error {
 	f, err := t.File(ctx, t.path(of.Path), of.Size)
 	if err != nil {

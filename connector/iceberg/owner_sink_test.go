@@ -22,6 +22,9 @@ var sinkCases = []adminCase{
 		j.commit("7|1|old", "7|2|old", "7|3|old", "8|4|old")
 		o.do(`t.update_schema().update_column("shop", LongType()).commit()`)
 		j.commit("7|1|running")
+		other := newJob(t)
+		other.upserts.Name = "other"
+		wantStop(t, other.restart(j.d), `"shop" of type "long"`)
 		no(t, j.restart(o.define(narrow)))
 		j.commit("7|2|narrow")
 		no(t, j.restart(o.define(wide)))

@@ -46,7 +46,7 @@ type note struct {
 	Path      string `msgpack:"path,omitempty"`
 }
 
-// adapt maps the columns that the job has begun to read since the file was planned, as when it was edited after a rename.
+// adapt maps the columns that the job has begun to read since the file was planned, such as a renamed one.
 func (n *note) adapt(s *schema, wanted *table.Schema) {
 	mapped := slices.Collect(maps.Values(n.Columns))
 	for _, col := range wanted.Columns {

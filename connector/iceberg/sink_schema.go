@@ -28,8 +28,9 @@ func (w *writing) begin() *metadata {
 		last++
 		sp.Fields = append(sp.Fields, partition{Source: s.find(p.column).ID, ID: last, Name: p.name, Transform: p.by})
 	}
-	return &metadata{FormatVersion: 2, UUID: lake.NewID(), LastUpdated: time.Now().UnixMilli(), LastColumn: int32(len(s.Fields)), Schemas: []schema{s}, Specs: []spec{sp},
-		LastPartition: last, Properties: map[string]string{dropMetadata: "true", keepMetadata: "100"},
+	return &metadata{FormatVersion: 2, UUID: lake.NewID(), LastUpdated: time.Now().UnixMilli(), LastColumn: int32(len(s.Fields)),
+		Schemas: []schema{s}, Specs: []spec{sp}, LastPartition: last,
+		Properties: map[string]string{dropMetadata: "true", keepMetadata: "100"},
 		SortOrders: []json.RawMessage{json.RawMessage(`{"order-id":0,"fields":[]}`)}}
 }
 
@@ -109,7 +110,7 @@ func (w *writing) checkSchema(t *lakeTable, ids, previous fieldIDs) error {
 				w.option("iceberg.AddColumns()", "'add-columns' = 'true'"))
 		case c.Name != col.Name && previous[col.Name] != c.ID:
 			return reject("has the column %q, not %q; %s", c.Name, col.Name, rename)
-		case !promotes(want, c.simple()):
+		case !promotes(want, c.simple()), promoted(want, c.simple()) && previous[col.Name] != c.ID: // A job may outlast a promotion.
 			return reject("has the column %q of type %s, but the job writes the type %s; %s", c.Name, c.Type, want,
 				w.option("change the field's type", "change the column's type in CREATE TABLE"))
 		case c.Required && col.Optional:

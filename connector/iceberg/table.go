@@ -151,7 +151,8 @@ func failed(err error) error {
 		return err
 	}
 	stays := false
-	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, errDamaged, store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission} {
+	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, errDamaged,
+		store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission} {
 		stays = stays || errors.Is(err, is)
 	}
 	return &flow.Failure{Domain: flow.DomainExternal, Retryable: !stays, Cause: err}

@@ -84,14 +84,14 @@ def run(name: str, code: str) -> str:
         scope["t"] = catalog.load_table(name)
     *statements, last = ast.parse(code).body
     if not isinstance(last, ast.Expr):
-        exec(code, scope)
+        exec(code, scope)  # noqa: S102 - the tests send the code
         return ""
-    exec(compile(ast.Module(statements, []), "<test>", "exec"), scope)
+    exec(compile(ast.Module(statements, []), "<test>", "exec"), scope)  # noqa: S102 - as above
     return str(eval(compile(ast.Expression(last.value), "<test>", "eval"), scope))
 
 
 for line in sys.stdin:
     try:
         print(json.dumps([run(*json.loads(line)), ""]), flush=True)
-    except Exception:
+    except Exception:  # noqa: BLE001 - the test reports it
         print(json.dumps(["", traceback.format_exc()]), flush=True)

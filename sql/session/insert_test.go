@@ -63,9 +63,15 @@ func TestInsertGoesOn(t *testing.T) {
 			}
 		}
 		cancel()
+		if done && ended == 0 && run < 4 { // The job finished before its second checkpoint, so it runs again.
+			done = false
+			if err := errors.Join(os.RemoveAll(s.State), os.RemoveAll(filepath.Join(dir, "out"))); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 	if ended == 0 {
-		t.Error("the job has never been in its middle")
+		t.Error("the job was never interrupted")
 	}
 	got, err := ask(t, fmt.Sprintf("SELECT g, n, v::numeric(20,2), texts, place FROM '%s/out'", dir), Session{})
 	if err != nil {

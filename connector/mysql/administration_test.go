@@ -4,6 +4,7 @@ package mysql
 
 import (
 	"cmp"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -76,6 +77,10 @@ func TestHarmlessOperations(t *testing.T) {
 			"ALTER TABLE t PARTITION BY HASH (id) PARTITIONS 3; ALTER TABLE t COALESCE PARTITION 1; ALTER TABLE t REMOVE PARTITIONING"},
 		{name: "restricting key", script: parentTable + "ALTER TABLE t ADD FOREIGN KEY (other) REFERENCES parent (id) ON DELETE RESTRICT"},
 		{name: "gh-ost", script: "CREATE TABLE _t_gho LIKE t; | ALTER TABLE _t_gho MODIFY v bigint, ADD x int" + ghostCutOver},
+		{name: "gh-ost widens a key",
+			setup: "CREATE TABLE t (id int PRIMARY KEY, v varchar(9) UNIQUE) CHARSET utf8mb3 COLLATE utf8mb3_general_ci" + threeRows,
+			script: "CREATE TABLE _t_gho LIKE t; ALTER TABLE _t_gho MODIFY v varchar(20), MODIFY id bigint; " +
+				"ALTER TABLE _t_gho CONVERT TO CHARSET utf8mb4 COLLATE utf8mb4_general_ci" + ghostCutOver},
 		{name: "gh-ost in two steps", script: "CREATE TABLE _t_gho LIKE t; INSERT INTO _t_gho SELECT * FROM t; " +
 			"ALTER TABLE t RENAME _t_del; ALTER TABLE _t_gho RENAME t"},
 		{name: "gh-ost begun before the snapshot", setup: plainTable + "; CREATE TABLE _t_gho LIKE t", script: "DO 1" + ghostCutOver},
@@ -103,6 +108,11 @@ func TestUnloggedChanges(t *testing.T) {
 			stops: "dropped the table's database", skip: truncate},
 		{name: "create or replace", only: "mariadb", script: "CREATE OR REPLACE TABLE t (id int, v int)", stops: "replaced", skip: truncate},
 		{name: "swap", script: "CREATE TABLE n LIKE t; RENAME TABLE t TO o, n TO t", stops: "with `weir_owned`.`n`", skip: truncate},
+		{name: "swap with an empty copy", script: "CREATE TABLE _t_new LIKE t; RENAME TABLE t TO _t_old, _t_new TO t",
+			stops: "with `weir_owned`.`_t_new`", skip: truncate},
+		{name: "gh-ost changes the collation of a key", stops: "duplicates", skip: truncate,
+			setup:  "CREATE TABLE t (id int PRIMARY KEY, v varchar(9) COLLATE utf8mb4_bin UNIQUE); INSERT INTO t VALUES (1, 'a'), (2, 'A')",
+			script: "CREATE TABLE _t_gho LIKE t; ALTER TABLE _t_gho MODIFY v varchar(9)" + ghostCutOver},
 		{name: "rename and back", script: "ALTER TABLE t RENAME TO o; INSERT INTO o (id) VALUES (9); RENAME TABLE o TO t",
 			stops: "renamed the table", skip: truncate},
 		{name: "drop partition", setup: rangeTable, script: "ALTER TABLE t DROP PARTITION p0", stops: partition, skip: truncate},
@@ -175,16 +185,16 @@ func TestUnloggedChanges(t *testing.T) {
 // TestClientSettings checks that a statement is read with its session's character set and sql_mode.
 func TestClientSettings(t *testing.T) {
 	eachOwner(t, func(t *testing.T, newOwner func(*testing.T) *owner) {
-		for _, script := range []string{
-			"SET NAMES latin1; TRUNCATE k\xe4se",
-			"SET NAMES latin1; DROP TABLE k\xe4se",
-			`SET SESSION sql_mode = 'ANSI_QUOTES'; TRUNCATE "käse"`,
-			`SET SESSION sql_mode = 'NO_BACKSLASH_ESCAPES'; ALTER TABLE käse COMMENT '\', MODIFY v tinyint`,
+		for _, script := range [][2]string{
+			{"SET NAMES latin1; TRUNCATE k\xe4se", "removed"},
+			{"SET NAMES latin1; DROP TABLE k\xe4se; CREATE TABLE k\xe4se (id int, v int)", "dropped"},
+			{`SET SESSION sql_mode = 'ANSI_QUOTES'; TRUNCATE "käse"`, "removed"},
+			{`SET SESSION sql_mode = 'NO_BACKSLASH_ESCAPES'; ALTER TABLE käse COMMENT '\', MODIFY v tinyint`, "values"},
 		} {
 			r := newOwner(t).replicate("käse")
 			r.run("CREATE TABLE käse (id int PRIMARY KEY, v int)")
 			check(t, r.snapshot())
-			wantError(t, r.step(script), "`käse`", "--fresh")
+			wantError(t, r.step(script[0]), "`käse`", script[1])
 		}
 	})
 }
@@ -204,6 +214,25 @@ func TestPositionWithoutSchema(t *testing.T) {
 		// The catalog is newer than the statements, so it says nothing about the types before them.
 		r.at = old
 		wantError(t, r.resume(), "does not record", "decimal(12,4)", "mysql.SkipAlter")
+	})
+}
+
+// TestNewlyCapturedColumn resumes with a column that the snapshot did not include.
+func TestNewlyCapturedColumn(t *testing.T) {
+	eachOwner(t, func(t *testing.T, newOwner func(*testing.T) *owner) {
+		r := newOwner(t).replicate("t")
+		r.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+		both := r.source
+		r.source = newSource(r.url, false)
+		r.source.addOne("t", reflect.TypeFor[struct{ ID int64 }]())
+		check(t, r.snapshot())
+		r.run("ALTER TABLE t ADD v int")
+		r.source = both
+		check(t, r.step("UPDATE t SET v = 1; | ALTER TABLE t MODIFY v bigint"))
+		r.wantEqual()
+		if !r.logged.has("columns that its snapshot did not include") {
+			t.Error("the new column was not logged")
+		}
 	})
 }
 
@@ -258,7 +287,29 @@ func TestBinlogReset(t *testing.T) {
 		r.run("FLUSH BINARY LOGS" + updates)
 		check(t, r.step("FLUSH BINARY LOGS"+updates))
 		r.wantEqual()
-		wantError(t, r.step(reset+updates+updates+updates+updates), ErrGap.Error(), "--fresh")
+		// The server ends a reader's connection when it resets the binlog.
+		r.await("SELECT UNIX_TIMESTAMP() > " + r.at.version().After["time"])
+		wantError(t, r.step(reset+strings.Repeat(updates, 5)), ErrGap.Error(), "--fresh")
+	})
+}
+
+// TestFilePositions repeats the checks that depend on the form of the position, on a MySQL that assigns no GTIDs.
+func TestFilePositions(t *testing.T) {
+	eachOwner(t, func(t *testing.T, newOwner func(*testing.T) *owner) {
+		r := newOwner(t).replicate("t")
+		if r.mariadb {
+			t.Skip("MariaDB always assigns GTIDs")
+		}
+		const mode = "SET GLOBAL gtid_mode = "
+		r.run(mode + "ON_PERMISSIVE; " + mode + "OFF_PERMISSIVE; " + mode + "OFF")
+		defer r.run(mode + "OFF_PERMISSIVE; " + mode + "ON_PERMISSIVE; " + mode + "ON")
+		testXA(t, r)
+		r.run("RESET BINARY LOGS AND GTIDS; FLUSH BINARY LOGS")
+		check(t, r.snapshot())
+		check(t, r.step("UPDATE t SET v = 2"))
+		r.await("SELECT UNIX_TIMESTAMP() > " + r.at.version().After["time"])
+		r.run("RESET BINARY LOGS AND GTIDS; FLUSH BINARY LOGS; UPDATE t SET v = 3; GRANT USAGE ON *.* TO limited; UPDATE t SET v = 4")
+		wantError(t, r.resume(), "binlog was reset", "--fresh")
 	})
 }
 

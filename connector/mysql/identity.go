@@ -62,7 +62,7 @@ type binlogFile struct {
 	unverified bool
 }
 
-const errReset = "the server's binlog was reset (RESET MASTER or RESET BINARY LOGS AND GTIDS), or the server was restored from a backup"
+const binlogReset = "the server's binlog was reset (RESET MASTER or RESET BINARY LOGS AND GTIDS), or the server was restored from a backup"
 
 // beginFile checks a binlog file by its creation time. A file that is newer than the position cannot contain any
 // transaction of the position, unless the binlog was reset.
@@ -70,7 +70,7 @@ func (d *decoder) beginFile(created int64) error {
 	d.file.created = created
 	if d.Time != 0 && created > d.Time {
 		if strings.HasSuffix(d.file.name, ".000001") || d.File != "" && d.Offset > uint64(len(replication.BinLogFileHeader)) {
-			return d.gap(errReset)
+			return d.gap(binlogReset)
 		}
 		if d.file.unverified = d.File == ""; d.file.unverified {
 			return nil
@@ -99,7 +99,7 @@ func (d *decoder) verifyFile(event []byte) error {
 		}
 	}
 	if err == nil && !precede {
-		err = d.gap(errReset)
+		err = d.gap(binlogReset)
 	}
 	d.file.unverified, d.Time = false, d.file.created
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -238,6 +239,9 @@ func (d *decoder) table(event, body []byte) error {
 		return d.about.same(string(database), t.name.database) && d.about.same(string(name), t.name.table)
 	})
 	if i < 0 {
+		if d.schema.HasShadows() && d.schema.Written(ddl.Name{Database: string(database), Table: string(name)}) {
+			return d.storeSchema()
+		}
 		return nil
 	}
 	parsed, err := d.parse(withoutCompression(event))

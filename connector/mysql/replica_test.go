@@ -232,7 +232,10 @@ func (r *replica) follow(during func()) error {
 	check(r.t, err)
 	for first := true; first || !f.log.covers(end); first = false {
 		if err := f.read(ctx, r); err != nil {
-			r.rows = before
+			if r.rows = before; flow.FailureOf(err).Retryable && ctx.Err() == nil { // as for a new character set
+				r.t.Log(err)
+				return r.resume()
+			}
 			return err
 		}
 	}

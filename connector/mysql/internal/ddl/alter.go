@@ -212,7 +212,7 @@ func (a *alteration) add(p tokens) bool {
 			a.report(ValuesChanged, "it set the values of the added column %q", name)
 		}
 		if !conditional {
-			a.setColumn(name, a.column(e, a.Charset))
+			a.setColumn(name, a.column(e, a.Definition))
 		}
 	}
 	return true
@@ -252,10 +252,21 @@ func (a *alteration) renameColumn(from, to string) {
 
 func (a *alteration) modify(name string, p tokens) {
 	a.addInlineConstraints(name, p)
+	to := a.column(p, a.Definition)
 	if _, ok := a.captured[name]; !ok {
 		a.checkGenerated(name, true)
+		if to.Type != "int" || to.Length < 8 { // The previous type is unknown, so only BIGINT is wide enough for a key.
+			a.checkKey(name)
+		}
 	}
-	a.change(name, a.column(p, a.Charset))
+	a.change(name, to)
+}
+
+// checkKey reports a column of a shadow table's unique index whose values may have become equal.
+func (a *alteration) checkKey(column string) {
+	if a.shadow && slices.Contains(a.keyColumns(), column) {
+		a.report(RowsReplaced, "the copy omits the rows that the new type or collation of the column %q makes duplicates", column)
+	}
 }
 
 // checkGenerated reports the captured generated columns that may depend on a column whose type is not tracked. The
@@ -281,10 +292,14 @@ func (a *alteration) change(name string, to Column) {
 		return
 	}
 	from, known := a.Columns[name]
-	if !known {
+	c := conversion{from, to, a.mode&Strict != 0 && !a.shadow, use.AsText}
+	switch why := c.hazard(); {
+	case !known:
 		a.report(ValuesChanged, "it changed the column %q, whose previous definition the job's checkpoint does not record", name)
-	} else if why := (conversion{from, to, a.mode&Strict != 0 && !a.shadow, use.AsText}).hazard(); why != "" {
+	case why != "":
 		a.report(ValuesChanged, "it may have changed the values of the column %q, because %s", name, why)
+	case !c.keepsEquality():
+		a.checkKey(name)
 	}
 	if to.Type != "" {
 		a.setColumn(name, to)
@@ -293,15 +308,20 @@ func (a *alteration) change(name string, to Column) {
 
 // convert applies CONVERT TO CHARACTER SET.
 func (a *alteration) convert() {
+	for _, name := range slices.Sorted(slices.Values(a.keyColumns())) {
+		if _, ok := a.captured[name]; !ok {
+			a.checkKey(name)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(a.captured)) {
 		to, known := a.Columns[name]
-		if known && (!to.isString() || to.Charset == binaryCharset || to.Charset == a.Charset) {
+		if known && (!to.isString() || to.Charset == binaryCharset) {
 			continue
 		}
-		if to.Type == "text" && to.Length < 4 && maxCharacterBytes(a.Charset) > 1 { // The server chooses the next larger type.
+		if to.Type == "text" && to.Length < 4 && to.Charset != a.Charset && maxCharacterBytes(a.Charset) > 1 { // The server chooses the next larger type.
 			to.Length++
 		}
-		to.Charset = a.Charset
+		to.Charset, to.Collation = a.Charset, a.Collation
 		a.change(name, to)
 	}
 }

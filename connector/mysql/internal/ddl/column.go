@@ -18,6 +18,7 @@ type Column struct {
 	Unsigned      bool     `json:"unsigned,omitempty"`
 	Labels        []string `json:"labels,omitempty"`
 	Charset       string   `json:"charset,omitempty"`
+	Collation     string   `json:"collation,omitempty"` // "" for the default of Charset
 	NotNull       bool     `json:"not_null,omitempty"`
 	AutoIncrement bool     `json:"auto_increment,omitempty"`
 	// Generated is the expression of a generated column.
@@ -65,8 +66,8 @@ type parser struct {
 	database string
 }
 
-// column parses a column definition that follows the column's name. charset is the table's default.
-func (s parser) column(p tokens, charset string) Column {
+// column parses a column definition that follows the column's name.
+func (s parser) column(p tokens, table *Definition) Column {
 	c := s.dataType(&p)
 	p = p.until("AFTER")
 	p = p.until("REFERENCES")
@@ -79,6 +80,8 @@ func (s parser) column(p tokens, charset string) Column {
 			c.Charset = charsetName(p.lower())
 		case p.accept("COLLATE"):
 			collation = p.lower()
+		case p.accept("BINARY"):
+			collation = "_bin"
 		case p.accept("ASCII"):
 			c.Charset = "latin1"
 		case p.accept("UNICODE"):
@@ -104,7 +107,10 @@ func (s parser) column(p tokens, charset string) Column {
 		c.NotNull = true
 	}
 	if c.isString() {
-		c.Charset = cmp.Or(c.Charset, charsetOfCollation(collation), charset)
+		if c.Collation = collation; c.Charset == "" && collation == "" {
+			c.Collation = table.Collation
+		}
+		c.Charset = cmp.Or(c.Charset, charsetOfCollation(collation), table.Charset)
 	}
 	return c
 }

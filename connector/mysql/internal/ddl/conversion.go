@@ -3,6 +3,7 @@ package ddl
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -32,6 +33,16 @@ func (c conversion) hazard() string {
 		return "the new type may round, truncate or reformat them"
 	}
 	return ""
+}
+
+// keepsEquality reports whether strings that were distinct stay distinct.
+func (c conversion) keepsEquality() bool {
+	from, to := &c.from, &c.to
+	if from.Charset == utf8mb3 && to.Charset == utf8mb4 {
+		_, rules, _ := strings.Cut(cmp.Or(from.Collation, "utf8mb3_general_ci"), "_")
+		return to.Collation == utf8mb4+"_"+rules
+	}
+	return from.Charset == to.Charset && from.Collation == to.Collation
 }
 
 func keepsCharacters(from, to string) bool {

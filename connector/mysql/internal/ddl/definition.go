@@ -9,14 +9,17 @@ import (
 
 // Definition holds the parts of a table definition that are needed to classify later statements.
 type Definition struct {
-	Engine  string `json:"engine,omitempty"`
-	Charset string `json:"charset,omitempty"`
+	Engine    string `json:"engine,omitempty"`
+	Charset   string `json:"charset,omitempty"`
+	Collation string `json:"collation,omitempty"`
 	// Columns holds the captured columns by their lower-case names. A column whose definition is unknown is missing.
 	Columns map[string]Column `json:"columns,omitempty"`
 	// Unique holds the key parts of each unique index, by its lower-case name.
 	Unique map[string][]string `json:"unique,omitempty"`
 	// Cascade is the name of a foreign key that deletes or updates rows of the table, if there is one.
 	Cascade string `json:"cascade,omitempty"`
+	// Empty is true for a shadow table that has received no rows, and that shows no sign of a tool that copies them.
+	Empty bool `json:"empty,omitempty"`
 	// Hazards holds the effects that the alterations of a shadow table will have at the cut-over.
 	Hazards []Finding `json:"hazards,omitempty"`
 }
@@ -61,7 +64,7 @@ func (s parser) definition(p tokens, captured Captured) *Definition {
 		name := e.lower()
 		d.addInlineConstraints(name, e)
 		if _, ok := captured[name]; ok {
-			d.setColumn(name, s.column(e, d.Charset))
+			d.setColumn(name, s.column(e, d))
 		}
 	}
 	return d
@@ -83,9 +86,10 @@ func (d *Definition) option(rest *tokens) bool {
 	p.accept("DEFAULT")
 	switch {
 	case p.acceptCharset():
-		d.Charset = charsetName(value())
+		d.Charset, d.Collation = charsetName(value()), ""
 	case p.accept("COLLATE"):
-		d.Charset = cmp.Or(charsetOfCollation(value()), d.Charset)
+		d.Collation = value()
+		d.Charset = cmp.Or(charsetOfCollation(d.Collation), d.Charset)
 	case p.accept("ENGINE"), p.accept("STORAGE", "ENGINE"):
 		d.Engine = value()
 	case p.accept("DATA", "DIRECTORY"), p.accept("INDEX", "DIRECTORY"):
@@ -176,6 +180,17 @@ func (d *Definition) guarantees(parts []string) bool {
 	return false
 }
 
+// keyColumns returns the columns of all unique indexes.
+func (d *Definition) keyColumns() (names []string) {
+	for _, parts := range d.Unique {
+		for _, part := range parts {
+			name, _, _ := strings.Cut(part, " (")
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // cascades reports whether a definition has a referential action that changes the referencing rows.
 func cascades(p tokens) bool {
 	return p.has("REFERENCES") && (p.has("CASCADE") || p.has("SET", "NULL") || p.has("SET", "DEFAULT"))
@@ -205,7 +220,9 @@ func (d *Definition) complete(from *Definition) {
 	if d.Engine == "" || len(d.Columns) == 0 {
 		d.Engine, d.Unique = from.Engine, from.Unique
 	}
-	d.Charset = cmp.Or(d.Charset, from.Charset)
+	if d.Charset == "" {
+		d.Charset, d.Collation = from.Charset, from.Collation
+	}
 	for name, c := range from.Columns {
 		if _, ok := d.Columns[name]; !ok {
 			d.setColumn(name, c)

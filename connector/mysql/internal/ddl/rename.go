@@ -52,6 +52,31 @@ func (s Server) AddShadow(t *Table, n Name, d *Definition) {
 	}
 }
 
+// Written records that a table has received rows. It reports whether that changes a definition.
+func (t *Tracker) Written(n Name) (changed bool) {
+	for _, table := range t.Tables {
+		if d := t.shadowOf(table, n); d != nil && d.Empty {
+			d.Empty, changed = false, true
+		}
+	}
+	return changed
+}
+
+// HasShadows reports whether an online schema change is in progress.
+func (t *Tracker) HasShadows() bool {
+	return slices.ContainsFunc(t.Tables, func(t *Table) bool { return len(t.Shadows) > 0 })
+}
+
+// recogniseTool notices gh-ost's comment and the triggers of pt-online-schema-change. They distinguish the migration of
+// an empty table from a swap that empties a table.
+func (t *Tracker) recogniseTool(s Statement, all tokens) {
+	if t.HasShadows() && (strings.Contains(s.Text, "/* gh-ost */") || all.peek().is("CREATE") && all.has("TRIGGER")) {
+		for _, n := range all.names(s.Database) {
+			t.Written(n)
+		}
+	}
+}
+
 type rename struct{ from, to Name }
 
 // renameTable handles what follows RENAME TABLE.
@@ -90,7 +115,7 @@ func (e *execution) rename(renames []rename) {
 		case vacant:
 			e.report(t, RowsReplaced, fmt.Sprintf("it renamed the table to %v, whose changes are not captured", destination))
 		case e.same(origin, t.Name):
-		case shadow != nil:
+		case shadow != nil && !shadow.Empty:
 			e.cutOver(t, shadow, origin)
 		default:
 			e.report(t, RowsReplaced, fmt.Sprintf("it replaced the table with %v, whose rows were not captured", origin))

@@ -166,6 +166,7 @@ func (t *Tracker) Apply(s Statement) Result {
 			}
 		}
 	}
+	t.recogniseTool(s, all)
 	return e.Result
 }
 
@@ -202,6 +203,8 @@ func (e *execution) statement(p tokens) bool {
 		for _, t := range e.Tables {
 			if e.same(name, t.Name) {
 				e.report(t, RowsReplaced, "it removed the table's rows")
+			} else if d := e.shadowOf(t, name); d != nil {
+				d.Empty = true
 			}
 		}
 	case verb.is("CREATE"):
@@ -279,6 +282,7 @@ func (e *execution) createTable(p tokens) {
 			d = t.Definition.clone()
 		}
 		if !captured {
+			d.Empty = true
 			e.AddShadow(t, name, d)
 			continue
 		}

@@ -29,7 +29,7 @@ func effects(t *Tracker, mode Mode, script string) (all []Effect) {
 }
 
 const (
-	ghost   = "CREATE TABLE _t_gho LIKE t; ALTER TABLE _t_gho "
+	ghost   = "CREATE /* gh-ost */ TABLE _t_gho LIKE t; ALTER TABLE _t_gho "
 	cutOver = "; RENAME TABLE t TO _t_del, _t_gho TO t"
 )
 
@@ -47,6 +47,9 @@ var scripts = map[Effect][]string{
 		"ALTER TABLE t MODIFY e enum('b','c','a'), MODIFY m set('a','c','b')", "ALTER TABLE t MODIFY e varchar(1)",
 		"ALTER TABLE t MODIFY n int AFTER auto_increment", "ALTER TABLE t ADD c timestamp ON UPDATE CURRENT_TIMESTAMP",
 		"ALTER TABLE t REORGANIZE PARTITION p INTO (PARTITION a VALUES IN (1), PARTITION b DEFAULT)",
+		ghost + "MODIFY s varchar(20) CHARSET latin1, MODIFY x text COLLATE utf8mb4_general_ci" + cutOver,
+		"CREATE TABLE _t_new LIKE t; CREATE DEFINER=a@b TRIGGER g AFTER DELETE ON t FOR EACH ROW DELETE FROM db._t_new; " +
+			"RENAME TABLE t TO _t_old, _t_new TO t",
 		ghost + "DROP PRIMARY KEY, ADD PRIMARY KEY (other, id DESC)" + cutOver,
 		ghost + "MODIFY d decimal(5,1); DROP TABLE _t_gho; " + ghost + "FORCE" + cutOver,
 	},
@@ -59,6 +62,8 @@ var scripts = map[Effect][]string{
 		"RENAME TABLE t TO x, u TO t, x TO u", "RENAME TABLE t TO _t_del", cutOver[2:],
 		"SET STATEMENT a = (SELECT 1 FOR UPDATE), b = 2 FOR SET STATEMENT c = 1 FOR TRUNCATE t",
 		"DROP INDEX u ON t; " + ghost + "ADD UNIQUE (s)" + cutOver, ghost + "ADD CHECK (n > 0)" + cutOver,
+		ghost + "CONVERT TO CHARSET utf8mb4" + cutOver, ghost + "FORCE; TRUNCATE _t_gho" + cutOver, "CREATE TABLE _t_gho LIKE t" + cutOver,
+		"CREATE UNIQUE INDEX o ON t (other); " + ghost + "MODIFY other tinyint" + cutOver,
 		ghost + "FORCE; CREATE UNIQUE INDEX i ON _t_gho (s(3))" + cutOver,
 	},
 	ValuesChanged: {
@@ -101,7 +106,7 @@ func TestServerAndSessionSettings(t *testing.T) {
 		stops  bool
 	}{
 		{Server{FoldCase: true}, 0, "TRUNCATE DB.T", true},
-		{Server{FoldCase: true}, 0, "CREATE TABLE _T_GHO LIKE T; RENAME TABLE T TO _t_del, _t_gho TO T", false},
+		{Server{FoldCase: true}, 0, "CREATE /* gh-ost */ TABLE _T_GHO LIKE T; RENAME TABLE T TO _t_del, _t_gho TO T", false},
 		{Server{}, 0, "DROP TABLE u /*M! , t */", false},
 		{Server{}, 0, "ALTER TABLE t MODIFY ts timestamp(3)", false},
 		{Server{ImplicitNotNull: true}, 0, "ALTER TABLE t MODIFY ts timestamp(3)", true},

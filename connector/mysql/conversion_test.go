@@ -16,15 +16,16 @@ var typeFamilies = []struct{ types, values []string }{
 	{[]string{"tinyint", "tinyint unsigned", "int NOT NULL", "bigint", "bigint unsigned", "decimal(3,0)", "decimal(5,2)", "decimal(22,2)",
 		"decimal(20,0) unsigned", "float", "float(6,1)", "double", "bit(7)", "bit(8)", "year"},
 		[]string{"NULL", "0", "-1.26", "0.1", "255", "-1e30", "1e30"}},
-	{[]string{"char(3)", "char(6)", "varchar(3)", "varchar(6) NOT NULL", "varchar(200)", "varchar(200) CHARSET latin1", "varchar(6) CHARSET utf8mb3",
-		"tinytext", "tinytext CHARSET latin1", "text", "binary(3)", "binary(6)", "varbinary(6)", "tinyblob",
+	{[]string{"char(3)", "char(6)", "varchar(3)", "varchar(6) NOT NULL", "varchar(200)", "varchar(200) CHARSET latin1",
+		"varchar(6) CHARSET utf8mb3", "tinytext", "tinytext CHARSET latin1", "text", "binary(3)", "binary(6)", "varbinary(6)", "tinyblob",
 		"enum('a','é')", "enum('é','b','a')", "enum('A','é')", "set('a','é')", "set('é','a')", "set('a','b','é')"},
 		[]string{"NULL", "'a'", "'a     '", "'é'", "'a,é'", "'😀'", "REPEAT('é', 200)"}},
-	{[]string{"date", "datetime", "datetime NOT NULL", "datetime(3)", "timestamp NULL", "timestamp(3) NULL", "timestamp NOT NULL", "time", "time(3)"},
+	{[]string{"date", "datetime", "datetime NOT NULL", "datetime(3)", "timestamp NULL", "timestamp(3) NULL", "timestamp NOT NULL",
+		"time", "time(3)"},
 		[]string{"NULL", "'2026-01-02 03:04:05.678'"}},
 }
 
-// TestHarmlessConversions lets the servers perform each conversion that the classifier accepts, and compares the values.
+// TestHarmlessConversions performs each conversion that the classifier accepts, and compares the values.
 func TestHarmlessConversions(t *testing.T) {
 	eachOwner(t, func(t *testing.T, newOwner func(*testing.T) *owner) {
 		o := newOwner(t)

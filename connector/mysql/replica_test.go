@@ -132,8 +132,8 @@ type replicaRow struct {
 	V  *string
 }
 
-// replica applies a source's changes of the columns id and v to a multiset, as an aggregate or a join does: a retraction
-// cancels only an equal row. It drives the source without the engine, so that a test decides where it restarts.
+// replica applies a source's changes of the columns id and v to a multiset, as an aggregate or a join does: a
+// retraction cancels only an equal row. It drives the source without the engine, so a test decides where it restarts.
 type replica struct {
 	*owner
 	source *source

@@ -12,7 +12,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// TestSQLRemedies stops a job on one table again and again, and resumes it from its state with the remedy that it offers.
+// TestSQLRemedies stops a job repeatedly, and resumes it from its state with the remedy that it offers.
 func TestSQLRemedies(t *testing.T) {
 	over(t, func(t *testing.T, d database) {
 		parent := d.table(t, "(id int PRIMARY KEY)")

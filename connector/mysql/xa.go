@@ -118,8 +118,8 @@ func (d *decoder) prepareXA(onePhase bool) error {
 	return d.commit()
 }
 
-// completeXA handles XA COMMIT and XA ROLLBACK. A transaction that the position does not list changed no captured table:
-// the snapshot waits for prepared transactions that did.
+// completeXA handles XA COMMIT and XA ROLLBACK. A transaction that the position does not list changed no captured
+// table: the snapshot waits for prepared transactions that did.
 func (d *decoder) completeXA(xid string, commit bool) error {
 	i := slices.IndexFunc(d.Prepared, func(p preparedXA) bool { return p.XID == xid })
 	if i < 0 {

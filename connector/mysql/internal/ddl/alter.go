@@ -318,8 +318,8 @@ func (a *alteration) convert() {
 		if known && (!to.isString() || to.Charset == binaryCharset) {
 			continue
 		}
-		if to.Type == "text" && to.Length < 4 && to.Charset != a.Charset && maxCharacterBytes(a.Charset) > 1 { // The server chooses the next larger type.
-			to.Length++
+		if to.Type == "text" && to.Length < 4 && to.Charset != a.Charset && maxCharacterBytes(a.Charset) > 1 {
+			to.Length++ // The server chooses the next larger type.
 		}
 		to.Charset, to.Collation = a.Charset, a.Collation
 		a.change(name, to)

@@ -68,7 +68,8 @@ var scripts = map[Effect][]string{
 	},
 	ValuesChanged: {
 		"SHUFFLE TABLE t", "ALTER TABLE t SHUFFLE", "CREATE OR REPLACE SEQUENCE t", "ANALYZE DELETE FROM t", "ALTER TABLE t ENGINE BLACKHOLE",
-		"ALTER TABLE t MODIFY d decimal", "ALTER TABLE t MODIFY d double", "ALTER TABLE t MODIFY f float(5,2)", "ALTER TABLE t MODIFY at datetime",
+		"ALTER TABLE t MODIFY d decimal", "ALTER TABLE t MODIFY d double", "ALTER TABLE t MODIFY f float(5,2)",
+		"ALTER TABLE t MODIFY at datetime",
 		"ALTER TABLE t MODIFY at timestamp(3)", "ALTER TABLE t MODIFY ts timestamp NOT NULL", "ALTER TABLE t MODIFY s char(10)",
 		"ALTER TABLE t MODIFY s varchar(10) BYTE", "ALTER TABLE t MODIFY x text, CHARSET latin1", "ALTER TABLE t MODIFY x text(10)",
 		"ALTER TABLE t MODIFY e enum('A','b')", "ALTER TABLE t MODIFY m set('b','a')", "ALTER TABLE t MODIFY n int AUTO_INCREMENT",
@@ -179,8 +180,10 @@ func TestTruncatedStatements(t *testing.T) {
 func TestStoredForm(t *testing.T) {
 	captured := Captured{"id": {}, "d": {}, "e": {}, "g": {}}
 	table := &Table{Name: Name{"db", "t"}, Captured: captured, Definition: Server{}.ParseDefinition("CREATE TABLE t (id serial, "+
-		"d decimal(5,2), e enum('a'), g int AS ((id + 1)), PRIMARY KEY (id), CONSTRAINT k FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE) "+
-		"ENGINE=InnoDB CHARSET=utf8", captured), Shadows: map[string]*Definition{"_t_gho": {Hazards: []Finding{{Effect: ValuesChanged, Reason: "r"}}}}}
+		"d decimal(5,2), e enum('a'), g int AS ((id + 1)), PRIMARY KEY (id), "+
+		"CONSTRAINT k FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE) "+
+		"ENGINE=InnoDB CHARSET=utf8", captured),
+		Shadows: map[string]*Definition{"_t_gho": {Hazards: []Finding{{Effect: ValuesChanged, Reason: "r"}}}}}
 	got, err := json.Marshal(table)
 	const want = `{"definition":{"engine":"innodb","charset":"utf8mb3","columns":{"d":{"type":"decimal","length":5,"scale":2},` +
 		`"e":{"type":"enum","labels":["a"],"charset":"utf8mb3"},"g":{"type":"int","length":4,"generated":"id + 1"},` +

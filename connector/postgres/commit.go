@@ -152,7 +152,8 @@ func (c *committer) greet(ctx context.Context, own bool) {
 	if own {
 		whose = ", including rows that this job wrote before it was restarted from scratch"
 	}
-	text := fmt.Sprintf("table %s already had rows%s, which remain alongside the new ones; delete them before a run that should replace them, or use postgres.Key to update them", quoted(c.table), whose)
+	text := fmt.Sprintf("table %s already had rows%s, which remain alongside the new ones; delete them before a run that should "+
+		"replace them, or update them by key (PRIMARY KEY in SQL, postgres.Key in Go)", quoted(c.table), whose)
 	if c.ctx.Replace {
 		text += " (--replace-results removes only files)"
 	}

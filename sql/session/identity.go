@@ -185,7 +185,7 @@ var databaseInDSN = regexp.MustCompile(`(?:^|\s)dbname\s*=\s*'?([^\s']+)|\)/([^/
 // databaseName returns the database that a connection string selects, or "".
 func databaseName(connection string) string {
 	if u, err := url.Parse(strings.TrimPrefix(connection, "jdbc:")); err == nil && u.Host != "" {
-		return strings.Trim(u.Path, "/")
+		return cmp.Or(u.Query().Get("dbname"), u.Query().Get("database"), u.Query().Get("db"), strings.Trim(u.Path, "/"))
 	}
 	if m := databaseInDSN.FindStringSubmatch(connection); m != nil {
 		return m[1] + m[2]
@@ -209,6 +209,9 @@ func serverAddresses(connection string) (all []string) {
 	}
 	if u, err := url.Parse(strings.TrimPrefix(connection, "jdbc:")); err == nil && u.Host != "" && strings.Count(connection, "://") == 1 {
 		connection = u.Host
+		if q := u.Query(); q.Has("host") || q.Has("port") { // In PostgreSQL's URLs, these parameters take precedence.
+			connection = strings.TrimSuffix(cmp.Or(q.Get("host"), u.Hostname())+":"+cmp.Or(q.Get("port"), u.Port()), ":")
+		}
 	} else if m := hostInDSN.FindStringSubmatch(connection); m != nil {
 		if port := portInDSN.FindStringSubmatch(connection); port != nil {
 			return []string{m[1] + ":" + port[1]}

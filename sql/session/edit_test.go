@@ -234,6 +234,17 @@ func TestEdits(t *testing.T) {
 }
 
 // A rollback is an edit: it keeps the state if it can, and is rejected otherwise.
+func TestMovedTargetHasOneEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newEditedJob(t)
+		j.addFirstInput()
+		j.mustRun(targetAt("one:1"), false)
+		if err := j.run(targetAt("two:1"), false); err == nil || len(err.Effects) != 1 {
+			t.Errorf("the rejection is %v", err)
+		}
+	})
+}
+
 func TestEditsAreReversedLikeAnyOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j, first := newEditedJob(t), insertInto(keyedColumns, sums)

@@ -48,7 +48,8 @@ func (r *reporter) add(s Severity, format string, args ...any) {
 // servers reports a source or sink that continues at other addresses. The plans cannot tell a server that has moved from
 // another one with a table of the same name. Lists with an address in common, such as bootstrap brokers, name one cluster.
 func (r *reporter) servers(v *vertex) {
-	if v.stored == nil || len(v.stored.Servers) == 0 || isSource(v.op) && v.restart ||
+	continues := isSink(v.op) || isSource(v.op) && !v.restart
+	if !continues || v.stored == nil || len(v.stored.Servers) == 0 ||
 		slices.ContainsFunc(v.op.Servers, func(s string) bool { return slices.Contains(v.stored.Servers, s) }) {
 		return
 	}
@@ -56,11 +57,11 @@ func (r *reporter) servers(v *vertex) {
 		strings.Join(v.stored.Servers, ","))
 	switch {
 	case isSink(v.op):
-		r.add(Lossy, "%s, and lacks the rows that the job has written unless the data has moved too", moved)
+		r.add(Lossy, "%s, and lacks the rows that the job has written unless the data has moved too (no state is dropped)", moved)
 	case r.Verifies(v.op):
 		r.add(Harmless, "%s; the job fails if its read positions do not belong to the data there", moved)
 	default:
-		r.add(Lossy, "%s, and continues at its read positions, which skips rows unless the data has moved too", moved)
+		r.add(Lossy, "%s, and continues at its read positions, which skips rows unless the data has moved too (no state is dropped)", moved)
 	}
 }
 

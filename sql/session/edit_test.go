@@ -233,7 +233,6 @@ func TestEdits(t *testing.T) {
 	}
 }
 
-// A rollback is an edit: it keeps the state if it can, and is rejected otherwise.
 func TestMovedTargetHasOneEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newEditedJob(t)
@@ -245,6 +244,7 @@ func TestMovedTargetHasOneEffect(t *testing.T) {
 	})
 }
 
+// A rollback is an edit: it keeps the state if it can, and is rejected otherwise.
 func TestEditsAreReversedLikeAnyOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j, first := newEditedJob(t), insertInto(keyedColumns, sums)

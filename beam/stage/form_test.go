@@ -47,11 +47,12 @@ func TestForm(t *testing.T) {
 	}
 }
 
-// FuzzElements reads arbitrary bytes as elements: an error, or all of them.
+// FuzzElements reads arbitrary bytes as elements. It expects an error, or all elements that have a window.
 func FuzzElements(f *testing.F) {
 	for _, s := range []string{"", "\x00", string(newImpulse().element)} {
 		f.Add([]byte(s), 1)
 	}
+	f.Add([]byte("\x00yU~\x94 \xd5U\x00\x00\x00\x00\x00\x00\x00"), 2) // an element without windows
 	f.Fuzz(func(t *testing.T, b []byte, at int) {
 		in := pairs(t, sliding)
 		whole := 0
@@ -63,8 +64,23 @@ func FuzzElements(f *testing.F) {
 				t.Fatal(err) // no element of pairs has no bytes
 			}
 		}
-		if err := cuts.end(); (err == nil) != (len(all) == len(b)) {
-			t.Fatalf("%d bytes of %d, %v", len(all), len(b), err)
+		var want []byte
+		var dropped int64
+		rest := b
+		for len(rest) > 0 {
+			n, err := in.Windowed.Skip(rest)
+			if err != nil {
+				break
+			}
+			if in.Windowed.Windowless(rest) {
+				dropped++
+			} else {
+				want = append(want, rest[:n]...)
+			}
+			rest = rest[n:]
+		}
+		if err := cuts.end(); (err == nil) != (len(rest) == 0) || string(all) != string(want) || cuts.dropped != dropped {
+			t.Fatalf("got %x, %d dropped elements and %v; want %x, %d and an error for %x", all, cuts.dropped, err, want, dropped, rest)
 		}
 		// What was cut can be divided, to the last element.
 		m := members{name: "in", windowed: in.Windowed}

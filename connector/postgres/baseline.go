@@ -321,5 +321,6 @@ func (b *partitionBaseline) admit(table *tableState, now *partitionState, isNew 
 		return p.diverged(alteration, "%s was rewritten and its column %q was altered, as by ALTER TYPE, "+
 			"which changes values without logging them", name, altered)
 	}
-	return p.diverged(truncation, "%s was truncated, rewritten or unlogged for a time, and the WAL does not identify the affected rows", name)
+	return p.diverged(truncation, "%s was truncated, rewritten or unlogged for a time, and the WAL does not identify the affected rows "+
+		"(VACUUM FULL and CLUSTER look the same if no older row remains)", name)
 }

@@ -40,7 +40,14 @@ func (p *policy) diverged(o operation, format string, args ...any) error {
 		p.warn(fmt.Sprintf("%s; the job continues because of %s", cause, option))
 		return nil
 	}
-	return userFailure("%s: %s, or set %s to continue with the rows that the job has", cause, resnapshot, option)
+	var condition string
+	if o == alteration {
+		condition = ", which is safe only if no captured value has changed"
+	}
+	if o == alteration && p.sql { // Inferred columns change with the table, which is an edit of the job.
+		condition += " and CREATE TABLE declares the columns with their previous types"
+	}
+	return userFailure("%s: %s, or set %s to continue with the rows that the job has%s", cause, resnapshot, option, condition)
 }
 
 // checkStorage returns an error if the WAL cannot contain the changes of all rows that a query of the table returns.

@@ -220,7 +220,8 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 	form := b[0]
 	if r.whole && what != 'I' && form != 'O' {
 		return userFailure("an update or a deletion of table %s was logged without the whole old row, which SQL needs to retract it: "+
-			"run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %s", r.baseline.Name, resnapshot)
+			"run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %s; if the table is partitioned, first alter each partition in the same way",
+			r.baseline.Name, resnapshot)
 	}
 	if what != 'I' && form != 'N' { // how the row was: whole ('O'), or its key ('K')
 		if d.old, b, err = tuple(d.old, b[1:]); err != nil {

@@ -54,7 +54,8 @@ var (
 func newCommitter(o *options, columns []string, ctx *operator.CommitterContext) *committer {
 	var tracker *resync.Tracker
 	if o.changes {
-		tracker = resync.NewTracker(resync.Target{Package: "postgres", Table: strings.Join(o.table, "."), Policy: o.staleRows, SQL: o.sqlSink}, ctx)
+		target := resync.Target{Package: "postgres", Table: strings.Join(o.table, "."), Policy: o.staleRows, SQL: o.sqlSink}
+		tracker = resync.NewTracker(target, ctx)
 	}
 	return &committer{
 		options: o, ctx: ctx, columns: columns, tracker: tracker,

@@ -40,7 +40,9 @@ func ResultOf(sink *physical.Operator, each func(*table.Chunk) error) *Result {
 
 // Target returns the target for the plan's sink.
 func (r *Result) Target() Target {
-	return func(b *build, rows []graph.Edge) error { return addSink(b, opgraph.ChunkType, rows, resultSink{r}) }
+	return func(b *build, rows []graph.Edge) error {
+		return addSink(b, opgraph.ChunkType, rows, resultSink{r}, sinkInstance[table.Chunk](resultSink{r}))
+	}
 }
 
 // add receives a chunk from one of the job's tasks.

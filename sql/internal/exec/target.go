@@ -24,7 +24,7 @@ func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T
 			*to, err = record(c, row)
 			return err
 		})
-		return addSink(b, reflect.TypeFor[T]().String(), b.Add(recorder, nil), to)
+		return addSink(b, reflect.TypeFor[T]().String(), b.Add(recorder, nil), to, sinkInstance(to))
 	}
 }
 
@@ -59,7 +59,13 @@ func newRecorder[T any](b *build, rows []graph.Edge, time int, fill func(c *tabl
 	return o
 }
 
-func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Sink[T]) error {
+// untypedSink is an [operator.Sink] without the type of its records.
+type untypedSink interface {
+	Info() operator.SinkInfo
+	Committer(*operator.CommitterContext) (operator.Committer, error)
+}
+
+func addSink(b *build, recordType string, in []graph.Edge, to untypedSink, instance func() operator.Operator) error {
 	if v, ok := to.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
 			return fmt.Errorf("the rows cannot be written: %w", err)
@@ -70,13 +76,18 @@ func addSink[T any](b *build, recordType string, in []graph.Edge, to operator.Si
 	impl := &operator.SinkImpl{Committer: to.Committer}
 	o := &graph.Operator{Name: info.Kind, Kind: graph.KindSink, Parallelism: parallelism, Attrs: info.Attrs,
 		Guarantee: info.Guarantee, Inputs: []graph.Input{{Name: "in", Type: recordType, Edges: in}},
-		Impl: &operator.Impl{New: func() operator.Operator { return operator.NewSink(to) }, Sink: impl}}
+		Impl: &operator.Impl{New: instance, Sink: impl}}
 	b.Stateful(o, nil)
 	if sink := b.upsertSinks[b.Op.Inputs[0].From]; sink != nil {
 		sink.set(o, b.Op)
 		impl.Committer = upsertCommitter(to)
 	}
 	return nil
+}
+
+// sinkInstance returns the function that creates the operator of a sink.
+func sinkInstance[T any](to operator.Sink[T]) func() operator.Operator {
+	return func() operator.Operator { return operator.NewSink(to) }
 }
 
 // exchangeDecoder decodes each batch of encoded rows into a chunk.

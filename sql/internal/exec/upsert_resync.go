@@ -45,7 +45,7 @@ func (m *upsertMaterializer) resync() (err error) {
 }
 
 // upsertCommitter returns the committer of a sink that follows a materializer. It warns if the sink cannot resync.
-func upsertCommitter[T any](to operator.Sink[T]) func(*operator.CommitterContext) (operator.Committer, error) {
+func upsertCommitter(to untypedSink) func(*operator.CommitterContext) (operator.Committer, error) {
 	return func(ctx *operator.CommitterContext) (operator.Committer, error) {
 		ctx.CanResync = true
 		c, err := to.Committer(ctx)

@@ -10,14 +10,14 @@ import (
 type Operator[Out any] struct {
 	operator.Base
 	transition
+	cdcInputs
 	Out   operator.Output[Out]
 	batch flow.Batch[table.Chunk]
 	// Stopped indicates that the job is stopping before the end of its input. An operator that needs all of its input
 	// then emits nothing, and retains its state.
 	Stopped    bool
-	readsToEnd bool     // bounded input is read to its end even then
-	first      bool     // the operator is the first of its chain
-	cdcTables  []string // by input; see WithCDCTables
+	readsToEnd bool // bounded input is read to its end even then
+	first      bool // the operator is the first of its chain
 }
 
 // Stop implements [operator.Stopper].

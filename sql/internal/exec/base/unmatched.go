@@ -11,9 +11,12 @@ import (
 // retraction that matches none of its rows therefore proves that the table has changed without a log record. Further
 // downstream a retraction may overtake its row, and other changelog sources may retract rows that predate the job.
 
-func (s *Operator[Out]) setCDCTables(tables []string) { s.cdcTables = tables }
+// cdcInputs has, for each input of an operator, the CDC tables that it reads directly, or "".
+type cdcInputs struct{ cdcTables []string }
 
-// WithCDCTables tells the instances of an operator, for each input, the CDC tables that it reads directly, or "".
+func (s *cdcInputs) setCDCTables(tables []string) { s.cdcTables = tables }
+
+// WithCDCTables gives the instances of an operator their [cdcInputs].
 func WithCDCTables(impl *operator.Impl, tables []string) {
 	instance := impl.New
 	impl.New = func() operator.Operator {
@@ -26,12 +29,12 @@ func WithCDCTables(impl *operator.Impl, tables []string) {
 }
 
 // ReadsCDC reports whether all retractions of an input come directly from CDC tables.
-func (s *Operator[Out]) ReadsCDC(input int) bool {
+func (s *cdcInputs) ReadsCDC(input int) bool {
 	return input < len(s.cdcTables) && s.cdcTables[input] != ""
 }
 
 // Unmatched is called for a retraction that matches no stored row. It returns an error if the input reads a CDC table.
-func (s *Operator[Out]) Unmatched(input int) error {
+func (s *cdcInputs) Unmatched(input int) error {
 	if !s.ReadsCDC(input) {
 		return nil
 	}

@@ -136,7 +136,8 @@ func TestDeletionVectors(t *testing.T) {
 	fileAction := func(kind, vector string) string {
 		return fmt.Sprintf(`{%q:{"path":%q,"size":%d,"stats":%q,"dataChange":true%s}}`, kind, f.Path, f.Size, f.Stats, vector)
 	}
-	o.commit(`{"protocol":{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["deletionVectors"],"writerFeatures":["deletionVectors"]}}`,
+	o.commit(`{"protocol":{"minReaderVersion":3,"minWriterVersion":7,`+
+		`"readerFeatures":["deletionVectors"],"writerFeatures":["deletionVectors"]}}`,
 		fileAction("add", vector), fileAction("remove", ""))
 	o.insert(2, 3)
 	for range 2 {
@@ -148,5 +149,22 @@ func TestDeletionVectors(t *testing.T) {
 	o.commit(fileAction("add", ""), fileAction("remove", vector))
 	if got := o.rows(); !slices.Equal(got, upTo(3)) {
 		t.Errorf("without deletion vectors, the table has %v", got)
+	}
+}
+
+func TestSinkResumesWhenConstraintIsDropped(t *testing.T) {
+	o, j := newOwner(t, t.TempDir()), &sinktest.Job[ride]{Name: "job"}
+	defer j.Stop()
+	no(t, j.Start(t.Context(), Sink[ride](o.location)))
+	write(t, j, 0, 1, 1)
+	o.set("delta.constraints.small", "n < 1")
+	no(t, j.Write(rideOf(1)))
+	if _, err := j.End(t.Context()); !errors.Is(err, ErrUnsupported) || !slices.Equal(o.rows(), upTo(1)) {
+		t.Errorf("with the constraint, the table has %v: %v", o.rows(), err)
+	}
+	o.alter(func(m *metaData) { clear(m.Configuration) })
+	no(t, j.Start(t.Context(), Sink[ride](o.location)))
+	if got := o.rows(); !slices.Equal(got, upTo(2)) {
+		t.Errorf("without the constraint, the table has %v", got)
 	}
 }

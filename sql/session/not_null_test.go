@@ -32,7 +32,8 @@ func TestNotNullIsEnforced(t *testing.T) {
 		create := fmt.Sprintf("CREATE TABLE t (id bigint, q bigint%s) WITH (%s, path = '%s'); ", c.constraint, c.options, dir)
 		session := func() *Session { return &Session{Options: Options{Parallelism: 1, Drivers: drivers}} }
 		for _, insert := range []string{"INSERT INTO t VALUES (1, 1), (2, NULL)", "INSERT INTO t (id) VALUES (3)"} {
-			if err := run(t.Context(), t, create+insert, session()); err == nil || !strings.Contains(err.Error(), `"q" of table t is NOT NULL`) {
+			err := run(t.Context(), t, create+insert, session())
+			if err == nil || !strings.Contains(err.Error(), `"q" of table t is NOT NULL`) {
 				t.Errorf("%s%s: %v", create, insert, err)
 			}
 		}

@@ -41,8 +41,8 @@ def prepare() -> None:
     write("cleanup", 0, logRetentionDuration="interval 0 seconds")
     write("change_feed", 0, enableChangeDataFeed="true")
     write("deletion_vectors", 0)
-    features = ["deletionVectors"]
-    edit("deletion_vectors", 0, "protocol", lambda p: p.update(minReaderVersion=3, minWriterVersion=7, readerFeatures=features, writerFeatures=features))
+    features = {"readerFeatures": ["deletionVectors"], "writerFeatures": ["deletionVectors"]}
+    edit("deletion_vectors", 0, "protocol", lambda p: p.update(minReaderVersion=3, minWriterVersion=7, **features))
     write("no_features", 0)
     edit("no_features", 0, "protocol", lambda p: p.update(minReaderVersion=3, minWriterVersion=7, readerFeatures=[], writerFeatures=[]))
     write("no_statistics", 0)

@@ -142,8 +142,8 @@ func (t *codeTable) next(b []byte) (rune, int) {
 // byteRange is the first and the last value of one byte of a code.
 type byteRange [2]int
 
-// codeRanges lists the candidates for the characters of each length, about 75,000 at most. maxLength is the length of the
-// longest character. It returns nil if the structure of the character set is not known.
+// codeRanges lists the candidates for the characters of each length, about 75,000 at most. maxLength is the length of
+// the longest character. It returns nil if the structure of the character set is not known.
 func codeRanges(name string, maxLength int) [][]byteRange {
 	one, two := []byteRange{{0, 0xff}}, []byteRange{{0x81, 0xfe}, {0x3d, 0xfe}}
 	switch {
@@ -159,7 +159,7 @@ func codeRanges(name string, maxLength int) [][]byteRange {
 	return nil
 }
 
-// conversionQuery returns the query for the code and the UTF-8, in hexadecimal, of all well-formed characters in a range.
+// conversionQuery returns the query for the code and the hexadecimal UTF-8 of all well-formed characters in a range.
 func conversionQuery(name string, ranges []byteRange) string {
 	code, rows, lists := "0", 1, make([]string, len(ranges))
 	for i, r := range ranges {
@@ -172,7 +172,8 @@ func conversionQuery(name string, ranges []byteRange) string {
 	}
 	character := "CHAR(" + code + " USING " + name + ")"
 	// The LIMIT overrides sql_select_limit.
-	return fmt.Sprintf("SELECT %s, HEX(CONVERT(%s USING utf8mb4)) FROM %s WHERE CHAR_LENGTH(%[2]s) = 1 AND LENGTH(%[2]s) = %[4]d LIMIT %[5]d",
+	return fmt.Sprintf("SELECT %s, HEX(CONVERT(%s USING utf8mb4)) FROM %s "+
+		"WHERE CHAR_LENGTH(%[2]s) = 1 AND LENGTH(%[2]s) = %[4]d LIMIT %[5]d",
 		code, character, strings.Join(lists, ", "), len(ranges), rows)
 }
 

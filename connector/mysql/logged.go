@@ -143,8 +143,8 @@ func (t *sourceTable) reads(column string) bool {
 // inspectColumns records the table's columns in the catalog. If the table is followed, it checks that the binlog
 // contains those that are read, and loads the conversion tables of their character sets.
 func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed bool) error {
-	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, EXTRA, CHARACTER_SET_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = "+
-		textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table))
+	rows, err := c.ask(ctx, "SELECT COLUMN_NAME, DATA_TYPE, EXTRA, CHARACTER_SET_NAME FROM information_schema.COLUMNS "+
+		"WHERE TABLE_SCHEMA = "+textOf(t.name.database)+" AND TABLE_NAME = "+textOf(t.name.table))
 	if err != nil {
 		return err
 	}
@@ -156,8 +156,8 @@ func (t *sourceTable) inspectColumns(ctx context.Context, c *session, followed b
 			continue
 		}
 		if strings.Contains(extra, "VIRTUAL") {
-			return userFailure("column %q of table %v cannot be read from the binlog: it is a virtual generated column; %s, or make it STORED",
-				name, t.name, t.Exclusion())
+			return userFailure("column %q of table %v cannot be read from the binlog: it is a virtual generated column; "+
+				"%s, or make it STORED", name, t.name, t.Exclusion())
 		}
 		if charset == "" {
 			continue

@@ -30,8 +30,8 @@ func runSource[T any](ctx context.Context, source operator.Source[T], state stri
 	return run.Run(ctx, p, run.Options{Parallelism: 1, Epoch: 20 * time.Millisecond, Durable: run.Durable{State: state}})
 }
 
-// compareSnapshotAndBinlog reads all rows of a table with the inferred types, from the snapshot and then from the binlog
-// of their deletion. It returns the rows of the snapshot.
+// compareSnapshotAndBinlog reads all rows of a table with the inferred types, from the snapshot and then from the
+// binlog of their deletion. It returns the rows of the snapshot.
 func compareSnapshotAndBinlog(t *testing.T, d database, table string) []dbtest.Row {
 	t.Helper()
 	n, err := strconv.Atoi(d.ask(t, "SELECT COUNT(*) FROM "+table))
@@ -102,7 +102,8 @@ func TestAllCharacters(t *testing.T) {
 			if slices.Contains(multibyte, name) {
 				leads += " OR high.b >= 128"
 			}
-			d.do(t, fmt.Sprintf("UPDATE %s SET in_%s = (SELECT GROUP_CONCAT(c SEPARATOR '') FROM (SELECT CHAR(high.b * 256 + low.b USING %[2]s) AS c "+
+			d.do(t, fmt.Sprintf("UPDATE %s SET in_%s = (SELECT GROUP_CONCAT(c SEPARATOR '') "+
+				"FROM (SELECT CHAR(high.b * 256 + low.b USING %[2]s) AS c "+
 				"FROM %s AS high, %[3]s AS low WHERE %s) AS codes WHERE CHAR_LENGTH(c) = 1) WHERE id = 100", table, name, bytes, leads))
 		}
 		for _, row := range compareSnapshotAndBinlog(t, d, table) {
@@ -172,7 +173,8 @@ func TestJSONText(t *testing.T) {
 			documents = append(documents, fmt.Sprintf("JSON_OBJECT('b', CAST(REPEAT('x', %d) AS BINARY))", n))
 		}
 		for code := range 256 {
-			documents = append(documents, fmt.Sprintf("JSON_OBJECT(CONVERT(CHAR(%d USING latin1) USING utf8mb4), CHAR(%[1]d USING latin1))", code))
+			documents = append(documents,
+				fmt.Sprintf("JSON_OBJECT(CONVERT(CHAR(%d USING latin1) USING utf8mb4), CHAR(%[1]d USING latin1))", code))
 		}
 		documents = append(documents, "JSON_ARRAY(-0e0, 0.000, -12.50, 18446744073709551615, -9223372036854775808, TRUE, NULL)",
 			"JSON_ARRAY(DATE '2026-01-02', TIME '-838:59:59', TIME '00:00:00.5', TIMESTAMP '2026-01-02 03:04:05.000006')")

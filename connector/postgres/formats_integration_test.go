@@ -49,15 +49,16 @@ func TestSwitchToText(t *testing.T) {
 	} {
 		dropSlot(t, conn, slot)
 		do(t, conn, `DROP PUBLICATION IF EXISTS `+slot+`; DROP TABLE IF EXISTS source;
-			CREATE TABLE source (id smallint PRIMARY KEY, big bigint, object oid, single real, double float8, flag bool, raw bytea, name text,
-				day date, clock timestamp, moment timestamptz, token uuid, amount numeric, ratio numeric, doc jsonb, singles real[],
-				address inet, small nested);
+			CREATE TABLE source (id smallint PRIMARY KEY, big bigint, object oid, single real, double float8, flag bool, raw bytea,
+				name text, day date, clock timestamp, moment timestamptz, token uuid, amount numeric, ratio numeric, doc jsonb,
+				singles real[], address inet, small nested);
 			ALTER TABLE source REPLICA IDENTITY FULL;
 			INSERT INTO source VALUES
-				(1, -9223372036854775808, 4294967295, 0.1, 0.1::float8 + 0.2, true, '\x005c', '[1,5)', '0044-03-15 BC', '0044-03-15 12:00:00.05 BC',
-					'12345-01-02 03:04:05.000006+01', md5('a')::uuid, 0.000, 1.25, '{"a": [1]}', '{0.1}', '10.0.0.1', 7),
-				(2, 0, 0, '-Infinity', 5e-324, false, '', 'empty', '5874897-12-31', '1970-01-01', 'epoch', md5('b')::uuid, 'NaN', 0, '{}', '{}',
-					'::1', -7)`)
+				(1, -9223372036854775808, 4294967295, 0.1, 0.1::float8 + 0.2, true, '\x005c', '[1,5)', '0044-03-15 BC',
+					'0044-03-15 12:00:00.05 BC', '12345-01-02 03:04:05.000006+01', md5('a')::uuid, 0.000, 1.25,
+					'{"a": [1]}', '{0.1}', '10.0.0.1', 7),
+				(2, 0, 0, '-Infinity', 5e-324, false, '', 'empty', '5874897-12-31', '1970-01-01', 'epoch', md5('b')::uuid, 'NaN', 0,
+					'{}', '{}', '::1', -7)`)
 		source := postgres.Changes[bothFormats](address, "source", postgres.Slot(slot), postgres.SkipAlter())
 		job := dbtest.Start(t, runSource, source, t.TempDir())
 		snapshot := job.Next(2)
@@ -130,7 +131,8 @@ func TestUnreadableColumns(t *testing.T) {
 	do(t, conn, `CREATE TABLE source (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED);
 		ALTER TABLE source REPLICA IDENTITY FULL; INSERT INTO source VALUES (1)`)
 	start := func(columns ...table.Column) *dbtest.Job[dbtest.Row] {
-		source := dbtest.Open(t, postgres.ChangeDriver(), "source", table.Schema{Columns: columns}, map[string]string{"url": address, "slot": slot})
+		options := map[string]string{"url": address, "slot": slot}
+		source := dbtest.Open(t, postgres.ChangeDriver(), "source", table.Schema{Columns: columns}, options)
 		return dbtest.Start(t, runSource, source.All(), t.TempDir())
 	}
 	start(table.Column{Name: "id", Type: table.Date.Of()}).Fails(`column "id"`, "has type integer", "declare it as text")

@@ -43,8 +43,8 @@ func sourceColumns(ctx context.Context, conn *pgx.Conn, oid int64) ([]sourceColu
 func (t *sourceTable) generated(c sourceColumn) error {
 	remedy := t.Exclusion() + ", and compute the value in the program: " + c.Expression
 	if t.SQL() {
-		remedy = fmt.Sprintf("list the columns in the table's definition, and either leave this one out or make it a computed column: %s AS %s",
-			quoted(pgx.Identifier{c.Name}), c.Expression)
+		remedy = fmt.Sprintf("list the columns in the table's definition, and either leave this one out or "+
+			"make it a computed column: %s AS %s", quoted(pgx.Identifier{c.Name}), c.Expression)
 	}
 	return userFailure("column %q of table %s is a generated column, which logical replication omits "+
 		"(only stored ones are sent, from PostgreSQL 18 on); %s", c.Name, quoted(t.name), remedy)

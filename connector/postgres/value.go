@@ -43,8 +43,9 @@ var (
 	timeType    = reflect.TypeFor[time.Time]()
 )
 
-// setterOf returns the setter that decodes a column's binary format into a field of type t, or nil if there is none. The
-// format depends only on the type's send function, also for domains and enums. oid is the type, or a domain's base type.
+// setterOf returns the setter that decodes a column's binary format into a field of type t, or nil if there is none.
+// The format depends only on the type's send function, also for domains and enums. oid is the type, or a domain's base
+// type.
 func setterOf(send string, oid uint32, t reflect.Type, types *pgtype.Map) setter {
 	var set setter
 	switch {
@@ -83,7 +84,7 @@ func isBytes(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
 }
 
-// scalarSetter returns the setter of a number, a boolean, bytes or a time for a field of the corresponding kind, or nil.
+// scalarSetter returns the setter of a number, a boolean, bytes or a time for a field of that kind, or nil.
 func scalarSetter(send string, t reflect.Type) setter {
 	switch send {
 	case "int2send", "int4send", "int8send", "oidsend":
@@ -236,8 +237,8 @@ type reading struct {
 	send  string
 	// binary and text decode the two formats. binary is nil if the column must be read as text.
 	binary, text setter
-	// library is true if pgx decodes the values; see alignFormats.
-	library bool
+	// viaPgx is true if pgx decodes the values; see alignFormats.
+	viaPgx bool
 	// sent is the offset of the field Sent of a [Maybe]; it is 0 for other fields.
 	sent uintptr
 }
@@ -252,10 +253,10 @@ func readingOf(of *dbrow.Table, f dbrow.Field, c sourceColumn, types *pgtype.Map
 		r.sent = r.Offset + t.Field(1).Offset
 		r.Place, t = r.Inner(t, 0)
 	}
-	r.text, r.library = textSetterOf(c.Send, c.Type, t, types)
+	r.text, r.viaPgx = textSetterOf(c.Send, c.Type, t, types)
 	r.binary = setterOf(c.Send, c.Type, t, types)
 	// pgx copies the text of any type into bytes. A sink would take them for the binary format.
-	if r.text == nil || r.library && isBytes(t) && r.binary == nil {
+	if r.text == nil || r.viaPgx && isBytes(t) && r.binary == nil {
 		return r, of.Mismatch(f, "has type "+c.SQL, table.Text)
 	}
 	return r, nil

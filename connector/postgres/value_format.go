@@ -46,7 +46,7 @@ func (s *source) alignFormats() {
 	}
 	for _, t := range s.tables {
 		for _, r := range t.reads {
-			if r.library {
+			if r.viaPgx {
 				r.binary = nil
 			}
 		}

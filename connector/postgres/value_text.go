@@ -17,9 +17,9 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 )
 
-// textSetterOf is like setterOf for values in the text format that textSettings selects. library reports that pgx
+// textSetterOf is like setterOf for values in the text format that textSettings selects. viaPgx reports that pgx
 // decodes them, whose text and binary codecs do not agree in every detail.
-func textSetterOf(send string, oid uint32, t reflect.Type, types *pgtype.Map) (set setter, library bool) {
+func textSetterOf(send string, oid uint32, t reflect.Type, types *pgtype.Map) (set setter, viaPgx bool) {
 	if isPlainString(t) || send == "jsonb_send" || send == "xml_send" || send == "charsend" || sendsText(send) {
 		if set = copySetter(t, 0); set != nil {
 			return set, false

@@ -116,7 +116,7 @@ func (b *badTable) checkChanges(policy string) {
 			value    string
 			from, to int
 		}{{v.Bad, i, i}, {v.Good, i, none}, {v.Bad, none, i}} {
-			b.Do(fmt.Sprintf("UPDATE %s SET %s = %s, id = id + 1000 WHERE id < 100 OR id >= 1000", b.name, v.Column, b.Literal(v, step.value)))
+			b.Do(fmt.Sprintf("UPDATE %s SET %s = %s, id = id + 1000 WHERE id < 100", b.name, v.Column, b.Literal(v, step.value)))
 			b.Do(fmt.Sprintf("UPDATE %s SET id = id - 1000 WHERE id >= 1000", b.name))
 			expect("-", i, step.from)
 			expect("+", i+1000, step.to)
@@ -167,7 +167,8 @@ func (b *badTable) checkScans() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expect(scan("null", inferred, table.ScanRequest{Columns: r.Columns, Predicates: []table.Predicate{isNull}}), fmt.Sprintf("+%d|NULL", i))
+		nulls := table.ScanRequest{Columns: r.Columns, Predicates: []table.Predicate{isNull}}
+		expect(scan("null", inferred, nulls), fmt.Sprintf("+%d|NULL", i))
 
 		if column.Optional = false; i == 0 {
 			scan("null", table.Schema{Columns: []table.Column{id, column}}, r).Fails("NOT NULL", "'bad-values' = 'skip'")

@@ -22,6 +22,7 @@ type source struct {
 	skipTruncate bool
 	skipAlter    bool
 	skipCascades bool
+	reusedKey    []string // see [dbrow.ReusedKey]
 	// bounded says that the tables are read, and not followed.
 	bounded bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
@@ -139,6 +140,7 @@ func (s *source) info() operator.SourceInfo {
 	if !s.bounded {
 		info.Changes, info.Transactional, info.Snapshot = flow.AllChanges, true, true
 	}
+	info.Attrs = append(info.Attrs, dbrow.ReusedKey(s.reusedKey)...)
 	return info
 }
 

@@ -46,11 +46,32 @@ func ChangeDriver() connector.Driver {
 				return nil, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", value)}
 			}
 		}
+		key, err := reusedKey(ctx, d, opts)
+		if err != nil {
+			return nil, err
+		}
 		return open(ctx, d, false, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
-			s.tables[0].whole = true
+			s.tables[0].whole, s.reusedKey = true, key
 			return shape.Changes(follow[dbrow.Held](s.with(opts)))
 		})
 	}}
+}
+
+// reusedKey returns the primary key of a CDC table whose options skip the removal of rows; see [dbrow.ReusedKey].
+func reusedKey(ctx context.Context, d *connector.Definition, opts []SourceOption) ([]string, error) {
+	url, name, err := named(d)
+	if err != nil {
+		return nil, err
+	}
+	s := newSource(url, false)
+	s.add(name, dbrow.Table{})
+	switch s = s.with(opts); {
+	case s.err != nil, !s.skipTruncate: // The source reports its error when it is validated.
+		return nil, nil
+	case len(d.Schema.Key) > 0:
+		return d.Schema.Key, nil
+	}
+	return s.primaryKey(ctx)
 }
 
 func named(d *connector.Definition) (url, name string, err error) {

@@ -17,7 +17,7 @@ import (
 // row. The decoder therefore holds back each row that arrives at a key, and emits it as an insertion at the commit. A row
 // that leaves a key is emitted as a deletion at once, unless it is a held row, which is dropped.
 //
-// SQL counts whole rows, so its tables need none of this.
+// SQL counts whole rows, so its tables need this only if it replaces rows by key; see [dbrow.ReusedKey].
 
 // Limits of the memory for one transaction. Tests lower them.
 var (
@@ -42,7 +42,7 @@ type heldRow struct {
 // findDeferrableKeys sets the deferrable primary keys of the tables.
 func (s *source) findDeferrableKeys(ctx context.Context, conn *pgx.Conn) error {
 	for _, t := range s.tables {
-		if t.whole {
+		if t.whole && len(s.reusedKey) == 0 {
 			continue
 		}
 		err := conn.QueryRow(ctx, `SELECT array_agg(attname::text) FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid

@@ -62,6 +62,7 @@ type source struct {
 	options
 	slot, publication string
 	skipTruncate      bool
+	reusedKey         []string // see [dbrow.ReusedKey]
 	skipAlter         bool
 	// createdAt is the LSN at which this process has last created the slot, or 0.
 	createdAt *atomic.Uint64
@@ -219,6 +220,7 @@ func (s *source) info() operator.SourceInfo {
 		info.Snapshot = true
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "slot", Value: s.slot})
 	}
+	info.Attrs = append(info.Attrs, dbrow.ReusedKey(s.reusedKey)...)
 	return info
 }
 

@@ -273,6 +273,13 @@ func TestOlderSavepointRewindsTheTarget(t *testing.T) {
 		j.do("INSERT INTO $c VALUES (100, 0)")
 		j.start(script(""), renamed)
 		j.fails("has 1 row that", "'stale-rows' = 'keep'")
+
+		// A stream that is read again from its start deletes nothing, even under the same name.
+		j.start(script("HAVING sum(v) > 15")+" UNION ALL SELECT 7, 7", Options{State: t.TempDir(), Job: "edited"})
+		j.reaches("100|0", "1|10", "2|20", "7|7")
+		if !j.hasSaid("already has rows") {
+			t.Errorf("the job has not warned of the earlier rows: %q", j.said)
+		}
 	})
 }
 
@@ -320,6 +327,20 @@ func TestChangesAreAppliedByKey(t *testing.T) {
 		j.reaches("2|7", "4|3000")
 		j.do("UPDATE $t SET v = 2000 WHERE id = 2", "DELETE FROM $t WHERE id = 4")
 		j.reaches("2|2000")
+	})
+}
+
+func TestRowReplacesATruncatedOne(t *testing.T) {
+	databases(t, func(t *testing.T, d database) {
+		j := newKeyedJob(t, d, idAndValue, idAndValueInSQL)
+		from := fmt.Sprintf(j.from, ", 'skip-truncate' = 'true'")
+		j.do(threeRows)
+		j.start(from+fmt.Sprintf(j.to, "")+"INSERT INTO c SELECT id, v + 0 FROM t WHERE v > 0", Options{})
+		j.catchesUp()
+		j.do("TRUNCATE $t", "INSERT INTO $t VALUES (1, 500), (2, 20)")
+		j.reaches("1|500", "2|20", "3|30")
+		j.do("DELETE FROM $t")
+		j.reaches("3|30")
 	})
 }
 

@@ -101,7 +101,7 @@ func (t Target) Plan(s Start, r Record) Plan {
 		p.Record.Suspect = true
 	case s.Fresh:
 		p.Record.Rows = 0 // The rows that remain are not part of the new result.
-		if t.Policy == Auto && (s.Snapshot || r.Epoch > 0) {
+		if t.Policy == Auto {
 			p.Warning = fmt.Sprintf("table %s already has rows, and those whose keys the job does not write remain. "+
 				"To delete them, restart the job with --fresh and %s; to keep them without this warning, set %s",
 				t.Table, t.setting(Delete), t.setting(Keep))

@@ -24,7 +24,7 @@ func TestPlan(t *testing.T) {
 		"first snapshot":           {start: snapshot, warning: "already has rows"},
 		"new snapshot":             {start: snapshot, stored: written, want: suspect},
 		"new snapshot, keep":       {policy: Keep, start: snapshot, stored: written, want: forgotten},
-		"first run of a stream":    {start: Start{Fresh: true}},
+		"first run of a stream":    {start: Start{Fresh: true}, warning: "already has rows"},
 		"stream is read again":     {start: Start{Fresh: true}, stored: written, want: forgotten, warning: "already has rows"},
 		"stream, delete":           {policy: Delete, start: Start{Fresh: true}, stored: written, want: suspect},
 		"resume":                   {stored: suspect, want: written},

@@ -34,7 +34,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 		return fmt.Errorf("exec: the plan has %d sinks, but there are %d targets", sinks, len(env.Targets))
 	}
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
-	b.upsertSinks = map[*physical.Operator]*upsertSink{}
+	b.upsertSinks, b.reusedKeys = map[*physical.Operator]*upsertSink{}, map[*physical.Operator][]string{}
 	b.Identified, b.Added = env.Identified, env.Added
 	return b.Each(func() ([]graph.Edge, error) {
 		out, err := b.operator()
@@ -53,6 +53,7 @@ type build struct {
 	streamEdges func(*Feed) []graph.Edge
 	stages      join.Stages
 	upsertSinks map[*physical.Operator]*upsertSink // by materializer
+	reusedKeys  map[*physical.Operator][]string    // by table scan
 }
 
 // operator adds the graph operators for b.Op, and returns the edges that carry its rows.

@@ -79,6 +79,7 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime) ([]
 	}
 	if info.Snapshot && info.Transactional {
 		b.MarkCDC()
+		b.reusedKeys[b.Op] = reusedKeyOf(info.Attrs)
 	}
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{

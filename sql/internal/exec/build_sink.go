@@ -16,8 +16,9 @@ func (b *build) upsertMaterialize() ([]graph.Edge, error) {
 	}
 	op, sink := b.Op, &upsertSink{}
 	b.upsertSinks[op] = sink
+	replaces := b.includesReusedKey(op.Inputs[0].From, op.Sink.Key)
 	states := []graph.State{opgraph.MultisetState("rows"), opgraph.ValueState("sent", "string")}
-	return b.Keyed("newest", in, states, func() operator.Operator { return newUpsertMaterializer(op, sink) }), nil
+	return b.Keyed("newest", in, states, func() operator.Operator { return newUpsertMaterializer(op, sink, replaces) }), nil
 }
 
 // sink passes the rows to the next target.

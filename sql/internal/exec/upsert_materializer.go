@@ -28,6 +28,8 @@ type upsertMaterializer struct {
 	sink  *upsertSink
 	width int
 	build *base.ChangeBuilder
+	// replaces indicates that an insertion replaces the rows of its key; see upsert_reused_key.go.
+	replaces bool
 
 	rows *state.Maps[string, string, int64]     // by key: how often each row is in the input
 	sent *state.Cells[string, struct{}, string] // by key: the row that the sink has
@@ -49,9 +51,10 @@ type upsertKey struct {
 	stale    bool // the key had no rows of the current query
 }
 
-func newUpsertMaterializer(o *physical.Operator, sink *upsertSink) *upsertMaterializer {
+func newUpsertMaterializer(o *physical.Operator, sink *upsertSink, replaces bool) *upsertMaterializer {
 	columns := o.Columns()
 	return &upsertMaterializer{of: o, sink: sink, width: len(columns), build: base.NewChangeBuilder(logical.ColumnTypes(columns)),
+		replaces:   replaces,
 		indexes:    map[string]int{},
 		sameLayout: slices.EqualFunc(columns, o.Previous, func(a, b table.Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })}
 }
@@ -87,6 +90,9 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 				stale: m.reconciling && m.rows.Len(h, p.Key) == 0}
 		}
 		row, by := rowenc.CutSign(p.Row)
+		if m.replaces && by > 0 {
+			m.rows.Clear(h, p.Key)
+		}
 		switch before, _ := m.rows.Get(h, p.Key, row); {
 		case before+by == 0:
 			m.rows.Delete(h, p.Key, row)

@@ -134,6 +134,17 @@ chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for l
 	WEIR_CHAOS=1 WEIR_KAFKA=127.0.0.1:19092 \
 		go test -count=1 -v -timeout 15m -tags integration,$(tags) -skip '^TestClusters$$' ./internal/systemtest/chaos
 
+CDC_SEED  ?= 1
+CDC_SEEDS ?= 200
+
+.PHONY: cdc-model
+cdc-model: ## replicate tables under CDC_SEEDS random scripts of DML, DDL, maintenance and kills, starting with seed CDC_SEED
+	$(call stage,start PostgreSQL,scripts/postgres/server start $(POSTGRES_DIR))
+	@trap 'scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR)' EXIT; \
+	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" \
+	WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/cdcmodel
+
 SIM_SEEDS ?= 500
 
 .PHONY: sim

@@ -2,6 +2,7 @@ package task
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weirflow/weir/checkpoint"
@@ -37,7 +38,8 @@ func TestBarrierWaitsForTransaction(t *testing.T) {
 	setup := func(t *testing.T) (*rig, func(inTransaction bool)) {
 		s := &transactionSource{}
 		script := func(inTransaction bool) {
-			s.pulls = []operator.Pulled{{Status: operator.Status{Wait: true, InTransaction: inTransaction}, Worked: true, Watermark: flow.MinTime}}
+			status := operator.Status{Wait: true, InTransaction: inTransaction}
+			s.pulls = []operator.Pulled{{Status: status, Worked: true, Watermark: flow.MinTime}}
 		}
 		r := newRigWith(t, "", func(r *rig) operator.Operator { s.j = r.journal; return s }, func(r *rig, c *Config) {
 			c.Listener.Defer = func(e flow.Epoch) { r.add("defer %d", e) }
@@ -67,6 +69,7 @@ func TestBarrierWaitsForTransaction(t *testing.T) {
 	inBubble(t, "only progress extends the timeout", func(t *testing.T) {
 		r, read := setup(t)
 		r.InjectBarrier(flow.Barrier{Epoch: 1})
+		synctest.Wait()
 		time.Sleep(time.Hour)
 		r.Wake()
 		r.want("")

@@ -108,7 +108,8 @@ func TestBarrierResumesPausedTransaction(t *testing.T) {
 		err := run.Run(t.Context(), p, run.Options{Parallelism: 1, CheckpointTimeout: 5 * time.Second, Stop: stop,
 			OnEpoch: func(run.EpochStats) { committed++ }})
 		if !errors.Is(err, run.ErrStopped) || committed < 10 || sink.Len() != transactionSize {
-			t.Errorf("got %v after %d checkpoints, with %d records; want one transaction, and then a paused source", err, committed, sink.Len())
+			t.Errorf("got %v after %d checkpoints, with %d records; want one transaction, and then a paused source",
+				err, committed, sink.Len())
 		}
 	})
 }

@@ -16,13 +16,18 @@ import (
 var patience = flag.Duration("patience", time.Minute, "how long a job may take to reach the rows of the model")
 
 // await polls a condition, and reports whether it became true.
-func await(condition func() bool) bool {
-	deadline := time.Now().Add(*patience)
-	for pause := 20 * time.Millisecond; !condition(); pause = min(pause*3/2, time.Second) {
+func await(condition func() bool) bool { return poll(20*time.Millisecond, time.Second, condition) }
+
+// poll is await with an interval that grows from first to longest.
+func poll(first, longest time.Duration, condition func() bool) bool {
+	deadline, tick := time.Now().Add(*patience), time.NewTicker(first)
+	defer tick.Stop()
+	for interval := first; !condition(); <-tick.C {
 		if time.Now().After(deadline) {
 			return false
 		}
-		time.Sleep(pause)
+		interval = min(interval*3/2, longest)
+		tick.Reset(interval)
 	}
 	return true
 }

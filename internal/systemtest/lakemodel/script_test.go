@@ -4,9 +4,12 @@ package lakemodel
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -93,11 +96,26 @@ func (r *run) perform(op *operation) {
 	}
 }
 
-// killWriter kills the writer while it is likely to be committing.
+// killWriter kills the writer when it has begun a data file, or when it has given one its final name and is about to
+// commit it.
 func (r *run) killWriter(variant int) bool {
+	prefix, known := []string{".part-", "part-"}[variant%2], map[string]bool{}
+	appeared := func() (found bool) {
+		// Files come and go during the walk, so errors are ignored.
+		_ = filepath.WalkDir(filepath.Join(r.dir, "lake"), func(path string, _ fs.DirEntry, _ error) error {
+			name := filepath.Base(path)
+			found = found || !known[path] && (strings.HasPrefix(name, prefix) || strings.HasPrefix(name, "part-"))
+			known[path] = true
+			return nil
+		})
+		return found
+	}
+	appeared()
 	r.write()
 	r.start(r.writer)
-	time.Sleep(time.Duration(variant) * 4 * time.Millisecond) // The seed chooses the moment; nothing depends on it.
+	if !poll(2*time.Millisecond, 10*time.Millisecond, func() bool { return appeared() || r.writer.ended() }) {
+		r.t.Fatal("the writer has written no file")
+	}
 	r.writer.signal(os.Kill)
 	return true
 }

@@ -13,7 +13,7 @@ from lake_table import Row, Skipped, Table, by_duckdb, duck, from_arrow, to_arro
 from pyiceberg import table as iceberg
 from pyiceberg.catalog import Catalog, load_catalog
 from pyiceberg.catalog.noop import NoopCatalog
-from pyiceberg.exceptions import CommitFailedException, ValidationException
+from pyiceberg.exceptions import BadRequestError, CommitFailedException, ValidationException
 from pyiceberg.io.pyarrow import PyArrowFileIO, _dataframe_to_data_files
 from pyiceberg.manifest import DataFile, DataFileContent, FileFormat, ManifestContent
 from pyiceberg.partitioning import PartitionField, PartitionSpec
@@ -187,7 +187,12 @@ class Iceberg(Table):
 
     def append(self, rows: list[Row], branch: str = "main") -> None:
         t = self.load()
-        t.append(to_arrow(rows, t.schema().as_arrow()), branch=branch)
+        try:
+            t.append(to_arrow(rows, t.schema().as_arrow()), branch=branch)
+        except (BadRequestError, ValueError) as error:
+            if "sequence number" in str(error):  # A commit to another branch has taken it.
+                raise CommitFailedException(str(error)) from error
+            raise
 
     def import_file(self, row: Row) -> None:
         """Adds a file that was written elsewhere, or adds it again. In a table that is partitioned by p, it lacks that column."""

@@ -145,6 +145,20 @@ cdc-model: ## replicate tables under CDC_SEEDS random scripts of DML, DDL, maint
 	WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
 		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/cdcmodel
 
+LAKE_SEED  ?= 1
+LAKE_SEEDS ?= 200
+
+.PHONY: lake-model
+lake-model: ## write and follow lake tables that another engine administers by LAKE_SEEDS random scripts, starting with seed LAKE_SEED
+	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
+	$(call stage,start a catalog of tables,scripts/lake/catalog start $(LAKE_DIR)/catalog)
+	@trap 'scripts/lake/catalog clear $(LAKE_DIR)/catalog' EXIT; \
+	WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 WEIR_LAKE_SEED=$(LAKE_SEED) WEIR_LAKE_SEEDS=$(LAKE_SEEDS) \
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/lakemodel
+
+.PHONY: models
+models: cdc-model lake-model ## run both model tests
+
 SIM_SEEDS ?= 500
 
 .PHONY: sim

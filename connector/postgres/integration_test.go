@@ -379,7 +379,7 @@ func testErrors(t *testing.T, s server) {
 		Other string
 	}
 	k := &sinktest.Job[more]{Name: "more", Staging: &sinktest.Staging{}}
-	if err := k.Start(t.Context(), postgres.Sink[more](s.url, table)); err == nil || !strings.Contains(err.Error(), "no column in the table") {
+	if err := k.Start(t.Context(), postgres.Sink[more](s.url, table)); err == nil || !strings.Contains(err.Error(), "the table lacks a column") {
 		t.Error(err)
 	}
 	k.Stop()

@@ -114,7 +114,7 @@ func (s *source) copy(ctx context.Context, at piece, shared *shared) (*copying, 
 		if c.feed, err = s.dial(ctx, ""); err != nil {
 			return nil, err
 		}
-		// A synchronized scan starts in the middle of a large table, and elsewhere when the piece is read again.
+		// synchronize_seqscans starts a scan in the middle of a large table, and elsewhere when it is repeated.
 		set := disableTimeouts(true) + "; SET LOCAL synchronize_seqscans = off; " + readerLockTimeout
 		if !s.bounded {
 			set += "SET LOCAL row_security = off; " // A policy must cause an error, because it does not filter the WAL.

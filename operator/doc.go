@@ -39,7 +39,8 @@
 //   - enumerators, after Restore: [Chooser]
 //   - writers, when the input has ended: [Flusher]
 //   - committers, when an attempt starts: [Recoverer]; before each commit: [Auditor]; at each checkpoint and restart:
-//     [Totaler]; after the last commit of a run: [Ender]; when the job has ended: [Clearer]
+//     [Totaler]; after the last commit of a run: [Ender]; when the job has ended: [Clearer]; after a start from a
+//     savepoint: [Resyncer]; instead of Commit: [AtomicCommitter]
 //
 // docs/guide/writing-connectors.md explains their purpose.
 //

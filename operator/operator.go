@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"reflect"
 
 	"github.com/weirflow/weir/checkpoint"
@@ -80,8 +81,6 @@ type Context struct {
 	Task    Task
 	// Restored is the checkpoint that the job was restored from, or 0 on a fresh start.
 	Restored flow.Epoch
-	// Resync lists the sinks that must receive the whole result before the next barrier; see [Resyncer].
-	Resync []flow.OperatorID
 	// Staging stores the files of sinks with the checkpoints.
 	Staging Staging
 	// Batch describes the resources for operators in batch mode.
@@ -89,8 +88,26 @@ type Context struct {
 	// Transactional is true if the job has a transactional source (see [SourceInfo]). An operator should then emit its
 	// pending records at a barrier instead of storing them, so that sinks commit whole transactions.
 	Transactional bool
-	// BarrierPending is passed to a source's reader; see [ReaderContext]. It may be nil.
-	BarrierPending func() bool
+	// Barriers describes the task's next barrier. It may be nil.
+	Barriers *Barriers
+}
+
+// Barriers describes what a task's next barrier requires. It is separate from [Context], which must stay comparable.
+type Barriers struct {
+	// Pending reports whether a barrier is waiting for the end of a source transaction; see [ReaderContext].
+	Pending func() bool
+	// Resync lists the sinks that must receive the whole result before the first barrier; see [Resyncer].
+	Resync []flow.OperatorID
+}
+
+// BarrierPending reports whether a barrier is waiting for the end of a source transaction.
+func (c *Context) BarrierPending() bool {
+	return c.Barriers != nil && c.Barriers.Pending != nil && c.Barriers.Pending()
+}
+
+// Resyncs reports whether a sink must receive the whole result before the first barrier.
+func (c *Context) Resyncs(sink flow.OperatorID) bool {
+	return c.Barriers != nil && slices.Contains(c.Barriers.Resync, sink)
 }
 
 // Task is the interface through which an operator uses its running task.

@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
@@ -99,7 +98,7 @@ func (s *sink) Open(ctx *Context) error {
 		Context: ctx.Task.Context(), Job: ctx.Job, Attempt: ctx.Attempt, Operator: ctx.Operator, Name: ctx.Name,
 		Subtask: ctx.Subtask, Parallelism: ctx.Parallelism, Log: ctx.Log, Metrics: ctx.Metrics, Now: ctx.Task.Now,
 		WakeAt: func(t flow.Time) { ctx.Task.WakeAt(s, t) }, Staging: &sinkStaging{ctx.Staging, s}, Bad: s.refuse, Restored: ctx.Restored,
-		Complete: ctx.Restored == 0 || slices.Contains(ctx.Resync, ctx.Operator),
+		Complete: ctx.Restored == 0 || ctx.Resyncs(ctx.Operator),
 	})
 	if err != nil {
 		return external(err)

@@ -401,7 +401,7 @@ func (s *source) Align(group string, t flow.Time) error {
 
 // barrierWaits reports whether a barrier is waiting for the end of the current transaction.
 func (s *source) barrierWaits() bool {
-	return s.inTransaction && s.BarrierPending != nil && s.BarrierPending()
+	return s.inTransaction && s.BarrierPending()
 }
 
 // resumeForBarrier resumes the paused splits while a barrier waits for the end of a transaction. The sources that they

@@ -48,7 +48,7 @@ type Config struct {
 	// is the business of State.
 	Restored flow.Epoch
 	Restore  *checkpoint.TaskRestore
-	// Resync is that of [operator.Context].
+	// Resync is that of [operator.Barriers].
 	Resync []flow.OperatorID
 	// Snapshots keeps the task's snapshots. Where it is nil nothing is saved, and
 	// epochs only commit sinks.

@@ -31,7 +31,7 @@ func (s *upsertSink) set(o *graph.Operator, sink *physical.Operator) {
 
 // resync emits the whole result if the sink has asked for it. A reconciliation writes every key anyway.
 func (m *upsertMaterializer) resync() (err error) {
-	if m.reconciling || !slices.Contains(m.Resync, m.sink.id) {
+	if m.reconciling || !m.Resyncs(m.sink.id) {
 		return nil
 	}
 	m.sent.Each(func(_ flow.Hash, _ string, _ struct{}, row *string) bool {

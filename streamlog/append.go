@@ -1,0 +1,117 @@
+package streamlog
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+// Appended describes a batch that has its offsets. The batch is stored once Wait has returned nil.
+type Appended struct {
+	*Commit
+	// Offset is that of the first record. Start is the partition's start offset.
+	Offset, Start int64
+	// AppendTime is the records' timestamp if the stream uses LogAppendTime, and otherwise -1.
+	AppendTime int64
+}
+
+// Append validates a record batch, assigns its offsets and queues it for the next group commit. It blocks while the queue
+// is full, and does not retain data. A retry of an idempotent producer gets the offsets of the original batch.
+func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, error) {
+	decoder := <-l.decoders
+	b, maxTimestamp, err := decoder.Validate(data)
+	l.decoders <- decoder
+	if err != nil {
+		return Appended{}, err
+	}
+	if b.Transactional() {
+		return Appended{}, fmt.Errorf("%w: transactions are not supported; unset transactional.id", batch.ErrInvalid)
+	}
+	_, now := l.clock.read()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.awaitRoomLocked(ctx); err != nil {
+		return Appended{}, err
+	}
+	st, p, err := l.mu.state.lookup(to)
+	if err != nil {
+		return Appended{}, err
+	}
+	op := p.nextAppend(b, maxTimestamp, now)
+	original, duplicate, err := p.checkSequence(op)
+	if err != nil {
+		return Appended{}, err
+	}
+	if duplicate {
+		op.offset, op.appendTime = original.Offset, original.AppendTime
+	} else if err := l.enqueueLocked(st, p, op, b); err != nil {
+		return Appended{}, err
+	}
+	// A duplicate waits too, because its original may be in flight.
+	result := Appended{Commit: l.requestCommitLocked(), Offset: op.offset, Start: p.Start, AppendTime: -1}
+	if st.policy.appendTime {
+		result.AppendTime = op.appendTime
+	}
+	return result, nil
+}
+
+// nextAppend places a batch after the partition's batches in flight.
+func (p *partition) nextAppend(b batch.Batch, maxTimestamp, now int64) appendOp {
+	offset, latest := p.End, p.AppendTime
+	if n := len(p.inFlight); n > 0 {
+		offset, latest = p.inFlight[n-1].end(), p.inFlight[n-1].appendTime
+	}
+	return appendOp{p.id, b.Producer(), location{
+		offset: offset, count: b.Count(), size: uint32(len(b)), maxTimestamp: maxTimestamp, appendTime: max(latest, now),
+	}}
+}
+
+func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch) error {
+	if int64(len(b)) > st.policy.maxBatch {
+		return fmt.Errorf("%w: it has %d bytes, and max.message.bytes of stream %q is %d", batch.ErrTooLarge, len(b), st.Name, st.policy.maxBatch)
+	}
+	if err := l.checkSpaceLocked(); err != nil {
+		return err
+	}
+	if limit := l.o.testing.maxProducers; l.mu.state.producers >= limit && op.producer.ID >= 0 && p.Producers[op.producer.ID].Recent == nil {
+		return fmt.Errorf("%w: it tracks %d pairs of producer and partition, which is the limit; reuse producers instead of creating new ones",
+			ErrUnavailable, limit)
+	}
+	entry := l.mu.pending
+	position, stored := entry.Add(b)
+	b = stored
+	b.Assign(op.offset, LeaderEpoch)
+	if st.policy.appendTime {
+		b.SetAppendTime(op.appendTime)
+		op.maxTimestamp = op.appendTime
+	}
+	op.position, op.prefixChecksum = uint32(position), b.PrefixChecksum()
+	entry.Metadata = op.appendTo(entry.Metadata)
+	p.inFlight = append(p.inFlight, op)
+	return nil
+}
+
+// checkSpaceLocked applies the limits on records. Commands are exempt, so that users can still delete data.
+func (l *Log) checkSpaceLocked() error {
+	const remedy = "delete streams or records, lower their retention"
+	switch s := l.mu.state; {
+	case l.o.Quota > 0 && s.sealedBytes+s.active.Size >= l.o.Quota:
+		return fmt.Errorf("%w: it has reached its quota of %d bytes; %s, or raise streams.quota", ErrUnavailable, l.o.Quota, remedy)
+	case l.mu.free < l.o.MinFree:
+		return fmt.Errorf("%w: the disk has less than %d bytes free (streams.min_free); %s, or free disk space", ErrUnavailable, l.o.MinFree, remedy)
+	case s.spans >= l.o.testing.maxSpans:
+		return fmt.Errorf("%w: its index has reached the limit of %d spans; %s, or use fewer partitions", ErrUnavailable, l.o.testing.maxSpans, remedy)
+	}
+	return nil
+}
+
+func (l *Log) measureFreeSpace() {
+	free := int64(math.MaxInt64) // if the file system cannot tell, a full disk appears as a failed write
+	if usage, err := l.o.FS.GetDiskUsage(l.o.Dir); err == nil {
+		free = int64(min(usage.AvailBytes, math.MaxInt64))
+	}
+	l.inspect(func(*state) { l.mu.free = free })
+}

@@ -1,0 +1,122 @@
+package batch
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+)
+
+// Record is one record without its headers. A nil key or value is null.
+type Record struct {
+	Offset int64
+	// Timestamp is in Unix milliseconds.
+	Timestamp  int64
+	Key, Value []byte
+}
+
+// Validate checks that data is exactly one batch that a producer may send and that every consumer can decode. It
+// returns the greatest timestamp of the records, because some clients leave that field of the header unset.
+func (d *Decoder) Validate(data []byte) (b Batch, maxTimestamp int64, err error) {
+	b, rest, err := Cut(data)
+	if err != nil {
+		return nil, 0, err
+	}
+	var fault string
+	switch p := b.Producer(); {
+	case len(rest) > 0:
+		fault = "a request may contain only one batch for each partition"
+	case b.attributes()&^(codecMask|transactionalBit) != 0:
+		fault = "it has attributes that only a broker may set"
+	case b.Count() < 1 || int32(be.Uint32(b[atLastDelta:])) != b.Count()-1:
+		fault = "its record count does not match its last offset"
+	case p.ID >= 0 && (p.Epoch < 0 || p.Sequence < 0):
+		fault = "it has a producer id, but no epoch or no sequence number"
+	}
+	if fault != "" {
+		return nil, 0, fmt.Errorf("%w: %s", ErrInvalid, fault)
+	}
+	maxTimestamp = math.MinInt64
+	next, consecutive := b.Offset(), true
+	err = d.Records(b, func(r Record) {
+		consecutive = consecutive && r.Offset == next
+		next++
+		maxTimestamp = max(maxTimestamp, r.Timestamp)
+	})
+	if err == nil && !consecutive {
+		err = fmt.Errorf("%w: the offsets of its records are not consecutive", ErrInvalid)
+	}
+	return b, maxTimestamp, err
+}
+
+// Records calls visit for each record in order. Keys and values are valid until the decoder is used again.
+func (d *Decoder) Records(b Batch, visit func(Record)) error {
+	data, err := d.decompress(b.attributes()&codecMask, b[headerSize:])
+	if err != nil {
+		return err
+	}
+	all := cursor{data: data}
+	offset, base := b.Offset(), int64(be.Uint64(b[atBaseTimestamp:]))
+	appendTime := b.attributes()&appendTimeBit != 0
+	for i := range b.Count() {
+		c := cursor{data: all.take(all.varint())}
+		c.take(1) // unused attributes
+		r := Record{Timestamp: base + c.varlong(), Offset: offset + c.varint(), Key: c.nullable(), Value: c.nullable()}
+		headers := c.varint()
+		for ; headers > 0 && !c.failed; headers-- {
+			c.take(c.varint())
+			c.nullable()
+		}
+		if all.failed || c.failed || headers < 0 || len(c.data) > 0 {
+			return fmt.Errorf("%w: record %d is malformed", ErrInvalid, i)
+		}
+		if appendTime {
+			r.Timestamp = int64(be.Uint64(b[atMaxTimestamp:]))
+		}
+		visit(r)
+	}
+	if len(all.data) > 0 {
+		return fmt.Errorf("%w: %d bytes follow its last record", ErrInvalid, len(all.data))
+	}
+	return nil
+}
+
+// cursor reads the fields of records. After a malformed field, failed is true and further results are meaningless.
+type cursor struct {
+	data   []byte
+	failed bool
+}
+
+func (c *cursor) varlong() int64 {
+	v, n := binary.Varint(c.data)
+	if n <= 0 {
+		c.failed = true
+		return 0
+	}
+	c.data = c.data[n:]
+	return v
+}
+
+// varint rejects encodings of more than five bytes, as the Java consumer does.
+func (c *cursor) varint() int64 {
+	before := len(c.data)
+	v := c.varlong()
+	c.failed = c.failed || before-len(c.data) > binary.MaxVarintLen32
+	return v
+}
+
+func (c *cursor) take(n int64) []byte {
+	if n < 0 || n > int64(len(c.data)) {
+		c.failed = true
+		return nil
+	}
+	taken := c.data[:n:n]
+	c.data = c.data[n:]
+	return taken
+}
+
+func (c *cursor) nullable() []byte {
+	if n := c.varint(); n != -1 {
+		return c.take(n)
+	}
+	return nil
+}

@@ -1,0 +1,28 @@
+// Package streamlog stores streams: named sets of partitions, each an ordered log of record batches. It also stores
+// the sequence numbers of idempotent producers and the offsets of consumer groups.
+//
+// All partitions share one journal, so one sync commits whatever has arrived for any of them, and an idle partition
+// has no file. With a file for each partition, the number of syncs would grow with the number of partitions.
+//
+//	Append ─► pending entry ─► write and sync ─► state.apply ─► acknowledged, and visible to readers
+//
+// Terms: the journal is a chain of files called extents. Entries are appended to the active extent, which begins with a
+// snapshot of the state. A full extent is sealed with an index. A span is a run of consecutive batches of one partition
+// in one file. When retention has emptied most of a file, its remaining spans are rewritten into a segment, which is
+// sorted by partition. docs/format/streams.md specifies the files.
+//
+// The type state is the pure core. It changes only by applying durable journal entries, with the same code during
+// operation and recovery. [Log] is the shell that writes the entries.
+//
+// Invariants:
+//
+//  1. A record is neither acknowledged nor readable before it is durable. It then keeps its offset and its bytes until
+//     retention or a user deletes it.
+//  2. A snapshot and the entries after it reproduce the state.
+//  3. Each sequence number of a producer is stored once, in order.
+//  4. A read verifies every byte that it returns, and never skips an offset. Corruption is an error for the affected
+//     batches, and never truncates the log.
+//  5. A file is deleted only if the durable state does not refer to it.
+//
+// A Log is safe for concurrent use; a [Reader] is not.
+package streamlog

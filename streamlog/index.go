@@ -1,0 +1,135 @@
+package streamlog
+
+import (
+	"fmt"
+	"sort"
+	"strconv"
+	"strings"
+)
+
+// location describes one stored batch.
+type location struct {
+	offset int64
+	// maxTimestamp is the greatest timestamp of the records. appendTime never decreases within a partition.
+	maxTimestamp, appendTime int64
+	count                    int32
+	position, size           uint32
+	prefixChecksum           uint32
+}
+
+const locationSize = 40
+
+func (l location) end() int64 { return l.offset + int64(l.count) }
+
+// index lists the locations of a span's batches. It has the same form in memory and on disk.
+type index []byte
+
+func (x index) len() int { return len(x) / locationSize }
+
+func (x index) at(i int) location {
+	b := x[i*locationSize:][:locationSize]
+	return location{
+		int64(le.Uint64(b)), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:])),
+		int32(le.Uint32(b[24:])), le.Uint32(b[28:]), le.Uint32(b[32:]), le.Uint32(b[36:]),
+	}
+}
+
+func (x index) add(l location) index {
+	x = le.AppendUint64(x, uint64(l.offset))
+	x = le.AppendUint64(x, uint64(l.maxTimestamp))
+	x = le.AppendUint64(x, uint64(l.appendTime))
+	x = le.AppendUint32(x, uint32(l.count))
+	x = le.AppendUint32(x, l.position)
+	x = le.AppendUint32(x, l.size)
+	return le.AppendUint32(x, l.prefixChecksum)
+}
+
+// from drops the batches that end at or before the offset.
+func (x index) from(offset int64) index {
+	return x[locationSize*sort.Search(x.len(), func(i int) bool { return x.at(i).end() > offset }):]
+}
+
+// spanInfo is what a sealed file records about each of its spans.
+type spanInfo struct {
+	_msgpack                struct{} `msgpack:",as_array"` //nolint:unused // msgpack reads the tag
+	Partition               partitionID
+	Start, End              int64
+	MaxTimestamp            int64
+	FirstAppend, LastAppend int64
+	Bytes, Batches          uint32
+	// IndexPosition and IndexChecksum are set when the file is sealed.
+	IndexPosition, IndexChecksum uint32
+}
+
+// span is a run of consecutive batches of one partition in one file. A copy remains valid without the lock, because an
+// index is only appended to.
+type span struct {
+	spanInfo
+	file *file
+	// index is nil once the file is sealed.
+	index index
+}
+
+// addBatch extends the last span by a batch, or appends a span for it.
+func addBatch(spans []span, id partitionID, f *file, l location) []span {
+	n := len(spans)
+	if n == 0 || !spans[n-1].accepts(id, f, l) {
+		info := spanInfo{Partition: id, Start: l.offset, MaxTimestamp: l.maxTimestamp, FirstAppend: l.appendTime}
+		spans = append(spans, span{spanInfo: info, file: f})
+	}
+	s := &spans[len(spans)-1]
+	s.End, s.MaxTimestamp, s.LastAppend = l.end(), max(s.MaxTimestamp, l.maxTimestamp), l.appendTime
+	s.Bytes += l.size
+	s.Batches++
+	s.index = s.index.add(l)
+	return spans
+}
+
+func (s *span) accepts(id partitionID, f *file, l location) bool {
+	return s.file == f && s.Partition == id && s.End == l.offset && s.Batches < maxSpanBatches
+}
+
+// bytesFrom estimates the size of the span's records from an offset on, assuming that they have equal sizes.
+func (s *span) bytesFrom(offset int64) int64 {
+	if offset <= s.Start {
+		return int64(s.Bytes)
+	}
+	return int64(float64(s.Bytes) * float64(s.End-offset) / float64(s.End-s.Start))
+}
+
+// fileInfo is what the state records about a sealed file.
+type fileInfo struct {
+	Name string `msgpack:"name"`
+	// Seal is the position of the entry that lists the spans, and Size is the end of that entry.
+	Seal int64 `msgpack:"seal"`
+	Size int64 `msgpack:"size"`
+}
+
+// file is an extent or a segment. Its name never changes; the log's lock guards the other fields.
+type file struct {
+	fileInfo
+	// recordBytes is the size of all batches in the file, including deleted ones.
+	recordBytes int64
+	// corrupt excludes the file from rewriting. unlisted means that even its list of spans could not be read.
+	corrupt, unlisted bool
+	// scrubbed is the time of the latest verification in this process, in Unix milliseconds.
+	scrubbed int64
+}
+
+// Suffixes of file names.
+const (
+	extentSuffix    = ".extent"
+	segmentSuffix   = ".segment"
+	temporarySuffix = ".tmp"
+)
+
+func fileName(number uint64, suffix string) string { return fmt.Sprintf("%012d%s", number, suffix) }
+
+// parseFileName reports whether a name is one that the log creates.
+func parseFileName(name string) (number uint64, suffix string, ok bool) {
+	digits, _, _ := strings.Cut(name, ".")
+	suffix = name[len(digits):]
+	number, err := strconv.ParseUint(digits, 10, 64)
+	known := suffix == extentSuffix || suffix == segmentSuffix || suffix == temporarySuffix
+	return number, suffix, err == nil && known && name == fileName(number, suffix)
+}

@@ -1,0 +1,151 @@
+package streamlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/journal"
+)
+
+// Partition names a partition of a stream.
+type Partition struct {
+	Stream string
+	Index  int32
+}
+
+func (p Partition) String() string {
+	return fmt.Sprintf("partition %d of stream %.260q", p.Index, p.Stream)
+}
+
+// Log is the stream storage of one directory.
+type Log struct {
+	o        Options
+	clock    clock
+	lock     io.Closer
+	indexes  *indexCache
+	decoders chan *batch.Decoder
+	lastFile atomic.Uint64
+	// wake tells the writer that there is a pending entry.
+	wake chan struct{}
+	// maintaining serialises runs of Maintain. It is taken before mu.
+	maintaining sync.Mutex
+
+	stop       context.CancelFunc
+	goroutines sync.WaitGroup
+
+	// extent belongs to the writer's goroutine.
+	extent struct {
+		handle vfs.File
+		*journal.Writer
+		// snapshotSize does not count towards ExtentSize.
+		snapshotSize int64
+	}
+
+	mu struct {
+		sync.Mutex
+		state *state
+		// pending collects operations while the writer writes the entry before it.
+		pending, writing *groupCommit
+		// defining is the latest entry that creates, alters or deletes a stream.
+		defining *Commit
+		// failure is set while the journal cannot be written.
+		failure error
+		// free is the free disk space at the latest measurement, minus what has been written since.
+		free  int64
+		stats Stats
+	}
+}
+
+// Open recovers the log in a directory, or creates it. It starts two goroutines, for writing and for maintenance, which
+// run until Close.
+func Open(o Options) (*Log, error) {
+	o.EnsureDefaults()
+	l := &Log{
+		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newIndexCache(o.IndexCache), wake: make(chan struct{}, 1),
+		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)),
+	}
+	for range cap(l.decoders) {
+		l.decoders <- new(batch.Decoder)
+	}
+	l.mu.pending = newGroupCommit(journal.Entry{})
+	if err := l.recoverFiles(); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening the streams in %s: %w", o.Dir, err), l.closeFiles())
+	}
+	l.measureFreeSpace()
+	ctx, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	l.goroutines.Go(func() { l.runWriter(ctx) })
+	l.goroutines.Go(func() { l.runMaintenance(ctx) })
+	return l, nil
+}
+
+// Close stops the log. Writes that are not yet durable fail with [ErrClosed].
+func (l *Log) Close() error {
+	l.stop()
+	l.goroutines.Wait()
+	return errors.Join(l.extent.handle.SyncData(), l.closeFiles()) // the sync is for the end marker
+}
+
+func (l *Log) closeFiles() (err error) {
+	if l.extent.handle != nil {
+		err = l.extent.handle.Close()
+	}
+	if l.lock != nil {
+		err = errors.Join(err, l.lock.Close())
+	}
+	return err
+}
+
+// ID returns the random identity that the log received when it was created.
+func (l *Log) ID() [16]byte { return l.mu.state.id } // constant after Open
+
+func (l *Log) path(name string) string { return l.o.FS.PathJoin(l.o.Dir, name) }
+
+// inspect calls f with the lock held.
+func (l *Log) inspect(f func(*state)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f(l.mu.state)
+}
+
+// Stats describes the log. Counters start at zero when it is opened.
+type Stats struct {
+	// DiskBytes is the size of all files.
+	DiskBytes int64
+	// CorruptFiles is the number of files that are known to be corrupt or missing.
+	CorruptFiles int
+	// Rejecting is the reason why records are being rejected, or nil.
+	Rejecting error
+	// Commits counts the group commits, and CommitTime sums their durations.
+	Commits    int64
+	CommitTime time.Duration
+	// WrittenBytes counts the bytes of group commits, and RewrittenBytes those of segments.
+	WrittenBytes, RewrittenBytes int64
+}
+
+// Stats returns the current statistics.
+func (l *Log) Stats() Stats {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, stats := l.mu.state, l.mu.stats
+	stats.DiskBytes = s.sealedBytes + s.active.Size
+	stats.Rejecting = errors.Join(l.mu.failure, l.checkSpaceLocked())
+	if s.active.corrupt {
+		stats.CorruptFiles++
+	}
+	for _, f := range s.sealed {
+		if f.corrupt {
+			stats.CorruptFiles++
+		}
+	}
+	return stats
+}

@@ -1,0 +1,120 @@
+package streamlog
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/streamlog/journal"
+)
+
+func (l *Log) runMaintenance(ctx context.Context) {
+	ticker := time.NewTicker(l.o.MaintenanceInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		if err := l.Maintain(ctx); err != nil && ctx.Err() == nil {
+			l.o.Log.Error("stream maintenance failed, and will be retried", "err", err)
+		}
+	}
+}
+
+// Maintain applies retention, reclaims disk space and scrubs one file. The log calls it periodically.
+func (l *Log) Maintain(ctx context.Context) error {
+	l.maintaining.Lock()
+	defer l.maintaining.Unlock()
+	defer l.measureFreeSpace()
+	return errors.Join(l.applyRetention(ctx), l.expireProducers(ctx), l.reclaim(ctx), l.scrub())
+}
+
+// reclaim deletes and rewrites files until none is worth it, or until retention is due again.
+func (l *Log) reclaim(ctx context.Context) error {
+	deadline, sealed := time.Now().Add(l.o.MaintenanceInterval), false
+	for {
+		if err := l.removeUnreferenced(ctx); err != nil {
+			return err
+		}
+		var plan rewritePlan
+		l.inspect(func(s *state) {
+			plan = s.planRewrite(l.o.ExtentSize, s.spans > l.o.testing.maxSpans/8, l.checkSpaceLocked() != nil)
+		})
+		var err error
+		switch {
+		case time.Now().After(deadline):
+			return nil
+		case plan.sealActive && !sealed:
+			sealed, err = true, l.sealActive(ctx)
+		case len(plan.inputs) > 0:
+			err = l.rewrite(ctx, plan)
+		default:
+			return nil
+		}
+		if err != nil { // if an input is corrupt, the next plan avoids it
+			return errors.Join(err, l.removeUnreferenced(ctx))
+		}
+	}
+}
+
+// removeUnreferenced deletes the files that were replaced, and those that a crash or a failed rewrite left behind.
+func (l *Log) removeUnreferenced(ctx context.Context) error {
+	names, err := l.o.FS.List(l.o.Dir)
+	if err != nil {
+		return err
+	}
+	// A swap whose caller has stopped waiting, or a roll, may be about to refer to a listed file. Both end before the
+	// next commit does.
+	l.mu.Lock()
+	if err = l.mu.failure; err == nil {
+		err = l.awaitLocked(ctx, l.requestCommitLocked())
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		_, _, ours := parseFileName(name)
+		return !ours || name == l.mu.state.active.Name || l.mu.state.sealed[name] != nil
+	})
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := l.o.FS.Remove(l.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+const scrubInterval = 7 * 24 * time.Hour
+
+// scrub verifies the sealed file that has waited longest, so that corruption is found before a consumer needs the file.
+func (l *Log) scrub() error {
+	now, _ := l.clock.read()
+	var next *file
+	l.inspect(func(s *state) {
+		for _, f := range s.sealed {
+			if !f.corrupt && f.scrubbed < now-scrubInterval.Milliseconds() && (next == nil || f.scrubbed < next.scrubbed) {
+				next = f
+			}
+		}
+		if next != nil {
+			next.scrubbed = now
+		}
+	})
+	if next == nil {
+		return nil
+	}
+	r := l.NewReader()
+	defer r.Close()
+	err := r.use(next, func(handle vfs.File) error { return journal.Verify(handle, next.Size) })
+	if errors.Is(err, ErrCorrupt) {
+		return nil // the reader has reported it
+	}
+	return err
+}

@@ -1,0 +1,109 @@
+package streamlog
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Offset is the committed position of a consumer group in a partition.
+type Offset struct {
+	// Offset is that of the next record to consume.
+	Offset   int64
+	Metadata string
+}
+
+// CommitOffsets stores offsets of a group atomically, and returns when they are durable. They are kept until they or
+// their stream are deleted.
+func (l *Log) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset) error {
+	return l.execute(ctx, func(s *state) (*command, error) {
+		change, growth := &offsetsChange{Group: group}, 0
+		for name, o := range offsets {
+			_, p, err := s.lookup(name)
+			if err != nil {
+				return nil, err
+			}
+			next := storedOffset{p.id, o.Offset, o.Metadata}
+			old, exists := s.offsets[group][p.id]
+			// Idle consumers commit the same offsets again and again. An entry in flight may change them, however.
+			if exists && old == next && l.mu.writing == nil && l.mu.pending.Size() == 0 {
+				continue
+			}
+			if exists {
+				growth -= old.cost(group)
+			}
+			growth += next.cost(group)
+			change.Put = append(change.Put, next)
+		}
+		if growth > 0 && s.offsetBytes+growth > maxOffsetBytes {
+			return nil, fmt.Errorf("%w: they have reached the limit of %d bytes; delete unused consumer groups", ErrOffsetsFull, maxOffsetBytes)
+		}
+		if len(change.Put) == 0 {
+			return nil, nil
+		}
+		return &command{Commit: change}, nil
+	})
+}
+
+// DeleteOffsets deletes the offsets of a group in the given partitions, where they exist.
+func (l *Log) DeleteOffsets(ctx context.Context, group string, partitions []Partition) error {
+	return l.execute(ctx, func(s *state) (*command, error) {
+		change := &offsetsChange{Group: group}
+		for _, name := range partitions {
+			if _, p, err := s.lookup(name); err == nil {
+				change.Delete = append(change.Delete, p.id)
+			}
+		}
+		return &command{Commit: change}, nil
+	})
+}
+
+// Offsets returns the committed offsets of a group.
+func (l *Log) Offsets(group string) map[Partition]Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out := map[Partition]Offset{}
+	for id, o := range l.mu.state.offsets[group] {
+		out[Partition{l.mu.state.streams[id.Stream].Name, id.Index}] = Offset{o.Offset, o.Metadata}
+	}
+	return out
+}
+
+// Groups returns the sorted names of the groups that have committed offsets.
+func (l *Log) Groups() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Sorted(maps.Keys(l.mu.state.offsets))
+}
+
+// cost estimates the memory of an offset.
+func (o storedOffset) cost(group string) int { return 64 + len(group) + len(o.Metadata) }
+
+func (s *state) changeOffsets(c *offsetsChange) {
+	for _, id := range c.Delete {
+		s.deleteOffset(c.Group, id)
+	}
+	for _, o := range c.Put {
+		if s.partition(o.Partition) == nil {
+			continue
+		}
+		s.deleteOffset(c.Group, o.Partition)
+		if s.offsets[c.Group] == nil {
+			s.offsets[c.Group] = map[partitionID]storedOffset{}
+		}
+		s.offsets[c.Group][o.Partition] = o
+		s.offsetBytes += o.cost(c.Group)
+	}
+}
+
+func (s *state) deleteOffset(group string, id partitionID) {
+	offsets := s.offsets[group]
+	if o, ok := offsets[id]; ok {
+		s.offsetBytes -= o.cost(group)
+		delete(offsets, id)
+	}
+	if len(offsets) == 0 {
+		delete(s.offsets, group)
+	}
+}

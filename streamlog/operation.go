@@ -1,0 +1,134 @@
+package streamlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+// The metadata of a journal entry is a sequence of operations, each of which begins with its kind.
+const (
+	kindAppend  = 1
+	kindCommand = 2
+)
+
+var le = binary.LittleEndian
+
+// partitionID identifies a partition. Stream numbers are never reused, so the data of a deleted stream cannot appear in
+// a new stream with the same name.
+type partitionID struct {
+	Stream uint32 `msgpack:"s"`
+	Index  int32  `msgpack:"p"`
+}
+
+// appendOp adds a batch of the entry's payload to a partition. Its position is relative to the payload.
+type appendOp struct {
+	partition partitionID
+	producer  batch.Producer
+	location
+}
+
+const appendOpSize = 23 + locationSize
+
+func (op appendOp) appendTo(b []byte) []byte {
+	b = le.AppendUint32(append(b, kindAppend), op.partition.Stream)
+	b = le.AppendUint32(b, uint32(op.partition.Index))
+	b = le.AppendUint64(b, uint64(op.producer.ID))
+	b = le.AppendUint16(b, uint16(op.producer.Epoch))
+	b = le.AppendUint32(b, uint32(op.producer.Sequence))
+	return index(b).add(op.location)
+}
+
+func parseAppendOp(b []byte) appendOp {
+	return appendOp{
+		partitionID{le.Uint32(b[1:]), int32(le.Uint32(b[5:]))},
+		batch.Producer{ID: int64(le.Uint64(b[9:])), Epoch: int16(le.Uint16(b[17:])), Sequence: int32(le.Uint32(b[19:]))},
+		index(b[23:]).at(0),
+	}
+}
+
+// command is any other operation. Exactly one field is set.
+type command struct {
+	// Snapshot is the first operation of an extent.
+	Snapshot *snapshot `msgpack:"snapshot,omitempty"`
+	// Define creates a stream, or changes its settings and adds partitions.
+	Define *definition    `msgpack:"define,omitempty"`
+	Delete uint32         `msgpack:"delete,omitempty"`
+	Trim   []trim         `msgpack:"trim,omitempty"`
+	Commit *offsetsChange `msgpack:"commit,omitempty"`
+	// ExpireProducers removes the producers whose latest append is older than this time.
+	ExpireProducers int64 `msgpack:"expire_producers,omitempty"`
+	// Swap replaces files.
+	Swap *swap `msgpack:"swap,omitempty"`
+	// Seal lists the spans of the file. The payload of its entry holds their indexes.
+	Seal *seal `msgpack:"seal,omitempty"`
+	// Successor names the next extent, once that is durable. It reveals the loss of the active extent.
+	Successor string `msgpack:"successor,omitempty"`
+}
+
+type definition struct {
+	Number     uint32   `msgpack:"number"`
+	ID         [16]byte `msgpack:"id"`
+	Name       string   `msgpack:"name"`
+	Partitions int32    `msgpack:"partitions"`
+	Config     Config   `msgpack:"config"`
+}
+
+// trim advances the start offset of a partition.
+type trim struct {
+	Partition partitionID `msgpack:"partition"`
+	Start     int64       `msgpack:"start"`
+}
+
+type offsetsChange struct {
+	Group  string         `msgpack:"group"`
+	Put    []storedOffset `msgpack:"put,omitempty"`
+	Delete []partitionID  `msgpack:"delete,omitempty"`
+}
+
+type storedOffset struct {
+	Partition partitionID `msgpack:"partition"`
+	Offset    int64       `msgpack:"offset"`
+	Metadata  string      `msgpack:"metadata,omitempty"`
+}
+
+type swap struct {
+	Add    []fileInfo `msgpack:"add"`
+	Remove []string   `msgpack:"remove"`
+}
+
+type seal struct {
+	Spans []spanInfo `msgpack:"spans"`
+}
+
+func (c *command) encode() []byte {
+	out := bytes.NewBuffer([]byte{kindCommand, 0, 0, 0, 0})
+	encoder := msgpack.NewEncoder(out)
+	encoder.UseCompactInts(true)
+	if err := encoder.Encode(c); err != nil {
+		panic("streamlog: a command has a type that msgpack cannot encode: " + err.Error())
+	}
+	le.PutUint32(out.Bytes()[1:], uint32(out.Len()-5))
+	return out.Bytes()
+}
+
+// cutCommand decodes the command at the start of b. The checksum of b is correct, so whatever is unknown in it comes
+// from a later release.
+func cutCommand(b []byte) (c *command, rest []byte, err error) {
+	const remedy = "a later release of Weir has written this file; run that release"
+	if len(b) < 5 || b[0] != kindCommand || int64(le.Uint32(b[1:])) > int64(len(b)-5) {
+		return nil, nil, fmt.Errorf("unknown operation: %s", remedy)
+	}
+	end := 5 + le.Uint32(b[1:])
+	decoder := msgpack.NewDecoder(bytes.NewReader(b[5:end]))
+	decoder.DisallowUnknownFields(true)
+	c = new(command)
+	if err := decoder.Decode(c); err != nil {
+		return nil, nil, fmt.Errorf("%w: %s", err, remedy)
+	}
+	return c, b[end:], nil
+}

@@ -1,0 +1,99 @@
+package streamlog
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/streamlog/journal"
+)
+
+// The errors of this package wrap one of these, or one of package batch.
+var (
+	ErrNotFound          = errors.New("no such stream or partition")
+	ErrExists            = errors.New("the stream already exists")
+	ErrInvalidName       = errors.New("invalid stream name")
+	ErrInvalidPartitions = errors.New("invalid number of partitions")
+	ErrInvalidConfig     = errors.New("invalid stream configuration")
+	ErrOutOfRange        = errors.New("offset out of range")
+	ErrOutOfSequence     = errors.New("sequence number out of order")
+	ErrProducerFenced    = errors.New("the producer has a newer epoch")
+	ErrOffsetsFull       = errors.New("too many committed offsets")
+	// ErrUnavailable means that nothing was written, and that a retry may succeed.
+	ErrUnavailable = errors.New("stream storage cannot accept writes")
+	// ErrClosed means that the log was closed. A write that was in progress may or may not be stored.
+	ErrClosed  = errors.New("stream storage is closed")
+	ErrCorrupt = journal.ErrCorrupt
+)
+
+// Limits that bound memory, and the size of a snapshot.
+const (
+	// MaxPartitions is the maximum number of partitions of all streams together.
+	MaxPartitions = 100_000
+	// MaxBatch is the maximum value of max.message.bytes.
+	MaxBatch = 16 << 20
+
+	maxEntry         = 8 << 20 // Append blocks while the pending entry has this size
+	maxExtentBatches = 1 << 17 // the index of the active extent is in memory
+	maxSpanBatches   = 4096    // the index of a span is read as a whole
+	maxOffsetBytes   = 32 << 20
+	maxDecoders      = 4
+)
+
+// LeaderEpoch is the leader epoch of every batch. A log on one machine never changes its leader.
+const LeaderEpoch = 0
+
+// Options configure a [Log].
+type Options struct {
+	// Dir is the directory of the log. Its parent must exist.
+	Dir string
+	// FS is the file system. Default: the operating system's.
+	FS vfs.FS
+	// Quota is the total size of the files, in bytes, above which records are rejected. Default: no limit.
+	Quota int64
+	// MinFree is the free disk space, in bytes, below which records are rejected. Deleting data needs some space, for
+	// the journal and for rewriting. Default: 0.
+	MinFree int64
+	// ExtentSize is the size in bytes at which a file is sealed, at most 1 GiB. Default: 128 MiB.
+	ExtentSize int64
+	// IndexCache is the memory in bytes for the indexes of sealed files. Default: 16 MiB.
+	IndexCache int
+	// MaintenanceInterval is the time between runs of retention, rewriting and scrubbing. Default: 30 s.
+	MaintenanceInterval time.Duration
+	// Now is the wall clock. Default: time.Now.
+	Now func() time.Time
+	// Log receives reports of corruption and of failed writes. Default: nothing is logged.
+	Log *slog.Logger
+
+	testing struct{ maxSpans, maxProducers int }
+}
+
+// EnsureDefaults fills in the fields that are not set.
+func (o *Options) EnsureDefaults() {
+	o.FS = cmp.Or(o.FS, vfs.Default)
+	o.ExtentSize = min(cmp.Or(o.ExtentSize, 128<<20), 1<<30)
+	o.IndexCache = cmp.Or(o.IndexCache, 16<<20)
+	o.MaintenanceInterval = cmp.Or(o.MaintenanceInterval, 30*time.Second)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, 2_000_000)
+	o.testing.maxProducers = cmp.Or(o.testing.maxProducers, 500_000)
+}
+
+// clock protects retention from jumps of the wall clock. It has two readings: the wall clock, and the wall clock at the
+// start plus the monotonic time since. Records are stamped with the later reading and expire by the earlier one.
+type clock struct {
+	wall               func() time.Time
+	startWall, started time.Time
+}
+
+// read returns both readings in Unix milliseconds.
+func (c clock) read() (earlier, later int64) {
+	wall, monotonic := c.wall().UnixMilli(), c.startWall.Add(time.Since(c.started)).UnixMilli()
+	return min(wall, monotonic), max(wall, monotonic)
+}

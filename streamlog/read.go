@@ -1,0 +1,210 @@
+package streamlog
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+// cursor visits the batches of a partition in offset order, up to the end that the partition had when the cursor was
+// created. It follows spans that are rewritten meanwhile.
+type cursor struct {
+	*Reader
+	partition *partition
+	Range
+	// offset is the first offset that has not been visited.
+	offset int64
+	// minTimestamp lets the cursor skip the batches whose records are all older.
+	minTimestamp int64
+}
+
+func (r *Reader) newCursor(name Partition) (cursor, error) {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	_, p, err := r.log.mu.state.lookup(name)
+	if err != nil {
+		return cursor{}, err
+	}
+	return cursor{Reader: r, partition: p, Range: Range{p.Start, p.End}, offset: p.Start, minTimestamp: math.MinInt64}, nil
+}
+
+// nextSpan returns the next span to visit, or one without a file at the end.
+func (c *cursor) nextSpan() (span, error) {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	p := c.partition
+	if c.log.mu.state.partition(p.id) == nil {
+		return span{}, ErrNotFound
+	}
+	if c.offset < p.Start {
+		c.Start = min(p.Start, c.End)
+		return span{}, fmt.Errorf("%w: the records before offset %d have been deleted", ErrOutOfRange, p.Start)
+	}
+	next := p.End
+	for _, s := range p.spansFrom(c.offset) {
+		if s.Start > c.offset {
+			next = s.Start
+			break
+		}
+		if s.MaxTimestamp >= c.minTimestamp {
+			return s, nil
+		}
+		c.offset = s.End
+	}
+	if c.offset < next {
+		return span{}, fmt.Errorf("%w: offsets %d to %d are in a file that is missing or unreadable", ErrCorrupt, c.offset, next-1)
+	}
+	return span{}, nil
+}
+
+// errStop is returned by a visitor that needs no more batches.
+var errStop = errors.New("stop")
+
+func (c *cursor) each(visit func(*file, location) error) error {
+	for c.offset < c.End {
+		s, err := c.nextSpan()
+		if err != nil || s.file == nil {
+			return err
+		}
+		x, err := c.readIndex(s)
+		x = x.from(c.offset)
+		for i := 0; err == nil && i < x.len() && c.offset < c.End; i++ {
+			at := x.at(i)
+			if at.maxTimestamp >= c.minTimestamp {
+				err = visit(s.file, at)
+			}
+			if err == nil {
+				c.offset = at.end()
+			}
+		}
+		if errors.Is(err, errStop) {
+			return nil
+		}
+		if err != nil && !errors.Is(err, errReplaced) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Extract describes the batches of a read.
+type Extract struct {
+	// Range is that of the partition. It is also set with [ErrOutOfRange].
+	Range
+	// Bytes is the size of the batches, and NextBytes that of the first batch that did not fit, or 0.
+	Bytes, NextBytes int
+}
+
+// Measure reports what [Reader.Read] would return, without reading records.
+func (r *Reader) Measure(from Partition, offset int64, maxBytes int) (Extract, error) {
+	return r.extract(from, offset, maxBytes, func(*file, location) error { return nil })
+}
+
+// Read appends whole batches to dst, up to maxBytes. The first batch contains the offset, and may begin before it. If
+// a later batch cannot be read, Read returns those before it, and the error is left for the next call.
+func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([]byte, Extract, error) {
+	e, err := r.extract(from, offset, maxBytes, func(f *file, at location) (err error) {
+		dst, err = r.readBatch(dst, f, at)
+		return err
+	})
+	return dst, e, err
+}
+
+func (r *Reader) extract(from Partition, offset int64, maxBytes int, visit func(*file, location) error) (e Extract, err error) {
+	c, err := r.newCursor(from)
+	if err != nil {
+		return e, err
+	}
+	if c.offset = offset; offset < c.Start || offset > c.End {
+		return Extract{Range: c.Range}, fmt.Errorf("%w: %s starts at %d and ends at %d", ErrOutOfRange, from, c.Start, c.End)
+	}
+	err = c.each(func(f *file, at location) error {
+		if int(at.size) > maxBytes-e.Bytes {
+			e.NextBytes = int(at.size)
+			return errStop
+		}
+		err := visit(f, at)
+		if err == nil {
+			e.Bytes += int(at.size)
+		}
+		return err
+	})
+	if e.Range = c.Range; err != nil && e.Bytes == 0 {
+		return e, fmt.Errorf("%s: %w", from, err)
+	}
+	return e, nil
+}
+
+// Timestamped is the offset and the timestamp of a record. Both are -1 if there is no such record.
+type Timestamped struct{ Offset, Timestamp int64 }
+
+// FirstAt returns the first record whose timestamp, in Unix milliseconds, is t or later.
+func (r *Reader) FirstAt(in Partition, t int64) (Timestamped, error) {
+	return r.search(in, func(*cursor) int64 { return t }, false)
+}
+
+// Latest returns the first record that has the partition's greatest timestamp.
+func (r *Reader) Latest(in Partition) (Timestamped, error) {
+	return r.search(in, func(c *cursor) int64 {
+		// Deleted records do not count, and the first span may have some. Only its complete batches give a lower bound.
+		bound := int64(0)
+		var first span
+		r.log.inspect(func(*state) {
+			for _, s := range c.partition.spans {
+				if s.Start > c.Start && s.End <= c.End {
+					bound = max(bound, s.MaxTimestamp)
+				} else if first.file == nil {
+					first = s
+				}
+			}
+		})
+		if first.file != nil {
+			x, _ := r.readIndex(first) // the search reports the error if it needs the span
+			for i := range x.len() {
+				if at := x.at(i); at.offset >= c.Start && at.end() <= c.End {
+					bound = max(bound, at.maxTimestamp)
+				}
+			}
+		}
+		return bound
+	}, true)
+}
+
+// search finds the first record whose timestamp reaches a bound or, with greatest, the one that exceeds it most.
+func (r *Reader) search(in Partition, bound func(*cursor) int64, greatest bool) (Timestamped, error) {
+	decoder := <-r.log.decoders
+	defer func() { r.log.decoders <- decoder }()
+	var data []byte
+	for {
+		found := Timestamped{-1, -1}
+		c, err := r.newCursor(in)
+		if err != nil {
+			return found, err
+		}
+		c.minTimestamp = bound(&c)
+		err = c.each(func(f *file, at location) (err error) {
+			if data, err = r.readBatch(data[:0], f, at); err != nil {
+				return err
+			}
+			err = decoder.Records(data, func(record batch.Record) {
+				better := found.Offset < 0 || greatest && record.Timestamp > found.Timestamp
+				if better && record.Offset >= c.Start && record.Timestamp >= c.minTimestamp {
+					found = Timestamped{record.Offset, record.Timestamp}
+				}
+			})
+			if err != nil || found.Offset < 0 {
+				return err
+			}
+			if !greatest || found.Timestamp == math.MaxInt64 {
+				return errStop
+			}
+			c.minTimestamp = found.Timestamp + 1
+			return nil
+		})
+		if !errors.Is(err, ErrOutOfRange) { // retention has overtaken the search
+			return found, err
+		}
+	}
+}

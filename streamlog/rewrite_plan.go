@@ -1,0 +1,93 @@
+package streamlog
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// rewritePlan is one step of reclaiming disk space or index memory.
+type rewritePlan struct {
+	// sealActive means that the active extent is worth rewriting, and must be sealed first.
+	sealActive bool
+	// inputs are the files to replace.
+	inputs []string
+	// spans are the inputs' remaining spans, by partition and offset. Start excludes deleted records.
+	spans []span
+}
+
+// mergeWidth is the number of small or fragmented files that are merged at once.
+const mergeWidth = 16
+
+// usage is the part of a file that partitions still refer to.
+type usage struct {
+	bytes int64
+	spans int
+}
+
+// usage also reports whether any partition has offsets that no span covers.
+func (s *state) usage() (live map[*file]usage, gaps bool) {
+	live = map[*file]usage{}
+	for p := range s.allPartitions() {
+		next := p.Start
+		for i := range p.spans {
+			sp := &p.spans[i]
+			u := live[sp.file]
+			live[sp.file] = usage{u.bytes + sp.bytesFrom(p.Start), u.spans + 1}
+			gaps, next = gaps || sp.Start > next, sp.End
+		}
+		gaps = gaps || next < p.End
+	}
+	return live, gaps
+}
+
+// planRewrite chooses, in this order: files without records; files that are more than half waste; small files; and, if
+// the index is crowded, extents with many spans. If space is short, a twentieth of waste is enough.
+func (s *state) planRewrite(extentSize int64, crowded, short bool) rewritePlan {
+	live, gaps := s.usage()
+	wasteful := func(f *file) bool {
+		deleted := f.recordBytes - live[f].bytes
+		return 2*deleted > f.recordBytes || short && 20*deleted > f.recordBytes
+	}
+	var empty, sparse, small, fragmented []string
+	var sparseBytes int64
+	for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
+		f := s.sealed[name]
+		u, extent := live[f], strings.HasSuffix(name, extentSuffix)
+		switch {
+		case u.spans == 0 && !(f.unlisted && gaps):
+			empty = append(empty, name)
+		case f.corrupt:
+		case wasteful(f) || extent && 2*u.bytes < f.Size: // an extent also has commands and a snapshot
+			if sparseBytes < extentSize/2 {
+				sparse, sparseBytes = append(sparse, name), sparseBytes+u.bytes
+			}
+		case f.Size < extentSize/mergeWidth:
+			small = append(small, name)
+		case crowded && extent && u.spans >= mergeWidth:
+			fragmented = append(fragmented, name)
+		}
+	}
+	plan := rewritePlan{sealActive: wasteful(s.active) || short && s.active.Size > 2*s.active.recordBytes+extentSize/mergeWidth}
+	switch {
+	case len(empty) > 0:
+		return rewritePlan{inputs: empty}
+	case len(sparse) > 0:
+		plan.inputs = sparse
+	case len(small) >= mergeWidth:
+		plan.inputs = small[:mergeWidth]
+	case len(fragmented) >= mergeWidth:
+		plan.inputs = fragmented[:mergeWidth]
+	default:
+		return plan
+	}
+	for p := range s.allPartitions() {
+		for _, sp := range p.spans {
+			if _, found := slices.BinarySearch(plan.inputs, sp.file.Name); found {
+				sp.Start = max(sp.Start, p.Start)
+				plan.spans = append(plan.spans, sp)
+			}
+		}
+	}
+	return plan
+}

@@ -1,0 +1,55 @@
+package streamlog
+
+import (
+	"maps"
+	"slices"
+)
+
+// snapshot is the stored form of the state. It omits the spans, which each sealed file lists itself.
+type snapshot struct {
+	ID         [16]byte         `msgpack:"id"`
+	LastStream uint32           `msgpack:"last_stream"`
+	Streams    []streamSnapshot `msgpack:"streams"`
+	Offsets    []offsetsChange  `msgpack:"offsets"`
+	Files      []fileInfo       `msgpack:"files"`
+}
+
+type streamSnapshot struct {
+	Definition definition       `msgpack:"definition"`
+	Partitions []partitionState `msgpack:"partitions"`
+}
+
+// snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
+func (s *state) snapshot() *snapshot {
+	out := &snapshot{ID: s.id, LastStream: s.lastStream}
+	for _, st := range s.streams {
+		stored := streamSnapshot{Definition: st.definition}
+		for _, p := range st.partitions {
+			stored.Partitions = append(stored.Partitions, p.partitionState)
+		}
+		out.Streams = append(out.Streams, stored)
+	}
+	for group, offsets := range s.offsets {
+		out.Offsets = append(out.Offsets, offsetsChange{Group: group, Put: slices.Collect(maps.Values(offsets))})
+	}
+	for _, f := range s.sealed {
+		out.Files = append(out.Files, f.fileInfo)
+	}
+	return out
+}
+
+// restore fills an empty state.
+func (s *state) restore(from *snapshot) {
+	s.id, s.lastStream = from.ID, from.LastStream
+	for _, stored := range from.Streams {
+		stored.Definition.Partitions = int32(len(stored.Partitions))
+		for i, p := range s.define(stored.Definition).partitions {
+			p.partitionState = stored.Partitions[i]
+			s.producers += len(p.Producers)
+		}
+	}
+	for i := range from.Offsets {
+		s.changeOffsets(&from.Offsets[i])
+	}
+	s.swapFiles(&swap{Add: from.Files})
+}

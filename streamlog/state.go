@@ -1,0 +1,255 @@
+package streamlog
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sort"
+
+	"github.com/weirflow/weir/streamlog/journal"
+)
+
+// state is the result of applying the journal's durable entries. It has no goroutines, clocks or I/O.
+type state struct {
+	id         [16]byte
+	lastStream uint32
+	streams    map[uint32]*stream
+	byName     map[string]*stream
+	offsets    map[string]map[partitionID]storedOffset // by group
+	sealed     map[string]*file
+	active     *file
+	// successor is set if the active extent names a later one.
+	successor string
+
+	// Totals, for the limits.
+	partitions, spans, producers, offsetBytes, activeBatches int
+	sealedBytes                                              int64
+}
+
+type stream struct {
+	definition
+	policy     policy
+	partitions []*partition
+}
+
+// partitionState is the part of a partition that a snapshot stores.
+type partitionState struct {
+	_msgpack struct{} `msgpack:",as_array"` //nolint:unused // msgpack reads the tag
+	// The partition has the offsets from Start to End, excluding End.
+	Start, End int64
+	AppendTime int64
+	Producers  map[int64]producer
+}
+
+type partition struct {
+	partitionState
+	id partitionID
+	// spans are in offset order, and end after Start. Only an unreadable file leaves a gap between them.
+	spans []span
+	// inFlight lists the appends that have offsets but are not yet durable.
+	inFlight []appendOp
+	watchers []*Watcher
+}
+
+func newState(active string) *state {
+	return &state{
+		streams: map[uint32]*stream{}, byName: map[string]*stream{}, offsets: map[string]map[partitionID]storedOffset{},
+		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}},
+	}
+}
+
+// partition returns nil if the partition's stream was deleted.
+func (s *state) partition(id partitionID) *partition {
+	if st := s.streams[id.Stream]; st != nil && id.Index >= 0 && id.Index < st.Partitions {
+		return st.partitions[id.Index]
+	}
+	return nil
+}
+
+func (s *state) lookup(name Partition) (*stream, *partition, error) {
+	st := s.byName[name.Stream]
+	if st == nil || name.Index < 0 || name.Index >= st.Partitions {
+		return nil, nil, fmt.Errorf("%w: %s", ErrNotFound, name)
+	}
+	return st, st.partitions[name.Index], nil
+}
+
+// allPartitions iterates in the order of the partitions' ids.
+func (s *state) allPartitions() iter.Seq[*partition] {
+	return func(yield func(*partition) bool) {
+		for _, number := range slices.Sorted(maps.Keys(s.streams)) {
+			for _, p := range s.streams[number].partitions {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// spansFrom returns the spans that end after the offset.
+func (p *partition) spansFrom(offset int64) []span {
+	return p.spans[sort.Search(len(p.spans), func(i int) bool { return p.spans[i].End > offset }):]
+}
+
+// apply executes the operations of the entry at a position of the active extent. It calls changed for each partition
+// that grows or is deleted. An operation on a stream that has been deleted in the meantime has no effect.
+func (s *state) apply(position int64, operations []byte, changed func(*partition)) error {
+	for len(operations) > 0 {
+		if operations[0] != kindAppend || len(operations) < appendOpSize {
+			c, rest, err := cutCommand(operations)
+			if err != nil {
+				return err
+			}
+			s.applyCommand(c, changed)
+			operations = rest
+			continue
+		}
+		op := parseAppendOp(operations)
+		operations = operations[appendOpSize:]
+		op.position += uint32(position + journal.HeaderSize)
+		s.activeBatches++
+		s.active.recordBytes += int64(op.size)
+		if p := s.partition(op.partition); p != nil {
+			if op.offset != p.End {
+				return fmt.Errorf("%w: the entry at byte %d appends offset %d where %d is next", ErrCorrupt, position, op.offset, p.End)
+			}
+			s.applyAppend(p, op)
+			changed(p)
+		}
+	}
+	return nil
+}
+
+func (s *state) applyAppend(p *partition, op appendOp) {
+	s.setSpans(p, addBatch(p.spans, p.id, s.active, op.location))
+	p.End, p.AppendTime = op.end(), op.appendTime
+	if len(p.inFlight) > 1 {
+		p.inFlight = p.inFlight[1:]
+	} else {
+		p.inFlight = nil
+	}
+	if op.producer.ID < 0 {
+		return
+	}
+	if p.Producers == nil {
+		p.Producers = map[int64]producer{}
+	}
+	known, ok := p.Producers[op.producer.ID]
+	if !ok {
+		s.producers++
+	}
+	p.Producers[op.producer.ID] = known.with(op)
+}
+
+func (s *state) setSpans(p *partition, spans []span) {
+	s.spans += len(spans) - len(p.spans)
+	p.spans = spans
+}
+
+func (s *state) applyCommand(c *command, changed func(*partition)) {
+	switch {
+	case c.Snapshot != nil:
+		s.restore(c.Snapshot)
+	case c.Define != nil:
+		s.define(*c.Define)
+	case c.Delete != 0:
+		s.deleteStream(c.Delete, changed)
+	case c.Trim != nil:
+		for _, t := range c.Trim {
+			if p := s.partition(t.Partition); p != nil && t.Start > p.Start {
+				p.Start = min(t.Start, p.End)
+				s.setSpans(p, slices.Delete(p.spans, 0, len(p.spans)-len(p.spansFrom(p.Start))))
+			}
+		}
+	case c.Commit != nil:
+		s.changeOffsets(c.Commit)
+	case c.ExpireProducers != 0:
+		for p := range s.allPartitions() {
+			s.producers -= len(p.Producers)
+			maps.DeleteFunc(p.Producers, func(_ int64, known producer) bool { return known.latest().AppendTime < c.ExpireProducers })
+			s.producers += len(p.Producers)
+		}
+	case c.Swap != nil:
+		s.swapFiles(c.Swap)
+	case c.Successor != "":
+		s.successor = c.Successor
+	}
+}
+
+func (s *state) define(d definition) *stream {
+	st := cmp.Or(s.streams[d.Number], new(stream))
+	st.definition, st.policy = d, d.Config.policy()
+	s.streams[d.Number], s.byName[d.Name], s.lastStream = st, st, max(s.lastStream, d.Number)
+	for i := int32(len(st.partitions)); i < d.Partitions; i++ {
+		st.partitions = append(st.partitions, &partition{id: partitionID{d.Number, i}})
+		s.partitions++
+	}
+	return st
+}
+
+func (s *state) deleteStream(number uint32, changed func(*partition)) {
+	st := s.streams[number]
+	if st == nil {
+		return
+	}
+	for _, p := range st.partitions {
+		s.setSpans(p, nil)
+		s.producers -= len(p.Producers)
+		s.partitions--
+		changed(p)
+	}
+	for group, offsets := range s.offsets {
+		for id := range offsets {
+			if id.Stream == number {
+				s.deleteOffset(group, id)
+			}
+		}
+	}
+	delete(s.streams, number)
+	delete(s.byName, st.Name)
+}
+
+// swapFiles changes the set of sealed files. Their spans are not in the journal: attach installs them.
+func (s *state) swapFiles(c *swap) {
+	for _, name := range c.Remove {
+		if f := s.sealed[name]; f != nil {
+			s.sealedBytes -= f.Size
+			delete(s.sealed, name)
+		}
+	}
+	for _, info := range c.Add {
+		s.sealed[info.Name] = &file{fileInfo: info}
+		s.sealedBytes += info.Size
+	}
+}
+
+// attach makes partitions read from the spans of a sealed file, instead of any spans that they overlap.
+func (s *state) attach(f *file, spans []spanInfo) {
+	f.recordBytes = 0
+	for _, info := range spans {
+		f.recordBytes += int64(info.Bytes)
+		p := s.partition(info.Partition)
+		if p == nil || info.End <= p.Start {
+			continue
+		}
+		first := len(p.spans) - len(p.spansFrom(info.Start))
+		last := first
+		for last < len(p.spans) && p.spans[last].Start < info.End {
+			last++
+		}
+		s.setSpans(p, slices.Replace(p.spans, first, last, span{spanInfo: info, file: f}))
+	}
+}
+
+// rolled records that the active extent was sealed, and that the next one is durable.
+func (s *state) rolled(info fileInfo, spans []spanInfo, next string) {
+	old := s.active
+	old.Seal, old.Size = info.Seal, info.Size
+	s.sealed[old.Name] = old
+	s.sealedBytes += old.Size
+	s.attach(old, spans)
+	s.active, s.activeBatches = &file{fileInfo: fileInfo{Name: next}}, 0
+}

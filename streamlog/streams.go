@@ -1,0 +1,154 @@
+package streamlog
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+)
+
+// Stream is the definition of a stream.
+type Stream struct {
+	Name string
+	// ID distinguishes the stream from earlier ones with the same name. Create assigns it.
+	ID         [16]byte
+	Partitions int32
+	Config     Config
+}
+
+func (st *stream) describe() Stream {
+	config := Config{}
+	maps.Copy(config, st.Config)
+	return Stream{st.Name, st.ID, st.Partitions, config}
+}
+
+func (s *state) named(name string) (*stream, error) {
+	if st := s.byName[name]; st != nil {
+		return st, nil
+	}
+	return nil, fmt.Errorf("%w: %.260q", ErrNotFound, name)
+}
+
+// Streams returns all streams, sorted by name.
+func (l *Log) Streams() (all []Stream) {
+	l.inspect(func(s *state) {
+		for _, name := range slices.Sorted(maps.Keys(s.byName)) {
+			all = append(all, s.byName[name].describe())
+		}
+	})
+	return all
+}
+
+// Stream returns one stream.
+func (l *Log) Stream(name string) (Stream, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	st, err := l.mu.state.named(name)
+	if err != nil {
+		return Stream{}, err
+	}
+	return st.describe(), nil
+}
+
+// Create creates a stream and returns it with its ID. With dryRun it only validates the request.
+func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error) {
+	if err := ValidateName(st.Name); err != nil {
+		return Stream{}, err
+	}
+	st.ID = uuid.New()
+	return st, l.execute(ctx, func(s *state) (*command, error) {
+		if s.byName[st.Name] != nil {
+			return nil, fmt.Errorf("%w: %q", ErrExists, st.Name)
+		}
+		return s.redefine(definition{Number: s.lastStream + 1, ID: st.ID, Name: st.Name}, st, dryRun)
+	})
+}
+
+// Alter atomically changes a stream's settings or adds partitions. The function change must not use the log. With dryRun
+// Alter only validates the result.
+func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*Stream) error) error {
+	return l.execute(ctx, func(s *state) (*command, error) {
+		st, err := s.named(name)
+		if err != nil {
+			return nil, err
+		}
+		next := st.describe()
+		if err := change(&next); err != nil {
+			return nil, err
+		}
+		return s.redefine(st.definition, next, dryRun)
+	})
+}
+
+func (s *state) redefine(d definition, next Stream, dryRun bool) (*command, error) {
+	if least := max(d.Partitions, 1); next.Partitions < least {
+		return nil, fmt.Errorf("%w: stream %q needs at least %d", ErrInvalidPartitions, d.Name, least)
+	}
+	if int(next.Partitions-d.Partitions) > MaxPartitions-s.partitions {
+		return nil, fmt.Errorf("%w: all streams together may have %d, and already have %d", ErrInvalidPartitions, MaxPartitions, s.partitions)
+	}
+	if err := next.Config.Validate(); err != nil || dryRun {
+		return nil, err
+	}
+	d.Partitions, d.Config = next.Partitions, next.Config
+	return &command{Define: &d}, nil
+}
+
+// Delete deletes a stream, with its records and the offsets of its consumers. It matches both the name and the ID.
+func (l *Log) Delete(ctx context.Context, target Stream) error {
+	return l.execute(ctx, func(s *state) (*command, error) {
+		st := s.byName[target.Name]
+		if st == nil || st.ID != target.ID {
+			return nil, fmt.Errorf("%w: %.260q", ErrNotFound, target.Name)
+		}
+		return &command{Delete: st.Number}, nil
+	})
+}
+
+// DeleteRecords deletes the records of a partition before an offset, or all of them if the offset is -1. It returns the
+// new start offset.
+func (l *Log) DeleteRecords(ctx context.Context, from Partition, before int64) (start int64, err error) {
+	err = l.execute(ctx, func(s *state) (*command, error) {
+		_, p, err := s.lookup(from)
+		if err != nil {
+			return nil, err
+		}
+		if before == -1 {
+			before = p.End
+		}
+		if before < 0 || before > p.End {
+			return nil, fmt.Errorf("%w: %s ends at offset %d", ErrOutOfRange, from, p.End)
+		}
+		start = max(before, p.Start)
+		return &command{Trim: []trim{{p.id, start}}}, nil
+	})
+	return start, err
+}
+
+// Range holds the offsets of a partition's records: from Start to End, excluding End.
+type Range struct{ Start, End int64 }
+
+// Range returns the offsets of a partition.
+func (l *Log) Range(of Partition) (Range, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, p, err := l.mu.state.lookup(of)
+	if err != nil {
+		return Range{}, err
+	}
+	return Range{p.Start, p.End}, nil
+}
+
+// Size estimates the stored size of a partition's records in bytes. It is 0 for an unknown partition.
+func (l *Log) Size(of Partition) (size int64) {
+	l.inspect(func(s *state) {
+		if _, p, err := s.lookup(of); err == nil {
+			for i := range p.spans {
+				size += p.spans[i].bytesFrom(p.Start)
+			}
+		}
+	})
+	return size
+}

@@ -1,0 +1,192 @@
+// Package group coordinates the members of consumer groups, by Kafka's classic rebalance protocol.
+//
+//	Empty ─join─► PreparingRebalance ─all have joined─► CompletingRebalance ─the leader syncs─► Stable
+//	                      ▲─────────── a member joins, leaves, changes or times out ────────────────┘
+//
+// The leader, one of the clients, assigns the partitions; the coordinator only relays its decision. Membership is not
+// stored: after a restart every member is unknown, and joins again. Package streamlog stores the offsets.
+//
+// Invariants:
+//
+//  1. Each join and each sync is answered exactly once, at the latest when the rebalance timeout has passed.
+//  2. While a group has members, only those of the current generation may commit offsets.
+//  3. A static instance id belongs to one member. Its previous member is fenced.
+//  4. Members, their metadata and their assignments take at most [MaxBytes].
+//
+// A Coordinator has no goroutines, clocks or I/O. It may be used by one goroutine at a time.
+package group
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// MaxBytes bounds the memory of all groups together.
+const MaxBytes = 32 << 20
+
+// State is the state of a group, as Kafka names it.
+type State string
+
+// The states.
+const (
+	Empty      State = "Empty"
+	Preparing  State = "PreparingRebalance"
+	Completing State = "CompletingRebalance"
+	Stable     State = "Stable"
+)
+
+// Coordinator holds the groups that have members.
+type Coordinator struct {
+	incarnation string
+	lastMember  uint64
+	groups      map[string]*group
+	bytes       int
+	// wake is at or before the earliest timeout, or zero if there is none.
+	wake time.Time
+}
+
+// NewCoordinator returns a coordinator without groups. Member ids contain the incarnation, which must be unique.
+func NewCoordinator(incarnation string) *Coordinator {
+	return &Coordinator{incarnation: incarnation, groups: map[string]*group{}}
+}
+
+// Identity is how a request names its sender.
+type Identity struct {
+	Member string
+	// Instance is the group.instance.id of a static member.
+	Instance *string
+}
+
+func (c *Coordinator) newMemberID(client string) string {
+	c.lastMember++
+	return fmt.Sprintf("%.100s-%s-%d", client, c.incarnation, c.lastMember)
+}
+
+// find returns a member of the given generation, or a Kafka error code.
+func (c *Coordinator) find(name string, id Identity, generation int32) (*group, *member, int16) {
+	g := c.groups[name]
+	m, code := g.find(id)
+	if code == 0 && generation != g.generation {
+		code = kerr.IllegalGeneration.Code
+	}
+	return g, m, code
+}
+
+// settle completes a rebalance that is ready, and updates the totals. It follows every change to a group.
+func (c *Coordinator) settle(g *group, now time.Time) {
+	g.completeJoin(now)
+	c.bytes -= g.bytes
+	if g.bytes = g.size(); g.bytes == 0 {
+		delete(c.groups, g.name)
+		return
+	}
+	c.bytes += g.bytes
+	c.groups[g.name] = g
+	for t := range g.deadlines {
+		if c.wake.IsZero() || t.Before(c.wake) {
+			c.wake = t
+		}
+	}
+}
+
+// Wake returns when [Coordinator.Expire] must be called next, or zero if it need not be.
+func (c *Coordinator) Wake() time.Time { return c.wake }
+
+// Expire removes the members that have timed out.
+func (c *Coordinator) Expire(now time.Time) {
+	c.wake = time.Time{}
+	for _, name := range c.Names() {
+		g := c.groups[name]
+		g.expire(now)
+		c.settle(g, now)
+	}
+}
+
+// Heartbeat extends a member's session, and returns a Kafka error code.
+func (c *Coordinator) Heartbeat(now time.Time, name string, id Identity, generation int32) int16 {
+	g, m, code := c.find(name, id, generation)
+	if code != 0 {
+		return code
+	}
+	if m.seen = now; g.state == Preparing {
+		return kerr.RebalanceInProgress.Code
+	}
+	return 0
+}
+
+// Leave removes a member, and returns a Kafka error code. An administrator names only the instance.
+func (c *Coordinator) Leave(now time.Time, name string, id Identity) int16 {
+	g := c.groups[name]
+	if m := g.static(id.Instance); m != nil && id.Member == "" {
+		id.Member = m.Member
+	}
+	m, code := g.find(id)
+	if code == 0 {
+		g.remove(m, now)
+		c.settle(g, now)
+	}
+	return code
+}
+
+// MayCommit returns 0 if the sender may commit offsets, and otherwise a Kafka error code. Administrators and consumers
+// that assign partitions themselves have a negative generation.
+func (c *Coordinator) MayCommit(now time.Time, name string, id Identity, generation int32) int16 {
+	if generation < 0 && !c.HasMembers(name) {
+		return 0
+	}
+	g, m, code := c.find(name, id, generation)
+	if code != 0 {
+		return code
+	}
+	if m.seen = now; g.state == Completing {
+		return kerr.RebalanceInProgress.Code
+	}
+	return 0
+}
+
+// HasMembers reports whether a group has members.
+func (c *Coordinator) HasMembers(name string) bool {
+	g := c.groups[name]
+	return g != nil && len(g.members) > 0
+}
+
+// Subscriptions returns the topics that the members of a group consume.
+func (c *Coordinator) Subscriptions(name string) map[string]bool {
+	topics := map[string]bool{}
+	if g := c.groups[name]; g != nil {
+		for _, m := range g.members {
+			for _, topic := range g.subscription(m.protocols[0].Metadata) {
+				topics[topic] = true
+			}
+		}
+	}
+	return topics
+}
+
+// Names returns the sorted names of the groups.
+func (c *Coordinator) Names() []string { return slices.Sorted(maps.Keys(c.groups)) }
+
+// Describe describes a group. One that the coordinator does not know is an empty group of consumers.
+func (c *Coordinator) Describe(name string) kmsg.DescribeGroupsResponseGroup {
+	out := kmsg.NewDescribeGroupsResponseGroup()
+	out.Group, out.State, out.ProtocolType = name, string(Empty), consumerProtocol
+	if !c.HasMembers(name) {
+		return out
+	}
+	g := c.groups[name]
+	out.State, out.ProtocolType = string(g.state), g.protocolType
+	for _, m := range g.members {
+		d := kmsg.DescribeGroupsResponseGroupMember{MemberID: m.Member, InstanceID: m.Instance, ClientID: m.client.ID, ClientHost: m.client.Host}
+		if g.state == Stable {
+			out.Protocol, d.MemberAssignment = g.protocol, m.assignment
+			d.ProtocolMetadata, _ = metadataOf(m.protocols, g.protocol)
+		}
+		out.Members = append(out.Members, d)
+	}
+	return out
+}

@@ -1,0 +1,168 @@
+package kafka
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+)
+
+type configEntry = kmsg.DescribeConfigsResponseResourceConfig
+
+func topicConfigs(config streamlog.Config) (all []configEntry) {
+	for _, s := range streamlog.Settings {
+		e := configEntry{
+			Name: s.Name, Value: new(config.Get(s.Name)), Documentation: new(s.About),
+			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeLong,
+		}
+		if _, set := config[s.Name]; set {
+			e.Source = kmsg.ConfigSourceDynamicTopicConfig
+		}
+		if len(s.Values) > 0 {
+			e.ConfigType = kmsg.ConfigTypeString
+		}
+		all = append(all, e)
+	}
+	return all
+}
+
+// brokerConfigs returns the settings that tools look for.
+func (s *Server) brokerConfigs() (all []configEntry) {
+	var defaults streamlog.Config
+	for _, c := range [][2]string{
+		{"auto.create.topics.enable", strconv.FormatBool(s.o.AutoCreate)},
+		{"default.replication.factor", "1"},
+		{"delete.topic.enable", "true"},
+		{"log.retention.bytes", defaults.Get("retention.bytes")},
+		{"log.retention.ms", defaults.Get("retention.ms")},
+		{"message.max.bytes", defaults.Get("max.message.bytes")},
+		{"num.partitions", strconv.Itoa(int(s.o.Partitions))},
+	} {
+		all = append(all, configEntry{
+			Name: c[0], Value: &c[1], ReadOnly: true, Source: kmsg.ConfigSourceStaticBrokerConfig, ConfigType: kmsg.ConfigTypeString,
+		})
+	}
+	return all
+}
+
+func (r *request) configsOf(kind kmsg.ConfigResourceType, name string) ([]configEntry, error) {
+	switch {
+	case kind == kmsg.ConfigResourceTypeTopic:
+		st, err := r.log.Stream(name)
+		if err != nil {
+			return nil, err
+		}
+		return topicConfigs(st.Config), nil
+	case kind == kmsg.ConfigResourceTypeBroker && name == "": // the dynamic defaults of all brokers
+		return nil, nil
+	case kind == kmsg.ConfigResourceTypeBroker && name == strconv.Itoa(brokerID):
+		return r.brokerConfigs(), nil
+	}
+	return nil, errorf(kerr.InvalidRequest, "only topics and broker %d have a configuration", brokerID)
+}
+
+func (r *request) describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	resp, named := kmsg.NewPtrDescribeConfigsResponse(), seen{}
+	for _, in := range req.Resources {
+		if named.again([2]any{in.ResourceType, in.ResourceName}) {
+			continue
+		}
+		entries, err := r.configsOf(in.ResourceType, in.ResourceName)
+		out := kmsg.DescribeConfigsResponseResource{
+			ResourceType: in.ResourceType, ResourceName: in.ResourceName, ErrorCode: code(err), ErrorMessage: message(err),
+		}
+		for _, e := range entries {
+			if !req.IncludeDocumentation {
+				e.Documentation = nil
+			}
+			if req.IncludeSynonyms {
+				e.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: e.Name, Value: e.Value, Source: e.Source}}
+			}
+			if len(in.ConfigNames) == 0 || slices.Contains(in.ConfigNames, e.Name) {
+				out.Configs = append(out.Configs, e)
+			}
+		}
+		resp.Resources = append(resp.Resources, out)
+	}
+	return resp
+}
+
+// alterConfigs replaces the whole configuration.
+func (r *request) alterConfigs(req *kmsg.AlterConfigsRequest) kmsg.Response {
+	resp := kmsg.NewPtrAlterConfigsResponse()
+	for _, in := range req.Resources {
+		set, reset := streamlog.Config{}, []string(nil)
+		for _, c := range in.Configs {
+			if c.Value != nil {
+				set[c.Name] = *c.Value
+			}
+		}
+		for _, s := range streamlog.Settings {
+			if _, ok := set[s.Name]; !ok {
+				reset = append(reset, s.Name)
+			}
+		}
+		err := r.configure(in.ResourceType, in.ResourceName, set, reset, req.ValidateOnly)
+		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
+			ResourceType: in.ResourceType, ResourceName: in.ResourceName, ErrorCode: code(err), ErrorMessage: message(err),
+		})
+	}
+	return resp
+}
+
+func (r *request) incrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
+	for _, in := range req.Resources {
+		var err error
+		set, reset := streamlog.Config{}, []string(nil)
+		for _, c := range in.Configs {
+			switch {
+			case c.Op == kmsg.IncrementalAlterConfigOpSet && c.Value != nil:
+				set[c.Name] = *c.Value
+			case c.Op == kmsg.IncrementalAlterConfigOpDelete:
+				reset = append(reset, c.Name)
+			default:
+				err = errorf(kerr.InvalidConfig, "%.100q can only be set to a value or deleted", c.Name)
+			}
+		}
+		if err == nil {
+			err = r.configure(in.ResourceType, in.ResourceName, set, reset, req.ValidateOnly)
+		}
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ResourceType: in.ResourceType, ResourceName: in.ResourceName, ErrorCode: code(err), ErrorMessage: message(err),
+		})
+	}
+	return resp
+}
+
+func (r *request) configure(kind kmsg.ConfigResourceType, name string, set streamlog.Config, reset []string, dryRun bool) error {
+	if kind != kmsg.ConfigResourceTypeTopic {
+		return errorf(kerr.InvalidRequest, "only topics can be configured by a client; set the keys under streams in the agent's configuration")
+	}
+	return r.alter(name, strings.TrimPrefix(describeChanges(set, reset), ", "), dryRun, func(st *streamlog.Stream) error {
+		for _, key := range reset {
+			delete(st.Config, key)
+		}
+		maps.Copy(st.Config, set)
+		return nil
+	})
+}
+
+// describeChanges lists changes for the audit log, each after a comma.
+func describeChanges(set streamlog.Config, reset []string) string {
+	var text strings.Builder
+	for _, s := range streamlog.Settings {
+		if value, ok := set[s.Name]; ok {
+			fmt.Fprintf(&text, ", %s=%.40s", s.Name, value)
+		} else if slices.Contains(reset, s.Name) {
+			fmt.Fprintf(&text, ", %s reset", s.Name)
+		}
+	}
+	return text.String()
+}

@@ -1,0 +1,218 @@
+package kafka
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+const (
+	idleTimeout     = 10 * time.Minute // Kafka's connections.max.idle.ms
+	loginTimeout    = 30 * time.Second
+	transferTimeout = time.Minute // for one request or response
+	maxProduce      = 100 << 20   // Kafka's socket.request.max.bytes
+	maxRequest      = 8 << 20     // for other requests
+	maxInFlight     = 16
+)
+
+// connection is the state of one client. Apart from the socket and the queue, only the reading goroutine uses it.
+type connection struct {
+	*Server
+	socket net.Conn
+	in     *bufio.Reader
+	// close ends the connection for a reason.
+	close context.CancelCauseFunc
+	login login
+	// rejected holds, for each partition, a batch that its producer will retry; see appendBatch.
+	rejected map[streamlog.Partition]batch.Producer
+
+	// queue holds the produce requests that wait for a commit, and unanswered counts them.
+	queue      chan *produced
+	unanswered sync.WaitGroup
+}
+
+// request is a request in progress.
+type request struct {
+	*connection
+	ctx         context.Context
+	body        kmsg.Request
+	correlation int32
+	clientID    string
+	// memory covers the decoded request and its response. A handler that responds later takes it over.
+	memory reservation
+}
+
+func (s *Server) serveConnection(ctx context.Context, socket net.Conn) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	c := &connection{Server: s, socket: socket, close: cancel, queue: make(chan *produced, maxInFlight)}
+	if s.o.TLS != nil {
+		c.socket = tls.Server(socket, s.o.TLS)
+	}
+	c.in, c.login.deadline = bufio.NewReader(c.socket), time.Now().Add(loginTimeout)
+	_ = socket.SetWriteDeadline(c.login.deadline) // for the TLS handshake; if the socket is closed, reading fails too
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+
+	var responder sync.WaitGroup
+	responder.Go(func() {
+		for p := range c.queue {
+			p.acknowledge()
+			c.unanswered.Done()
+		}
+	})
+	for ctx.Err() == nil {
+		if err := c.serveRequest(ctx); err != nil {
+			cancel(err)
+		}
+	}
+	close(c.queue)
+	responder.Wait()
+	for _, ordinary := range []error{io.EOF, context.Canceled, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(context.Cause(ctx), ordinary) {
+			return
+		}
+	}
+	s.warn("closing the connection of a Kafka client", "client", socket.RemoteAddr(), "err", context.Cause(ctx))
+}
+
+// serveRequest reads and executes one request.
+func (c *connection) serveRequest(ctx context.Context) error {
+	deadline := time.Now().Add(idleTimeout)
+	if !c.loggedIn() {
+		deadline = c.login.deadline
+	}
+	_ = c.socket.SetReadDeadline(deadline)
+	head, err := c.in.Peek(8)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return io.EOF
+	} else if err != nil {
+		return err
+	}
+	size, key := int(int32(binary.BigEndian.Uint32(head))), kmsg.Key(binary.BigEndian.Uint16(head[4:]))
+	if err := c.admit(size, key); err != nil {
+		return err
+	}
+	memory, err := c.frames.reserve(ctx, bufferSize(size))
+	if err != nil {
+		return err
+	}
+	defer memory.release()
+	buf := newBuffer(size)
+	defer buf.release()
+	frame := buf.bytes[:size]
+	_, _ = c.in.Discard(4) // Peek has buffered them
+	if c.in.Buffered() < size {
+		_ = c.socket.SetReadDeadline(time.Now().Add(transferTimeout))
+	}
+	if _, err := io.ReadFull(c.in, frame); err != nil {
+		return fmt.Errorf("reading a request of %d bytes: %w", size, err)
+	}
+	if c.login.step == awaitingBareToken {
+		return c.authenticateBare(frame)
+	}
+	return c.execute(ctx, frame)
+}
+
+// admit checks what the first bytes of a frame reveal, before any memory is reserved for it.
+func (c *connection) admit(size int, key kmsg.Key) error {
+	if c.login.step != awaitingBareToken {
+		if size>>16 == 0x1603 {
+			return errors.New("the client uses TLS, and the agent has no certificate; correct the client's security.protocol")
+		}
+		if apis()[key] == nil {
+			return fmt.Errorf("API key %d (%s) is not supported", key, key.Name())
+		}
+		if err := c.checkLogin(key); err != nil {
+			return err
+		}
+	}
+	limit := maxRequest
+	if !c.loggedIn() {
+		limit = unreserved
+	} else if key == kmsg.Produce {
+		limit = min(maxProduce, int(c.frames.size))
+	}
+	if size < 0 || size > limit {
+		return fmt.Errorf("a request of %d bytes exceeds the limit of %d; lower the client's max.request.size", uint32(size), limit)
+	}
+	return nil
+}
+
+func (c *connection) execute(ctx context.Context, frame []byte) error {
+	header := kbin.Reader{Src: frame}
+	key, version := kmsg.Key(header.Int16()), header.Int16()
+	r := &request{connection: c, ctx: ctx, correlation: header.Int32(), body: key.Request()}
+	if id := header.NullableString(); id != nil {
+		r.clientID = *id
+	}
+	if !header.Ok() {
+		return errors.New("malformed request header")
+	}
+	if key != kmsg.Produce {
+		c.unanswered.Wait()
+	}
+	api := apis()[key]
+	if version < api.min || version > api.max {
+		if key != kmsg.ApiVersions {
+			return fmt.Errorf("version %d of %s is not supported; use a client for Kafka 0.11 or later", version, key.Name())
+		}
+		r.respond(supportedVersions(kerr.UnsupportedVersion.Code), 0) // in version 0, which every client can read
+		return nil
+	}
+	r.body.SetVersion(version)
+	body, elements, err := api.shape.check(header.Src, r.body)
+	if err == nil {
+		r.memory, err = c.elements.reserve(ctx, elements*elementSize)
+	}
+	defer func() { r.memory.release() }()
+	if err == nil {
+		err = r.body.ReadFrom(body)
+	}
+	if err != nil {
+		return fmt.Errorf("decoding version %d of %s: %w", version, key.Name(), err)
+	}
+	if resp := api.handle(r); resp != nil {
+		r.respond(resp, 0)
+	}
+	return nil
+}
+
+// respond sends the response, whose size may be estimated. A failure closes the connection.
+func (r *request) respond(resp kmsg.Response, size int) {
+	buf := newBuffer(size)
+	defer buf.release()
+	resp.SetVersion(r.body.GetVersion())
+	out := kbin.AppendInt32(append(buf.bytes, 0, 0, 0, 0), r.correlation)
+	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
+		out = append(out, 0) // no tagged fields
+	}
+	out = resp.AppendTo(out)
+	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+	if err := r.write(out); err != nil {
+		r.close(err)
+	}
+}
+
+func (c *connection) write(frame []byte) error {
+	_ = c.socket.SetWriteDeadline(time.Now().Add(transferTimeout))
+	if _, err := c.socket.Write(frame); err != nil {
+		return fmt.Errorf("sending a response of %d bytes: %w", len(frame), err)
+	}
+	return nil
+}

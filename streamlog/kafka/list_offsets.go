@@ -1,0 +1,66 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+)
+
+// Special timestamps of ListOffsets.
+const (
+	latestOffset      = -1
+	earliestOffset    = -2
+	greatestTimestamp = -3
+)
+
+func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
+	reader := r.log.NewReader()
+	defer reader.Close()
+	resp := kmsg.NewPtrListOffsetsResponse()
+	for _, t := range req.Topics {
+		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			found, err := r.findOffset(reader, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Timestamp)
+			out := kmsg.NewListOffsetsResponseTopicPartition()
+			if out.Partition, out.ErrorCode = p.Partition, code(err); err == nil && found.Offset >= 0 {
+				out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, streamlog.LeaderEpoch
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+func (r *request) findOffset(reader *streamlog.Reader, in streamlog.Partition, timestamp int64) (streamlog.Timestamped, error) {
+	offsets, err := r.log.Range(in)
+	switch {
+	case timestamp == latestOffset:
+		return streamlog.Timestamped{Offset: offsets.End, Timestamp: -1}, err
+	case timestamp == earliestOffset:
+		return streamlog.Timestamped{Offset: offsets.Start, Timestamp: -1}, err
+	case timestamp == greatestTimestamp:
+		return reader.Latest(in)
+	case timestamp < 0:
+		return streamlog.Timestamped{}, kerr.UnsupportedVersion
+	}
+	return reader.FirstAt(in, timestamp)
+}
+
+func (r *request) offsetForLeaderEpoch(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	for _, t := range req.Topics {
+		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			offsets, err := r.log.Range(streamlog.Partition{Stream: t.Topic, Index: p.Partition})
+			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code(err), LeaderEpoch: -1, EndOffset: -1}
+			if err == nil && p.LeaderEpoch == streamlog.LeaderEpoch {
+				out.LeaderEpoch, out.EndOffset = streamlog.LeaderEpoch, offsets.End
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}

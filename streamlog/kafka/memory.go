@@ -1,0 +1,86 @@
+package kafka
+
+import (
+	"context"
+	"math/bits"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// unreserved is the size up to which a request needs no reservation, so that heartbeats never wait for memory. The
+// limit on connections bounds the total.
+const unreserved = 8 << 10
+
+// budget is a number of bytes that requests reserve. A request for more than all of it runs alone.
+type budget struct {
+	size int64
+	free *semaphore.Weighted
+}
+
+func newBudget(size int64) *budget { return &budget{size, semaphore.NewWeighted(size)} }
+
+// reservation is a part of a budget. The zero value holds nothing.
+type reservation struct {
+	from *budget
+	size int64
+}
+
+func (b *budget) reserve(ctx context.Context, n int) (reservation, error) {
+	if n <= unreserved {
+		return reservation{}, nil
+	}
+	size := min(int64(n), b.size)
+	if err := b.free.Acquire(ctx, size); err != nil {
+		return reservation{}, err
+	}
+	return reservation{b, size}, nil
+}
+
+func (b *budget) tryReserve(n int) (reservation, bool) {
+	if !b.free.TryAcquire(int64(n)) {
+		return reservation{}, false
+	}
+	return reservation{b, int64(n)}, true
+}
+
+func (r reservation) release() {
+	if r.from != nil {
+		r.from.free.Release(r.size)
+	}
+}
+
+// buffers pools byte slices whose capacity is a power of two, up to 16 MiB.
+var buffers [25]sync.Pool
+
+type buffer struct {
+	bytes []byte
+	class int
+}
+
+func bufferClass(n int) int { return bits.Len(uint(max(n, 512) - 1)) }
+
+// bufferSize returns the capacity of a buffer for n bytes.
+func bufferSize(n int) int {
+	if class := bufferClass(n); class < len(buffers) {
+		return 1 << class
+	}
+	return n
+}
+
+// newBuffer returns an empty buffer with room for n bytes.
+func newBuffer(n int) *buffer {
+	class := bufferClass(n)
+	if class < len(buffers) {
+		if b, ok := buffers[class].Get().(*buffer); ok {
+			return b
+		}
+	}
+	return &buffer{make([]byte, 0, bufferSize(n)), class}
+}
+
+func (b *buffer) release() {
+	if b.class < len(buffers) {
+		buffers[b.class].Put(b)
+	}
+}

@@ -1,0 +1,121 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+)
+
+var replicas = []int32{brokerID}
+
+func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
+	resp := kmsg.NewPtrMetadataResponse()
+	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: brokerID, Host: r.host, Port: r.port}}
+	resp.ClusterID, resp.ControllerID = &r.clusterID, brokerID
+	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+		for _, st := range r.log.Streams() {
+			resp.Topics = append(resp.Topics, topicMetadata(st, nil))
+		}
+	}
+	topics, named := resolver{log: r.log}, seen{}
+	for _, t := range req.Topics {
+		st, err := topics.find(t.Topic, t.TopicID)
+		if errors.Is(err, streamlog.ErrNotFound) && r.o.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
+			st, err = r.autoCreate(st.Name)
+		}
+		if err != nil || !named.again(st.Name) {
+			resp.Topics = append(resp.Topics, topicMetadata(st, err))
+		}
+	}
+	return resp
+}
+
+func (r *request) autoCreate(name string) (st streamlog.Stream, err error) {
+	err = streamlog.ErrNotFound
+	if r.may(Create, name) {
+		st, err = r.create(streamlog.Stream{Name: name, Partitions: r.o.Partitions}, false)
+	}
+	if errors.Is(err, streamlog.ErrExists) {
+		st, err = r.log.Stream(name)
+	}
+	if err != nil {
+		return streamlog.Stream{Name: name}, err
+	}
+	return st, nil
+}
+
+func topicMetadata(st streamlog.Stream, err error) kmsg.MetadataResponseTopic {
+	t := kmsg.NewMetadataResponseTopic()
+	t.ErrorCode, t.Topic, t.TopicID = code(err), &st.Name, st.ID
+	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, st.Partitions)
+	for i := range st.Partitions {
+		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
+			Partition: i, Leader: brokerID, LeaderEpoch: streamlog.LeaderEpoch, Replicas: replicas, ISR: replicas,
+		}
+	}
+	return t
+}
+
+// resolver finds the streams that one request names, by name or by id.
+type resolver struct {
+	log  *streamlog.Log
+	byID map[[16]byte]streamlog.Stream
+}
+
+// find returns the requested name or id along with an error.
+func (v *resolver) find(name *string, id [16]byte) (streamlog.Stream, error) {
+	if name != nil && (*name != "" || id == [16]byte{}) {
+		if err := streamlog.ValidateName(*name); err != nil {
+			return streamlog.Stream{Name: *name}, err
+		}
+		st, err := v.log.Stream(*name)
+		st.Name = *name
+		return st, err
+	}
+	if v.byID == nil {
+		v.byID = map[[16]byte]streamlog.Stream{}
+		for _, st := range v.log.Streams() {
+			v.byID[st.ID] = st
+		}
+	}
+	if st, ok := v.byID[id]; ok {
+		return st, nil
+	}
+	return streamlog.Stream{ID: id}, kerr.UnknownTopicID
+}
+
+func (r *request) describeCluster(req *kmsg.DescribeClusterRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	if req.EndpointType != resp.EndpointType { // the default, brokers
+		resp.ErrorCode = kerr.MismatchedEndpointType.Code
+	}
+	resp.ClusterID, resp.ControllerID = r.clusterID, brokerID
+	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: brokerID, Host: r.host, Port: r.port}}
+	return resp
+}
+
+func (r *request) describeLogDirs(req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+	wanted := map[streamlog.Partition]bool{}
+	for _, t := range req.Topics {
+		for _, index := range t.Partitions {
+			wanted[streamlog.Partition{Stream: t.Topic, Index: index}] = true
+		}
+	}
+	dir := kmsg.NewDescribeLogDirsResponseDir()
+	dir.Dir = "streams"
+	for _, st := range r.log.Streams() {
+		topic := kmsg.DescribeLogDirsResponseDirTopic{Topic: st.Name}
+		for i := range st.Partitions {
+			if name := (streamlog.Partition{Stream: st.Name, Index: i}); req.Topics == nil || wanted[name] {
+				topic.Partitions = append(topic.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: i, Size: r.log.Size(name)})
+			}
+		}
+		if topic.Partitions != nil {
+			dir.Topics = append(dir.Topics, topic)
+		}
+	}
+	return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}
+}

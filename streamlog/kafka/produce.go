@@ -1,0 +1,124 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+// minProduceTimeout protects clients that send a tiny timeout. Kafka applies it only to replication.
+const minProduceTimeout = 10 * time.Second
+
+var errNoTransactions = errorf(kerr.UnsupportedVersion, "Weir does not support transactions; unset transactional.id")
+
+// produced is a produce request whose batches are queued.
+type produced struct {
+	request
+	resp *kmsg.ProduceResponse
+	// commit is that of the last batch. Commits complete in order.
+	commit   *streamlog.Commit
+	deadline time.Time
+}
+
+func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
+	timeout := max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout)
+	p := &produced{request: *r, resp: kmsg.NewPtrProduceResponse(), deadline: time.Now().Add(timeout)}
+	var failure error
+	for _, t := range req.Topics {
+		topicErr := r.authorise(Produce, t.Topic)
+		if req.Acks < -1 || req.Acks > 1 {
+			topicErr = kerr.InvalidRequiredAcks
+		}
+		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))}
+		for i, in := range t.Partitions {
+			var a streamlog.Appended
+			name, err := streamlog.Partition{Stream: t.Topic, Index: in.Partition}, topicErr
+			if err == nil {
+				a, err = r.appendBatch(name, in.Records)
+			}
+			out := &topic.Partitions[i]
+			out.Default()
+			if out.Partition = in.Partition; err != nil {
+				out.BaseOffset, out.ErrorCode, out.ErrorMessage, failure = -1, code(err), message(err), err
+				r.warn("rejecting records of a Kafka client", "client", r.socket.RemoteAddr(), "to", name, "err", err)
+				continue
+			}
+			out.BaseOffset, out.LogAppendTime, out.LogStartOffset, p.commit = a.Offset, a.AppendTime, a.Start, a.Commit
+		}
+		p.resp.Topics = append(p.resp.Topics, topic)
+	}
+	req.Topics = nil // they refer to the frame
+	if req.Acks != 0 {
+		r.memory = reservation{}
+		r.unanswered.Add(1)
+		r.queue <- p
+	} else if failure != nil {
+		r.close(fmt.Errorf("a write with acks=0 failed: %w", failure)) // as in Kafka, this is all that the client learns
+	}
+	return nil
+}
+
+// appendBatch keeps an idempotent producer's batches in order after one was rejected for a temporary reason. The log does
+// that by itself only for a producer that it knows: otherwise it would accept the second batch as the first.
+func (r *request) appendBatch(to streamlog.Partition, data []byte) (streamlog.Appended, error) {
+	if first, ok := r.rejected[to]; ok {
+		if p := batch.ProducerOf(data); p.ID == first.ID && p.Epoch == first.Epoch && p.Sequence > first.Sequence {
+			return streamlog.Appended{}, errorf(kerr.OutOfOrderSequenceNumber, "the batch with sequence number %d must be retried first", first.Sequence)
+		}
+		delete(r.rejected, to)
+	}
+	a, err := r.log.Append(r.ctx, to, data)
+	if p := batch.ProducerOf(data); err != nil && p.ID >= 0 && kindOf(err).Retriable && streamlog.ValidateName(to.Stream) == nil {
+		if r.rejected == nil {
+			r.rejected = map[streamlog.Partition]batch.Producer{}
+		}
+		if r.rejected[to] = p; len(r.rejected) > maxRejected {
+			r.close(errors.New("writes to too many partitions were rejected"))
+		}
+	}
+	return a, err
+}
+
+// maxRejected bounds a connection's memory of rejected batches. On a new connection the producer retries in order.
+const maxRejected = 4096
+
+// acknowledge responds when the batches are durable.
+func (p *produced) acknowledge() {
+	defer p.memory.release()
+	if err := p.wait(); err != nil {
+		for _, t := range p.resp.Topics {
+			for i := range t.Partitions {
+				if out := &t.Partitions[i]; out.ErrorCode == 0 {
+					out.BaseOffset, out.ErrorCode, out.ErrorMessage = -1, kerr.RequestTimedOut.Code, message(err)
+				}
+			}
+		}
+	}
+	p.respond(p.resp, 0)
+}
+
+func (p *produced) wait() error {
+	if p.commit == nil {
+		return nil
+	}
+	ctx, cancel := context.WithDeadline(p.ctx, p.deadline)
+	defer cancel()
+	return p.commit.Wait(ctx)
+}
+
+// initProducerID assigns a random id, which needs no stored counter: among the producers that a partition remembers,
+// two equal ids of 63 bits are improbable.
+func (*request) initProducerID(req *kmsg.InitProducerIDRequest) kmsg.Response {
+	if req.TransactionalID != nil {
+		return &kmsg.InitProducerIDResponse{ErrorCode: code(errNoTransactions), ProducerID: -1, ProducerEpoch: -1}
+	}
+	return &kmsg.InitProducerIDResponse{ProducerID: rand.Int64()}
+}

@@ -1,0 +1,121 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+)
+
+var errAssignment = errorf(kerr.InvalidReplicaAssignment, "the only replica of each partition is broker %d; omit the replica assignment", brokerID)
+
+func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
+	resp := kmsg.NewPtrCreateTopicsResponse()
+	for _, t := range req.Topics {
+		st, err := r.requestedStream(t)
+		if err == nil {
+			st, err = r.create(st, req.ValidateOnly)
+		}
+		out := kmsg.NewCreateTopicsResponseTopic()
+		if out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code(err), message(err); err == nil {
+			out.TopicID, out.NumPartitions, out.ReplicationFactor = st.ID, st.Partitions, 1
+			for _, c := range topicConfigs(st.Config) {
+				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
+			}
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}
+
+func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.Stream, error) {
+	st := streamlog.Stream{Name: t.Topic, Partitions: t.NumPartitions, Config: streamlog.Config{}}
+	if t.ReplicationFactor != -1 && t.ReplicationFactor != 1 {
+		return st, errorf(kerr.InvalidReplicationFactor, "streams are stored on one agent; set the replication factor to 1, or omit it")
+	}
+	if st.Partitions == -1 {
+		st.Partitions = r.o.Partitions
+	}
+	for _, a := range t.ReplicaAssignment {
+		if st.Partitions = int32(len(t.ReplicaAssignment)); !slices.Equal(a.Replicas, replicas) {
+			return st, errAssignment
+		}
+	}
+	for _, c := range t.Configs {
+		if c.Value != nil {
+			st.Config[c.Name] = *c.Value
+		}
+	}
+	return st, nil
+}
+
+func (r *request) create(st streamlog.Stream, dryRun bool) (created streamlog.Stream, err error) {
+	detail := fmt.Sprintf("%d partitions%s", st.Partitions, describeChanges(st.Config, nil))
+	err = r.administer(Create, st.Name, detail, dryRun, func() (err error) {
+		created, err = r.log.Create(r.ctx, st, dryRun)
+		return err
+	})
+	return created, err
+}
+
+func (r *request) deleteTopics(req *kmsg.DeleteTopicsRequest) kmsg.Response {
+	for _, name := range req.TopicNames {
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	}
+	resp, topics := kmsg.NewPtrDeleteTopicsResponse(), resolver{log: r.log}
+	for _, t := range req.Topics {
+		st, err := topics.find(t.Topic, t.TopicID)
+		if err == nil {
+			err = r.administer(Manage, st.Name, "", false, func() error { return r.log.Delete(r.ctx, st) })
+		}
+		resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &st.Name, TopicID: st.ID, ErrorCode: code(err), ErrorMessage: message(err)})
+	}
+	return resp
+}
+
+func (r *request) createPartitions(req *kmsg.CreatePartitionsRequest) kmsg.Response {
+	resp := kmsg.NewPtrCreatePartitionsResponse()
+	for _, t := range req.Topics {
+		err := r.alter(t.Topic, fmt.Sprintf("%d partitions", t.Count), req.ValidateOnly, func(st *streamlog.Stream) error {
+			if t.Count <= st.Partitions {
+				return errorf(kerr.InvalidPartitions, "topic %q already has %d partitions, and their number can only grow", st.Name, st.Partitions)
+			}
+			for _, a := range t.Assignment {
+				if !slices.Equal(a.Replicas, replicas) {
+					return errAssignment
+				}
+			}
+			st.Partitions = t.Count
+			return nil
+		})
+		resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: code(err), ErrorMessage: message(err)})
+	}
+	return resp
+}
+
+func (r *request) alter(name, detail string, dryRun bool, change func(*streamlog.Stream) error) error {
+	return r.administer(Manage, name, detail, dryRun, func() error { return r.log.Alter(r.ctx, name, dryRun, change) })
+}
+
+func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDeleteRecordsResponse()
+	for _, t := range req.Topics {
+		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition}
+			detail := fmt.Sprintf("partition %d, before offset %d", p.Partition, p.Offset)
+			if err := r.administer(Manage, t.Topic, detail, false, func() (err error) {
+				out.LowWatermark, err = r.log.DeleteRecords(r.ctx, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Offset)
+				return err
+			}); err != nil {
+				out.LowWatermark, out.ErrorCode = -1, code(err)
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}

@@ -30,6 +30,7 @@ import (
 	"github.com/weirflow/weir/runtime/executor"
 	"github.com/weirflow/weir/runtime/lease"
 	"github.com/weirflow/weir/scheduler/control"
+	"github.com/weirflow/weir/web/token"
 )
 
 // Options are those of an agent.
@@ -72,6 +73,8 @@ type Agent struct {
 	listener  net.Listener
 	http      net.Listener // nil: an agent that is no server found its address taken
 	audit     *auditLog    // nil where http is
+	tokens    *token.Set   // nil: no authentication
+	streams   *streams     // nil: no listen.kafka
 	asked     asked
 	callers   callers
 	states    keyedStates
@@ -97,7 +100,8 @@ func Open(o Options) (_ *Agent, err error) {
 			err = errors.Join(err, a.Close())
 		}
 	}()
-	for _, step := range []func() error{a.openTraces, a.openIdentity, a.openListener, a.openHTTP, a.openOutputs, a.openExecutors, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
+	for _, step := range []func() error{a.openTraces, a.openIdentity, a.openListener, a.openHTTP, a.openTokens, a.openOutputs, a.openExecutors,
+		a.openStreams, a.openRaft, a.openGossip, a.openLink, a.openBeam} {
 		if err := step(); err != nil {
 			return nil, fmt.Errorf("agent: %w", err)
 		}
@@ -464,7 +468,7 @@ func nextLife(file string) (uint64, error) {
 		was, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 	}
 	if err != nil && !os.IsNotExist(err) {
-		return 0, fmt.Errorf("reading the agent's start count from %s: %w; if the file is corrupt, remove the agent's data directory", file, err)
+		return 0, fmt.Errorf("reading the agent's start count from %s: %w; if the file is corrupt, remove everything but streams from the agent's data directory", file, err)
 	}
 	return was + 1, writeLine(file, strconv.FormatUint(was+1, 10))
 }

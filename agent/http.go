@@ -43,23 +43,25 @@ func (a *Agent) openHTTP() error {
 	return nil
 }
 
+// openTokens reads the token file of an agent that has an HTTP endpoint, as every server does.
+func (a *Agent) openTokens() (err error) {
+	if a.http == nil || a.o.Config.TokenFile == "" {
+		return nil
+	}
+	a.tokens, err = token.Open(a.o.Config.TokenFile, nil, func(err error) {
+		if err != nil {
+			a.log.Error("the token file is invalid, so all requests are rejected", "err", err)
+		}
+	})
+	return err
+}
+
 // serveHTTP answers users until ctx ends.
 func (a *Agent) serveHTTP(ctx context.Context) error {
 	c := &a.o.Config
 	o := web.Options{TLS: a.serverTLS(certs.Client, certs.Server, certs.Agent), Log: a.log, Audit: a.requestLog(),
-		Observer: observer{a}, SQL: &a.queries, Answered: a.scrapes.answered,
+		Tokens: a.tokens, Observer: observer{a}, SQL: &a.queries, Answered: a.scrapes.answered,
 		MaxArtifact: int64(c.Limits.Artifact), Rate: float64(c.Limits.RequestsPerSecond), Keys: float64(c.Limits.KeysPerSecond), Locations: c.Locations}
-	if c.TokenFile != "" {
-		set, err := token.Open(c.TokenFile, nil, func(err error) {
-			if err != nil {
-				a.log.Error("the token file is invalid, so all requests are rejected", "err", err)
-			}
-		})
-		if err != nil {
-			return err
-		}
-		o.Tokens = set
-	}
 	// Without TLS all servers are on this host.
 	o.Forward = &http.Transport{TLSClientConfig: a.clientTLS(certs.Server), MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
 	if a.raft == nil {
@@ -82,6 +84,9 @@ func (a *Agent) logAddresses() {
 	attrs := []any{"name", a.node.Name, "id", string(a.node.ID), "rpc", a.node.RPC, "slots", a.node.Slots}
 	if a.node.HTTP != "" {
 		attrs = append(attrs, "http", a.node.HTTP)
+	}
+	if a.streams != nil {
+		attrs = append(attrs, "kafka", a.streams.address)
 	}
 	if a.id == nil {
 		attrs = append(attrs, slog.String("tls", "none: only this host can reach it"))

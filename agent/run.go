@@ -27,7 +27,7 @@ const lookEvery = time.Second
 // are told. It closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
-	served := make(chan error, 4)
+	served := make(chan error, 5)
 	a.side.Go(func() { served <- a.outputs.serve() })
 	a.side.Go(func() { served <- a.rpc.Serve(a.listener) })
 	answering, quiet := context.WithCancel(context.WithoutCancel(ctx))
@@ -36,6 +36,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	if a.beam != nil {
 		a.side.Go(func() { served <- a.beam.serve(answering) })
+	}
+	if s := a.streams; s != nil {
+		a.side.Go(func() { served <- s.server.Serve(answering, s.listener) })
 	}
 	linked, unlink := context.WithCancel(context.WithoutCancel(ctx))
 	a.side.Go(func() { a.link.run(linked) })

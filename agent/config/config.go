@@ -39,7 +39,7 @@ import (
 // Config is an agent's configuration.
 type Config struct {
 	Name    string            `yaml:"name" about:"name of this agent; defaults to the host name"`
-	DataDir string            `yaml:"data_dir" about:"directory for the Raft log, uploaded programs, executor logs and shuffle partitions"`
+	DataDir string            `yaml:"data_dir" about:"directory for the Raft log, streams, uploaded programs, executor logs and shuffle partitions"`
 	Zone    string            `yaml:"zone" about:"availability zone of this host, used to place executors"`
 	Tags    map[string]string `yaml:"tags" about:"name-value labels that describe this agent"`
 
@@ -48,13 +48,14 @@ type Config struct {
 	Join      []string `yaml:"join" about:"gossip addresses of other agents: host:port, a DNS name with a port, or file:PATH for a file with one address per line"`
 	Server    Server   `yaml:"server"`
 	Beam      Beam     `yaml:"beam"`
+	Streams   Streams  `yaml:"streams"`
 
 	Slots  int  `yaml:"slots" about:"number of task slots, each of which runs one subtask of every operator chain of a job; defaults to the number of CPUs"`
 	Memory Size `yaml:"memory" about:"memory for all executors together, divided by slots among jobs that set no limit of their own; 0 means no limit"`
 
 	TLS        TLS    `yaml:"tls"`
 	Gossip     Gossip `yaml:"gossip"`
-	TokenFile  string `yaml:"token_file" about:"file of hashed tokens for the HTTP API; see weir token"`
+	TokenFile  string `yaml:"token_file" about:"file of hashed tokens for the HTTP API and Kafka clients; see weir token"`
 	SecretsDir string `yaml:"secrets_dir" about:"directory with one file per secret that jobs can reference; a file NAME.tokens restricts the secret NAME to the tokens that it lists"`
 
 	Locations    []string `yaml:"locations" about:"directories and URLs below which jobs may store checkpoints and savepoints; if empty, any location is allowed"`
@@ -75,7 +76,8 @@ type Listen struct {
 	RPC       string `yaml:"rpc" about:"host:port for RPC between agents; servers also use the next port for Raft"`
 	Executors string `yaml:"executors" about:"host that executors listen on; the operating system chooses their ports"`
 	// Beam is empty by default if the agent requires tokens, because Beam clients cannot send one.
-	Beam string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
+	Beam  string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
+	Kafka string `yaml:"kafka" about:"host:port at which the server of a single-server cluster stores streams for Kafka clients; empty disables stream storage"`
 }
 
 // Beam configures Apache Beam jobs, including the defaults for options that their clients do not set.
@@ -154,6 +156,7 @@ func Default() Config {
 		DataDir:   "weir-data",
 		Listen:    Listen{HTTP: "127.0.0.1:7470", Gossip: "127.0.0.1:7471", RPC: "127.0.0.1:7472", Executors: "127.0.0.1", Beam: "127.0.0.1:8099"},
 		Beam:      Beam{Parallelism: 1},
+		Streams:   Streams{AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20},
 		Slots:     runtime.GOMAXPROCS(0),
 		Log:       Log{Level: "info", Format: "text"},
 		Limits:    Limits{Artifact: 1 << 30, Artifacts: 10 << 30, LocalFiles: 32 << 30, ExecutorLog: 64 << 20, Audit: 16 << 20, RequestsPerSecond: 100, KeysPerSecond: 200_000},
@@ -229,6 +232,7 @@ func (c *Config) Check() error {
 			wrong("sql.locations", "%w", err)
 		}
 	}
+	c.checkStreams(wrong)
 	c.checkTrust(wrong)
 	slices.SortFunc(all, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(all...)
@@ -263,11 +267,9 @@ func (c *Config) checkTrust(wrong func(key, format string, args ...any)) {
 		wrong("listen.gossip", "%q: gossip requires an IP address before the port; use 0.0.0.0 for all interfaces", c.Listen.Gossip)
 	}
 	for _, a := range []string{c.Listen.HTTP, c.Listen.Gossip, c.Listen.RPC, net.JoinHostPort(c.Listen.Executors, "0")} {
-		if host, _, err := net.SplitHostPort(a); err == nil && c.Advertise == "" {
-			if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-				wrong("advertise", "this agent listens on all addresses (%s): set the IP address at which other hosts can reach it", a)
-				break
-			}
+		if AllAddresses(a) && c.Advertise == "" {
+			wrong("advertise", "this agent listens on all addresses (%s): set the IP address at which other hosts can reach it", a)
+			break
 		}
 	}
 }

@@ -222,3 +222,25 @@ tests:
             exp_annotations:
               summary: Executor ledger.1 of job ledger does not report metrics
               description: The alerts on its backlog, checkpoints and records cannot fire.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_rejecting{instance="s1"}', values: '0 0 1 1 1'}
+      - {series: 'weir_streams_corrupt_files{instance="s1"}', values: '0 0 0 2 2'}
+    alert_rule_test:
+      - {alertname: WeirStreamsRejectingWrites, eval_time: 2m, exp_alerts: []}
+      - {alertname: WeirStreamFileCorrupt, eval_time: 2m, exp_alerts: []}
+      - alertname: WeirStreamsRejectingWrites
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: critical}
+            exp_annotations:
+              summary: The streams on s1 reject records
+              description: The quota is reached, or the disk is full or failing. The agent's log gives the reason.
+      - alertname: WeirStreamFileCorrupt
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: critical}
+            exp_annotations:
+              summary: A stream file on s1 is corrupt or missing
+              description: The agent's log names the file. Restore it from a backup.

@@ -33,6 +33,7 @@ removed on exit, unless you set --data-dir.
 The configuration comes from the file, from environment variables that begin with WEIR_AGENT_, and from flags; see
 weir config print. Without TLS and tokens the agent listens only on loopback.`,
 		Example: `  weir agent --dev
+  weir agent --dev --listen-kafka 127.0.0.1:9092 --data-dir weir-data
   weir agent --config agent.yaml
   weir agent --server-enabled --server-bootstrap-expect 3 --join 10.0.0.1:7471 --config agent.yaml`,
 	}
@@ -54,6 +55,9 @@ weir config print. Without TLS and tokens the agent listens only on loopback.`,
 				}
 				defer os.RemoveAll(dir)
 				l.DataDir = dir
+				if l.Listen.Kafka != "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning: the streams will be deleted when the agent exits; set --data-dir to keep them")
+				}
 			}
 		}
 		if err := l.Check(); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -36,18 +37,28 @@ func addTokenFile(cmd *cobra.Command) *string {
 
 func newTokenCreateCmd() *cobra.Command {
 	var role, ttl string
+	var granted []string
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a token and print it once", Args: exactly(1, "the token's owner"),
 		Example: `  weir token create ada --role submit --file tokens.json > ada.token
-  weir token create build --role submit --ttl 90d > build.token`,
+  weir token create build --role submit --ttl 90d > build.token
+  weir token create billing --grant consume:orders --grant 'group:billing*' > billing.token`,
 	}
 	file := addTokenFile(cmd)
 	cmd.Flags().StringVar(&role, "role", "read", "`ROLE` of the token: read, data, submit or admin")
 	cmd.Flags().StringVar(&ttl, "ttl", "", "validity period (`TIME`), such as 90d (default: until revoked); all servers must run a release that supports expiry")
+	cmd.Flags().StringArrayVar(&granted, "grant", nil, "permission for Kafka clients beyond the role, as `ACTION:NAME`: "+
+		"consume, produce, create or manage with a stream, or group with a consumer group; a name that ends with * is a prefix; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := token.ParseRole(role)
 		if err != nil {
 			return misuse("--role: %w", err)
+		}
+		grants := make([]token.Grant, len(granted))
+		for i, text := range granted {
+			if grants[i], err = token.ParseGrant(text); err != nil {
+				return misuse("--grant: %w", err)
+			}
 		}
 		var ends time.Time
 		if ttl != "" {
@@ -57,7 +68,7 @@ func newTokenCreateCmd() *cobra.Command {
 			}
 			ends = time.Now().Add(d)
 		}
-		text, err := token.Create(*file, args[0], r, time.Now(), ends)
+		text, err := token.Create(*file, args[0], r, time.Now(), ends, grants...)
 		if err != nil {
 			return err
 		}
@@ -81,23 +92,33 @@ func newTokenListCmd() *cobra.Command {
 			return err
 		}
 		type line struct {
-			Name    string     `json:"name"`
-			Role    token.Role `json:"role"`
-			Created time.Time  `json:"created"`
-			Ends    time.Time  `json:"ends,omitzero"`
+			Name    string        `json:"name"`
+			Role    token.Role    `json:"role"`
+			Created time.Time     `json:"created"`
+			Ends    time.Time     `json:"ends,omitzero"`
+			Grants  []token.Grant `json:"grants,omitempty"`
 		}
 		lines := []line{}
 		for _, e := range all {
-			lines = append(lines, line{e.Name, e.Role, e.Created, e.Ends})
+			lines = append(lines, line{e.Name, e.Role, e.Created, e.Ends, e.Grants})
 		}
 		return c.show(cmd.OutOrStdout(), lines, func(t *tabwriter.Writer, _ bool) {
-			fmt.Fprintln(t, "NAME\tROLE\tCREATED\tENDS")
+			fmt.Fprint(t, "NAME\tROLE\tCREATED\tENDS")
+			hasGrants := slices.ContainsFunc(lines, func(l line) bool { return len(l.Grants) > 0 })
+			if hasGrants {
+				fmt.Fprint(t, "\tGRANTS")
+			}
+			fmt.Fprintln(t)
 			for _, l := range lines {
 				ends := "never"
 				if !l.Ends.IsZero() {
 					ends = l.Ends.Format(time.RFC3339)
 				}
-				fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", l.Name, l.Role, l.Created.Format(time.RFC3339), ends)
+				fmt.Fprintf(t, "%s\t%s\t%s\t%s", l.Name, l.Role, l.Created.Format(time.RFC3339), ends)
+				if hasGrants {
+					fmt.Fprintf(t, "\t%q", l.Grants)
+				}
+				fmt.Fprintln(t)
 			}
 		})
 	}

@@ -138,3 +138,20 @@ groups:
         annotations:
           summary: Executor {{ $labels.alloc }} of job {{ $labels.job_name }} does not report metrics
           description: The alerts on its backlog, checkpoints and records cannot fire.
+
+  - name: weir-streams
+    rules:
+      - alert: WeirStreamsRejectingWrites
+        expr: max by (instance) (weir_streams_rejecting) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The streams on {{ $labels.instance }} reject records
+          description: The quota is reached, or the disk is full or failing. The agent's log gives the reason.
+
+      - alert: WeirStreamFileCorrupt
+        expr: max by (instance) (weir_streams_corrupt_files) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A stream file on {{ $labels.instance }} is corrupt or missing
+          description: The agent's log names the file. Restore it from a backup.

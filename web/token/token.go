@@ -68,6 +68,8 @@ type Entry struct {
 	Created time.Time `json:"created"`
 	// Ends is when it is of no use any more; zero: never. Releases that do not know it refuse the file.
 	Ends time.Time `json:"ends,omitzero"`
+	// Grants add to the role. Releases without stream storage reject a file that has any.
+	Grants []Grant `json:"grants,omitempty"`
 }
 
 // ended reports whether it is of no use at a time.
@@ -90,11 +92,14 @@ type content struct {
 
 // Create makes a token and adds it to the file, which is made if there is none. It is good until ends; for ever with the zero
 // time. It returns the token.
-func Create(file, name string, role Role, now, ends time.Time) (string, error) {
+func Create(file, name string, role Role, now, ends time.Time, grants ...Grant) (string, error) {
 	if !nameForm().MatchString(name) {
 		return "", fmt.Errorf("token: the name %q must consist of 1 to 64 letters, digits, dots, dashes, underscores and @, and begin with a letter or digit", name)
 	}
 	if _, err := ParseRole(string(role)); err != nil {
+		return "", err
+	}
+	if err := checkGrants(grants); err != nil {
 		return "", err
 	}
 	var secret [32]byte
@@ -108,7 +113,7 @@ func Create(file, name string, role Role, now, ends time.Time) (string, error) {
 			return fmt.Errorf("token: %s has reached the limit of %d tokens: revoke some", file, maxTokens)
 		}
 		sum := sha256.Sum256([]byte(text))
-		c.Tokens = append(c.Tokens, Entry{name, role, hex.EncodeToString(sum[:]), now.UTC().Truncate(time.Second), ends.UTC().Truncate(time.Second)})
+		c.Tokens = append(c.Tokens, Entry{name, role, hex.EncodeToString(sum[:]), now.UTC().Truncate(time.Second), ends.UTC().Truncate(time.Second), grants})
 		return nil
 	})
 	if err != nil {
@@ -221,6 +226,9 @@ func parse(data []byte) (c content, err error) {
 			return content{}, roleErr
 		case sumErr != nil || len(sum) != sha256.Size:
 			return content{}, fmt.Errorf("token %q has no SHA-256", e.Name)
+		}
+		if err := checkGrants(e.Grants); err != nil {
+			return content{}, err
 		}
 		seen[e.Name] = true
 	}

@@ -1,0 +1,62 @@
+package config
+
+import (
+	"net"
+	"strconv"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/web"
+)
+
+// Streams configures stream storage, which listen.kafka enables.
+type Streams struct {
+	Advertise  string `yaml:"advertise" about:"host:port that Kafka clients are told to connect to, such as a DNS name or a forwarded port; defaults to the address of listen.kafka, or to advertise if that listens on all addresses"`
+	AutoCreate bool   `yaml:"auto_create" about:"creates a stream when a Kafka client first uses its name"`
+	Partitions int    `yaml:"partitions" about:"number of partitions of a stream whose creator does not choose one"`
+	Quota      Size   `yaml:"quota" about:"total size of the stream files above which records are rejected; 0 means no limit"`
+	MinFree    Size   `yaml:"min_free" about:"free disk space below which records are rejected"`
+	Buffers    Size   `yaml:"buffers" about:"memory for the requests and responses of Kafka clients"`
+}
+
+// minStreamBuffers leaves room for a request with a batch of the maximum size.
+const minStreamBuffers Size = 4 * streamlog.MaxBatch
+
+func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
+	if c.Listen.Kafka == "" {
+		return
+	}
+	if !c.Server.Enabled || c.Server.BootstrapExpect != 1 {
+		wrong("listen.kafka", "streams are not replicated, so only the server of a single-server cluster can store them: "+
+			"use --dev, or set server.enabled and server.bootstrap_expect: 1")
+	}
+	if _, _, err := net.SplitHostPort(c.Listen.Kafka); err != nil {
+		wrong("listen.kafka", "%q is not host:port", c.Listen.Kafka)
+	} else if web.Exposure(web.Listen{Address: c.Listen.Kafka, TLS: c.TLS.Files().Given(), Tokens: c.TokenFile != ""}) != nil {
+		wrong("listen.kafka", "anyone who can reach %s could read and delete the streams: listen on 127.0.0.1, "+
+			"or configure both tls (see weir tls) and token_file (see weir token)", c.Listen.Kafka)
+	}
+	s := &c.Streams
+	if s.Advertise != "" {
+		host, port, _ := net.SplitHostPort(s.Advertise)
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" {
+			wrong("streams.advertise", "%q is not host:port", s.Advertise)
+		}
+	} else if AllAddresses(c.Listen.Kafka) && c.Advertise == "" {
+		wrong("streams.advertise", "listen.kafka listens on all addresses: set the host:port at which Kafka clients can reach it")
+	}
+	if s.Partitions < 1 || s.Partitions > streamlog.MaxPartitions {
+		wrong("streams.partitions", "%d must be from 1 to %d", s.Partitions, streamlog.MaxPartitions)
+	}
+	if s.Quota < 0 || s.MinFree < 0 {
+		wrong("streams.quota", "streams.quota and streams.min_free must not be negative")
+	}
+	if s.Buffers < minStreamBuffers {
+		wrong("streams.buffers", "%s must be at least %s", s.Buffers, minStreamBuffers)
+	}
+}
+
+// AllAddresses reports whether a host:port stands for all addresses of the machine.
+func AllAddresses(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && (host == "" || net.ParseIP(host).IsUnspecified())
+}

@@ -1,0 +1,35 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestStreams(t *testing.T) {
+	secure := func(c *Config, address string) {
+		c.TLS, c.TokenFile, c.Listen.Kafka = TLS{"ca", "c", "k"}, "t", address
+	}
+	for i, c := range []struct {
+		change func(*Config)
+		want   string
+	}{
+		{func(*Config) {}, "<nil>"},
+		{func(c *Config) { secure(c, ":9092"); c.Streams.Advertise = "streams.example:9092" }, "<nil>"},
+		{func(c *Config) { secure(c, ":9092") }, "streams.advertise: listen.kafka listens on all addresses"},
+		{func(c *Config) { secure(c, "host1:9092"); c.TokenFile = "" }, "listen.kafka: anyone who can reach"},
+		{func(c *Config) { secure(c, "host1:9092"); c.TLS = TLS{} }, "listen.kafka: anyone who can reach"},
+		{func(c *Config) { c.Listen.Kafka = "9092" }, `listen.kafka: "9092" is not host:port`},
+		{func(c *Config) { c.Server.BootstrapExpect = 3 }, "listen.kafka: streams are not replicated"},
+		{func(c *Config) { c.Streams.Advertise = "host1" }, `streams.advertise: "host1" is not host:port`},
+		{func(c *Config) { c.Streams.Partitions = 0 }, "streams.partitions: 0 must be"},
+		{func(c *Config) { c.Streams.Buffers = 1 << 20 }, "must be at least 64MiB"},
+	} {
+		config := Default()
+		config.Server, config.Listen.Kafka = Server{Enabled: true, BootstrapExpect: 1}, "127.0.0.1:9092"
+		c.change(&config)
+		if got := fmt.Sprint(config.Check()); !strings.Contains(got, c.want) {
+			t.Errorf("case %d: got %s, want %s", i, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package agent
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weirflow/weir/streamlog"
+)
+
+var (
+	streamsDisk        = agentDesc("streams_disk_bytes", "Size of the files of stream storage.")
+	streamsRejecting   = agentDesc("streams_rejecting", "1 while stream storage rejects records, because of its quota or a full or failing disk; otherwise 0.")
+	streamsCorrupt     = agentDesc("streams_corrupt_files", "Files of stream storage that are known to be corrupt or missing.")
+	streamsCommits     = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
+	streamsCommitTime  = agentDesc("streams_commit_seconds_total", "Time spent in the group commits of the stream journal.")
+	streamsWritten     = agentDesc("streams_written_bytes_total", "Bytes that stream storage has written, by cause (commit or rewrite).", "cause")
+	streamsConnections = agentDesc("streams_connections", "Open connections of Kafka clients.")
+	streamRecords      = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
+	streamBytes        = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
+	streamLag          = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
+)
+
+// streamCollector reads the metrics of stream storage. It has no series for single partitions.
+type streamCollector struct{ *streams }
+
+// Describe lists the families.
+func (streamCollector) Describe(to chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{streamsDisk, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
+		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag} {
+		to <- d
+	}
+}
+
+// Collect reads the metrics.
+func (c streamCollector) Collect(to chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, v int64, labels ...string) {
+		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
+	}
+	counter := func(d *prometheus.Desc, v float64, labels ...string) {
+		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, labels...)
+	}
+	stats, rejecting := c.log.Stats(), int64(0)
+	if stats.Rejecting != nil {
+		rejecting = 1
+	}
+	gauge(streamsDisk, stats.DiskBytes)
+	gauge(streamsRejecting, rejecting)
+	gauge(streamsCorrupt, int64(stats.CorruptFiles))
+	gauge(streamsConnections, c.server.Connections())
+	counter(streamsCommits, float64(stats.Commits))
+	counter(streamsCommitTime, stats.CommitTime.Seconds())
+	counter(streamsWritten, float64(stats.WrittenBytes), "commit")
+	counter(streamsWritten, float64(stats.RewrittenBytes), "rewrite")
+	for _, st := range c.log.Streams() {
+		var records, bytes int64
+		for i := range st.Partitions {
+			p := streamlog.Partition{Stream: st.Name, Index: i}
+			offsets, _ := c.log.Range(p) // empty if the stream has just been deleted
+			records, bytes = records+offsets.End, bytes+c.log.Size(p)
+		}
+		counter(streamRecords, float64(records), st.Name)
+		gauge(streamBytes, bytes, st.Name)
+	}
+	lags := map[[2]string]int64{}
+	for _, group := range c.log.Groups() {
+		label := strings.ToValidUTF8(group, "\uFFFD") // as Prometheus requires
+		for p, committed := range c.log.Offsets(group) {
+			offsets, _ := c.log.Range(p)
+			lags[[2]string{p.Stream, label}] += max(offsets.End-max(committed.Offset, offsets.Start), 0)
+		}
+	}
+	for labels, lag := range lags {
+		gauge(streamLag, lag, labels[:]...)
+	}
+}

@@ -156,8 +156,14 @@ lake-model: ## write and follow lake tables that another engine administers by L
 	WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 WEIR_LAKE_SEED=$(LAKE_SEED) WEIR_LAKE_SEEDS=$(LAKE_SEEDS) \
 		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/lakemodel
 
+STREAM_SEEDS ?= 2000
+
+.PHONY: stream-model
+stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts with power failures and I/O errors
+	$(call stage,stream model,WEIR_STREAM_SEEDS=$(STREAM_SEEDS) $(gotest) -count=1 -timeout 1h -run '^TestModel$$' ./streamlog)
+
 .PHONY: models
-models: cdc-model lake-model ## run both model tests
+models: cdc-model lake-model stream-model ## run the three model tests
 
 SIM_SEEDS ?= 500
 
@@ -250,11 +256,12 @@ integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB a
 	$(call stage,start servers for S3$(comma) Azure$(comma) Google Cloud Storage and HDFS,scripts/stores/servers start $(STORES_DIR))
 	$(call stage,fetch readers of tables,scripts/lake/python $(LAKE_DIR))
 	$(call stage,start a catalog of tables,scripts/lake/catalog start $(LAKE_DIR)/catalog)
+	$(call stage,fetch Kafka clients,scripts/kafka/clients/install $(KAFKA_DIR)/clients)
 	$(call stage,build the page and fetch what its tests need,scripts/ui/tools)
 	$(call stage,fetch the SDKs of Beam for Python and Java,scripts/beam/suites install $(BEAM_DIR) python java)
 	@trap 'scripts/kafka/broker clear $(KAFKA_DIR); scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR); scripts/redis/server clear $(REDIS_DIR); scripts/opensearch/server clear $(OPENSEARCH_DIR); scripts/stores/servers clear $(STORES_DIR); scripts/lake/catalog clear $(LAKE_DIR)/catalog' EXIT; \
 	printf '==> integration tests\n'; \
-	WEIR_KAFKA=127.0.0.1:19092 WEIR_KAFKA_RESTART="$(CURDIR)/scripts/kafka/broker restart $(KAFKA_DIR)" \
+	WEIR_KAFKA=127.0.0.1:19092 WEIR_KAFKA_RESTART="$(CURDIR)/scripts/kafka/broker restart $(KAFKA_DIR)" WEIR_KAFKA_CLIENTS=$(KAFKA_DIR)/clients \
 	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_POSTGRES_RESTART="$(CURDIR)/scripts/postgres/server restart $(POSTGRES_DIR)" \
 	WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" WEIR_MYSQL_RESTART="$(CURDIR)/scripts/mysql/server restart $(MYSQL_DIR)" \
 	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \

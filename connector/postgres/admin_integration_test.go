@@ -79,6 +79,8 @@ func TestHarmfulOperations(t *testing.T) {
 			"was replaced by another table", ""},
 		"drop and create": {plainTable, "DROP TABLE t;" + plainTable, "was replaced by another table", ""},
 		"rewrite":         {plainTable, "ALTER TABLE t ALTER v TYPE int USING v * 100", `its column "v" was altered`, alter},
+		"type changed in place": {plainTable + "ALTER TABLE t ALTER v TYPE timestamp USING '2020-01-01'",
+			"SET TimeZone = 'UTC'; ALTER TABLE t ALTER v TYPE timestamptz", "changes the text of its values", alter},
 		"column replaced": {plainTable, "ALTER TABLE t DROP v, ADD v int", "was replaced by another column", alter},
 		"column renamed and back": {plainTable, "ALTER TABLE t RENAME v TO w; INSERT INTO t VALUES (4, 40); ALTER TABLE t RENAME w TO v",
 			"had another name for a time", alter},

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // tableBaseline is the state of a table with which the job's rows are known to agree. Logical replication reports no
@@ -43,6 +45,7 @@ type columnBaseline struct {
 	// Former is the name before the last rename, which older parts of the WAL use.
 	Former  string    `json:"former,omitempty"`
 	Version string    `json:"version"`
+	Type    uint32    `json:"type,omitempty"`
 	Labels  []string  `json:"labels,omitempty"`
 	Use     columnUse `json:"use,omitempty"`
 	// Identity indicates that the job relies on the old value in updates and deletions.
@@ -70,7 +73,7 @@ func newBaseline(configured string, now *tableState, fields []string) *tableBase
 	for _, c := range now.Columns {
 		column := columnBaseline{Num: c.Num, Name: c.Name, Version: c.Version, Identity: now.Full || slices.Contains(now.Identity, c.Name)}
 		if slices.Contains(fields, c.Name) {
-			column.Use, column.Labels = columnRead, c.Labels
+			column.Use, column.Labels, column.Type = columnRead, c.Labels, c.Type
 		}
 		b.Columns = append(b.Columns, column)
 	}
@@ -265,9 +268,24 @@ func (c *columnBaseline) advanceUse(table *tableState, now *columnState, read bo
 	case slices.ContainsFunc(c.Labels, func(label string) bool { return !slices.Contains(now.Labels, label) }):
 		err = p.diverged(alteration, "the type of column %q of table %s was altered, for example by RENAME VALUE, "+
 			"which changes values without logging them", c.Name, table.Name)
+	case now.reinterprets(c.Type):
+		err = p.diverged(alteration, "column %q of table %s has another type, which changes the text of its values without logging them",
+			c.Name, table.Name)
 	}
-	c.Use, c.Labels = columnRead, now.Labels
+	c.Use, c.Labels, c.Type = columnRead, now.Labels, now.Type
 	return err
+}
+
+// reinterprets reports whether the job reads the stored values of a former type differently now. ALTER TYPE converts
+// between these types without rewriting the table.
+func (c *columnState) reinterprets(former uint32) bool {
+	switch [2]uint32{min(former, c.Type), max(former, c.Type)} {
+	case [2]uint32{pgtype.TimestampOID, pgtype.TimestamptzOID}:
+		return !c.AsTime
+	case [2]uint32{pgtype.CIDROID, pgtype.InetOID}, [2]uint32{pgtype.Int4OID, pgtype.OIDOID}:
+		return true
+	}
+	return false
 }
 
 func (b *tableBaseline) advancePartitions(now *tableState, altered string, p *policy) error {

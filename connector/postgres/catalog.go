@@ -69,6 +69,9 @@ type columnState struct {
 	Num     int
 	Name    string
 	Version string
+	Type    uint32
+	// AsTime indicates that the job reads the column as a time, and not as text. The watcher sets it.
+	AsTime bool
 	// Labels identifies the labels of an enum, or the attributes of a composite type.
 	Labels []string
 	// Filled indicates that ADD COLUMN has given the existing rows a default. It is set only for new columns.
@@ -130,7 +133,7 @@ LATERAL (
 		(SELECT min(inhrelid)::regclass::text FROM pg_inherits WHERE inhparent = c.oid AND c.relkind <> 'p'
 			AND (SELECT relpersistence <> 't' FROM pg_class WHERE oid = inhrelid)) AS child,
 		(SELECT json_agg(col ORDER BY num) FROM (
-			SELECT a.attnum AS num, a.attname AS name, a.xmin::text AS version, a.attgenerated = 'v' AS virtual,
+			SELECT a.attnum AS num, a.attname AS name, a.xmin::text AS version, a.atttypid::int8 AS type, a.attgenerated = 'v' AS virtual,
 				CASE WHEN a.attnum > wanted.known THEN EXISTS (SELECT FROM tree
 					WHERE (SELECT atthasmissing FROM pg_attribute WHERE attrelid = tree.oid AND attname = a.attname)) END AS filled,
 				CASE WHEN a.atttypid >= 16384 THEN (

@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/table"
 )
 
 const (
@@ -183,6 +186,11 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 				publication, s.slot, resnapshot)
 		}
 		fields := dbrow.Columns(t.Fields)
+		for j, c := range now.Columns {
+			if at := slices.Index(fields, c.Name); at >= 0 {
+				now.Columns[j].AsTime = t.readsTime(at)
+			}
+		}
 		if err := w.probe(ctx, b, now, b.alteredColumn(now, fields)); err != nil {
 			return err
 		}
@@ -201,6 +209,16 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 		}
 	}
 	return s.checkPublication(tables)
+}
+
+// readsTime reports whether a field holds a point in time.
+func (t *sourceTable) readsTime(field int) bool {
+	if t.SQL() {
+		kind := t.Declared[field].Type.Kind
+		return kind == table.Timestamp || kind == table.Instant
+	}
+	_, of := dbrow.PlaceOf(t.Row, t.Fields[field])
+	return of == reflect.TypeFor[time.Time]() || of == reflect.TypeFor[flow.Time]()
 }
 
 func (w *watcher) probe(ctx context.Context, b *tableBaseline, now *tableState, altered string) error {

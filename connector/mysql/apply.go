@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 )
@@ -18,21 +20,26 @@ import (
 // keyedTransaction is the transaction of a sink with a key, which applies a checkpoint as a whole.
 type keyedTransaction[T any] struct {
 	transactionOf[T]
-	tracker *resync.Tracker
+	guard         *dbrow.TargetGuard
+	skipsRejected bool
 }
 
 var _ resync.Transaction[int] = (*keyedTransaction[int])(nil)
 
 func (t *keyedTransaction[T]) Recover(ctx context.Context, restored flow.Epoch) (bool, error) {
-	err := t.tracker.Recover(ctx, markerTable{t.transaction}, restored)
-	return t.tracker.NeedsResync(), t.failed("inspecting table "+t.shape.table.String(), err)
+	err := t.guard.Recover(ctx, markerTable{t.transaction}, restored)
+	return t.guard.NeedsResync(), t.failed("inspecting table "+t.shape.table.String(), err)
 }
 
 func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T]) error {
-	a := &applier{transaction: t.transaction, records: func(do func(reflect.Value, func(int, error) error) error) error {
-		return c.Each(func(records []T, refuse func(int, error) error) error { return do(t.load(records), refuse) })
-	}}
-	err := t.tracker.Commit(ctx, markerTable{t.transaction}, c.Origin, c.Epoch, c.Complete, func(check resync.Check) (int64, error) {
+	a := &applier{transaction: t.transaction, skipsRejected: t.skipsRejected}
+	a.records = func(do func(reflect.Value, func(int, error) error) error) error {
+		return c.Each(func(values []T, refuse func(int, error) error) error {
+			records := t.load(values)
+			return do(records, t.rejecting(records, refuse))
+		})
+	}
+	err := t.guard.Commit(ctx, markerTable{t.transaction}, c.Origin, c.Epoch, c.Complete, func(check resync.Check) (int64, error) {
 		err := a.apply(ctx, check)
 		return a.added, err
 	})
@@ -48,6 +55,13 @@ func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T])
 type applier struct {
 	*transaction
 	records func(func(records reflect.Value, refuse func(int, error) error) error) error
+
+	// skipsRejected indicates that the transaction may commit although a row was rejected.
+	skipsRejected bool
+	// retrying indicates that each upsert has been tried.
+	retrying bool
+	// dangling counts the changes that the current pass has postponed because of a foreign key.
+	dangling int
 
 	total, deletions int
 	// live has the positions of the records that no later one is known to supersede, and pending those of them that have
@@ -88,11 +102,6 @@ func (a *applier) apply(ctx context.Context, check resync.Check) error {
 		left := a.pending.count()
 		if left == 0 {
 			return nil
-		}
-		if round == 1 { // A postponed change must not overwrite a later one.
-			if err := a.dropSuperseded(ctx, left, func(at int, _ reflect.Value) bool { return a.pending.has(at) }); err != nil {
-				return err
-			}
 		}
 		if round > 1 && left >= before-before/8 { // What remains is a cycle, or a chain that would take a round per row.
 			break
@@ -192,14 +201,33 @@ func (a *applier) pendingUpsert(at int, record reflect.Value) bool {
 
 // round tries to apply the pending changes.
 func (a *applier) round(ctx context.Context) error {
-	upsert := statement{head: a.insert(a.shape.table.String()), tail: a.update(a.shape, a.changes)}
-	err := a.eachRows(ctx, recordFilter{chosen: a.pendingUpsert}, func(first int, rows []row, refuse func(int, error) error) error {
-		return a.change(ctx, upsert, first, rows, refuse, a.countUpserts)
-	})
-	if err != nil || a.deletions == 0 {
+	if err := a.settle(ctx, a.upsertAll, a.detachUpserts); err != nil || a.deletions == 0 {
 		return err
 	}
-	return a.deleteAll(ctx)
+	return a.settle(ctx, a.deleteAll, a.detachDeletions)
+}
+
+func (a *applier) upsertStatement() statement {
+	return statement{head: a.insert(a.shape.table.String()), tail: a.update(a.shape, a.changes)}
+}
+
+// upsertAll tries to apply the pending upserts.
+func (a *applier) upsertAll(ctx context.Context) error {
+	upsert, postponed := a.upsertStatement(), 0
+	err := a.eachRows(ctx, recordFilter{chosen: a.pendingUpsert}, func(first int, rows []row, refuse func(int, error) error) error {
+		err := a.change(ctx, upsert, first, rows, refuse, a.countUpserts)
+		for _, r := range rows {
+			if a.pending.has(first + r.index) {
+				postponed++
+			}
+		}
+		return err
+	})
+	if err != nil || postponed == 0 || a.retrying {
+		return err
+	}
+	a.retrying = true
+	return a.dropSuperseded(ctx, postponed, a.pendingUpsert) // A postponed change must not overwrite a later one.
 }
 
 // change runs a statement for some pending records. count is called after each execution, also a failed one.
@@ -216,12 +244,15 @@ func (a *applier) change(ctx context.Context, s statement, first int, rows []row
 		}
 		if !a.final {
 			a.pending.add(first + i)
+			if violatesForeignKey(err) {
+				a.dangling++
+			}
 			return nil
 		}
 		if my, _ := errors.AsType[*gomysql.MyError](err); my.Code == errSubqueryRows {
 			err = errors.New("another row of the table has the same value in a unique index")
 		}
-		return refuse(i, errors.New(err.Error()+a.advice))
+		return refuse(i, fmt.Errorf("%w%s", err, a.advice))
 	})
 }
 
@@ -231,7 +262,7 @@ const errSubqueryRows = 1242
 // violatesConstraint reports whether a change has failed because of other rows: by a unique index or a foreign key.
 func violatesConstraint(err error) bool {
 	my, ok := errors.AsType[*gomysql.MyError](err)
-	return ok && slices.Contains([]uint16{errSubqueryRows, 1062, 1216, 1217, 1451, 1452, 1586}, my.Code)
+	return ok && slices.Contains([]uint16{errSubqueryRows, 1062, 1586}, my.Code) || violatesForeignKey(err)
 }
 
 func (a *applier) countUpserts(ctx context.Context, rows int, result *gomysql.Result) error {
@@ -258,11 +289,15 @@ func (a *applier) countDeletions(_ context.Context, _ int, result *gomysql.Resul
 
 // byKey returns a statement whose rows are the keys of a WHERE clause.
 func (a *applier) byKey(head string) statement {
+	return a.whereKey(head + " FROM " + a.shape.table.String())
+}
+
+func (a *applier) whereKey(head string) statement {
 	keys := quotedAll(a.keys)
 	if len(a.keys) > 1 {
 		keys = "(" + keys + ")"
 	}
-	return statement{head: head + " FROM " + a.shape.table.String() + " WHERE " + keys + " IN (", tail: ")"}
+	return statement{head: head + " WHERE " + keys + " IN (", tail: ")"}
 }
 
 // deleteAll applies the pending deletions.

@@ -41,10 +41,7 @@ func (a *applier) reinsert(ctx context.Context) error {
 		{a.byKey("INSERT IGNORE INTO weir_rows (weir_exists, " + columns + ") SELECT true, " + columns), true},
 		{statement{head: a.insert("weir_rows"), tail: a.update(a.shape, false)}, false},
 	} {
-		err := a.eachRows(ctx, recordFilter{a.pendingUpsert, step.keys}, func(_ int, rows []row, _ func(int, error) error) error {
-			return a.put(ctx, step.statement, rows, func(int, error) error { return nil }) // The last round rejects the row.
-		})
-		if err != nil {
+		if err := a.prepareRows(ctx, step.statement, recordFilter{a.pendingUpsert, step.keys}); err != nil {
 			return err
 		}
 	}

@@ -85,6 +85,40 @@ func TestChangesRespectConstraints(t *testing.T) {
 	})
 }
 
+// Rows that refer to each other are applied in any order, and no deletion cascades to a row that has left its parent.
+func TestSelfReferences(t *testing.T) {
+	const chain, unchain = "a=b b=c c=d d=e e=f f=g g=h h=i i=j j=k k=l l=r", "-l -k -j -i -h -g -f -e -d -c -b -a"
+	over(t, func(t *testing.T, d database) {
+		for name, c := range map[string]struct{ null, action, checkpoints, want string }{
+			"chain":                {"NULL", "RESTRICT", "r=r, " + chain + ", " + unchain, "r r"},
+			"chain without NULL":   {"NOT NULL", "RESTRICT", "r=r, " + chain + ", " + unchain, "r r"},
+			"cycles":               {"NULL", "RESTRICT", "a=b b=a c=d d=c, -a -b", "c d, d c"},
+			"late parent":          {"NULL", "CASCADE", "r=r a=r b=a, -r a=s s=s", "a s, b a, s s"},
+			"emptied by a cascade": {"NULL", "CASCADE", "a=a b=a c=b, -a -b -c, d=d", "d d"},
+		} {
+			t.Run(name, func(t *testing.T) {
+				table := d.table(t, "(id varchar(9) PRIMARY KEY, v varchar(9) "+c.null+")")
+				d.do(t, fmt.Sprintf("ALTER TABLE %s ADD CONSTRAINT %[1]s FOREIGN KEY (v) REFERENCES %[1]s (id) ON DELETE %s", table, c.action))
+				j := &sinktest.Job[flow.Change[pair]]{Name: flow.JobID(table), Staging: &sinktest.Staging{}, Subtasks: 1}
+				must(t, j.Start(t.Context(), mysql.ChangeSink[pair](d.url, table, mysql.Key("id"))))
+				defer j.Stop()
+				for changes := range strings.SplitSeq(c.checkpoints, ",") {
+					must(t, j.Write(changesOf(changes)...))
+					_, err := j.End(t.Context())
+					must(t, err)
+				}
+				if got := d.rowsOf(t, table); got != c.want {
+					t.Errorf("got %q, want %q", got, c.want)
+				}
+				record := d.ask(t, "SELECT mark FROM weir_epochs WHERE name = '"+table+"/out "+table+"'")
+				if !strings.HasPrefix(record, fmt.Sprintf("rows %d ", strings.Count(c.want, ",")+1)) {
+					t.Errorf("the record is %q", record)
+				}
+			})
+		}
+	})
+}
+
 // recorded is a committer that collects checkpoints instead of committing them.
 type recorded struct {
 	operator.Committer

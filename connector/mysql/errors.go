@@ -8,6 +8,7 @@ import (
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -53,6 +54,8 @@ func adviceOn(code uint16) string {
 		return "the table does not exist; create it first, or correct the name"
 	case 1153:
 		return "a row is larger than the server accepts; raise max_allowed_packet"
+	case 1451, 1452:
+		return dbrow.ForeignKeyAdvice
 	case 1290, 1792, 1836:
 		return "the server is read-only: it is a replica, or read_only is on"
 	case 3105, 1906:

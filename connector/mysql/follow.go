@@ -91,7 +91,8 @@ func (a *about) goesOn(from place) error {
 }
 
 func gapped(why string) error {
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s. To continue, %s", ErrGap, why, resnapshot)}
+	cause := fmt.Errorf("%w: %s. To continue, %s", ErrGap, why, resnapshot+dbrow.WithoutSavepoint)
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: cause}
 }
 
 // gather is how long a change may wait for others: the server sends each event by itself, and a page of one would cost more than what is in it.

@@ -222,8 +222,8 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 		if t.SQL() {
 			reader = "connector = 'mysql'"
 		}
-		return nil, userFailure("%v is a %s, whose changes cannot be captured; use %s to read its current contents",
-			found.name, strings.ToLower(found.kind), reader)
+		return nil, userFailure("%v has the table type %s, whose changes cannot be captured; use %s to read its current contents",
+			found.name, found.kind, reader)
 	case r[5] != "YES":
 		return nil, userFailure("table %v uses the engine %s, which has no transactions, so a consistent snapshot is not possible; run ALTER TABLE %[1]v ENGINE = InnoDB", found.name, r[4])
 	}

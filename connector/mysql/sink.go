@@ -134,7 +134,7 @@ func sinkOf[T any](s *sink, records func() recordsOf[T]) operator.Sink[T] {
 		records = func() recordsOf[T] { return func(values []T) reflect.Value { return reflect.ValueOf(values) } }
 	}
 	k := typedSink[T]{sink: s, records: records}
-	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: k.beginWith(nil)}
+	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: k.beginWith(&dbrow.TargetGuard{}, false)}
 	if len(s.keys) > 0 {
 		k.Key = keyOf
 	}
@@ -151,13 +151,13 @@ type typedSink[T any] struct {
 	records func() recordsOf[T]
 }
 
-func (k typedSink[T]) beginWith(tracker *resync.Tracker) func(context.Context) (connector.Transaction[T], error) {
+func (k typedSink[T]) beginWith(guard *dbrow.TargetGuard, skipsRejected bool) func(context.Context) (connector.Transaction[T], error) {
 	return func(ctx context.Context) (connector.Transaction[T], error) {
 		t, err := k.sink.begin(ctx)
 		if len(k.sink.keys) == 0 {
 			return &transactionOf[T]{t, k.records()}, err
 		}
-		return &keyedTransaction[T]{transactionOf[T]{t, k.records()}, tracker}, err
+		return &keyedTransaction[T]{transactionOf[T]{t, k.records()}, guard, skipsRejected}, err
 	}
 }
 
@@ -166,11 +166,20 @@ func (k typedSink[T]) Committer(ctx *operator.CommitterContext) (operator.Commit
 	if err := ctx.DeadLetters(); err != nil {
 		return nil, fmt.Errorf("mysql: %w; skip bad records instead", err)
 	}
-	if s := k.sink; s.changes {
-		table := strings.ReplaceAll(s.table.String(), "`", "")
-		k.Begin = k.beginWith(resync.NewTracker(resync.Target{Package: "mysql", Table: table, Policy: s.staleRows, SQL: s.sqlSink}, ctx))
+	if err := k.Validate(); err != nil {
+		return nil, err
 	}
-	return k.Sink.Committer(ctx)
+	s, guard := k.sink, &dbrow.TargetGuard{}
+	if s.changes {
+		target := resync.Target{Package: "mysql", Table: strings.ReplaceAll(s.table.String(), "`", ""), Policy: s.staleRows, SQL: s.sqlSink}
+		guard = dbrow.NewTargetGuard(target, s.database+" "+s.epochs.String(), ctx)
+	}
+	k.Begin = k.beginWith(guard, ctx.Bad.Mode != operator.BadFail)
+	c, err := k.Sink.Committer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &committer{c.(transactionalCommitter), guard, s.table, ctx.Log}, nil
 }
 
 func (s *sink) attrs() []graph.Attr {

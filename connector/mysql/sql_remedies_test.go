@@ -52,7 +52,7 @@ func TestSQLRemedies(t *testing.T) {
 		schema = dbtest.Open(t, mysql.ChangeDriver(), name, schema, options).Schema()
 		d.do(t, "ALTER TABLE "+name+" DROP v")
 		const leaveOut = "leave the column out of the table's definition"
-		job.Fails(`dropped the column "v"`, leaveOut)
+		job.Fails(`dropped the column "v"`, leaveOut+" and the query, unless it exists again, and restart the job with --fresh")
 		start()
 		job.Fails(`has no column "v"`, leaveOut)
 		schema.Columns = schema.Columns[:1]

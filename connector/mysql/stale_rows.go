@@ -53,7 +53,7 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 		return a.put(ctx, insert, rows, func(_ int, err error) error { return err })
 	})
 	if err == nil {
-		stale, err = a.count(ctx, a.staleClauses())
+		stale, err = a.count(ctx, table+a.whereStale())
 	}
 	if err != nil {
 		return 0, err
@@ -61,15 +61,15 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 	return stale, check(total, stale)
 }
 
-// staleClauses returns the FROM and WHERE clauses of the rows that findStale has counted.
-func (a *applier) staleClauses() string {
+// whereStale returns the WHERE clause of the rows that findStale has counted.
+func (a *applier) whereStale() string {
 	table := a.shape.table.String()
 	var present, same []string
 	for _, k := range a.keys {
 		present = append(present, quoted(k)+" IS NOT NULL")
 		same = append(same, fmt.Sprintf("weir_keys.%s = %s.%[1]s", quoted(k), table))
 	}
-	return fmt.Sprintf("%s WHERE %s AND NOT EXISTS (SELECT 1 FROM weir_keys WHERE %s)", table, strings.Join(present, " AND "),
+	return fmt.Sprintf(" WHERE %s AND NOT EXISTS (SELECT 1 FROM weir_keys WHERE %s)", strings.Join(present, " AND "),
 		strings.Join(same, " AND "))
 }
 
@@ -83,7 +83,17 @@ func (a *applier) count(ctx context.Context, from string) (int64, error) {
 
 // deleteStale deletes the rows that findStale has counted.
 func (a *applier) deleteStale(ctx context.Context, counted int64) error {
-	result, err := a.execute(ctx, "DELETE FROM "+a.staleClauses())
+	deletion := "DELETE FROM " + a.shape.table.String() + a.whereStale()
+	result, err := a.execute(ctx, deletion)
+	if violatesForeignKey(err) { // The rows may refer to each other.
+		var columns []string
+		if columns, err = a.selfReferences(ctx); err == nil && len(columns) > 0 {
+			err = a.do(ctx, a.setNull(columns)+a.whereStale())
+		}
+		if err == nil {
+			result, err = a.execute(ctx, deletion)
+		}
+	}
 	if err != nil {
 		return err
 	}

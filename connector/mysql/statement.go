@@ -138,6 +138,8 @@ func (s *source) remedy(t *sourceTable, effect ddl.Effect) string {
 	case effect == ddl.CascadeAdded && !s.skipCascades:
 		return "change the key's action to RESTRICT and " + resnapshot + "; or set " + t.option(skipCascadesOption) +
 			" to accept that its changes are missed"
+	case effect == ddl.ColumnDropped && t.SQL(): // SQL cannot keep the state of a changelog source whose columns change.
+		return t.Exclusion() + " and the query, unless it exists again, and " + resnapshot
 	case effect == ddl.ColumnDropped:
 		return t.Exclusion() + " and restart the job; or, if the column exists again, " + resnapshot
 	case effect == ddl.ColumnRenamed:

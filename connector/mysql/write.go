@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
 )
 
 // shape is what the server says of a sink's table.
@@ -195,6 +196,8 @@ type transaction struct {
 	*sink
 	*session
 	shape *shape
+	// nulled lists the columns for which literals returns NULL; see detachUpserts.
+	nulled []string
 }
 
 func (t *transaction) step(name string) error {
@@ -253,19 +256,42 @@ type row struct {
 
 // appendAll inserts the records of a sink without a key.
 func (t *transaction) appendAll(ctx context.Context, records reflect.Value, refuse func(int, error)) error {
-	var rows []row
-	for i := range records.Len() {
-		if values, err := t.literals(records.Index(i), false); err != nil {
-			refuse(i, err)
-		} else {
-			rows = append(rows, row{i, values})
-		}
-	}
-	err := t.put(ctx, statement{head: t.insert(t.shape.table.String())}, rows, func(i int, err error) error {
+	reject := t.rejecting(records, func(i int, err error) error {
 		refuse(i, err)
 		return nil
 	})
+	var rows []row
+	for i := range records.Len() {
+		if values, err := t.literals(records.Index(i), false); err == nil {
+			rows = append(rows, row{i, values})
+		} else if err := reject(i, err); err != nil {
+			return err
+		}
+	}
+	err := t.put(ctx, statement{head: t.insert(t.shape.table.String())}, rows, reject)
 	return t.failed("writing to table "+t.shape.table.String(), err)
+}
+
+// rejecting returns the handler of rejected records. It is refuse, except in SQL, which has no bad-record policy to offer.
+func (t *transaction) rejecting(records reflect.Value, refuse func(int, error) error) func(int, error) error {
+	if !t.sqlSink {
+		return refuse
+	}
+	return func(i int, err error) error {
+		record, change, remedy := records.Index(i), "the row ", "change the table so that it accepts the row, and restart the job"
+		if t.isDeletion(record) {
+			change = "the deletion of the key "
+		}
+		if violatesForeignKey(err) {
+			remedy = dbrow.ForeignKeyAdvice
+		}
+		values, invalid := t.literals(record, t.isDeletion(record))
+		if invalid != nil {
+			change = "a row"
+		}
+		return userFailure("table %v rejects %s%s: %w; %s (commit markers are in the column mark of table %v)",
+			t.shape.table, change, operator.Excerpt(string(values), 120), err, remedy, t.shape.epochs)
+	}
 }
 
 func (s *sink) isDeletion(record reflect.Value) bool {
@@ -280,6 +306,10 @@ func (t *transaction) literals(record reflect.Value, key bool) (dst []byte, err 
 		}
 		from := len(dst)
 		f := t.fields[i]
+		if slices.Contains(t.nulled, f.Column) {
+			dst = append(dst, null...)
+			return nil
+		}
 		if dst, err = appendLiteral(dst, record.FieldByIndex(f.Index), t.shape.binary[i]); err != nil {
 			return fmt.Errorf("column %q: %w", f.Column, err)
 		}

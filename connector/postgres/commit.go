@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -38,27 +39,27 @@ type committer struct {
 
 	// byInsert indicates that the table does not allow COPY.
 	byInsert bool
-	// tracker is nil unless the sink receives changes.
-	tracker *resync.Tracker
+	guard    *dbrow.TargetGuard
 }
 
 var (
 	_ operator.Recoverer       = (*committer)(nil)
 	_ operator.AtomicCommitter = (*committer)(nil)
 	_ operator.Resyncer        = (*committer)(nil)
+	_ operator.Totaler         = (*committer)(nil)
 	_ operator.Auditor         = (*committer)(nil)
 
 	errKilled = errors.New("killed") // what tests end a commit with
 )
 
 func newCommitter(o *options, columns []string, ctx *operator.CommitterContext) *committer {
-	var tracker *resync.Tracker
+	guard := &dbrow.TargetGuard{}
 	if o.changes {
 		target := resync.Target{Package: "postgres", Table: strings.Join(o.table, "."), Policy: o.staleRows, SQL: o.sqlSink}
-		tracker = resync.NewTracker(target, ctx)
+		guard = dbrow.NewTargetGuard(target, o.config.Database+" "+quoted(o.epochs), ctx)
 	}
 	return &committer{
-		options: o, ctx: ctx, columns: columns, tracker: tracker,
+		options: o, ctx: ctx, columns: columns, guard: guard,
 		Claim: claim.Claim{Own: claim.Origin{Job: string(ctx.Job), Operator: string(ctx.Operator)}, Attempt: ctx.Attempt, Run: strconv.FormatUint(rand.Uint64(), 36)},
 		wait:  func(try int) <-chan time.Time { return time.After(time.Duration(try) * 200 * time.Millisecond) },
 	}
@@ -88,8 +89,15 @@ func (c *committer) CommitAll(ctx context.Context, all []operator.Committable) e
 			return c.stuck(g.Origin, g.Last(), c.failure(doing, err))
 		}
 	}
+	c.guard.Committed(all)
 	return nil
 }
+
+// Total implements [operator.Totaler].
+func (c *committer) Total() ([]byte, error) { return c.guard.Total() }
+
+// Resume implements [operator.Totaler].
+func (c *committer) Resume(total []byte) error { return c.guard.Resume(total) }
 
 // Records counts the rows of staged files.
 func (c *committer) Records(data [][]byte) (int64, error) {
@@ -125,7 +133,7 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 			if m.Run != c.Run { // and not of an earlier try
 				before = m
 			}
-			if err := c.tracker.Recover(ctx, markerTable{c, tx}, restored); err != nil {
+			if err := c.guard.Recover(ctx, markerTable{c, tx}, restored); err != nil {
 				return err
 			}
 			return c.put(ctx, tx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
@@ -187,6 +195,7 @@ func (c *committer) transact(ctx context.Context, fn func(pgx.Tx) error) error {
 	if err := c.open(ctx); err != nil {
 		return err
 	}
+	defer c.reportSlow(ctx)()
 	tx, err := c.conn.Begin(ctx)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
@@ -243,7 +252,7 @@ func (c *committer) write(ctx context.Context, tx pgx.Tx, g claim.Group[prepared
 		err = c.appendAll(ctx, tx, columns, files)
 	default:
 		complete := resync.Complete(c.ctx, parts, func(p prepared) resync.Completeness { return p.Complete })
-		err = c.tracker.Commit(ctx, markerTable{c, tx}, o, at.Epoch, complete, func(check resync.Check) (int64, error) {
+		err = c.guard.Commit(ctx, markerTable{c, tx}, o, at.Epoch, complete, func(check resync.Check) (int64, error) {
 			return c.upsertAll(ctx, tx, columns, files, check)
 		})
 	}

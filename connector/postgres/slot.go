@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -65,7 +66,7 @@ func (s *slot) goesOn(name string, at place) error {
 	default:
 		return nil
 	}
-	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s; %s", ErrGap, why, resnapshot)}
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s; %s", ErrGap, why, resnapshot+dbrow.WithoutSavepoint)}
 }
 
 // muchLog is how much log a slot may hold back before people are told.

@@ -22,7 +22,7 @@ func DeleteStaleRows() Option { return option(func(o *options) { o.staleRows = r
 func KeepStaleRows() Option { return option(func(o *options) { o.staleRows = resync.Keep }) }
 
 // NeedsResync implements [operator.Resyncer].
-func (c *committer) NeedsResync() bool { return c.tracker.NeedsResync() }
+func (c *committer) NeedsResync() bool { return c.guard.NeedsResync() }
 
 // markerTable implements [resync.Database]. A record is stored in the column nonce of a row of its own.
 type markerTable struct {
@@ -53,7 +53,14 @@ func (t markerTable) MarkedEpoch(ctx context.Context, o claim.Origin) (flow.Epoc
 	return m.Epoch, err
 }
 
+// HasRows uses the key's index, because a sequential scan would read all empty pages at the start of the table.
 func (t markerTable) HasRows(ctx context.Context) (has bool, err error) {
+	if _, err := t.tx.Exec(ctx, "SET LOCAL enable_seqscan = off"); err != nil {
+		return false, err
+	}
 	err = t.tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+quoted(t.table)+")").Scan(&has)
+	if err == nil {
+		_, err = t.tx.Exec(ctx, "SET LOCAL enable_seqscan = DEFAULT")
+	}
 	return has, err
 }

@@ -248,7 +248,7 @@ func (u *upsert) attempt(ctx context.Context, statements []string) (added int64,
 // rowsAdded reads the session's statistics, because the result of ON CONFLICT does not tell inserted from updated rows.
 // They stay 0 for a view, or if track_counts is off; the sink then has no evidence that it wrote the rows.
 func (u *upsert) rowsAdded(ctx context.Context) (n int64, err error) {
-	if u.tracker != nil {
+	if u.guard.Counts() {
 		err = u.tx.QueryRow(ctx, tableTree+`SELECT sum(pg_stat_get_xact_tuples_inserted(oid) - pg_stat_get_xact_tuples_deleted(oid))::int8
 			FROM tree`, quoted(u.table)).Scan(&n)
 	}

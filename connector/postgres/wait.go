@@ -5,34 +5,40 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
 )
 
 const (
 	// firstWaitReport is how long a wait lasts before it is logged, and waitReportInterval how often it is logged again.
 	firstWaitReport    = 2 * time.Second
-	waitReportInterval = 30 * time.Second
+	waitReportInterval = dbrow.ReportInterval
 )
 
 // reportWait logs that the backend pid is waiting to do something, and for which sessions, until stop is called.
 func (s *source) reportWait(ctx context.Context, log *slog.Logger, pid uint32, to string) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for d := firstWaitReport; pause(ctx, d) == nil; d = waitReportInterval {
-			if blockers := s.blockers(ctx, pid); ctx.Err() == nil {
-				log.Warn("postgres: waiting to " + to + blockers)
-			}
+	return dbrow.ReportSlow(ctx, firstWaitReport, func(ctx context.Context, _ time.Duration) {
+		if blockers := s.blockers(ctx, pid); ctx.Err() == nil {
+			log.Warn("postgres: waiting to " + to + blockers)
 		}
-	}()
-	return func() { cancel(); <-ended }
+	})
+}
+
+// reportSlow logs that the committer's transaction is still running, and for which sessions it waits, until stop is called.
+func (c *committer) reportSlow(ctx context.Context) (stop func()) {
+	pid := c.conn.PgConn().PID()
+	return dbrow.ReportSlow(ctx, dbrow.SlowCommit, func(ctx context.Context, elapsed time.Duration) {
+		if blockers := c.blockers(ctx, pid); ctx.Err() == nil {
+			c.ctx.Log.Warn(fmt.Sprintf("postgres: still writing to table %s after %v%s", quoted(c.table), elapsed, blockers))
+		}
+	})
 }
 
 // blockers describes the sessions for which a backend waits. It returns "" if there are none or they are unknown.
-func (s *source) blockers(ctx context.Context, pid uint32) string {
+func (o *options) blockers(ctx context.Context, pid uint32) string {
 	ctx, cancel := context.WithTimeout(ctx, connectWait)
 	defer cancel()
-	conn, err := s.connect(ctx, "source")
+	conn, err := o.connect(ctx, "monitor")
 	if err != nil {
 		return ""
 	}

@@ -174,6 +174,9 @@ func (s *Shape) remedy(column int) string {
 		return text
 	}
 	text += ". To keep such values, declare the column as text"
+	if kind := s.Columns[column].Type.Kind; kind == table.Int16 || kind == table.Int32 {
+		text += " or as a wider integer type"
+	}
 	if s.provider.Changes {
 		text += ", after which a job with state needs --fresh"
 	}

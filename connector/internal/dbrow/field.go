@@ -2,8 +2,8 @@
 // the location of their values in memory, and the filling of pages with rows and changes.
 //
 // A [Table] describes how records hold the rows of a table, and a [Place] describes where in a row the values of a
-// column are stored. A connector adds the rows that it reads to a page through [To]. Nothing in this package is
-// specific to one database.
+// column are stored. A connector adds the rows that it reads to a page through [To]. A [TargetGuard] checks the table
+// of a changelog sink. Nothing in this package is specific to one database.
 package dbrow
 
 import (

@@ -5,6 +5,7 @@ package delta
 import (
 	"encoding/json"
 	"errors"
+	"math"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -64,6 +65,15 @@ func TestAdministeredTables(t *testing.T) {
 	if diff := cmp.Diff(values, times.latest().ordered()[0].PartitionValues); diff != "" {
 		t.Errorf("the partition values differ: %s", diff)
 	}
+
+	columns := append([]table.Column{n}, boundedColumns...)
+	filters := &sinktest.Job[connector.Row]{Name: "job"}
+	defer filters.Stop()
+	no(t, rowSink(t, filters, filepath.Join(root, "filters"), "", columns...))
+	for i, x := range []float64{1.5, math.Inf(1)} {
+		no(t, insert(filters, append(connector.Row{{Integer: int64(i)}}, boundedRow(x, "-12345678901234567890.5")...)...))
+	}
+	want["filters"] = upTo(2)
 
 	var got map[string][]int64
 	no(t, json.Unmarshal(runScript(t, script, "check", root), &got))

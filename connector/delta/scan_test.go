@@ -22,17 +22,17 @@ func openProvider(t *testing.T, location string) connector.TableProvider {
 }
 
 // sampleTable writes 8 commits of 10 rows.
-func sampleTable(t *testing.T, partitions string) connector.TableProvider {
+func sampleTable(t *testing.T, partitions string, columns []table.Column) connector.TableProvider {
 	t.Helper()
 	location := t.TempDir()
 	options := map[string]string{"path": location, "partition-by": partitions}
-	sink, err := Driver().Append(connector.Define("t", table.Schema{Columns: scanColumns}, options))
+	sink, err := Driver().Append(connector.Define("t", table.Schema{Columns: columns}, options))
 	no(t, err)
 	j := &sinktest.Job[connector.Row]{Name: "job"}
 	defer j.Stop()
 	no(t, j.Start(t.Context(), sink))
 	for batch := range 8 {
-		no(t, j.Write(scantest.Sample(scanColumns, batch, 10)...))
+		no(t, j.Write(scantest.Sample(columns, batch, 10)...))
 		_, err := j.End(t.Context())
 		no(t, err)
 	}
@@ -42,13 +42,13 @@ func sampleTable(t *testing.T, partitions string) connector.TableProvider {
 func TestScanContract(t *testing.T) {
 	for seed, partitions := range []string{"", "c_text", "c_boolean, c_date", "c_timestamptz"} {
 		t.Run(partitions, func(t *testing.T) {
-			scantest.Check(t, sampleTable(t, partitions), scantest.Options{Seed: uint64(seed), Rounds: 50})
+			scantest.Check(t, sampleTable(t, partitions, scanColumns), scantest.Options{Seed: uint64(seed), Rounds: 50})
 		})
 	}
 }
 
 func TestScanSkipsFiles(t *testing.T) {
-	p := sampleTable(t, "")
+	p := sampleTable(t, "", scantest.Columns(table.Bool, table.Int64, table.Text, table.Instant)) // Files with NaN have no bounds.
 	if s := p.Statistics(); s.Rows != 80 || s.Bytes == 0 {
 		t.Errorf("the statistics are %+v", s)
 	}

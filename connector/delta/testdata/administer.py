@@ -79,6 +79,10 @@ def check() -> None:
     assert table("times").to_pyarrow_table().to_pylist() == [{"n": 0, "instant": noon, "day": local, "local": local}]
     query = "SELECT epoch(instant), epoch(day) FROM delta_scan(?) WHERE local = '2026-05-06 12:00'"
     assert con.execute(query, [f"{root}/times"]).fetchall() == [(noon.timestamp(),) * 2]
+    filtered = table("filters")
+    for row in filtered.to_pyarrow_table().to_pylist():
+        for column, value in row.items():
+            assert row in filtered.to_pyarrow_table(filters=[(column, "=", value)]).to_pylist(), f"a filter on {column} misses {row}"
     rows = {}
     for name in os.listdir(root):
         rows[name] = [n for (n,) in con.execute("SELECT n FROM delta_scan(?) ORDER BY n", [f"{root}/{name}"]).fetchall()]

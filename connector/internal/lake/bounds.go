@@ -6,21 +6,21 @@ import (
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// Bounds returns the statistics of a column from the footer of a file: the null count, or -1 if it is unknown, and the
-// minimum and maximum values of the row groups, which are empty if any row group lacks them.
+// Bounds returns the statistics of a column from the footer of a file that a sink has written: the null count, or -1 if
+// it is unknown, and the minimum and maximum values of the row groups, which are empty if any row group lacks them.
 func Bounds(f *parquet.Footer, column int) (nulls int64, all parquet.Slices) {
+	unknown := false
 	for g := range f.Groups {
 		b := f.Bounds(g, column)
-		if b.Nulls < 0 || nulls < 0 {
-			nulls = -1
-		} else {
-			nulls += b.Nulls
-		}
+		nulls, unknown = nulls+max(b.Nulls, 0), unknown || b.Nulls < 0
 		all.Int32s = append(all.Int32s, b.Int32s...)
 		all.Int64s = append(all.Int64s, b.Int64s...)
 		all.Floats = append(all.Floats, b.Floats...)
 		all.Doubles = append(all.Doubles, b.Doubles...)
 		all.Texts = append(all.Texts, b.Texts...)
+	}
+	if unknown && nulls == 0 { // Package parquet distrusts a count of 0, but any other count shows that the writer counts.
+		nulls = -1
 	}
 	if all.Len() != 2*len(f.Groups) {
 		return nulls, parquet.Slices{}

@@ -74,7 +74,7 @@ func read(t testing.TB, src operator.Source[ride]) ([]ride, error) {
 	return j, failed
 }
 
-func readAll(t testing.TB, src operator.Source[ride]) (all []ride, err error) {
+func readAll[T any](t testing.TB, src operator.Source[T]) (all []T, err error) {
 	e, err := src.Enumerator()
 	no(t, err)
 	defer e.Close()
@@ -91,7 +91,7 @@ func readAll(t testing.TB, src operator.Source[ride]) (all []ride, err error) {
 			no(t, r.Add(s))
 		}
 		for {
-			var into operator.Records[ride]
+			var into operator.Records[T]
 			st, err := r.Read(&into, 100)
 			if err != nil {
 				return all, err

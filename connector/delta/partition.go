@@ -1,9 +1,11 @@
 package delta
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +24,9 @@ func (w *writing) findPartitions() error {
 		if k := w.columns.Columns[at].Type.Kind; k == table.Bytes || k == table.Float32 || k == table.Float64 {
 			return fmt.Errorf("delta: the table cannot be partitioned by %q, which has type %s", name, k)
 		}
+		if slices.Contains(w.indexes, at) {
+			return fmt.Errorf("delta: %s names the column %q twice", w.either("'partition-by'", "PartitionBy"), name)
+		}
 		w.partitions[i], w.indexes = w.columns.Columns[at].Name, append(w.indexes, at)
 	}
 	return nil
@@ -36,14 +41,24 @@ const (
 	partitionInstant = "2006-01-02T15:04:05.000000Z"
 )
 
-// folder returns the directory of a record, column=value/..., given its value for each partition column.
+// folder returns the directory of a record, column=value/..., given its value for each partition column. An empty
+// string is null, as in the protocol.
 func (w *writing) folder(value func(partition int) string) string {
 	var b strings.Builder
 	for i, name := range w.partitions {
 		if i > 0 {
 			b.WriteByte('/')
 		}
-		b.WriteString(escape(name + "=" + value(i)))
+		b.WriteString(strings.ReplaceAll(escape(name), "=", "%3D"))
+		b.WriteByte('=')
+		switch v := value(i); v {
+		case "":
+			b.WriteString(noValue)
+		case noValue: // The string itself is not null.
+			b.WriteString("%5F" + noValue[1:])
+		default:
+			b.WriteString(escape(v))
+		}
 	}
 	return b.String()
 }
@@ -52,7 +67,7 @@ func (w *writing) folder(value func(partition int) string) string {
 func valueOf(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer {
 		if v.IsNil() {
-			return noValue
+			return ""
 		}
 		v = v.Elem()
 	}
@@ -63,34 +78,33 @@ func valueOf(v reflect.Value) string {
 		return strconv.FormatInt(v.Int(), 10)
 	case v.Kind() == reflect.Bool:
 		return strconv.FormatBool(v.Bool())
-	case v.String() == "":
-		return noValue // The protocol treats an empty string as null.
 	}
 	return v.String()
 }
 
 // escape keeps a column and its value within one folder. Package file replaces more of a name in the same way.
-func escape(folder string) string { return strings.NewReplacer("%", "%25", "/", "%2F").Replace(folder) }
+func escape(text string) string { return escaper.Replace(text) }
+
+var escaper = strings.NewReplacer("%", "%25", "/", "%2F")
 
 // partitionValues returns the values for the log from the directories in a file's name.
 func (w *writing) partitionValues(name string) (pairs, error) {
 	p := pairs{}
 	folders := strings.Split(name, "/")
 	for _, f := range folders[:len(folders)-1] {
-		for range 2 { // Once for package file, and once for escape.
-			text, err := url.PathUnescape(f)
-			if err != nil {
-				return nil, fmt.Errorf("delta: the directory %q: %w", f, err)
-			}
-			f = text
+		folder, folderErr := url.PathUnescape(f) // Package file has escaped it once more.
+		left, right, _ := strings.Cut(folder, "=")
+		column, columnErr := url.PathUnescape(left)
+		value, valueErr := url.PathUnescape(right)
+		if err := cmp.Or(folderErr, columnErr, valueErr); err != nil {
+			return nil, fmt.Errorf("delta: the directory %q: %w", f, err)
 		}
-		column, value, _ := strings.Cut(f, "=")
 		if at := w.columns.Find(column); at >= 0 && w.columns.Columns[at].Type.Kind == table.Instant {
 			if t, err := time.Parse(partitionTime, value); err == nil {
 				value = t.Format(partitionInstant)
 			}
 		}
-		if p[column] = &value; value == noValue {
+		if p[column] = &value; right == noValue {
 			p[column] = nil
 		}
 	}

@@ -104,6 +104,20 @@ var types = map[table.Kind]string{table.Bool: "boolean", table.Int16: "short", t
 // typeName returns the Delta type of a column, or "" if it has none.
 func typeName(t table.Type) string { return lake.TypeName(t, types) }
 
+// checkNames rejects columns with which no other engine could open the table.
+func (w *writing) checkNames() error {
+	seen := map[string]string{}
+	for _, name := range w.columns.Names() {
+		lower := strings.ToLower(name)
+		if other, ok := seen[lower]; ok {
+			return fmt.Errorf("delta: the columns %q and %q differ only in case, which Delta Lake does not allow; rename one of them",
+				other, name)
+		}
+		seen[lower] = name
+	}
+	return nil
+}
+
 func (w *writing) learn(t reflect.Type) (err error) {
 	if w.columns, err = file.ParquetSchema(t); err != nil {
 		return err
@@ -114,7 +128,7 @@ func (w *writing) learn(t reflect.Type) (err error) {
 				"use a signed number, bool, string, []byte or time.Time", c.Name, t)
 		}
 	}
-	if err := w.findPartitions(); err != nil {
+	if err := cmp.Or(w.checkNames(), w.findPartitions()); err != nil {
 		return err
 	}
 	for _, name := range w.partitions {

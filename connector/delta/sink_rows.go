@@ -33,7 +33,7 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 			w.partitions = append(w.partitions, strings.TrimSpace(name))
 		}
 	}
-	if err := cmp.Or(lake.Writable("delta", location), w.findPartitions()); err != nil {
+	if err := cmp.Or(lake.Writable("delta", location), w.checkNames(), w.findPartitions()); err != nil {
 		return nil, err
 	}
 	s := &sink[connector.Row]{w: w, Sink: file.RowSink(location, "parquet", d.Schema.Columns)}
@@ -49,7 +49,7 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 func rowValue(k table.Kind, v *connector.Value) string {
 	switch {
 	case v.Null:
-		return noValue
+		return ""
 	case k == table.Bool:
 		return strconv.FormatBool(v.Integer != 0)
 	case k == table.Date:
@@ -59,5 +59,5 @@ func rowValue(k table.Kind, v *connector.Value) string {
 	case k.Store() == table.InIntegers:
 		return strconv.FormatInt(v.Integer, 10)
 	}
-	return cmp.Or(v.Text, noValue)
+	return v.Text
 }

@@ -117,7 +117,14 @@ func (c *parquetRows) readFooter() (names []string, err error) {
 	if err := c.askView(); err != nil {
 		return nil, err
 	}
-	return c.view.Named(c.footer)
+	names, err = c.view.Named(c.footer)
+	for i, name := range names {
+		// In Delta Lake an empty string is a null partition value, even if the file stores the string.
+		if value, partition := c.d.Values[name]; partition && value == nil && c.view == nil {
+			names[i] = ""
+		}
+	}
+	return names, err
 }
 
 // notParquet looks at what a file is that does not end as a Parquet file does.

@@ -60,6 +60,10 @@ var sinkCases = []adminCase{
 		o.want("t.current_snapshot().summary.operation.value", "replace")
 		o.wantRows("1|b 2|b 4|c 5|b", "duckdb")
 	}},
+	{"URI delimiters in partition values", func(t *testing.T, o *owner) {
+		startJob(t, o.define(plainColumns, "partition-by", "v")).commit("1|#a", "2|?a", "3|a;b")
+		o.wantRows("1|#a 2|?a 3|a;b", "pyiceberg", "duckdb")
+	}},
 	{"void partition fields", func(t *testing.T, o *owner) {
 		o.do(`create(name, DecimalType(12, 2), partitioned=True, **{"format-version": "1"})`)
 		wantStop(t, newJob(t).restart(o.define("id long")), "format-version to 2")

@@ -134,7 +134,7 @@ func (p *part) text(v string) string {
 // readable has an underscore in the place of what is not in ASCII or has a meaning in paths: some readers of tables can't cope with it.
 func readable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' || r > '~' || strings.ContainsRune("%/\\:*?\"<>|+~", r) {
+		if r < ' ' || r > '~' || strings.ContainsRune("%/\\:*?\"<>|+~#", r) {
 			return '_'
 		}
 		return r

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +15,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/table"
 )
 
 // inspectors is the number of footers that are read concurrently.
@@ -40,7 +42,7 @@ func (c *committer) inspectAll(ctx context.Context, written []file.Written) ([]d
 			switch {
 			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
 				return changed(c.log.at, "the job's file %s was deleted before the job committed it, probably by VACUUM; %s",
-					f.Name, rewrite)
+					f.Name, c.w.rewrite())
 			case err != nil:
 				return fmt.Errorf("delta: inspecting %s/%s: %w", c.log.at, f.Name, err)
 			}
@@ -64,6 +66,12 @@ func (c *committer) inspect(ctx context.Context, f file.Written) (d dataFile, er
 	footer, err := parquet.ReadFooter(r, f.Size)
 	if err != nil {
 		return d, err
+	}
+	for _, col := range c.w.columns.Columns {
+		i := slices.IndexFunc(footer.Columns, func(s parquet.Schema) bool { return s.Name == col.Name })
+		if i >= 0 && col.Type.Kind == table.Int64 && footer.Columns[i].Meaning == parquet.Timestamp {
+			footer.Columns[i].Meaning = parquet.Plain // The table has an sdk.Time as a long, so its bounds are numbers.
+		}
 	}
 	s, err := statsOf(r, footer, f.Records, d.PartitionValues)
 	if err != nil {

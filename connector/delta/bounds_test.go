@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/collect/sinktest"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -65,5 +66,18 @@ func TestStatsOfRowGroupsWithAndWithoutNulls(t *testing.T) {
 	s, err := statsOf(r, footer, 2, nil)
 	if err != nil || s.NullCount["n"] != 1 || s.MinValues["n"] != int64(7) || s.MaxValues["n"] != int64(7) {
 		t.Errorf("the statistics are %+v: %v", s, err)
+	}
+}
+
+func TestBoundsHaveTheTablesType(t *testing.T) {
+	type event struct{ At flow.Time }
+	o, j := newOwner(t, t.TempDir()), &sinktest.Job[event]{Name: "job"}
+	defer j.Stop()
+	no(t, j.Start(t.Context(), Sink[event](o.location)))
+	no(t, j.Write(event{7}))
+	_, err := j.End(t.Context())
+	no(t, err)
+	if got := o.latest().ordered()[0].Stats; !strings.Contains(got, `"minValues":{"At":7}`) {
+		t.Errorf("the statistics of a long are %s", got)
 	}
 }

@@ -16,8 +16,16 @@ import (
 	"github.com/weirflow/weir/operator"
 )
 
-// rewrite is the remedy for a sink that cannot continue.
-const rewrite = "start the job from scratch (--fresh) to write its rows again, with --replace-results if the table still has some of them"
+// rewrite returns the remedy for a sink that cannot continue. SQL jobs lack --replace-results.
+func (w *writing) rewrite() string {
+	return "start the job from scratch (--fresh) to write its rows again, " + w.either(
+		"after deleting those that the table still has with another engine", "with --replace-results if the table still has some of them")
+}
+
+// appID returns the application id of a sink's commit marker.
+func appID(job flow.JobID, op flow.OperatorID) string {
+	return "weir/" + string(job) + "/" + string(op)
+}
 
 // committer gives the files of a checkpoint their final names, and then adds them to the log together with the commit
 // marker, a transaction identifier whose version is the checkpoint's number.
@@ -166,7 +174,7 @@ func (c *committer) isCommitted(ctx context.Context, epoch flow.Epoch, files []f
 		return false, fmt.Errorf("delta: checking whether checkpoint %d is committed to %s: %w", epoch, c.log.at, err)
 	case time.Since(stat.Modified) > max(s.metaData.txnRetention(), s.metaData.tombstoneRetention()):
 		return false, changed(c.log.at, "the job's commit marker may have expired (delta.setTransactionRetentionDuration), "+
-			"so it is unknown whether the table has the rows of checkpoint %d; %s", epoch, rewrite)
+			"so it is unknown whether the table has the rows of checkpoint %d; %s", epoch, c.w.rewrite())
 	}
 	return false, nil
 }
@@ -183,6 +191,9 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err != nil {
 		return err
 	}
+	lake.WarnOfRepeats(c.ctx, c.log.at, func(job flow.JobID) flow.Epoch {
+		return flow.Epoch(c.state.txns[appID(job, c.ctx.Operator)].Version)
+	})
 	if err := c.startRun(ctx, reset); err != nil {
 		return failed(err)
 	}

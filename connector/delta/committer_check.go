@@ -45,6 +45,9 @@ func (c *committer) checkTable(s *state) error {
 		case f.Name != col.Name:
 			remedy := fmt.Sprintf(w.either("write its name as %q in CREATE TABLE", "map it with the tag `parquet:%q`"), f.Name)
 			return c.rejected("has the column %q, not %q; %s", f.Name, col.Name, remedy)
+		case !writableType(f.simple()):
+			return c.rejected("has the column %q of type %s, which the sink cannot write; omit it from the job if it may be null, "+
+				"or write to another table", f.Name, f.Type)
 		case f.simple() != want:
 			return c.rejected("has the column %q of type %s, but the job writes the type %s; change the type %s", col.Name, f.Type, want,
 				w.either("in CREATE TABLE", "of the field"))
@@ -72,6 +75,11 @@ func (c *committer) checkTable(s *state) error {
 	return nil
 }
 
+// writableType reports whether a sink can have a column of a Delta type.
+func writableType(typ string) bool {
+	return strings.HasPrefix(typ, "decimal(") || slices.Contains(slices.Collect(maps.Values(types)), typ)
+}
+
 // checkFiles returns an error unless the table accepts the files. Those of a restored checkpoint may have been written
 // for another schema than the sink now has.
 func (c *committer) checkFiles(s *state, files []dataFile) error {
@@ -85,7 +93,7 @@ func (c *committer) checkFiles(s *state, files []dataFile) error {
 	for i := range files {
 		if reason := files[i].mismatch(&schema, s.metaData.PartitionColumns); reason != "" {
 			return c.rejected("does not accept the job's file %s, which %s; change the table back, or correct the job and %s",
-				files[i].Path, reason, rewrite)
+				files[i].Path, reason, c.w.rewrite())
 		}
 	}
 	return nil

@@ -73,7 +73,7 @@ func (c *committer) reload(ctx context.Context) (*state, error) {
 	if c.seen.Path != c.log.root {
 		c.seen = progress{position: noPosition}
 	}
-	s, err := c.log.reload(ctx, c.seen.position, rewrite)
+	s, err := c.log.reload(ctx, c.seen.position, c.w.rewrite())
 	if errors.Is(err, ErrNoTable) {
 		return newState(), nil
 	} else if err != nil {
@@ -82,7 +82,7 @@ func (c *committer) reload(ctx context.Context) (*state, error) {
 	_, marked := s.txns[c.app]
 	if mayHaveExpired := !marked && s.metaData.txnRetention() != forever; c.marker(s) < c.seen.Marker && !mayHaveExpired {
 		return nil, changed(c.log.at, "it has the job's checkpoints only up to %d, although the job has committed checkpoint %d, "+
-			"so it was restored from a backup, or another job has the same name; %s", c.marker(s), c.seen.Marker, rewrite)
+			"so it was restored from a backup, or another job has the same name; %s", c.marker(s), c.seen.Marker, c.w.rewrite())
 	}
 	return s, nil
 }

@@ -16,8 +16,14 @@ import (
 	"github.com/weirflow/weir/flow"
 )
 
-// reread is the remedy for a source that cannot continue.
-const reread = "start the job from scratch (--fresh) to read the table's current rows"
+// reread returns the remedy for a source that cannot continue.
+func (r *reading) reread() string {
+	const remedy = "start the job from scratch (--fresh) to read the table's current rows"
+	if r.version != newest || !r.time.IsZero() { // It would reach the same version again.
+		return "remove the source's starting version or timestamp, and " + remedy
+	}
+	return remedy
+}
 
 func (r *reading) finder() (file.Finder, error) { return newFinder(r), nil }
 
@@ -69,7 +75,7 @@ func (f *finder) snapshot(ctx context.Context, p *poll) error {
 
 // resume finds the appended files after a restart, or after the log has changed other than by new commits.
 func (f *finder) resume(ctx context.Context, p *poll) error {
-	latest, err := f.log.reload(ctx, f.at.position, reread)
+	latest, err := f.log.reload(ctx, f.at.position, f.r.reread())
 	if err != nil {
 		return err
 	}
@@ -79,7 +85,7 @@ func (f *finder) resume(ctx context.Context, p *poll) error {
 		c, err := f.log.readCommit(ctx, v)
 		if errors.Is(err, fs.ErrNotExist) {
 			return changed(f.log.at, "a log cleanup has deleted version %d before the job read it; %s, and make "+
-				"delta.logRetentionDuration longer than the job's downtime", v, reread)
+				"delta.logRetentionDuration longer than the job's downtime", v, f.r.reread())
 		}
 		if err == nil {
 			err = f.append(p, c)
@@ -100,7 +106,8 @@ func (f *finder) append(p *poll, c *commit) error {
 		case a.Add != nil && a.Add.DataChange:
 			added = append(added, *a.Add)
 		case a.Remove != nil && a.Remove.DataChange:
-			return changed(f.log.at, "version %d deletes or updates rows, but only appended rows can be followed; %s", c.version, reread)
+			return changed(f.log.at, "version %d deletes or updates rows, but only appended rows can be followed; %s",
+				c.version, f.r.reread())
 		}
 	}
 	p.apply(c)

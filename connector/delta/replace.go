@@ -50,17 +50,14 @@ func (c *committer) checkRemovable(s *state) error {
 // startRun records what is to happen to the results of earlier runs. If reset is set, the job numbers its checkpoints
 // from the beginning, and the commit marker must do so too.
 func (c *committer) startRun(ctx context.Context, reset bool) error {
-	old, replace := 0, c.isReplacing(c.state)
+	replace := c.isReplacing(c.state)
 	if c.ctx.Anew {
-		old = len(c.ownFiles(c.state))
+		old := len(c.ownFiles(c.state))
 		replace = c.ctx.Replace && old > 0
+		c.reportEarlierRows(old)
 	}
 	if err := c.checkRemovable(c.state); replace && err != nil {
 		return err
-	}
-	if old > 0 && !replace && c.ctx.Tell != nil {
-		c.ctx.Tell(fmt.Sprintf("the table %s has rows that this job wrote before it was restarted from scratch; they remain alongside "+
-			"the new rows; use --replace-results with --fresh to delete them", c.log.at))
 	}
 	recorded := func(s *state) bool { return (!reset || c.marker(s) == 0) && replace == c.isReplacing(s) }
 	if recorded(c.state) {
@@ -72,6 +69,29 @@ func (c *committer) startRun(ctx context.Context, reset bool) error {
 		}
 		return []action{commitInfo(s, appends), setTxn(c.app, 0), c.setReplacing(replace)}, c.checkTable(s)
 	})
+}
+
+// reportEarlierRows reports the rows of earlier runs that a start from scratch leaves in the table. own is the number of
+// files that can be attributed to the job. The report is also logged, because an unbounded job may never end.
+func (c *committer) reportEarlierRows(own int) {
+	var text string
+	switch {
+	case own > 0 && !c.ctx.Replace:
+		text = fmt.Sprintf("the table %s has rows that this job wrote before it was restarted from scratch; they remain alongside "+
+			"the new rows; %s", c.log.at, c.w.either("to avoid duplicates, stop the job, delete its rows with another engine, "+
+			"and start it with --fresh again", "use --replace-results with --fresh to delete them"))
+	case c.marker(c.state) > 0 && len(c.state.files) > own:
+		text = fmt.Sprintf("this job wrote to the table %s before it was restarted from scratch; any of those rows that another "+
+			"engine has rewritten, as OPTIMIZE does, remain alongside the new rows until you delete them with that engine", c.log.at)
+	default:
+		return
+	}
+	if c.ctx.Log != nil {
+		c.ctx.Log.Warn(text)
+	}
+	if c.ctx.Tell != nil {
+		c.ctx.Tell(text)
+	}
 }
 
 // replace returns the actions that remove the results of earlier runs, or nil if that is not pending.

@@ -92,7 +92,7 @@ func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 	if err != nil {
 		return nil, err
 	}
-	app := "weir/" + string(ctx.Job) + "/" + string(ctx.Operator)
+	app := appID(ctx.Job, ctx.Operator)
 	return &committer{ctx: ctx, w: s.w, files: files, app: app, seen: progress{position: noPosition}}, nil
 }
 

@@ -3,7 +3,9 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -13,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/parquet"
@@ -35,7 +38,11 @@ func (t *lakeTable) inspectAll(ctx context.Context, files []*newFile) error {
 	group.SetLimit(parallelism)
 	for _, f := range files {
 		group.Go(func() error {
-			if err := f.inspect(gctx, t); err != nil {
+			switch err := f.inspect(gctx, t); {
+			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
+				return fmt.Errorf("iceberg: %w: the job's file %s was deleted before the job committed it to %s, probably by "+
+					"remove_orphan_files; restore the file, or %s", ErrConflict, f.e.File.Path, t.name, fromScratch)
+			case err != nil:
 				return fmt.Errorf("iceberg: inspecting %s: %w", f.e.File.Path, err)
 			}
 			return nil
@@ -78,6 +85,11 @@ func (f *newFile) inspect(ctx context.Context, t *lakeTable) error {
 			d.Nulls = append(d.Nulls, count{c.ID, nulls})
 		}
 		if ends.Len() != 2 || ends.Floats != nil || ends.Doubles != nil || c.Meaning == parquet.Decimal { // Of floats some may be NaN, which has to be told; decimals have another form.
+			continue
+		}
+		// Iceberg's Java library compares UUIDs as signed numbers, unlike other readers. With bounds, Spark would skip
+		// delete files that apply.
+		if c.Meaning == parquet.UUID {
 			continue
 		}
 		least, greatest := valueIn(&ends, 0), valueIn(&ends, 1)

@@ -69,17 +69,19 @@ const (
 	filesSummary = "weir.files"
 )
 
-// marker returns the job's latest checkpoint in the table. If the property was removed, the snapshots still tell it.
-func (c *committer) marker(t *lakeTable) flow.Epoch {
-	text, ok := t.Properties[markerProperty+c.job]
+// marker returns a job's latest checkpoint in the table. If the property was removed, the snapshots still tell it.
+func (t *lakeTable) marker(job string) flow.Epoch {
+	text, ok := t.Properties[markerProperty+job]
 	for i := len(t.Snapshots) - 1; i >= 0 && !ok; i-- {
-		if s := t.Snapshots[i].Summary; s[jobSummary] == c.job {
+		if s := t.Snapshots[i].Summary; s[jobSummary] == job {
 			text, ok = s[epochSummary], true
 		}
 	}
 	n, _ := strconv.ParseInt(text, 10, 64) // 0 if there is none
 	return flow.Epoch(n)
 }
+
+func (c *committer) marker(t *lakeTable) flow.Epoch { return t.marker(c.job) }
 
 func (c *committer) markerOf(epoch flow.Epoch) map[string]string {
 	return map[string]string{markerProperty + c.job: epochText(epoch)}
@@ -308,6 +310,12 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err := c.recoverRecord(ctx, restored); err != nil {
 		return failed(err)
 	}
+	if !c.w.changes {
+		lake.WarnOfRepeats(c.ctx, c.t.name, func(job flow.JobID) flow.Epoch { return c.t.marker(jobName(job, c.ctx.Operator)) })
+	}
+	if c.marker(c.t) > 0 && c.t.hasRows() {
+		c.reportEarlierRows()
+	}
 	if reset {
 		err := c.update(ctx, func(t *lakeTable) (*change, error) {
 			if c.marker(t) == 0 {
@@ -318,7 +326,6 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 		if err != nil {
 			return failed(err)
 		}
-		c.reportEarlierRows()
 	}
 	c.recovered = true
 	return c.eachDir(ctx, func(ctx context.Context, f operator.Committer) error {
@@ -338,7 +345,11 @@ func (c *committer) reportEarlierRows() {
 	if c.replace {
 		text += "; --replace-results does not remove them"
 	}
-	c.tell(text + "; to keep only the new rows, write to another table, or delete the old rows with another program")
+	text += "; to keep only the new rows, write to another table, or delete the old rows with another program"
+	c.tell(text)
+	if !c.w.changes { // An unbounded job may never end. The tracker warns for a changelog sink.
+		c.log.Warn(text)
+	}
 }
 
 // End implements operator.Ender.

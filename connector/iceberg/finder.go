@@ -119,7 +119,7 @@ func (f *finder) appended(ctx context.Context, t *lakeTable) (all []file.Find, e
 				return nil, err
 			} else if removes {
 				return nil, fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but only an append-only table can be "+
-					"followed; to read the table's current contents, %s", ErrConflict, s.ID, t.name, s.operation(), fromScratch)
+					"followed; to read the table's current contents, %s", ErrConflict, s.ID, t.name, s.operation(), f.r.reread())
 			}
 		}
 		files, err := f.scan(ctx, t, s, true)
@@ -158,12 +158,20 @@ func (f *finder) unread(ctx context.Context, t *lakeTable) ([]*snapshot, error) 
 	switch relation {
 	case rolledBack:
 		return nil, fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and no longer contains snapshot %d, which the job has read; "+
-			"make that snapshot current again, or %s", ErrConflict, t.name, *f.ID, fromScratch)
+			"make that snapshot current again, or %s", ErrConflict, t.name, *f.ID, f.r.reread())
 	case expiredGap:
 		return nil, fmt.Errorf("iceberg: %w: snapshots of %s after %d have expired before the job could read them; "+
-			"retain snapshots for longer, and %s", ErrConflict, t.name, *f.ID, fromScratch)
+			"retain snapshots for longer, and %s", ErrConflict, t.name, *f.ID, f.r.reread())
 	}
 	return later, nil
+}
+
+// reread returns the remedy for a source that cannot continue.
+func (r *reading) reread() string {
+	if r.snapshot != nil || !r.time.IsZero() { // It would reach the same snapshot again.
+		return "remove the source's starting snapshot or timestamp, and " + fromScratch
+	}
+	return fromScratch
 }
 
 // operation returns the snapshot's operation, which is optional in version 1.
@@ -206,6 +214,10 @@ func (t *lakeTable) removesRows(ctx context.Context, s *snapshot) (bool, error) 
 
 // choose finds the snapshot that is to be read, nil if the table has none yet.
 func (r *reading) choose(t *lakeTable) (*snapshot, error) {
+	remedy := ""
+	if r.sql && r.follow != 0 { // SQL looks the snapshot up at every start.
+		remedy = "; to resume a job that has already read it, remove the option 'snapshot' or 'at'"
+	}
 	switch {
 	case r.snapshot != nil:
 		if s := t.snapshot(*r.snapshot); s != nil {
@@ -215,13 +227,14 @@ func (r *reading) choose(t *lakeTable) (*snapshot, error) {
 		for _, s := range t.Snapshots[max(0, len(t.Snapshots)-cap(ids)):] {
 			ids = append(ids, s.ID)
 		}
-		return nil, user("the table %s has no snapshot %d, or it has expired; the latest snapshots are %d", t.name, *r.snapshot, ids)
+		return nil, user("the table %s has no snapshot %d, or it has expired; the latest snapshots are %d%s",
+			t.name, *r.snapshot, ids, remedy)
 	case !r.time.IsZero():
 		if s := t.at(r.time); s != nil {
 			return s, nil
 		}
-		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later",
-			t.name, r.time.Format(time.RFC3339))
+		return nil, user("the table %s has no snapshot as of %s: it has expired, or the table was created later%s",
+			t.name, r.time.Format(time.RFC3339), remedy)
 	}
 	return t.current(), nil
 }

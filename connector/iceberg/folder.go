@@ -36,6 +36,9 @@ const (
 	metaFile = ".metadata.json"
 )
 
+// useCatalog is the remedy for a table whose directory does not determine its current metadata.
+const useCatalog = "specify the catalog (in SQL the options 'catalog' and 'table', in Go iceberg.REST or iceberg.SQL)"
+
 func (f *folder) open(ctx context.Context) error {
 	if f.store != nil {
 		return nil
@@ -146,7 +149,8 @@ func (f *folder) newest(ctx context.Context) (name string, data []byte, err erro
 	case most < hinted:
 		return "", nil, fmt.Errorf("iceberg: version %d of the metadata of %s is missing, although %s names it: the latest existing version is %s", hinted, f.root, hint, best)
 	case same != "":
-		return "", nil, user("%s has two metadata files for its latest version, %s and %s, and only the table's catalog knows which one is current: specify the catalog (iceberg.REST, iceberg.SQL), or the metadata file instead of the directory", f.root, best, same)
+		return "", nil, user("%s has two metadata files for its latest version, %s and %s, and only the table's catalog knows "+
+			"which one is current: %s, or the metadata file instead of the directory", f.root, best, same, useCatalog)
 	}
 	if data, err = f.store.Read(ctx, f.entry(best)); err != nil {
 		return "", nil, fmt.Errorf("iceberg: reading %s: %w", f.entry(best), err)
@@ -178,7 +182,8 @@ func (f *folder) create(ctx context.Context, m *metadata) (*lakeTable, error) {
 func (f *folder) commit(ctx context.Context, t *lakeTable, c *change) (*lakeTable, error) {
 	switch {
 	case t.version < 0:
-		return nil, user("the metadata of %s is managed by a catalog, which would not see a commit to the directory: specify the catalog (iceberg.REST, iceberg.SQL)", t.root)
+		return nil, user("the metadata of %s is managed by a catalog, which would not see a commit to the directory: %s",
+			t.root, useCatalog)
 	case plain(t.Location) != t.root:
 		return nil, user("the table at %s was moved or copied: its metadata gives the location %s, and it can be written only there", t.root, t.Location)
 	}

@@ -5,6 +5,7 @@ package iceberg
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -63,6 +64,43 @@ var sinkCases = []adminCase{
 	{"URI delimiters in partition values", func(t *testing.T, o *owner) {
 		startJob(t, o.define(plainColumns, "partition-by", "v")).commit("1|#a", "2|?a", "3|a;b")
 		o.wantRows("1|#a 2|?a 3|a;b", "pyiceberg", "duckdb")
+	}},
+	{"keys that SQL passes as text", func(t *testing.T, o *owner) {
+		const zeros = "0000000-0000-0000-0000-000000000000"
+		name := o.name
+		for typ, k := range map[string][3]string{"uuid": {"0" + zeros, "7" + zeros, "f" + zeros}, "decimal": {"1.00", "1.50", "2.00"},
+			"time": {"10:00:00", "11:00:00", "12:00:00"}} {
+			o.name = name + "_" + typ
+			j := startJob(t, o.define("id "+typ+" key, v string", "merge-files", "2"))
+			j.commit(k[0]+"|a", k[1]+"|a", k[2]+"|a", k[0]+"|b")
+			if typ == "uuid" {
+				o.want("[list(task.file.lower_bounds) for task in t.scan().plan_files()]", "[[2]]")
+			}
+			j.commit("-"+k[1]+"|null", k[2]+"|c")
+			o.wantRows(k[0]+"|b "+k[2]+"|c", "duckdb")
+			j.commit(k[0] + "|d")
+			o.wantRows(k[0]+"|d "+k[2]+"|c", "duckdb")
+		}
+	}},
+	{"remove orphan files", func(t *testing.T, o *owner) {
+		j := startJob(t, o.define(plainColumns))
+		const require = `t.update_schema(allow_incompatible_changes=True).update_column("v", required=%s).commit()`
+		o.do(require, "True")
+		wantStop(t, j.try("1|null"), "DROP NOT NULL")
+		o.do(require, "False")
+		orphans, err := filepath.Glob(plain(o.do("t.location()")) + "/data/*.parquet")
+		no(t, err)
+		no(t, os.Rename(orphans[0], orphans[0]+".backup"))
+		wantStop(t, j.restart(j.d), "remove_orphan_files", "restore the file", "--fresh")
+		no(t, os.Rename(orphans[0]+".backup", orphans[0]))
+		no(t, j.restart(j.d))
+		o.wantRows("1|null", "pyiceberg")
+	}},
+	{"remedies in SQL", func(t *testing.T, o *owner) {
+		o.do(`create(name, FixedType(4))`)
+		wantStop(t, newJob(t).restart(o.define("id long, v binary")), "which the sink cannot write")
+		byPath := define(map[string]string{"path": plain(o.do("t.location()"))}, "id long")
+		wantStop(t, startJob(t, byPath).try("1"), "'catalog' and 'table'")
 	}},
 	{"void partition fields", func(t *testing.T, o *owner) {
 		o.do(`create(name, DecimalType(12, 2), partitioned=True, **{"format-version": "1"})`)

@@ -181,19 +181,21 @@ func (w *writing) learn() (err error) {
 		}
 		return ""
 	}
+	partitionBy := w.option("PartitionBy", "'partition-by'")
 	for i, p := range w.partitions {
 		typ := typeOf(p.column)
 		if typ == "" {
-			return fmt.Errorf("iceberg: PartitionBy names the column %q, for which %s has no field; the columns are %q", p.column, w.row, w.columns.Names())
+			return fmt.Errorf("iceberg: %s names the column %q, which the rows do not have; the columns are %q",
+				partitionBy, p.column, w.columns.Names())
 		}
-		if _, err := p.by.of(typ, zeros[typ]); err != nil || !w.findsBy(p.column) {
+		if _, err := p.by.of(typ, zeros[typ]); err != nil || !w.partitionsBy(p.column) {
 			return fmt.Errorf("iceberg: a table cannot be partitioned by %s of %q, which has type %s", p.by, p.column, typ)
 		}
 		if w.changes && !slices.Contains(w.keys, p.column) {
 			return fmt.Errorf("iceberg: a table that receives changes must be partitioned by Key columns, and %q is not one: a row that moved to another partition would not replace the old row", p.column)
 		}
 		if slices.ContainsFunc(w.partitions[:i], func(o Partition) bool { return o.name == p.name }) {
-			return fmt.Errorf("iceberg: PartitionBy names %q twice", p.name)
+			return fmt.Errorf("iceberg: %s names %q twice", partitionBy, p.name)
 		}
 		if p.by != identity && typeOf(p.name) != "" {
 			return fmt.Errorf("iceberg: the partition field %s of %q would be named like the column %q, which other engines reject; "+
@@ -201,8 +203,9 @@ func (w *writing) learn() (err error) {
 		}
 	}
 	for _, k := range w.keys {
-		if typ := typeOf(k); typ == "" || !w.findsBy(k) || w.columns.Columns[w.columns.Find(k)].Optional {
-			return fmt.Errorf("iceberg: the Key %q must be a column of %s that is neither nullable nor a floating-point number", k, w.row)
+		if typ := typeOf(k); typ == "" || typ == "float" || typ == "double" || w.columns.Columns[w.columns.Find(k)].Optional {
+			return fmt.Errorf("iceberg: %s includes %q, which must be a column that is neither nullable nor a floating-point number",
+				w.option("Key", "the primary key"), k)
 		}
 	}
 	for i, c := range w.after {

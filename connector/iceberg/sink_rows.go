@@ -96,7 +96,8 @@ func partitionsOf(d *connector.Definition) (all []Partition, err error) {
 	return all, nil
 }
 
-// appendValue is [rowField.appendTo] for a value of a row. There is no such form of those that it has as text: see [writing.findsBy].
+// appendValue is [rowField.appendTo] for a value of a row. Decimals, UUIDs and times of day remain in their canonical
+// text, which identifies a key but does not yield a partition value.
 func appendValue(b []byte, k table.Kind, v *connector.Value) ([]byte, bool) {
 	switch {
 	case v.Null:
@@ -105,14 +106,14 @@ func appendValue(b []byte, k table.Kind, v *connector.Value) ([]byte, bool) {
 		return append(b, byte(v.Integer)), true
 	case k == table.Int16 || k == table.Int32 || k == table.Date:
 		return binary.LittleEndian.AppendUint32(b, uint32(v.Integer)), true
-	case k.Store() == table.InIntegers:
+	case k.Store() == table.InIntegers && k != table.TimeOfDay:
 		return binary.LittleEndian.AppendUint64(b, uint64(v.Integer)), true
 	}
 	return append(b, v.Text...), true
 }
 
-// findsBy reports whether a column can be a part of the key or of the partitions.
-func (w *writing) findsBy(name string) bool {
+// partitionsBy reports whether the sink can derive partition values from a column.
+func (w *writing) partitionsBy(name string) bool {
 	k := w.columns.Columns[w.columns.Find(name)].Type.Kind
 	return k.Store() != table.InFloats && (w.row != rowType || k != table.Decimal && k != table.UUID && k != table.TimeOfDay)
 }

@@ -3,6 +3,7 @@ package iceberg
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -110,6 +111,9 @@ func (w *writing) checkSchema(t *lakeTable, ids, previous fieldIDs) error {
 				w.option("iceberg.AddColumns()", "'add-columns' = 'true'"))
 		case c.Name != col.Name && previous[col.Name] != c.ID:
 			return reject("has the column %q, not %q; %s", c.Name, col.Name, rename)
+		case !writableType(c.simple()):
+			return reject("has the column %q of type %s, which the sink cannot write; omit it from the job if it is optional, "+
+				"or write to another table", c.Name, c.Type)
 		case !promotes(want, c.simple()), promoted(want, c.simple()) && previous[col.Name] != c.ID: // A job may outlast a promotion.
 			return reject("has the column %q of type %s, but the job writes the type %s; %s", c.Name, c.Type, want,
 				w.option("change the field's type", "change the column's type in CREATE TABLE"))
@@ -139,7 +143,7 @@ func (w *writing) checkSchema(t *lakeTable, ids, previous fieldIDs) error {
 		supported := avroType(f, f.Transform.result(typ)) != ""
 		if f.Transform != void && col != nil {
 			_, err := f.Transform.of(typ, zeros[typ])
-			supported = supported && err == nil && w.findsBy(col.Name)
+			supported = supported && err == nil && w.partitionsBy(col.Name)
 		}
 		if !supported {
 			return reject("is partitioned by %s, which is not supported for writing; change the table's partition spec, "+
@@ -147,6 +151,11 @@ func (w *writing) checkSchema(t *lakeTable, ids, previous fieldIDs) error {
 		}
 	}
 	return nil
+}
+
+// writableType reports whether a sink can have a column of an Iceberg type.
+func writableType(typ string) bool {
+	return strings.HasPrefix(typ, "decimal(") || slices.Contains(slices.Collect(maps.Values(types)), typ)
 }
 
 // promotes reports whether a column of type to can be stored as from ("Schema Evolution" in the specification).

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
 )
 
 // Resume decides how a job that restored one checkpoint continues when the table's commit marker records a different
@@ -22,4 +23,14 @@ func Resume(kind, table string, there, restored flow.Epoch) (anew bool, err erro
 func Copies(kind, table string, epoch flow.Epoch) error {
 	return &flow.Failure{Domain: flow.DomainExternal, Message: fmt.Sprintf("%s: the table %s received different results for the job's checkpoint %d while this job was writing its own, which were not committed: "+
 		"two copies of the job's state are in use; stop one of the jobs, and restart it from scratch with its own state (--state)", kind, table, epoch)}
+}
+
+// WarnOfRepeats warns if an appending sink starts from a savepoint after which it, or the job that took the savepoint,
+// has committed to the table. marker returns a job's commit marker. A rollback of the table leaves the markers as they
+// are, so they do not justify a failure.
+func WarnOfRepeats(ctx *operator.CommitterContext, table string, marker func(flow.JobID) flow.Epoch) {
+	if sp := ctx.Savepoint; sp != nil && ctx.Log != nil && max(marker(sp.Job), marker(ctx.Job)) > sp.Epoch {
+		ctx.Log.Warn("the job has committed rows after the savepoint, and writes them again; they are duplicates unless the table "+
+			"was rolled back to the time of the savepoint", "table", table)
+	}
 }

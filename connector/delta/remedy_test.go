@@ -32,7 +32,8 @@ func TestRepeatedRowsAreLogged(t *testing.T) {
 				o.commit(fmt.Sprintf(`{"remove":{"path":%q}}`, path), `{"add":{"path":"compacted.parquet"}}`)
 			}
 		}
-		var logged strings.Builder
+		var logged, told strings.Builder
+		c.start.Tell = func(text string) { told.WriteString(text) }
 		c.start.Operator, c.start.Attempt, c.start.Log = "out", 2, slog.New(slog.NewTextHandler(&logged, nil))
 		k, err := Sink[ride](o.location).Committer(&c.start)
 		no(t, err)
@@ -40,6 +41,9 @@ func TestRepeatedRowsAreLogged(t *testing.T) {
 		no(t, k.Close())
 		if got := logged.String(); !strings.Contains(got, c.want) || strings.Contains(got, "WARN") != (c.want != "") {
 			t.Errorf("the log has %q, want %q", got, c.want)
+		}
+		if strings.Contains(told.String(), "an earlier start from this savepoint") != (c.start.Savepoint != nil && c.want == "") {
+			t.Errorf("the sink's note is %q", &told)
 		}
 	}
 }

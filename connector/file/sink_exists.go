@@ -156,7 +156,7 @@ func (c *committer) greet(found *earlier) error {
 		advice = "use file.IfExists to replace them or to fail instead"
 	}
 	if found.count("") > 0 {
-		c.tell("%s had results of earlier runs, which remain alongside the new ones: %s; %s", c.dir, found.describe(c.fs, c.id), advice)
+		c.tell("%s had results of earlier runs, which remain alongside the new ones: %s; delete their files or, in a Go job, %s", c.dir, found.describe(c.fs, c.id), advice)
 	}
 	return nil
 }

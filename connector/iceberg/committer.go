@@ -346,10 +346,10 @@ func (c *committer) reportEarlierRows() {
 		text += "; --replace-results does not remove them"
 	}
 	text += "; to keep only the new rows, write to another table, or delete the old rows with another program"
-	c.tell(text)
 	if !c.w.changes { // An unbounded job may never end. The tracker warns for a changelog sink.
 		c.log.Warn(text)
 	}
+	c.tell(text)
 }
 
 // End implements operator.Ender.

@@ -13,13 +13,18 @@ import (
 	"github.com/weirflow/weir/sql/session/host"
 )
 
-// sayJobLog returns options with which a job's warnings and restarts become notices of the session.
+// sayJobLog returns options with which a job's warnings, notes and restarts become notices of the session.
 func (n *Session) sayJobLog(o host.Options) host.Options {
 	if !n.SayJobLog || o.Log != nil {
 		return o
 	}
-	log := slog.New(&noticeHandler{session: n})
+	notices := &noticeHandler{session: n}
+	log := slog.New(notices)
 	o.Log = log
+	// Sinks report the rows of earlier runs. That is no news for a one-off INSERT, which is expected to append.
+	if o.State.Location != "" {
+		o.Listener = o.Listener.And(scheduler.Listener{Told: func(_ flow.OperatorID, text string) { notices.say(text, true) }})
+	}
 	o.Listener = o.Listener.And(scheduler.Listener{Restarting: func(_ flow.Attempt, delay time.Duration, cause *flow.Failure) {
 		log.Warn(fmt.Sprintf("the job has failed, and restarts in %v", delay.Round(100*time.Millisecond)), "err", cause)
 	}})
@@ -31,6 +36,7 @@ func (n *Session) sayJobLog(o host.Options) host.Options {
 type noticeHandler struct {
 	mu      sync.Mutex // serializes the notices of concurrent tasks
 	session *Session
+	latest  string
 }
 
 func (*noticeHandler) Enabled(_ context.Context, level slog.Level) bool {
@@ -56,8 +62,16 @@ func (h *noticeHandler) Handle(_ context.Context, r slog.Record) error {
 	if len(details) > 0 {
 		text += " (" + strings.Join(details, ", ") + ")"
 	}
+	h.say(text+cause, false)
+	return nil
+}
+
+// say passes a notice to the session. It omits a note that has just been logged as a warning.
+func (h *noticeHandler) say(text string, note bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.session.say("%s%s", text, cause)
-	return nil
+	if !note || !strings.HasPrefix(h.latest, text) {
+		h.latest = text
+		h.session.say("%s", text)
+	}
 }

@@ -27,10 +27,16 @@ func Copies(kind, table string, epoch flow.Epoch) error {
 
 // WarnOfRepeats warns if an appending sink starts from a savepoint after which it, or the job that took the savepoint,
 // has committed to the table. marker returns a job's commit marker. A rollback of the table leaves the markers as they
-// are, so they do not justify a failure.
+// are, so they do not justify a failure. Nor do they reveal every earlier start from the savepoint, which may have had
+// another name or restarted the numbering, so any other start from a savepoint gets a note.
 func WarnOfRepeats(ctx *operator.CommitterContext, table string, marker func(flow.JobID) flow.Epoch) {
-	if sp := ctx.Savepoint; sp != nil && ctx.Log != nil && max(marker(sp.Job), marker(ctx.Job)) > sp.Epoch {
+	switch sp := ctx.Savepoint; {
+	case sp == nil:
+	case ctx.Log != nil && max(marker(sp.Job), marker(ctx.Job)) > sp.Epoch:
 		ctx.Log.Warn("the job has committed rows after the savepoint, and writes them again; they are duplicates unless the table "+
 			"was rolled back to the time of the savepoint", "table", table)
+	case ctx.Tell != nil:
+		ctx.Tell(fmt.Sprintf("the job appends all rows after the savepoint to the table %s; if an earlier start from this savepoint "+
+			"has written to the table, its rows are duplicated unless the table was rolled back", table))
 	}
 }

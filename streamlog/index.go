@@ -110,8 +110,10 @@ type file struct {
 	fileInfo
 	// recordBytes is the size of all batches in the file, including deleted ones.
 	recordBytes int64
-	// corrupt excludes the file from rewriting. unlisted means that even its list of spans could not be read.
+	// corrupt means that a read has failed. unlisted means that even its list of spans could not be read.
 	corrupt, unlisted bool
+	// postponed is the size of the remaining records when corruption last prevented a rewrite.
+	postponed int64
 	// scrubbed is the time of the latest verification in this process, in Unix milliseconds.
 	scrubbed int64
 }

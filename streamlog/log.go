@@ -38,6 +38,11 @@ type Log struct {
 	wake chan struct{}
 	// maintaining serialises runs of Maintain. It is taken before mu.
 	maintaining sync.Mutex
+	// durable guards durableFile. It is taken before mu.
+	durable struct {
+		sync.Mutex
+		recorded durablePosition
+	}
 
 	stop       context.CancelFunc
 	goroutines sync.WaitGroup
@@ -92,6 +97,7 @@ func Open(o Options) (*Log, error) {
 func (l *Log) Close() error {
 	l.stop()
 	l.goroutines.Wait()
+	l.recordDurable()
 	return errors.Join(l.extent.handle.SyncData(), l.closeFiles()) // the sync is for the end marker
 }
 

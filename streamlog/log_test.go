@@ -361,7 +361,7 @@ func TestReadSurvivesRewrite(t *testing.T) {
 	r := newRig(t, Options{})
 	p, all := r.create("s", 1, nil), numbered(10, 1000)
 	r.write(p, all...)
-	_, err := r.DeleteRecords(t.Context(), p, 8)
+	err := r.DeleteRecords(t.Context(), map[Partition]int64{p: 8})
 	r.must(err)
 	r.on(errorfs.OpOpen, func(string) error {
 		r.hook.Store(nil)
@@ -400,7 +400,7 @@ func TestQuotaAndFreeSpace(t *testing.T) {
 	r.write(p, numbered(10, 1900)...)
 	_, err := r.store(p, build(batch.NoProducer, "over"))
 	r.fails(err, ErrUnavailable)
-	_, err = r.DeleteRecords(t.Context(), p, 3)
+	err = r.DeleteRecords(t.Context(), map[Partition]int64{p: 1})
 	r.must(errors.Join(err, r.Maintain(t.Context())))
 	r.write(p, "fits")
 
@@ -408,6 +408,19 @@ func TestQuotaAndFreeSpace(t *testing.T) {
 	r.must(r.Maintain(t.Context()))
 	_, err = r.store(p, build(batch.NoProducer, "over"))
 	r.fails(err, ErrUnavailable)
+}
+
+func TestRewriteNeedsFreeSpace(t *testing.T) {
+	r := newRig(t, Options{})
+	p := r.create("s", 1, nil)
+	r.write(p, numbered(10, 1000)...)
+	r.must(r.DeleteRecords(t.Context(), map[Partition]int64{p: 7}))
+	for _, free := range []uint64{4000, 8000} {
+		r.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: free})
+		if r.must(r.Maintain(t.Context())); (r.Stats().RewrittenBytes > 0) != (free == 8000) {
+			t.Errorf("with %d bytes free: %+v", free, r.Stats())
+		}
+	}
 }
 
 func TestAppendTime(t *testing.T) {

@@ -31,7 +31,7 @@ func (l *Log) runMaintenance(ctx context.Context) {
 func (l *Log) Maintain(ctx context.Context) error {
 	l.maintaining.Lock()
 	defer l.maintaining.Unlock()
-	defer l.measureFreeSpace()
+	defer l.recordDurable()
 	return errors.Join(l.applyRetention(ctx), l.expireProducers(ctx), l.reclaim(ctx), l.scrub())
 }
 
@@ -42,9 +42,10 @@ func (l *Log) reclaim(ctx context.Context) error {
 		if err := l.removeUnreferenced(ctx); err != nil {
 			return err
 		}
+		l.measureFreeSpace()
 		var plan rewritePlan
 		l.inspect(func(s *state) {
-			plan = s.planRewrite(l.o.ExtentSize, s.spans > l.o.testing.maxSpans/8, l.checkSpaceLocked() != nil)
+			plan = s.planRewrite(l.o.ExtentSize, l.mu.free/2, s.spans > l.o.testing.maxSpans/8, l.checkSpaceLocked() != nil)
 		})
 		var err error
 		switch {
@@ -57,7 +58,10 @@ func (l *Log) reclaim(ctx context.Context) error {
 		default:
 			return nil
 		}
-		if err != nil { // if an input is corrupt, the next plan avoids it
+		if errors.Is(err, ErrCorrupt) {
+			l.inspect(func(s *state) { s.postponeCorrupt(plan.inputs) })
+		}
+		if err != nil {
 			return errors.Join(err, l.removeUnreferenced(ctx))
 		}
 	}
@@ -91,7 +95,12 @@ func (l *Log) removeUnreferenced(ctx context.Context) error {
 	return nil
 }
 
-const scrubInterval = 7 * 24 * time.Hour
+// How often a file is scrubbed. A corrupt file is checked again sooner, because it may have been replaced from a backup,
+// or the disk may have recovered.
+const (
+	scrubInterval   = 7 * 24 * time.Hour
+	rescrubInterval = 10 * time.Minute
+)
 
 // scrub verifies the sealed file that has waited longest, so that corruption is found before a consumer needs the file.
 func (l *Log) scrub() error {
@@ -99,7 +108,11 @@ func (l *Log) scrub() error {
 	var next *file
 	l.inspect(func(s *state) {
 		for _, f := range s.sealed {
-			if !f.corrupt && f.scrubbed < now-scrubInterval.Milliseconds() && (next == nil || f.scrubbed < next.scrubbed) {
+			interval := scrubInterval
+			if f.corrupt {
+				interval = rescrubInterval
+			}
+			if !f.unlisted && f.scrubbed < now-interval.Milliseconds() && (next == nil || f.scrubbed < next.scrubbed) {
 				next = f
 			}
 		}
@@ -113,7 +126,9 @@ func (l *Log) scrub() error {
 	r := l.NewReader()
 	defer r.Close()
 	err := r.use(next, func(handle vfs.File) error { return journal.Verify(handle, next.Size) })
-	if errors.Is(err, ErrCorrupt) {
+	if err == nil {
+		l.inspect(func(*state) { next.corrupt = false })
+	} else if errors.Is(err, ErrCorrupt) {
 		return nil // the reader has reported it
 	}
 	return err

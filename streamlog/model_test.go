@@ -96,11 +96,11 @@ func (m *model) step() {
 		})
 	case n < 17:
 		p.start = max(p.start, m.random.Int64N(int64(len(p.records))+1))
-		_, err := m.DeleteRecords(m.t.Context(), name, p.start)
+		err := m.DeleteRecords(m.t.Context(), map[Partition]int64{name: p.start})
 		m.must(err)
 	case n < 19:
 		p.committed = &Offset{Offset: m.random.Int64N(3)}
-		m.must(m.CommitOffsets(m.t.Context(), "g", map[Partition]Offset{name: *p.committed}))
+		m.must(m.CommitOffsets(m.t.Context(), "g", map[Partition]Offset{name: *p.committed}, nil))
 	default:
 		m.recreate(name.Stream)
 	}

@@ -15,9 +15,15 @@ type Offset struct {
 }
 
 // CommitOffsets stores offsets of a group atomically, and returns when they are durable. They are kept until they or
-// their stream are deleted.
-func (l *Log) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset) error {
+// their stream are deleted. If fence is not nil, it may reject the commit at the moment when its order among other
+// commits is decided; it must not use the log.
+func (l *Log) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset, fence func() error) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
+		if fence != nil {
+			if err := fence(); err != nil {
+				return nil, err
+			}
+		}
 		change, growth := &offsetsChange{Group: group}, 0
 		for name, o := range offsets {
 			_, p, err := s.lookup(name)

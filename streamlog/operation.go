@@ -66,8 +66,6 @@ type command struct {
 	Swap *swap `msgpack:"swap,omitempty"`
 	// Seal lists the spans of the file. The payload of its entry holds their indexes.
 	Seal *seal `msgpack:"seal,omitempty"`
-	// Successor names the next extent, once that is durable. It reveals the loss of the active extent.
-	Successor string `msgpack:"successor,omitempty"`
 }
 
 type definition struct {

@@ -174,8 +174,6 @@ func (r *Reader) Latest(in Partition) (Timestamped, error) {
 
 // search finds the first record whose timestamp reaches a bound or, with greatest, the one that exceeds it most.
 func (r *Reader) search(in Partition, bound func(*cursor) int64, greatest bool) (Timestamped, error) {
-	decoder := <-r.log.decoders
-	defer func() { r.log.decoders <- decoder }()
 	var data []byte
 	for {
 		found := Timestamped{-1, -1}
@@ -188,6 +186,8 @@ func (r *Reader) search(in Partition, bound func(*cursor) int64, greatest bool) 
 			if data, err = r.readBatch(data[:0], f, at); err != nil {
 				return err
 			}
+			decoder := <-r.log.decoders
+			defer func() { r.log.decoders <- decoder }()
 			err = decoder.Records(data, func(record batch.Record) {
 				better := found.Offset < 0 || greatest && record.Timestamp > found.Timestamp
 				if better && record.Offset >= c.Start && record.Timestamp >= c.minTimestamp {

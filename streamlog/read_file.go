@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -41,6 +42,9 @@ func (r *Reader) use(f *file, read func(vfs.File) error) error {
 	}
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, syscall.EIO) { // such as a bad sector
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	err = fmt.Errorf("reading %s: %w", r.log.path(f.Name), err)
 	if errors.Is(err, ErrCorrupt) {

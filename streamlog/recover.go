@@ -47,6 +47,9 @@ func (l *Log) recoverFiles() (err error) {
 	case segments:
 		err = fmt.Errorf("%w: there are segments but no extent; %s", ErrCorrupt, restoreRemedy)
 	default:
+		if err := l.checkDurable(durablePosition{}); err != nil {
+			return err
+		}
 		number := l.lastFile.Add(1)
 		l.mu.state = newState(fileName(number, extentSuffix))
 		l.mu.state.id = uuid.New()
@@ -57,6 +60,7 @@ func (l *Log) recoverFiles() (err error) {
 	}
 	l.mu.state.active.Size = l.extent.Size()
 	l.markEnd()
+	l.recordDurable()
 	return l.loadSpans()
 }
 
@@ -85,9 +89,11 @@ func (l *Log) replay(name string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	case s.id == [16]byte{}:
 		return fmt.Errorf("%s: %w: it does not begin with a snapshot; %s", name, ErrCorrupt, restoreRemedy)
-	case s.successor != "":
-		return fmt.Errorf("%w: %s is followed by %s, which is missing; %s", ErrCorrupt, name, s.successor, restoreRemedy)
-	case torn:
+	}
+	if err := l.checkDurable(durablePosition{name, w.Size()}); err != nil {
+		return err
+	}
+	if torn {
 		l.o.Log.Warn("discarding an incomplete write at the end of the stream journal", "file", l.path(name), "position", w.Size())
 	}
 	l.mu.state, l.extent.Writer = s, w

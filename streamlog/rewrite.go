@@ -85,7 +85,7 @@ func (w *segmentWriter) add(from span, at location) error {
 		if err != nil {
 			return err
 		}
-		w.handle, w.writer, w.spans, w.batches = handle, journal.NewWriter(handle), nil, 0
+		w.handle, w.writer, w.spans, w.batches = handle, journal.NewWriter(handle, 0), nil, 0
 	}
 	position, _ := w.entry.Add(w.batch)
 	at.position = uint32(w.writer.Size() + journal.HeaderSize + int64(position))

@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -41,43 +42,63 @@ func (s *state) usage() (live map[*file]usage, gaps bool) {
 	return live, gaps
 }
 
+// postponeCorrupt excludes the corrupt ones of some files from rewriting, until more of their records are deleted.
+func (s *state) postponeCorrupt(names []string) {
+	live, _ := s.usage()
+	for _, name := range names {
+		if f := s.sealed[name]; f != nil && f.corrupt {
+			f.postponed = live[f].bytes
+		}
+	}
+}
+
 // planRewrite chooses, in this order: files without records; files that are more than half waste; small files; and, if
-// the index is crowded, extents with many spans. If space is short, a twentieth of waste is enough.
-func (s *state) planRewrite(extentSize int64, crowded, short bool) rewritePlan {
+// the index is crowded, extents with many spans. If space is short or a file is corrupt, any waste is enough. The plan
+// copies at most room bytes of records.
+func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewritePlan {
 	live, gaps := s.usage()
 	wasteful := func(f *file) bool {
 		deleted := f.recordBytes - live[f].bytes
-		return 2*deleted > f.recordBytes || short && 20*deleted > f.recordBytes
+		return 2*deleted > f.recordBytes || (short || f.corrupt) && deleted > 0
 	}
-	var empty, sparse, small, fragmented []string
-	var sparseBytes int64
+	var empty []string
+	var sparse, small, fragmented []*file
 	for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
 		f := s.sealed[name]
 		u, extent := live[f], strings.HasSuffix(name, extentSuffix)
 		switch {
 		case u.spans == 0 && !(f.unlisted && gaps):
 			empty = append(empty, name)
-		case f.corrupt:
+		case f.unlisted || f.corrupt && f.postponed == u.bytes || u.bytes > room:
 		case wasteful(f) || extent && 2*u.bytes < f.Size: // an extent also has commands and a snapshot
-			if sparseBytes < extentSize/2 {
-				sparse, sparseBytes = append(sparse, name), sparseBytes+u.bytes
-			}
+			sparse = append(sparse, f)
 		case f.Size < extentSize/mergeWidth:
-			small = append(small, name)
+			small = append(small, f)
 		case crowded && extent && u.spans >= mergeWidth:
-			fragmented = append(fragmented, name)
+			fragmented = append(fragmented, f)
 		}
+	}
+	// fitting returns the names of the first file, and of those after it that fit within a limit.
+	fitting := func(files []*file, limit int64) (names []string) {
+		for i, f := range files {
+			if limit -= live[f].bytes; limit >= 0 || i == 0 {
+				names = append(names, f.Name)
+			}
+		}
+		slices.Sort(names)
+		return names
 	}
 	plan := rewritePlan{sealActive: wasteful(s.active) || short && s.active.Size > 2*s.active.recordBytes+extentSize/mergeWidth}
 	switch {
 	case len(empty) > 0:
 		return rewritePlan{inputs: empty}
 	case len(sparse) > 0:
-		plan.inputs = sparse
-	case len(small) >= mergeWidth:
-		plan.inputs = small[:mergeWidth]
-	case len(fragmented) >= mergeWidth:
-		plan.inputs = fragmented[:mergeWidth]
+		slices.SortStableFunc(sparse, func(a, b *file) int { return cmp.Compare(b.Size-live[b].bytes, a.Size-live[a].bytes) })
+		plan.inputs = fitting(sparse, min(room, extentSize))
+	case len(small) >= mergeWidth && room >= extentSize:
+		plan.inputs = fitting(small[:mergeWidth], room)
+	case len(fragmented) >= mergeWidth && room >= 4*extentSize:
+		plan.inputs = fitting(fragmented[:mergeWidth], room)
 	default:
 		return plan
 	}

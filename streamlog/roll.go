@@ -2,7 +2,6 @@ package streamlog
 
 import (
 	"context"
-	"errors"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -39,16 +38,14 @@ func (l *Log) roll(ctx context.Context) error {
 	if err := l.retry(ctx, func() error { return l.startExtent(number, stored) }); err != nil {
 		return err
 	}
-	next := fileName(number, extentSuffix)
-	link := &journal.Entry{Metadata: (&command{Successor: next}).encode()}
-	err := l.retry(ctx, func() error { return old.Append(link) })
 	_ = old.handle.Close() // everything in it has been synced
 	l.inspect(func(s *state) {
-		s.rolled(info, infos, next)
+		s.rolled(info, infos, fileName(number, extentSuffix))
 		s.active.Size = l.extent.Size()
 	})
+	l.recordDurable()
 	l.measureFreeSpace()
-	return err
+	return nil
 }
 
 // sealEntry returns the entry that seals a file at a position, and the spans as it lists them.
@@ -65,22 +62,16 @@ func sealEntry(position int64, spans []span) (*journal.Entry, []spanInfo) {
 
 // startExtent creates an extent atomically, so that every extent has a complete snapshot.
 func (l *Log) startExtent(number uint64, from *snapshot) error {
-	temporary := l.path(fileName(number, temporarySuffix))
-	handle, err := l.o.FS.Create(temporary, vfs.WriteCategoryUnspecified)
+	name := fileName(number, extentSuffix)
+	size, err := l.writeAtomically(fileName(number, temporarySuffix), name, (&command{Snapshot: from}).encode())
 	if err != nil {
 		return err
 	}
-	w := journal.NewWriter(handle)
-	if err = w.Append(&journal.Entry{Metadata: (&command{Snapshot: from}).encode()}); err == nil {
-		err = l.o.FS.Rename(temporary, l.path(fileName(number, extentSuffix)))
-	}
-	if err == nil {
-		err = l.syncDir(l.o.Dir)
-	}
+	handle, err := l.o.FS.OpenReadWrite(l.path(name), vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return errors.Join(err, handle.Close())
+		return err
 	}
-	l.extent.handle, l.extent.Writer, l.extent.snapshotSize = handle, w, w.Size()
+	l.extent.handle, l.extent.Writer, l.extent.snapshotSize = handle, journal.NewWriter(handle, size), size
 	return nil
 }
 

@@ -20,8 +20,6 @@ type state struct {
 	offsets    map[string]map[partitionID]storedOffset // by group
 	sealed     map[string]*file
 	active     *file
-	// successor is set if the active extent names a later one.
-	successor string
 
 	// Totals, for the limits.
 	partitions, spans, producers, offsetBytes, activeBatches int
@@ -174,8 +172,6 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 		}
 	case c.Swap != nil:
 		s.swapFiles(c.Swap)
-	case c.Successor != "":
-		s.successor = c.Successor
 	}
 }
 

@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -18,6 +21,7 @@ var record = flag.Bool("record", false, "write testdata/v1; only for a format th
 
 var (
 	storedPartition = Partition{"s", 1}
+	storedActive    = fileName(4, extentSuffix)
 	storedValues    = numbered(8, 400)[2:]
 )
 
@@ -32,10 +36,10 @@ func recordFiles(r *rig) {
 	for i := range int32(8) {
 		_, err := r.store(storedPartition, storedBatch(i))
 		r.must(err)
-		r.must(r.CommitOffsets(ctx, "g", map[Partition]Offset{storedPartition: {int64(i), "note"}}))
+		r.must(r.CommitOffsets(ctx, "g", map[Partition]Offset{storedPartition: {int64(i), "note"}}, nil))
 		if i == 3 || i == 6 {
 			r.write(r.create("deleted", 1, nil), "x")
-			_, err := r.DeleteRecords(ctx, storedPartition, 2)
+			err := r.DeleteRecords(ctx, map[Partition]int64{storedPartition: 2})
 			r.must(errors.Join(err, r.Delete(ctx, r.Streams()[0])))
 		}
 		switch i {
@@ -54,7 +58,7 @@ func recordFiles(r *rig) {
 
 func storedFiles(r *rig) map[string][]byte {
 	paths, _ := filepath.Glob("testdata/v1/*")
-	if len(paths) != 3 {
+	if len(paths) != 4 {
 		r.t.Fatalf("the stored files are %v", paths)
 	}
 	files := map[string][]byte{}
@@ -106,7 +110,6 @@ func unreadable(r *rig, about string) (n int) {
 func TestFlippedBits(t *testing.T) {
 	r := newRig(t, Options{})
 	files := storedFiles(r)
-	active := slices.Max(slices.Collect(maps.Keys(files)))
 	var refused, reported int
 	for name, data := range files {
 		for i := range data {
@@ -114,7 +117,7 @@ func TestFlippedBits(t *testing.T) {
 			damaged[name] = bytes.Clone(data)
 			damaged[name][i] ^= 1 << (i % 8)
 			if err := r.openFiles(damaged); err != nil {
-				if refused++; name != active || !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) {
+				if refused++; name != storedActive || !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) {
 					t.Fatalf("byte %d of %s: %v", i, name, err)
 				}
 				if !maps.EqualFunc(r.files(), damaged, bytes.Equal) {
@@ -126,7 +129,10 @@ func TestFlippedBits(t *testing.T) {
 			if f := r.mu.state.sealed[name]; f != nil && int64(i) < f.Size && r.Stats().CorruptFiles != 1 {
 				t.Fatalf("byte %d of %s: scrubbing has missed it", i, name)
 			}
-			r.must(r.Maintain(t.Context()))
+			if err := r.Maintain(t.Context()); err != nil {
+				r.fails(err, ErrCorrupt)
+				r.must(r.Maintain(t.Context())) // the failed rewrite is not repeated
+			}
 			n := unreadable(r, name)
 			if reported += n; n > 2 || n > 0 && r.files()[name] == nil {
 				t.Fatalf("byte %d of %s: %d records are unreadable, or the file was deleted", i, name, n)
@@ -141,11 +147,11 @@ func TestFlippedBits(t *testing.T) {
 func TestMissingFiles(t *testing.T) {
 	r := newRig(t, Options{})
 	files := storedFiles(r)
-	names := slices.Sorted(maps.Keys(files))
-	for i, name := range names {
+	names := slices.Sorted(maps.Keys(files))[:3]
+	for _, name := range names {
 		rest := maps.Clone(files)
 		delete(rest, name)
-		if err := r.openFiles(rest); i == len(names)-1 {
+		if err := r.openFiles(rest); name == storedActive {
 			r.fails(err, ErrCorrupt)
 			continue
 		} else if r.must(err); unreadable(r, name) != 2 {
@@ -158,5 +164,45 @@ func TestMissingFiles(t *testing.T) {
 		rest[name] = files[name]
 		r.must(r.openFiles(rest))
 		r.expect(storedPartition, 2, storedValues...)
+	}
+}
+
+func TestLostEndIsReported(t *testing.T) {
+	r := newRig(t, Options{})
+	files := storedFiles(r)
+	r.fails(r.openFiles(map[string][]byte{durableFile: files[durableFile]}), ErrCorrupt)
+	clear(files[storedActive][len(files[storedActive])-512:])
+	r.fails(r.openFiles(files), ErrCorrupt)
+	delete(files, durableFile) // the remedy
+	r.must(r.openFiles(files))
+	r.expect(storedPartition, 2, storedValues[:5]...)
+}
+
+func TestUnreadableFileAffectsOnlyItsRecords(t *testing.T) {
+	r := newRig(t, Options{})
+	r.must(r.openFiles(storedFiles(r)))
+	r.close()
+	r.on(errorfs.OpFileReadAt, func(path string) error {
+		if strings.HasSuffix(path, fileName(3, segmentSuffix)) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	r.must(r.open())
+	r.must(r.Maintain(t.Context()))
+	if n := unreadable(r, "EIO"); n != 2 || r.Stats().CorruptFiles != 1 {
+		t.Errorf("%d records are unreadable: %+v", n, r.Stats())
+	}
+}
+
+func TestDeletingCorruptRecordsReleasesTheirFile(t *testing.T) {
+	r := newRig(t, Options{})
+	files := storedFiles(r)
+	files[fileName(3, segmentSuffix)][200] ^= 1
+	r.must(r.openFiles(files))
+	before := unreadable(r, "the first batch")
+	r.must(errors.Join(r.DeleteRecords(t.Context(), map[Partition]int64{storedPartition: 3}), r.Maintain(t.Context())))
+	if r.expect(storedPartition, 3, storedValues[1:]...); before != 1 || r.Stats().CorruptFiles != 0 {
+		t.Errorf("%d records were unreadable: %+v", before, r.Stats())
 	}
 }

@@ -107,24 +107,25 @@ func (l *Log) Delete(ctx context.Context, target Stream) error {
 	})
 }
 
-// DeleteRecords deletes the records of a partition before an offset, or all of them if the offset is -1. It returns the
-// new start offset.
-func (l *Log) DeleteRecords(ctx context.Context, from Partition, before int64) (start int64, err error) {
-	err = l.execute(ctx, func(s *state) (*command, error) {
-		_, p, err := s.lookup(from)
-		if err != nil {
-			return nil, err
+// DeleteRecords atomically deletes the records before an offset in each of some partitions.
+func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) error {
+	if len(before) == 0 {
+		return nil
+	}
+	return l.execute(ctx, func(s *state) (*command, error) {
+		c := new(command)
+		for name, offset := range before {
+			_, p, err := s.lookup(name)
+			if err != nil {
+				return nil, err
+			}
+			if offset > p.End {
+				return nil, fmt.Errorf("%w: %s ends at offset %d", ErrOutOfRange, name, p.End)
+			}
+			c.Trim = append(c.Trim, trim{p.id, offset})
 		}
-		if before == -1 {
-			before = p.End
-		}
-		if before < 0 || before > p.End {
-			return nil, fmt.Errorf("%w: %s ends at offset %d", ErrOutOfRange, from, p.End)
-		}
-		start = max(before, p.Start)
-		return &command{Trim: []trim{{p.id, start}}}, nil
+		return c, nil
 	})
-	return start, err
 }
 
 // Range holds the offsets of a partition's records: from Start to End, excluding End.

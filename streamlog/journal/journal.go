@@ -103,8 +103,8 @@ type Writer struct {
 	marker [HeaderSize]byte
 }
 
-// NewWriter returns a writer for an empty file.
-func NewWriter(f File) *Writer { return &Writer{file: f} }
+// NewWriter returns a writer for a file whose entries end at size.
+func NewWriter(f File, size int64) *Writer { return &Writer{file: f, size: size} }
 
 // Size returns the position of the next entry.
 func (w *Writer) Size() int64 { return w.size }

@@ -38,7 +38,7 @@ func replay(f *memoryFile) (all string, w *Writer, torn bool, err error) {
 
 func sample() (*memoryFile, *Writer) {
 	f := new(memoryFile)
-	w := NewWriter(f)
+	w := NewWriter(f, 0)
 	add(w, []byte("payload"), "a")
 	add(w, nil, "b")
 	add(w, bytes.Clone(f.data), "c") // a payload that looks like entries
@@ -77,6 +77,18 @@ func TestTornWriteIsDiscarded(t *testing.T) {
 				t.Fatalf("cut at %d, and appended: replayed %q, error %v", cut, all, err)
 			}
 		}
+	}
+}
+
+func TestLostWriteIsReported(t *testing.T) {
+	f, w := sample()
+	w.MarkEnd()
+	stale := bytes.Clone(f.data)
+	add(w, nil, "d")
+	w.MarkEnd()
+	copy(f.data, stale)
+	if all, _, _, err := replay(f); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("replayed %q, error %v", all, err)
 	}
 }
 

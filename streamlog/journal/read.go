@@ -130,7 +130,7 @@ func Verify(f io.ReaderAt, size int64) error {
 // the call. A corrupt payload in a complete entry is no error here, so that it affects only those who read it.
 func Replay(f File, size int64, apply func(position int64, metadata []byte) error) (w *Writer, torn bool, err error) {
 	r := reader{file: f, size: size}
-	w = NewWriter(f)
+	w = NewWriter(f, 0)
 	for w.size < size {
 		h, err := r.header(w.size)
 		if errors.Is(err, ErrCorrupt) {
@@ -143,10 +143,13 @@ func Replay(f File, size int64, apply func(position int64, metadata []byte) erro
 		if err != nil {
 			return nil, false, err
 		}
-		if h.isEndMarker() {
-			break
-		}
 		followed, err := r.hasHeaderFrom(h.end())
+		if err == nil && h.isEndMarker() {
+			if !followed {
+				break
+			}
+			err = fmt.Errorf("%w: the write of the entry at byte %d was lost", ErrCorrupt, h.position)
+		}
 		if err == nil && !followed {
 			if err = r.verify(h); errors.Is(err, ErrCorrupt) {
 				return w, true, nil

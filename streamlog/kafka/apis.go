@@ -15,11 +15,18 @@ type api struct {
 	shape    shape
 	// handle returns nil if it responds by itself. The request's byte slices are valid until it returns.
 	handle func(*request) kmsg.Response
+	// listing means that the size of the response depends on what is stored.
+	listing bool
+}
+
+func listing(a *api) *api {
+	a.listing = true
+	return a
 }
 
 func serve[R kmsg.Request](minVersion, maxVersion int16, handle func(*request, R) kmsg.Response, layout string) *api {
 	s, _ := parseShape(strings.Fields(layout))
-	return &api{minVersion, maxVersion, s, func(r *request) kmsg.Response { return handle(r, r.body.(R)) }}
+	return &api{min: minVersion, max: maxVersion, shape: s, handle: func(r *request) kmsg.Response { return handle(r, r.body.(R)) }}
 }
 
 // apis returns the supported requests. It is set in init, because a handler refers to it.
@@ -32,9 +39,9 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.ApiVersions:      serve(0, 3, (*request).apiVersions, "s@3 s@3"),
 		kmsg.SASLHandshake:    serve(0, 1, (*request).saslHandshake, "s"),
 		kmsg.SASLAuthenticate: serve(0, 2, (*request).saslAuthenticate, "b"),
-		kmsg.Metadata:         serve(0, 12, (*request).metadata, "[ 16@10 s ] 1@4 1@8-10 1@8"),
+		kmsg.Metadata:         listing(serve(0, 12, (*request).metadata, "[ 16@10 s ] 1@4 1@8-10 1@8")),
 		kmsg.DescribeCluster:  serve(0, 1, (*request).describeCluster, "1 1@1"),
-		kmsg.DescribeLogDirs:  serve(1, 4, (*request).describeLogDirs, "[ s { 4 } ]"),
+		kmsg.DescribeLogDirs:  listing(serve(1, 4, (*request).describeLogDirs, "[ s { 4 } ]")),
 
 		// librdkafka compresses only if version 0 is listed (KAFKA-18659). Old message formats are rejected by batch.
 		kmsg.Produce:              serve(0, 11, (*request).produce, "s@3 2 4 [ s [ 4 b ] ]"),
@@ -49,17 +56,17 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.Heartbeat:       serve(0, 4, (*request).heartbeat, "s 4 s s@3"),
 		kmsg.LeaveGroup:      serve(0, 5, (*request).leaveGroup, "s s@0-2 [@3 s s s@5 ]"),
 		kmsg.OffsetCommit:    serve(2, 9, (*request).offsetCommit, "s 4 s s@7 8@2-4 [ s [ 4 8 4@6 s ] ]"),
-		kmsg.OffsetFetch:     serve(1, 9, (*request).offsetFetch, "s@0-7 [@0-7 s { 4 } ] [@8 s s@9 4@9 [ s { 4 } ] ] 1@7"),
+		kmsg.OffsetFetch:     listing(serve(1, 9, (*request).offsetFetch, "s@0-7 [@0-7 s { 4 } ] [@8 s s@9 4@9 [ s { 4 } ] ] 1@7")),
 		kmsg.OffsetDelete:    serve(0, 0, (*request).offsetDelete, "s [ s [ 4 ] ]"),
-		kmsg.DescribeGroups:  serve(0, 5, (*request).describeGroups, "{ s } 1@3"),
-		kmsg.ListGroups:      serve(0, 5, (*request).listGroups, "{@4 s } {@5 s }"),
+		kmsg.DescribeGroups:  listing(serve(0, 5, (*request).describeGroups, "{ s } 1@3")),
+		kmsg.ListGroups:      listing(serve(0, 5, (*request).listGroups, "{@4 s } {@5 s }")),
 		kmsg.DeleteGroups:    serve(0, 2, (*request).deleteGroups, "{ s }"),
 
 		kmsg.CreateTopics:            serve(2, 7, (*request).createTopics, "[ s 4 2 [ 4 { 4 } ] [ s s ] ] 4 1"),
 		kmsg.DeleteTopics:            serve(1, 6, (*request).deleteTopics, "{@0-5 s } [@6 s 16 ] 4"),
 		kmsg.CreatePartitions:        serve(0, 3, (*request).createPartitions, "[ s 4 [ { 4 } ] ] 4 1"),
 		kmsg.DeleteRecords:           serve(0, 2, (*request).deleteRecords, "[ s [ 4 8 ] ] 4"),
-		kmsg.DescribeConfigs:         serve(1, 4, (*request).describeConfigs, "[ 1 s { s } ] 1 1@3"),
+		kmsg.DescribeConfigs:         listing(serve(1, 4, (*request).describeConfigs, "[ 1 s { s } ] 1 1@3")),
 		kmsg.AlterConfigs:            serve(0, 2, (*request).alterConfigs, "[ 1 s [ s s ] ] 1"),
 		kmsg.IncrementalAlterConfigs: serve(0, 1, (*request).incrementalAlterConfigs, "[ 1 s [ s 1 s ] ] 1"),
 		kmsg.DescribeACLs:            serve(1, 3, (*request).describeACLs, "1 s 1 s s 1 1"),

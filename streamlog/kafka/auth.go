@@ -100,7 +100,7 @@ func (r *request) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) kmsg.Respo
 	if r.login.step == awaitingAuthenticate {
 		err = r.authenticate(req.SASLAuthBytes)
 	}
-	r.respond(&kmsg.SASLAuthenticateResponse{ErrorCode: code(err), ErrorMessage: message(err)}, 0)
+	r.respond(&kmsg.SASLAuthenticateResponse{ErrorCode: code(err), ErrorMessage: message(err)})
 	if err != nil {
 		r.close(err)
 	}
@@ -111,7 +111,8 @@ func (c *connection) authenticateBare(frame []byte) error {
 	if err := c.authenticate(frame); err != nil {
 		return err
 	}
-	return c.write(make([]byte, 4))
+	c.write(make([]byte, 4), reservation{}, reservation{})
+	return nil
 }
 
 // authenticate checks a PLAIN message (RFC 4616). The token identifies its owner, so the user name is ignored.

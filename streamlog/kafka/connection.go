@@ -55,7 +55,9 @@ type request struct {
 	correlation int32
 	clientID    string
 	// memory covers the decoded request and its response. A handler that responds later takes it over.
-	memory reservation
+	memory      reservation
+	frame       *buffer
+	frameMemory reservation
 }
 
 func (s *Server) serveConnection(ctx context.Context, socket net.Conn) {
@@ -108,25 +110,33 @@ func (c *connection) serveRequest(ctx context.Context) error {
 	if err := c.admit(size, key); err != nil {
 		return err
 	}
-	memory, err := c.frames.reserve(ctx, bufferSize(size))
-	if err != nil {
+	if key != kmsg.Produce {
+		c.unanswered.Wait()
+	}
+	r := &request{connection: c, ctx: ctx}
+	if r.frameMemory, err = c.frames.reserve(ctx, bufferSize(size)); err != nil {
 		return err
 	}
-	defer memory.release()
-	buf := newBuffer(size)
-	defer buf.release()
-	frame := buf.bytes[:size]
+	r.frame = newBuffer(size)
+	defer r.releaseFrame()
+	frame := r.frame.bytes[:size]
 	_, _ = c.in.Discard(4) // Peek has buffered them
-	if c.in.Buffered() < size {
-		_ = c.socket.SetReadDeadline(time.Now().Add(transferTimeout))
-	}
-	if _, err := io.ReadFull(c.in, frame); err != nil {
-		return fmt.Errorf("reading a request of %d bytes: %w", size, err)
+	if err := c.read(frame, r.frameMemory); err != nil {
+		return err
 	}
 	if c.login.step == awaitingBareToken {
 		return c.authenticateBare(frame)
 	}
-	return c.execute(ctx, frame)
+	return r.execute(frame)
+}
+
+// releaseFrame must precede any wait for a client. The byte slices of the decoded request are invalid afterwards.
+func (r *request) releaseFrame() {
+	if r.frame != nil {
+		r.frame.release()
+		r.frameMemory.release()
+		r.frame = nil
+	}
 }
 
 // admit checks what the first bytes of a frame reveal, before any memory is reserved for it.
@@ -154,65 +164,78 @@ func (c *connection) admit(size int, key kmsg.Key) error {
 	return nil
 }
 
-func (c *connection) execute(ctx context.Context, frame []byte) error {
+func (r *request) execute(frame []byte) error {
 	header := kbin.Reader{Src: frame}
 	key, version := kmsg.Key(header.Int16()), header.Int16()
-	r := &request{connection: c, ctx: ctx, correlation: header.Int32(), body: key.Request()}
+	r.correlation, r.body = header.Int32(), key.Request()
 	if id := header.NullableString(); id != nil {
 		r.clientID = *id
 	}
 	if !header.Ok() {
 		return errors.New("malformed request header")
 	}
-	if key != kmsg.Produce {
-		c.unanswered.Wait()
-	}
 	api := apis()[key]
 	if version < api.min || version > api.max {
 		if key != kmsg.ApiVersions {
 			return fmt.Errorf("version %d of %s is not supported; use a client for Kafka 0.11 or later", version, key.Name())
 		}
-		r.respond(supportedVersions(kerr.UnsupportedVersion.Code), 0) // in version 0, which every client can read
+		r.respond(supportedVersions(kerr.UnsupportedVersion.Code)) // in version 0, which every client can read
 		return nil
 	}
 	r.body.SetVersion(version)
 	body, elements, err := api.shape.check(header.Src, r.body)
 	if err == nil {
-		r.memory, err = c.elements.reserve(ctx, elements*elementSize)
+		r.memory, err = r.elements.reserve(r.ctx, elements*elementSize)
 	}
-	defer func() { r.memory.release() }()
+	defer r.memory.release()
 	if err == nil {
 		err = r.body.ReadFrom(body)
 	}
 	if err != nil {
 		return fmt.Errorf("decoding version %d of %s: %w", version, key.Name(), err)
 	}
+	if api.listing {
+		return r.serveListing(api)
+	}
 	if resp := api.handle(r); resp != nil {
-		r.respond(resp, 0)
+		r.respond(resp)
 	}
 	return nil
 }
 
-// respond sends the response, whose size may be estimated. A failure closes the connection.
-func (r *request) respond(resp kmsg.Response, size int) {
-	buf := newBuffer(size)
+// serveListing answers a request whose response can be far larger than the request.
+func (r *request) serveListing(api *api) error {
+	r.releaseFrame()
+	select {
+	case r.listings <- struct{}{}:
+	case <-r.ctx.Done():
+		return r.ctx.Err()
+	}
+	out := r.encode(nil, api.handle(r))
+	memory, err := r.responses.reserve(r.ctx, cap(out))
+	defer memory.release()
+	if <-r.listings; err == nil {
+		r.write(out, r.memory, memory)
+	}
+	return err
+}
+
+// respond sends a response whose size the request's own reservation covers.
+func (r *request) respond(resp kmsg.Response) {
+	buf := newBuffer(0)
 	defer buf.release()
+	r.releaseFrame()
+	r.write(r.encode(buf.bytes, resp), r.memory, reservation{})
+}
+
+// encode builds the frame of a response in an empty slice.
+func (r *request) encode(empty []byte, resp kmsg.Response) []byte {
 	resp.SetVersion(r.body.GetVersion())
-	out := kbin.AppendInt32(append(buf.bytes, 0, 0, 0, 0), r.correlation)
+	out := kbin.AppendInt32(append(empty, 0, 0, 0, 0), r.correlation)
 	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 		out = append(out, 0) // no tagged fields
 	}
 	out = resp.AppendTo(out)
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-	if err := r.write(out); err != nil {
-		r.close(err)
-	}
-}
-
-func (c *connection) write(frame []byte) error {
-	_ = c.socket.SetWriteDeadline(time.Now().Add(transferTimeout))
-	if _, err := c.socket.Write(frame); err != nil {
-		return fmt.Errorf("sending a response of %d bytes: %w", len(frame), err)
-	}
-	return nil
+	return out
 }

@@ -42,6 +42,7 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	if req.SessionID != 0 && req.SessionEpoch > 0 {
 		return &kmsg.FetchResponse{ErrorCode: kerr.FetchSessionIDNotFound.Code}
 	}
+	r.releaseFrame()
 	f := fetch{reader: r.log.NewReader()}
 	envelope := 32
 	for _, t := range req.Topics {
@@ -56,22 +57,27 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	r.awaitRecords(&f, req, limit)
 
 	// The records are in memory twice: as they were read, and in the encoded response.
-	memory, ok := r.largeFetches.tryReserve(2 * bufferSize(f.bytes+envelope))
+	memory, ok := r.responses.tryReserve(2 * bufferSize(f.bytes+envelope))
 	if !ok {
 		f.measure(min(limit, smallFetch))
+		from := r.smallFetches
+		if f.bytes > smallFetch {
+			from = r.responses // its first batch is large
+		}
 		var err error
-		if memory, err = r.smallFetches.reserve(r.ctx, 2*bufferSize(f.bytes+envelope)); err != nil {
+		if memory, err = from.reserve(r.ctx, 2*bufferSize(f.bytes+envelope)); err != nil {
 			return nil // the connection is closed
 		}
 	}
 	defer memory.release()
-	records := newBuffer(f.bytes)
+	records, out := newBuffer(f.bytes), newBuffer(f.bytes+envelope)
+	defer out.release()
 	defer records.release()
-	r.respond(r.readRecords(&f, req, records.bytes), f.bytes+envelope)
+	r.write(r.encode(out.bytes, r.readRecords(&f, req, records.bytes)), r.memory, memory)
 	return nil
 }
 
-// awaitRecords measures until there are enough records, or until the client's time is up.
+// awaitRecords measures until there are enough records, the client's time is up, or others need the request's memory.
 func (r *request) awaitRecords(f *fetch, req *kmsg.FetchRequest, limit int) {
 	ready := func() bool {
 		f.measure(limit)
@@ -88,9 +94,18 @@ func (r *request) awaitRecords(f *fetch, req *kmsg.FetchRequest, limit int) {
 	defer watcher.Close()
 	timeout := time.NewTimer(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer timeout.Stop()
-	for !ready() {
+	var contention <-chan time.Time
+	if r.memory.from != nil {
+		ticker := time.NewTicker(contentionInterval)
+		defer ticker.Stop()
+		contention = ticker.C
+	}
+	for done := ready(); !done; {
 		select {
 		case <-watcher.Changed():
+			done = ready()
+		case <-contention:
+			done = r.memory.wanted()
 		case <-timeout.C:
 			return
 		case <-r.ctx.Done():

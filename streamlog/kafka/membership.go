@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/weirflow/weir/streamlog/group"
 )
 
-// coordinator gives a [group.Coordinator] its lock and its clock.
+// coordinator gives a [group.Coordinator] its lock and its clock. The lock may be taken while the log's is held.
 type coordinator struct {
 	timer *time.Timer
 	mu    struct {
@@ -64,15 +65,24 @@ func (r *request) inGroup(name string, f func(*group.Coordinator, time.Time) int
 
 func (r *request) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := &kmsg.FindCoordinatorResponse{NodeID: brokerID, Host: r.host, Port: r.port}
-	// The coordinator of a transaction is this broker too: clients report the rejection of InitProducerId at once,
-	// whereas some retry an error here until they time out.
 	for _, key := range req.CoordinatorKeys {
 		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: brokerID, Host: r.host, Port: r.port})
 	}
 	return resp
 }
 
+// rejoinDelay gives the members of a group time to notice a restart of the server, by their next heartbeat, before their
+// partitions are assigned to others.
+const rejoinDelay = 5 * time.Second
+
 func (r *request) joinGroup(req *kmsg.JoinGroupRequest) kmsg.Response {
+	if _, known := slices.BinarySearch(r.earlierGroups, req.Group); known && time.Since(r.started) < rejoinDelay {
+		select {
+		case <-time.After(rejoinDelay - time.Since(r.started)):
+		case <-r.ctx.Done():
+			return nil
+		}
+	}
 	host, _, _ := net.SplitHostPort(r.socket.RemoteAddr().String())
 	reply := make(chan kmsg.Response, 1)
 	if code := r.inGroup(req.Group, func(c *group.Coordinator, now time.Time) int16 {
@@ -95,7 +105,10 @@ func (r *request) syncGroup(req *kmsg.SyncGroupRequest) kmsg.Response {
 	return r.await(reply)
 }
 
+// await waits for the other members. The coordinator has copied what it needs of the request.
 func (r *request) await(reply <-chan kmsg.Response) kmsg.Response {
+	r.releaseFrame()
+	r.memory.release()
 	select {
 	case resp := <-reply:
 		return resp

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math/bits"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -14,11 +16,12 @@ const unreserved = 8 << 10
 
 // budget is a number of bytes that requests reserve. A request for more than all of it runs alone.
 type budget struct {
-	size int64
-	free *semaphore.Weighted
+	size    int64
+	free    *semaphore.Weighted
+	waiting atomic.Int32
 }
 
-func newBudget(size int64) *budget { return &budget{size, semaphore.NewWeighted(size)} }
+func newBudget(size int64) *budget { return &budget{size: size, free: semaphore.NewWeighted(size)} }
 
 // reservation is a part of a budget. The zero value holds nothing.
 type reservation struct {
@@ -31,6 +34,11 @@ func (b *budget) reserve(ctx context.Context, n int) (reservation, error) {
 		return reservation{}, nil
 	}
 	size := min(int64(n), b.size)
+	if r, ok := b.tryReserve(int(size)); ok {
+		return r, nil
+	}
+	b.waiting.Add(1)
+	defer b.waiting.Add(-1)
 	if err := b.free.Acquire(ctx, size); err != nil {
 		return reservation{}, err
 	}
@@ -44,9 +52,17 @@ func (b *budget) tryReserve(n int) (reservation, bool) {
 	return reservation{b, int64(n)}, true
 }
 
-func (r reservation) release() {
+// contentionInterval is how often a request that holds memory while it waits checks whether others need it.
+const contentionInterval = 250 * time.Millisecond
+
+// wanted reports whether a request is waiting for the reservation's budget.
+func (r reservation) wanted() bool { return r.from != nil && r.from.waiting.Load() > 0 }
+
+// release may be called more than once.
+func (r *reservation) release() {
 	if r.from != nil {
 		r.from.free.Release(r.size)
+		r.from = nil
 	}
 }
 

@@ -27,9 +27,15 @@ func (r *request) checkConsumable(name streamlog.Partition) int16 {
 }
 
 func (r *request) offsetCommit(req *kmsg.OffsetCommitRequest) kmsg.Response {
-	rejected := r.inGroup(req.Group, func(c *group.Coordinator, now time.Time) int16 {
+	mayCommit := func(c *group.Coordinator, now time.Time) int16 {
 		return c.MayCommit(now, req.Group, group.Identity{Member: req.MemberID, Instance: req.InstanceID}, req.Generation)
-	})
+	}
+	// A commit may have to wait for the journal, and must not then overwrite that of a partition's next owner.
+	fence := func() (err error) {
+		r.groups.with(func(c *group.Coordinator, now time.Time) { err = kerr.ErrorForCode(mayCommit(c, now)) })
+		return err
+	}
+	rejected := r.inGroup(req.Group, mayCommit)
 	resp, offsets := kmsg.NewPtrOffsetCommitResponse(), map[streamlog.Partition]streamlog.Offset{}
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetCommitResponseTopic{Topic: t.Topic}
@@ -45,8 +51,11 @@ func (r *request) offsetCommit(req *kmsg.OffsetCommitRequest) kmsg.Response {
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	if err := r.log.CommitOffsets(r.ctx, req.Group, offsets); err != nil {
-		r.warn("cannot commit offsets", "group", fmt.Sprintf("%.*s", maxGroupName, req.Group), "err", err)
+	if len(offsets) == 0 {
+		return resp
+	}
+	if err := r.log.CommitOffsets(r.ctx, req.Group, offsets, fence); err != nil {
+		r.warn("cannot commit offsets", "group", req.Group, "err", err)
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
 				t.Partitions[i].ErrorCode = cmp.Or(t.Partitions[i].ErrorCode, groupCode(err))

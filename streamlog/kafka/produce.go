@@ -17,8 +17,6 @@ import (
 // minProduceTimeout protects clients that send a tiny timeout. Kafka applies it only to replication.
 const minProduceTimeout = 10 * time.Second
 
-var errNoTransactions = errorf(kerr.UnsupportedVersion, "Weir does not support transactions; unset transactional.id")
-
 // produced is a produce request whose batches are queued.
 type produced struct {
 	request
@@ -30,7 +28,7 @@ type produced struct {
 
 func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	timeout := max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout)
-	p := &produced{request: *r, resp: kmsg.NewPtrProduceResponse(), deadline: time.Now().Add(timeout)}
+	p := &produced{resp: kmsg.NewPtrProduceResponse(), deadline: time.Now().Add(timeout)}
 	var failure error
 	for _, t := range req.Topics {
 		topicErr := r.authorise(Produce, t.Topic)
@@ -56,7 +54,9 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 		p.resp.Topics = append(p.resp.Topics, topic)
 	}
 	req.Topics = nil // they refer to the frame
+	r.releaseFrame()
 	if req.Acks != 0 {
+		p.request = *r
 		r.memory = reservation{}
 		r.unanswered.Add(1)
 		r.queue <- p
@@ -102,7 +102,7 @@ func (p *produced) acknowledge() {
 			}
 		}
 	}
-	p.respond(p.resp, 0)
+	p.respond(p.resp)
 }
 
 func (p *produced) wait() error {
@@ -116,9 +116,11 @@ func (p *produced) wait() error {
 
 // initProducerID assigns a random id, which needs no stored counter: among the producers that a partition remembers,
 // two equal ids of 63 bits are improbable.
-func (*request) initProducerID(req *kmsg.InitProducerIDRequest) kmsg.Response {
+func (r *request) initProducerID(req *kmsg.InitProducerIDRequest) kmsg.Response {
 	if req.TransactionalID != nil {
-		return &kmsg.InitProducerIDResponse{ErrorCode: code(errNoTransactions), ProducerID: -1, ProducerEpoch: -1}
+		r.warn("rejecting a transactional producer: streams do not support transactions; "+
+			"unset transactional.id or, in a Weir job, make the Kafka sink at-least-once", "client", r.socket.RemoteAddr())
+		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.UnsupportedVersion.Code, ProducerID: -1, ProducerEpoch: -1}
 	}
 	return &kmsg.InitProducerIDResponse{ProducerID: rand.Int64()}
 }

@@ -8,7 +8,8 @@
 //
 //  1. The requests of a connection take effect and are answered in the order of their arrival.
 //  2. Malformed input closes its connection, and affects no other.
-//  3. Memory for large requests and for fetched records is reserved from [Options.Memory] before it is allocated.
+//  3. Large requests and responses reserve their memory from [Options.Memory]. A client that stalls cannot keep memory
+//     for which others are waiting.
 //  4. With authentication, a client can only negotiate versions and log in until it has a valid token.
 package kafka
 
@@ -65,7 +66,10 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-const brokerID = 1
+const (
+	brokerID    = 1
+	maxListings = 4
+)
 
 // Server answers Kafka clients.
 type Server struct {
@@ -76,7 +80,13 @@ type Server struct {
 	clusterID string
 	groups    *coordinator
 	// A request reserves from the budgets in this order, and at most once from each, which rules out deadlock.
-	frames, elements, largeFetches, smallFetches *budget
+	frames, elements, responses, smallFetches *budget
+
+	// listings limits how many responses of unknown size are built at once, before their memory is reserved.
+	listings chan struct{}
+	// earlierGroups are the groups that had offsets when the server started.
+	earlierGroups []string
+	started       time.Time
 
 	connections atomic.Int64
 	warnings    *rate.Limiter
@@ -93,9 +103,10 @@ func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 	id := log.ID()
 	return &Server{
 		o: o, log: log, host: host, port: int32(port), clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
-		groups: newCoordinator(), warnings: rate.NewLimiter(1, 20),
+		groups: newCoordinator(), warnings: rate.NewLimiter(1, 20), listings: make(chan struct{}, maxListings),
+		earlierGroups: log.Groups(), started: time.Now(),
 		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
-		largeFetches: newBudget(o.Memory * 5 / 20), smallFetches: newBudget(o.Memory * 4 / 20),
+		responses: newBudget(o.Memory * 5 / 20), smallFetches: newBudget(o.Memory * 4 / 20),
 	}, nil
 }
 

@@ -103,17 +103,29 @@ func (r *request) alter(name, detail string, dryRun bool, change func(*streamlog
 func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	for _, t := range req.Topics {
-		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+		topic, before := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}, map[streamlog.Partition]int64{}
+		var records int64
 		for _, p := range t.Partitions {
-			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition}
-			detail := fmt.Sprintf("partition %d, before offset %d", p.Partition, p.Offset)
-			if err := r.administer(Manage, t.Topic, detail, false, func() (err error) {
-				out.LowWatermark, err = r.log.DeleteRecords(r.ctx, streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Offset)
-				return err
-			}); err != nil {
-				out.LowWatermark, out.ErrorCode = -1, code(err)
+			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
+			offsets, err := r.log.Range(name)
+			if p.Offset == latestOffset {
+				p.Offset = offsets.End
+			}
+			if err == nil && (p.Offset < 0 || p.Offset > offsets.End) {
+				err = kerr.OffsetOutOfRange
+			}
+			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: code(err)}
+			if err == nil {
+				before[name], out.LowWatermark = p.Offset, max(p.Offset, offsets.Start)
+				records += out.LowWatermark - offsets.Start
 			}
 			topic.Partitions = append(topic.Partitions, out)
+		}
+		detail := fmt.Sprintf("%d records in %d partitions", records, len(before))
+		if err := r.administer(Manage, t.Topic, detail, false, func() error { return r.log.DeleteRecords(r.ctx, before) }); err != nil {
+			for i := range topic.Partitions {
+				topic.Partitions[i].LowWatermark, topic.Partitions[i].ErrorCode = -1, code(err)
+			}
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}

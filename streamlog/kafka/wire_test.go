@@ -29,16 +29,18 @@ type wire struct{ net.Conn }
 // pipe connects to a new server with a topic t, without a socket, so that it works in a synctest bubble.
 func pipe(t *testing.T, disk vfs.FS) (*broker, wire) {
 	log := must(streamlog.Open(streamlog.Options{Dir: "/s", FS: disk}))
-	b := &broker{Server: must(NewServer(log, Options{Advertise: "127.0.0.1:1"})), t: t, ctx: t.Context()}
+	t.Cleanup(func() { log.Close() })
+	b := &broker{Server: must(NewServer(log, Options{Advertise: "127.0.0.1:1", Memory: 1 << 20})), t: t, ctx: t.Context()}
 	b.topic("t", 2)
+	return b, b.connect()
+}
+
+func (b *broker) connect() wire {
 	client, server := net.Pipe()
 	var serving sync.WaitGroup
 	serving.Go(func() { b.serveConnection(b.ctx, server) })
-	t.Cleanup(func() {
-		serving.Wait()
-		log.Close()
-	})
-	return b, wire{client}
+	b.t.Cleanup(serving.Wait)
+	return wire{client}
 }
 
 func encode(req kmsg.Request) []byte { return new(kmsg.RequestFormatter).AppendRequest(nil, req, 1) }
@@ -139,6 +141,56 @@ func TestFetch(t *testing.T) {
 		time.AfterFunc(time.Second, func() { b.log.Delete(context.WithoutCancel(b.ctx), b.log.Streams()[0]) })
 		b.equal(w.fetch(2).ErrorCode, kerr.UnknownTopicOrPartition.Code)
 		b.equal(time.Since(started), 7*time.Second)
+	})
+}
+
+// A client that stalls keeps its memory only until another one needs it.
+func TestStalledClients(t *testing.T) {
+	records := batch.Build(batch.NoProducer, batch.Record{Value: make([]byte, 300<<10)})
+	fetch := func(topic string, partitions int, minBytes int32) kmsg.Request {
+		return &kmsg.FetchRequest{Version: 11, MinBytes: minBytes, MaxWaitMillis: 30_000, Topics: []kmsg.FetchRequestTopic{
+			{Topic: topic, Partitions: make([]kmsg.FetchRequestTopicPartition, partitions)},
+		}}
+	}
+	produce := &kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+	}}
+	for name, c := range map[string]struct {
+		stalled []byte
+		next    kmsg.Request
+	}{
+		"incomplete request": {encode(produce)[:100], produce},
+		"unread records":     {encode(fetch("t", 1, 0)), fetch("t", 1, 0)},
+		"unread metadata":    {encode(new(kmsg.MetadataRequest)), new(kmsg.MetadataRequest)},
+		"long poll":          {encode(fetch("wide", 1000, 1)), fetch("wide", 1000, 0)},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, stalled := pipe(t, vfs.NewMem())
+			b.topic("wide", 6000)
+			b.is(must(b.log.Append(b.ctx, streamlog.Partition{Stream: "t"}, records)).Wait(b.ctx), nil)
+			must(stalled.Write(c.stalled))
+			time.Sleep(10*time.Second + time.Millisecond)
+			started, next := time.Now(), b.connect()
+			next.send(c.next)
+			next.receive(c.next.ResponseKind())
+			if waited := time.Since(started); waited == 0 || waited > stallTimeout+contentionInterval {
+				t.Errorf("%s: the next client waited for %v", name, waited)
+			}
+		})
+	}
+}
+
+func TestJoinWaitsAfterRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, _ := pipe(t, vfs.NewMem())
+		old.is(old.log.CommitOffsets(old.ctx, "old", map[streamlog.Partition]streamlog.Offset{{Stream: "t"}: {}}, nil), nil)
+		b := &broker{Server: must(NewServer(old.log, old.o)), t: t, ctx: old.ctx}
+		w := b.connect()
+		for i, name := range []string{"new", "old"} {
+			w.send(&kmsg.JoinGroupRequest{Group: name, SessionTimeoutMillis: 10_000, ProtocolType: "p", Protocols: make([]kmsg.JoinGroupRequestProtocol, 1)})
+			b.equal(w.receive(new(kmsg.JoinGroupResponse)).(*kmsg.JoinGroupResponse).Generation, 1)
+			b.equal(time.Since(b.started), time.Duration(i)*rejoinDelay)
+		}
 	})
 }
 

@@ -7,6 +7,7 @@ import os
 import uuid
 from typing import Any
 
+import duckdb
 import pyarrow as pa
 import pyarrow.parquet as pq
 from lake_table import Row, Skipped, Table, by_duckdb, duck, from_arrow, to_arrow
@@ -147,8 +148,16 @@ class Iceberg(Table):
         }
 
     def read(self, known: str) -> dict[str, Any]:
-        location = self.load().metadata_location
-        return {"Version": location} if location == known else {"Version": location, "Rows": by_duckdb(f"iceberg_scan('{location}')")}
+        t = self.load()
+        location, snapshot = t.metadata_location, t.metadata.current_snapshot_id
+        if location == known:
+            return {"Version": location}
+        try:
+            return {"Version": location, "Rows": by_duckdb(f"iceberg_scan('{location}')")}
+        except duckdb.Error:
+            if snapshot is None or self.load().snapshot_by_id(snapshot):
+                raise
+            return self.read(known)  # The running writer has expired the snapshot during the read.
 
     def read_at(self, snapshot: int) -> list[Row] | None:
         t = self.load()

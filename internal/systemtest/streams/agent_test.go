@@ -30,7 +30,7 @@ var binary = sync.OnceValues(func() (path string, err error) {
 	if binaryDir, err = os.MkdirTemp("", "streams"); err != nil {
 		return "", err
 	}
-	return localcluster.Build(context.Background(), binaryDir, "github.com/weirflow/weir/cmd/weir")
+	return localcluster.Build(context.Background(), binaryDir, "cmd/weir")
 })
 
 // agent is a cluster of one server, whose streams have three partitions by default.

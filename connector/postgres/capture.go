@@ -311,8 +311,15 @@ func (e captureEnumerator) Close() error { return errors.Join(e.Enumerator.Close
 func (f *feed) copyTemporarySlot(ctx context.Context, temporary string) (string, error) {
 	_, err := f.do(ctx, fmt.Sprintf("SELECT pg_copy_logical_replication_slot('%ss', '%[1]sr', true)", temporary))
 	if hasCode(err, "42704", "42710") {
-		err = connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New(
-			"the temporary replication slot has ended with its connection: run the job again, or run it with --state to use a permanent slot")})
+		err = temporarySlotLost()
 	}
 	return temporary + "r", err
+}
+
+// temporarySlotLost returns the error of a job without checkpoints whose slot or publication is missing. The reader may
+// notice either first, because other jobs drop a temporary publication as soon as its slot has ended.
+func temporarySlotLost() error {
+	return connector.Lost(&flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: errors.New(
+		"the temporary replication slot has ended with its connection, or its publication was dropped: " +
+			"run the job again, or run it with --state to use a permanent slot")})
 }

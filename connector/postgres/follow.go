@@ -54,7 +54,7 @@ type following struct {
 func (s *source) follow(ctx context.Context, from place, c *committed, task *operator.ReaderContext) (_ *following, err error) {
 	if from.Temporary != "" {
 		temporary := *s
-		temporary.publication = from.Publication
+		temporary.publication, temporary.temporarySlot = from.Publication, true
 		s = &temporary
 	}
 	w, err := s.newWatcher(from, task.Log)
@@ -209,6 +209,9 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 		b, err := f.receive()
 		if (last || idle) && pgconn.Timeout(err) {
 			break
+		}
+		if f.temporarySlot && hasCode(err, "42704") {
+			err = temporarySlotLost()
 		}
 		if err != nil {
 			return f.failure("reading the WAL", f.noteFormat(err))

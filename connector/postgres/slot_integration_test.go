@@ -52,16 +52,31 @@ func TestJobWithoutState(t *testing.T) {
 	j.start().follows()
 }
 
-// TestTemporarySlotLost checks that a job without checkpoints does not continue without its slot.
+// TestTemporarySlotLost checks that a job without checkpoints does not continue without its slot or its publication.
 func TestTemporarySlotLost(t *testing.T) {
 	t.Parallel()
-	s := newSchema(t, plainTable)
-	j := s.sqlJob("v")
-	j.state = ""
-	j.start().follows()
-	await(t, "the snapshot's slot to be dropped", func() bool { return s.count(ownSlots+" AND slot_name LIKE '%s'") == 0 })
-	s.do("SELECT pg_terminate_backend(active_pid) FROM " + ownSlots)
-	j.fails("the temporary replication slot has ended", "--state")
+	const (
+		terminate = "SELECT pg_terminate_backend(active_pid) FROM " + ownSlots
+		drop      = "DO 'BEGIN EXECUTE (SELECT format(''DROP PUBLICATION %I'', pubname) FROM pg_publication WHERE starts_with(pubname, ''$name'')); END'"
+	)
+	for name, statements := range map[string][]string{
+		"slot":        {terminate},
+		"publication": {drop, "INSERT INTO t VALUES (4, 40)"},
+		"both":        {drop, terminate},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSchema(t, plainTable)
+			j := s.sqlJob("v")
+			j.state = ""
+			j.start().follows()
+			await(t, "the snapshot's slot to be dropped", func() bool { return s.count(ownSlots+" AND slot_name LIKE '%s'") == 0 })
+			for _, statement := range statements {
+				s.do(statement)
+			}
+			j.fails("the temporary replication slot has ended", "--state")
+		})
+	}
 }
 
 // TestSlotOfAnotherJob starts a second job with the slot name of a running job, and of a stopped one.

@@ -69,6 +69,8 @@ type source struct {
 	tables    []*sourceTable
 	// bounded says that the tables are read, and not followed.
 	bounded bool
+	// temporarySlot is set while the source reads the WAL for a job without checkpoints.
+	temporarySlot bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
 	pushdown *dbrow.Pushdown
 	// textStream is set once a replication stream has met a type that needs the text format.

@@ -181,6 +181,9 @@ func (w *watcher) advance(ctx context.Context, tables []*tableState) error {
 	publication := quoted(pgx.Identifier{s.publication})
 	for i, now := range tables {
 		b, t := w.baselines[i], s.tables[i]
+		if now.Publication == "" && s.temporarySlot {
+			return temporarySlotLost()
+		}
 		if now.Publication == "" {
 			return userFailure("publication %s was dropped, so changes are missing: run SELECT pg_drop_replication_slot('%s'), and %s",
 				publication, s.slot, resnapshot)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"pgregory.net/rapid"
 
@@ -193,9 +194,10 @@ func TestCSVSplitsAndRestarts(t *testing.T) {
 	})
 }
 
-// FuzzCSV: the reader reads what the standard library reads, but for rows without any value; and it never panics.
+// FuzzCSV compares the reader with the standard library's. It differs in skipping blank rows, and in
+// reporting rows that are not UTF-8 as bad records.
 func FuzzCSV(f *testing.F) {
-	for _, s := range []string{"a,b\n", "\"a\nb\",c\r\n", "a\"b,c\n\"x\ny,z", "\"\"\"\",\n", "a,\"b\"c\n1,2\n"} {
+	for _, s := range []string{"a,b\n", "\"a\nb\",c\r\n", "a\"b,c\n\"x\ny,z", "\"\"\"\",\n", "a,\"b\"c\n1,2\n", "\"\xe9\",", " ,", "\x1f\x8b"} {
 		f.Add([]byte(s), uint8(3))
 	}
 	type row struct{ A, B string }
@@ -206,14 +208,11 @@ func FuzzCSV(f *testing.F) {
 			t.Fatal(err)
 		}
 		r := run[row]{t: t, src: CSV[row](path, Columns("A", "B"), testBlock(int(block)+1), MaxRecord(1000)), max: 3, restart: func() bool { return true }}
-		if err := r.all(); err != nil {
+		if err := r.all(); err != nil && asIs(in) {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(in), "\r") || strings.HasPrefix(string(in), string(mark)) || len(in) > 900 {
-			return // the library treats lone carriage returns and marks otherwise
-		}
-		if strings.HasPrefix(string(in), "\x1f\x8b") || strings.Contains(string(in), "\x28\xb5\x2f\xfd") || strings.Contains(string(in), "\x2a\x4d\x18") {
-			return
+		if !asIs(in) || strings.Contains(string(in), "\r") || strings.HasPrefix(string(in), string(mark)) || len(in) > 900 {
+			return // the library knows no other formats and encodings, lone carriage returns or byte order marks
 		}
 		std := csv.NewReader(strings.NewReader(string(in)))
 		std.FieldsPerRecord = 2
@@ -223,11 +222,15 @@ func FuzzCSV(f *testing.F) {
 		}
 		var want []row
 		for _, s := range rows {
-			want = append(want, row{s[0], s[1]})
+			if utf8.ValidString(s[0]) && utf8.ValidString(s[1]) {
+				want = append(want, row{s[0], s[1]})
+			}
 		}
-		want = slices.DeleteFunc(want, func(r row) bool { return r == row{} })
-		got := slices.DeleteFunc(r.values, func(r row) bool { return r == row{} }) // those in quotes
-		if !slices.Equal(got, want) || len(r.bad) > 0 {
+		bad := len(rows) - len(want)
+		blank := func(r row) bool { return strings.Trim(r.A+r.B, " \t") == "" }
+		want = slices.DeleteFunc(want, blank)
+		got := slices.DeleteFunc(r.values, blank) // the reader keeps those with quotes
+		if !slices.Equal(got, want) || len(r.bad) != bad {
 			t.Fatalf("got %q, want %q, bad %v", got, want, r.bad)
 		}
 	})

@@ -47,8 +47,11 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 	}
 	if duplicate {
 		op.offset, op.appendTime = original.Offset, original.AppendTime
-	} else if err := l.enqueueLocked(st, p, op, b); err != nil {
-		return Appended{}, err
+	} else {
+		if err := l.admitLocked(st, p, op); err != nil {
+			return Appended{}, err
+		}
+		l.enqueueLocked(st, p, op, b)
 	}
 	// A duplicate waits too, because its original may be in flight.
 	result := Appended{Commit: l.requestCommitLocked(), Offset: op.offset, Start: p.Start, AppendTime: -1}
@@ -56,6 +59,48 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 		result.AppendTime = op.appendTime
 	}
 	return result, nil
+}
+
+// AppendRecords stores records in several partitions of a stream atomically, and returns the offset of the first record
+// of each when they are durable. It matches both the name and the ID of the stream.
+func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]batch.Record) (map[int32]int64, error) {
+	const batchSize = 256 << 10
+	batches := map[int32][]batch.Batch{}
+	for i, list := range records {
+		batches[i] = batch.Pack(list, int(min(batchSize, to.Config.policy().maxBatch)))
+	}
+	_, now := l.clock.read()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.awaitDefinitionsLocked(ctx); err != nil {
+		return nil, err
+	}
+	st, err := l.mu.state.matching(to)
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[int32]int64{}
+	for i, list := range batches {
+		_, p, err := l.mu.state.lookup(Partition{to.Name, i})
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range list {
+			op := p.nextAppend(b, b.MaxTimestamp(), now)
+			if err := l.admitLocked(st, p, op); err != nil {
+				return nil, err
+			}
+			offsets[i] = op.offset
+		}
+	}
+	for i, list := range batches {
+		for _, b := range list {
+			p := st.partitions[i]
+			l.enqueueLocked(st, p, p.nextAppend(b, b.MaxTimestamp(), now), b)
+		}
+	}
+	return offsets, l.awaitLocked(ctx, l.requestCommitLocked())
 }
 
 // nextAppend places a batch after the partition's batches in flight.
@@ -69,9 +114,10 @@ func (p *partition) nextAppend(b batch.Batch, maxTimestamp, now int64) appendOp 
 	}}
 }
 
-func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch) error {
-	if int64(len(b)) > st.policy.maxBatch {
-		return fmt.Errorf("%w: it has %d bytes, and max.message.bytes of stream %q is %d", batch.ErrTooLarge, len(b), st.Name, st.policy.maxBatch)
+// admitLocked applies the limits to a batch.
+func (l *Log) admitLocked(st *stream, p *partition, op appendOp) error {
+	if int64(op.size) > st.policy.maxBatch {
+		return fmt.Errorf("%w: it has %d bytes, and max.message.bytes of stream %q is %d", batch.ErrTooLarge, op.size, st.Name, st.policy.maxBatch)
 	}
 	if err := l.checkSpaceLocked(); err != nil {
 		return err
@@ -80,6 +126,10 @@ func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch
 		return fmt.Errorf("%w: it tracks %d pairs of producer and partition, which is the limit; reuse producers instead of creating new ones",
 			ErrUnavailable, limit)
 	}
+	return nil
+}
+
+func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch) {
 	entry := l.mu.pending
 	position, stored := entry.Add(b)
 	b = stored
@@ -91,7 +141,6 @@ func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch
 	op.position, op.prefixChecksum = uint32(position), b.PrefixChecksum()
 	entry.Metadata = op.appendTo(entry.Metadata)
 	p.inFlight = append(p.inFlight, op)
-	return nil
 }
 
 // checkSpaceLocked applies the limits on records. Commands are exempt, so that users can still delete data.

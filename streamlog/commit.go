@@ -77,11 +77,20 @@ func (l *Log) awaitRoomLocked(ctx context.Context) error {
 }
 
 func (l *Log) requestCommitLocked() *Commit {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	signal(l.wake)
 	return l.mu.pending.commit
+}
+
+// awaitDefinitionsLocked is like awaitRoomLocked, and also waits until no change to a definition is in flight.
+func (l *Log) awaitDefinitionsLocked(ctx context.Context) error {
+	for {
+		if err := l.awaitRoomLocked(ctx); err != nil || l.mu.defining == nil || l.mu.defining.Done() {
+			return err
+		}
+		if err := l.awaitLocked(ctx, l.mu.defining); err != nil {
+			return err
+		}
+	}
 }
 
 // execute commits the command that build returns, unless that is nil. build runs with the lock held, and never while
@@ -89,16 +98,8 @@ func (l *Log) requestCommitLocked() *Commit {
 func (l *Log) execute(ctx context.Context, build func(*state) (*command, error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for {
-		if err := l.awaitRoomLocked(ctx); err != nil {
-			return err
-		}
-		if l.mu.defining == nil || l.mu.defining.Done() {
-			break
-		}
-		if err := l.awaitLocked(ctx, l.mu.defining); err != nil {
-			return err
-		}
+	if err := l.awaitDefinitionsLocked(ctx); err != nil {
+		return err
 	}
 	c, err := build(l.mu.state)
 	if c == nil || err != nil {

@@ -9,7 +9,8 @@
 // Terms: the journal is a chain of files called extents. Entries are appended to the active extent, which begins with a
 // snapshot of the state. A full extent is sealed with an index. A span is a run of consecutive batches of one partition
 // in one file. When retention has emptied most of a file, its remaining spans are rewritten into a segment, which is
-// sorted by partition. docs/format/streams.md specifies the files.
+// sorted by partition. With a [Bucket], older files are offloaded: an object replaces the file, and only a copy of its
+// seal stays on the disk. docs/format/streams.md specifies the files.
 //
 // The type state is the pure core. It changes only by applying durable journal entries, with the same code during
 // operation and recovery. [Log] is the shell that writes the entries.
@@ -22,7 +23,9 @@
 //  3. Each sequence number of a producer is stored once, in order.
 //  4. A read verifies every byte that it returns, and never skips an offset. Corruption is an error for the affected
 //     batches, and never truncates the log.
-//  5. A file is deleted only if the durable state does not refer to it.
+//  5. A file is deleted only if the durable state does not refer to it, and no backup has pinned it.
+//  6. An offloaded file leaves the disk only after its object has been read back. An object is deleted only if the
+//     journal lists it as unreferenced.
 //
 // A Log is safe for concurrent use; a [Reader] is not.
 package streamlog

@@ -19,6 +19,17 @@ type durablePosition struct {
 	size   int64
 }
 
+func (p durablePosition) encode() []byte {
+	return append(le.AppendUint64(nil, uint64(p.size)), p.extent...)
+}
+
+func parseDurablePosition(b []byte) (p durablePosition, ok bool) {
+	if len(b) < 8 {
+		return p, false
+	}
+	return durablePosition{string(b[8:]), int64(le.Uint64(b))}, true
+}
+
 // recordDurable updates the file if the journal has grown. A failure only weakens the check, so it is just logged.
 func (l *Log) recordDurable() {
 	l.durable.Lock()
@@ -27,7 +38,7 @@ func (l *Log) recordDurable() {
 	if l.inspect(func(s *state) { p = durablePosition{s.active.Name, s.active.Size} }); p == l.durable.recorded {
 		return
 	}
-	if _, err := l.writeAtomically(durableFile+temporarySuffix, durableFile, append(le.AppendUint64(nil, uint64(p.size)), p.extent...)); err != nil {
+	if _, err := l.writeAtomically(durableFile+temporarySuffix, durableFile, p.encode()); err != nil {
 		l.o.Log.Warn("cannot record the position of the stream journal", "err", err)
 		return
 	}
@@ -48,11 +59,12 @@ func (l *Log) checkDurable(end durablePosition) error {
 		return err
 	}
 	data, err := journal.ReadMetadata(handle, info.Size(), 0)
-	if err != nil || len(data) < 8 {
+	p, ok := parseDurablePosition(data)
+	if err != nil || !ok {
 		l.o.Log.Warn("cannot check that the stream journal is complete", "file", l.path(durableFile), "err", err)
 		return nil
 	}
-	switch p := (durablePosition{string(data[8:]), int64(le.Uint64(data))}); {
+	switch {
 	case end.extent < p.extent:
 		return fmt.Errorf("%w: %s is missing; %s", ErrCorrupt, p.extent, restoreRemedy)
 	case end.extent == p.extent && end.size < p.size:

@@ -103,6 +103,21 @@ type fileInfo struct {
 	// Seal is the position of the entry that lists the spans, and Size is the end of that entry.
 	Seal int64 `msgpack:"seal"`
 	Size int64 `msgpack:"size"`
+	// Object is the file's name in the bucket, if it has been offloaded. The disk then has only its index file.
+	Object string `msgpack:"object,omitempty"`
+}
+
+// indexName is the name of the file that holds a copy of the seal.
+func (f *fileInfo) indexName() string {
+	number, _, _ := strings.Cut(f.Name, ".")
+	return number + indexSuffix
+}
+
+func (f *fileInfo) diskSize() int64 {
+	if f.Object != "" {
+		return f.Size - f.Seal
+	}
+	return f.Size
 }
 
 // file is an extent or a segment. Its name never changes; the log's lock guards the other fields.
@@ -122,6 +137,7 @@ type file struct {
 const (
 	extentSuffix    = ".extent"
 	segmentSuffix   = ".segment"
+	indexSuffix     = ".index"
 	temporarySuffix = ".tmp"
 )
 
@@ -132,6 +148,6 @@ func parseFileName(name string) (number uint64, suffix string, ok bool) {
 	digits, _, _ := strings.Cut(name, ".")
 	suffix = name[len(digits):]
 	number, err := strconv.ParseUint(digits, 10, 64)
-	known := suffix == extentSuffix || suffix == segmentSuffix || suffix == temporarySuffix
+	known := suffix == extentSuffix || suffix == segmentSuffix || suffix == indexSuffix || suffix == temporarySuffix
 	return number, suffix, err == nil && known && name == fileName(number, suffix)
 }

@@ -31,12 +31,21 @@ type Log struct {
 	o        Options
 	clock    clock
 	lock     io.Closer
-	indexes  *indexCache
+	indexes  *cache
+	blocks   *blocks
 	decoders chan *batch.Decoder
 	lastFile atomic.Uint64
 	// wake tells the writer that there is a pending entry.
 	wake chan struct{}
-	// maintaining serialises runs of Maintain. It is taken before mu.
+	// rolled tells runOffload that an extent has been sealed.
+	rolled chan struct{}
+	// offloading serialises changes to the bucket. It is taken before maintaining.
+	offloading struct {
+		sync.Mutex
+		// checked means that the bucket is that of earlier runs. failed is about the latest upload.
+		checked, failed bool
+	}
+	// maintaining serialises the rewriting and deletion of files. It is taken before mu.
 	maintaining sync.Mutex
 	// durable guards durableFile. It is taken before mu.
 	durable struct {
@@ -44,6 +53,7 @@ type Log struct {
 		recorded durablePosition
 	}
 
+	ctx        context.Context
 	stop       context.CancelFunc
 	goroutines sync.WaitGroup
 
@@ -67,36 +77,62 @@ type Log struct {
 		// free is the free disk space at the latest measurement, minus what has been written since.
 		free  int64
 		stats Stats
+		// pins counts the uploads and backups that need a file.
+		pins map[*file]int
 	}
 }
 
-// Open recovers the log in a directory, or creates it. It starts two goroutines, for writing and for maintenance, which
-// run until Close.
+// Open recovers the log in a directory, or creates it. It starts goroutines for writing, maintenance and offloading,
+// which run until Close.
 func Open(o Options) (*Log, error) {
 	o.EnsureDefaults()
+	l := newLog(o)
+	err := l.lockDir()
+	if err == nil {
+		err = l.recoverFiles()
+	}
+	if err != nil {
+		l.stop()
+		return nil, errors.Join(fmt.Errorf("opening the streams in %s: %w", o.Dir, err), l.closeFiles())
+	}
+	l.measureFreeSpace()
+	l.goroutines.Go(func() { l.runWriter(l.ctx) })
+	l.goroutines.Go(func() { l.runMaintenance(l.ctx) })
+	if o.Bucket != nil && !o.testing.manualOffload {
+		signal(l.rolled)
+		l.goroutines.Go(func() { l.runOffload(l.ctx) })
+	}
+	return l, nil
+}
+
+func newLog(o Options) *Log {
 	l := &Log{
-		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newIndexCache(o.IndexCache), wake: make(chan struct{}, 1),
+		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newCache(o.IndexCache),
+		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1),
 		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)),
 	}
 	for range cap(l.decoders) {
 		l.decoders <- new(batch.Decoder)
 	}
-	l.mu.pending = newGroupCommit(journal.Entry{})
-	if err := l.recoverFiles(); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening the streams in %s: %w", o.Dir, err), l.closeFiles())
+	l.ctx, l.stop = context.WithCancel(context.Background())
+	l.blocks = newBlocks(l.ctx, &o)
+	l.mu.pending, l.mu.pins = newGroupCommit(journal.Entry{}), map[*file]int{}
+	return l
+}
+
+// signal wakes the receiver of a channel whose capacity is 1.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	l.measureFreeSpace()
-	ctx, stop := context.WithCancel(context.Background())
-	l.stop = stop
-	l.goroutines.Go(func() { l.runWriter(ctx) })
-	l.goroutines.Go(func() { l.runMaintenance(ctx) })
-	return l, nil
 }
 
 // Close stops the log. Writes that are not yet durable fail with [ErrClosed].
 func (l *Log) Close() error {
 	l.stop()
 	l.goroutines.Wait()
+	l.blocks.wait()
 	l.recordDurable()
 	return errors.Join(l.extent.handle.SyncData(), l.closeFiles()) // the sync is for the end marker
 }
@@ -123,10 +159,27 @@ func (l *Log) inspect(f func(*state)) {
 	f(l.mu.state)
 }
 
+// inspectSettled is like inspect, but first waits for the next commit. By then a roll has ended, and so has any command
+// whose caller has stopped waiting.
+func (l *Log) inspectSettled(ctx context.Context, f func(*state)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.failure != nil {
+		return l.mu.failure
+	}
+	if err := l.awaitLocked(ctx, l.requestCommitLocked()); err != nil {
+		return err
+	}
+	f(l.mu.state)
+	return nil
+}
+
 // Stats describes the log. Counters start at zero when it is opened.
 type Stats struct {
-	// DiskBytes is the size of all files.
-	DiskBytes int64
+	// DiskBytes is the size of the files on the disk, and BucketBytes that of the offloaded ones.
+	DiskBytes, BucketBytes int64
+	// BucketFailure is the error of the latest attempt to offload files or to delete objects, or nil.
+	BucketFailure error
 	// CorruptFiles is the number of files that are known to be corrupt or missing.
 	CorruptFiles int
 	// Rejecting is the reason why records are being rejected, or nil.
@@ -149,6 +202,9 @@ func (l *Log) Stats() Stats {
 		stats.CorruptFiles++
 	}
 	for _, f := range s.sealed {
+		if f.Object != "" {
+			stats.BucketBytes += f.Size
+		}
 		if f.corrupt {
 			stats.CorruptFiles++
 		}

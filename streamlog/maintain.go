@@ -4,12 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/weirflow/weir/streamlog/journal"
 )
 
 func (l *Log) runMaintenance(ctx context.Context) {
@@ -32,7 +27,7 @@ func (l *Log) Maintain(ctx context.Context) error {
 	l.maintaining.Lock()
 	defer l.maintaining.Unlock()
 	defer l.recordDurable()
-	return errors.Join(l.applyRetention(ctx), l.expireProducers(ctx), l.reclaim(ctx), l.scrub())
+	return errors.Join(l.applyRetention(ctx), l.expireProducers(ctx), l.reclaim(ctx), l.scrub(ctx))
 }
 
 // reclaim deletes and rewrites files until none is worth it, or until retention is due again.
@@ -45,7 +40,7 @@ func (l *Log) reclaim(ctx context.Context) error {
 		l.measureFreeSpace()
 		var plan rewritePlan
 		l.inspect(func(s *state) {
-			plan = s.planRewrite(l.o.ExtentSize, l.mu.free/2, s.spans > l.o.testing.maxSpans/8, l.checkSpaceLocked() != nil)
+			plan = s.planRewrite(l.o.ExtentSize, l.mu.free/2, l.crowdedLocked(), l.checkSpaceLocked() != nil)
 		})
 		var err error
 		switch {
@@ -67,27 +62,32 @@ func (l *Log) reclaim(ctx context.Context) error {
 	}
 }
 
-// removeUnreferenced deletes the files that were replaced, and those that a crash or a failed rewrite left behind.
+// crowdedLocked reports whether the spans should be merged.
+func (l *Log) crowdedLocked() bool { return l.mu.state.spans > l.o.testing.maxSpans/8 }
+
+// removeUnreferenced deletes the files that were replaced or offloaded, and those that a crash or a failed rewrite left behind.
 func (l *Log) removeUnreferenced(ctx context.Context) error {
 	names, err := l.o.FS.List(l.o.Dir)
 	if err != nil {
 		return err
 	}
-	// A swap whose caller has stopped waiting, or a roll, may be about to refer to a listed file. Both end before the
-	// next commit does.
-	l.mu.Lock()
-	if err = l.mu.failure; err == nil {
-		err = l.awaitLocked(ctx, l.requestCommitLocked())
-	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		_, _, ours := parseFileName(name)
-		return !ours || name == l.mu.state.active.Name || l.mu.state.sealed[name] != nil
+	needed := map[string]bool{}
+	err = l.inspectSettled(ctx, func(s *state) { // a swap or a roll may be about to refer to a listed file
+		needed[s.active.Name] = true
+		for _, f := range s.sealed {
+			needed[f.Name], needed[f.indexName()] = f.Object == "", true
+		}
+		for f := range l.mu.pins {
+			needed[f.Name] = f.Object == ""
+		}
 	})
-	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
+		if _, _, ours := parseFileName(name); !ours || needed[name] {
+			continue
+		}
 		if err := l.o.FS.Remove(l.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -103,7 +103,7 @@ const (
 )
 
 // scrub verifies the sealed file that has waited longest, so that corruption is found before a consumer needs the file.
-func (l *Log) scrub() error {
+func (l *Log) scrub(ctx context.Context) error {
 	now, _ := l.clock.read()
 	var next *file
 	l.inspect(func(s *state) {
@@ -123,9 +123,9 @@ func (l *Log) scrub() error {
 	if next == nil {
 		return nil
 	}
-	r := l.NewReader()
+	r := l.newBackgroundReader()
 	defer r.Close()
-	err := r.use(next, func(handle vfs.File) error { return journal.Verify(handle, next.Size) })
+	err := r.verify(ctx, next)
 	if err == nil {
 		l.inspect(func(*state) { next.corrupt = false })
 	} else if errors.Is(err, ErrCorrupt) {

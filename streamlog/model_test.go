@@ -1,13 +1,17 @@
 package streamlog
 
 import (
+	"bytes"
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -20,29 +24,33 @@ import (
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
-// TestModel compares the log with a model under random appends, deletions, maintenance, I/O errors and power failures.
-// The power fails at a random file operation, and keeps a random part of what was not synced. A seed fixes the script,
+// TestModel compares the log with a model under random appends, deletions, maintenance, offloading, I/O errors and power
+// failures. The power fails at a random operation on the disk or the bucket,
+// and keeps a random part of what was not synced. A seed fixes the script,
 // but not how appends are grouped into commits. WEIR_STREAM_SEEDS is the number of seeds.
 func TestModel(t *testing.T) {
 	seeds, _ := strconv.Atoi(os.Getenv("WEIR_STREAM_SEEDS"))
 	covered := map[string]int{}
-	for seed := range uint64(cmp.Or(seeds, 60)) {
+	for seed := range uint64(cmp.Or(seeds, 120)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				m := &model{random: random, covered: covered, partitions: map[Partition]*modelPartition{}}
-				m.rig = newRig(t, Options{ExtentSize: 2000 << random.IntN(6), IndexCache: 2000})
+				o := Options{ExtentSize: 2000 << random.IntN(6), IndexCache: 2000, BucketCache: 20_000, LocalBytes: 5000 * random.Int64N(2)}
+				m.rig = newRig(t, withBucket(o))
+				m.offloads = seed%2 == 1
 				m.recreate("a")
 				m.recreate("b")
 				for range 40 {
 					m.step()
 					m.check()
 				}
+				m.checkBackup()
 			})
 		})
 	}
 	t.Log(covered)
-	if covered["steps"] > 40 && len(covered) != 6 {
+	if covered["steps"] > 40 && len(covered) != 7 {
 		t.Errorf("some situations never arose: %v", covered)
 	}
 }
@@ -60,9 +68,11 @@ type model struct {
 	random     *rand.Rand
 	partitions map[Partition]*modelPartition
 	covered    map[string]int
+	offloads   bool
 
-	faults  sync.Mutex
-	crashed *vfs.MemFS
+	faults        sync.Mutex
+	crashed       *vfs.MemFS
+	crashedBucket *memBucket
 }
 
 func (m *model) pick() (Partition, *modelPartition) {
@@ -80,6 +90,12 @@ func (m *model) recreate(name string) {
 
 func (m *model) step() {
 	m.covered["steps"]++
+	if m.offloads && m.random.IntN(3) == 0 {
+		m.withFault(func() { m.tolerate(m.offload(m.t.Context())) })
+		if m.Stats().BucketBytes > 0 {
+			m.covered["offload"]++
+		}
+	}
 	name, p := m.pick()
 	switch n := m.random.IntN(20); {
 	case n < 9:
@@ -87,9 +103,7 @@ func (m *model) step() {
 	case n < 14:
 		m.withFault(func() {
 			before := m.Stats().RewrittenBytes
-			if err := m.Maintain(m.t.Context()); err != nil {
-				m.fails(err, syscall.EIO)
-			}
+			m.tolerate(m.Maintain(m.t.Context()))
 			if m.Stats().RewrittenBytes > before {
 				m.covered["rewrite"]++
 			}
@@ -106,24 +120,51 @@ func (m *model) step() {
 	}
 }
 
+// tolerate accepts only the injected error.
+func (m *model) tolerate(err error) {
+	if err != nil && !strings.Contains(err.Error(), syscall.EIO.Error()) {
+		m.t.Fatal(err)
+	}
+}
+
+// checkBackup checks that no object outlives the streams, and that a backup brings them back.
+func (m *model) checkBackup() {
+	ctx := m.t.Context()
+	var backup bytes.Buffer
+	m.must(m.Backup(ctx, &backup))
+	for _, st := range m.Streams() {
+		m.must(m.Delete(ctx, st))
+	}
+	m.must(errors.Join(m.Maintain(ctx), m.offload(ctx)))
+	if left := m.bucket().clone().objects; len(left) > 0 {
+		m.t.Fatalf("%d objects remain", len(left))
+	}
+	m.must(m.restore(backup.Bytes()))
+	m.check()
+}
+
 // withFault may fail one of the file operations of an action, and may cut the power at another.
 func (m *model) withFault(action func()) {
 	untilError, untilCrash := m.random.IntN(8<<m.random.IntN(6)), m.random.IntN(4<<m.random.IntN(6))
 	loss := vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * m.random.IntN(3), RNG: rand.New(rand.NewPCG(m.random.Uint64(), 0))}
-	m.hook.Store(new(func(errorfs.Op) error {
+	synctest.Wait() // for read-ahead
+	inject := func() error {
 		m.faults.Lock()
 		defer m.faults.Unlock()
 		if untilCrash--; untilCrash == -1 {
-			m.crashed = m.disk.CrashClone(loss)
+			m.crashed, m.crashedBucket = m.disk.CrashClone(loss), m.bucket().clone()
 		}
 		if untilError--; untilError == -1 {
 			return syscall.EIO
 		}
 		return nil
-	}))
+	}
+	m.hook.Store(new(func(errorfs.Op) error { return inject() }))
+	m.bucket().hook.Store(new(func(context.Context, string) error { return inject() }))
 	action()
 	time.Sleep(time.Second) // for a retry
 	synctest.Wait()
+	m.bucket().hook.Store(nil)
 	if m.hook.Store(nil); untilError < 0 {
 		m.covered["I/O error"]++
 	}
@@ -132,7 +173,7 @@ func (m *model) withFault(action func()) {
 	}
 	m.covered["power failure"]++
 	m.close()
-	m.disk, m.crashed = m.crashed, nil
+	m.disk, m.options.Bucket, m.crashed = m.crashed, m.crashedBucket, nil
 	m.must(m.open())
 	for name, p := range m.partitions {
 		offsets, _ := m.Range(name)

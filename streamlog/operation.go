@@ -64,6 +64,8 @@ type command struct {
 	ExpireProducers int64 `msgpack:"expire_producers,omitempty"`
 	// Swap replaces files.
 	Swap *swap `msgpack:"swap,omitempty"`
+	// Objects records changes to the bucket.
+	Objects *objectsChange `msgpack:"objects,omitempty"`
 	// Seal lists the spans of the file. The payload of its entry holds their indexes.
 	Seal *seal `msgpack:"seal,omitempty"`
 }
@@ -97,6 +99,16 @@ type storedOffset struct {
 type swap struct {
 	Add    []fileInfo `msgpack:"add"`
 	Remove []string   `msgpack:"remove"`
+}
+
+type objectsChange struct {
+	// Register names objects before their upload. They are unreferenced until they appear in Uploaded.
+	Register []string `msgpack:"register,omitempty"`
+	// Uploaded maps the names of files to the verified objects that replace them.
+	Uploaded map[string]string `msgpack:"uploaded,omitempty"`
+	Deleted  []string          `msgpack:"deleted,omitempty"`
+	// Detach ends a backup: all files are on the disk, and the objects belong to the original log.
+	Detach bool `msgpack:"detach,omitempty"`
 }
 
 type seal struct {

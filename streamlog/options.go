@@ -27,6 +27,9 @@ var (
 	// ErrClosed means that the log was closed. A write that was in progress may or may not be stored.
 	ErrClosed  = errors.New("stream storage is closed")
 	ErrCorrupt = journal.ErrCorrupt
+	// ErrBucket means that offloaded records cannot be read at the moment.
+	ErrBucket   = errors.New("the bucket is unavailable")
+	ErrNoObject = errors.New("the bucket has no such object")
 )
 
 // Limits that bound memory, and the size of a snapshot.
@@ -61,6 +64,12 @@ type Options struct {
 	ExtentSize int64
 	// IndexCache is the memory in bytes for the indexes of sealed files. Default: 16 MiB.
 	IndexCache int
+	// Bucket receives the older sealed files. Default: all files stay on the disk.
+	Bucket Bucket
+	// LocalBytes is the size of the newest sealed files that are not offloaded, at most a quarter of Quota. Default: 0.
+	LocalBytes int64
+	// BucketCache is the memory in bytes for blocks of offloaded files. Default: 64 MiB.
+	BucketCache int
 	// MaintenanceInterval is the time between runs of retention, rewriting and scrubbing. Default: 30 s.
 	MaintenanceInterval time.Duration
 	// Now is the wall clock. Default: time.Now.
@@ -68,7 +77,11 @@ type Options struct {
 	// Log receives reports of corruption and of failed writes. Default: nothing is logged.
 	Log *slog.Logger
 
-	testing struct{ maxSpans, maxProducers int }
+	testing struct {
+		maxSpans, maxProducers int
+		blockSize              int64
+		manualOffload          bool
+	}
 }
 
 // EnsureDefaults fills in the fields that are not set.
@@ -76,11 +89,19 @@ func (o *Options) EnsureDefaults() {
 	o.FS = cmp.Or(o.FS, vfs.Default)
 	o.ExtentSize = min(cmp.Or(o.ExtentSize, 128<<20), 1<<30)
 	o.IndexCache = cmp.Or(o.IndexCache, 16<<20)
+	o.BucketCache = cmp.Or(o.BucketCache, 64<<20)
+	if o.Quota > 0 {
+		o.LocalBytes = min(o.LocalBytes, o.Quota/4)
+	}
+	if o.Quota > 0 && o.Bucket != nil { // an extent must be offloaded before the next ones reach the quota
+		o.ExtentSize = min(o.ExtentSize, max(o.Quota/8, 1<<20))
+	}
 	o.MaintenanceInterval = cmp.Or(o.MaintenanceInterval, 30*time.Second)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	o.testing.blockSize = cmp.Or(o.testing.blockSize, 1<<20)
 	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, 2_000_000)
 	o.testing.maxProducers = cmp.Or(o.testing.maxProducers, 500_000)
 }

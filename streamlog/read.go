@@ -112,6 +112,25 @@ func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([
 	return dst, e, err
 }
 
+// Records visits the records from an offset on, until the end or until visit returns false. A record is valid during
+// the call, which must be quick and must not use the log. Errors are deferred as in [Reader.Read].
+func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) bool) (Range, error) {
+	var data []byte
+	e, err := r.extract(from, offset, math.MaxInt, func(f *file, at location) (err error) {
+		if data, err = r.readBatch(data[:0], f, at); err != nil {
+			return err
+		}
+		decoder, more := <-r.log.decoders, true
+		defer func() { r.log.decoders <- decoder }()
+		err = decoder.Records(data, func(record batch.Record) { more = more && (record.Offset < offset || visit(record)) })
+		if err == nil && !more {
+			return errStop
+		}
+		return err
+	})
+	return e.Range, err
+}
+
 func (r *Reader) extract(from Partition, offset int64, maxBytes int, visit func(*file, location) error) (e Extract, err error) {
 	c, err := r.newCursor(from)
 	if err != nil {

@@ -1,30 +1,41 @@
 package streamlog
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"syscall"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"time"
 
 	"github.com/weirflow/weir/streamlog/batch"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// Reader reads records. It keeps the latest file open, so it is meant for one request, and must be closed.
+// Reader reads records. It keeps the latest file open and has a time limit for the bucket, so it is meant for one
+// request. It must be closed.
 type Reader struct {
 	log    *Log
 	file   *file
-	handle vfs.File
+	handle interface {
+		io.ReaderAt
+		io.Closer
+	}
+	// patience is what remains of bucketWait. For a background reader, the limit applies to each block instead.
+	patience   time.Duration
+	background bool
 }
 
 // errReplaced means that a file was deleted after the lookup that led to it. A new lookup finds its replacement.
 var errReplaced = errors.New("the file has been replaced")
 
 // NewReader returns a reader.
-func (l *Log) NewReader() *Reader { return &Reader{log: l} }
+func (l *Log) NewReader() *Reader { return &Reader{log: l, patience: bucketWait} }
+
+func (l *Log) newBackgroundReader() *Reader { return &Reader{log: l, background: true} }
 
 // Close releases the open file. The reader remains usable.
 func (r *Reader) Close() {
@@ -35,7 +46,7 @@ func (r *Reader) Close() {
 }
 
 // use calls read with the open file. It records and logs any corruption.
-func (r *Reader) use(f *file, read func(vfs.File) error) error {
+func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	err := r.open(f)
 	if err == nil {
 		err = read(r.handle)
@@ -43,13 +54,26 @@ func (r *Reader) use(f *file, read func(vfs.File) error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, syscall.EIO) { // such as a bad sector
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	err = fmt.Errorf("reading %s: %w", r.log.path(f.Name), err)
+	r.Close()
+	name, missing := r.log.path(f.Name), errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoObject)
+	var known bool
+	r.log.inspect(func(s *state) {
+		if f.Object != "" {
+			name = fmt.Sprintf("the object %s (with its index %s)", f.Object, r.log.path(f.indexName()))
+		}
+		switch {
+		case missing && s.active != f && s.sealed[f.Name] != f:
+			err = errReplaced
+		case missing:
+			err = fmt.Errorf("%w: the file is missing", ErrCorrupt)
+		case errors.Is(err, syscall.EIO): // such as a bad sector
+			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		known, f.corrupt = f.corrupt, f.corrupt || errors.Is(err, ErrCorrupt)
+	})
+	err = fmt.Errorf("reading %s: %w", name, err)
 	if errors.Is(err, ErrCorrupt) {
-		var known bool
-		r.log.inspect(func(*state) { known, f.corrupt = f.corrupt, true })
+		r.log.blocks.cache.evict(f) // another download may be correct
 		if !known {
 			r.log.o.Log.Error("a stream file is corrupt; restore it from a backup, or move consumers past the affected offsets", "err", err)
 		}
@@ -57,28 +81,69 @@ func (r *Reader) use(f *file, read func(vfs.File) error) error {
 	return err
 }
 
+// open tries the disk first. A file leaves the disk only after its object has been recorded.
 func (r *Reader) open(f *file) error {
 	if r.file == f {
 		return nil
 	}
 	r.Close()
 	handle, err := r.log.o.FS.Open(r.log.path(f.Name))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = errReplaced
-		r.log.inspect(func(s *state) {
-			if s.active == f || s.sealed[f.Name] == f {
-				err = fmt.Errorf("%w: the file is missing", ErrCorrupt)
-			}
-		})
-	}
 	if err == nil {
 		r.file, r.handle = f, handle
+		return nil
 	}
-	return err
+	o := &offloadedFile{reader: r, file: f}
+	if r.log.inspect(func(*state) { o.info = f.fileInfo }); o.info.Object == "" {
+		return err
+	}
+	if index, err := r.log.o.FS.Open(r.log.path(f.indexName())); err == nil {
+		o.index = index
+	}
+	r.file, r.handle = f, o
+	return nil
+}
+
+// scan reads a file sequentially, in large requests.
+func scan(f io.ReaderAt, size int64) io.Reader {
+	return bufio.NewReaderSize(io.NewSectionReader(f, 0, size), int(min(size, scanBuffer)))
+}
+
+// copyFile verifies and copies the first size bytes of a file. It bypasses the cache.
+func (r *Reader) copyFile(ctx context.Context, to io.Writer, f *file, size int64) error {
+	return r.use(f, func(handle io.ReaderAt) error {
+		if o, ok := handle.(*offloadedFile); ok {
+			return journal.Copy(to, scan(object{ctx, r.log.o.Bucket, o.info.Object}, size), 0, size)
+		}
+		return journal.Copy(to, io.NewSectionReader(handle, 0, size), 0, size)
+	})
+}
+
+// verify checks a sealed file. A bucket scrubs its own objects, and downloads cost money. Unless a read has failed,
+// verify therefore checks only the index of an offloaded file, and that its object is complete.
+func (r *Reader) verify(ctx context.Context, f *file) error {
+	var whole bool
+	r.log.inspect(func(*state) { whole = f.corrupt })
+	err := r.use(f, func(handle io.ReaderAt) error {
+		o, ok := handle.(*offloadedFile)
+		if !ok {
+			whole = true
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, bucketWait)
+		defer cancel()
+		if _, err := (object{ctx, r.log.o.Bucket, o.info.Object}).ReadAt(make([]byte, 1), f.Size-1); err != nil {
+			return err
+		}
+		return journal.Copy(io.Discard, io.NewSectionReader(o, f.Seal, f.Size-f.Seal), f.Seal, f.Size)
+	})
+	if err != nil || !whole {
+		return err
+	}
+	return r.copyFile(ctx, io.Discard, f, f.Size)
 }
 
 func (r *Reader) readSeal(f *file) (spans []spanInfo, err error) {
-	err = r.use(f, func(handle vfs.File) error {
+	err = r.use(f, func(handle io.ReaderAt) error {
 		metadata, err := journal.ReadMetadata(handle, f.Size, f.Seal)
 		if err != nil {
 			return err
@@ -100,12 +165,12 @@ func (r *Reader) readIndex(s span) (index, error) {
 	if s.index != nil {
 		return s.index, nil
 	}
-	key := indexKey{s.file, s.IndexPosition}
+	key := cacheKey{s.file, int64(s.IndexPosition)}
 	if x := r.log.indexes.get(key); x != nil {
 		return x, nil
 	}
 	x := make(index, int(s.Batches)*locationSize)
-	err := r.use(s.file, func(handle vfs.File) error {
+	err := r.use(s.file, func(handle io.ReaderAt) error {
 		err := journal.ReadAt(handle, x, int64(s.IndexPosition))
 		if err == nil && journal.Checksum(x) != s.IndexChecksum {
 			err = fmt.Errorf("%w: checksum mismatch in the index of offsets %d to %d", ErrCorrupt, s.Start, s.End-1)
@@ -123,7 +188,7 @@ func (r *Reader) readIndex(s span) (index, error) {
 func (r *Reader) readBatch(dst []byte, f *file, at location) ([]byte, error) {
 	dst = slices.Grow(dst, int(at.size))
 	data := dst[len(dst):][:at.size]
-	err := r.use(f, func(handle vfs.File) error {
+	err := r.use(f, func(handle io.ReaderAt) error {
 		if err := journal.ReadAt(handle, data, int64(at.position)); err != nil {
 			return err
 		}

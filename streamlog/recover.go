@@ -14,15 +14,22 @@ import (
 
 const restoreRemedy = "restore the directory from a backup, or move it away to start without streams"
 
-// recoverFiles locks the directory and loads the state. No other goroutine uses the log yet.
-func (l *Log) recoverFiles() (err error) {
+const lockFile = "LOCK"
+
+func (l *Log) lockDir() (err error) {
 	fs := l.o.FS
 	if err := fs.MkdirAll(l.o.Dir, 0o700); err != nil {
 		return err
 	}
-	if l.lock, err = fs.Lock(l.path("LOCK")); err != nil {
+	if l.lock, err = fs.Lock(l.path(lockFile)); err != nil {
 		return fmt.Errorf("locking the directory, which another process may be using: %w", err)
 	}
+	return nil
+}
+
+// recoverFiles loads the state. No other goroutine uses the log yet.
+func (l *Log) recoverFiles() error {
+	fs := l.o.FS
 	// A process that was killed may have created the directory, or renamed an extent, without syncing that.
 	if err := errors.Join(l.syncDir(fs.PathDir(l.o.Dir)), l.syncDir(l.o.Dir)); err != nil {
 		return err
@@ -35,7 +42,7 @@ func (l *Log) recoverFiles() (err error) {
 	for _, name := range names {
 		if number, suffix, ok := parseFileName(name); ok {
 			l.lastFile.Store(max(l.lastFile.Load(), number))
-			segments = segments || suffix == segmentSuffix
+			segments = segments || suffix == segmentSuffix || suffix == indexSuffix
 			if suffix == extentSuffix {
 				active = max(active, name)
 			}
@@ -102,10 +109,13 @@ func (l *Log) replay(name string) error {
 
 // loadSpans reads the list of spans of each sealed file. A corrupt or missing file affects only its own records.
 func (l *Log) loadSpans() error {
-	s, r := l.mu.state, l.NewReader()
+	s, r := l.mu.state, l.newBackgroundReader()
 	defer r.Close()
 	for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
 		f := s.sealed[name]
+		if f.Object != "" && l.o.Bucket == nil {
+			return fmt.Errorf("some files have been offloaded to a bucket, such as %s; set streams.bucket to their location", f.Object)
+		}
 		number, _, _ := parseFileName(name)
 		l.lastFile.Store(max(l.lastFile.Load(), number)) // the name of a missing file must not be reused
 		spans, err := r.readSeal(f)

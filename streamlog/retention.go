@@ -79,8 +79,8 @@ func (l *Log) applyRetention(ctx context.Context) error {
 		var x index
 		if c.expiry.within.file != nil {
 			var err error
-			if x, err = r.readIndex(c.expiry.within); err != nil && !errors.Is(err, ErrCorrupt) {
-				return err // a span whose index is corrupt expires later, as a whole
+			if x, err = r.readIndex(c.expiry.within); err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrBucket) {
+				return err // a span whose index is unreadable expires later, as a whole
 			}
 		}
 		if start := c.expiry.refine(x); start > c.Start {

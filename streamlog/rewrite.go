@@ -14,7 +14,7 @@ import (
 func (l *Log) rewrite(ctx context.Context, plan rewritePlan) error {
 	w := segmentWriter{log: l, listed: map[string][]spanInfo{}}
 	defer w.close()
-	r := l.NewReader()
+	r := l.newBackgroundReader()
 	defer r.Close()
 	for _, s := range plan.spans {
 		if err := ctx.Err(); err != nil {
@@ -126,7 +126,7 @@ func (w *segmentWriter) seal() error {
 	if err := journal.Verify(w.handle, w.writer.Size()); err != nil {
 		return fmt.Errorf("verifying the new segment %s: %w", w.log.path(w.name), err)
 	}
-	w.sealed, w.listed[w.name] = append(w.sealed, fileInfo{w.name, position, w.writer.Size()}), spans
+	w.sealed, w.listed[w.name] = append(w.sealed, fileInfo{Name: w.name, Seal: position, Size: w.writer.Size()}), spans
 	return nil
 }
 

@@ -22,8 +22,10 @@ const mergeWidth = 16
 
 // usage is the part of a file that partitions still refer to.
 type usage struct {
-	bytes int64
-	spans int
+	bytes, lastAppend int64
+	spans, partitions int
+	// last is the partition of the latest span that was counted.
+	last *partition
 }
 
 // usage also reports whether any partition has offsets that no span covers.
@@ -34,7 +36,10 @@ func (s *state) usage() (live map[*file]usage, gaps bool) {
 		for i := range p.spans {
 			sp := &p.spans[i]
 			u := live[sp.file]
-			live[sp.file] = usage{u.bytes + sp.bytesFrom(p.Start), u.spans + 1}
+			if u.last != p {
+				u.partitions++
+			}
+			live[sp.file] = usage{u.bytes + sp.bytesFrom(p.Start), max(u.lastAppend, sp.LastAppend), u.spans + 1, u.partitions, p}
 			gaps, next = gaps || sp.Start > next, sp.End
 		}
 		gaps = gaps || next < p.End
@@ -52,9 +57,9 @@ func (s *state) postponeCorrupt(names []string) {
 	}
 }
 
-// planRewrite chooses, in this order: files without records; files that are more than half waste; small files; and, if
-// the index is crowded, extents with many spans. If space is short or a file is corrupt, any waste is enough. The plan
-// copies at most room bytes of records.
+// planRewrite chooses, in this order: files without records; files that are more than half waste; small files; if the
+// index is crowded, extents with many spans; and objects that are more than three quarters waste. If space is short or
+// a file is corrupt, any waste on the disk is enough. The plan copies at most room bytes of records.
 func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewritePlan {
 	live, gaps := s.usage()
 	wasteful := func(f *file) bool {
@@ -62,7 +67,7 @@ func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewrite
 		return 2*deleted > f.recordBytes || (short || f.corrupt) && deleted > 0
 	}
 	var empty []string
-	var sparse, small, fragmented []*file
+	var sparse, small, fragmented, offloaded []*file
 	for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
 		f := s.sealed[name]
 		u, extent := live[f], strings.HasSuffix(name, extentSuffix)
@@ -70,6 +75,10 @@ func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewrite
 		case u.spans == 0 && !(f.unlisted && gaps):
 			empty = append(empty, name)
 		case f.unlisted || f.corrupt && f.postponed == u.bytes || u.bytes > room:
+		case f.Object != "":
+			if 4*u.bytes < f.recordBytes || f.corrupt && wasteful(f) {
+				offloaded = append(offloaded, f)
+			}
 		case wasteful(f) || extent && 2*u.bytes < f.Size: // an extent also has commands and a snapshot
 			sparse = append(sparse, f)
 		case f.Size < extentSize/mergeWidth:
@@ -99,16 +108,24 @@ func (s *state) planRewrite(extentSize, room int64, crowded, short bool) rewrite
 		plan.inputs = fitting(small[:mergeWidth], room)
 	case len(fragmented) >= mergeWidth && room >= 4*extentSize:
 		plan.inputs = fitting(fragmented[:mergeWidth], room)
+	case len(offloaded) > 0 && !short:
+		plan.inputs = fitting(offloaded, min(room, extentSize))
 	default:
 		return plan
 	}
+	plan.spans = s.spansIn(plan.inputs)
+	return plan
+}
+
+// spansIn returns the remaining spans of the files with the given sorted names.
+func (s *state) spansIn(names []string) (spans []span) {
 	for p := range s.allPartitions() {
 		for _, sp := range p.spans {
-			if _, found := slices.BinarySearch(plan.inputs, sp.file.Name); found {
+			if _, found := slices.BinarySearch(names, sp.file.Name); found {
 				sp.Start = max(sp.Start, p.Start)
-				plan.spans = append(plan.spans, sp)
+				spans = append(spans, sp)
 			}
 		}
 	}
-	return plan
+	return spans
 }

@@ -45,6 +45,7 @@ func (l *Log) roll(ctx context.Context) error {
 	})
 	l.recordDurable()
 	l.measureFreeSpace()
+	signal(l.rolled)
 	return nil
 }
 

@@ -7,11 +7,12 @@ import (
 
 // snapshot is the stored form of the state. It omits the spans, which each sealed file lists itself.
 type snapshot struct {
-	ID         [16]byte         `msgpack:"id"`
-	LastStream uint32           `msgpack:"last_stream"`
-	Streams    []streamSnapshot `msgpack:"streams"`
-	Offsets    []offsetsChange  `msgpack:"offsets"`
-	Files      []fileInfo       `msgpack:"files"`
+	ID           [16]byte         `msgpack:"id"`
+	LastStream   uint32           `msgpack:"last_stream"`
+	Streams      []streamSnapshot `msgpack:"streams"`
+	Offsets      []offsetsChange  `msgpack:"offsets"`
+	Files        []fileInfo       `msgpack:"files"`
+	Unreferenced []string         `msgpack:"unreferenced,omitempty"`
 }
 
 type streamSnapshot struct {
@@ -21,7 +22,7 @@ type streamSnapshot struct {
 
 // snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
 func (s *state) snapshot() *snapshot {
-	out := &snapshot{ID: s.id, LastStream: s.lastStream}
+	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced))}
 	for _, st := range s.streams {
 		stored := streamSnapshot{Definition: st.definition}
 		for _, p := range st.partitions {
@@ -52,4 +53,5 @@ func (s *state) restore(from *snapshot) {
 		s.changeOffsets(&from.Offsets[i])
 	}
 	s.swapFiles(&swap{Add: from.Files})
+	s.changeObjects(&objectsChange{Register: from.Unreferenced})
 }

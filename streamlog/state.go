@@ -20,6 +20,8 @@ type state struct {
 	offsets    map[string]map[partitionID]storedOffset // by group
 	sealed     map[string]*file
 	active     *file
+	// unreferenced names the objects that may exist, and that no file refers to.
+	unreferenced map[string]bool
 
 	// Totals, for the limits.
 	partitions, spans, producers, offsetBytes, activeBatches int
@@ -54,7 +56,7 @@ type partition struct {
 func newState(active string) *state {
 	return &state{
 		streams: map[uint32]*stream{}, byName: map[string]*stream{}, offsets: map[string]map[partitionID]storedOffset{},
-		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}},
+		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
 	}
 }
 
@@ -172,6 +174,8 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 		}
 	case c.Swap != nil:
 		s.swapFiles(c.Swap)
+	case c.Objects != nil:
+		s.changeObjects(c.Objects)
 	}
 }
 
@@ -212,13 +216,16 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 func (s *state) swapFiles(c *swap) {
 	for _, name := range c.Remove {
 		if f := s.sealed[name]; f != nil {
-			s.sealedBytes -= f.Size
+			s.sealedBytes -= f.diskSize()
 			delete(s.sealed, name)
+			if f.Object != "" {
+				s.unreferenced[f.Object] = true
+			}
 		}
 	}
 	for _, info := range c.Add {
 		s.sealed[info.Name] = &file{fileInfo: info}
-		s.sealedBytes += info.Size
+		s.sealedBytes += info.diskSize()
 	}
 }
 

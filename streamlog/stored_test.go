@@ -125,7 +125,7 @@ func TestFlippedBits(t *testing.T) {
 				}
 				continue
 			}
-			r.must(errors.Join(r.scrub(), r.scrub()))
+			r.must(errors.Join(r.scrub(t.Context()), r.scrub(t.Context())))
 			if f := r.mu.state.sealed[name]; f != nil && int64(i) < f.Size && r.Stats().CorruptFiles != 1 {
 				t.Fatalf("byte %d of %s: scrubbing has missed it", i, name)
 			}

@@ -31,6 +31,14 @@ func (s *state) named(name string) (*stream, error) {
 	return nil, fmt.Errorf("%w: %.260q", ErrNotFound, name)
 }
 
+// matching does not return a later stream with the same name.
+func (s *state) matching(target Stream) (*stream, error) {
+	if st := s.byName[target.Name]; st != nil && st.ID == target.ID {
+		return st, nil
+	}
+	return nil, fmt.Errorf("%w: %.260q", ErrNotFound, target.Name)
+}
+
 // Streams returns all streams, sorted by name.
 func (l *Log) Streams() (all []Stream) {
 	l.inspect(func(s *state) {
@@ -99,9 +107,9 @@ func (s *state) redefine(d definition, next Stream, dryRun bool) (*command, erro
 // Delete deletes a stream, with its records and the offsets of its consumers. It matches both the name and the ID.
 func (l *Log) Delete(ctx context.Context, target Stream) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
-		st := s.byName[target.Name]
-		if st == nil || st.ID != target.ID {
-			return nil, fmt.Errorf("%w: %.260q", ErrNotFound, target.Name)
+		st, err := s.matching(target)
+		if err != nil {
+			return nil, err
 		}
 		return &command{Delete: st.Number}, nil
 	})
@@ -130,6 +138,14 @@ func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) err
 
 // Range holds the offsets of a partition's records: from Start to End, excluding End.
 type Range struct{ Start, End int64 }
+
+// Lag returns the number of records from a committed offset on. A negative offset means that none is committed.
+func (r Range) Lag(committed int64) int64 {
+	if committed < 0 {
+		return 0
+	}
+	return max(r.End-max(committed, r.Start), 0)
+}
 
 // Range returns the offsets of a partition.
 func (l *Log) Range(of Partition) (Range, error) {

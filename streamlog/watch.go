@@ -36,9 +36,6 @@ func (w *Watcher) Close() {
 
 func (p *partition) notify() {
 	for _, w := range p.watchers {
-		select {
-		case w.changed <- struct{}{}:
-		default:
-		}
+		signal(w.changed)
 	}
 }

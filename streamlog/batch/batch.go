@@ -99,6 +99,9 @@ func (b Batch) Offset() int64 { return int64(be.Uint64(b)) }
 // Count returns the number of records.
 func (b Batch) Count() int32 { return int32(be.Uint32(b[atCount:])) }
 
+// MaxTimestamp returns that field of the header. [Build] sets it, but some clients do not.
+func (b Batch) MaxTimestamp() int64 { return int64(be.Uint64(b[atMaxTimestamp:])) }
+
 // Transactional reports whether the batch belongs to a transaction.
 func (b Batch) Transactional() bool { return b.attributes()&transactionalBit != 0 }
 
@@ -136,7 +139,11 @@ func Build(p Producer, records ...Record) Batch {
 		latest = max(latest, r.Timestamp)
 		body = binary.AppendVarint(append(body[:0], 0), r.Timestamp-base)
 		body = binary.AppendVarint(body, int64(i))
-		body = append(appendBytes(appendBytes(body, r.Key), r.Value), 0)
+		var headers int64
+		for range r.Headers.All {
+			headers++
+		}
+		body = append(binary.AppendVarint(appendBytes(appendBytes(body, r.Key), r.Value), headers), r.Headers...)
 		b = appendBytes(b, body)
 	}
 	be.PutUint32(b[atLength:], uint32(len(b)-atLeaderEpoch))
@@ -150,6 +157,21 @@ func Build(p Producer, records ...Record) Batch {
 	be.PutUint32(b[atCount:], uint32(len(records)))
 	b.updateChecksum()
 	return b
+}
+
+// Pack builds batches without a producer. A batch is larger than size only if it has a single record.
+func Pack(records []Record, size int) (batches []Batch) {
+	const maxOverhead = 1 + binary.MaxVarintLen64 + 5*binary.MaxVarintLen32
+	for len(records) > 0 {
+		n := 0
+		for used := headerSize; n < len(records); n++ {
+			if used += maxOverhead + records[n].Size(); used > size && n > 0 {
+				break
+			}
+		}
+		batches, records = append(batches, Build(NoProducer, records[:n]...)), records[n:]
+	}
+	return batches
 }
 
 func appendBytes(dst, value []byte) []byte {

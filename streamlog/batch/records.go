@@ -6,12 +6,33 @@ import (
 	"math"
 )
 
-// Record is one record without its headers. A nil key or value is null.
+// Record is one record. A nil key or value is null.
 type Record struct {
 	Offset int64
 	// Timestamp is in Unix milliseconds.
 	Timestamp  int64
 	Key, Value []byte
+	Headers    Headers
+}
+
+// Size returns the size of the key, the value and the headers.
+func (r *Record) Size() int { return len(r.Key) + len(r.Value) + len(r.Headers) }
+
+// Headers holds the encoded headers of a record, without their count.
+type Headers []byte
+
+// With appends a header. A nil value is null.
+func (h Headers) With(key string, value []byte) Headers {
+	return appendBytes(appendBytes(h, []byte(key)), value)
+}
+
+// All iterates over the keys and values.
+func (h Headers) All(yield func(key, value []byte) bool) {
+	for c := (cursor{data: h}); len(c.data) > 0; {
+		if key, value := c.take(c.varint()), c.nullable(); c.failed || !yield(key, value) {
+			return
+		}
+	}
 }
 
 // Validate checks that data is exactly one batch that a producer may send and that every consumer can decode. It
@@ -62,6 +83,9 @@ func (d *Decoder) Records(b Batch, visit func(Record)) error {
 		c.take(1) // unused attributes
 		r := Record{Timestamp: base + c.varlong(), Offset: offset + c.varint(), Key: c.nullable(), Value: c.nullable()}
 		headers := c.varint()
+		if headers > 0 {
+			r.Headers = c.data
+		}
 		for ; headers > 0 && !c.failed; headers-- {
 			c.take(c.varint())
 			c.nullable()
@@ -70,7 +94,7 @@ func (d *Decoder) Records(b Batch, visit func(Record)) error {
 			return fmt.Errorf("%w: record %d is malformed", ErrInvalid, i)
 		}
 		if appendTime {
-			r.Timestamp = int64(be.Uint64(b[atMaxTimestamp:]))
+			r.Timestamp = b.MaxTimestamp()
 		}
 		visit(r)
 	}

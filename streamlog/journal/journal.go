@@ -89,6 +89,15 @@ func (e *Entry) Size() int { return max(len(e.data)-HeaderSize, 0) + len(e.Metad
 // Reset empties the entry, and keeps its memory.
 func (e *Entry) Reset() { e.data, e.Metadata = e.data[:0], e.Metadata[:0] }
 
+// Encode returns the bytes that the entry has at a position of a file. They are valid until the entry changes.
+func (e *Entry) Encode(position int64) []byte {
+	n, _ := e.Add(e.Metadata)
+	data := e.data
+	e.data = data[:HeaderSize+n]
+	header{position, uint32(n), uint32(len(e.Metadata)), Checksum(e.data[HeaderSize:]), Checksum(e.Metadata)}.put(data)
+	return data
+}
+
 // File is what a writer needs of a file.
 type File interface {
 	io.ReaderAt
@@ -115,10 +124,7 @@ func (w *Writer) Append(e *Entry) error {
 	if e.Size() == 0 {
 		return nil
 	}
-	n, _ := e.Add(e.Metadata)
-	data := e.data
-	e.data = data[:HeaderSize+n]
-	header{w.size, uint32(n), uint32(len(e.Metadata)), Checksum(e.data[HeaderSize:]), Checksum(e.Metadata)}.put(data)
+	data := e.Encode(w.size)
 	if _, err := w.file.WriteAt(data, w.size); err != nil {
 		return err
 	}

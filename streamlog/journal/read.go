@@ -109,22 +109,6 @@ func ReadMetadata(f io.ReaderAt, size, position int64) ([]byte, error) {
 	return r.metadata(h)
 }
 
-// Verify checks every byte of the entries in the first size bytes of a file.
-func Verify(f io.ReaderAt, size int64) error {
-	r := reader{file: f, size: size}
-	for position := int64(0); position < size; {
-		h, err := r.header(position)
-		if err == nil {
-			err = r.verify(h)
-		}
-		if err != nil {
-			return err
-		}
-		position = h.end()
-	}
-	return nil
-}
-
 // Replay calls apply with the position and the metadata of each complete entry, and returns a writer that appends after
 // them. torn reports that an incomplete entry follows, which the writer will overwrite. The metadata is valid during
 // the call. A corrupt payload in a complete entry is no error here, so that it affects only those who read it.

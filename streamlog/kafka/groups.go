@@ -15,7 +15,16 @@ import (
 // groupType is Kafka's name for groups that use JoinGroup and SyncGroup.
 const groupType = "classic"
 
-func (s *Server) describeGroup(name string) (d kmsg.DescribeGroupsResponseGroup) {
+// Groups returns the sorted names of the groups that have members or committed offsets.
+func (s *Server) Groups() []string {
+	names := s.log.Groups()
+	s.groups.with(func(c *group.Coordinator, _ time.Time) { names = append(names, c.Names()...) })
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// DescribeGroup returns the state and the members of a group. It does not use the log.
+func (s *Server) DescribeGroup(name string) (d kmsg.DescribeGroupsResponseGroup) {
 	s.groups.with(func(c *group.Coordinator, _ time.Time) { d = c.Describe(name) })
 	return d
 }
@@ -26,7 +35,7 @@ func (r *request) describeGroups(req *kmsg.DescribeGroupsRequest) kmsg.Response 
 		if named.again(name) {
 			continue
 		}
-		d := r.describeGroup(name)
+		d := r.DescribeGroup(name)
 		if len(d.Members) == 0 && len(r.log.Offsets(name)) == 0 {
 			d.State, d.ProtocolType = "Dead", ""
 		}
@@ -36,12 +45,9 @@ func (r *request) describeGroups(req *kmsg.DescribeGroupsRequest) kmsg.Response 
 }
 
 func (r *request) listGroups(req *kmsg.ListGroupsRequest) kmsg.Response {
-	names := r.log.Groups()
-	r.groups.with(func(c *group.Coordinator, _ time.Time) { names = append(names, c.Names()...) })
-	slices.Sort(names)
 	resp, hasState, hasType := kmsg.NewPtrListGroupsResponse(), matcher(req.StatesFilter), matcher(req.TypesFilter)
-	for _, name := range slices.Compact(names) {
-		if d := r.describeGroup(name); hasState(d.State) && hasType(groupType) {
+	for _, name := range r.Groups() {
+		if d := r.DescribeGroup(name); hasState(d.State) && hasType(groupType) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: d.ProtocolType, GroupState: d.State, GroupType: groupType})
 		}
 	}
@@ -63,7 +69,7 @@ func (r *request) deleteGroups(req *kmsg.DeleteGroupsRequest) kmsg.Response {
 		err := r.administer(UseGroup, name, "", false, func() error {
 			offsets := r.log.Offsets(name)
 			switch {
-			case len(r.describeGroup(name).Members) > 0:
+			case len(r.DescribeGroup(name).Members) > 0:
 				return kerr.NonEmptyGroup
 			case len(offsets) == 0:
 				return kerr.GroupIDNotFound

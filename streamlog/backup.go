@@ -1,0 +1,154 @@
+package streamlog
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/streamlog/journal"
+)
+
+// Backup writes the log as of one commit to a tar archive, while writes continue. The archive includes the offloaded
+// files, and does not refer to the bucket. A corrupt file is an error.
+func (l *Log) Backup(ctx context.Context, to io.Writer) error {
+	type member struct {
+		file    *file
+		size    int64
+		unpin   func()
+		trailer []byte
+	}
+	var members []member
+	l.inspect(func(s *state) {
+		for _, name := range slices.Sorted(maps.Keys(s.sealed)) {
+			f := s.sealed[name]
+			members = append(members, member{f, f.Size, l.pinLocked(f), nil})
+		}
+		detach := journal.Entry{Metadata: (&command{Objects: &objectsChange{Detach: true}}).encode()}
+		members = append(members, member{s.active, s.active.Size, l.pinLocked(s.active), detach.Encode(s.active.Size)})
+	})
+	defer func() {
+		for _, m := range members {
+			m.unpin()
+		}
+	}()
+	r, archive, now := l.newBackgroundReader(), tar.NewWriter(to), l.o.Now()
+	defer r.Close()
+	write := func(name string, m member) error {
+		err := archive.WriteHeader(&tar.Header{Name: name, Size: m.size + int64(len(m.trailer)), Mode: 0o600, ModTime: now})
+		if err == nil && m.file != nil {
+			defer m.unpin()
+			err = r.copyFile(ctx, archive, m.file, m.size)
+		}
+		if err == nil {
+			_, err = archive.Write(m.trailer)
+		}
+		return err
+	}
+	// The first member names the last one, so no prefix of the archive can pass for a log.
+	last := members[len(members)-1]
+	end := journal.Entry{Metadata: durablePosition{last.file.Name, last.size + int64(len(last.trailer))}.encode()}
+	if err := write(durableFile, member{trailer: end.Encode(0)}); err != nil {
+		return err
+	}
+	for _, m := range members {
+		if err := write(m.file.Name, m); err != nil {
+			return err
+		}
+	}
+	return archive.Close()
+}
+
+var errNotBackup = errors.New("the data is not a backup of Weir's streams; if it is compressed, decompress it first")
+
+// VerifyBackup checks that an archive is complete, and that its checksums are correct.
+func VerifyBackup(from io.Reader) error {
+	return readBackup(from, func(_ string, copyTo func(io.Writer) error) error { return copyTo(io.Discard) })
+}
+
+// readBackup passes each member of an archive to store, which must call copyTo.
+func readBackup(from io.Reader, store func(name string, copyTo func(io.Writer) error) error) error {
+	archive := tar.NewReader(from)
+	h, err := archive.Next()
+	switch {
+	case err != nil && !errors.Is(err, tar.ErrHeader) && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
+		return err
+	case err != nil || h.Name != durableFile || h.Size < journal.HeaderSize || h.Size > 1024:
+		return errNotBackup
+	}
+	var first bytes.Buffer
+	if err := store(h.Name, func(w io.Writer) error { return journal.Copy(io.MultiWriter(&first, w), archive, 0, h.Size) }); err != nil {
+		return fmt.Errorf("%s in the backup: %w", h.Name, err)
+	}
+	end, ok := parseDurablePosition(first.Bytes()[journal.HeaderSize:])
+	if !ok {
+		return errNotBackup
+	}
+	for (durablePosition{h.Name, h.Size}) != end {
+		if h, err = archive.Next(); err != nil {
+			return fmt.Errorf("the backup is incomplete, and ends before %q: %w", end.extent, err)
+		}
+		if _, suffix, ok := parseFileName(h.Name); !ok || suffix != extentSuffix && suffix != segmentSuffix {
+			return fmt.Errorf("the backup contains %.100q, which is not a stream file", h.Name)
+		}
+		if err := store(h.Name, func(w io.Writer) error { return journal.Copy(w, archive, 0, h.Size) }); err != nil {
+			return fmt.Errorf("%s in the backup: %w", h.Name, err)
+		}
+	}
+	_, err = io.Copy(io.Discard, from) // the end marker of the archive
+	return err
+}
+
+// Restore fills the directory of the options, which must be empty or missing, from a backup, and returns the streams in
+// it. The directory may be a mount point, so Restore writes in place. If it is interrupted, the log does not open.
+func Restore(o Options, from io.Reader) (streams []Stream, err error) {
+	o.EnsureDefaults()
+	o.Bucket = nil
+	l := newLog(o)
+	defer l.stop()
+	if err := l.lockDir(); err != nil {
+		return nil, err
+	}
+	var created []string
+	defer func() {
+		for i := len(created) - 1; i >= 0 && err != nil; i-- { // durableFile must be the last to disappear
+			if removeErr := o.FS.Remove(l.path(created[i])); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
+				err = errors.Join(err, removeErr)
+				break
+			}
+		}
+		err = errors.Join(err, l.closeFiles())
+	}()
+	names, err := o.FS.List(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(names, func(name string) bool { return name != lockFile && name != "lost+found" }) {
+		return nil, fmt.Errorf("%s is not empty; move it away, or restore into another data directory", o.Dir)
+	}
+	err = readBackup(from, func(name string, copyTo func(io.Writer) error) error {
+		handle, err := o.FS.Create(l.path(name), vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		created = append(created, name)
+		return errors.Join(copyTo(handle), handle.Sync(), handle.Close(), l.syncDir(o.Dir))
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := l.recoverFiles(); err != nil {
+		return nil, err
+	}
+	if n := l.Stats().CorruptFiles; n > 0 {
+		return nil, fmt.Errorf("%w: the backup lacks %d of its files", ErrCorrupt, n)
+	}
+	return l.Streams(), nil
+}

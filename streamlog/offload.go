@@ -1,0 +1,200 @@
+package streamlog
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/weirflow/weir/streamlog/journal"
+)
+
+// Bucket stores offloaded files. It must be safe for concurrent use. The log never uses a name twice.
+type Bucket interface {
+	// Upload creates an object.
+	Upload(ctx context.Context, name string, data io.Reader) error
+	// Read fills p from a position. Its error wraps ErrNoObject if the object is missing, and ErrCorrupt if it is too short.
+	Read(ctx context.Context, name string, p []byte, position int64) error
+	// Delete removes an object, and any incomplete upload of it. A missing object is no error.
+	Delete(ctx context.Context, name string) error
+}
+
+const uploadTimeout = 30 * time.Minute
+
+// runOffload has its own goroutine, so that a slow bucket does not delay retention.
+func (l *Log) runOffload(ctx context.Context) {
+	ticker := time.NewTicker(l.o.MaintenanceInterval)
+	defer ticker.Stop()
+	rolled := l.rolled
+	for {
+		select {
+		case <-ticker.C:
+		case <-rolled:
+		case <-ctx.Done():
+			return
+		}
+		rolled = l.rolled
+		if err := l.offload(ctx); err != nil && ctx.Err() == nil {
+			l.o.Log.Error("cannot offload stream files to the bucket; they stay on the disk until a retry succeeds", "err", err)
+			rolled = nil
+		}
+	}
+}
+
+// offload moves the files that are due to the bucket, and deletes the objects that are no longer needed.
+func (l *Log) offload(ctx context.Context) (err error) {
+	l.offloading.Lock()
+	defer l.offloading.Unlock()
+	defer func() { l.inspect(func(*state) { l.mu.stats.BucketFailure = err }) }()
+	if err := l.checkBucket(ctx); err != nil {
+		return err
+	}
+	for {
+		// Uploads need no permission to delete. However, each failed one leaves an object, and those must not pile up.
+		deleteErr := l.deleteObjects(ctx)
+		if deleteErr != nil && l.offloading.failed {
+			return deleteErr
+		}
+		f, err := l.prepareUpload(ctx)
+		if f != nil {
+			err = l.upload(ctx, f)
+			l.offloading.failed = err != nil
+		}
+		if f == nil || err != nil {
+			return errors.Join(err, deleteErr)
+		}
+	}
+}
+
+// checkBucket detects a changed location, which would otherwise split the files between two buckets.
+func (l *Log) checkBucket(ctx context.Context) error {
+	if l.offloading.checked {
+		return nil
+	}
+	const probes = 8
+	var names []string
+	l.inspect(func(s *state) {
+		for _, f := range s.sealed {
+			if f.Object != "" && len(names) < probes {
+				names = append(names, f.Object)
+			}
+		}
+	})
+	var err error
+	for _, name := range names {
+		if _, err = (object{ctx, l.o.Bucket, name}).ReadAt(make([]byte, 1), 0); !errors.Is(err, ErrNoObject) {
+			break
+		}
+	}
+	if errors.Is(err, ErrNoObject) {
+		return fmt.Errorf("the bucket does not contain the files that were offloaded earlier, such as %s; "+
+			"set streams.bucket to their location, or copy them to the new one", names[0])
+	}
+	l.offloading.checked = err == nil
+	return err
+}
+
+// prepareUpload seals and sorts extents until a file is ready for the bucket. It returns nil if none is due.
+func (l *Log) prepareUpload(ctx context.Context) (*file, error) {
+	l.maintaining.Lock()
+	defer l.maintaining.Unlock()
+	for {
+		if err := l.removeUnreferenced(ctx); err != nil {
+			return nil, err
+		}
+		l.measureFreeSpace()
+		var plan offloadPlan
+		l.inspect(func(s *state) {
+			plan = s.planOffload(l.o.LocalBytes, l.o.ExtentSize, l.mu.free/2, l.crowdedLocked(), l.checkSpaceLocked() != nil)
+		})
+		var err error
+		switch {
+		case plan.sealActive:
+			err = l.sealActive(ctx)
+		case len(plan.inputs) > 0:
+			err = l.rewrite(ctx, plan.rewritePlan)
+		default:
+			return plan.upload, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// upload copies a file to the bucket and reads it back. The journal has the object's name before the object exists, so
+// a crash cannot leave an unknown object. The name is random because a restored log uses file numbers again.
+func (l *Log) upload(ctx context.Context, f *file) error {
+	unpin, ok := l.pin(f)
+	if !ok {
+		return nil
+	}
+	defer unpin()
+	r := l.newBackgroundReader()
+	defer r.Close()
+	if err := r.copyFile(ctx, io.Discard, f, f.Size); err != nil {
+		return err
+	}
+	name := fmt.Sprintf("%x/%s.%s", l.ID(), f.Name, rand.Text())
+	if err := l.changeObjects(ctx, objectsChange{Register: []string{name}}); err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, uploadTimeout)
+	defer cancel()
+	if err := l.o.Bucket.Upload(limited, name, io.NewSectionReader(r.handle, 0, f.Size)); err != nil {
+		return fmt.Errorf("uploading %s: %w", name, err)
+	}
+	if err := journal.Copy(io.Discard, scan(object{ctx, l.o.Bucket, name}, f.Size), 0, f.Size); err != nil {
+		return fmt.Errorf("reading back the uploaded object %s: %w", name, err)
+	}
+	if err := l.writeIndexFile(f, r.handle); err != nil {
+		return err
+	}
+	return l.changeObjects(ctx, objectsChange{Uploaded: map[string]string{f.Name: name}})
+}
+
+// writeIndexFile keeps the seal on the disk, so that neither recovery nor retention depends on the bucket.
+func (l *Log) writeIndexFile(f *file, from io.ReaderAt) error {
+	handle, err := l.o.FS.Create(l.path(f.indexName()), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	err = journal.Copy(handle, io.NewSectionReader(from, f.Seal, f.Size-f.Seal), f.Seal, f.Size)
+	return errors.Join(err, handle.Sync(), handle.Close(), l.syncDir(l.o.Dir))
+}
+
+func (l *Log) changeObjects(ctx context.Context, c objectsChange) error {
+	return l.execute(ctx, func(*state) (*command, error) { return &command{Objects: &c}, nil })
+}
+
+// deleteObjects deletes the objects that the journal lists as unreferenced. It never lists the bucket.
+func (l *Log) deleteObjects(ctx context.Context) error {
+	var names map[string]bool
+	err := l.inspectSettled(ctx, func(s *state) {
+		names = maps.Clone(s.unreferenced)
+		for f := range l.mu.pins {
+			delete(names, f.Object)
+		}
+	})
+	var deleted []string
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		err = l.o.Bucket.Delete(limited, name)
+		cancel()
+		if err != nil {
+			err = fmt.Errorf("deleting the unused object %s: %w", name, err)
+			break
+		}
+		deleted = append(deleted, name)
+	}
+	if len(deleted) == 0 {
+		return err
+	}
+	return errors.Join(err, l.changeObjects(ctx, objectsChange{Deleted: deleted}))
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/cluster/certs"
+	"github.com/weirflow/weir/streamlog/service"
 	"github.com/weirflow/weir/web"
 	"github.com/weirflow/weir/web/token"
 )
@@ -66,6 +67,9 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	o.Forward = &http.Transport{TLSClientConfig: a.clientTLS(certs.Server), MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
 	if a.raft == nil {
 		return web.New(nil, o).Serve(ctx, a.http)
+	}
+	if s := a.streams; s != nil {
+		o.Streams = &service.Service{Log: s.log, Coordinator: s.server, Partitions: int32(c.Streams.Partitions)}
 	}
 	o.CaughtUp = a.raft.CaughtUp
 	return web.New(&backend{a}, o).Serve(ctx, a.http)

@@ -36,10 +36,7 @@ func (a *Agent) openStreams() (err error) {
 		s.address = a.advertised(s.listener)
 	}
 	s.address = cmp.Or(c.Streams.Advertise, s.address)
-	s.log, err = streamlog.Open(streamlog.Options{
-		Dir: a.dir("streams"), Quota: int64(c.Streams.Quota), MinFree: int64(c.Streams.MinFree), Now: a.o.Host.Wall, Log: a.log,
-	})
-	if err != nil {
+	if s.log, err = a.openStreamLog(); err != nil {
 		return err
 	}
 	a.onClose(s.log.Close)
@@ -55,6 +52,23 @@ func (a *Agent) openStreams() (err error) {
 	}
 	a.streams = s
 	return a.scrapes.own.Register(streamCollector{s})
+}
+
+func (a *Agent) openStreamLog() (*streamlog.Log, error) {
+	c := &a.o.Config.Streams
+	o := streamlog.Options{
+		Dir: a.dir("streams"), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
+		Now: a.o.Host.Wall, Log: a.log,
+	}
+	if c.Bucket != "" {
+		b, err := openStreamBucket(context.Background(), c.Bucket)
+		if err != nil {
+			return nil, fmt.Errorf("streams.bucket: %w", err)
+		}
+		a.onClose(b.bucket.Close)
+		o.Bucket = b
+	}
+	return streamlog.Open(o)
 }
 
 func (a *Agent) authenticateKafka(text string) (kafka.Principal, bool) {

@@ -9,16 +9,18 @@ import (
 )
 
 var (
-	streamsDisk        = agentDesc("streams_disk_bytes", "Size of the files of stream storage.")
-	streamsRejecting   = agentDesc("streams_rejecting", "1 while stream storage rejects records, because of its quota or a full or failing disk; otherwise 0.")
-	streamsCorrupt     = agentDesc("streams_corrupt_files", "Files of stream storage that are known to be corrupt or missing.")
-	streamsCommits     = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
-	streamsCommitTime  = agentDesc("streams_commit_seconds_total", "Time spent in the group commits of the stream journal.")
-	streamsWritten     = agentDesc("streams_written_bytes_total", "Bytes that stream storage has written, by cause (commit or rewrite).", "cause")
-	streamsConnections = agentDesc("streams_connections", "Open connections of Kafka clients.")
-	streamRecords      = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
-	streamBytes        = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
-	streamLag          = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
+	streamsDisk         = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
+	streamsBucket       = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
+	streamsOffloadFails = agentDesc("streams_offload_failing", "1 if the latest attempt to move files to the bucket, or to delete them from it, has failed; otherwise 0.")
+	streamsRejecting    = agentDesc("streams_rejecting", "1 while stream storage rejects records, because of its quota or a full or failing disk; otherwise 0.")
+	streamsCorrupt      = agentDesc("streams_corrupt_files", "Files of stream storage that are known to be corrupt or missing.")
+	streamsCommits      = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
+	streamsCommitTime   = agentDesc("streams_commit_seconds_total", "Time spent in the group commits of the stream journal.")
+	streamsWritten      = agentDesc("streams_written_bytes_total", "Bytes that stream storage has written, by cause (commit or rewrite).", "cause")
+	streamsConnections  = agentDesc("streams_connections", "Open connections of Kafka clients.")
+	streamRecords       = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
+	streamBytes         = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
+	streamLag           = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
 )
 
 // streamCollector reads the metrics of stream storage. It has no series for single partitions.
@@ -26,7 +28,7 @@ type streamCollector struct{ *streams }
 
 // Describe lists the families.
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{streamsDisk, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
+	for _, d := range []*prometheus.Desc{streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
 		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag} {
 		to <- d
 	}
@@ -40,12 +42,17 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, v float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, labels...)
 	}
-	stats, rejecting := c.log.Stats(), int64(0)
-	if stats.Rejecting != nil {
-		rejecting = 1
+	failing := func(err error) int64 {
+		if err != nil {
+			return 1
+		}
+		return 0
 	}
+	stats := c.log.Stats()
 	gauge(streamsDisk, stats.DiskBytes)
-	gauge(streamsRejecting, rejecting)
+	gauge(streamsBucket, stats.BucketBytes)
+	gauge(streamsOffloadFails, failing(stats.BucketFailure))
+	gauge(streamsRejecting, failing(stats.Rejecting))
 	gauge(streamsCorrupt, int64(stats.CorruptFiles))
 	gauge(streamsConnections, c.server.Connections())
 	counter(streamsCommits, float64(stats.Commits))
@@ -67,7 +74,7 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		label := strings.ToValidUTF8(group, "\uFFFD") // as Prometheus requires
 		for p, committed := range c.log.Offsets(group) {
 			offsets, _ := c.log.Range(p)
-			lags[[2]string{p.Stream, label}] += max(offsets.End-max(committed.Offset, offsets.Start), 0)
+			lags[[2]string{p.Stream, label}] += offsets.Lag(committed.Offset)
 		}
 	}
 	for labels, lag := range lags {

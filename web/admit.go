@@ -50,10 +50,21 @@ func (c *call) admit() error {
 	case !s.known.take(c.meter(), now):
 		return tooMany()
 	}
+	if c.route.grant != "" {
+		return c.requireGrant(c.route.role, c.route.grant, c.about)
+	}
 	if !c.who.Role.Allows(c.route.role) {
 		return api.Errorf(api.CodeForbidden, "the token %q has the role %s, but this request requires %s", c.who.Name, c.who.Role, c.route.role)
 	}
 	return nil
+}
+
+// requireGrant checks an action on a stream or consumer group. The role, which allows it on all names, is for the message.
+func (c *call) requireGrant(role token.Role, action, name string) error {
+	if c.who.May(action, name) {
+		return nil
+	}
+	return api.Errorf(api.CodeForbidden, "the token %q has the role %s, but this request requires %s or the grant %.300q", c.who.Name, c.who.Role, role, action+":"+name)
 }
 
 // meter is by what a caller's requests are counted.

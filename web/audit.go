@@ -25,8 +25,8 @@ const (
 // AuditAccess is the key of an attribute that marks an audit entry as data access.
 const AuditAccess = "access"
 
-// profileRoutes are the routes that take profiles. They count as data access, as the routes of the role data do.
-var profileRoutes = []string{"profile", "profileJob", "getFlame"}
+// dumpRoutes are the routes that take profiles or backups. They count as data access, as the routes of the role data do.
+var dumpRoutes = []string{"profile", "profileJob", "getFlame", "backupStreams"}
 
 // audit writes the entry of a request that changes something, reads data, or was rejected because of its caller.
 func (c *call) audit() {
@@ -39,13 +39,13 @@ func (c *call) audit() {
 		rejected = c.result.Code == api.CodeUnauthenticated || c.result.Code == api.CodeForbidden
 	}
 	switch {
-	case c.route.changes() || rejected:
+	case c.route.changes() && !c.route.records || rejected:
 		c.server.writeAudit(c.entry(result), c.detail)
 	case c.forwarded != "": // the leader writes the entry
-	case c.route.role == token.Data || slices.Contains(profileRoutes, c.route.id):
+	case c.route.role == token.Data || c.route.records || slices.Contains(dumpRoutes, c.route.id):
 		detail := c.accessDetail()
 		attrs := append(c.entry(result), slog.Bool(AuditAccess, true))
-		if c.route.lookup && c.server.lookups.repeats(c.server, lookupKey{c.who.Name, c.address(), c.route.id, api.Shorten(c.about, maxAbout), detail, result}, attrs) {
+		if (c.route.lookup || c.route.records) && c.server.lookups.repeats(c.server, lookupKey{c.who.Name, c.address(), c.route.id, api.Shorten(c.about, maxAbout), detail, result}, attrs) {
 			return
 		}
 		c.server.writeAudit(attrs, detail)
@@ -103,6 +103,9 @@ func (c *call) entry(result string) []slog.Attr {
 	attrs = append(attrs, slog.String("result", result))
 	if c.result != nil && c.route.lookup && c.who.Role.Allows(c.route.role) {
 		return attrs // the error may quote a key
+	}
+	if c.result != nil && c.route.records && c.result.Code == api.CodeInvalid {
+		return attrs // the error may quote a record
 	}
 	if c.result != nil {
 		attrs = append(attrs, slog.String("error", api.Shorten(c.result.Message, maxError)))

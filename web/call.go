@@ -85,7 +85,10 @@ func (s *Server) serve(route *route, w http.ResponseWriter, r *http.Request) {
 	began := time.Now()
 	c := &call{server: s, route: route, w: w, r: r, serial: s.requests.Add(1)}
 	// Who is refused has asked about something, too.
-	c.about = cmp.Or(r.PathValue("job"), r.PathValue("node"), r.PathValue("hash"))
+	c.about = cmp.Or(r.PathValue("job"), r.PathValue("node"), r.PathValue("hash"), r.PathValue("stream"))
+	if slices.Contains(route.query, groupParam) {
+		c.about = r.URL.Query().Get(groupParam.name)
+	}
 	limit := route.limit
 	if limit == 0 {
 		limit = s.opts.Timeout
@@ -171,17 +174,25 @@ func (c *call) parameters() string {
 
 // body reads the request's JSON.
 func (c *call) body(v any) error {
+	return c.decode(http.MaxBytesReader(c.w, c.r.Body, c.server.opts.MaxBody), v)
+}
+
+func bodyError(err error) error {
+	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return api.Errorf(api.CodeTooLarge, "the body is larger than %d bytes", e.Limit)
+	}
+	return invalid("the request body is not valid JSON: %v", err)
+}
+
+func (c *call) decode(body io.Reader, v any) error {
 	kind, _, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	if err != nil || kind != "application/json" {
 		return api.Errorf(api.CodeMediaType, "the body must be JSON").WithHint("send Content-Type: application/json")
 	}
-	d := json.NewDecoder(http.MaxBytesReader(c.w, c.r.Body, c.server.opts.MaxBody))
+	d := json.NewDecoder(body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return api.Errorf(api.CodeTooLarge, "the body is larger than %d bytes", c.server.opts.MaxBody)
-		}
-		return invalid("the request body is not valid JSON: %v", err)
+		return bodyError(err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return invalid("the request body has data after the JSON value")

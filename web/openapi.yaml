@@ -3,7 +3,7 @@ openapi: 3.1.0
 info:
   title: Weir
   version: v1
-  description: "The HTTP API of a cluster. Fields may be added to responses, but none is removed or changes its meaning. Times are microseconds since 1970. Every error has the form of ErrorBody. A follower forwards requests to the leader, or redirects to it with status 307."
+  description: "The HTTP API of a cluster. Fields may be added to responses, but none is removed or changes its meaning. Times are microseconds since 1970, unless their name ends with _ms. Every error has the form of ErrorBody. A follower forwards requests to the leader, or redirects to it with status 307."
 security:
   - token: []
 paths:
@@ -906,6 +906,203 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/GossipKeyList"}}}
         "307":
           description: Redirect to the leader, whose URL is in the Location header
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams:
+    get:
+      operationId: listStreams
+      summary: "List the stored streams"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: limit, in: query, description: "maximum number of items, 1 to 1000; default 100", schema: {type: integer}}
+        - {name: cursor, in: query, description: "the next field of the previous page", schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamList"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}:
+    get:
+      operationId: getStream
+      summary: "Get a stream and the offsets of its partitions"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamInfo"}}}
+        default:
+          $ref: "#/components/responses/Error"
+    post:
+      operationId: createStream
+      summary: "Create a stream"
+      description: "Requires a token with the role submit, or with the grant create."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamSpec"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamInfo"}}}
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: deleteStream
+      summary: "Delete a stream, with its records and committed offsets"
+      description: "Requires a token with the role admin, or with the grant manage."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+        - {name: id, in: query, description: "delete the stream only if it has this ID", schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/alter:
+    post:
+      operationId: alterStream
+      summary: "Change the settings of a stream, or add partitions"
+      description: "Requires a token with the role admin, or with the grant manage."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamSpec"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamInfo"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/truncate:
+    post:
+      operationId: truncateStream
+      summary: "Delete the records before some offsets"
+      description: "Requires a token with the role admin, or with the grant manage."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamPositions"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamInfo"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/offsets:
+    get:
+      operationId: getStreamOffsets
+      summary: "Get, for each partition, the offset of the first record at or after a time, or its end"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+        - {name: time_ms, in: query, description: "the time in Unix milliseconds; required", schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamPositions"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/produce:
+    post:
+      operationId: produceRecords
+      summary: "Append records atomically, and get their offsets once they are durable"
+      description: "Requires a token with the role submit, or with the grant produce."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamProduce"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamPositions"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/fetch:
+    post:
+      operationId: fetchRecords
+      summary: "Read records, or wait for new ones"
+      description: "Requires a token with the role data, or with the grant consume."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamFetch"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamFetched"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/consumer-groups:
+    get:
+      operationId: listConsumerGroups
+      summary: "List the consumer groups with their lag"
+      description: "Requires a token with the role read."
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamGroupList"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/consumer-group:
+    get:
+      operationId: getConsumerGroup
+      summary: "Get a consumer group's offset and lag in each partition"
+      description: "Requires a token with the role read."
+      parameters:
+        - {name: group, in: query, description: "the name of the consumer group; required", schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamGroup"}}}
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: deleteConsumerGroup
+      summary: "Delete the committed offsets of a group without members"
+      description: "Requires a token with the role data, or with the grant group."
+      parameters:
+        - {name: group, in: query, description: "the name of the consumer group; required", schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/consumer-group/reset:
+    post:
+      operationId: resetConsumerGroup
+      summary: "Set the committed offsets of a group without members"
+      description: "Requires a token with the role data, or with the grant group."
+      parameters:
+        - {name: group, in: query, description: "the name of the consumer group; required", schema: {type: string}}
+        - {name: stream, in: query, description: "the stream, which the token must be allowed to consume; required", schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamPositions"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamGroup"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/stream-backup:
+    get:
+      operationId: backupStreams
+      summary: "Download a consistent backup of all streams; if it fails midway, the trailer Weir-Error gives the reason"
+      description: "Requires a token with the role admin."
+      responses:
+        "200":
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
         default:
           $ref: "#/components/responses/Error"
 components:
@@ -2439,6 +2636,223 @@ components:
           type: array
           items: {$ref: "#/components/schemas/StateGet"}
       required: [get]
+    StreamFetch:
+      description: "Fetch is a request to read records."
+      type: object
+      properties:
+        id:
+          description: "ID is the ID of the stream. If it is set, the request fails for a later stream with the same name."
+          type: string
+        from:
+          description: "From names the partitions, which are read in this order, and their first offsets."
+          type: array
+          items: {$ref: "#/components/schemas/StreamPosition"}
+        limit:
+          description: "Limit is the maximum number of records, up to 10000; default 100. A response also ends after about 1 MiB."
+          type: integer
+        wait_ms:
+          description: "WaitMillis is how long to wait if there is no record, up to 20000."
+          type: integer
+      required: [from]
+    StreamFetched:
+      description: "Fetched holds records, in offset order within each partition."
+      type: object
+      properties:
+        records:
+          type: array
+          items: {$ref: "#/components/schemas/StreamRecord"}
+        next:
+          description: "Next is the from field of the next request. The partitions that were not reached come first, so that none starves."
+          type: array
+          items: {$ref: "#/components/schemas/StreamPosition"}
+      required: [records, next]
+    StreamGroup:
+      description: "Group describes a consumer group."
+      type: object
+      properties:
+        name:
+          type: string
+        state:
+          description: "State is Empty, PreparingRebalance, CompletingRebalance or Stable."
+          type: string
+        members:
+          type: integer
+        streams:
+          description: "Streams names the streams in which the group has a committed offset or an assignment."
+          type: array
+          items: {type: string}
+        lag:
+          description: "Lag is the number of retained records after the committed offsets, in the partitions that have one."
+          type: integer
+        partitions:
+          description: "Partitions has those with a committed offset or an assignment. Lists omit it."
+          type: array
+          items: {$ref: "#/components/schemas/StreamGroupPartition"}
+      required: [name, state, members, streams, lag]
+    StreamGroupList:
+      description: "GroupList holds all consumer groups, sorted by name."
+      type: object
+      properties:
+        items:
+          type: array
+          items: {$ref: "#/components/schemas/StreamGroup"}
+      required: [items]
+    StreamGroupPartition:
+      description: "GroupPartition is the progress of a consumer group in a partition."
+      type: object
+      properties:
+        stream:
+          type: string
+        partition:
+          type: integer
+        committed:
+          description: "Committed is the offset of the next record to consume, or -1 if the group has committed none."
+          type: integer
+        end:
+          type: integer
+        lag:
+          description: "Lag is the number of retained records after the committed offset, or 0 if there is no such offset."
+          type: integer
+        client:
+          description: "Client is the client id and the host of the member to which the partition is assigned."
+          type: string
+      required: [stream, partition, committed, end, lag]
+    StreamHeader:
+      description: "Header is a header of a record. Its value has the same two forms as that of the record."
+      type: object
+      properties:
+        key:
+          type: string
+        value:
+          type: string
+        value_base64:
+          type: string
+          contentEncoding: base64
+      required: [key]
+    StreamInfo:
+      description: "Info describes a stream."
+      type: object
+      properties:
+        name:
+          type: string
+        id:
+          description: "ID distinguishes the stream from earlier ones with the same name."
+          type: string
+        partitions:
+          type: integer
+        records:
+          description: "Records is the number of retained records."
+          type: integer
+        bytes:
+          description: "Bytes is the approximate size of the retained records."
+          type: integer
+        config:
+          description: "Config holds the settings that were set explicitly."
+          type: object
+          additionalProperties: {type: string}
+        ranges:
+          description: "Ranges has an element for each partition. Lists omit it."
+          type: array
+          items: {$ref: "#/components/schemas/StreamRange"}
+      required: [name, id, partitions, records, bytes, config]
+    StreamList:
+      description: "List is a page of streams, sorted by name."
+      type: object
+      properties:
+        items:
+          type: array
+          items: {$ref: "#/components/schemas/StreamInfo"}
+        next:
+          description: "Next is the cursor of the next page, if there is one."
+          type: string
+      required: [items]
+    StreamPosition:
+      description: "Position is an offset in a partition."
+      type: object
+      properties:
+        partition:
+          type: integer
+        offset:
+          type: integer
+      required: [partition, offset]
+    StreamPositions:
+      description: "Positions holds offsets in a stream."
+      type: object
+      properties:
+        id:
+          description: "ID is the ID of the stream. If a request has one, it fails for a later stream with the same name."
+          type: string
+        items:
+          type: array
+          items: {$ref: "#/components/schemas/StreamPosition"}
+      required: [items]
+    StreamProduce:
+      description: "Produce is a request to append records. Either all of them are stored, or none."
+      type: object
+      properties:
+        id:
+          description: "ID is the ID of the stream. If it is set, the request fails for a later stream with the same name."
+          type: string
+        records:
+          type: array
+          items: {$ref: "#/components/schemas/StreamRecord"}
+      required: [records]
+    StreamRange:
+      description: "Range describes the records of a partition."
+      type: object
+      properties:
+        partition:
+          type: integer
+        start:
+          description: "Start is the offset of the first retained record."
+          type: integer
+        end:
+          description: "End is the offset that the next record will get."
+          type: integer
+        bytes:
+          type: integer
+      required: [partition, start, end, bytes]
+    StreamRecord:
+      description: "Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent."
+      type: object
+      properties:
+        partition:
+          description: "Partition is optional for a producer. By default, the key chooses it as in Kafka's Java client."
+          type: integer
+        offset:
+          description: "Offset is ignored in a request."
+          type: integer
+        timestamp_ms:
+          description: "Timestamp is optional for a producer, and defaults to the server's time."
+          type: integer
+        key:
+          type: string
+        key_base64:
+          type: string
+          contentEncoding: base64
+        value:
+          type: string
+        value_base64:
+          type: string
+          contentEncoding: base64
+        headers:
+          type: array
+          items: {$ref: "#/components/schemas/StreamHeader"}
+    StreamSpec:
+      description: "Spec is a request to create or alter a stream."
+      type: object
+      properties:
+        partitions:
+          description: "Partitions is the number of partitions. If it is 0, a new stream gets the agent's default, and an existing one keeps its number."
+          type: integer
+        config:
+          description: "Config holds settings, by the names of Kafka's topic configuration. Other settings do not change."
+          type: object
+          additionalProperties: {type: string}
+        unset:
+          description: "Unset names settings that return to their defaults."
+          type: array
+          items: {type: string}
     Submitted:
       description: "Submitted is the response to a job submission."
       type: object

@@ -63,7 +63,8 @@ func TestRoutes(t *testing.T) {
 			t.Errorf("%s %s: everybody may", r.method, r.path)
 		}
 		// They show memory, what users did, and secrets' names.
-		private := strings.HasPrefix(r.path, "/debug/pprof") || strings.HasSuffix(r.path, "/profile") || strings.HasSuffix(r.path, "/flame") || r.path == "/v1/audit" || r.path == "/v1/gossip/keys"
+		private := strings.HasPrefix(r.path, "/debug/pprof") || strings.HasSuffix(r.path, "/profile") || strings.HasSuffix(r.path, "/flame") || r.path == "/v1/audit" || r.path == "/v1/gossip/keys" ||
+			r.path == "/v1/stream-backup"
 		if private != (!r.changes() && r.role == "admin") {
 			t.Errorf("%s %s: role %s", r.method, r.path, r.role)
 		}
@@ -90,30 +91,36 @@ func newWriter(t *testing.T) *writer {
 	if err != nil || len(names) == 0 {
 		t.Fatal(names, err)
 	}
-	for _, name := range names {
+	more, _ := filepath.Glob("../api/streams/*.go")
+	for _, name := range append(names, more...) {
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, d := range f.Decls {
 			if g, ok := d.(*ast.GenDecl); ok {
-				w.declaration(g)
+				w.declaration(g, schemaPrefixes[f.Name.Name])
 			}
 		}
 	}
 	return w
 }
 
-func (w *writer) declaration(g *ast.GenDecl) {
+// schemaPrefixes qualifies the types of the packages below api.
+var schemaPrefixes = map[string]string{"streams": "Stream"}
+
+func schemaName(t reflect.Type) string { return schemaPrefixes[filepath.Base(t.PkgPath())] + t.Name() }
+
+func (w *writer) declaration(g *ast.GenDecl, prefix string) {
 	for _, s := range g.Specs {
 		switch s := s.(type) {
 		case *ast.TypeSpec:
-			w.types[s.Name.Name] = comment(g.Doc, nil)
+			w.types[prefix+s.Name.Name] = comment(g.Doc, nil)
 			if st, ok := s.Type.(*ast.StructType); ok {
-				w.fields[s.Name.Name] = map[string]string{}
+				w.fields[prefix+s.Name.Name] = map[string]string{}
 				for _, f := range st.Fields.List {
 					for _, n := range f.Names {
-						w.fields[s.Name.Name][n.Name] = comment(f.Doc, f.Comment)
+						w.fields[prefix+s.Name.Name][n.Name] = comment(f.Doc, f.Comment)
 					}
 				}
 			}
@@ -165,7 +172,7 @@ func (w *writer) document() []byte {
 		w.line("title: Weir")
 		w.line("version: v1")
 		w.line("description: %s", strconv.Quote("The HTTP API of a cluster. Fields may be added to responses, but none is removed or changes its meaning. "+
-			"Times are microseconds since 1970. Every error has the form of ErrorBody. A follower forwards requests to the leader, or redirects to it with status 307."))
+			"Times are microseconds since 1970, unless their name ends with _ms. Every error has the form of ErrorBody. A follower forwards requests to the leader, or redirects to it with status 307."))
 	})
 	w.in("security", func() { w.line("- token: []") })
 	w.in("paths", func() {
@@ -230,9 +237,12 @@ func (w *writer) sorted() []byte {
 func (w *writer) operation(r *route) {
 	w.line("operationId: %s", r.id)
 	w.line("summary: %s", strconv.Quote(r.summary))
-	if r.role == "" {
+	switch {
+	case r.role == "":
 		w.line("security: []")
-	} else {
+	case r.grant != "":
+		w.about("Requires a token with the role " + string(r.role) + ", or with the grant " + r.grant + ".")
+	default:
 		w.line("description: %s", strconv.Quote("Requires a token with the role "+string(r.role)+"."))
 	}
 	var inPath []string
@@ -302,8 +312,8 @@ func (w *writer) reference(t reflect.Type) string {
 	case reflect.Pointer:
 		return w.reference(t.Elem())
 	case reflect.Struct:
-		w.schemas[t.Name()] = t
-		return fmt.Sprintf(`{$ref: "#/components/schemas/%s"}`, t.Name())
+		w.schemas[schemaName(t)] = t
+		return fmt.Sprintf(`{$ref: "#/components/schemas/%s"}`, schemaName(t))
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
 			return "{type: string, contentEncoding: base64}"
@@ -315,7 +325,7 @@ func (w *writer) reference(t reflect.Type) string {
 		return "{type: boolean}"
 	case reflect.Float64:
 		return "{type: number}"
-	case reflect.Int, reflect.Int64, reflect.Uint64:
+	case reflect.Int, reflect.Int32, reflect.Int64, reflect.Uint64:
 		return "{type: integer}"
 	case reflect.String:
 		if values := w.values[t.Name()]; t.PkgPath() != "" && len(values) > 0 {
@@ -352,8 +362,8 @@ func pairs(flow string) iter.Seq2[string, string] {
 }
 
 func (w *writer) schema(t reflect.Type) {
-	w.in(t.Name(), func() {
-		w.about(w.types[t.Name()])
+	w.in(schemaName(t), func() {
+		w.about(w.types[schemaName(t)])
 		w.line("type: object")
 		var required []string
 		w.in("properties", func() {
@@ -363,15 +373,15 @@ func (w *writer) schema(t reflect.Type) {
 				if name == "" {
 					panic("web: " + t.Name() + "." + f.Name + " has no name in JSON")
 				}
-				if opts != "omitempty" {
+				if opts != "omitempty" && opts != "omitzero" {
 					required = append(required, name)
 				}
-				if about := w.fields[t.Name()][f.Name]; about == "" && w.reference(f.Type) == "{}" {
+				if about := w.fields[schemaName(t)][f.Name]; about == "" && w.reference(f.Type) == "{}" {
 					w.line("%s: {}", name)
 					continue
 				}
 				w.in(name, func() {
-					w.about(w.fields[t.Name()][f.Name])
+					w.about(w.fields[schemaName(t)][f.Name])
 					for k, v := range pairs(w.reference(f.Type)) {
 						w.line("%s: %s", k, v)
 					}

@@ -15,8 +15,12 @@ type route struct {
 	id      string
 	summary string
 	// role is what the caller's token must have; "" lets everybody in.
-	role  token.Role
-	query []param
+	role token.Role
+	// grant, if set, is an action whose grant on the stream or group can replace the role.
+	grant string
+	// records marks a route that transfers stream records. The audit log counts its repeated requests.
+	records bool
+	query   []param
 	// request and response are values of the types of the bodies; nil where there is none.
 	request, response any
 	// stream says that the response is a line of JSON for each value, and goes on.
@@ -238,6 +242,7 @@ var routes = []route{
 }
 
 func init() {
+	routes = append(routes, storageRoutes...)
 	for i := range routes {
 		if r := &routes[i]; r.method == http.MethodGet && !r.local {
 			r.query = with(r.query, []param{staleRead})

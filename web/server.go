@@ -54,6 +54,8 @@ type Options struct {
 	Observer Observer
 	// SQL runs the texts of the page; without it they are refused.
 	SQL SQL
+	// Streams is the stream storage; nil if the server has none.
+	Streams Streams
 	// CaughtUp reports whether this server's replica of the cluster's state is up to date: now, and at any time since
 	// the server started. Default: always.
 	CaughtUp func() (now, ever bool)
@@ -120,6 +122,8 @@ type Server struct {
 	running  semaphore
 	uploads  semaphore
 	lookups  lookupCounts
+
+	produces, fetches, backups semaphore
 }
 
 // New makes a server. It starts nothing. Without a Backend it is that of an agent which is no
@@ -128,7 +132,8 @@ func New(b Backend, o Options) *Server {
 	o.EnsureDefaults()
 	s := &Server{backend: b, opts: o, mux: http.NewServeMux(), sites: http.NewCrossOriginProtection(),
 		known: newMeters(o.Rate, o.Burst), strange: newMeters(1, 20), keys: newMeters(o.Keys, max(int(o.Keys), 20_000)),
-		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads)}
+		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads),
+		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups)}
 	for i := range routes {
 		r := &routes[i]
 		if b == nil && !r.every {

@@ -156,7 +156,7 @@ func Default() Config {
 		DataDir:   "weir-data",
 		Listen:    Listen{HTTP: "127.0.0.1:7470", Gossip: "127.0.0.1:7471", RPC: "127.0.0.1:7472", Executors: "127.0.0.1", Beam: "127.0.0.1:8099"},
 		Beam:      Beam{Parallelism: 1},
-		Streams:   Streams{AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20},
+		Streams:   Streams{AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20},
 		Slots:     runtime.GOMAXPROCS(0),
 		Log:       Log{Level: "info", Format: "text"},
 		Limits:    Limits{Artifact: 1 << 30, Artifacts: 10 << 30, LocalFiles: 32 << 30, ExecutorLog: 64 << 20, Audit: 16 << 20, RequestsPerSecond: 100, KeysPerSecond: 200_000},

@@ -3,7 +3,9 @@ package config
 import (
 	"net"
 	"strconv"
+	"strings"
 
+	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/web"
 )
@@ -13,10 +15,16 @@ type Streams struct {
 	Advertise  string `yaml:"advertise" about:"host:port that Kafka clients are told to connect to, such as a DNS name or a forwarded port; defaults to the address of listen.kafka, or to advertise if that listens on all addresses"`
 	AutoCreate bool   `yaml:"auto_create" about:"creates a stream when a Kafka client first uses its name"`
 	Partitions int    `yaml:"partitions" about:"number of partitions of a stream whose creator does not choose one"`
-	Quota      Size   `yaml:"quota" about:"total size of the stream files above which records are rejected; 0 means no limit"`
+	Quota      Size   `yaml:"quota" about:"total size of the stream files on the disk above which records are rejected; 0 means no limit"`
 	MinFree    Size   `yaml:"min_free" about:"free disk space below which records are rejected"`
 	Buffers    Size   `yaml:"buffers" about:"memory for the requests and responses of Kafka clients"`
+
+	Bucket      string `yaml:"bucket" about:"URL of a directory in object storage, such as s3://bucket/streams, to which older stream files are moved; by default all stay on the disk"`
+	LocalSize   Size   `yaml:"local_size" about:"size of the newest stream files that stay on the disk if there is a bucket; at most a quarter of streams.quota is used"`
+	BucketCache Size   `yaml:"bucket_cache" about:"memory for caching what is read from the bucket"`
 }
+
+const minBucketCache Size = 16 << 20
 
 // minStreamBuffers leaves room for a request with a batch of the maximum size.
 const minStreamBuffers Size = 4 * streamlog.MaxBatch
@@ -52,6 +60,24 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 	}
 	if s.Buffers < minStreamBuffers {
 		wrong("streams.buffers", "%s must be at least %s", s.Buffers, minStreamBuffers)
+	}
+	s.checkBucket(wrong)
+}
+
+func (s *Streams) checkBucket(wrong func(key, format string, args ...any)) {
+	if s.Bucket == "" {
+		return
+	}
+	if !object.IsURL(s.Bucket) || strings.HasPrefix(s.Bucket, "file:") {
+		wrong("streams.bucket", "%q is not the URL of a bucket, such as s3://bucket/streams", s.Bucket)
+	} else if err := object.Check(s.Bucket); err != nil {
+		wrong("streams.bucket", "%v", err)
+	}
+	if s.LocalSize < 0 {
+		wrong("streams.local_size", "it must not be negative")
+	}
+	if s.BucketCache < minBucketCache {
+		wrong("streams.bucket_cache", "%s must be at least %s", s.BucketCache, minBucketCache)
 	}
 }
 

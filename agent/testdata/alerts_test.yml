@@ -244,3 +244,16 @@ tests:
             exp_annotations:
               summary: A stream file on s1 is corrupt or missing
               description: The agent's log names the file. Restore it from a backup.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_offload_failing{instance="s1"}', values: '0 1x12'}
+    alert_rule_test:
+      - {alertname: WeirStreamOffloadFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirStreamOffloadFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: warning}
+            exp_annotations:
+              summary: The streams on s1 cannot change their bucket
+              description: Files accumulate on the disk or in the bucket. The agent's log gives the reason.

@@ -40,8 +40,9 @@ func startAgent(ts *testscript.TestScript, neg bool, args []string) {
 		end.(func())()
 		return
 	}
-	if neg || len(args) > 0 {
-		ts.Fatalf("usage: agent, or agent end where there is one")
+	streams := len(args) == 1 && args[0] == "streams"
+	if neg || len(args) > 0 && !streams {
+		ts.Fatalf("usage: agent [streams], or agent end where there is one")
 	}
 	// The directory is relative, as it is by itself; programs run in others.
 	here, err := os.Getwd()
@@ -52,6 +53,9 @@ func startAgent(ts *testscript.TestScript, neg bool, args []string) {
 	c.Name, c.DataDir, c.Slots = "host1", data, 2
 	c.Listen.HTTP, c.Listen.RPC, c.Listen.Gossip = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	c.Server.Enabled, c.Server.BootstrapExpect = true, 1
+	if streams {
+		c.Listen.Kafka, c.Streams.MinFree = "127.0.0.1:0", 0
+	}
 	if _, err := os.Stat(ts.MkAbs("secrets")); err == nil {
 		c.SecretsDir = ts.MkAbs("secrets")
 	}

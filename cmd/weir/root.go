@@ -23,6 +23,7 @@ var commands = []func() *cobra.Command{
 	newUICmd,
 	newJobCmd,
 	newScheduleCmd,
+	newStreamCmd,
 	newNodeCmd,
 	newMembersCmd,
 	newGossipCmd,

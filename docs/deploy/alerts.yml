@@ -155,3 +155,11 @@ groups:
         annotations:
           summary: A stream file on {{ $labels.instance }} is corrupt or missing
           description: The agent's log names the file. Restore it from a backup.
+
+      - alert: WeirStreamOffloadFailing
+        expr: max by (instance) (weir_streams_offload_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The streams on {{ $labels.instance }} cannot change their bucket
+          description: Files accumulate on the disk or in the bucket. The agent's log gives the reason.

@@ -41,7 +41,11 @@ type agent struct {
 	weir, kafka string
 }
 
-func start(t *testing.T, secure bool) *agent {
+func start(t *testing.T, secure bool) *agent { return startWith(t, secure, map[string]any{}) }
+
+// startWith adds keys to the configuration of the streams.
+func startWith(t *testing.T, secure bool, streams map[string]any) *agent {
+	streams["partitions"], streams["min_free"] = 3, "16MiB"
 	a := &agent{t: t}
 	var err error
 	a.weir, err = binary()
@@ -56,7 +60,7 @@ func start(t *testing.T, secure bool) *agent {
 		Configure: func(_ int, c map[string]any) {
 			l.Close() // the cluster has chosen its other ports
 			c["listen"].(map[string]any)["kafka"] = a.kafka
-			c["streams"] = map[string]any{"partitions": 3, "min_free": "16MiB"}
+			c["streams"] = streams
 		},
 	})
 	a.must(err)

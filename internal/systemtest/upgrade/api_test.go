@@ -19,6 +19,7 @@ import (
 
 	// What a test links decides whether its result may come from the cache.
 	_ "github.com/weirflow/weir/api/client"
+	_ "github.com/weirflow/weir/api/streams"
 	_ "github.com/weirflow/weir/beam/statecache"
 	_ "github.com/weirflow/weir/checkpoint/store/cloud"
 	_ "github.com/weirflow/weir/checkpoint/store/local"
@@ -66,7 +67,7 @@ const (
 // promised are the packages that users import.
 var promised = []string{
 	"sdk/...", "operator/...", "state", "flow", "flow/codec", "table", "obs", "connector/...", "checkpoint/store/...",
-	"api", "api/client", "beam/statecache",
+	"api", "api/client", "api/streams", "beam/statecache",
 }
 
 // accepted are changes that apidiff calls incompatible and that break no program, as TestAPI

@@ -1,0 +1,91 @@
+// Package streams defines the requests and responses of the HTTP API for stream storage and consumer groups. Package
+// api/client sends them. Unlike elsewhere in the API, times are Unix milliseconds, as in Kafka.
+package streams
+
+// Spec is a request to create or alter a stream.
+type Spec struct {
+	// Partitions is the number of partitions. If it is 0, a new stream gets the agent's default, and an existing one keeps its number.
+	Partitions int32 `json:"partitions,omitempty"`
+	// Config holds settings, by the names of Kafka's topic configuration. Other settings do not change.
+	Config map[string]string `json:"config,omitempty"`
+	// Unset names settings that return to their defaults.
+	Unset []string `json:"unset,omitempty"`
+}
+
+// Info describes a stream.
+type Info struct {
+	Name string `json:"name"`
+	// ID distinguishes the stream from earlier ones with the same name.
+	ID         string `json:"id"`
+	Partitions int32  `json:"partitions"`
+	// Records is the number of retained records.
+	Records int64 `json:"records"`
+	// Bytes is the approximate size of the retained records.
+	Bytes int64 `json:"bytes"`
+	// Config holds the settings that were set explicitly.
+	Config map[string]string `json:"config"`
+	// Ranges has an element for each partition. Lists omit it.
+	Ranges []Range `json:"ranges,omitempty"`
+}
+
+// Range describes the records of a partition.
+type Range struct {
+	Partition int32 `json:"partition"`
+	// Start is the offset of the first retained record.
+	Start int64 `json:"start"`
+	// End is the offset that the next record will get.
+	End   int64 `json:"end"`
+	Bytes int64 `json:"bytes"`
+}
+
+// List is a page of streams, sorted by name.
+type List struct {
+	Items []Info `json:"items"`
+	// Next is the cursor of the next page, if there is one.
+	Next string `json:"next,omitempty"`
+}
+
+// Position is an offset in a partition.
+type Position struct {
+	Partition int32 `json:"partition"`
+	Offset    int64 `json:"offset"`
+}
+
+// Positions holds offsets in a stream.
+type Positions struct {
+	// ID is the ID of the stream. If a request has one, it fails for a later stream with the same name.
+	ID    string     `json:"id,omitempty"`
+	Items []Position `json:"items"`
+}
+
+// Group describes a consumer group.
+type Group struct {
+	Name string `json:"name"`
+	// State is Empty, PreparingRebalance, CompletingRebalance or Stable.
+	State   string `json:"state"`
+	Members int    `json:"members"`
+	// Streams names the streams in which the group has a committed offset or an assignment.
+	Streams []string `json:"streams"`
+	// Lag is the number of retained records after the committed offsets, in the partitions that have one.
+	Lag int64 `json:"lag"`
+	// Partitions has those with a committed offset or an assignment. Lists omit it.
+	Partitions []GroupPartition `json:"partitions,omitempty"`
+}
+
+// GroupPartition is the progress of a consumer group in a partition.
+type GroupPartition struct {
+	Stream    string `json:"stream"`
+	Partition int32  `json:"partition"`
+	// Committed is the offset of the next record to consume, or -1 if the group has committed none.
+	Committed int64 `json:"committed"`
+	End       int64 `json:"end"`
+	// Lag is the number of retained records after the committed offset, or 0 if there is no such offset.
+	Lag int64 `json:"lag"`
+	// Client is the client id and the host of the member to which the partition is assigned.
+	Client string `json:"client,omitempty"`
+}
+
+// GroupList holds all consumer groups, sorted by name.
+type GroupList struct {
+	Items []Group `json:"items"`
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/streamlog"
+)
+
+func newStreamBackupCmd() *cobra.Command {
+	cmd := &cobra.Command{Use: "backup FILE", Short: "Save all streams and committed offsets to a file", Args: exactly(1, "a file, or - for standard output"),
+		Long: `Backup saves all streams as of one moment, while producers and consumers continue. It includes the records that are in
+a bucket. The file must not exist, and appears only when the backup is complete and its checksums are correct.`,
+		Example: `  weir stream backup streams.tar
+  weir stream backup - | zstd > streams.tar.zst`}
+	cmd.RunE = addClusterFlags(cmd).with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
+		download := func(to io.Writer) error {
+			return cl.BackupStreams(ctx, func(from io.Reader) error { return streamlog.VerifyBackup(io.TeeReader(from, to)) })
+		}
+		if args[0] == "-" {
+			return download(cmd.OutOrStdout())
+		}
+		if err := createDurably(args[0], download); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "saved and verified %s\n", args[0])
+		return nil
+	})
+	return cmd
+}
+
+// createDurably creates a file that has its name only after it has been written and synced.
+func createDurably(name string, write func(io.Writer) error) error {
+	if _, err := os.Lstat(name); err == nil {
+		return fmt.Errorf("%s already exists; choose another name, or delete it", name)
+	}
+	dir, err := os.Open(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	f, err := os.CreateTemp(dir.Name(), filepath.Base(name)+".*.partial")
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(write(f), f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return dir.Sync()
+}
+
+func newStreamRestoreCmd() *cobra.Command {
+	cmd := &cobra.Command{Use: "restore FILE", Short: "Restore a backup into the data directory of a stopped agent", Args: exactly(1, "a file, or - for standard input"),
+		Long: `Restore runs on the agent's machine, as the agent's user. The directory streams in the data directory must be empty
+or missing. Afterwards, start the agent and restart its clients, whose positions may be beyond the restored records.`,
+		Example: `  weir stream restore streams.tar --data-dir weir-data
+  zstd -dc streams.tar.zst | weir stream restore - --data-dir weir-data`}
+	dataDir := cmd.Flags().String("data-dir", "", "the agent's data `DIR`; required")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *dataDir == "" {
+			return misuse("--data-dir is required")
+		}
+		in, err := openInput(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		dir := filepath.Join(*dataDir, "streams")
+		restored, err := streamlog.Restore(streamlog.Options{Dir: dir}, interruptible{cmd.Context(), in})
+		if err != nil {
+			return fmt.Errorf("restoring %s into %s: %w", args[0], dir, err)
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "streams restored into %s: %d\n", dir, len(restored))
+		return nil
+	}
+	return cmd
+}
+
+// interruptible is a reader that fails once its context has ended.
+type interruptible struct {
+	ctx context.Context
+	io.Reader
+}
+
+func (r interruptible) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.Reader.Read(p)
+}

@@ -1,0 +1,117 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/streamlog"
+)
+
+// Coordinator knows the members of consumer groups.
+type Coordinator interface {
+	// Groups returns the sorted names of the groups that have members or committed offsets.
+	Groups() []string
+	// DescribeGroup must not use the log.
+	DescribeGroup(name string) kmsg.DescribeGroupsResponseGroup
+}
+
+// Groups lists the consumer groups.
+func (s *Service) Groups() streams.GroupList {
+	list := streams.GroupList{Items: []streams.Group{}}
+	for _, name := range s.Coordinator.Groups() {
+		if g, err := s.Group(name); err == nil {
+			g.Partitions = nil
+			list.Items = append(list.Items, g)
+		}
+	}
+	return list
+}
+
+// Group returns a consumer group with its progress in each partition.
+func (s *Service) Group(name string) (streams.Group, error) {
+	d, committed := s.Coordinator.DescribeGroup(name), s.Log.Offsets(name)
+	g := streams.Group{Name: name, State: d.State, Members: len(d.Members), Streams: []string{}}
+	if g.Members == 0 && len(committed) == 0 {
+		return g, api.Errorf(api.CodeNotFound, "there is no consumer group %.260q", name).WithHint("weir stream groups lists them")
+	}
+	clients := assignments(d)
+	for p := range clients {
+		if _, ok := committed[p]; !ok {
+			committed[p] = streamlog.Offset{Offset: -1}
+		}
+	}
+	byName := func(a, b streamlog.Partition) int {
+		return cmp.Or(cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Index, b.Index))
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(committed), byName) {
+		r, err := s.Log.Range(p)
+		if err != nil {
+			continue // the stream has been deleted
+		}
+		progress := streams.GroupPartition{Stream: p.Stream, Partition: p.Index, Committed: committed[p].Offset, End: r.End, Client: clients[p]}
+		progress.Lag = r.Lag(progress.Committed)
+		g.Partitions, g.Streams, g.Lag = append(g.Partitions, progress), append(g.Streams, p.Stream), g.Lag+progress.Lag
+	}
+	g.Streams = slices.Compact(g.Streams)
+	return g, nil
+}
+
+// assignments maps partitions to the clients that consume them. Groups of other protocols, such as Kafka Connect's, have none.
+func assignments(d kmsg.DescribeGroupsResponseGroup) map[streamlog.Partition]string {
+	clients := map[streamlog.Partition]string{}
+	for _, m := range d.Members {
+		var a kmsg.ConsumerMemberAssignment
+		if d.ProtocolType != "consumer" || a.ReadFrom(m.MemberAssignment) != nil {
+			continue
+		}
+		client := api.Shorten(m.ClientID, 200) + m.ClientHost
+		for _, t := range a.Topics {
+			for _, i := range t.Partitions {
+				clients[streamlog.Partition{Stream: t.Topic, Index: i}] = client
+			}
+		}
+	}
+	return clients
+}
+
+// checkInactive fails for a group with members, which would overwrite a change to its offsets.
+func (s *Service) checkInactive(group string) error {
+	if len(s.Coordinator.DescribeGroup(group).Members) > 0 {
+		return api.Errorf(api.CodeConflict, "consumer group %.260q has active members", group).WithHint("stop its consumers first")
+	}
+	return nil
+}
+
+// ResetGroup sets committed offsets.
+func (s *Service) ResetGroup(ctx context.Context, group, stream string, to streams.Positions) (streams.Group, error) {
+	positions, err := s.resolve(stream, to)
+	if err != nil {
+		return streams.Group{}, err
+	}
+	offsets := map[streamlog.Partition]streamlog.Offset{}
+	for p, offset := range positions {
+		// A consumer with a deleted offset would apply auto.offset.reset, which by default skips all records.
+		r, _ := s.Log.Range(p) // CommitOffsets reports a missing partition
+		offsets[p] = streamlog.Offset{Offset: max(offset, r.Start)}
+	}
+	if err := s.Log.CommitOffsets(ctx, group, offsets, func() error { return s.checkInactive(group) }); err != nil {
+		return streams.Group{}, apiError(err)
+	}
+	return s.Group(group)
+}
+
+// DeleteGroup deletes the committed offsets of a group.
+func (s *Service) DeleteGroup(ctx context.Context, group string) (api.Done, error) {
+	_, err := s.Group(group)
+	if err = cmp.Or(err, s.checkInactive(group)); err == nil {
+		err = s.Log.DeleteOffsets(ctx, group, slices.Collect(maps.Keys(s.Log.Offsets(group))))
+	}
+	return api.Done{Message: fmt.Sprintf("deleted consumer group %q", group)}, apiError(err)
+}

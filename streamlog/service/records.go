@@ -1,0 +1,135 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+const (
+	// fetchBytes is the size of the records at which a response ends.
+	fetchBytes = 1 << 20
+	// maxRecordBytes is the size of the largest record in a response. JSON may expand a byte to six.
+	maxRecordBytes = 8 << 20
+)
+
+// Produce appends records atomically, and returns their positions.
+func (s *Service) Produce(ctx context.Context, name string, request streams.Produce) (streams.Positions, error) {
+	st, err := s.find(name, request.ID)
+	if err != nil {
+		return streams.Positions{}, err
+	}
+	out := streams.Positions{ID: idOf(st), Items: make([]streams.Position, len(request.Records))}
+	byPartition, now, elements := map[int32][]batch.Record{}, time.Now().UnixMilli(), 0
+	partitioner, keyed := kgo.StickyKeyPartitioner(nil).ForTopic(name), new(kgo.Record)
+	for i := range request.Records {
+		from := &request.Records[i]
+		if elements += 1 + len(from.Headers); elements > streams.MaxRecords {
+			return out, api.Errorf(api.CodeTooLarge, "the request has more than %d records and headers", streams.MaxRecords).WithHint("split it")
+		}
+		if err := from.Validate(); err != nil {
+			return out, api.Errorf(api.CodeInvalid, "record %d: %v", i+1, err)
+		}
+		r := batch.Record{
+			Timestamp: *cmp.Or(from.Timestamp, &now), Key: streams.Decode(from.Key, from.KeyBase64), Value: streams.Decode(from.Value, from.ValueBase64),
+		}
+		for _, h := range from.Headers {
+			r.Headers = r.Headers.With(h.Key, streams.Decode(h.Value, h.ValueBase64))
+		}
+		keyed.Key = r.Key
+		p := int32(partitioner.Partition(keyed, int(st.Partitions)))
+		if from.Partition != nil {
+			p = *from.Partition
+		}
+		out.Items[i], byPartition[p] = streams.Position{Partition: p, Offset: int64(len(byPartition[p]))}, append(byPartition[p], r)
+	}
+	first, err := s.Log.AppendRecords(ctx, st, byPartition)
+	for i := range out.Items {
+		out.Items[i].Offset += first[out.Items[i].Partition]
+	}
+	return out, apiError(err)
+}
+
+// Await returns when a fetch would return a record or an error, or when its time to wait has passed.
+func (s *Service) Await(ctx context.Context, name string, request streams.Fetch) {
+	offsets, err := s.resolve(name, streams.Positions{ID: request.ID, Items: request.From})
+	if err != nil || request.WaitMillis <= 0 {
+		return
+	}
+	watcher := s.Log.Watch(slices.Collect(maps.Keys(offsets)))
+	defer watcher.Close()
+	for p, offset := range offsets {
+		if r, err := s.Log.Range(p); err != nil || r.End != offset {
+			return
+		}
+	}
+	select {
+	case <-watcher.Changed():
+	case <-time.After(time.Duration(request.WaitMillis) * time.Millisecond):
+	case <-ctx.Done():
+	}
+}
+
+// Fetch reads records without waiting. If an error follows some records, it is left for the next request.
+func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, error) {
+	out := streams.Fetched{Records: []streams.Record{}}
+	if _, err := s.resolve(name, streams.Positions{ID: request.ID, Items: request.From}); err != nil {
+		return out, err
+	}
+	reader := s.Log.NewReader()
+	defer reader.Close()
+	next, reached, size, elements := slices.Clone(request.From), 0, 0, 0
+	room := func() bool {
+		return len(out.Records) < request.Limit && size < fetchBytes && elements < streams.MaxRecords
+	}
+	for ; reached < len(next) && room(); reached++ {
+		at := &next[reached]
+		p := streamlog.Partition{Stream: name, Index: at.Partition}
+		var tooLarge error
+		_, err := reader.Records(p, at.Offset, func(r batch.Record) bool {
+			record, ok := encodeRecord(p.Index, r)
+			if !ok {
+				tooLarge = api.Errorf(api.CodeTooLarge, "the record at offset %d of %s has more than %d bytes or %d headers",
+					r.Offset, p, maxRecordBytes, streams.MaxRecords).WithHint("read it with a Kafka client")
+				return false
+			}
+			out.Records, at.Offset, size, elements = append(out.Records, record), r.Offset+1, size+r.Size(), elements+1+len(record.Headers)
+			return room()
+		})
+		if err = cmp.Or(err, tooLarge); err != nil && len(out.Records) == 0 {
+			return out, apiError(err)
+		} else if err != nil {
+			break
+		}
+	}
+	out.Next = slices.Concat(next[reached:], next[:reached])
+	_, err := s.find(name, request.ID) // the stream may have been replaced during the read
+	return out, err
+}
+
+// encodeRecord fails if the record is too large for a response.
+func encodeRecord(partition int32, r batch.Record) (out streams.Record, ok bool) {
+	if r.Size() > maxRecordBytes {
+		return out, false
+	}
+	out.Partition, out.Offset, out.Timestamp = &partition, new(r.Offset), new(r.Timestamp)
+	out.Key, out.KeyBase64 = streams.Encode(r.Key)
+	out.Value, out.ValueBase64 = streams.Encode(r.Value)
+	for key, value := range r.Headers.All {
+		h := streams.Header{Key: string(key)}
+		h.Value, h.ValueBase64 = streams.Encode(value)
+		if out.Headers = append(out.Headers, h); len(out.Headers) > streams.MaxRecords {
+			return out, false
+		}
+	}
+	return out, true
+}

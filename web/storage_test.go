@@ -1,0 +1,96 @@
+package web_test
+
+import (
+	"context"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/web"
+	"github.com/weirflow/weir/web/token"
+)
+
+// acceptingStreams accepts the requests that these tests let through.
+type acceptingStreams struct{ web.Streams }
+
+func (acceptingStreams) Produce(context.Context, string, streams.Produce) (streams.Positions, error) {
+	return streams.Positions{}, nil
+}
+
+func (acceptingStreams) ResetGroup(context.Context, string, string, streams.Positions) (streams.Group, error) {
+	return streams.Group{}, nil
+}
+
+// grantedBench has only a token with the role read and some grants.
+func grantedBench(t *testing.T, storage web.Streams, grants ...token.Grant) *bench {
+	file := filepath.Join(t.TempDir(), "tokens.json")
+	text, err := token.Create(file, "app", token.Read, day, time.Time{}, grants...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := newBench(t, func(o *web.Options) {
+		o.Streams = storage
+		if o.Tokens, err = token.Open(file, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+	})
+	b.tokens[token.Read] = text
+	return b
+}
+
+func TestStreamGrants(t *testing.T) {
+	needs := map[string]token.Grant{
+		"POST streams/NAME": "create:a*", "POST streams/NAME/produce": "produce:a*", "POST streams/NAME/fetch": "consume:a*",
+		"DELETE streams/NAME": "manage:a*", "POST streams/NAME/alter": "manage:a*", "POST streams/NAME/truncate": "manage:a*",
+		"DELETE consumer-group?group=NAME": "group:a*", "POST consumer-group/reset?group=NAME": "group:a*", "GET stream-backup": "",
+	}
+	for _, grant := range []token.Grant{"create:a*", "produce:a*", "consume:a*", "manage:a*", "group:a*"} {
+		b := grantedBench(t, nil, grant)
+		for request, needed := range needs {
+			for _, name := range []string{"ab", "ba"} {
+				want := http.StatusForbidden
+				if needed == grant && name == "ab" {
+					want = http.StatusNotFound // the server has no storage
+				}
+				method, path, _ := strings.Cut(strings.Replace(request, "NAME", name, 1), " ")
+				if w := b.ask(token.Read, method, "/v1/"+path, "{}"); w.Code != want {
+					t.Errorf("%s %s with %s: %d %s", method, path, grant, w.Code, w.Body)
+				}
+			}
+		}
+	}
+	b := grantedBench(t, acceptingStreams{}, "group:g", "consume:s")
+	for stream, want := range map[string]int{"s": http.StatusOK, "other": http.StatusForbidden} {
+		if w := b.ask(token.Read, "POST", "/v1/consumer-group/reset?group=g&stream="+stream, "{}"); w.Code != want {
+			t.Errorf("resetting offsets in %s: %d %s", stream, w.Code, w.Body)
+		}
+	}
+}
+
+func TestProduceBodyAndAudit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := grantedBench(t, acceptingStreams{}, "produce:s")
+		for records, want := range map[string]int{
+			`{"value": "SECRET"}`: http.StatusOK,
+			`{"value": "` + strings.Repeat(`\",`, 200_000) + `"}`: http.StatusOK,
+			`{"SECRET": 1}`:                              http.StatusBadRequest,
+			"{\"value\": \"\xe9\"}":                      http.StatusBadRequest,
+			strings.Repeat("{},", 100_000) + "{}":        http.StatusRequestEntityTooLarge,
+			strings.Repeat(" ", streams.MaxProduceBytes): http.StatusRequestEntityTooLarge,
+		} {
+			for range 3 {
+				if w := b.ask(token.Read, "POST", "/v1/streams/s/produce", `{"records": [`+records+`]}`); w.Code != want {
+					t.Errorf("%.40q: %d %s", records, w.Code, w.Body)
+				}
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		if log := b.audit.String(); strings.Count(log, "\n") != 6 || strings.Count(log, "repeated requests: 5") != 3 || strings.Contains(log, "SECRET") {
+			t.Errorf("the audit log is:\n%s", log)
+		}
+	})
+}

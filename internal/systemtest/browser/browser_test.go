@@ -35,7 +35,12 @@ func TestPage(t *testing.T) {
 	dir := t.TempDir()
 	weir, shop, city := build(t, dir, "cmd/weir"), build(t, dir, "internal/systemtest/browser/shop"), build(t, dir, "internal/systemtest/browser/city")
 	c, err := localcluster.Start(ctx, localcluster.Options{Binary: weir, Dir: filepath.Join(dir, "cluster"), Workers: 2, Secure: true,
-		Configure: func(_ int, c map[string]any) { c["sql"] = map[string]any{"locations": []string{dir}} }})
+		Configure: func(i int, c map[string]any) {
+			c["sql"] = map[string]any{"locations": []string{dir}}
+			if i == 0 { // the server
+				c["listen"].(map[string]any)["kafka"] = "127.0.0.1:0"
+			}
+		}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +54,7 @@ func TestPage(t *testing.T) {
 	cmd.Env = append(os.Environ(), "ADMIN="+link(t, c.Client(token.Admin)), "DATA="+link(t, c.Client(token.Data)), "READER="+link(t, c.Client(token.Read)),
 		"ANALYST="+link(t, c.Client(token.Submit)), "VISITOR="+link(t, c.Client(token.Data)),
 		"OPERATOR="+link(t, c.Client(token.Submit)), "DATED="+build(t, dir, "cmd/weir/testdata/jobs/dated"),
-		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)),
+		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)), "STREAMS="+link(t, c.Client(token.Admin)),
 		"CITY="+link(t, alone(t, city)), "HUNG="+link(t, hungJob(t)), "SHOP="+shop, "STATE="+filepath.Join(dir, "state"))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

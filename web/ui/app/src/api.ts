@@ -17,6 +17,7 @@ export type Flame = Schemas["Flame"];
 export type Frame = Schemas["FlameFrame"];
 export type Finding = Schemas["Finding"];
 export type Sample = Schemas["Sample"];
+export type Stream = Schemas["StreamInfo"];
 
 /** Refused is an error response, with a hint on how to resolve it. */
 export class Refused extends Error {
@@ -110,4 +111,5 @@ export async function all<T>(path: string, signal?: AbortSignal, most = 5000): P
 /** The statuses of jobs that have ended. */
 export const ended: string[] = ["finished", "stopped", "cancelled", "failed"];
 
+export const stream = (name: string, rest = "") => `/v1/streams/${encodeURIComponent(name)}${rest}`;
 export const job = (name: string, rest = "") => `/v1/jobs/${encodeURIComponent(name)}${rest}`;

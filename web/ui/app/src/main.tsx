@@ -3,6 +3,7 @@ import { useEffect } from "preact/hooks";
 import { Agents } from "./agents";
 import { get, type Caller } from "./api";
 import { Audit } from "./audit";
+import { GroupPage } from "./groups";
 import { useLive } from "./hooks";
 import { JobPage } from "./job";
 import { Jobs } from "./jobs";
@@ -12,12 +13,14 @@ import { Notice } from "./parts";
 import { catchLinks, to, usePlace } from "./place";
 import { SchedulePage, Schedules } from "./schedules";
 import { SQL } from "./sql";
+import { StreamPage, Streams } from "./streams";
 import { Submit } from "./submit";
 import "./style.css";
 import "./visible";
 
 function App() {
-  const { path } = usePlace();
+  const { path, query } = usePlace();
+  const group = query.get("group");
   const me = useLive<Caller>((_, signal) => get("/v1/caller", {}, signal), 30_000, []);
   const first = path[0] ?? "";
   useEffect(() => {
@@ -38,6 +41,7 @@ function App() {
         <nav aria-label="Main">
           {tab("", "Jobs")}
           {tab("schedules", "Schedules")}
+          {tab("streams", "Streams")}
           {["submit", "admin"].includes(me.value?.role ?? "") && tab("sql", "SQL")}
           {tab("agents", "Agents")}
           {me.value?.role === "admin" && tab("audit", "Audit")}
@@ -51,6 +55,7 @@ function App() {
         {first === "" && <Jobs />}
         {first === "jobs" && path[1] && <JobPage name={path[1]} key={path[1]} />}
         {first === "schedules" && (path[1] ? <SchedulePage name={path[1]} key={path[1]} /> : <Schedules />)}
+        {first === "streams" && (path[1] ? <StreamPage name={path[1]} key={path[1]} /> : group ? <GroupPage name={group} /> : <Streams />)}
         {first === "sql" && <SQL />}
         {first === "agents" && <Agents />}
         {first === "audit" && <Audit />}

@@ -1039,6 +1039,238 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/streams": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the stored streams
+         * @description Requires a token with the role read.
+         */
+        get: operations["listStreams"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a stream and the offsets of its partitions
+         * @description Requires a token with the role read.
+         */
+        get: operations["getStream"];
+        put?: never;
+        /**
+         * Create a stream
+         * @description Requires a token with the role submit, or with the grant create.
+         */
+        post: operations["createStream"];
+        /**
+         * Delete a stream, with its records and committed offsets
+         * @description Requires a token with the role admin, or with the grant manage.
+         */
+        delete: operations["deleteStream"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/alter": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Change the settings of a stream, or add partitions
+         * @description Requires a token with the role admin, or with the grant manage.
+         */
+        post: operations["alterStream"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/truncate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Delete the records before some offsets
+         * @description Requires a token with the role admin, or with the grant manage.
+         */
+        post: operations["truncateStream"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/offsets": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get, for each partition, the offset of the first record at or after a time, or its end
+         * @description Requires a token with the role read.
+         */
+        get: operations["getStreamOffsets"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/produce": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append records atomically, and get their offsets once they are durable
+         * @description Requires a token with the role submit, or with the grant produce.
+         */
+        post: operations["produceRecords"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/fetch": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Read records, or wait for new ones
+         * @description Requires a token with the role data, or with the grant consume.
+         */
+        post: operations["fetchRecords"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/consumer-groups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the consumer groups with their lag
+         * @description Requires a token with the role read.
+         */
+        get: operations["listConsumerGroups"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/consumer-group": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a consumer group's offset and lag in each partition
+         * @description Requires a token with the role read.
+         */
+        get: operations["getConsumerGroup"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete the committed offsets of a group without members
+         * @description Requires a token with the role data, or with the grant group.
+         */
+        delete: operations["deleteConsumerGroup"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/consumer-group/reset": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Set the committed offsets of a group without members
+         * @description Requires a token with the role data, or with the grant group.
+         */
+        post: operations["resetConsumerGroup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stream-backup": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Download a consistent backup of all streams; if it fails midway, the trailer Weir-Error gives the reason
+         * @description Requires a token with the role admin.
+         */
+        get: operations["backupStreams"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -1953,6 +2185,132 @@ export interface components {
             /** @description At is AtNow (the default) or AtEpoch. */
             at?: string;
             get: components["schemas"]["StateGet"][];
+        };
+        /** @description Fetch is a request to read records. */
+        StreamFetch: {
+            /** @description ID is the ID of the stream. If it is set, the request fails for a later stream with the same name. */
+            id?: string;
+            /** @description From names the partitions, which are read in this order, and their first offsets. */
+            from: components["schemas"]["StreamPosition"][];
+            /** @description Limit is the maximum number of records, up to 10000; default 100. A response also ends after about 1 MiB. */
+            limit?: number;
+            /** @description WaitMillis is how long to wait if there is no record, up to 20000. */
+            wait_ms?: number;
+        };
+        /** @description Fetched holds records, in offset order within each partition. */
+        StreamFetched: {
+            records: components["schemas"]["StreamRecord"][];
+            /** @description Next is the from field of the next request. The partitions that were not reached come first, so that none starves. */
+            next: components["schemas"]["StreamPosition"][];
+        };
+        /** @description Group describes a consumer group. */
+        StreamGroup: {
+            name: string;
+            /** @description State is Empty, PreparingRebalance, CompletingRebalance or Stable. */
+            state: string;
+            members: number;
+            /** @description Streams names the streams in which the group has a committed offset or an assignment. */
+            streams: string[];
+            /** @description Lag is the number of retained records after the committed offsets, in the partitions that have one. */
+            lag: number;
+            /** @description Partitions has those with a committed offset or an assignment. Lists omit it. */
+            partitions?: components["schemas"]["StreamGroupPartition"][];
+        };
+        /** @description GroupList holds all consumer groups, sorted by name. */
+        StreamGroupList: {
+            items: components["schemas"]["StreamGroup"][];
+        };
+        /** @description GroupPartition is the progress of a consumer group in a partition. */
+        StreamGroupPartition: {
+            stream: string;
+            partition: number;
+            /** @description Committed is the offset of the next record to consume, or -1 if the group has committed none. */
+            committed: number;
+            end: number;
+            /** @description Lag is the number of retained records after the committed offset, or 0 if there is no such offset. */
+            lag: number;
+            /** @description Client is the client id and the host of the member to which the partition is assigned. */
+            client?: string;
+        };
+        /** @description Header is a header of a record. Its value has the same two forms as that of the record. */
+        StreamHeader: {
+            key: string;
+            value?: string;
+            value_base64?: string;
+        };
+        /** @description Info describes a stream. */
+        StreamInfo: {
+            name: string;
+            /** @description ID distinguishes the stream from earlier ones with the same name. */
+            id: string;
+            partitions: number;
+            /** @description Records is the number of retained records. */
+            records: number;
+            /** @description Bytes is the approximate size of the retained records. */
+            bytes: number;
+            /** @description Config holds the settings that were set explicitly. */
+            config: {
+                [key: string]: string;
+            };
+            /** @description Ranges has an element for each partition. Lists omit it. */
+            ranges?: components["schemas"]["StreamRange"][];
+        };
+        /** @description List is a page of streams, sorted by name. */
+        StreamList: {
+            items: components["schemas"]["StreamInfo"][];
+            /** @description Next is the cursor of the next page, if there is one. */
+            next?: string;
+        };
+        /** @description Position is an offset in a partition. */
+        StreamPosition: {
+            partition: number;
+            offset: number;
+        };
+        /** @description Positions holds offsets in a stream. */
+        StreamPositions: {
+            /** @description ID is the ID of the stream. If a request has one, it fails for a later stream with the same name. */
+            id?: string;
+            items: components["schemas"]["StreamPosition"][];
+        };
+        /** @description Produce is a request to append records. Either all of them are stored, or none. */
+        StreamProduce: {
+            /** @description ID is the ID of the stream. If it is set, the request fails for a later stream with the same name. */
+            id?: string;
+            records: components["schemas"]["StreamRecord"][];
+        };
+        /** @description Range describes the records of a partition. */
+        StreamRange: {
+            partition: number;
+            /** @description Start is the offset of the first retained record. */
+            start: number;
+            /** @description End is the offset that the next record will get. */
+            end: number;
+            bytes: number;
+        };
+        /** @description Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent. */
+        StreamRecord: {
+            /** @description Partition is optional for a producer. By default, the key chooses it as in Kafka's Java client. */
+            partition?: number;
+            /** @description Offset is ignored in a request. */
+            offset?: number;
+            /** @description Timestamp is optional for a producer, and defaults to the server's time. */
+            timestamp_ms?: number;
+            key?: string;
+            key_base64?: string;
+            value?: string;
+            value_base64?: string;
+            headers?: components["schemas"]["StreamHeader"][];
+        };
+        /** @description Spec is a request to create or alter a stream. */
+        StreamSpec: {
+            /** @description Partitions is the number of partitions. If it is 0, a new stream gets the agent's default, and an existing one keeps its number. */
+            partitions?: number;
+            /** @description Config holds settings, by the names of Kafka's topic configuration. Other settings do not change. */
+            config?: {
+                [key: string]: string;
+            };
+            /** @description Unset names settings that return to their defaults. */
+            unset?: string[];
         };
         /** @description Submitted is the response to a job submission. */
         Submitted: {
@@ -3801,6 +4159,362 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    listStreams: {
+        parameters: {
+            query?: {
+                /** @description maximum number of items, 1 to 1000; default 100 */
+                limit?: number;
+                /** @description the next field of the previous page */
+                cursor?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getStream: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamInfo"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    createStream: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamSpec"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamInfo"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    deleteStream: {
+        parameters: {
+            query?: {
+                /** @description delete the stream only if it has this ID */
+                id?: string;
+            };
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    alterStream: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamSpec"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamInfo"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    truncateStream: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamPositions"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamInfo"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getStreamOffsets: {
+        parameters: {
+            query?: {
+                /** @description the time in Unix milliseconds; required */
+                time_ms?: number;
+            };
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamPositions"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    produceRecords: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamProduce"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamPositions"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    fetchRecords: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamFetch"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamFetched"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    listConsumerGroups: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamGroupList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getConsumerGroup: {
+        parameters: {
+            query?: {
+                /** @description the name of the consumer group; required */
+                group?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamGroup"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    deleteConsumerGroup: {
+        parameters: {
+            query?: {
+                /** @description the name of the consumer group; required */
+                group?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    resetConsumerGroup: {
+        parameters: {
+            query?: {
+                /** @description the name of the consumer group; required */
+                group?: string;
+                /** @description the stream, which the token must be allowed to consume; required */
+                stream?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamPositions"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamGroup"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    backupStreams: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
             };
             default: components["responses"]["Error"];
         };

@@ -38,6 +38,9 @@ func TestCases(t *testing.T) {
 		if c.Name == wordcount.Name {
 			o.Input = dir
 		}
+		if c.Name == shuffling.Name {
+			o.Events /= piecesPerFrame // its events are frames, not records
+		}
 		for _, parallelism := range []int{1, 2, 3} {
 			o.Parallelism = parallelism
 			r, err := c.Run(t.Context(), o)

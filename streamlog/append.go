@@ -145,7 +145,10 @@ func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch
 
 // checkSpaceLocked applies the limits on records. Commands are exempt, so that users can still delete data.
 func (l *Log) checkSpaceLocked() error {
-	const remedy = "delete streams or records, lower their retention"
+	remedy := "delete streams or records, lower their retention"
+	if l.mu.stats.BucketFailure != nil {
+		remedy = "files cannot be offloaded, so correct the error about the bucket in the agent's log"
+	}
 	switch s := l.mu.state; {
 	case l.o.Quota > 0 && s.sealedBytes+s.active.Size >= l.o.Quota:
 		return fmt.Errorf("%w: it has reached its quota of %d bytes; %s, or raise streams.quota", ErrUnavailable, l.o.Quota, remedy)

@@ -17,9 +17,12 @@ type cache struct {
 }
 
 type cacheKey struct {
-	file     *file
-	position int64
+	file           *file
+	position, size int64
 }
+
+// moved returns the key of the part that is n parts of this size later.
+func (k cacheKey) moved(n int64) cacheKey { return cacheKey{k.file, k.position + n*k.size, k.size} }
 
 // cacheOverhead estimates the memory of a map entry.
 const cacheOverhead = 96

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -15,7 +14,7 @@ import (
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// Bucket stores offloaded files. It must be safe for concurrent use. The log never uses a name twice.
+// Bucket stores offloaded files. It must be safe for concurrent use. The log never overwrites an object.
 type Bucket interface {
 	// Upload creates an object.
 	Upload(ctx context.Context, name string, data io.Reader) error
@@ -25,9 +24,12 @@ type Bucket interface {
 	Delete(ctx context.Context, name string) error
 }
 
-const uploadTimeout = 30 * time.Minute
+const (
+	uploadTimeout    = 30 * time.Minute
+	maxFailedUploads = 100
+)
 
-// runOffload has its own goroutine, so that a slow bucket does not delay retention.
+// runOffload has its own goroutine, so that slow uploads do not delay retention.
 func (l *Log) runOffload(ctx context.Context) {
 	ticker := time.NewTicker(l.o.MaintenanceInterval)
 	defer ticker.Stop()
@@ -52,13 +54,13 @@ func (l *Log) offload(ctx context.Context) (err error) {
 	l.offloading.Lock()
 	defer l.offloading.Unlock()
 	defer func() { l.inspect(func(*state) { l.mu.stats.BucketFailure = err }) }()
-	if err := l.checkBucket(ctx); err != nil {
+	if err := l.checkMarker(ctx); err != nil {
 		return err
 	}
 	for {
 		// Uploads need no permission to delete. However, each failed one leaves an object, and those must not pile up.
 		deleteErr := l.deleteObjects(ctx)
-		if deleteErr != nil && l.offloading.failed {
+		if deleteErr != nil && l.offloading.failed && l.countUnreferenced() >= maxFailedUploads {
 			return deleteErr
 		}
 		f, err := l.prepareUpload(ctx)
@@ -70,34 +72,6 @@ func (l *Log) offload(ctx context.Context) (err error) {
 			return errors.Join(err, deleteErr)
 		}
 	}
-}
-
-// checkBucket detects a changed location, which would otherwise split the files between two buckets.
-func (l *Log) checkBucket(ctx context.Context) error {
-	if l.offloading.checked {
-		return nil
-	}
-	const probes = 8
-	var names []string
-	l.inspect(func(s *state) {
-		for _, f := range s.sealed {
-			if f.Object != "" && len(names) < probes {
-				names = append(names, f.Object)
-			}
-		}
-	})
-	var err error
-	for _, name := range names {
-		if _, err = (object{ctx, l.o.Bucket, name}).ReadAt(make([]byte, 1), 0); !errors.Is(err, ErrNoObject) {
-			break
-		}
-	}
-	if errors.Is(err, ErrNoObject) {
-		return fmt.Errorf("the bucket does not contain the files that were offloaded earlier, such as %s; "+
-			"set streams.bucket to their location, or copy them to the new one", names[0])
-	}
-	l.offloading.checked = err == nil
-	return err
 }
 
 // prepareUpload seals and sorts extents until a file is ready for the bucket. It returns nil if none is due.
@@ -141,7 +115,7 @@ func (l *Log) upload(ctx context.Context, f *file) error {
 	if err := r.copyFile(ctx, io.Discard, f, f.Size); err != nil {
 		return err
 	}
-	name := fmt.Sprintf("%x/%s.%s", l.ID(), f.Name, rand.Text())
+	name := fmt.Sprintf("%s/%s.%s", l.objectDir(), f.Name, rand.Text())
 	if err := l.changeObjects(ctx, objectsChange{Register: []string{name}}); err != nil {
 		return err
 	}
@@ -183,7 +157,7 @@ func (l *Log) deleteObjects(ctx context.Context) error {
 		}
 	})
 	var deleted []string
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for name := range names { // in random order, so that one object cannot block the others
 		limited, cancel := context.WithTimeout(ctx, requestTimeout)
 		err = l.o.Bucket.Delete(limited, name)
 		cancel()

@@ -22,6 +22,7 @@ import (
 type memBucket struct {
 	sync.Mutex
 	objects    map[string][]byte
+	marked     bool
 	downloaded int
 	hook       atomic.Pointer[func(ctx context.Context, event string) error]
 }
@@ -48,6 +49,11 @@ func (b *memBucket) Upload(ctx context.Context, name string, from io.Reader) err
 		return err
 	}
 	b.Lock()
+	if strings.HasSuffix(name, markerObject) {
+		b.marked = true
+		b.Unlock()
+		return nil
+	}
 	b.objects[name] = data
 	b.Unlock()
 	return b.event(ctx, "uploaded")
@@ -59,6 +65,9 @@ func (b *memBucket) Read(ctx context.Context, name string, p []byte, position in
 	}
 	b.Lock()
 	defer b.Unlock()
+	if b.marked && strings.HasSuffix(name, markerObject) {
+		return nil
+	}
 	data, ok := b.objects[name]
 	if !ok {
 		return ErrNoObject
@@ -83,7 +92,7 @@ func (b *memBucket) Delete(ctx context.Context, name string) error {
 func (b *memBucket) clone() *memBucket {
 	b.Lock()
 	defer b.Unlock()
-	return &memBucket{objects: maps.Clone(b.objects)}
+	return &memBucket{objects: maps.Clone(b.objects), marked: b.marked}
 }
 
 func withBucket(o Options) Options {
@@ -224,6 +233,8 @@ func TestUnavailableBucket(t *testing.T) {
 					_, _, err := reader.Read(nil, p, offset, 5000)
 					r.fails(err, ErrBucket)
 				}
+				r.fails(reader.Prefetch(p, 0), ErrBucket)
+				r.must(reader.Prefetch(p, 100))
 				if data, _, err := reader.Read(nil, p, 100, 5000); len(data) == 0 || time.Since(started) > bucketWait || r.Stats().CorruptFiles > 0 {
 					r.t.Fatalf("the tail: error %v after %s; %+v", err, time.Since(started), r.Stats())
 				}
@@ -307,9 +318,70 @@ func TestChangedBucket(t *testing.T) {
 		if err := r.offload(r.t.Context()); err == nil || !strings.Contains(err.Error(), "set streams.bucket") {
 			r.t.Fatalf("with another bucket: %v", err)
 		}
+		_, err := r.read(p, 0)
+		r.fails(err, errNoMarker)
 		r.close()
 		r.options = original
 		r.must(errors.Join(r.disk.Remove("/streams/"+fileName(1, indexSuffix)), r.open()))
 		r.expect(p, 0, want...)
+	})
+}
+
+func TestDeletionWaitsForRightBucket(t *testing.T) {
+	sealedRig(t, func(r *rig, _ Partition, _ []string) {
+		ctx, original := r.t.Context(), r.options
+		r.must(r.offload(ctx))
+		r.options = withBucket(original)
+		r.cutPower()
+		r.must(errors.Join(r.Delete(ctx, r.Streams()[0]), r.Maintain(ctx)))
+		r.fails(r.offload(ctx), errNoMarker)
+		r.options = original
+		r.cutPower()
+		if r.must(r.offload(ctx)); len(r.bucket().objects) > 0 {
+			r.t.Error("the object remains")
+		}
+	})
+}
+
+func TestOffloadAfterLostObject(t *testing.T) {
+	sealedRig(t, func(r *rig, p Partition, want []string) {
+		r.must(r.offload(r.t.Context()))
+		clear(r.bucket().objects)
+		r.cutPower()
+		r.write(p, want...)
+		if r.must(errors.Join(r.sealActive(r.t.Context()), r.offload(r.t.Context()))); len(r.bucket().objects) != 1 {
+			r.t.Error("the new file was not offloaded")
+		}
+	})
+}
+
+// The cache has room for 16 large blocks, and a consumer reads a batch from each of 25 partitions in turn.
+func TestSmallReadsOfManyPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := withBucket(Options{ExtentSize: 4 << 20, BucketCache: 16 * 16_000})
+		o.testing.blockSize = 16_000
+		r := newRig(t, o)
+		r.create("s", 25, nil)
+		for i := range int32(25) {
+			r.write(Partition{"s", i}, numbered(30, 900)...)
+		}
+		r.must(errors.Join(r.sealActive(t.Context()), r.offload(t.Context())))
+		b, reader, size := r.bucket(), r.NewReader(), int(r.Stats().BucketBytes)
+		defer reader.Close()
+		b.downloaded = 0
+		for i := range int32(25) {
+			_, err := reader.FirstAt(Partition{"s", i}, 0)
+			r.must(err)
+		}
+		if synctest.Wait(); b.downloaded == 0 || b.downloaded > size/5 {
+			t.Errorf("the lookups by time downloaded %d of %d bytes", b.downloaded, size)
+		}
+		for n := range int32(25 * 30) {
+			_, _, err := reader.Read(nil, Partition{"s", n % 25}, int64(n/25), 1000)
+			r.must(err)
+		}
+		if synctest.Wait(); b.downloaded > 2*size {
+			t.Errorf("the consumer downloaded %d of %d bytes", b.downloaded, size)
+		}
 	})
 }

@@ -1,8 +1,10 @@
 package streamlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 
 	"github.com/weirflow/weir/streamlog/batch"
@@ -112,6 +114,19 @@ func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([
 	return dst, e, err
 }
 
+// Prefetch waits until [Reader.Records] can read the batch at an offset without waiting for the bucket.
+func (r *Reader) Prefetch(from Partition, offset int64) error {
+	_, err := r.extract(from, offset, math.MaxInt, func(f *file, at location) error {
+		return cmp.Or(r.use(f, func(handle io.ReaderAt) (err error) {
+			if _, offloaded := handle.(*offloadedFile); offloaded {
+				_, err = io.Copy(io.Discard, io.NewSectionReader(handle, int64(at.position), int64(at.size)))
+			}
+			return err
+		}), errStop)
+	})
+	return err
+}
+
 // Records visits the records from an offset on, until the end or until visit returns false. A record is valid during
 // the call, which must be quick and must not use the log. Errors are deferred as in [Reader.Read].
 func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) bool) (Range, error) {
@@ -132,6 +147,7 @@ func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) 
 }
 
 func (r *Reader) extract(from Partition, offset int64, maxBytes int, visit func(*file, location) error) (e Extract, err error) {
+	r.sparse = int64(maxBytes) <= r.log.blocks.size/4
 	c, err := r.newCursor(from)
 	if err != nil {
 		return e, err
@@ -194,6 +210,7 @@ func (r *Reader) Latest(in Partition) (Timestamped, error) {
 // search finds the first record whose timestamp reaches a bound or, with greatest, the one that exceeds it most.
 func (r *Reader) search(in Partition, bound func(*cursor) int64, greatest bool) (Timestamped, error) {
 	var data []byte
+	r.sparse = true
 	for {
 		found := Timestamped{-1, -1}
 		c, err := r.newCursor(in)

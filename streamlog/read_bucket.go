@@ -1,10 +1,12 @@
 package streamlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"sync"
 	"time"
 
@@ -15,6 +17,8 @@ const (
 	// maxDownloads is the number of blocks that may be in transit.
 	maxDownloads = 16
 	maxReadAhead = 8
+	// smallBlocks is the number of small blocks in a large one.
+	smallBlocks = 8
 	// bucketWait is how long a Reader waits for the bucket in total. Kafka clients abandon a request after 30 seconds.
 	// The download continues, so that a retry finds the block in the cache.
 	bucketWait = 10 * time.Second
@@ -38,13 +42,17 @@ func (o object) ReadAt(p []byte, position int64) (int, error) {
 	switch err := o.bucket.Read(ctx, o.name, p, position); {
 	case err == nil:
 		return len(p), nil
-	case errors.Is(err, ErrNoObject), errors.Is(err, ErrCorrupt):
+	case errors.Is(err, ErrNoObject):
+		return 0, cmp.Or(findMarker(ctx, o.bucket, path.Dir(o.name)), err)
+	case errors.Is(err, ErrCorrupt):
 		return 0, err
 	default:
-		// The cause is not wrapped, because the end of a connection must not be taken for the end of the file.
-		return 0, fmt.Errorf("%w: %s", ErrBucket, err.Error())
+		return 0, bucketError(err)
 	}
 }
+
+// bucketError does not wrap the cause, because the end of a connection must not be taken for the end of a file.
+func bucketError(cause error) error { return fmt.Errorf("%w: %s", ErrBucket, cause.Error()) }
 
 // blocks reads objects in aligned blocks through a cache. Readers of the same block share one request.
 type blocks struct {
@@ -79,6 +87,16 @@ func (b *blocks) wait() {
 	}
 }
 
+// keyAt returns the block that contains a position. A sparse read gets a small block unless the large one is cached:
+// with a large block for each of its partitions, a consumer would evict them before it has read them.
+func (b *blocks) keyAt(f *file, position int64, sparse bool) cacheKey {
+	large, small := cacheKey{f, position - position%b.size, b.size}, b.size/smallBlocks
+	if sparse && !b.cache.has(large) {
+		return cacheKey{f, position - position%small, small}
+	}
+	return large
+}
+
 // get returns a block, and subtracts the time that it has waited from patience.
 func (b *blocks) get(key cacheKey, info fileInfo, patience *time.Duration) ([]byte, error) {
 	b.readAhead(key, info)
@@ -98,18 +116,20 @@ func (b *blocks) get(key cacheKey, info fileInfo, patience *time.Duration) ([]by
 		}
 	case <-ctx.Done():
 	}
-	return nil, fmt.Errorf("%w: it has not responded within %s", ErrBucket, bucketWait)
+	return nil, fmt.Errorf("%w: the request has waited %s for it", ErrBucket, bucketWait)
 }
 
 // readAhead requests the blocks after one. The longer the run of cached blocks before it, the more it requests, so that
 // reading a short span does not download other partitions. It leaves half of the slots to blocks that are needed now.
 func (b *blocks) readAhead(key cacheKey, info fileInfo) {
-	cached := func(distance int64) bool { return b.cache.has(cacheKey{key.file, key.position + distance*b.size}) }
 	limit := min(maxReadAhead, int64(b.cache.capacity)/b.size/8)
-	for n := int64(1); n <= limit && cached(-n-1) && key.position+n*b.size < info.Seal && len(b.slots) < maxDownloads/2; n++ {
+	if key.size < b.size {
+		limit = 1
+	}
+	for n := int64(1); n <= limit && b.cache.has(key.moved(-n-1)) && key.moved(n).position < info.Seal && len(b.slots) < maxDownloads/2; n++ {
 		select {
 		case b.slots <- struct{}{}:
-			b.start(cacheKey{key.file, key.position + n*b.size}, info)
+			b.start(key.moved(n), info)
 		default:
 			return
 		}
@@ -132,7 +152,7 @@ func (b *blocks) start(key cacheKey, info fileInfo) *download {
 	}
 	b.mu.downloads[key] = d
 	go func() {
-		d.data = make([]byte, min(b.size, info.Size-key.position))
+		d.data = make([]byte, min(key.size, info.Size-key.position))
 		if _, d.err = (object{b.ctx, b.bucket, info.Object}).ReadAt(d.data, key.position); d.err == nil {
 			b.cache.put(key, d.data)
 		}
@@ -168,15 +188,16 @@ func (o *offloadedFile) ReadAt(p []byte, position int64) (n int, err error) {
 		if at >= o.info.Size {
 			return n, io.EOF
 		}
-		if start := at - at%blocks.size; o.block == nil || o.start != start {
+		if at < o.start || at >= o.start+int64(len(o.block)) {
+			key := blocks.keyAt(o.file, at, o.reader.sparse)
 			if o.reader.background {
 				o.reader.patience = bucketWait
 			}
-			block, err := blocks.get(cacheKey{o.file, start}, o.info, &o.reader.patience)
+			block, err := blocks.get(key, o.info, &o.reader.patience)
 			if err != nil {
 				return n, err
 			}
-			o.block, o.start = block, start
+			o.block, o.start = block, key.position
 		}
 		n += copy(p[n:], o.block[at-o.start:])
 	}

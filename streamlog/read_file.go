@@ -27,6 +27,8 @@ type Reader struct {
 	// patience is what remains of bucketWait. For a background reader, the limit applies to each block instead.
 	patience   time.Duration
 	background bool
+	// sparse means that the current read needs little data, and downloads small blocks.
+	sparse bool
 }
 
 // errReplaced means that a file was deleted after the lookup that led to it. A new lookup finds its replacement.
@@ -165,11 +167,11 @@ func (r *Reader) readIndex(s span) (index, error) {
 	if s.index != nil {
 		return s.index, nil
 	}
-	key := cacheKey{s.file, int64(s.IndexPosition)}
+	key := cacheKey{s.file, int64(s.IndexPosition), int64(s.Batches) * locationSize}
 	if x := r.log.indexes.get(key); x != nil {
 		return x, nil
 	}
-	x := make(index, int(s.Batches)*locationSize)
+	x := make(index, key.size)
 	err := r.use(s.file, func(handle io.ReaderAt) error {
 		err := journal.ReadAt(handle, x, int64(s.IndexPosition))
 		if err == nil && journal.Checksum(x) != s.IndexChecksum {

@@ -24,7 +24,7 @@ type Streams interface {
 	OffsetsAt(ctx context.Context, name string, millis int64) (streams.Positions, error)
 	Produce(ctx context.Context, name string, r streams.Produce) (streams.Positions, error)
 	// Await does the waiting of a fetch.
-	Await(ctx context.Context, name string, r streams.Fetch)
+	Await(ctx context.Context, name string, r streams.Fetch) error
 	Fetch(name string, r streams.Fetch) (streams.Fetched, error)
 	Groups() streams.GroupList
 	Group(name string) (streams.Group, error)

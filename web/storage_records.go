@@ -76,8 +76,8 @@ func fetchRecords(s Streams, c *call) (any, error) {
 	if request.WaitMillis < 0 || request.WaitMillis > streams.MaxWaitMillis {
 		return nil, invalid("wait_ms %d must be from 0 to %d", request.WaitMillis, streams.MaxWaitMillis)
 	}
-	if s.Await(c.ctx, c.about, request); c.ctx.Err() != nil {
-		return nil, c.ctx.Err()
+	if err := s.Await(c.ctx, c.about, request); err != nil {
+		return nil, err
 	}
 	if err := c.await(c.server.fetches); err != nil {
 		return nil, err

@@ -290,7 +290,7 @@ func drop(r *http.Response) {
 
 // call sends a value and reads one; either may be nil.
 func (c *Client) call(ctx context.Context, r request, in, out any) error {
-	r.repeatable, r.patient = r.repeatable || r.method == http.MethodGet, r.patient || r.query.Has(waitParam)
+	r.repeatable, r.patient = r.repeatable || r.method == http.MethodGet, r.query.Has(waitParam)
 	if in != nil {
 		data, err := json.Marshal(in)
 		if err != nil {

@@ -57,9 +57,9 @@ func (c *Client) Produce(ctx context.Context, name string, r streams.Produce) (s
 	return post[streams.Positions](ctx, c, streamPath(name, "/produce"), nil, r)
 }
 
-// Fetch reads records. A request that waits for records also waits for a server that is restarting.
+// Fetch reads records.
 func (c *Client) Fetch(ctx context.Context, name string, r streams.Fetch) (out streams.Fetched, err error) {
-	return out, c.call(ctx, request{method: http.MethodPost, path: streamPath(name, "/fetch"), repeatable: true, patient: r.WaitMillis > 0}, r, &out)
+	return out, c.call(ctx, request{method: http.MethodPost, path: streamPath(name, "/fetch"), repeatable: true}, r, &out)
 }
 
 // ConsumerGroups lists the consumer groups with their lag.

@@ -38,8 +38,14 @@ a bucket. The file must not exist, and appears only when the backup is complete 
 
 // createDurably creates a file that has its name only after it has been written and synced.
 func createDurably(name string, write func(io.Writer) error) error {
-	if _, err := os.Lstat(name); err == nil {
-		return fmt.Errorf("%s already exists; choose another name, or delete it", name)
+	checkAbsent := func() error {
+		if _, err := os.Lstat(name); err == nil {
+			return fmt.Errorf("%s already exists; choose another name, or delete it", name)
+		}
+		return nil
+	}
+	if err := checkAbsent(); err != nil {
+		return err
 	}
 	dir, err := os.Open(filepath.Dir(name))
 	if err != nil {
@@ -50,7 +56,7 @@ func createDurably(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(write(f), f.Sync(), f.Close()); err == nil {
+	if err = errors.Join(write(f), f.Sync(), f.Close(), checkAbsent()); err == nil {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
@@ -76,7 +82,7 @@ or missing. Afterwards, start the agent and restart its clients, whose positions
 		}
 		defer in.Close()
 		dir := filepath.Join(*dataDir, "streams")
-		restored, err := streamlog.Restore(streamlog.Options{Dir: dir}, interruptible{cmd.Context(), in})
+		restored, err := streamlog.Restore(streamlog.Options{Dir: dir}, interruptible(cmd.Context(), in))
 		if err != nil {
 			return fmt.Errorf("restoring %s into %s: %w", args[0], dir, err)
 		}
@@ -86,15 +92,13 @@ or missing. Afterwards, start the agent and restart its clients, whose positions
 	return cmd
 }
 
-// interruptible is a reader that fails once its context has ended.
-type interruptible struct {
-	ctx context.Context
-	io.Reader
-}
-
-func (r interruptible) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return r.Reader.Read(p)
+// interruptible returns a reader that fails when ctx ends, even while in blocks.
+func interruptible(ctx context.Context, in io.Reader) io.Reader {
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(w, in)
+		w.CloseWithError(err)
+	}()
+	return r
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -17,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
 )
@@ -43,14 +45,18 @@ form that weir stream produce --input json reads. The command joins no consumer 
 		if err != nil {
 			return err
 		}
-		s := consumer{client: cl, stream: info, next: at.Items, follow: *follow, all: from.partition < 0, left: cmp.Or(*limit, math.MaxUint64)}
+		s := consumer{
+			client: cl, warnings: cmd.ErrOrStderr(), stream: info, next: at.Items,
+			follow: *follow, all: from.partition < 0, left: cmp.Or(*limit, math.MaxUint64),
+		}
 		return s.run(ctx, newRecordPrinter(cmd.OutOrStdout(), c.format))
 	})
 	return cmd
 }
 
 type consumer struct {
-	client *client.Client
+	client   *client.Client
+	warnings io.Writer
 	// stream has the ends at which the consumer stops, unless it follows.
 	stream      streams.Info
 	next        []streams.Position
@@ -75,7 +81,7 @@ func (s *consumer) run(ctx context.Context, out *recordPrinter) error {
 			return err
 		}
 		requested = time.Now()
-		if err := s.fetch(ctx, out); err != nil {
+		if err := s.fetchWithRetries(ctx, out); err != nil {
 			return err
 		}
 		if s.follow && s.all && time.Since(discovered) >= discoveryInterval {
@@ -84,6 +90,25 @@ func (s *consumer) run(ctx context.Context, out *recordPrinter) error {
 			for p := int32(len(s.next)); p < now.Partitions; p++ {
 				s.next = append(s.next, streams.Position{Partition: p})
 			}
+		}
+	}
+}
+
+// fetchWithRetries outlasts a restart of the agent. A consumer that follows outlasts any outage.
+func (s *consumer) fetchWithRetries(ctx context.Context, out *recordPrinter) error {
+	const patience = 30 * time.Second
+	for started, warned := time.Now(), false; ; warned = true {
+		err := s.fetch(ctx, out)
+		e, answered := errors.AsType[*api.Error](err)
+		temporary := answered && e.Retryable || errors.Is(err, client.ErrUnreachable) || errors.Is(err, io.ErrUnexpectedEOF)
+		if !temporary || !s.follow && time.Since(started) > patience {
+			return err
+		}
+		if !warned {
+			fmt.Fprintf(s.warnings, "retrying: %v\n", err)
+		}
+		if err := pause(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 }

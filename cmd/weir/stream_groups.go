@@ -64,6 +64,9 @@ func newStreamResetGroupCmd() *cobra.Command {
 	c := addClusterFlags(cmd).formats(cmd)
 	to := addPositionFlags(cmd, "to", "", "the `POSITION` at which the group continues; required")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
+		if err := streamArgs(0)(cmd, args[1:]); err != nil {
+			return err
+		}
 		_, positions, err := to.resolve(ctx, cl, args[1])
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,6 +39,9 @@ func checkPartition(partition int32, of streams.Info) error {
 
 // resolve returns the stream, and the offsets of the position in it.
 func (f *positionFlags) resolve(ctx context.Context, cl *client.Client, name string) (info streams.Info, at streams.Positions, err error) {
+	if f.text == "" {
+		return info, at, misuse("name a position with --%s", f.flag)
+	}
 	if info, err = cl.Stream(ctx, name); err != nil {
 		return info, at, err
 	}
@@ -76,10 +80,10 @@ func (f *positionFlags) parse(ctx context.Context, cl *client.Client, info strea
 		return func(streams.Range) int64 { return n }, nil
 	}
 	t, err := time.Parse(time.RFC3339, f.text)
-	if ago, durationErr := time.ParseDuration(f.text); durationErr == nil {
-		t = time.Now().Add(-ago.Abs())
+	if ago, durationErr := parseDays(strings.TrimPrefix(f.text, "-")); durationErr == nil {
+		t = time.Now().Add(-ago)
 	} else if err != nil {
-		return nil, misuse("--%s %q: expected earliest, latest, an offset, a time such as 2026-03-01T12:00:00Z, or a duration such as 90m or 48h", f.flag, f.text)
+		return nil, misuse("--%s %q: expected earliest, latest, an offset, a time such as 2026-03-01T12:00:00Z, or a duration such as 90m or 7d", f.flag, f.text)
 	}
 	found, err := cl.StreamOffsets(ctx, info.Name, t)
 	if err == nil && found.ID != info.ID {

@@ -27,7 +27,7 @@ func newStreamProduceCmd() *cobra.Command {
 Kafka's Java client. The command exits when all records are durable. After an error, it says which lines are stored.
 
 With --input json, each line is a record as weir stream consume -o json prints it, with its key, value, headers,
-timestamp and partition. That form can also hold binary data and null values.`,
+timestamp_ms and partition. That form can also hold binary data and null values.`,
 		Example: `  echo '{"page": "/home"}' | weir stream produce clicks
   weir stream produce orders orders.txt --key-separator :
   weir stream produce copy records.jsonl --input json`}
@@ -36,6 +36,7 @@ timestamp and partition. That form can also hold binary data and null values.`,
 	cmd.Flags().StringVar(&format.input, "input", "text", "`FORMAT` of a line: text for a value, or json for a whole record")
 	cmd.Flags().StringVar(&format.separator, "key-separator", "", "the `TEXT` between the key and the value of a line; \\t is a tab (default no keys)")
 	cmd.Flags().Int32Var(&format.partition, "partition", -1, "write all records to the partition with this `NUMBER`")
+	cmd.Flags().BoolVar(&format.repartition, "repartition", false, "ignore the partitions in the input, and choose them by key")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
 		if err := oneOf("--input", format.input, "text", "json"); err != nil {
 			return err
@@ -55,6 +56,7 @@ timestamp and partition. That form can also hold binary data and null values.`,
 		if err := checkPartition(format.partition, info); err != nil {
 			return err
 		}
+		format.partitions = info.Partitions
 		p := producer{client: cl, stream: info, format: format}
 		err = p.run(ctx, in)
 		fmt.Fprintf(cmd.ErrOrStderr(), "stream %q: %s\n", info.Name, p.summary(err != nil))
@@ -74,7 +76,9 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, error) {
 // recordFormat converts lines to records.
 type recordFormat struct {
 	input, separator string
-	partition        int32
+	// partition is -1, or that of all records. partitions is their number in the stream.
+	partition, partitions int32
+	repartition           bool
 }
 
 func (f recordFormat) parse(line []byte) (r streams.Record, err error) {
@@ -84,13 +88,8 @@ func (f recordFormat) parse(line []byte) (r streams.Record, err error) {
 	case bytes.IndexByte(line, '\r') >= 0:
 		return r, errors.New("a carriage return is inside the line; end lines with LF or CRLF, or use --input json")
 	case f.input == "json":
-		d := json.NewDecoder(bytes.NewReader(line))
-		d.DisallowUnknownFields()
-		if err = d.Decode(&r); err == nil && len(bytes.TrimSpace(line[d.InputOffset():])) > 0 {
-			err = errors.New("text follows the record")
-		}
-		if err != nil {
-			return r, fmt.Errorf(`%w; expected a record such as {"key": "k", "value": "text"}. To store each line as a value, omit --input json`, err)
+		if r, err = parseJSONRecord(line); err != nil {
+			return r, fmt.Errorf("%w; expected a record such as %s. To store each line as a value, omit --input json", err, exampleRecord)
 		}
 	case f.separator != "":
 		key, value, ok := strings.Cut(string(line), f.separator)
@@ -101,10 +100,33 @@ func (f recordFormat) parse(line []byte) (r streams.Record, err error) {
 	default:
 		r.Value = new(string(line))
 	}
-	if f.partition >= 0 {
+	switch {
+	case f.partition >= 0:
 		r.Partition = new(f.partition)
+	case f.repartition:
+		r.Partition = nil
+	case r.Partition != nil && (*r.Partition < 0 || *r.Partition >= f.partitions):
+		return r, fmt.Errorf("the stream has no partition %d; add --repartition to choose partitions by key", *r.Partition)
 	}
 	return r, r.Validate()
+}
+
+const exampleRecord = `{"key": "k", "value": "text", "timestamp_ms": 0, "partition": 0, "headers": [{"key": "h", "value": "v"}]}`
+
+func parseJSONRecord(line []byte) (r streams.Record, err error) {
+	if line = bytes.TrimSpace(line); !bytes.HasPrefix(line, []byte("{")) {
+		return r, errors.New("it is not a JSON object")
+	}
+	d := json.NewDecoder(bytes.NewReader(line))
+	d.DisallowUnknownFields()
+	err = d.Decode(&r)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return r, fmt.Errorf("the field %q cannot be a JSON %s", e.Field, e.Value)
+	}
+	if err == nil && d.InputOffset() < int64(len(line)) {
+		err = errors.New("text follows the record")
+	}
+	return r, err
 }
 
 // produceBytes is the size of the lines of a request. JSON may expand a byte to six.
@@ -125,6 +147,13 @@ type producer struct {
 	uncertain bool
 }
 
+func (p *producer) pendingLines() string {
+	if p.line == p.storedLine+1 {
+		return fmt.Sprintf("line %d", p.line)
+	}
+	return fmt.Sprintf("lines %d to %d", p.storedLine+1, p.line)
+}
+
 func (p *producer) summary(failed bool) string {
 	text := fmt.Sprintf("records stored: %d", p.stored)
 	if failed && p.storedLine > 0 {
@@ -134,7 +163,7 @@ func (p *producer) summary(failed bool) string {
 		text += fmt.Sprintf("; empty lines skipped: %d", empty)
 	}
 	if p.uncertain {
-		text += fmt.Sprintf("; lines %d to %d are either all stored or all missing, so check before you resend them", p.storedLine+1, p.line)
+		text += fmt.Sprintf("; the request with %s may or may not be stored, so check before you resend it", p.pendingLines())
 	}
 	return text
 }
@@ -234,7 +263,7 @@ func (p *producer) flush(ctx context.Context) error {
 		if _, err := p.client.Produce(ctx, p.stream.Name, streams.Produce{ID: p.stream.ID, Records: p.pending}); err != nil {
 			e, answered := errors.AsType[*api.Error](err)
 			p.uncertain = !answered || !e.Retryable && e.Code.Status() >= 500
-			return fmt.Errorf("lines %d to %d: %w", p.storedLine+1, p.line, err)
+			return fmt.Errorf("%s: %w", p.pendingLines(), err)
 		}
 	}
 	p.storedLine, p.stored = p.line, p.stored+len(p.pending)

@@ -59,17 +59,20 @@ func (s *Service) Produce(ctx context.Context, name string, request streams.Prod
 	return out, apiError(err)
 }
 
-// Await returns when a fetch would return a record or an error, or when its time to wait has passed.
-func (s *Service) Await(ctx context.Context, name string, request streams.Fetch) {
+// Await returns when a fetch can return its first record at once, or when its time to wait has passed. It holds no
+// records, so any number of requests may wait for a producer or for the bucket.
+func (s *Service) Await(ctx context.Context, name string, request streams.Fetch) error {
 	offsets, err := s.resolve(name, streams.Positions{ID: request.ID, Items: request.From})
-	if err != nil || request.WaitMillis <= 0 {
-		return
+	if err != nil {
+		return err
 	}
-	watcher := s.Log.Watch(slices.Collect(maps.Keys(offsets)))
+	watcher, reader := s.Log.Watch(slices.Collect(maps.Keys(offsets))), s.Log.NewReader()
 	defer watcher.Close()
-	for p, offset := range offsets {
-		if r, err := s.Log.Range(p); err != nil || r.End != offset {
-			return
+	defer reader.Close()
+	for _, at := range request.From {
+		p := streamlog.Partition{Stream: name, Index: at.Partition}
+		if r, err := s.Log.Range(p); err != nil || r.End != at.Offset {
+			return apiError(reader.Prefetch(p, at.Offset))
 		}
 	}
 	select {
@@ -77,6 +80,7 @@ func (s *Service) Await(ctx context.Context, name string, request streams.Fetch)
 	case <-time.After(time.Duration(request.WaitMillis) * time.Millisecond):
 	case <-ctx.Done():
 	}
+	return ctx.Err()
 }
 
 // Fetch reads records without waiting. If an error follows some records, it is left for the next request.

@@ -13,6 +13,8 @@ import (
 	"io"
 	"maps"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/streamlog"
@@ -32,7 +34,7 @@ var codes = []struct {
 	code api.ErrorCode
 	hint string
 }{
-	{streamlog.ErrNotFound, api.CodeNotFound, "weir stream list shows the streams"},
+	{streamlog.ErrNotFound, api.CodeNotFound, "weir stream list shows the streams and their partitions"},
 	{streamlog.ErrExists, api.CodeConflict, ""},
 	{streamlog.ErrInvalidName, api.CodeInvalid, ""},
 	{streamlog.ErrInvalidPartitions, api.CodeInvalid, ""},
@@ -184,23 +186,31 @@ func (s *Service) Truncate(ctx context.Context, name string, before streams.Posi
 	return s.changed(name, err)
 }
 
+// maxSearches is the number of partitions that a request searches at once, because each may wait for the bucket.
+const maxSearches = 8
+
 // OffsetsAt returns, for each partition, the offset of the first record whose timestamp is t or later, or its end.
 func (s *Service) OffsetsAt(ctx context.Context, name string, t int64) (streams.Positions, error) {
 	info, err := s.Describe(name) // before the search, so that a record that arrives meanwhile is not skipped
-	out := streams.Positions{ID: info.ID}
-	reader := s.Log.NewReader()
-	defer reader.Close()
-	for _, r := range info.Ranges {
-		found, err := reader.FirstAt(streamlog.Partition{Stream: name, Index: r.Partition}, t)
-		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return out, apiError(err)
-		}
-		if found.Offset < 0 {
-			found.Offset = r.End
-		}
-		out.Items = append(out.Items, streams.Position{Partition: r.Partition, Offset: found.Offset})
+	out := streams.Positions{ID: info.ID, Items: make([]streams.Position, len(info.Ranges))}
+	searches, ctx := errgroup.WithContext(ctx)
+	searches.SetLimit(maxSearches)
+	for i, r := range info.Ranges {
+		searches.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			reader := s.Log.NewReader()
+			defer reader.Close()
+			found, err := reader.FirstAt(streamlog.Partition{Stream: name, Index: r.Partition}, t)
+			if found.Offset < 0 {
+				found.Offset = r.End
+			}
+			out.Items[i] = streams.Position{Partition: r.Partition, Offset: found.Offset}
+			return err
+		})
 	}
-	return out, err
+	return out, cmp.Or(err, apiError(searches.Wait()))
 }
 
 // Backup writes a backup of all streams.

@@ -120,7 +120,8 @@ func TestAwait(t *testing.T) {
 		s, started := newService(t), time.Now()
 		time.AfterFunc(3*time.Second, func() { must(s.Produce(t.Context(), "s", recordsIn(1))) })
 		for _, want := range []time.Duration{2 * time.Second, 3 * time.Second, 3 * time.Second} {
-			if s.Await(t.Context(), "s", streams.Fetch{From: []streams.Position{at(0, 0), at(1, 0)}, WaitMillis: 2000}); time.Since(started) != want {
+			must(0, s.Await(t.Context(), "s", streams.Fetch{From: []streams.Position{at(0, 0), at(1, 0)}, WaitMillis: 2000}))
+			if time.Since(started) != want {
 				t.Errorf("returned after %s, want %s", time.Since(started), want)
 			}
 		}

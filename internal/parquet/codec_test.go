@@ -30,3 +30,13 @@ func TestPackSnappy(t *testing.T) {
 		}
 	}
 }
+
+// TestFirstPageClaimsNoBytes decompresses into the buffer of a column that has none yet.
+func TestFirstPageClaimsNoBytes(t *testing.T) {
+	for _, codec := range []Codec{LZ4, lz4Hadoop} {
+		c := Column{codec: codec}
+		if _, err := c.unpack(&pageHeader{}, []byte("\xbfeleven bytes and a match")); err == nil {
+			t.Errorf("%s accepts the page", codec)
+		}
+	}
+}

@@ -216,7 +216,7 @@ func (c *Column) unpack(h *pageHeader, body []byte) ([]byte, error) {
 		}
 		return body, nil
 	}
-	if cap(c.page) < int(h.unpacked) {
+	if c.page == nil || cap(c.page) < int(h.unpacked) { // the LZ4 library crashes on a nil destination
 		c.page = make([]byte, h.unpacked)
 	}
 	c.page = c.page[:h.unpacked]

@@ -122,7 +122,7 @@ func (x *decompressor) expand(c Compression, body []byte) ([]byte, error) {
 		if n > 255*uint64(len(block))+64 {
 			return nil, protocol("a compressed body of %d bytes claims to hold %d", len(body), n)
 		}
-		x.buf = room(x.buf[:0], int(n))
+		x.buf = room(x.buf[:0], max(int(n), 1)) // the library crashes on a nil destination
 		var k int
 		if k, err = lz4.UncompressBlock(block, x.buf[:n]); err == nil {
 			out = x.buf[:k]

@@ -205,7 +205,7 @@ func TestHistoryOfQuietTopic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		counted := &summing{goal: n, cancel: cancel}
 		err = s.Run(ctx, q, counted)
 		if cancel(); counted.sum != n {

@@ -17,12 +17,16 @@ func TestOrphans(t *testing.T) {
 		t.Skip("the parent of orphans can't be chosen here:", err)
 	}
 	defer func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0) }()
-	out, err := exec.Command("sh", "-c", "sleep 0 >/dev/null 2>&1 & echo $!").Output()
+	// The process must outlive the shell, or the shell may reap it.
+	out, err := exec.Command("sh", "-c", "sleep 600 >/dev/null 2>&1 & echo $!").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	for late := time.After(20 * time.Second); ; {
@@ -32,7 +36,7 @@ func TestOrphans(t *testing.T) {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-late:
-			t.Fatal("the orphan never came here")
+			t.Fatal("the orphan did not become a zombie child of this process")
 		}
 	}
 	var o orphans

@@ -75,6 +75,8 @@ linters:
           msg: use time.NewTicker and stop it
         - pattern: ^context\.TODO$
           msg: take the caller's context
+        - pattern: ^msgpack\.Unmarshal$
+          msg: use internal/base/unpack, which rejects corrupt lengths before it allocates
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -87,6 +89,10 @@ linters:
       # concrete types on purpose.
       - path: _test\.go
         linters: [errorlint]
+      # Tests decode their own data, and these two packages check the data first.
+      - path: _test\.go|^graph/|^internal/base/unpack/
+        linters: [forbidigo]
+        text: msgpack
       # A command's main owns the process's output before a logger exists.
       - path: ^(cmd|examples)/
         linters: [depguard]

@@ -9,11 +9,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -49,7 +48,7 @@ func (s *staged) refuse(bad operator.BadRecord) error {
 }
 
 func decodePrepared(data []byte) (p prepared, _ claim.Writer, _ error) {
-	if err := msgpack.Unmarshal(data, &p); err != nil {
+	if err := unpack.Unmarshal(data, &p); err != nil {
 		return p, claim.Writer{}, fmt.Errorf("cannot decode the pre-commit data: %w", err)
 	}
 	return p, claim.Writer{Origin: claim.Origin{Job: p.Job, Operator: p.Operator}, Attempt: p.Attempt, Subtask: p.Subtask}, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -99,7 +100,7 @@ func (e *enumerator) Snapshot() ([]byte, error) {
 
 func (e *enumerator) Restore(data []byte) error {
 	var f found
-	if err := msgpack.Unmarshal(data, &f); err != nil {
+	if err := unpack.Unmarshal(data, &f); err != nil {
 		return fmt.Errorf("%s: restoring the list of splits: %w", e.kind, err)
 	}
 	e.listed = f.Listed

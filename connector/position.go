@@ -7,6 +7,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -28,7 +29,7 @@ func (p position) encode() []byte {
 
 func decodePosition(s operator.Split) (position, error) {
 	var p position
-	if err := msgpack.Unmarshal(s.Data, &p); err != nil || p.Skip < 0 {
+	if err := unpack.Unmarshal(s.Data, &p); err != nil || p.Skip < 0 {
 		return p, &flow.Failure{Domain: flow.DomainInternal, Message: fmt.Sprintf("connector: cannot decode the position of split %q: %v", s.ID, err)}
 	}
 	return p, nil
@@ -40,7 +41,7 @@ const maxShownText = 200
 // text formats the position for messages. It omits long string fields, such as a stored table definition.
 func (p position) text() string {
 	var at any
-	if err := msgpack.Unmarshal(p.At, &at); err != nil {
+	if err := unpack.Unmarshal(p.At, &at); err != nil {
 		return "an unknown position"
 	}
 	if fields, ok := at.(map[string]any); ok {

@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle/spill"
 )
@@ -255,7 +256,7 @@ func readStaged(ctx context.Context, staging operator.Staging, f stagedRows, for
 		return damaged(err)
 	}
 	var schema codec.Schema
-	if err := msgpack.Unmarshal(head, &schema); err != nil {
+	if err := unpack.Unmarshal(head, &schema); err != nil {
 		return damaged(err)
 	}
 	// The program may have been changed since.

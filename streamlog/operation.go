@@ -7,6 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
@@ -134,6 +135,9 @@ func cutCommand(b []byte) (c *command, rest []byte, err error) {
 		return nil, nil, fmt.Errorf("unknown operation: %s", remedy)
 	}
 	end := 5 + le.Uint32(b[1:])
+	if err := (unpack.Limits{Depth: 16, Extensions: true}).Check(b[5:end]); err != nil {
+		return nil, nil, fmt.Errorf("%w: %s", err, remedy)
+	}
 	decoder := msgpack.NewDecoder(bytes.NewReader(b[5:end]))
 	decoder.DisallowUnknownFields(true)
 	c = new(command)

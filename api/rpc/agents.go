@@ -120,7 +120,7 @@ func (s *NodeServer) report(_ any, ctx context.Context, decode func(any) error, 
 		return nil, err
 	}
 	r := new(api.Report)
-	if err := unpack(b, r); err != nil {
+	if err := messageLimits.Unmarshal(b, r); err != nil {
 		return nil, status.Error(codes.InvalidArgument, "a report: "+cut(err.Error()))
 	}
 	if c, ok := ctx.Value(connection{}).(*agentConn); ok {
@@ -169,7 +169,7 @@ func (s *NodeServer) read(stream grpc.ServerStream) error {
 		return err
 	}
 	q := new(Read)
-	if err := unpack(b, q); err != nil {
+	if err := messageLimits.Unmarshal(b, q); err != nil {
 		return status.Error(codes.InvalidArgument, "invalid read request: "+cut(err.Error()))
 	}
 	r, err := s.node.Open(stream.Context(), q)
@@ -193,14 +193,6 @@ func (s *NodeServer) read(stream grpc.ServerStream) error {
 			return status.Error(codes.Unavailable, cut(err.Error()))
 		}
 	}
-}
-
-// unpack decodes what came over the wire.
-func unpack(b []byte, into any) error {
-	if err := check(b); err != nil {
-		return err
-	}
-	return msgpack.Unmarshal(b, into)
 }
 
 // NodeClient is another agent or server. Its methods may be called from any goroutine.
@@ -236,7 +228,7 @@ func (c *NodeClient) Report(ctx context.Context, r *api.Report) (*api.Orders, er
 		return nil, plain(err)
 	}
 	o := new(api.Orders)
-	if err := unpack(answer, o); err != nil {
+	if err := messageLimits.Unmarshal(answer, o); err != nil {
 		return nil, fmt.Errorf("rpc: orders of %s: %w", c.conn.Target(), err)
 	}
 	return o, nil

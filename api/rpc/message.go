@@ -8,6 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // ping is sent when nothing else was for a while.
@@ -71,9 +72,12 @@ func (k kinds) encode(m any) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// decode makes a message of bytes, of which it keeps nothing.
+// messageLimits applies to every received message. No message is nested deeper than 6 levels.
+var messageLimits = unpack.Limits{Depth: 16, Extensions: true}
+
+// decode decodes a message. The result does not refer to data.
 func (k kinds) decode(data []byte) (any, error) {
-	if err := check(data); err != nil {
+	if err := messageLimits.Check(data); err != nil {
 		return nil, fmt.Errorf("rpc: a message of %d bytes: %w", len(data), err)
 	}
 	r := bytes.NewReader(data)

@@ -94,7 +94,7 @@ func NewOutputServer(o Outputs, conf *tls.Config, allowed func(*tls.ConnectionSt
 // asked decodes a call and asks whether the peer may make it.
 func (s *OutputServer) asked(ctx context.Context, b []byte) (*OutputCall, error) {
 	q := new(OutputCall)
-	if err := unpack(b, q); err != nil {
+	if err := messageLimits.Unmarshal(b, q); err != nil {
 		return nil, status.Error(codes.InvalidArgument, "invalid request for shuffle outputs: "+cut(err.Error()))
 	}
 	if s.allowed == nil {
@@ -199,7 +199,7 @@ func (c *OutputClient) Call(ctx context.Context, q *OutputCall) (a OutputAnswer,
 	if err := c.conn.Invoke(ctx, "/"+outputService+"/"+callMethod, &b, &answer); err != nil {
 		return a, reached(err)
 	}
-	if err := unpack(answer, &a); err != nil {
+	if err := messageLimits.Unmarshal(answer, &a); err != nil {
 		return a, fmt.Errorf("rpc: the response of %s about shuffle outputs: %w", c.conn.Target(), err)
 	}
 	return a, nil

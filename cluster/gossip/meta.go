@@ -12,6 +12,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // MaxMeta is how many bytes a member's meta may take: what the library has room for.
@@ -90,7 +91,7 @@ func decodeMeta(id string, data []byte) (m Meta, err error) {
 		return m, fmt.Errorf("%w has %d bytes; the limit is %d", ErrMeta, len(data), MaxMeta)
 	}
 	var w wireMeta
-	if err := msgpack.Unmarshal(data, &w); err != nil {
+	if err := unpack.Unmarshal(data, &w); err != nil {
 		return m, fmt.Errorf("%w cannot be read: %w", ErrMeta, err)
 	}
 	if w.Name == "" || w.Slots < 0 || strings.ContainsFunc(w.Name+w.Zone+w.Version, func(r rune) bool { return r < ' ' }) {

@@ -8,6 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // Level is the highest level of commands that this release supports. It rises with a new command, and with a new
@@ -272,7 +273,7 @@ func unmarshal(data []byte, v any) error {
 	if data[0]&0xf0 != 0x80 && data[0] != 0xde && data[0] != 0xdf {
 		return errors.New("it is not a map")
 	}
-	if err := checkForm(data); err != nil {
+	if err := (unpack.Limits{Depth: 16, Values: 1 << 18}).Check(data); err != nil {
 		return err
 	}
 	d := msgpack.NewDecoder(bytes.NewReader(data))

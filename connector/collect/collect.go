@@ -24,10 +24,9 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -248,7 +247,7 @@ var _ operator.Auditor = committer[int]{}
 func (c committer[T]) Commit(_ context.Context, epoch flow.Epoch, prepared [][]byte) error {
 	tokens := make([]token, len(prepared))
 	for i, data := range prepared {
-		if err := msgpack.Unmarshal(data, &tokens[i]); err != nil {
+		if err := unpack.Unmarshal(data, &tokens[i]); err != nil {
 			return fmt.Errorf("collect: committing checkpoint %d: cannot decode the pre-commit data of subtask %d of %d: %w", epoch, i, len(prepared), err)
 		}
 	}
@@ -264,7 +263,7 @@ func (committer[T]) Records(prepared [][]byte) (int64, error) {
 	var n int64
 	for _, data := range prepared {
 		var t token
-		if err := msgpack.Unmarshal(data, &t); err != nil {
+		if err := unpack.Unmarshal(data, &t); err != nil {
 			return 0, fmt.Errorf("collect: counting records: %w", err)
 		}
 		n += t.Records

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -94,7 +95,7 @@ func (p *part) split() (operator.Split, error) {
 
 func parsePart(s operator.Split) (part, error) {
 	var p part
-	if err := msgpack.Unmarshal(s.Data, &p); err != nil {
+	if err := unpack.Unmarshal(s.Data, &p); err != nil {
 		return part{}, fmt.Errorf("datagen: decoding split %q: %w", s.ID, err)
 	}
 	if err := p.check(); err != nil {
@@ -139,7 +140,7 @@ func (*enumerator) Finished([]string) {}
 func (e *enumerator) Snapshot() ([]byte, error) { return msgpack.Marshal(e.discovered) }
 
 func (e *enumerator) Restore(data []byte) error {
-	if err := msgpack.Unmarshal(data, &e.discovered); err != nil {
+	if err := unpack.Unmarshal(data, &e.discovered); err != nil {
 		return fmt.Errorf("datagen: restoring the enumerator: %w", err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // progress is what a sink has seen of its table. It is the committer's state in the job's checkpoints.
@@ -37,7 +38,7 @@ func (c *committer) Resume(total []byte) error {
 	if total == nil {
 		return nil
 	}
-	if err := msgpack.Unmarshal(total, &c.seen); err != nil {
+	if err := unpack.Unmarshal(total, &c.seen); err != nil {
 		return fmt.Errorf("delta: the saved position in the log of %s cannot be read: %w", c.w.location, err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // reread returns the remedy for a source that cannot continue.
@@ -194,7 +195,7 @@ func (f *finder) Snapshot() ([]byte, error) {
 // Restore implements file.Finder.
 func (f *finder) Restore(data []byte) error {
 	var s finderState
-	if err := msgpack.Unmarshal(data, &s); err != nil {
+	if err := unpack.Unmarshal(data, &s); err != nil {
 		return fmt.Errorf("delta: the saved position in the log of %s cannot be read: %w", f.r.location, err)
 	}
 	f.at = header{position: position{Version: max(s.Next-1, newest), Table: s.Table, Hash: s.Hash}}

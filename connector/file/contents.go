@@ -15,10 +15,10 @@ type signature struct {
 }
 
 const (
-	unpack     = "decompress it, or compress it with gzip, zstd or bzip2"
-	unpackTar  = "extract it"
-	saveAsCSV  = "save the sheet as CSV, in UTF-8"
-	exportRows = "export its rows as CSV, JSON Lines or Parquet"
+	decompressIt = "decompress it, or compress it with gzip, zstd or bzip2"
+	unpackTar    = "extract it"
+	saveAsCSV    = "save the sheet as CSV, in UTF-8"
+	exportRows   = "export its rows as CSV, JSON Lines or Parquet"
 )
 
 // signatures are those of file(1)'s database, for what people take for text or for one of the formats that are read here.
@@ -28,13 +28,13 @@ var signatures = []signature{
 	{begins: "Obj\x01", what: "an Avro file", advice: "read it with file.Avro"},
 	{begins: "ORC", binary: true, what: "an ORC file", advice: "write it as Parquet"},
 	{begins: "ARROW1\x00\x00", what: "an Arrow (Feather) file", advice: "write it as Parquet"},
-	{begins: "\xfd7zXZ\x00", what: "compressed with xz", advice: unpack},
-	{begins: "\x04\x22\x4d\x18", what: "compressed with lz4", advice: unpack},
-	{begins: "\xff\x06\x00\x00sNaPpY", what: "compressed with snappy", advice: unpack},
-	{begins: "\x1f\x9d", what: "compressed with compress (.Z)", advice: unpack},
-	{begins: "7z\xbc\xaf\x27\x1c", what: "a 7z archive", advice: unpack},
-	{begins: "Rar!\x1a\x07", what: "a RAR archive", advice: unpack},
-	{begins: "PK\x03\x04", what: "a zip archive", advice: unpack},
+	{begins: "\xfd7zXZ\x00", what: "compressed with xz", advice: decompressIt},
+	{begins: "\x04\x22\x4d\x18", what: "compressed with lz4", advice: decompressIt},
+	{begins: "\xff\x06\x00\x00sNaPpY", what: "compressed with snappy", advice: decompressIt},
+	{begins: "\x1f\x9d", what: "compressed with compress (.Z)", advice: decompressIt},
+	{begins: "7z\xbc\xaf\x27\x1c", what: "a 7z archive", advice: decompressIt},
+	{begins: "Rar!\x1a\x07", what: "a RAR archive", advice: decompressIt},
+	{begins: "PK\x03\x04", what: "a zip archive", advice: decompressIt},
 	{begins: "PK\x05\x06", what: "an empty zip archive", advice: "check how it was created"},
 	{begins: "ustar", at: 257, what: "a tar archive", advice: unpackTar},
 	{begins: "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", what: "an old Excel or Office file", advice: saveAsCSV},
@@ -71,7 +71,7 @@ func zipped(head []byte) (what, advice string) {
 	case bytes.Contains(head, []byte("[Content_Types].xml")), bytes.Contains(head, []byte("_rels/.rels")), bytes.Contains(head, []byte("xl/")):
 		return "an Excel workbook, or another Office file", saveAsCSV
 	}
-	return "a zip archive", unpack
+	return "a zip archive", decompressIt
 }
 
 // controls reports whether there are control characters that texts don't have.

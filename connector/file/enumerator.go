@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -437,7 +438,7 @@ func (e *enumerator) Restore(data []byte) error {
 		return fmt.Errorf("file: the saved listing of %q cannot be decompressed: %w", e.path, err)
 	}
 	var l listing
-	if err := msgpack.Unmarshal(b, &l); err != nil {
+	if err := unpack.Unmarshal(b, &l); err != nil {
 		return fmt.Errorf("file: the saved listing of %q cannot be read: %w", e.path, err)
 	}
 	if l.Listed && e.set.watch == 0 && l.Path != "" && filepath.Clean(l.Path) != filepath.Clean(e.path) {

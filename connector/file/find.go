@@ -10,10 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/layout"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -195,7 +194,7 @@ func WrittenIn(data [][]byte) ([]Written, error) {
 	var files []Written
 	for _, b := range data {
 		var p prepared
-		if err := msgpack.Unmarshal(b, &p); err != nil {
+		if err := unpack.Unmarshal(b, &p); err != nil {
 			return nil, fmt.Errorf("file: decoding the pre-commit data: %w", err)
 		}
 		if len(p.Open) > 0 {

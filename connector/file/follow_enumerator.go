@@ -13,6 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -118,7 +119,7 @@ func (e *followEnumerator) split(f found) (operator.Split, error) {
 	if err = errors.Join(err, file.Close()); err != nil {
 		return operator.Split{}, external(true, fmt.Errorf("file: reading the metadata of %s: %w", f.path, err))
 	}
-	if _, advice := formatOf(head[:n]); codecIn(head[:n]) != plain || advice == unpack {
+	if _, advice := formatOf(head[:n]); codecIn(head[:n]) != plain || advice == decompressIt {
 		return operator.Split{}, nil
 	}
 	// The number may have been another file's, which has ended.
@@ -164,7 +165,7 @@ func (e *followEnumerator) Snapshot() ([]byte, error) {
 // Restore takes up what Snapshot said.
 func (e *followEnumerator) Restore(data []byte) error {
 	var f followed
-	if err := msgpack.Unmarshal(data, &f); err != nil || f.Follows == "" {
+	if err := unpack.Unmarshal(data, &f); err != nil || f.Follows == "" {
 		return &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: fmt.Sprintf("file: the checkpoint belongs to a job that read complete files from %q, without Follow: "+
 			"give the source another id (sdk.ID), or start from scratch (--fresh)", e.path)}
 	}

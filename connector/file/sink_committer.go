@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/vmihailenco/msgpack/v5"
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -193,7 +193,7 @@ func (c *committer) decode(data []byte) (prepared, error) {
 	if len(data) == 0 {
 		return p, nil
 	}
-	if err := msgpack.Unmarshal(data, &p); err != nil {
+	if err := unpack.Unmarshal(data, &p); err != nil {
 		return p, fmt.Errorf("the data for %s cannot be decoded: %w", c.dir, err)
 	}
 	return p, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // Existing determines what a sink does with results that already exist in its directory when a job starts.
@@ -200,7 +201,7 @@ func (c *committer) planned() error {
 		return nil
 	}
 	r := &replacement{}
-	if err := msgpack.Unmarshal(data, r); err != nil {
+	if err := unpack.Unmarshal(data, r); err != nil {
 		return fmt.Errorf("%s cannot be read: %w", c.path(replaceName(c.id)), err)
 	}
 	c.old, c.asked = r, true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/vmihailenco/msgpack/v5"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -73,7 +74,7 @@ func (d *splitData) split(id string) (operator.Split, error) {
 // it is believed.
 func decodeSplit(s operator.Split) (splitData, error) {
 	var d splitData
-	if err := msgpack.Unmarshal(s.Data, &d); err != nil {
+	if err := unpack.Unmarshal(s.Data, &d); err != nil {
 		return d, fmt.Errorf("file: the saved position of split %q cannot be read: %w", s.ID, err)
 	}
 	switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -189,7 +190,7 @@ func (e *enumerator[T]) Snapshot() ([]byte, error) {
 
 func (e *enumerator[T]) Restore(data []byte) error {
 	var p progress
-	if err := msgpack.Unmarshal(data, &p); err != nil {
+	if err := unpack.Unmarshal(data, &p); err != nil {
 		return fmt.Errorf("hybrid: restoring the enumerator: %w", err)
 	}
 	if p.Phase < 0 || p.Phase > e.source.last() {

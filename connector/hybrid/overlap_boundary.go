@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -75,7 +76,7 @@ func detach(s *operator.Split) (*boundary, error) {
 		return nil, nil
 	}
 	b := &boundary{}
-	err := msgpack.Unmarshal(data, b)
+	err := unpack.Unmarshal(data, b)
 	if err == nil && 8*len(b.Used) < len(b.Hashes) {
 		err = errors.New("it is incomplete")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // prepared is the committable that a writer hands to the committer; docs/format/iceberg.md describes it.
@@ -42,7 +43,7 @@ type committables []prepared
 func decodeCommittables(encoded [][]byte) (committables, error) {
 	all := make(committables, len(encoded))
 	for i, b := range encoded {
-		if err := msgpack.Unmarshal(b, &all[i]); err != nil {
+		if err := unpack.Unmarshal(b, &all[i]); err != nil {
 			return nil, fmt.Errorf("iceberg: cannot decode the pre-commit data: %w", err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"maps"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // sinkState is the committer's checkpointed state; docs/format/iceberg.md describes it.
@@ -44,7 +46,7 @@ func (c *committer) Resume(total []byte) error {
 	if c.state = (sinkState{}); total == nil {
 		return nil
 	}
-	if err := msgpack.Unmarshal(total, &c.state); err != nil {
+	if err := unpack.Unmarshal(total, &c.state); err != nil {
 		return fmt.Errorf("iceberg: the saved state of the sink for %s cannot be read: %w", c.w.name, err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/table"
 )
 
@@ -244,7 +245,7 @@ func (f *finder) Snapshot() ([]byte, error) { return msgpack.Marshal(&f.found) }
 
 // Restore implements file.Finder.
 func (f *finder) Restore(data []byte) error {
-	if err := msgpack.Unmarshal(data, &f.found); err != nil {
+	if err := unpack.Unmarshal(data, &f.found); err != nil {
 		return &flow.Failure{Domain: flow.DomainInternal,
 			Cause: fmt.Errorf("iceberg: the saved position in the snapshots of %s cannot be read: %w", f.r.name, err)}
 	}

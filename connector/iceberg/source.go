@@ -8,11 +8,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/hybrid"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
@@ -96,7 +95,7 @@ func (s *source[T]) files(t *lakeTable, f *finder) operator.Source[T] {
 	r := s.r
 	view := func(ctx context.Context, data []byte) (*parquet.View, error) {
 		var n note
-		if err := msgpack.Unmarshal(data, &n); err != nil {
+		if err := unpack.Unmarshal(data, &n); err != nil {
 			return nil, fmt.Errorf("iceberg: cannot decode the scan task for a file of %s: %w", r.name, err)
 		}
 		if n.Table != "" && n.Table != t.UUID {

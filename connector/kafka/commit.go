@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -211,7 +211,7 @@ func decodeStaged(data []byte) (staged, error) {
 	if len(data) == 0 {
 		return s, nil
 	}
-	if err := msgpack.Unmarshal(data, &s); err != nil {
+	if err := unpack.Unmarshal(data, &s); err != nil {
 		return s, fmt.Errorf("cannot decode the pre-commit data: %w", err)
 	}
 	return s, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -360,7 +361,7 @@ func (e *enumerator) Snapshot() ([]byte, error) {
 
 func (e *enumerator) Restore(data []byte) error {
 	var d discovered
-	if err := msgpack.Unmarshal(data, &d); err != nil {
+	if err := unpack.Unmarshal(data, &d); err != nil {
 		return fmt.Errorf("kafka: restoring the enumerator: %w", err)
 	}
 	e.first = d.First

@@ -9,6 +9,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -124,7 +125,7 @@ func (p *position) split() (operator.Split, error) {
 
 func parsePosition(s operator.Split) (position, error) {
 	p := position{LeaderEpoch: -1} // of a checkpoint without it
-	err := msgpack.Unmarshal(s.Data, &p)
+	err := unpack.Unmarshal(s.Data, &p)
 	if err == nil && (p.Topic == "" || p.Partition < 0 || p.Next < 0 || p.End < -1) {
 		err = errors.New("it names no partition and offset")
 	}

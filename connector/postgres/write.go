@@ -17,6 +17,7 @@ import (
 	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -393,7 +394,7 @@ func decode(data []byte) (prepared, error) {
 	if len(data) == 0 {
 		return p, nil
 	}
-	if err := msgpack.Unmarshal(data, &p); err != nil {
+	if err := unpack.Unmarshal(data, &p); err != nil {
 		return p, fmt.Errorf("cannot decode the pre-commit data: %w", err)
 	}
 	if len(p.Columns) == 0 {

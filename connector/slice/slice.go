@@ -20,6 +20,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -141,7 +142,7 @@ func (*enumerator) Finished([]string) {}
 func (e *enumerator) Snapshot() ([]byte, error) { return msgpack.Marshal(e.discovered) }
 
 func (e *enumerator) Restore(data []byte) error {
-	if err := msgpack.Unmarshal(data, &e.discovered); err != nil {
+	if err := unpack.Unmarshal(data, &e.discovered); err != nil {
 		return fmt.Errorf("slice: restoring the enumerator: %w", err)
 	}
 	return nil
@@ -166,7 +167,7 @@ type open struct {
 
 func (r *reader[T]) Add(s operator.Split) error {
 	o := &open{id: s.ID}
-	if err := msgpack.Unmarshal(s.Data, &o.position); err != nil {
+	if err := unpack.Unmarshal(s.Data, &o.position); err != nil {
 		return fmt.Errorf("slice: decoding split %q: %w", s.ID, err)
 	}
 	if o.Split < 0 || o.Split >= len(r.source.splits) || o.Next < 0 || o.Next > r.source.splits[o.Split].Len() {

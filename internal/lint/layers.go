@@ -12,7 +12,7 @@ import (
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
-		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile"},
+		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/extsort"},
 	{"operator", "internal/queryable", "internal/sortop"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
@@ -29,6 +29,7 @@ var neighbours = map[[2]string]string{
 	{"internal/node", "internal/sqlprint"}: "the web UI formats rows as the terminal does",
 	{"internal/sortop", "operator"}:        "the sort operators that SQL and the SDK share are not public API",
 	{"cmd", "bench"}:                       "`weir bench` runs the cases of bench and compares them with their floors",
+	{"api", "internal/base/unpack"}:        "api/rpc checks the messages that it receives",
 	{"flow", "internal/base/octets"}:       "flow/jsonvalue reads numbers as connector/file does",
 }
 

@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/internal/base/unpack"
 )
 
 // ErrJournal says that something is no part of a journal, or a damaged one. Callers may
@@ -43,13 +45,8 @@ func DecodePart(b []byte) ([]Entry, error) {
 	if got, want := crc32.Checksum(b[:n], castagnoli), binary.LittleEndian.Uint32(b[n:]); got != want {
 		return nil, fmt.Errorf("%w: its checksum is %08x, expected %08x", ErrJournal, got, want)
 	}
-	// The decoder allocates a slice of any declared length, so a first pass checks that all elements are present.
-	body := b[len(journalMagic):n]
-	if err := msgpack.Unmarshal(body, new(msgpack.RawMessage)); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrJournal, err)
-	}
 	var entries []Entry
-	if err := msgpack.Unmarshal(body, &entries); err != nil {
+	if err := unpack.Unmarshal(b[len(journalMagic):n], &entries); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrJournal, err)
 	}
 	return entries, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -56,7 +57,7 @@ func (n *Session) ShipJob(job *Job) ([]byte, error) {
 func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *graph.Plan, err error) {
 	defer n.substituted.maskIn(&err)
 	var s shipment
-	if err := msgpack.Unmarshal(shipped, &s); err != nil {
+	if err := unpack.Unmarshal(shipped, &s); err != nil {
 		return nil, fmt.Errorf("decoding the plan: %w", err)
 	}
 	plan, err := physical.Decode(s.Plan)

@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -55,7 +56,7 @@ func (g *TargetGuard) Total() ([]byte, error) {
 // Resume implements [operator.Totaler]. It ignores the state of another target or connector, which an edited job has.
 func (g *TargetGuard) Resume(total []byte) error {
 	var stored guardState
-	if msgpack.Unmarshal(total, &stored) == nil && stored.Target == g.state.Target {
+	if unpack.Unmarshal(total, &stored) == nil && stored.Target == g.state.Target {
 		g.state = stored
 	}
 	return nil

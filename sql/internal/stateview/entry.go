@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/ordered"
@@ -39,7 +38,7 @@ func (l *Layout) Entry(key, part, value []byte) (e api.StateEntry, err error) {
 		}
 	case Rows:
 		var rows []string
-		if err = msgpack.Unmarshal(value, &rows); err == nil {
+		if err = unpack.Unmarshal(value, &rows); err == nil {
 			e.Value, err = l.decodeRows(rows)
 		}
 	default:
@@ -53,7 +52,7 @@ func (l *Layout) Entry(key, part, value []byte) (e api.StateEntry, err error) {
 // stringOf decodes a stored string or byte slice, which may be the first field of a struct.
 func stringOf(stored []byte) (string, error) {
 	var v any
-	if err := msgpack.Unmarshal(stored, &v); err != nil {
+	if err := unpack.Unmarshal(stored, &v); err != nil {
 		return "", err
 	}
 	if fields, ok := v.([]any); ok && len(fields) > 0 {

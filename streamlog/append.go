@@ -3,7 +3,6 @@ package streamlog
 import (
 	"context"
 	"fmt"
-	"math"
 
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -161,9 +160,6 @@ func (l *Log) checkSpaceLocked() error {
 }
 
 func (l *Log) measureFreeSpace() {
-	free := int64(math.MaxInt64) // if the file system cannot tell, a full disk appears as a failed write
-	if usage, err := l.o.FS.GetDiskUsage(l.o.Dir); err == nil {
-		free = int64(min(usage.AvailBytes, math.MaxInt64))
-	}
+	free := l.store.Free()
 	l.inspect(func(*state) { l.mu.free = free })
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"slices"
 
@@ -110,16 +109,16 @@ func readBackup(from io.Reader, store func(name string, copyTo func(io.Writer) e
 // it. The directory may be a mount point, so Restore writes in place. If it is interrupted, the log does not open.
 func Restore(o Options, from io.Reader) (streams []Stream, err error) {
 	o.EnsureDefaults()
-	o.Bucket = nil
+	o.Bucket, o.Store = nil, nil
 	l := newLog(o)
 	defer l.stop()
-	if err := l.lockDir(); err != nil {
+	if l.lock, err = l.dir.Lock(); err != nil {
 		return nil, err
 	}
 	var created []string
 	defer func() {
 		for i := len(created) - 1; i >= 0 && err != nil; i-- { // durableFile must be the last to disappear
-			if removeErr := o.FS.Remove(l.path(created[i])); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
+			if removeErr := l.dir.Remove(created[i]); removeErr != nil {
 				err = errors.Join(err, removeErr)
 				break
 			}
@@ -130,7 +129,7 @@ func Restore(o Options, from io.Reader) (streams []Stream, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(names, func(name string) bool { return name != lockFile && name != "lost+found" }) {
+	if slices.ContainsFunc(names, func(name string) bool { return name != journal.LockFile && name != "lost+found" }) {
 		return nil, fmt.Errorf("%s is not empty; move it away, or restore into another data directory", o.Dir)
 	}
 	err = readBackup(from, func(name string, copyTo func(io.Writer) error) error {
@@ -139,7 +138,7 @@ func Restore(o Options, from io.Reader) (streams []Stream, err error) {
 			return err
 		}
 		created = append(created, name)
-		return errors.Join(copyTo(handle), handle.Sync(), handle.Close(), l.syncDir(o.Dir))
+		return errors.Join(copyTo(handle), handle.Sync(), handle.Close(), l.dir.Sync())
 	})
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package streamlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -50,8 +51,8 @@ type groupCommit struct {
 	taken *Commit
 	// seal asks the writer to start a new extent after the entry.
 	seal bool
-	// applied, if set, runs in the critical section that applies the entry.
-	applied func(*state)
+	// applied runs in the critical section that applies the entry.
+	applied []func(*state)
 }
 
 func newGroupCommit(reused journal.Entry) *groupCommit {
@@ -144,11 +145,16 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 	position, started := l.extent.Size(), time.Now()
 	err := l.retry(ctx, func() error { return l.extent.Append(&g.Entry) })
 	written := l.extent.Size() - position
-	full := g.seal || l.extent.Size()-l.extent.snapshotSize >= l.o.ExtentSize
+	if written > 0 {
+		l.extent.entries++
+	}
+	full := g.seal || l.extent.Size()-l.extent.snapshotSize >= l.o.ExtentSize || l.o.ExtentEntries > 0 && l.extent.entries >= l.o.ExtentEntries
 	if err == nil {
 		l.inspect(func(s *state) {
-			if err = s.apply(position, g.Metadata, (*partition).notify); err == nil && g.applied != nil {
-				g.applied(s)
+			if err = s.apply(position, g.Metadata, (*partition).notify); err == nil {
+				for _, f := range g.applied {
+					f(s)
+				}
 			}
 			s.active.Size, l.mu.writing = l.extent.Size(), nil
 			full = full || s.activeBatches >= maxExtentBatches
@@ -167,6 +173,12 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 	if err == nil && (written > 0 || full) {
 		l.markEnd()
 	}
+	if l.o.CommitInterval > 0 && written > 0 && written < maxEntry/2 {
+		select {
+		case <-time.After(l.o.CommitInterval - time.Since(started)):
+		case <-ctx.Done():
+		}
+	}
 	return g.Entry, err
 }
 
@@ -183,9 +195,19 @@ func (l *Log) retry(ctx context.Context, write func() error) error {
 	if err == nil {
 		return nil
 	}
-	for pause := 50 * time.Millisecond; err != nil; pause = min(2*pause, 5*time.Second) {
-		l.o.Log.Error("cannot write the stream journal; writes are rejected until a retry succeeds", "err", err, "retry_in", pause)
-		l.inspect(func(*state) { l.mu.failure = fmt.Errorf("%w: %w; check the agent's disk", ErrUnavailable, err) })
+	var logged time.Time
+	for pause := 50 * time.Millisecond; err != nil; pause = min(2*pause, time.Second) {
+		if errors.Is(err, journal.ErrFenced) {
+			return fmt.Errorf("%w: %w", ErrClosed, err)
+		}
+		if !errors.Is(err, journal.ErrUnreachable) {
+			err = fmt.Errorf("%w; check the agent's disk", err)
+		}
+		if time.Since(logged) > 10*time.Second {
+			l.o.Log.Error("cannot write the stream journal; writes are rejected until a retry succeeds", "err", err)
+			logged = time.Now()
+		}
+		l.inspect(func(*state) { l.mu.failure = fmt.Errorf("%w: %w", ErrUnavailable, err) })
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():

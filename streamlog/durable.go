@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
 // durableFile records a position that the journal is known to have reached. The journal alone cannot reveal that its
-// end is missing.
+// end is missing. Only a log in a directory has this file.
 const durableFile = "DURABLE"
 
 type durablePosition struct {
@@ -35,10 +33,10 @@ func (l *Log) recordDurable() {
 	l.durable.Lock()
 	defer l.durable.Unlock()
 	var p durablePosition
-	if l.inspect(func(s *state) { p = durablePosition{s.active.Name, s.active.Size} }); p == l.durable.recorded {
+	if l.inspect(func(s *state) { p = durablePosition{s.active.Name, s.active.Size} }); p == l.durable.recorded || l.Redundant() {
 		return
 	}
-	if _, err := l.writeAtomically(durableFile+temporarySuffix, durableFile, p.encode()); err != nil {
+	if err := journal.WriteFile(l.dir, durableFile, &journal.Entry{Metadata: p.encode()}); err != nil {
 		l.o.Log.Warn("cannot record the position of the stream journal", "err", err)
 		return
 	}
@@ -47,18 +45,15 @@ func (l *Log) recordDurable() {
 
 // checkDurable returns an error if the journal, which ends at the given position, has been longer.
 func (l *Log) checkDurable(end durablePosition) error {
-	handle, err := l.o.FS.Open(l.path(durableFile))
+	if l.Redundant() {
+		return nil
+	}
+	data, err := l.dir.ReadFile(durableFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	} else if err != nil && !errors.Is(err, ErrCorrupt) {
 		return err
 	}
-	defer handle.Close()
-	info, err := handle.Stat()
-	if err != nil {
-		return err
-	}
-	data, err := journal.ReadMetadata(handle, info.Size(), 0)
 	p, ok := parseDurablePosition(data)
 	if err != nil || !ok {
 		l.o.Log.Warn("cannot check that the stream journal is complete", "file", l.path(durableFile), "err", err)
@@ -72,20 +67,4 @@ func (l *Log) checkDurable(end durablePosition) error {
 			"or delete the file %s to accept the loss of the last writes", ErrCorrupt, p.extent, p.size, end.size, durableFile)
 	}
 	return nil
-}
-
-// writeAtomically creates or replaces a file with one entry, and returns its size.
-func (l *Log) writeAtomically(temporary, name string, metadata []byte) (int64, error) {
-	handle, err := l.o.FS.Create(l.path(temporary), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return 0, err
-	}
-	w := journal.NewWriter(handle, 0)
-	if err := errors.Join(w.Append(&journal.Entry{Metadata: metadata}), handle.Close()); err != nil {
-		return 0, err
-	}
-	if err := l.o.FS.Rename(l.path(temporary), l.path(name)); err != nil {
-		return 0, err
-	}
-	return w.Size(), l.syncDir(l.o.Dir)
 }

@@ -5,6 +5,8 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 // location describes one stored batch.
@@ -115,7 +117,7 @@ func (f *fileInfo) indexName() string {
 
 func (f *fileInfo) diskSize() int64 {
 	if f.Object != "" {
-		return f.Size - f.Seal
+		return journal.HeaderSize + f.Size - f.Seal
 	}
 	return f.Size
 }

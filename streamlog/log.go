@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/weirflow/weir/streamlog/batch"
 	"github.com/weirflow/weir/streamlog/journal"
 )
@@ -26,10 +24,13 @@ func (p Partition) String() string {
 	return fmt.Sprintf("partition %d of stream %.260q", p.Index, p.Stream)
 }
 
-// Log is the stream storage of one directory.
+// Log is the stream storage of one store.
 type Log struct {
-	o        Options
-	clock    clock
+	o     Options
+	clock clock
+	store journal.Store
+	// dir is also the store, unless the options name another.
+	dir      journal.Dir
 	lock     io.Closer
 	indexes  *cache
 	blocks   *blocks
@@ -59,8 +60,8 @@ type Log struct {
 
 	// extent belongs to the writer's goroutine.
 	extent struct {
-		handle vfs.File
-		*journal.Writer
+		journal.Appender
+		entries int
 		// snapshotSize does not count towards ExtentSize.
 		snapshotSize int64
 	}
@@ -79,21 +80,19 @@ type Log struct {
 		stats Stats
 		// pins counts the uploads and backups that need a file.
 		pins map[*file]int
+		// creating names the segments that are being written.
+		creating map[string]bool
 	}
 }
 
-// Open recovers the log in a directory, or creates it. It starts goroutines for writing, maintenance and offloading,
+// Open recovers the log, or creates it. It starts goroutines for writing, maintenance and offloading,
 // which run until Close.
 func Open(o Options) (*Log, error) {
 	o.EnsureDefaults()
 	l := newLog(o)
-	err := l.lockDir()
-	if err == nil {
-		err = l.recoverFiles()
-	}
-	if err != nil {
+	if err := l.lockAndRecover(); err != nil {
 		l.stop()
-		return nil, errors.Join(fmt.Errorf("opening the streams in %s: %w", o.Dir, err), l.closeFiles())
+		return nil, errors.Join(err, l.closeFiles())
 	}
 	l.measureFreeSpace()
 	l.goroutines.Go(func() { l.runWriter(l.ctx) })
@@ -116,7 +115,11 @@ func newLog(o Options) *Log {
 	}
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	l.blocks = newBlocks(l.ctx, &o)
-	l.mu.pending, l.mu.pins = newGroupCommit(journal.Entry{}), map[*file]int{}
+	l.dir = journal.Dir{FS: o.FS, Path: o.Dir, Log: o.Log}
+	if l.store = o.Store; l.store == nil {
+		l.store = l.dir
+	}
+	l.mu.pending, l.mu.pins, l.mu.creating = newGroupCommit(journal.Entry{}), map[*file]int{}, map[string]bool{}
 	return l
 }
 
@@ -134,12 +137,12 @@ func (l *Log) Close() error {
 	l.goroutines.Wait()
 	l.blocks.wait()
 	l.recordDurable()
-	return errors.Join(l.extent.handle.SyncData(), l.closeFiles()) // the sync is for the end marker
+	return l.closeFiles()
 }
 
 func (l *Log) closeFiles() (err error) {
-	if l.extent.handle != nil {
-		err = l.extent.handle.Close()
+	if l.extent.Appender != nil {
+		err = l.extent.Close()
 	}
 	if l.lock != nil {
 		err = errors.Join(err, l.lock.Close())
@@ -150,7 +153,20 @@ func (l *Log) closeFiles() (err error) {
 // ID returns the random identity that the log received when it was created.
 func (l *Log) ID() [16]byte { return l.mu.state.id } // constant after Open
 
-func (l *Log) path(name string) string { return l.o.FS.PathJoin(l.o.Dir, name) }
+// Redundant reports whether the log survives the loss of this machine.
+func (l *Log) Redundant() bool { return l.o.Store != nil }
+
+// Confirm returns nil if the log has everything that was acknowledged before the call. A leader that has been replaced
+// cannot acknowledge writes, but without this check it would report outdated offsets.
+func (l *Log) Confirm(ctx context.Context) error { return l.store.Confirm(ctx) }
+
+// path names a file in messages.
+func (l *Log) path(name string) string {
+	if l.Redundant() {
+		return name
+	}
+	return l.dir.Join(name)
+}
 
 // inspect calls f with the lock held.
 func (l *Log) inspect(f func(*state)) {

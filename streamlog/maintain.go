@@ -3,8 +3,9 @@ package streamlog
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"time"
+
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 func (l *Log) runMaintenance(ctx context.Context) {
@@ -67,7 +68,7 @@ func (l *Log) crowdedLocked() bool { return l.mu.state.spans > l.o.testing.maxSp
 
 // removeUnreferenced deletes the files that were replaced or offloaded, and those that a crash or a failed rewrite left behind.
 func (l *Log) removeUnreferenced(ctx context.Context) error {
-	names, err := l.o.FS.List(l.o.Dir)
+	names, err := l.store.List()
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,10 @@ func (l *Log) removeUnreferenced(ctx context.Context) error {
 			needed[f.Name], needed[f.indexName()] = f.Object == "", true
 		}
 		for f := range l.mu.pins {
-			needed[f.Name] = f.Object == ""
+			needed[f.Name], needed[f.indexName()], needed[journal.TemporaryName(f.Name)] = f.Object == "", true, true
+		}
+		for name := range l.mu.creating {
+			needed[name], needed[journal.TemporaryName(name)] = true, true
 		}
 	})
 	if err != nil {
@@ -88,7 +92,7 @@ func (l *Log) removeUnreferenced(ctx context.Context) error {
 		if _, _, ours := parseFileName(name); !ours || needed[name] {
 			continue
 		}
-		if err := l.o.FS.Remove(l.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.store.Remove(name); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,8 +9,6 @@ import (
 	"io"
 	"maps"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/streamlog/journal"
 )
@@ -121,26 +120,32 @@ func (l *Log) upload(ctx context.Context, f *file) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, uploadTimeout)
 	defer cancel()
-	if err := l.o.Bucket.Upload(limited, name, io.NewSectionReader(r.handle, 0, f.Size)); err != nil {
+	if err := l.o.Bucket.Upload(limited, name, journal.Scan(r.handle, f.Size)); err != nil {
 		return fmt.Errorf("uploading %s: %w", name, err)
 	}
 	if err := journal.Copy(io.Discard, scan(object{ctx, l.o.Bucket, name}, f.Size), 0, f.Size); err != nil {
 		return fmt.Errorf("reading back the uploaded object %s: %w", name, err)
 	}
-	if err := l.writeIndexFile(f, r.handle); err != nil {
+	if err := l.writeIndexFile(f, r); err != nil {
 		return err
 	}
 	return l.changeObjects(ctx, objectsChange{Uploaded: map[string]string{f.Name: name}})
 }
 
 // writeIndexFile keeps the seal on the disk, so that neither recovery nor retention depends on the bucket.
-func (l *Log) writeIndexFile(f *file, from io.ReaderAt) error {
-	handle, err := l.o.FS.Create(l.path(f.indexName()), vfs.WriteCategoryUnspecified)
+func (l *Log) writeIndexFile(f *file, r *Reader) error {
+	var entry journal.Entry
+	_, seal := entry.Add(make([]byte, f.Size-f.Seal))
+	err := r.use(f, func(handle io.ReaderAt) error {
+		if err := journal.ReadAt(handle, seal, f.Seal); err != nil {
+			return err
+		}
+		return journal.Copy(io.Discard, bytes.NewReader(seal), f.Seal, f.Size)
+	})
 	if err != nil {
 		return err
 	}
-	err = journal.Copy(handle, io.NewSectionReader(from, f.Seal, f.Size-f.Seal), f.Seal, f.Size)
-	return errors.Join(err, handle.Sync(), handle.Close(), l.syncDir(l.o.Dir))
+	return journal.WriteFile(l.store, f.indexName(), &entry)
 }
 
 func (l *Log) changeObjects(ctx context.Context, c objectsChange) error {

@@ -46,11 +46,14 @@ const (
 	maxDecoders      = 4
 )
 
-// LeaderEpoch is the leader epoch of every batch. A log on one machine never changes its leader.
+// LeaderEpoch is the leader epoch of every batch. Clients use the epoch to detect truncation, and a new leader never
+// truncates what a client may have read.
 const LeaderEpoch = 0
 
 // Options configure a [Log].
 type Options struct {
+	// Store holds the files, if they are replicated or in a bucket. Default: the directory Dir.
+	Store journal.Store
 	// Dir is the directory of the log. Its parent must exist.
 	Dir string
 	// FS is the file system. Default: the operating system's.
@@ -62,6 +65,10 @@ type Options struct {
 	MinFree int64
 	// ExtentSize is the size in bytes at which a file is sealed, at most 1 GiB. Default: 128 MiB.
 	ExtentSize int64
+	// ExtentEntries is the number of entries at which an extent is sealed. Default: no limit.
+	ExtentEntries int
+	// CommitInterval is the minimum time between the starts of two commits, unless the first was large. Default: 0.
+	CommitInterval time.Duration
 	// IndexCache is the memory in bytes for the indexes of sealed files. Default: 16 MiB.
 	IndexCache int
 	// Bucket receives the older sealed files. Default: all files stay on the disk.

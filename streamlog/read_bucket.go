@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 const (
@@ -171,7 +171,7 @@ type offloadedFile struct {
 	reader *Reader
 	file   *file
 	info   fileInfo
-	index  vfs.File
+	index  journal.Handle
 	// block is the latest block, which begins at the position start.
 	block []byte
 	start int64
@@ -180,7 +180,7 @@ type offloadedFile struct {
 // ReadAt implements io.ReaderAt, for one goroutine.
 func (o *offloadedFile) ReadAt(p []byte, position int64) (n int, err error) {
 	if position >= o.info.Seal && o.index != nil {
-		return o.index.ReadAt(p, position-o.info.Seal)
+		return o.index.ReadAt(p, journal.HeaderSize+position-o.info.Seal)
 	}
 	blocks := o.reader.log.blocks
 	for n < len(p) {

@@ -20,10 +20,7 @@ import (
 type Reader struct {
 	log    *Log
 	file   *file
-	handle interface {
-		io.ReaderAt
-		io.Closer
-	}
+	handle journal.Handle
 	// patience is what remains of bucketWait. For a background reader, the limit applies to each block instead.
 	patience   time.Duration
 	background bool
@@ -51,6 +48,9 @@ func (r *Reader) Close() {
 func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	err := r.open(f)
 	if err == nil {
+		err = read(r.handle)
+	}
+	for errors.Is(err, ErrCorrupt) && r.rejectCopy() {
 		err = read(r.handle)
 	}
 	if err == nil {
@@ -83,13 +83,23 @@ func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	return err
 }
 
+// rejectCopy reports whether the open file has another copy to try.
+func (r *Reader) rejectCopy() bool {
+	handle := r.handle
+	if o, ok := handle.(*offloadedFile); ok {
+		handle = o.index
+	}
+	copies, ok := handle.(journal.Replicated)
+	return ok && copies.Reject()
+}
+
 // open tries the disk first. A file leaves the disk only after its object has been recorded.
 func (r *Reader) open(f *file) error {
 	if r.file == f {
 		return nil
 	}
 	r.Close()
-	handle, err := r.log.o.FS.Open(r.log.path(f.Name))
+	handle, err := r.log.store.Open(f.Name)
 	if err == nil {
 		r.file, r.handle = f, handle
 		return nil
@@ -98,7 +108,7 @@ func (r *Reader) open(f *file) error {
 	if r.log.inspect(func(*state) { o.info = f.fileInfo }); o.info.Object == "" {
 		return err
 	}
-	if index, err := r.log.o.FS.Open(r.log.path(f.indexName())); err == nil {
+	if index, err := r.log.store.Open(f.indexName()); err == nil {
 		o.index = index
 	}
 	r.file, r.handle = f, o
@@ -116,7 +126,7 @@ func (r *Reader) copyFile(ctx context.Context, to io.Writer, f *file, size int64
 		if o, ok := handle.(*offloadedFile); ok {
 			return journal.Copy(to, scan(object{ctx, r.log.o.Bucket, o.info.Object}, size), 0, size)
 		}
-		return journal.Copy(to, io.NewSectionReader(handle, 0, size), 0, size)
+		return journal.Copy(to, journal.Scan(handle, size), 0, size)
 	})
 }
 
@@ -128,7 +138,8 @@ func (r *Reader) verify(ctx context.Context, f *file) error {
 	err := r.use(f, func(handle io.ReaderAt) error {
 		o, ok := handle.(*offloadedFile)
 		if !ok {
-			whole = true
+			_, replicated := handle.(journal.Replicated) // the store scrubs each copy
+			whole = whole || !replicated
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, bucketWait)

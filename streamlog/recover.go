@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
 	"github.com/weirflow/weir/streamlog/journal"
@@ -14,27 +13,22 @@ import (
 
 const restoreRemedy = "restore the directory from a backup, or move it away to start without streams"
 
-const lockFile = "LOCK"
-
-func (l *Log) lockDir() (err error) {
-	fs := l.o.FS
-	if err := fs.MkdirAll(l.o.Dir, 0o700); err != nil {
-		return err
+func (l *Log) lockAndRecover() (err error) {
+	if l.Redundant() {
+		return l.recoverFiles()
 	}
-	if l.lock, err = fs.Lock(l.path(lockFile)); err != nil {
-		return fmt.Errorf("locking the directory, which another process may be using: %w", err)
+	if l.lock, err = l.dir.Lock(); err == nil {
+		err = l.recoverFiles()
+	}
+	if err != nil {
+		return fmt.Errorf("opening the streams in %s: %w", l.o.Dir, err)
 	}
 	return nil
 }
 
 // recoverFiles loads the state. No other goroutine uses the log yet.
 func (l *Log) recoverFiles() error {
-	fs := l.o.FS
-	// A process that was killed may have created the directory, or renamed an extent, without syncing that.
-	if err := errors.Join(l.syncDir(fs.PathDir(l.o.Dir)), l.syncDir(l.o.Dir)); err != nil {
-		return err
-	}
-	names, err := fs.List(l.o.Dir)
+	names, err := l.store.List()
 	if err != nil {
 		return err
 	}
@@ -49,6 +43,8 @@ func (l *Log) recoverFiles() error {
 		}
 	}
 	switch {
+	case slices.Contains(names, importFile):
+		err = errors.New("an import is incomplete; start the server whose data directory has the streams")
 	case active != "":
 		err = l.replay(active)
 	case segments:
@@ -60,7 +56,7 @@ func (l *Log) recoverFiles() error {
 		number := l.lastFile.Add(1)
 		l.mu.state = newState(fileName(number, extentSuffix))
 		l.mu.state.id = uuid.New()
-		err = l.startExtent(number, l.mu.state.snapshot())
+		err = l.newExtent(number, l.mu.state.snapshot())()
 	}
 	if err != nil {
 		return err
@@ -73,22 +69,14 @@ func (l *Log) recoverFiles() error {
 
 // replay applies the active extent, which begins with a snapshot.
 func (l *Log) replay(name string) error {
-	handle, err := l.o.FS.OpenReadWrite(l.path(name), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	l.extent.handle = handle
-	info, err := handle.Stat()
-	if err != nil {
-		return err
-	}
 	s := newState(name)
-	w, torn, err := journal.Replay(handle, info.Size(), func(position int64, metadata []byte) error {
-		if position == 0 {
+	w, err := l.store.Resume(name, func(position int64, metadata []byte) error {
+		if l.extent.entries++; position == 0 {
 			l.extent.snapshotSize = int64(journal.HeaderSize + len(metadata))
 		}
 		return s.apply(position, metadata, func(*partition) {})
 	})
+	l.extent.Appender = w
 	switch {
 	case errors.Is(err, ErrCorrupt):
 		return fmt.Errorf("%s: %w; %s", name, err, restoreRemedy)
@@ -97,14 +85,8 @@ func (l *Log) replay(name string) error {
 	case s.id == [16]byte{}:
 		return fmt.Errorf("%s: %w: it does not begin with a snapshot; %s", name, ErrCorrupt, restoreRemedy)
 	}
-	if err := l.checkDurable(durablePosition{name, w.Size()}); err != nil {
-		return err
-	}
-	if torn {
-		l.o.Log.Warn("discarding an incomplete write at the end of the stream journal", "file", l.path(name), "position", w.Size())
-	}
-	l.mu.state, l.extent.Writer = s, w
-	return nil
+	l.mu.state = s
+	return l.checkDurable(durablePosition{name, w.Size()})
 }
 
 // loadSpans reads the list of spans of each sealed file. A corrupt or missing file affects only its own records.
@@ -125,12 +107,4 @@ func (l *Log) loadSpans() error {
 		s.attach(f, spans)
 	}
 	return nil
-}
-
-func (l *Log) syncDir(dir string) error {
-	d, err := l.o.FS.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

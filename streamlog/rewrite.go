@@ -2,9 +2,8 @@ package streamlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/streamlog/journal"
 )
@@ -27,31 +26,23 @@ func (l *Log) rewrite(ctx context.Context, plan rewritePlan) error {
 	if err := w.seal(); err != nil {
 		return err
 	}
-	if err := l.syncDir(l.o.Dir); err != nil {
-		return err
-	}
 	return l.execute(ctx, func(*state) (*command, error) {
-		l.mu.pending.applied = func(s *state) {
-			for _, info := range w.sealed {
-				s.attach(s.sealed[info.Name], w.listed[info.Name])
-				l.mu.stats.RewrittenBytes += info.Size
-			}
-		}
+		l.mu.pending.applied = append(l.mu.pending.applied, func(s *state) { l.mu.stats.RewrittenBytes += w.attach(s) })
 		return &command{Swap: &swap{Add: w.sealed, Remove: plan.inputs}}, nil
 	})
 }
 
 // segmentWriter writes batches to a series of segments.
 type segmentWriter struct {
-	log    *Log
-	sealed []fileInfo
-	listed map[string][]spanInfo
-	batch  []byte
+	log     *Log
+	sealed  []fileInfo
+	listed  map[string][]spanInfo
+	batch   []byte
+	created []string
 
-	// The current segment, if handle is not nil.
+	// The current segment, if writer is not nil.
 	name    string
-	handle  vfs.File
-	writer  *journal.Writer
+	writer  journal.Appender
 	entry   journal.Entry
 	spans   []span
 	batches int
@@ -79,13 +70,10 @@ func (w *segmentWriter) copySpan(r *Reader, s span) error {
 }
 
 func (w *segmentWriter) add(from span, at location) error {
-	if w.handle == nil {
+	if w.writer == nil {
 		w.name = fileName(w.log.lastFile.Add(1), segmentSuffix)
-		handle, err := w.log.o.FS.Create(w.log.path(w.name), vfs.WriteCategoryUnspecified)
-		if err != nil {
-			return err
-		}
-		w.handle, w.writer, w.spans, w.batches = handle, journal.NewWriter(handle, 0), nil, 0
+		w.log.inspect(func(*state) { w.log.mu.creating[w.name] = true })
+		w.writer, w.spans, w.batches, w.created = w.log.store.Create(w.name, journal.OnClose), nil, 0, append(w.created, w.name)
 	}
 	position, _ := w.entry.Add(w.batch)
 	at.position = uint32(w.writer.Size() + journal.HeaderSize + int64(position))
@@ -111,28 +99,46 @@ func (w *segmentWriter) flush() error {
 
 // seal completes the current segment, if there is one, and reads it back.
 func (w *segmentWriter) seal() error {
-	if w.handle == nil {
+	if w.writer == nil {
 		return nil
 	}
-	defer w.close()
 	if err := w.flush(); err != nil {
 		return err
 	}
-	position := w.writer.Size()
-	entry, spans := sealEntry(position, w.spans)
-	if err := w.writer.Append(entry); err != nil {
+	info := fileInfo{Name: w.name, Seal: w.writer.Size()}
+	entry, spans := sealEntry(info.Seal, w.spans)
+	err := errors.Join(w.writer.Append(entry), w.writer.Close())
+	if info.Size, w.writer = w.writer.Size(), nil; err != nil {
 		return err
 	}
-	if err := journal.Verify(w.handle, w.writer.Size()); err != nil {
+	handle, err := w.log.store.Open(w.name)
+	if err == nil {
+		err = errors.Join(journal.Verify(handle, info.Size), handle.Close())
+	}
+	if err != nil {
 		return fmt.Errorf("verifying the new segment %s: %w", w.log.path(w.name), err)
 	}
-	w.sealed, w.listed[w.name] = append(w.sealed, fileInfo{Name: w.name, Seal: position, Size: w.writer.Size()}), spans
+	w.sealed, w.listed[w.name] = append(w.sealed, info), spans
 	return nil
 }
 
-func (w *segmentWriter) close() {
-	if w.handle != nil {
-		_ = w.handle.Close() // it has been synced, or is abandoned
-		w.handle = nil
+// attach installs the spans of the segments after their commit, and returns the size of the segments.
+func (w *segmentWriter) attach(s *state) (size int64) {
+	for _, info := range w.sealed {
+		s.attach(s.sealed[info.Name], w.listed[info.Name])
+		size += info.Size
 	}
+	return size
+}
+
+// close allows the deletion of any segments that have not been committed.
+func (w *segmentWriter) close() {
+	if w.writer != nil {
+		_ = w.writer.Close() // the segment is abandoned
+	}
+	w.log.inspect(func(*state) {
+		for _, name := range w.created {
+			delete(w.log.mu.creating, name)
+		}
+	})
 }

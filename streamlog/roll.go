@@ -3,8 +3,6 @@ package streamlog
 import (
 	"context"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -18,11 +16,11 @@ func (l *Log) roll(ctx context.Context) error {
 	)
 	l.inspect(func(s *state) {
 		for p := range s.allPartitions() {
-			first := len(p.spans)
-			for first > 0 && p.spans[first-1].file == s.active {
-				first--
+			for i := range p.spans {
+				if p.spans[i].file == s.active {
+					spans = append(spans, p.spans[i])
+				}
 			}
-			spans = append(spans, p.spans[first:]...)
 		}
 		stored, info.Name = s.snapshot(), s.active.Name
 	})
@@ -35,10 +33,10 @@ func (l *Log) roll(ctx context.Context) error {
 	info.Size = old.Size()
 	stored.Files = append(stored.Files, info)
 	number := l.lastFile.Add(1)
-	if err := l.retry(ctx, func() error { return l.startExtent(number, stored) }); err != nil {
+	if err := l.retry(ctx, l.newExtent(number, stored)); err != nil {
 		return err
 	}
-	_ = old.handle.Close() // everything in it has been synced
+	_ = old.Close() // everything in it has been synced
 	l.inspect(func(s *state) {
 		s.rolled(info, infos, fileName(number, extentSuffix))
 		s.active.Size = l.extent.Size()
@@ -61,19 +59,16 @@ func sealEntry(position int64, spans []span) (*journal.Entry, []spanInfo) {
 	return entry, infos
 }
 
-// startExtent creates an extent atomically, so that every extent has a complete snapshot.
-func (l *Log) startExtent(number uint64, from *snapshot) error {
-	name := fileName(number, extentSuffix)
-	size, err := l.writeAtomically(fileName(number, temporarySuffix), name, (&command{Snapshot: from}).encode())
-	if err != nil {
+// newExtent returns a function that creates an extent and makes it the active one. The function may be retried.
+func (l *Log) newExtent(number uint64, from *snapshot) func() error {
+	w, first := l.store.Create(fileName(number, extentSuffix), journal.OnAppend), journal.Entry{Metadata: (&command{Snapshot: from}).encode()}
+	return func() error {
+		err := w.Append(&first)
+		if err == nil {
+			l.extent.Appender, l.extent.snapshotSize, l.extent.entries = w, w.Size(), 0
+		}
 		return err
 	}
-	handle, err := l.o.FS.OpenReadWrite(l.path(name), vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	l.extent.handle, l.extent.Writer, l.extent.snapshotSize = handle, journal.NewWriter(handle, size), size
-	return nil
 }
 
 // sealActive returns when the active extent has been sealed.

@@ -70,7 +70,7 @@ func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error
 		if s.byName[st.Name] != nil {
 			return nil, fmt.Errorf("%w: %q", ErrExists, st.Name)
 		}
-		return s.redefine(definition{Number: s.lastStream + 1, ID: st.ID, Name: st.Name}, st, dryRun)
+		return l.redefine(s, definition{Number: s.lastStream + 1, ID: st.ID, Name: st.Name}, st, dryRun)
 	})
 }
 
@@ -86,16 +86,19 @@ func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*
 		if err := change(&next); err != nil {
 			return nil, err
 		}
-		return s.redefine(st.definition, next, dryRun)
+		return l.redefine(s, st.definition, next, dryRun)
 	})
 }
 
-func (s *state) redefine(d definition, next Stream, dryRun bool) (*command, error) {
+func (l *Log) redefine(s *state, d definition, next Stream, dryRun bool) (*command, error) {
 	if least := max(d.Partitions, 1); next.Partitions < least {
 		return nil, fmt.Errorf("%w: stream %q needs at least %d", ErrInvalidPartitions, d.Name, least)
 	}
 	if int(next.Partitions-d.Partitions) > MaxPartitions-s.partitions {
 		return nil, fmt.Errorf("%w: all streams together may have %d, and already have %d", ErrInvalidPartitions, MaxPartitions, s.partitions)
+	}
+	if next.Config["min.insync.replicas"] == "2" && !l.Redundant() {
+		return nil, fmt.Errorf("%w: min.insync.replicas must be 1, because streams.storage is local", ErrInvalidConfig)
 	}
 	if err := next.Config.Validate(); err != nil || dryRun {
 		return nil, err

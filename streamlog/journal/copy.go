@@ -11,7 +11,7 @@ const copyBuffer = 256 << 10
 
 // Verify checks every byte of the entries in the first size bytes of a file.
 func Verify(f io.ReaderAt, size int64) error {
-	return Copy(io.Discard, io.NewSectionReader(f, 0, size), 0, size)
+	return Copy(io.Discard, Scan(f, size), 0, size)
 }
 
 // Copy copies the entries between two positions of a file from r, which begins at the first position, and checks every

@@ -2,7 +2,6 @@ package metamorphic
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
@@ -12,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/internal/testkit/overlay"
 )
 
 // plant is a bug: text of a file that is replaced.
@@ -170,27 +171,5 @@ func TestPlantedBugs(t *testing.T) {
 
 // overlay writes the patched file and the map that go build takes.
 func (p plant) overlay(t *testing.T, root string) string {
-	original := filepath.Join(root, filepath.FromSlash(p.file))
-	text, err := os.ReadFile(original)
-	if err != nil {
-		t.Fatal(err)
-	}
-	patched := string(text)
-	for i := 0; i < len(p.edits); i += 2 {
-		if !strings.Contains(patched, p.edits[i]) {
-			t.Fatalf("%s has changed and no longer holds %q: plant the bug anew", p.file, p.edits[i])
-		}
-		patched = strings.ReplaceAll(patched, p.edits[i], p.edits[i+1])
-	}
-	dir := t.TempDir()
-	file := filepath.Join(dir, "planted.go")
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {original: file}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	overlay := filepath.Join(dir, "overlay.json")
-	if err := errors.Join(os.WriteFile(file, []byte(patched+p.more), 0o600), os.WriteFile(overlay, replace, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	return overlay
+	return overlay.Write(t, filepath.Join(root, filepath.FromSlash(p.file)), p.edits, p.more)
 }

@@ -1,0 +1,55 @@
+package simulation
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/weirflow/weir/internal/testkit/overlay"
+)
+
+var plants = []struct{ name, file, old, new string }{
+	{"acknowledge after one replica", "replica/write.go", "for w.countSynced(end) < quorum", "for w.countSynced(end) < 1"},
+	{"count a reply for an earlier fragment", "replica/write.go", " || r.request.Fragment != w.current.id", ""},
+	{"confirm without a sync", "replica/disk.go", "handle.SyncData(), ", ""},
+	{"create without syncing the directory", "replica/disk.go", "errors.Join(d.write(r), d.dir.Sync())", "d.write(r)"},
+	{"forget the epoch at a restart", "replica/disk.go", "= le.Uint64(data), ", "= 0, "},
+	{"accept an old epoch", "replica/disk.go", "case r.Epoch < d.fence.epoch:", "case false:"},
+	{"take a lost replica for an empty one", "replica/disk.go", "= r.Position, damaged", "= r.Position, intact"},
+	{"take a damaged last entry for an interrupted one", "replica/disk.go", "out.Condition = torn", "out.Condition = intact"},
+	{"fence only one replica", "replica/recover.go", "> len(f.Nodes)-quorum", "> 0"},
+	{"never accept torn replicas", "replica/recover.go", "damaged) < quorum", "damaged) < 0"},
+	{"close without a second copy", "replica/recover.go", "ends[len(ends)-quorum]", "ends[len(ends)-1]"},
+	{"discard what only one replica has", "replica/recover.go", "if longest > common {", "if false {"},
+	{"delete a replica that is being created", "replica/repair.go", "f == nil && r.mu.held[id] > 0 || ", ""},
+	{"move without copying", "replica/repair.go", "moved.Nodes[len(moved.Nodes)-1]", "moved.Nodes[0]"},
+	{"never scrub", "replica/repair.go", "if len(due) > 0 {", "if false {"},
+	{"upload without checking the epoch", "bucketstore/store.go", "s.each(s.Confirm, func", "s.each(func"},
+	{"trust a forgetful bucket", "bucketstore/store.go", "size, err := s.bucket.Size(ctx, name)", "size, err := int64(len(data)), error(nil)"},
+	{"adopt late uploads", "bucketstore/layout.go", "p.epoch == epoch", "p.epoch <= epoch"},
+	{"delete the objects of epochs", "bucketstore/recover.go", "strings.HasPrefix(name, manifestDir)", "strings.HasPrefix(name, manifestDir) || name > epochDir && name < numbered(epochDir, s.epoch)"},
+}
+
+// TestPlantedBugs checks that the simulations find each bug. Without WEIR_STREAM_PLANTS, it only checks that the bugs
+// can still be planted.
+func TestPlantedBugs(t *testing.T) {
+	for _, p := range plants {
+		t.Run(p.name, func(t *testing.T) {
+			file := filepath.Join("../..", p.file)
+			patch := overlay.Write(t, file, []string{p.old, p.new}, "")
+			if os.Getenv("WEIR_STREAM_PLANTS") == "" {
+				return
+			}
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", patch, "-run", "^TestSimulation$", filepath.Dir(file))
+			cmd.Env = append([]string{"WEIR_STREAM_SCHEDULES=10000"}, os.Environ()...)
+			out, _ := cmd.CombinedOutput()
+			found := regexp.MustCompile(`(seed=\d+).*\n.*VIOLATION`).FindSubmatch(out)
+			if found == nil {
+				t.Fatalf("the bug was not found:\n%.2000s", out)
+			}
+			t.Logf("found with %s", found[1])
+		})
+	}
+}

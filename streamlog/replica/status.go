@@ -1,0 +1,50 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+)
+
+// Status describes the replicas as of the latest survey.
+type Status struct {
+	Fragments int
+	// UnderReplicated counts the fragments with fewer than [Factor] complete and reachable replicas, and Unavailable
+	// those with none.
+	UnderReplicated, Unavailable int
+	Nodes                        []NodeStatus
+}
+
+// NodeStatus describes one node.
+type NodeStatus struct {
+	Node
+	// Problem is why the node is not used, or nil.
+	Problem error
+	// Replicas and Bytes are what the catalog assigns to the node.
+	Replicas    int
+	Bytes, Free int64
+}
+
+func (l *leader) status(all []tracked, found inventory) Status {
+	s, replicas, sizes := Status{Fragments: len(all)}, map[string]int{}, map[string]int64{}
+	for _, f := range all {
+		complete := len(found.complete(f.fragment))
+		if complete < Factor || f.Open && f.degraded {
+			s.UnderReplicated++
+		}
+		if complete == 0 {
+			s.Unavailable++
+		}
+		for _, node := range f.Nodes {
+			replicas[node]++
+			sizes[node] += f.End - f.Start
+		}
+	}
+	l.locked(func() {
+		for _, id := range slices.Sorted(maps.Keys(l.mu.nodes)) {
+			if n := l.mu.nodes[id]; !n.Down || replicas[id] > 0 {
+				s.Nodes = append(s.Nodes, NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free})
+			}
+		}
+	})
+	return s
+}

@@ -120,6 +120,7 @@ cluster: build ## start a local cluster of 3 servers and 2 workers with TLS and 
 planted: ## inject bugs into the engine and the cluster, one at a time, and check that the tests detect each
 	@WEIR_METAMORPHIC_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/metamorphic
 	@WEIR_SIM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./internal/testkit/sim
+	@WEIR_STREAM_PLANTS=all go test -count=1 -v -timeout 60m -run Plant ./streamlog/internal/simulation
 
 # In process a job dies where a seed says; a real process dies when SIGKILL comes. The seeds of a lake share
 # a table that is read after each of them, so their time grows with the square of their number.
@@ -156,11 +157,19 @@ lake-model: ## write and follow lake tables that another engine administers by L
 	WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 WEIR_LAKE_SEED=$(LAKE_SEED) WEIR_LAKE_SEEDS=$(LAKE_SEEDS) \
 		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/lakemodel
 
-STREAM_SEEDS ?= 2000
+STREAM_SEEDS     ?= 2000
+STREAM_SCHEDULES ?= 10000
 
 .PHONY: stream-model
-stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts with power failures and I/O errors
+stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts, and simulate its replication under STREAM_SCHEDULES schedules
 	$(call stage,stream model,WEIR_STREAM_SEEDS=$(STREAM_SEEDS) $(gotest) -count=1 -timeout 1h -run '^TestModel$$' ./streamlog)
+	$(call stage,replication,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog/replica ./streamlog/bucketstore)
+
+STREAM_RUNS ?= 50
+
+.PHONY: stream-chaos
+stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream servers are killed, paused and damaged
+	@WEIR_STREAM_RUNS=$(STREAM_RUNS) go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestHistories$$' ./internal/systemtest/streams
 
 .PHONY: models
 models: cdc-model lake-model stream-model ## run the three model tests

@@ -6,14 +6,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,7 +72,7 @@ type Agent struct {
 	http      net.Listener // nil: an agent that is no server found its address taken
 	audit     *auditLog    // nil where http is
 	tokens    *token.Set   // nil: no authentication
-	streams   *streams     // nil: no listen.kafka
+	streams   *streams     // nil: no stream storage
 	asked     asked
 	callers   callers
 	states    keyedStates
@@ -240,6 +238,7 @@ func (a *Agent) openExecutors() (err error) {
 		Sources:   a.sources,
 		Start:     a.o.Host.Start,
 		Configure: a.configure,
+		Env:       a.executorEnv,
 	}
 	if err := a.isolate(&o); err != nil {
 		return err
@@ -359,6 +358,7 @@ func (a *Agent) lead(ctx context.Context, term uint64) {
 	side.Go(func() { a.scaler.run(ctx) })
 	side.Go(func() { a.history.run(ctx) })
 	side.Go(func() { a.collectPrograms(ctx) })
+	side.Go(func() { a.leadStreams(ctx) })
 	side.Go(func() { a.runSchedules(ctx) })
 	a.leader.lead(ctx, term)
 }
@@ -385,6 +385,9 @@ func (a *Agent) openGossip() (err error) {
 	if a.raft != nil {
 		o.Meta.Raft, o.Meta.Expect, o.Meta.Started = a.raft.Addr(), c.Server.BootstrapExpect, a.raft.Started()
 		o.Meta.Level = registry.Level
+	}
+	if a.streams != nil {
+		o.Meta.Streams = a.streams.meta
 	}
 	if c.Advertise != "" {
 		if _, port, err := net.SplitHostPort(c.Listen.Gossip); err == nil {
@@ -445,50 +448,4 @@ func (a *Agent) wanted(o *api.Orders) {
 		}
 	}
 	a.artifacts.Want(all)
-}
-
-// nodeID reads the agent's number, or makes it.
-func nodeID(file, name string) (api.NodeID, error) {
-	b, err := os.ReadFile(file)
-	if err == nil && len(strings.TrimSpace(string(b))) > 0 {
-		return api.NodeID(strings.TrimSpace(string(b))), nil
-	}
-	if err != nil && !os.IsNotExist(err) {
-		return "", err
-	}
-	id := name + "-" + randomText()
-	return api.NodeID(id), writeLine(file, id)
-}
-
-// nextLife counts a start of the agent, durably: the leader must know one from the other.
-func nextLife(file string) (uint64, error) {
-	var was uint64
-	b, err := os.ReadFile(file)
-	if err == nil {
-		was, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
-	}
-	if err != nil && !os.IsNotExist(err) {
-		return 0, fmt.Errorf("reading the agent's start count from %s: %w; if the file is corrupt, remove everything but streams from the agent's data directory", file, err)
-	}
-	return was + 1, writeLine(file, strconv.FormatUint(was+1, 10))
-}
-
-// writeLine replaces what a file holds, durably. After an error the file is as it was: the disk may be full.
-func writeLine(file, line string) error {
-	f, err := os.OpenFile(file+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.WriteString(f, line+"\n")
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file+".new", file); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/cluster/certs"
-	"github.com/weirflow/weir/streamlog/service"
 	"github.com/weirflow/weir/web"
 	"github.com/weirflow/weir/web/token"
 )
@@ -68,8 +67,8 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 	if a.raft == nil {
 		return web.New(nil, o).Serve(ctx, a.http)
 	}
-	if s := a.streams; s != nil {
-		o.Streams = &service.Service{Log: s.log, Coordinator: s.server, Partitions: int32(c.Streams.Partitions)}
+	if a.streams != nil {
+		o.Streams = a.streams.forHTTP
 	}
 	o.CaughtUp = a.raft.CaughtUp
 	return web.New(&backend{a}, o).Serve(ctx, a.http)
@@ -89,8 +88,8 @@ func (a *Agent) logAddresses() {
 	if a.node.HTTP != "" {
 		attrs = append(attrs, "http", a.node.HTTP)
 	}
-	if a.streams != nil {
-		attrs = append(attrs, "kafka", a.streams.address)
+	if a.o.Config.Listen.Kafka != "" {
+		attrs = append(attrs, "kafka", a.streams.kafka.Advertise)
 	}
 	if a.id == nil {
 		attrs = append(attrs, slog.String("tls", "none: only this host can reach it"))

@@ -1,8 +1,11 @@
 package agent
 
 import (
+	"slices"
+	"strings"
 	"sync"
 
+	apistreams "github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/cluster/raft"
 )
@@ -36,6 +39,17 @@ func (a *Agent) servers() (all []string) {
 		}
 	}
 	return all
+}
+
+// executorEnv tells jobs where the servers are, so that they find the cluster's streams.
+func (a *Agent) executorEnv() map[string]string {
+	var urls []string
+	for _, m := range a.members() {
+		if m.Node.Server {
+			urls = append(urls, m.Node.HTTP)
+		}
+	}
+	return map[string]string{apistreams.AddressEnv: strings.Join(slices.Compact(urls), ",")}
 }
 
 // seen are the servers among the members.

@@ -27,7 +27,7 @@ const lookEvery = time.Second
 // are told. It closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
-	served := make(chan error, 5)
+	served := make(chan error, 6)
 	a.side.Go(func() { served <- a.outputs.serve() })
 	a.side.Go(func() { served <- a.rpc.Serve(a.listener) })
 	answering, quiet := context.WithCancel(context.WithoutCancel(ctx))
@@ -37,10 +37,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.beam != nil {
 		a.side.Go(func() { served <- a.beam.serve(answering) })
 	}
-	if s := a.streams; s != nil {
-		a.side.Go(func() { served <- s.server.Serve(answering, s.listener) })
-	}
 	linked, unlink := context.WithCancel(context.WithoutCancel(ctx))
+	if a.streams != nil {
+		a.streams.serve(answering, linked, served)
+	}
 	a.side.Go(func() { a.link.run(linked) })
 	watching, stop := context.WithCancel(ctx)
 	a.side.Go(func() { a.watch(watching) })

@@ -3,98 +3,201 @@ package agent
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
-	"log/slog"
+	"hash/crc32"
+	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
+	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/bucketstore"
+	"github.com/weirflow/weir/streamlog/journal"
 	"github.com/weirflow/weir/streamlog/kafka"
+	"github.com/weirflow/weir/streamlog/replica"
+	"github.com/weirflow/weir/streamlog/service"
+	"github.com/weirflow/weir/web"
 )
 
-// streams is the agent's stream storage and its endpoint for Kafka clients.
+// The directories of stream storage in the data directory.
+const (
+	localStreamsDir = "streams"
+	replicasDir     = "stream-replicas"
+	bucketCacheDir  = "stream-cache"
+)
+
+// streams is the agent's part in stream storage.
 type streams struct {
-	log      *streamlog.Log
-	server   *kafka.Server
-	listener net.Listener
-	address  string // as advertised
+	agent  *Agent
+	config *config.Streams
+	meta   gossip.Streams
+
+	// A server has these. Unless the storage is local, it also has a router and a cache.
+	kafkaListener net.Listener
+	kafka         kafka.Options
+	options       streamlog.Options
+	bucket        streamBucket
+	router        *kafka.Router
+	cache         journal.Dir
+
+	// Each agent with replicated storage has these.
+	replicaListener net.Listener
+	disk            *replica.Disk
+
+	// open is set while this agent serves the streams. problem says why a leader does not.
+	open    atomic.Pointer[openStreams]
+	problem atomic.Pointer[string]
+}
+
+type openStreams struct {
+	service.Service
+	server *kafka.Server
 }
 
 func (a *Agent) openStreams() (err error) {
 	c := &a.o.Config
-	if c.Listen.Kafka == "" {
+	if c.Listen.Kafka == "" && c.Streams.Storage != config.StorageReplicated {
 		return nil
 	}
-	s := new(streams)
-	if s.listener, err = a.o.Host.At(c.Listen.Kafka); err != nil {
-		return fmt.Errorf("listen.kafka: %w", err)
+	s := &streams{agent: a, config: &c.Streams}
+	for dir, storage := range map[string]string{replicasDir: config.StorageReplicated, bucketCacheDir: config.StorageBucket} {
+		if _, err := os.Stat(a.dir(dir)); err == nil && c.Streams.Storage != storage {
+			return fmt.Errorf("streams.storage is %s, but this agent has used %s, so it would start without its streams; "+
+				"correct the key, or take a backup and move %s away", c.Streams.Storage, storage, a.dir(dir))
+		}
 	}
-	a.closes(s.listener)
-	if s.address = s.listener.Addr().String(); config.AllAddresses(s.address) {
-		s.address = a.advertised(s.listener)
+	if a.streams = s; c.Streams.Storage == config.StorageReplicated {
+		err = s.openDisk()
 	}
-	s.address = cmp.Or(c.Streams.Advertise, s.address)
-	if s.log, err = a.openStreamLog(); err != nil {
+	if err != nil || !c.Server.Enabled {
 		return err
 	}
-	a.onClose(s.log.Close)
-	o := kafka.Options{
-		Advertise: s.address, TLS: a.serverTLS(certs.Client, certs.Server, certs.Agent), Log: a.log, Audit: a.auditKafka,
-		AutoCreate: c.Streams.AutoCreate, Partitions: int32(c.Streams.Partitions), Memory: int64(c.Streams.Buffers),
+	if err := errors.Join(s.listenKafka(), s.configureLog(), a.scrapes.own.Register(streamCollector{s})); err != nil {
+		return err
 	}
-	if a.tokens != nil {
-		o.Authenticate = a.authenticateKafka
+	if s.router != nil {
+		return s.prepareToLead()
 	}
-	if s.server, err = kafka.NewServer(s.log, o); err != nil {
-		return fmt.Errorf("listen.kafka: %w", err)
+	open, err := s.openLog(s.options, nil)
+	if err == nil {
+		a.onClose(open.Log.Close)
 	}
-	a.streams = s
-	return a.scrapes.own.Register(streamCollector{s})
+	return err
 }
 
-func (a *Agent) openStreamLog() (*streamlog.Log, error) {
-	c := &a.o.Config.Streams
-	o := streamlog.Options{
-		Dir: a.dir("streams"), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
+func (s *streams) openDisk() (err error) {
+	a := s.agent
+	if s.disk, err = replica.OpenDisk(vfs.Default, a.dir(replicasDir), string(a.node.ID)); err != nil {
+		return err
+	}
+	a.onClose(s.disk.Close)
+	host, _, _ := net.SplitHostPort(a.o.Config.Listen.RPC)
+	if s.replicaListener, err = a.o.Host.At(net.JoinHostPort(host, strconv.Itoa(s.config.ReplicaPort))); err != nil {
+		return fmt.Errorf("streams.replica_port: %w", err)
+	}
+	a.closes(s.replicaListener)
+	if s.meta.Replica = a.advertised(s.replicaListener); a.id != nil {
+		s.replicaListener = tls.NewListener(s.replicaListener, a.serverTLS(certs.Server))
+	}
+	return nil
+}
+
+func (s *streams) configureLog() (err error) {
+	a, c := s.agent, s.config
+	s.options = streamlog.Options{
+		Dir: a.dir(localStreamsDir), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
 		Now: a.o.Host.Wall, Log: a.log,
 	}
-	if c.Bucket != "" {
-		b, err := openStreamBucket(context.Background(), c.Bucket)
-		if err != nil {
-			return nil, fmt.Errorf("streams.bucket: %w", err)
+	if c.Bucket == "" {
+		return nil
+	}
+	if s.bucket, err = openStreamBucket(context.Background(), c.Bucket); err != nil {
+		return fmt.Errorf("streams.bucket: %w", err)
+	}
+	a.onClose(s.bucket.bucket.Close)
+	s.options.Bucket = s.bucket
+	return nil
+}
+
+// prepareToLead creates the directory of the leader's temporary files, and looks for local streams to import.
+func (s *streams) prepareToLead() (err error) {
+	a := s.agent
+	location, _, _ := strings.Cut(s.config.Bucket, "?")
+	s.meta.Storage = crc32.ChecksumIEEE([]byte(s.config.Storage + strings.TrimSuffix(location, "/")))
+	if s.meta.Import, err = streamlog.Exists(journal.Dir{FS: vfs.Default, Path: s.options.Dir}); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if s.meta.Import {
+		a.log.Warn("this server has local streams, which are imported only if the cluster has no stream storage yet", "dir", s.options.Dir)
+	}
+	s.cache = journal.Dir{FS: vfs.Default, Path: a.dir(bucketCacheDir), Log: a.log}
+	if s.disk != nil {
+		s.cache.Path = filepath.Join(a.dir(replicasDir), "tmp")
+	}
+	return errors.Join(os.MkdirAll(s.cache.Path, 0o700), bucketstore.ClearCache(s.cache))
+}
+
+// openLog opens the log, and makes it available to the HTTP API and the metrics.
+func (s *streams) openLog(o streamlog.Options, replicas *replica.Store) (*openStreams, error) {
+	log, err := streamlog.Open(o)
+	if err != nil {
+		return nil, err
+	}
+	server, err := kafka.NewServer(log, s.kafka)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("listen.kafka: %w", err), log.Close())
+	}
+	open := &openStreams{server: server, Service: service.Service{
+		Log: log, Coordinator: server, Partitions: s.kafka.Partitions, Storage: s.config.Storage, Leader: s.agent.node.Name, Replicas: replicas,
+	}}
+	s.open.Store(open)
+	return open, nil
+}
+
+// serve starts the listeners, each of which sends its outcome. The replicas outlast the clients, because the next
+// leader needs them while this agent leaves.
+func (s *streams) serve(clients, peers context.Context, served chan<- error) {
+	a := s.agent
+	if s.disk != nil {
+		a.side.Go(func() { served <- s.disk.Serve(peers, s.replicaListener, a.log) })
+	}
+	if s.router != nil {
+		a.side.Go(func() { served <- s.router.Serve(clients, s.kafkaListener) })
+	} else if open := s.open.Load(); open != nil {
+		a.side.Go(func() { served <- open.server.Serve(clients, s.kafkaListener) })
+	}
+}
+
+// forHTTP implements the field Streams of web.Options.
+func (s *streams) forHTTP() (web.Streams, error) {
+	if open := s.open.Load(); open != nil {
+		return open, nil
+	}
+	return nil, api.Errorf(api.CodeNoLeader, "the streams are unavailable: %s", *cmp.Or(s.problem.Load(), new("the leader is recovering them")))
+}
+
+// dialer returns a function that connects to an agent with one of some roles.
+func (a *Agent) dialer(roles ...certs.Role) func(context.Context, string) (net.Conn, error) {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		socket, err := a.leader.dial(ctx, address)
+		if err != nil || a.id == nil {
+			return socket, err
 		}
-		a.onClose(b.bucket.Close)
-		o.Bucket = b
+		secured := tls.Client(socket, a.clientTLS(roles...))
+		if err := secured.HandshakeContext(ctx); err != nil {
+			return nil, errors.Join(err, socket.Close())
+		}
+		return secured, nil
 	}
-	return streamlog.Open(o)
-}
-
-func (a *Agent) authenticateKafka(text string) (kafka.Principal, bool) {
-	entry, ok := a.tokens.Identify(text)
-	may := func(action kafka.Action, name string) bool { return entry.May(string(action), name) }
-	return kafka.Principal{Name: entry.Name, Role: string(entry.Role), May: may}, ok
-}
-
-// auditKafka writes an event to the audit log, with the attributes of an HTTP request.
-func (a *Agent) auditKafka(e kafka.AuditEvent) {
-	const maxText = 1024
-	result := api.ErrorCode("ok")
-	switch {
-	case e.Denied && e.Who.Name == "":
-		result = api.CodeUnauthenticated
-	case e.Denied:
-		result = api.CodeForbidden
-	case e.Err != nil:
-		result = "failed"
-	}
-	attrs := []slog.Attr{
-		slog.String("what", "kafka"+e.Request), slog.String("about", api.Shorten(e.Subject, maxText)), slog.String("who", e.Who.Name),
-		slog.String("role", e.Who.Role), slog.String("from", e.From), slog.String("result", string(result)), slog.String("detail", e.Detail),
-	}
-	if e.Err != nil {
-		attrs = append(attrs, slog.String("error", api.Shorten(e.Err.Error(), maxText)))
-	}
-	a.requestLog().LogAttrs(context.Background(), slog.LevelInfo, "audit", attrs...)
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path"
+	"strings"
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
@@ -65,4 +67,54 @@ func (b streamBucket) Delete(ctx context.Context, name string) error {
 		}
 	}
 	return b.bucket.Delete(ctx, name)
+}
+
+// journalBucket is the directory of a bucket that holds the files of bucket-only storage until they are offloaded.
+type journalBucket struct {
+	bucket object.Bucket
+	prefix string
+}
+
+func (b streamBucket) journal() journalBucket {
+	return journalBucket{b.bucket, path.Join(b.dir, "journal") + "/"}
+}
+
+func asNotExist(err error) error {
+	if errors.Is(err, store.ErrNotFound) {
+		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return err
+}
+
+// Put implements bucketstore.Bucket.
+func (b journalBucket) Put(ctx context.Context, name string, data []byte, absent bool) error {
+	return b.bucket.Put(ctx, b.prefix+name, data, absent)
+}
+
+// Get implements bucketstore.Bucket.
+func (b journalBucket) Get(ctx context.Context, name string, p []byte) error {
+	return asNotExist(b.bucket.Read(ctx, b.prefix+name, "", p, 0))
+}
+
+// Size implements bucketstore.Bucket.
+func (b journalBucket) Size(ctx context.Context, name string) (int64, error) {
+	info, err := b.bucket.Stat(ctx, b.prefix+name)
+	return info.Size, asNotExist(err)
+}
+
+// List implements bucketstore.Bucket.
+func (b journalBucket) List(ctx context.Context, prefix string) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for info, err := range b.bucket.List(ctx, b.prefix+prefix, "", false) {
+		if err != nil {
+			return nil, err
+		}
+		sizes[strings.TrimPrefix(info.Name, b.prefix)] = info.Size
+	}
+	return sizes, nil
+}
+
+// Delete implements bucketstore.Bucket.
+func (b journalBucket) Delete(ctx context.Context, name string) error {
+	return b.bucket.Delete(ctx, b.prefix+name)
 }

@@ -9,18 +9,20 @@ import (
 )
 
 var (
-	streamsDisk         = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
-	streamsBucket       = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
-	streamsOffloadFails = agentDesc("streams_offload_failing", "1 if the latest attempt to move files to the bucket, or to delete them from it, has failed; otherwise 0.")
-	streamsRejecting    = agentDesc("streams_rejecting", "1 while stream storage rejects records, because of its quota or a full or failing disk; otherwise 0.")
-	streamsCorrupt      = agentDesc("streams_corrupt_files", "Files of stream storage that are known to be corrupt or missing.")
-	streamsCommits      = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
-	streamsCommitTime   = agentDesc("streams_commit_seconds_total", "Time spent in the group commits of the stream journal.")
-	streamsWritten      = agentDesc("streams_written_bytes_total", "Bytes that stream storage has written, by cause (commit or rewrite).", "cause")
-	streamsConnections  = agentDesc("streams_connections", "Open connections of Kafka clients.")
-	streamRecords       = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
-	streamBytes         = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
-	streamLag           = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
+	streamsServing         = agentDesc("streams_serving", "1 while this server serves the streams; otherwise 0. Only that server reports the other metrics of the streams.")
+	streamsUnderReplicated = agentDesc("streams_under_replicated_fragments", "Fragments of stream files with fewer than three complete and reachable replicas.")
+	streamsDisk            = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
+	streamsBucket          = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
+	streamsOffloadFails    = agentDesc("streams_offload_failing", "1 if the latest attempt to move files to the bucket, or to delete them from it, has failed; otherwise 0.")
+	streamsRejecting       = agentDesc("streams_rejecting", "1 while stream storage rejects records, because of its quota or a full or failing disk; otherwise 0.")
+	streamsCorrupt         = agentDesc("streams_corrupt_files", "Files of stream storage that are known to be corrupt or missing.")
+	streamsCommits         = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
+	streamsCommitTime      = agentDesc("streams_commit_seconds_total", "Time spent in the group commits of the stream journal.")
+	streamsWritten         = agentDesc("streams_written_bytes_total", "Bytes that stream storage has written, by cause (commit or rewrite).", "cause")
+	streamsConnections     = agentDesc("streams_connections", "Open connections of Kafka clients.")
+	streamRecords          = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
+	streamBytes            = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
+	streamLag              = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
 )
 
 // streamCollector reads the metrics of stream storage. It has no series for single partitions.
@@ -28,7 +30,7 @@ type streamCollector struct{ *streams }
 
 // Describe lists the families.
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
+	for _, d := range []*prometheus.Desc{streamsServing, streamsUnderReplicated, streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
 		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag} {
 		to <- d
 	}
@@ -48,32 +50,46 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		}
 		return 0
 	}
-	stats := c.log.Stats()
+	open := c.open.Load()
+	if open == nil {
+		gauge(streamsServing, 0)
+		return
+	}
+	stats, connections := open.Log.Stats(), open.server.Connections()
+	if c.router != nil {
+		connections = c.router.Connections()
+	}
+	gauge(streamsServing, 1)
+	if open.Replicas != nil {
+		if status := open.Replicas.RecentStatus(); status != nil {
+			gauge(streamsUnderReplicated, int64(status.UnderReplicated))
+		}
+	}
 	gauge(streamsDisk, stats.DiskBytes)
 	gauge(streamsBucket, stats.BucketBytes)
 	gauge(streamsOffloadFails, failing(stats.BucketFailure))
 	gauge(streamsRejecting, failing(stats.Rejecting))
 	gauge(streamsCorrupt, int64(stats.CorruptFiles))
-	gauge(streamsConnections, c.server.Connections())
+	gauge(streamsConnections, connections)
 	counter(streamsCommits, float64(stats.Commits))
 	counter(streamsCommitTime, stats.CommitTime.Seconds())
 	counter(streamsWritten, float64(stats.WrittenBytes), "commit")
 	counter(streamsWritten, float64(stats.RewrittenBytes), "rewrite")
-	for _, st := range c.log.Streams() {
+	for _, st := range open.Log.Streams() {
 		var records, bytes int64
 		for i := range st.Partitions {
 			p := streamlog.Partition{Stream: st.Name, Index: i}
-			offsets, _ := c.log.Range(p) // empty if the stream has just been deleted
-			records, bytes = records+offsets.End, bytes+c.log.Size(p)
+			offsets, _ := open.Log.Range(p) // empty if the stream has just been deleted
+			records, bytes = records+offsets.End, bytes+open.Log.Size(p)
 		}
 		counter(streamRecords, float64(records), st.Name)
 		gauge(streamBytes, bytes, st.Name)
 	}
 	lags := map[[2]string]int64{}
-	for _, group := range c.log.Groups() {
+	for _, group := range open.Log.Groups() {
 		label := strings.ToValidUTF8(group, "\uFFFD") // as Prometheus requires
-		for p, committed := range c.log.Offsets(group) {
-			offsets, _ := c.log.Range(p)
+		for p, committed := range open.Log.Offsets(group) {
+			offsets, _ := open.Log.Range(p)
 			lags[[2]string{p.Stream, label}] += offsets.Lag(committed.Offset)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -63,6 +64,7 @@ func (c *publisher) stop() {
 
 // publish commits what the operators prepared, in the order of their epochs.
 func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
+	published := map[string]bool{}
 	for _, o := range ops {
 		k, err := c.committer(o.Operator)
 		if err == nil && k == nil {
@@ -70,6 +72,15 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 		}
 		if err != nil {
 			return c.failure(o.Operator, err)
+		}
+		if member, ok := k.(commitgroup.Committer); ok {
+			if group := member.CommitGroup(); !published[group] {
+				published[group] = true
+				if err := c.publishGroup(member, ops); err != nil {
+					return c.failure(o.Operator, err)
+				}
+			}
+			continue
 		}
 		atomic, _ := k.(operator.AtomicCommitter)
 		for cs := o.Committables; len(cs) > 0; {
@@ -93,6 +104,27 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 		}
 	}
 	return nil
+}
+
+// publishGroup commits the output of all sinks in the group of a committer at once.
+func (c *publisher) publishGroup(first commitgroup.Committer, ops []checkpoint.OperatorCommit) error {
+	var members []commitgroup.Member
+	for _, o := range c.opt.Plan.Graph.Operators {
+		k, err := c.committer(o.ID)
+		if err != nil {
+			return c.failure(o.ID, err)
+		}
+		if member, ok := k.(commitgroup.Committer); ok && member.CommitGroup() == first.CommitGroup() {
+			m := commitgroup.Member{Committer: member}
+			if i := slices.IndexFunc(ops, func(op checkpoint.OperatorCommit) bool { return op.Operator == o.ID }); i >= 0 {
+				m.Committables = byEpoch(ops[i].Committables)
+			}
+			members = append(members, m)
+		}
+	}
+	return c.patiently("committing to "+first.CommitGroup(), func() error {
+		return guard(func() error { return first.CommitTogether(c.ctx, members) })
+	})
 }
 
 // byEpoch groups committables that are sorted by their checkpoints.

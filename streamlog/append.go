@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 // Appended describes a batch that has its offsets. The batch is stored once Wait has returned nil.
@@ -19,27 +20,20 @@ type Appended struct {
 // Append validates a record batch, assigns its offsets and queues it for the next group commit. It blocks while the queue
 // is full, and does not retain data. A retry of an idempotent producer gets the offsets of the original batch.
 func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, error) {
-	decoder := <-l.decoders
-	b, maxTimestamp, err := decoder.Validate(data)
-	l.decoders <- decoder
+	b, maxTimestamp, err := l.validate(data)
 	if err != nil {
 		return Appended{}, err
 	}
-	if b.Transactional() {
-		return Appended{}, fmt.Errorf("%w: transactions are not supported; unset transactional.id", batch.ErrInvalid)
-	}
-	_, now := l.clock.read()
-
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.awaitRoomLocked(ctx); err != nil {
+	if err := l.awaitStreamLocked(ctx, to.Stream, l.awaitRoomLocked); err != nil {
 		return Appended{}, err
 	}
 	st, p, err := l.mu.state.lookup(to)
 	if err != nil {
 		return Appended{}, err
 	}
-	op := p.nextAppend(b, maxTimestamp, now)
+	op := p.nextAppend(b, maxTimestamp, l.appendTimeLocked())
 	original, duplicate, err := p.checkSequence(op)
 	if err != nil {
 		return Appended{}, err
@@ -60,26 +54,52 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 	return result, nil
 }
 
+func (l *Log) validate(data []byte) (b batch.Batch, maxTimestamp int64, err error) {
+	decoder := <-l.decoders
+	b, maxTimestamp, err = decoder.Validate(data)
+	if l.decoders <- decoder; err == nil && b.Transactional() {
+		err = fmt.Errorf("%w: transactions are not supported; unset transactional.id", batch.ErrInvalid)
+	}
+	return b, maxTimestamp, err
+}
+
+func (l *Log) appendTimeLocked() int64 {
+	_, now := l.clock.read()
+	return max(now, l.mu.settled+1)
+}
+
+// awaitStreamLocked returns nil when ready has done so, and no large transaction is blocking the stream.
+func (l *Log) awaitStreamLocked(ctx context.Context, name string, ready func(context.Context) error) error {
+	for {
+		err := ready(ctx)
+		st := l.mu.state.byName[name]
+		if err != nil || st == nil || !st.blocked {
+			return err
+		}
+		if err := l.awaitLocked(ctx, st.transaction); err != nil {
+			return err
+		}
+	}
+}
+
 // AppendRecords stores records in several partitions of a stream atomically, and returns the offset of the first record
 // of each when they are durable. It matches both the name and the ID of the stream.
 func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]batch.Record) (map[int32]int64, error) {
-	const batchSize = 256 << 10
+	batchSize := int(min(256<<10, to.Config.policy().maxBatch))
 	batches := map[int32][]batch.Batch{}
 	for i, list := range records {
-		batches[i] = batch.Pack(list, int(min(batchSize, to.Config.policy().maxBatch)))
+		batches[i] = batch.Pack(list, batchSize)
 	}
-	_, now := l.clock.read()
-
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.awaitDefinitionsLocked(ctx); err != nil {
+	if err := l.awaitStreamLocked(ctx, to.Name, l.awaitDefinitionsLocked); err != nil {
 		return nil, err
 	}
 	st, err := l.mu.state.matching(to)
 	if err != nil {
 		return nil, err
 	}
-	offsets := map[int32]int64{}
+	offsets, now := map[int32]int64{}, l.appendTimeLocked()
 	for i, list := range batches {
 		_, p, err := l.mu.state.lookup(Partition{to.Name, i})
 		if err != nil {
@@ -102,12 +122,27 @@ func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]
 	return offsets, l.awaitLocked(ctx, l.requestCommitLocked())
 }
 
+// tail returns the end offset and the latest append time, including the batches in flight.
+func (p *partition) tail() (end, appendTime int64) {
+	if n := len(p.inFlight); n > 0 {
+		return p.inFlight[n-1].end(), p.inFlight[n-1].appendTime
+	}
+	return p.End, p.AppendTime
+}
+
+// stamp writes a location into the header of its batch.
+func (at *location) stamp(b batch.Batch, policy policy) {
+	b.Assign(at.offset, LeaderEpoch)
+	if policy.appendTime {
+		b.SetAppendTime(at.appendTime)
+		at.maxTimestamp = at.appendTime
+	}
+	at.prefixChecksum = b.PrefixChecksum()
+}
+
 // nextAppend places a batch after the partition's batches in flight.
 func (p *partition) nextAppend(b batch.Batch, maxTimestamp, now int64) appendOp {
-	offset, latest := p.End, p.AppendTime
-	if n := len(p.inFlight); n > 0 {
-		offset, latest = p.inFlight[n-1].end(), p.inFlight[n-1].appendTime
-	}
+	offset, latest := p.tail()
 	return appendOp{p.id, b.Producer(), location{
 		offset: offset, count: b.Count(), size: uint32(len(b)), maxTimestamp: maxTimestamp, appendTime: max(latest, now),
 	}}
@@ -131,13 +166,8 @@ func (l *Log) admitLocked(st *stream, p *partition, op appendOp) error {
 func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch) {
 	entry := l.mu.pending
 	position, stored := entry.Add(b)
-	b = stored
-	b.Assign(op.offset, LeaderEpoch)
-	if st.policy.appendTime {
-		b.SetAppendTime(op.appendTime)
-		op.maxTimestamp = op.appendTime
-	}
-	op.position, op.prefixChecksum = uint32(position), b.PrefixChecksum()
+	op.stamp(stored, st.policy)
+	op.position = uint32(position)
 	entry.Metadata = op.appendTo(entry.Metadata)
 	p.inFlight = append(p.inFlight, op)
 }
@@ -151,6 +181,8 @@ func (l *Log) checkSpaceLocked() error {
 	switch s := l.mu.state; {
 	case l.o.Quota > 0 && s.sealedBytes+s.active.Size >= l.o.Quota:
 		return fmt.Errorf("%w: it has reached its quota of %d bytes; %s, or raise streams.quota", ErrUnavailable, l.o.Quota, remedy)
+	case l.mu.free <= journal.NoMoreFiles:
+		return fmt.Errorf("%w: it has reached the limit on the number of its files; delete streams or records, or lower their retention", ErrUnavailable)
 	case l.mu.free < l.o.MinFree:
 		return fmt.Errorf("%w: the disk has less than %d bytes free (streams.min_free); %s, or free disk space", ErrUnavailable, l.o.MinFree, remedy)
 	case s.spans >= l.o.testing.maxSpans:

@@ -10,7 +10,8 @@
 // snapshot of the state. A full extent is sealed with an index. A span is a run of consecutive batches of one partition
 // in one file. When retention has emptied most of a file, its remaining spans are rewritten into a segment, which is
 // sorted by partition. With a [Bucket], older files are offloaded: an object replaces the file, and only a copy of its
-// seal stays on the disk. docs/format/streams.md specifies the files.
+// seal stays on the disk. docs/format/streams.md specifies the files. They are in a directory, or in a store of
+// package replica or bucketstore. Jobs write with a [Transaction], and read a [Version].
 //
 // The type state is the pure core. It changes only by applying durable journal entries, with the same code during
 // operation and recovery. [Log] is the shell that writes the entries.

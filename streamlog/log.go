@@ -48,6 +48,8 @@ type Log struct {
 	}
 	// maintaining serialises the rewriting and deletion of files. It is taken before mu.
 	maintaining sync.Mutex
+	// transactions is held for reading during a commit, so that Close can wait for its segments.
+	transactions sync.RWMutex
 	// durable guards durableFile. It is taken before mu.
 	durable struct {
 		sync.Mutex
@@ -80,6 +82,8 @@ type Log struct {
 		stats Stats
 		// pins counts the uploads and backups that need a file.
 		pins map[*file]int
+		// settled is the latest append time of which a version has been read. New records get a later one.
+		settled int64
 		// creating names the segments that are being written.
 		creating map[string]bool
 	}
@@ -135,10 +139,15 @@ func signal(c chan<- struct{}) {
 func (l *Log) Close() error {
 	l.stop()
 	l.goroutines.Wait()
+	l.transactions.Lock()
+	defer l.transactions.Unlock()
 	l.blocks.wait()
 	l.recordDurable()
 	return l.closeFiles()
 }
+
+// Closed returns a channel that Close closes.
+func (l *Log) Closed() <-chan struct{} { return l.ctx.Done() }
 
 func (l *Log) closeFiles() (err error) {
 	if l.extent.Appender != nil {

@@ -63,6 +63,10 @@ type command struct {
 	Commit *offsetsChange `msgpack:"commit,omitempty"`
 	// ExpireProducers removes the producers whose latest append is older than this time.
 	ExpireProducers int64 `msgpack:"expire_producers,omitempty"`
+	// Publish completes a transaction.
+	Publish *publication `msgpack:"publish,omitempty"`
+	// Pin protects a version from retention.
+	Pin *versionPin `msgpack:"pin,omitempty"`
 	// Swap replaces files.
 	Swap *swap `msgpack:"swap,omitempty"`
 	// Objects records changes to the bucket.
@@ -83,6 +87,8 @@ type definition struct {
 type trim struct {
 	Partition partitionID `msgpack:"partition"`
 	Start     int64       `msgpack:"start"`
+	// ExpiredAt is the time at which retention requested the trim, or 0 if a user did. Only retention yields to pins.
+	ExpiredAt int64 `msgpack:"expired_at,omitempty"`
 }
 
 type offsetsChange struct {

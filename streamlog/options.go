@@ -22,6 +22,8 @@ var (
 	ErrOutOfSequence     = errors.New("sequence number out of order")
 	ErrProducerFenced    = errors.New("the producer has a newer epoch")
 	ErrOffsetsFull       = errors.New("too many committed offsets")
+	// ErrConflict means that a request does not match the commit markers or the versions of a stream.
+	ErrConflict = errors.New("conflict")
 	// ErrUnavailable means that nothing was written, and that a retry may succeed.
 	ErrUnavailable = errors.New("stream storage cannot accept writes")
 	// ErrClosed means that the log was closed. A write that was in progress may or may not be stored.
@@ -54,7 +56,7 @@ const LeaderEpoch = 0
 type Options struct {
 	// Store holds the files, if they are replicated or in a bucket. Default: the directory Dir.
 	Store journal.Store
-	// Dir is the directory of the log. Its parent must exist.
+	// Dir is the directory of the log. Its parent must exist. With Store, it must exist, and has only temporary files.
 	Dir string
 	// FS is the file system. Default: the operating system's.
 	FS vfs.FS
@@ -86,6 +88,7 @@ type Options struct {
 
 	testing struct {
 		maxSpans, maxProducers int
+		maxInline, splitBytes  int64
 		blockSize              int64
 		manualOffload          bool
 	}
@@ -108,6 +111,8 @@ func (o *Options) EnsureDefaults() {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	o.testing.maxInline = cmp.Or(o.testing.maxInline, maxEntry)
+	o.testing.splitBytes = cmp.Or(o.testing.splitBytes, splitBytes)
 	o.testing.blockSize = cmp.Or(o.testing.blockSize, 1<<20)
 	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, 2_000_000)
 	o.testing.maxProducers = cmp.Or(o.testing.maxProducers, 500_000)

@@ -114,6 +114,23 @@ func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([
 	return dst, e, err
 }
 
+// ReadRange appends the batches that overlap a range to dst, until they have reached a size. A negative end means no
+// end. Errors are deferred as in [Reader.Read].
+func (r *Reader) ReadRange(dst []byte, from Partition, within Range, size int) ([]byte, error) {
+	before := len(dst)
+	e, err := r.extract(from, within.Start, math.MaxInt, func(f *file, at location) (err error) {
+		r.sparse = int64(size) <= r.log.blocks.size/4
+		if dst, err = r.readBatch(dst, f, at); err == nil && (len(dst)-before >= size || within.End >= 0 && at.end() >= within.End) {
+			return errStop
+		}
+		return err
+	})
+	if err == nil && within.End > e.End {
+		return dst[:before], fmt.Errorf("%w: %s ends at %d", ErrOutOfRange, from, e.End)
+	}
+	return dst, err
+}
+
 // Prefetch waits until [Reader.Records] can read the batch at an offset without waiting for the bucket.
 func (r *Reader) Prefetch(from Partition, offset int64) error {
 	_, err := r.extract(from, offset, math.MaxInt, func(f *file, at location) error {

@@ -56,7 +56,9 @@ func (r *Reader) use(f *file, read func(io.ReaderAt) error) error {
 	if err == nil {
 		return nil
 	}
-	r.Close()
+	if r.Close(); r.log.ctx.Err() != nil {
+		return ErrClosed
+	}
 	name, missing := r.log.path(f.Name), errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoObject)
 	var known bool
 	r.log.inspect(func(s *state) {

@@ -101,6 +101,9 @@ func (l *Log) loadSpans() error {
 		number, _, _ := parseFileName(name)
 		l.lastFile.Store(max(l.lastFile.Load(), number)) // the name of a missing file must not be reused
 		spans, err := r.readSeal(f)
+		if errors.Is(err, journal.ErrUnreachable) {
+			return fmt.Errorf("%w; start those agents or, if their disks are lost, set streams.unclean_recovery to continue without the file", err)
+		}
 		if f.unlisted = errors.Is(err, ErrCorrupt); err != nil && !f.unlisted {
 			return err
 		}

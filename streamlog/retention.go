@@ -68,7 +68,7 @@ func (l *Log) applyRetention(ctx context.Context) error {
 		for p := range s.allPartitions() {
 			policy := s.streams[p.id.Stream].policy
 			if e := p.expiry(policy, now); e.start > p.Start || e.within.file != nil {
-				candidates, policies[p.id.Stream] = append(candidates, candidate{trim{p.id, p.Start}, e}), policy
+				candidates, policies[p.id.Stream] = append(candidates, candidate{trim{p.id, p.Start, now}, e}), policy
 			}
 		}
 	})
@@ -84,7 +84,7 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			}
 		}
 		if start := c.expiry.refine(x); start > c.Start {
-			trims = append(trims, trim{c.Partition, start})
+			trims = append(trims, trim{c.Partition, start, now})
 		}
 	}
 	return l.execute(ctx, func(s *state) (*command, error) {
@@ -92,6 +92,9 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			st := s.streams[t.Partition.Stream]
 			return st == nil || st.policy != policies[st.Number] // a user has just changed the retention
 		})
+		for _, t := range trims {
+			s.partition(t.Partition).expired = t.Start
+		}
 		if len(trims) == 0 {
 			return nil, nil
 		}

@@ -16,15 +16,17 @@ type snapshot struct {
 }
 
 type streamSnapshot struct {
-	Definition definition       `msgpack:"definition"`
-	Partitions []partitionState `msgpack:"partitions"`
+	Definition definition              `msgpack:"definition"`
+	Partitions []partitionState        `msgpack:"partitions"`
+	Markers    map[string]storedMarker `msgpack:"markers,omitempty"`
+	Pins       map[string]versionPin   `msgpack:"pins,omitempty"`
 }
 
 // snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
 func (s *state) snapshot() *snapshot {
 	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced))}
 	for _, st := range s.streams {
-		stored := streamSnapshot{Definition: st.definition}
+		stored := streamSnapshot{Definition: st.definition, Markers: st.markers, Pins: st.pins}
 		for _, p := range st.partitions {
 			stored.Partitions = append(stored.Partitions, p.partitionState)
 		}
@@ -44,7 +46,11 @@ func (s *state) restore(from *snapshot) {
 	s.id, s.lastStream = from.ID, from.LastStream
 	for _, stored := range from.Streams {
 		stored.Definition.Partitions = int32(len(stored.Partitions))
-		for i, p := range s.define(stored.Definition).partitions {
+		st := s.define(stored.Definition)
+		maps.Copy(st.markers, stored.Markers)
+		maps.Copy(st.pins, stored.Pins)
+		s.markers += len(st.markers)
+		for i, p := range st.partitions {
 			p.partitionState = stored.Partitions[i]
 			s.producers += len(p.Producers)
 		}

@@ -24,14 +24,19 @@ type state struct {
 	unreferenced map[string]bool
 
 	// Totals, for the limits.
-	partitions, spans, producers, offsetBytes, activeBatches int
-	sealedBytes                                              int64
+	partitions, spans, producers, markers, offsetBytes, activeBatches int
+	sealedBytes                                                       int64
 }
 
 type stream struct {
 	definition
 	policy     policy
 	partitions []*partition
+	markers    map[string]storedMarker // by sink
+	pins       map[string]versionPin
+	// transaction is the one that is using the stream, or nil. If blocked is set, appends wait for it.
+	transaction *Commit
+	blocked     bool
 }
 
 // partitionState is the part of a partition that a snapshot stores.
@@ -51,6 +56,8 @@ type partition struct {
 	// inFlight lists the appends that have offsets but are not yet durable.
 	inFlight []appendOp
 	watchers []*Watcher
+	// expired is where retention last wanted the partition to start. It is not stored.
+	expired int64
 }
 
 func newState(active string) *state {
@@ -159,7 +166,11 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 		s.deleteStream(c.Delete, changed)
 	case c.Trim != nil:
 		for _, t := range c.Trim {
-			if p := s.partition(t.Partition); p != nil && t.Start > p.Start {
+			p := s.partition(t.Partition)
+			if p != nil && t.ExpiredAt != 0 {
+				t.Start = s.streams[p.id.Stream].pinnedStart(t, t.ExpiredAt)
+			}
+			if p != nil && t.Start > p.Start {
 				p.Start = min(t.Start, p.End)
 				s.setSpans(p, slices.Delete(p.spans, 0, len(p.spans)-len(p.spansFrom(p.Start))))
 			}
@@ -172,6 +183,10 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 			maps.DeleteFunc(p.Producers, func(_ int64, known producer) bool { return known.latest().AppendTime < c.ExpireProducers })
 			s.producers += len(p.Producers)
 		}
+	case c.Publish != nil:
+		s.publish(c.Publish, changed)
+	case c.Pin != nil:
+		s.applyPin(c.Pin)
 	case c.Swap != nil:
 		s.swapFiles(c.Swap)
 	case c.Objects != nil:
@@ -180,7 +195,10 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 }
 
 func (s *state) define(d definition) *stream {
-	st := cmp.Or(s.streams[d.Number], new(stream))
+	st := cmp.Or(s.streams[d.Number], &stream{markers: map[string]storedMarker{}, pins: map[string]versionPin{}})
+	for _, p := range st.partitions {
+		p.expired = 0
+	}
 	st.definition, st.policy = d, d.Config.policy()
 	s.streams[d.Number], s.byName[d.Name], s.lastStream = st, st, max(s.lastStream, d.Number)
 	for i := int32(len(st.partitions)); i < d.Partitions; i++ {
@@ -208,6 +226,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 			}
 		}
 	}
+	s.markers -= len(st.markers)
 	delete(s.streams, number)
 	delete(s.byName, st.Name)
 }

@@ -133,7 +133,7 @@ func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) err
 			if offset > p.End {
 				return nil, fmt.Errorf("%w: %s ends at offset %d", ErrOutOfRange, name, p.End)
 			}
-			c.Trim = append(c.Trim, trim{p.id, offset})
+			c.Trim = append(c.Trim, trim{Partition: p.id, Start: offset})
 		}
 		return c, nil
 	})

@@ -43,6 +43,7 @@ func (c *call) admit() error {
 		}
 	}
 	switch {
+	case c.route.unmetered && c.who.May(c.route.grant, c.about):
 	case c.route.lookup:
 		if err := c.spend(1); err != nil {
 			return err
@@ -111,6 +112,10 @@ func (c *call) forward() (bool, error) {
 	if stale, err := c.flag("stale"); stale || err != nil {
 		return false, err
 	}
+	return c.forwardToLeader()
+}
+
+func (c *call) forwardToLeader() (bool, error) {
 	l, ok := c.server.backend.Leader()
 	switch {
 	case ok && l.Self:

@@ -25,7 +25,7 @@ type route struct {
 	request, response any
 	// stream says that the response is a line of JSON for each value, and goes on.
 	stream bool
-	// upload says that the request's body is a program.
+	// upload says that the request's body is binary.
 	upload bool
 	// raw says that the response is no JSON: of which kind it is.
 	raw string
@@ -37,6 +37,8 @@ type route struct {
 	reads bool
 	// lookup says that keys are counted, not requests.
 	lookup bool
+	// unmetered exempts a caller who has the grant from the limit on the rate of requests.
+	unmetered bool
 	// limit is how long it may take; 0 is the usual time.
 	limit  time.Duration
 	handle func(*Server, *call) (any, error)

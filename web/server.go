@@ -54,8 +54,9 @@ type Options struct {
 	Observer Observer
 	// SQL runs the texts of the page; without it they are refused.
 	SQL SQL
-	// Streams is the stream storage; nil if the server has none.
-	Streams Streams
+	// Streams returns the stream storage, or the reason why this server does not serve it. In that case a follower
+	// forwards the request. It is nil if the server has no stream storage.
+	Streams func() (Streams, error)
 	// CaughtUp reports whether this server's replica of the cluster's state is up to date: now, and at any time since
 	// the server started. Default: always.
 	CaughtUp func() (now, ever bool)
@@ -123,7 +124,7 @@ type Server struct {
 	uploads  semaphore
 	lookups  lookupCounts
 
-	produces, fetches, backups semaphore
+	produces, fetches, backups, reads, commits semaphore
 }
 
 // New makes a server. It starts nothing. Without a Backend it is that of an agent which is no
@@ -133,7 +134,8 @@ func New(b Backend, o Options) *Server {
 	s := &Server{backend: b, opts: o, mux: http.NewServeMux(), sites: http.NewCrossOriginProtection(),
 		known: newMeters(o.Rate, o.Burst), strange: newMeters(1, 20), keys: newMeters(o.Keys, max(int(o.Keys), 20_000)),
 		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads),
-		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups)}
+		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups),
+		reads: make(semaphore, maxJobTransfers), commits: make(semaphore, maxJobTransfers)}
 	for i := range routes {
 		r := &routes[i]
 		if b == nil && !r.every {

@@ -1,7 +1,9 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -26,6 +28,12 @@ type Streams interface {
 	// Await does the waiting of a fetch.
 	Await(ctx context.Context, name string, r streams.Fetch) error
 	Fetch(name string, r streams.Fetch) (streams.Fetched, error)
+	Version(ctx context.Context, name string, r streams.VersionRequest) (streams.Version, error)
+	Read(ctx context.Context, dst []byte, name string, r streams.Read) ([]byte, error)
+	Commit(ctx context.Context, writes []streams.Write, frames io.Reader) error
+	Status() (streams.Status, error)
+	// Confirm returns nil if the server has everything that was acknowledged before the call.
+	Confirm(ctx context.Context) error
 	Groups() streams.GroupList
 	Group(name string) (streams.Group, error)
 	ResetGroup(ctx context.Context, group, stream string, to streams.Positions) (streams.Group, error)
@@ -66,6 +74,16 @@ var storageRoutes = []route{
 	{method: "POST", path: "/v1/streams/{stream}/fetch", id: "fetchRecords", summary: "Read records, or wait for new ones", limit: time.Minute,
 		role: token.Data, grant: "consume", local: true, records: true, reads: true, request: streams.Fetch{}, response: streams.Fetched{}, handle: stored(fetchRecords)},
 
+	{method: "POST", path: "/v1/streams/{stream}/version", id: "pinStreamVersion", summary: "Resolve a version of a stream into splits, and pin it against retention",
+		role: token.Data, grant: "consume", local: true, reads: true, request: streams.VersionRequest{}, response: streams.Version{}, handle: stored(pinVersion)},
+	{method: "POST", path: "/v1/streams/{stream}/read", id: "readBatches", summary: "Read record batches in Kafka's format, or wait for new ones", limit: time.Minute,
+		role: token.Data, grant: "consume", local: true, records: true, reads: true, unmetered: true,
+		request: streams.Read{}, raw: "application/octet-stream", handle: stored(readBatches)},
+	{method: "POST", path: "/v1/streams/{stream}/commit", id: "commitBatches", summary: "Append record batches to this and other streams atomically, with commit markers",
+		role: token.Submit, grant: "produce", local: true, records: true, unmetered: true, upload: true, limit: commitLimit, response: api.Done{}, handle: stored(commitBatches)},
+	{method: "GET", path: "/v1/stream-status", id: "getStreamStatus", summary: "Get the leader of the streams and the state of their replicas", role: token.Read, local: true,
+		response: streams.Status{}, handle: stored(func(s Streams, _ *call) (any, error) { return s.Status() })},
+
 	{method: "GET", path: "/v1/consumer-groups", id: "listConsumerGroups", summary: "List the consumer groups with their lag", role: token.Read, local: true,
 		response: streams.GroupList{}, handle: stored(func(s Streams, _ *call) (any, error) { return s.Groups(), nil })},
 	{method: "GET", path: "/v1/consumer-group", id: "getConsumerGroup", summary: "Get a consumer group's offset and lag in each partition",
@@ -89,7 +107,27 @@ func stored(handle func(Streams, *call) (any, error)) func(*Server, *call) (any,
 			return nil, api.Errorf(api.CodeNotFound, "this server does not store streams").
 				WithHint("set listen.kafka, as in weir agent --dev --listen-kafka 127.0.0.1:9092")
 		}
-		return handle(s.opts.Streams, c)
+		storage, unavailable := s.opts.Streams()
+		if unavailable != nil {
+			if forwarded, err := c.forwardToLeader(); forwarded || err != nil {
+				return nil, err
+			}
+			return nil, unavailable
+		}
+		if !c.route.records {
+			if err := storage.Confirm(c.ctx); err != nil {
+				return nil, err
+			}
+		}
+		response, err := handle(storage, c)
+		if body, ok := c.r.Body.(*deadlineBody); ok && err != nil && body.interrupted.Load() {
+			return nil, api.Errorf(api.CodeUnavailable, "the request was interrupted before its body had arrived").WithHint("send it again")
+		}
+		// A former leader cannot write, and the records that it returns are correct. Its errors may be outdated, however.
+		if e, ok := errors.AsType[*api.Error](err); ok && c.route.records && (e.Code == api.CodeNotFound || e.Code == api.CodeConflict) {
+			return nil, cmp.Or(storage.Confirm(c.ctx), err)
+		}
+		return response, err
 	}
 }
 

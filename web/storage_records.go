@@ -65,6 +65,17 @@ func countCommas(data []byte) (n int) {
 	return n
 }
 
+// awaitRecords waits for records, and only then takes a slot of a semaphore.
+func (c *call) awaitRecords(s Streams, request streams.Fetch, slots semaphore) error {
+	if request.WaitMillis < 0 || request.WaitMillis > streams.MaxWaitMillis {
+		return invalid("wait_ms %d must be from 0 to %d", request.WaitMillis, streams.MaxWaitMillis)
+	}
+	if err := s.Await(c.ctx, c.about, request); err != nil {
+		return err
+	}
+	return c.await(slots)
+}
+
 func fetchRecords(s Streams, c *call) (any, error) {
 	var request streams.Fetch
 	if err := c.body(&request); err != nil {
@@ -73,13 +84,7 @@ func fetchRecords(s Streams, c *call) (any, error) {
 	if request.Limit = cmp.Or(request.Limit, 100); request.Limit < 0 || request.Limit > streams.MaxRecords {
 		return nil, invalid("limit %d must be from 1 to %d", request.Limit, streams.MaxRecords)
 	}
-	if request.WaitMillis < 0 || request.WaitMillis > streams.MaxWaitMillis {
-		return nil, invalid("wait_ms %d must be from 0 to %d", request.WaitMillis, streams.MaxWaitMillis)
-	}
-	if err := s.Await(c.ctx, c.about, request); err != nil {
-		return nil, err
-	}
-	if err := c.await(c.server.fetches); err != nil {
+	if err := c.awaitRecords(s, request, c.server.fetches); err != nil {
 		return nil, err
 	}
 	defer c.server.fetches.free()

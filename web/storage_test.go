@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,10 @@ func (acceptingStreams) ResetGroup(context.Context, string, string, streams.Posi
 	return streams.Group{}, nil
 }
 
+func (acceptingStreams) Confirm(context.Context) error { return nil }
+
+func (acceptingStreams) Commit(context.Context, []streams.Write, io.Reader) error { return nil }
+
 // grantedBench has only a token with the role read and some grants.
 func grantedBench(t *testing.T, storage web.Streams, grants ...token.Grant) *bench {
 	file := filepath.Join(t.TempDir(), "tokens.json")
@@ -33,7 +38,9 @@ func grantedBench(t *testing.T, storage web.Streams, grants ...token.Grant) *ben
 		t.Fatal(err)
 	}
 	b := newBench(t, func(o *web.Options) {
-		o.Streams = storage
+		if storage != nil {
+			o.Streams = func() (web.Streams, error) { return storage, nil }
+		}
 		if o.Tokens, err = token.Open(file, nil, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -45,6 +52,7 @@ func grantedBench(t *testing.T, storage web.Streams, grants ...token.Grant) *ben
 func TestStreamGrants(t *testing.T) {
 	needs := map[string]token.Grant{
 		"POST streams/NAME": "create:a*", "POST streams/NAME/produce": "produce:a*", "POST streams/NAME/fetch": "consume:a*",
+		"POST streams/NAME/version": "consume:a*", "POST streams/NAME/read": "consume:a*", "POST streams/NAME/commit": "produce:a*",
 		"DELETE streams/NAME": "manage:a*", "POST streams/NAME/alter": "manage:a*", "POST streams/NAME/truncate": "manage:a*",
 		"DELETE consumer-group?group=NAME": "group:a*", "POST consumer-group/reset?group=NAME": "group:a*", "GET stream-backup": "",
 	}
@@ -63,8 +71,11 @@ func TestStreamGrants(t *testing.T) {
 			}
 		}
 	}
-	b := grantedBench(t, acceptingStreams{}, "group:g", "consume:s")
+	b := grantedBench(t, acceptingStreams{}, "group:g", "consume:s", "produce:s")
 	for stream, want := range map[string]int{"s": http.StatusOK, "other": http.StatusForbidden} {
+		if w := b.ask(token.Read, "POST", "/v1/streams/s/commit", `[{"stream": "s"}, {"stream": "`+stream+`"}]`+"\n"); w.Code != want {
+			t.Errorf("committing to %s: %d %s", stream, w.Code, w.Body)
+		}
 		if w := b.ask(token.Read, "POST", "/v1/consumer-group/reset?group=g&stream="+stream, "{}"); w.Code != want {
 			t.Errorf("resetting offsets in %s: %d %s", stream, w.Code, w.Body)
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -75,13 +76,23 @@ type deadlineBody struct {
 	io.ReadCloser
 	ctx     context.Context
 	control *http.ResponseController
-	mu      struct {
+	// interrupted means that a read has failed, which says nothing about the validity of the body.
+	interrupted atomic.Bool
+	mu          struct {
 		sync.Mutex
 		over bool
 	}
 }
 
 func (b *deadlineBody) Read(p []byte) (int, error) {
+	n, err := b.read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		b.interrupted.Store(true)
+	}
+	return n, err
+}
+
+func (b *deadlineBody) read(p []byte) (int, error) {
 	if err := b.ctx.Err(); err != nil {
 		return 0, err
 	}

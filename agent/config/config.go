@@ -77,7 +77,7 @@ type Listen struct {
 	Executors string `yaml:"executors" about:"host that executors listen on; the operating system chooses their ports"`
 	// Beam is empty by default if the agent requires tokens, because Beam clients cannot send one.
 	Beam  string `yaml:"beam" about:"host:port at which a server accepts Apache Beam pipelines, without TLS or tokens; an address that other hosts can reach requires beam.open; empty disables the port, which is the default when token_file is set"`
-	Kafka string `yaml:"kafka" about:"host:port at which the server of a single-server cluster stores streams for Kafka clients; empty disables stream storage"`
+	Kafka string `yaml:"kafka" about:"host:port at which a server serves streams to Kafka clients; empty disables stream storage"`
 }
 
 // Beam configures Apache Beam jobs, including the defaults for options that their clients do not set.
@@ -152,11 +152,12 @@ func Default() Config {
 		name = "agent"
 	}
 	return Config{
-		Name:      name,
-		DataDir:   "weir-data",
-		Listen:    Listen{HTTP: "127.0.0.1:7470", Gossip: "127.0.0.1:7471", RPC: "127.0.0.1:7472", Executors: "127.0.0.1", Beam: "127.0.0.1:8099"},
-		Beam:      Beam{Parallelism: 1},
-		Streams:   Streams{AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20},
+		Name:    name,
+		DataDir: "weir-data",
+		Listen:  Listen{HTTP: "127.0.0.1:7470", Gossip: "127.0.0.1:7471", RPC: "127.0.0.1:7472", Executors: "127.0.0.1", Beam: "127.0.0.1:8099"},
+		Beam:    Beam{Parallelism: 1},
+		Streams: Streams{Storage: StorageLocal, RepairDelay: Duration(5 * time.Minute),
+			AutoCreate: true, Partitions: 1, MinFree: 512 << 20, Buffers: 256 << 20, LocalSize: 4 << 30, BucketCache: 64 << 20},
 		Slots:     runtime.GOMAXPROCS(0),
 		Log:       Log{Level: "info", Format: "text"},
 		Limits:    Limits{Artifact: 1 << 30, Artifacts: 10 << 30, LocalFiles: 32 << 30, ExecutorLog: 64 << 20, Audit: 16 << 20, RequestsPerSecond: 100, KeysPerSecond: 200_000},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"math"
 	"net"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 // Streams configures stream storage, which listen.kafka enables.
 type Streams struct {
+	Storage    string `yaml:"storage" about:"where acknowledged records are stored: local (the disk of a single server), replicated (the disks of three of the agents that set this value) or bucket (only streams.bucket)"`
 	Advertise  string `yaml:"advertise" about:"host:port that Kafka clients are told to connect to, such as a DNS name or a forwarded port; defaults to the address of listen.kafka, or to advertise if that listens on all addresses"`
 	AutoCreate bool   `yaml:"auto_create" about:"creates a stream when a Kafka client first uses its name"`
 	Partitions int    `yaml:"partitions" about:"number of partitions of a stream whose creator does not choose one"`
@@ -22,7 +24,18 @@ type Streams struct {
 	Bucket      string `yaml:"bucket" about:"URL of a directory in object storage, such as s3://bucket/streams, to which older stream files are moved; by default all stay on the disk"`
 	LocalSize   Size   `yaml:"local_size" about:"size of the newest stream files that stay on the disk if there is a bucket; at most a quarter of streams.quota is used"`
 	BucketCache Size   `yaml:"bucket_cache" about:"memory for caching what is read from the bucket"`
+
+	ReplicaPort     int      `yaml:"replica_port" about:"port on the host of listen.rpc at which the leader reaches this agent's replicas; 0 lets the operating system choose"`
+	RepairDelay     Duration `yaml:"repair_delay" about:"how long an agent may be down before its replicas are restored on other agents"`
+	UncleanRecovery bool     `yaml:"unclean_recovery" about:"lets a new leader continue with the replicas that it can reach, even if that loses acknowledged records; set it only to recover from a disaster"`
 }
+
+// The values of streams.storage.
+const (
+	StorageLocal      = "local"
+	StorageReplicated = "replicated"
+	StorageBucket     = "bucket"
+)
 
 const minBucketCache Size = 16 << 20
 
@@ -30,12 +43,8 @@ const minBucketCache Size = 16 << 20
 const minStreamBuffers Size = 4 * streamlog.MaxBatch
 
 func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
-	if c.Listen.Kafka == "" {
+	if c.checkStreamStorage(wrong); c.Listen.Kafka == "" {
 		return
-	}
-	if !c.Server.Enabled || c.Server.BootstrapExpect != 1 {
-		wrong("listen.kafka", "streams are not replicated, so only the server of a single-server cluster can store them: "+
-			"use --dev, or set server.enabled and server.bootstrap_expect: 1")
 	}
 	if _, _, err := net.SplitHostPort(c.Listen.Kafka); err != nil {
 		wrong("listen.kafka", "%q is not host:port", c.Listen.Kafka)
@@ -62,6 +71,29 @@ func (c *Config) checkStreams(wrong func(key, format string, args ...any)) {
 		wrong("streams.buffers", "%s must be at least %s", s.Buffers, minStreamBuffers)
 	}
 	s.checkBucket(wrong)
+}
+
+func (c *Config) checkStreamStorage(wrong func(key, format string, args ...any)) {
+	s, listens := &c.Streams, c.Listen.Kafka != ""
+	switch local := s.Storage == StorageLocal; {
+	case !local && s.Storage != StorageReplicated && s.Storage != StorageBucket:
+		wrong("streams.storage", "%q must be local, replicated or bucket", s.Storage)
+	case listens && !c.Server.Enabled:
+		wrong("listen.kafka", "only servers accept Kafka clients: use --dev, or set server.enabled")
+	case listens && local && c.Server.BootstrapExpect != 1:
+		wrong("listen.kafka", "streams are not replicated by default, which suits only a single server: "+
+			"set streams.storage to replicated or bucket, or server.bootstrap_expect to 1")
+	case !listens && !local && c.Server.Enabled:
+		wrong("listen.kafka", "any server may become the leader of the streams, so each needs this key")
+	case listens && s.Storage == StorageBucket && s.Bucket == "":
+		wrong("streams.bucket", "streams.storage is bucket, so this key is required")
+	}
+	if s.ReplicaPort < 0 || s.ReplicaPort > math.MaxUint16 {
+		wrong("streams.replica_port", "%d is not a port", s.ReplicaPort)
+	}
+	if s.RepairDelay < 0 {
+		wrong("streams.repair_delay", "it must not be negative")
+	}
 }
 
 func (s *Streams) checkBucket(wrong func(key, format string, args ...any)) {

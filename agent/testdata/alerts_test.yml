@@ -257,3 +257,29 @@ tests:
             exp_annotations:
               summary: The streams on s1 cannot change their bucket
               description: Files accumulate on the disk or in the bucket. The agent's log gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_serving{instance="s1"}', values: '1 0x20'}
+    alert_rule_test:
+      - {alertname: WeirStreamsUnavailable, eval_time: 1m, exp_alerts: []}
+      - alertname: WeirStreamsUnavailable
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: No server is serving the streams
+              description: weir stream status gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_under_replicated_fragments{instance="s1"}', values: '0 2x20'}
+    alert_rule_test:
+      - {alertname: WeirStreamsUnderReplicated, eval_time: 15m, exp_alerts: []}
+      - alertname: WeirStreamsUnderReplicated
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Some stream data has fewer than three replicas
+              description: weir stream status shows which agents are down or full.

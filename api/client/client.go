@@ -288,16 +288,23 @@ func drop(r *http.Response) {
 	r.Body.Close()
 }
 
+func (r *request) setJSON(body any) error {
+	data, err := json.Marshal(body)
+	if err != nil {
+		return fmt.Errorf("client: %w", err)
+	}
+	r.kind, r.size = "application/json", int64(len(data))
+	r.body = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
+	return nil
+}
+
 // call sends a value and reads one; either may be nil.
 func (c *Client) call(ctx context.Context, r request, in, out any) error {
 	r.repeatable, r.patient = r.repeatable || r.method == http.MethodGet, r.query.Has(waitParam)
 	if in != nil {
-		data, err := json.Marshal(in)
-		if err != nil {
-			return fmt.Errorf("client: %w", err)
+		if err := r.setJSON(in); err != nil {
+			return err
 		}
-		r.kind, r.size = "application/json", int64(len(data))
-		r.body = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 	}
 	response, err := c.do(ctx, r)
 	if err != nil {

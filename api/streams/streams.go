@@ -26,6 +26,8 @@ type Info struct {
 	Config map[string]string `json:"config"`
 	// Ranges has an element for each partition. Lists omit it.
 	Ranges []Range `json:"ranges,omitempty"`
+	// Sinks has the sinks of the jobs that have written to the stream. Lists omit it.
+	Sinks []Sink `json:"sinks,omitempty"`
 }
 
 // Range describes the records of a partition.

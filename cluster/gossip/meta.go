@@ -32,7 +32,21 @@ type Meta struct {
 	// Level is the highest level of registry commands that a server supports. Releases that support only level 1 omit it.
 	Level int `json:"level,omitempty"`
 	// Instance is another number each time the agent starts. Open sets it.
-	Instance uint32 `json:"instance,omitempty"`
+	Instance uint32  `json:"instance,omitempty"`
+	Streams  Streams `json:"streams,omitzero"`
+}
+
+// Streams is a member's part in stream storage that several agents share.
+type Streams struct {
+	// Replica is the address of the member's replicas, and Kafka that of its Kafka port.
+	Replica string `json:"replica,omitempty" msgpack:"p,omitempty"`
+	Kafka   string `json:"kafka,omitempty" msgpack:"k,omitempty"`
+	// Advertise is what Kafka clients are told instead of Kafka, if it differs.
+	Advertise string `json:"advertise,omitempty" msgpack:"d,omitempty"`
+	// Storage is a checksum of the keys on which the servers must agree.
+	Storage uint32 `json:"storage,omitempty" msgpack:"g,omitempty"`
+	// Import means that the server had local streams when it started.
+	Import bool `json:"import,omitempty" msgpack:"m,omitempty"`
 }
 
 // wireMeta is the form on the wire: docs/format/gossip.md. It has no lists and no maps:
@@ -52,6 +66,7 @@ type wireMeta struct {
 	// Instance is drawn anew at each start.
 	Instance uint32 `msgpack:"i,omitempty"`
 	Level    int    `msgpack:"c,omitempty"`
+	Streams  `msgpack:",inline"`
 }
 
 func (m *Meta) encode() ([]byte, error) {
@@ -60,7 +75,7 @@ func (m *Meta) encode() ([]byte, error) {
 		tags.Set(k, v)
 	}
 	n := &m.Node
-	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level}
+	w := wireMeta{n.Name, n.Zone, n.Server, n.Slots, n.RPC, n.HTTP, n.Version, tags.Encode(), m.Raft, m.Expect, m.Started, m.Instance, m.Level, m.Streams}
 	data, err := msgpack.Marshal(&w)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMeta, err)
@@ -75,7 +90,7 @@ func (m *Meta) encode() ([]byte, error) {
 func longest(w *wireMeta) string {
 	parts := map[string]int{
 		"the name": len(w.Name), "the zone": len(w.Zone), "the rpc address": len(w.RPC), "the http address": len(w.HTTP),
-		"the version": len(w.Version), "the tags": len(w.Tags), "the raft address": len(w.Raft),
+		"the version": len(w.Version), "the tags": len(w.Tags), "the raft address": len(w.Raft), "streams.advertise": len(w.Advertise),
 	}
 	names := slices.SortedFunc(maps.Keys(parts), func(x, y string) int {
 		return cmp.Or(cmp.Compare(parts[y], parts[x]), cmp.Compare(x, y))
@@ -103,7 +118,7 @@ func decodeMeta(id string, data []byte) (m Meta, err error) {
 	}
 	m = Meta{
 		Node: api.Node{ID: api.NodeID(id), Name: w.Name, Zone: w.Zone, Server: w.Server, Slots: w.Slots, RPC: w.RPC, HTTP: w.HTTP, Version: w.Version},
-		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level,
+		Raft: w.Raft, Expect: w.Expect, Started: w.Started, Instance: w.Instance, Level: w.Level, Streams: w.Streams,
 	}
 	for k, v := range tags {
 		if m.Node.Tags == nil {

@@ -102,6 +102,18 @@ func (n *Node) Leave(ctx context.Context) error {
 	return n.do(ctx, func() error { return n.raft.LeadershipTransfer().Error() })
 }
 
+// TransferTo transfers the leadership to a server.
+func (n *Node) TransferTo(ctx context.Context, id string) error {
+	for _, s := range n.Servers() {
+		if s.ID == id {
+			return n.do(ctx, func() error {
+				return n.raft.LeadershipTransferToServer(hraft.ServerID(id), hraft.ServerAddress(s.Addr)).Error()
+			})
+		}
+	}
+	return fmt.Errorf("raft: %s is not a server of the cluster", id)
+}
+
 // do runs a call of the library, which knows no contexts, beside the caller. It ends by itself:
 // when it is decided, when the server no longer leads, or when it is closed.
 func (n *Node) do(ctx context.Context, call func() error) error {

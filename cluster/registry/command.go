@@ -13,7 +13,7 @@ import (
 
 // Level is the highest level of commands that this release supports. It rises with a new command, and with a new
 // meaning of an old one. A leader must not send a command above the level of the oldest server.
-const Level = ScheduleLevel
+const Level = StreamLevel
 
 // Command is something to be decided. Commands are the types of this package that say so.
 type Command interface {
@@ -181,6 +181,10 @@ func newCommand(kind string) Command {
 		return new(ForgetJob)
 	case "add_event":
 		return new(AddEvent)
+	case "claim_streams":
+		return new(ClaimStreams)
+	case "change_streams":
+		return new(ChangeStreams)
 	case "put_schedule":
 		return new(PutSchedule)
 	case "pause_schedule":

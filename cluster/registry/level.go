@@ -6,10 +6,14 @@ const (
 	baseLevel = 1
 	// ScheduleLevel is the level of schedules. Every server must support it before the first schedule is created.
 	ScheduleLevel = 2
+	// StreamLevel is the level of the catalog of replicated streams.
+	StreamLevel = 3
 )
 
 func levelOf(c Command) int {
 	switch c.(type) {
+	case *ClaimStreams, *ChangeStreams:
+		return StreamLevel
 	case *PutSchedule, *PauseSchedule, *DeleteSchedule, *RunSchedule:
 		return ScheduleLevel
 	}
@@ -17,6 +21,9 @@ func levelOf(c Command) int {
 }
 
 func (s *state) level() int {
+	if s.streams.ID != "" {
+		return StreamLevel
+	}
 	if len(s.schedules) > 0 {
 		return ScheduleLevel
 	}

@@ -21,6 +21,9 @@ const (
 	// MaxSchedules is the number of schedules, and MaxRuns the length of each run history.
 	MaxSchedules = 500
 	MaxRuns      = 100
+	// MaxFragments is the number of records in the stream catalog, and MaxFragment the size of one.
+	MaxFragments = 500_000
+	MaxFragment  = 1 << 10
 	// MaxArtifacts counts programs.
 	MaxArtifacts = 1000
 	// MaxVersions counts the versions kept of one job.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/google/btree"
+
 	"github.com/weirflow/weir/api"
 )
 
@@ -24,6 +26,8 @@ type state struct {
 	artifacts      map[string]*Artifact
 	schedules      map[string]*Schedule
 	events         []Event // of the cluster, oldest first
+	streams        StreamCatalog
+	fragments      *btree.BTreeG[Fragment] // nil without a stream catalog
 
 	specs int // bytes of all versions of all jobs
 	live  int // allocations
@@ -193,6 +197,9 @@ func (s *state) clone() *state {
 	c.allocs = maps.Clone(s.allocs)
 	c.artifacts = maps.Clone(s.artifacts)
 	c.schedules = maps.Clone(s.schedules)
+	if s.fragments != nil {
+		c.fragments = s.fragments.Clone()
+	}
 	c.events = slices.Clone(s.events)
 	return &c
 }

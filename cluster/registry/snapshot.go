@@ -23,13 +23,15 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // piece is one frame's body. One of its fields is there.
 type piece struct {
-	Head     *snapshotHead `json:"head,omitempty"`
-	Node     *Node         `json:"node,omitempty"`
-	Artifact *Artifact     `json:"artifact,omitempty"`
-	Job      *Job          `json:"job,omitempty"`
-	Alloc    *Alloc        `json:"alloc,omitempty"`
-	Schedule *Schedule     `json:"schedule,omitempty"`
-	Events   []Event       `json:"events,omitempty"`
+	Head     *snapshotHead  `json:"head,omitempty"`
+	Node     *Node          `json:"node,omitempty"`
+	Artifact *Artifact      `json:"artifact,omitempty"`
+	Job      *Job           `json:"job,omitempty"`
+	Alloc    *Alloc         `json:"alloc,omitempty"`
+	Schedule *Schedule      `json:"schedule,omitempty"`
+	Streams  *StreamCatalog `json:"streams,omitempty"`
+	Fragment *Fragment      `json:"fragment,omitempty"`
+	Events   []Event        `json:"events,omitempty"`
 }
 
 type snapshotHead struct {
@@ -75,6 +77,12 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	for _, x := range byKey(s.s.schedules) {
 		out.piece(&piece{Schedule: x})
+	}
+	if s.s.streams.ID != "" {
+		out.piece(&piece{Streams: &s.s.streams})
+	}
+	for f := range (&View{s.s}).Fragments {
+		out.piece(&piece{Fragment: &f})
 	}
 	if len(s.s.events) > 0 {
 		out.piece(&piece{Events: s.s.events})
@@ -261,6 +269,8 @@ func (s *state) add(p *piece, first bool) error {
 		return s.addAlloc(p.Alloc)
 	case p.Schedule != nil:
 		return s.addSchedule(p.Schedule)
+	case p.Streams != nil || p.Fragment != nil:
+		return s.addStreams(p)
 	case len(p.Events) > MaxEvents:
 		return fmt.Errorf("%w: %d events", ErrForm, len(p.Events))
 	case len(p.Events) > 0:

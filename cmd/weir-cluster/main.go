@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -42,7 +43,10 @@ func run(ctx context.Context, w io.Writer, o localcluster.Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
-	o.Log = w
+	o.Log, o.Streams = w, map[string]any{}
+	if o.Servers+o.Workers >= 3 {
+		o.Streams["storage"] = "replicated"
+	}
 	// The cluster is for trying Weir out on this host, with whatever files are at hand.
 	o.Configure = func(_ int, c map[string]any) { c["sql"] = map[string]any{"locations": []string{"*"}} }
 	starting, cancel := context.WithTimeout(ctx, startWithin)
@@ -59,6 +63,10 @@ func run(ctx context.Context, w io.Writer, o localcluster.Options) (err error) {
 		err = errors.Join(err, c.Close())
 		fmt.Fprintln(w, "all processes have exited")
 	}()
+	credentials, err := c.Run(ctx, "stream", "credentials")
+	if err := errors.Join(err, os.WriteFile(filepath.Join(c.Secrets(), "STREAMS"), []byte(credentials), 0o600)); err != nil {
+		return err
+	}
 	if err := say(ctx, w, c, time.Since(began)); err != nil {
 		return err
 	}
@@ -122,7 +130,14 @@ A cluster of %d agents is ready after %.1f s, and requires TLS and tokens. %s is
   %[5]s audit log
   %[5]s submit ./examples/clickstream --context read     # is rejected
 
+It also stores streams. Kafka clients connect to %[11]s, and submitted SQL jobs use credentials = '${STREAMS}':
+
+  %[5]s stream create clicks
+  echo '{"page": "/home"}' | %[5]s stream produce clicks
+  %[5]s sql -e "CREATE TABLE clicks (page text) WITH (connector = 'stream', 'scan.bounded.mode' = 'latest-offset'); SELECT * FROM clicks"
+  %[5]s stream status
+
 The cluster's files are in %[6]s until you press Ctrl-C.
-`, len(c.Nodes()), took.Seconds(), leader.Name, c.Contexts(), "bin/weir", c.Dir(), victim.PID(), victim.Name, leader.PID(), leader.Name)
+`, len(c.Nodes()), took.Seconds(), leader.Name, c.Contexts(), "bin/weir", c.Dir(), victim.PID(), victim.Name, leader.PID(), leader.Name, leader.Kafka)
 	return nil
 }

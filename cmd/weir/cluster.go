@@ -60,15 +60,24 @@ const defaultAddress = "http://127.0.0.1:7470"
 
 // connect makes a client of the cluster that flags, environment or the current context name.
 func (c *cluster) connect() (*client.Client, error) {
-	f, err := readContexts()
+	at, err := c.resolve()
 	if err != nil {
 		return nil, err
+	}
+	return at.client()
+}
+
+// resolve applies the flags and the environment to the selected context.
+func (c *cluster) resolve() (clusterContext, error) {
+	f, err := readContexts()
+	if err != nil {
+		return clusterContext{}, err
 	}
 	at := clusterContext{Addresses: []string{defaultAddress}}
 	if name := cmp.Or(c.context, f.Current); name != "" {
 		found := f.find(name)
 		if found == nil {
-			return nil, misuse("there is no context %q (weir context list shows them)", name)
+			return at, misuse("there is no context %q (weir context list shows them)", name)
 		}
 		at = *found
 	}
@@ -78,7 +87,7 @@ func (c *cluster) connect() (*client.Client, error) {
 	if file := os.Getenv("WEIR_TOKEN_FILE"); file != "" {
 		at.TokenFile = file
 	}
-	return at.client()
+	return at, nil
 }
 
 // client makes a client of the context.

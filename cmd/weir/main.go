@@ -35,7 +35,7 @@ func main() {
 			os.Exit(beam.ExecutorMain(protocol, os.Args[1]))
 		}
 		if len(os.Args) > 1 && os.Args[1] == api.SQLProgram {
-			os.Exit(sqljob.ExecutorMain(protocol, sqlDrivers()))
+			os.Exit(sqljob.ExecutorMain(protocol, sqlDrivers(nil)))
 		}
 		bench.Program() // the only jobs that need no program of their own
 	}

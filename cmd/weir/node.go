@@ -80,7 +80,8 @@ func newNodeDrainCmd() *cobra.Command {
 	})
 	cmd.Long = `Drain stops scheduling on the agent and moves its jobs, one at a time. Replacement executors start on other agents
 first, and each job restarts once. A job that does not fit elsewhere stays on the agent until capacity becomes available or
-the deadline passes; weir job events reports what it is waiting for.`
+the deadline passes; weir job events reports what it is waiting for. The agent's stream replicas move too, in the
+background: weir stream status shows how many remain.`
 	cmd.Example += "\n  weir node drain n2 --deadline 10m"
 	cmd.Flags().DurationVar(&deadline, "deadline", 0, "after this long, stop executors that could not be moved (default: never)")
 	return cmd

@@ -107,7 +107,7 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	say := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "weir: "+display.Line(text)) }
-	s.options.Drivers, s.options.Say, s.options.SayJobLog = sqlDrivers(), say, true
+	s.options.Drivers, s.options.Say, s.options.SayJobLog = sqlDrivers(s.remote.cluster.streamConnection), say, true
 	s.options.Runner = local.Runner{Stopping: func() (context.Context, context.CancelFunc) {
 		ctx, cancel := awaitCheckpoint()
 		say("taking a checkpoint before stopping; press Ctrl-C again to stop at once")

@@ -12,11 +12,13 @@ import (
 	"github.com/weirflow/weir/connector/opensearch"
 	"github.com/weirflow/weir/connector/postgres"
 	"github.com/weirflow/weir/connector/redis"
+	"github.com/weirflow/weir/connector/stream"
 )
 
-// sqlDrivers returns the connectors that SQL tables may use, in addition to files.
-func sqlDrivers() []connector.Driver {
-	return []connector.Driver{kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(),
+// sqlDrivers returns the connectors that SQL tables may use, in addition to files. streams is nil in an executor,
+// which must not use the contexts of its agent's user.
+func sqlDrivers(streams func() (stream.Connection, error)) []connector.Driver {
+	return []connector.Driver{stream.Driver(streams), stream.UpsertDriver(streams), kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(),
 		postgres.Driver(), postgres.ChangeDriver(), mysql.Driver(), mysql.ChangeDriver(),
 		redis.Driver(), opensearch.Driver(), datagen.Driver(), console.Driver(), blackhole.Driver()}
 }

@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/obs/display"
 	"github.com/weirflow/weir/streamlog"
 )
 
@@ -31,7 +33,7 @@ API, with the same context and token as the other commands.`,
 	}
 	cmd.AddCommand(newStreamCreateCmd(), newStreamListCmd(), newStreamDescribeCmd(), newStreamAlterCmd(), newStreamTruncateCmd(),
 		newStreamDeleteCmd(), newStreamProduceCmd(), newStreamConsumeCmd(), newStreamGroupsCmd(), newStreamResetGroupCmd(),
-		newStreamDeleteGroupCmd(), newStreamBackupCmd(), newStreamRestoreCmd())
+		newStreamDeleteGroupCmd(), newStreamBackupCmd(), newStreamRestoreCmd(), newStreamStatusCmd(), newStreamCredentialsCmd())
 	return cmd
 }
 
@@ -197,7 +199,7 @@ func newStreamListCmd() *cobra.Command {
 }
 
 func newStreamDescribeCmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "describe STREAM", Short: "Show a stream and the offsets of its partitions", Args: streamArgs(0),
+	cmd := &cobra.Command{Use: "describe STREAM", Short: "Show a stream, the offsets of its partitions and the jobs that write to it", Args: streamArgs(0),
 		Example: "  weir stream describe orders"}
 	c := addClusterFlags(cmd).formats(cmd)
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
@@ -210,6 +212,13 @@ func newStreamDescribeCmd() *cobra.Command {
 			fmt.Fprintln(t, "\nPARTITION\tSTART OFFSET\tEND OFFSET\tSIZE")
 			for _, r := range info.Ranges {
 				fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", r.Partition, r.Start, r.End, size(r.Bytes))
+			}
+			if len(info.Sinks) > 0 {
+				fmt.Fprintln(t, "\nJOB\tSINK\tCHECKPOINTS\tLAST COMMIT")
+			}
+			for _, s := range info.Sinks {
+				job, sink, _ := strings.Cut(display.Line(s.Name), "/")
+				fmt.Fprintf(t, "%s\t%s\t%d to %d\t%s\n", job, sink, s.Oldest, s.Marker.Checkpoint, time.UnixMilli(s.TimeMillis).UTC().Format(time.RFC3339Nano))
 			}
 		})
 	})

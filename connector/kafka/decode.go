@@ -3,10 +3,8 @@ package kafka
 import (
 	"encoding/json"
 	"errors"
-	"reflect"
-	"sync"
 
-	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/connector/internal/jsonpool"
 )
 
 // Decoder deserializes a record into a value. If it returns an error, the record is handled by the source's bad-record
@@ -20,20 +18,12 @@ var errTombstone = errors.New("the record has no value (a tombstone)")
 
 // JSON decodes the record's value as JSON. A tombstone is a bad record.
 func JSON[T any]() Decoder[T] {
-	type decoder struct {
-		*jsonvalue.Decoder
-		v T // here, so that it is not allocated for each record
-	}
-	idle := sync.Pool{New: func() any { return &decoder{Decoder: jsonvalue.New(reflect.TypeFor[T]())} }}
+	decode := jsonpool.For[T]()
 	return func(r Record) (v T, err error) {
 		if r.Value == nil {
 			return v, errTombstone
 		}
-		d := idle.Get().(*decoder) // each subtask calls this
-		err = d.Decode(r.Value, &d.v)
-		v, d.v = d.v, v
-		idle.Put(d)
-		return v, err
+		return decode(r.Value)
 	}
 }
 

@@ -149,6 +149,22 @@ groups:
           summary: The streams on {{ $labels.instance }} reject records
           description: The quota is reached, or the disk is full or failing. The agent's log gives the reason.
 
+      - alert: WeirStreamsUnavailable
+        expr: max(weir_streams_serving) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No server is serving the streams
+          description: weir stream status gives the reason.
+
+      - alert: WeirStreamsUnderReplicated
+        expr: max(weir_streams_under_replicated_fragments) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Some stream data has fewer than three replicas
+          description: weir stream status shows which agents are down or full.
+
       - alert: WeirStreamFileCorrupt
         expr: max by (instance) (weir_streams_corrupt_files) > 0
         labels: {severity: critical}

@@ -36,6 +36,8 @@ type Options struct {
 	// Secure has TLS by a CA of its own, tokens and encrypted gossip. Without it nodes have to
 	// listen on loopback.
 	Secure bool
+	// Streams enables stream storage, with these configuration keys. Default: no stream storage.
+	Streams map[string]any
 	// Host is the address that a node listens at, which is counted from 0, servers first. Its
 	// ports are then those of every agent, so each node needs an address of its own. Default:
 	// 127.0.0.1 for all, with ports that are free.

@@ -65,8 +65,8 @@ const ownPort = 7470
 // connections, so that none is taken while a node is down.
 const (
 	firstPort, lastPort = 10_000, 32_000
-	// perNode is the ports of a node: one that only this process holds, HTTP, gossip, RPC, raft, Beam.
-	perNode = 6
+	// perNode is the ports of a node: one that only this process holds, HTTP, gossip, RPC, raft, Beam, Kafka.
+	perNode = 7
 	tries   = 1000
 )
 
@@ -88,7 +88,9 @@ func (n *Node) place() error {
 		n.HTTP = "https://" + at(0)
 	}
 	if n.Server {
-		n.Raft = at(3)
+		if n.Raft = at(3); n.c.o.Streams != nil {
+			n.Kafka = at(5)
+		}
 		if !n.c.o.Secure { // who comes there has neither certificate nor token
 			n.Beam = at(4)
 		}
@@ -225,6 +227,9 @@ func (n *Node) writeConfig() error {
 		m["tls"] = map[string]any{"ca": f.CA, "cert": f.Cert, "key": f.Key}
 		m["gossip"] = map[string]any{"key_file": n.c.gossipKey()}
 		m["token_file"] = n.c.tokensFile()
+	}
+	if o.Streams != nil {
+		m["streams"], m["listen"].(map[string]any)["kafka"] = o.Streams, n.Kafka
 	}
 	if o.Configure != nil {
 		o.Configure(n.index, m)

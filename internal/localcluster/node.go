@@ -23,6 +23,8 @@ type Node struct {
 	// latter also in a secure cluster.
 	Host                          string
 	HTTP, RPC, Raft, Beam, Gossip string
+	// Kafka is the host:port for Kafka clients, on a server with stream storage.
+	Kafka string
 
 	c     *Cluster
 	index int

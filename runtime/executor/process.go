@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,7 +86,12 @@ func (x *alloc) spawn(ctx context.Context) (_ *process, err error) {
 		return nil, err
 	}
 	var secrets []string
-	env, err := environment(a.Job, dir, m.inherit, func(name string) (string, error) {
+	job := a.Job
+	if m.o.Env != nil {
+		job.Env = m.o.Env()
+		maps.Copy(job.Env, a.Job.Env)
+	}
+	env, err := environment(job, dir, m.inherit, func(name string) (string, error) {
 		value, err := readSecret(m.o.Secrets, name, a.Job.By)
 		secrets = append(secrets, value)
 		return value, err

@@ -36,7 +36,7 @@ var selectingOptions = map[string]string{
 var serverOptions = []string{"url", "hosts", "brokers", "properties.bootstrap.servers", "catalog", "uri"}
 
 // verifyingConnectors store the identity of their topic or server with their read positions.
-var verifyingConnectors = []string{"kafka", "upsert-kafka", "postgres-cdc", "mysql-cdc"}
+var verifyingConnectors = []string{"kafka", "upsert-kafka", "stream", "postgres-cdc", "mysql-cdc"}
 
 // snapshotOptions select the version of a lake table. With the option follow they only say where a new job starts.
 var snapshotOptions = []string{"at", "snapshot", "version"}
@@ -44,7 +44,7 @@ var snapshotOptions = []string{"at", "snapshot", "version"}
 // namedByDefault maps connectors to the option that defaults to the table's SQL name.
 var namedByDefault = map[string]string{
 	"postgres": "table", "postgres-cdc": "table", "mysql": "table", "mysql-cdc": "table", "iceberg": "table",
-	"opensearch": "index", "redis": "key-prefix",
+	"opensearch": "index", "redis": "key-prefix", "stream": "stream", "upsert-stream": "stream",
 }
 
 // discardingConnectors are the sinks that store no rows.
@@ -68,6 +68,11 @@ func locate(t *parse.CreateTable, value func(parse.Option) string) location {
 	}
 	l := location{connector: cmp.Or(strings.Replace(given["connector"], "filesystem", "file", 1), "file"),
 		place: map[string]string{}, selection: map[string]string{}}
+	if namedByDefault[l.connector] == "stream" { // Only for these connectors, so that the stored identities of others stay the same.
+		l.servers, l.place["stream"] = serverAddresses(given["address"]), cmp.Or(given["stream"], given["topic"])
+		l.selection["checkpoint"], l.selection["checkpoint.job"] = given["checkpoint"], given["checkpoint.job"]
+		delete(given, "topic")
+	}
 	for key, value := range given {
 		if slices.Contains(serverOptions, key) {
 			l.servers = append(l.servers, serverAddresses(value)...)

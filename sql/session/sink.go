@@ -62,8 +62,12 @@ func (n *Session) checkChangelog(sink *physical.Operator) error {
 	}
 	switch what, at := sink.RetractionCause(); {
 	case driver.Takes&^flow.Appends == 0:
+		upserts := "upsert-kafka"
+		if driver.Name == "stream" {
+			upserts = "upsert-stream"
+		}
 		return parse.Errorf(at, "", "%s emits retractions, but table %s is append-only", what, name).
-			Instead("%s, or write to a table that accepts updates, such as one with connector = 'upsert-kafka'", sink.AppendOnlyRemedy())
+			Instead("%s, or write to a table that accepts updates, such as one with connector = '%s'", sink.AppendOnlyRemedy(), upserts)
 	case driver.ByKey && len(sink.Sink.Key) == 0:
 		return parse.Errorf(at, "", "%s emits retractions, but table %s has no primary key to apply them by", what, name).
 			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table, or %s", sink.AppendOnlyRemedy())
@@ -131,7 +135,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 			Instead("set format = 'json'")
 	case driver.Write == nil:
 		return nil, parse.Errorf(s.Place, name, "has the connector %s, which can only be read", driver.Name)
-	case driver.Name == "upsert-kafka" && key == nil:
+	case (driver.Name == "upsert-kafka" || driver.Name == "upsert-stream") && key == nil:
 		return nil, parse.Errorf(t.Place, name, "has no primary key, which upserts require").
 			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table")
 	default:

@@ -129,51 +129,6 @@ func (b Batch) SetAppendTime(t int64) {
 
 func (b Batch) updateChecksum() { be.PutUint32(b[atChecksum:], checksum(b[atAttributes:])) }
 
-// Build returns an uncompressed batch of one or more records. It ignores their offsets.
-func Build(p Producer, records ...Record) Batch {
-	b := make(Batch, headerSize)
-	base := records[0].Timestamp
-	latest := base
-	var body []byte
-	for i, r := range records {
-		latest = max(latest, r.Timestamp)
-		body = binary.AppendVarint(append(body[:0], 0), r.Timestamp-base)
-		body = binary.AppendVarint(body, int64(i))
-		var headers int64
-		for range r.Headers.All {
-			headers++
-		}
-		body = append(binary.AppendVarint(appendBytes(appendBytes(body, r.Key), r.Value), headers), r.Headers...)
-		b = appendBytes(b, body)
-	}
-	be.PutUint32(b[atLength:], uint32(len(b)-atLeaderEpoch))
-	b[atMagic] = magic
-	be.PutUint32(b[atLastDelta:], uint32(len(records)-1))
-	be.PutUint64(b[atBaseTimestamp:], uint64(base))
-	be.PutUint64(b[atMaxTimestamp:], uint64(latest))
-	be.PutUint64(b[atProducerID:], uint64(p.ID))
-	be.PutUint16(b[atProducerEpoch:], uint16(p.Epoch))
-	be.PutUint32(b[atSequence:], uint32(p.Sequence))
-	be.PutUint32(b[atCount:], uint32(len(records)))
-	b.updateChecksum()
-	return b
-}
-
-// Pack builds batches without a producer. A batch is larger than size only if it has a single record.
-func Pack(records []Record, size int) (batches []Batch) {
-	const maxOverhead = 1 + binary.MaxVarintLen64 + 5*binary.MaxVarintLen32
-	for len(records) > 0 {
-		n := 0
-		for used := headerSize; n < len(records); n++ {
-			if used += maxOverhead + records[n].Size(); used > size && n > 0 {
-				break
-			}
-		}
-		batches, records = append(batches, Build(NoProducer, records[:n]...)), records[n:]
-	}
-	return batches
-}
-
 func appendBytes(dst, value []byte) []byte {
 	if value == nil {
 		return binary.AppendVarint(dst, -1)

@@ -35,6 +35,13 @@ type Decoder struct {
 	zstd *zstd.Decoder
 }
 
+// Detach lets the caller keep the keys and values of the latest batch.
+func (d *Decoder) Detach() {
+	if n := len(d.out); n > 0 {
+		d.out = make([]byte, 0, min(n+n/8, MaxUncompressed))
+	}
+}
+
 func (d *Decoder) decompress(codec uint16, data []byte) (_ []byte, err error) {
 	if codec == codecNone {
 		return data, nil

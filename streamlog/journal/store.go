@@ -27,11 +27,14 @@ type Store interface {
 	Open(name string) (Handle, error)
 	// Remove deletes a file, which must have no writer. A missing file is no error.
 	Remove(name string) error
-	// Free estimates how many more bytes fit.
+	// Free estimates how many more bytes fit, or returns NoMoreFiles.
 	Free() int64
 	// Confirm returns nil if no other leader had taken over the store when the call began.
 	Confirm(ctx context.Context) error
 }
+
+// NoMoreFiles is the free space of a store that can create only the few files that deleting data needs.
+const NoMoreFiles = -1 << 60
 
 // Durability says when the entries of a file must be durable.
 type Durability int

@@ -61,10 +61,10 @@ func (r *request) configsOf(kind kmsg.ConfigResourceType, name string) ([]config
 		return topicConfigs(st.Config), nil
 	case kind == kmsg.ConfigResourceTypeBroker && name == "": // the dynamic defaults of all brokers
 		return nil, nil
-	case kind == kmsg.ConfigResourceTypeBroker && name == strconv.Itoa(brokerID):
+	case kind == kmsg.ConfigResourceTypeBroker && slices.ContainsFunc(r.brokers(), func(b kmsg.MetadataResponseBroker) bool { return fmt.Sprint(b.NodeID) == name }):
 		return r.brokerConfigs(), nil
 	}
-	return nil, errorf(kerr.InvalidRequest, "only topics and broker %d have a configuration", brokerID)
+	return nil, errorf(kerr.InvalidRequest, "only topics and live brokers have a configuration")
 }
 
 func (r *request) describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Response {

@@ -194,6 +194,11 @@ func (r *request) execute(frame []byte) error {
 	if err != nil {
 		return fmt.Errorf("decoding version %d of %s: %w", version, key.Name(), err)
 	}
+	if key == kmsg.ListOffsets || key == kmsg.OffsetForLeaderEpoch || key == kmsg.OffsetFetch {
+		if err := r.log.Confirm(r.ctx); err != nil {
+			return err
+		}
+	}
 	if api.listing {
 		return r.serveListing(api)
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,6 +56,12 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	}
 	limit := min(int(req.MaxBytes), maxFetch)
 	r.awaitRecords(&f, req, limit)
+	if slices.ContainsFunc(f.parts, func(p fetchPart) bool { return errors.Is(p.err, streamlog.ErrOutOfRange) }) {
+		if err := r.log.Confirm(r.ctx); err != nil { // the consumer may be ahead of a former leader, and would reset its offset
+			r.close(err)
+			return nil
+		}
+	}
 
 	// The records are in memory twice: as they were read, and in the encoded response.
 	memory, ok := r.responses.tryReserve(2 * bufferSize(f.bytes+envelope))

@@ -64,9 +64,9 @@ func (r *request) inGroup(name string, f func(*group.Coordinator, time.Time) int
 }
 
 func (r *request) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Response {
-	resp := &kmsg.FindCoordinatorResponse{NodeID: brokerID, Host: r.host, Port: r.port}
+	resp := &kmsg.FindCoordinatorResponse{NodeID: r.o.BrokerID, Host: r.host, Port: r.port}
 	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: brokerID, Host: r.host, Port: r.port})
+		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: r.o.BrokerID, Host: r.host, Port: r.port})
 	}
 	return resp
 }

@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,15 +11,26 @@ import (
 	"github.com/weirflow/weir/streamlog"
 )
 
-var replicas = []int32{brokerID}
+// replicas lists only the leader, because files are replicated, not partitions.
+func (s *Server) replicas() []int32 { return []int32{s.o.BrokerID} }
+
+func (s *Server) brokers() []kmsg.MetadataResponseBroker {
+	all, peers := []kmsg.MetadataResponseBroker{{NodeID: s.o.BrokerID, Host: s.host, Port: s.port}}, s.o.Peers()
+	for _, id := range slices.Sorted(maps.Keys(peers)) {
+		if host, port, ok := splitAddress(peers[id]); ok && id != s.o.BrokerID {
+			all = append(all, kmsg.MetadataResponseBroker{NodeID: id, Host: host, Port: port})
+		}
+	}
+	return all
+}
 
 func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: brokerID, Host: r.host, Port: r.port}}
-	resp.ClusterID, resp.ControllerID = &r.clusterID, brokerID
+	resp.Brokers = r.brokers()
+	resp.ClusterID, resp.ControllerID = &r.clusterID, r.o.BrokerID
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, st := range r.log.Streams() {
-			resp.Topics = append(resp.Topics, topicMetadata(st, nil))
+			resp.Topics = append(resp.Topics, r.topicMetadata(st, nil))
 		}
 	}
 	topics, named := resolver{log: r.log}, seen{}
@@ -27,7 +40,7 @@ func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 			st, err = r.autoCreate(st.Name)
 		}
 		if err != nil || !named.again(st.Name) {
-			resp.Topics = append(resp.Topics, topicMetadata(st, err))
+			resp.Topics = append(resp.Topics, r.topicMetadata(st, err))
 		}
 	}
 	return resp
@@ -47,13 +60,13 @@ func (r *request) autoCreate(name string) (st streamlog.Stream, err error) {
 	return st, nil
 }
 
-func topicMetadata(st streamlog.Stream, err error) kmsg.MetadataResponseTopic {
-	t := kmsg.NewMetadataResponseTopic()
+func (r *request) topicMetadata(st streamlog.Stream, err error) kmsg.MetadataResponseTopic {
+	t, replicas := kmsg.NewMetadataResponseTopic(), r.replicas()
 	t.ErrorCode, t.Topic, t.TopicID = code(err), &st.Name, st.ID
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, st.Partitions)
 	for i := range st.Partitions {
 		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: i, Leader: brokerID, LeaderEpoch: streamlog.LeaderEpoch, Replicas: replicas, ISR: replicas,
+			Partition: i, Leader: r.o.BrokerID, LeaderEpoch: streamlog.LeaderEpoch, Replicas: replicas, ISR: replicas,
 		}
 	}
 	return t
@@ -92,8 +105,10 @@ func (r *request) describeCluster(req *kmsg.DescribeClusterRequest) kmsg.Respons
 	if req.EndpointType != resp.EndpointType { // the default, brokers
 		resp.ErrorCode = kerr.MismatchedEndpointType.Code
 	}
-	resp.ClusterID, resp.ControllerID = r.clusterID, brokerID
-	resp.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: brokerID, Host: r.host, Port: r.port}}
+	resp.ClusterID, resp.ControllerID = r.clusterID, r.o.BrokerID
+	for _, b := range r.brokers() {
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
+	}
 	return resp
 }
 

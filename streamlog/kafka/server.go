@@ -1,4 +1,5 @@
-// Package kafka serves a [streamlog.Log] to Kafka clients, as a cluster of one broker. A topic is a stream.
+// Package kafka serves a [streamlog.Log] to Kafka clients. A topic is a stream. One broker leads all partitions
+// and coordinates all groups; any others relay their clients to it (see [Router]).
 //
 // Each connection has a goroutine that reads and executes requests. A produce request only queues its batches, and a
 // second goroutine sends its response when they are durable. The requests that a producer has in flight therefore share
@@ -18,16 +19,11 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"github.com/weirflow/weir/streamlog"
 )
@@ -36,6 +32,10 @@ import (
 type Options struct {
 	// Advertise is the host:port that clients are told to connect to. It is required.
 	Advertise string
+	// BrokerID identifies this broker. Default: 1.
+	BrokerID int32
+	// Peers returns the advertised addresses of the other live brokers, by their ids. Default: there are none.
+	Peers func() map[int32]string
 	// TLS secures the connections. Default: plain text.
 	TLS *tls.Config
 	// Authenticate identifies the owner of a token. It is called again while a connection is in use, so that revoking
@@ -61,19 +61,20 @@ func (o *Options) EnsureDefaults() {
 	o.Memory = cmp.Or(o.Memory, 256<<20)
 	o.MaxConnections = cmp.Or(o.MaxConnections, 4096)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.BrokerID = cmp.Or(o.BrokerID, 1)
+	if o.Peers == nil {
+		o.Peers = func() map[int32]string { return nil }
+	}
 	if o.Audit == nil {
 		o.Audit = func(AuditEvent) {}
 	}
 }
 
-const (
-	brokerID    = 1
-	maxListings = 4
-)
+const maxListings = 4
 
 // Server answers Kafka clients.
 type Server struct {
-	o         Options
+	*acceptor
 	log       *streamlog.Log
 	host      string
 	port      int32
@@ -87,71 +88,32 @@ type Server struct {
 	// earlierGroups are the groups that had offsets when the server started.
 	earlierGroups []string
 	started       time.Time
-
-	connections atomic.Int64
-	warnings    *rate.Limiter
 }
 
 // NewServer returns a server for a log, which must stay open until Serve has returned.
 func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 	o.EnsureDefaults()
-	host, portText, splitErr := net.SplitHostPort(o.Advertise)
-	port, portErr := strconv.ParseUint(portText, 10, 16)
-	if splitErr != nil || portErr != nil || host == "" || port == 0 {
+	host, port, ok := splitAddress(o.Advertise)
+	if !ok {
 		return nil, fmt.Errorf("the advertised address %q is not host:port", o.Advertise)
 	}
 	id := log.ID()
 	return &Server{
-		o: o, log: log, host: host, port: int32(port), clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
-		groups: newCoordinator(), warnings: rate.NewLimiter(1, 20), listings: make(chan struct{}, maxListings),
+		acceptor: newAcceptor(o), log: log, host: host, port: port, clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
+		groups: newCoordinator(), listings: make(chan struct{}, maxListings),
 		earlierGroups: log.Groups(), started: time.Now(),
 		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
 		responses: newBudget(o.Memory * 5 / 20), smallFetches: newBudget(o.Memory * 4 / 20),
 	}, nil
 }
 
-// Connections returns the number of open connections.
-func (s *Server) Connections() int64 { return s.connections.Load() }
+func splitAddress(address string) (host string, port int32, ok bool) {
+	host, text, _ := net.SplitHostPort(address)
+	n, err := strconv.ParseUint(text, 10, 16)
+	return host, int32(n), err == nil && host != "" && n != 0
+}
 
 // Serve accepts clients until ctx ends. It closes the listener and all connections before it returns.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	var goroutines sync.WaitGroup
-	defer goroutines.Wait()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	goroutines.Go(func() {
-		s.groups.run(ctx)
-		_ = l.Close() // this ends Accept
-	})
-	for {
-		socket, err := l.Accept()
-		switch {
-		case err == nil && s.connections.Load() >= s.o.MaxConnections:
-			s.warn("rejecting a Kafka client: too many connections", "client", socket.RemoteAddr(), "limit", s.o.MaxConnections)
-			_ = socket.Close()
-		case err == nil:
-			s.connections.Add(1)
-			goroutines.Go(func() {
-				defer s.connections.Add(-1)
-				s.serveConnection(ctx, socket)
-			})
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, net.ErrClosed):
-			return fmt.Errorf("accepting Kafka clients: %w", err)
-		default: // such as a lack of file descriptors
-			s.warn("cannot accept a Kafka client", "err", err)
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-ctx.Done():
-			}
-		}
-	}
-}
-
-// warn logs at a limited rate, because clients retry quickly.
-func (s *Server) warn(message string, args ...any) {
-	if s.warnings.Allow() {
-		s.o.Log.Warn(message, args...)
-	}
+	return s.accept(ctx, l, s.groups.run, s.serveConnection)
 }

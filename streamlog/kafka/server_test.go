@@ -282,7 +282,7 @@ func TestAdministration(t *testing.T) {
 	at := kadm.Offsets{"t": {1: {Topic: "t", Partition: 1, At: 4}}}
 	b.equal(must(admin.DeleteRecords(b.ctx, at))["t"][1].LowWatermark, 4)
 	b.equal(must(admin.ListStartOffsets(b.ctx, "t"))["t"][1].Offset, 4)
-	b.equal(must(admin.DescribeBrokerLogDirs(b.ctx, brokerID, nil)).Size() > 300, true)
+	b.equal(must(admin.DescribeBrokerLogDirs(b.ctx, 1, nil)).Size() > 300, true)
 	b.is(admin.CommitAllOffsets(b.ctx, "g", at), nil)
 	b.equal(must(admin.FetchOffsets(b.ctx, "g"))["t"][1].At, 4)
 	must(admin.DeleteTopic(b.ctx, "t"))

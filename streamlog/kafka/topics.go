@@ -10,7 +10,7 @@ import (
 	"github.com/weirflow/weir/streamlog"
 )
 
-var errAssignment = errorf(kerr.InvalidReplicaAssignment, "the only replica of each partition is broker %d; omit the replica assignment", brokerID)
+var errAssignment = errorf(kerr.InvalidReplicaAssignment, "partitions are not assigned to brokers; omit the replica assignment")
 
 func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
@@ -33,14 +33,18 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 
 func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.Stream, error) {
 	st := streamlog.Stream{Name: t.Topic, Partitions: t.NumPartitions, Config: streamlog.Config{}}
-	if t.ReplicationFactor != -1 && t.ReplicationFactor != 1 {
+	switch n := t.ReplicationFactor; {
+	case n == -1 || n == 1 || r.log.Redundant() && (n == 2 || n == 3):
+	case r.log.Redundant():
+		return st, errorf(kerr.InvalidReplicationFactor, "set the replication factor to at most 3, or omit it")
+	default:
 		return st, errorf(kerr.InvalidReplicationFactor, "streams are stored on one agent; set the replication factor to 1, or omit it")
 	}
 	if st.Partitions == -1 {
 		st.Partitions = r.o.Partitions
 	}
 	for _, a := range t.ReplicaAssignment {
-		if st.Partitions = int32(len(t.ReplicaAssignment)); !slices.Equal(a.Replicas, replicas) {
+		if st.Partitions = int32(len(t.ReplicaAssignment)); !slices.Equal(a.Replicas, r.replicas()) {
 			return st, errAssignment
 		}
 	}
@@ -84,7 +88,7 @@ func (r *request) createPartitions(req *kmsg.CreatePartitionsRequest) kmsg.Respo
 				return errorf(kerr.InvalidPartitions, "topic %q already has %d partitions, and their number can only grow", st.Name, st.Partitions)
 			}
 			for _, a := range t.Assignment {
-				if !slices.Equal(a.Replicas, replicas) {
+				if !slices.Equal(a.Replicas, r.replicas()) {
 					return errAssignment
 				}
 			}

@@ -46,7 +46,7 @@ type fragment struct {
 	Nodes []string `json:"nodes"`
 }
 
-func (f fragment) String() string { return fmt.Sprintf("fragment %s of %s", replicaName(f.id), f.File) }
+func (f fragment) String() string { return fmt.Sprintf("fragment %d of %s", f.id, f.File) }
 
 func (f fragment) request(op operation, node string) *request {
 	return &request{Op: op, Node: node, Fragment: f.id, Start: f.Start}

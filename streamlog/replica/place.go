@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 // healthyLocked reports whether a node should receive replicas.
@@ -90,10 +92,16 @@ func (l *leader) improve(nodes []string, delay time.Duration) []string {
 	return better
 }
 
+// maxFragments is half of what the catalog can hold.
+const maxFragments = 250_000
+
 // free returns the space that is left for a quorum of replicas.
 func (l *leader) free() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(l.mu.fragments) >= maxFragments {
+		return journal.NoMoreFiles
+	}
 	var free []int64
 	for _, n := range l.mu.nodes {
 		if n.usable() {

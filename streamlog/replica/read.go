@@ -39,7 +39,7 @@ func (l *leader) readAny(p port, f fragment, nodes []string, r request, accept f
 		allAnswered = allAnswered && (answer.err == nil || errors.Is(answer.err, errAbsent))
 	}
 	l.update(f.id, func(t *tracked) { allAnswered = allAnswered && slices.Equal(t.Nodes, f.Nodes) }) // it may have moved
-	if allAnswered {
+	if allAnswered || l.o.UncleanRecovery {
 		return fmt.Errorf("%w: no replica of %s is intact at byte %d", journal.ErrCorrupt, f, r.Position)
 	}
 	return l.unreachable(fmt.Sprintf("no reachable replica of %s has byte %d", f, r.Position))

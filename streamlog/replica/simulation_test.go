@@ -45,8 +45,12 @@ func (c *client) open() error {
 func (c *client) append() error {
 	e := journal.Entry{Metadata: fmt.Append(nil, c.epoch, "/", len(c.entries))}
 	e.Add(e.Metadata)
-	err := c.writer.append(e.Encode(c.writer.current.End))
+	position := c.writer.current.End
+	err := c.writer.append(e.Encode(position))
 	if err == nil {
+		if n := c.world.synced[[2]uint64{c.writer.current.id, uint64(position)}]; n < quorum {
+			c.world.must(fmt.Errorf("an entry was acknowledged after %d replicas", n))
+		}
 		c.entries = append(c.entries, string(e.Metadata))
 		c.world.must(c.history.Observe(c.entries, 0))
 	}

@@ -29,6 +29,8 @@ type world struct {
 	catalog  Contents
 	// lossy is the inverse of the probability of each network fault, or 0.
 	lossy int
+	// synced counts the successful appends by fragment and position.
+	synced map[[2]uint64]int
 	// blocked selects requests that never arrive.
 	blocked func(*request) bool
 }
@@ -43,6 +45,7 @@ type machine struct {
 
 func newWorld(t *testing.T, s *simulation.Scheduler, nodes int) *world {
 	w := &world{Scheduler: s, t: t, catalog: Contents{ID: "catalog", Fragments: map[uint64][]byte{}}, blocked: func(*request) bool { return false }}
+	w.synced = map[[2]uint64]int{}
 	for i := range nodes {
 		m := &machine{Node: Node{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Zone: fmt.Sprint(i % 3)}}
 		w.machines = append(w.machines, m)
@@ -110,7 +113,11 @@ func (w *world) execute(m *machine, r *request) reply {
 		m.tear, m.kill = false, false
 		return reply{err: io.EOF}
 	}
-	return m.disk.handle(r)
+	out := m.disk.handle(r)
+	if r.Op == opAppend && out.err == nil {
+		w.synced[[2]uint64{r.Fragment, uint64(r.Position)}]++
+	}
+	return out
 }
 
 func (w *world) fault() bool { return w.lossy > 0 && w.Chance(w.lossy) }
@@ -133,7 +140,11 @@ func (w *world) transmit(r *request, done func(reply)) {
 			done(out)
 		}
 	}
-	w.After(r.Op.timeout(), func() { answer(reply{err: context.DeadlineExceeded}) })
+	timeout := r.Op.timeout()
+	if w.Chance(2) {
+		timeout *= 10 // the request has waited in a queue, so its sender has given up before
+	}
+	w.After(timeout, func() { answer(reply{err: context.DeadlineExceeded}) })
 	w.After(w.latency(), func() {
 		switch {
 		case m.silent || w.blocked(r):

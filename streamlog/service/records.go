@@ -78,6 +78,7 @@ func (s *Service) Await(ctx context.Context, name string, request streams.Fetch)
 	select {
 	case <-watcher.Changed():
 	case <-time.After(time.Duration(request.WaitMillis) * time.Millisecond):
+	case <-s.Log.Closed():
 	case <-ctx.Done():
 	}
 	return ctx.Err()

@@ -19,14 +19,19 @@ import (
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/journal"
+	"github.com/weirflow/weir/streamlog/replica"
 )
 
-// Service holds what the requests need. All fields are required.
+// Service holds what the requests need. Log and Coordinator are required.
 type Service struct {
 	Log         *streamlog.Log
 	Coordinator Coordinator
 	// Partitions is the number of partitions of a stream whose creator does not choose one.
 	Partitions int32
+	// Storage, Leader and Replicas are for Status. Replicas is nil unless the storage is replicated.
+	Storage, Leader string
+	Replicas        *replica.Store
 }
 
 var codes = []struct {
@@ -44,6 +49,11 @@ var codes = []struct {
 	{streamlog.ErrUnavailable, api.CodeUnavailable, ""},
 	{streamlog.ErrBucket, api.CodeUnavailable, "check the agent's access to streams.bucket"},
 	{streamlog.ErrClosed, api.CodeTimeout, "the request may have taken effect: check before you retry"},
+	{journal.ErrUnreachable, api.CodeUnavailable, "weir stream status shows the replicas"},
+	{journal.ErrFenced, api.CodeUnavailable, "try again in a moment"},
+	{streamlog.ErrConflict, api.CodeConflict, ""},
+	{batch.ErrInvalid, api.CodeInvalid, ""},
+	{batch.ErrCorrupt, api.CodeInvalid, ""},
 	{streamlog.ErrCorrupt, api.CodeInternal, "restore the file from a backup, or delete its records with weir stream truncate"},
 	{batch.ErrTooLarge, api.CodeTooLarge, "raise that setting, or send smaller records"},
 }
@@ -101,7 +111,11 @@ func (s *Service) List(cursor string, limit int) streams.List {
 // Describe returns a stream with the offsets of its partitions.
 func (s *Service) Describe(name string) (streams.Info, error) {
 	st, err := s.find(name, "")
-	return s.describe(st), err
+	info := s.describe(st)
+	for _, sink := range s.Log.Sinks(st) {
+		info.Sinks = append(info.Sinks, streams.Sink{Name: sink.Name, Marker: streams.Marker(sink.Marker), Oldest: sink.Oldest, TimeMillis: sink.Time})
+	}
+	return info, err
 }
 
 // changed returns a stream after a change that ended with err.

@@ -4,8 +4,9 @@ package streams
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"net"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -13,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/internal/localcluster"
+	"github.com/weirflow/weir/web/token"
 )
 
 var binaryDir string
@@ -33,7 +36,7 @@ var binary = sync.OnceValues(func() (path string, err error) {
 	return localcluster.Build(context.Background(), binaryDir, "cmd/weir")
 })
 
-// agent is a cluster of one server, whose streams have three partitions by default.
+// agent is a cluster whose streams have three partitions by default. kafka is the address of its first server.
 type agent struct {
 	*localcluster.Cluster
 	t           *testing.T
@@ -45,28 +48,26 @@ func start(t *testing.T, secure bool) *agent { return startWith(t, secure, map[s
 
 // startWith adds keys to the configuration of the streams.
 func startWith(t *testing.T, secure bool, streams map[string]any) *agent {
-	streams["partitions"], streams["min_free"] = 3, "16MiB"
+	return startCluster(t, localcluster.Options{Secure: secure, Streams: streams})
+}
+
+func startCluster(t *testing.T, o localcluster.Options) *agent {
+	o.Streams["partitions"], o.Streams["min_free"] = 3, "16MiB"
 	a := &agent{t: t}
 	var err error
 	a.weir, err = binary()
 	a.must(err)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	a.ctx, o.Binary, o.Dir = ctx, a.weir, cmp.Or(o.Dir, t.TempDir())
+	a.Cluster, err = localcluster.Start(ctx, o)
 	a.must(err)
-	a.ctx, a.kafka = ctx, l.Addr().String()
-	a.Cluster, err = localcluster.Start(ctx, localcluster.Options{
-		Binary: a.weir, Dir: t.TempDir(), Secure: secure,
-		Configure: func(_ int, c map[string]any) {
-			l.Close() // the cluster has chosen its other ports
-			c["listen"].(map[string]any)["kafka"] = a.kafka
-			c["streams"] = streams
-		},
-	})
-	a.must(err)
+	a.kafka = a.Servers()[0].Kafka
 	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(a.Nodes()[0].Tail(20))
+		for _, n := range a.Nodes() {
+			if t.Failed() {
+				t.Log(n.Name, n.Tail(20))
+			}
 		}
 		a.must(a.Close())
 	})
@@ -105,4 +106,54 @@ func (a *agent) contains(text string, parts ...string) {
 			a.t.Fatalf("%q is missing from:\n%s", part, text[max(len(text)-3000, 0):])
 		}
 	}
+}
+
+// eventually retries until the test's time is up.
+func (a *agent) eventually(attempt func() error) {
+	a.t.Helper()
+	for err := attempt(); err != nil; err = attempt() {
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-a.ctx.Done():
+			a.t.Fatal(err)
+		}
+	}
+}
+
+// cli repeats a command until it succeeds, because the leader may change at any time on a busy machine.
+func (a *agent) cli(args ...string) (out string) {
+	a.t.Helper()
+	a.eventually(func() (err error) {
+		out, err = a.Run(a.ctx, args...)
+		return err
+	})
+	return out
+}
+
+// awaitReplicas returns the leader, once all fragments have three replicas.
+func (a *agent) awaitReplicas() (leader *localcluster.Node) {
+	a.t.Helper()
+	a.eventually(func() error {
+		s, err := a.Client(token.Read).StreamStatus(a.ctx)
+		if leader = a.Node(s.Leader); err == nil && s.UnderReplicated > 0 {
+			return fmt.Errorf("the status is %+v", s)
+		}
+		return err
+	})
+	return leader
+}
+
+func (a *agent) brokers() (all []string) {
+	for _, n := range a.Servers() {
+		all = append(all, n.Kafka)
+	}
+	return all
+}
+
+func newS3(t *testing.T) *storetest.S3 {
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	s3 := storetest.NewS3()
+	t.Cleanup(s3.Close)
+	return s3
 }

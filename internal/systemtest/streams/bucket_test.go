@@ -11,17 +11,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/weirflow/weir/checkpoint/store/storetest"
 )
 
 // TestBucket stores four times the quota with a Kafka producer, across a kill. It reads the records back from the
 // bucket, and from a backup of it.
 func TestBucket(t *testing.T) {
-	t.Setenv("AWS_ACCESS_KEY_ID", "key")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	s3 := storetest.NewS3()
-	t.Cleanup(s3.Close)
+	s3 := newS3(t)
 	a := startWith(t, false, map[string]any{"bucket": s3.Location("bucket/streams"), "quota": "8MiB"})
 	node := a.Nodes()[0]
 	weir := func(args ...string) string {

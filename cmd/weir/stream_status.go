@@ -1,0 +1,61 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/obs/display"
+)
+
+func newStreamStatusCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the leader of the streams and the state of their replicas", Args: atMost(0),
+		Long: `Status shows where the streams are stored. Before you stop an agent that has replicas, check that no fragment is
+under-replicated. Before you remove one, drain it and wait until it has no replicas.`,
+		Example: "  weir stream status\n  until weir stream status --check; do sleep 5; done",
+	}
+	c := addClusterFlags(cmd).formats(cmd)
+	check := cmd.Flags().Bool("check", false, "exit with 1 if records are being rejected, a fragment is under-replicated, or a drained agent has replicas")
+	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
+		s, err := cl.StreamStatus(ctx)
+		if err == nil {
+			err = c.show(cmd.OutOrStdout(), s, func(t *tabwriter.Writer, _ bool) { printStreamStatus(t, s) })
+		}
+		switch {
+		case err != nil || !*check:
+			return err
+		case s.Problem != "":
+			return errors.New(s.Problem)
+		case s.UnderReplicated > 0:
+			return errors.New("some fragments are under-replicated; their repair needs three healthy agents with streams.storage: replicated")
+		case slices.ContainsFunc(s.Nodes, func(n streams.Node) bool { return n.Draining && n.Replicas > 0 }):
+			return errors.New("a drained agent still has replicas; moving them needs three other healthy agents with streams.storage: replicated")
+		}
+		return nil
+	})
+	return cmd
+}
+
+func printStreamStatus(t *tabwriter.Writer, s streams.Status) {
+	fmt.Fprintf(t, "Storage\t%s\nLeader\t%s\nWrites\t%s\n", s.Storage, s.Leader, display.Line(cmp.Or(s.Problem, "accepted")))
+	if len(s.Nodes) == 0 {
+		return
+	}
+	fmt.Fprintf(t, "Fragments\t%d (%d under-replicated, %d unavailable)\n\n", s.Fragments, s.UnderReplicated, s.Unavailable)
+	fmt.Fprintln(t, "AGENT\tZONE\tREPLICAS\tSIZE\tFREE\tSTATE")
+	for _, n := range s.Nodes {
+		state := "healthy"
+		if n.Draining {
+			state = "draining"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\n", n.Name, dash(n.Zone), n.Replicas, size(n.Bytes), size(n.FreeBytes), display.Line(cmp.Or(n.Problem, state)))
+	}
+}

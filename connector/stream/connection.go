@@ -1,0 +1,217 @@
+package stream
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/cluster/certs"
+	"github.com/weirflow/weir/flow"
+)
+
+// CredentialsEnv is the environment variable that holds the default of [Connection.Credentials].
+const CredentialsEnv = "WEIR_STREAM_CREDENTIALS"
+
+// Connection says how to reach the cluster that stores a stream. In a job on a cluster, the zero value is that cluster.
+type Connection struct {
+	// Address has the URLs of servers, separated by commas. Default: WEIR_ADDRESS, or else http://127.0.0.1:7470.
+	Address string
+	// Credentials is the output of weir stream credentials, or a token. Default: the variable [CredentialsEnv].
+	Credentials string
+}
+
+// Credentials are a token, and the PEM files for TLS. Either may be absent.
+type Credentials struct {
+	Token string `json:"token,omitempty"`
+	CA    string `json:"ca,omitempty"`
+	Cert  string `json:"cert,omitempty"`
+	Key   string `json:"key,omitempty"`
+}
+
+const credentialsPrefix = "weircredentials_"
+
+// Encode returns the value for [Connection.Credentials]. It is not encrypted.
+func (c Credentials) Encode() string {
+	data, _ := json.Marshal(c) // it has only strings
+	return credentialsPrefix + base64.RawURLEncoding.EncodeToString(data)
+}
+
+func (c Connection) withDefaults() Connection {
+	return Connection{
+		Address:     cmp.Or(c.Address, os.Getenv(streams.AddressEnv), "http://127.0.0.1:7470"),
+		Credentials: strings.TrimSpace(cmp.Or(c.Credentials, os.Getenv(CredentialsEnv))),
+	}
+}
+
+const credentialsRemedy = "pass the output of weir stream credentials in the option credentials, or in the variable " + CredentialsEnv
+
+func (c Connection) clientConfig() (config client.Config, err error) {
+	config = client.Config{Token: c.Credentials, Rounds: 1}
+	encoded, ok := strings.CutPrefix(c.Credentials, credentialsPrefix)
+	if !ok {
+		return config, nil
+	}
+	var credentials Credentials
+	if data, err := base64.RawURLEncoding.DecodeString(encoded); err != nil || json.Unmarshal(data, &credentials) != nil {
+		return config, errors.New("the credentials are damaged; " + credentialsRemedy)
+	}
+	if config.Token = credentials.Token; credentials.CA == "" {
+		return config, nil
+	}
+	id, err := certs.FromPEM([]byte(credentials.CA), []byte(credentials.Cert), []byte(credentials.Key), certs.Options{})
+	if err == nil {
+		config.TLS = id.ClientConfig(certs.Server, certs.Agent)
+	}
+	return config, err
+}
+
+const (
+	// requestTimeout exceeds the time for which a read may wait for records, or for the bucket.
+	requestTimeout = 25 * time.Second
+	// Requests are retried for outageLimit or, if none has ever reached a server, for firstContactLimit.
+	outageLimit       = 2 * time.Minute
+	firstContactLimit = 10 * time.Second
+)
+
+// session sends requests to the servers of a cluster. It is safe for concurrent use.
+type session struct {
+	// servers has a client for each address, so that a timeout also leads to the next.
+	servers []*client.Client
+	current atomic.Int64
+	reached atomic.Bool
+}
+
+func (c Connection) open() (*session, error) {
+	c = c.withDefaults()
+	config, err := c.clientConfig()
+	if err != nil {
+		return nil, permanent("%w", err)
+	}
+	s := new(session)
+	for address := range strings.SplitSeq(c.Address, ",") {
+		config.Addresses = []string{strings.TrimSpace(address)}
+		server, err := client.New(config)
+		if err != nil {
+			return nil, permanent("%w", err)
+		}
+		s.servers = append(s.servers, server)
+	}
+	return s, nil
+}
+
+// Close closes the idle connections.
+func (s *session) Close() error {
+	for _, server := range s.servers {
+		server.CloseIdle()
+	}
+	return nil
+}
+
+// try sends requests to one server. Its error is a [flow.Failure].
+func (s *session) try(ctx context.Context, timeout time.Duration, send func(context.Context, *client.Client) error) error {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	at := s.current.Load()
+	err := send(limited, s.servers[at])
+	if _, answered := errors.AsType[*api.Error](err); answered || err == nil {
+		s.reached.Store(true)
+	}
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() == nil {
+		s.current.CompareAndSwap(at, (at+1)%int64(len(s.servers)))
+	}
+	return classify(err)
+}
+
+// retry repeats requests through an outage, such as a change of the leader. log may be nil.
+func (s *session) retry(ctx context.Context, log *slog.Logger, timeout time.Duration, send func(context.Context, *client.Client) error) error {
+	var failingSince time.Time
+	for tries := 1; ; tries++ {
+		err := s.try(ctx, timeout, send)
+		if err == nil || ctx.Err() != nil || !flow.FailureOf(err).Retryable {
+			return err
+		}
+		if tries == 1 {
+			failingSince = time.Now()
+		}
+		switch outage := time.Since(failingSince); {
+		case outage > firstContactLimit && tries >= len(s.servers) && !s.reached.Load():
+			return fmt.Errorf("%w; start an agent with listen.kafka, or set the option address or the variable %s", err, streams.AddressEnv)
+		case outage > outageLimit:
+			return err
+		case tries == len(s.servers)+1 && log != nil:
+			log.Warn("the streams are unavailable; retrying", "err", err)
+		}
+		select {
+		case <-time.After(time.Duration(min(tries, 20)) * 50 * time.Millisecond):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func hasCode(err error, codes ...api.ErrorCode) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && slices.Contains(codes, e.Code)
+}
+
+func classify(err error) error {
+	_, classified := errors.AsType[*flow.Failure](err)
+	_, answered := errors.AsType[*api.Error](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case classified:
+		return err
+	case untrusted, hasCode(err, api.CodeUnauthenticated):
+		return permanent("%s; %s", withoutHint(err), credentialsRemedy)
+	case answered && !hasCode(err, api.CodeUnavailable, api.CodeNoLeader, api.CodeTimeout, api.CodeTooMany):
+		return permanent("%w", err)
+	}
+	return transient(err)
+}
+
+// withoutHint omits a remedy that is meant for users of the HTTP API.
+func withoutHint(err error) string {
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		return e.Message
+	}
+	return err.Error()
+}
+
+func transient(err error) error {
+	return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err}
+}
+
+// permanent returns an error that restarting the job does not resolve.
+func permanent(format string, args ...any) error {
+	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf(format, args...)}
+}
+
+const freshRemedy = "to continue with what the stream has now, start the job with empty state (--fresh)"
+
+// describe returns a stream, which must have an ID unless that is empty.
+func describe(ctx context.Context, c *client.Client, name, id string) (streams.Info, error) {
+	info, err := c.Stream(ctx, name)
+	if id != "" && hasCode(err, api.CodeNotFound) {
+		return info, permanent("%s, but the job has used stream %q before; %s", withoutHint(err), name, freshRemedy)
+	}
+	if id != "" && err == nil && info.ID != id {
+		return info, permanent("stream %q has been deleted and created again, or is in another cluster; %s", name, freshRemedy)
+	}
+	return info, err
+}

@@ -1,0 +1,129 @@
+package stream
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/timetext"
+	"github.com/weirflow/weir/operator"
+)
+
+// Driver exposes streams as append-only tables. defaults returns the connection of a table without the option address.
+// If it is nil, that is the zero [Connection].
+func Driver(defaults func() (Connection, error)) connector.Driver {
+	d := driver{defaults}
+	return connector.Driver{Name: "stream", Takes: flow.Appends, Read: d.read, Write: d.write}
+}
+
+// UpsertDriver writes a changelog to a stream: a record for each new row of a key, and a tombstone for a deleted key.
+func UpsertDriver(defaults func() (Connection, error)) connector.Driver {
+	return connector.Driver{Name: "upsert-stream", Takes: flow.AllChanges, Write: driver{defaults}.write}
+}
+
+type driver struct{ defaults func() (Connection, error) }
+
+// tableOptions has the options for both directions, so that a misspelt one is rejected in either.
+type tableOptions struct {
+	name   string
+	source SourceOptions
+	sink   SinkOptions
+}
+
+func (v driver) read(d *connector.Definition) (operator.Source[connector.Message], error) {
+	o, err := v.parse(d)
+	return Source(o.name, func(r Record) (connector.Message, error) {
+		if r.Value == nil {
+			return connector.Message{}, errTombstone
+		}
+		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time}, nil
+	}, o.source), err
+}
+
+func (v driver) write(d *connector.Definition) (operator.Sink[connector.Message], error) {
+	o, err := v.parse(d)
+	return Sink(o.name, func(m connector.Message) (Message, error) { return Message{Key: m.Key, Value: m.Value}, nil }, o.sink), err
+}
+
+func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
+	o.name = cmp.Or(d.Option("stream", "topic"), d.Name)
+	c := Connection{Address: d.Option("address")}
+	if c.Address == "" && v.defaults != nil {
+		if c, err = v.defaults(); err != nil {
+			return o, err
+		}
+	}
+	c.Credentials = cmp.Or(d.Option("credentials"), c.Credentials)
+	partitions, err := positive(d, "partitions", math.MaxInt32)
+	o.source.Connection, o.sink = c, SinkOptions{c, int32(partitions)}
+	return o, cmp.Or(err, parseStart(d, &o.source), parseEnd(d, &o.source))
+}
+
+func wrong(option, reason string) error {
+	return &connector.OptionError{Option: option, Reason: reason}
+}
+
+// positive returns 0 if the option is not set.
+func positive(d *connector.Definition, option string, limit int64) (int64, error) {
+	text := d.Option(option)
+	n, err := strconv.ParseInt(text, 10, 64)
+	if text != "" && (err != nil || n < 1 || n > limit) {
+		return 0, wrong(option, fmt.Sprintf("is %q, but must be a positive integer", text))
+	}
+	return n, nil
+}
+
+func parseStart(d *connector.Definition, o *SourceOptions) (err error) {
+	const modeOption, millisOption, agoOption = "scan.startup.mode", "scan.startup.timestamp-millis", "scan.startup.ago"
+	if o.StartAgo, err = d.Duration(agoOption); err != nil {
+		return err
+	}
+	mode, text := d.Option(modeOption), d.Option(millisOption)
+	millis, err := strconv.ParseInt(text, 10, 64)
+	switch {
+	case o.StartAgo != 0 && mode != "":
+		return wrong(agoOption, "and 'scan.startup.mode' are mutually exclusive; remove one of them")
+	case mode == "timestamp" && err != nil:
+		return wrong(millisOption, "must be milliseconds since 1970")
+	case mode == "timestamp":
+		o.StartAt = time.UnixMilli(millis)
+	case text != "":
+		return wrong(millisOption, "requires 'scan.startup.mode' = 'timestamp'")
+	case mode == "latest-offset":
+		o.StartLatest = true
+	case mode != "" && mode != "earliest-offset":
+		return wrong(modeOption, "must be earliest-offset, latest-offset or timestamp")
+	}
+	return nil
+}
+
+func parseEnd(d *connector.Definition, o *SourceOptions) error {
+	const modeOption, orderedOption = "scan.bounded.mode", "scan.bounded.ordered"
+	checkpoint, err := positive(d, "checkpoint", math.MaxInt64)
+	mode, ordered, at := d.Option(modeOption), d.Option(orderedOption), d.Option("at")
+	o.Bounded, o.Ordered, o.AsOf = mode == "latest-offset", ordered == "true", Version{Checkpoint: uint64(checkpoint), Job: d.Option("checkpoint.job")}
+	t, isTime := timetext.Parse(at)
+	switch {
+	case err != nil:
+		return err
+	case mode != "" && mode != "unbounded" && !o.Bounded:
+		return wrong(modeOption, "must be unbounded or latest-offset")
+	case ordered != "" && ordered != "false" && !o.Ordered:
+		return wrong(orderedOption, "must be true or false")
+	case at != "" && !isTime:
+		return wrong("at", fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00+02'", at))
+	case at != "" && checkpoint != 0:
+		return wrong("at", "and checkpoint are mutually exclusive; remove one of them")
+	case o.AsOf.Job != "" && checkpoint == 0:
+		return wrong("checkpoint.job", "requires the option checkpoint")
+	case mode == "unbounded" && (at != "" || checkpoint != 0):
+		return wrong(modeOption, "is unbounded, but a version of a stream is bounded; remove this option")
+	case isTime:
+		o.AsOf.Time = t
+	}
+	return nil
+}

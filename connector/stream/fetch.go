@@ -1,0 +1,212 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+const (
+	// prefetchBytes is the size of the unread batches at which fetching pauses.
+	prefetchBytes = 4 << 20
+	// pausedBytes is the size of the batches that paused splits may keep. Any more are fetched again later.
+	pausedBytes = 32 << 20
+	// A request waits for records for longPoll or, while a split may be resumed at any moment, for shortPoll.
+	longPoll  = 10 * time.Second
+	shortPoll = 20 * time.Millisecond
+)
+
+// split is a split that a reader holds. The fetcher's lock guards its fields.
+type split struct {
+	id string
+	position
+	// batches have been fetched, and not yet read completely. fetched is the offset after them.
+	batches []batch.Batch
+	bytes   int
+	fetched int64
+	paused  bool
+	// checked is when the server last had no more records, or zero if it may have some. polled means that a request
+	// would return as soon as it has one.
+	checked time.Time
+	polled  bool
+}
+
+func (s *split) reaches(offset int64) bool { return s.End >= 0 && offset >= s.End }
+
+// fetcher prefetches batches for all splits of a reader, with one request at a time.
+type fetcher struct {
+	*session
+	task *operator.ReaderContext
+	// wake tells the goroutine that it may have work.
+	wake chan struct{}
+	mu   struct {
+		sync.Mutex
+		// order has the splits that have waited longest first.
+		order []*split
+		// interrupt ends the request in progress.
+		interrupt context.CancelFunc
+		err       error
+	}
+}
+
+func (f *fetcher) signal() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (f *fetcher) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		request, interrupt := context.WithCancel(ctx)
+		err := f.fetch(request, interrupt)
+		interrupted := request.Err() != nil
+		if interrupt(); err != nil && !interrupted {
+			f.mu.Lock()
+			f.mu.err = err
+			f.mu.Unlock()
+			f.task.Wake()
+			return
+		}
+	}
+}
+
+// plan returns the next request and its splits, of which there are none if the buffer is full.
+func (f *fetcher) plan(interrupt context.CancelFunc) (request streams.Read, splits []*split) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.interrupt = interrupt
+	buffered, wait := 0, longPoll
+	for _, s := range f.mu.order {
+		if s.polled = false; s.paused {
+			wait = min(wait, shortPoll)
+			continue
+		}
+		if buffered += s.bytes; s.reaches(s.fetched) {
+			continue
+		}
+		if s.End >= 0 {
+			wait = 0
+		} else if s.checked.IsZero() { // the source must learn soon that a split is idle
+			wait = min(wait, shortPoll)
+		}
+		request.ID, request.Pin = s.ID, s.Pin
+		request.Splits, splits = append(request.Splits, streams.Split{Partition: s.Partition, Start: s.fetched, End: s.End}), append(splits, s)
+	}
+	if request.WaitMillis = int(wait.Milliseconds()); buffered >= prefetchBytes {
+		return request, nil
+	}
+	for _, s := range splits {
+		s.polled = true
+	}
+	return request, splits
+}
+
+func (f *fetcher) fetch(ctx context.Context, interrupt context.CancelFunc) error {
+	request, splits := f.plan(interrupt)
+	if len(splits) == 0 {
+		select {
+		case <-f.wake:
+		case <-ctx.Done():
+		}
+		return nil
+	}
+	return f.retry(ctx, f.task.Log, requestTimeout, func(ctx context.Context, c *client.Client) error {
+		frames, err := c.ReadBatches(ctx, splits[0].Stream, request)
+		if hasCode(err, api.CodeConflict, api.CodeNotFound) {
+			return permanent("cannot continue reading: %s; %s", withoutHint(err), freshRemedy)
+		}
+		var batches map[int][]batch.Batch
+		if err == nil {
+			batches, err = parseFrames(frames, request.Splits)
+		}
+		if f.store(splits, request, batches); len(batches) > 0 {
+			f.task.Wake()
+		}
+		if err != nil && !errors.Is(err, context.Canceled) {
+			f.task.Metrics.Retries.Add(1)
+		}
+		return err
+	})
+}
+
+func endOf(b batch.Batch) int64 { return b.Offset() + int64(b.Count()) }
+
+// parseFrames verifies a response, and returns its batches by the index of their split.
+func parseFrames(frames []byte, splits []streams.Split) (map[int][]batch.Batch, error) {
+	all := map[int][]batch.Batch{}
+	for len(frames) >= streams.FrameHeaderSize {
+		index, size := streams.ParseFrameHeader(frames)
+		if index >= int64(len(splits)) || size > int64(len(frames)-streams.FrameHeaderSize) {
+			break
+		}
+		var batches []batch.Batch
+		for data, next := frames[streams.FrameHeaderSize:][:size], splits[index].Start; len(data) > 0; {
+			b, rest, err := batch.Cut(data)
+			if err != nil || b.Offset() > next || endOf(b) <= next {
+				return nil, errors.Join(fmt.Errorf("the response lacks offset %d of partition %d", next, splits[index].Partition), err)
+			}
+			batches, data, next = append(batches, b), rest, endOf(b)
+		}
+		all[int(index)], frames = batches, frames[streams.FrameHeaderSize+size:]
+	}
+	if len(frames) > 0 {
+		return nil, errors.New("the response has an invalid frame")
+	}
+	return all, nil
+}
+
+// store records the outcome of a request. batches is nil if the request has failed.
+func (f *fetcher) store(splits []*split, request streams.Read, batches map[int][]batch.Batch) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now, served := time.Now(), map[*split]bool{}
+	for i, s := range splits {
+		received, hasRecords := batches[i]
+		if s.polled, s.checked = false, (time.Time{}); batches == nil || s.fetched != request.Splits[i].Start {
+			continue
+		}
+		if !hasRecords {
+			s.checked = now
+		}
+		for _, b := range received {
+			s.batches, s.bytes, s.fetched, served[s] = append(s.batches, b), s.bytes+len(b), endOf(b), true
+		}
+		if s.paused && served[s] {
+			f.shelveLocked(s)
+		}
+	}
+	f.mu.order = slices.DeleteFunc(f.mu.order, func(s *split) bool { return served[s] || s.reaches(s.Start) })
+	for _, s := range splits {
+		if served[s] {
+			f.mu.order = append(f.mu.order, s)
+		}
+	}
+}
+
+// shelveLocked bounds the memory of a paused split. Its batches are copied, because each retains a whole response.
+func (f *fetcher) shelveLocked(s *split) {
+	total := 0
+	for _, other := range f.mu.order {
+		if other.paused {
+			total += other.bytes
+		}
+	}
+	if total > pausedBytes {
+		s.batches, s.bytes, s.fetched, s.checked = nil, 0, s.Start, time.Time{}
+	}
+	for i, b := range s.batches {
+		if cap(b) > len(b) {
+			s.batches[i] = slices.Clip(slices.Clone(b))
+		}
+	}
+}

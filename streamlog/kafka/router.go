@@ -1,0 +1,207 @@
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// acceptor accepts a bounded number of clients.
+type acceptor struct {
+	o           Options
+	connections atomic.Int64
+	warnings    *rate.Limiter
+}
+
+func newAcceptor(o Options) *acceptor { return &acceptor{o: o, warnings: rate.NewLimiter(1, 20)} }
+
+// Connections returns the number of open connections.
+func (a *acceptor) Connections() int64 { return a.connections.Load() }
+
+// warn logs at a limited rate, because clients retry quickly.
+func (a *acceptor) warn(message string, args ...any) {
+	if a.warnings.Allow() {
+		a.o.Log.Warn(message, args...)
+	}
+}
+
+// accept runs background and a handler for each client until ctx ends. It closes the listener, and waits for them all.
+func (a *acceptor) accept(ctx context.Context, l net.Listener, background func(context.Context), handle func(context.Context, net.Conn)) error {
+	var goroutines sync.WaitGroup
+	defer goroutines.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	goroutines.Go(func() {
+		background(ctx)
+		_ = l.Close() // this ends Accept
+	})
+	for {
+		socket, err := l.Accept()
+		switch {
+		case err == nil && a.connections.Load() >= a.o.MaxConnections:
+			a.warn("rejecting a Kafka client: too many connections", "client", socket.RemoteAddr(), "limit", a.o.MaxConnections)
+			_ = socket.Close()
+		case err == nil:
+			a.connections.Add(1)
+			goroutines.Go(func() {
+				defer a.connections.Add(-1)
+				handle(ctx, socket)
+			})
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return fmt.Errorf("accepting Kafka clients: %w", err)
+		default: // such as a lack of file descriptors
+			a.warn("cannot accept a Kafka client", "err", err)
+			pause(ctx, 100*time.Millisecond)
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+const (
+	// leaderWait is how long a new connection waits for a leader. Waiting spares the client its backoff.
+	leaderWait = 5 * time.Second
+	leaderPoll = 50 * time.Millisecond
+)
+
+// Router is the Kafka port of one of several brokers. While its broker leads, it passes connections to that broker's
+// [Server]. Otherwise it relays them to the leader, whose metadata then sends the clients there directly.
+type Router struct {
+	*acceptor
+	leader func() string
+	dial   func(context.Context, string) (net.Conn, error)
+	local  atomic.Pointer[localLeader]
+	remote atomic.Pointer[remoteLeader]
+}
+
+type localLeader struct {
+	ctx     context.Context
+	sockets chan func(*Server)
+}
+
+type remoteLeader struct {
+	ctx     context.Context
+	address string
+}
+
+// NewRouter returns a router. leader returns the address of another broker if that one leads, and otherwise "".
+func NewRouter(o Options, leader func() string, dial func(context.Context, string) (net.Conn, error)) *Router {
+	o.EnsureDefaults()
+	return &Router{acceptor: newAcceptor(o), leader: leader, dial: dial}
+}
+
+// Serve accepts clients until ctx ends. It closes the listener and all connections before it returns.
+func (r *Router) Serve(ctx context.Context, l net.Listener) error {
+	return r.accept(ctx, l, r.watchLeader, r.route)
+}
+
+// Lead passes connections to a server until ctx ends, and returns when they are closed.
+func (r *Router) Lead(ctx context.Context, s *Server) {
+	var goroutines sync.WaitGroup
+	defer goroutines.Wait()
+	goroutines.Go(func() { s.groups.run(ctx) })
+	local := &localLeader{ctx, make(chan func(*Server))}
+	r.local.Store(local)
+	defer r.local.Store(nil)
+	for {
+		select {
+		case serve := <-local.sockets:
+			goroutines.Go(func() { serve(s) })
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// watchLeader ends the relayed connections when the leader changes, because a host that has failed does not close them.
+func (r *Router) watchLeader(ctx context.Context) {
+	for ctx.Err() == nil {
+		term, end := context.WithCancel(ctx)
+		address := r.leader()
+		r.remote.Store(&remoteLeader{term, address})
+		for ctx.Err() == nil && r.leader() == address {
+			pause(ctx, 2*leaderPoll)
+		}
+		end()
+	}
+}
+
+func (r *Router) route(ctx context.Context, socket net.Conn) {
+	defer socket.Close()
+	for deadline := time.Now().Add(leaderWait); ctx.Err() == nil && time.Now().Before(deadline); pause(ctx, leaderPoll) {
+		if local := r.local.Load(); local != nil && local.serve(ctx, socket) {
+			return
+		}
+		if remote := r.remote.Load(); remote != nil && remote.address != "" && r.relay(remote, socket) {
+			return
+		}
+	}
+}
+
+func (l *localLeader) serve(ctx context.Context, socket net.Conn) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(l.ctx, cancel)()
+	done := make(chan struct{})
+	select {
+	case l.sockets <- func(s *Server) { s.serveConnection(ctx, socket); close(done) }:
+		<-done
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// relay reports whether it has reached the leader, which then authenticates the client and applies its time limits.
+func (r *Router) relay(to *remoteLeader, socket net.Conn) bool {
+	dialling, cancel := context.WithTimeout(to.ctx, leaderWait)
+	defer cancel()
+	leader, err := r.dial(dialling, to.address)
+	if err != nil {
+		return false
+	}
+	client, closeBoth := socket, func() { _ = errors.Join(socket.Close(), leader.Close()) }
+	if r.o.TLS != nil {
+		client = tls.Server(socket, r.o.TLS)
+	}
+	defer context.AfterFunc(to.ctx, closeBoth)()
+	var copying sync.WaitGroup
+	for _, pair := range [][2]net.Conn{{client, leader}, {leader, client}} {
+		copying.Go(func() {
+			defer closeBoth()
+			copyBytes(pair[0], pair[1])
+		})
+	}
+	copying.Wait()
+	return true
+}
+
+func copyBytes(from, to net.Conn) {
+	buf := make([]byte, 8<<10)
+	for {
+		n, readErr := from.Read(buf)
+		_ = to.SetWriteDeadline(time.Now().Add(transferTimeout)) // if the socket is closed, the write fails too
+		if n > 0 {
+			if _, err := to.Write(buf[:n]); err != nil {
+				return
+			}
+		}
+		if readErr != nil {
+			return
+		}
+	}
+}

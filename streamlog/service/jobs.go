@@ -1,0 +1,131 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/streamlog"
+)
+
+const (
+	// readBytes is the size of a response to Read, unless its first batch is larger. minShare is the least of it that
+	// one split is offered.
+	readBytes = 2 << 20
+	minShare  = 64 << 10
+
+	maxSinkName = 512
+	maxCommit   = 1 << 40
+)
+
+// Version resolves and pins a version of a stream.
+func (s *Service) Version(ctx context.Context, name string, request streams.VersionRequest) (streams.Version, error) {
+	st, err := s.find(name, "")
+	if err != nil {
+		return streams.Version{}, err
+	}
+	if request.TimeMillis != 0 && request.Checkpoint != 0 || request.Job != "" && request.Checkpoint == 0 {
+		return streams.Version{}, api.Errorf(api.CodeInvalid, "a version has either a time, or a checkpoint and optionally its job")
+	}
+	v, err := s.Log.Version(ctx, st, streamlog.AsOf{Time: request.TimeMillis, Checkpoint: request.Checkpoint, Job: request.Job})
+	out := streams.Version{ID: idOf(st), Pin: v.Pin, Splits: []streams.Split{}}
+	for partition, ranges := range v.Splits {
+		for _, r := range ranges {
+			out.Splits = append(out.Splits, streams.Split{Partition: int32(partition), Start: r.Start, End: r.End})
+		}
+	}
+	return out, apiError(err)
+}
+
+// Read appends frames of batches to dst, without waiting for records. An error after some batches is left for the next request.
+func (s *Service) Read(ctx context.Context, dst []byte, name string, request streams.Read) ([]byte, error) {
+	st, err := s.find(name, request.ID)
+	if err != nil {
+		return dst, err
+	}
+	if request.Pin != "" {
+		_ = s.Log.RenewPin(ctx, st, request.Pin) // reads continue while the log cannot write, and so cannot apply retention
+	}
+	reader := s.Log.NewReader()
+	defer reader.Close()
+	room, share := readBytes, max(readBytes/max(len(request.Splits), 1), minShare)
+	for i, split := range request.Splits {
+		p := streamlog.Partition{Stream: name, Index: split.Partition}
+		if r, err := s.Log.Range(p); err == nil && r.End == split.Start && split.End < 0 {
+			continue
+		}
+		header := len(dst)
+		if dst = streams.AppendFrameHeader(dst, i, 0); room <= 0 {
+			continue
+		}
+		dst, err = reader.ReadRange(dst, p, streamlog.Range{Start: split.Start, End: split.End}, min(room, share))
+		if err != nil && room == readBytes {
+			return dst, apiError(err)
+		}
+		size := len(dst) - header - streams.FrameHeaderSize
+		streams.AppendFrameHeader(dst[:header], i, size)
+		room -= size
+	}
+	_, err = s.find(name, request.ID) // the stream may have been replaced during the read
+	return dst, err
+}
+
+// Commit executes writes atomically, with the batches in frames.
+func (s *Service) Commit(ctx context.Context, request []streams.Write, frames io.Reader) error {
+	var writes []streamlog.Write
+	var size int64
+	for _, w := range request {
+		st, err := s.find(w.Stream, w.ID)
+		if err != nil {
+			return err
+		}
+		if w.Sink == "" || w.Next.Run == "" || len(w.Sink)+len(w.Next.Run) > maxSinkName || w.Bytes < 0 || w.Bytes > maxCommit {
+			return api.Errorf(api.CodeInvalid, "a write needs a sink and a run of up to %d bytes together, and a valid size", maxSinkName)
+		}
+		writes, size = append(writes, streamlog.Write{Stream: st, Sink: w.Sink, Expected: streamlog.Marker(w.Expected), Next: streamlog.Marker(w.Next)}), size+w.Bytes
+	}
+	t, err := s.Log.Begin(writes, size)
+	if err != nil {
+		return apiError(err)
+	}
+	defer t.Close()
+	for i, w := range request {
+		if err := addFrames(t, i, &io.LimitedReader{R: frames, N: w.Bytes}); err != nil {
+			return apiError(err)
+		}
+	}
+	if _, err := io.ReadFull(frames, make([]byte, 1)); !errors.Is(err, io.EOF) {
+		return api.Errorf(api.CodeInvalid, "the request does not end after the frames of its writes")
+	}
+	return apiError(t.Commit(ctx))
+}
+
+func addFrames(t *streamlog.Transaction, write int, frames *io.LimitedReader) error {
+	var data []byte
+	read := func(n int64) error {
+		if n > min(frames.N, streamlog.MaxBatch) {
+			return api.Errorf(api.CodeInvalid, "a frame exceeds its write, or the limit of %d bytes", streamlog.MaxBatch)
+		}
+		data = slices.Grow(data[:0], int(n))[:n]
+		if _, err := io.ReadFull(frames, data); err != nil {
+			return api.Errorf(api.CodeUnavailable, "receiving the records: %v", err)
+		}
+		return nil
+	}
+	for frames.N > 0 {
+		if err := read(streams.FrameHeaderSize); err != nil {
+			return err
+		}
+		partition, size := streams.ParseFrameHeader(data)
+		if err := read(size); err != nil {
+			return err
+		}
+		if err := t.Add(write, int32(partition), data); err != nil {
+			return err
+		}
+	}
+	return nil
+}

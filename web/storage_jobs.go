@@ -1,0 +1,81 @@
+package web
+
+import (
+	"bufio"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/web/token"
+)
+
+const (
+	// maxJobTransfers is the number of reads, and of commits, that hold batches in memory.
+	maxJobTransfers = 8
+	commitLimit     = 24 * time.Hour
+	// maxWrites is the size of the line that lists the writes of a commit.
+	maxWrites = 256 << 10
+	// maxRead is the size of a read request, which may name every partition.
+	maxRead = 8 << 20
+)
+
+var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func pinVersion(s Streams, c *call) (any, error) {
+	var request streams.VersionRequest
+	if err := c.body(&request); err != nil {
+		return nil, err
+	}
+	return s.Version(c.ctx, c.about, request)
+}
+
+func readBatches(s Streams, c *call) (_ any, err error) {
+	var request streams.Read
+	if err := c.decode(http.MaxBytesReader(c.w, c.r.Body, maxRead), &request); err != nil {
+		return nil, err
+	}
+	fetch, named := streams.Fetch{ID: request.ID, WaitMillis: request.WaitMillis}, map[int32]bool{}
+	for _, split := range request.Splits {
+		if !named[split.Partition] {
+			fetch.From, named[split.Partition] = append(fetch.From, streams.Position{Partition: split.Partition, Offset: split.Start}), true
+		}
+	}
+	if err := c.awaitRecords(s, fetch, c.server.reads); err != nil {
+		return nil, err
+	}
+	defer c.server.reads.free()
+	frames := readBuffers.Get().(*[]byte)
+	defer readBuffers.Put(frames)
+	if *frames, err = s.Read(c.ctx, (*frames)[:0], c.about, request); err == nil {
+		c.w.Header().Set("Content-Type", "application/octet-stream")
+		c.w.Header().Set("Content-Length", strconv.Itoa(len(*frames)))
+		_, _ = c.w.Write(*frames) // the client notices an incomplete response
+	}
+	return nil, err
+}
+
+func commitBatches(s Streams, c *call) (any, error) {
+	if err := c.await(c.server.commits); err != nil {
+		return nil, err
+	}
+	defer c.server.commits.free()
+	body := bufio.NewReaderSize(c.r.Body, int(min(uint64(c.r.ContentLength), maxWrites))) // an unknown length is -1
+	var writes []streams.Write
+	if line, err := body.ReadSlice('\n'); err != nil || json.Unmarshal(line, &writes) != nil || len(writes) == 0 {
+		return nil, invalid("the body must begin with a line of at most %d bytes that has a JSON array of writes", maxWrites)
+	}
+	var names []string
+	for _, w := range writes {
+		if err := c.requireGrant(token.Submit, "produce", w.Stream); err != nil {
+			return nil, err
+		}
+		names = append(names, w.Stream)
+	}
+	c.detail = "streams " + strings.Join(names, ", ")
+	return api.Done{Message: "committed"}, s.Commit(c.ctx, writes, body)
+}

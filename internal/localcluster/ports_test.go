@@ -66,6 +66,10 @@ type siege struct {
 // has gone on, and a user who comes is served.
 func TestPorts(t *testing.T) {
 	bin := binary(t)
+	job, err := Build(t.Context(), t.TempDir(), "examples/clickstream") // a cold build must not count towards the deadline
+	if err != nil {
+		t.Fatal(err)
+	}
 	within := portsTime(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute+2*within)
 	defer cancel()
@@ -83,7 +87,7 @@ func TestPorts(t *testing.T) {
 			}
 		}
 	}()
-	submitClicks(ctx, t, c)
+	submitClicks(ctx, t, c, job)
 	s := &siege{t: t, c: c}
 	s.find(ctx)
 	t.Run("refused", s.refused)
@@ -114,11 +118,7 @@ func TestPorts(t *testing.T) {
 }
 
 // submitClicks has the cluster run the example clickstream, in an executor on each worker.
-func submitClicks(ctx context.Context, t *testing.T, c *Cluster) {
-	job, err := Build(ctx, t.TempDir(), "examples/clickstream")
-	if err != nil {
-		t.Fatal(err)
-	}
+func submitClicks(ctx context.Context, t *testing.T, c *Cluster, job string) {
 	input, err := filepath.Abs("../../examples/clickstream/testdata/clicks")
 	if err != nil {
 		t.Fatal(err)

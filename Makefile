@@ -334,6 +334,7 @@ bench-peers: .cache/bin/bench-report ## measure one row of docs/benchmarks.md an
 .cache/bin/bench-report: build
 	@go build -o $@ ./bench/report
 	@go build -o .cache/bin/bench-tables ./bench/tables
+	@go build -o .cache/bin/bench-streams ./bench/streams
 
 # What each record goes through: codecs, chains, exchanges and their frames, windows, joins, timers,
 # state and its cache. Of ./state/lsm only what is quick: its other benchmarks fill millions of keys.

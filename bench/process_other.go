@@ -13,6 +13,8 @@ func peakRSS() float64 { return 0 }
 // resetPeakRSS does nothing here.
 func resetPeakRSS() {}
 
-func cpuOf(int) time.Duration { return 0 }
+// CPUOf is unknown on this system.
+func CPUOf(int) time.Duration { return 0 }
 
-func rssOf(int) float64 { return 0 }
+// RSSOf is unknown on this system.
+func RSSOf(int) float64 { return 0 }

@@ -43,8 +43,8 @@ func peakRSS() float64 {
 // to programs.
 const clockTicks = 100
 
-// cpuOf is the user and system time of another process so far; 0 where there is no /proc.
-func cpuOf(pid int) time.Duration {
+// CPUOf is the user and system time of another process so far; 0 where there is no /proc.
+func CPUOf(pid int) time.Duration {
 	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
 		return 0
@@ -66,8 +66,8 @@ func cpuOf(pid int) time.Duration {
 	return time.Duration(ticks) * time.Second / clockTicks
 }
 
-// rssOf is the memory of another process now, in MB (1e6 bytes); 0 where there is no /proc.
-func rssOf(pid int) float64 {
+// RSSOf is the memory of another process now, in MB (1e6 bytes); 0 where there is no /proc.
+func RSSOf(pid int) float64 {
 	return statusMB("/proc/"+strconv.Itoa(pid)+"/status", "VmRSS:")
 }
 

@@ -224,7 +224,7 @@ func (s *Scale) reports(ctx context.Context, c *cluster, settle time.Duration) (
 	s.StartS = time.Since(start).Seconds()
 
 	crowd.late.reset()
-	reports, cpu := crowd.reports.Load(), cpuOf(server.PID())
+	reports, cpu := crowd.reports.Load(), CPUOf(server.PID())
 	start = time.Now()
 	select {
 	case <-time.After(settle):
@@ -234,8 +234,8 @@ func (s *Scale) reports(ctx context.Context, c *cluster, settle time.Duration) (
 	wall := time.Since(start).Seconds()
 	n := crowd.reports.Load() - reports
 	s.HeartbeatsPerS = float64(n) / wall
-	s.LeaderCPU = (cpuOf(server.PID()) - cpu).Seconds() / wall
-	s.LeaderRSSMB = rssOf(server.PID())
+	s.LeaderCPU = (CPUOf(server.PID()) - cpu).Seconds() / wall
+	s.LeaderRSSMB = RSSOf(server.PID())
 	s.LateP99MS = crowd.late.quantile(0.99)
 	r.Events, r.EventsPerS, r.CPUS, r.PeakRSSMB = n, s.HeartbeatsPerS, s.LeaderCPU*wall, s.LeaderRSSMB
 	return r, crowd.failed()

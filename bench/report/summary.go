@@ -27,6 +27,10 @@ func differs(ours, theirs bench.Result) string {
 func summary(w io.Writer, all []page.Section, runs []page.Run) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, s := range all {
+		if s.Figures {
+			fmt.Fprint(t, page.Figures(s, runs))
+			continue
+		}
 		for _, r := range s.Rows {
 			fmt.Fprintf(t, "%s\t%s\n", r.Name, r.What)
 			for _, side := range r.Sides {

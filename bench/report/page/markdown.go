@@ -58,7 +58,7 @@ func Render(sections []Section, m Machine, runs []Run, old string) (markdown str
 		}
 		b.WriteString("\n")
 		if s.Figures {
-			figures(&b, s, runs)
+			b.WriteString(Figures(s, runs))
 		} else {
 			table(&b, s, runs)
 		}
@@ -126,8 +126,9 @@ func table(b *strings.Builder, s Section, runs []Run) {
 
 func title(r Row) string { return strings.TrimSuffix(fmt.Sprintf("**%s** %s", r.Name, r.What), " ") }
 
-// figures has a line for each figure that a row's results hold.
-func figures(b *strings.Builder, s Section, runs []Run) {
+// Figures returns a table with a line for each figure that a row's results hold.
+func Figures(s Section, runs []Run) string {
+	b := new(strings.Builder)
 	header(b, []string{"", "Weir", s.Rows[0].Sides[1].Name, "ratio"})
 	for _, r := range s.Rows {
 		sides := all(runs, s, r)
@@ -137,6 +138,7 @@ func figures(b *strings.Builder, s Section, runs []Run) {
 			line(b, []string{f.What + ", " + f.Unit, written(sides[0].median(m.Of), digits), written(sides[1].median(m.Of), digits), ratioOf(sides, m).String()})
 		}
 	}
+	return b.String()
 }
 
 // distinct are the figures of all sides by what they say, in the order of their first results.

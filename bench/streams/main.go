@@ -1,0 +1,125 @@
+//go:build unix
+
+// Command streams measures stream storage beside Kafka and the bare disk, for bench/report:
+//
+//	streams CASE [weir|kafka|kafka-fsync|disk]
+//
+// It runs in the root of a checkout, uses bin/weir, keeps its data in .cache, and prints one line of JSON.
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/weirflow/weir/bench"
+	"github.com/weirflow/weir/internal/localcluster"
+)
+
+var cases = map[string]func(*rig) error{
+	"throughput": (*rig).throughput, "scan": (*rig).scan, "disk": (*rig).disk,
+	"replicated": (*rig).replicated, "bucket": (*rig).bucket, "idle": (*rig).idle,
+}
+
+// rig is one run of a case on one side.
+type rig struct {
+	Figures  []bench.Figure    `json:"figures"`
+	Versions map[string]string `json:"versions,omitempty"`
+
+	ctx       context.Context
+	side, dir string
+	brokers   []string
+	// pid is that of the first broker. cluster is nil for Kafka.
+	pid     int
+	cluster *localcluster.Cluster
+	stop    func() error
+}
+
+func main() {
+	if err := measure(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "streams:", err)
+		os.Exit(1)
+	}
+}
+
+func measure(args []string) (err error) {
+	if len(args) != 2 || cases[args[0]] == nil {
+		return fmt.Errorf("the arguments are one of %v, and weir, kafka, kafka-fsync or disk", slices.Sorted(maps.Keys(cases)))
+	}
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	r := &rig{ctx: ctx, side: args[1], stop: func() error { return nil }}
+	if r.dir, err = os.MkdirTemp(".cache", "streams"); err != nil {
+		return err
+	}
+	err = cases[args[0]](r)
+	if err := errors.Join(err, r.stop(), os.RemoveAll(r.dir)); err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(r)
+}
+
+func (r *rig) report(what string, value float64, unit string) {
+	r.Figures = append(r.Figures, bench.Figure{What: what, Value: value, Unit: unit})
+}
+
+func (r *rig) reportMedian(what string, all []time.Duration) {
+	slices.Sort(all)
+	r.report(what, all[len(all)/2].Seconds()*1000, "ms")
+}
+
+// start starts one broker of the side.
+func (r *rig) start() error {
+	if r.side == "weir" {
+		return r.startWeir(localcluster.Options{Streams: map[string]any{}})
+	}
+	const dir = ".cache/peers/kafka"
+	broker := func(action string) ([]byte, error) {
+		cmd := exec.CommandContext(context.WithoutCancel(r.ctx), "scripts/kafka/broker", action, dir)
+		cmd.Env, cmd.Stderr = append(os.Environ(), "KAFKA_PORT=19292", "KAFKA_HEAP=2048", "KAFKA_BENCHMARK=1"), os.Stderr
+		return cmd.Output()
+	}
+	r.Versions, r.stop = map[string]string{"Kafka": "4.4.0"}, func() error {
+		_, killErr := broker("kill")
+		_, clearErr := broker("clear")
+		return errors.Join(killErr, clearErr)
+	}
+	address, startErr := broker("start")
+	pid, readErr := os.ReadFile(dir + "/broker.pid")
+	r.brokers = strings.Fields(string(address))
+	_, err := fmt.Sscan(string(pid), &r.pid)
+	return cmp.Or(startErr, readErr, err)
+}
+
+func (r *rig) startWeir(o localcluster.Options) (err error) {
+	if o.Binary, err = filepath.Abs("bin/weir"); err != nil {
+		return err
+	}
+	o.Dir = r.dir
+	if r.cluster, err = localcluster.Start(r.ctx, o); err != nil {
+		return err
+	}
+	r.stop, r.pid = r.cluster.Close, r.cluster.Servers()[0].PID()
+	for _, n := range r.cluster.Servers() {
+		r.brokers = append(r.brokers, n.Kafka)
+	}
+	return nil
+}
+
+// timed returns the seconds that some work takes, and the CPU seconds of the broker meanwhile.
+func (r *rig) timed(work func() error) (wall, cpu float64, err error) {
+	started, before := time.Now(), bench.CPUOf(r.pid)
+	err = work()
+	return time.Since(started).Seconds(), (bench.CPUOf(r.pid) - before).Seconds(), err
+}

@@ -18,6 +18,9 @@ import (
 	"github.com/weirflow/weir/streamlog/replica"
 )
 
+// uncleanDelay gives the agents time to start before an unclean recovery gives up on their replicas.
+const uncleanDelay = 30 * time.Second
+
 // leadStreams serves shared streams while this server is the leader of the cluster. Each attempt has its own epoch.
 func (a *Agent) leadStreams(ctx context.Context) {
 	s := a.streams
@@ -29,7 +32,7 @@ func (a *Agent) leadStreams(ctx context.Context) {
 	}
 	defer s.problem.Store(nil)
 	for failingSince := time.Now(); ; {
-		served, err := s.leadEpoch(ctx)
+		served, err := s.leadEpoch(ctx, s.config.UncleanRecovery && time.Since(failingSince) > uncleanDelay)
 		if ctx.Err() != nil {
 			return
 		}
@@ -48,7 +51,7 @@ func (a *Agent) leadStreams(ctx context.Context) {
 }
 
 // leadEpoch opens the log, and serves it until ctx ends or the store is fenced. Its error is never nil.
-func (s *streams) leadEpoch(ctx context.Context) (served bool, err error) {
+func (s *streams) leadEpoch(ctx context.Context, unclean bool) (served bool, err error) {
 	ctx, resign := context.WithCancelCause(ctx)
 	var replicas *replica.Store
 	defer func() {
@@ -62,7 +65,7 @@ func (s *streams) leadEpoch(ctx context.Context) (served bool, err error) {
 		o.CommitInterval, o.ExtentEntries, o.LocalBytes = bucketstore.CommitInterval, bucketstore.ExtentEntries, 0
 		o.Store, err = bucketstore.Open(ctx, resign, s.bucket.journal(), s.cache)
 	} else {
-		replicas, err = s.openReplicas(ctx, resign)
+		replicas, err = s.openReplicas(ctx, resign, unclean)
 		o.Store = replicas
 	}
 	if err == nil {
@@ -83,7 +86,7 @@ func (s *streams) leadEpoch(ctx context.Context) (served bool, err error) {
 	return true, errors.Join(context.Cause(ctx), open.Log.Close())
 }
 
-func (s *streams) openReplicas(ctx context.Context, resign context.CancelCauseFunc) (*replica.Store, error) {
+func (s *streams) openReplicas(ctx context.Context, resign context.CancelCauseFunc, unclean bool) (*replica.Store, error) {
 	a := s.agent
 	if a.raft.Registry().View().StreamCatalog().ID == "" { // a server of an older release cannot apply the commands
 		if _, err := s.configuredServers(); err != nil {
@@ -92,7 +95,7 @@ func (s *streams) openReplicas(ctx context.Context, resign context.CancelCauseFu
 	}
 	return replica.Open(ctx, resign, replica.Options{
 		Self: string(a.node.ID), Disk: s.disk, Catalog: streamCatalog{a.raft}, Nodes: s.replicaNodes, Dial: a.dialer(certs.Server, certs.Agent),
-		MinFree: int64(s.config.MinFree), RepairDelay: time.Duration(s.config.RepairDelay), UncleanRecovery: s.config.UncleanRecovery, Log: a.log,
+		MinFree: int64(s.config.MinFree), RepairDelay: time.Duration(s.config.RepairDelay), UncleanRecovery: unclean, Log: a.log,
 	})
 }
 

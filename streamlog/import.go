@@ -36,20 +36,40 @@ func Import(o Options) (err error) {
 	if err := l.lockAndRecover(); err != nil {
 		return err
 	}
-	if err := beginImport(to); err != nil {
+	sizes, err := l.verifiedFiles()
+	if err == nil {
+		err = beginImport(to)
+	}
+	for name, size := range sizes {
+		if err == nil {
+			err = copyEntries(to, l.dir, name, size)
+		}
+	}
+	if err != nil {
 		return err
 	}
-	s := l.mu.state
+	return to.Remove(importFile)
+}
+
+// verifiedFiles returns the sizes of the files to import. The log can do without an index file.
+func (l *Log) verifiedFiles() (map[string]int64, error) {
+	s, sizes := l.mu.state, map[string]int64{}
 	for _, f := range append(slices.Collect(maps.Values(s.sealed)), s.active) {
 		name := f.Name
 		if f.Object != "" {
 			name = f.indexName()
 		}
-		if err := copyEntries(to, l.dir, name, f.diskSize()); err != nil {
-			return fmt.Errorf("copying %s: %w", l.path(name), err)
+		handle, err := l.dir.Open(name)
+		if err == nil {
+			err = errors.Join(journal.Verify(handle, f.diskSize()), handle.Close())
+		}
+		if err == nil {
+			sizes[name] = f.diskSize()
+		} else if f.Object == "" {
+			return nil, fmt.Errorf("%s: %w; restore the file, or delete its records on an agent with local storage", l.path(name), err)
 		}
 	}
-	return to.Remove(importFile)
+	return sizes, nil
 }
 
 // beginImport marks a store, and removes what an earlier import has left.

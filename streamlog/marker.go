@@ -78,7 +78,7 @@ func (s *state) publish(c *publication, changed func(*partition)) {
 	}
 	for _, change := range c.Markers {
 		st := s.streams[change.Stream]
-		if st == nil {
+		if st == nil || change.Marker.Run == "" && !st.markers[change.Sink].Marker.Expendable { // a job may have claimed it again
 			continue
 		}
 		cuts := st.markers[change.Sink].cutsUpTo(change.Marker.Checkpoint) // a job may have returned to an earlier checkpoint

@@ -24,7 +24,7 @@ import (
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
-// TestModel compares the log with a model under random appends, deletions, maintenance, offloading, I/O errors and power
+// TestModel compares the log with a model under random appends, transactions, deletions, maintenance, offloading, I/O errors and power
 // failures. The power fails at a random operation on the disk or the bucket,
 // and keeps a random part of what was not synced. A seed fixes the script,
 // but not how appends are grouped into commits. WEIR_STREAM_SEEDS is the number of seeds.
@@ -37,6 +37,7 @@ func TestModel(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				m := &model{random: random, covered: covered, partitions: map[Partition]*modelPartition{}}
 				o := Options{ExtentSize: 2000 << random.IntN(6), IndexCache: 2000, BucketCache: 20_000, LocalBytes: 5000 * random.Int64N(2)}
+				o.testing.maxInline = 2000
 				m.rig = newRig(t, withBucket(o))
 				m.offloads = seed%2 == 1
 				m.recreate("a")
@@ -50,7 +51,7 @@ func TestModel(t *testing.T) {
 		})
 	}
 	t.Log(covered)
-	if covered["steps"] > 40 && len(covered) != 7 {
+	if covered["steps"] > 40 && len(covered) != 9 {
 		t.Errorf("some situations never arose: %v", covered)
 	}
 }
@@ -58,6 +59,8 @@ func TestModel(t *testing.T) {
 type modelPartition struct {
 	start   int64
 	records []batch.Record
+	// offsets has the offset of each sequence number of the partition's producer.
+	offsets []int64
 	// unacknowledged are the batches that the partition's producer will retry after a crash.
 	unacknowledged []batch.Batch
 	committed      *Offset
@@ -98,6 +101,8 @@ func (m *model) step() {
 	}
 	name, p := m.pick()
 	switch n := m.random.IntN(20); {
+	case n < 2:
+		m.commitJob()
 	case n < 9:
 		m.withFault(m.produce)
 	case n < 14:
@@ -178,14 +183,14 @@ func (m *model) withFault(action func()) {
 	for name, p := range m.partitions {
 		offsets, _ := m.Range(name)
 		for _, b := range p.unacknowledged {
-			m.covered[fmt.Sprint("retry of a stored batch: ", int64(b.Producer().Sequence) < offsets.End)]++
+			m.covered[fmt.Sprint("retry of a stored batch: ", p.offsets[b.Producer().Sequence] < offsets.End)]++
 			m.must(m.send(name, b).Wait(m.t.Context()))
 		}
 		p.unacknowledged = nil
 	}
 }
 
-// send retries as a client does. Each partition has one producer, whose sequence numbers equal the offsets.
+// send retries as a client does. Each partition has one producer.
 func (m *model) send(to Partition, b batch.Batch) Appended {
 	a, err := m.Append(m.t.Context(), to, b)
 	if err != nil {
@@ -193,22 +198,50 @@ func (m *model) send(to Partition, b batch.Batch) Appended {
 		time.Sleep(time.Second)
 		a, err = m.Append(m.t.Context(), to, b)
 	}
-	if err != nil || a.Offset != int64(b.Producer().Sequence) {
+	if err != nil || a.Offset != m.partitions[to].offsets[b.Producer().Sequence] {
 		m.t.Fatalf("%s: batch %d got offset %d, error %v", to, b.Producer().Sequence, a.Offset, err)
 	}
 	return a
+}
+
+func (m *model) addRecords(p *modelPartition) []batch.Record {
+	first := len(p.records)
+	for range 1 + m.random.IntN(4) {
+		value := fmt.Appendf(nil, "%-*d", 1<<m.random.IntN(12), m.random.Uint64())
+		p.records = append(p.records, batch.Record{Offset: int64(len(p.records)), Timestamp: m.random.Int64N(100), Value: value})
+	}
+	return p.records[first:]
+}
+
+// commitJob writes to both streams, and repeats that unless the marker of one stream shows that it has happened.
+func (m *model) commitJob() {
+	batches, checkpoint, acknowledged := map[Partition][]batch.Batch{}, uint64(m.covered["steps"]), false
+	for _, name := range []Partition{{"a", m.random.Int32N(2)}, {"b", m.random.Int32N(2)}} {
+		batches[name] = batch.Pack(m.addRecords(m.partitions[name]), 500)
+	}
+	m.withFault(func() {
+		err := m.transact(checkpoint, batches)
+		m.tolerate(err)
+		m.faults.Lock()
+		defer m.faults.Unlock()
+		acknowledged = err == nil && m.crashed == nil
+	})
+	if stored := m.marker("a").Checkpoint == checkpoint; !acknowledged {
+		if m.covered[fmt.Sprint("interrupted transaction was stored: ", stored)]++; !stored {
+			m.must(m.transact(checkpoint, batches))
+		}
+	}
 }
 
 func (m *model) produce() {
 	var acknowledge []func()
 	for range 1 + m.random.IntN(producerWindow) {
 		name, p := m.pick()
-		first := len(p.records)
-		for range 1 + m.random.IntN(4) {
-			value := fmt.Appendf(nil, "%-*d", 1<<m.random.IntN(12), m.random.Uint64())
-			p.records = append(p.records, batch.Record{Offset: int64(len(p.records)), Timestamp: m.random.Int64N(100), Value: value})
+		records := m.addRecords(p)
+		b := batch.Build(batch.Producer{ID: 1, Sequence: int32(len(p.offsets))}, records...)
+		for _, r := range records {
+			p.offsets = append(p.offsets, r.Offset)
 		}
-		b := batch.Build(batch.Producer{ID: 1, Sequence: int32(first)}, p.records[first:]...)
 		a := m.send(name, b)
 		if m.random.IntN(4) == 0 {
 			a = m.send(name, b) // a retry while the original may be in flight

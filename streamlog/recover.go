@@ -44,7 +44,7 @@ func (l *Log) recoverFiles() error {
 	}
 	switch {
 	case slices.Contains(names, importFile):
-		err = errors.New("an import is incomplete; start the server whose data directory has the streams")
+		err = errors.New("an import is incomplete; start the server whose data directory has the streams, or restore a backup on another server")
 	case active != "":
 		err = l.replay(active)
 	case segments:

@@ -124,7 +124,7 @@ type Server struct {
 	uploads  semaphore
 	lookups  lookupCounts
 
-	produces, fetches, backups, reads, commits semaphore
+	produces, fetches, backups, reads, commits, largeCommits semaphore
 }
 
 // New makes a server. It starts nothing. Without a Backend it is that of an agent which is no
@@ -135,7 +135,7 @@ func New(b Backend, o Options) *Server {
 		known: newMeters(o.Rate, o.Burst), strange: newMeters(1, 20), keys: newMeters(o.Keys, max(int(o.Keys), 20_000)),
 		running: make(semaphore, o.MaxRequests), uploads: make(semaphore, o.MaxUploads),
 		produces: make(semaphore, maxTransfers), fetches: make(semaphore, maxTransfers), backups: make(semaphore, maxBackups),
-		reads: make(semaphore, maxJobTransfers), commits: make(semaphore, maxJobTransfers)}
+		reads: make(semaphore, maxJobTransfers), commits: make(semaphore, maxJobTransfers), largeCommits: make(semaphore, maxTransfers)}
 	for i := range routes {
 		r := &routes[i]
 		if b == nil && !r.every {

@@ -18,6 +18,9 @@ const (
 	// maxJobTransfers is the number of reads, and of commits, that hold batches in memory.
 	maxJobTransfers = 8
 	commitLimit     = 24 * time.Hour
+	// Small commits need no slot, and large ones have their own, so that they do not delay those of other streams.
+	smallCommit = 32 << 10
+	largeCommit = 8 << 20
 	// maxWrites is the size of the line that lists the writes of a commit.
 	maxWrites = 256 << 10
 	// maxRead is the size of a read request, which may name every partition.
@@ -60,11 +63,17 @@ func readBatches(s Streams, c *call) (_ any, err error) {
 }
 
 func commitBatches(s Streams, c *call) (any, error) {
-	if err := c.await(c.server.commits); err != nil {
-		return nil, err
+	size, slots := uint64(c.r.ContentLength), c.server.commits // an unknown length is -1
+	if size > largeCommit {
+		slots = c.server.largeCommits
 	}
-	defer c.server.commits.free()
-	body := bufio.NewReaderSize(c.r.Body, int(min(uint64(c.r.ContentLength), maxWrites))) // an unknown length is -1
+	if size > smallCommit {
+		if err := c.await(slots); err != nil {
+			return nil, err
+		}
+		defer slots.free()
+	}
+	body := bufio.NewReaderSize(c.r.Body, int(min(size, maxWrites)))
 	var writes []streams.Write
 	if line, err := body.ReadSlice('\n'); err != nil || json.Unmarshal(line, &writes) != nil || len(writes) == 0 {
 		return nil, invalid("the body must begin with a line of at most %d bytes that has a JSON array of writes", maxWrites)
@@ -74,7 +83,10 @@ func commitBatches(s Streams, c *call) (any, error) {
 		if err := c.requireGrant(token.Submit, "produce", w.Stream); err != nil {
 			return nil, err
 		}
-		names = append(names, w.Stream)
+		if uint64(w.Bytes) > size {
+			return nil, invalid("the writes have more bytes than the request")
+		}
+		names, size = append(names, w.Stream), size-uint64(w.Bytes)
 	}
 	c.detail = "streams " + strings.Join(names, ", ")
 	return api.Done{Message: "committed"}, s.Commit(c.ctx, writes, body)

@@ -33,6 +33,8 @@ type committer struct {
 	state  committerState
 	// marker is the sink's own, or zero if it must be read.
 	marker streams.Marker
+	// finished is set by End, which precedes Recover when a finished job is started again.
+	finished bool
 }
 
 // committerState is stored with each checkpoint. It reveals a stream that has lost the job's earlier output.
@@ -113,7 +115,7 @@ func (c *committer) readMarker(ctx context.Context, server *client.Client, strea
 func (c *committer) isOwn(w streams.Write) bool { return w.ID == c.state.ID && w.Sink == c.state.Sink }
 
 func (c *committer) ownMarker(checkpoint flow.Epoch) streams.Marker {
-	return streams.Marker{Attempt: uint64(c.Attempt), Checkpoint: uint64(checkpoint), Run: c.Run, Expendable: c.job.Forgets}
+	return streams.Marker{Attempt: uint64(c.Attempt), Checkpoint: uint64(checkpoint), Run: c.Run, Expendable: c.job.Forgets || c.finished}
 }
 
 // Recover creates the stream if the job has never used it, and fences any earlier run.
@@ -142,7 +144,8 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 
 // End lets the server evict the marker of a finished job. A failure only keeps the marker, so it is not reported.
 func (c *committer) End(ctx context.Context, finished bool) error {
-	if w := (streams.Write{Stream: c.state.Stream, ID: c.state.ID, Sink: c.state.Sink, Expected: c.marker, Next: c.marker}); finished && c.Claimed && !c.marker.Expendable {
+	w := streams.Write{Stream: c.state.Stream, ID: c.state.ID, Sink: c.state.Sink, Expected: c.marker, Next: c.marker}
+	if c.finished = finished; finished && c.Claimed && !c.marker.Expendable {
 		w.Next.Expendable, c.marker, c.state.Committed = true, streams.Marker{}, 0
 		_ = c.try(ctx, firstContactLimit, func(ctx context.Context, server *client.Client) error {
 			return c.send(ctx, server, []streams.Write{w}, nil)
@@ -218,6 +221,9 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 	}
 	now := claim.Mark{Attempt: flow.Attempt(w.Expected.Attempt), Epoch: flow.Epoch(w.Expected.Checkpoint), Run: w.Expected.Run}
 	written, err := c.Written(origin, now, now.Run != "", at)
+	if err == nil && now.Attempt < at.Attempt { // that attempt had claimed the sink, so an older one has reset the marker
+		err = claim.ErrUnknown
+	}
 	switch w.Next = w.Expected; {
 	case errors.Is(err, claim.ErrReplaced):
 		return w, permanent("stream %q: %w; give each job its own name", w.Stream, err)

@@ -114,11 +114,13 @@ func (s *Store) download() error {
 	for _, name := range slices.Sorted(maps.Keys(s.mu.files)) {
 		if f := s.mu.files[name]; f.missing == nil {
 			for _, p := range f.parts {
-				requests = append(requests, func(ctx context.Context) error {
-					if err := memory.Acquire(ctx, min(p.size, downloadMemory)); err != nil {
+				requests = append(requests, func(context.Context) error {
+					if err := memory.Acquire(s.ctx, min(p.size, downloadMemory)); err != nil {
 						return err
 					}
 					defer memory.Release(min(p.size, downloadMemory))
+					ctx, cancel := context.WithTimeout(s.ctx, requestTimeout*downloadMemory/partSize) // the downloads share the link
+					defer cancel()
 					return s.downloadPart(ctx, f, p)
 				})
 			}

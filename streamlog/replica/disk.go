@@ -36,6 +36,8 @@ func parseReplicaName(name string) (id uint64, ok bool) {
 type Disk struct {
 	node string
 	dir  journal.Dir
+	// slots bounds the requests that a leader on this node may abandon.
+	slots chan struct{}
 	// fence is held for reading during a request, so a new epoch waits for the writes of the old one.
 	fence struct {
 		sync.RWMutex
@@ -52,7 +54,7 @@ type Disk struct {
 
 // OpenDisk opens or creates the directory of a node's replicas.
 func OpenDisk(files vfs.FS, path, node string) (_ *Disk, err error) {
-	d := &Disk{node: node, dir: journal.Dir{FS: files, Path: path}}
+	d := &Disk{node: node, dir: journal.Dir{FS: files, Path: path}, slots: make(chan struct{}, 16)}
 	if d.fence.lock, err = d.dir.Lock(); err == nil {
 		err = d.loadEpoch()
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -98,7 +99,7 @@ func (p *networkPort) call(r *request) reply {
 	switch {
 	case s.ctx.Err() != nil:
 	case r.Node == s.leader.o.Self:
-		out = s.leader.o.Disk.handle(r)
+		out = p.callLocal(r)
 	case node.Down:
 		out.err = errDown
 	default:
@@ -108,6 +109,33 @@ func (p *networkPort) call(r *request) reply {
 		out.err = journal.ErrFenced
 	}
 	return out
+}
+
+// callLocal does not let a hung disk block the repairs, or the end of the epoch. A read fills the caller's memory, so
+// it cannot be abandoned, and an append has its own goroutine anyway.
+func (p *networkPort) callLocal(r *request) reply {
+	s := p.store
+	if r.Op == opRead || r.Op == opAppend {
+		return s.leader.o.Disk.handle(r)
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, r.Op.timeout())
+	defer cancel()
+	done := make(chan reply, 1)
+	r.into = nil
+	for slots := s.leader.o.Disk.slots; ; {
+		select {
+		case slots <- struct{}{}:
+			slots = nil
+			go func() {
+				done <- s.leader.o.Disk.handle(r)
+				<-s.leader.o.Disk.slots
+			}()
+		case out := <-done:
+			return out
+		case <-ctx.Done():
+			return reply{request: r, err: errSilent}
+		}
+	}
 }
 
 func (p *networkPort) commit(c Change) error {

@@ -190,6 +190,10 @@ func (l *leader) replay(p port, name string, apply func(position int64, metadata
 		return 0, err
 	}
 	defer r.Close()
+	var lost bool
+	if l.locked(func() { lost = r.fragments[0].Open }); lost {
+		return 0, l.unreachable("no reachable replica has the start of the file; start the agents that are down, or restore a backup into a new cluster")
+	}
 	var entries []byte
 	for {
 		if entries, err = r.entriesAt(size, entries); err == io.EOF { //nolint:errorlint // a wrapped one is about a connection

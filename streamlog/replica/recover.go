@@ -59,6 +59,9 @@ func (l *leader) recoverFragment(p port, f fragment) error {
 	}
 	slices.Sort(ends)
 	common, longest := ends[len(ends)-quorum], ends[len(ends)-1]
+	if longest == 0 && !f.conclusive(replies) {
+		return nil // the fragment stays open: without its newest file, the log would take an older one for its end
+	}
 	e := closing(f, common)
 	if longest > common {
 		f.End = longest

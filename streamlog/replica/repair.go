@@ -88,10 +88,10 @@ func (r *repairer) round(now time.Time) (repaired bool, err error) {
 			continue
 		}
 		worked, failure := r.repair(f, found)
-		if worked {
-			budget -= f.End - f.Start
+		if worked && failure == nil { // fragments that cannot be repaired must not use up the round
+			budget, repaired = budget-(f.End-f.Start), true
 		}
-		if repaired = repaired || worked && failure == nil; failure != nil {
+		if failure != nil {
 			err = cmp.Or(err, fmt.Errorf("repairing %s: %w", f, failure))
 			r.update(f.id, func(t *tracked) { t.postponed = now.Add(retryPause) })
 		}

@@ -131,3 +131,14 @@ func TestSlowReplicaUsesBoundedMemory(t *testing.T) {
 		w.heal(c.history)
 	})
 }
+
+func TestUncleanRecoveryKeepsAnUnreachableFile(t *testing.T) {
+	scenario(t, 3, func(w *world, old *client) {
+		w.blocked = func(r *request) bool { return r.Op == opInspect }
+		c := w.newClient(old.history)
+		c.o.UncleanRecovery = true
+		w.expectError(c.open(), "the start of the file")
+		c.repair(2)
+		w.heal(old.history)
+	})
+}

@@ -114,12 +114,17 @@ func (s *Store) runRepairs() {
 	}
 }
 
+const maxBackoff = 10 * time.Minute
+
 func (s *Store) closeDegraded() {
 	for key := range s.writers.Range {
 		a := key.(*appender)
 		a.mu.Lock()
-		// A disk that lists its files but cannot write would otherwise cause a new fragment in each round.
-		if w := &a.writer; w.current.Open && time.Since(a.degraded) >= retryPause && w.closeIfDegraded() == nil && !w.current.Open {
+		// A disk that lists its files, but writes slowly or not at all, would otherwise cause a new fragment in each round.
+		if w := &a.writer; w.current.Open && time.Since(a.degraded) >= a.backoff && w.closeIfDegraded() == nil && !w.current.Open {
+			if a.backoff = min(2*a.backoff+time.Second, maxBackoff); time.Since(a.degraded) > 2*maxBackoff {
+				a.backoff = time.Second
+			}
 			a.degraded = time.Now()
 			s.woken.Store(true)
 		}
@@ -177,8 +182,9 @@ type appender struct {
 	mu     sync.Mutex
 	writer writer
 	size   int64
-	// degraded is when a fragment was last closed for a repair.
+	// degraded is when a fragment was last closed for a repair, and backoff the time until the next may be.
 	degraded time.Time
+	backoff  time.Duration
 }
 
 func (s *Store) newAppender(name string, size int64) *appender {

@@ -160,6 +160,7 @@ func (s *streams) openLog(o streamlog.Options, replicas *replica.Store) (*openSt
 	}
 	open := &openStreams{server: server, Service: service.Service{
 		Log: log, Coordinator: server, Partitions: s.kafka.Partitions, Storage: s.config.Storage, Leader: s.agent.node.Name, Replicas: replicas,
+		Misconfigured: s.misconfigured,
 	}}
 	s.open.Store(open)
 	return open, nil

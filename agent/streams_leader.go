@@ -114,13 +114,23 @@ func (s *streams) replicaNodes() (nodes []replica.Node) {
 	return nodes
 }
 
+// misconfigured returns the live servers that would not find the streams if they became the leader.
+func (s *streams) misconfigured() (names []string) {
+	for _, m := range s.agent.members() {
+		if m.Node.Server && m.Status == gossip.Alive && m.Streams.Storage != s.meta.Storage {
+			names = append(names, m.Node.Name)
+		}
+	}
+	return names
+}
+
 // configuredServers returns all servers, or an error unless they are all up and use the same storage as this one.
 func (s *streams) configuredServers() (servers []gossip.Member, err error) {
 	for _, server := range s.agent.raft.Servers() {
 		m, ok := s.agent.member(server.ID)
 		if !ok || m.Status != gossip.Alive || m.Streams.Storage != s.meta.Storage {
-			return nil, fmt.Errorf("stream storage is created once all servers are up and have the same streams.storage and streams.bucket, and %s is down or differs",
-				cmp.Or(m.Node.Name, server.ID))
+			return nil, fmt.Errorf("the leader %s has found no streams; if there should be some, correct its streams.storage and streams.bucket. "+
+				"It creates new storage only when all servers are up and agree on those keys, and %s is down or differs", s.agent.node.Name, cmp.Or(m.Node.Name, server.ID))
 		}
 		servers = append(servers, m)
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -101,18 +104,30 @@ func (d *Definition) Duration(names ...string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	written := strings.ReplaceAll(text, " ", "")
-	for _, unit := range [][2]string{{"min", "m"}, {"seconds", "s"}, {"second", "s"}, {"sec", "s"}} {
-		if rest, ok := strings.CutSuffix(written, unit[0]); ok {
-			written = rest + unit[1]
-			break
-		}
-	}
-	t, err := time.ParseDuration(written)
+	t, err := parseDuration(text)
 	if err != nil || t <= 0 {
 		return 0, &OptionError{Option: names[0], Reason: fmt.Sprintf("is %q, but must be a duration such as '5 s'", text)}
 	}
 	return t, nil
+}
+
+// flinkUnits has the units of Flink's durations that Go lacks, in the singular.
+var flinkUnits = map[string]time.Duration{
+	"milli": time.Millisecond, "millisecond": time.Millisecond, "sec": time.Second, "second": time.Second,
+	"min": time.Minute, "minute": time.Minute, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,
+}
+
+func parseDuration(text string) (time.Duration, error) {
+	text = strings.ReplaceAll(text, " ", "")
+	number := strings.TrimRightFunc(text, unicode.IsLetter)
+	unit := flinkUnits[strings.TrimSuffix(text[len(number):], "s")]
+	if n, err := strconv.ParseFloat(number, 64); err == nil && unit != 0 && math.Abs(n) < float64(math.MaxInt64/unit) {
+		return time.Duration(math.Round(n * float64(unit))), nil
+	}
+	if short := map[time.Duration]string{time.Second: "s", time.Minute: "m"}[unit]; short != "" { // such as 1h30min
+		text = number + short
+	}
+	return time.ParseDuration(text)
 }
 
 // Options returns the options whose names begin with the prefix, with the prefix removed.

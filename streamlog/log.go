@@ -167,7 +167,11 @@ func (l *Log) Redundant() bool { return l.o.Store != nil }
 
 // Confirm returns nil if the log has everything that was acknowledged before the call. A leader that has been replaced
 // cannot acknowledge writes, but without this check it would report outdated offsets.
-func (l *Log) Confirm(ctx context.Context) error { return l.store.Confirm(ctx) }
+func (l *Log) Confirm(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return l.store.Confirm(ctx)
+}
 
 // path names a file in messages.
 func (l *Log) path(name string) string {

@@ -142,16 +142,17 @@ func (l *Log) Sinks(of Stream) (all []SinkStatus) {
 func (st *stream) timeOf(job string, checkpoint uint64) (int64, error) {
 	jobs, t := map[string]bool{}, int64(0)
 	for name, m := range st.markers {
-		if writer, _, _ := strings.Cut(name, "/"); job == "" || job == writer {
+		writer, _, _ := strings.Cut(name, "/")
+		if job == "" || job == writer || job+"-" == writer[:strings.LastIndex(writer, "-")+1] { // an id is a name with a random suffix
 			jobs[writer] = true
 			if cuts := m.cutsUpTo(checkpoint); len(cuts) > 0 && checkpoint <= m.Marker.Checkpoint {
 				t = max(t, cuts[len(cuts)-1].Time)
 			}
 		}
 	}
-	problem := fmt.Sprintf("it has no version for checkpoint %d of that job", checkpoint)
+	problem := fmt.Sprintf("it has no version for checkpoint %d", checkpoint)
 	if len(jobs) > 1 {
-		problem = "several jobs have written to it, so the job must be named"
+		problem = "several jobs have written to it, so the id of the job must be given"
 	} else if t > 0 {
 		return t, nil
 	}

@@ -131,6 +131,19 @@ func (r *Reader) ReadRange(dst []byte, from Partition, within Range, size int) (
 	return dst, err
 }
 
+// Diverges reports whether the batch at an offset has another [batch.Batch.PrefixChecksum] than a reader has seen. It
+// returns false if the batch has been deleted, or its index is corrupt.
+func (r *Reader) Diverges(in Partition, offset int64, checksum uint32) (diverges bool, err error) {
+	_, err = r.extract(in, offset, math.MaxInt, func(_ *file, at location) error {
+		diverges = at.prefixChecksum != checksum
+		return errStop
+	})
+	if errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrCorrupt) {
+		return false, nil
+	}
+	return diverges, err
+}
+
 // Prefetch waits until [Reader.Records] can read the batch at an offset without waiting for the bucket.
 func (r *Reader) Prefetch(from Partition, offset int64) error {
 	_, err := r.extract(from, offset, math.MaxInt, func(f *file, at location) error {

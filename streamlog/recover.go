@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-const restoreRemedy = "restore the directory from a backup, or move it away to start without streams"
+const restoreRemedy = "restore the streams from a backup or, with local storage, move the directory away to start without them"
 
 func (l *Log) lockAndRecover() (err error) {
 	if l.Redundant() {

@@ -31,7 +31,7 @@ type Streams interface {
 	Version(ctx context.Context, name string, r streams.VersionRequest) (streams.Version, error)
 	Read(ctx context.Context, dst []byte, name string, r streams.Read) ([]byte, error)
 	Commit(ctx context.Context, writes []streams.Write, frames io.Reader) error
-	Status() (streams.Status, error)
+	Status(ctx context.Context) (streams.Status, error)
 	// Confirm returns nil if the server has everything that was acknowledged before the call.
 	Confirm(ctx context.Context) error
 	Groups() streams.GroupList
@@ -82,7 +82,7 @@ var storageRoutes = []route{
 	{method: "POST", path: "/v1/streams/{stream}/commit", id: "commitBatches", summary: "Append record batches to this and other streams atomically, with commit markers",
 		role: token.Submit, grant: "produce", local: true, records: true, unmetered: true, upload: true, limit: commitLimit, response: api.Done{}, handle: stored(commitBatches)},
 	{method: "GET", path: "/v1/stream-status", id: "getStreamStatus", summary: "Get the leader of the streams and the state of their replicas", role: token.Read, local: true,
-		response: streams.Status{}, handle: stored(func(s Streams, _ *call) (any, error) { return s.Status() })},
+		response: streams.Status{}, handle: stored(func(s Streams, c *call) (any, error) { return s.Status(c.ctx) })},
 
 	{method: "GET", path: "/v1/consumer-groups", id: "listConsumerGroups", summary: "List the consumer groups with their lag", role: token.Read, local: true,
 		response: streams.GroupList{}, handle: stored(func(s Streams, _ *call) (any, error) { return s.Groups(), nil })},
@@ -114,7 +114,7 @@ func stored(handle func(Streams, *call) (any, error)) func(*Server, *call) (any,
 			}
 			return nil, unavailable
 		}
-		if !c.route.records {
+		if !c.route.records && c.route.id != "getStreamStatus" { // the status reports a failed confirmation itself
 			if err := storage.Confirm(c.ctx); err != nil {
 				return nil, err
 			}

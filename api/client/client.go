@@ -167,7 +167,9 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 				c.first.Store(int64(at))
 				return response, nil
 			}
-			last = err
+			if e, ok := errors.AsType[*api.Error](last); i == 0 || !ok || e.Code != api.CodeNoLeader { // that says more than a server that is down
+				last = err
+			}
 			if ctx.Err() != nil || !c.mayRepeat(err, r) {
 				return nil, err
 			}

@@ -29,6 +29,9 @@ type Split struct {
 	Start     int64 `json:"start"`
 	// End is the offset after the last record, or -1 if there is no end.
 	End int64 `json:"end"`
+	// Previous, if not 0, is the CRC-32C of the first 21 bytes of the batch that contains the offset before Start. A read
+	// fails if the stream has another batch there, as it may after a restore.
+	Previous uint32 `json:"previous,omitempty"`
 }
 
 // Read requests record batches. The response has a frame for each split that has records, with the split's index.

@@ -11,6 +11,8 @@ type Status struct {
 	Leader string `json:"leader"`
 	// Problem is why records are being rejected, if they are.
 	Problem string `json:"problem,omitempty"`
+	// Misconfigured names the servers whose streams.storage or streams.bucket differs from the leader's.
+	Misconfigured []string `json:"misconfigured,omitempty"`
 	// Fragments counts the parts of the replicated files.
 	Fragments int `json:"fragments"`
 	// UnderReplicated counts the fragments with fewer than three complete and reachable replicas.

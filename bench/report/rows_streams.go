@@ -19,7 +19,7 @@ func ofStreamStorage() []page.Section {
 		Name: "stream-storage", Title: "Stream storage against Kafka, BookKeeper and the disk", Figures: true,
 		Text: `One franz-go client, with its default batching and without compression, produces 500,000 keyed records of 1 kB to one broker and
 consumes them from the page cache. Client and broker share the cores. Weir syncs every write. Kafka does so only with ` + "`flush.messages=1`" + `;
-it has a heap of 2 GB, and is warmed up with one round. The scan is a Weir job, with the stream connector or the Kafka connector.
+it has a heap of 2 GB, and is warmed up with one round. The scan is a Weir job, with the stream connector (unordered) or the Kafka connector.
 
 Latencies are those of one record at a time. The bare disk appends to a file, and syncs after each record or each 4 MB. All three replicas
 are on that disk. BookKeeper's three bookies share a process with their client, which writes to them directly, and they do not wait to

@@ -72,7 +72,7 @@ func (r *rig) scanJob() error {
 	add := func(key []byte) (uint64, error) { return sum.Add(binary.BigEndian.Uint64(key)), nil }
 	source := kafka.Source(r.brokers, []string{"history"}, func(r kafka.Record) (uint64, error) { return add(r.Key) }, kafka.EndLatest())
 	if r.cluster != nil {
-		o := stream.SourceOptions{Connection: stream.Connection{Address: r.cluster.Servers()[0].HTTP}, Bounded: true}
+		o := stream.SourceOptions{Connection: stream.Connection{Address: r.cluster.Servers()[0].HTTP}, Bounded: true, Unordered: true}
 		source = stream.Source("history", func(r stream.Record) (uint64, error) { return add(r.Key) }, o)
 	}
 	p := sdk.New("scan")

@@ -22,7 +22,8 @@ with the same jobs, which resume from their checkpoints.
   1. Stop the agents of all servers. Use --dry-run to find the server with the most log entries.
   2. Run weir agent recover on that server, with its configuration file, and start its agent.
   3. Remove the data directories of all other servers before you start them, including lost servers
-     that return. They join as new servers.
+     that return. They join as new servers. If they have stream replicas, move the directories
+     away instead, and see docs/guide/stream-replication.md.
 
 Changes that only the lost servers had stored are lost. Servers that keep their old data directories could form
 a second cluster (split brain).`,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -23,7 +24,7 @@ under-replicated. Before you remove one, drain it and wait until it has no repli
 		Example: "  weir stream status\n  until weir stream status --check; do sleep 5; done",
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	check := cmd.Flags().Bool("check", false, "exit with 1 if records are being rejected, a fragment is under-replicated, or a drained agent has replicas")
+	check := cmd.Flags().Bool("check", false, "exit with 1 if records are being rejected, a server is misconfigured, a fragment is under-replicated, or a drained agent has replicas")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
 		s, err := cl.StreamStatus(ctx)
 		if err == nil {
@@ -34,6 +35,8 @@ under-replicated. Before you remove one, drain it and wait until it has no repli
 			return err
 		case s.Problem != "":
 			return errors.New(s.Problem)
+		case len(s.Misconfigured) > 0:
+			return errors.New("some servers would not find the streams as leaders; give them the current leader's streams.storage and streams.bucket")
 		case s.UnderReplicated > 0:
 			return errors.New("some fragments are under-replicated; their repair needs three healthy agents with streams.storage: replicated")
 		case slices.ContainsFunc(s.Nodes, func(n streams.Node) bool { return n.Draining && n.Replicas > 0 }):
@@ -46,6 +49,9 @@ under-replicated. Before you remove one, drain it and wait until it has no repli
 
 func printStreamStatus(t *tabwriter.Writer, s streams.Status) {
 	fmt.Fprintf(t, "Storage\t%s\nLeader\t%s\nWrites\t%s\n", s.Storage, s.Leader, display.Line(cmp.Or(s.Problem, "accepted")))
+	if len(s.Misconfigured) > 0 {
+		fmt.Fprintf(t, "Misconfigured\t%s\n", strings.Join(s.Misconfigured, ", "))
+	}
 	if len(s.Nodes) == 0 {
 		return
 	}

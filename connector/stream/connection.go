@@ -58,18 +58,31 @@ func (c Connection) withDefaults() Connection {
 
 const credentialsRemedy = "pass the output of weir stream credentials in the option credentials, or in the variable " + CredentialsEnv
 
-func (c Connection) clientConfig() (config client.Config, err error) {
-	config = client.Config{Token: c.Credentials, Rounds: 1}
-	encoded, ok := strings.CutPrefix(c.Credentials, credentialsPrefix)
+func decodeCredentials(text string) (c Credentials, err error) {
+	encoded, ok := strings.CutPrefix(text, credentialsPrefix)
 	if !ok {
-		return config, nil
+		return Credentials{Token: text}, nil
 	}
-	var credentials Credentials
-	if data, err := base64.RawURLEncoding.DecodeString(encoded); err != nil || json.Unmarshal(data, &credentials) != nil {
-		return config, errors.New("the credentials are damaged; " + credentialsRemedy)
+	if data, err := base64.RawURLEncoding.DecodeString(encoded); err != nil || json.Unmarshal(data, &c) != nil {
+		return c, errors.New("the credentials are damaged; " + credentialsRemedy)
 	}
-	if config.Token = credentials.Token; credentials.CA == "" {
-		return config, nil
+	return c, nil
+}
+
+// override replaces credentials by others. A bare token keeps the certificates.
+func override(defaults, given string) string {
+	c, err := decodeCredentials(defaults)
+	if c.Token = strings.TrimSpace(given); err != nil || c.Token == "" || strings.HasPrefix(c.Token, credentialsPrefix) {
+		return cmp.Or(given, defaults)
+	}
+	return c.Encode()
+}
+
+func (c Connection) clientConfig() (client.Config, error) {
+	credentials, err := decodeCredentials(c.Credentials)
+	config := client.Config{Token: credentials.Token, Rounds: 1}
+	if err != nil || credentials.CA == "" {
+		return config, err
 	}
 	id, err := certs.FromPEM([]byte(credentials.CA), []byte(credentials.Cert), []byte(credentials.Key), certs.Options{})
 	if err == nil {
@@ -179,6 +192,8 @@ func classify(err error) error {
 		return err
 	case untrusted, hasCode(err, api.CodeUnauthenticated):
 		return permanent("%s; %s", withoutHint(err), credentialsRemedy)
+	case hasCode(err, api.CodeTooLarge):
+		return permanent("%s; raise that setting with weir stream alter, and resume the job", withoutHint(err))
 	case answered && !hasCode(err, api.CodeUnavailable, api.CodeNoLeader, api.CodeTimeout, api.CodeTooMany):
 		return permanent("%w", err)
 	}

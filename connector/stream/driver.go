@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"os"
 	"strconv"
 	"time"
 
@@ -51,13 +52,16 @@ func (v driver) write(d *connector.Definition) (operator.Sink[connector.Message]
 
 func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
 	o.name = cmp.Or(d.Option("stream", "topic"), d.Name)
+	if topic := d.Option("topic"); topic != "" && topic != o.name {
+		return o, wrong("topic", "is another name for the option stream; remove one of them")
+	}
 	c := Connection{Address: d.Option("address")}
 	if c.Address == "" && v.defaults != nil {
 		if c, err = v.defaults(); err != nil {
 			return o, err
 		}
 	}
-	c.Credentials = cmp.Or(d.Option("credentials"), c.Credentials)
+	c.Credentials = override(c.Credentials, cmp.Or(d.Option("credentials"), os.Getenv(CredentialsEnv)))
 	partitions, err := positive(d, "partitions", math.MaxInt32)
 	o.source.Connection, o.sink = c, SinkOptions{c, int32(partitions)}
 	return o, cmp.Or(err, parseStart(d, &o.source), parseEnd(d, &o.source))
@@ -105,14 +109,14 @@ func parseEnd(d *connector.Definition, o *SourceOptions) error {
 	const modeOption, orderedOption = "scan.bounded.mode", "scan.bounded.ordered"
 	checkpoint, err := positive(d, "checkpoint", math.MaxInt64)
 	mode, ordered, at := d.Option(modeOption), d.Option(orderedOption), d.Option("at")
-	o.Bounded, o.Ordered, o.AsOf = mode == "latest-offset", ordered == "true", Version{Checkpoint: uint64(checkpoint), Job: d.Option("checkpoint.job")}
+	o.Bounded, o.Unordered, o.AsOf = mode == "latest-offset", ordered == "false", Version{Checkpoint: uint64(checkpoint), Job: d.Option("checkpoint.job")}
 	t, isTime := timetext.Parse(at)
 	switch {
 	case err != nil:
 		return err
 	case mode != "" && mode != "unbounded" && !o.Bounded:
 		return wrong(modeOption, "must be unbounded or latest-offset")
-	case ordered != "" && ordered != "false" && !o.Ordered:
+	case ordered != "" && ordered != "true" && !o.Unordered:
 		return wrong(orderedOption, "must be true or false")
 	case at != "" && !isTime:
 		return wrong("at", fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 07:00:00+02'", at))

@@ -42,6 +42,14 @@ type split struct {
 
 func (s *split) reaches(offset int64) bool { return s.End >= 0 && offset >= s.End }
 
+func (s *split) unfetched() streams.Split {
+	rest := s.Split
+	if n := len(s.batches); n > 0 {
+		rest.Start, rest.Previous = s.fetched, s.batches[n-1].PrefixChecksum()
+	}
+	return rest
+}
+
 // fetcher prefetches batches for all splits of a reader, with one request at a time.
 type fetcher struct {
 	*session
@@ -100,7 +108,7 @@ func (f *fetcher) plan(interrupt context.CancelFunc) (request streams.Read, spli
 			wait = min(wait, shortPoll)
 		}
 		request.ID, request.Pin = s.ID, s.Pin
-		request.Splits, splits = append(request.Splits, streams.Split{Partition: s.Partition, Start: s.fetched, End: s.End}), append(splits, s)
+		request.Splits, splits = append(request.Splits, s.unfetched()), append(splits, s)
 	}
 	if request.WaitMillis = int(wait.Milliseconds()); buffered >= prefetchBytes {
 		return request, nil

@@ -26,6 +26,8 @@ type reader struct {
 	splits []*split
 	byID   map[string]*split
 	turn   int
+	// first is the offset at which the latest Read began.
+	first int64
 	// records are those of the first batch of the split current, from its position on. decoded is their memory.
 	current          *split
 	records, decoded []batch.Record
@@ -130,7 +132,10 @@ func (r *reader) Where() string {
 	if r.current == nil {
 		return fmt.Sprintf("stream %q", r.stream)
 	}
-	return r.where(r.current.Start - 1)
+	if last := r.current.Start - 1; last > r.first {
+		return fmt.Sprintf("%s to %d", r.where(r.first), last)
+	}
+	return r.where(r.first)
 }
 
 // chooseSplit sets current to the next split that has records or has ended, and reports whether there is one.
@@ -169,7 +174,7 @@ func (r *reader) take(limit int) (records []batch.Record, size int, err error) {
 	records, r.records = r.records[:n], r.records[n:]
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.Start += int64(n); len(r.records) == 0 {
+	if s.Start, s.Previous = s.Start+int64(n), s.batches[0].PrefixChecksum(); len(r.records) == 0 {
 		size, s.batches[0] = len(s.batches[0]), nil
 		s.batches, s.bytes = s.batches[1:], s.bytes-size
 	}
@@ -210,7 +215,7 @@ func (r *decodingReader[T]) Read(into *operator.Records[T], limit int) (operator
 	if ok, err := r.chooseSplit(); !ok {
 		return operator.WaitForWake, err
 	}
-	for into.Split = r.current.id; limit > 0; {
+	for into.Split, r.first = r.current.id, r.current.Start; limit > 0; {
 		records, size, err := r.take(limit)
 		if err == nil {
 			err = r.emit(into, records)

@@ -30,8 +30,8 @@ type SourceOptions struct {
 	Bounded bool
 	// AsOf makes the source bounded, and selects an earlier version of the stream.
 	AsOf Version
-	// Ordered makes a bounded source read each partition in order. By default, it reads parts of a partition in parallel.
-	Ordered bool
+	// Unordered lets a bounded source read parts of a partition in parallel. The result must not depend on their order.
+	Unordered bool
 }
 
 // Version selects what a stream contained at one moment, apart from the records that have been deleted since. Sources
@@ -105,7 +105,7 @@ func (s *sourceConfig) Info() operator.SourceInfo {
 	info := operator.SourceInfo{
 		Kind: "stream", Attrs: []graph.Attr{{Key: "stream", Value: s.name, Role: graph.Reads}, {Key: "end", Value: s.end()}}, Unbounded: !s.Bounded,
 	}
-	if !s.Bounded || s.Ordered {
+	if !s.Bounded || !s.Unordered {
 		info.Assign = operator.AssignSpread
 	}
 	return info
@@ -199,7 +199,7 @@ func (e *enumerator) firstSplits(ctx context.Context, c *client.Client) (splits 
 	var ranges []streams.Split
 	for _, s := range version.Splits {
 		s.Start = max(s.Start, starts[s.Partition])
-		if n := len(ranges); n > 0 && ranges[n-1].Partition == s.Partition && (e.config.Ordered || !e.config.Bounded) {
+		if n := len(ranges); n > 0 && ranges[n-1].Partition == s.Partition && (!e.config.Unordered || !e.config.Bounded) {
 			ranges[n-1].End = s.End
 		} else if s.Start < s.End {
 			ranges = append(ranges, s)

@@ -97,8 +97,8 @@ func TestSourceSurvives(t *testing.T) {
 	for i := range int32(9) {
 		r.write(st, i%3, fmt.Sprint(i, "a"), fmt.Sprint(i, "b"), fmt.Sprint(i, "c"), fmt.Sprint(i, "d"))
 	}
-	for _, ordered := range []bool{false, true} {
-		sourcetest.Survive(t, r.source("s", stream.SourceOptions{Bounded: true, Ordered: ordered}), 5, realTime)
+	for _, unordered := range []bool{false, true} {
+		sourcetest.Survive(t, r.source("s", stream.SourceOptions{Bounded: true, Unordered: unordered}), 5, realTime)
 	}
 }
 
@@ -255,4 +255,19 @@ func TestStaleAttemptCausesNoDuplicates(t *testing.T) {
 	r.startJob()
 	j.Stop()
 	r.fails(j.Start(t.Context(), r.sink("s")), "unknown whether")
+}
+
+func TestSourceNoticesRestore(t *testing.T) {
+	r := start(t)
+	st, source := r.create(1), r.source("s", stream.SourceOptions{})
+	var backup bytes.Buffer
+	r.must(r.Log().Backup(t.Context(), &backup))
+	r.write(st, 0, "lost")
+	j := sourcetest.Start(t, source, realTime, nil)
+	j.Read(1)
+	state := j.Snapshot()
+	j.Close()
+	r.Restore(&backup)
+	r.write(st, 0, "would be skipped", "next")
+	r.fails(sourcetest.Start(t, source, realTime, state).Fail(), "another record at offset 0")
 }

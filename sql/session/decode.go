@@ -55,5 +55,5 @@ func decodeMessage(ctx *operator.ReaderContext, d *jsonrow.Decoder, m *connector
 		return nil
 	}
 	raw := bytes.Clone(m.Value[:min(len(m.Value), operator.MaxBadRaw)])
-	return ctx.Bad(operator.BadRecord{Operator: ctx.Name, Reason: err.Error(), Time: m.Time, Raw: raw})
+	return ctx.Bad(operator.BadRecord{Operator: ctx.Name, Where: "a message", Reason: err.Error(), Time: m.Time, Raw: raw})
 }

@@ -133,7 +133,7 @@ func locations(g *graph.Graph, kind string) (all []string) {
 		}
 		location := ""
 		for _, a := range o.Attrs {
-			if slices.Contains([]string{"path", "topic", "topics", "table", "index"}, a.Key) {
+			if slices.Contains([]string{"path", "topic", "topics", "stream", "table", "index"}, a.Key) {
 				location = a.Key + " " + cleanLocation(a.Value)
 			}
 		}

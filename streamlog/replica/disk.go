@@ -212,6 +212,7 @@ func (d *Disk) read(r *request, out *reply) error {
 		if out.End, err = part.Walk(r.Position, cmp.Or(r.End, part.End), nil); err != nil && !errors.Is(err, journal.ErrCorrupt) {
 			return err
 		}
+		out.Corrupt = err != nil && out.End < part.End
 	}
 	if r.Op == opInspect {
 		if out.End == part.End {
@@ -223,8 +224,11 @@ func (d *Disk) read(r *request, out *reply) error {
 	if r.Op == opVerify || r.Op == opInspect {
 		return errors.Join(d.write(r), d.dir.Sync())
 	}
-	out.data = resize(r.into, max(out.End-r.Position, 0))
-	if err = journal.ReadAt(part, out.data, r.Position); errors.Is(err, journal.ErrCorrupt) || len(out.data) == 0 {
+	if out.End <= r.Position {
+		return nil
+	}
+	out.data = resize(r.into, out.End-r.Position)
+	if err = journal.ReadAt(part, out.data, r.Position); errors.Is(err, journal.ErrCorrupt) {
 		return errAbsent
 	}
 	return err

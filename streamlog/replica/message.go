@@ -82,6 +82,8 @@ const (
 type reply struct {
 	End       int64     `json:"end,omitempty"`
 	Condition condition `json:"condition,omitempty"`
+	// Corrupt means that an invalid entry begins at End.
+	Corrupt bool `json:"corrupt,omitempty"`
 	// Free is the disk's free space, in reply to opList and opCreate.
 	Free int64 `json:"free,omitempty"`
 

@@ -30,12 +30,16 @@ func (l *leader) readOrder(nodes []string) []string {
 // readAny tries a request on each of some nodes, until accept returns true.
 func (l *leader) readAny(p port, f fragment, nodes []string, r request, accept func(reply) bool) error {
 	r.Fragment, r.Start = f.id, f.Start
-	allAnswered := true
+	allAnswered, bypassed := true, false
 	for _, r.Node = range l.readOrder(nodes) {
 		answer := l.call(p, new(r))
 		if answer.err == nil && accept(answer) {
+			if bypassed && !f.Open {
+				l.suspect(f.id)
+			}
 			return nil
 		}
+		bypassed = bypassed || answer.Corrupt
 		allAnswered = allAnswered && (answer.err == nil || errors.Is(answer.err, errAbsent))
 	}
 	l.update(f.id, func(t *tracked) { allAnswered = allAnswered && slices.Equal(t.Nodes, f.Nodes) }) // it may have moved

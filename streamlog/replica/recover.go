@@ -47,9 +47,13 @@ func (l *leader) recoverFragment(p port, f fragment) error {
 	}
 	replies := l.gather(p, requests, grace, f.conclusive)
 	if !f.conclusive(replies) {
-		problem := fmt.Sprintf("%d of its %d replicas are intact, so acknowledged records may be missing", countCondition(replies, intact), len(f.Nodes))
+		slices.SortFunc(replies, func(a, b reply) int { return cmp.Compare(a.request.Node, b.request.Node) })
+		problem := "acknowledged records may be missing, because too few replicas are intact"
+		for _, r := range replies {
+			problem += fmt.Sprintf("; that of %s is %s and has %d valid bytes", r.request.Node, r.Condition, r.End-f.Start)
+		}
 		if !l.o.UncleanRecovery {
-			return fmt.Errorf("%w; start the agents that are down or, if their disks are lost, set streams.unclean_recovery to accept the loss", l.unreachable(problem))
+			return fmt.Errorf("%w; start every agent that still has its disk and, if that is not enough, set streams.unclean_recovery to accept the loss", l.unreachable(problem))
 		}
 		l.o.Log.Error("recovering the streams uncleanly: "+problem, "fragment", f.String())
 	}

@@ -186,6 +186,8 @@ func (l *leader) restore(p port, f fragment, node string, source fragment) (err 
 			continue
 		case position == copiedAt:
 			return fmt.Errorf("the disk of agent %s does not return what was written to it; drain the agent and replace the disk", node)
+		case answer.Corrupt:
+			l.o.Log.Warn("a stream replica is corrupt; unless its agent has crashed, check the disk", "fragment", f.String(), "node", node, "position", position)
 		}
 		if entries, err = l.readEntries(p, source, position, entries); err != nil {
 			return err

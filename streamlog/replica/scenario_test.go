@@ -142,3 +142,15 @@ func TestUncleanRecoveryKeepsAnUnreachableFile(t *testing.T) {
 		w.heal(old.history)
 	})
 }
+
+func TestScanReportsCorruption(t *testing.T) {
+	scenario(t, 3, func(w *world, c *client) {
+		f := c.writer.current
+		w.must(c.writer.closeFragment())
+		w.overwrite(w.machine(c.o.Self), f.id, int(f.End)-1, []byte{0}, true)
+		r, _ := c.newReader(c.newPort(), "journal")
+		if w.must(journal.Verify(r, f.End)); !c.fragments()[0].suspect {
+			t.Error("no repair was requested")
+		}
+	})
+}

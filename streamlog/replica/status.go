@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
 )
@@ -42,7 +43,11 @@ func (l *leader) status(all []tracked, found inventory) Status {
 	l.locked(func() {
 		for _, id := range slices.Sorted(maps.Keys(l.mu.nodes)) {
 			if n := l.mu.nodes[id]; !n.Down || replicas[id] > 0 {
-				s.Nodes = append(s.Nodes, NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free})
+				status := NodeStatus{n.Node, n.problem(), replicas[id], sizes[id], n.free}
+				if status.Problem == nil && n.free < max(l.o.MinFree, 1) {
+					status.Problem = errors.New("its disk is full (streams.min_free)")
+				}
+				s.Nodes = append(s.Nodes, status)
 			}
 		}
 	})

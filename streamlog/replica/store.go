@@ -74,6 +74,9 @@ func (s *Store) Wait() { s.repairing.Wait() }
 
 // Status surveys the nodes.
 func (s *Store) Status() (Status, error) {
+	if s.leader.setNodes(s.leader.o.Nodes()) {
+		s.woken.Store(true)
+	}
 	all := s.leader.fragments()
 	found, err := s.leader.survey(s.newPort(), quickTimeout)
 	return s.leader.status(all, found), err

@@ -61,7 +61,7 @@ func (s *Service) Read(ctx context.Context, dst []byte, name string, request str
 		if dst = streams.AppendFrameHeader(dst, i, 0); room <= 0 {
 			continue
 		}
-		dst, err = reader.ReadRange(dst, p, streamlog.Range{Start: split.Start, End: split.End}, min(room, share))
+		dst, err = readSplit(reader, dst, p, split, min(room, share))
 		if err != nil && room == readBytes {
 			return dst, apiError(err)
 		}
@@ -71,6 +71,17 @@ func (s *Service) Read(ctx context.Context, dst []byte, name string, request str
 	}
 	_, err = s.find(name, request.ID) // the stream may have been replaced during the read
 	return dst, err
+}
+
+func readSplit(reader *streamlog.Reader, dst []byte, p streamlog.Partition, split streams.Split, size int) ([]byte, error) {
+	if split.Previous != 0 {
+		if diverges, err := reader.Diverges(p, split.Start-1, split.Previous); err != nil {
+			return dst, err
+		} else if diverges {
+			return dst, api.Errorf(api.CodeConflict, "%s has another record at offset %d than was read before, as after a restore from a backup", p, split.Start-1)
+		}
+	}
+	return reader.ReadRange(dst, p, streamlog.Range{Start: split.Start, End: split.End}, size)
 }
 
 // Commit executes writes atomically, with the batches in frames.

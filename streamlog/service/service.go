@@ -29,9 +29,10 @@ type Service struct {
 	Coordinator Coordinator
 	// Partitions is the number of partitions of a stream whose creator does not choose one.
 	Partitions int32
-	// Storage, Leader and Replicas are for Status. Replicas is nil unless the storage is replicated.
+	// The remaining fields are for Status. Replicas is nil unless the storage is replicated.
 	Storage, Leader string
 	Replicas        *replica.Store
+	Misconfigured   func() []string
 }
 
 var codes = []struct {

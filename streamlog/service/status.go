@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/weirflow/weir/api"
@@ -16,8 +17,11 @@ func (s *Service) Confirm(ctx context.Context) error {
 }
 
 // Status describes where the streams are stored.
-func (s *Service) Status() (streams.Status, error) {
-	out := streams.Status{Storage: s.Storage, Leader: s.Leader, Problem: textOf(s.Log.Stats().Rejecting)}
+func (s *Service) Status(ctx context.Context) (streams.Status, error) {
+	out := streams.Status{Storage: s.Storage, Leader: s.Leader, Problem: textOf(cmp.Or(s.Log.Stats().Rejecting, s.Log.Confirm(ctx)))}
+	if s.Misconfigured != nil {
+		out.Misconfigured = s.Misconfigured()
+	}
 	if s.Replicas == nil {
 		return out, nil
 	}

@@ -93,6 +93,7 @@ func TestLifeCycle(t *testing.T) {
 
 	drained := a.Servers()[1]
 	a.cli("node", "drain", drained.Name)
+	a.contains(a.cli("stream", "status", "-o", "json"), `"draining"`)
 	a.eventually(func() error {
 		if left, _ := filepath.Glob(filepath.Join(drained.Data(), "stream-replicas", "*.fragment")); len(left) > 0 {
 			return fmt.Errorf("the drained agent has %v", left)
@@ -122,4 +123,19 @@ func TestBucketOutlivesCluster(t *testing.T) {
 	old.must(old.Nodes()[0].Kill())
 	a := startWith(t, false, settings)
 	a.contains(a.cli("stream", "consume", "t"), "kept")
+}
+
+// A job's name belongs to its streams, as it does to its files or topics.
+func TestJobKeepsItsName(t *testing.T) {
+	a, state := start(t, false), t.TempDir()
+	insert := func(stream string) (string, error) {
+		a.run(`{"n": 1}`+"\n", "kcat", "-b", a.kafka, "-P", "-t", stream)
+		return a.Run(a.ctx, "sql", "--job", "copy", "--state", state, "--fresh", "-e", fmt.Sprintf(`
+			CREATE TABLE i (n int) WITH (connector = 'stream', stream = '%s', 'scan.bounded.mode' = 'latest-offset');
+			CREATE TABLE o (n int) WITH (connector = 'stream', stream = '%[1]s-copy'); INSERT INTO o SELECT * FROM i`, stream))
+	}
+	_, err := insert("first")
+	a.must(err)
+	_, err = insert("second")
+	a.contains(fmt.Sprint(err), "stream first-copy")
 }

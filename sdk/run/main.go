@@ -308,8 +308,8 @@ func (m *program) heed(cancel context.CancelFunc) (done func()) {
 			}
 			switch n {
 			case 1:
-				close(m.stopping)
 				m.say("weir: stopping: " + stopping[m.flags.Options.onStop()] + "; press Ctrl-C again to cancel the job")
+				close(m.stopping) // after the message, because the process may then exit at once
 			case 2:
 				m.say("weir: cancelling: uncommitted output is discarded" + m.again() + "; press Ctrl-C again to terminate the process")
 				m.cancelled.Store(true)

@@ -174,8 +174,9 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 		l.markEnd()
 	}
 	if l.o.CommitInterval > 0 && written > 0 && written < maxEntry/2 {
+		// Producers limit their requests in flight, and send their backlog only now. Without a pause, it would just miss the next commit.
 		select {
-		case <-time.After(l.o.CommitInterval - time.Since(started)):
+		case <-time.After(max(l.o.CommitInterval-time.Since(started), l.o.CommitInterval/6)):
 		case <-ctx.Done():
 		}
 	}

@@ -1041,6 +1041,65 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/StreamFetched"}}}
         default:
           $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/version:
+    post:
+      operationId: pinStreamVersion
+      summary: "Resolve a version of a stream into splits, and pin it against retention"
+      description: "Requires a token with the role data, or with the grant consume."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamVersionRequest"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamVersion"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/read:
+    post:
+      operationId: readBatches
+      summary: "Read record batches in Kafka's format, or wait for new ones"
+      description: "Requires a token with the role data, or with the grant consume."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StreamRead"}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/commit:
+    post:
+      operationId: commitBatches
+      summary: "Append record batches to this and other streams atomically, with commit markers"
+      description: "Requires a token with the role submit, or with the grant produce."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default:
+          $ref: "#/components/responses/Error"
+  /v1/stream-status:
+    get:
+      operationId: getStreamStatus
+      summary: "Get the leader of the streams and the state of their replicas"
+      description: "Requires a token with the role read."
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/StreamStatus"}}}
+        default:
+          $ref: "#/components/responses/Error"
   /v1/consumer-groups:
     get:
       operationId: listConsumerGroups
@@ -2754,6 +2813,10 @@ components:
           description: "Ranges has an element for each partition. Lists omit it."
           type: array
           items: {$ref: "#/components/schemas/StreamRange"}
+        sinks:
+          description: "Sinks has the sinks of the jobs that have written to the stream. Lists omit it."
+          type: array
+          items: {$ref: "#/components/schemas/StreamSink"}
       required: [name, id, partitions, records, bytes, config]
     StreamList:
       description: "List is a page of streams, sorted by name."
@@ -2766,6 +2829,41 @@ components:
           description: "Next is the cursor of the next page, if there is one."
           type: string
       required: [items]
+    StreamMarker:
+      description: "Marker is a commit marker: it records the latest checkpoint that a sink has written to a stream."
+      type: object
+      properties:
+        attempt:
+          type: integer
+        checkpoint:
+          type: integer
+        run:
+          description: "Run identifies the process that owns the sink. It is empty if there is no marker."
+          type: string
+        expendable:
+          description: "Expendable means that no job will resume from the marker."
+          type: boolean
+      required: [attempt, checkpoint, run]
+    StreamNode:
+      description: "Node describes an agent that stores replicas."
+      type: object
+      properties:
+        name:
+          type: string
+        zone:
+          type: string
+        draining:
+          type: boolean
+        problem:
+          description: "Problem is why the leader does not use the agent."
+          type: string
+        replicas:
+          type: integer
+        bytes:
+          type: integer
+        free_bytes:
+          type: integer
+      required: [name, replicas, bytes, free_bytes]
     StreamPosition:
       description: "Position is an offset in a partition."
       type: object
@@ -2812,6 +2910,21 @@ components:
         bytes:
           type: integer
       required: [partition, start, end, bytes]
+    StreamRead:
+      description: "Read requests record batches. The response has a frame for each split that has records, with the split's index. The first and last batches may exceed the split. An empty frame means that the response had no room for the records."
+      type: object
+      properties:
+        id:
+          type: string
+        pin:
+          type: string
+        splits:
+          type: array
+          items: {$ref: "#/components/schemas/StreamSplit"}
+        wait_ms:
+          description: "WaitMillis is how long to wait if no split has records."
+          type: integer
+      required: [id, splits]
     StreamRecord:
       description: "Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent."
       type: object
@@ -2838,6 +2951,22 @@ components:
         headers:
           type: array
           items: {$ref: "#/components/schemas/StreamHeader"}
+    StreamSink:
+      description: "Sink describes a sink that has written to a stream."
+      type: object
+      properties:
+        name:
+          description: "Name is JOB/OPERATOR."
+          type: string
+        marker:
+          $ref: "#/components/schemas/StreamMarker"
+        oldest:
+          description: "Oldest is the first checkpoint that a version can name."
+          type: integer
+        time_ms:
+          description: "TimeMillis is the time of the latest commit."
+          type: integer
+      required: [name, marker, oldest, time_ms]
     StreamSpec:
       description: "Spec is a request to create or alter a stream."
       type: object
@@ -2853,6 +2982,78 @@ components:
           description: "Unset names settings that return to their defaults."
           type: array
           items: {type: string}
+    StreamSplit:
+      description: "Split is a range of offsets in a partition."
+      type: object
+      properties:
+        partition:
+          type: integer
+        start:
+          type: integer
+        end:
+          description: "End is the offset after the last record, or -1 if there is no end."
+          type: integer
+        previous:
+          description: "Previous, if not 0, is the CRC-32C of the first 21 bytes of the batch that contains the offset before Start. A read fails if the stream has another batch there, as it may after a restore."
+          type: integer
+      required: [partition, start, end]
+    StreamStatus:
+      description: "Status describes where the streams are stored."
+      type: object
+      properties:
+        storage:
+          description: "Storage is local, replicated or bucket."
+          type: string
+        leader:
+          description: "Leader is the name of the server that serves the streams."
+          type: string
+        problem:
+          description: "Problem is why records are being rejected, if they are."
+          type: string
+        misconfigured:
+          description: "Misconfigured names the servers whose streams.storage or streams.bucket differs from the leader's."
+          type: array
+          items: {type: string}
+        fragments:
+          description: "Fragments counts the parts of the replicated files."
+          type: integer
+        under_replicated:
+          description: "UnderReplicated counts the fragments with fewer than three complete and reachable replicas."
+          type: integer
+        unavailable:
+          description: "Unavailable counts the fragments with no such replica."
+          type: integer
+        nodes:
+          type: array
+          items: {$ref: "#/components/schemas/StreamNode"}
+      required: [storage, leader, fragments, under_replicated, unavailable]
+    StreamVersion:
+      description: "Version is the retained part of what a stream contained at one moment."
+      type: object
+      properties:
+        id:
+          type: string
+        pin:
+          description: "Pin protects the version from retention, until no read has named it for ten minutes."
+          type: string
+        splits:
+          description: "Splits are ranges that can be read in parallel, sorted by partition and offset."
+          type: array
+          items: {$ref: "#/components/schemas/StreamSplit"}
+      required: [id, pin, splits]
+    StreamVersionRequest:
+      description: "VersionRequest selects a version of a stream. Without a time or a checkpoint, it selects the latest."
+      type: object
+      properties:
+        time_ms:
+          description: "TimeMillis selects the records that were appended up to that time, whatever their timestamps."
+          type: integer
+        checkpoint:
+          description: "Checkpoint selects the records that were present when a job had committed that checkpoint."
+          type: integer
+        job:
+          description: "Job may be empty if only one job has written to the stream."
+          type: string
     Submitted:
       description: "Submitted is the response to a job submission."
       type: object

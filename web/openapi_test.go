@@ -325,7 +325,7 @@ func (w *writer) reference(t reflect.Type) string {
 		return "{type: boolean}"
 	case reflect.Float64:
 		return "{type: number}"
-	case reflect.Int, reflect.Int32, reflect.Int64, reflect.Uint64:
+	case reflect.Int, reflect.Int32, reflect.Int64, reflect.Uint32, reflect.Uint64:
 		return "{type: integer}"
 	case reflect.String:
 		if values := w.values[t.Name()]; t.PkgPath() != "" && len(values) > 0 {

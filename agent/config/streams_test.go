@@ -21,7 +21,9 @@ func TestStreams(t *testing.T) {
 		{func(c *Config) { secure(c, "host1:9092"); c.TLS = TLS{} }, "listen.kafka: anyone who can reach"},
 		{func(c *Config) { c.Listen.Kafka = "9092" }, `listen.kafka: "9092" is not host:port`},
 		{func(c *Config) { c.Server.BootstrapExpect = 3 }, "listen.kafka: streams are not replicated"},
-		{func(c *Config) { c.Server.BootstrapExpect, c.Streams.Storage = 3, StorageReplicated }, "<nil>"},
+		{func(c *Config) {
+			c.Server.BootstrapExpect, c.Join, c.Streams.Storage = 3, []string{"127.0.0.1:1"}, StorageReplicated
+		}, "<nil>"},
 		{func(c *Config) { c.Listen.Kafka, c.Streams.Storage = "", StorageReplicated }, "listen.kafka: any server may become"},
 		{func(c *Config) { c.Streams.Storage = StorageBucket }, "streams.bucket: streams.storage is bucket"},
 		{func(c *Config) { c.Streams.Storage = "s3" }, "must be local, replicated or bucket"},

@@ -150,7 +150,7 @@ func (r *rig) idle() error {
 		return err
 	}
 	started := time.Now()
-	if err := node.Start(r.ctx); err != nil {
+	if err := errors.Join(node.Start(r.ctx), r.cluster.Ready(r.ctx)); err != nil {
 		return err
 	}
 	if info, err := node.Client(token.Read).Stream(r.ctx, "wide"); info.Records != records {

@@ -103,7 +103,7 @@ func (p *networkPort) call(r *request) reply {
 	case node.Down:
 		out.err = errDown
 	default:
-		out.err = post(s.ctx, s.transport, node.Address, r, &out)
+		out = s.transport.call(node.Address, r)
 	}
 	if s.ctx.Err() != nil {
 		out.err = journal.ErrFenced

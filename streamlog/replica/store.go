@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -40,7 +39,7 @@ type Options struct {
 type Store struct {
 	leader    *leader
 	ctx       context.Context
-	transport *http.Transport
+	transport *transport
 	woken     atomic.Bool
 	status    atomic.Pointer[Status]
 	writers   sync.Map // of *appender
@@ -54,8 +53,7 @@ func Open(ctx context.Context, resign context.CancelCauseFunc, o Options) (*Stor
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{ctx: ctx, transport: newTransport(o.Dial)}
-	context.AfterFunc(ctx, s.transport.CloseIdleConnections)
+	s := &Store{ctx: ctx, transport: newTransport(ctx, o.Dial)}
 	s.leader = &leader{o: o, random: rand.Uint64N, resign: resign, wake: func() { s.woken.Store(true) }}
 	if err := s.leader.load(contents); err != nil {
 		return nil, err

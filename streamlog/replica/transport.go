@@ -1,8 +1,7 @@
 package replica
 
 import (
-	"bytes"
-	"cmp"
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,118 +9,219 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
+	"golang.org/x/net/netutil"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// A request is an HTTP POST. Its fields and those of its reply are JSON in a header, and their data is the body.
+// A connection carries one request at a time, on the goroutine of its caller. A quorum write is little more than its
+// round trip: with net/http, whose goroutines pass each message on, an acknowledgement took 1.2 times as long (the median of
+// five runs of the benchmark stream-replicated). Package frames limits a request to less than a journal entry.
 const (
-	messageHeader = "Weir-Replica"
-	messagePath   = "/v1/replica"
+	// A message is the magic, the sizes of its fields and of its data, the fields in JSON, and the data.
+	messageMagic = "WSR1"
+	headerSize   = 12
+	maxFields    = 16 << 10
 	// maxMessage exceeds the largest entry, which is the snapshot of a log at all its limits. It is also the memory for
 	// the requests that a disk is executing.
 	maxMessage = 256 << 20
+
+	maxConnections = 8192
+	maxIdle        = 16
 )
 
-var errorStatuses = map[int]error{http.StatusConflict: journal.ErrFenced, http.StatusGone: errAbsent}
+// wireReply is a reply with its error.
+type wireReply struct {
+	reply
+	Error  string `json:"error,omitempty"`
+	Fenced bool   `json:"fenced,omitempty"`
+	Absent bool   `json:"absent,omitempty"`
+}
 
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
+type connection struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func (c connection) write(fields any, data []byte) error {
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	head := append(le.AppendUint32(le.AppendUint32([]byte(messageMagic), uint32(len(text))), uint32(len(data))), text...)
+	if len(data) <= maxFields { // one system call, and one TLS record
+		_, err = c.Write(append(head, data...))
+	} else {
+		_, err = (&net.Buffers{head, data}).WriteTo(c.Conn)
+	}
+	return err
+}
+
+// readFields reads a message up to its data, and returns the size of that.
+func (c connection) readFields(fields any) (int64, error) {
+	var head [headerSize]byte
+	if _, err := io.ReadFull(c.in, head[:]); err != nil {
+		return 0, err
+	}
+	fieldsSize, dataSize := le.Uint32(head[4:]), le.Uint32(head[8:])
+	if string(head[:4]) != messageMagic || fieldsSize > maxFields || dataSize > maxMessage {
+		return 0, errors.New("the peer does not use the protocol of stream replicas")
+	}
+	text := make([]byte, fieldsSize)
+	if _, err := io.ReadFull(c.in, text); err != nil {
+		return 0, err
+	}
+	return int64(dataSize), json.Unmarshal(text, fields)
+}
 
 // Serve executes the requests of leaders until ctx ends. The listener must authenticate them.
 func (d *Disk) Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
-	server := &http.Server{
-		Handler: handler{d, semaphore.NewWeighted(maxMessage)}, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		ReadTimeout: slowTimeout, WriteTimeout: 2 * slowTimeout, IdleTimeout: 10 * time.Minute, MaxHeaderBytes: 4 << 10,
+	l = netutil.LimitListener(l, maxConnections)
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	memory := semaphore.NewWeighted(maxMessage)
+	for {
+		socket, err := l.Accept()
+		switch {
+		case err == nil:
+			go d.serveConnection(ctx, connection{socket, bufio.NewReader(socket)}, memory)
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return fmt.Errorf("serving stream replicas: %w", err)
+		default: // such as a lack of file descriptors
+			log.Warn("cannot accept a connection to the stream replicas", "err", err)
+			<-time.After(time.Second)
+		}
 	}
-	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	if err := server.Serve(l); ctx.Err() == nil {
-		return fmt.Errorf("serving stream replicas: %w", err)
-	}
-	return nil
 }
 
-type handler struct {
-	disk   *Disk
-	memory *semaphore.Weighted
+// serveConnection ends at the first error, which the leader reports. Setting a deadline fails only on a closed socket.
+func (d *Disk) serveConnection(ctx context.Context, c connection, memory *semaphore.Weighted) {
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	for _ = c.SetDeadline(time.Now().Add(slowTimeout)); d.serveRequest(ctx, c, memory) == nil; {
+		_ = c.SetDeadline(time.Time{})
+	}
 }
 
-func (h handler) ServeHTTP(w http.ResponseWriter, in *http.Request) {
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func (d *Disk) serveRequest(ctx context.Context, c connection, memory *semaphore.Weighted) error {
 	r := new(request)
-	if json.Unmarshal([]byte(in.Header.Get(messageHeader)), r) != nil || in.URL.Path != messagePath || in.ContentLength < 0 || in.ContentLength > maxMessage {
-		http.Error(w, "this port serves only the replication of Weir's streams", http.StatusBadRequest)
-		return
+	dataSize, err := c.readFields(r)
+	if err != nil {
+		return err
 	}
-	size := min(max(in.ContentLength, r.End-r.Position), maxMessage)
-	if err := h.memory.Acquire(in.Context(), size); err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
+	_ = c.SetDeadline(time.Now().Add(slowTimeout))
+	size := min(max(dataSize, r.End-r.Position), maxMessage)
+	if err := memory.Acquire(ctx, size); err != nil {
+		return err
 	}
-	defer h.memory.Release(size)
+	defer memory.Release(size)
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
 	*buffer = resize(*buffer, size)
-	r.data, r.into = (*buffer)[:in.ContentLength], *buffer
-	var out reply
-	if _, out.err = io.ReadFull(in.Body, r.data); out.err == nil {
-		out = h.disk.handle(r)
+	r.data, r.into = (*buffer)[:dataSize], *buffer
+	if _, err := io.ReadFull(c.in, r.data); err != nil {
+		return err
 	}
+	out := d.handle(r)
 	if out.err != nil {
-		code := http.StatusInternalServerError
-		for status, err := range errorStatuses {
-			if errors.Is(out.err, err) {
-				code = status
-			}
-		}
-		http.Error(w, out.err.Error(), code)
-		return
+		return c.write(wireReply{Error: fmt.Sprintf("%.1000s", out.err), Fenced: errors.Is(out.err, journal.ErrFenced), Absent: errors.Is(out.err, errAbsent)}, nil)
 	}
-	fields, _ := json.Marshal(out) // it has only strings and numbers
-	w.Header().Set(messageHeader, string(fields))
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Length", strconv.Itoa(len(out.data)))
-	_, _ = w.Write(out.data) // the leader notices a failure
+	return c.write(wireReply{reply: out}, out.data)
 }
 
-func newTransport(dial func(context.Context, string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, quickTimeout)
-			defer cancel()
-			return dial(ctx, address)
-		},
-		MaxIdleConnsPerHost: 16, IdleConnTimeout: 5 * time.Minute, DisableCompression: true, WriteBufferSize: 64 << 10,
+// transport has the leader's connections, which all end with its context.
+type transport struct {
+	ctx  context.Context
+	dial func(context.Context, string) (net.Conn, error)
+	mu   struct {
+		sync.Mutex
+		idle map[string][]outgoing
 	}
 }
 
-// post executes a request on the disk of another node.
-func post(ctx context.Context, t http.RoundTripper, address string, r *request, out *reply) error {
-	ctx, cancel := context.WithTimeout(ctx, r.Op.timeout())
+type outgoing struct {
+	connection
+	close context.CancelFunc
+}
+
+func newTransport(ctx context.Context, dial func(context.Context, string) (net.Conn, error)) *transport {
+	t := &transport{ctx: ctx, dial: dial}
+	t.mu.idle = map[string][]outgoing{}
+	return t
+}
+
+func (t *transport) connect(address string) (outgoing, error) {
+	t.mu.Lock()
+	if idle := t.mu.idle[address]; len(idle) > 0 {
+		defer t.mu.Unlock()
+		t.mu.idle[address] = idle[:len(idle)-1]
+		return idle[len(idle)-1], nil
+	}
+	t.mu.Unlock()
+	dialling, cancel := context.WithTimeout(t.ctx, quickTimeout)
 	defer cancel()
-	message, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+messagePath, bytes.NewReader(r.data))
+	socket, err := t.dial(dialling, address)
 	if err != nil {
+		return outgoing{}, err
+	}
+	open, end := context.WithCancel(t.ctx)
+	context.AfterFunc(open, func() { _ = socket.Close() })
+	return outgoing{connection{socket, bufio.NewReader(socket)}, end}, nil
+}
+
+// release keeps a connection for the next request. After a failure, the other idle ones are probably broken too.
+func (t *transport) release(address string, c outgoing, failed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch idle := t.mu.idle[address]; {
+	case failed:
+		for _, other := range append(idle, c) {
+			other.close()
+		}
+		delete(t.mu.idle, address)
+	case len(idle) == maxIdle:
+		c.close()
+	default:
+		t.mu.idle[address] = append(idle, c)
+	}
+}
+
+// call executes a request on the disk of another node.
+func (t *transport) call(address string, r *request) reply {
+	var out wireReply
+	c, err := t.connect(address)
+	if err == nil {
+		err = c.exchange(r, &out)
+		t.release(address, c, err != nil)
+	}
+	switch out.request = r; {
+	case err != nil:
+		out.err = err
+	case out.Fenced:
+		out.err = journal.ErrFenced
+	case out.Absent:
+		out.err = errAbsent
+	case out.Error != "":
+		out.err = errors.New(out.Error)
+	}
+	return out.reply
+}
+
+func (c connection) exchange(r *request, out *wireReply) error {
+	if err := errors.Join(c.SetDeadline(time.Now().Add(r.Op.timeout())), c.write(r, r.data)); err != nil {
 		return err
 	}
-	fields, _ := json.Marshal(r) // it has only strings and numbers
-	message.Header.Set(messageHeader, string(fields))
-	response, err := t.RoundTrip(message)
-	if err != nil {
-		return err
+	size, err := c.readFields(out)
+	if err == nil {
+		out.data = resize(r.into, size)
+		_, err = io.ReadFull(c.in, out.data)
 	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK || response.ContentLength < 0 || response.ContentLength > maxMessage {
-		text, _ := io.ReadAll(io.LimitReader(response.Body, 1024)) // the status is enough
-		return cmp.Or(errorStatuses[response.StatusCode], errors.New(cmp.Or(strings.TrimSpace(string(text)), response.Status)))
-	}
-	out.data = resize(r.into, response.ContentLength)
-	if _, err := io.ReadFull(response.Body, out.data); err != nil {
-		return err
-	}
-	return json.Unmarshal([]byte(response.Header.Get(messageHeader)), out)
+	return err
 }

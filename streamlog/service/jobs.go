@@ -14,7 +14,7 @@ import (
 const (
 	// readBytes is the size of a response to Read, unless its first batch is larger. minShare is the least of it that
 	// one split is offered.
-	readBytes = 2 << 20
+	readBytes = 8 << 20
 	minShare  = 64 << 10
 
 	maxSinkName = 512

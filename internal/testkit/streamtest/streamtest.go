@@ -38,6 +38,7 @@ func Start(t *testing.T) *Server {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if lose := s.LoseResponse.Load(); lose != nil && (*lose)(r) {
 			handler.ServeHTTP(httptest.NewRecorder(), r)
+			// No invariant is broken: this is how a handler closes its connection.
 			panic(http.ErrAbortHandler)
 		}
 		handler.ServeHTTP(w, r)

@@ -1187,6 +1187,86 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/streams/{stream}/version": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Resolve a version of a stream into splits, and pin it against retention
+         * @description Requires a token with the role data, or with the grant consume.
+         */
+        post: operations["pinStreamVersion"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/read": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Read record batches in Kafka's format, or wait for new ones
+         * @description Requires a token with the role data, or with the grant consume.
+         */
+        post: operations["readBatches"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/commit": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append record batches to this and other streams atomically, with commit markers
+         * @description Requires a token with the role submit, or with the grant produce.
+         */
+        post: operations["commitBatches"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stream-status": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the leader of the streams and the state of their replicas
+         * @description Requires a token with the role read.
+         */
+        get: operations["getStreamStatus"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/consumer-groups": {
         parameters: {
             query?: never;
@@ -2254,12 +2334,34 @@ export interface components {
             };
             /** @description Ranges has an element for each partition. Lists omit it. */
             ranges?: components["schemas"]["StreamRange"][];
+            /** @description Sinks has the sinks of the jobs that have written to the stream. Lists omit it. */
+            sinks?: components["schemas"]["StreamSink"][];
         };
         /** @description List is a page of streams, sorted by name. */
         StreamList: {
             items: components["schemas"]["StreamInfo"][];
             /** @description Next is the cursor of the next page, if there is one. */
             next?: string;
+        };
+        /** @description Marker is a commit marker: it records the latest checkpoint that a sink has written to a stream. */
+        StreamMarker: {
+            attempt: number;
+            checkpoint: number;
+            /** @description Run identifies the process that owns the sink. It is empty if there is no marker. */
+            run: string;
+            /** @description Expendable means that no job will resume from the marker. */
+            expendable?: boolean;
+        };
+        /** @description Node describes an agent that stores replicas. */
+        StreamNode: {
+            name: string;
+            zone?: string;
+            draining?: boolean;
+            /** @description Problem is why the leader does not use the agent. */
+            problem?: string;
+            replicas: number;
+            bytes: number;
+            free_bytes: number;
         };
         /** @description Position is an offset in a partition. */
         StreamPosition: {
@@ -2287,6 +2389,14 @@ export interface components {
             end: number;
             bytes: number;
         };
+        /** @description Read requests record batches. The response has a frame for each split that has records, with the split's index. The first and last batches may exceed the split. An empty frame means that the response had no room for the records. */
+        StreamRead: {
+            id: string;
+            pin?: string;
+            splits: components["schemas"]["StreamSplit"][];
+            /** @description WaitMillis is how long to wait if no split has records. */
+            wait_ms?: number;
+        };
         /** @description Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent. */
         StreamRecord: {
             /** @description Partition is optional for a producer. By default, the key chooses it as in Kafka's Java client. */
@@ -2301,6 +2411,16 @@ export interface components {
             value_base64?: string;
             headers?: components["schemas"]["StreamHeader"][];
         };
+        /** @description Sink describes a sink that has written to a stream. */
+        StreamSink: {
+            /** @description Name is JOB/OPERATOR. */
+            name: string;
+            marker: components["schemas"]["StreamMarker"];
+            /** @description Oldest is the first checkpoint that a version can name. */
+            oldest: number;
+            /** @description TimeMillis is the time of the latest commit. */
+            time_ms: number;
+        };
         /** @description Spec is a request to create or alter a stream. */
         StreamSpec: {
             /** @description Partitions is the number of partitions. If it is 0, a new stream gets the agent's default, and an existing one keeps its number. */
@@ -2311,6 +2431,50 @@ export interface components {
             };
             /** @description Unset names settings that return to their defaults. */
             unset?: string[];
+        };
+        /** @description Split is a range of offsets in a partition. */
+        StreamSplit: {
+            partition: number;
+            start: number;
+            /** @description End is the offset after the last record, or -1 if there is no end. */
+            end: number;
+            /** @description Previous, if not 0, is the CRC-32C of the first 21 bytes of the batch that contains the offset before Start. A read fails if the stream has another batch there, as it may after a restore. */
+            previous?: number;
+        };
+        /** @description Status describes where the streams are stored. */
+        StreamStatus: {
+            /** @description Storage is local, replicated or bucket. */
+            storage: string;
+            /** @description Leader is the name of the server that serves the streams. */
+            leader: string;
+            /** @description Problem is why records are being rejected, if they are. */
+            problem?: string;
+            /** @description Misconfigured names the servers whose streams.storage or streams.bucket differs from the leader's. */
+            misconfigured?: string[];
+            /** @description Fragments counts the parts of the replicated files. */
+            fragments: number;
+            /** @description UnderReplicated counts the fragments with fewer than three complete and reachable replicas. */
+            under_replicated: number;
+            /** @description Unavailable counts the fragments with no such replica. */
+            unavailable: number;
+            nodes?: components["schemas"]["StreamNode"][];
+        };
+        /** @description Version is the retained part of what a stream contained at one moment. */
+        StreamVersion: {
+            id: string;
+            /** @description Pin protects the version from retention, until no read has named it for ten minutes. */
+            pin: string;
+            /** @description Splits are ranges that can be read in parallel, sorted by partition and offset. */
+            splits: components["schemas"]["StreamSplit"][];
+        };
+        /** @description VersionRequest selects a version of a stream. Without a time or a checkpoint, it selects the latest. */
+        StreamVersionRequest: {
+            /** @description TimeMillis selects the records that were appended up to that time, whatever their timestamps. */
+            time_ms?: number;
+            /** @description Checkpoint selects the records that were present when a job had committed that checkpoint. */
+            checkpoint?: number;
+            /** @description Job may be empty if only one job has written to the stream. */
+            job?: string;
         };
         /** @description Submitted is the response to a job submission. */
         Submitted: {
@@ -4394,6 +4558,108 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["StreamFetched"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    pinStreamVersion: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamVersionRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamVersion"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    readBatches: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamRead"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    commitBatches: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getStreamStatus: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamStatus"];
                 };
             };
             default: components["responses"]["Error"];

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 const (
@@ -60,16 +61,20 @@ type request struct {
 	frameMemory reservation
 }
 
-func (s *Server) serveConnection(ctx context.Context, socket net.Conn) {
-	ctx, cancel := context.WithCancelCause(ctx)
+func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
+	ctx, cancel := context.WithCancelCause(serving)
 	c := &connection{Server: s, socket: socket, close: cancel, queue: make(chan *produced, maxInFlight)}
 	if s.o.TLS != nil {
 		c.socket = tls.Server(socket, s.o.TLS)
 	}
 	c.in, c.login.deadline = bufio.NewReader(c.socket), time.Now().Add(loginTimeout)
 	_ = socket.SetWriteDeadline(c.login.deadline) // for the TLS handshake; if the socket is closed, reading fails too
-	defer socket.Close()
-	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+	hangUp := sync.OnceFunc(func() {
+		resetOnClose(socket, serving.Err() != nil || errors.Is(context.Cause(ctx), journal.ErrUnreachable))
+		_ = socket.Close()
+	})
+	defer hangUp()
+	defer context.AfterFunc(ctx, hangUp)()
 
 	var responder sync.WaitGroup
 	responder.Go(func() {

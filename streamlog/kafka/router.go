@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,7 @@ func (a *acceptor) accept(ctx context.Context, l net.Listener, background func(c
 			a.connections.Add(1)
 			goroutines.Go(func() {
 				defer a.connections.Add(-1)
+				resetOnClose(socket, true)
 				handle(ctx, socket)
 			})
 		case ctx.Err() != nil:
@@ -62,6 +64,19 @@ func (a *acceptor) accept(ctx context.Context, l net.Listener, background func(c
 			a.warn("cannot accept a Kafka client", "err", err)
 			pause(ctx, 100*time.Millisecond)
 		}
+	}
+}
+
+// resetOnClose chooses how a connection ends, also if the process is killed. An outage must reset it: franz-go takes an
+// orderly close of a new connection for a wrong security setting, and does not retry. A rejection must not, because a
+// reset discards the response that explains it.
+func resetOnClose(socket net.Conn, reset bool) {
+	linger := -1
+	if reset {
+		linger = 0
+	}
+	if tcp, ok := socket.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(linger) // it fails only if the socket is closed
 	}
 }
 
@@ -183,25 +198,25 @@ func (r *Router) relay(to *remoteLeader, socket net.Conn) bool {
 	for _, pair := range [][2]net.Conn{{client, leader}, {leader, client}} {
 		copying.Go(func() {
 			defer closeBoth()
-			copyBytes(pair[0], pair[1])
+			resetOnClose(socket, !errors.Is(copyBytes(pair[0], pair[1]), io.EOF))
 		})
 	}
 	copying.Wait()
 	return true
 }
 
-func copyBytes(from, to net.Conn) {
+func copyBytes(from, to net.Conn) error {
 	buf := make([]byte, 8<<10)
 	for {
 		n, readErr := from.Read(buf)
 		_ = to.SetWriteDeadline(time.Now().Add(transferTimeout)) // if the socket is closed, the write fails too
 		if n > 0 {
 			if _, err := to.Write(buf[:n]); err != nil {
-				return
+				return err
 			}
 		}
 		if readErr != nil {
-			return
+			return readErr
 		}
 	}
 }

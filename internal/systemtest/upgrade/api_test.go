@@ -44,6 +44,7 @@ import (
 	_ "github.com/weirflow/weir/connector/postgres"
 	_ "github.com/weirflow/weir/connector/redis"
 	_ "github.com/weirflow/weir/connector/slice"
+	_ "github.com/weirflow/weir/connector/stream"
 	_ "github.com/weirflow/weir/flow/codec"
 	_ "github.com/weirflow/weir/obs"
 	_ "github.com/weirflow/weir/operator/async"

@@ -17,8 +17,8 @@ import (
 	"github.com/weirflow/weir/sdk/run"
 )
 
-// shellWord finds the words of a command, also those with spaces in quotes.
-var shellWord = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|[^\s"'])+`)
+// shellWord matches the words of a command, including quoted ones with spaces. An unquoted semicolon is a word.
+var shellWord = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|[^\s"';])+|;`)
 
 // TestExamples: what help shows can be typed as it stands: commands, flags and numbers of arguments are
 // those that there are, the programs' own too.
@@ -49,7 +49,7 @@ func TestExamples(t *testing.T) {
 // parses runs nothing.
 func parses(words []string) error {
 	for i, w := range words {
-		if w == "|" || w == ">" {
+		if w == "|" || w == ">" || w == ";" {
 			words = words[:i]
 			break
 		}

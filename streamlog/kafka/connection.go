@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirflow/weir/streamlog"
-	"github.com/weirflow/weir/streamlog/batch"
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
@@ -41,7 +40,7 @@ type connection struct {
 	close context.CancelCauseFunc
 	login login
 	// rejected holds, for each partition, a batch that its producer will retry; see appendBatch.
-	rejected map[streamlog.Partition]batch.Producer
+	rejected map[streamlog.Partition]rejection
 
 	// queue holds the produce requests that wait for a commit, and unanswered counts them.
 	queue      chan *produced

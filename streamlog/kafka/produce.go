@@ -66,21 +66,30 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	return nil
 }
 
+// rejection is a batch that has failed with a retriable error.
+type rejection struct {
+	batch.Producer
+	kind *kerr.Error
+}
+
 // appendBatch keeps an idempotent producer's batches in order after one was rejected for a temporary reason. The log does
 // that by itself only for a producer that it knows: otherwise it would accept the second batch as the first.
+//
+// The later batches get the error of the first, and not OUT_OF_ORDER_SEQUENCE_NUMBER. That error makes librdkafka raise
+// its epoch and renumber the batches of all partitions, which duplicates those that were stored after a timeout.
 func (r *request) appendBatch(to streamlog.Partition, data []byte) (streamlog.Appended, error) {
 	if first, ok := r.rejected[to]; ok {
 		if p := batch.ProducerOf(data); p.ID == first.ID && p.Epoch == first.Epoch && p.Sequence > first.Sequence {
-			return streamlog.Appended{}, errorf(kerr.OutOfOrderSequenceNumber, "the batch with sequence number %d must be retried first", first.Sequence)
+			return streamlog.Appended{}, errorf(first.kind, "the batch with sequence number %d must be retried first", first.Sequence)
 		}
 		delete(r.rejected, to)
 	}
 	a, err := r.log.Append(r.ctx, to, data)
 	if p := batch.ProducerOf(data); err != nil && p.ID >= 0 && kindOf(err).Retriable && streamlog.ValidateName(to.Stream) == nil {
 		if r.rejected == nil {
-			r.rejected = map[streamlog.Partition]batch.Producer{}
+			r.rejected = map[streamlog.Partition]rejection{}
 		}
-		if r.rejected[to] = p; len(r.rejected) > maxRejected {
+		if r.rejected[to] = (rejection{p, kindOf(err)}); len(r.rejected) > maxRejected {
 			r.close(errors.New("writes to too many partitions were rejected"))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,10 +123,35 @@ func TestSecondBatchDoesNotOvertakeRejectedFirst(t *testing.T) {
 	b.equal(w.produced(), kerr.UnknownTopicOrPartition)
 	b.topic("new", 1)
 	w.produce("new", 2)
-	b.equal(w.produced(), kerr.OutOfOrderSequenceNumber)
+	b.equal(w.produced(), kerr.UnknownTopicOrPartition)
 	w.produce("new", 0)
 	w.produce("new", 2)
 	b.equal([]any{w.produced(), w.produced()}, "[0 2]")
+}
+
+// OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka send the first batch again with a new epoch.
+func TestOutageKeepsTheProducersEpoch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failing atomic.Bool
+		b, w := pipe(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData && failing.Load() {
+				return errorfs.ErrInjected
+			}
+			return nil
+		})))
+		failing.Store(true)
+		w.produce("t", 0)
+		b.equal(w.produced(), kerr.RequestTimedOut)
+		w.produce("t", 0)
+		w.produce("t", 2)
+		b.equal(w.produced(), kerr.KafkaStorageError)
+		b.equal(w.produced(), kerr.KafkaStorageError)
+		failing.Store(false)
+		time.Sleep(time.Minute)
+		w.produce("t", 0)
+		w.produce("t", 2)
+		b.equal([]any{w.produced(), w.produced(), w.fetch(0).HighWatermark}, "[0 2 4]")
+	})
 }
 
 func TestFetch(t *testing.T) {

@@ -132,7 +132,10 @@ func (f *ticking) OnTimer(_ context.Context, _ beam.EventTime, sp state.Provider
 	}
 	say := func(name string) error { return os.WriteFile(filepath.Join(f.Dir, name), nil, 0o600) }
 	if n < ticks/2 && there("strict") {
-		err = errors.Join(err, say("lost"))
+		text := fmt.Appendf(nil, "key %s has the count %d (after the savepoint: %t)", key, n, there("go"))
+		if !there("lost") {
+			err = errors.Join(err, os.WriteFile(filepath.Join(f.Dir, "lost"), text, 0o600))
+		}
 	}
 	if n == ticks/2 && !there("go") {
 		err = errors.Join(err, say("half-"+key))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -179,8 +180,17 @@ func TestBeamStream(t *testing.T) {
 			}
 		}
 	}
-	from := until("an epoch", func(j api.JobInfo) bool { return j.Epoch > 0 }).Epoch
-	j := until("an epoch with all that was counted", func(j api.JobInfo) bool { return j.Epoch > from+1 })
+	// The job's status lags by a heartbeat, which is several checkpoints. The storage has the latest one.
+	until("a checkpoint", func(j api.JobInfo) bool { return j.Epoch > 0 })
+	stored, err := cl.Checkpoints(ctx, name, client.Page{})
+	if err != nil || len(stored.Items) == 0 {
+		t.Fatalf("%+v, %v", stored, err)
+	}
+	var from flow.Epoch
+	for _, c := range stored.Items {
+		from = max(from, c.Epoch)
+	}
+	j := until("a checkpoint with all that was counted", func(j api.JobInfo) bool { return j.Epoch > from+1 })
 	if err := os.WriteFile(filepath.Join(dir, "strict"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -209,8 +219,8 @@ func TestBeamStream(t *testing.T) {
 	if want := fmt.Sprint(map[string]int{"a": sum, "b": sum, "c": sum, "d": sum}); err != nil || fmt.Sprint(o.Counts) != want {
 		t.Errorf("got %+v, %v, want %s", o, err, want)
 	}
-	if _, err := os.Stat(filepath.Join(dir, "lost")); err == nil {
-		t.Error("state was lost")
+	if lost, err := os.ReadFile(filepath.Join(dir, "lost")); err == nil {
+		t.Errorf("state was lost: %s", lost)
 	}
 }
 

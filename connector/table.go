@@ -58,6 +58,18 @@ type Message struct {
 	Time flow.Time
 	// Change is the kind of change of a row that is written.
 	Change flow.ChangeKind
+	// Topic, Partition and Offset are the position of a message that is read. Topic is empty if it has no position.
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+// String returns the key and the value as text, for error messages.
+func (m Message) String() string {
+	if m.Key == nil {
+		return string(m.Value)
+	}
+	return fmt.Sprintf("key %s, value %s", m.Key, m.Value)
 }
 
 // Definition is a table descriptor: the name, schema and options that the user declared.

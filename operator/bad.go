@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -44,6 +45,8 @@ type BadPolicy struct {
 	// MaxShare fails the job when more than this fraction of a subtask's records are bad, after its first 1,000
 	// records. 0 means no limit.
 	MaxShare float64
+	// Remedy replaces the advice in the error of BadFail, for users who do not set the policy in Go.
+	Remedy string
 }
 
 // Validate returns an error if a limit is out of range.
@@ -73,8 +76,8 @@ const minShareSample = 1000
 func (p BadPolicy) Check(rec BadRecord, bad, seen int64) error {
 	switch {
 	case p.Mode == BadFail:
-		return fmt.Errorf("%w: %s: %s; it begins %q (to continue past such records, choose skip or dead-letter for %q)",
-			errAnyBad, rec.Where, rec.Reason, Excerpt(string(rec.Raw), 120), rec.Operator)
+		remedy := cmp.Or(p.Remedy, fmt.Sprintf("to continue past such records, choose skip or dead-letter for %q", rec.Operator))
+		return fmt.Errorf("%w: %s: %s; it begins %q (%s)", errAnyBad, rec.Where, rec.Reason, Excerpt(string(rec.Raw), 120), remedy)
 	case p.MaxCount > 0 && bad > p.MaxCount:
 		return fmt.Errorf("%w: %s: %s; the limit of %d bad records of %q is exceeded",
 			ErrBadRecord, rec.Where, rec.Reason, p.MaxCount, rec.Operator)

@@ -105,7 +105,7 @@ func readTable(d *connector.Definition) (operator.Source[connector.Message], err
 		if r.Value == nil {
 			return connector.Message{}, errTombstone
 		}
-		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time}, nil
+		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time, Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}, nil
 	}, opts...), nil
 }
 

@@ -41,7 +41,7 @@ func (v driver) read(d *connector.Definition) (operator.Source[connector.Message
 		if r.Value == nil {
 			return connector.Message{}, errTombstone
 		}
-		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time}, nil
+		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time, Topic: o.name, Partition: r.Partition, Offset: r.Offset}, nil
 	}, o.source), err
 }
 

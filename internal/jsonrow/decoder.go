@@ -15,6 +15,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/table"
@@ -73,6 +74,12 @@ func (d *Decoder) Append(text []byte) error {
 	if !d.members.Find(text, d.values) {
 		if len(bytes.Trim(text, " \t\r\n")) == 0 {
 			return nil
+		}
+		if !utf8.Valid(text) {
+			return errors.New("it is not a JSON object: it is not valid UTF-8")
+		}
+		if bytes.HasPrefix(text, []byte("\ufeff")) {
+			return errors.New("it is not a JSON object: it begins with a byte order mark")
 		}
 		return errors.New("it is not a JSON object")
 	}

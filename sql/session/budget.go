@@ -69,7 +69,7 @@ func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, bui
 	defer end()
 	o = n.sayJobLog(o)
 	o.State.Memory, o.Registry = mempool.From(ctx).Share(), cmp.Or(o.Registry, &obs.Registry{})
-	defer n.reportLateRows(p, o.Registry, lateReportInterval)()
+	defer n.reportDroppedRows(p, o.Registry, droppedReportInterval)()
 	if o.State.Location == "" {
 		o.State.Backend = host.Memory
 		if p.Unbounded() || inputBytes(p) > o.State.Memory/stateExpansion || n.testing.disk {

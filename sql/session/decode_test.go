@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/slice"
+	"github.com/weirflow/weir/operator"
 )
 
 // decodeBoth runs a query over the same lines as a file and as messages.
@@ -99,5 +101,59 @@ func TestFilesAndStreamsAgree(t *testing.T) {
 	})
 	if rows == 0 {
 		t.Error("no rows were compared")
+	}
+}
+
+func TestBadRecords(t *testing.T) {
+	values := []string{`{"k":"a","v":1}`, `{"k":"bad","v":"n/a"}`, `{"k":`, "{\"k\":\"\xff\"}", "\ufeff{}", `{"v":2}`}
+	var notes []string
+	query := func(options string, values ...string) ([]string, error) {
+		notes = nil
+		var messages []connector.Message
+		for i, v := range values {
+			messages = append(messages, connector.Message{Value: []byte(v), Topic: "t", Partition: 3, Offset: int64(40 + i)})
+		}
+		d := connector.Driver{Name: "topic", Read: func(*connector.Definition) (operator.Source[connector.Message], error) {
+			return slice.Of(messages...), nil
+		}}
+		return ask(t, "CREATE TABLE e (k text, v int) WITH (connector = 'topic'"+options+"); SELECT coalesce(k, '-') || v FROM e",
+			Session{Options: Options{Parallelism: 1, Drivers: []connector.Driver{d}, Say: func(note string) { notes = append(notes, note) }}})
+	}
+	for _, options := range []string{", 'bad-records' = 'skip'", ", 'bad-records' = 'skip', 'bad-records.max-count' = '4'"} {
+		if rows, err := query(options, values...); err != nil || !slices.Equal(rows, []string{"a1", "-2"}) {
+			t.Errorf("with %s, the result is %q, %v", options, rows, err)
+		}
+		if !slices.Contains(notes, "4 bad records of table e skipped in this run") {
+			t.Errorf("with %s, the notes are %q", options, notes)
+		}
+	}
+	for _, c := range []struct {
+		options string
+		values  []string
+		want    string
+	}{
+		{"", values, `partition 3 of "t", offset 41: column "v"`},
+		{", 'bad-records' = 'fail'", values, "add 'bad-records' = 'skip'"},
+		{"", values[3:], "not valid UTF-8"},
+		{"", values[4:], "byte order mark"},
+		{", 'bad-records' = 'skip', 'bad-records.max-count' = '3'", values, "the limit of 3 bad records"},
+		{", 'bad-records' = 'skip', 'bad-records.max-count' = '0'", nil, "must be a positive integer"},
+		{", 'bad-records.max-count' = '3'", nil, "requires 'bad-records' = 'skip'"},
+		{", 'bad-records' = 'ignore'", nil, "must be fail or skip"},
+	} {
+		if _, err := query(c.options, c.values...); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("with %q, the error is %v, want %s", c.options, err, c.want)
+		}
+	}
+}
+
+// A fixed set of files does not accept the option and then ignore it.
+func TestBadRecordsOfFiles(t *testing.T) {
+	create := "CREATE TABLE e (v int) WITH (connector = 'file', format = 'json', path = '" + writeLines(t, "e.jsonl", []string{`{"v":"n/a"}`}) + "'"
+	if _, err := ask(t, create+", 'bad-records' = 'skip'); SELECT * FROM e", Session{}); !strings.Contains(fmt.Sprint(err), "bad-records") {
+		t.Errorf("the error is %v", err)
+	}
+	if _, err := ask(t, create+"); SELECT * FROM e", Session{}); !strings.Contains(fmt.Sprint(err), "correct or remove the record") {
+		t.Errorf("the error is %v", err)
 	}
 }

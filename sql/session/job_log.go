@@ -47,7 +47,7 @@ func (h *noticeHandler) WithGroup(string) slog.Handler      { return h }
 
 func (h *noticeHandler) Handle(_ context.Context, r slog.Record) error {
 	if strings.Contains(r.Message, "sdk.OutOfOrder") {
-		return nil // reportLateRows reports late rows, with the remedy in SQL.
+		return nil // reportDroppedRows reports late rows, with the remedy in SQL.
 	}
 	var details []string
 	text, cause := r.Message, ""

@@ -159,10 +159,10 @@ func TestLateRowsAreReportedWhileRunning(t *testing.T) {
 		var notes []string
 		s, registry := &Session{Options: Options{Say: func(note string) { notes = append(notes, strings.Split(note, ";")[0]) }}}, &obs.Registry{}
 		window := &physical.Operator{Kind: physical.WindowAggregate, StateID: "group", Properties: physical.Properties{Unbounded: true}}
-		finish := s.reportLateRows(&physical.Plan{Operators: []*physical.Operator{window}}, registry, lateReportInterval)
+		finish := s.reportDroppedRows(&physical.Plan{Operators: []*physical.Operator{window}}, registry, droppedReportInterval)
 		for _, late := range []int64{0, 1, 0, 4} {
 			registry.Operator(&obs.Task{}, "group", "WindowAggregate", "group", 0).Late.Add(late)
-			time.Sleep(lateReportInterval)
+			time.Sleep(droppedReportInterval)
 			synctest.Wait()
 		}
 		finish()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -20,14 +21,18 @@ import (
 type connectorTable struct {
 	connector.TableProvider
 	properties table.Properties
+	bad        operator.BadPolicy
 }
 
 // Properties implements [connector.TableProvider].
 func (t *connectorTable) Properties() table.Properties { return t.properties }
 
+// BadPolicy implements [exec.BadRecordTable].
+func (t *connectorTable) BadPolicy() operator.BadPolicy { return t.bad }
+
 // unbounded returns a table that is planned as a stream, although its source ends.
 func unbounded(t connector.TableProvider) *connectorTable {
-	return &connectorTable{t, table.Properties{Unbounded: true}}
+	return &connectorTable{TableProvider: t, properties: table.Properties{Unbounded: true}}
 }
 
 // driver returns the connector that a table names, or nil for a fixed set of files.
@@ -85,7 +90,8 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 	options := map[string]string{}
 	for _, o := range t.Options {
 		switch o.Key {
-		case "connector", "format", "value.format", "key.format", "history", historyUntil, historyOverlap, "scan.watermark.idle-timeout":
+		case "connector", "format", "value.format", "key.format", "history", historyUntil, historyOverlap, "scan.watermark.idle-timeout",
+			badRecords, badRecordsMaxCount:
 			own[o.Key] = o.Value
 		default:
 			if options[o.Key], err = n.option(o); err != nil {
@@ -138,13 +144,17 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err := d.Unknown(); err != nil {
 		return nil, atOption(t, err)
 	}
+	bad, err := badPolicy(options, opened)
+	if err != nil {
+		return nil, atOption(t, err)
+	}
 	provider := connector.ProviderOf(opened)
 	properties := provider.Properties()
 	properties.Unbounded, properties.IdleTimeout = properties.Unbounded || n.testing.live, cmp.Or(idle, properties.IdleTimeout)
 	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {
 		return nil, atOption(t, err)
 	}
-	return &connectorTable{provider, properties}, nil
+	return &connectorTable{provider, properties, bad}, nil
 }
 
 func openTable(ctx context.Context, driver *connector.Driver, d *connector.Definition, format string) (connector.Table, error) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/exec/aggregate"
 	"github.com/weirflow/weir/sql/internal/exec/join"
 	"github.com/weirflow/weir/sql/internal/exec/opgraph"
@@ -62,7 +63,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Scan:
 		return b.scan(n)
 	case *logical.Values:
-		return b.source(&valuesSource{n}, nil)
+		return b.source(&valuesSource{n}, nil, operator.BadPolicy{})
 	case *logical.Filter:
 		if len(b.Op.StagesRead()) > 0 {
 			return join.BuildStageReader(b.Builder, b.stages, "filter")

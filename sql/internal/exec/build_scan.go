@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/weirflow/weir/graph"
@@ -16,6 +17,11 @@ import (
 type Scanner interface {
 	logical.Table
 	Source(r table.ScanRequest) operator.Source[table.Chunk]
+}
+
+// BadRecordTable is a table whose options can set the policy for bad records.
+type BadRecordTable interface {
+	BadPolicy() operator.BadPolicy
 }
 
 func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
@@ -38,7 +44,12 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if src.Info().Unbounded && !b.Op.Unbounded {
 		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
 	}
-	return b.source(src, t)
+	var bad operator.BadPolicy
+	if configured, ok := n.Table.(BadRecordTable); ok {
+		bad = configured.BadPolicy()
+	}
+	bad.Remedy = cmp.Or(bad.Remedy, "correct or remove the record")
+	return b.source(src, t, bad)
 }
 
 // tableSource returns the source of a scan.
@@ -71,7 +82,7 @@ func (b *build) timing(n *logical.Scan) (*sourceEventTime, error) {
 	return &sourceEventTime{at: e.Expr, delay: time.Duration(e.Delay) * time.Microsecond, idle: n.Properties().IdleTimeout}, nil
 }
 
-func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime) ([]graph.Edge, error) {
+func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad operator.BadPolicy) ([]graph.Edge, error) {
 	info, whole := src.Info(), b.Unbounded && !b.Op.Unbounded
 	gate, err := b.stages.Gate(b.Op.Await, whole)
 	if err != nil {
@@ -84,7 +95,7 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime) ([]
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
-				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole}))
+				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole, Bad: bad}))
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill(),
 				Transactional: info.Transactional, Snapshot: info.Snapshot},

@@ -9,7 +9,13 @@ import (
 	"github.com/weirflow/weir/cluster/raft"
 )
 
-// Recover makes a cluster of one server of what an agent that does not run has in its data directory: see raft.Recover.
+// HasReplicas reports whether the agent of a data directory stores stream replicas.
+func HasReplicas(dataDir string) bool {
+	_, err := os.Stat(filepath.Join(dataDir, replicasDir))
+	return err == nil
+}
+
+// Recover turns the data directory of a stopped server into a single-server cluster; see [raft.Recover].
 func Recover(dataDir string, dry bool) (raft.Recovery, error) {
 	id, err := os.ReadFile(filepath.Join(dataDir, "node-id"))
 	if err == nil {

@@ -42,6 +42,9 @@ type Config struct {
 	Rounds int
 	// Pause is the initial delay between rounds, and doubles up to 2 s; default 200 ms.
 	Pause time.Duration
+	// Retrying, if not nil, is called before each further round, with the latest error and the time since the request
+	// began. It is not called for long-polling reads.
+	Retrying func(err error, elapsed time.Duration)
 }
 
 // Client sends requests to a cluster.
@@ -147,9 +150,12 @@ type request struct {
 // do sends the request until a server has answered it, and returns a response of success.
 func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	var last error
-	pause := c.config.Pause
+	pause, started := c.config.Pause, time.Now()
 	for round := 0; round < c.rounds(r, last); round++ {
 		if round > 0 {
+			if c.config.Retrying != nil && !r.patient {
+				c.config.Retrying(last, time.Since(started))
+			}
 			timer := time.NewTimer(pause/2 + rand.N(pause))
 			select {
 			case <-ctx.Done():

@@ -300,3 +300,13 @@ func TestOthersAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestRetriesAreReported(t *testing.T) {
+	s := newScript(t, refuse(api.CodeNoLeader), refuse(api.CodeUnavailable), say(api.Done{}))
+	c := newClient(t, s.URL)
+	var reported []api.ErrorCode
+	c.config.Retrying = func(err error, _ time.Duration) { reported = append(reported, code(err)) }
+	if _, err := c.StreamStatus(t.Context()); err != nil || !slices.Equal(reported, []api.ErrorCode{api.CodeNoLeader, api.CodeUnavailable}) {
+		t.Errorf("the client has reported %v, and returned %v", reported, err)
+	}
+}

@@ -22,10 +22,10 @@ with the same jobs, which resume from their checkpoints.
   1. Stop the agents of all servers. Use --dry-run to find the server with the most log entries.
   2. Run weir agent recover on that server, with its configuration file, and start its agent.
   3. Remove the data directories of all other servers before you start them, including lost servers
-     that return. They join as new servers. If they have stream replicas, move the directories
-     away instead, and see docs/guide/stream-replication.md.
+     that return. They join as new servers. With replicated streams, remove only the directory raft
+     from each data directory, because the rest holds and identifies the replicas.
 
-Changes that only the lost servers had stored are lost. Servers that keep their old data directories could form
+Changes that only the lost servers had stored are lost. Servers that keep their old Raft logs could form
 a second cluster (split brain).`,
 		Example: `  weir agent recover --config agent.yaml --dry-run
   weir agent recover --config agent.yaml`,
@@ -48,8 +48,12 @@ a second cluster (split brain).`,
 		if r.Lost > 0 {
 			fmt.Fprintf(out, "the remainder of the log (%d entries) %sdiscarded: %s\n", r.Lost, would, r.Why)
 		}
+		remedy := "remove its data directory before you restart it"
+		if agent.HasReplicas(l.DataDir) {
+			remedy = "before you restart it, remove the directory raft from its data directory, and keep the rest for its stream replicas"
+		}
 		for _, s := range r.Others {
-			fmt.Fprintf(out, "%s at %s %sno longer a member: remove its data directory before you restart it\n", s.ID, s.Addr, would)
+			fmt.Fprintf(out, "%s at %s %sno longer a member: %s\n", s.ID, s.Addr, would, remedy)
 		}
 		return nil
 	}

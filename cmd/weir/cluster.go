@@ -90,9 +90,16 @@ func (c *cluster) resolve() (clusterContext, error) {
 	return at, nil
 }
 
-// client makes a client of the context.
+// reportRetry explains a long wait. It says nothing about a short one, such as an election.
+func reportRetry(err error, elapsed time.Duration) {
+	if elapsed > 10*time.Second {
+		fmt.Fprintln(os.Stderr, "weir: retrying:", display.Line(err.Error()))
+	}
+}
+
+// client returns a client for the context.
 func (x *clusterContext) client() (*client.Client, error) {
-	config := client.Config{Addresses: x.Addresses}
+	config := client.Config{Addresses: x.Addresses, Retrying: reportRetry}
 	files := certs.Files{CA: x.CA, Cert: x.Cert, Key: x.Key}
 	if err := files.Check(); err != nil {
 		return nil, err

@@ -218,7 +218,11 @@ func newStreamDescribeCmd() *cobra.Command {
 			}
 			for _, s := range info.Sinks {
 				job, sink, _ := strings.Cut(display.Line(s.Name), "/")
-				fmt.Fprintf(t, "%s\t%s\t%d to %d\t%s\n", job, sink, s.Oldest, s.Marker.Checkpoint, time.UnixMilli(s.TimeMillis).UTC().Format(time.RFC3339Nano))
+				checkpoints := "-"
+				if s.Marker.Checkpoint > 0 { // 0 marks the start of the job, and cannot be selected
+					checkpoints = fmt.Sprintf("%d to %d", max(s.Oldest, 1), s.Marker.Checkpoint)
+				}
+				fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", job, sink, checkpoints, time.UnixMilli(s.TimeMillis).UTC().Format(time.RFC3339Nano))
 			}
 		})
 	})

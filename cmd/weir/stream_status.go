@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/obs/display"
+	"github.com/weirflow/weir/streamlog/replica"
 )
 
 func newStreamStatusCmd() *cobra.Command {
@@ -38,13 +39,30 @@ under-replicated. Before you remove one, drain it and wait until it has no repli
 		case len(s.Misconfigured) > 0:
 			return errors.New("some servers would not find the streams as leaders; give them the current leader's streams.storage and streams.bucket")
 		case s.UnderReplicated > 0:
-			return errors.New("some fragments are under-replicated; their repair needs three healthy agents with streams.storage: replicated")
+			return fmt.Errorf("some fragments are under-replicated; %s", repairRemedy(s.Nodes))
 		case slices.ContainsFunc(s.Nodes, func(n streams.Node) bool { return n.Draining && n.Replicas > 0 }):
 			return errors.New("a drained agent still has replicas; moving them needs three other healthy agents with streams.storage: replicated")
 		}
 		return nil
 	})
 	return cmd
+}
+
+// repairRemedy says what the repair of under-replicated fragments is waiting for.
+func repairRemedy(nodes []streams.Node) string {
+	var failed []string
+	for _, n := range nodes {
+		if n.Problem != "" {
+			failed = append(failed, n.Name)
+		}
+	}
+	switch spare := len(nodes)-len(failed) >= replica.Factor; {
+	case spare && len(failed) == 0:
+		return "wait for the leader to repair them"
+	case spare:
+		return fmt.Sprintf("start or repair %s, or wait until streams.repair_delay has passed and other agents have the replicas", strings.Join(failed, ", "))
+	}
+	return "their repair needs three healthy agents with streams.storage: replicated"
 }
 
 func printStreamStatus(t *tabwriter.Writer, s streams.Status) {
@@ -58,10 +76,13 @@ func printStreamStatus(t *tabwriter.Writer, s streams.Status) {
 	fmt.Fprintf(t, "Fragments\t%d (%d under-replicated, %d unavailable)\n\n", s.Fragments, s.UnderReplicated, s.Unavailable)
 	fmt.Fprintln(t, "AGENT\tZONE\tREPLICAS\tSIZE\tFREE\tSTATE")
 	for _, n := range s.Nodes {
-		state := "healthy"
+		state, free := "healthy", size(n.FreeBytes)
+		if n.Problem != "" && n.FreeBytes == 0 { // the agent may never have answered
+			free = "-"
+		}
 		if n.Draining {
 			state = "draining"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\n", n.Name, dash(n.Zone), n.Replicas, size(n.Bytes), size(n.FreeBytes), display.Line(cmp.Or(n.Problem, state)))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\n", n.Name, dash(n.Zone), n.Replicas, size(n.Bytes), free, display.Line(cmp.Or(n.Problem, state)))
 	}
 }

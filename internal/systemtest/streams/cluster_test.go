@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/weirflow/weir/internal/localcluster"
@@ -112,6 +113,46 @@ func TestLifeCycle(t *testing.T) {
 	}))
 	t.Log("starting the damaged server:", damaged.Start(a.ctx))
 	a.contains(a.cli("stream", "consume", "results"), `{"n":42}`)
+}
+
+// After weir agent recover, the other servers return with their replicas but without their Raft logs.
+func TestRecoverQuorum(t *testing.T) {
+	a := startCluster(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
+	a.awaitReplicas()
+	a.run("kept\n", "kcat", "-b", a.kafka, "-P", "-t", "t")
+	survivor := a.awaitReplicas()
+	a.must(survivor.Signal(syscall.SIGSTOP)) // so that no other server has a longer log
+	for _, n := range a.Servers() {
+		if n != survivor {
+			a.must(errors.Join(n.Kill(), os.RemoveAll(filepath.Join(n.Data(), "raft"))))
+		}
+	}
+	a.must(survivor.Kill())
+	a.contains(a.run("", a.weir, "agent", "recover", "--config", survivor.ConfigPath()), "remove the directory raft")
+	a.must(survivor.Start(a.ctx))
+	for _, n := range a.Servers() {
+		if n != survivor {
+			a.must(n.Start(a.ctx))
+		}
+	}
+	a.contains(a.cli("stream", "consume", "t"), "kept")
+	a.awaitReplicas()
+}
+
+// A job that has failed on a bad record continues once its table skips such records.
+func TestSkipBadRecords(t *testing.T) {
+	a, state := start(t, false), t.TempDir()
+	a.run("a:{\"n\": 1}\na:{\"n\": \"x\"}\na:\na:{\"n\": 2}\n", "kcat", "-b", a.kafka, "-P", "-t", "i", "-p", "0", "-K:", "-Z")
+	insert := func(options string) (string, error) {
+		return a.Run(a.ctx, "sql", "--state", state, "-e", `
+			CREATE TABLE i (n int) WITH (connector = 'stream', 'scan.bounded.mode' = 'latest-offset'`+options+`);
+			CREATE TABLE o (n int) WITH (connector = 'stream'); INSERT INTO o SELECT sum(n) FROM i`)
+	}
+	_, err := insert("")
+	a.contains(fmt.Sprint(err), "bad record", "'bad-records' = 'skip'")
+	_, err = insert(", 'bad-records' = 'skip'")
+	a.must(err)
+	a.contains(a.cli("stream", "consume", "o"), `{"n":3}`)
 }
 
 // With bucket-only storage, a cluster that has nothing of the old one continues its streams.

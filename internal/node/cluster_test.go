@@ -276,10 +276,17 @@ func TestCoordinatorGone(t *testing.T) {
 	}
 }
 
-// TestWishes steers a job of several processes, and an executor of another program.
-func TestWishes(t *testing.T) {
+// TestClusterControl rejects an executor of another program, takes a savepoint and stops the job.
+func TestClusterControl(t *testing.T) {
 	var w watcher
 	c := counting{records: 3_000, keys: 100, splits: 7, parallelism: 2, unbounded: true, epochs: &w.epochs}
+	var read atomic.Int64
+	allRead := make(chan struct{})
+	c.tap = func(int) {
+		if read.Add(1) == int64(c.records) {
+			close(allRead)
+		}
+	}
 	c.opt.Listener = w.listener()
 	cl := coordinate(t.Context(), t, &c, t.TempDir(), 1)
 	at := <-cl.at
@@ -300,6 +307,11 @@ func TestWishes(t *testing.T) {
 	a := cl.execute("a", 1, at)
 	if _, err := cl.co.Savepoint(ctx, t.TempDir()+"/save"); err != nil {
 		t.Error(err)
+	}
+	select { // a stop commits only the records that have been read
+	case <-allRead:
+	case <-ctx.Done():
+		t.Errorf("the job has read %d of %d records", read.Load(), c.records)
 	}
 	cl.co.Stop()
 	if err := cl.wait(); !errors.Is(err, scheduler.ErrStopped) {

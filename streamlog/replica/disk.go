@@ -113,7 +113,7 @@ func (d *Disk) admitLocked(r *request) error {
 		return fmt.Errorf("%s has the replicas of another cluster; join the agent to that cluster, or move the directory away", d.dir.Path)
 	case r.Epoch < d.fence.epoch:
 		return journal.ErrFenced
-	case r.Start < 0 || r.Position != 0 && r.Position < r.Start || r.End != 0 && (r.End < r.Position || r.End-r.Position > maxMessage):
+	case r.invalidPositions():
 		return errors.New("the request has invalid positions")
 	}
 	return nil

@@ -66,6 +66,10 @@ type request struct {
 	into []byte
 }
 
+func (r *request) invalidPositions() bool {
+	return r.Start < 0 || r.Position != 0 && r.Position < r.Start || r.End != 0 && (r.End < r.Position || r.End-r.Position > maxMessage)
+}
+
 // condition says what follows the valid entries of a replica.
 type condition string
 

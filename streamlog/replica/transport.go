@@ -117,7 +117,10 @@ func (d *Disk) serveRequest(ctx context.Context, c connection, memory *semaphore
 		return err
 	}
 	_ = c.SetDeadline(time.Now().Add(slowTimeout))
-	size := min(max(dataSize, r.End-r.Position), maxMessage)
+	size := dataSize
+	if !r.invalidPositions() { // otherwise the reply is an error, and needs no memory
+		size = max(size, r.End-r.Position)
+	}
 	if err := memory.Acquire(ctx, size); err != nil {
 		return err
 	}

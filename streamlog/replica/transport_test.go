@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -39,6 +40,8 @@ func TestTransport(t *testing.T) {
 		socket.Close()
 	}
 	client, large := newTransport(t.Context(), dial), bytes.Repeat([]byte("x"), 1<<20)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
 	for i, step := range []struct {
 		request
 		want string
@@ -58,5 +61,8 @@ func TestTransport(t *testing.T) {
 		if out := client.call(l.Addr().String(), &r); !strings.Contains(fmt.Sprint(out.err), step.want) || out.err == nil && !bytes.Equal(out.data, large[:r.End]) {
 			t.Errorf("step %d: got %d bytes and %v, want %s", i, len(out.data), out.err, step.want)
 		}
+	}
+	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc >= maxMessage {
+		t.Errorf("the requests have allocated %d bytes", after.TotalAlloc-before.TotalAlloc)
 	}
 }

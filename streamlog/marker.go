@@ -151,9 +151,12 @@ func (st *stream) timeOf(job string, checkpoint uint64) (int64, error) {
 		}
 	}
 	problem := fmt.Sprintf("it has no version for checkpoint %d", checkpoint)
-	if len(jobs) > 1 {
+	switch {
+	case len(jobs) > 1:
 		problem = "several jobs have written to it, so the id of the job must be given"
-	} else if t > 0 {
+	case len(jobs) == 0 && job != "":
+		problem = fmt.Sprintf("it has no checkpoints of a job %.200q", job)
+	case t > 0:
 		return t, nil
 	}
 	return 0, fmt.Errorf("%w with stream %q: %s; weir stream describe lists the jobs and their checkpoints", ErrConflict, st.Name, problem)

@@ -43,10 +43,15 @@ func (l *leader) readAny(p port, f fragment, nodes []string, r request, accept f
 		allAnswered = allAnswered && (answer.err == nil || errors.Is(answer.err, errAbsent))
 	}
 	l.update(f.id, func(t *tracked) { allAnswered = allAnswered && slices.Equal(t.Nodes, f.Nodes) }) // it may have moved
-	if allAnswered || l.o.UncleanRecovery {
+	if allAnswered {
 		return fmt.Errorf("%w: no replica of %s is intact at byte %d", journal.ErrCorrupt, f, r.Position)
 	}
-	return l.unreachable(fmt.Sprintf("no reachable replica of %s has byte %d", f, r.Position))
+	err := l.unreachable(fmt.Sprintf("no reachable replica of %s has byte %d", f, r.Position))
+	if l.o.UncleanRecovery && errors.Is(err, journal.ErrUnreachable) { // callers must not see both kinds of error
+		return fmt.Errorf("%w, or so streams.unclean_recovery assumes (%s); before anything else, start those of the agents that still have their disks",
+			journal.ErrCorrupt, err.Error())
+	}
+	return err
 }
 
 // readEntries returns one or more verified entries from a position on.

@@ -143,6 +143,20 @@ func TestUncleanRecoveryKeepsAnUnreachableFile(t *testing.T) {
 	})
 }
 
+func TestUncleanRecoveryNamesMissingAgents(t *testing.T) {
+	scenario(t, 3, func(w *world, c *client) {
+		f := c.writer.current
+		w.must(c.writer.closeFragment())
+		c.o.UncleanRecovery, w.blocked = true, func(*request) bool { return true }
+		_, err := c.readEntries(c.newPort(), f, f.Start, nil)
+		w.expectError(err, "; agent ")
+		w.expectError(err, "start those of the agents that still have their disks")
+		if !errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrUnreachable) {
+			t.Errorf("the recovery would wait for the file: %v", err)
+		}
+	})
+}
+
 func TestScanReportsCorruption(t *testing.T) {
 	scenario(t, 3, func(w *world, c *client) {
 		f := c.writer.current

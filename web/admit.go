@@ -1,11 +1,14 @@
 package web
 
 import (
+	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -133,6 +136,13 @@ func (c *call) forwardToLeader() (bool, error) {
 		c.w.WriteHeader(http.StatusTemporaryRedirect)
 		return true, nil
 	}
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	defer cancel(nil)
+	answered := func() {}
+	if c.route.local || !c.route.changes() { // a former leader may still complete other changes, such as a savepoint
+		answered = c.server.watchLeader(l.ID, cancel)
+		defer answered()
+	}
 	proxy := &httputil.ReverseProxy{
 		Transport:     c.server.opts.Forward,
 		FlushInterval: -1,
@@ -153,12 +163,35 @@ func (c *call) forwardToLeader() (bool, error) {
 			c.refuse(e)
 		},
 		ModifyResponse: func(r *http.Response) error {
-			if r.StatusCode >= 400 {
+			if answered(); r.StatusCode >= 400 {
 				c.result = &api.Error{Code: api.CodeInternal, Message: "the leader answered " + r.Status}
 			}
 			return nil
 		},
 	}
-	proxy.ServeHTTP(c.w, c.r.WithContext(c.ctx))
+	proxy.ServeHTTP(c.w, c.r.WithContext(ctx))
 	return true, nil
+}
+
+// watchLeader cancels a forwarded request once its leader has been replaced, because a frozen leader never answers.
+func (s *Server) watchLeader(id api.NodeID, cancel context.CancelCauseFunc) (stop func()) {
+	stopped := make(chan struct{})
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(time.Second):
+			}
+			if l, ok := s.backend.Leader(); ok && l.ID != id {
+				cancel(errors.New("another server has become the leader"))
+				return
+			}
+		}
+	})
+	return sync.OnceFunc(func() {
+		close(stopped)
+		watching.Wait()
+	})
 }

@@ -45,6 +45,9 @@ type Config struct {
 	// Retrying, if not nil, is called before each further round, with the latest error and the time since the request
 	// began. It is not called for long-polling reads.
 	Retrying func(err error, elapsed time.Duration)
+	// SilenceTimeout, if positive, makes the client probe a server while a request to it is in progress. The request fails
+	// as on a lost connection if a probe has no answer for this long. Slow requests to a live server are not affected.
+	SilenceTimeout time.Duration
 }
 
 // Client sends requests to a cluster.
@@ -112,12 +115,16 @@ func New(c Config) (*Client, error) {
 	}
 	// Redirects are followed by hand: the token must go along, and to a safe place only.
 	cl.http = &http.Client{Transport: cl.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	if c.SilenceTimeout > 0 {
+		probes := &http.Transport{TLSClientConfig: c.TLS.Clone(), TLSHandshakeTimeout: 2 * c.SilenceTimeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true}
+		cl.http.Transport = &liveness{requests: cl.transport, probes: probes, timeout: c.SilenceTimeout}
+	}
 	return cl, nil
 }
 
 // CloseIdle closes idle connections and the connections used for state queries.
 func (c *Client) CloseIdle() {
-	c.transport.CloseIdleConnections()
+	c.http.CloseIdleConnections()
 	c.calls.Range(func(_, s any) bool {
 		s.(*stateCalls).close()
 		return true
@@ -297,10 +304,13 @@ func drop(r *http.Response) {
 }
 
 func (r *request) setJSON(body any) error {
-	data, err := json.Marshal(body)
-	if err != nil {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(body); err != nil {
 		return fmt.Errorf("client: %w", err)
 	}
+	data := bytes.TrimSpace(text.Bytes())
 	r.kind, r.size = "application/json", int64(len(data))
 	r.body = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 	return nil

@@ -310,3 +310,11 @@ func TestRetriesAreReported(t *testing.T) {
 		t.Errorf("the client has reported %v, and returned %v", reported, err)
 	}
 }
+
+// Escapes would make markup six times as large, and a request has a size limit.
+func TestMarkupIsNotEscaped(t *testing.T) {
+	var r request
+	if err := r.setJSON("<&>"); err != nil || r.size != 5 {
+		t.Errorf("the body has %d bytes (%v)", r.size, err)
+	}
+}

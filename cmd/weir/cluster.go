@@ -99,7 +99,7 @@ func reportRetry(err error, elapsed time.Duration) {
 
 // client returns a client for the context.
 func (x *clusterContext) client() (*client.Client, error) {
-	config := client.Config{Addresses: x.Addresses, Retrying: reportRetry}
+	config := client.Config{Addresses: x.Addresses, Retrying: reportRetry, SilenceTimeout: 10 * time.Second}
 	files := certs.Files{CA: x.CA, Cert: x.Cert, Key: x.Key}
 	if err := files.Check(); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -263,6 +264,9 @@ func (p *producer) flush(ctx context.Context) error {
 		if _, err := p.client.Produce(ctx, p.stream.Name, streams.Produce{ID: p.stream.ID, Records: p.pending}); err != nil {
 			e, answered := errors.AsType[*api.Error](err)
 			p.uncertain = !answered || !e.Retryable && e.Code.Status() >= 500
+			if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" { // nothing was sent
+				p.uncertain = false
+			}
 			return fmt.Errorf("%s: %w", p.pendingLines(), err)
 		}
 	}

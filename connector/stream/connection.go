@@ -80,7 +80,7 @@ func override(defaults, given string) string {
 
 func (c Connection) clientConfig() (client.Config, error) {
 	credentials, err := decodeCredentials(c.Credentials)
-	config := client.Config{Token: credentials.Token, Rounds: 1}
+	config := client.Config{Token: credentials.Token, Rounds: 1, SilenceTimeout: silenceTimeout}
 	if err != nil || credentials.CA == "" {
 		return config, err
 	}
@@ -94,6 +94,8 @@ func (c Connection) clientConfig() (client.Config, error) {
 const (
 	// requestTimeout exceeds the time for which a read may wait for records, or for the bucket.
 	requestTimeout = 25 * time.Second
+	// silenceTimeout is about the time in which the other servers replace a silent leader.
+	silenceTimeout = 4 * time.Second
 	// Requests are retried for outageLimit or, if none has ever reached a server, for firstContactLimit.
 	outageLimit       = 2 * time.Minute
 	firstContactLimit = 10 * time.Second
@@ -217,7 +219,7 @@ func permanent(format string, args ...any) error {
 	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf(format, args...)}
 }
 
-const freshRemedy = "to continue with what the stream has now, start the job with empty state (--fresh)"
+const freshRemedy = "to continue with what the stream has now, start the job with empty state (--fresh), which may repeat earlier output"
 
 // describe returns a stream, which must have an ID unless that is empty.
 func describe(ctx context.Context, c *client.Client, name, id string) (streams.Info, error) {

@@ -115,6 +115,19 @@ func TestLifeCycle(t *testing.T) {
 	a.contains(a.cli("stream", "consume", "results"), `{"n":42}`)
 }
 
+// Requests leave a frozen leader, both those that were sent to it and those that a follower has forwarded.
+func TestFrozenLeader(t *testing.T) {
+	a := startCluster(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
+	a.awaitReplicas()
+	a.run("kept\n", "kcat", "-b", a.kafka, "-P", "-t", "t")
+	leader := a.awaitReplicas()
+	follower := a.Servers()[(leader.Index()+1)%3]
+	a.must(leader.Signal(syscall.SIGSTOP))
+	defer func() { a.must(leader.Kill()) }()
+	a.contains(a.cli("stream", "consume", "t", "--address", follower.HTTP), "kept")
+	a.contains(a.cli("stream", "consume", "t", "--address", leader.HTTP+","+follower.HTTP), "kept")
+}
+
 // After weir agent recover, the other servers return with their replicas but without their Raft logs.
 func TestRecoverQuorum(t *testing.T) {
 	a := startCluster(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})

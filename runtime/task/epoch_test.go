@@ -379,8 +379,7 @@ func TestStoreSteps(t *testing.T) {
 		for range 3 {
 			f.pulls = append(f.pulls, operator.Pulled{Worked: true, Watermark: flow.MinTime})
 		}
-		s.Mail(func() error { s.store.notify(); return nil })
-		s.Wake()
+		s.Mail(func() error { s.store.notify(); s.Wake(); return nil })
 		s.want("pull; a receive [1]; out [1]; step; step; pull; a receive [1]; out [1]; pull; a receive [1]; out [1]; pull")
 		s.over(t)
 	})

@@ -204,13 +204,15 @@ func TestYield(t *testing.T) {
 	// Two pieces of mail are there. The first waits for what the second does.
 	inBubble(t, "in mail", func(t *testing.T) {
 		r := newRig(t, "a", nil, 1).run()
-		second := false
+		second, queued := false, make(chan struct{})
 		r.Mail(func() error {
+			<-queued
 			r.Mail(func() error { return r.Yield(func() bool { return second }) })
 			r.Mail(func() error { second = true; r.add("second"); return nil })
 			return nil
 		})
 		r.Mail(func() error { r.add("third"); return nil })
+		close(queued)
 		synctest.Wait()
 		if got := r.take(); !strings.HasSuffix(got, "third; second") {
 			t.Error(got)

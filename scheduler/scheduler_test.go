@@ -409,7 +409,10 @@ func TestWhole(t *testing.T) {
 		done := c.begin(t)
 		time.Sleep(time.Minute)
 		wantTold(t, c, "deploy 2, split a to 0")
-		c.read(api.Task{Chain: "src"}, "a")
+		// The request comes first, because the overdue barrier could otherwise overtake it.
+		source := api.Task{Chain: "src"}
+		c.RequestSplit(&api.RequestSplit{Attempt: c.at, Task: source, Operator: "src"})
+		c.FinishedSplit(&api.FinishedSplit{Attempt: c.at, Task: source, Operator: "src", Split: "a"})
 		time.Sleep(1500 * time.Millisecond)
 		inOrder(t, c, "split b to 0, barrier 1, commit 1 1, committed 1")
 		c.read(api.Task{Chain: "src"}, "b")

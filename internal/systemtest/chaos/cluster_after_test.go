@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,11 @@ func (r *clusterRun) afterwards(ctx context.Context) error {
 	if out, err := r.c.Run(ctx, "audit", "--state", r.state(), r.name()); err != nil {
 		return fmt.Errorf("weir audit: %w\n%s", err, out)
 	}
-	if names := left(r.out.root, func(name string) bool { return strings.HasPrefix(name, ".") }); len(names) > 0 {
+	names := left(r.out.root, func(name string) bool { return strings.HasPrefix(name, ".") })
+	r.mu.Lock()
+	names = slices.DeleteFunc(names, func(path string) bool { return slices.Contains(r.markers, path) })
+	r.mu.Unlock()
+	if len(names) > 0 {
 		return fmt.Errorf("left behind by sinks: %s", strings.Join(names, ", "))
 	}
 	tick := time.NewTicker(50 * time.Millisecond)

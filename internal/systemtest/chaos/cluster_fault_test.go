@@ -192,8 +192,9 @@ func (r *clusterRun) suspend(ctx context.Context, f fault) error {
 		case j.Status == api.JobStopped:
 			// What says that it was not made in time may be wrong: there is one or there is none.
 			if _, err := r.c.Run(ctx, "savepoint", "verify", where); err == nil {
+				markers := left(r.out.root, func(name string) bool { return strings.HasPrefix(name, ".published-") })
 				r.mu.Lock()
-				r.from, r.states = where, r.states+1
+				r.from, r.states, r.markers = where, r.states+1, markers
 				r.mu.Unlock()
 			}
 			return r.again(ctx)

@@ -139,6 +139,9 @@ type clusterRun struct {
 	told   []string
 	from   string // the savepoint that the job began with
 	states int    // places for checkpoints that it had before
+	// markers are the commit markers of the job's earlier checkpoint locations. A stop with a savepoint keeps them,
+	// because a job that resumes from such a location commits its last checkpoint again.
+	markers []string
 	// suspended says that the job has ended on purpose, and goes on soon.
 	suspended bool
 	resumed   time.Time // when it went on

@@ -20,7 +20,6 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/client"
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -186,7 +185,7 @@ func TestBeamStream(t *testing.T) {
 	if err != nil || len(stored.Items) == 0 {
 		t.Fatalf("%+v, %v", stored, err)
 	}
-	var from flow.Epoch
+	var from uint64
 	for _, c := range stored.Items {
 		from = max(from, c.Epoch)
 	}

@@ -65,7 +65,7 @@ func (c *client) repair(rounds int) (status Status) {
 		w.Sleep(w.UpTo(10 * time.Second))
 		now := time.Unix(1e9, 0).Add(w.Now)
 		if w.lossy > 0 && w.Chance(4) {
-			now = now.Add(w.UpTo(time.Hour) - w.UpTo(time.Hour))
+			now = now.Add(w.UpTo(time.Hour)).Add(-w.UpTo(time.Hour))
 		}
 		c.watchNodes()
 		_, _ = r.round(now)

@@ -36,7 +36,7 @@ rows measure a rule of the optimizer as much as the engine. q7 raises the geomet
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
 			Headline: page.Headline{Workload: "SQL over files: TPC-H and SSB", Peers: "DuckDB", Speed: "CPU time"},
 			Text: "Each engine [runs all queries](../bench/peers/sql/run) of TPC-H and of the Star Schema Benchmark in turn, over Parquet at scale factor 1, with two\n" +
-				"threads. The queries are local `SELECT` statements; an `INSERT INTO` job uses a slower plan. The number of rows of each result is checked.",
+				"threads. The queries are local `SELECT` statements; an `INSERT INTO` job uses the same plan. The number of rows of each result is checked.",
 			Rows: []page.Row{suite("tpch", "22 queries"), suite("ssb", "13 queries")}},
 	}
 }

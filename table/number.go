@@ -23,7 +23,8 @@ type Number struct {
 const MaxDigits = 38
 
 var (
-	// ErrDigits is returned if a result has more than MaxDigits digits.
+	// ErrDigits is returned if a result has more than MaxDigits digits. Add, Subtract, Multiply and Divide round the
+	// fraction to fit, and return it only if the integer part is too long.
 	ErrDigits = errors.New("the result has more than 38 digits")
 	// ErrZero is returned for a division by zero.
 	ErrZero = errors.New("division by zero")
@@ -59,6 +60,18 @@ func numberOf(n *big.Int, scale int32) (Number, error) {
 	low := new(big.Int).Mod(n, word64) // from 0 on, whatever the sign
 	high := new(big.Int).Sub(n, low)
 	return Number{High: high.Rsh(high, 64).Int64(), Low: low.Uint64(), Scale: scale}, nil
+}
+
+// roundedNumber is like numberOf, but rounds the fraction if there are too many digits.
+func roundedNumber(n *big.Int, scale int32) (Number, error) {
+	if n.CmpAbs(powers[MaxDigits]) < 0 {
+		return numberOf(n, scale)
+	}
+	excess := int32(len(new(big.Int).Abs(n).String()) - MaxDigits)
+	if excess > scale {
+		return Number{}, ErrDigits
+	}
+	return roundedNumber(quotient(n, power(excess)), scale-excess) // Rounding up may add a digit.
 }
 
 func power(n int32) *big.Int {
@@ -109,7 +122,7 @@ func (a Number) Add(b Number) (Number, error) {
 		}
 	}
 	n := a.scaled(scale)
-	return numberOf(n.Add(n, b.scaled(scale)), scale)
+	return roundedNumber(n.Add(n, b.scaled(scale)), scale)
 }
 
 // Negative returns -a.
@@ -121,7 +134,7 @@ func (a Number) Negative() Number {
 // Subtract returns a-b.
 func (a Number) Subtract(b Number) (Number, error) { return a.Add(b.Negative()) }
 
-// Multiply returns a·b, with all fractional digits.
+// Multiply returns a·b, with as many fractional digits as fit.
 func (a Number) Multiply(b Number) (Number, error) {
 	if a.small() && b.small() {
 		x, y := int64(a.Low), int64(b.Low)
@@ -132,7 +145,7 @@ func (a Number) Multiply(b Number) (Number, error) {
 		}
 	}
 	n := a.units()
-	return numberOf(n.Mul(n, b.units()), a.Scale+b.Scale)
+	return roundedNumber(n.Mul(n, b.units()), a.Scale+b.Scale)
 }
 
 // Divide returns a/b, with the scale that PostgreSQL chooses, which gives at least 16 significant digits.
@@ -150,7 +163,7 @@ func (a Number) Divide(b Number) (Number, error) {
 	} else {
 		d.Mul(d, power(-by))
 	}
-	return numberOf(quotient(n, d), scale)
+	return roundedNumber(quotient(n, d), scale)
 }
 
 // magnitude is that of the units of a small number.

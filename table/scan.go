@@ -111,3 +111,11 @@ func (s ColumnStatistics) Merge(other ColumnStatistics) ColumnStatistics {
 	}
 	return all
 }
+
+// The names of the virtual columns, which a table over files may have after its other columns. SQL reads them only on
+// demand. Sorting by SplitColumn and RowColumn restores the order of the files.
+const (
+	FileColumn  = "$filename"
+	SplitColumn = "$split"
+	RowColumn   = "$row"
+)

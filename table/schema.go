@@ -32,6 +32,8 @@ type Type struct {
 	Digits, Scale int
 	// Element is the type of an Array's elements, each of which may be NULL.
 	Element *Type
+	// Shape is the structure of a JSON value, or nil if it is unknown. It does not affect Equal and String.
+	Shape *Shape
 }
 
 // Kind is a type without its parameters, such as precision or element type.
@@ -197,4 +199,21 @@ func (s *Schema) Validate() error {
 		return fmt.Errorf("table: the event-time column %q has type %s, but must be a timestamp", s.Time, s.Columns[i].Type)
 	}
 	return nil
+}
+
+// UniqueNames returns the columns with a suffix on each repeated name, as in sum, sum_1 and sum_2.
+func UniqueNames(columns []Column) []Column {
+	const reserved = -1
+	next := make(map[string]int, len(columns)) // the next suffix of each name that has been seen
+	for _, c := range columns {
+		next[c.Name] = reserved
+	}
+	columns = slices.Clone(columns)
+	for i, c := range columns {
+		for repeated := next[c.Name] != reserved; repeated && next[columns[i].Name] != 0; next[c.Name]++ {
+			columns[i].Name = fmt.Sprintf("%s_%d", c.Name, next[c.Name])
+		}
+		next[columns[i].Name] = 1
+	}
+	return columns
 }

@@ -200,14 +200,21 @@ func floor(n, by int64) int64 { return (n - (n%by+by)%by) / by }
 
 // timeIn reads a day with a time, if there is one, and a zone, which counts only for instants. Without one it is in UTC.
 func timeIn(s string, zoned bool) (time.Time, bool) {
-	if !utf8.ValidString(s) || len(s) < len("2006-01-02") {
+	if !utf8.ValidString(s) || len(s) < len("2006-1-2") {
 		return time.Time{}, false
 	}
-	day, clock := s[:10], strings.TrimLeft(s[10:], " ")
+	day, layout := s[:min(len(s), 10)], "2006-1-2"
+	if end := strings.IndexAny(day, " T"); end >= 0 {
+		day = day[:end]
+	}
+	if s[4] == '/' {
+		layout = "2006/1/2"
+	}
+	clock := strings.TrimLeft(s[len(day):], " ")
 	if clock != "" {
 		clock = strings.TrimPrefix(clock, "T")
 	}
-	t, err := time.Parse(time.DateOnly, day)
+	t, err := time.Parse(layout, day)
 	if err != nil || clock == "" {
 		return t, err == nil && len(s) == len(day)
 	}

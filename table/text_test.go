@@ -26,7 +26,7 @@ func TestText(t *testing.T) {
 	for _, c := range []struct {
 		kind Kind
 		text string
-	}{{Bool, "maybe"}, {Int16, "40000"}, {Int64, "1.5"}, {Float64, "x"}, {Date, "2026-02-30"}, {Date, "2026-02-3"}, {Timestamp, "2026-12-23 25:00"}, {Timestamp, "2026-12-23x"}, {TimeOfDay, "10"},
+	}{{Bool, "maybe"}, {Int16, "40000"}, {Int64, "1.5"}, {Float64, "x"}, {Date, "2026-02-30"}, {Date, "2026-02/3"}, {Timestamp, "2026-12-23 25:00"}, {Timestamp, "2026-12-23x"}, {TimeOfDay, "10"},
 		{Interval, "1 fortnight"}, {Interval, ""}, {UUID, "12"}, {JSON, "{"}, {Bytes, `\xf`}, {Instant, "2026-12-23 10:00+99:00"}} {
 		v := NewVector(c.kind.Store(), 1)
 		if err := v.SetText(c.kind.Of(), 0, c.text); err == nil {

@@ -8,12 +8,13 @@ import (
 
 // Members finds the raw values of selected keys in JSON objects, for callers whose schema is known only at run time.
 type Members struct {
-	r      reader
-	names  []string
-	fold   bool
-	keys   []matchedKey          // of the last object, by position: most objects have the same keys in the same order
-	others map[string]matchedKey // keys that equal no name
-	exact  []bool                // by name, if fold is set: the current object has a key that matches exactly
+	r         reader
+	names     []string
+	fold      bool
+	keys      []matchedKey          // of the last object, by position: most objects have the same keys in the same order
+	others    map[string]matchedKey // keys that equal no name
+	exact     []bool                // by name, if fold is set: the current object has a key that matches exactly
+	unmatched string                // a key of the current object that matches no name
 }
 
 // matchedKey is a key with the index of the name that it matches, or -1.
@@ -37,6 +38,7 @@ func FoldedMembersOf(names ...string) *Members {
 func (m *Members) Find(data []byte, values [][]byte) bool {
 	clear(values)
 	clear(m.exact)
+	m.unmatched = ""
 	position := 0
 	return m.r.members(data, func(key, value []byte) {
 		if position == len(m.keys) {
@@ -46,6 +48,7 @@ func (m *Members) Find(data []byte, values [][]byte) bool {
 		}
 		switch k := &m.keys[position]; {
 		case k.name < 0:
+			m.unmatched = k.key
 		case !m.fold:
 			values[k.name] = value
 		case !k.folded || !m.exact[k.name]:
@@ -54,6 +57,9 @@ func (m *Members) Find(data []byte, values [][]byte) bool {
 		position = min(position+1, maxKnown-1) // Bounds the cache if objects have very many keys.
 	})
 }
+
+// Unmatched returns a key of the last object that matches none of the names, or "".
+func (m *Members) Unmatched() string { return m.unmatched }
 
 // match looks up a key. It allocates only for a key that is not spelled like one of the names, once.
 func (m *Members) match(key []byte) matchedKey {
@@ -86,6 +92,29 @@ const maxCachedKey = 256
 func EachMember(data []byte, f func(key string, value []byte)) bool {
 	var r reader
 	return r.members(data, func(key, value []byte) { f(string(key), value) })
+}
+
+// EachElement calls f with the raw value of each element of an array, in order. It returns false if data is not a JSON
+// array.
+func EachElement(data []byte, f func(value []byte)) bool {
+	r := reader{data: data}
+	if r.space(); !r.literal("[") {
+		return false
+	}
+	r.space()
+	for more, ok := !r.literal("]"), false; more; {
+		r.space()
+		from := r.at
+		if !r.skip(0) {
+			return false
+		}
+		f(data[from:r.at:r.at])
+		if more, ok = r.more(']'); !more && !ok {
+			return false
+		}
+	}
+	r.space()
+	return r.at == len(data)
 }
 
 // TextOf returns the contents of a JSON string. The result shares memory with value if the string has no escapes.

@@ -33,12 +33,12 @@ type Decoder struct {
 type field struct {
 	table.Column
 	index int // in the schema
-	set   setter
+	set   Setter
 }
 
 // Declared returns a decoder of the given columns, which must exist in a schema that the user has declared.
 func Declared(s *table.Schema, columns []string) *Decoder {
-	return newDecoder(s, columns, jsonvalue.FoldedMembersOf(s.Names()...), castTo)
+	return newDecoder(s, columns, jsonvalue.FoldedMembersOf(s.Names()...), CastTo)
 }
 
 // Inferred returns a decoder of the given columns, which must exist in a schema that was inferred from the data.
@@ -50,7 +50,7 @@ func Inferred(s *table.Schema, columns []string) *Decoder {
 	return newDecoder(&read, columns, jsonvalue.MembersOf(read.Names()...), strictly)
 }
 
-func newDecoder(s *table.Schema, columns []string, members *jsonvalue.Members, setterOf func(table.Type) setter) *Decoder {
+func newDecoder(s *table.Schema, columns []string, members *jsonvalue.Members, setterOf func(table.Type) Setter) *Decoder {
 	d := &Decoder{members: members, values: make([][]byte, len(s.Columns))}
 	for _, name := range columns {
 		i := s.Find(name)
@@ -71,21 +71,38 @@ func (d *Decoder) Begin(n int) {
 // Append adds the row of an object. It adds no row if the text is blank, or if it returns an error. The chunk's strings
 // share memory with text, which must not be modified afterwards.
 func (d *Decoder) Append(text []byte) error {
+	err := d.Decode(text, d.chunk.Columns, d.chunk.Rows)
+	if err == nil {
+		d.chunk.Rows++
+	} else if errors.Is(err, ErrBlank) {
+		return nil
+	}
+	return err
+}
+
+// ErrBlank is returned by [Decoder.Decode] for a text that is empty or only white space.
+var ErrBlank = errors.New("it is blank")
+
+// UnknownKey returns a key of the last object that is not a column, or "". For an inferred schema, only the columns that
+// are read count.
+func (d *Decoder) UnknownKey() string { return d.members.Unmatched() }
+
+// Decode is like Append, but sets a row of the caller's vectors, which must have their Nulls allocated.
+func (d *Decoder) Decode(text []byte, into []table.Vector, row int) error {
 	if !d.members.Find(text, d.values) {
 		if len(bytes.Trim(text, " \t\r\n")) == 0 {
-			return nil
+			return ErrBlank
 		}
 		if !utf8.Valid(text) {
 			return errors.New("it is not a JSON object: it is not valid UTF-8")
 		}
-		if bytes.HasPrefix(text, []byte("\ufeff")) {
-			return errors.New("it is not a JSON object: it begins with a byte order mark")
+		if rest := bytes.TrimLeft(text, "\ufeff"); len(rest) < len(text) {
+			return d.Decode(rest, into, row)
 		}
 		return errors.New("it is not a JSON object")
 	}
-	row := d.chunk.Rows
 	for i := range d.fields {
-		f, v := &d.fields[i], &d.chunk.Columns[i]
+		f, v := &d.fields[i], &into[i]
 		value := d.values[f.index]
 		if v.Nulls[row] = value == nil || value[0] == 'n'; !v.Nulls[row] {
 			if err := f.set(v, row, value); err != nil {
@@ -95,7 +112,6 @@ func (d *Decoder) Append(text []byte) error {
 			return fmt.Errorf("column %q has no value, but is declared NOT NULL", f.Name)
 		}
 	}
-	d.chunk.Rows++
 	return nil
 }
 

@@ -1,7 +1,7 @@
 package jsonrow
 
 import (
-	"encoding/json"
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -13,13 +13,13 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// setter sets a row of a vector to a valid JSON value other than null.
-type setter func(v *table.Vector, row int, value []byte) error
+// Setter sets a row of a vector to a valid JSON value other than null. The row may share memory with the value.
+type Setter func(v *table.Vector, row int, value []byte) error
 
 const microsPerDay = 24 * 60 * 60 * 1_000_000
 
-// castTo returns the setter of a declared column.
-func castTo(t table.Type) setter {
+// CastTo returns the setter of a declared column, for use by one goroutine.
+func CastTo(t table.Type) Setter {
 	switch t.Kind {
 	case table.JSON:
 		return func(v *table.Vector, row int, value []byte) error {
@@ -88,7 +88,7 @@ func digits(value []byte) (n int64) {
 	return n
 }
 
-func toInteger(t table.Type) setter {
+func toInteger(t table.Type) Setter {
 	most := map[table.Kind]int64{table.Int16: math.MaxInt16, table.Int32: math.MaxInt32, table.Int64: math.MaxInt64}[t.Kind]
 	return func(v *table.Vector, row int, value []byte) error {
 		n, ok := digits(value), true
@@ -127,7 +127,7 @@ func rounded(number string) (int64, bool) {
 	return exact.Integer()
 }
 
-func toTime(t table.Type) setter {
+func toTime(t table.Type) Setter {
 	return func(v *table.Vector, row int, value []byte) error {
 		text, err := content(value)
 		if err != nil {
@@ -150,15 +150,16 @@ func toTime(t table.Type) setter {
 }
 
 // toArray accepts a JSON array, and a string in PostgreSQL's array format.
-func toArray(t table.Type) setter {
-	set, element := castTo(*t.Element), table.NewVector(t.Element.Kind.Store(), 1)
+func toArray(t table.Type) Setter {
+	set, element := CastTo(*t.Element), table.NewVector(t.Element.Kind.Store(), 1)
+	var values [][]byte
 	return func(v *table.Vector, row int, value []byte) error {
 		if value[0] != '[' {
 			return parse(v, t, row, value)
 		}
-		var values []json.RawMessage
-		if err := json.Unmarshal(value, &values); err != nil {
-			return err
+		values = values[:0]
+		if !jsonvalue.EachElement(value, func(e []byte) { values = append(values, e) }) {
+			return errors.New("it is not a valid JSON array")
 		}
 		elements := make([]table.Element, len(values))
 		for i, value := range values {
@@ -176,7 +177,7 @@ func toArray(t table.Type) setter {
 }
 
 // strictly returns the setter of an inferred column, which accepts only the values from which its type is inferred.
-func strictly(t table.Type) setter {
+func strictly(t table.Type) Setter {
 	var set func(v *table.Vector, row int, value []byte) (ok bool)
 	switch t.Kind {
 	case table.Int64:
@@ -191,7 +192,7 @@ func strictly(t table.Type) setter {
 		set = func(v *table.Vector, row int, value []byte) bool {
 			var err error
 			v.Floats[row], err = strconv.ParseFloat(raw(value), 64)
-			return err == nil
+			return err == nil && !Rounds(raw(value), v.Floats[row])
 		}
 	case table.Bool:
 		set = func(v *table.Vector, row int, value []byte) bool {
@@ -205,13 +206,13 @@ func strictly(t table.Type) setter {
 			return ok
 		}
 	default:
-		return castTo(t)
+		return CastTo(t)
 	}
 	return func(v *table.Vector, row int, value []byte) error {
 		if set(v, row, value) {
 			return nil
 		}
-		return fmt.Errorf("%.40s is not a valid %s; the type of this column was inferred from the first records of the files", value, t)
+		return fmt.Errorf("%.40s is not a valid %s; %s", value, t, InferredAdvice)
 	}
 }
 
@@ -226,4 +227,37 @@ func ExactTime(k table.Kind, text string) (int64, bool) {
 		return at.UnixMicro() / microsPerDay, at.UnixMicro()%microsPerDay == 0
 	}
 	return at.UnixMicro(), timetext.Zoned(text) == (k == table.Instant)
+}
+
+// InferredAdvice ends the message about a value that does not have the inferred type of its column.
+const InferredAdvice = "the type of this column was inferred from the first records of the files: " +
+	"set sample_size = -1 to infer it from all records, or declare it"
+
+// Rounds reports whether the float f, which was parsed from a decimal number, has lost digits of that number.
+//
+// The test is slow, so it skips fractions of up to 17 digits below 10¹³. Programs print floats in that form.
+func Rounds(number string, f float64) bool {
+	return len(number) > 15 && (len(number) > 18 || math.Abs(f) >= 1e13) && rounds(number, f)
+}
+
+func rounds(number string, f float64) bool {
+	var written, printed, digits [48]byte
+	want := significant(written[:0], number)
+	if len(want) <= 15 || len(want) <= 17 && math.Abs(f) < 1e13 {
+		return false
+	}
+	same := func(precision int) bool {
+		return bytes.Equal(want, significant(digits[:0], raw(strconv.AppendFloat(printed[:0], f, 'e', precision, 64))))
+	}
+	return !same(-1) && !same(len(want)-1)
+}
+
+// significant appends the digits of a decimal number, without its exponent and without leading and trailing zeros.
+func significant(to []byte, number string) []byte {
+	for i := 0; i < len(number) && number[i]|0x20 != 'e'; i++ {
+		if c := number[i]; c-'1' < 9 || c == '0' && len(to) > 0 {
+			to = append(to, c)
+		}
+	}
+	return bytes.TrimRight(to, "0")
 }

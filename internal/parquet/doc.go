@@ -7,7 +7,7 @@
 // The terms are those of the format: a file has row groups, a row group has a chunk for each column, and a chunk has
 // pages. A column is flat if each row has at most one value of it. Flat columns are read page by page, with values as
 // they are stored; the column's [Meaning] is its logical type. Nested columns are read and written row by row, as JSON:
-// see [Footer.ReadJSON].
+// see [Footer.Nested] and [Footer.ReadJSON].
 //
 //	footer, err := parquet.ReadFooter(r, size)
 //	c := footer.Open(r, group, column)

@@ -49,6 +49,7 @@ const (
 	Unknown                  // of a later version of the format, or for values that no simple type holds
 	List                     // a group that is a list
 	Map                      // a group that is a map
+	Interval                 // months, days and milliseconds, in 12 bytes
 )
 
 // Unit is that of times: how many there are in a second.
@@ -70,7 +71,7 @@ type Schema struct {
 	Physical Physical
 	Length   int // of each value of type Fixed
 	Optional bool
-	// Flat is false for lists, maps and groups, which only [Footer.ReadJSON] reads.
+	// Flat is false for lists, maps and groups, which [Footer.Nested] and [Footer.ReadJSON] read.
 	Flat    bool
 	Meaning Meaning
 	Unit    Unit

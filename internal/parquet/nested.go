@@ -44,7 +44,7 @@ func (f *Field) isCollection() bool {
 // the element itself: LogicalTypes.md, "Backward-compatibility rules".
 func (f *Field) wrapsElement() bool {
 	entry := &f.Fields[0]
-	return f.Meaning == List && len(entry.Fields) == 1 && !entry.Fields[0].Repeated && entry.Name != "array" && entry.Name != f.Name+"_tuple"
+	return len(entry.Fields) == 1 && !entry.Fields[0].Repeated && entry.Name != "array" && entry.Name != f.Name+"_tuple"
 }
 
 // levels are a definition level, which counts the optional and repeated fields on a path that are present, and a
@@ -84,6 +84,9 @@ func nest(elements []element, n int32, depth int, leaves *int) (fields []Field, 
 		default:
 			if f.Fields, elements, err = nest(elements, e.children, depth+1, leaves); err != nil {
 				return nil, nil, err
+			}
+			if f.Fields == nil {
+				continue // It has only empty groups.
 			}
 		}
 		fields = append(fields, f)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/bits"
 	"slices"
+	"strconv"
 )
 
 // ReadJSON calls row with each row of the file as a JSON object, which is valid until row returns. It reads the leaves
@@ -18,16 +19,19 @@ func (f *Footer) ReadJSON(r io.ReaderAt, keep func(path []string) bool, row func
 	if err != nil {
 		return err
 	}
-	root, err := f.assembler(r, &Field{Fields: fields}, nil, levels{}, keep)
+	root, err := f.assembler(r, &Field{Fields: fields}, nil, levels{}, func(path []string, s *Schema) (LeafFormat, error) {
+		if !keep(path) {
+			return nil, nil //nolint:nilnil // The leaf is not read.
+		}
+		return physicalFormat(s)
+	})
 	if err != nil || len(root.leaves) == 0 {
 		return err
 	}
 	var b []byte
 	for g := range f.Groups {
-		for _, l := range root.leaves {
-			if err := l.open(g); err != nil {
-				return err
-			}
+		if err := root.open(g); err != nil {
+			return err
 		}
 		for range f.Groups[g].Rows {
 			if b, err = root.content(b[:0]); err != nil {
@@ -37,13 +41,37 @@ func (f *Footer) ReadJSON(r io.ReaderAt, keep func(path []string) bool, row func
 				return err
 			}
 		}
-		for _, l := range root.leaves {
-			if _, more, err := l.peek(); more || err != nil {
-				return fmt.Errorf("%w: the column %q does not end with row group %d", ErrDamaged, l.schema.Name, g)
-			}
+		if err := root.checkEnd(g); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// LeafFormat appends value i of a leaf as JSON. It is called for the values of v in order, starting with 0; n is their
+// number.
+type LeafFormat func(b []byte, v *Values, i, n int) ([]byte, error)
+
+// physicalFormat formats values by their physical type.
+func physicalFormat(s *Schema) (LeafFormat, error) {
+	if p := s.Physical; p != Bool && p != Int32 && p != Int64 && p != Bytes || s.Meaning == Unsigned {
+		return nil, fmt.Errorf("%w: reading the column %q of type %s as JSON", ErrUnsupported, s.Name, s.Type())
+	}
+	return func(b []byte, v *Values, i, _ int) ([]byte, error) {
+		if v.At != nil {
+			i = int(v.At[i])
+		}
+		switch s.Physical {
+		case Bool:
+			return strconv.AppendBool(b, v.Bools[i]), nil
+		case Int32:
+			return strconv.AppendInt(b, int64(v.Int32s[i]), 10), nil
+		case Int64:
+			return strconv.AppendInt(b, v.Int64s[i], 10), nil
+		}
+		text, err := json.Marshal(v.Texts[i])
+		return append(b, text...), err
+	}, nil
 }
 
 // assembler rebuilds the values of a field from the levels of its leaves.
@@ -53,22 +81,47 @@ type assembler struct {
 	member   []byte // the name in JSON
 	children []*assembler
 	leaves   []*leafReader // all that are read below it
+	// asObject makes a map an object instead of an array of entries.
+	asObject bool
 }
 
-func (f *Footer) assembler(r io.ReaderAt, field *Field, path []string, parent levels, keep func([]string) bool) (*assembler, error) {
+func (a *assembler) open(group int) error {
+	for _, l := range a.leaves {
+		if err := l.open(group); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEnd verifies that no leaf has entries after the last row of a group.
+func (a *assembler) checkEnd(group int) error {
+	for _, l := range a.leaves {
+		if _, more, err := l.peek(); more || err != nil {
+			return fmt.Errorf("%w: the column %q does not end with row group %d", ErrDamaged, l.schema.Name, group)
+		}
+	}
+	return nil
+}
+
+// leafChoice returns the format of a leaf, or nil if the leaf is not read.
+type leafChoice func(path []string, s *Schema) (LeafFormat, error)
+
+func (f *Footer) assembler(r io.ReaderAt, field *Field, path []string, parent levels, choose leafChoice) (*assembler, error) {
 	a := &assembler{Field: field, levels: parent.within(field)}
 	a.member, _ = json.Marshal(field.Name) // a string cannot fail
-	if field.Fields == nil && len(path) > 0 && keep(path) {
-		if p := field.Physical; p != Bool && p != Int32 && p != Int64 && p != Bytes || field.Meaning == Unsigned {
-			return nil, fmt.Errorf("%w: reading the column %q of type %s as JSON", ErrUnsupported, field.Name, field.Type())
+	if field.Fields == nil && len(path) > 0 {
+		format, err := choose(path, &field.Schema)
+		if format == nil || err != nil {
+			return a, err
 		}
 		values := field.Schema
 		values.Optional = false // the leaf reader takes only values that are present
-		l := &leafReader{Column: Column{r: r, footer: f, schema: &values}, highest: a.levels}
+		l := &leafReader{Column: Column{r: r, footer: f, schema: &values}, highest: a.levels, format: format}
 		l.nested, a.leaves = l, []*leafReader{l}
 	}
 	for i := range field.Fields {
-		child, err := f.assembler(r, &field.Fields[i], append(slices.Clip(path), field.Fields[i].Name), a.levels, keep)
+		child, err := f.assembler(r, &field.Fields[i], append(slices.Clip(path), field.Fields[i].Name), a.levels, choose)
 		if err != nil {
 			return nil, err
 		}
@@ -128,6 +181,8 @@ func (a *assembler) content(b []byte) (_ []byte, err error) {
 	switch {
 	case a.Fields == nil:
 		return a.leaves[0].value(b)
+	case a.asObject:
+		return a.children[0].object(b)
 	case a.isCollection() && a.wrapsElement():
 		return a.children[0].array(b, a.children[0].children[0].value)
 	case a.isCollection():
@@ -150,6 +205,8 @@ type leafReader struct {
 	encoded                  [2]hybrid // the page's repetition and definition levels
 	repetitions, definitions []uint32  // of the current entries
 	entry, taken             int       // the next entry, and the next value
+	present                  int       // the number of values of the current entries
+	format                   LeafFormat
 }
 
 func (l *leafReader) open(group int) error {
@@ -159,6 +216,7 @@ func (l *leafReader) open(group int) error {
 			return err
 		}
 	}
+	l.definitions, l.entry = l.definitions[:0], 0
 	return l.Open(group)
 }
 
@@ -209,13 +267,13 @@ func (l *leafReader) decodeEntries(n int) error {
 	if repetition > l.highest.repetition || definition > l.highest.definition {
 		return fmt.Errorf("%w: a level is higher than the schema allows", ErrDamaged)
 	}
-	present := 0
+	l.present = 0
 	for _, d := range l.definitions {
 		if d == l.highest.definition {
-			present++
+			l.present++
 		}
 	}
-	return l.take(present)
+	return l.take(l.present)
 }
 
 func (l *leafReader) next() (levels, error) {
@@ -242,21 +300,6 @@ func (l *leafReader) value(b []byte) ([]byte, error) {
 	if next.definition != l.highest.definition {
 		return b, l.disagrees()
 	}
-	at := l.taken
-	if l.taken++; l.values.At != nil {
-		at = int(l.values.At[at])
-	}
-	var v any
-	switch l.schema.Physical {
-	case Bool:
-		v = l.values.Bools[at]
-	case Int32:
-		v = l.values.Int32s[at]
-	case Int64:
-		v = l.values.Int64s[at]
-	default:
-		v = l.values.Texts[at]
-	}
-	text, err := json.Marshal(v)
-	return append(b, text...), err
+	l.taken++
+	return l.format(b, &l.values, l.taken-1, l.present)
 }

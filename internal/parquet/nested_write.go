@@ -52,6 +52,13 @@ func (f *Writer) WriteJSON(row []byte) error {
 	return f.content(&Field{Fields: f.fields}, v, levels{}, 0)
 }
 
+// WriteField adds the value of one top-level field to the current row. A group is a map[string]any, a list is a []any,
+// a map is a list of groups with "key" and "value", and a leaf is a func(*ColumnWriter) error that adds one value.
+func (f *Writer) WriteField(field int, v any) error { return f.shred(&f.fields[field], v, levels{}, 0) }
+
+// Leaf returns the column of a top-level field that is flat.
+func (f *Writer) Leaf(field int) *ColumnWriter { return f.Columns[f.fields[field].leaf] }
+
 // shred writes a field's value to its leaves. at has the levels of the next entry, and depth counts the repeated
 // fields above this one.
 func (f *Writer) shred(field *Field, v any, at levels, depth uint32) error {
@@ -85,6 +92,9 @@ func (f *Writer) shred(field *Field, v any, at levels, depth uint32) error {
 func (f *Writer) content(field *Field, v any, at levels, depth uint32) error {
 	switch {
 	case field.Fields == nil:
+		if add, ok := v.(func(*ColumnWriter) error); ok {
+			return add(f.entry(field, at))
+		}
 		if err := f.entry(field, at).json(v); err != nil {
 			return fmt.Errorf("parquet: the column %q: %w", field.Name, err)
 		}

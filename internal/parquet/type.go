@@ -31,6 +31,8 @@ func (s *Schema) Type() string {
 		return "float16"
 	case Null:
 		return "null"
+	case Interval:
+		return "interval"
 	case Span:
 		return "time span"
 	}
@@ -146,7 +148,7 @@ func (s *Schema) convert(c int32) {
 	case 15, 16, 17, 18:
 		s.Meaning, s.Bits = Signed, 8<<(c-15)
 	case 21:
-		s.Meaning = Unknown // an interval: months, days and milliseconds
+		s.Meaning = Interval
 	}
 }
 

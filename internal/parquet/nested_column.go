@@ -1,0 +1,107 @@
+package parquet
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// Field returns the schema of a top-level column, including the fields within it.
+func (f *Footer) Field(column int) (*Field, error) {
+	fields, _, err := nest(f.elements[1:], f.elements[0].children, 0, new(int))
+	if err != nil {
+		return nil, err
+	}
+	name := f.Columns[column].Name
+	if i := slices.IndexFunc(fields, func(f Field) bool { return f.Name == name }); i >= 0 {
+		return &fields[i], nil
+	}
+	return nil, fmt.Errorf("%w: the column %q is a group without fields", ErrUnsupported, name)
+}
+
+// Entry returns the key and the value of a map. Both are nil if f is not a map.
+func (f *Field) Entry() (key, value *Field) {
+	if f.Meaning != Map || !f.isCollection() || len(f.Fields[0].Fields) != 2 {
+		return nil, nil
+	}
+	return &f.Fields[0].Fields[0], &f.Fields[0].Fields[1]
+}
+
+// Element returns the element of a list, or nil if f is not a list. A map without values is a list of its keys.
+func (f *Field) Element() *Field {
+	switch key, _ := f.Entry(); {
+	case key != nil || !f.isCollection():
+		return nil
+	case f.wrapsElement():
+		return &f.Fields[0].Fields[0]
+	}
+	element := f.Fields[0]
+	element.Repeated = false
+	return &element
+}
+
+// Nested reads a column that is not flat, row by row, as JSON. Lists are arrays, and groups and maps are objects.
+type Nested struct {
+	root   *assembler
+	footer *Footer
+	group  int
+	left   int64 // rows of the group
+}
+
+// Nested returns a reader of a field of the file. It has no rows before Open.
+func (f *Footer) Nested(r io.ReaderAt, field *Field, format func(*Schema) (LeafFormat, error)) (*Nested, error) {
+	root, err := f.assembler(r, field, []string{field.Name}, levels{}, func(_ []string, s *Schema) (LeafFormat, error) { return format(s) })
+	if err != nil {
+		return nil, err
+	}
+	if len(root.leaves) == 0 {
+		return nil, fmt.Errorf("%w: the column %q is a group without fields", ErrUnsupported, field.Name)
+	}
+	root.markMaps()
+	return &Nested{root: root, footer: f}, nil
+}
+
+func (a *assembler) markMaps() {
+	key, _ := a.Entry()
+	a.asObject = key != nil && len(a.children[0].children) == 2
+	for _, child := range a.children {
+		child.markMaps()
+	}
+}
+
+// Open continues with a row group.
+func (n *Nested) Open(group int) error {
+	n.group, n.left = group, n.footer.Groups[group].Rows
+	return n.root.open(group)
+}
+
+// Append appends the value of the next row.
+func (n *Nested) Append(b []byte) ([]byte, error) {
+	b, err := n.root.value(b)
+	if n.left--; n.left == 0 && err == nil {
+		err = n.root.checkEnd(n.group)
+	}
+	return b, err
+}
+
+// object appends the repeated entries of a map as an object. A key that is not a string is quoted.
+func (a *assembler) object(b []byte) ([]byte, error) {
+	start := len(b)
+	b, err := a.array(b, func(b []byte) ([]byte, error) {
+		key := len(b)
+		b, err := a.children[0].value(b)
+		if err != nil {
+			return b, err
+		}
+		if b[key] != '"' {
+			quoted, _ := json.Marshal(string(b[key:])) // A string cannot fail.
+			b = append(b[:key], quoted...)
+		}
+		return a.children[1].value(append(b, ':'))
+	})
+	if err == nil {
+		b[start], b[len(b)-1] = '{', '}'
+	}
+	return b, err
+}

@@ -51,10 +51,12 @@ const maxAvroBlock = 64 << 20
 // avroCursor reads blocks. A block belongs to the split in which the sync marker
 // before it begins; the header ends with one.
 type avroCursor[T any] struct {
-	in     *avroInput
-	d      splitData
-	env    *environment
-	schema *avro.Schema
+	in  *avroInput
+	d   splitData
+	env *environment
+	// decode reads the first record of a block, and skip passes over it. Both return the rest.
+	decode func(block []byte, into *T) ([]byte, error)
+	skip   func(block []byte) ([]byte, error)
 	codec  unpacking
 	sync   [16]byte
 	end    int64 // a marker at or after it is the next split's
@@ -77,24 +79,36 @@ type avroCursor[T any] struct {
 func (c *avroCursor[T]) wanted() []wanted { return c.fields }
 
 func openAvro[T any](in *input, d splitData, env *environment, fields []wanted) (cursor[T], error) {
+	c, text, err := openAvroBlocks[T](in, d, env)
+	if err != nil {
+		return nil, err
+	}
+	// Writers put names into files that the specification does not allow, such as "user-id".
+	schema, err := avro.Parse(text, avro.WithLaxNames(nil))
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%w: the Avro schema in the header: %w", errCorrupt, err), c.close())
+	}
+	if c.fields, err = matchFields(schema, fields, d.Path); err != nil {
+		return nil, errors.Join(err, c.close())
+	}
+	c.decode = func(block []byte, into *T) ([]byte, error) { return decodeAvro(schema, block, into) }
+	c.skip = func(block []byte) ([]byte, error) { return decodeAvro(schema, block, new(T)) }
+	return c, nil
+}
+
+// openAvroBlocks returns a cursor without decode and skip, and the file's schema.
+func openAvroBlocks[T any](in *input, d splitData, env *environment) (*avroCursor[T], string, error) {
 	c := &avroCursor[T]{in: &avroInput{in: in}, d: d, env: env, end: d.End, record: d.At.Line, good: d.At.Line > 0}
 	if d.End == d.Size {
 		c.end = noEnd
 	}
 	in.ahead(object.Range{From: d.Start, To: d.End})
 	schema, codec, after, err := c.header()
+	if err == nil {
+		c.codec, err = unpackingOf(codec, d.Path)
+	}
 	if err != nil {
-		return nil, err
-	}
-	// Writers put names into files that the specification does not allow, such as "user-id".
-	if c.schema, err = avro.Parse(string(schema), avro.WithLaxNames(nil)); err != nil {
-		return nil, fmt.Errorf("%w: the Avro schema in the header: %w", errCorrupt, err)
-	}
-	if c.fields, err = matchFields(c.schema, fields, d.Path); err != nil {
-		return nil, err
-	}
-	if c.codec, err = unpackingOf(codec, d.Path); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	switch {
 	case d.At.Started:
@@ -104,7 +118,7 @@ func openAvro[T any](in *input, d splitData, env *environment, fields []wanted) 
 	default:
 		c.mark, c.lost = d.Start, true
 	}
-	return c, nil
+	return c, string(schema), nil
 }
 
 // read reads on. A part of which nothing could be read is no matter of single records, which a
@@ -136,7 +150,7 @@ func (c *avroCursor[T]) readOn(into *operator.Records[T], max int) (bool, error)
 		var zero T
 		into.Values = append(into.Values, zero)
 		c.record++
-		rest, err := decodeAvro(c.schema, c.block, &into.Values[n])
+		rest, err := c.decode(c.block, &into.Values[n])
 		if err != nil {
 			into.Values[n] = zero
 			into.Values = into.Values[:n]
@@ -218,8 +232,7 @@ func (c *avroCursor[T]) load() (done bool, err error) {
 	c.count, c.loaded = count, true
 	// Go on within the block, if it was left there.
 	for i := int64(0); i < min(c.row, c.count) && len(c.block) > 0; i++ {
-		var skipped T
-		rest, err := decodeAvro(c.schema, c.block, &skipped)
+		rest, err := c.skip(c.block)
 		if err != nil {
 			return false, fmt.Errorf("%w: record %d of the Avro block at byte %d: %w", errCorrupt, i+1, at, err)
 		}

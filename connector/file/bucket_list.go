@@ -41,6 +41,9 @@ func (l *bucketLister) folder(prefix string) error {
 		if err != nil {
 			return fmt.Errorf("listing %q: %w", l.b.path(prefix), l.b.told(l.path, err))
 		}
+		if o.Folder {
+			l.skip(strings.TrimSuffix(o.Name[len(prefix):], "/"))
+		}
 		if o.Folder || hidden(o.Name[len(prefix):]) {
 			continue
 		}
@@ -70,6 +73,9 @@ func (l *bucketLister) match(dir string, elems []string) error {
 	elem, rest := elems[0], elems[1:]
 	if elem == "" && len(rest) > 0 {
 		return l.match(dir, rest)
+	}
+	if elem == anyDepth {
+		return l.matchBelow(dir, afterAnyDepth(rest))
 	}
 	if _, err := path.Match(elem, ""); err != nil {
 		return fmt.Errorf("the pattern %q is invalid at %q: %w", l.path, elem, err)
@@ -106,6 +112,21 @@ func (l *bucketLister) match(dir string, elems []string) error {
 		}
 	}
 	return nil
+}
+
+// matchBelow matches a pattern in a directory and in all directories below it.
+func (l *bucketLister) matchBelow(dir string, elems []string) error {
+	for o, err := range l.b.b.List(l.ctx, dir, "", true) {
+		if err != nil {
+			return fmt.Errorf("listing %q: %w", l.b.path(dir), l.b.told(l.path, err))
+		}
+		if o.Folder && len(o.Name) > len(dir) && !unfinishedFolder(strings.TrimSuffix(o.Name[len(dir):], "/")) {
+			if err := l.matchBelow(o.Name, elems); err != nil {
+				return err
+			}
+		}
+	}
+	return l.match(dir, elems)
 }
 
 // walk goes through what is below a sink's folder, as walk.folder does.

@@ -67,6 +67,10 @@ type csvCursor[T any] struct {
 	table  *csvTable // nil as long as no header has come
 	dialect
 	single bool
+	// header, if set, finds the header instead of the fields, and sets them.
+	header func(*finder, *lines) (*head, error)
+	// keepEmpty makes records of the rows without values.
+	keepEmpty bool
 
 	usual  *usual // nil where all rows are read one by one
 	misses int    // how often it gave up, one after the other
@@ -101,7 +105,11 @@ func (c *csvCursor[T]) begin(d splitData) error {
 		return err
 	}
 	f := newFinder(c.fields, d.Path, &c.env.set.csvSettings)
-	h, err := f.look(l)
+	look := (*finder).look
+	if c.header != nil {
+		look = c.header
+	}
+	h, err := look(f, l)
 	if err != nil {
 		return errors.Join(err, l.close())
 	}
@@ -128,7 +136,7 @@ func (c *csvCursor[T]) begin(d splitData) error {
 		c.env.ctx.Log.Info("skipping lines above the header row", "file", d.Path, "lines", h.titles)
 	}
 	if fresh && !f.long {
-		if len(f.text) == 1 && h.rows.Offset == f.at[0].Offset {
+		if len(f.text) == 1 && c.header == nil && h.rows.Offset == f.at[0].Offset {
 			l.retreat(l.prev, 0, h.rows.Line) // it was a row and no header
 		}
 		if l.offset() == h.rows.Offset {
@@ -203,7 +211,7 @@ func (c *csvCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 			return done, err
 		}
 		i++ // what is passed over costs time too
-		if len(rec) == 0 || rec[0] == c.comma && c.nothing(rec, "") {
+		if (len(rec) == 0 || rec[0] == c.comma && c.nothing(rec, "")) && !c.keeps(rec) {
 			continue
 		}
 		if reason := c.misread(rec); reason != "" {
@@ -230,6 +238,11 @@ func (c *csvCursor[T]) read(into *operator.Records[T], max int) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// keeps reports whether a row without values is a record. A comment is nil, and a blank line is a row only of one column.
+func (c *csvCursor[T]) keeps(rec []byte) bool {
+	return c.keepEmpty && rec != nil && (len(rec) > 0 || len(c.table.names) == 1)
 }
 
 // run reads the usual rows that lie in the block, up to one that is not.

@@ -17,6 +17,11 @@ type head struct {
 	titles int      // lines above the header, which nobody said are there
 	quoted bool     // all values are in quotes, those that are missing, too
 	blanks bool     // a blank follows each separator
+
+	// Only the header of a table has these.
+	line    int  // its index in finder.text
+	unnamed bool // it ends with an empty cell
+	doubt   bool // it has one cell, which may be a title
 }
 
 // finder finds out how the rows of a file are to be read, from its first lines.

@@ -146,6 +146,9 @@ func (t *csvTable) count(n int, advice string) string {
 // complain says what is wrong with the value of a column, and what to do about it.
 func (t *csvTable) complain(i int, v string, err error) string {
 	text := fmt.Sprintf("column %q: %v", t.names[i], err)
+	if t.fields[i] == nil { // The column of a table, whose error has the remedy.
+		return text
+	}
 	if advice := t.values.advice(t.fields[i], v); advice != "" {
 		text += "; " + advice
 	}

@@ -5,9 +5,10 @@
 // s3://bucket/folder. A program supports the schemes whose packages it imports: checkpoint/store/s3, which sdk/run
 // imports, checkpoint/store/cloud (gs, azblob) and connector/file/hdfs.
 //
-// A path names a file, a directory or a glob. The enumerator lists the path and divides large files into splits, and
-// the readers read the splits. With [Watch] the listing is repeated indefinitely, so that files that appear later are
-// read too. With [Follow] the source tails files that grow, such as logs.
+// A path names a file, a directory or a glob, in which ** matches any number of directories. The enumerator lists the
+// path and divides large files into splits, and the readers read the splits. With [Watch] the listing is repeated
+// indefinitely, so that files that appear later are read too. With [Follow] the source tails files that grow, such as
+// logs.
 //
 // Terms: a split is a range of one file, or the whole file. A cursor reads one split in one format. A block is a piece
 // of a file in memory from which lines are taken. For text and CSV a block is never overwritten once one of its lines

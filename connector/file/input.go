@@ -40,9 +40,10 @@ const (
 	gzipped
 	zstded
 	bzipped
+	converted // see converter
 )
 
-func (c codec) String() string { return [...]string{"plain", "gzip", "zstd", "bzip2"}[c] }
+func (c codec) String() string { return [...]string{"plain", "gzip", "zstd", "bzip2", "converted"}[c] }
 
 // codecIn tells a file's codec by its first bytes, and only by them: a .gz that is
 // plain text is read as plain text, as gzip -dcf does. A name that promises what

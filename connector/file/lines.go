@@ -77,6 +77,14 @@ func openLines(in *input, d splitData, env *environment) (*lines, error) {
 	if d.End < d.Size {
 		l.end = d.End
 	}
+	if env.set.convert != nil {
+		var err error
+		if l.src, err = env.set.convert(in); err != nil {
+			return nil, err
+		}
+		l.kind, l.form = converted, form{charset: plainText, newline: plainText.newline}
+		return l, l.seek()
+	}
 	in.ahead(object.Range{From: d.Start, To: d.End})
 	head, err := beginning(in, headSize)
 	if err != nil {
@@ -88,7 +96,10 @@ func openLines(in *input, d splitData, env *environment) (*lines, error) {
 	if l.src, err = decompress(in, l.kind); err != nil {
 		return nil, err
 	}
-	if err = l.learn(head); err == nil {
+	if err = l.learn(head); err == nil && env.documents && d.whole() && isDocument(l.begins) {
+		err = l.convertDocument()
+	}
+	if err == nil {
 		err = l.seek()
 	}
 	if err != nil {
@@ -366,6 +377,9 @@ func (l *lines) rest() []byte { return l.block[l.at:l.full] }
 
 // place says where a line is: its number where that is known, its bytes else.
 func (l *lines) place(line, offset int64) string {
+	if l.kind == converted && l.env.json {
+		return fmt.Sprintf("%s: record %d", l.d.Path, line)
+	}
 	if l.d.Start == 0 {
 		return fmt.Sprintf("%s:%d", l.d.Path, line)
 	}

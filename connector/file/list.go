@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,8 +47,13 @@ func hasGlob(path string) bool { return strings.ContainsAny(path, `*?[`) }
 // vanish during the listing are left out.
 func list(ctx context.Context, fsys fileSystem, path string, recursive bool, limit int) ([]found, error) {
 	l := lister{ctx: ctx, fs: fsys, recursive: recursive, limit: limit, path: path}
+	return l.list()
+}
+
+func (l *lister) list() ([]found, error) {
+	fsys, path := l.fs, l.path
 	if b, ok := fsys.(*bucket); ok {
-		if err := (&bucketLister{&l, b}).find(); err != nil {
+		if err := (&bucketLister{l, b}).find(); err != nil {
 			return nil, err
 		}
 		return l.sorted(), nil
@@ -76,7 +82,7 @@ func (l *lister) sorted() []found {
 		l.files[i].place = placeOf(l.files[i].path)
 	}
 	slices.SortFunc(l.files, func(a, b found) int { return strings.Compare(a.place, b.place) })
-	return l.files
+	return slices.CompactFunc(l.files, func(a, b found) bool { return a.path == b.path }) // ** can match a file in several ways.
 }
 
 // placeOf is the path. In the names that finalName makes, epochs come first and have many digits: what was written later
@@ -111,6 +117,14 @@ type lister struct {
 	path      string
 	above     trail
 	files     []found
+	// skipped is the name of a subdirectory that was not listed: of a partition, if there is one.
+	skipped string
+}
+
+func (l *lister) skip(dir string) {
+	if !unfinishedFolder(dir) && !strings.Contains(l.skipped, "=") {
+		l.skipped = cmp.Or(dir, l.skipped)
+	}
 }
 
 func (l *lister) add(path string, info fs.FileInfo) error {
@@ -161,13 +175,15 @@ func (l *lister) entry(path string, deep bool) error {
 		return fmt.Errorf("listing %q: %w", path, err)
 	case info.IsDir() && deep:
 		return l.dir(path)
+	case info.IsDir():
+		l.skip(name)
 	case info.Mode().IsRegular() && !unfinished(name):
 		return l.add(path, info)
 	}
 	return nil
 }
 
-// glob adds what matches a pattern; each element of it matches within one folder.
+// glob adds what matches a pattern; each element of it matches within one directory, except **.
 func (l *lister) glob(pattern string) error {
 	root := "."
 	rest := filepath.ToSlash(pattern)
@@ -181,6 +197,9 @@ func (l *lister) match(dir string, elems []string) error {
 	elem, rest := elems[0], elems[1:]
 	if elem == "" && len(rest) > 0 {
 		return l.match(dir, rest)
+	}
+	if elem == anyDepth {
+		return l.matchBelow(dir, afterAnyDepth(rest))
 	}
 	if _, err := filepath.Match(elem, ""); err != nil {
 		return fmt.Errorf("the pattern %q is invalid at %q: %w", l.path, elem, err)
@@ -221,4 +240,39 @@ func (l *lister) match(dir string, elems []string) error {
 		}
 	}
 	return nil
+}
+
+// anyDepth is the element of a pattern that matches any number of directories, including none.
+const anyDepth = "**"
+
+// afterAnyDepth returns what has to match after **, which at the end of a pattern matches all files.
+func afterAnyDepth(rest []string) []string {
+	for len(rest) > 0 && (rest[0] == "" || rest[0] == anyDepth) {
+		rest = rest[1:]
+	}
+	if len(rest) == 0 {
+		return []string{"*"}
+	}
+	return rest
+}
+
+// matchBelow matches a pattern in a directory and in all directories below it.
+func (l *lister) matchBelow(dir string, elems []string) error {
+	if info, err := l.fs.Stat(dir); errors.Is(err, confine.ErrDenied) {
+		return err
+	} else if err != nil || !info.IsDir() || !l.above.enter(l.fs, dir) {
+		return l.ctx.Err()
+	}
+	defer l.above.leave()
+	names, err := l.fs.List(dir)
+	if err != nil {
+		return fmt.Errorf("listing %q: %w", dir, err)
+	}
+	err = l.match(dir, elems)
+	for _, name := range names {
+		if err == nil && !unfinishedFolder(name) {
+			err = l.matchBelow(filepath.Join(dir, name), elems)
+		}
+	}
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/weirflow/weir/internal/parquet"
@@ -29,6 +30,11 @@ type settings struct {
 	view     func(ctx context.Context, note []byte) (*parquet.View, error)
 	strict   bool   // JSON Lines: unknown fields are bad
 	orTag    string // what else than a pointer makes a field optional, for messages
+
+	// sql makes messages name table options instead of Go options.
+	sql bool
+	// convert, if set, makes lines of a file.
+	convert func(*input) (io.ReadCloser, error)
 
 	fs  fileSystem // default: the operating system's
 	url string     // of a bucket, which is opened when the job runs

@@ -247,7 +247,7 @@ func testOf[V any](w table.Condition, f *field, s *parquet.Schema, constant func
 // not among these, and different from all.
 func inOrder(f *field, s *parquet.Schema) bool {
 	switch s.Meaning {
-	case parquet.Decimal, parquet.Half, parquet.Unknown:
+	case parquet.Decimal, parquet.Half, parquet.Interval, parquet.Unknown:
 		return false
 	case parquet.UUID, parquet.TimeOfDay:
 		return f.typ.Kind() != reflect.String

@@ -31,12 +31,20 @@ type environment struct {
 	// quotes says that records are CSV, where a quoted field may hold line ends.
 	quotes bool
 	json   bool // they are JSON Lines
-	// returned counts the rows of all splits, for a scan with a limit.
-	returned int64
+	// returned counts the rows of all splits, for a scan with a limit, and lastPlace orders the latest of them.
+	returned  int64
+	lastPlace string
+	// documents also accepts JSON arrays and values that span lines.
+	documents bool
+	// warned reports that the reader has logged a column that the schema lacks.
+	warned bool
 }
 
 // bad hands over a bad record. raw may be of any length.
 func (e *environment) bad(where string, raw []byte, reason string) error {
+	if e.set.sql {
+		reason = sqlMessage(reason)
+	}
 	return e.ctx.Bad(operator.BadRecord{
 		Operator: e.ctx.Name,
 		Where:    where,
@@ -93,6 +101,9 @@ func (r *reader[T]) Read(into *operator.Records[T], max int) (operator.Status, e
 		if err != nil {
 			if h.data.Named && errors.Is(err, ErrVanished) {
 				err = missingDataFile(h.data.Path)
+			}
+			if r.env.set.sql {
+				err = sqlError(err)
 			}
 			return operator.More, err
 		}

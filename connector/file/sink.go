@@ -56,6 +56,7 @@ type sinkSettings struct {
 	noHeader  bool
 	keepOpen  bool
 	exists    Existing
+	sql       bool       // the sink is that of a table definition, whose partitions are percent-encoded already
 	ids       *columnIDs // nil: all columns are written, without an id
 
 	fs  fileSystem // default: the operating system's
@@ -257,7 +258,7 @@ func (s *Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 		return nil, s.err
 	}
 	return &committer{ctx: ctx, fs: s.set.fs, url: s.set.url, format: s.format, dir: s.dir, prefix: s.set.prefix, id: sinkID(ctx.Job, ctx.Operator), attempt: ctx.Attempt,
-		open: map[string]openPart{}, exists: s.set.exists, machine: cmp.Or(s.set.testing.machine, thisMachine())}, nil
+		open: map[string]openPart{}, exists: s.set.exists, sql: s.set.sql, machine: cmp.Or(s.set.testing.machine, thisMachine())}, nil
 }
 
 // cleanPartition makes a relative path of what a partition function returned.

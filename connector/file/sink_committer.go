@@ -35,6 +35,7 @@ var ErrConflict = errors.New("another file already has the name")
 // than what the first pass asks again. Between the two the epoch gets a mark: a part
 // that has neither name after that was published, and a reader has taken it away.
 type committer struct {
+	sql     bool // messages name table options
 	ctx     *operator.CommitterContext
 	fs      fileSystem
 	url     string // of a bucket, which enter opens

@@ -141,6 +141,10 @@ func (c *committer) greet(found *earlier) error {
 	case c.exists == Replace:
 		return c.plan(found)
 	case c.exists == Refuse && (found.count("") > own || !c.ctx.Replace):
+		if c.sql {
+			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("file: %w in %s: %s; write to another directory, "+
+				"or set if_exists = 'replace' or 'append'", ErrExists, c.dir, found.describe(c.fs, c.id))}
+		}
 		return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("file: %w in %s, which IfExists(Refuse) does not allow: %s; move them away, write to another directory, or use IfExists(Replace)",
 			ErrExists, c.dir, found.describe(c.fs, c.id))}
 	}

@@ -28,13 +28,13 @@ func ParquetSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 		}
 		return s
 	}
-	var columns []parquet.Schema
+	var columns []parquet.Field
 	var adders []columnAdder
 	for _, f := range fields {
 		column, add := adderOf(f)
 		column.Name, column.Optional = f.name, f.pointer
 		if set.ids.number(&column) {
-			columns, adders = append(columns, column), append(adders, add)
+			columns, adders = append(columns, parquet.Field{Schema: column}), append(adders, add)
 		}
 	}
 	s.encoder = func(w io.Writer) (encoder[T], error) { return beginParquet[T](w, &s.set, columns, adders) }
@@ -54,9 +54,9 @@ func (ids *columnIDs) number(column *parquet.Schema) bool {
 
 var errKeptOpen = errors.New("file: KeepOpen is not supported for Parquet, whose files can be read only when they are finished; use a longer checkpoint interval (--checkpoint-interval 1m) to get fewer files")
 
-func beginParquet[T any](w io.Writer, set *sinkSettings, columns []parquet.Schema, adders []columnAdder) (encoder[T], error) {
+func beginParquet[T any](w io.Writer, set *sinkSettings, columns []parquet.Field, adders []columnAdder) (*parquetEncoder[T], error) {
 	codec := map[Codec]parquet.Codec{None: parquet.Snappy, Gzip: parquet.Gzip, Zstd: parquet.Zstd}[set.codec]
-	pw, err := parquet.NewWriter(w, columns, codec, createdBy())
+	pw, err := parquet.NewNestedWriter(w, columns, codec, createdBy())
 	if err != nil {
 		return nil, fmt.Errorf("starting a Parquet file: %w", err)
 	}
@@ -100,7 +100,7 @@ const (
 // add adds n records, column by column.
 func (e *parquetEncoder[T]) add(p unsafe.Pointer, n int) error {
 	for i, add := range e.adders {
-		if err := add(e.w.Columns[i], p, n, unsafe.Sizeof(*new(T))); err != nil {
+		if err := add(e.w.Leaf(i), p, n, unsafe.Sizeof(*new(T))); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"unsafe"
 
 	"github.com/weirflow/weir/connector"
@@ -27,9 +26,9 @@ func RowSink(dir, format string, columns []table.Column, opts ...SinkOption) *Si
 	var err error
 	switch format {
 	case "csv":
-		s.encoder = func(w io.Writer) (encoder[connector.Row], error) { return beginCSVRows(w, columns) }
+		s.encoder = func(w io.Writer) (encoder[connector.Row], error) { return beginCSVRows(w, columns, &tableOptions{}) }
 	case "parquet":
-		err = parquetRowSink(s, columns)
+		err = parquetRowSink(s, columns, false)
 	default:
 		err = fmt.Errorf("file: rows can be written as csv or parquet, but not as %q", format)
 	}
@@ -46,91 +45,45 @@ func checkText(c *table.Column, v string) error {
 	return nil
 }
 
-type csvRows struct {
-	lineBuffer
-	columns []table.Column
-	marked  int // as in a csvEncoder
-	one     table.Vector
-	line    []byte
-}
-
-func beginCSVRows(w io.Writer, columns []table.Column) (*csvRows, error) {
-	e := &csvRows{lineBuffer: newLineBuffer(w), columns: columns,
-		marked: max(0, slices.IndexFunc(columns, func(c table.Column) bool { return c.Type.Kind != table.Text })),
-		one:    table.Vector{Bools: make([]bool, 1), Integers: make([]int64, 1), Floats: make([]float64, 1), Texts: make([]string, 1)}}
-	for _, c := range columns {
-		e.line = append(appendQuoted(e.line, c.Name, ','), ',')
-	}
-	return e, e.end()
-}
-
-// end writes the line, whose last comma becomes its end.
-func (e *csvRows) end() error {
-	e.line[len(e.line)-1] = '\n'
-	_, err := e.Write(e.line)
-	e.line = e.line[:0]
-	return err
-}
-
-func (e *csvRows) encode(row *connector.Row) error {
-	e.line = e.line[:0]
-	for i, v := range *row {
-		c := &e.columns[i]
-		if !v.Null {
-			if err := checkText(c, v.Text); err != nil {
-				return err
-			}
-			e.line = appendQuoted(e.line, e.text(c.Type, v), ',')
-		}
-		e.line = append(e.line, ',')
-	}
-	if len(e.line) == len(e.columns) { // nothing but separators
-		e.line = slices.Insert(e.line, e.marked, '"', '"')
-	}
-	return e.end()
-}
-
-func (e *csvRows) text(t table.Type, v connector.Value) string {
-	switch t.Kind {
-	case table.Text, table.Decimal, table.UUID, table.TimeOfDay, table.Interval, table.Array, table.JSON:
-		return v.Text
-	}
-	e.one.Bools[0], e.one.Integers[0], e.one.Floats[0], e.one.Texts[0] = v.Integer != 0, v.Integer, v.Float, v.Text
-	return e.one.Text(t, 0)
-}
-
-func parquetRowSink(s *Sink[connector.Row], columns []table.Column) error {
+func parquetRowSink(s *Sink[connector.Row], columns []table.Column, nested bool) error {
 	if s.set.keepOpen {
 		return errKeptOpen
 	}
-	var schemas []parquet.Schema
+	var fields []parquet.Field
 	var written []int
 	for i, c := range columns {
-		if c.Type.Kind == table.Decimal && c.Type.Digits == 0 {
-			return fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires: use a type such as numeric(18,2)", c.Name)
+		field, err := parquetField(c.Name, c.Type, nested)
+		if err != nil {
+			return err
 		}
-		schema := schemaOf(c.Type)
-		if schema.Name, schema.Optional = c.Name, true; s.set.ids.number(&schema) {
-			schemas, written = append(schemas, schema), append(written, i)
+		if s.set.ids.number(&field.Schema) {
+			fields, written = append(fields, field), append(written, i)
 		}
 	}
 	s.encoder = func(w io.Writer) (encoder[connector.Row], error) {
-		adders := make([]columnAdder, len(written))
-		for at, i := range written {
-			add := valueAdder(&columns[i])
-			adders[at] = func(c *parquet.ColumnWriter, p unsafe.Pointer, n int, _ uintptr) (err error) {
+		e, err := beginParquet[connector.Row](w, &s.set, fields, nil)
+		if err != nil {
+			return nil, err
+		}
+		for field, i := range written {
+			add, flat := valueAdder(&columns[i]), fields[field].Fields == nil
+			if !flat {
+				shred := nestedAdder(e.w, field, columns[i])
+				add = func(_ *parquet.ColumnWriter, v *connector.Value) error { return shred(v) }
+			}
+			e.adders = append(e.adders, func(c *parquet.ColumnWriter, p unsafe.Pointer, n int, _ uintptr) (err error) {
 				rows := unsafe.Slice((*connector.Row)(p), n)
 				for j := 0; j < n && err == nil; j++ {
-					if v := &rows[j][i]; v.Null {
+					if v := &rows[j][i]; v.Null && flat {
 						err = c.Null()
 					} else {
 						err = add(c, v)
 					}
 				}
 				return err
-			}
+			})
 		}
-		return beginParquet[connector.Row](w, &s.set, schemas, adders)
+		return e, nil
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"unsafe"
 
 	"github.com/klauspost/compress/gzip"
@@ -222,6 +223,9 @@ func (w *writer[T]) create(key string) (*part[T], error) {
 	if err != nil {
 		return nil, err
 	}
+	if w.sink.set.sql {
+		dir = strings.ReplaceAll(dir, "%25", "%")
+	}
 	p := &part[T]{key: key, dir: dir}
 	folder := join(w.sink.dir, dir)
 	if !w.dirs[folder] {
@@ -266,7 +270,7 @@ const maxDirs = 4096
 
 // packer compresses the formats that do not do it themselves.
 func packer[T any](under io.Writer, s *Sink[T]) (io.WriteCloser, error) {
-	if s.format == "avro" || s.format == "parquet" {
+	if s.format == "avro" || s.format == "parquet" || s.format == "xlsx" {
 		return nil, nil
 	}
 	switch s.set.codec {

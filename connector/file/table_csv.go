@@ -1,56 +1,74 @@
 package file
 
 import (
-	"errors"
-	"fmt"
-	"math"
 	"reflect"
-	"strconv"
-	"strings"
+	"slices"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
 
-// csvChunks reads CSV into chunks. A record is the number of its row: the values go to the vectors of their columns.
+// csvChunks reads CSV into chunks. A record only stands for its row, whose values go to the vectors of their columns.
 type csvChunks struct {
 	*csvCursor[uint64]
+	head    *head
 	columns []table.Column
 	vectors []table.Vector
 	rows    operator.Records[uint64]
 }
 
-// openCSVTable reads columns of files that have those of the schema.
-func openCSVTable(in *input, d splitData, env *environment, s *table.Schema, columns []table.Column) (*csvChunks, error) {
-	env = &environment{set: env.set, ctx: env.ctx, quotes: true}
-	c := &csvChunks{columns: columns, vectors: make([]table.Vector, len(columns)),
-		csvCursor: &csvCursor[uint64]{in: in, env: env, fields: textFields(s.Names())}}
-	if err := c.begin(d); err != nil {
-		return nil, err
+// openCSV reads the header of a file. The cursor has no table if the file has no rows.
+func (t *Table) openCSV(in *input, d splitData, env *environment) (*csvChunks, error) {
+	env = &environment{set: env.set, ctx: env.ctx, quotes: !env.set.noQuotes}
+	c := &csvChunks{csvCursor: &csvCursor[uint64]{in: in, env: env, single: env.set.singleLine, keepEmpty: !t.options.skipEmpty}}
+	c.header = func(f *finder, l *lines) (_ *head, err error) {
+		if c.head, err = t.options.tableHeader(f, l, t.expectedNames(d.Path)); c.head != nil {
+			c.fields = textFields(c.head.names)
+		}
+		return c.head, err
 	}
-	if c.table == nil {
-		return c, nil // it has no rows
+	return c, c.begin(d)
+}
+
+// expectedNames returns the columns that the header of a file is likely to have.
+func (t *Table) expectedNames(path string) []string {
+	if t.options.declared != nil {
+		keys, _ := partitionsOf(path)
+		return slices.DeleteFunc((&table.Schema{Columns: t.options.declared}).Names(), func(name string) bool {
+			return column(keys, name) >= 0 && (t.options.hive == nil || *t.options.hive) || t.options.filename && name == filenameColumn
+		})
 	}
-	c.usual = nil
-	set1, empty := c.table.set1, c.table.empty
-	for i := range set1 {
-		set1[i], empty[i] = nil, nil
+	if t.variants == nil {
+		return nil
 	}
-	for i := range columns {
-		if at := column(c.table.names, columns[i].Name); at >= 0 {
-			set1[at] = c.setter(i)
-			if columns[i].Type.Kind == table.Text {
-				empty[at] = func(p unsafe.Pointer, _ string) error {
-					c.vectors[i].Nulls[c.row(p)] = false
-					return nil
-				}
+	return t.variants[0].names
+}
+
+// bind selects the columns that are read.
+func (c *csvChunks) bind(t *Table, columns []table.Column) {
+	c.columns, c.vectors, c.usual = columns, make([]table.Vector, len(columns)), nil
+	clear(c.table.set1)
+	clear(c.table.empty)
+	clear(c.table.fields)
+	for i, of := range columns {
+		at := column(c.table.names, of.Name)
+		if at < 0 || c.table.set1[at] != nil && c.table.names[at] != of.Name {
+			continue
+		}
+		c.table.set1[at] = c.setter(&c.vectors[i], &cellParser{typ: of.Type, inferred: !t.declared && !t.overridden[of.Name],
+			layouts: t.layouts[of.Name], numerals: numerals{decimal: t.set.decimal}})
+		if of.Type.Kind == table.Text && !slices.Contains(t.set.nulls, "") {
+			c.table.empty[at] = func(p unsafe.Pointer, _ string) error {
+				c.vectors[i].Nulls[c.row(p)] = false
+				return nil
 			}
 		}
 	}
-	return c, nil
 }
+
+// wanted returns no fields: the table compares the columns itself.
+func (c *csvChunks) wanted() []wanted { return nil }
 
 // textFields are such that any column fits.
 func textFields(names []string) []field {
@@ -66,69 +84,22 @@ func (c *csvChunks) row(p unsafe.Pointer) int {
 	return int((uintptr(p) - uintptr(unsafe.Pointer(unsafe.SliceData(c.rows.Values)))) / unsafe.Sizeof(uint64(0)))
 }
 
-func (c *csvChunks) setter(i int) setter {
-	v, kind := &c.vectors[i], c.columns[i].Type.Kind
-	var set func(row int, s string) error
-	switch kind {
-	case table.Int64:
-		set = func(row int, s string) (err error) {
-			if len(s) > 1 && s[0] == '0' {
-				return unlike(s, "an integer without leading zeros", nil)
-			}
-			if n := digits(s); n >= 0 {
-				v.Integers[row] = n
-				return nil
-			}
-			if v.Integers[row], err = strconv.ParseInt(s, 10, 64); err != nil {
-				return unlike(s, "an integer of 64 bits", err)
-			}
-			return nil
-		}
-	case table.Float64:
-		set = func(row int, s string) (err error) {
-			if v.Floats[row], err = strconv.ParseFloat(s, 64); err != nil {
-				return unlike(s, "a number", err)
-			}
-			return nil
-		}
-	case table.Decimal:
-		set = func(row int, s string) (err error) {
-			v.Numbers[row], err = table.ParseNumber(s)
-			return err
-		}
-	case table.Bool:
-		set = func(row int, s string) error {
-			if v.Bools[row] = strings.EqualFold(s, "true"); !v.Bools[row] && !strings.EqualFold(s, "false") {
-				return unlike(s, "true or false", nil)
-			}
-			return nil
-		}
-	case table.Date, table.Timestamp, table.Instant:
-		set = func(row int, s string) (err error) {
-			ok := false
-			if v.Integers[row], ok = jsonrow.ExactTime(kind, s); !ok {
-				return fmt.Errorf("%q is not a valid %s", operator.Excerpt(s, 40), kind)
-			}
-			return nil
-		}
-	default:
+func (c *csvChunks) setter(v *table.Vector, parser *cellParser) setter {
+	values := &c.table.values
+	if parser.typ.Kind == table.Text {
 		return func(p unsafe.Pointer, s string) error {
 			row := c.row(p)
-			v.Texts[row], v.Nulls[row] = s, s == ""
+			v.Texts[row], v.Nulls[row] = s, s == "" || values.nulls != nil && values.null(s)
 			return nil
 		}
 	}
 	return func(p unsafe.Pointer, s string) error {
 		row := c.row(p)
 		s = trimBlanks(s)
-		if v.Nulls[row] = s == ""; v.Nulls[row] {
+		if v.Nulls[row] = s == "" || values.nulls != nil && values.null(s); v.Nulls[row] {
 			return nil
 		}
-		err := set(row, s)
-		if err != nil && kind != table.Decimal { // which may have been asked for
-			err = fmt.Errorf("%w; the type of this column was inferred from the first records of the files", err)
-		}
-		return err
+		return parser.set(v, row, s)
 	}
 }
 
@@ -136,15 +107,7 @@ func (c *csvChunks) read(into *operator.Records[table.Chunk], _ int) (bool, erro
 	if cap(c.rows.Values) < rowsPerChunk {
 		c.rows.Values = make([]uint64, 0, rowsPerChunk)
 	}
-	c.rows.Values = c.rows.Values[:0]
-	for i := range c.columns {
-		c.vectors[i] = table.NewVector(c.columns[i].Type.Kind.Store(), rowsPerChunk)
-		nulls := make([]bool, rowsPerChunk)
-		for j := range nulls {
-			nulls[j] = true // also where a file lacks the column
-		}
-		c.vectors[i].Nulls = nulls
-	}
+	c.rows.Values, c.vectors = c.rows.Values[:0], nullVectors(c.vectors, c.columns)
 	done, err := c.csvCursor.read(&c.rows, rowsPerChunk)
 	into.Values = appendChunk(into.Values, c.vectors, len(c.rows.Values))
 	return done, err
@@ -162,117 +125,13 @@ func appendChunk(to []table.Chunk, vectors []table.Vector, n int) []table.Chunk 
 	return append(to, c)
 }
 
-// findCSV finds the columns by the header of the first file, and their types by the values.
-func findCSV(set *settings, files []found) (table.Schema, error) {
-	var s table.Schema
-	var types []guessed
-	err := sampleFiles(set, files, func(in *input, d splitData, env *environment, rows int) error {
-		if s.Columns == nil {
-			names, err := headerOf(in, d, env)
-			if err != nil {
-				return errors.Join(err, in.Close())
-			}
-			for _, n := range names {
-				s.Columns = append(s.Columns, table.Column{Name: n, Type: table.Text.Of()})
-			}
-			types = make([]guessed, len(names))
-			if _, err := in.Seek(0, 0); err != nil {
-				return errors.Join(err, in.Close())
-			}
-		}
-		c, err := openCSVTable(in, d, env, &s, s.Columns)
-		if err != nil {
-			return errors.Join(err, in.Close())
-		}
-		defer in.Close()
-		for done := c.table == nil; !done && rows > 0; {
-			var got operator.Records[table.Chunk]
-			if done, err = c.read(&got, 0); err != nil {
-				return errors.Join(err, c.close())
-			}
-			for _, chunk := range got.Values {
-				rows -= chunk.Rows
-				for i := range types {
-					types[i].texts(&chunk.Columns[i])
-				}
-			}
-		}
-		return c.close()
-	})
-	for i := range types {
-		s.Columns[i] = types[i].column(s.Columns[i].Name)
+// nullVectors replaces the elements of vectors with new ones for a chunk, in which all values are NULL.
+func nullVectors(vectors []table.Vector, columns []table.Column) []table.Vector {
+	vectors = vectors[:0]
+	for _, c := range columns {
+		v := table.NewVector(c.Type.Kind.Store(), rowsPerChunk)
+		v.Nulls = slices.Repeat([]bool{true}, rowsPerChunk)
+		vectors = append(vectors, v)
 	}
-	return s, err
-}
-
-func (g *guessed) texts(v *table.Vector) {
-	for i, s := range v.Texts {
-		if v.Null(i) || g.kind == table.Text {
-			continue
-		}
-		switch s = trimBlanks(s); {
-		case s == "":
-		case strings.EqualFold(s, "true") || strings.EqualFold(s, "false"):
-			g.see(table.Bool)
-		default:
-			_, err := strconv.ParseInt(s, 10, 64)
-			switch {
-			case err == nil && len(s) > 1 && s[0] == '0': // 00501 is a code, of which a number would lose the zeros
-				g.see(table.Text)
-				continue
-			case err == nil:
-				g.see(table.Int64)
-				continue
-			case errors.Is(err, strconv.ErrRange) && large(s):
-				g.see(table.Decimal)
-				continue
-			}
-			f, err := strconv.ParseFloat(s, 64)
-			if err == nil && (s[len(s)-1] <= '9' || math.IsNaN(f) || math.IsInf(f, 0)) && !strings.ContainsAny(s, "xX_") {
-				g.see(table.Float64)
-				continue
-			}
-			g.see(textKind(s))
-		}
-	}
-}
-
-// large reports whether a decimal has all digits of a number that is too large for an integer: a float would lose some.
-func large(s string) bool {
-	_, err := table.ParseNumber(s)
-	return err == nil
-}
-
-// headerOf reads the names of the columns. The separator is the one that makes most columns of them.
-func headerOf(in *input, d splitData, env *environment) ([]string, error) {
-	env = &environment{set: env.set, ctx: env.ctx, quotes: true}
-	l, err := openLines(in, d, env)
-	if err != nil {
-		return nil, err
-	}
-	f := newFinder(nil, d.Path, &env.set.csvSettings)
-	if err := f.read(l, 1); err != nil {
-		return nil, err
-	}
-	for i := range f.text {
-		if f.text[i] == "" {
-			continue
-		}
-		var names []string
-		for _, comma := range f.commas {
-			if values, _ := f.row(i, comma); len(values) > len(names) {
-				names = values
-			}
-		}
-		for j, n := range names {
-			names[j] = strings.Clone(strings.TrimSpace(n))
-			if _, err := strconv.ParseFloat(names[j], 64); err == nil || names[j] == "" {
-				return nil, refused(d.Path, "has %q in its first line, where column names are expected: add a header row", names[j])
-			}
-		}
-		if err := f.misread(i); err != nil || names != nil {
-			return names, err
-		}
-	}
-	return nil, refused(d.Path, "has no header row")
+	return vectors
 }

@@ -2,9 +2,9 @@ package file
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"strconv"
-	"strings"
+	"fmt"
 
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/jsonrow"
@@ -12,35 +12,37 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// jsonChunks reads JSON Lines into chunks.
+// jsonChunks reads JSON objects into chunks.
 type jsonChunks struct {
 	*lines
 	decoder *jsonrow.Decoder
+	columns []table.Column
+	vectors []table.Vector
+	// complete fails the scan at a key that is not a column, because the query expects to read all values.
+	complete bool
 }
 
-func (t *Table) decoder(columns []string) *jsonrow.Decoder {
-	if t.declared {
-		return jsonrow.Declared(&t.schema, columns)
-	}
-	return jsonrow.Inferred(&t.schema, columns)
+func openJSONLines(in *input, d splitData, env *environment) (*lines, error) {
+	return openLines(in, d, &environment{set: env.set, ctx: env.ctx, json: true, documents: true})
 }
 
-func openJSONTable(in *input, d splitData, env *environment, decoder *jsonrow.Decoder) (*jsonChunks, error) {
-	env = &environment{set: env.set, ctx: env.ctx, json: true}
-	l, err := openLines(in, d, env)
+func (t *Table) openJSON(in *input, d splitData, env *environment, columns []table.Column) (cursor[table.Chunk], error) {
+	l, err := openJSONLines(in, d, env)
 	if err != nil {
 		return nil, err
 	}
-	if oneArray(l.begins) {
-		return nil, errors.Join(refused(d.Path, "is a single JSON array, but JSON Lines requires one value per line: "+
-			"convert it, for example with jq -c '.[]'"), l.close())
+	decoder := jsonrow.Inferred
+	if t.declared {
+		decoder = jsonrow.Declared
 	}
-	return &jsonChunks{lines: l, decoder: decoder}, nil
+	return &jsonChunks{lines: l, columns: columns, complete: !t.declared && len(columns) == t.stored,
+		decoder: decoder(&table.Schema{Columns: t.schema.Columns[:t.stored]}, (&table.Schema{Columns: columns}).Names())}, nil
 }
 
 func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, error) {
-	c.decoder.Begin(rowsPerChunk)
-	defer func() { into.Values = c.decoder.End(into.Values) }()
+	rows := 0
+	c.vectors = nullVectors(c.vectors, c.columns)
+	defer func() { into.Values = appendChunk(into.Values, c.vectors, rows) }()
 	for range rowsPerChunk {
 		line, more, done, err := c.next()
 		if err != nil || !more {
@@ -48,7 +50,15 @@ func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, err
 		}
 		reason := c.misread(line)
 		if reason == "" {
-			if err := c.decoder.Append(line); err != nil {
+			switch err := c.decoder.Decode(line, c.vectors, rows); {
+			case err == nil && (!c.complete && !c.env.set.strict || c.decoder.UnknownKey() == ""):
+				rows++
+			case err == nil && c.complete:
+				return false, refused(c.where(), "has the key %.40q, which the sampled records lack: "+
+					"set sample_size = -1 to infer the columns from all records, or declare them", c.decoder.UnknownKey())
+			case err == nil:
+				reason = fmt.Sprintf("the key %.40q is not a column, and known_fields_only is set", c.decoder.UnknownKey())
+			case !errors.Is(err, jsonrow.ErrBlank):
 				reason = err.Error()
 			}
 		}
@@ -61,47 +71,41 @@ func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, err
 	return false, nil
 }
 
-// findJSON infers the columns from the keys of the first records, in the order of their first occurrence.
-func findJSON(set *settings, files []found) (table.Schema, error) {
+// describeJSON infers the columns from the keys of the first records, in the order of their first occurrence.
+func (t *Table) describeJSON(s *sampler) error {
 	var names []string
 	types := map[string]*guessed{}
-	err := sampleFiles(set, files, func(in *input, d splitData, env *environment, rows int) error {
-		c, err := openJSONTable(in, d, env, nil)
+	see := func(key string, value []byte) {
+		if types[key] == nil && (len(names) == maxColumns || key == "") {
+			t.warn("%s has an empty key or more than %d different keys, and not all are columns; declare those that you need", t.shownPath, maxColumns)
+			return
+		}
+		if types[key] == nil {
+			names, types[key] = append(names, key), &guessed{}
+		}
+		if value[0] != 'n' {
+			types[key].see(jsonKind(value), stringOf(value))
+		}
+	}
+	err := s.each(func(in *input, d splitData, env *environment) error {
+		l, err := openJSONLines(in, d, env)
 		if err != nil {
-			return errors.Join(err, in.Close())
+			return err
 		}
-		defer in.Close()
-		for done := false; !done && rows > 0; {
+		for done := false; !done && err == nil && l.line < int64(s.rows) && s.ctx.Err() == nil; {
 			var line []byte
-			var more bool
-			if line, more, done, err = c.next(); err != nil {
-				return errors.Join(err, c.close())
-			}
-			if !more {
-				continue
-			}
-			rows--
-			jsonvalue.EachMember(line, func(key string, value []byte) {
-				t := types[key]
-				if t == nil && len(names) < maxColumns {
-					t = &guessed{}
-					names, types[key] = append(names, key), t
-				}
-				if t != nil && value[0] != 'n' {
-					t.see(jsonKind(value))
-				}
-			})
+			line, _, done, err = l.next()
+			jsonvalue.EachMember(line, see)
 		}
-		return c.close()
+		return errors.Join(err, l.close())
 	})
-	if err == nil && len(names) == 0 {
-		err = refused(files[0].path, "has no JSON object in its first lines")
+	if err == nil && len(names) == 0 && t.options.declared == nil {
+		err = refused(s.files[0].path, "has no JSON object in its first lines")
 	}
-	var s table.Schema
-	for _, n := range names {
-		s.Columns = append(s.Columns, types[n].column(n))
+	for _, name := range names {
+		t.schema.Columns = append(t.schema.Columns, table.Column{Name: name, Type: types[name].typ(), Optional: true})
 	}
-	return s, err
+	return err
 }
 
 // maxColumns bounds the number of inferred columns if every record has different keys.
@@ -117,14 +121,5 @@ func jsonKind(value []byte) table.Kind {
 	case '{', '[':
 		return table.JSON
 	}
-	if strings.ContainsAny(stringOf(value), ".eE") {
-		return table.Float64
-	}
-	if _, err := strconv.ParseInt(stringOf(value), 10, 64); err != nil {
-		if large(stringOf(value)) {
-			return table.Decimal
-		}
-		return table.Float64
-	}
-	return table.Int64
+	return cmp.Or(numberKind(stringOf(value)), table.Text)
 }

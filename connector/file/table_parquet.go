@@ -1,9 +1,9 @@
 package file
 
 import (
+	"cmp"
 	"fmt"
-	"math/big"
-	"time"
+	"math"
 
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/operator"
@@ -17,6 +17,7 @@ type parquetChunks struct {
 	width       int    // the number of leading columns that chunks have; the others are read only for the filters
 	gives       []bool // which of the leading columns have values; nil means all
 	filters     []*pushedFilter
+	names       []string // of the file's columns
 	rows        []uint32 // the selection among the current rows
 }
 
@@ -24,7 +25,9 @@ type parquetChunks struct {
 type vectorColumn struct {
 	is table.Column
 	*parquet.Column
-	schema  *parquet.Schema // nil if the file lacks the column
+	schema  *parquet.Schema // nil if the file lacks the column, or if it is nested
+	nested  *nestedColumn
+	wider   *table.Type // the table's type, if the values are read with the type of is and then converted
 	index   int
 	fixed   *table.Vector   // the partition value of a column that the file lacks, or nil
 	entries *parquet.Slices // the dictionary whose strings are copied to own
@@ -48,17 +51,14 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 	if err != nil {
 		return err
 	}
+	c.names = names
 	for _, of := range columns {
 		v := &vectorColumn{is: of, index: c.column(names, of.Name)}
-		if v.index >= 0 && c.d.Named && c.footer.Columns[v.index].Meaning == parquet.Null {
+		if v.index >= 0 && c.footer.Columns[v.index].Meaning == parquet.Null {
 			v.index = -1
 		}
 		if v.index >= 0 {
-			v.schema = &c.footer.Columns[v.index]
-			if err := c.checkType(v.schema, of); err != nil {
-				return err
-			}
-			if v.Column, err = c.footer.Column(c.in, v.index); err != nil {
+			if err := c.openColumn(v); err != nil {
 				return err
 			}
 		} else if err := c.fixVector(v); err != nil {
@@ -89,6 +89,11 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 	}
 	for col := range c.opened {
 		if err := col.Skip(skip); err != nil {
+			return err
+		}
+	}
+	for col := range c.nestedColumns {
+		if err := col.skip(skip); err != nil {
 			return err
 		}
 	}
@@ -124,7 +129,20 @@ func (c *parquetChunks) opened(yield func(*parquet.Column) bool) {
 	}
 }
 
+func (c *parquetChunks) nestedColumns(yield func(*nestedColumn) bool) {
+	for _, v := range c.of {
+		if v.nested != nil && !yield(v.nested) {
+			return
+		}
+	}
+}
+
 func (c *parquetChunks) openGroup() error {
+	for col := range c.nestedColumns {
+		if err := col.Open(c.group); err != nil {
+			return err
+		}
+	}
 	for col := range c.opened {
 		if err := col.Open(c.group); err != nil {
 			return err
@@ -160,6 +178,9 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 		}
 		n = min(n, left) // A chunk ends at the end of a page.
 	}
+	for col := range c.nestedColumns {
+		n = min(n, col.limit())
+	}
 	if err := c.take(n); err != nil {
 		return false, c.failed(err)
 	}
@@ -186,10 +207,12 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 // take decodes the next n rows, and selects those that are not deleted.
 func (c *parquetChunks) take(n int) (err error) {
 	for _, v := range c.of {
-		if v.schema == nil {
-			continue
+		if v.nested != nil {
+			err = v.nested.take(n)
+		} else if v.schema != nil {
+			v.taken, err = v.Take(n)
 		}
-		if v.taken, err = v.Take(n); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -213,7 +236,15 @@ var firstRow, everyRow = func() (first [rowsPerChunk]int32, every [rowsPerChunk]
 // vector sets to to the column's values in the selected rows among the current n. It reuses the memory of to.
 func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
 	left, values := len(c.rows), v.taken
+	check := func(row int, reason string) error {
+		if reason == "" {
+			return nil
+		}
+		return refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(c.rows[row])+1, v.is.Name, reason)
+	}
 	switch {
+	case v.nested != nil:
+		return check(v.nested.fill(to, c.rows))
 	case v.fixed != nil:
 		*to = v.fixed.Pick(firstRow[:left])
 		return nil
@@ -227,39 +258,35 @@ func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
 		values.Only(c.rows, &v.some)
 		values = &v.some
 	}
-	if row, reason := v.fill(to, values, left); reason != "" {
-		return refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(c.rows[row])+1, v.is.Name, reason)
-	}
-	return nil
+	return check(v.fill(to, values, left))
 }
 
-// findParquet returns the flat columns of the first file, and the footers of the sampled files. Some writers decide per
-// file whether a column is nullable, so the other files are consulted too.
-func findParquet(set *settings, files []found) (s table.Schema, footers []*parquet.Footer, err error) {
-	for i, f := range files[:min(len(files), sampledFiles)] {
-		footer, err := footerOf(set, f)
-		if err != nil {
-			return s, nil, err
+// describeParquet sets the schema and the statistics from the footers of the sampled files.
+func (t *Table) describeParquet(s *sampler) error {
+	var rows, size int64
+	for _, f := range s.files {
+		footer, err := footerOf(s.set, f)
+		if err := cmp.Or(err, s.ctx.Err()); err != nil {
+			return err
 		}
-		footers = append(footers, footer)
-		columns := parquetColumns(footer)
-		if i == 0 {
-			s.Columns = columns
-			continue
+		columns := make([]table.Column, len(footer.Columns))
+		for i, c := range footer.Columns {
+			typ, _, _ := columnType(footer, i) // The scan reports an error if the column is read.
+			// Some writers decide for each file whether a column is nullable.
+			columns[i] = table.Column{Name: c.Name, Type: typ, Optional: c.Optional || typ.Kind == 0 || len(t.places) > sampledFiles}
 		}
-		other := table.Schema{Columns: columns}
-		names := other.Names()
-		for j := range s.Columns {
-			c := &s.Columns[j]
-			if at := column(names, c.Name); at >= 0 {
-				c.Optional = c.Optional || columns[at].Optional
-			}
+		if _, err := t.merge(f.path, columns); err != nil {
+			return err
+		}
+		if rows, size = rows+footer.Rows, size+f.size; len(t.places) <= sampledFiles {
+			t.footers = append(t.footers, footer)
 		}
 	}
-	for i := range s.Columns {
-		s.Columns[i].Optional = s.Columns[i].Optional || len(files) > sampledFiles
+	for i := range t.schema.Columns {
+		t.schema.Columns[i].Type.Kind = cmp.Or(t.schema.Columns[i].Type.Kind, table.Text)
 	}
-	return s, footers, nil
+	t.rows = int64(math.Round(float64(rows) * float64(t.size) / float64(size)))
+	return nil
 }
 
 func footerOf(set *settings, f found) (*parquet.Footer, error) {
@@ -273,129 +300,4 @@ func footerOf(set *settings, f found) (*parquet.Footer, error) {
 		return nil, fmt.Errorf("file: the footer of %s cannot be read: %w", f.path, err)
 	}
 	return footer, nil
-}
-
-func parquetColumns(footer *parquet.Footer) (all []table.Column) {
-	for i := range footer.Columns {
-		c := &footer.Columns[i]
-		if t, ok := parquetType(c); ok && c.Flat {
-			all = append(all, table.Column{Name: c.Name, Type: t, Optional: c.Optional || c.Meaning == parquet.Null})
-		}
-	}
-	return all
-}
-
-// fill converts n values to a vector. It returns the first row that cannot be converted, and the reason.
-func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
-	if to.Nulls = nil; v.Nulls != nil {
-		to.Nulls = append(to.Nulls, v.Nulls[:n]...)
-	}
-	s := c.schema
-	switch c.is.Type.Kind {
-	case table.Bool:
-		to.Bools = gather(to.Bools, v, v.Bools, n, func(b bool) bool { return b })
-	case table.Float32, table.Float64:
-		if s.Physical == parquet.Float {
-			to.Floats = gather(to.Floats, v, v.Floats, n, func(f float32) float64 { return float64(f) })
-		} else {
-			to.Floats = gather(to.Floats, v, v.Doubles, n, func(f float64) float64 { return f })
-		}
-	case table.Decimal:
-		return c.decimals(to, v, n)
-	case table.Text, table.Bytes, table.UUID:
-		if s.Meaning == parquet.Null {
-			to.Texts = make([]string, n)
-			break
-		}
-		c.texts(to, v, n)
-	case table.Timestamp, table.Instant, table.TimeOfDay:
-		switch unit := s.Unit; {
-		case s.Physical == parquet.Int96:
-			to.Integers = gather(to.Integers, v, v.Moments, n, func(m parquet.Moment) int64 { return int64(m.Day)*24*int64(time.Hour/time.Microsecond) + m.Nanos/1000 })
-		case s.Physical == parquet.Int32:
-			to.Integers = gather(to.Integers, v, v.Int32s, n, func(x int32) int64 { return int64(x) * 1000 })
-		case unit == parquet.Millis:
-			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return x * 1000 })
-		case unit == parquet.Nanos:
-			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return (x - (x%1000+1000)%1000) / 1000 })
-		default:
-			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return x })
-		}
-	default:
-		switch {
-		case s.Physical == parquet.Int64:
-			to.Integers = gather(to.Integers, v, v.Int64s, n, func(x int64) int64 { return x })
-		case s.Meaning == parquet.Unsigned:
-			to.Integers = gather(to.Integers, v, v.Int32s, n, func(x int32) int64 { return int64(uint32(x)) })
-		default:
-			to.Integers = gather(to.Integers, v, v.Int32s, n, func(x int32) int64 { return int64(x) })
-		}
-	}
-	return 0, ""
-}
-
-// gather converts n values, which may be dictionary-encoded, and reuses the memory of to. It is small enough to be
-// inlined together with as.
-func gather[From, To any](to []To, v *parquet.Values, from []From, n int, as func(From) To) []To {
-	if cap(to) < n {
-		to = make([]To, n)
-	}
-	to = to[:n]
-	for i := range to {
-		at := i
-		if v.At != nil {
-			at = int(v.At[i])
-		}
-		to[i] = as(from[at])
-	}
-	return to
-}
-
-// texts copies strings out of the page buffer. It copies a dictionary only once.
-func (c *vectorColumn) texts(to *table.Vector, v *parquet.Values, n int) {
-	if v.Entries != nil {
-		if c.entries != v.Entries {
-			c.entries, c.own = v.Entries, append(c.own[:0], v.Texts...)
-			table.Own(c.own)
-		}
-		to.Texts = gather(to.Texts, v, c.own, n, func(s string) string { return s })
-		return
-	}
-	to.Texts = gather(to.Texts, v, v.Texts, n, func(s string) string { return s })
-	table.Own(to.Texts)
-}
-
-func (c *vectorColumn) decimals(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
-	scale := int32(c.schema.Scale)
-	of := func(x int64) table.Number { return table.Number{High: x >> 63, Low: uint64(x), Scale: scale} }
-	switch {
-	case c.schema.Meaning == parquet.Unsigned:
-		to.Numbers = gather(to.Numbers, v, v.Int64s, n, func(x int64) table.Number { return table.Number{Low: uint64(x)} })
-	case c.schema.Physical == parquet.Int32:
-		to.Numbers = gather(to.Numbers, v, v.Int32s, n, func(x int32) table.Number { return of(int64(x)) })
-	case c.schema.Physical == parquet.Int64:
-		to.Numbers = gather(to.Numbers, v, v.Int64s, n, of)
-	default:
-		at, wrong := 0, -1
-		to.Numbers = gather(to.Numbers, v, v.Texts, n, func(s string) table.Number {
-			small, large := unscaled(s)
-			d := of(small)
-			if large != nil {
-				var err error
-				if d, err = decimalOf(large, scale); err != nil && wrong < 0 && !to.Null(at) {
-					wrong = at
-				}
-			}
-			at++
-			return d
-		})
-		if wrong >= 0 {
-			return wrong, table.ErrDigits.Error()
-		}
-	}
-	return 0, ""
-}
-
-func decimalOf(units *big.Int, scale int32) (table.Number, error) {
-	return table.ParseNumber(pointed(units.String(), int(scale)))
 }

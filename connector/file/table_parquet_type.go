@@ -1,26 +1,35 @@
 package file
 
 import (
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
 
-// checkType returns an error unless a column of the file can be read as the given column of the table.
-func (c *parquetChunks) checkType(s *parquet.Schema, want table.Column) error {
-	got, ok := parquetType(s)
-	if ok && (got.Equal(want.Type) || c.d.Named && storedAs(want.Type, got, s)) {
-		return nil
-	}
-	name := s.Type()
-	if ok {
-		name = got.String()
-	}
-	if c.d.Named {
+// openColumn opens a column of the file, if it can be read as the table's column.
+func (c *parquetChunks) openColumn(v *vectorColumn) error {
+	s, want := &c.footer.Columns[v.index], v.is.Type
+	stored, field, err := columnType(c.footer, v.index)
+	switch {
+	case err != nil:
+		return err
+	case stored.Equal(want), c.d.Named && storedAs(want, stored, s):
+	case c.d.Named:
 		return refused(c.d.Path, "has the column %q of type %s, but the table has it as %s: if the table's schema was changed, "+
-			"start the job again; otherwise rewrite the file, or do not select the column", want.Name, name, want.Type)
+			"start the job again; otherwise rewrite the file, or do not select the column", v.is.Name, stored, want)
+	case !holdsType(want, stored):
+		return typeConflict(c.d.Path, v.is, stored)
+	case field == nil && (!isNumber(want.Kind) || want.Kind.Store() != stored.Kind.Store()):
+		v.is.Type, v.wider = stored, &want
 	}
-	return refused(c.d.Path, "has the column %q of type %s, but other files have it as %s: read the files separately, "+
-		"or write them with the same schema", want.Name, name, want.Type)
+	if field != nil {
+		v.nested = &nestedColumn{set: jsonrow.CastTo(want)}
+		v.nested.Nested, err = c.footer.Nested(c.in, field, formatLeaf)
+		return err
+	}
+	v.schema = s
+	v.Column, err = c.footer.Column(c.in, v.index)
+	return err
 }
 
 // storedAs reports whether a data file may store a table's column of the type declared as s, which has the type stored.
@@ -47,11 +56,21 @@ func storedAs(declared, stored table.Type, s *parquet.Schema) bool {
 // parquetType returns the SQL type of a column, and whether it has one.
 func parquetType(s *parquet.Schema) (table.Type, bool) {
 	whole := s.Physical == parquet.Int32 || s.Physical == parquet.Int64
+	bytes := s.Physical == parquet.Bytes || s.Physical == parquet.Fixed
 	switch s.Meaning {
 	case parquet.Text:
-		return table.Text.Of(), true
+		return table.Text.Of(), bytes
 	case parquet.Decimal:
-		return table.Type{Kind: table.Decimal, Digits: s.Digits, Scale: s.Scale}, s.Digits <= table.MaxDigits && s.Scale >= 0 && s.Scale <= s.Digits
+		const longest = 1000
+		valid := s.Scale >= 0 && s.Scale <= s.Digits && s.Digits <= longest
+		if s.Digits > table.MaxDigits { // Only a string holds all digits.
+			return table.Text.Of(), valid && bytes
+		}
+		return table.Type{Kind: table.Decimal, Digits: s.Digits, Scale: s.Scale}, valid && (whole || bytes)
+	case parquet.Half:
+		return table.Float32.Of(), s.Physical == parquet.Fixed && s.Length == 2
+	case parquet.Interval:
+		return table.Interval.Of(), s.Physical == parquet.Fixed && s.Length == 12
 	case parquet.Date:
 		return table.Date.Of(), s.Physical == parquet.Int32
 	case parquet.TimeOfDay:

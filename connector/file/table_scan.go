@@ -32,12 +32,22 @@ func (t *Table) Statistics(columns ...string) table.Statistics {
 
 // Supports implements [connector.TableProvider]. Parquet files apply every predicate exactly: the reader skips the row
 // groups that the conditions rule out, and evaluates the row filter before it builds the other columns.
-func (t *Table) Supports(table.Predicate) table.Support {
-	if t.format == "parquet" {
+// Predicates over partition columns and file names skip files of any format.
+func (t *Table) Supports(p table.Predicate) table.Support {
+	all := func(is func(string) bool) bool {
+		return !slices.ContainsFunc(p.Columns, func(name string) bool { return !is(name) })
+	}
+	switch {
+	case t.format == "parquet" && all(t.isStored):
 		return table.Exact
+	case len(p.Columns) > 0 && all(t.isConstant):
+		return table.Inexact
 	}
 	return table.Unsupported
 }
+
+// isStored is false for the columns that are derived from a file's path or a row's position.
+func (t *Table) isStored(name string) bool { return t.schema.Find(name) < t.stored }
 
 // Scan returns a source that reads the given columns into chunks. The names must be spelled as in the schema.
 func (t *Table) Scan(columns []string) operator.Source[table.Chunk] {
@@ -46,9 +56,15 @@ func (t *Table) Scan(columns []string) operator.Source[table.Chunk] {
 
 // Source implements [connector.TableProvider].
 func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
-	if t.format != "parquet" && len(r.Predicates) > 0 {
-		r.Predicates, r.Limit = nil, 0
+	columns, predicates := r.Columns, map[table.Support][]table.Predicate{}
+	for _, p := range r.Predicates {
+		predicates[t.Supports(p)] = append(predicates[t.Supports(p)], p)
 	}
+	if len(predicates[table.Exact]) < len(r.Predicates) {
+		r.Limit = 0
+	}
+	r.Predicates = predicates[table.Exact]
+	r.Columns = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return !t.isStored(name) })
 	read := r.ColumnsRead()
 	s := t.source(read, func(c *parquetChunks) {
 		c.width = len(r.Columns)
@@ -65,8 +81,11 @@ func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 			}
 		}
 	})
+	if s.open != nil && (len(r.Columns) < len(columns) || predicates[table.Inexact] != nil) {
+		t.addComputed(s, columns, predicates[table.Inexact])
+	}
 	if r.Limit > 0 && !t.set.endless && s.open != nil {
-		s.open = limited(s.open, r.Limit)
+		s.open = limited(s.open, r.Limit, slices.Contains(columns, table.RowColumn))
 	}
 	return s
 }
@@ -107,34 +126,75 @@ func (t *Table) source(columns []string, pushDown func(*parquetChunks)) *source[
 		}
 		of = append(of, t.schema.Columns[i])
 	}
-	switch t.format {
-	case "csv":
-		s.plan = planWhole
-		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			return openCSVTable(in, d, env, &t.schema, of)
+	s.plan = t.planner()
+	s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
+		c, has, err := t.open(in, d, env, of, pushDown)
+		if err != nil || has == nil {
+			return c, err
 		}
-	case "json":
-		s.plan = planBytes
-		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			return openJSONTable(in, d, env, t.decoder(columns))
-		}
-	case "parquet":
-		s.plan = planRowGroups
-		s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-			c, err := openParquetTable(in, d, env, of)
-			if err != nil {
-				return nil, err
-			}
-			pushDown(c)
-			return c, nil
-		}
+		return c, t.checkColumns(env, d.Path, has, of)
 	}
 	return s
 }
 
-// limited makes a reader finish all its splits once it has returned limit rows.
-func limited(open opener[table.Chunk], limit int64) opener[table.Chunk] {
+func (t *Table) planner() planner {
+	switch {
+	case t.format == "parquet":
+		return planRowGroups
+	case t.format == "avro":
+		return planUncompressed
+	case t.format == "json":
+		return planJSON
+	case t.set.singleLine, t.set.noQuotes && t.set.escape == 0:
+		return planBytes
+	}
+	return planWhole
+}
+
+// open returns the cursor of a split, and the columns that the file has, if it declares them.
+func (t *Table) open(in *input, d splitData, env *environment, columns []table.Column, pushDown func(*parquetChunks)) (
+	_ cursor[table.Chunk], has []string, _ error,
+) {
+	switch t.format {
+	case "json":
+		c, err := t.openJSON(in, d, env, columns)
+		return c, nil, err
+	case "parquet":
+		c, err := openParquetTable(in, d, env, columns)
+		if err != nil {
+			return nil, nil, err
+		}
+		pushDown(c)
+		return c, c.names, nil
+	case "avro":
+		c, err := openAvroTable(in, d, env, columns)
+		if err != nil {
+			return nil, nil, err
+		}
+		return c, (&table.Schema{Columns: c.stored}).Names(), c.checkTypes()
+	}
+	c, err := t.openCSV(in, d, env)
+	if err != nil {
+		return nil, nil, err
+	}
+	if c.table != nil {
+		c.bind(t, columns)
+		has = c.table.names
+	}
+	return c, has, nil
+}
+
+// limited makes a reader finish all its splits once it has returned limit rows. If the caller needs the first rows in the
+// order of the files, rows count only against the splits that follow them.
+func limited(open opener[table.Chunk], limit int64, ordered bool) opener[table.Chunk] {
 	return func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
+		place := fmt.Sprintf("%s\x00%020d", placeOf(d.Path), d.Start)
+		if ordered && place < env.lastPlace {
+			env.returned = 0
+		}
+		if env.lastPlace = place; env.returned >= limit {
+			return skippedSplit(d.Path), nil
+		}
 		c, err := open(in, d, env)
 		if err != nil {
 			return nil, err

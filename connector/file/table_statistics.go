@@ -26,6 +26,8 @@ func (c *parquetChunks) skipsGroup() bool {
 // preserves their order.
 func (c *vectorColumn) statistics(f *parquet.Footer, group int) (s table.ColumnStatistics) {
 	switch {
+	case c.nested != nil, c.wider != nil, c.schema != nil && c.schema.Meaning == parquet.Decimal && c.is.Type.Kind != table.Decimal:
+		return s
 	case c.fixed != nil:
 		value := c.fixed.Value(c.is.Type, 0)
 		return table.ColumnStatistics{Min: value, Max: value, NullsKnown: true, Distinct: 1}
@@ -53,7 +55,7 @@ func footerStatistics(footers []*parquet.Footer, of table.Column) (all table.Col
 			return table.ColumnStatistics{}
 		}
 		v.schema = &f.Columns[v.index]
-		if t, ok := parquetType(v.schema); !ok || !t.Equal(of.Type) {
+		if t, ok := parquetType(v.schema); !ok || !v.schema.Flat || !t.Equal(of.Type) {
 			return table.ColumnStatistics{}
 		}
 		for g := range f.Groups {

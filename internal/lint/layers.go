@@ -13,8 +13,9 @@ import (
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack"},
-	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/extsort"},
-	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup"},
+	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
+		"internal/extsort"},
+	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/avrorow"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
 	{"internal/node", "internal/sqlprint"},
 	{"agent"},

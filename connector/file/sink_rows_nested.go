@@ -1,0 +1,133 @@
+package file
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/table"
+)
+
+func isNested(t table.Type) bool { return t.Kind == table.Array || t.IsRow() || t.IsMap() }
+
+// parquetField returns the Parquet schema of a column. Unless nested is set, a nested value is a string.
+func parquetField(name string, t table.Type, nested bool) (_ parquet.Field, err error) {
+	inner := func(name string, t table.Type) parquet.Field {
+		f, failed := parquetField(name, t, true)
+		err = cmp.Or(err, failed)
+		return f
+	}
+	f := parquet.Field{Schema: schemaOf(t)}
+	switch f.Name, f.Optional = name, true; {
+	case t.Kind == table.Decimal && t.Digits == 0:
+		err = fmt.Errorf("file: the column %q is a numeric without a precision, which Parquet requires: use a type such as numeric(18,2)", name)
+	case !nested:
+	case t.Kind == table.Array:
+		f = parquet.ListOf(name, inner(name, t.Item()))
+	case t.IsMap():
+		f = parquet.MapOf(name, inner(name, *t.Shape.Key), inner(name, *t.Shape.Value))
+	case t.IsRow():
+		f = parquet.StructOf(name)
+		for _, field := range t.Shape.Fields {
+			f.Fields = append(f.Fields, inner(field.Name, field.Type))
+		}
+	}
+	return f, err
+}
+
+// shredder converts a JSON value to the form that [parquet.Writer.WriteField] takes. A missing value is nil.
+type shredder func(value []byte) (any, error)
+
+// shredderOf returns the shredder of a type within the named column, for use by one goroutine.
+func shredderOf(name string, t table.Type) shredder {
+	var present func(value []byte, within func(shredder, []byte) any) (_ any, ok bool)
+	switch {
+	case t.Kind == table.Array:
+		item := shredderOf(name, t.Item())
+		present = func(value []byte, within func(shredder, []byte) any) (any, bool) {
+			var list []any
+			ok := jsonvalue.EachElement(value, func(e []byte) { list = append(list, within(item, e)) })
+			return list, ok
+		}
+	case t.IsMap():
+		key, item := shredderOf(name, *t.Shape.Key), shredderOf(name, *t.Shape.Value)
+		present = func(value []byte, within func(shredder, []byte) any) (any, bool) {
+			var list []any
+			ok := jsonvalue.EachMember(value, func(k string, v []byte) {
+				text := []byte(k)
+				if !isNested(*t.Shape.Key) {
+					text, _ = json.Marshal(k) // A string cannot fail.
+				}
+				list = append(list, map[string]any{"key": within(key, text), "value": within(item, v)})
+			})
+			return list, ok
+		}
+	case t.IsRow():
+		present = rowShredder(name, t.Shape.Fields)
+	default:
+		present = leafShredder(name, t)
+	}
+	return func(value []byte) (shredded any, err error) {
+		if len(value) == 0 || value[0] == 'n' {
+			return shredded, nil
+		}
+		shredded, ok := present(value, func(inner shredder, value []byte) any {
+			v, failed := inner(value)
+			err = cmp.Or(err, failed)
+			return v
+		})
+		if !ok {
+			err = fmt.Errorf("the column %q has the value %.40s, which is not of type %s", name, value, t.Declaration())
+		}
+		return shredded, err
+	}
+}
+
+func rowShredder(name string, fields []table.Column) func([]byte, func(shredder, []byte) any) (any, bool) {
+	members, values := jsonvalue.FoldedMembersOf((&table.Schema{Columns: fields}).Names()...), make([][]byte, len(fields))
+	var inner []shredder
+	for _, f := range fields {
+		inner = append(inner, shredderOf(name, f.Type))
+	}
+	return func(value []byte, within func(shredder, []byte) any) (any, bool) {
+		group, ok := make(map[string]any, len(fields)), members.Find(value, values)
+		for i, f := range fields {
+			group[f.Name] = within(inner[i], values[i])
+		}
+		return group, ok
+	}
+}
+
+func leafShredder(name string, t table.Type) func([]byte, func(shredder, []byte) any) (any, bool) {
+	columns := []table.Column{{Name: name, Type: t}}
+	set, add, one := jsonrow.CastTo(t), valueAdder(&columns[0]), table.Chunk{Rows: 1, Columns: []table.Vector{table.NewVector(t.Kind.Store(), 1)}}
+	return func(value []byte, _ func(shredder, []byte) any) (any, bool) {
+		err := set(&one.Columns[0], 0, value)
+		row := connector.RowOf(columns, &one, 0)
+		return func(c *parquet.ColumnWriter) error { return add(c, &row[0]) }, err == nil
+	}
+}
+
+// nestedAdder returns a function that writes the values of a nested column to a field of a file.
+func nestedAdder(w *parquet.Writer, field int, of table.Column) func(*connector.Value) error {
+	shred, one := shredderOf(of.Name, of.Type), newScratchValue()
+	return func(v *connector.Value) error {
+		if err := one.set(&of, *v); err != nil {
+			return err
+		}
+		text, err := one.AppendJSON(nil, of.Type, 0)
+		if err != nil {
+			return err
+		}
+		shredded, err := shred(bytes.TrimSpace(text))
+		if err != nil {
+			return err
+		}
+		return w.WriteField(field, shredded)
+	}
+}

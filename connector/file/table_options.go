@@ -1,0 +1,271 @@
+package file
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/table"
+)
+
+// tableOptions are the options of a table over files, for reading and for writing.
+type tableOptions struct {
+	settings
+	path, format string
+	// given maps the options that are set to the names by which they were set.
+	given map[string]string
+	// declared are the columns that the user has declared, or nil.
+	declared []table.Column
+
+	header      *bool // nil: detected
+	skipEmpty   bool
+	allText     bool
+	dateLayout  string // in the notation of package time
+	timeLayout  string
+	sheet       string
+	sampleSize  int // records; -1 means all
+	unionByName bool
+	filename    bool
+	hive        *bool // nil: only the directories below the path
+
+	partitionBy    []string
+	compression    Codec
+	exists         Existing
+	escapeFormulas bool
+}
+
+// use says what an option applies to.
+type use uint8
+
+const (
+	reading use = 1 << iota
+	writing
+	// readOnly marks an option that describes a form which is never written, so that written files could not be read back.
+	readOnly
+)
+
+// tableOption describes an option. Its first name is DuckDB's where that has the option, and the others are aliases.
+type tableOption struct {
+	names   string
+	formats string // empty means all
+	use     use
+	// set returns what the value must be if it is invalid, and otherwise "".
+	set func(value string) string
+}
+
+func (o *tableOptions) all() []tableOption {
+	const both, cells = reading | writing, "csv xlsx"
+	return []tableOption{
+		{"path", "", both, func(v string) string { o.path = v; return "" }},
+		{"format", "", both, oneOf(&o.format, map[string]string{"csv": "csv", "json": "json", "parquet": "parquet", "avro": "avro", "xlsx": "xlsx"})},
+		{"recursive", "", reading, flag(&o.recursive)},
+		{"union_by_name", "", reading, flag(&o.unionByName)},
+		{"filename", "", reading, flag(&o.filename)},
+		{"hive_partitioning", "", reading, optionalFlag(&o.hive)},
+		{"ignore_changed", "", reading, flag(&o.ignoreChanged)},
+		{"max_files", "", reading, atLeast(&o.maxFiles, 1)},
+		{"split_size", "", reading, atLeast(&o.splitSize, 1024)},
+		{"sample_size", "csv json xlsx", reading, o.setSampleSize},
+		{"max_line_size maximum_object_size", "csv json xlsx", reading, atLeast(&o.maxRecord, 1)},
+		{"encoding", "csv json", reading | readOnly, o.setEncoding},
+		{"known_fields_only", "json", reading, flag(&o.strict)},
+		{"sheet", "xlsx", both, func(v string) string { o.sheet = v; return "" }},
+		{"header", cells, both, optionalFlag(&o.header)},
+		{"skip", cells, reading | readOnly, atLeast(&o.skipRows, 0)},
+		{"skip_empty_rows", "csv", reading, flag(&o.skipEmpty)},
+		{"all_varchar", cells, reading, flag(&o.allText)},
+		{"nullstr null csv.null-literal", cells, both, o.setNulls},
+		{"decimal_separator", cells, reading | readOnly, oneOf(&o.decimal, map[string]byte{",": ',', ".": '.'})},
+		{"dateformat", cells, reading | readOnly, timeFormat(&o.dateLayout)},
+		{"timestampformat", cells, reading | readOnly, timeFormat(&o.timeLayout)},
+		{"delim delimiter sep csv.field-delimiter", "csv", both, character(&o.comma)},
+		{"comment", "csv", reading | readOnly, character(&o.comment)},
+		{"escape csv.escape-character", "csv", reading | readOnly, character(&o.escape)},
+		{"quote csv.quote-character", "csv", reading | readOnly, oneOf(&o.noQuotes, map[string]bool{"": true, `"`: false})},
+		{"null_padding", "csv", reading, flag(&o.padding)},
+		{"trim", "csv", reading, flag(&o.trim)},
+		{"single_line", "csv", reading, flag(&o.singleLine)},
+		{"partition_by partition-by", "", writing, o.setPartitionBy},
+		{"compression", "csv json parquet", writing, oneOf(&o.compression, map[string]Codec{"gzip": Gzip, "zstd": Zstd})},
+		{"if_exists", "", writing, oneOf(&o.exists, map[string]Existing{"append": Append, "replace": Replace, "fail": Refuse})},
+		{"escape_formulas", "csv", writing, flag(&o.escapeFormulas)},
+	}
+}
+
+// CheckDefinition validates the options of a table over files, without reading any.
+func CheckDefinition(d *connector.Definition) error {
+	o, err := optionsOf(d)
+	if err != nil || o.format == "" {
+		return err
+	}
+	return o.checkFormat()
+}
+
+func optionsOf(d *connector.Definition) (*tableOptions, error) {
+	o := &tableOptions{settings: settings{sql: true}, given: map[string]string{}}
+	all, values := o.all(), d.Options("")
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		i := slices.IndexFunc(all, func(known tableOption) bool { return slices.Contains(strings.Fields(known.names), name) })
+		if i < 0 {
+			var names []string
+			for _, known := range all {
+				names = append(names, known.name())
+			}
+			return nil, invalidOption(name, "is not an option of the connector file; the options are %s", strings.Join(names, ", "))
+		}
+		if other := o.given[all[i].name()]; other != "" {
+			return nil, invalidOption(name, "is another name for %s; remove one of them", other)
+		}
+		o.given[all[i].name()] = name
+		if want := all[i].set(values[name]); want != "" {
+			return nil, invalidOption(name, "is %.40q, but must be %s", values[name], want)
+		}
+	}
+	if o.escape == '"' { // Doubled quotes are always supported.
+		o.escape = 0
+	}
+	if _, err := d.Need("path"); err != nil {
+		return nil, err
+	}
+	return o, sqlError(o.validate())
+}
+
+func (t tableOption) name() string { return strings.Fields(t.names)[0] }
+
+// checkFormat rejects the options that do not apply to the format.
+func (o *tableOptions) checkFormat() error {
+	for _, known := range o.all() {
+		if name := o.given[known.name()]; name != "" && known.formats != "" && !slices.Contains(strings.Fields(known.formats), o.format) {
+			return invalidOption(name, "does not apply to the format %s; remove it", o.format)
+		}
+	}
+	return nil
+}
+
+// reject returns an error for the first given option whose use is wrong.
+func (o *tableOptions) reject(wrong func(use) bool, reason string) error {
+	for _, known := range o.all() {
+		if name := o.given[known.name()]; name != "" && wrong(known.use) {
+			return invalidOption(name, "%s", reason)
+		}
+	}
+	return nil
+}
+
+func invalidOption(name, format string, args ...any) error {
+	return &connector.OptionError{Option: name, Reason: fmt.Sprintf(format, args...)}
+}
+
+func oneOf[T any](to *T, values map[string]T) func(string) string {
+	return func(v string) string {
+		value, ok := values[strings.ToLower(v)]
+		if *to = value; !ok {
+			return "one of '" + strings.Join(slices.Sorted(maps.Keys(values)), "', '") + "'"
+		}
+		return ""
+	}
+}
+
+func flag(to *bool) func(string) string {
+	return oneOf(to, map[string]bool{"true": true, "false": false})
+}
+
+func optionalFlag(to **bool) func(string) string {
+	return oneOf(to, map[string]*bool{"true": new(true), "false": new(false)})
+}
+
+func atLeast[T int | int64](to *T, least T) func(string) string {
+	return func(v string) string {
+		n, err := strconv.Atoi(v)
+		if *to = T(n); err != nil || *to < least {
+			return fmt.Sprintf("an integer of at least %d", least)
+		}
+		return ""
+	}
+}
+
+func character(to *byte) func(string) string {
+	return func(v string) string {
+		if v == `\t` {
+			v = "\t"
+		}
+		if len(v) != 1 {
+			return `one ASCII character, or '\t' for a tab`
+		}
+		*to = v[0]
+		return ""
+	}
+}
+
+func (o *tableOptions) setSampleSize(v string) string {
+	if atLeast(&o.sampleSize, -1)(v) != "" || o.sampleSize == 0 {
+		return "a number of records, or -1 for all"
+	}
+	return ""
+}
+
+func (o *tableOptions) setEncoding(v string) string {
+	if _, err := charsetOf(v); err != nil {
+		return "an encoding such as windows-1252, macintosh, windows-1251, shift_jis, gbk or utf-16le"
+	}
+	o.encoding = v
+	return ""
+}
+
+// listOf returns the strings of a JSON array, or else the value itself.
+func listOf(v string) (all []string, isArray bool) {
+	if strings.HasPrefix(v, "[") && json.Unmarshal([]byte(v), &all) == nil {
+		return all, true
+	}
+	return []string{v}, false
+}
+
+func (o *tableOptions) setNulls(v string) string {
+	o.nulls, _ = listOf(v)
+	return ""
+}
+
+func (o *tableOptions) setPartitionBy(v string) string {
+	var isArray bool
+	if o.partitionBy, isArray = listOf(v); !isArray {
+		o.partitionBy = strings.Split(v, ",")
+	}
+	return ""
+}
+
+// sqlAdvice translates the remedies in this package's messages from Go options to table options.
+var sqlAdvice = strings.NewReplacer(
+	"set NoQuotes", "set quote = ''", "with NoQuotes", "with quote = ''", "set NullPadding", "set null_padding = true",
+	"set Comment('#')", "set comment = '#'", "of MaxRecord", "of max_line_size", "within MaxRecord", "within max_line_size",
+	"of MaxFiles", "of max_files", "but SkipRows", "but skip", "SingleLine and Follow require", "single_line requires",
+	"set file.IgnoreChanged()", "set ignore_changed = true", "with file.Parquet", "with format = 'parquet'",
+	"with file.Avro", "with format = 'avro'", "another Office file: "+saveAsCSV, "another Office file: read it with format = 'xlsx'",
+	"Decimal(',')", "decimal_separator = ','", "Decimal('.')", "decimal_separator = '.'",
+	"file: Comma is", "file: delim is", "file: Escape is", "file: escape is", "file: Comment is", "file: comment is",
+	"file: Decimal and Comma", "file: decimal_separator and delim",
+)
+
+var encodingAdvice = regexp.MustCompile(`file\.Encoding\("([^"]*)"\)`)
+
+func sqlMessage(text string) string {
+	return encodingAdvice.ReplaceAllString(sqlAdvice.Replace(text), "encoding = '$1'")
+}
+
+// sqlError returns an error whose remedy is a table option.
+func sqlError(err error) error {
+	if err == nil || sqlMessage(err.Error()) == err.Error() {
+		return err
+	}
+	translated := &flow.Failure{Domain: flow.DomainUser, Cause: err, Message: sqlMessage(err.Error())}
+	if f, ok := errors.AsType[*flow.Failure](err); ok {
+		translated.Domain, translated.Retryable = f.Domain, f.Retryable
+	}
+	return translated
+}

@@ -1,0 +1,135 @@
+package file
+
+import (
+	"fmt"
+
+	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/internal/parquet"
+	"github.com/weirflow/weir/table"
+)
+
+// columnType returns the SQL type of a top-level column, and its schema if it is nested. The type has no kind if the
+// column has only NULLs.
+func columnType(footer *parquet.Footer, i int) (table.Type, *parquet.Field, error) {
+	switch s := &footer.Columns[i]; {
+	case s.Flat && s.Meaning == parquet.Null:
+		return table.Type{}, nil, nil
+	case s.Flat:
+		return leafType(s), nil, nil
+	}
+	field, err := footer.Field(i)
+	if err != nil {
+		return table.JSON.Of(), nil, err
+	}
+	return fieldType(*field), field, nil
+}
+
+// leafType is like parquetType, but reads a column with an unknown or invalid annotation by its physical type.
+func leafType(s *parquet.Schema) table.Type {
+	t, ok := parquetType(s)
+	if !ok {
+		t, _ = parquetType(&parquet.Schema{Physical: s.Physical})
+	}
+	return t
+}
+
+func fieldType(f parquet.Field) table.Type {
+	switch key, value := f.Entry(); {
+	case f.Repeated:
+		f.Repeated = false
+		return table.ListOf(fieldType(f))
+	case f.Fields == nil:
+		return leafType(&f.Schema)
+	case key != nil:
+		return table.MapOf(fieldType(*key), fieldType(*value))
+	case f.Element() != nil:
+		return table.ListOf(fieldType(*f.Element()))
+	}
+	fields := make([]table.Column, len(f.Fields))
+	for i, inner := range f.Fields {
+		fields[i] = table.Column{Name: inner.Name, Type: fieldType(inner), Optional: true}
+	}
+	return table.RowOf(fields...)
+}
+
+// formatLeaf converts the values of a leaf like those of a flat column.
+func formatLeaf(s *parquet.Schema) (parquet.LeafFormat, error) {
+	c := vectorColumn{is: table.Column{Type: leafType(s)}, schema: s}
+	var values table.Vector
+	return func(b []byte, v *parquet.Values, i, n int) ([]byte, error) {
+		if i == 0 {
+			if _, reason := c.fill(&values, v, n); reason != "" {
+				return b, fmt.Errorf("%w: the field %q: %s", parquet.ErrDamaged, s.Name, reason)
+			}
+		}
+		return values.AppendJSON(b, c.is.Type, i)
+	}, nil
+}
+
+// nestedColumn reads a list, a map or a struct.
+type nestedColumn struct {
+	*parquet.Nested
+	set  jsonrow.Setter
+	json []byte // the current rows
+	ends []int
+}
+
+// take reads the next n rows.
+func (c *nestedColumn) take(n int) (err error) {
+	c.json, c.ends = make([]byte, 0, len(c.json)), append(c.ends[:0], 0) // Chunks share the memory of the previous rows.
+	for i := 0; i < n && err == nil; i++ {
+		c.json, err = c.Append(c.json)
+		c.ends = append(c.ends, len(c.json))
+	}
+	return err
+}
+
+// nestedChunkBytes is the approximate size of a nested column in a chunk.
+const nestedChunkBytes = 1 << 20
+
+// limit returns the number of rows to read next, by the size of the previous ones.
+func (c *nestedColumn) limit() int {
+	rows := max(len(c.ends), 1)
+	return max(min(4*rows, nestedChunkBytes*rows/max(len(c.json), 1)), 1)
+}
+
+func (c *nestedColumn) skip(n int64) (err error) {
+	var discarded []byte
+	for ; n > 0 && err == nil; n-- {
+		discarded, err = c.Append(discarded[:0])
+	}
+	return err
+}
+
+// fill sets a vector to some of the current rows.
+func (c *nestedColumn) fill(to *table.Vector, rows []uint32) (row int, reason string) {
+	*to = table.NewVector(table.InTexts, len(rows))
+	for i, row := range rows {
+		if value := c.json[c.ends[row]:c.ends[row+1]]; value[0] == 'n' {
+			to.SetNull(i, len(rows))
+		} else if err := c.set(to, i, value); err != nil {
+			return i, err.Error()
+		}
+	}
+	return 0, ""
+}
+
+// widen converts the n values of a vector to a type that [widerType] has chosen.
+func widen(v *table.Vector, n int, from, to table.Type) (row int, reason string) {
+	wide := table.NewVector(to.Kind.Store(), n)
+	for i := range n {
+		if v.Null(i) {
+			continue
+		}
+		if to.Kind == table.Float64 && from.Kind.Store() == table.InIntegers {
+			if wide.Floats[i] = float64(v.Integers[i]); int64(wide.Floats[i]) != v.Integers[i] {
+				return i, fmt.Sprintf("other files have it as %s, which cannot hold %d; read the files separately", to, v.Integers[i])
+			}
+		} else if err := wide.SetText(to, i, v.Text(from, i)); err != nil {
+			return i, err.Error()
+		}
+	}
+	wide.Nulls = v.Nulls
+	*v = wide
+	return 0, ""
+}

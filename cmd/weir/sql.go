@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -33,8 +35,9 @@ func newSQLCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sql [FILE]",
 		Short: "Run SQL over files and streams",
-		Long: `SQL runs queries over CSV, JSON Lines and Parquet files. In place of a table name, write the path of a file or
-directory, or a glob pattern, in single quotes. docs/reference/sql.md describes the language and streaming queries.
+		Long: `SQL runs queries over CSV, JSON, Parquet, Avro and Excel files. In place of a table name, write the path of a
+file or directory, or a glob pattern, in single quotes. read_csv('/dev/stdin') and read_json('/dev/stdin') read the
+standard input. docs/reference/sql.md describes the language and streaming queries.
 
 Statements are read from -e, a file, or standard input. On a terminal, weir sql without statements starts an interactive shell.
 
@@ -106,7 +109,14 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	if err := s.check(cmd.Flags()); err != nil {
 		return err
 	}
-	say := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "weir: "+display.Line(text)) }
+	bar := &sqlprint.Bar{To: cmd.ErrOrStderr()}
+	if isTerminal(bar.To) {
+		s.options.Progress = bar.Set
+	}
+	stdin := &spooledInput{from: cmd.InOrStdin()}
+	defer stdin.remove()
+	s.options.Stdin = sync.OnceValues(stdin.spool)
+	say := func(text string) { fmt.Fprintln(bar.Above(bar.To), "weir: "+display.Line(text)) }
 	s.options.Drivers, s.options.Say, s.options.SayJobLog = sqlDrivers(s.remote.cluster.streamConnection), say, true
 	s.options.Runner = local.Runner{Stopping: func() (context.Context, context.CancelFunc) {
 		ctx, cancel := awaitCheckpoint()
@@ -119,7 +129,7 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	case given && len(args) > 0:
 		return misuse("pass the statements either with -e or in %s, not both", args[0])
 	case !given && len(args) == 0 && !s.remote.submit && isTerminal(cmd.InOrStdin()) && isTerminal(cmd.OutOrStdout()):
-		return newSQLPrompt(current, s.format).run(cmd.Context())
+		return newSQLPrompt(current, s.format, bar).run(cmd.Context())
 	case !given:
 		b, name, err := readSQL(cmd.InOrStdin(), args)
 		if err != nil {
@@ -136,7 +146,7 @@ func (s *sqlCommand) run(cmd *cobra.Command, args []string) error {
 	case s.remote.submit:
 		return s.remote.run(cmd, s.options, s.script, source)
 	}
-	if err := current.RunScript(cmd.Context(), all, func() session.Output { return sqlOutput(cmd.OutOrStdout(), s.format) }); err != nil {
+	if err := current.RunScript(cmd.Context(), all, func() session.Output { return sqlOutput(cmd.OutOrStdout(), s.format, bar) }); err != nil {
 		return fmt.Errorf("%s: %w", source, err)
 	}
 	return nil
@@ -153,17 +163,48 @@ func awaitCheckpoint() (context.Context, context.CancelFunc) {
 }
 
 // sqlOutput returns the output for one statement. On a terminal, a table with retractions is updated in place.
-func sqlOutput(w io.Writer, format string) session.Output {
-	if format != "table" || !isTerminal(w) {
+func sqlOutput(w io.Writer, format string, bar *sqlprint.Bar) session.Output {
+	switch {
+	case !isTerminal(w):
 		return sqlprint.Print(w, format)
+	case format != "table":
+		return sqlprint.PrintEscaped(bar.Above(w), format)
 	}
-	return sqlprint.Screen(w, func() (width, height int) {
+	return sqlprint.Screen(bar.Above(w), func() (width, height int) {
 		width, height, err := term.GetSize(int(w.(*os.File).Fd()))
 		if err != nil || width == 0 {
 			return 80, 24
 		}
 		return width, height
 	})
+}
+
+// spooledInput copies the standard input to a temporary file, because a query reads its input more than once.
+type spooledInput struct {
+	from io.Reader
+	path string
+}
+
+func (s *spooledInput) spool() (string, error) {
+	if isTerminal(s.from) {
+		return "", errors.New("the standard input is a terminal: pipe the data into weir sql -e")
+	}
+	f, err := os.CreateTemp("", "weir-stdin-")
+	if err != nil {
+		return "", err
+	}
+	s.path = f.Name()
+	n, err := io.Copy(f, s.from)
+	if err == nil && n == 0 {
+		err = errors.New("the standard input has no data: pipe the data into it, and pass the statements with -e or in a file")
+	}
+	return s.path, errors.Join(err, f.Close())
+}
+
+func (s *spooledInput) remove() {
+	if s.path != "" {
+		_ = os.Remove(s.path) // The system cleans its temporary directory.
+	}
 }
 
 // readSQL reads the named file, or else the standard input unless it is a terminal.

@@ -23,6 +23,7 @@ import (
 type sqlPrompt struct {
 	session *session.Session
 	format  string
+	bar     *sqlprint.Bar
 	out     io.Writer // results and messages
 	// keys is the terminal's input and its echo. raw switches the terminal to raw mode until undo is called.
 	keys io.ReadWriter
@@ -43,9 +44,9 @@ Tab completes keywords, tables, columns and files. Ctrl-C cancels a query, or cl
 `
 
 // newSQLPrompt returns a shell on the process's terminal.
-func newSQLPrompt(s *session.Session, format string) *sqlPrompt {
+func newSQLPrompt(s *session.Session, format string, bar *sqlprint.Bar) *sqlPrompt {
 	in := int(os.Stdin.Fd())
-	p := &sqlPrompt{session: s, format: format, out: os.Stdout, size: func() (int, int, error) { return term.GetSize(in) },
+	p := &sqlPrompt{session: s, format: format, bar: bar, out: os.Stdout, size: func() (int, int, error) { return term.GetSize(in) },
 		keys: struct {
 			io.Reader
 			io.Writer
@@ -168,7 +169,7 @@ func (p *sqlPrompt) statements(ctx context.Context, text string) {
 	defer stop()
 	all, err := session.Parse(text)
 	if err == nil {
-		err = p.session.RunScript(ctx, all, func() session.Output { return sqlOutput(p.out, p.format) })
+		err = p.session.RunScript(ctx, all, func() session.Output { return sqlOutput(p.out, p.format, p.bar) })
 	}
 	p.names.known = nil
 	switch {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/weirflow/weir/sql/session/host"
@@ -18,8 +19,13 @@ var Formats = []string{"table", "json", "csv"}
 
 // Print returns an output that writes rows as an aligned table, as JSON Lines, or as CSV. In CSV, NULL is an empty field
 // and an empty string is quoted.
-func Print(w io.Writer, format string) host.Output {
-	p := printer{w: bufio.NewWriter(w)}
+func Print(w io.Writer, format string) host.Output { return printTo(w, format, false) }
+
+// PrintEscaped is like [Print] for a terminal, which must not receive the control characters in the data.
+func PrintEscaped(w io.Writer, format string) host.Output { return printTo(w, format, true) }
+
+func printTo(w io.Writer, format string, escaped bool) host.Output {
+	p := printer{w: bufio.NewWriter(w), escaped: escaped}
 	switch format {
 	case "json":
 		return &jsonPrinter{printer: p}
@@ -32,6 +38,7 @@ func Print(w io.Writer, format string) host.Output {
 type printer struct {
 	w       *bufio.Writer
 	columns []table.Column
+	escaped bool
 }
 
 func (p *printer) Begin(columns []table.Column) error {
@@ -57,9 +64,29 @@ func (p *jsonPrinter) Rows(c *table.Chunk) (err error) {
 		if p.row, err = p.encoder.Append(p.row[:0], c, i); err != nil {
 			return err
 		}
+		if p.escaped {
+			p.row = escapeJSON(p.row)
+		}
 		p.w.Write(append(p.row, '\n'))
 	}
 	return p.w.Flush()
+}
+
+// escapeJSON escapes the control characters that JSON allows in strings.
+func escapeJSON(line []byte) (escaped []byte) {
+	for _, r := range string(line) {
+		if r > ' ' && isControl(r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, r)
+		} else {
+			escaped = utf8.AppendRune(escaped, r)
+		}
+	}
+	return escaped
+}
+
+// isControl includes the characters that change the direction of text.
+func isControl(r rune) bool {
+	return unicode.IsControl(r) || r >= utf8.RuneSelf && (r == utf8.RuneError || unicode.Is(unicode.Bidi_Control, r))
 }
 
 type csvPrinter struct{ printer }
@@ -89,6 +116,9 @@ func (p *csvPrinter) Rows(c *table.Chunk) error {
 func (p *csvPrinter) field(i int, s string) {
 	if i > 0 {
 		p.w.WriteByte(',')
+	}
+	if p.escaped {
+		s = Escape(s)
 	}
 	if s != "" && !strings.ContainsAny(s, ",\"\r\n") && s[0] != ' ' && s[len(s)-1] != ' ' {
 		p.w.WriteString(s)
@@ -156,7 +186,7 @@ func (p *tablePrinter) Live() { p.live = true }
 
 // Escape replaces line breaks and other control characters with escape sequences.
 func Escape(s string) string {
-	if strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == utf8.RuneError || r >= 0x80 && r < 0xa0 }) < 0 {
+	if !strings.ContainsFunc(s, isControl) {
 		return s
 	}
 	q := fmt.Sprintf("%q", s)

@@ -18,7 +18,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
@@ -115,7 +114,7 @@ func function(f *session.Function, err error) Option {
 		switch {
 		case err != nil:
 			return err
-		case slices.Contains(session.Functions(), strings.ToLower(f.Name)):
+		case session.ReservedFunction(strings.ToLower(f.Name)):
 			return fmt.Errorf("SQL already has a function %s; give yours another name", f.Name)
 		}
 		return register(n.Functions, "functions", f.Name, f)

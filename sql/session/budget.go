@@ -6,9 +6,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
@@ -81,7 +83,9 @@ func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, bui
 		if err != nil {
 			return err
 		}
+		finish := n.reportProgress(p, o.Registry)
 		err = n.runner().Run(ctx, job, o)
+		finish()
 		if !errors.Is(err, mempool.ErrExhausted) || o.State.Backend != host.Memory || !usesState(job.Graph) || hasWritten(o.Registry) {
 			return statementError(err)
 		}
@@ -93,6 +97,9 @@ func (n *Session) run(ctx context.Context, p *physical.Plan, o host.Options, bui
 func statementError(err error) error {
 	if exhausted, ok := errors.AsType[*mempool.ExhaustedError](err); ok {
 		return exhausted
+	}
+	if f, ok := errors.AsType[*flow.Failure](err); ok && f.Cause != nil && errors.Is(f.Cause, operator.ErrBadRecord) {
+		return f.Cause // It has the position of the record.
 	}
 	return causeInStatement(err)
 }

@@ -66,6 +66,9 @@ func splitJobScript(text string) (before []parse.Statement, inserts []*parse.Ins
 				Instead("enclose the INSERTs in EXECUTE STATEMENT SET BEGIN … END, or submit each in a script of its own")
 		case jobInserts(s) != nil:
 			inserts = jobInserts(s)
+		case writtenQuery(s) != nil:
+			return nil, nil, parse.Errorf(s.At(), "", "COPY and CREATE TABLE … WITH (…) AS cannot be submitted to a cluster").
+				Instead("declare the table's columns, and write INSERT INTO name SELECT …")
 		case sets && inserts != nil:
 			return nil, nil, parse.Errorf(s.At(), "", "a setting has no effect after the INSERT").Instead("move it before the INSERT")
 		case !sets && !isDefinition(s):

@@ -17,6 +17,8 @@ import (
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
 	o.Rules.RequiredOnly, o.Rules.Now = n.testing.plain, n.Now
 	o.Rules.BroadcastBytes = cmp.Or(o.Rules.BroadcastBytes, n.testing.broadcast, n.broadcastLimit())
+	defer func(outer *compile.Options) { n.compiling = outer }(n.compiling)
+	n.compiling = &o
 	p, err := compile.Compile(ctx, n, statements, o)
 	if err != nil || n.testing.compiled == nil {
 		return p, err
@@ -47,7 +49,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 		if statements[i].Sink, err = n.sinkOf(t); err != nil {
 			return nil, err
 		}
-		statements[i].Ordered = len(t.Key) == 0 && !o.Rules.Version1 // Version 1 plans ignore the ORDER BY of an INSERT.
+		statements[i].Unordered = len(t.Key) > 0 || o.Rules.Version1 // Version 1 plans ignore the ORDER BY of an INSERT.
 		driver, err := n.sinkDriver(t)
 		if err != nil {
 			return nil, err

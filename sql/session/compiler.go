@@ -33,3 +33,6 @@ func Keywords() []string { return parse.Keywords() }
 
 // Functions returns the sorted names of all built-in functions.
 func Functions() []string { return function.Names() }
+
+// ReservedFunction reports whether a user-defined function must not have a name.
+func ReservedFunction(name string) bool { return !function.Overridable(name) }

@@ -3,7 +3,6 @@ package session
 import (
 	"bytes"
 	"fmt"
-	"strconv"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/internal/jsonrow"
@@ -62,32 +61,4 @@ func decodeMessage(ctx *operator.ReaderContext, d *jsonrow.Decoder, m *connector
 		where = fmt.Sprintf("partition %d of %q, offset %d", m.Partition, m.Topic, m.Offset)
 	}
 	return ctx.Bad(operator.BadRecord{Operator: ctx.Name, Where: where, Reason: err.Error(), Time: m.Time, Raw: raw})
-}
-
-// The options that set the policy for messages that cannot be decoded.
-const (
-	badRecords         = "bad-records"
-	badRecordsMaxCount = "bad-records.max-count"
-)
-
-// badPolicy returns the policy that the options select for a table.
-func badPolicy(options *connector.Definition, of connector.Table) (p operator.BadPolicy, err error) {
-	_, hasMessages := of.(*messageTable)
-	mode, limit := options.Option(badRecords), options.Option(badRecordsMaxCount)
-	p.MaxCount, err = strconv.ParseInt(limit, 10, 64)
-	switch {
-	case limit != "" && (err != nil || p.MaxCount < 1):
-		return p, &connector.OptionError{Option: badRecordsMaxCount, Reason: fmt.Sprintf("is %q, but must be a positive integer", limit)}
-	case limit != "" && mode != "skip":
-		return p, &connector.OptionError{Option: badRecordsMaxCount, Reason: "requires 'bad-records' = 'skip'"}
-	case mode != "" && !hasMessages:
-		return p, &connector.OptionError{Option: badRecords, Reason: "applies only to tables over topics and streams; remove it"}
-	case mode == "skip":
-		p.Mode = operator.BadSkip
-	case mode != "" && mode != "fail":
-		return p, &connector.OptionError{Option: badRecords, Reason: fmt.Sprintf("is %q, but must be fail or skip", mode)}
-	case hasMessages:
-		p.Remedy = "to continue past such records, add 'bad-records' = 'skip' to the options of the table"
-	}
-	return p, nil
 }

@@ -105,7 +105,7 @@ func TestFilesAndStreamsAgree(t *testing.T) {
 }
 
 func TestBadRecords(t *testing.T) {
-	values := []string{`{"k":"a","v":1}`, `{"k":"bad","v":"n/a"}`, `{"k":`, "{\"k\":\"\xff\"}", "\ufeff{}", `{"v":2}`}
+	values := []string{`{"k":"a","v":1}`, `{"k":"bad","v":"n/a"}`, `{"k":`, "{\"k\":\"\xff\"}", "[]", "\ufeff" + `{"v":2}`}
 	var notes []string
 	query := func(options string, values ...string) ([]string, error) {
 		notes = nil
@@ -135,7 +135,7 @@ func TestBadRecords(t *testing.T) {
 		{"", values, `partition 3 of "t", offset 41: column "v"`},
 		{", 'bad-records' = 'fail'", values, "add 'bad-records' = 'skip'"},
 		{"", values[3:], "not valid UTF-8"},
-		{"", values[4:], "byte order mark"},
+		{"", values[4:], "not a JSON object"},
 		{", 'bad-records' = 'skip', 'bad-records.max-count' = '3'", values, "the limit of 3 bad records"},
 		{", 'bad-records' = 'skip', 'bad-records.max-count' = '0'", nil, "must be a positive integer"},
 		{", 'bad-records.max-count' = '3'", nil, "requires 'bad-records' = 'skip'"},
@@ -147,13 +147,12 @@ func TestBadRecords(t *testing.T) {
 	}
 }
 
-// A fixed set of files does not accept the option and then ignore it.
 func TestBadRecordsOfFiles(t *testing.T) {
 	create := "CREATE TABLE e (v int) WITH (connector = 'file', format = 'json', path = '" + writeLines(t, "e.jsonl", []string{`{"v":"n/a"}`}) + "'"
-	if _, err := ask(t, create+", 'bad-records' = 'skip'); SELECT * FROM e", Session{}); !strings.Contains(fmt.Sprint(err), "bad-records") {
-		t.Errorf("the error is %v", err)
+	if rows, err := ask(t, create+", 'bad-records' = 'skip'); SELECT count(v) FROM e", Session{}); err != nil || !slices.Equal(rows, []string{"0"}) {
+		t.Errorf("the result is %q, %v", rows, err)
 	}
-	if _, err := ask(t, create+"); SELECT * FROM e", Session{}); !strings.Contains(fmt.Sprint(err), "correct or remove the record") {
+	if _, err := ask(t, create+"); SELECT * FROM e", Session{}); !strings.Contains(fmt.Sprint(err), "add ignore_errors = true") {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
 )
@@ -87,7 +88,7 @@ func (l *droppedRows) report(final bool) {
 // skippingScan returns the scan of an operator if its table skips bad records, and otherwise nil.
 func skippingScan(o *physical.Operator) *logical.Scan {
 	if scan, ok := o.Node.(*logical.Scan); ok {
-		if t, ok := scan.Table.(*connectorTable); ok && t.bad.Mode == operator.BadSkip {
+		if t, ok := scan.Table.(exec.BadRecordTable); ok && t.BadPolicy().Mode == operator.BadSkip {
 			return scan
 		}
 	}

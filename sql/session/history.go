@@ -86,7 +86,7 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 // openFiles opens the files, and binds the casts of their columns to the stream's types.
 func (h *historyTable) openFiles(ctx context.Context, n *Session, at parse.Place, path string) error {
 	schema := h.Schema()
-	files, err := openFiles(ctx, path, schema.Columns)
+	files, err := n.openFiles(ctx, &parse.Table{Path: path}, schema.Columns)
 	if err != nil {
 		return &connector.OptionError{Option: "history", Reason: "cannot be read: " + err.Error()}
 	}

@@ -32,6 +32,11 @@ var selectingOptions = map[string]string{
 	"history": "history", "history.until": "history.until", "history.overlap": "history.overlap",
 }
 
+// toleranceOptions are the options of files that change no row which a job has read without them. All others are part of
+// the identity of a source.
+var toleranceOptions = []string{"format", "union_by_name", "null_padding", "ignore_changed", "max_files", "max_line_size",
+	"maximum_object_size", "sample_size", "split_size", "compression", "if_exists"}
+
 // serverOptions hold the addresses of servers.
 var serverOptions = []string{"url", "hosts", "brokers", "properties.bootstrap.servers", "catalog", "uri"}
 
@@ -133,7 +138,13 @@ func (n *Session) sourceIdentity(from *parse.Table) (identity string, servers []
 	case from == nil:
 		return "", nil
 	case from.Path != "":
-		return fmt.Sprintf("file path='%s'", cleanPath(from.Path)), nil
+		identity, options := fmt.Sprintf("file path='%s'", cleanPath(from.Path)), optionMap(from.Options)
+		for _, key := range slices.Sorted(maps.Keys(options)) {
+			if !slices.Contains(toleranceOptions, key) && !slices.Contains(badRecordOptions, key) {
+				identity += fmt.Sprintf(" %s='%s'", key, options[key])
+			}
+		}
+		return identity, nil
 	case n.catalog.ScannedTable(from.Name) != nil:
 		return n.tableIdentity(n.catalog.ScannedTable(from.Name))
 	case n.Given[strings.Join(from.Name, ".")] != nil:

@@ -169,7 +169,7 @@ func TestFormatsHoldAll(t *testing.T) {
 			t.Errorf("%s: %v\n%s", format, err, difference(got, want))
 		}
 	}
-	for with, want := range map[string]string{", format = 'parquet'": "use a type such as numeric(18,2)", "": "does not specify the format"} {
+	for with, want := range map[string]string{", format = 'parquet'": "use a type such as numeric(18,2)", "": "must be 'parquet', 'csv'"} {
 		_, err := ask(t, "CREATE TABLE t (n numeric) WITH (connector = 'file', path = '"+t.TempDir()+"'"+with+"); INSERT INTO t VALUES (1)", Session{})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

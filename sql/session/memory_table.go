@@ -28,11 +28,12 @@ func (n *Session) newMemoryTable(ctx context.Context, t *parse.CreateTable) (*me
 			return nil, err
 		}
 		k.Chunks, k.bytes = rows.chunks, rows.bytes
-		for i, c := range rows.columns {
-			c.Optional = true
-			rows.columns[i] = c
+		if k.Of.Columns, err = n.columns(ctx, t.Query); err != nil { // Unlike those of a plan, they have their shapes.
+			return nil, err
 		}
-		k.Of.Columns = rows.columns
+		for i := range k.Of.Columns {
+			k.Of.Columns[i].Optional = true
+		}
 	} else {
 		// The binder resolves the types, in a query that casts NULL to each.
 		q := &parse.Select{Place: t.Place}
@@ -68,14 +69,8 @@ func (n *Session) insertIntoMemory(ctx context.Context, s *parse.Insert, k *memo
 	}
 	t := *k.definition
 	if t.Query != nil {
-		t.Columns = nil
-		for _, c := range k.Of.Columns {
-			all, err := parse.Parse("select null::" + c.Type.String())
-			if err != nil {
-				return err
-			}
-			cast := all[0].(*parse.Query).Body.(*parse.Select).Items[0].Expr.(*parse.Cast)
-			t.Columns = append(t.Columns, parse.ColumnDefinition{Place: s.Place, Name: c.Name, Type: cast.Type})
+		if t.Columns, err = declare(s.Place, k.Of.Columns); err != nil {
+			return err
 		}
 	}
 	q, err := castToTable(s, &t, len(given))

@@ -29,6 +29,11 @@ type Options struct {
 	// SayJobLog also passes the warnings and restarts of running jobs to Say, such as waits and retries. Say is then
 	// called from the jobs' goroutines.
 	SayJobLog bool
+	// Progress, if set, receives the share of its files that a long statement has read, and 1 when the statement ends. It
+	// is called from another goroutine.
+	Progress func(share float64)
+	// Stdin, if set, returns a file with the contents of the standard input, which the path '/dev/stdin' then reads.
+	Stdin func() (path string, err error)
 	// Now is the time of now() in bounded queries. Default: the time at which the statement is compiled.
 	Now time.Time
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/catalog"
+	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -25,6 +26,10 @@ type Session struct {
 	script   *script        // nil outside RunScript
 	jobs     map[string]int // the number of jobs that have ended, by name
 	restored string         // the savepoint that the last job started from
+
+	compiling *compile.Options // of the plan that is being compiled, or nil
+	legacy    bool             // see [bind.LegacyCatalog]
+	warned    map[string]bool  // the warnings about files that were shown
 
 	testing struct {
 		plain     bool // apply only the required rules
@@ -59,11 +64,11 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		if s.Options == nil {
 			return n.catalog.CreateMemoryTable(s, func() (*memoryTable, error) { return n.newMemoryTable(ctx, s) })
 		}
-		view, err := n.tableView(s)
-		if err != nil {
-			return err
-		}
-		return n.catalog.CreateTable(s, view, n.Given[catalog.Name(s.Name)] != nil)
+		return n.createTable(ctx, s)
+	case *parse.Copy:
+		return n.copyTo(ctx, s)
+	case *parse.Summarize:
+		return n.summarize(ctx, s, to)
 	case *parse.Insert:
 		if k := n.catalog.MemoryTable(catalog.Name(s.Table)); k != nil {
 			return n.insertIntoMemory(ctx, s, k)
@@ -98,7 +103,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 			if !c.Optional {
 				null = "no"
 			}
-			rows = append(rows, []string{c.Name, c.Type.String(), null})
+			rows = append(rows, []string{c.Name, c.Type.Declaration(), null})
 		}
 		return writeTextRows(to, []string{"column", "type", "nullable"}, rows)
 	}
@@ -108,10 +113,12 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 // Names returns the sorted names of all tables and views.
 func (n *Session) Names() []string { return n.catalog.Names() }
 
-// Columns returns the columns of the table in a DESCRIBE statement.
+// Columns returns the columns of the table or query in a DESCRIBE statement.
 func (n *Session) Columns(ctx context.Context, d *parse.Describe) ([]table.Column, error) {
-	all := &parse.Select{Place: d.Place, Items: []parse.Item{{Expr: &parse.Star{Place: d.Place}}}, From: []parse.From{d.Table}}
-	return n.columns(ctx, &parse.Query{Place: d.Place, Body: all})
+	if d.Query != nil {
+		return n.columns(ctx, d.Query)
+	}
+	return n.columns(ctx, parse.SelectAll(d.Table))
 }
 
 // columns returns the columns of a query's result.

@@ -31,7 +31,7 @@ func (n *Session) RunScript(ctx context.Context, statements []Statement, output 
 		if i+1 < len(statements) {
 			n.script.next = statements[i+1]
 		}
-		if n.DryRun && !n.changesSessionOnly(s) && jobInserts(s) == nil {
+		if _, defines := s.(*parse.CreateTable); n.DryRun && !defines && !n.changesSessionOnly(s) && jobInserts(s) == nil {
 			n.say("the statement at %s is not a job, and is not checked", s.At()) // It may read what a job has not written.
 			continue
 		}
@@ -60,7 +60,7 @@ func jobInserts(s parse.Statement) []*parse.Insert {
 func (n *Session) changesSessionOnly(s parse.Statement) bool {
 	switch s := s.(type) {
 	case *parse.CreateTable, *parse.CreateView, *parse.Drop, *parse.Change, *parse.Reset:
-		return true
+		return writtenQuery(s) == nil
 	case *parse.Set:
 		return s.Option.Key != ""
 	case *parse.Insert:
@@ -93,7 +93,9 @@ func endsAtLimit(s parse.Statement) bool {
 	q, ok := s.(*parse.Query)
 	switch s := s.(type) {
 	case *parse.CreateTable:
-		q, ok = s.Query, s.Query != nil
+		q, ok = s.Query, s.Query != nil && s.Options == nil
+	case *parse.Copy:
+		q, ok = s.Query, !writesDirectory(s)
 	case *parse.Explain:
 		return endsAtLimit(s.Statement)
 	}

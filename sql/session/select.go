@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/sql/internal/exec"
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
 	"github.com/weirflow/weir/sql/session/host"
@@ -40,6 +41,10 @@ func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, pro
 	if profile != nil {
 		o.Registry = &profile.registry
 	}
+	if keepsFileOrder(p) {
+		defer func(configured int) { n.Parallelism = configured }(n.Parallelism)
+		n.Parallelism = 1
+	}
 	begin := sync.OnceValue(func() error { return to.Begin(sink.Columns()) })
 	err := n.run(ctx, p, o, func() (*graph.Plan, error) {
 		env := exec.Env{Targets: []exec.Target{result.Target()}}
@@ -61,6 +66,34 @@ func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, pro
 		return err
 	}
 	return to.End()
+}
+
+// smallFiles is the size up to which reading files in parallel saves too little to give up their order.
+const smallFiles = 32 << 20
+
+// keepsFileOrder reports whether a query only selects rows of files, and should return them in their order, which one
+// subtask does. That costs little if the output or a limit decides the time. A search of large files stays parallel.
+func keepsFileOrder(p *physical.Plan) bool {
+	filtered, limited := false, false
+	for _, o := range p.Operators {
+		switch node := o.Node.(type) {
+		case *logical.Scan:
+			if _, isFiles := node.Table.(fileTable); !isFiles {
+				return false
+			}
+			filtered = filtered || node.Predicates != nil
+		case *logical.Filter:
+			filtered = true
+		case *logical.Sort:
+			if limited = node.Limit >= 0; len(node.Keys) > 0 {
+				return false
+			}
+		case *logical.Project, *logical.ProjectSet, nil:
+		default:
+			return false
+		}
+	}
+	return !filtered || limited || inputBytes(p) <= smallFiles
 }
 
 // newGraph returns the job graph of a plan.

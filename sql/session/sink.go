@@ -2,7 +2,6 @@ package session
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -114,6 +113,9 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 		columns[i].Optional = !slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool {
 			return c.Name == columns[i].Name && (c.NotNull || driver.Append != nil && catalog.NotNull(t, &c))
 		})
+		if at := d.Schema.Find(columns[i].Name); at >= 0 && d.Schema.Columns[at].Type.Equal(columns[i].Type) {
+			columns[i].Type = d.Schema.Columns[at].Type // Plans do not store shapes.
+		}
 		columns[i].Name = cmp.Or(names[columns[i].Name], columns[i].Name)
 	}
 	var target exec.Target
@@ -125,11 +127,7 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 	case driver.Into != nil:
 		target, err = changeTarget(driver, d, columns)
 	case driver.Name == "file":
-		path, err := d.Need("path")
-		if err != nil {
-			return nil, atOption(t, err)
-		}
-		return fileTarget(s, path, format, columns)
+		target, err = fileTarget(d, format, columns)
 	case format != "json" && format != "":
 		return nil, parse.Errorf(s.Place, name, "has the format %q, which its connector cannot write", format).
 			Instead("set format = 'json'")
@@ -184,22 +182,19 @@ func messageTarget(driver *connector.Driver, d *connector.Definition, columns []
 	}), nil
 }
 
-// fileTarget writes files to a folder.
-func fileTarget(s *parse.Insert, path, format string, columns []table.Column) (exec.Target, error) {
-	name := strings.Join(s.Table, ".")
-	if !strings.Contains(path, "://") && strings.ContainsAny(path, "*?[") {
-		return nil, parse.Errorf(s.Place, name, "has the path %q, which is a pattern, but rows are written to a folder", path).
-			Instead("set path = 'folder/'")
+// fileTarget writes files to a directory.
+func fileTarget(d *connector.Definition, format string, columns []table.Column) (exec.Target, error) {
+	options := d.Options("")
+	delete(options, "follow")
+	delete(options, "source.monitor-interval")
+	if format != "" {
+		options["format"] = format
 	}
-	switch format {
-	case "json":
-		objects := rowjson.New(columns)
-		record := func(c *table.Chunk, row int) (json.RawMessage, error) { return objects.Append(nil, c, row) }
-		return checked(file.JSONLinesSink[json.RawMessage](path), name, columns, record), nil
-	case "csv", "parquet":
-		return appendTarget(file.RowSink(path, format, columns), name, columns), nil
+	sink, err := file.DefinedSink(connector.Define(d.Name, table.Schema{Columns: columns}, options))
+	if err != nil {
+		return nil, err
 	}
-	return nil, parse.Errorf(s.Place, name, "does not specify the format of its files").Instead("set format = 'parquet', 'csv' or 'json'")
+	return appendTarget(sink, d.Name, columns), nil
 }
 
 // appendTarget writes to a sink of inserted rows.

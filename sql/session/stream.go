@@ -69,6 +69,10 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 		Instead("the connectors are %s", strings.Join(slices.Compact(names), ", "))
 }
 
+// ownOptions are those that SQL handles itself.
+var ownOptions = append([]string{"connector", "format", "value.format", "key.format", "history", historyUntil, historyOverlap,
+	"scan.watermark.idle-timeout"}, badRecordOptions...)
+
 // definition returns the descriptor of a table for its connector, and separately the options that SQL handles itself.
 func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own map[string]string, err error) {
 	s := table.Schema{Key: t.Key}
@@ -89,14 +93,10 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 	own = map[string]string{}
 	options := map[string]string{}
 	for _, o := range t.Options {
-		switch o.Key {
-		case "connector", "format", "value.format", "key.format", "history", historyUntil, historyOverlap, "scan.watermark.idle-timeout",
-			badRecords, badRecordsMaxCount:
+		if slices.Contains(ownOptions, o.Key) {
 			own[o.Key] = o.Value
-		default:
-			if options[o.Key], err = n.option(o); err != nil {
-				return nil, nil, err
-			}
+		} else if options[o.Key], err = n.option(o); err != nil {
+			return nil, nil, err
 		}
 	}
 	if f := own["value.format"]; f != "" {
@@ -144,7 +144,11 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err := d.Unknown(); err != nil {
 		return nil, atOption(t, err)
 	}
-	bad, err := badPolicy(options, opened)
+	skip := ""
+	if driver.Open == nil {
+		skip = "'bad-records' = 'skip'"
+	}
+	bad, err := badPolicy(options, skip)
 	if err != nil {
 		return nil, atOption(t, err)
 	}

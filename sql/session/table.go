@@ -1,14 +1,20 @@
 package session
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -17,43 +23,86 @@ import (
 
 // Files opens the files that a path matches, and infers their columns.
 func (n *Session) Files(ctx context.Context, path string, known map[string]table.Kind) (logical.Table, error) {
-	t, err := openFiles(ctx, path, nil)
-	if err != nil {
-		return nil, err
-	}
-	return n.fileTable(t.As(known)), nil
+	return n.DeclaredFiles(ctx, &parse.Table{Path: path}, nil, known)
 }
 
-// DeclaredFiles opens the files of a CREATE TABLE.
-func (n *Session) DeclaredFiles(ctx context.Context, path string, columns []table.Column) (logical.Table, error) {
-	t, err := openFiles(ctx, path, columns)
+// DeclaredFiles implements [bind.DeclaringCatalog].
+func (n *Session) DeclaredFiles(ctx context.Context, t *parse.Table, columns []table.Column, known map[string]table.Kind) (logical.Table, error) {
+	files, err := n.openFiles(ctx, t, columns)
 	if err != nil {
-		return nil, err
+		return nil, atOption(&parse.CreateTable{Place: t.Place, Options: t.Options}, err)
 	}
-	return n.fileTable(t), nil
+	if files.Table = files.As(known); n.testing.endless {
+		return unbounded(files.Table), nil
+	}
+	return files, nil
 }
 
-func openFiles(ctx context.Context, path string, declared []table.Column) (*file.Table, error) {
+// stdinPath is the path of the standard input.
+const stdinPath = "/dev/stdin"
+
+func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []table.Column) (files fileTable, err error) {
 	// The directory of a Delta table also contains files whose rows were deleted.
-	if _, err := os.Stat(filepath.Join(path, "_delta_log")); err == nil && confine.Check(path) == nil {
-		return nil, fmt.Errorf("%s is a Delta Lake table: read it with CREATE TABLE name WITH (connector = 'delta', path = '…')", path)
+	if _, err := os.Stat(filepath.Join(t.Path, "_delta_log")); err == nil && confine.Check(t.Path) == nil {
+		return files, fmt.Errorf("%s is a Delta Lake table: read it with CREATE TABLE name WITH (connector = 'delta', path = '…')", t.Path)
 	}
-	return file.OpenDeclared(ctx, path, declared)
+	path := t.Path
+	if path == stdinPath && n.Stdin != nil {
+		if n.State != "" {
+			return files, errors.New("a job with checkpoints must be able to read its input again: save it to a file, or remove --state")
+		}
+		if path, err = n.Stdin(); err != nil {
+			return files, err
+		}
+	}
+	d, bad, err := fileDefinition(path, t.Options, declared)
+	if err == nil && t.Of == nil && !t.Declared && !n.legacy { // A table with a name may be written too.
+		err = file.CheckReading(d)
+	}
+	if files.bad = bad; err == nil {
+		files.Table, err = file.OpenDefined(ctx, d)
+	}
+	if err != nil {
+		return files, err
+	}
+	for _, warning := range files.Warnings() {
+		n.warnOnce(strings.ReplaceAll(warning, path, t.Path))
+	}
+	return files, nil
 }
 
-func (n *Session) fileTable(t *file.Table) logical.Table {
-	if n.testing.endless {
-		return unbounded(t)
+// warnOnce shows a warning about files, which each statement opens several times.
+func (n *Session) warnOnce(text string) {
+	if n.warned == nil {
+		n.warned = map[string]bool{}
 	}
-	return fileTable{t}
+	if !n.warned[text] {
+		n.warned[text] = true
+		n.say("%s", text)
+	}
+}
+
+// fileDefinition divides the options of files between their connector and the policy for bad records.
+func fileDefinition(path string, options []parse.Option, columns []table.Column) (*connector.Definition, operator.BadPolicy, error) {
+	all := optionMap(options)
+	bad, err := badPolicy(connector.Define("", table.Schema{}, all), "ignore_errors = true")
+	maps.DeleteFunc(all, func(key, _ string) bool { return key == "connector" || slices.Contains(badRecordOptions, key) })
+	all["path"] = path
+	return connector.Define("", table.Schema{Columns: columns}, all), bad, err
 }
 
 // fileTable is a fixed set of files.
-type fileTable struct{ *file.Table }
+type fileTable struct {
+	*file.Table
+	bad operator.BadPolicy
+}
+
+// BadPolicy implements [exec.BadRecordTable].
+func (t fileTable) BadPolicy() operator.BadPolicy { return t.bad }
 
 // Pin implements [physical.InferredTable].
 func (t fileTable) Pin(columns []table.Column) logical.Table {
-	return fileTable{t.WithInferred(columns)}
+	return fileTable{t.WithInferred(columns), t.bad}
 }
 
 // tableView returns the view through which a table with a connector is read. The files may not exist yet, so their
@@ -63,14 +112,16 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 	case err != nil:
 		return nil, err
 	case driver == nil:
-		return catalog.FileView(t, true)
+		view, err := catalog.FileView(t, true)
+		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], t.Options, nil)
+		return view, atOption(t, cmp.Or(err, invalid, file.CheckDefinition(d)))
 	case len(t.Columns) == 0 && driver.Open == nil:
 		return nil, withoutColumns(t)
 	}
 	return catalog.ConnectorView(t)
 }
 
-// inferFileTypes makes the tables over JSON files cast inferred types until restore is called, as the plans of version
+// inferFileTypes makes the tables over files cast inferred types until restore is called, as the plans of version
 // 1 did. The ids of their operators depend on these casts.
 func (n *Session) inferFileTypes() (restore func()) {
 	current := n.catalog
@@ -81,8 +132,12 @@ func (n *Session) inferFileTypes() (restore func()) {
 		v, _ := catalog.FileView(t, false) // CREATE TABLE has reported any error.
 		return v
 	})
-	return func() { n.catalog = current }
+	n.legacy = true
+	return func() { n.catalog, n.legacy = current, false }
 }
+
+// Legacy implements [bind.LegacyCatalog].
+func (n *Session) Legacy() bool { return n.legacy }
 
 // withoutColumns returns the error for a table whose columns are neither declared nor known to its connector.
 func withoutColumns(t *parse.CreateTable) error {

@@ -64,9 +64,15 @@ func (s *scope) aggregate(e *parse.Call) (logical.Expr, error) {
 
 // newAggregate binds an aggregate call, and resolves its arguments in the scope in.
 func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall, filter logical.Expr, err error) {
+	isUDF := s.udf(e.Name) != nil
+	if !isUDF {
+		if e, err = standardAggregate(e); err != nil {
+			return nil, nil, err
+		}
+	}
 	a = &logical.AggregateCall{Place: e.Place, Name: e.Name, Distinct: e.Distinct || e.Name == "approx_count_distinct"}
 	builtIn := function.Named(e.Name)
-	if builtIn != nil {
+	if !isUDF {
 		a.Name = cmp.Or(builtIn.CallName, builtIn.Name)
 	}
 	if e.Filter != nil {
@@ -103,7 +109,47 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 		return nil, nil, parse.Errorf(e.Place, e.Name, "does not take WITHIN GROUP").Instead("remove it")
 	}
 	a.Arg = args[0] // an ORDER BY cannot affect the result
+	if row, ok := a.Arg.(*logical.Call); ok && row.Name == "object" && row.DataType.IsRow() && a.Name == "count" {
+		a.Arg = comparableRow(row)
+	}
 	return a, filter, typeAggregate(a)
+}
+
+// standardAggregate rewrites count_if and median as the standard aggregates that they abbreviate.
+func standardAggregate(e *parse.Call) (*parse.Call, error) {
+	if e.Name != "count_if" && e.Name != "median" {
+		return e, nil
+	}
+	if len(e.Args) != 1 || e.Distinct || e.Within != nil {
+		return nil, parse.Errorf(e.Place, e.Name, "takes one argument, without DISTINCT or WITHIN GROUP").Instead("write %s(expression)", e.Name)
+	}
+	if e.Name == "median" {
+		return &parse.Call{Place: e.Place, Name: "percentile_cont", Args: []parse.Expr{&parse.Number{Place: e.Place, Text: "0.5"}},
+			Within: []parse.Order{{Expr: e.Args[0]}}, Filter: e.Filter}, nil
+	}
+	count := &parse.Call{Place: e.Place, Name: "count", Star: true, Filter: e.Args[0]}
+	if e.Filter != nil {
+		count.Filter = &parse.Binary{Place: e.Place, Op: "and", Left: e.Filter, Right: count.Filter}
+	}
+	return count, nil
+}
+
+// comparableRow returns bytes that are equal if the values of ROW(…) are, or the row itself if its types have no such form.
+func comparableRow(row *logical.Call) logical.Expr {
+	packed := &logical.Call{Place: row.Place, Name: "pack", DataType: table.Bytes.Of()}
+	for i := 1; i < len(row.Args); i += 2 {
+		x := row.Args[i]
+		switch x.Type().Kind {
+		case table.JSON, table.Array, table.Interval:
+			return row
+		case table.Decimal:
+			x = &logical.Call{Place: row.Place, Name: "trim_scale", Args: []logical.Expr{x}, DataType: table.Decimal.Of()}
+		case table.Float32, table.Float64:
+			x, _ = arithmetic(row.Place, "+", x, logical.Integer(row.Place, 0)) // It turns -0 into 0, and cannot fail.
+		}
+		packed.Args = append(packed.Args, x)
+	}
+	return packed
 }
 
 // typeCollecting types an aggregate that needs several values of each row or an order, and packs them into one argument.
@@ -131,6 +177,9 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		}
 		keys, a.OrderBy = append(keys, x), append(a.OrderBy, sortKey(i, o))
 	}
+	if observesOrder(e) && in.windows == nil { // The rows of a window are in its order.
+		keys, a.OrderBy = slices.Clone(in.order.by), slices.Clone(in.order.keys)
+	}
 	constant := func(x logical.Expr, t table.Type) (err error) {
 		if x, err = castTo(x, t); err != nil {
 			return err
@@ -152,10 +201,16 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 			}
 		}
 	case "array_agg":
-		if a.DataType = table.ArrayOf(args[0].Type()); args[0].Type().Kind == table.Array {
-			return parse.Errorf(e.Place, e.Name, "makes an array of arrays, which is not supported")
+		a.DataType, values = table.ListOf(args[0].Type()), []logical.Expr{asElement(args[0])}
+	case "corr", "covar_samp", "covar_pop":
+		if !isNumber(args[0].Type()) || !isNumber(args[1].Type()) {
+			return parse.Errorf(e.Place, e.Name, "needs numbers, not the types %s", describeTypes(args)).Instead("cast them to double precision")
 		}
-		values = args
+		a.DataType, a.OrderBy = table.Float64.Of(), nil
+		x, y, err := convertBoth(args[0], args[1], a.DataType)
+		if values, keys = []logical.Expr{x, y}, nil; err != nil {
+			return err
+		}
 	case "jsonb_agg", "jsonb_object_agg":
 		a.DataType = table.JSON.Of()
 		for i, x := range args {
@@ -250,7 +305,9 @@ func typeAggregate(a *logical.AggregateCall) error {
 		}
 	}
 	if a.DataType.Kind == 0 {
-		return parse.Errorf(a.Place, a.Name, "does not accept the type %s", t).Instead("add a cast")
+		advice := map[table.Kind]string{table.Interval: "aggregate extract(epoch FROM …) instead",
+			table.Text: "convert it with a cast, such as try_cast(… AS numeric)"}[t.Kind]
+		return parse.Errorf(a.Place, a.Name, "does not accept the type %s", t).Instead("%s", cmp.Or(advice, "add a cast"))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package bind
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -15,6 +16,9 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	form, optional, result := function.Words(f.Signatures)
 	if least := len(form) - optional; len(args) < least || len(args) > len(form) {
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments, but takes %d", len(args), least)
+	}
+	if e.Name == "cardinality" && args[0].Type().IsMap() {
+		args[0], _ = mapCall(&parse.Call{Place: e.Place, Name: "map_keys"}, slices.Clone(args)) // It has one map.
 	}
 	// The element type is the common type of all arrays and elements in the call.
 	var element table.Type
@@ -83,10 +87,10 @@ func (s *scope) array(e *parse.Array) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.Kind == table.Array {
-		return nil, parse.Errorf(e.Place, "array", "has arrays as its elements, which is not supported")
+	for i := range args {
+		args[i] = asElement(args[i])
 	}
-	return &logical.Call{Place: e.Place, Name: "array", Args: args, DataType: table.ArrayOf(t)}, nil
+	return &logical.Call{Place: e.Place, Name: "array", Args: args, DataType: table.ListOf(t)}, nil
 }
 
 // index binds a[i] and a[from:to], whose subscripts count from 1.
@@ -95,9 +99,16 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if x = asItem(x); e.Field || x.Type().Kind == table.JSON && !e.Slice {
+		key, err := s.bind(e.I)
+		if err != nil {
+			return nil, err
+		}
+		return member(e.Place, x, key, e.Field)
+	}
 	if x.Type().Kind != table.Array {
 		return nil, parse.Errorf(e.Place, "[", "follows a value of type %s, which has no elements", typeName(x)).
-			Instead("subscripts apply only to arrays")
+			Instead("subscripts apply only to arrays, maps and JSON values")
 	}
 	place := func(i parse.Expr, none int64) (logical.Expr, error) {
 		if i == nil {
@@ -114,7 +125,7 @@ func (s *scope) index(e *parse.Index) (logical.Expr, error) {
 	}
 	if !e.Slice {
 		i, err := place(e.I, 0)
-		return &logical.Call{Place: e.Place, Name: "element", Args: []logical.Expr{x, i}, DataType: *x.Type().Element}, err
+		return asItem(&logical.Call{Place: e.Place, Name: "element", Args: []logical.Expr{x, i}, DataType: *x.Type().Element}), err
 	}
 	from, err := place(e.From, 1)
 	if err != nil {

@@ -55,6 +55,8 @@ func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
 		return s.array(e)
 	case *parse.Index:
 		return s.index(e)
+	case *parse.Row:
+		return s.row(e)
 	case *parse.Star:
 		return nil, parse.Errorf(e.Place, parse.Print(e), "is not expected here").Instead("list the columns")
 	}
@@ -159,7 +161,7 @@ func typeLabel(t table.Type) string {
 	if t.Kind == 0 {
 		return "text"
 	}
-	return t.String()
+	return t.Declaration()
 }
 
 func (s *scope) binary(e *parse.Binary) (logical.Expr, error) {
@@ -210,7 +212,12 @@ func (s *scope) rowComparison(e *parse.Binary, l, r *parse.Row) (out logical.Exp
 func (s *scope) applyChain(chain []*parse.Binary, x logical.Expr, err error) (logical.Expr, error) {
 	for i := len(chain) - 1; i >= 0 && err == nil; i-- {
 		var y logical.Expr
-		if y, err = s.bind(chain[i].Right); err == nil {
+		restore := func() {}
+		if op := chain[i].Op; op == "and" || op == "or" {
+			restore = s.assume(x, true, op == "or")
+		}
+		y, err = s.bind(chain[i].Right)
+		if restore(); err == nil {
 			x, err = operator(chain[i].Place, chain[i].Op, x, y)
 		}
 	}
@@ -218,6 +225,9 @@ func (s *scope) applyChain(chain []*parse.Binary, x logical.Expr, err error) (lo
 }
 
 func (s *scope) is(e *parse.Is) (logical.Expr, error) {
+	if _, ok := e.X.(*parse.Row); ok {
+		return nil, parse.Errorf(e.Place, "is", "is not supported for a list of values").Instead("test each value")
+	}
 	x, err := s.bind(e.X)
 	if err != nil {
 		return nil, err
@@ -346,6 +356,7 @@ func (s *scope) caseExpr(e *parse.Case) (logical.Expr, error) {
 			return nil, err
 		}
 	}
+	defer func(outer *guard) { s.guard = outer }(s.guard)
 	for _, w := range e.When {
 		var when logical.When
 		if when.If, err = s.bind(w.If); err == nil {
@@ -356,7 +367,10 @@ func (s *scope) caseExpr(e *parse.Case) (logical.Expr, error) {
 			}
 		}
 		if err == nil {
+			restore := s.assume(when.If, false, true)
 			when.Then, err = s.bind(w.Then)
+			restore()
+			s.assume(when.If, true, true)
 		}
 		if err != nil {
 			return nil, err
@@ -407,14 +421,20 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.Type().Kind == 0 {
+	if e.Try {
+		x = typedAsText(x)
+	}
+	switch from := x.Type(); {
+	case from.Kind == 0:
 		return castTo(x, t)
-	}
-	if !castable(x.Type().Kind, t.Kind) {
-		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be cast from the type %s", x.Type())
-	}
-	if x.Type().Equal(t) {
-		return x, nil
+	case from.Equal(t):
+		return reshape(e.Place, x, t)
+	case !castable(from.Kind, t.Kind) && (from.Kind != table.JSON || t.Kind != table.Array):
+		return nil, parse.Errorf(e.Type.Place, parse.Print(e.Type), "cannot be cast from the type %s", from)
+	case e.Try: // The name of the type distinguishes expressions that differ in nothing else.
+		return &logical.Call{Place: e.Place, Name: "try cast", Args: []logical.Expr{x, textConstant(e.Place, t.String())}, DataType: t}, nil
+	case from.Kind == table.JSON && t.Kind == table.Array:
+		return fromJSON(x, t), nil
 	}
 	return &logical.Call{Place: e.Place, Name: "cast", Args: []logical.Expr{x}, DataType: t}, nil
 }

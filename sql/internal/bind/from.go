@@ -12,8 +12,8 @@ import (
 )
 
 // from binds the FROM and WHERE clauses, and returns the scope of their columns.
-func (p *binder) from(all []parse.From, where parse.Expr) (logical.Node, *scope, error) {
-	conditions := splitAnd(where)
+func (p *binder) from(q *parse.Select, by []parse.Order) (logical.Node, *scope, error) {
+	all, conditions := q.From, splitAnd(q.Where)
 	if len(all) == 0 {
 		s := p.open(&scope{clause: "WHERE"})
 		n, err := p.where(&logical.Values{Rows: [][]logical.Expr{{}}}, s, conditions)
@@ -23,7 +23,7 @@ func (p *binder) from(all []parse.From, where parse.Expr) (logical.Node, *scope,
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(all) > 1 {
+	if n = p.offerFilename(n, s, q, by); len(all) > 1 {
 		for _, c := range conditions {
 			conditions = append(conditions, commonConjuncts(c)...)
 		}
@@ -46,6 +46,8 @@ func (p *binder) relation(f parse.From) (logical.Node, *scope, error) {
 			return nil, nil, err
 		}
 		return aliased(f.Place, n, f.Alias)
+	case *parse.Pivot:
+		return p.pivot(f)
 	case *parse.Join:
 		return p.join(f)
 	case *parse.Function:
@@ -62,7 +64,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	}
 	if len(t.Name) == 1 {
 		if w := p.with[t.Name[0]]; w != nil {
-			return p.viewOrCTE(t, w.Query, w, parse.Alias{Name: w.Name, Columns: w.Columns})
+			return p.readCTE(t, w)
 		}
 	}
 	if t.Name != nil {
@@ -77,7 +79,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	if t.Name == nil {
 		name, word = "'"+t.Path+"'", t.Path
 		var key any = t.Path
-		if t.Of != nil {
+		if t.Of != nil || t.Options != nil {
 			key = t
 		}
 		if got = p.files[key]; got == nil {
@@ -94,12 +96,15 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").
 			Instead("to read files, put their path in single quotes: 'folder/*.parquet'")
 	}
+	if option, ok := errors.AsType[*parse.Error](err); ok && t.Name == nil {
+		return nil, nil, option
+	}
 	if err != nil {
 		return nil, nil, &parse.Error{Place: t.Place, Word: word, Reason: "cannot be read: " + err.Error()}
 	}
 	n := &logical.Scan{Place: t.Place, Name: name, Table: got, From: t}
 	s := got.Schema()
-	for i := range s.Columns {
+	for i := range ordinaryColumns(s) {
 		n.Projection = append(n.Projection, i)
 	}
 	if s.Time != "" && logical.HasUnboundedInput(n) { // its source supplies the watermarks
@@ -108,26 +113,27 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	return aliased(t.Place, n, a)
 }
 
-// DeclaringCatalog is a catalog that can read files with the columns of a CREATE TABLE.
+// DeclaringCatalog is a catalog that can read files with options and declared columns.
 type DeclaringCatalog interface {
-	// DeclaredFiles is like [Catalog.Files]. The table has exactly the given columns if the files' format has no schema.
-	DeclaredFiles(ctx context.Context, path string, columns []table.Column) (logical.Table, error)
+	// DeclaredFiles is like [Catalog.Files], with the options of t. If the files' format has no schema, the given columns
+	// have their declared types.
+	DeclaredFiles(ctx context.Context, t *parse.Table, columns []table.Column, known map[string]table.Kind) (logical.Table, error)
 }
 
 func (p *binder) openFiles(t *parse.Table) (logical.Table, error) {
 	c, ok := p.catalog.(DeclaringCatalog)
-	if !ok || !t.Declared {
+	if !ok {
 		return p.catalog.Files(p.ctx, t.Path, declaredKinds(t.Of))
 	}
 	columns := make([]table.Column, len(t.Of))
 	for i, d := range t.Of {
 		typ, err := TypeOf(d.Type)
-		if err != nil {
-			return p.catalog.Files(p.ctx, t.Path, declaredKinds(t.Of)) // The cast of the column reports the error.
+		if err != nil || !t.Declared {
+			return c.DeclaredFiles(p.ctx, t, nil, declaredKinds(t.Of)) // The cast of the column reports an error.
 		}
 		columns[i] = table.Column{Name: d.Name, Type: typ, Optional: !d.NotNull}
 	}
-	return c.DeclaredFiles(p.ctx, t.Path, columns)
+	return c.DeclaredFiles(p.ctx, t, columns, nil)
 }
 
 // declaredKinds returns the columns for which type inference would lose data: a string its leading zeros, and a numeric

@@ -23,12 +23,15 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if udf := s.udf(e.Name); udf != nil {
+		return callUDF(udf, e, args)
+	}
 	f := function.Named(e.Name)
 	if f == nil {
-		if udf := s.udf(e.Name); udf != nil {
-			return callUDF(udf, e, args)
-		}
 		return nil, unknownFunction(e)
+	}
+	if x, err := s.rewrittenCall(e, f, args); x != nil || err != nil {
+		return x, err
 	}
 	switch {
 	case f.Typing == function.Clock:
@@ -63,6 +66,43 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 		args = []logical.Expr{today, args[0]}
 	}
 	return overloaded(e, args)
+}
+
+// rewrittenCall binds a call that stands for another expression. It returns nil for other calls.
+func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logical.Expr) (none logical.Expr, _ error) {
+	var forms []string
+	for _, macro := range f.Macros {
+		parameters, body, _ := strings.Cut(macro, ":")
+		names, within := strings.Fields(parameters), &scope{p: s.p, clause: e.Name}
+		if forms = append(forms, e.Name+"("+strings.Join(names, ", ")+")"); len(names) == len(args) {
+			for i, name := range names {
+				within.aliases = append(within.aliases, logical.Item{Expr: args[i], Name: name})
+			}
+			return within.bind(parse.Template(body, e.Place))
+		}
+	}
+	isText := func(i int) bool { // A literal counts unless it is a number, for which there is an overload.
+		_, err := castTo(args[i], table.Float64.Of())
+		return args[i].Type().Kind == table.Text || err != nil
+	}
+	switch {
+	case forms != nil && f.Signatures == "":
+		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %s", strings.Join(forms, " or "))
+	case f.Name == "map":
+		return mapOf(e, args)
+	case f.Name == "map_keys", f.Name == "map_values":
+		return mapCall(e, args)
+	case f.Name == "substring" && len(args) == 2 && typedAsText(args[0]).Type().Kind == table.Text && isText(1):
+		return &logical.Call{Place: e.Place, Name: "substring from", Args: []logical.Expr{typedAsText(args[0]), typedAsText(args[1])},
+			DataType: table.Text.Of()}, nil
+	case f.Name == "to_timestamp" && len(args) == 1 && isText(0): // as in Flink
+		return castTo(args[0], table.Timestamp.Of())
+	case f.Name == "to_date" && len(args) == 2 && isTime(args[0].Type()): // The reader of a file has recognized the format.
+		return castTo(args[0], table.Date.Of())
+	case f.Name == "to_timestamp" && len(args) == 2 && isTime(args[0].Type()):
+		return castTo(args[0], table.Instant.Of())
+	}
+	return none, nil
 }
 
 // overloaded binds a call to the overload that needs the fewest casts.

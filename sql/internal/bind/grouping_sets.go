@@ -59,7 +59,8 @@ func (g *groups) overGroups(e logical.Expr) (logical.Expr, error) {
 			}
 			return x, true
 		}
-		if _, ok := e.(*logical.Const); !ok {
+		// A constant is a key only if a grouping set refers to its position in the SELECT list.
+		if _, ok := e.(*logical.Const); !ok || g.sets != nil && slices.ContainsFunc(g.written, func(k logical.Item) bool { return k.Expr == e }) {
 			if i := key(e); i >= 0 {
 				return at(logical.PlaceOf(e), i), true
 			}
@@ -178,11 +179,9 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 		x, name = items[i].Expr, items[i].Name
 	default:
 		x, err = s.bind(e)
-		if n, plain := e.(*parse.Name); plain && len(n.Parts) == 1 {
-			if _, theirs := x.(*correlated); err != nil || theirs {
-				if at := slices.IndexFunc(items, func(i logical.Item) bool { return i.Name == n.Parts[0] }); at >= 0 {
-					x, err, result = items[at].Expr, nil, true
-				}
+		if _, theirs := x.(*correlated); err != nil || theirs {
+			if at := aliasIndex(items, e); at >= 0 {
+				x, err, result = items[at].Expr, nil, true
 			}
 		}
 	}

@@ -120,12 +120,14 @@ func usingFirst(n logical.Node, s *scope, using []usingColumn, kind logical.Join
 	p, out := &logical.Project{Input: n}, &scope{}
 	for _, u := range using {
 		x, l, r := all[u.left], all[u.left].Expr, all[u.right].Expr
-		switch kind {
-		case logical.Right:
-			x = all[u.right]
-		case logical.Full:
-			t, _ := commonType(l.Type(), r.Type()) // the join has compared them
+		t, _ := commonType(l.Type(), r.Type())     // The join has compared them.
+		if kind == logical.Full || !isInteger(t) { // The width of an integer changes no result.
 			l, r, _ = convertBoth(l, r, t)
+		}
+		switch x.Expr = l; kind {
+		case logical.Right:
+			x.Expr = r
+		case logical.Full:
 			x.Expr = &logical.Call{Name: "coalesce", Args: []logical.Expr{l, r}, DataType: t}
 		}
 		x.Name = s.names[u.left].Name

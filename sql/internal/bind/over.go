@@ -124,6 +124,9 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 		}
 		r.by, r.keys = append(r.by, typedAsText(x)), append(r.keys, sortKey(0, o))
 	}
+	if observesOrder(e) {
+		r.by, r.keys = slices.Clone(s.order.by), slices.Clone(s.order.keys)
+	}
 	for _, x := range append(slices.Clone(r.partition), r.by...) {
 		if x.Type().Kind == table.JSON {
 			return parse.Errorf(logical.PlaceOf(x), "", "JSON values cannot be sorted or partitioned").Instead("cast it to text")
@@ -210,6 +213,9 @@ func (s *scope) frame(o *parse.Window, w *overCall) error {
 		if o.Frame == "range" {
 			if len(w.by) != 1 {
 				return parse.Errorf(o.Place, o.Frame, "with an offset needs exactly one ORDER BY expression").Instead("write ROWS")
+			}
+			if w.by[0].Type().Kind == table.Date && x.Type().Kind == table.Interval && w.bounds[0] == nil {
+				w.by[0], _ = castTo(w.by[0], table.Timestamp.Of()) // This cannot fail.
 			}
 			op := "+"
 			if (b.Kind == "preceding") != w.keys[0].Descending {

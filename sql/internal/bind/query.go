@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -34,10 +35,10 @@ type binder struct {
 	with    map[string]*cte
 	views   []*parse.CreateView // being bound
 	selects int
-	dropped droppedOrder          // of the last subquery that had one
-	parent  *scope                // the scope of the enclosing query
-	level   int                   // the number of enclosing queries
-	files   map[any]logical.Table // by path, or by position in a CREATE TABLE, so that files are inspected once
+	sorted  map[*logical.Project][]logical.SortKey // the subqueries with an order, and their keys over the input of each
+	parent  *scope                                 // the scope of the enclosing query
+	level   int                                    // the number of enclosing queries
+	files   map[any]logical.Table                  // by path, or by position in a CREATE TABLE, so that files are inspected once
 }
 
 // cte is a CTE with the names that are visible to it.
@@ -46,11 +47,14 @@ type cte struct {
 	with   map[string]*cte
 	parent *scope
 	level  int
+	// recursive is set for a CTE of WITH RECURSIVE until it is first read. If it refers to itself, it then gets its rows.
+	recursive bool
+	rows      *workingTable
 }
 
 // Query returns the logical plan of a query as it is written, before optimization.
 func Query(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, error) {
-	return newBinder(ctx, c).query(q)
+	return newBinder(ctx, c).inOrder(q, false) // The caller keeps the order of files, which needs no sort.
 }
 
 // Unsorted is like [Query], for a caller that ignores the order of the rows.
@@ -59,7 +63,7 @@ func Unsorted(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, err
 }
 
 func newBinder(ctx context.Context, c Catalog) *binder {
-	return &binder{ctx: ctx, catalog: c, files: map[any]logical.Table{}}
+	return &binder{ctx: ctx, catalog: c, files: map[any]logical.Table{}, sorted: map[*logical.Project][]logical.SortKey{}}
 }
 
 func (p *binder) query(q *parse.Query) (logical.Node, error) {
@@ -73,7 +77,7 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 		for k, v := range p.with {
 			with[k] = v
 		}
-		with[w.Name] = &cte{w, p.with, p.parent, p.level}
+		with[w.Name] = &cte{With: w, with: p.with, parent: p.parent, level: p.level, recursive: q.Recursive}
 		p.with = with
 	}
 	n, hidden, err := p.body(q.Body, q.OrderBy)
@@ -100,22 +104,33 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if q.WithTies && sort.Limit >= 0 {
+		rank := &logical.Rank{Place: q.Place, Input: n, Name: "rank", Keys: slices.Clone(sort.Keys)}
+		last := logical.Bigint(q.Place, min(sort.Limit, 1)*(sort.Offset+sort.Limit))
+		within := logical.BoolCall(q.Place, "<=", logical.Identity(rank.Columns())[len(n.Columns())].Expr, last)
+		sort.Input, sort.Limit = &logical.Filter{Input: rank, Predicate: within}, -1
+	}
 	return sort, nil
 }
 
-// unsorted binds a subquery, whose ORDER BY matters only for its LIMIT and OFFSET.
+// unsorted binds a subquery, whose rows are not sorted. Its order decides LIMIT and OFFSET, and an outer query may inherit
+// it: see [binder.inheritedOrder].
 func (p *binder) unsorted(q *parse.Query) (logical.Node, error) {
 	n, err := p.query(q)
 	s, ok := n.(*logical.Sort)
 	if !ok || err != nil {
 		return n, err
 	}
+	if s.Keys == nil {
+		s.Input, s.Keys = p.inheritedOrder(s.Input, true)
+	}
 	rows := s.Input
 	if s.Limit >= 0 || s.Offset > 0 {
 		rows, _ = numberRows(s)
 	}
-	p.dropped = droppedOrder{q, s, &logical.Project{Input: rows, Items: logical.Identity(s.Columns())}}
-	return p.dropped.result, nil
+	result := &logical.Project{Input: rows, Items: logical.Identity(s.Columns())}
+	p.sorted[result] = s.Keys
+	return result, nil
 }
 
 // numberRows returns the rows of a sort in any order, with their position as an additional column.

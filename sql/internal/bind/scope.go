@@ -28,13 +28,18 @@ type scope struct {
 	// queries.
 	parent *scope
 	level  int
-	p      *binder // nil where an expression must be constant
+	// aliases are expressions that a name refers to if no column has it.
+	aliases []logical.Item
+	order   rowOrder
+	guard   *guard
+	p       *binder // nil where an expression must be constant
 }
 
 // scopedColumn is a column with the name of its table.
 type scopedColumn struct {
-	table  string
-	hidden bool // * omits it: it was merged by USING, or is a field (see Within)
+	table   string
+	hidden  bool // * omits it: it was merged by USING, or is a field (see Within)
+	virtual bool // * omits it, but it can be named
 	table.Column
 }
 
@@ -59,7 +64,30 @@ func (s *scope) find(n *parse.Name) (logical.Expr, error) {
 			return &correlated{c, of.level}, nil
 		}
 	}
+	if i := aliasIndex(s.aliases, n); i >= 0 {
+		return s.aliases[i].Expr, nil
+	}
+	if x, err := s.nestedName(n); x != nil || err != nil {
+		return x, err
+	}
+	if len(n.Parts) > 2 {
+		return nil, parse.Errorf(n.Place, strings.Join(n.Parts, "."), "has too many qualifiers").
+			Instead("write table.column, with an alias if two tables have the same name")
+	}
 	return s.column(n)
+}
+
+// aliasIndex returns the item that an unqualified name refers to, or -1. As for columns, an exact match takes precedence
+// over one that differs in case.
+func aliasIndex(items []logical.Item, e parse.Expr) int {
+	n, ok := e.(*parse.Name)
+	if !ok || len(n.Parts) != 1 {
+		return -1
+	}
+	if i := slices.IndexFunc(items, func(i logical.Item) bool { return i.Name == n.Parts[0] }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(items, func(i logical.Item) bool { return strings.EqualFold(i.Name, n.Parts[0]) })
 }
 
 // column resolves a name, which may be qualified, in this query.
@@ -92,10 +120,7 @@ func (s *scope) lookup(n *parse.Name) (c *logical.Column, err error) {
 		c, err = s.findInTable(n, "", strings.Join(parts, Within))
 	}
 	if c == nil && err == nil && len(parts) > 2 {
-		if c, err = s.findInTable(n, parts[0], strings.Join(parts[1:], Within)); c == nil && err == nil {
-			err = parse.Errorf(n.Place, strings.Join(parts, "."), "has too many qualifiers").
-				Instead("write table.column, with an alias if two tables have the same name")
-		}
+		c, err = s.findInTable(n, parts[0], strings.Join(parts[1:], Within))
 	}
 	return c, err
 }
@@ -144,6 +169,9 @@ func (s *scope) unknownColumn(n *parse.Name, from, name string) error {
 	if from != "" && !tables {
 		return parse.Errorf(n.Place, word, "is qualified with a table that is not in the FROM clause")
 	}
+	if name == "filename" {
+		return err.Instead("in a join or a subquery, files have it only with the option filename = true")
+	}
 	if near := parse.Nearest(name, names); near != "" {
 		return err.Instead("did you mean %s?", near)
 	}
@@ -164,11 +192,19 @@ func (s *scope) star(n *parse.Star) ([]logical.Item, error) {
 	}
 	var all []logical.Item
 	for i, c := range s.names {
-		if from == "" && c.hidden || from != "" && c.table != from || strings.Contains(c.Name, Within) {
+		if from == "" && c.hidden || from != "" && c.table != from || strings.Contains(c.Name, Within) || c.virtual {
 			continue
 		}
 		all = append(all, logical.Item{Expr: &logical.Column{Place: n.Place, Index: i, Name: c.Name, DataType: c.Type,
 			Optional: c.Optional}, Name: c.Name})
+	}
+	for _, name := range n.Exclude {
+		i := aliasIndex(all, &parse.Name{Parts: []string{name}})
+		if i < 0 {
+			return nil, parse.Errorf(n.Place, name, "is in EXCLUDE, but is not one of the columns").Instead("correct it, or remove it")
+		}
+		name = all[i].Name
+		all = slices.DeleteFunc(all, func(i logical.Item) bool { return i.Name == name })
 	}
 	if len(all) == 0 {
 		return nil, parse.Errorf(n.Place, parse.Print(n), "matches no column").Instead("name a table in the FROM clause")

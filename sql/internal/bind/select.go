@@ -2,6 +2,7 @@ package bind
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -28,7 +29,7 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 	if err != nil {
 		return nil, o, err
 	}
-	n, s, err := p.from(q.From, q.Where)
+	n, s, err := p.from(q, by)
 	if err != nil {
 		return nil, o, err
 	}
@@ -37,6 +38,7 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 	s.clause, s.subqueries = "an aggregate", &sel.inner
 	outer := p.open(&scope{names: s.names, grouped: &sel.grouping, ranks: &sel.ranks, windows: &sel.windows, series: &sel.series,
 		subqueries: &sel.subqueries, named: q.Windows})
+	n = p.offerOrder(n, q, by, s, outer)
 	if err := sel.bind(s, outer); err != nil {
 		return nil, o, err
 	}
@@ -56,12 +58,21 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 		}
 		first = append(first, at)
 	}
+	if q.Qualify != nil {
+		x, err := outer.condition(q.Qualify, "QUALIFY")
+		if sel.items = append(sel.items, logical.Item{Expr: x, Name: "qualify"}); err != nil {
+			return nil, o, err
+		}
+	}
 	n, above, err := sel.addGrouping(p, n, s, outer)
 	if err != nil {
 		return nil, o, err
 	}
 	if n, err = sel.addComputed(p, n, above); err != nil {
 		return nil, o, err
+	}
+	if last := len(sel.items) - 1; q.Qualify != nil {
+		n, sel.items = &logical.Filter{Input: n, Predicate: sel.items[last].Expr}, sel.items[:last]
 	}
 	n = &logical.Project{Input: n, Items: sel.items}
 	switch {
@@ -97,8 +108,21 @@ func (sel *selection) bind(s, outer *scope) error {
 		}
 		sel.items = append(sel.items, logical.Item{Expr: typedAsText(x), Name: name})
 	}
-	sel.visible = len(sel.items)
+	sel.visible, outer.aliases = len(sel.items), slices.Clone(sel.items)
 	return nil
+}
+
+// groupBy returns the GROUP BY clause. ALL stands for the selected expressions that read columns outside aggregates.
+func (sel *selection) groupBy() (all []parse.Group) {
+	if !sel.GroupAll {
+		return sel.GroupBy
+	}
+	for i, item := range sel.items[:sel.visible] {
+		if x := item.Expr; containsExpr[*logical.Column](x) && !containsExpr[*aggregateColumn](x) && checkEvaluatedBefore(sel.Place, "", x) == nil {
+			all = append(all, parse.Group{Place: sel.Place, Sets: [][]parse.Expr{{&parse.Number{Place: logical.PlaceOf(x), Text: strconv.Itoa(i + 1)}}}})
+		}
+	}
+	return all
 }
 
 // addGrouping adds GROUP BY and HAVING. It returns a function that rewrites expressions over the input as expressions
@@ -111,15 +135,18 @@ func (sel *selection) addGrouping(
 	var err error
 	if sel.Having != nil {
 		outer.ranks, outer.windows, outer.series = nil, nil, nil
-		if having, err = outer.condition(sel.Having, "HAVING"); err != nil {
+		if having, err = outer.condition(sel.Having, "HAVING"); err == nil {
+			err = checkEvaluatedBefore(sel.Having.At(), "having", having) // through an alias
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 	}
-	if sel.GroupBy == nil && len(sel.aggregates) == 0 && having == nil && !sel.marked {
+	if sel.GroupBy == nil && !sel.GroupAll && len(sel.aggregates) == 0 && having == nil && !sel.marked {
 		return n, same, nil
 	}
 	s.clause = "GROUP BY"
-	keys, sets, err := s.sets(sel.GroupBy, sel.items[:sel.visible])
+	keys, sets, err := s.sets(sel.groupBy(), sel.items[:sel.visible])
 	if err != nil {
 		return nil, nil, err
 	}
@@ -209,6 +236,12 @@ func nameOf(e parse.Expr) string {
 		return e.Parts[len(e.Parts)-1]
 	case *parse.Call:
 		return e.Name
+	case *parse.Row:
+		return "row"
+	case *parse.Index:
+		if e.Field {
+			return e.I.(*parse.String).Text
+		}
 	case *parse.Exists:
 		return "exists"
 	case *parse.Array:
@@ -245,10 +278,8 @@ func (s *scope) orderItem(e parse.Expr, items []logical.Item) (logical.Expr, err
 		}
 		return items[i].Expr, nil
 	}
-	if n, ok := e.(*parse.Name); ok && len(n.Parts) == 1 {
-		if i := slices.IndexFunc(items, func(i logical.Item) bool { return i.Name == n.Parts[0] }); i >= 0 {
-			return items[i].Expr, nil
-		}
+	if i := aliasIndex(items, e); i >= 0 {
+		return items[i].Expr, nil
 	}
 	x, err := s.bind(e)
 	if err != nil {
@@ -268,11 +299,9 @@ func (s *scope) sortColumns(by []parse.Order, items []logical.Item) (o order, _ 
 			o.keys = append(o.keys, i)
 			continue
 		}
-		if n, ok := key.Expr.(*parse.Name); ok && len(n.Parts) == 1 {
-			if i := slices.IndexFunc(items[:visible], func(i logical.Item) bool { return i.Name == n.Parts[0] }); i >= 0 {
-				o.keys = append(o.keys, i)
-				continue
-			}
+		if i := aliasIndex(items[:visible], key.Expr); i >= 0 {
+			o.keys = append(o.keys, i)
+			continue
 		}
 		x, err := s.orderItem(key.Expr, items[:visible])
 		if err != nil {
@@ -307,10 +336,7 @@ func (s *scope) arrayOfColumn(at parse.Place, n logical.Node) (logical.Expr, err
 	if len(columns) != 2 {
 		return nil, parse.Errorf(at, "array", "has a subquery with %d columns", len(columns)-1).Instead("select one column")
 	}
-	if columns[0].Type().Kind == table.Array {
-		return nil, parse.Errorf(at, "array", "would be an array of arrays, which is not supported").
-			Instead("select a column that is not an array")
-	}
+	columns[0].Expr = asElement(columns[0].Expr)
 	a := &logical.AggregateCall{Place: at, Name: "array_agg", OrderBy: []logical.SortKey{{Column: 1}},
 		DataType: table.ArrayOf(columns[0].Type())}
 	packArguments(a, columns[0].Expr, columns[1].Expr)
@@ -325,7 +351,7 @@ func (p *binder) withOrdinals(s *scope, q *parse.Query) (logical.Node, error) {
 	around, level := p.parent, p.level
 	defer func() { p.parent, p.level = around, level }()
 	p.parent, p.level = s, s.level+1
-	n, err := p.query(q)
+	n, err := p.inOrder(q, true)
 	if err != nil {
 		return nil, err
 	}

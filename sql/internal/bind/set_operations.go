@@ -80,6 +80,9 @@ func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 				right[i].Type).Instead("cast one of them")
 		}
 		for side, from := range []table.Column{left[i], right[i]} {
+			if from.Type.Equal(t) {
+				from.Type = t // Its shape may differ.
+			}
 			x, err := castTo(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)
 			if err != nil {
 				return nil, err

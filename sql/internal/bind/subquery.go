@@ -13,6 +13,7 @@ type subquery struct {
 	parse.Place
 	logical.Node
 	level int
+	guard *guard
 }
 
 // subqueryColumn is a placeholder for a column of a subquery, until its position is known.
@@ -28,7 +29,7 @@ func (a *subqueryColumn) String() string   { return fmt.Sprintf("query %d.%d", a
 
 // addSubquery registers a subquery that has at most one row, and returns its columns.
 func (s *scope) addSubquery(at parse.Place, n logical.Node) []logical.Expr {
-	*s.subqueries = append(*s.subqueries, subquery{at, n, s.level})
+	*s.subqueries = append(*s.subqueries, subquery{at, n, s.level, s.guard})
 	columns := n.Columns()
 	out := make([]logical.Expr, len(columns))
 	for i, c := range columns {
@@ -71,7 +72,15 @@ func (p *binder) joinSubqueries(
 			x, err := above(replace(e))
 			return x, err
 		}
-		u, err := p.decorrelate(a.Node, n, a.level, false, over)
+		needing := n
+		if condition := a.guard.condition(); condition != nil && !p.legacy() {
+			x, err := above(condition)
+			if err != nil {
+				return nil, nil, err
+			}
+			needing = &logical.Filter{Input: n, Predicate: replace(x)}
+		}
+		u, err := p.decorrelate(a.Node, needing, a.level, false, over)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -218,19 +227,34 @@ func (s *scope) inRows(at parse.Place, xs []logical.Expr, n logical.Node) (logic
 	if !unsure {
 		return found, nil
 	}
-	if len(xs) > 1 {
-		return nil, parse.Errorf(at, "in", "compares several nullable columns, which is supported only as a separate condition in WHERE").
-			Instead("write EXISTS (SELECT … WHERE inner.column = outer.column)")
-	}
-	rows := s.addSubquery(at, globalAggregate(at, n, countOf(at, nil), countOf(at, own[0].Expr)))
 	null := boolean(at, false)
 	null.Value.SetNull(0, 1)
+	if len(xs) > 1 {
+		return &logical.Case{Place: at, DataType: table.Bool.Of(), Else: boolean(at, false),
+			When: []logical.When{{If: found, Then: boolean(at, true)}, {If: s.mayEqual(at, xs, n, equal), Then: null}}}, nil
+	}
+	rows := s.addSubquery(at, globalAggregate(at, n, countOf(at, nil), countOf(at, own[0].Expr)))
 	return &logical.Case{Place: at, DataType: table.Bool.Of(), When: []logical.When{
 		{If: found, Then: boolean(at, true)},
 		{If: logical.BoolCall(at, "=", rows[0], logical.Bigint(at, 0)), Then: boolean(at, false)},
 		{If: logical.BoolCall(at, "is null", xs[0]), Then: null},
 		{If: logical.BoolCall(at, "<", rows[1], rows[0]), Then: null},
 	}, Else: boolean(at, false)}, nil
+}
+
+// mayEqual returns whether a row of n differs from xs only where either is NULL. That takes a nested loop, which is
+// limited to the pairs in which one side has a NULL.
+func (s *scope) mayEqual(at parse.Place, xs []logical.Expr, n logical.Node, equal []logical.Expr) logical.Expr {
+	var outer, inner, possible []logical.Expr
+	for i, own := range logical.Identity(n.Columns()) {
+		outer = append(outer, negated(logical.BoolCall(at, "is null", xs[i]), true))
+		inner = append(inner, negated(logical.BoolCall(at, "is null", own.Expr), true))
+		possible = append(possible, logical.BoolCall(at, "is distinct from", equal[i], boolean(at, false)))
+	}
+	ofIncomplete := s.hasRows(at, logical.WithFilter(&logical.Filter{Input: n, Predicate: negated(logical.And(inner), true)}, possible))
+	defer s.assume(logical.And(outer), false, false)()
+	return &logical.Case{Place: at, DataType: table.Bool.Of(), When: []logical.When{{If: logical.And(outer), Then: ofIncomplete}},
+		Else: s.hasRows(at, logical.WithFilter(n, possible))}
 }
 
 // quantified binds x < ANY (query) and x < ALL (query) as a comparison with the subquery's minimum or maximum.

@@ -74,6 +74,9 @@ func (s *scope) tableFunction(at parse.Place, name string, args []logical.Expr) 
 		if err := few(1); err != nil {
 			return nil, err
 		}
+		if len(args) == 1 && args[0].Type().IsMap() {
+			return s.tableFunction(at, "jsonb_each", args)
+		}
 		for i, a := range args {
 			if a.Type().Kind != table.Array {
 				return nil, parse.Errorf(at, name, "needs arrays, not the type %s", typeName(args[i]))
@@ -182,10 +185,16 @@ func (p *binder) function(f *parse.Function) (logical.Node, *scope, error) {
 		return nil, nil, err
 	}
 	e.Functions = []*logical.TableFunction{of}
-	if len(of.Columns) == 1 && f.Alias.Name != "" && f.Alias.Columns == nil {
+	var n logical.Node = e
+	if f.Name == "unnest" {
+		if n, err = unnested(f, e, values[0].Type()); err != nil {
+			return nil, nil, err
+		}
+	}
+	if len(of.Columns) == 1 && !of.Columns[0].Type.IsRow() && f.Alias.Name != "" && f.Alias.Columns == nil {
 		name.Columns = []string{f.Alias.Name} // PostgreSQL names the only column after the alias
 	}
-	return aliased(f.Place, e, name)
+	return aliased(f.Place, n, name)
 }
 
 // seriesColumn is a placeholder for the result of a set-returning function in the SELECT list.

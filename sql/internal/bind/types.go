@@ -18,7 +18,9 @@ func isTime(t table.Type) bool {
 // commonType returns the type to which both types can be cast implicitly, as operators, CASE and UNION need.
 func commonType(a, b table.Type) (table.Type, bool) {
 	switch {
-	case a.Equal(b) || b.Kind == 0:
+	case a.Kind == table.JSON && b.Kind == table.JSON:
+		return commonShape(a, b), true
+	case a.Equal(b) && a.Kind != table.Array || b.Kind == 0:
 		return a, true
 	case a.Kind == 0:
 		return b, true
@@ -132,20 +134,14 @@ var typeNames = map[string]table.Kind{
 func TypeOf(t *parse.Type) (table.Type, error) {
 	k := typeNames[t.Name]
 	word := parse.Print(t)
-	if t.Name == "array" && len(t.Fields) == 1 {
-		element, err := TypeOf(t.Fields[0].Type)
-		if err == nil && element.Kind == table.Array {
-			err = parse.Errorf(t.Place, word, "is an array of arrays, which is not supported").Instead("use a one-dimensional array")
-		}
-		return table.ArrayOf(element), err
+	if len(t.Fields) > 0 {
+		return nestedType(t)
 	}
 	switch {
 	case k == 0 && (t.Name == "char" || t.Name == "character"):
 		return table.Type{}, parse.Errorf(t.Place, word, "is not supported, because it pads strings with spaces").Instead("use text")
 	case k == 0 && t.Name == "tinyint":
 		return table.Type{}, parse.Errorf(t.Place, word, "is not a PostgreSQL type").Instead("use smallint")
-	case k == 0 && len(t.Fields) > 0:
-		return table.Type{}, parse.Errorf(t.Place, word, "is a type that is not supported here")
 	case k == 0:
 		return table.Type{}, parse.Errorf(t.Place, word, "is not a known type").
 			Instead("use a type such as bigint, numeric(12,2), text or timestamp")

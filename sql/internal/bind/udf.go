@@ -12,8 +12,8 @@ import (
 
 // Extended is a catalog with user-defined functions.
 type Extended interface {
-	// Function returns the user-defined function that has a name, or nil. No such name may be that of a built-in
-	// function.
+	// Function returns the user-defined function that has a name, or nil. It takes precedence over a built-in
+	// function, which must be [function.Overridable].
 	Function(name string) *logical.Function
 }
 
@@ -29,8 +29,10 @@ func (s *scope) udf(name string) *logical.Function {
 
 // isAggregate reports whether a name is that of a built-in or user-defined aggregate.
 func (s *scope) isAggregate(name string) bool {
-	f := s.udf(name)
-	return function.Is(name, function.Aggregate) || f != nil && f.Aggregate
+	if f := s.udf(name); f != nil {
+		return f.Aggregate
+	}
+	return function.Is(name, function.Aggregate)
 }
 
 // convertArguments casts the arguments of a call to the parameter types of f.

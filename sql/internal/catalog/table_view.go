@@ -15,7 +15,7 @@ const connectorSchema = "connector"
 // FileView returns the view of a CREATE TABLE over a fixed set of files. declared makes formats without a schema read
 // the declared types. Otherwise the view casts the types that are inferred, as the plans of version 1 did.
 func FileView(t *parse.CreateTable, declared bool) (*parse.CreateView, error) {
-	path := ""
+	path, options := "", []parse.Option(nil)
 	for _, o := range t.Options {
 		switch o.Key {
 		case "connector":
@@ -24,19 +24,15 @@ func FileView(t *parse.CreateTable, declared bool) (*parse.CreateView, error) {
 			}
 		case "path":
 			path = o.Value
-		case "format":
-			if !slices.Contains([]string{"csv", "json", "parquet"}, o.Value) {
-				return nil, parse.Errorf(o.Place, o.Value, "is not a supported format").Instead("write csv, json or parquet")
-			}
-		default:
-			return nil, parse.Errorf(o.Place, o.Key, "is not an option of the connector file").Instead("the options are path and format")
+		default: // The connector validates them.
+			options = append(options, o)
 		}
 	}
 	if path == "" {
 		return nil, parse.Errorf(t.Place, "", "the table %s has no path", t.Name).
 			Instead("write WITH (connector = 'file', path = 'folder/*.csv')")
 	}
-	return viewOver(t, &parse.Table{Place: t.Place, Path: path, Declared: declared})
+	return viewOver(t, &parse.Table{Place: t.Place, Path: path, Declared: declared, Options: options})
 }
 
 // ConnectorView returns the view of a CREATE TABLE whose rows a connector reads: see [Catalog.ScannedTable].
@@ -90,8 +86,10 @@ func fieldsOf(name string, column parse.Expr, t *parse.Type) (all []parse.Item) 
 	}
 	for _, f := range t.Fields {
 		typ, op := StoredType(f.Type), "->>"
-		if typ.Name == "jsonb" {
+		if typ.Name == "jsonb" || typ.Name == "row" {
 			op = "->"
+		} else if typ.Fields != nil {
+			continue // The binder finds it by the shape of the row.
 		}
 		member := func(key string) parse.Expr {
 			return &parse.Binary{Place: column.At(), Op: op, Left: column, Right: &parse.String{Place: column.At(), Text: key}}
@@ -100,23 +98,22 @@ func fieldsOf(name string, column parse.Expr, t *parse.Type) (all []parse.Item) 
 		if lower := strings.ToLower(f.Name); lower != f.Name {
 			x = &parse.Call{Place: column.At(), Name: "coalesce", Args: []parse.Expr{x, member(lower)}}
 		}
-		if op == "->>" {
-			x = &parse.Cast{Place: column.At(), X: x, Type: &typ}
-		}
+		x = &parse.Cast{Place: column.At(), X: x, Type: &typ}
 		inner := name + bind.Within + f.Name
 		all = append(append(all, parse.Item{Expr: x, Name: inner}), fieldsOf(inner, x, f.Type)...)
 	}
 	return all
 }
 
-// StoredType returns the type with which a column is stored: without a length or a time precision, and a ROW as JSON.
+// StoredType returns the type with which a column is stored: without lengths and time precisions.
 func StoredType(t *parse.Type) parse.Type {
-	if t.Name == "row" {
-		return parse.Type{Place: t.Place, Name: "jsonb"}
-	}
 	typ := *t
 	if typ.Name != "numeric" && typ.Name != "decimal" {
 		typ.Args = nil
+	}
+	typ.Fields = slices.Clone(t.Fields)
+	for i, f := range typ.Fields {
+		typ.Fields[i].Type = new(StoredType(f.Type))
 	}
 	return typ
 }

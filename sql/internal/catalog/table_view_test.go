@@ -11,10 +11,8 @@ func TestFileView(t *testing.T) {
 	for _, c := range []struct{ definition, query, err string }{
 		{definition: "WITH (path = 'p')", query: "SELECT * FROM (SELECT * FROM 'p')"},
 		{definition: "(a varchar(3), b AS a || 'x', c numeric(5, 2)) WITH (connector = 'filesystem', path = 'p', format = 'csv')",
-			query: "SELECT a AS a, a || 'x' AS b, c AS c FROM (SELECT a::varchar AS a, c::numeric(5, 2) AS c FROM 'p')"},
+			query: "SELECT a AS a, a || 'x' AS b, c AS c FROM (SELECT a::varchar AS a, c::numeric(5, 2) AS c FROM read_csv('p'))"},
 		{definition: "(a int) WITH (format = 'csv')", err: "has no path"},
-		{definition: "(a int) WITH (path = 'p', format = 'xml')", err: "is not a supported format"},
-		{definition: "(a int) WITH (path = 'p', topic = 't')", err: "is not an option of the connector file"},
 		{definition: "(a int METADATA FROM 'offset') WITH (path = 'p')", err: "is a metadata column"},
 	} {
 		statements, err := parse.Parse("CREATE TABLE t " + c.definition + ";" + c.query)

@@ -25,8 +25,8 @@ type Statement struct {
 	Retracts bool
 	// Unordered indicates that the destination has no order, so that ORDER BY only matters for LIMIT and OFFSET.
 	Unordered bool
-	// Ordered indicates that Query converts the rows of one subquery for an INSERT, and must preserve its ORDER BY.
-	Ordered bool
+	// Bound, if set, is the plan of the statement, which then needs no Query.
+	Bound logical.Node
 	// Columns, unless nil, are the columns to which the rows are converted by name.
 	Columns []table.Column
 }
@@ -76,11 +76,12 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 }
 
 func (s *Statement) bind(ctx context.Context, c bind.Catalog) (logical.Node, error) {
+	if s.Bound != nil {
+		return s.Bound, nil
+	}
 	query := bind.Query
 	if s.Unordered {
 		query = bind.Unsorted
-	} else if s.Ordered {
-		query = bind.OrderedInsert
 	}
 	n, err := query(ctx, s.Query, c)
 	if err != nil || s.Columns == nil {

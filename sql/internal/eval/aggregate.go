@@ -106,7 +106,7 @@ func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
 	if a.Name == "min" || a.Name == "bool_and" {
 		g.want = -1
 	}
-	if f := OwnKernel[a.Name]; f != nil {
+	if f := OwnKernel[a.Name]; f != nil && a.UDF == nil {
 		g.Own = f(a)
 	} else if a.UDF != nil {
 		g.Own = a.UDF.Impl.(func(*logical.AggregateCall) *ownKernel)(a)

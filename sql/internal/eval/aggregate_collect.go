@@ -31,7 +31,7 @@ var OwnKernel = map[string]func(*logical.AggregateCall) *ownKernel{
 	"bit_or": bitwiseKernel, "bit_xor": bitwiseKernel, "string_agg": collect, "array_agg": collect, "jsonb_agg": collect,
 	"jsonb_object_agg": collect, "percentile_cont": collect, "percentile_disc": collect, "mode": collect,
 	"first_value": extremeRow, "last_value": extremeRow, "any_value": extremeRow, "arg_min": extremeRow, "arg_max": extremeRow,
-	"single": extremeRow,
+	"single": extremeRow, "corr": covariance, "covar_samp": covariance, "covar_pop": covariance,
 }
 
 // variance stores the mean in Float, and the sum of squared deviations in the bits of Number.Low.

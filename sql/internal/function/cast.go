@@ -121,3 +121,17 @@ func toFloat(from table.Type, to table.Kind) Kernel {
 		return nil
 	}
 }
+
+// tryCast is a cast whose result is NULL if it fails.
+func tryCast(e *Call) Kernel {
+	cast := castKernel(e.Args[0].Type(), e.DataType)
+	if e.Args[0].Type().Kind == table.JSON && e.DataType.Kind == table.Array {
+		cast = fromJSON(e)
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if cast(a, to, i) != nil {
+			setNull(to, i)
+		}
+		return nil
+	}
+}

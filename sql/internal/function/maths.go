@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strconv"
 
 	"github.com/weirflow/weir/table"
 )
@@ -16,8 +17,10 @@ var mathFunctions = []Function{
 	{Name: "sign", Signatures: "double → double; numeric → numeric", New: byResultType},
 	{Name: "ceil", Aliases: "ceiling", Signatures: "double → double; numeric → numeric", New: byResultType},
 	{Name: "floor", Signatures: "double → double; numeric → numeric", New: byResultType},
-	{Name: "round", Signatures: "double → double; numeric → numeric; numeric integer → numeric", New: byResultType},
-	{Name: "trunc", Signatures: "double → double; numeric → numeric; numeric integer → numeric", New: byResultType},
+	{Name: "round", Signatures: "double → double; numeric → numeric; numeric integer → numeric; double integer → double",
+		New: toDigits},
+	{Name: "trunc", Signatures: "double → double; numeric → numeric; numeric integer → numeric; double integer → double",
+		New: toDigits},
 	{Name: "sqrt", Signatures: "double → double", New: byResultType},
 	{Name: "exp", Signatures: "double → double", New: byResultType},
 	{Name: "ln", Signatures: "double → double", New: byResultType},
@@ -115,6 +118,33 @@ var mathFunctions = []Function{
 	ofDouble("asind", toDegrees(math.Asin, exactInDegrees{0.5: 30, -0.5: -30, 1: 90, -1: -90})),
 	ofDouble("acosd", toDegrees(math.Acos, exactInDegrees{0.5: 60, -0.5: 120, 0: 90, -1: 180})),
 	ofDouble("atand", toDegrees(math.Atan, exactInDegrees{1: 45, -1: -45})),
+}
+
+// toDigits implements round and trunc. With a number of digits, a double is rounded like the decimal that it is printed as.
+func toDigits(e *Call) (Kernel, error) {
+	if len(e.Args) < 2 || e.DataType.Kind != table.Float64 {
+		return byResultType(e)
+	}
+	cut, exact := math.Round, table.Number.Round
+	if e.Name == "trunc" {
+		cut, exact = math.Trunc, table.Number.Truncate
+	}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		x, digits := a[0].Floats[i], min(max(a[1].Integers[i], -400), 400)
+		scale := math.Pow10(int(digits))
+		const margin = 1e-3 // It exceeds the error of the product.
+		if y := x * scale; digits >= 0 && digits < 20 && math.Abs(y) < 1e12 && cut(y-margin) == cut(y+margin) {
+			to.Floats[i] = cut(y)/scale + 0 // The sum turns -0 into 0.
+			return nil
+		}
+		to.Floats[i] = x // It may be too large to have digits to cut.
+		if n, err := table.ParseNumber(strconv.FormatFloat(x, 'e', -1, 64)); err == nil && int64(n.Scale) > digits {
+			n, err = exact(n, int32(digits))
+			to.Floats[i] = n.Float()
+			return err
+		}
+		return nil
+	}, nil
 }
 
 func ofDouble(name string, f func(float64) float64) Function {

@@ -102,7 +102,9 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 				parts = parts[:len(parts)-1]
 			}
 		}
-		s += "." + parts
+		if s += "." + parts; s == "." && room > 0 {
+			s = "0."
+		}
 	}
 	mark := ""
 	switch {

@@ -44,6 +44,12 @@ func operators() (all []Function) {
 	add(Function{New: infallible(subscript)}, "slice")
 	add(Function{CalledOnNull: true, Result: NotNull, Expands: true, New: pack}, "pack")
 	add(Function{CalledOnNull: true, New: scalarSubqueryValue}, "single")
+	add(Function{Result: Nullable, New: infallible(tryCast)}, "try cast")
+	add(Function{Result: Nullable, New: field}, "field")
+	add(Function{Result: Nullable, New: infallible(fromJSON)}, "from json")
+	add(Function{CalledOnNull: true, Result: NotNull, New: infallible(object)}, "object")
+	add(Function{New: nameFields}, "name fields")
+	add(Function{Result: Nullable, New: regexpKernel}, "substring from")
 	return all
 }
 

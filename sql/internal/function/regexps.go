@@ -1,6 +1,7 @@
 package function
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -42,12 +43,53 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 			return nil, fmt.Errorf("%q is not a supported regular expression flag: use g, i, c, n or s", string(f))
 		}
 	}
-	re, err := regexp.Compile("(?" + modes + ")" + text)
+	if len(text) > maxPattern {
+		return nil, fmt.Errorf("the regular expression has %d bytes, and the limit is %d: split it", len(text), maxPattern)
+	}
+	translated, greedy := translatePattern(text)
+	re, err := regexp.Compile("(?" + modes + ")" + translated)
 	if err != nil {
 		return nil, fmt.Errorf("%.40q is not a valid regular expression: %w", text, err)
 	}
+	if greedy {
+		re.Longest()
+	}
 	p.text, p.flags, p.re = text, flags, re
 	return re, nil
+}
+
+// maxPattern is the greatest size of a regular expression, in bytes.
+const maxPattern = 1 << 20
+
+// patternToken matches the parts of a regular expression that translatePattern has to recognize.
+var patternToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pP]\{.*?\}|\\.|\[:\w+:\]|\[\^?\]?|\]|[*+?}]\?`)
+
+// unicodeClasses are the character classes that include all letters in PostgreSQL, but only ASCII in Go.
+var unicodeClasses = map[string]string{
+	`\w`: `\w\pL\pM\p{Nd}`, "[:alpha:]": `\pL\pM`, "[:alnum:]": `\pL\pM\p{Nd}`, "[:upper:]": `\p{Lu}`, "[:lower:]": `\p{Ll}`,
+}
+
+// translatePattern widens the character classes of a regular expression. It also reports whether all quantifiers are
+// greedy, in which case PostgreSQL prefers the longest match.
+func translatePattern(text string) (_ string, greedy bool) {
+	greedy, inBrackets := true, false
+	text = patternToken.ReplaceAllStringFunc(text, func(token string) string {
+		switch {
+		case inBrackets:
+			inBrackets = token[0] == '\\' || strings.HasSuffix(token, ":]") || !strings.HasSuffix(token, "]")
+			return cmp.Or(unicodeClasses[token], token)
+		case token == `\w`:
+			return "[" + unicodeClasses[token] + "]"
+		case token == `\W`:
+			return "[^" + unicodeClasses[`\w`] + "]"
+		case token[0] == '[':
+			inBrackets = !strings.HasSuffix(token, ":]")
+		case token[0] != '\\' && strings.HasSuffix(token, "?"):
+			greedy = false
+		}
+		return token
+	})
+	return text, greedy
 }
 
 // flagsAt returns the flags in an optional argument.
@@ -90,13 +132,17 @@ func regexpKernel(e *Call) (Kernel, error) {
 			}
 			return err
 		}, nil
-	case "regexp_substr":
+	case "regexp_substr", "substring from":
 		return func(a []*table.Vector, to *table.Vector, i int) error {
 			re, err := p.Compile(a[1].Texts[i], "")
 			if err != nil {
 				return err
 			}
-			if m := re.FindStringIndex(a[0].Texts[i]); m != nil {
+			m := re.FindStringSubmatchIndex(a[0].Texts[i])
+			if len(m) > 2 && e.Name != "regexp_substr" { // substring returns the first group, if there is one.
+				m = m[2:]
+			}
+			if m != nil && m[0] >= 0 {
 				to.Texts[i] = a[0].Texts[i][m[0]:m[1]]
 			} else {
 				to.SetNull(i, len(to.Texts))

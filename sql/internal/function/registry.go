@@ -23,6 +23,8 @@ type Function struct {
 	// Signatures are the overloads, separated by semicolons, as in "text integer ?integer → text". A question mark
 	// makes an argument optional, and "any" accepts every type. Of the overloads that fit best, the first is chosen.
 	Signatures string
+	// Macros define the function in SQL, for some numbers of arguments, as in "a b: coalesce(a, b)".
+	Macros []string
 	// MinArgs and MaxArgs bound the number of arguments of an aggregate or window function.
 	MinArgs, MaxArgs int
 	// Collects marks an aggregate that needs the order of its rows or several values of each.
@@ -129,7 +131,7 @@ func (f *Function) Overloads() []Signature { return f.overloads }
 var registry = sync.OnceValue(func() map[string]*Function {
 	byName := map[string]*Function{}
 	for _, f := range slices.Concat(operators(), conditionalFunctions, mathFunctions, stringFunctions, binaryFunctions, regexpFunctions,
-		timeFunctions, jsonFunctions, arrayFunctions, aggregateFunctions, windowFunctions, tableFunctions) {
+		timeFunctions, jsonFunctions, arrayFunctions, aggregateFunctions, windowFunctions, tableFunctions, dialectFunctions) {
 		if f.Typing != OfArray && f.Signatures != "" {
 			f.overloads = parseSignatures(f.Signatures)
 		}

@@ -39,7 +39,8 @@ func parseTimeFormat(pattern string) []formatElement {
 	}
 	for len(pattern) > 0 {
 		upper := strings.ToUpper(pattern[:min(len(pattern), 6)])
-		if strings.HasPrefix(upper, "FM") || strings.HasPrefix(upper, "FX") {
+		if strings.HasPrefix(upper, "FM") || strings.HasPrefix(upper, "FX") || strings.HasPrefix(upper, "TMMON") ||
+			strings.HasPrefix(upper, "TMDAY") || strings.HasPrefix(upper, "TMDY") { // TM selects the locale's names, without padding.
 			plain = plain || upper[1] == 'M'
 			pattern = pattern[2:]
 			continue

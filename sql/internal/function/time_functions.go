@@ -71,7 +71,7 @@ var timeFunctions = []Function{
 		}},
 	{Name: "to_timestamp", Signatures: "double → timestamptz; text text → timestamptz",
 		Check: constantPattern, New: toTimestamp},
-	{Name: "to_date", Signatures: "text text → date",
+	{Name: "to_date", Signatures: "text text → date", Macros: []string{"s: s::date"},
 		Check: constantPattern, New: infallible(fromChar)},
 	{Name: "to_char", Signatures: "timestamp text → text; timestamptz text → text; " +
 		"numeric text → text; double text → text; interval text → text",

@@ -18,15 +18,23 @@ func (c *Call) Described() *function.Call {
 	return out
 }
 
+// builtIn returns the function of a call, or nil if it is user-defined, which may hide a built-in function.
+func (c *Call) builtIn() *function.Function {
+	if c.UDF != nil {
+		return nil
+	}
+	return function.Lookup(c.Name)
+}
+
 // Strict reports whether a call is NULL whenever one of its arguments is.
 func Strict(c *Call) bool {
-	f := function.Lookup(c.Name)
+	f := c.builtIn()
 	return f != nil && !f.CalledOnNull
 }
 
 // Foldable reports whether a call over constants may be computed while the query is planned.
 func Foldable(c *Call) bool {
-	f := function.Lookup(c.Name)
+	f := c.builtIn()
 	return f != nil && !f.Volatile && !f.Expands
 }
 
@@ -34,7 +42,7 @@ func Foldable(c *Call) bool {
 func Volatile(e Expr) (volatile bool) {
 	Visit(e, func(e Expr) {
 		if c, ok := e.(*Call); ok {
-			f := function.Lookup(c.Name)
+			f := c.builtIn()
 			volatile = volatile || f != nil && f.Volatile
 		}
 	})
@@ -52,7 +60,7 @@ func Nullable(e Expr) bool {
 		return e.Null()
 	case *Call:
 		result := function.NullIfAny
-		if f := function.Lookup(e.Name); f != nil {
+		if f := e.builtIn(); f != nil {
 			result = f.Result
 		} else if e.UDF != nil && e.UDF.Result.Optional || e.Name == SubqueryValue {
 			result = function.Nullable

@@ -37,10 +37,20 @@ func pushDown(n logical.Node, limit int64) logical.Node {
 		if limit = 0; len(n.Keys) == 0 && n.Limit > 0 && n.Limit <= math.MaxInt64-n.Offset {
 			limit = n.Limit + n.Offset
 		}
+	case *logical.Rank: // A table that is read with the positions of its rows applies a limit in their order.
+		if limit = 0; n.Partition == nil && isFileOrder(n.Input, n.Keys) {
+			limit = n.Limit
+		}
 	default:
 		limit = 0
 	}
 	return logical.MapInputs(n, func(input logical.Node) logical.Node { return pushDown(input, limit) })
+}
+
+func isFileOrder(n logical.Node, keys []logical.SortKey) bool {
+	return slices.EqualFunc(keys, []string{table.SplitColumn, table.RowColumn}, func(k logical.SortKey, name string) bool {
+		return !k.Descending && n.Columns()[k.Column].Name == name
+	})
 }
 
 // scanBelow returns the input of a node that is a filter over a scan, or nil.

@@ -40,6 +40,10 @@ func (p *parser) call() Expr {
 		return c
 	case "trim":
 		return p.trim(c)
+	case "timestampdiff", "timestampadd":
+		if p.ahead.is(",") && (p.unit() || p.oneOf("quarter", "microsecond")) {
+			p.tok.kind = text
+		}
 	}
 	switch {
 	case p.take(")"):
@@ -55,7 +59,10 @@ func (p *parser) call() Expr {
 		if c.Name == "substring" && len(c.Args) == 1 {
 			p.substring(c)
 		}
-		if p.takeAll("order", "by") {
+		if c.Name == "floor" && p.take("to") { // Flink's FLOOR(time TO unit)
+			c.Name, c.Args = "date_trunc", append([]Expr{&String{p.position(), p.label("a unit, such as HOUR")}}, c.Args...)
+		}
+		if p.nullTreatment(); p.takeAll("order", "by") {
 			c.OrderBy = p.orderBy()
 		}
 		p.expect(")")
@@ -74,10 +81,17 @@ func (p *parser) call() Expr {
 		c.Filter = p.expr()
 		p.expect(")")
 	}
-	if p.take("over") {
+	if p.nullTreatment(); p.take("over") {
 		c.Over = p.window()
 	}
 	return c
+}
+
+// nullTreatment accepts RESPECT NULLS, which is the default.
+func (p *parser) nullTreatment() {
+	if !p.takeAll("respect", "nulls") && p.tok.is("ignore") && p.ahead.is("nulls") {
+		p.failAt(p.tok, "use arg_max(value, time) OVER (…) or arg_min, which skip NULLs", "begins IGNORE NULLS, which is not supported")
+	}
 }
 
 // substring reads substring(x FROM 2 FOR 3).

@@ -118,26 +118,39 @@ func (p *parser) infixOrPostfix(x Expr, least int) Expr {
 			return nil
 		}
 		p.advance()
-		return &Cast{t.Place, x, p.typ()}
+		return &Cast{Place: t.Place, X: x, Type: p.typ()}
 	case "[":
 		if least >= bindsCast+1 {
 			return nil
 		}
+		return p.subscript(x)
+	case ".":
 		p.advance()
-		i := &Index{Place: t.Place, X: x}
-		if !p.tok.is(":") {
-			i.I = p.expr()
-		}
-		if p.take(":") {
-			i.Slice, i.From, i.I = true, i.I, nil
-			if !p.tok.is("]") {
-				i.To = p.expr()
-			}
-		}
-		p.expect("]")
-		return i
+		return &Index{Place: t.Place, X: x, Field: true, I: &String{p.position(), p.label("the name of a field")}}
 	}
 	return nil
+}
+
+// subscript parses x[i], x[from:to] and MAP[key, value, …].
+func (p *parser) subscript(x Expr) Expr {
+	t := p.tok
+	p.advance()
+	i := &Index{Place: t.Place, X: x}
+	if !p.tok.is(":") {
+		i.I = p.expr()
+	}
+	if name, ok := x.(*Name); ok && slices.Equal(name.Parts, []string{"map"}) && p.take(",") {
+		defer p.expect("]")
+		return &Call{Place: name.Place, Name: "map", Args: append([]Expr{i.I}, list(p, p.expr)...)}
+	}
+	if p.take(":") {
+		i.Slice, i.From, i.I = true, i.I, nil
+		if !p.tok.is("]") {
+			i.To = p.expr()
+		}
+	}
+	p.expect("]")
+	return i
 }
 
 func (p *parser) is(x Expr) Expr {
@@ -190,11 +203,36 @@ func (p *parser) inBetweenOrLike(x Expr) Expr {
 	case "similar":
 		p.expect("to")
 	}
-	l := &Like{Place: at, X: x, Not: not, AnyCase: t.value == "ilike", Similar: t.value == "similar", Pattern: p.exprAbove(bindsIn)}
-	if p.take("escape") {
+	l := &Like{Place: at, X: x, Not: not, AnyCase: t.value == "ilike", Similar: t.value == "similar"}
+	if p.oneOf("any", "some", "all") {
+		return p.quantifiedLike(*l)
+	}
+	if l.Pattern = p.exprAbove(bindsIn); p.take("escape") {
 		l.Esc = p.exprAbove(bindsIn)
 	}
 	return l
+}
+
+// quantifiedLike parses what follows LIKE in x LIKE ANY (ARRAY[…]), as a comparison with each pattern.
+func (p *parser) quantifiedLike(like Like) (all Expr) {
+	op := map[bool]string{true: "and", false: "or"}[p.tok.is("all")]
+	p.advance()
+	p.expect("(")
+	if !p.takeAll("array", "[") {
+		p.unexpected("the patterns as ARRAY[…]")
+	}
+	size := 0
+	Some(like.X, func(Expr) bool { size++; return false })
+	for _, like.Pattern = range list(p, p.expr) {
+		if p.terms += size; all == nil { // The tree has the operand once for each pattern.
+			all = new(like)
+		} else {
+			all = &Binary{like.Place, op, all, new(like)}
+		}
+	}
+	p.expect("]")
+	p.expect(")")
+	return all
 }
 
 func (p *parser) prefix() Expr {
@@ -227,10 +265,13 @@ func (p *parser) prefix() Expr {
 		return p.interval()
 	case "case":
 		return p.caseExpr()
-	case "cast":
+	case "cast", "try_cast":
+		if t.value != "cast" && !p.ahead.is("(") {
+			break
+		}
 		p.advance()
 		p.expect("(")
-		c := &Cast{Place: t.Place, X: p.expr()}
+		c := &Cast{Place: t.Place, X: p.expr(), Try: t.value != "cast"}
 		p.expect("as")
 		c.Type = p.typ()
 		p.expect(")")
@@ -280,7 +321,7 @@ func (p *parser) prefix() Expr {
 		typ := p.typ()
 		s := &String{p.tok.Place, p.tok.value}
 		p.advance()
-		return &Cast{at, s, typ}
+		return &Cast{Place: at, X: s, Type: typ}
 	}
 	if p.ahead.is("(") && !reserved[t.value] {
 		return p.call()
@@ -351,7 +392,7 @@ func (p *parser) column() Expr {
 	for p.tok.is(".") {
 		p.advance()
 		if p.take("*") {
-			return &Star{n.Place, n.Parts}
+			return &Star{Place: n.Place, Table: n.Parts}
 		}
 		n.Parts = append(n.Parts, p.label("a name, or *"))
 	}

@@ -86,6 +86,32 @@ func ParseQuery(text string) (*Query, error) {
 	return nil, Errorf(Place{1, 1}, "", "exactly one query is expected").Instead("write SELECT …")
 }
 
+// Template parses an expression that Weir supplies. All its nodes get the position of the user's text that it stands for.
+func Template(text string, at Place) Expr {
+	p := parserAt(text, at)
+	x := p.expr()
+	if p.failed != nil || p.tok.kind != end {
+		panic("parse: invalid template " + text)
+	}
+	return x
+}
+
+// TypeNamed parses the name of a type, like a [Template].
+func TypeNamed(name string, at Place) (*Type, error) {
+	p := parserAt(name, at)
+	if t := p.typ(); p.failed == nil {
+		return t, nil
+	}
+	return nil, p.failed
+}
+
+func parserAt(text string, at Place) *parser {
+	p := &parser{lexer: lexer{text: text, line: 1}, origin: &at}
+	p.advance()
+	p.advance()
+	return p
+}
+
 // parser is a recursive-descent parser. After the first error it behaves as if the text had ended, so that its methods
 // need not return errors.
 type parser struct {
@@ -95,6 +121,7 @@ type parser struct {
 	depth  int
 	terms  int // operators so far
 	failed *Error
+	origin *Place   // if set, the position of all tokens
 	tables []string // names that are used as tables
 	paths  []string // the files that are used as tables
 }
@@ -130,7 +157,9 @@ func (p *parser) advance() {
 		p.fail(err)
 		return
 	}
-	p.ahead = t
+	if p.ahead = t; p.origin != nil {
+		p.ahead.Place = *p.origin
+	}
 }
 
 // fail records the first error, and ends the input.

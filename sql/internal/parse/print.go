@@ -84,7 +84,9 @@ func (n *Star) print(p *printer) {
 	if len(n.Table) > 0 {
 		p.write(dotted(n.Table), ".")
 	}
-	p.write("*")
+	if p.write("*"); n.Exclude != nil {
+		p.write(" exclude ", namesOf(n.Exclude))
+	}
 }
 
 func (n *Bool) print(p *printer) {
@@ -185,7 +187,7 @@ func (n *Case) print(p *printer) {
 	p.write(" end")
 }
 
-func (n *Cast) print(p *printer) { p.write("cast(", n.X, " as ", n.Type, ")") }
+func (n *Cast) print(p *printer) { p.write(iff(n.Try, "try_"), "cast(", n.X, " as ", n.Type, ")") }
 
 func (n *Call) print(p *printer) {
 	switch n.Name {
@@ -274,6 +276,10 @@ func (n *Row) print(p *printer) {
 }
 
 func (n *Index) print(p *printer) {
+	if n.Field {
+		p.write("(", n.X, ").", quote(n.I.(*String).Text))
+		return
+	}
 	p.inner(n.X)
 	if !n.Slice {
 		p.write("[", n.I, "]")

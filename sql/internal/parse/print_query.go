@@ -25,7 +25,7 @@ func (p *printer) orderBy(all []Order) {
 func (q *Query) print(p *printer) {
 	for i, w := range q.With {
 		if i == 0 {
-			p.write("with ")
+			p.write("with ", iff(q.Recursive, "recursive "))
 		} else {
 			p.write(", ")
 		}
@@ -40,7 +40,9 @@ func (q *Query) print(p *printer) {
 	}
 	p.body(q.Body)
 	p.orderBy(q.OrderBy)
-	if q.Limit != nil {
+	if q.WithTies {
+		p.write(" fetch first (", q.Limit, ") rows with ties")
+	} else if q.Limit != nil {
 		p.write(" limit ", q.Limit)
 	}
 	if q.Offset != nil {
@@ -66,12 +68,7 @@ func (s *Select) print(p *printer) {
 		p.exprs(s.On)
 		p.write(") ")
 	}
-	each(p, s.Items, func(i Item) {
-		p.write(i.Expr)
-		if i.Name != "" {
-			p.write(" as ", quote(i.Name))
-		}
-	})
+	p.items(s.Items)
 	if len(s.From) > 0 {
 		p.write(" from ")
 		each(p, s.From, func(f From) { f.print(p) })
@@ -83,13 +80,25 @@ func (s *Select) print(p *printer) {
 		p.write(" group by ")
 		each(p, s.GroupBy, func(g Group) { g.print(p) })
 	}
-	if s.Having != nil {
+	if p.write(iff(s.GroupAll, " group by all")); s.Having != nil {
 		p.write(" having ", s.Having)
 	}
 	if len(s.Windows) > 0 {
 		p.write(" window ")
 		each(p, s.Windows, func(w NamedWindow) { p.write(quote(w.Name), " as ", w.Window) })
 	}
+	if s.Qualify != nil {
+		p.write(" qualify (", s.Qualify, ")")
+	}
+}
+
+func (p *printer) items(all []Item) {
+	each(p, all, func(i Item) {
+		p.write(i.Expr)
+		if i.Name != "" {
+			p.write(" as ", quote(i.Name))
+		}
+	})
 }
 
 func (g *Group) print(p *printer) {
@@ -140,10 +149,15 @@ func (a *Alias) print(p *printer) {
 }
 
 func (t *Table) print(p *printer) {
-	if t.Name == nil {
-		p.write(literal(t.Path))
-	} else {
+	switch {
+	case t.Name != nil:
 		p.write(dotted(t.Name))
+	case t.Options == nil:
+		p.write(literal(t.Path))
+	default:
+		p.write("read_", t.Options[0].Value, "(", literal(t.Path), iff(len(t.Options) > 1, ", "))
+		p.options(t.Options[1:])
+		p.write(")")
 	}
 	if t.AsOf != nil {
 		p.write(" for system_time as of ")
@@ -302,7 +316,14 @@ func (i *Insert) print(p *printer) {
 	p.write(i.Query)
 }
 
-func (d *Describe) print(p *printer) { p.write("describe ", d.Table) }
+func (d *Describe) print(p *printer) {
+	if d.Query != nil {
+		p.write("describe ", d.Query)
+	} else {
+		p.write("describe ", d.Table)
+	}
+}
+
 func (*ShowTables) print(p *printer) { p.write("show tables") }
 
 func (e *Explain) print(p *printer) {

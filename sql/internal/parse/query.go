@@ -10,15 +10,14 @@ func (p *parser) query() *Query {
 	defer p.enter()()
 	q := &Query{Place: p.tok.Place}
 	if p.take("with") {
-		if p.tok.is("recursive") && p.ahead.isName() {
-			p.failAt(p.tok, "compute the recursive part outside SQL, and read it as a table", "is not supported")
-		}
+		q.Recursive = p.ahead.isName() && p.take("recursive")
 		q.With = list(p, func() With {
 			w := With{Place: p.position(), Name: p.name("a name")}
 			if p.tok.is("(") {
 				w.Columns = p.names("the name of a column")
 			}
 			p.expect("as")
+			_ = p.take("materialized") || p.takeAll("not", "materialized") // The planner decides.
 			p.expect("(")
 			w.Query = p.query()
 			p.expect(")")
@@ -56,7 +55,11 @@ func (p *parser) query() *Query {
 			if !p.take("rows") {
 				p.expect("row")
 			}
-			p.expect("only")
+			if ties := p.tok; !p.takeAll("with", "ties") {
+				p.expect("only")
+			} else if q.WithTies = true; q.OrderBy == nil {
+				p.failAt(ties, "add ORDER BY", "begins WITH TIES, which needs an order")
+			}
 		default:
 			return q
 		}
@@ -124,6 +127,8 @@ func (p *parser) body() Body {
 		p.advance()
 		t := &Table{Place: p.position(), Name: p.tableName("a table")}
 		return &Select{Place: at, Items: []Item{{Expr: &Star{Place: at}}}, From: []From{t}}
+	case p.startsPivot():
+		return p.pivotQuery()
 	case !p.tok.is("select"):
 		p.unexpected("SELECT")
 	}
@@ -154,9 +159,12 @@ func (p *parser) selectClause() *Select {
 		} else {
 			i.Expr = p.expr()
 		}
+		if star, ok := i.Expr.(*Star); ok && (p.ahead.is("(") || p.ahead.isName()) && p.take("exclude") {
+			star.Exclude = p.oneOrMoreNames()
+		}
 		if p.take("as") {
 			i.Name = p.label("a name for the column")
-		} else if p.tok.isName() {
+		} else if p.tok.isName() && !p.qualifyFollows() {
 			if p.tok.kind == word && isNearMiss(p.tok.value, "from") && (p.ahead.isName() || p.ahead.kind == text) {
 				p.unexpected("FROM")
 			}
@@ -167,14 +175,30 @@ func (p *parser) selectClause() *Select {
 		}
 		return i
 	})
+	p.clauses(s)
+	return s
+}
+
+// oneOrMoreNames parses the name of a column, or several in parentheses.
+func (p *parser) oneOrMoreNames() []string {
+	if p.tok.is("(") {
+		return p.names("the name of a column")
+	}
+	return []string{p.name("the name of a column")}
+}
+
+// clauses parses what follows the SELECT list.
+func (p *parser) clauses(s *Select) {
 	if p.take("from") {
 		s.From = list(p, p.from)
 	}
-	if p.take("where") {
+	if p.usingSample(s); p.take("where") {
 		s.Where = p.expr()
 	}
 	if p.takeAll("group", "by") {
-		s.GroupBy = list(p, p.group)
+		if s.GroupAll = p.take("all"); !s.GroupAll {
+			s.GroupBy = list(p, p.group)
+		}
 	}
 	if p.take("having") {
 		s.Having = p.expr()
@@ -187,10 +211,12 @@ func (p *parser) selectClause() *Select {
 			return w
 		})
 	}
-	if p.tok.is("where") {
+	if p.take("qualify") {
+		s.Qualify = p.expr()
+	}
+	if p.usingSample(s); p.tok.is("where") {
 		p.failAt(p.tok, "move it before GROUP BY, or use HAVING", "is not expected here")
 	}
-	return s
 }
 
 func (p *parser) group() Group {
@@ -272,6 +298,17 @@ func (p *parser) from() From {
 // relation parses one table reference.
 func (p *parser) relation() From {
 	defer p.enter()()
+	f := p.primaryRelation()
+	if p.take("tablesample") {
+		f = p.sample(f)
+	}
+	if p.pivotFollows() {
+		f = p.pivot(f)
+	}
+	return f
+}
+
+func (p *parser) primaryRelation() From {
 	at := p.tok.Place
 	lateral := p.take("lateral")
 	switch {
@@ -292,13 +329,8 @@ func (p *parser) relation() From {
 		p.expect(")")
 		f.Alias = p.alias()
 		return f
-	case p.tok.kind == text:
-		t := &Table{Place: at, Path: p.tok.value}
-		if t.Path == "" {
-			p.failAt(p.tok, "write the path of a file, or a pattern such as 'clicks/*.jsonl'", "is an empty path")
-		}
-		p.paths = append(p.paths, t.Path)
-		p.advance()
+	case p.startsFiles():
+		t := p.files()
 		t.Alias = p.alias()
 		return t
 	case p.tok.isName() && p.ahead.is("("):
@@ -319,6 +351,11 @@ func (p *parser) relation() From {
 
 // queryFollows reports whether a query follows the current parenthesis.
 func (p *parser) queryFollows() bool {
+	if p.ahead.is("pivot") {
+		inside := parser{lexer: p.lexer, ahead: p.ahead}
+		inside.advance()
+		return inside.startsPivot()
+	}
 	return p.ahead.is("select") || p.ahead.is("with") || p.ahead.is("values") || p.ahead.is("(") && p.queryWithin()
 }
 
@@ -333,23 +370,32 @@ func (p *parser) queryWithin() bool {
 	if err != nil || !t.is("select") && !t.is("with") && !t.is("values") {
 		return false
 	}
-	for ; err == nil && open > 0 && t.kind != end; t, err = l.next() {
+	// Each of the opening parentheses must enclose a query, so only a part of a query may follow where it is closed.
+	for least := open; err == nil && open > 0 && t.kind != end; {
 		if t.is("(") {
 			open++
 		} else if t.is(")") {
 			open--
 		}
+		if t, err = l.next(); open < least && t.kind != end && !t.is(")") &&
+			!slices.ContainsFunc([]string{"union", "except", "intersect", "order", "limit", "offset", "fetch"}, t.is) {
+			return false
+		}
+		least = min(least, open)
 	}
-	if t.kind == word {
-		return slices.Contains([]string{"union", "except", "intersect", "order", "limit", "offset", "fetch"}, t.value)
-	}
-	return err == nil && (t.kind == end || t.is(")"))
+	return err == nil
+}
+
+// qualifyFollows reports whether the word qualify begins a clause. It is not reserved, so it may be an alias.
+func (p *parser) qualifyFollows() bool {
+	return p.tok.is("qualify") && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text ||
+		slices.ContainsFunc([]string{"(", "-", "+", "~", "not", "case", "cast", "exists", "true", "false", "null", "interval", "array", "row"}, p.ahead.is))
 }
 
 func (p *parser) alias() (a Alias) {
 	if p.take("as") {
 		a.Name = p.name("a name for the table")
-	} else if p.tok.isName() {
+	} else if p.tok.isName() && !p.qualifyFollows() && !p.pivotFollows() {
 		// A name cannot follow an alias, so the alias is probably a misspelt keyword.
 		for _, w := range []string{"where", "group", "order", "limit", "join", "having", "union"} {
 			if p.tok.kind == word && isNearMiss(p.tok.value, w) && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text) {
@@ -384,18 +430,13 @@ func (p *parser) function() *Function {
 			case p.take("("):
 				a.Table = &Derived{Place: at, Query: p.query()}
 				p.expect(")")
-			case p.tok.kind == text:
-				a.Table, p.paths = &Table{Place: at, Path: p.tok.value}, append(p.paths, p.tok.value)
-				p.advance()
+			case p.startsFiles():
+				a.Table = p.files()
 			default:
 				a.Table = &Table{Place: at, Name: p.tableName("the name of a table")}
 			}
 			if p.takeAll("partition", "by") {
-				if p.tok.is("(") {
-					by = p.names("the name of a column")
-				} else {
-					by = []string{p.name("the name of a column")}
-				}
+				by = p.oneOrMoreNames()
 			}
 		case p.tok.is("descriptor") && p.ahead.is("("):
 			p.advance()

@@ -5,7 +5,11 @@ import "strings"
 func (p *parser) statement() Statement {
 	at := p.tok.Place
 	switch {
-	case p.tok.is("select") || p.tok.is("with") || p.tok.is("(") || p.tok.is("values") || p.tok.is("table"):
+	case p.take("copy"):
+		return p.copyTo(at)
+	case p.take("summarize"):
+		return &Summarize{at, p.queryOrTable()}
+	case p.startsQuery():
 		return p.query()
 	case p.tok.is("create"):
 		return p.create()
@@ -24,14 +28,10 @@ func (p *parser) statement() Statement {
 		i.Query = p.query()
 		return i
 	case p.take("describe") || p.take("desc"):
-		t := &Table{Place: p.tok.Place}
-		if p.tok.kind == text {
-			t.Path = p.tok.value
-			p.advance()
-		} else {
-			t.Name = p.path("the name of a table, or a file path in single quotes")
+		if p.startsQuery() {
+			return &Describe{Place: at, Query: p.query()}
 		}
-		return &Describe{at, t}
+		return &Describe{Place: at, Table: p.namedTable()}
 	case p.take("update"):
 		c := &Change{Place: at, Table: p.path("the name of a table")}
 		p.expect("set")
@@ -75,10 +75,10 @@ func (p *parser) statement() Statement {
 		}
 		return &Explain{at, analyze, p.statement()}
 	}
-	for _, w := range []string{"merge", "truncate", "copy", "begin", "commit", "alter"} {
+	for _, w := range []string{"merge", "truncate", "begin", "commit", "alter"} {
 		if p.tok.is(w) {
 			p.failAt(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
-				"DESCRIBE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
+				"COPY, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
 		}
 	}
 	p.unexpected("SELECT, INSERT, CREATE, DROP, DESCRIBE, SHOW or EXPLAIN")
@@ -112,8 +112,11 @@ func (p *parser) create() Statement {
 		list(p, func() bool { p.tableElement(t); return true })
 		p.expect(")")
 	}
-	if p.tok.is("partitioned") {
-		p.failAt(p.tok, "set the partitioning with an option of the connector", "is not supported")
+	if o := (Option{Place: p.tok.Place, Key: "partition-by"}); p.takeAll("partitioned", "by") {
+		o.Value = strings.Join(p.names("the name of a column"), ", ")
+		if t.Options = append(t.Options, o); !p.tok.is("with") {
+			p.unexpected("WITH (connector = '…')")
+		}
 	}
 	if p.take("as") {
 		t.Query = p.query()
@@ -127,7 +130,7 @@ func (p *parser) create() Statement {
 	}
 	p.advance()
 	p.expect("(")
-	t.Options = list(p, func() Option {
+	t.Options = append(t.Options, list(p, func() Option {
 		o := Option{Place: p.tok.Place, Key: p.tok.value}
 		if p.tok.kind == text || p.tok.is("table") {
 			p.advance()
@@ -135,13 +138,15 @@ func (p *parser) create() Statement {
 			o.Key = strings.Join(p.path("the name of an option"), ".")
 		}
 		p.expect("=")
-		if o.Value = p.tok.value; p.tok.kind != text && p.tok.kind != number && !p.tok.is("true") && !p.tok.is("false") {
+		if p.tok.kind == quoted || p.tok.kind == word && !p.oneOf("true", "false") {
 			p.unexpected("a string in single quotes")
 		}
-		p.advance()
+		o.Value = p.optionValue()
 		return o
-	})
-	p.expect(")")
+	})...)
+	if p.expect(")"); p.take("as") {
+		t.Query = p.query()
+	}
 	return t
 }
 

@@ -1,6 +1,7 @@
 package parse
 
-// Statement is one of [*Query], [*CreateTable], [*CreateView], [*Insert], [*Change], [*Drop], [*Describe], [*ShowTables] and [*Explain].
+// Statement is one of [*Query], [*CreateTable], [*CreateView], [*Insert], [*Change], [*Drop], [*Copy],
+// [*Describe], [*Summarize], [*ShowTables] and [*Explain].
 type Statement interface {
 	At() Place
 	print(*printer)
@@ -9,11 +10,13 @@ type Statement interface {
 // Query is a query with its CTEs, ORDER BY, LIMIT and OFFSET.
 type Query struct {
 	Place
-	With    []With
-	Body    Body
-	OrderBy []Order
-	Limit   Expr // nil if absent
-	Offset  Expr
+	With      []With
+	Recursive bool
+	Body      Body
+	OrderBy   []Order
+	Limit     Expr // nil if absent
+	Offset    Expr
+	WithTies  bool
 }
 
 // With is a common table expression (CTE).
@@ -39,7 +42,9 @@ type Select struct {
 	From     []From // several form a cross join
 	Where    Expr
 	GroupBy  []Group
+	GroupAll bool // GROUP BY ALL
 	Having   Expr
+	Qualify  Expr
 	Windows  []NamedWindow
 }
 
@@ -83,7 +88,7 @@ type Order struct {
 	Nulls      string // "first", "last", or "" for the direction's default
 }
 
-// From is one of [*Table], [*Derived], [*Function] and [*Join].
+// From is one of [*Table], [*Derived], [*Function], [*Pivot] and [*Join].
 type From interface {
 	At() Place
 	print(*printer)
@@ -104,8 +109,10 @@ type Table struct {
 	Alias
 	// Of are the columns that a CREATE TABLE declares for the files.
 	Of []ColumnDefinition
-	// Declared is true if JSON files are decoded with the types of Of. It is false in stored plans that cast inferred types.
+	// Declared is true if files without a schema are read with the types of Of. It is false in plans that cast inferred types.
 	Declared bool
+	// Options are those of the files. The first option of a call such as read_csv is the format.
+	Options []Option
 }
 
 // Derived is a subquery in the FROM clause.
@@ -215,10 +222,11 @@ type Drop struct {
 	Name     []string
 }
 
-// Describe is DESCRIBE name or path.
+// Describe is DESCRIBE name, path or query. Either Table or Query is set.
 type Describe struct {
 	Place
 	Table *Table
+	Query *Query
 }
 
 // ShowTables is SHOW TABLES.

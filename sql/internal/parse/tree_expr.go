@@ -15,7 +15,8 @@ type (
 	// Star is * or table.*.
 	Star struct {
 		Place
-		Table []string
+		Table   []string
+		Exclude []string
 	}
 	// Number is a numeric literal as written, without a sign.
 	Number struct {
@@ -95,6 +96,7 @@ type (
 		Place
 		X    Expr
 		Type *Type
+		Try  bool // TRY_CAST
 	}
 	// Call is a function call.
 	Call struct {
@@ -142,6 +144,7 @@ type (
 		Place
 		X, I     Expr
 		Slice    bool
+		Field    bool // (x).name, whose name is the string I
 		From, To Expr
 	}
 )

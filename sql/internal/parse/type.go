@@ -22,7 +22,7 @@ func (p *parser) typ() *Type {
 			t.Name = "character varying"
 		}
 	case "array", "map", "multiset", "row":
-		if p.tok.is("<") {
+		if p.tok.is("<") || t.Name == "row" && p.tok.is("(") {
 			p.fields(t)
 		}
 	}
@@ -68,8 +68,9 @@ func (p *parser) typ() *Type {
 	}
 }
 
-// fields reads the types between < and >.
+// fields reads the types between < and >, or between parentheses.
 func (p *parser) fields(t *Type) {
+	closing := map[string]string{"<": ">", "(": ")"}[p.tok.value]
 	p.advance()
 	t.Fields = list(p, func() (f Field) {
 		if t.Name == "row" {
@@ -81,10 +82,10 @@ func (p *parser) fields(t *Type) {
 		f.Type = p.typ()
 		return f
 	})
-	if p.tok.is(">>") { // it closes a nested type and this one
+	if p.tok.is(">>") && closing == ">" { // it closes a nested type and this one
 		p.tok.value, p.tok.raw = ">", ">"
 		p.tok.Column++
 		return
 	}
-	p.expect(">")
+	p.expect(closing)
 }

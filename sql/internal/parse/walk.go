@@ -1,5 +1,7 @@
 package parse
 
+import "slices"
+
 // Some reports whether f is true for an expression or any subexpression. It does not descend into subqueries.
 func Some(e Expr, f func(Expr) bool) bool {
 	if e == nil {
@@ -50,7 +52,12 @@ func Some(e Expr, f func(Expr) bool) bool {
 	case *Cast:
 		return some(e.X)
 	case *Call:
-		return some(e.Args...) || some(e.Filter)
+		by := slices.Concat(e.OrderBy, e.Within)
+		if e.Over != nil {
+			by = append(by, e.Over.OrderBy...)
+		}
+		return slices.ContainsFunc(by, func(o Order) bool { return some(o.Expr) }) || e.Over != nil && some(e.Over.PartitionBy...) ||
+			some(e.Args...) || some(e.Filter)
 	case *Quantified:
 		return some(e.X, e.Of)
 	case *Array:

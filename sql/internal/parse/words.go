@@ -10,10 +10,10 @@ func Keywords() []string {
 	all := []string{
 		"asc", "by", "cube", "describe", "drop", "execute", "begin", "statement", "set", "reset", "exists", "explain", "filter",
 		"first", "grouping", "if", "ilike", "insert", "last", "nulls", "ordinality", "over", "range", "rollup", "rows", "sets",
-		"show", "tables", "view", "within",
+		"show", "tables", "view", "within", "copy", "exclude", "pivot", "qualify", "recursive", "summarize",
 	}
 	for w := range reserved {
-		if w != "grant" && w != "tablesample" && w != "foreign" && w != "references" {
+		if w != "grant" && w != "foreign" && w != "references" {
 			all = append(all, w)
 		}
 	}

@@ -17,6 +17,7 @@ var notStored = map[string]string{
 	"logical.Function.Impl": "is resolved by name",
 	"logical.Union.Inputs":  "is derived from the inputs of the operator",
 
+	"table.Type.Shape":               "is consumed by the binder, and sinks take it from their tables",
 	"parse.Table.AsOf":               "is consumed by the binder",
 	"parse.Table.Alias":              "is consumed by the binder",
 	"parse.Type.Place":               "is only for the binder's errors",

@@ -150,6 +150,10 @@ var tableReference = messageOf(func(m *message, t *parse.Table) {
 		m.require(c.Type != nil, "a declared column has no type")
 	})))
 	field(m, "declared_types", &t.Declared, boolean)
+	field(m, "options", &t.Options, listOf(messageOf(func(m *message, o *parse.Option) {
+		field(m, "key", &o.Key, text)
+		field(m, "value", &o.Value, text)
+	})))
 	label(m, "at", &t.Place, position)
 	m.require(t.Name != nil || t.Path != "", "a table has neither name nor path")
 })

@@ -139,7 +139,7 @@ line 1, column 1: "t" is not a known table with a connector; define it first: CR
 
 create table t (a int, b text) with (connector = 'file', path = 'people.csv', format = 'csv'); select a from t
 ----
-line 1, column 110: "t" cannot be read: in its definition, line 1, column 17: "a" is not a known column; the columns are id, name, age, score, born, member, city, and a string needs single quotes
+line 1, column 110: "t" cannot be read: in its definition, line 1, column 1: "people.csv" cannot be read: file: people.csv has the columns ["id" "name" "age" "score" "born" "member" "city"], but not "a": correct its name, or set header = false if the files have no header row
 
 select extract(milliseconds from interval '1.5 second'), extract(quarter from interval '5 months')
 ----
@@ -184,7 +184,7 @@ line 1, column 127: "t" is not a known table with a connector; define it first: 
 
 create table t (a int) with (connector = 'file', path = 'out/*.jsonl', format = 'json'); insert into t select 1
 ----
-line 1, column 90: "t" has the path "out/*.jsonl", which is a pattern, but rows are written to a folder; set path = 'folder/'
+line 1, column 50: "path" is a pattern, but rows are written to a directory; set path = 'folder/'
 
 select to_char(timestamp '2026-03-05 14:07:09.25', 'YYYY-MM-DD HH24:MI:SS.MS'), to_char(timestamp '2026-03-05 14:07:09', 'FMMonth DDth, HH12:MI pm, Day|DY|Q'), to_char(date '2026-12-23', 'IYYY-IW "week" D J')
 ----

@@ -1,0 +1,124 @@
+package function
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	"github.com/weirflow/weir/flow/jsonvalue"
+	"github.com/weirflow/weir/internal/jsonrow"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// AnonymousField returns the name of field i of ROW(…).
+func AnonymousField(i int) string { return "f" + strconv.Itoa(i+1) }
+
+// bytesOf returns the bytes of a string, which must not be modified.
+func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// field returns the member of an object whose key matches a constant name, regardless of case.
+func field(e *Call) (Kernel, error) {
+	if e.Args[1].Value == nil {
+		return nil, parse.Errorf(e.Place, "", "the name of a field must be a constant")
+	}
+	members, found := jsonvalue.FoldedMembersOf(e.Args[1].Value.Texts[0]), make([][]byte, 1)
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if members.Find(bytesOf(a[0].Texts[i]), found); found[0] == nil {
+			setNull(to, i)
+		}
+		to.Texts[i] = unsafe.String(unsafe.SliceData(found[0]), len(found[0]))
+		return nil
+	}, nil
+}
+
+// fromJSON converts a JSON value as the decoder of a declared column does.
+func fromJSON(e *Call) Kernel {
+	set := jsonrow.CastTo(e.DataType)
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if value := strings.TrimSpace(a[0].Texts[i]); value != "null" {
+			return set(to, i, bytesOf(value))
+		}
+		setNull(to, i)
+		return nil
+	}
+}
+
+// object builds a row or a map from keys and values, in their order. Of equal keys, the last one counts.
+func object(e *Call) Kernel {
+	keys := table.NewVector(table.InTexts, len(e.Args)/2)
+	var b []byte
+	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+		for j := range keys.Texts {
+			if a[2*j].Null(i) {
+				return errors.New("the key of a map must not be NULL")
+			}
+			keys.Texts[j] = a[2*j].Text(e.Args[2*j].DataType, i)
+		}
+		b = b[:0]
+		for j := 0; j < len(keys.Texts) && err == nil; j++ {
+			if !slices.Contains(keys.Texts[j+1:], keys.Texts[j]) {
+				b, _ = keys.AppendJSON(append(b, ','), table.Text.Of(), j) // A string cannot fail.
+				b, err = a[2*j+1].AppendJSON(append(b, ':'), e.Args[2*j+1].DataType, i)
+			}
+		}
+		to.Texts[i] = "{" + string(b[min(len(b), 1):]) + "}"
+		return err
+	}
+}
+
+// mapParts returns the keys or the values of a map, as a JSON array.
+func mapParts(e *Call) Kernel {
+	return text(func(a []*table.Vector, i int) string {
+		var parts []string
+		jsonvalue.EachMember(bytesOf(a[0].Texts[i]), func(key string, value []byte) {
+			if e.Name == "map_keys" {
+				value = []byte(jsonText(key))
+			}
+			parts = append(parts, string(value))
+		})
+		return "[" + strings.Join(parts, ",") + "]"
+	})
+}
+
+// Renaming names the fields of the anonymous rows within a value. Plans store it as JSON.
+type Renaming struct {
+	// Each applies to the elements of an array, or to the values of a map.
+	Each *Renaming `json:"each,omitempty"`
+	// Names are the new names of a row's fields, and Fields apply to their values.
+	Names  []string    `json:"names,omitempty"`
+	Fields []*Renaming `json:"fields,omitempty"`
+}
+
+func nameFields(e *Call) (Kernel, error) {
+	var r Renaming
+	if plan := e.Args[1].Value; plan == nil || json.Unmarshal([]byte(plan.Texts[0]), &r) != nil {
+		return nil, parse.Errorf(e.Place, "", "the plan has an invalid cast of a row")
+	}
+	return text(func(a []*table.Vector, i int) string { return r.apply(bytesOf(a[0].Texts[i])) }), nil
+}
+
+func (r *Renaming) apply(value []byte) string {
+	var parts []string
+	member := func(key string, value []byte) {
+		inner := r.Each
+		for i := range min(len(r.Names), len(r.Fields)) {
+			if key == AnonymousField(i) {
+				key, inner = r.Names[i], r.Fields[i]
+				break
+			}
+		}
+		parts = append(parts, jsonText(key)+":"+inner.apply(value))
+	}
+	switch {
+	case r == nil:
+	case jsonvalue.EachMember(value, member):
+		return "{" + strings.Join(parts, ",") + "}"
+	case jsonvalue.EachElement(value, func(e []byte) { parts = append(parts, r.Each.apply(e)) }):
+		return "[" + strings.Join(parts, ",") + "]"
+	}
+	return string(value)
+}

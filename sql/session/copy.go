@@ -1,0 +1,151 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/sql/internal/catalog"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/table"
+)
+
+// copyTo runs COPY. A single file is written by the session, in the order of the rows. A directory is written by a job.
+func (n *Session) copyTo(ctx context.Context, c *parse.Copy) error {
+	t := &parse.CreateTable{Place: c.Place, Name: []string{"COPY"}, Options: c.Options, Query: c.Query}
+	if err := file.CheckWriting(connector.Define("", table.Schema{}, optionMap(c.Options))); err != nil {
+		return atOption(t, err)
+	}
+	if !writesDirectory(c) {
+		return atOption(t, n.export(ctx, c))
+	}
+	if !hasOption(t.Options, "format") {
+		t.Options = append(slices.Clip(t.Options), parse.Option{Place: c.Place, Key: "format", Value: "csv"})
+	}
+	_, err := n.fill(ctx, t)
+	return err
+}
+
+func writesDirectory(c *parse.Copy) bool {
+	return strings.HasSuffix(c.Options[0].Value, "/") || hasOption(c.Options, "partition_by")
+}
+
+func optionMap(options []parse.Option) map[string]string {
+	all := map[string]string{}
+	for _, o := range options {
+		all[o.Key] = o.Value
+	}
+	return all
+}
+
+func hasOption(options []parse.Option, key string) bool {
+	return slices.ContainsFunc(options, func(o parse.Option) bool { return o.Key == key })
+}
+
+// export writes the result of a query to one file.
+func (n *Session) export(ctx context.Context, c *parse.Copy) (err error) {
+	columns, err := n.columns(ctx, c.Query) // Unlike those of a plan, they have their shapes.
+	if err != nil {
+		return err
+	}
+	p, err := n.compileQuery(ctx, c.Query)
+	if err != nil {
+		return err
+	}
+	if p.Unbounded() && (!endsAtLimit(c.Query) || p.Sinks()[0].Retracting()) {
+		return parse.Errorf(c.Query.Place, "", "the query reads an unbounded table, so the file would never be complete").
+			Instead("end the path with a slash to write files into a directory")
+	}
+	to, err := file.NewExport(connector.Define("", table.Schema{Columns: table.UniqueNames(columns)}, optionMap(c.Options)))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+	return n.runQuery(ctx, p, exportOutput{ctx, to}, nil)
+}
+
+type exportOutput struct {
+	ctx context.Context
+	to  *file.Export
+}
+
+func (exportOutput) Begin([]table.Column) error  { return nil }
+func (o exportOutput) Rows(c *table.Chunk) error { return o.to.Write(c) }
+
+func (o exportOutput) End() error {
+	if err := o.ctx.Err(); err != nil { // A query that was stopped has not returned all rows.
+		return err
+	}
+	return o.to.Commit()
+}
+
+// createTable defines a table with a connector. With AS, it also writes the rows of the query.
+func (n *Session) createTable(ctx context.Context, t *parse.CreateTable) (err error) {
+	name := catalog.Name(t.Name)
+	if t.Query != nil {
+		if t.IfNotExists && (slices.Contains(n.Names(), name) || n.Given[name] != nil) {
+			return nil
+		}
+		if t, err = n.fill(ctx, t); err != nil {
+			return err
+		}
+	}
+	view, err := n.tableView(t)
+	if err != nil {
+		return err
+	}
+	return n.catalog.CreateTable(t, view, n.Given[name] != nil)
+}
+
+// fill runs the job of CREATE TABLE … AS, and returns the definition with the query's columns. It leaves the catalog
+// unchanged. Unless the options say otherwise, it refuses a directory that has the results of an earlier run.
+func (n *Session) fill(ctx context.Context, t *parse.CreateTable) (_ *parse.CreateTable, err error) {
+	defined := *t
+	if defined.Query = nil; t.Columns == nil {
+		columns, err := n.columns(ctx, t.Query)
+		if err == nil {
+			defined.Columns, err = declare(t.Place, table.UniqueNames(columns))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	first := defined
+	if driver, err := n.sinkDriver(t); err == nil && driver.Name == "file" && !hasOption(t.Options, "if_exists") {
+		first.Options = append(slices.Clip(t.Options), parse.Option{Place: t.Place, Key: "if_exists", Value: "fail"})
+	}
+	if err := n.createTable(ctx, &first); err != nil {
+		return nil, err
+	}
+	err = n.insert(ctx, []*parse.Insert{{Place: t.Place, Table: t.Name, Query: t.Query}})
+	return &defined, cmp.Or(err, n.catalog.Drop(&parse.Drop{Name: t.Name}))
+}
+
+// declare returns the definitions of columns.
+func declare(at parse.Place, columns []table.Column) ([]parse.ColumnDefinition, error) {
+	all := make([]parse.ColumnDefinition, len(columns))
+	for i, c := range columns {
+		typ, err := parse.TypeNamed(c.Type.Declaration(), at)
+		if all[i] = (parse.ColumnDefinition{Place: at, Name: c.Name, Type: typ}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// writtenQuery returns the query whose rows COPY or CREATE TABLE … AS writes outside the session, and otherwise nil.
+func writtenQuery(s parse.Statement) *parse.Query {
+	switch s := s.(type) {
+	case *parse.Copy:
+		return s.Query
+	case *parse.CreateTable:
+		if s.Options != nil {
+			return s.Query
+		}
+	}
+	return nil
+}

@@ -93,9 +93,6 @@ class Delta(Table):
 
     def expire(self, variant: int) -> None:
         """Deletes the log before the latest version, the removed files, or both."""
-        t = self.load()
-        if variant % 3 != 0:
-            t.vacuum(retention_hours=0, dry_run=False, enforce_retention_duration=False)
         if variant % 3 != 1:
             t = self.load()
             t.create_checkpoint()
@@ -104,6 +101,9 @@ class Delta(Table):
                     os.utime(f"{self.path}/_delta_log/{name}", (time.time() - 40 * DAY,) * 2)
             os.utime(f"{self.path}/_delta_log/{t.version():020}.checkpoint.parquet", (time.time() - 39 * DAY,) * 2)
             t.cleanup_metadata()
+        # VACUUM commits two versions. A cleanup after it would delete one that even a follower without lag has not read.
+        if variant % 3 != 0:
+            self.load().vacuum(retention_hours=0, dry_run=False, enforce_retention_duration=False)
 
     def roll_back(self, version: int) -> None:
         t = self.load()

@@ -210,8 +210,10 @@ func UniqueNames(columns []Column) []Column {
 	}
 	columns = slices.Clone(columns)
 	for i, c := range columns {
-		for repeated := next[c.Name] != reserved; repeated && next[columns[i].Name] != 0; next[c.Name]++ {
+		repeated := next[c.Name] != reserved
+		for repeated && next[columns[i].Name] != 0 {
 			columns[i].Name = fmt.Sprintf("%s_%d", c.Name, next[c.Name])
+			next[c.Name]++
 		}
 		next[columns[i].Name] = 1
 	}

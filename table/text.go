@@ -203,6 +203,16 @@ func timeIn(s string, zoned bool) (time.Time, bool) {
 	if !utf8.ValidString(s) || len(s) < len("2006-1-2") {
 		return time.Time{}, false
 	}
+	if digits := strings.IndexByte(s[:7], '-'); digits > 4 { // Package time reads four digits. The calendar repeats every 400 years.
+		const lastYear, cycle = 294_246, 400
+		year, err := strconv.Atoi(s[:digits])
+		if err != nil || year < 10_000 || year > lastYear {
+			return time.Time{}, false
+		}
+		early := 2000 + year%cycle
+		t, ok := timeIn(strconv.Itoa(early)+s[digits:], zoned)
+		return t.AddDate(year-early, 0, 0), ok
+	}
 	day, layout := s[:min(len(s), 10)], "2006-1-2"
 	if end := strings.IndexAny(day, " T"); end >= 0 {
 		day = day[:end]

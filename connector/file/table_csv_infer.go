@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -18,11 +19,11 @@ type cellGuess struct {
 	numerals
 	layouts []string // of the options
 
-	// The values that have a type, that spell NULL, that are numbers with separators, that are dates in one of formats,
-	// and all others, each with an example.
-	typed, nulls, marked, dates, others occurrences
-	formats                             []dateFormat
-	hasClock                            bool
+	// The values that have a type, that spell NULL, that are numbers with separators or with a unit, that are dates in
+	// one of formats, and all others, each with an example.
+	typed, nulls, marked, units, dates, others occurrences
+	formats                                    []dateFormat
+	hasClock                                   bool
 }
 
 type occurrences struct {
@@ -57,6 +58,8 @@ func (g *cellGuess) add(s string) {
 		g.others.count = enoughText
 	case g.decimal == 0 && marksAdvice(s, false) != "":
 		g.marked.add(s)
+	case hasUnit(s):
+		g.units.add(s)
 	default:
 		if fitting := fittingFormats(g.formats, s); len(fitting) > 0 {
 			g.formats, g.hasClock = fitting, g.hasClock || strings.Contains(s, ":")
@@ -67,6 +70,12 @@ func (g *cellGuess) add(s string) {
 	}
 }
 
+// hasUnit reports whether s is a number with a currency symbol or a percent sign.
+func hasUnit(s string) bool {
+	number := strings.TrimFunc(s, func(r rune) bool { return r == '%' || unicode.Is(unicode.Sc, r) || unicode.IsSpace(r) })
+	return len(number) < len(s) && (numberKind(number) != 0 || marksAdvice(number, false) != "")
+}
+
 // result returns the column's type, the layouts of its times, and a warning about values that may be misread.
 func (g *cellGuess) result() (t table.Type, layouts []string, warning string) {
 	t, layouts = g.typ(), g.layouts
@@ -74,12 +83,14 @@ func (g *cellGuess) result() (t table.Type, layouts []string, warning string) {
 		layouts = unambiguous(g.formats)
 	}
 	const asText = "read as text, because of "
-	switch values := g.typed.count + g.marked.count + g.dates.count; {
+	switch values := g.typed.count + g.marked.count + g.units.count + g.dates.count; {
 	case t.Kind != table.Text && g.either != "" && !g.certain:
 		warning = "read with a decimal point, although the point may separate thousands; set decimal_separator = ',' if it does, and '.' if not"
 	case t.Kind != table.Text || values == 0 || g.others.count >= enoughText || values < 2*g.others.count:
 	case g.others.count > 0:
 		warning = fmt.Sprintf(asText+"the value %.40q; convert the other values with try_cast", g.others.example)
+	case g.units.count > 0:
+		warning = fmt.Sprintf(asText+"the unit in %.40q; remove it with replace, and cast the result", g.units.example)
 	case g.nulls.count > 0:
 		warning = fmt.Sprintf(asText+"the value %[1]q; set nullstr = '%[1]s' if it means NULL", g.nulls.example)
 	case g.marked.count > 0:

@@ -83,6 +83,11 @@ func (t *Table) describeJSON(s *sampler) error {
 		if types[key] == nil {
 			names, types[key] = append(names, key), &guessed{}
 		}
+		if types[key].kind == 0 && value[0] == '"' && t.options.declared == nil {
+			if text, _ := jsonvalue.TextOf(value); fittingFormats(dateFormats, text) != nil {
+				t.warn("%s: the column %q is read as text; if %q is a date, convert it with to_date", t.shownPath, key, text)
+			}
+		}
 		if value[0] != 'n' {
 			types[key].see(jsonKind(value), stringOf(value))
 		}

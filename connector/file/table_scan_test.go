@@ -1,6 +1,8 @@
 package file
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -17,9 +19,15 @@ import (
 func writeRows(t *testing.T, format string, columns []table.Column, rowGroup int64, rows []connector.Row) *Table {
 	t.Helper()
 	dir := t.TempDir()
-	j := &sinktest.Job[connector.Row]{Name: "job"}
+	writeAll(t, RowSink(dir, format, columns, func(s *sinkSettings) { s.testing.rowGroup = rowGroup }), rows)
+	return openTable(t, dir, nil)
+}
+
+func writeAll[T any](t *testing.T, sink *Sink[T], rows []T) {
+	t.Helper()
+	j := &sinktest.Job[T]{Name: "job"}
 	defer j.Stop()
-	err := j.Start(t.Context(), RowSink(dir, format, columns, func(s *sinkSettings) { s.testing.rowGroup = rowGroup }))
+	err := j.Start(t.Context(), sink)
 	if err == nil {
 		err = j.Write(rows...)
 	}
@@ -29,7 +37,6 @@ func writeRows(t *testing.T, format string, columns []table.Column, rowGroup int
 	if err != nil {
 		t.Fatal(err)
 	}
-	return openTable(t, dir, nil)
 }
 
 func openTable(t *testing.T, path string, declared []table.Column) *Table {
@@ -144,5 +151,53 @@ func TestSift(t *testing.T) {
 	j.ReadAll()
 	if c := j.Values()[0]; c.Rows != 1 || c.Columns[0].Integers != nil || c.Columns[1].Integers[0] != 20 {
 		t.Errorf("the scan returns %+v", c)
+	}
+}
+
+// TestDefinedScanContract covers pruning and resuming for partitions, nested columns, and the formats that are converted.
+func TestDefinedScanContract(t *testing.T) {
+	columns := []table.Column{{Name: "id", Type: table.Int64.Of()}, {Name: "part", Type: table.Int64.Of()},
+		{Name: "list", Type: table.ArrayOf(table.Int64.Of())}}
+	const rows = rowsPerChunk + 200
+	for _, format := range []string{"parquet", "xlsx", "json", "avro"} {
+		t.Run(format, func(t *testing.T) {
+			options := map[string]string{"path": t.TempDir(), "format": format, "partition_by": "part"}
+			type record struct{ ID, Part int64 }
+			var records []record
+			var all []connector.Row
+			for i := range int64(rows) {
+				part := min(i/50, 2)
+				records = append(records, record{i, part})
+				all = append(all, connector.Row{{Integer: i}, {Integer: part, Null: part == 0}, {Text: fmt.Sprintf("{%d,NULL}", i)}})
+			}
+			switch format {
+			case "json":
+				document, _ := json.MarshalIndent(records, "", " ")
+				if err := os.WriteFile(filepath.Join(options["path"], "all.json"), document, 0o666); err != nil {
+					t.Fatal(err)
+				}
+			case "avro":
+				writeAll(t, AvroSink[record](options["path"]), records)
+			default:
+				sink, err := DefinedSink(connector.Define("t", table.Schema{Columns: columns}, options))
+				if err != nil {
+					t.Fatal(err)
+				}
+				writeAll(t, sink, all)
+			}
+			files, err := OpenDefined(t.Context(), connector.Define("t", table.Schema{}, options))
+			if err != nil {
+				t.Fatal(err)
+			}
+			// Only the order of the row positions is defined, and not their values.
+			files.schema.Columns = files.schema.Columns[:len(files.schema.Columns)-1]
+			scantest.Check(t, files, scantest.Options{Rounds: 12})
+			if files.isStored("part") {
+				return
+			}
+			if opened := scantest.Examined(t, files, table.Equal("part", int64(1))); opened != 1 { // The filter sees one row of each file.
+				t.Errorf("a scan of one partition opens %d files", opened)
+			}
+		})
 	}
 }

@@ -108,6 +108,7 @@ func holds(column, t *table.Type) bool {
 // Skip returns the bytes after the first record of data.
 func (d *Decoder) Skip(data []byte) (rest []byte, err error) {
 	d.reset(data)
+	d.depth-- // Decode does not count the outermost record either.
 	d.skip(d.root)
 	return d.data, d.err
 }

@@ -1,6 +1,7 @@
 package parquet
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -290,7 +291,7 @@ func (f *Footer) check(size int64) error {
 			}
 		}
 	}
-	if f.Rows != rows {
+	if f.Rows = cmp.Or(f.Rows, rows); f.Rows != rows { // Some writers leave the total at 0.
 		return fmt.Errorf("%w: the file has %d rows, its row groups %d", ErrDamaged, f.Rows, rows)
 	}
 	return nil

@@ -97,7 +97,7 @@ func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logica
 			DataType: table.Text.Of()}, nil
 	case f.Name == "to_timestamp" && len(args) == 1 && isText(0): // as in Flink
 		return castTo(args[0], table.Timestamp.Of())
-	case f.Name == "to_date" && len(args) == 2 && isTime(args[0].Type()): // The reader of a file has recognized the format.
+	case f.Name == "to_date" && len(args) == 2 && isTime(args[0].Type()): // The reader of a file has recognised the format.
 		return castTo(args[0], table.Date.Of())
 	case f.Name == "to_timestamp" && len(args) == 2 && isTime(args[0].Type()):
 		return castTo(args[0], table.Instant.Of())

@@ -39,7 +39,7 @@ func nestedType(t *parse.Type) (table.Type, error) {
 // nestedName resolves column.field or table.column.field, with any number of fields. It returns nil if no prefix of the
 // name is a nested column.
 func (s *scope) nestedName(n *parse.Name) (x logical.Expr, err error) {
-	for length := min(len(n.Parts)-1, 2); length > 0 && x == nil; length-- {
+	for length := min(len(n.Parts)-1, 2); length > 0; length-- {
 		column, failed := s.find(&parse.Name{Place: n.Place, Parts: n.Parts[:length]})
 		if failed != nil || column.Type().Kind != table.JSON {
 			continue

@@ -61,7 +61,7 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 // maxPattern is the greatest size of a regular expression, in bytes.
 const maxPattern = 1 << 20
 
-// patternToken matches the parts of a regular expression that translatePattern has to recognize.
+// patternToken matches the parts of a regular expression that translatePattern has to recognise.
 var patternToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pP]\{.*?\}|\\.|\[:\w+:\]|\[\^?\]?|\]|[*+?}]\?`)
 
 // unicodeClasses are the character classes that include all letters in PostgreSQL, but only ASCII in Go.

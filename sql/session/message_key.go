@@ -20,7 +20,7 @@ func newKeyEncoder(format string, key []table.Column) (keyEncoder, error) {
 	}
 	switch {
 	case format == "" || format == "json":
-		objects := rowjson.New(key)
+		objects := rowjson.NewForKeys(key)
 		return func(c *table.Chunk, row int) ([]byte, error) { return objects.Append(nil, c, row) }, nil
 	case format != "raw":
 		return invalid("is %q, but keys can be written only as json or raw", format)

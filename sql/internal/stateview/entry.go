@@ -199,5 +199,5 @@ func (o *object) finish(rest string) (json.RawMessage, error) {
 	if rest != "" {
 		return nil, fmt.Errorf("%d bytes follow the last column", len(rest))
 	}
-	return rowjson.New(o.columns).Append(nil, &o.chunk, 0)
+	return rowjson.NewForKeys(o.columns).Append(nil, &o.chunk, 0)
 }

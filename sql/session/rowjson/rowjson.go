@@ -27,6 +27,18 @@ func New(columns []table.Column) *Encoder {
 	return e
 }
 
+// NewForKeys is like [New], but encodes an array as a string in PostgreSQL's text format. Targets compare keys as bytes,
+// so this encoding must never change.
+func NewForKeys(columns []table.Column) *Encoder {
+	e := New(columns)
+	for i, t := range e.types {
+		if t.Kind == table.Array {
+			e.types[i] = table.Text.Of()
+		}
+	}
+	return e
+}
+
 // Append appends one row of a chunk to b, on a single line.
 func (e *Encoder) Append(b []byte, c *table.Chunk, row int) (_ []byte, err error) {
 	if len(e.keys) == 0 {

@@ -299,7 +299,7 @@ SQL_SUITES ?= .cache/sql
 sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fail if fewer pass than the recorded minimum
 	$(call stage,fetch the SQL suites,scripts/sql/suites $(SQL_SUITES))
 	$(call stage,SQLite,$(MAKE) sql-suites DIR=$(SQL_SUITES)/sqllogictest LEAST=5413)
-	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1543)
+	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1561)
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=649)
 
 .PHONY: beam

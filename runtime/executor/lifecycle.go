@@ -358,18 +358,19 @@ func (l *lifecycle) end(why string, fault bool) {
 	l.do(action{verb: doClose})
 }
 
-// kill ends it at once.
+// kill ends the executor immediately.
 func (l *lifecycle) kill(now time.Duration, why string) {
 	l.tick(now)
 	if l.phase == ended || l.stage == killed {
 		return
 	}
+	if l.phase == living { // first: an executor that sees its input close may exit normally before the signal arrives
+		l.do(action{verb: doKill})
+	}
 	if l.stage == wanted {
 		l.end(why, false)
 	}
-	if l.stage, l.due = killed, l.now+l.o.term; l.phase == living {
-		l.do(action{verb: doKill})
-	}
+	l.stage, l.due = killed, l.now+l.o.term
 }
 
 // event takes what the executor says.

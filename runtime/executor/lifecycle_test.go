@@ -184,7 +184,7 @@ func TestLifeAnyOrder(t *testing.T) {
 					}
 					closed = true
 				case doTerm, doKill:
-					if !spawned || dead || !closed {
+					if !spawned || dead || a.verb == doTerm && !closed {
 						t.Fatalf("%s: spawned %v, dead %v, closed %v", a.verb, spawned, dead, closed)
 					}
 					termAt = now

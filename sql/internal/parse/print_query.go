@@ -1,7 +1,6 @@
 package parse
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 )
@@ -231,50 +230,6 @@ func (t *Type) print(p *printer) {
 	p.write(iff(zone, " with time zone"))
 }
 
-func (t *CreateTable) print(p *printer) {
-	p.write("create ", iff(t.Temporary, "temporary "), "table ", iff(t.IfNotExists, "if not exists "), dotted(t.Name))
-	parts := 0
-	next := func() {
-		if parts++; parts == 1 {
-			p.write(" (")
-		} else {
-			p.write(", ")
-		}
-	}
-	for _, c := range t.Columns {
-		next()
-		p.write(cmp.Or(c.Written, quote(c.Name)))
-		if c.As != nil {
-			p.write(" as ", c.As)
-		} else {
-			p.write(" ", c.Type)
-		}
-		if c.From != "" {
-			p.write(" metadata from ", literal(c.From), iff(c.Virtual, " virtual"))
-		}
-		p.write(iff(c.NotNull, " not null"))
-	}
-	if w := t.Watermark; w != nil {
-		next()
-		p.write("watermark for ", quote(w.Column), " as ", w.As)
-	}
-	if t.Key != nil {
-		next()
-		p.write("primary key ", namesOf(t.Key))
-	}
-	if parts > 0 {
-		p.write(")")
-	}
-	if t.Options != nil {
-		p.write(" with (")
-		each(p, t.Options, func(o Option) { p.write(literal(o.Key), " = ", literal(o.Value)) })
-		p.write(")")
-	}
-	if t.Query != nil {
-		p.write(" as ", t.Query)
-	}
-}
-
 func (c *Change) print(p *printer) {
 	if c.Set == nil {
 		p.write("delete from ", dotted(c.Table))
@@ -297,15 +252,6 @@ func iff(is bool, word string) string {
 		return word
 	}
 	return ""
-}
-
-func (v *CreateView) print(p *printer) {
-	p.write("create ", iff(v.Replace, "or replace "), iff(v.Temporary, "temporary "), "view ", iff(v.IfNotExists, "if not exists "),
-		dotted(v.Name))
-	if v.Columns != nil {
-		p.write(" ", namesOf(v.Columns))
-	}
-	p.write(" as ", v.Query)
 }
 
 func (i *Insert) print(p *printer) {

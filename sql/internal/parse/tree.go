@@ -151,53 +151,6 @@ type Join struct {
 	Using       []string
 }
 
-// CreateTable is CREATE TABLE … (…) WITH (…), or AS a query.
-type CreateTable struct {
-	Place
-	IfNotExists bool
-	Temporary   bool
-	Name        []string
-	Columns     []ColumnDefinition
-	Key         []string
-	Watermark   *Watermark
-	Options     []Option
-	Query       *Query
-}
-
-// ColumnDefinition is a physical, computed or metadata column.
-type ColumnDefinition struct {
-	Place
-	Name    string
-	Written string // the name in its original case; empty if it is all lower case or quoted
-	Type    *Type  // nil for a computed column
-	NotNull bool
-	As      Expr
-	From    string // the key of METADATA FROM, which defaults to the column's name
-	Virtual bool
-}
-
-// Watermark is WATERMARK FOR column AS expression.
-type Watermark struct {
-	Place
-	Column string
-	As     Expr
-}
-
-// Option is 'key' = 'value'.
-type Option struct {
-	Place
-	Key, Value string
-}
-
-// CreateView is CREATE VIEW … AS ….
-type CreateView struct {
-	Place
-	Replace, Temporary, IfNotExists bool
-	Name                            []string
-	Columns                         []string
-	Query                           *Query
-}
-
 // Insert is INSERT INTO … query.
 type Insert struct {
 	Place

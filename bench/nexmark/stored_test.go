@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
@@ -27,7 +28,7 @@ func store(t testing.TB, f nexmark.Format, n int64) string {
 	if err := nexmark.Write(nexmark.Source(p, config, datagen.Count(n), datagen.Splits(1)), dir, f); err != nil {
 		t.Fatal(err)
 	}
-	if err := run.Run(t.Context(), p, run.Options{Parallelism: 1}); err != nil {
+	if err := run.Run(t.Context(), p, run.Options{Parallelism: 1, Epoch: time.Hour}); err != nil { // A checkpoint would start a new file.
 		t.Fatal(err)
 	}
 	return dir

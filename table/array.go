@@ -18,9 +18,10 @@ const arraySpace = " \t\r\n\v\f"
 // format.
 func Elements(s string) ([]Element, error) {
 	s = strings.TrimSpace(s)
-	bad := fmt.Errorf("%.40q is not a valid array: use the form {1,2}", s)
+	whole := s
+	bad := func() error { return fmt.Errorf("%.40q is not a valid array: use the form {1,2}", whole) }
 	if len(s) < 2 || s[0] != '{' || s[len(s)-1] != '}' {
-		return nil, bad
+		return nil, bad()
 	}
 	s = s[1 : len(s)-1]
 	if strings.Trim(s, arraySpace) == "" {
@@ -42,11 +43,11 @@ func Elements(s string) ([]Element, error) {
 				}
 			}
 			if i >= len(s) {
-				return nil, bad
+				return nil, bad()
 			}
 			e.Text, s = b.String(), strings.TrimLeft(s[i+1:], " \t\r\n")
 			if s != "" && s[0] != ',' {
-				return nil, bad
+				return nil, bad()
 			}
 		} else {
 			end := strings.IndexByte(s, ',')
@@ -54,7 +55,7 @@ func Elements(s string) ([]Element, error) {
 				end = len(s)
 			}
 			if e.Text = strings.Trim(s[:end], arraySpace); e.Text == "" || strings.ContainsAny(e.Text, `{}"\`) {
-				return nil, bad
+				return nil, bad()
 			}
 			if e.Null = strings.EqualFold(e.Text, "null"); e.Null {
 				e.Text = ""

@@ -24,30 +24,40 @@ func (v *Vector) AppendJSON(b []byte, t Type, i int) ([]byte, error) {
 			return append(b, v.Text(t, i)...), nil
 		}
 	case JSON:
-		if !strings.ContainsAny(v.Texts[i], "\r\n") {
-			return append(b, v.Texts[i]...), nil
-		}
-		line := bytes.NewBuffer(b)
-		err := json.Compact(line, []byte(v.Texts[i]))
-		return line.Bytes(), err
+		return appendJSONLine(b, v.Texts[i])
 	case Array:
 		return appendJSONArray(b, *t.Element, v.Texts[i])
 	}
 	return appendJSONString(b, v.Text(t, i)), nil
 }
 
+func appendJSONLine(b []byte, text string) ([]byte, error) {
+	if !strings.ContainsAny(text, "\r\n") {
+		return append(b, text...), nil
+	}
+	line := bytes.NewBuffer(b)
+	err := json.Compact(line, []byte(text))
+	return line.Bytes(), err
+}
+
 func appendJSONArray(b []byte, element Type, array string) ([]byte, error) {
 	all, err := Elements(array)
-	one := NewVector(element.Kind.Store(), 1)
 	b = append(b, '[')
 	for i := 0; i < len(all) && err == nil; i++ {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if all[i].Null {
+		switch e, k := all[i], element.Kind; { // A vector stores the elements as [Vector.ElementText] formats them.
+		case e.Null:
 			b = append(b, "null"...)
-		} else if err = one.SetText(element, 0, all[i].Text); err == nil {
-			b, err = one.AppendJSON(b, element, 0)
+		case k == Bool:
+			b = strconv.AppendBool(b, strings.HasPrefix(e.Text, "t"))
+		case k == JSON:
+			b, err = appendJSONLine(b, e.Text)
+		case k <= Decimal && !strings.ContainsAny(e.Text, "NI"): // NaN and Infinity are strings.
+			b = append(b, e.Text...)
+		default:
+			b = appendJSONString(b, e.Text)
 		}
 	}
 	return append(b, ']'), err

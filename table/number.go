@@ -23,8 +23,7 @@ type Number struct {
 const MaxDigits = 38
 
 var (
-	// ErrDigits is returned if a result has more than MaxDigits digits. Add, Subtract, Multiply and Divide round the
-	// fraction to fit, and return it only if the integer part is too long.
+	// ErrDigits is returned if a result has more than MaxDigits digits.
 	ErrDigits = errors.New("the result has more than 38 digits")
 	// ErrZero is returned for a division by zero.
 	ErrZero = errors.New("division by zero")
@@ -111,7 +110,15 @@ func (a Number) at(scale int32) (units int64, ok bool) {
 }
 
 // Add returns a+b.
-func (a Number) Add(b Number) (Number, error) {
+func (a Number) Add(b Number) (Number, error) { return a.add(b, numberOf) }
+
+// AddRounded is like Add, but rounds the fraction to fit. It returns ErrDigits only if the integer part is too long.
+func (a Number) AddRounded(b Number) (Number, error) { return a.add(b, roundedNumber) }
+
+// fitFunc converts a result that may have too many digits.
+type fitFunc func(units *big.Int, scale int32) (Number, error)
+
+func (a Number) add(b Number, fit fitFunc) (Number, error) {
 	scale := max(a.Scale, b.Scale)
 	x, small := a.at(scale)
 	if y, ok := b.at(scale); small && ok {
@@ -122,7 +129,7 @@ func (a Number) Add(b Number) (Number, error) {
 		}
 	}
 	n := a.scaled(scale)
-	return roundedNumber(n.Add(n, b.scaled(scale)), scale)
+	return fit(n.Add(n, b.scaled(scale)), scale)
 }
 
 // Negative returns -a.
@@ -134,8 +141,13 @@ func (a Number) Negative() Number {
 // Subtract returns a-b.
 func (a Number) Subtract(b Number) (Number, error) { return a.Add(b.Negative()) }
 
-// Multiply returns a·b, with as many fractional digits as fit.
-func (a Number) Multiply(b Number) (Number, error) {
+// Multiply returns a·b, with all fractional digits.
+func (a Number) Multiply(b Number) (Number, error) { return a.multiply(b, numberOf) }
+
+// MultiplyRounded is like Multiply, but rounds as [Number.AddRounded] does.
+func (a Number) MultiplyRounded(b Number) (Number, error) { return a.multiply(b, roundedNumber) }
+
+func (a Number) multiply(b Number, fit fitFunc) (Number, error) {
 	if a.small() && b.small() {
 		x, y := int64(a.Low), int64(b.Low)
 		if p := x * y; x != math.MinInt64 && y != math.MinInt64 && (x == 0 || p/x == y) {
@@ -145,11 +157,16 @@ func (a Number) Multiply(b Number) (Number, error) {
 		}
 	}
 	n := a.units()
-	return roundedNumber(n.Mul(n, b.units()), a.Scale+b.Scale)
+	return fit(n.Mul(n, b.units()), a.Scale+b.Scale)
 }
 
 // Divide returns a/b, with the scale that PostgreSQL chooses, which gives at least 16 significant digits.
-func (a Number) Divide(b Number) (Number, error) {
+func (a Number) Divide(b Number) (Number, error) { return a.divide(b, numberOf) }
+
+// DivideRounded is like Divide, but rounds as [Number.AddRounded] does.
+func (a Number) DivideRounded(b Number) (Number, error) { return a.divide(b, roundedNumber) }
+
+func (a Number) divide(b Number, fit fitFunc) (Number, error) {
 	if b.Sign() == 0 {
 		return Number{}, ErrZero
 	}
@@ -163,7 +180,7 @@ func (a Number) Divide(b Number) (Number, error) {
 	} else {
 		d.Mul(d, power(-by))
 	}
-	return roundedNumber(quotient(n, d), scale)
+	return fit(quotient(n, d), scale)
 }
 
 // magnitude is that of the units of a small number.

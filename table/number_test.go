@@ -77,19 +77,25 @@ func TestNumberQuick(t *testing.T) {
 		return n
 	}
 	exact := func(n Number) *big.Rat { return new(big.Rat).SetFrac(n.units(), power(n.Scale)) }
-	// A result is exact, or has all its digits and is rounded correctly.
+	// A rounded result is exact, or has all its digits and is the nearest.
 	nearest := func(n Number, want *big.Rat) bool {
 		return exact(n).Cmp(want) == 0 || n.units().CmpAbs(powers[MaxDigits-1]) >= 0 && n.String() == want.FloatString(int(n.Scale))
 	}
 	for range 20_000 {
 		a, b := any(), any()
-		if sum, err := a.Add(b); err == nil && !nearest(sum, new(big.Rat).Add(exact(a), exact(b))) {
+		if sum, err := a.AddRounded(b); err == nil && !nearest(sum, new(big.Rat).Add(exact(a), exact(b))) {
+			t.Fatalf("%s + %s is rounded to %s", a, b, sum)
+		}
+		if product, err := a.MultiplyRounded(b); err == nil && !nearest(product, new(big.Rat).Mul(exact(a), exact(b))) {
+			t.Fatalf("%s * %s is rounded to %s", a, b, product)
+		}
+		if sum, err := a.Add(b); err == nil && exact(sum).Cmp(new(big.Rat).Add(exact(a), exact(b))) != 0 {
 			t.Fatalf("%s + %s = %s", a, b, sum)
 		}
-		if difference, err := a.Subtract(b); err == nil && !nearest(difference, new(big.Rat).Sub(exact(a), exact(b))) {
+		if difference, err := a.Subtract(b); err == nil && exact(difference).Cmp(new(big.Rat).Sub(exact(a), exact(b))) != 0 {
 			t.Fatalf("%s - %s = %s", a, b, difference)
 		}
-		if product, err := a.Multiply(b); err == nil && !nearest(product, new(big.Rat).Mul(exact(a), exact(b))) {
+		if product, err := a.Multiply(b); err == nil && exact(product).Cmp(new(big.Rat).Mul(exact(a), exact(b))) != 0 {
 			t.Fatalf("%s * %s = %s", a, b, product)
 		}
 		if a.Compare(b) != exact(a).Cmp(exact(b)) {

@@ -125,8 +125,9 @@ func TextOf(value []byte) (text string, ok bool) {
 	if end, escaped, ok := stringEnd(value, 1); ok && !escaped && end == len(value)-1 {
 		return stringOf(value[1:end]), true
 	}
-	err := json.Unmarshal(value, &text)
-	return text, err == nil
+	var unescaped string // It escapes to the heap, which the result must not.
+	err := json.Unmarshal(value, &unescaped)
+	return unescaped, err == nil
 }
 
 func (r *reader) members(data []byte, f func(key, value []byte)) bool {

@@ -208,13 +208,13 @@ func floatOf(op string, a, b float64) (float64, error) {
 func NumberOf(op string, a, b table.Number) (table.Number, error) {
 	switch op {
 	case "+":
-		return a.Add(b)
+		return a.AddRounded(b)
 	case "-":
-		return a.Subtract(b)
+		return a.AddRounded(b.Negative())
 	case "*":
-		return a.Multiply(b)
+		return a.MultiplyRounded(b)
 	case "/":
-		return a.Divide(b)
+		return a.DivideRounded(b)
 	}
 	return a.Remainder(b)
 }

@@ -27,10 +27,17 @@ func (s *sink) Outlet(o flow.Outlet) Attacher {
 	return nil
 }
 
+// EncoderFailure is an error of an encoder that the record has not caused, such as the outage of a schema registry. It
+// fails the task, whatever the policy for bad records.
+type EncoderFailure struct{ *flow.Failure }
+
 // Refuse reports record i of a batch to Bad, with its value, its event time and the reason why it cannot be written. An
 // error must be returned from Write; it is the reason itself if the policy tolerates no bad records. nil means that the
 // remaining records are to be written.
 func (c *WriterContext) Refuse(i int, v any, t flow.Time, why error) error {
+	if f, ok := errors.AsType[EncoderFailure](why); ok {
+		return f.Failure
+	}
 	if c.Bad == nil {
 		return AtRecord(i, why)
 	}

@@ -12,6 +12,8 @@ type SourceConfig[T any] struct {
 	Source    Source[T]
 	Watermark WatermarkStrategy[T]
 	Bad       BadPolicy
+	// Rows returns the number of rows in a record that is a batch of rows, for [BadPolicy.MaxShare]. Default: 1.
+	Rows func(*T) int
 	// Whole makes a bounded source read its input completely even if the job is stopped earlier. Use it when the
 	// records of other sources are useless without all records of this one.
 	Whole bool
@@ -69,6 +71,7 @@ type source struct {
 	sent               flow.Time // the last that was given to the task
 	sentAt             flow.Time // in processing time
 	seen               int64     // good records
+	rows               int64     // in those records
 	align              flow.Time // no split may go beyond it
 	reported           flow.Time
 	backfilled         flow.Time // the greatest watermark of the backfill splits that have finished
@@ -121,7 +124,7 @@ func (s *source) Open(ctx *Context) error {
 
 // refuse applies the policy to a record that the reader could not read.
 func (s *source) refuse(rec BadRecord) error {
-	return s.bad.refuse(s.Context, s.policy, rec, s.seen+s.Metrics.Bad.Load())
+	return s.bad.refuse(s.Context, s.policy, rec, s.rows+s.Metrics.Bad.Load())
 }
 
 func (s *source) Where() string {
@@ -267,6 +270,7 @@ func (s *source) deliver() error {
 	s.Metrics.Done.Add(s.got.Progress)
 	s.Metrics.RecordsIn.Add(int64(n))
 	s.seen += int64(n)
+	s.rows += s.in.rows()
 	if n > 0 {
 		if err := s.in.send(&s.cursor, sp.told); err != nil {
 			return err

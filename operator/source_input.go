@@ -16,6 +16,8 @@ type input interface {
 	open(ctx *ReaderContext) (untypedReader, error)
 	// read has the reader fill what records returns, which is empty.
 	read(max int) (Status, error)
+	// rows counts what was read: see [SourceConfig.Rows].
+	rows() int64
 	// send gives the records their times, and sends them when observe has seen these: those that
 	// it returns are late.
 	send(at *Cursor, observe func(times []flow.Time) []int) error
@@ -66,6 +68,16 @@ func (s *sourceInput[T]) open(ctx *ReaderContext) (untypedReader, error) {
 }
 
 func (s *sourceInput[T]) read(max int) (Status, error) { return s.reader.Read(&s.in, max) }
+
+func (s *sourceInput[T]) rows() (n int64) {
+	if s.cfg.Rows == nil {
+		return int64(len(s.in.Values))
+	}
+	for i := range s.in.Values {
+		n += int64(s.cfg.Rows(&s.in.Values[i]))
+	}
+	return n
+}
 
 func (s *sourceInput[T]) send(at *Cursor, observe func(times []flow.Time) []int) error {
 	b := &s.in.Batch

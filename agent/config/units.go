@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/internal/node/size"
+	"github.com/weirflow/weir/internal/base/size"
 )
 
 // Size is a number of bytes, written with a unit: 64MB and 64MiB are the same, 2^26.

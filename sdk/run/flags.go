@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	sizes "github.com/weirflow/weir/internal/node/size"
+	sizes "github.com/weirflow/weir/internal/base/size"
 )
 
 // Flags holds the settings that a user passes on the command line or in the environment. [Main] adds them to the

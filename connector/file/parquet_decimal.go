@@ -21,7 +21,7 @@ func decimalFiller(f *field, s *parquet.Schema, tell misfit) filler {
 	case s.Physical == parquet.Int64:
 		return decimals(f, tell, scale, int64s, func(v int64) (int64, *big.Int) { return v, nil })
 	case s.Physical == parquet.Fixed || s.Physical == parquet.Bytes:
-		return decimals(f, tell, scale, textsOfPage, unscaled)
+		return decimals(f, tell, scale, textsOfPage, unscaledBytes)
 	}
 	return nil
 }
@@ -62,9 +62,9 @@ func decimals[From any](f *field, tell misfit, scale int, values func(*parquet.V
 // tens are the powers of ten that a float64 has exactly.
 var tens = [...]float64{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22}
 
-// unscaled reads a number as LogicalTypes.md has it in "DECIMAL": two's complement, the highest byte first. It is large
+// unscaledBytes reads a number as LogicalTypes.md has it in "DECIMAL": two's complement, the highest byte first. It is large
 // if an int64 can't hold it.
-func unscaled(v string) (int64, *big.Int) {
+func unscaledBytes(v string) (int64, *big.Int) {
 	fill := byte(0)
 	if len(v) > 0 && v[0] >= 0x80 {
 		fill = 0xff

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/internal/xlsx"
 	"github.com/weirflow/weir/table"
 )
@@ -36,8 +37,9 @@ func valueText(t table.Type, v connector.Value) string {
 type scratchValue struct{ table.Vector }
 
 func newScratchValue() scratchValue {
-	return scratchValue{table.Vector{Nulls: make([]bool, 1), Bools: make([]bool, 1), Integers: make([]int64, 1), Floats: make([]float64, 1),
-		Texts: make([]string, 1), Numbers: make([]table.Number, 1), Intervals: make([]table.Span, 1)}}
+	v := jsonrow.Scalar()
+	v.Nulls = make([]bool, 1)
+	return scratchValue{v}
 }
 
 func (s *scratchValue) set(c *table.Column, v connector.Value) error {

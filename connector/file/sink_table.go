@@ -40,9 +40,9 @@ func checkUse(d *connector.Definition, want use, other string) error {
 
 func (o *tableOptions) sink(all []table.Column) (*Sink[connector.Row], error) {
 	suffix, ok := map[string]string{"csv": ".csv" + packedSuffix(o.compression), "json": ".jsonl" + packedSuffix(o.compression),
-		"parquet": ".parquet", "xlsx": ".xlsx"}[o.format]
+		"parquet": ".parquet", "avro": ".avro", "xlsx": ".xlsx"}[o.format]
 	if !ok {
-		return nil, invalidOption("format", "must be 'parquet', 'csv', 'json' or 'xlsx' for files that are written")
+		return nil, invalidOption("format", "must be 'parquet', 'csv', 'json', 'avro' or 'xlsx' for files that are written")
 	}
 	keys, stored, err := o.partitionColumns(all)
 	if err := cmp.Or(err, o.checkFormat(),
@@ -63,6 +63,8 @@ func (o *tableOptions) sink(all []table.Column) (*Sink[connector.Row], error) {
 		s.encoder = func(w io.Writer) (encoder[connector.Row], error) { return beginJSONRows(w, columns), nil }
 	case "xlsx":
 		s.encoder = func(w io.Writer) (encoder[connector.Row], error) { return beginSheetRows(w, columns, o) }
+	case "avro":
+		err = avroRowSink(s, columns)
 	default:
 		err = parquetRowSink(s, columns, true)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -23,6 +24,7 @@ type cellGuess struct {
 	// one of formats, and all others, each with an example.
 	typed, nulls, marked, units, dates, others occurrences
 	formats                                    []dateFormat
+	serials                                    int // the typed values that could be a spreadsheet's dates
 	hasClock                                   bool
 }
 
@@ -49,6 +51,9 @@ func (g *cellGuess) add(s string) {
 	g.see(kind, number)
 	switch {
 	case kind != table.Text:
+		if whole, _, _ := strings.Cut(number, "."); len(whole) == 5 && whole >= "25569" && whole < "73051" { // 1970 to 2100
+			g.serials++
+		}
 		if g.typed.add(s); g.doubt && kind == table.Float64 {
 			g.look(s)
 		}
@@ -76,14 +81,21 @@ func hasUnit(s string) bool {
 	return len(number) < len(s) && (numberKind(number) != 0 || marksAdvice(number, false) != "")
 }
 
+// dateName matches the names of columns that probably hold dates.
+var dateName = regexp.MustCompile(`(?i)date|datum|day$|time|when|created|updated|born|(^|_)(at|on|ts)$`)
+
 // result returns the column's type, the layouts of its times, and a warning about values that may be misread.
-func (g *cellGuess) result() (t table.Type, layouts []string, warning string) {
+func (g *cellGuess) result(name string) (t table.Type, layouts []string, warning string) {
 	t, layouts = g.typ(), g.layouts
 	if g.dates.count > 0 && layouts == nil {
 		layouts = unambiguous(g.formats)
 	}
 	const asText = "read as text, because of "
 	switch values := g.typed.count + g.marked.count + g.units.count + g.dates.count; {
+	case t.Kind != table.Text && g.serials == g.typed.count && dateName.MatchString(name):
+		warning = "read as numbers; if they are a spreadsheet's serial dates, write TIMESTAMP '1899-12-30' + column * INTERVAL '1 day'"
+	case g.kind == 0 && name == "column0":
+		warning = "empty and has no name; leave it out with SELECT * EXCLUDE (column0)"
 	case t.Kind != table.Text && g.either != "" && !g.certain:
 		warning = "read with a decimal point, although the point may separate thousands; set decimal_separator = ',' if it does, and '.' if not"
 	case t.Kind != table.Text || values == 0 || g.others.count >= enoughText || values < 2*g.others.count:
@@ -127,7 +139,7 @@ func (t *Table) describeCSV(s *sampler) error {
 	for i := range t.schema.Columns {
 		c := &t.schema.Columns[i]
 		var warning string
-		if c.Type, t.layouts[c.Name], warning = guesses[c.Name].result(); warning != "" && t.options.declared == nil {
+		if c.Type, t.layouts[c.Name], warning = guesses[c.Name].result(c.Name); warning != "" && t.options.declared == nil && !t.options.allText {
 			warnings[warning] = append(warnings[warning], c.Name)
 		}
 	}

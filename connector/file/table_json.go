@@ -74,14 +74,14 @@ func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, err
 // describeJSON infers the columns from the keys of the first records, in the order of their first occurrence.
 func (t *Table) describeJSON(s *sampler) error {
 	var names []string
-	types := map[string]*guessed{}
+	types := map[string]*memberGuess{}
 	see := func(key string, value []byte) {
 		if types[key] == nil && (len(names) == maxColumns || key == "") {
 			t.warn("%s has an empty key or more than %d different keys, and not all are columns; declare those that you need", t.shownPath, maxColumns)
 			return
 		}
 		if types[key] == nil {
-			names, types[key] = append(names, key), &guessed{}
+			names, types[key] = append(names, key), &memberGuess{}
 		}
 		if types[key].kind == 0 && value[0] == '"' && t.options.declared == nil {
 			if text, _ := jsonvalue.TextOf(value); fittingFormats(dateFormats, text) != nil {
@@ -89,7 +89,7 @@ func (t *Table) describeJSON(s *sampler) error {
 			}
 		}
 		if value[0] != 'n' {
-			types[key].see(jsonKind(value), stringOf(value))
+			types[key].add(value)
 		}
 	}
 	err := s.each(func(in *input, d splitData, env *environment) error {
@@ -109,8 +109,42 @@ func (t *Table) describeJSON(s *sampler) error {
 	}
 	for _, name := range names {
 		t.schema.Columns = append(t.schema.Columns, table.Column{Name: name, Type: types[name].typ(), Optional: true})
+		if reason := types[name].whyText(); reason != "" && t.options.declared == nil {
+			t.warn("%s: the column %q is read as %s, because %s", t.shownPath, name, types[name].typ(), reason)
+		}
 	}
 	return err
+}
+
+// memberGuess collects what the sampled values of a JSON key say about its type.
+type memberGuess struct {
+	guessed
+	numbers, quotedNumbers, strings occurrences
+}
+
+func (g *memberGuess) add(value []byte) {
+	kind := jsonKind(value)
+	g.see(kind, stringOf(value))
+	switch text, quoted := jsonvalue.TextOf(value); {
+	case !quoted && kind != table.JSON && kind != table.Bool:
+		g.numbers.add(stringOf(value))
+	case !quoted:
+	case g.strings.count == 0 && numberKind(text) != 0 && cellKind(text, text) != table.Text:
+		g.quotedNumbers.add(text)
+	default:
+		g.strings.add(text)
+	}
+}
+
+// whyText explains why a key whose values look like numbers has no numeric type, or returns "".
+func (g *memberGuess) whyText() string {
+	switch {
+	case g.numbers.count > 0 && g.strings.count > 0:
+		return fmt.Sprintf("of the value %.40q; convert the numbers with try_cast", g.strings.example)
+	case g.quotedNumbers.count > 0 && g.strings.count == 0:
+		return fmt.Sprintf("it has numbers in strings, such as %.40q; cast it, or declare its type", g.quotedNumbers.example)
+	}
+	return ""
 }
 
 // maxColumns bounds the number of inferred columns if every record has different keys.

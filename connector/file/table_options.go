@@ -93,7 +93,7 @@ func (o *tableOptions) all() []tableOption {
 		{"trim", "csv", reading, flag(&o.trim)},
 		{"single_line", "csv", reading, flag(&o.singleLine)},
 		{"partition_by partition-by", "", writing, o.setPartitionBy},
-		{"compression", "csv json parquet", writing, oneOf(&o.compression, map[string]Codec{"gzip": Gzip, "zstd": Zstd})},
+		{"compression", "csv json parquet avro", writing, oneOf(&o.compression, map[string]Codec{"gzip": Gzip, "zstd": Zstd})},
 		{"if_exists", "", writing, oneOf(&o.exists, map[string]Existing{"append": Append, "replace": Replace, "fail": Refuse})},
 		{"escape_formulas", "csv", writing, flag(&o.escapeFormulas)},
 	}

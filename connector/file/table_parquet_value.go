@@ -6,7 +6,7 @@ import (
 	"math/big"
 	"time"
 
-	"github.com/weirflow/weir/internal/avrorow"
+	"github.com/weirflow/weir/internal/base/unscaled"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -51,7 +51,7 @@ func (c *vectorColumn) fillStored(to *table.Vector, v *parquet.Values, n int) (r
 			break
 		}
 		if s.Meaning == parquet.Decimal && c.is.Type.Kind == table.Text {
-			to.Texts = gather(to.Texts, v, v.Texts, n, func(b string) string { return avrorow.DecimalText([]byte(b), s.Scale) })
+			to.Texts = gather(to.Texts, v, v.Texts, n, func(b string) string { return unscaled.Text([]byte(b), s.Scale) })
 			break
 		}
 		c.texts(to, v, n)
@@ -125,7 +125,7 @@ func (c *vectorColumn) decimals(to *table.Vector, v *parquet.Values, n int) (row
 	default:
 		at, wrong := 0, -1
 		to.Numbers = gather(to.Numbers, v, v.Texts, n, func(s string) table.Number {
-			small, large := unscaled(s)
+			small, large := unscaledBytes(s)
 			d := of(small)
 			if large != nil {
 				var err error

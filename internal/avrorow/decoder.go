@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/twmb/avro"
 
 	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/table"
@@ -13,37 +16,92 @@ import (
 
 // Decoder reads records of one writer's schema into columns. It belongs to one goroutine.
 //
-// Fields are matched by name, as the keys of JSON objects are. A column without a field is NULL, and a value of another
-// type is converted as by CAST.
+// Fields are matched by name, as the keys of JSON objects are. A field also matches by its aliases. A column without a
+// field is NULL, and a value of another type is converted as by CAST.
 type Decoder struct {
 	reader
 	root    *node
 	columns []table.Column
 	targets []int // by field: the index of its column, or -1
-	missing []int // the columns without a field
+	missing []missingField
 	setters []jsonrow.Setter
 	scratch []byte
 }
 
+// missingField is a column for which the writer's schema has no field, with its encoded default value.
+type missingField struct {
+	column int
+	typ    *node
+	value  []byte
+}
+
 // NewDecoder returns a decoder of the given columns.
-func (s *Schema) NewDecoder(columns []table.Column) *Decoder {
+func (s *Schema) NewDecoder(columns []table.Column) *Decoder { return s.Resolve(s, columns) }
+
+// Resolve is like NewDecoder, but also applies the aliases and default values of a reader's schema.
+func (s *Schema) Resolve(reader *Schema, columns []table.Column) *Decoder {
 	fields := table.Schema{Columns: s.Columns()}
-	d := &Decoder{reader: newReader(), root: s.root, columns: columns, targets: slices.Repeat([]int{-1}, len(fields.Columns))}
-	if !s.isRecord() {
-		d.root = &node{wire: record, children: []*node{s.root}, names: []string{ValueColumn}}
-	}
+	d := &Decoder{reader: newReader(), root: s.asRecord(), columns: columns, targets: slices.Repeat([]int{-1}, len(fields.Columns))}
 	for i, c := range columns {
 		if at := fields.Find(c.Name); at >= 0 && (d.targets[at] < 0 || fields.Columns[at].Name == c.Name) {
 			d.targets[at] = i
 		}
 		d.setters = append(d.setters, jsonrow.CastTo(c.Type))
 	}
-	for i := range columns {
-		if !slices.Contains(d.targets, i) {
-			d.missing = append(d.missing, i)
+	for i, c := range columns {
+		if slices.Contains(d.targets, i) {
+			continue
+		}
+		wanted, typ := reader.field(c.Name)
+		at := slices.IndexFunc(s.record().fields, func(f avro.SchemaField) bool {
+			return slices.Contains(wanted.Aliases, f.Name) || slices.ContainsFunc(f.Aliases, func(a string) bool { return strings.EqualFold(a, c.Name) })
+		})
+		if at >= 0 && d.targets[at] < 0 {
+			d.targets[at] = i
+		} else if value, ok := defaultOf(&wanted); ok {
+			d.missing = append(d.missing, missingField{i, typ, value})
+		} else {
+			d.missing = append(d.missing, missingField{column: i, typ: nullNode})
 		}
 	}
 	return d
+}
+
+// asRecord returns the root, within a record of one field unless it is a record.
+func (s *Schema) asRecord() *node {
+	if s.isRecord() {
+		return s.root
+	}
+	return &node{wire: record, children: []*node{s.root}, names: []string{ValueColumn}, fields: []avro.SchemaField{{Name: ValueColumn}}}
+}
+
+// record is like asRecord, but removes a union with null.
+func (s *Schema) record() *node {
+	n := s.asRecord()
+	if n.wire == union {
+		return n.children[slices.IndexFunc(n.children, func(c *node) bool { return c.wire == record })]
+	}
+	return n
+}
+
+// field returns the definition and the type of a field, or zero values.
+func (s *Schema) field(name string) (avro.SchemaField, *node) {
+	if at := (&table.Schema{Columns: s.Columns()}).Find(name); at >= 0 {
+		return s.record().fields[at], s.record().children[at]
+	}
+	return avro.SchemaField{}, nil
+}
+
+// defaultOf returns the encoded default value of a field.
+func defaultOf(f *avro.SchemaField) (value []byte, ok bool) {
+	if !f.HasDefault {
+		return nil, false
+	}
+	s, err := f.Type.Schema()
+	if err == nil {
+		value, err = s.Encode(f.Default)
+	}
+	return value, err == nil
 }
 
 // isRecord reports whether the schema is a record, which may be in a union with null.
@@ -67,10 +125,12 @@ func (d *Decoder) Decode(data []byte, into []table.Vector, row int) (rest []byte
 			return nil, fmt.Errorf("field %q: %w", root.names[i], d.err)
 		}
 	}
-	for _, at := range d.missing {
-		d.value(nullNode, at, &into[at], row)
+	rest = d.data
+	for _, m := range d.missing {
+		d.data = m.value
+		d.value(d.branch(m.typ), m.column, &into[m.column], row)
 	}
-	return d.data, d.err
+	return rest, d.err
 }
 
 func (d *Decoder) value(n *node, column int, v *table.Vector, row int) {
@@ -79,7 +139,7 @@ func (d *Decoder) value(n *node, column int, v *table.Vector, row int) {
 	case n.wire == null && !c.Optional:
 		d.fail(fmt.Errorf("column %q has no value, but is declared NOT NULL", c.Name))
 	case n.wire == null:
-	case n.wire < record && holds(&c.Type, &n.typ):
+	case n.wire < record && jsonrow.Holds(&c.Type, &n.typ):
 		d.primitive(n, v, row)
 	case n.wire == long && c.Type.Kind == table.Int64: // A time that is declared as an integer keeps its unit.
 		v.Integers[row] = d.long()
@@ -88,21 +148,6 @@ func (d *Decoder) value(n *node, column int, v *table.Vector, row int) {
 			d.fail(d.setters[column](v, row, bytes.Clone(d.scratch)))
 		}
 	}
-}
-
-// holds reports whether a column stores the values of a primitive type as they are.
-func holds(column, t *table.Type) bool {
-	switch t.Kind {
-	case table.Decimal:
-		return column.Kind == t.Kind && (column.Digits == 0 || column.Scale == t.Scale && column.Digits >= t.Digits)
-	case table.Timestamp, table.Instant:
-		return column.Kind == table.Timestamp || column.Kind == table.Instant
-	case table.Text:
-		return column.Kind == table.Text || column.Kind == table.Bytes
-	case table.Float32:
-		return column.Kind == table.Float32 || column.Kind == table.Float64
-	}
-	return column.Kind == t.Kind
 }
 
 // Skip returns the bytes after the first record of data.

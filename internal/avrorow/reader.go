@@ -5,19 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/big"
 	"unicode/utf8"
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/base/unscaled"
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 
 // The limits of one record. Values of the type null take no bytes, so the size of the input does not bound the output.
 const (
-	maxDepth        = 100
-	maxItems        = 1 << 24
-	maxJSON         = 256 << 20
-	maxDecimalBytes = 1000
+	maxDepth = 100
+	maxItems = 1 << 24
+	maxJSON  = 256 << 20
 )
 
 var errTruncated = errors.New("the Avro record is truncated, or was written with another schema")
@@ -31,10 +31,7 @@ type reader struct {
 	one   table.Vector // has room for one value of any type
 }
 
-func newReader() reader {
-	return reader{one: table.Vector{Bools: make([]bool, 1), Integers: make([]int64, 1), Floats: make([]float64, 1),
-		Texts: make([]string, 1), Numbers: make([]table.Number, 1), Intervals: make([]table.Span, 1)}}
-}
+func newReader() reader { return reader{one: jsonrow.Scalar()} }
 
 func (r *reader) reset(data []byte) { r.data, r.err, r.depth, r.items = data, nil, 0, 0 }
 
@@ -126,7 +123,7 @@ func (r *reader) integer(n *node) int64 {
 func setBytes(n *node, v *table.Vector, row int, b []byte) error {
 	text := unsafe.String(unsafe.SliceData(b), len(b))
 	switch k := n.typ.Kind; {
-	case n.decimal && len(b) > maxDecimalBytes:
+	case n.decimal && len(b) > unscaled.Max:
 		return fmt.Errorf("a decimal has %d bytes", len(b))
 	case k == table.Decimal && len(b) > 0 && len(b) <= 8:
 		x := int64(int8(b[0]))
@@ -135,8 +132,8 @@ func setBytes(n *node, v *table.Vector, row int, b []byte) error {
 		}
 		v.Numbers[row] = table.Number{High: x >> 63, Low: uint64(x), Scale: int32(n.scale)}
 	case n.decimal:
-		return v.SetText(n.typ, row, DecimalText(b, n.scale))
-	case k == table.UUID && n.wire == sized:
+		return v.SetText(n.typ, row, unscaled.Text(b, n.scale))
+	case k == table.UUID && n.wire == sized, k == table.JSON:
 		return v.SetText(n.typ, row, text)
 	case k == table.Interval:
 		order := binary.LittleEndian
@@ -147,15 +144,6 @@ func setBytes(n *node, v *table.Vector, row int, b []byte) error {
 		v.Texts[row] = text
 	}
 	return nil
-}
-
-// DecimalText formats a decimal whose unscaled value is in big-endian two's complement. The scale must not be negative.
-func DecimalText(unscaled []byte, scale int) string {
-	x := new(big.Int).SetBytes(unscaled)
-	if len(unscaled) > 0 && unscaled[0] >= 0x80 {
-		x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))))
-	}
-	return new(big.Rat).SetFrac(x, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)).FloatString(scale)
 }
 
 // members yields the name and the type of each field of a record, element of an array or entry of a map. The caller
@@ -219,7 +207,7 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 		b, _ = r.one.AppendJSON(b, n.typ, 0) // Only arrays and JSON can fail.
 		return b
 	}
-	brackets := "{}"
+	brackets, field := "{}", 0
 	if n.wire == array {
 		brackets = "[]"
 	}
@@ -229,10 +217,10 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 		if len(b) > start {
 			b = append(b, ',')
 		}
-		if n.wire != array {
-			r.one.Texts[0] = name
-			b, _ = r.one.AppendJSON(b, table.Text.Of(), 0)
-			b = append(b, ':')
+		if n.wire == record {
+			b, field = append(b, n.keys[field]...), field+1
+		} else if n.wire == mapping {
+			b = append(jsonrow.AppendString(b, name), ':')
 		}
 		if b = r.appendJSON(b, value); len(b) > maxJSON {
 			r.fail(fmt.Errorf("a value has more than %d MiB", maxJSON>>20))

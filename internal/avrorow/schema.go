@@ -1,4 +1,4 @@
-// Package avrorow decodes Avro's binary encoding into the rows of chunks.
+// Package avrorow converts between Avro's binary encoding and the rows of chunks.
 //
 // The library twmb/avro parses the schemas. It decodes only into Go values, which for a schema that is unknown at compile
 // time means a map and boxed fields for each record, so this package reads the values itself: see BenchmarkDecode.
@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/weirflow/weir/internal/base/unscaled"
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -45,8 +47,10 @@ type node struct {
 	typ  table.Type
 	// children are the fields of a record, the branches of a union, or the item of an array or a map.
 	children []*node
-	names    []string // the fields of a record, or the symbols of an enum
-	size     int      // of a fixed
+	names    []string           // the fields of a record, or the symbols of an enum
+	fields   []avro.SchemaField // of a record, for their aliases and default values
+	size     int                // of a fixed
+	keys     []string           // the names of the fields in JSON, each with its colon
 	// perSecond is the unit of a time, or 0.
 	perSecond int64
 	// decimal and scale describe bytes that hold a number. Its type is text if it has too many digits.
@@ -59,10 +63,16 @@ type node struct {
 // maxWeight bounds a schema, whose references could otherwise double its size at each level.
 const maxWeight = 100_000
 
-// Parse compiles a schema.
-func Parse(text string) (*Schema, error) {
+// Parse compiles a schema. references are the schemas whose named types it uses, each after those that it needs itself.
+func Parse(text string, references ...string) (*Schema, error) {
 	var root *node
-	s, err := avro.Parse(text, avro.WithLaxNames(nil))
+	var known avro.SchemaCache
+	for _, r := range references {
+		if _, err := known.Parse(r, avro.WithLaxNames(nil)); err != nil {
+			return nil, fmt.Errorf("a referenced Avro schema is not valid: %w", err)
+		}
+	}
+	s, err := known.Parse(text, avro.WithLaxNames(nil))
 	if err == nil {
 		root, err = names{}.compile(s.Root(), "")
 	}
@@ -143,8 +153,10 @@ func (n *node) innerSchemas(s *avro.SchemaNode) (all []avro.SchemaNode) {
 	case union:
 		return s.Branches
 	}
+	n.fields = s.Fields
 	for _, f := range s.Fields {
 		all, n.names = append(all, f.Type), append(n.names, f.Name)
+		n.keys = append(n.keys, string(jsonrow.AppendString(nil, f.Name))+":")
 	}
 	return all
 }
@@ -185,19 +197,24 @@ var times = map[string]struct {
 	"io.debezium.time.NanoTimestamp": {table.Timestamp, 1e9},
 }
 
+// connectJSON marks a string that holds a JSON document.
+const connectJSON = "io.debezium.data.Json"
+
 // annotate applies the logical type of a primitive. As the specification requires, it ignores an unknown one.
 func (n *node) annotate(s *avro.SchemaNode) {
 	connect, _ := s.Props["connect.name"].(string)
 	switch t, isTime := times[cmp.Or(s.LogicalType, connect)]; {
 	case isTime && n.wire == long:
 		n.typ, n.perSecond = t.kind.Of(), t.perSecond
-	case s.LogicalType == "decimal" && n.typ.Kind == table.Bytes && s.Precision > 0 && s.Scale >= 0 && s.Scale <= min(s.Precision, maxDecimalBytes):
+	case s.LogicalType == "decimal" && n.typ.Kind == table.Bytes && s.Precision > 0 && s.Scale >= 0 && s.Scale <= min(s.Precision, unscaled.Max):
 		n.decimal, n.scale, n.typ = true, s.Scale, table.Type{Kind: table.Decimal, Digits: s.Precision, Scale: s.Scale}
 		if s.Precision > table.MaxDigits {
 			n.typ = table.Text.Of()
 		}
 	case s.LogicalType == "uuid" && (s.Type == "string" || n.wire == fixed && n.size == 16):
 		n.typ = table.UUID.Of()
+	case connect == connectJSON && s.Type == "string":
+		n.typ = table.JSON.Of()
 	case s.LogicalType == "duration" && n.wire == fixed && n.size == 12:
 		n.typ = table.Interval.Of()
 	}

@@ -1,5 +1,5 @@
-// Package jsonrow decodes JSON objects into chunks. Files and message streams share this decoder, so the same bytes
-// give the same rows in a backfill and in a live job.
+// Package jsonrow converts between JSON objects and chunks. Files and message streams share its decoder, so the same
+// bytes give the same rows in a backfill and in a live job.
 //
 // With a declared schema:
 //
@@ -40,6 +40,9 @@ type field struct {
 func Declared(s *table.Schema, columns []string) *Decoder {
 	return newDecoder(s, columns, jsonvalue.FoldedMembersOf(s.Names()...), CastTo)
 }
+
+// Convert replaces the setter of the i-th column that is read.
+func (d *Decoder) Convert(i int, set Setter) { d.fields[i].set = set }
 
 // Inferred returns a decoder of the given columns, which must exist in a schema that was inferred from the data.
 func Inferred(s *table.Schema, columns []string) *Decoder {

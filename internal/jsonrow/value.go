@@ -43,7 +43,7 @@ func CastTo(t table.Type) Setter {
 	case table.Date, table.TimeOfDay, table.Timestamp, table.Instant:
 		return toTime(t)
 	case table.Array:
-		return toArray(t)
+		return ArrayOf(t, CastTo(*t.Element))
 	}
 	return func(v *table.Vector, row int, value []byte) error { return parse(v, t, row, value) }
 }
@@ -149,10 +149,11 @@ func toTime(t table.Type) Setter {
 	}
 }
 
-// toArray accepts a JSON array, and a string in PostgreSQL's array format.
-func toArray(t table.Type) Setter {
-	set, element := CastTo(*t.Element), table.NewVector(t.Element.Kind.Store(), 1)
+// ArrayOf returns the setter of an array whose elements set reads. It also accepts a string in PostgreSQL's array format.
+func ArrayOf(t table.Type, set Setter) Setter {
+	element := table.NewVector(t.Element.Kind.Store(), 1)
 	var values [][]byte
+	var elements []table.Element
 	return func(v *table.Vector, row int, value []byte) error {
 		if value[0] != '[' {
 			return parse(v, t, row, value)
@@ -161,7 +162,7 @@ func toArray(t table.Type) Setter {
 		if !jsonvalue.EachElement(value, func(e []byte) { values = append(values, e) }) {
 			return errors.New("it is not a valid JSON array")
 		}
-		elements := make([]table.Element, len(values))
+		elements = append(elements[:0], make([]table.Element, len(values))...)
 		for i, value := range values {
 			if elements[i].Null = value[0] == 'n'; elements[i].Null {
 				continue
@@ -260,4 +261,36 @@ func significant(to []byte, number string) []byte {
 		}
 	}
 	return bytes.TrimRight(to, "0")
+}
+
+// Scalar returns a vector with room for one value of any type.
+func Scalar() table.Vector {
+	return table.Vector{Bools: make([]bool, 1), Integers: make([]int64, 1), Floats: make([]float64, 1),
+		Texts: make([]string, 1), Numbers: make([]table.Number, 1), Intervals: make([]table.Span, 1)}
+}
+
+// AppendString appends a JSON string.
+func AppendString(b []byte, s string) []byte {
+	v := table.Vector{Texts: []string{s}}
+	b, _ = v.AppendJSON(b, table.Text.Of(), 0) // A string cannot fail.
+	return b
+}
+
+// Holds reports whether a column stores the values of a primitive type as they are.
+func Holds(column, t *table.Type) bool {
+	switch t.Kind {
+	case table.Decimal:
+		return column.Kind == t.Kind && (column.Digits == 0 || column.Scale == t.Scale && column.Digits >= t.Digits)
+	case table.Timestamp, table.Instant:
+		return column.Kind == table.Timestamp || column.Kind == table.Instant
+	case table.Text:
+		return column.Kind == table.Text || column.Kind == table.Bytes
+	case table.JSON:
+		return column.Kind == table.JSON || column.Kind == table.Text
+	case table.Int16, table.Int32:
+		return column.Kind >= t.Kind && column.Kind <= table.Int64
+	case table.Float32:
+		return column.Kind == table.Float32 || column.Kind == table.Float64
+	}
+	return column.Kind == t.Kind
 }

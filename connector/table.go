@@ -38,6 +38,11 @@ type Driver struct {
 	Takes flow.Changes
 	// ByKey declares that updates and deletions require a primary key: a table without one accepts only inserts.
 	ByKey bool
+	// Upsert declares that each message replaces the row of its key, and that a tombstone deletes it.
+	Upsert bool
+	// Topic is set by a connector whose messages have positions, timestamps and headers, which metadata columns require.
+	// It returns the name of a table's topic, or "" if the table has several.
+	Topic func(d *Definition) string
 }
 
 // Table is a readable table whose columns are known only at run time. See also [TableProvider].
@@ -49,12 +54,13 @@ type Table interface {
 
 // Message is a serialized row.
 type Message struct {
-	// Key holds the primary key columns as a JSON object; it is nil if the table has no primary key.
+	// Key holds the key columns, by default as a JSON object; it is nil if the table has no key.
 	Key []byte
 	// Value is the serialized row. In a table with a primary key, a retraction has no value (a tombstone): the receiver
 	// deletes the key.
 	Value []byte
 	// Time is the timestamp that the external system gives to a message that is read, or flow.MinTime if it gives none.
+	// In a message that is written, 0 leaves the timestamp to the sink.
 	Time flow.Time
 	// Change is the kind of change of a row that is written.
 	Change flow.ChangeKind
@@ -62,6 +68,14 @@ type Message struct {
 	Topic     string
 	Partition int32
 	Offset    int64
+	// Headers may be omitted from a message that is read, unless [Definition.Headers] is set.
+	Headers []Header
+}
+
+// Header is a header of a [Message].
+type Header struct {
+	Key   string
+	Value []byte
 }
 
 // String returns the key and the value as text, for error messages.
@@ -78,9 +92,12 @@ type Definition struct {
 	Name string
 	// Schema holds the columns that are read and written, and the primary key.
 	Schema table.Schema
+	// Headers indicates that a column needs the headers of the messages.
+	Headers bool
 
 	options map[string]string
 	asked   map[string]bool
+	ignored []*OptionError
 }
 
 // Define returns a definition with the given options.
@@ -152,6 +169,16 @@ func (d *Definition) Options(prefix string) map[string]string {
 	}
 	return all
 }
+
+// Ignore accepts an option that has no effect. If the option is set, the user gets a warning with the reason.
+func (d *Definition) Ignore(option, reason string) {
+	if d.Option(option) != "" {
+		d.ignored = append(d.ignored, &OptionError{Option: option, Reason: reason})
+	}
+}
+
+// Ignored returns the warnings of [Definition.Ignore].
+func (d *Definition) Ignored() []*OptionError { return d.ignored }
 
 // Unknown returns an error if the definition has an option that no caller has looked up.
 func (d *Definition) Unknown() error {

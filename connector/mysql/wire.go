@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	mathrand "math/rand/v2"
+	"slices"
 	"time"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
@@ -18,9 +19,10 @@ import (
 // would copy it.
 type feed struct {
 	*session
-	in   *bufio.Reader
-	used int    // bytes of in that were returned last
-	long []byte // a packet that is larger than in
+	prepared []byte // the id of the last statement, or nil
+	in       *bufio.Reader
+	used     int    // bytes of in that were returned last
+	long     []byte // a packet that is larger than in
 }
 
 // atOnce is how much is taken from the network at once.
@@ -99,6 +101,11 @@ func (f *feed) send(command byte, body []byte) error {
 // query asks for rows in binary form, and gives their columns. The rows are what receive returns until isEnd.
 func (f *feed) query(ctx context.Context, sql string, parameters ...parameter) ([]column, error) {
 	defer f.within(ctx)()
+	if f.prepared != nil { // The server limits the number of prepared statements. It does not answer this command.
+		if err := f.send(gomysql.COM_STMT_CLOSE, f.prepared); err != nil {
+			return nil, err
+		}
+	}
 	if err := f.send(gomysql.COM_STMT_PREPARE, []byte(sql)); err != nil {
 		return nil, err
 	}
@@ -106,7 +113,7 @@ func (f *feed) query(ctx context.Context, sql string, parameters ...parameter) (
 	if err != nil {
 		return nil, err
 	}
-	statement := append([]byte{}, b[1:5]...)
+	f.prepared = slices.Clone(b[1:5])
 	// The server describes the parameters and then the columns, unless there are none.
 	for _, n := range []int{len(parameters), int(binary.LittleEndian.Uint16(b[5:]))} {
 		if n == 0 {
@@ -116,7 +123,7 @@ func (f *feed) query(ctx context.Context, sql string, parameters ...parameter) (
 			return nil, err
 		}
 	}
-	execute := appendParameters(append(statement, 0, 1, 0, 0, 0), parameters) // no cursor, one iteration
+	execute := appendParameters(append(f.prepared, 0, 1, 0, 0, 0), parameters) // no cursor, one iteration
 	if err := f.send(gomysql.COM_STMT_EXECUTE, execute); err != nil {
 		return nil, err
 	}

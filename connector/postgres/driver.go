@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
@@ -96,6 +97,9 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 	t.PrimaryKey = of(dbrow.Table{}).primaryKey
 	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
 		return nil, err
+	}
+	t.Connect = func(ctx context.Context, shape *dbrow.Shape, _ *slog.Logger) (dbrow.Session, error) {
+		return of(shape.Table()).lookupSession(ctx)
 	}
 	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 		s := of(shape.Table())

@@ -2,6 +2,7 @@ package dbrow
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -27,6 +28,8 @@ type Provider struct {
 	Changes bool
 	// Read creates the source for the columns of a shape. The source may leave out rows that fail the pushdown.
 	Read func(*Shape, *Pushdown) operator.Source[table.Chunk]
+	// Connect opens a connection for lookups of the columns of a shape.
+	Connect func(context.Context, *Shape, *slog.Logger) (Session, error)
 	// Estimate queries the server's estimates of the size of the table.
 	Estimate func(ctx context.Context) (table.Statistics, error)
 

@@ -1,0 +1,58 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
+)
+
+// lookupSession implements [dbrow.Session].
+type lookupSession struct {
+	rows copying
+	conn *feed
+}
+
+func (s *source) lookupSession(ctx context.Context) (dbrow.Session, error) {
+	if s.err != nil {
+		return nil, s.err
+	}
+	s, err := new(shared).look(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	l := &lookupSession{rows: copying{source: s, table: s.tables[0], at: piece{Of: quoted(s.tables[0].name)}, done: func(*feed) {}}}
+	if l.conn, err = s.dial(ctx, ""); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func (l *lookupSession) Query(ctx context.Context, where *dbrow.Pushdown) error {
+	c := &l.rows
+	q := statement{table: c.table, utf8: l.conn.ParameterStatus("server_encoding") == "UTF8"}
+	sql := "SELECT " + c.table.selected() + " FROM " + c.at.Of + where.Clauses("", q.translate)
+	c.feed, c.at.Read = l.conn, 0
+	_, err := l.conn.do(ctx, "BEGIN READ ONLY; "+c.textSettings("LOCAL")) // A pooler may not keep the settings of a session.
+	if err == nil {
+		err = l.conn.query(ctx, sql, q.parameters)
+	}
+	return l.failure(err)
+}
+
+func (l *lookupSession) Next(ctx context.Context, to dbrow.To) (bool, error) {
+	done, err := l.rows.read(ctx, to)
+	if !done {
+		return false, err
+	}
+	_, err = l.conn.do(ctx, "COMMIT")
+	return true, l.failure(err)
+}
+
+func (l *lookupSession) failure(err error) error {
+	if err == nil {
+		return nil
+	}
+	return l.rows.failure("reading "+l.rows.at.Of, err)
+}
+
+func (l *lookupSession) Close() error { return l.conn.close() }

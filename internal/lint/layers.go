@@ -38,6 +38,7 @@ var neighbours = map[[2]string]string{
 // sqlLayers orders the packages of sql/ as layers does the members: a package may import only those of lower lines.
 // A subpackage that is not listed belongs to its parent. Tests may import any package of sql/.
 var sqlLayers = [][]string{
+	{"sql/internal/pattern"},
 	{"sql/internal/parse", "sql/internal/rowenc", "sql/internal/teststore", "sql/session/host", "sql/session/rowjson"},
 	{"sql/internal/sortkey", "sql/internal/function"},
 	{"sql/internal/logical", "sql/internal/ordered"},
@@ -49,7 +50,8 @@ var sqlLayers = [][]string{
 	{"sql/internal/exec/base", "sql/internal/exec/hashkey"},
 	{"sql/internal/exec/opgraph", "sql/internal/exec/recordstore", "sql/internal/exec/optest"},
 	{"sql/internal/exec/sort", "sql/internal/exec/topn", "sql/internal/exec/aggregate", "sql/internal/exec/join", "sql/internal/exec/lookup"},
-	{"sql/internal/exec/window"},
+	{"sql/internal/exec/timeorder"},
+	{"sql/internal/exec/window", "sql/internal/exec/match"},
 	{"sql/internal/compile", "sql/internal/evolve", "sql/internal/exec"},
 	{"sql/session"},
 }

@@ -17,6 +17,7 @@ import (
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
 	o.Rules.RequiredOnly, o.Rules.Now = n.testing.plain, n.Now
 	o.Rules.BroadcastBytes = cmp.Or(o.Rules.BroadcastBytes, n.testing.broadcast, n.broadcastLimit())
+	o.StateTTL = n.stateTTL
 	defer func(outer *compile.Options) { n.compiling = outer }(n.compiling)
 	n.compiling = &o
 	p, err := compile.Compile(ctx, n, statements, o)
@@ -70,7 +71,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 
 // targetTable returns the definition of the table that an INSERT writes.
 func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
-	name := strings.Join(s.Table, ".")
+	name := n.declaredName(s.Table)
 	switch t := n.catalog.Table(name); {
 	case t == nil:
 		return nil, parse.Errorf(s.Place, name, "is not a known table with a connector").

@@ -76,7 +76,23 @@ func TestBenchmarks(t *testing.T) {
 			if !slices.EqualFunc(got, want, equalRows) {
 				t.Errorf("%s\n%s", q.Query, difference(got, want))
 			}
+			if strings.HasPrefix(name, "tpch") {
+				expectAsStreams(t, views+q.Query, got)
+			}
 		})
+	}
+}
+
+// expectAsStreams runs a query unchanged, with each file as a stream, and expects its changes to add up to some rows.
+func expectAsStreams(t *testing.T, text string, want []string) {
+	statements, err := parse.Parse(text)
+	s, sum := Session{Options: Options{Parallelism: 2}}, &total{}
+	s.testing.endless, s.testing.live = true, true
+	for i := 0; i < len(statements) && err == nil; i++ {
+		err = s.Run(t.Context(), statements[i], sum)
+	}
+	if slices.Sort(want); err != nil || !sum.changes || !slices.EqualFunc(sum.left(), want, equalRows) {
+		t.Errorf("over streams: %v %s", err, difference(sum.left(), want))
 	}
 }
 

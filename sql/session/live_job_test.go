@@ -30,6 +30,7 @@ type liveJob struct {
 	sources []connector.Driver // besides files
 	// clockAhead is added to the processing time of the runs that start later.
 	clockAhead time.Duration
+	configure  func(*Session) // may be nil
 
 	committed chan struct{}
 	ended     chan struct{}
@@ -90,6 +91,10 @@ func (j *liveJob) add(table string, lines ...string) {
 func (j *liveJob) start(text string, parallelism int) {
 	j.t.Helper()
 	j.stop()
+	select {
+	case <-j.committed: // of the previous run
+	default:
+	}
 	statements, err := parse.Parse(text)
 	if err != nil {
 		j.t.Fatal(err)
@@ -111,6 +116,9 @@ func (j *liveJob) start(text string, parallelism int) {
 		case j.committed <- struct{}{}:
 		default:
 		}
+	}
+	if j.configure != nil {
+		j.configure(s)
 	}
 	var ctx context.Context
 	ctx, j.cancel = context.WithCancel(context.Background())

@@ -63,4 +63,5 @@ type Options struct {
 	DryRun bool
 
 	runtimeMode string
+	stateTTL    time.Duration
 }

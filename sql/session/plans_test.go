@@ -60,9 +60,6 @@ func goldenPlan(t *testing.T, definitions, text string, streaming bool) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if streaming && q.Limit == nil { // A stream cannot be sorted completely.
-		q.OrderBy = nil
-	}
 	out := &rows{}
 	if err := s.Run(t.Context(), &parse.Explain{Statement: q}, out); errors.Is(err, errRoundTrip) {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/bind"
@@ -139,11 +140,24 @@ func causeInStatement(err error) error {
 }
 
 // View returns the view with a name, or nil. A table with a connector is a view too.
-func (n *Session) View(name []string) *parse.CreateView { return n.catalog.View(catalog.Name(name)) }
+func (n *Session) View(name []string) *parse.CreateView { return n.catalog.View(n.declaredName(name)) }
+
+// declaredName returns the name under which a relation was declared. As for columns, a name without an exact match refers
+// to the only one that differs from it in case.
+func (n *Session) declaredName(parts []string) string {
+	name := catalog.Name(parts)
+	if n.catalog.View(name) != nil || n.catalog.MemoryTable(name) != nil || n.Given[name] != nil {
+		return name
+	}
+	if similar := slices.DeleteFunc(n.catalog.Names(), func(s string) bool { return !strings.EqualFold(s, name) }); len(similar) == 1 {
+		return similar[0]
+	}
+	return name
+}
 
 // Table returns a memory table, a program's table, or the stored rows that the view of a connector's table reads.
 func (n *Session) Table(ctx context.Context, name []string) (logical.Table, error) {
-	if k := n.catalog.MemoryTable(catalog.Name(name)); k != nil {
+	if k := n.catalog.MemoryTable(n.declaredName(name)); k != nil {
 		return k, nil
 	}
 	if t := n.Given[strings.Join(name, ".")]; t != nil {

@@ -79,7 +79,7 @@ func (g *generator) timeQuery() string {
 	where := pick("", "", " WHERE "+g.condition(a.columns, 0), " WHERE "+k+" > 100", " WHERE "+ts+" <= now()",
 		" WHERE "+ts+" IS NULL OR "+ts+" > now() - INTERVAL '1' DAY")
 	aggregates := fmt.Sprintf("count(*), sum(%s), avg(%[1]s), min(%s), count(DISTINCT %s)", f, ts, k)
-	switch g.IntN(9) {
+	switch g.IntN(11) {
 	case 0:
 		return fmt.Sprintf("SELECT DISTINCT %s, %s FROM %s%s", k, key, a.text, where)
 	case 1:
@@ -102,6 +102,12 @@ func (g *generator) timeQuery() string {
 		return fmt.Sprintf("SELECT id, %s OVER (PARTITION BY %s ORDER BY id) FROM %s", // The versioned tables have no watermark.
 			pick("count(*)", "lag(k)", "lead(ts)", "min(f)"), pick("ts", "k > 3, ts", "ts + INTERVAL '1' HOUR"),
 			pick("t0", "(SELECT k, ts, max(id) AS id, max(f) AS f FROM t0 GROUP BY k, ts) x"))
+	case 8:
+		return fmt.Sprintf("SELECT %s, %s FROM %s %s JOIN %s ON %s%s < %s", id, b.columns[0].name, a.text, pick("LEFT", "RIGHT", "FULL"),
+			b.text, pick("", k+" = "+b.columns[1].name+" AND "), ts, b.columns[2].name)
+	case 9:
+		return fmt.Sprintf("SELECT %s FROM %s WHERE %s EXISTS (SELECT 1 FROM %s WHERE %s%s > %[1]s)", id, a.text, pick("", "NOT"),
+			b.text, pick("", k+" = "+b.columns[1].name+" AND "), b.columns[0].name)
 	}
 	return fmt.Sprintf("SELECT %s, (SELECT %s FROM %s%s) FROM %s", b.columns[0].name, pick("count(*)", "sum("+f+")", "max("+ts+")"),
 		a.text, where, b.text)
@@ -189,7 +195,7 @@ func TestRandomStreams(t *testing.T) {
 			stream.testing.plain = g.IntN(4) == 0
 			got, err := addedLive(t, definitions+query, stream)
 			if _, ok := errors.AsType[*parse.Error](err); ok && general && strings.Contains(err.Error(), "requires") {
-				rejected++ // OVER without a window, or a join with a residual condition
+				rejected++ // OVER without a window or a time order
 				continue
 			}
 			if err != nil || !slices.Equal(got, want) {

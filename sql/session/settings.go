@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -38,6 +40,7 @@ var settings = []setting{
 	{key: "pipeline.name",
 		get: func(o *Options) string { return o.Job },
 		set: func(o *Options, v string) error { o.Job = v; return CheckJobName(v) }},
+	{key: "table.exec.state.ttl", get: getStateTTL, set: setStateTTL},
 	fixedSetting("table.local-time-zone", "UTC"),
 }
 
@@ -72,6 +75,18 @@ func setInterval(o *Options, v string) (err error) {
 		return errors.New("it must be a positive duration, such as '10 s' or '1 min'")
 	}
 	return nil
+}
+
+func getStateTTL(o *Options) string {
+	if o.stateTTL == 0 {
+		return ""
+	}
+	return o.stateTTL.String()
+}
+
+func setStateTTL(o *Options, v string) (err error) {
+	o.stateTTL, err = bind.ParseTTL(cmp.Or(v, "0"))
+	return err
 }
 
 func getParallelism(o *Options) string {

@@ -207,8 +207,14 @@ func TestStreamGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	texts := map[string]string{
-		"near": "SELECT a.id, a.reserve, b.price FROM auction a FULL JOIN bid b ON a.id = b.auction AND b.happened BETWEEN a.happened AND a.happened + INTERVAL '10' SECOND",
-		"soon": "SELECT a.id FROM auction a WHERE NOT EXISTS (SELECT 1 FROM bid b WHERE a.id = b.auction AND b.happened > a.happened AND b.happened < a.happened + INTERVAL '5' SECOND)",
+		"near":     "SELECT a.id, a.reserve, b.price FROM auction a FULL JOIN bid b ON a.id = b.auction AND b.happened BETWEEN a.happened AND a.happened + INTERVAL '10' SECOND",
+		"soon":     "SELECT a.id FROM auction a WHERE NOT EXISTS (SELECT 1 FROM bid b WHERE a.id = b.auction AND b.happened > a.happened AND b.happened < a.happened + INTERVAL '5' SECOND)",
+		"residual": "SELECT a.id, b.price FROM auction a FULL JOIN bid b ON a.id = b.auction AND b.price > a.reserve",
+		"over": `SELECT auction, max(price) OVER (PARTITION BY bidder ORDER BY happened RANGE INTERVAL '20' SECOND PRECEDING) AS top,
+			lead(price) OVER (PARTITION BY auction ORDER BY happened, price, bidder) AS next FROM bid`,
+		"match": `SELECT * FROM bid MATCH_RECOGNIZE (PARTITION BY auction ORDER BY happened, price MEASURES a.price AS low, sum(b.price) AS total
+			PATTERN (a b+) WITHIN INTERVAL '30' SECOND DEFINE b AS price > PREV(price))`,
+		"sort": "SELECT auction, price FROM bid ORDER BY happened",
 	}
 	for _, name := range []string{"q4", "q5", "q9", "q19"} {
 		b, err := os.ReadFile("../../bench/peers/flink/sql/" + name + ".sql")

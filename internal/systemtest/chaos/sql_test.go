@@ -12,19 +12,32 @@ import (
 	"time"
 )
 
-// sqlScript joins two streams, and writes the joined rows to files and their running totals to an Iceberg table.
+// sqlScript joins two streams, and writes the joined rows to files and their running totals to an Iceberg table. The
+// files also get the results of sqlOrdered.
 const sqlScript = `SET 'pipeline.name' = 'orders';
 SET 'execution.checkpointing.interval' = '100 ms';
+SET 'table.exec.state.ttl' = '1 d';
 CREATE TABLE orders (id bigint, customer bigint)
 	WITH (connector = 'file', path = 'DIR/orders', format = 'json', 'source.monitor-interval' = '20 ms');
 CREATE TABLE payments (id bigint, cents bigint)
 	WITH (connector = 'file', path = 'DIR/payments', format = 'json', 'source.monitor-interval' = '20 ms');
-` + sqlSinks + `
+` + sqlSinks + sqlOrdered + `
 CREATE VIEW joined AS SELECT o.id, o.customer, p.cents FROM orders o JOIN payments p ON o.id = p.id;
 EXECUTE STATEMENT SET BEGIN
-	INSERT INTO paid SELECT id, cents FROM joined;
+	INSERT INTO paid SELECT id, cents FROM joined UNION ALL SELECT * FROM ordered;
 	INSERT INTO totals SELECT customer, count(*), sum(cents), max(cents) FROM joined GROUP BY customer;
 END;`
+
+// sqlOrdered has the operators that process rows in time order, and a join with a residual condition. The ticks are in one
+// file, because a new file could be late.
+const sqlOrdered = `
+CREATE TABLE ticks (id bigint, at AS to_timestamp(id), WATERMARK FOR at AS at)
+	WITH (connector = 'file', path = 'DIR/ticks.jsonl', format = 'json', follow = '20 ms');
+CREATE VIEW ordered AS
+	SELECT -1 AS id, sum(id) OVER (PARTITION BY id % 5 ORDER BY at ROWS 1 PRECEDING) AS cents FROM ticks UNION ALL
+	SELECT -2, n FROM ticks MATCH_RECOGNIZE (ORDER BY at MEASURES sum(id) AS n PATTERN (a+ b) DEFINE a AS id % 7 < 6, b AS id % 7 = 6) UNION ALL
+	SELECT -3, id FROM ticks QUALIFY row_number() OVER (PARTITION BY id / 7 ORDER BY at) = 1 UNION ALL
+	SELECT -4, id FROM ticks a WHERE EXISTS (SELECT 1 FROM ticks b WHERE a.id / 7 = b.id / 7 AND b.id > a.id);`
 
 const sqlSinks = `CREATE TABLE paid (id bigint, cents bigint) WITH (connector = 'file', path = 'DIR/paid', format = 'json');
 CREATE TABLE totals (customer bigint, payments bigint, cents bigint, largest bigint, PRIMARY KEY (customer) NOT ENFORCED)
@@ -74,12 +87,46 @@ func (j *sqlJob) feed() {
 	}
 	j.write(fmt.Sprintf("orders/%03d.jsonl", j.rounds), orders.String())
 	j.write(fmt.Sprintf("payments/%03d.jsonl", j.rounds), payments.String())
+	j.feedTicks()
 	j.rounds++
+}
+
+const ticksPerRound = 100
+
+func (j *sqlJob) feedTicks() {
+	var ticks []byte
+	for i := range ticksPerRound {
+		ticks = fmt.Appendf(ticks, `{"id":%d}`+"\n", j.rounds*ticksPerRound+i)
+	}
+	f, err := os.OpenFile(filepath.Join(j.dir, "ticks.jsonl"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
+	if err == nil {
+		_, err = f.Write(ticks)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+// wantOrdered returns the rows of sqlOrdered. The watermark has passed all ticks but the last.
+func (j *sqlJob) wantOrdered() results {
+	want := results{}
+	add := func(branch, value int) { want.add(".", `{"id":%d,"cents":%d}`, branch, value) }
+	for id := range j.rounds*ticksPerRound - 1 {
+		if add(-1, id+max(id-5, 0)); id%7 == 6 {
+			add(-2, 7*(id-3))
+			continue
+		}
+		if add(-4, id); id%7 == 0 {
+			add(-3, id)
+		}
+	}
+	return want
 }
 
 // want returns the rows of both sinks for the input so far.
 func (j *sqlJob) want() (paid, totals results) {
-	paid, totals = results{}, results{}
+	paid, totals = j.wantOrdered(), results{}
 	byCustomer := map[int][3]int{}
 	for _, p := range j.payments {
 		if customer, ordered := j.customers[p[0]]; ordered {

@@ -279,6 +279,9 @@ func (l *decorrelator) node(n logical.Node) (logical.Node, error) {
 			e.Functions = append(e.Functions, &c)
 		}
 		out = &e
+	case *logical.MatchRecognize:
+		return nil, parse.Errorf(n.Place, "match_recognize", "has an input that refers to the outer query").
+			Instead("partition by the correlated column, and move the condition after MATCH_RECOGNIZE")
 	default:
 		return nil, errNotDecorrelated
 	}

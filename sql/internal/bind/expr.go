@@ -10,6 +10,11 @@ import (
 
 // bind resolves the names in an expression, and gives it a type.
 func (s *scope) bind(e parse.Expr) (logical.Expr, error) {
+	if s.intercept != nil {
+		if x, err := s.intercept(e); x != nil || err != nil {
+			return x, err
+		}
+	}
 	switch e := e.(type) {
 	case *parse.Name:
 		return s.find(e)

@@ -36,7 +36,7 @@ func (p *binder) from(q *parse.Select, by []parse.Order) (logical.Node, *scope, 
 	return n, s, err
 }
 
-func (p *binder) relation(f parse.From) (logical.Node, *scope, error) {
+func (p *binder) tableReference(f parse.From) (logical.Node, *scope, error) {
 	switch f := f.(type) {
 	case *parse.Table:
 		return p.table(f)
@@ -48,6 +48,8 @@ func (p *binder) relation(f parse.From) (logical.Node, *scope, error) {
 		return aliased(f.Place, n, f.Alias)
 	case *parse.Pivot:
 		return p.pivot(f)
+	case *parse.MatchRecognize:
+		return p.matchRecognize(f)
 	case *parse.Join:
 		return p.join(f)
 	case *parse.Function:

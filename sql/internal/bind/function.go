@@ -2,6 +2,7 @@ package bind
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/function"
@@ -12,6 +13,9 @@ import (
 
 func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	switch {
+	case e.IgnoreNulls && (e.Over == nil || !slices.Contains([]string{"lag", "lead", "first_value", "last_value", "nth_value"}, e.Name)):
+		return nil, parse.Errorf(e.Place, e.Name, "does not take IGNORE NULLS").
+			Instead("use it with OVER, on lag, lead, first_value, last_value or nth_value; give an aggregate FILTER (WHERE … IS NOT NULL)")
 	case e.Over != nil:
 		return s.over(e)
 	case s.isAggregate(e.Name):

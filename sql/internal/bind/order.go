@@ -68,7 +68,24 @@ func ordinaryColumns(s table.Schema) []table.Column {
 
 // inheritedOrder appends to n the columns by which its rows are ordered, and returns them as sort keys. The order is that
 // of a sorted subquery or, with ofFiles, of files. Without one, n is unchanged and there are no keys.
-func (p *binder) inheritedOrder(n logical.Node, ofFiles bool) (_ logical.Node, keys []logical.SortKey) {
+func (p *binder) inheritedOrder(n logical.Node, ofFiles bool) (logical.Node, []logical.SortKey) {
+	if wider, keys := p.carryOrder(n, ofFiles); keys != nil && !logical.HasUnboundedInput(wider) {
+		return wider, keys
+	}
+	return n, nil
+}
+
+// inheritTimeOrder sorts the result of a streaming query, such as that of an INSERT, if a subquery is sorted by a time.
+func (p *binder) inheritTimeOrder(at parse.Place, n logical.Node) logical.Node {
+	wider, keys := p.carryOrder(n, false)
+	if keys == nil || keys[0].Descending || !isTime(wider.Columns()[keys[0].Column].Type) {
+		return n
+	}
+	return &logical.Sort{Place: at, Input: wider, Keys: keys, Limit: -1, Visible: len(n.Columns()), Inherited: true}
+}
+
+// carryOrder is inheritedOrder for any input, including a stream.
+func (p *binder) carryOrder(n logical.Node, ofFiles bool) (_ logical.Node, keys []logical.SortKey) {
 	if p.legacy() {
 		return n, nil
 	}
@@ -86,7 +103,7 @@ func (p *binder) inheritedOrder(n logical.Node, ofFiles bool) (_ logical.Node, k
 		}
 		return nil
 	})
-	if wider == nil || logical.HasUnboundedInput(wider) {
+	if wider == nil {
 		return n, nil
 	}
 	for i := range keys {

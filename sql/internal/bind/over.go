@@ -47,7 +47,7 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 			Instead("select it in a subquery in FROM, and filter the result")
 	}
 	w := overCall{windowSpec: windowSpec{Place: e.Place, name: e.Name},
-		WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name}}
+		WindowFunction: logical.WindowFunction{Place: e.Place, Name: e.Name, IgnoreNulls: e.IgnoreNulls}}
 	if err := s.window(e, &w.windowSpec); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,7 @@ type binder struct {
 	catalog Catalog
 	with    map[string]*cte
 	views   []*parse.CreateView // being bound
+	hints   []*ttlHint          // of the SELECT that is being bound
 	selects int
 	sorted  map[*logical.Project][]logical.SortKey // the subqueries with an order, and their keys over the input of each
 	parent  *scope                                 // the scope of the enclosing query
@@ -54,7 +55,12 @@ type cte struct {
 
 // Query returns the logical plan of a query as it is written, before optimization.
 func Query(ctx context.Context, q *parse.Query, c Catalog) (logical.Node, error) {
-	return newBinder(ctx, c).inOrder(q, false) // The caller keeps the order of files, which needs no sort.
+	p := newBinder(ctx, c)
+	n, err := p.inOrder(q, false) // The caller keeps the order of files, which needs no sort.
+	if err != nil {
+		return nil, err
+	}
+	return p.inheritTimeOrder(q.Place, n), nil
 }
 
 // Unsorted is like [Query], for a caller that ignores the order of the rows.
@@ -189,7 +195,7 @@ func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, erro
 		return nil, order{}, tooLarge(b.At())
 	}
 	if s, ok := b.(*parse.Select); ok {
-		return p.selectClause(s, by)
+		return p.hintedSelect(s, by)
 	}
 	var n logical.Node
 	var err error

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -33,6 +34,8 @@ type scope struct {
 	order   rowOrder
 	guard   *guard
 	p       *binder // nil where an expression must be constant
+	// intercept, if set, binds the expressions that have a special meaning in a clause, and returns nil for others.
+	intercept func(parse.Expr) (logical.Expr, error)
 }
 
 // scopedColumn is a column with the name of its table.
@@ -40,6 +43,10 @@ type scopedColumn struct {
 	table   string
 	hidden  bool // * omits it: it was merged by USING, or is a field (see Within)
 	virtual bool // * omits it, but it can be named
+	// source is a further qualifier, which applies if no table has that name: see [windowScope].
+	source string
+	// shadowed indicates that the name refers to another column of the same table.
+	shadowed bool
 	table.Column
 }
 
@@ -70,11 +77,31 @@ func (s *scope) find(n *parse.Name) (logical.Expr, error) {
 	if x, err := s.nestedName(n); x != nil || err != nil {
 		return x, err
 	}
+	if c, err := s.findLoosely(n); c != nil || err != nil {
+		return c, err
+	}
 	if len(n.Parts) > 2 {
 		return nil, parse.Errorf(n.Place, strings.Join(n.Parts, "."), "has too many qualifiers").
 			Instead("write table.column, with an alias if two tables have the same name")
 	}
 	return s.column(n)
+}
+
+// findLoosely resolves a name whose qualifier differs in case from that of its table, or is the source of its column.
+func (s *scope) findLoosely(n *parse.Name) (*logical.Column, error) {
+	loose, from := scope{names: slices.Clone(s.names)}, n.Parts[0]
+	for i := range loose.names {
+		if c := &loose.names[i]; from == groupWindow && c.source == from {
+			c.table, c.shadowed = from, false
+		} else if c.hasQualifier(from) {
+			c.table = from
+		}
+	}
+	return loose.lookup(n)
+}
+
+func (c *scopedColumn) hasQualifier(name string) bool {
+	return strings.EqualFold(cmp.Or(c.table, c.source), name)
 }
 
 // aliasIndex returns the item that an unqualified name refers to, or -1. As for columns, an exact match takes precedence
@@ -131,7 +158,7 @@ func (s *scope) findInTable(n *parse.Name, from, name string) (*logical.Column, 
 	for _, same := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
 		for i := range s.names {
 			c := &s.names[i]
-			if c.Name == "" || !same(c.Name, name) || from != "" && c.table != from || from == "" && c.hidden && !field {
+			if c.Name == "" || c.shadowed || !same(c.Name, name) || from != "" && c.table != from || from == "" && c.hidden && !field {
 				continue
 			}
 			if found >= 0 {
@@ -160,8 +187,8 @@ func (s *scope) unknownColumn(n *parse.Name, from, name string) error {
 	var names []string
 	tables := false
 	for _, c := range s.names {
-		tables = tables || c.table == from
-		if name := strings.ReplaceAll(c.Name, Within, "."); !slices.Contains(names, name) && name != "" && (from == "" || c.table == from) {
+		tables = tables || c.hasQualifier(from)
+		if name := strings.ReplaceAll(c.Name, Within, "."); !slices.Contains(names, name) && name != "" && (from == "" || c.hasQualifier(from)) {
 			names = append(names, name)
 		}
 	}
@@ -191,8 +218,10 @@ func (s *scope) star(n *parse.Star) ([]logical.Item, error) {
 		from = n.Table[len(n.Table)-1]
 	}
 	var all []logical.Item
+	exact := slices.ContainsFunc(s.names, func(c scopedColumn) bool { return c.table == from })
 	for i, c := range s.names {
-		if from == "" && c.hidden || from != "" && c.table != from || strings.Contains(c.Name, Within) || c.virtual {
+		named := c.table == from || !exact && c.hasQualifier(from)
+		if from == "" && c.hidden || from != "" && !named || strings.Contains(c.Name, Within) || c.virtual {
 			continue
 		}
 		all = append(all, logical.Item{Expr: &logical.Column{Place: n.Place, Index: i, Name: c.Name, DataType: c.Type,

@@ -45,7 +45,7 @@ func rewriteGroupWindow(q *parse.Select) (*parse.Select, error) {
 		}
 	}
 	rows := &parse.Select{Place: q.Place, Items: []parse.Item{{Expr: &parse.Star{Place: q.Place}}}, From: q.From, Where: q.Where}
-	f := &parse.Function{Place: call.Place, Name: call.Name, Alias: alias, Args: []parse.Arg{
+	f := &parse.Function{Place: call.Place, Name: call.Name, Alias: alias, Grouped: true, Args: []parse.Arg{
 		{Table: &parse.Derived{Place: call.Place, Query: &parse.Query{Place: q.Place, Body: rows}, Alias: alias}}, {Columns: name.Parts}}}
 	for _, a := range call.Args[1:] {
 		f.Args = append(f.Args, parse.Arg{Expr: a})
@@ -67,7 +67,9 @@ func rewriteGroupWindow(q *parse.Select) (*parse.Select, error) {
 		}
 		f.Args = append(f.Args, parse.Arg{Name: "partition", Columns: by})
 	}
-	window := func(of string) parse.Expr { return &parse.Name{Place: call.Place, Parts: []string{"window_" + of}} }
+	window := func(of string) parse.Expr {
+		return &parse.Name{Place: call.Place, Parts: []string{groupWindow, "window_" + of}}
+	}
 	out.GroupBy[at] = parse.Group{Place: call.Place, Sets: [][]parse.Expr{{window("start")}}}
 	out.GroupBy = append(out.GroupBy, parse.Group{Place: call.Place, Sets: [][]parse.Expr{{window("end")}}})
 	out.Items = slices.Clone(q.Items)

@@ -75,7 +75,7 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 		if n.Gap, err = intervalMicros(args["gap"].Expr); err != nil {
 			return nil, nil, err
 		}
-		return aliased(f.Place, n, f.Alias)
+		return windowScope(f, n, s)
 	}
 	n := &logical.TimeWindow{Place: f.Place, Input: in, Kind: logical.WindowKind(kind), Column: c.Index}
 	if n.Size, err = intervalMicros(args["size"].Expr); err != nil {
@@ -92,7 +92,35 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 			table.Span{Micros: n.Step}).
 			Instead("write the step first, and a size that is a multiple of it, up to %d times", maxWindows)
 	}
-	return aliased(f.Place, n, f.Alias)
+	return windowScope(f, n, s)
+}
+
+// groupWindow is the qualifier by which the rewritten form of a window in GROUP BY refers to the columns of that window.
+const groupWindow = "\x01window"
+
+// windowScope returns the scope of a window function over an input. Without an alias, the name of the input qualifies
+// its columns. If the input has a column such as window_start, the window's column shadows it. With a window in GROUP BY
+// it is the other way round, because the query does not know of the window's columns.
+func windowScope(f *parse.Function, n logical.Node, input *scope) (logical.Node, *scope, error) {
+	n, s, err := aliased(f.Place, n, f.Alias)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i := range s.names {
+		s.names[i].source = input.names[0].table
+	}
+	width := len(s.names) - 3
+	for w := width; w < len(s.names); w++ {
+		if f.Grouped {
+			s.names[w].source = groupWindow
+		}
+		for i := range width {
+			if s.names[i].Name == s.names[w].Name {
+				s.names[i].shadowed, s.names[w].shadowed = !f.Grouped, f.Grouped
+			}
+		}
+	}
+	return n, s, nil
 }
 
 // intervalMicros returns a fixed-length interval in microseconds.

@@ -37,6 +37,8 @@ type Options struct {
 	Checkpoints bool
 	// Sharing is that of [physical.Options].
 	Sharing physical.Sharing
+	// StateTTL is that of [physical.Options].
+	StateTTL time.Duration
 	// Rules select the optimizer's rules.
 	Rules optimize.Options
 	// Legacy, if set, is called with the optimized plan of the only statement. It returns the plan to run instead, and the
@@ -46,12 +48,14 @@ type Options struct {
 
 // Compile returns the plan of a job that runs some statements. It has one sink for each, in the same order.
 func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Options) (*physical.Plan, error) {
-	outputs, choices := make([]physical.Output, len(statements)), physical.Options{Checkpoints: o.Checkpoints, Sharing: o.Sharing}
+	outputs := make([]physical.Output, len(statements))
+	choices := physical.Options{Checkpoints: o.Checkpoints, Sharing: o.Sharing, StateTTL: o.StateTTL}
 	if o.Rules.Now.IsZero() {
 		o.Rules.Now = time.Now()
 	}
 	for i, s := range statements {
 		o.Rules.SinkKey, o.Rules.SinkRetracts = s.Sink.Key, s.Retracts
+		o.Rules.SinkAppends = s.Sink.Table != "" && !s.Retracts
 		n, err := s.bind(ctx, c)
 		if err != nil {
 			return nil, err

@@ -23,6 +23,8 @@ type ownKernel struct {
 	Merge  func(p, other *Partial) error
 	// finish sets row i to the result, and does not change p.
 	finish func(p *Partial, to *table.Vector, i int) error
+	// Collects indicates that a partial holds all of its rows.
+	Collects bool
 }
 
 // OwnKernel has the aggregates that have a kernel of their own.
@@ -186,6 +188,7 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 	p := newArgumentDecoder(a)
 	skip := a.Name == "string_agg" || a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode" // NULLs
 	return &ownKernel{
+		Collects: true,
 		Add: func(to *Partial, v *table.Vector, i int) error {
 			row := v.Texts[i]
 			if skip && row[0] != 1 {

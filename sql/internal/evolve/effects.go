@@ -29,6 +29,7 @@ func (m *matcher) effects(vertices []*vertex, o Options) []Effect {
 			r.sink(v)
 		case !v.restart:
 			r.repeats[v] = v.replay
+			r.ttl(v)
 		case isSource(v.op):
 			r.source(v)
 		default:
@@ -135,6 +136,9 @@ func (r *reporter) materializer(v *vertex, missed string) {
 	r.repeats[v] = false // Upserts are idempotent.
 	if missed != "" {
 		r.add(Lossy, "%s misses the rows already read from %s", name(v.op), missed)
+	}
+	if v.stored != nil && v.stored.HasTTL() {
+		r.add(Lossy, "the rows of %s whose state has expired are not deleted if the edited query lacks their keys", name(v.op))
 	}
 	switch {
 	case v.stored == nil:

@@ -101,7 +101,7 @@ func (c columns) value(v reflect.Value) hash {
 		return ""
 	}
 	switch x := v.Interface().(type) {
-	case logical.Node, parse.Place:
+	case logical.Node, parse.Place, logical.TTLHint:
 		return ""
 	case logical.Item:
 		return c.expr(x.Expr)

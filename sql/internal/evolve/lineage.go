@@ -110,6 +110,8 @@ func (b branch) through(o *physical.Operator) branch {
 		b = b.with(hashOf(sorted(mapped(n.Keys, c.expr)), time, c.rest(n, "Keys", "Time")))
 	case *logical.TimeWindow:
 		b = b.expanded(o, hashOf(c[n.Column], c.rest(n, "Column")))
+	case *logical.CurrentWatermark:
+		b.columns = appended(c, o, hashOf(o.Kind, c[n.Column]))
 	case *logical.ProjectSet:
 		b = b.expanded(o, c.rest(n))
 	default:
@@ -170,6 +172,14 @@ func output(o *physical.Operator, in []relation) relation {
 	case *logical.SessionWindow:
 		c := in[0].columns
 		return extended(o, in[0], sorted(mapped(n.Partition, c.at)), c[n.Column], c.rest(n, "Partition", "Column"))
+	case *logical.TimeSort:
+		return extended(o, in[0], sorted(mapped(n.Partition, in[0].columns.at)), in[0].columns.sortKeys(n.Keys))
+	case *logical.Over:
+		if o.Kind == physical.TimeOver {
+			return timeOver(o, n, in[0])
+		}
+	case *logical.MatchRecognize:
+		return matched(o, n, in[0])
 	case *logical.Expand:
 		return extended(o, in[0], in[0].columns.rest(n, "InitialRow"))
 	case *logical.TemporalFilter, *logical.MaterializeExprs:

@@ -55,7 +55,7 @@ func (r *rewriter) vertex(v *vertex) *physical.Operator {
 		o.StateID = v.stored.StateID
 	case v.stored != nil && o.Kind == physical.UpsertMaterialize:
 		o.StateID, o.Generation, o.Previous = v.stored.StateID, v.stored.Generation, v.stored.Previous
-		if v.restart {
+		if o.StateTTL = v.ttl(); v.restart {
 			o.Generation, o.Previous = r.Generation, v.stored.Columns()
 		}
 	case v.restart, v.inserted:
@@ -107,7 +107,7 @@ func (r *rewriter) graft(v *vertex, inputs []physical.Input) *physical.Operator 
 	for i, in := range o.Inputs {
 		o.Inputs[i].From = r.project(inputs[v.mapping.inputs[i]].From, v.mapping.in[i], in.From)
 	}
-	if v.replay {
+	if o.StateTTL = v.ttl(); v.replay {
 		o.Generation = r.Generation
 	}
 	return r.project(r.add(&o), v.mapping.out, v.op)

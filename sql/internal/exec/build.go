@@ -7,8 +7,10 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/exec/aggregate"
 	"github.com/weirflow/weir/sql/internal/exec/join"
+	"github.com/weirflow/weir/sql/internal/exec/match"
 	"github.com/weirflow/weir/sql/internal/exec/opgraph"
 	"github.com/weirflow/weir/sql/internal/exec/sort"
+	"github.com/weirflow/weir/sql/internal/exec/timeorder"
 	"github.com/weirflow/weir/sql/internal/exec/topn"
 	"github.com/weirflow/weir/sql/internal/exec/window"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -91,6 +93,9 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.SessionWindow:
 		return window.BuildSession(b.Builder, n)
 	case *logical.ExtremumFilter:
+		if b.HasTTL() && n.Size == 0 { // The filter would remember an extremum that has expired.
+			return opgraph.Stateless(b.Builder, "leaders", newUnion)
+		}
 		return aggregate.BuildExtremumFilter(b.Builder, n)
 	case *logical.Aggregate:
 		return aggregate.Build(b.Builder, n)
@@ -107,6 +112,12 @@ func (b *build) operator() ([]graph.Edge, error) {
 		return topn.Build(b.Builder, n)
 	case *logical.Over:
 		return window.BuildOver(b.Builder, n)
+	case *logical.TimeSort:
+		return timeorder.BuildSort(b.Builder, n)
+	case *logical.MatchRecognize:
+		return match.Build(b.Builder, n)
+	case *logical.CurrentWatermark:
+		return b.currentWatermark(n)
 	case *logical.Sort:
 		return sort.Build(b.Builder)
 	}
@@ -119,6 +130,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case physical.UpsertMaterialize:
 		return b.upsertMaterialize()
 	case physical.SinkKind:
+		defer b.offerResync()
 		return nil, b.sink()
 	}
 	return nil, fmt.Errorf("exec: operator %s is not implemented", b.Op.Kind)

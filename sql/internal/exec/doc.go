@@ -1,6 +1,6 @@
 // Package exec builds a job graph from a physical plan, and implements the sources, the sinks and the simple operators.
-// The other operators are in the packages join, aggregate, topn, window and sort below it. They add themselves to the
-// graph through opgraph, and share base, hashkey and recordstore at run time.
+// The other operators are in the packages join, aggregate, topn, window, match, timeorder and sort below it. They add
+// themselves to the graph through opgraph, and share base, hashkey and recordstore at run time.
 //
 // Data is columnar within a chain, and row-oriented between chains. Within a task, operators pass a [table.Chunk] of some
 // thousand rows: a filter only sets its selection vector, an expression is a loop over vectors, and no value is boxed.

@@ -23,6 +23,7 @@ type materializeExprs struct {
 	// stored maps a row to its multiplicity followed by the values of its first copy. The values of copy n > 1 are
 	// stored under the row followed by n. A retraction removes the last copy.
 	stored *state.Maps[string, string, string]
+	expiry *base.Expiry // of rows
 
 	input       *base.ChangeBuilder
 	values      *rowenc.Builder
@@ -48,6 +49,9 @@ func (m *materializeExprs) Open(ctx *operator.Context) (err error) {
 		return err
 	}
 	m.stored, err = state.NewMaps[string, string, string](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "materialized"})
+	if err == nil {
+		m.expiry, err = m.OpenExpiry(m, 0, m)
+	}
 	return err
 }
 
@@ -82,6 +86,7 @@ func (m *materializeExprs) Receive(b *flow.Batch[rowenc.Encoded]) error {
 }
 
 func (m *materializeExprs) insert(h flow.Hash, key, row, values string) {
+	m.expiry.Touch(h, key, row)
 	first, ok := m.stored.Get(h, key, row)
 	if !ok {
 		m.storeFirst(h, key, row, 1, values)
@@ -101,6 +106,7 @@ func (m *materializeExprs) retract(h flow.Hash, key, row string) string {
 	copies := rowenc.Uvarint(&first)
 	if copies == 1 {
 		m.stored.Delete(h, key, row)
+		m.expiry.Forget(h, key, row)
 		return first
 	}
 	m.storeFirst(h, key, row, copies-1, first)
@@ -143,4 +149,26 @@ func (m *materializeExprs) Replay() (err error) {
 		return err
 	}
 	return m.Send(output.Take())
+}
+
+var _ base.Expirer = (*materializeExprs)(nil)
+
+func (m *materializeExprs) StoredKeys() []base.HashedKey { return base.KeysOfMaps(m.stored) }
+
+func (m *materializeExprs) EachMember(h flow.Hash, key string, f func(string)) {
+	rows := rowenc.NewBuilder(m.input.Types)
+	m.stored.Each(h, key, func(name, _ string) bool {
+		if copyNumber := rows.Read(name, 0, len(rows.Types)); copyNumber == "" {
+			f(name)
+		}
+		rows.Lend()
+		return true
+	})
+}
+
+func (m *materializeExprs) Expire(h flow.Hash, key, row string) error {
+	for more := true; more; {
+		more = m.retract(h, key, row) != ""
+	}
+	return nil
 }

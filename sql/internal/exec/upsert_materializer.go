@@ -31,8 +31,9 @@ type upsertMaterializer struct {
 	// replaces indicates that an insertion replaces the rows of its key; see upsert_reused_key.go.
 	replaces bool
 
-	rows *state.Maps[string, string, int64]     // by key: how often each row is in the input
-	sent *state.Cells[string, struct{}, string] // by key: the row that the sink has
+	rows   *state.Maps[string, string, int64]     // by key: how often each row is in the input
+	sent   *state.Cells[string, struct{}, string] // by key: the row that the sink has
+	expiry *base.Expiry
 	// reconciling indicates that sent may have stale rows: those of the previous query, whose keys are not in rows.
 	reconciling bool
 	sameLayout  bool // stale rows have the columns of the current ones
@@ -69,6 +70,9 @@ func (m *upsertMaterializer) Open(ctx *operator.Context) (err error) {
 		return err
 	}
 	m.sent, err = state.NewCells[string, struct{}, string](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "sent"})
+	if err == nil {
+		m.expiry, err = m.OpenExpiry(m, 0, m)
+	}
 	return err
 }
 
@@ -96,8 +100,12 @@ func (m *upsertMaterializer) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		switch before, _ := m.rows.Get(h, p.Key, row); {
 		case before+by == 0:
 			m.rows.Delete(h, p.Key, row)
+			m.expiry.Forget(h, p.Key, row)
+		case by < 0 && before == 0 && m.HasTTL():
+			m.retractExpired(h, p.Key, row)
 		case before+by > 0 || by > 0 || !m.ReadsCDC(0):
 			m.rows.Put(h, p.Key, strings.Clone(row), before+by)
+			m.expiry.Touch(h, p.Key, row)
 		case !m.retractByKey(h, p.Key):
 			return m.Unmatched(0)
 		}

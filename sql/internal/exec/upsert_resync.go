@@ -17,7 +17,8 @@ import (
 
 // upsertSink describes the sink of an upsert materializer. It is filled in when the sink is added to the graph.
 type upsertSink struct {
-	id flow.OperatorID
+	id   flow.OperatorID
+	impl *operator.Impl
 	// collated indicates that the target may regard different strings as the same key. A key that changes its spelling
 	// and changes back must then be written again, because the sink may receive the deletion of the other spelling.
 	collated bool
@@ -25,8 +26,24 @@ type upsertSink struct {
 
 func (s *upsertSink) set(o *graph.Operator, sink *physical.Operator) {
 	columns := sink.Columns()
+	s.impl = o.Impl.(*operator.Impl)
 	s.id, s.collated = o.ID, sink.Sink.Partitioned && o.Guarantee == graph.ExactlyOnce &&
 		slices.ContainsFunc(sink.Sink.Key, func(i int) bool { return columns[i].Type.Kind == table.Text })
+}
+
+// offerResync tells the committer of the sink b.Op if its input can emit the whole result again. A materializer with a
+// state TTL cannot: the sink would delete the rows whose state has expired.
+func (b *build) offerResync() {
+	in := b.Op.Inputs[0].From
+	sink := b.upsertSinks[in]
+	if sink == nil || sink.impl == nil || in.HasTTL() {
+		return
+	}
+	committer := sink.impl.Sink.Committer
+	sink.impl.Sink.Committer = func(ctx *operator.CommitterContext) (operator.Committer, error) {
+		ctx.CanResync = true
+		return committer(ctx)
+	}
 }
 
 // resync emits the whole result if the sink has asked for it. A reconciliation writes every key anyway.
@@ -47,7 +64,6 @@ func (m *upsertMaterializer) resync() (err error) {
 // upsertCommitter returns the committer of a sink that follows a materializer. It warns if the sink cannot resync.
 func upsertCommitter(to untypedSink) func(*operator.CommitterContext) (operator.Committer, error) {
 	return func(ctx *operator.CommitterContext) (operator.Committer, error) {
-		ctx.CanResync = true
 		c, err := to.Committer(ctx)
 		if _, resyncs := c.(operator.Resyncer); resyncs || err != nil || len(to.Info().Attrs) == 0 { // Only a target has attributes.
 			return c, err

@@ -1,5 +1,7 @@
 package function
 
+import "github.com/weirflow/weir/table"
+
 var aggregateFunctions = []Function{
 	{Name: "count", Class: Aggregate, MinArgs: 1, MaxArgs: 1},
 	{Name: "sum", Class: Aggregate, MinArgs: 1, MaxArgs: 1},
@@ -40,6 +42,15 @@ var windowFunctions = []Function{
 	{Name: "lag", Class: Window, MinArgs: 1, MaxArgs: 3},
 	{Name: "lead", Class: Window, MinArgs: 1, MaxArgs: 3},
 	{Name: "nth_value", Class: Window, MinArgs: 2, MaxArgs: 2},
+	// It takes no OVER clause, but also depends on the rows before its own. Over a stream it becomes an operator.
+	{Name: "current_watermark", Signatures: "timestamp → timestamp; timestamptz → timestamptz", Volatile: true, CalledOnNull: true,
+		Result: Nullable, Kernel: noWatermark},
+}
+
+// noWatermark is current_watermark over a bounded input.
+func noWatermark(_ []*table.Vector, to *table.Vector, i int) error {
+	to.SetNull(i, len(to.Integers))
+	return nil
 }
 
 var tableFunctions = []Function{

@@ -67,6 +67,7 @@ type Aggregate struct {
 	WindowKeys []WatermarkKey
 	// InitialRow makes a global aggregate of a stream emit its row over no input when the job starts.
 	InitialRow bool
+	TTL        TTLHint
 }
 
 // Columns returns the keys, followed by the aggregates.

@@ -10,7 +10,11 @@ import (
 func (a *Analysis) derive(n Node, in []Properties) (Properties, error) {
 	out := in[0]
 	switch n := n.(type) {
-	case *Filter, *ExtremumFilter, *ProjectSet, *MaterializeExprs:
+	case *Filter, *ExtremumFilter, *ProjectSet, *MaterializeExprs, *CurrentWatermark:
+	case *TimeSort:
+		return out.sortedBy(n.Keys[0].Column), nil
+	case *MatchRecognize:
+		return matchProperties(n, out)
 	case *Watermark:
 		_, eventTime := n.Source()
 		out.watermarks = out.copyWatermarks()
@@ -58,8 +62,8 @@ func (a *Analysis) derive(n Node, in []Properties) (Properties, error) {
 		return temporalJoinProperties(n, in)
 	case *Sort:
 		if len(n.Keys) > 0 {
-			return out, parse.Errorf(n.Place, "", "an unbounded stream cannot be sorted").
-				Instead("add a LIMIT clause after ORDER BY to maintain the top rows, or remove ORDER BY")
+			return out, parse.Errorf(n.Place, "", "an unbounded stream cannot be sorted, except by an ascending time attribute and without OFFSET").
+				Instead("add a LIMIT clause after ORDER BY to maintain the top rows, order by the WATERMARK FOR column first, or remove ORDER BY")
 		}
 	default:
 		return out, parse.Errorf(nodeAt(n), "", "%s requires a bounded input", n.Describe()).
@@ -106,13 +110,12 @@ func (a *Analysis) rank(n *Rank, in Properties) Properties {
 	return out
 }
 
-// over requires a partition key that advances with the watermark. Each change to a partition that does not close
-// evaluates it again, so the cost would otherwise grow with the age of the job.
+// over requires a time order, or a partition key that advances with the watermark. Each change to a partition that does
+// not close evaluates it again, so the cost would otherwise grow with the age of the job.
 func (a *Analysis) over(n *Over) (Properties, error) {
 	out := Properties{Retracting: len(n.WindowKeys) == 0, watermarks: watermarkColumns{}}
 	if len(a.WatermarkKeys(n)) == 0 {
-		return out, parse.Errorf(n.Place, "over", "requires complete partitions, and its input is unbounded").
-			Instead("read from a TUMBLE, HOP, CUMULATE or SESSION window, and add window_end to PARTITION BY")
+		return a.timeOver(n)
 	}
 	for _, k := range a.outputKeys(n, n.WindowKeys) {
 		out.watermarks[n.Partition[k.key]] = k.watermarkColumn

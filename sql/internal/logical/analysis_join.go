@@ -51,10 +51,6 @@ func (a *Analysis) join(n *Join, in []Properties) (Properties, error) {
 		for side, column := range s.Interval.Columns {
 			set(side, column, watermarkColumn{s.Interval.outputLag(side), matchedOnly || in[side].watermarks[column].closes})
 		}
-	case n.Residual != nil && s.BuildSide < 0:
-		return out, parse.Errorf(n.Place, "join",
-			"has a condition other than equalities, which requires a bounded input or a time interval").
-			Instead("add an interval on the WATERMARK FOR columns, such as a.at BETWEEN b.at - INTERVAL '5' MINUTE AND b.at")
 	case s.Lookup:
 		if in[0].Retracting {
 			return out, parse.Errorf(n.Place, "join", "is a lookup join, whose left input must be append-only").

@@ -25,8 +25,13 @@ type watermarkKey struct {
 func ChooseEmitModes(root Node) {
 	prepare(root, func(a *Analysis, n Node) {
 		setWindowKeys(n, a.selectKeys(n, func(k watermarkKey) bool { return k.closes }))
-		if r, ok := n.(*Rank); ok {
-			r.KeepFirst = len(r.WindowKeys) == 0 && !a.of[r.Input].Retracting && r.followsArrival()
+		switch n := n.(type) {
+		case *Rank:
+			n.KeepFirst = len(n.WindowKeys) == 0 && !a.of[n.Input].Retracting && n.followsArrival()
+		case *Over:
+			a.chooseTimeOrder(n)
+		case *MatchRecognize:
+			n.Order = a.TimeOrderOf(n.Input, n.Keys)
 		}
 	})
 }
@@ -58,8 +63,11 @@ func setWindowKeys(n Node, keys []WatermarkKey) {
 }
 
 // followsArrival reports whether numbering the rows of a partition as they arrive satisfies the order: the sort keys
-// are constant within a partition, except for an ascending processing time.
+// are constant within a partition, except for an ascending processing time, or the input is sorted by them.
 func (n *Rank) followsArrival() bool {
+	if s, ok := n.Input.(*TimeSort); ok && slices.Equal(s.Keys, n.Keys) && slices.Equal(s.Partition, n.Partition) {
+		return n.Name == "row_number"
+	}
 	return n.Name == "row_number" && !slices.ContainsFunc(n.Keys, func(k SortKey) bool {
 		return !slices.Contains(n.Partition, k.Column) && (k.Descending || !isProcessingTime(n.Input, k.Column))
 	})

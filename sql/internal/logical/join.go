@@ -27,6 +27,7 @@ type Join struct {
 	Lookup bool
 	// WindowKeys are the keys on which a join of two streams closes: see [ChooseEmitModes].
 	WindowKeys []WatermarkKey
+	TTL        [2]TTLHint
 }
 
 // PadsWithNull reports whether the join emits rows in which the columns of one side (0 or 1) are NULL for lack of a match.

@@ -42,6 +42,11 @@ func RewriteExprs(n Node, f func(Expr) Expr) Node {
 		return f(e)
 	}
 	item := func(i Item) Item { return Item{f(i.Expr), i.Name} }
+	aggregate := func(a *AggregateCall) *AggregateCall {
+		c := *a
+		c.Arg, c.Filter = optional(a.Arg), optional(a.Filter)
+		return &c
+	}
 	n = clone(n)
 	switch n := n.(type) {
 	case *Values:
@@ -60,10 +65,13 @@ func RewriteExprs(n Node, f func(Expr) Expr) Node {
 		n.Keys = mapped(n.Keys, item)
 	case *Aggregate:
 		n.Keys = mapped(n.Keys, item)
-		n.Aggregates = mapped(n.Aggregates, func(a *AggregateCall) *AggregateCall {
-			c := *a
-			c.Arg, c.Filter = optional(a.Arg), optional(a.Filter)
-			return &c
+		n.Aggregates = mapped(n.Aggregates, aggregate)
+	case *MatchRecognize: // Its conditions and measures are not over the input.
+		n.Values = mapped(n.Values, func(v MatchValue) MatchValue {
+			if v.Arg = optional(v.Arg); v.Aggregate != nil {
+				v.Aggregate = aggregate(v.Aggregate)
+			}
+			return v
 		})
 	case *Join:
 		n.LeftKeys, n.RightKeys, n.Residual = mapped(n.LeftKeys, f), mapped(n.RightKeys, f), optional(n.Residual)

@@ -17,6 +17,9 @@ type Over struct {
 	Functions []*WindowFunction
 	// WindowKeys are the elements of Partition on which the partitions of a stream close: see [ChooseEmitModes].
 	WindowKeys []WatermarkKey
+	TTL        TTLHint
+	// Order is set if the rows of a stream are evaluated one after another, in time order.
+	Order TimeOrder
 }
 
 // WindowFunction is a call of a window function.
@@ -31,6 +34,11 @@ type WindowFunction struct {
 	Aggregate *AggregateCall
 	Frame     Frame
 	DataType  table.Type
+	// IgnoreNulls skips the rows whose first argument is NULL.
+	IgnoreNulls bool
+	// Distance is the value of the second argument, or 1. It is set only in an Over with a time order, in which the
+	// bounds of a "range" frame also have their Offset, in microseconds.
+	Distance int64
 }
 
 // Frame is a window frame: the rows of a partition between two bounds.
@@ -67,9 +75,9 @@ func (n *Over) Describe() string {
 		if f.Aggregate != nil {
 			calls = append(calls, f.Aggregate.String())
 		} else {
-			calls = append(calls, f.Name+"("+ColumnNames(n.Input.Columns(), f.Args)+")")
+			calls = append(calls, f.Name+"("+ColumnNames(n.Input.Columns(), f.Args)+")"+flag("ignore nulls", f.IgnoreNulls))
 		}
 	}
 	return "Over" + argument("functions", strings.Join(calls, ", ")) + columnArgument("partition", n.Input, n.Partition...) +
-		orderArgument(n.Input, n.Keys)
+		orderArgument(n.Input, n.Keys) + n.Order.argument()
 }

@@ -24,6 +24,7 @@ type Rank struct {
 	WindowKeys []WatermarkKey
 	// KeepFirst numbers the rows of an append-only stream as they arrive, so that none is ever retracted.
 	KeepFirst bool
+	TTL       TTLHint
 }
 
 // Columns returns the input's columns, followed by the rank.

@@ -16,6 +16,8 @@ type Sort struct {
 	Limit, Offset int64
 	// Visible is the number of output columns. Any further input columns are only sort keys.
 	Visible int
+	// Inherited marks the order of a subquery over a stream, which is dropped unless it is that of the event time.
+	Inherited bool
 }
 
 // SortKey is a column by which rows are sorted.

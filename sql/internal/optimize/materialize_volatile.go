@@ -65,9 +65,15 @@ func materializeCalls(n logical.Node) logical.Node {
 		return n
 	}
 	*out.Children()[0] = m
-	columns := logical.Identity(out.Columns())
-	if len(columns) == len(n.Columns()) {
-		return out
+	return withColumnsOf(n, out, width)
+}
+
+// withColumnsOf returns widened, a copy of n whose input has further columns after the first width, without these.
+func withColumnsOf(n, widened logical.Node, width int) logical.Node {
+	columns := logical.Identity(widened.Columns())
+	added := len(columns) - len(n.Columns())
+	if added == 0 {
+		return widened
 	}
-	return &logical.Project{Input: out, Items: slices.Delete(columns, width, width+len(m.Items))} // The node passes its input through.
+	return &logical.Project{Input: widened, Items: slices.Delete(columns, width, width+added)} // The node passes its input through.
 }

@@ -59,6 +59,10 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 		return r, at
 	case *logical.Over:
 		return pruneOver(n, wanted)
+	case *logical.MatchRecognize:
+		m, at := pruneInput(n, logical.UnionOf(ownColumns(n), append(sortColumns(n.Keys), n.Partition...)))
+		m.Partition, m.Keys = remapped(n.Partition, at), remappedOrder(n.Keys, at)
+		return m, compacted(logical.AllColumns(n))
 	case *logical.TimeWindow:
 		w, at := pruneAppending(n, wanted, []int{n.Column})
 		w.Column = at[n.Column]

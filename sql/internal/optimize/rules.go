@@ -22,6 +22,8 @@ type Options struct {
 	SinkKey []int
 	// SinkRetracts indicates that the table accepts retractions.
 	SinkRetracts bool
+	// SinkAppends indicates that the query writes a table that does not.
+	SinkAppends bool
 	// BroadcastBytes is the largest estimated size of a join input that is broadcast to all executors; a join with
 	// larger inputs partitions both. The default is [DefaultBroadcastBytes]. If it is negative, plans have no build
 	// stages.
@@ -60,6 +62,9 @@ var rules = []rule{
 	{"processing_time", addProcessingTime, required | version1},
 	{"interval_join", intervalJoins, required | version1},
 	{"emit_modes", chooseEmitModes, required | version1},
+	{"keep_first", keepFirstByEventTime, required},
+	{"current_watermark", resolveWatermarks, required},
+	{"time_sort", sortStream, required},
 	{"temporal_filters", infallible(pushTemporalFilters), 0},
 	{"extremum_filter", infallible(func(n logical.Node) logical.Node { addExtremumFilters(n, nil); return n }), required | version1},
 	{"top_n", infallible(sortToTopN), required | version1},

@@ -62,7 +62,7 @@ func (p *parser) call() Expr {
 		if c.Name == "floor" && p.take("to") { // Flink's FLOOR(time TO unit)
 			c.Name, c.Args = "date_trunc", append([]Expr{&String{p.position(), p.label("a unit, such as HOUR")}}, c.Args...)
 		}
-		if p.nullTreatment(); p.takeAll("order", "by") {
+		if p.nullTreatment(c); p.takeAll("order", "by") {
 			c.OrderBy = p.orderBy()
 		}
 		p.expect(")")
@@ -81,16 +81,16 @@ func (p *parser) call() Expr {
 		c.Filter = p.expr()
 		p.expect(")")
 	}
-	if p.nullTreatment(); p.take("over") {
+	if p.nullTreatment(c); p.take("over") {
 		c.Over = p.window()
 	}
 	return c
 }
 
-// nullTreatment accepts RESPECT NULLS, which is the default.
-func (p *parser) nullTreatment() {
-	if !p.takeAll("respect", "nulls") && p.tok.is("ignore") && p.ahead.is("nulls") {
-		p.failAt(p.tok, "use arg_max(value, time) OVER (…) or arg_min, which skip NULLs", "begins IGNORE NULLS, which is not supported")
+// nullTreatment parses IGNORE NULLS or RESPECT NULLS, which is the default.
+func (p *parser) nullTreatment(c *Call) {
+	if !p.takeAll("respect", "nulls") && p.takeAll("ignore", "nulls") {
+		c.IgnoreNulls = true
 	}
 }
 

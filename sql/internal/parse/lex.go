@@ -21,7 +21,8 @@ type token struct {
 	Place
 	kind  kind
 	value string
-	raw   string // as written
+	raw   string        // as written
+	hints []hintComment // the STATE_TTL hints before it
 }
 
 func (t *token) is(v string) bool { return (t.kind == word || t.kind == sign) && t.value == v }
@@ -33,6 +34,7 @@ type lexer struct {
 	line int
 	// column is the number of characters on the line before the offset counted.
 	column, counted int
+	hints           []hintComment // since the previous token
 }
 
 // position returns the position of a byte offset. Offsets must not decrease from one call to the next.
@@ -88,6 +90,9 @@ func (l *lexer) skip() *Error {
 				}
 			}
 			l.newlines(start)
+			if body, ok := strings.CutPrefix(l.text[start:l.at-2], "/*+"); ok && stateTTL.MatchString(body) {
+				l.hints = append(l.hints, hintComment{at, body})
+			}
 		default:
 			return nil
 		}
@@ -100,7 +105,8 @@ func (l *lexer) next() (token, *Error) {
 		return token{}, err
 	}
 	start := l.at
-	t := token{Place: l.position(start)}
+	t := token{Place: l.position(start), hints: l.hints}
+	l.hints = nil
 	if start == len(l.text) {
 		return t, nil
 	}
@@ -252,7 +258,7 @@ func (l *lexer) number() (string, *Error) {
 var operators = []string{
 	"||/", "|/", "->>", "!~*", "#>>", "#>", "@>", "<@", "<<", ">>", "<=", ">=", "<>", "!=", "||", "::", "->", "=>", "==", "&&",
 	"~*", "!~", "(", ")", "[", "]", ",", ";", ".", ":", "+", "-", "*", "/", "%", "^", "<", ">", "=", "~", "!", "?", "&", "|",
-	"#", "@",
+	"#", "@", "{", "}",
 }
 
 func (l *lexer) operator() string {

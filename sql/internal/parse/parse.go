@@ -151,6 +151,10 @@ func (p *parser) advance() {
 	if p.failed != nil {
 		return
 	}
+	if hints := p.ahead.hints; hints != nil && !p.tok.is("select") {
+		p.fail(Errorf(hints[0].Place, "", "a STATE_TTL hint has no effect here").Instead("move it directly after SELECT"))
+		return
+	}
 	p.tok = p.ahead
 	t, err := p.next()
 	if err != nil {

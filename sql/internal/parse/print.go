@@ -213,7 +213,7 @@ func (n *Call) print(p *printer) {
 	if n.Filter != nil {
 		p.write(" filter (where ", n.Filter, ")")
 	}
-	if n.Over != nil {
+	if p.write(iff(n.IgnoreNulls, " ignore nulls")); n.Over != nil {
 		p.write(" over ", n.Over)
 	}
 }

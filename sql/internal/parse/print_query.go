@@ -59,6 +59,7 @@ func (p *printer) body(b Body) {
 
 func (s *Select) print(p *printer) {
 	p.write("select ")
+	p.ttlHints(s.TTL)
 	if s.Distinct {
 		p.write("distinct ")
 	}

@@ -138,6 +138,7 @@ func (p *parser) body() Body {
 func (p *parser) selectClause() *Select {
 	s := &Select{Place: p.tok.Place}
 	p.advance()
+	s.TTL = p.ttlHints()
 	if p.tok.is("top") && p.ahead.kind == number {
 		p.failAt(p.tok, "write LIMIT at the end of the query", "is not PostgreSQL syntax")
 	}
@@ -305,6 +306,9 @@ func (p *parser) relation() From {
 	if p.pivotFollows() {
 		f = p.pivot(f)
 	}
+	if p.matchFollows() {
+		f = p.matchRecognize(f)
+	}
 	return f
 }
 
@@ -395,7 +399,7 @@ func (p *parser) qualifyFollows() bool {
 func (p *parser) alias() (a Alias) {
 	if p.take("as") {
 		a.Name = p.name("a name for the table")
-	} else if p.tok.isName() && !p.qualifyFollows() && !p.pivotFollows() {
+	} else if p.tok.isName() && !p.qualifyFollows() && !p.pivotFollows() && !p.matchFollows() {
 		// A name cannot follow an alias, so the alias is probably a misspelt keyword.
 		for _, w := range []string{"where", "group", "order", "limit", "join", "having", "union"} {
 			if p.tok.kind == word && isNearMiss(p.tok.value, w) && (p.ahead.isName() || p.ahead.kind == number || p.ahead.kind == text) {

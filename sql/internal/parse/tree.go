@@ -46,6 +46,7 @@ type Select struct {
 	Having   Expr
 	Qualify  Expr
 	Windows  []NamedWindow
+	TTL      []TTLHint
 }
 
 // NamedWindow is WINDOW name AS (…).
@@ -88,7 +89,7 @@ type Order struct {
 	Nulls      string // "first", "last", or "" for the direction's default
 }
 
-// From is one of [*Table], [*Derived], [*Function], [*Pivot] and [*Join].
+// From is one of [*Table], [*Derived], [*Function], [*Pivot], [*MatchRecognize] and [*Join].
 type From interface {
 	At() Place
 	print(*printer)
@@ -130,6 +131,8 @@ type Function struct {
 	Args []Arg
 	// Numbered is WITH ORDINALITY.
 	Numbered bool
+	// Grouped marks the function that the binder makes of a window in GROUP BY.
+	Grouped bool
 	Alias
 }
 

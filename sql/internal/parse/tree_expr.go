@@ -101,14 +101,15 @@ type (
 	// Call is a function call.
 	Call struct {
 		Place
-		Name     string
-		Star     bool // count(*)
-		Distinct bool
-		Args     []Expr
-		OrderBy  []Order
-		Within   []Order // WITHIN GROUP (ORDER BY …)
-		Filter   Expr
-		Over     *Window
+		Name        string
+		Star        bool // count(*)
+		Distinct    bool
+		Args        []Expr
+		OrderBy     []Order
+		Within      []Order // WITHIN GROUP (ORDER BY …)
+		Filter      Expr
+		Over        *Window
+		IgnoreNulls bool
 	}
 	// Subquery is a query in an expression.
 	Subquery struct {

@@ -2,6 +2,7 @@ package physical
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -19,6 +20,8 @@ type Options struct {
 	Checkpoints bool
 	// Sharing selects the stateful operators that a streaming job with checkpoints evaluates only once.
 	Sharing Sharing
+	// StateTTL applies to the operators without a hint. Default: state does not expire.
+	StateTTL time.Duration
 	// Legacy is set for a job that was stored without a physical plan. It returns the id that was stored for a logical
 	// node. The plan then shares only the sub-plans that such a job has shared, and has the same state ids.
 	Legacy func(logical.Node) string
@@ -63,6 +66,7 @@ func Build(outputs []Output, o Options) (*Plan, error) {
 	}
 	if o.Legacy == nil {
 		b.plan.removeProjections()
+		b.plan.assignTTL(o.StateTTL.Microseconds())
 	}
 	b.scheduleStages()
 	return b.plan, nil
@@ -161,6 +165,12 @@ func (b *builder) choose(n logical.Node) (*Operator, error) {
 		return b.simple(TemporalJoin, n, Hash)
 	case *logical.Rank:
 		return b.rank(n)
+	case *logical.TimeSort:
+		return b.timeSort(n)
+	case *logical.MatchRecognize:
+		return b.simple(MatchRecognize, n, exchangeBy(len(n.Partition)))
+	case *logical.CurrentWatermark:
+		return b.simple(CurrentWatermark, n, Forward)
 	case *logical.Over:
 		return b.over(n)
 	}

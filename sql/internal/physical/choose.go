@@ -76,7 +76,9 @@ func (b *builder) join(n *logical.Join) (*Operator, error) {
 		o.Kind = StreamJoin
 	}
 	semi := n.Kind == logical.Semi || n.Kind == logical.Anti
-	o.AppendOnly = [2]bool{o.storesAsList(0), !semi && o.storesAsList(1)}
+	if n.Residual == nil || o.Join.BuildSide >= 0 { // Otherwise the join counts the matches of each distinct row.
+		o.AppendOnly = [2]bool{o.storesAsList(0), !semi && o.storesAsList(1)}
+	}
 	return b.add(o, n), nil
 }
 
@@ -112,6 +114,8 @@ func (b *builder) over(n *logical.Over) (*Operator, error) {
 	}
 	if o.WatermarkKeys = n.WindowKeys; len(o.WatermarkKeys) > 0 {
 		o.Kind = WindowOver
+	} else if n.Order != logical.NoTimeOrder {
+		o.Kind = TimeOver
 	} else if o.Inputs[0].From.Unbounded {
 		o.Kind = StreamOver
 	} else {

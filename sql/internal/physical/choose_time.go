@@ -39,6 +39,14 @@ func (b *builder) materializeExprs(n *logical.MaterializeExprs) (*Operator, erro
 	return b.add(o, n), nil
 }
 
+func (b *builder) timeSort(n *logical.TimeSort) (*Operator, error) {
+	o, err := b.simple(TimeSort, n, exchangeBy(len(n.Partition)))
+	if err == nil && len(n.Partition) == 0 {
+		o.Parallelism = 1
+	}
+	return o, err
+}
+
 func (o *Operator) partitionByColumns(columns []int) {
 	all := logical.Identity(o.Inputs[0].From.Columns())
 	o.PartitionBy, o.Inputs[0].Exchange = nil, exchangeBy(len(columns))
@@ -51,8 +59,12 @@ func (o *Operator) partitionByColumns(columns []int) {
 // them.
 func (o *Operator) DropsLateRows() bool {
 	switch o.Kind {
-	case WindowAggregate, WindowTopN, WindowOver, WindowJoin, SessionWindow, IntervalJoin, TemporalJoin:
+	case WindowAggregate, WindowTopN, WindowOver, WindowJoin, SessionWindow, IntervalJoin, TemporalJoin, TimeSort:
 		return true
+	case TimeOver:
+		return o.Node.(*logical.Over).Order == logical.EventTime
+	case MatchRecognize:
+		return o.Node.(*logical.MatchRecognize).Order == logical.EventTime
 	}
 	return false
 }

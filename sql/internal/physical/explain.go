@@ -76,6 +76,9 @@ func (o *Operator) properties() string {
 	if timed != nil {
 		parts = append(parts, "watermark("+logical.ColumnNames(columns, timed)+")")
 	}
+	if o.HasTTL() {
+		parts = append(parts, o.describeTTL())
+	}
 	if o.Parallelism > 0 {
 		parts = append(parts, fmt.Sprintf("parallelism %d", o.Parallelism))
 	}
@@ -94,6 +97,9 @@ func (p *Plan) Notes() (notes []string) {
 
 // growingState describes the state of an operator that never expires, or returns "".
 func (o *Operator) growingState() string {
+	if o.HasTTL() && slices.Max(o.StateTTL) > 0 {
+		return o.growingDespiteTTL()
+	}
 	switch n := o.Node.(type) {
 	case *logical.Aggregate:
 		if o.Kind == GroupAggregate && len(n.Keys) > 0 {
@@ -112,6 +118,17 @@ func (o *Operator) growingState() string {
 	case *logical.Over:
 		if o.Kind == StreamOver {
 			return "all input rows"
+		}
+		if _, expires := n.Horizon(); o.Kind == TimeOver && !expires && len(n.Partition) > 0 {
+			return "the frames of every partition"
+		}
+	case *logical.MatchRecognize:
+		switch {
+		case !o.Unbounded || len(n.Partition) == 0:
+		case n.History() > 0:
+			return "the last rows of every partition"
+		case n.Pattern.Within == 0:
+			return "the partial matches of every partition"
 		}
 	case *logical.Join:
 		if o.Kind == LookupJoin {

@@ -129,7 +129,7 @@ func boolean(c *coder, p *bool, stored any) any {
 	return *p
 }
 
-func integer[T int | int32 | int64](c *coder, p *T, stored any) any {
+func integer[T int | int32 | ~int64](c *coder, p *T, stored any) any {
 	if c.decoding && stored != nil {
 		n, err := storedAs[json.Number](c, stored, "a number").Int64()
 		c.require(err == nil && int64(T(n)) == n, "not an integer in range")

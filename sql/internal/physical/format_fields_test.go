@@ -12,10 +12,11 @@ import (
 
 // notStored lists the fields that the format deliberately omits.
 var notStored = map[string]string{
-	"logical.Scan.Table":    "is resolved by name",
-	"logical.Scan.Was":      "is used only by the reader of gob plans",
-	"logical.Function.Impl": "is resolved by name",
-	"logical.Union.Inputs":  "is derived from the inputs of the operator",
+	"logical.Scan.Table":     "is resolved by name",
+	"logical.Scan.Was":       "is used only by the reader of gob plans",
+	"logical.Function.Impl":  "is resolved by name",
+	"logical.Sort.Inherited": "is consumed by the optimizer",
+	"logical.Union.Inputs":   "is derived from the inputs of the operator",
 
 	"table.Type.Shape":               "is consumed by the binder, and sinks take it from their tables",
 	"parse.Table.AsOf":               "is consumed by the binder",

@@ -46,7 +46,13 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.WindowOrder{}
 	case Rank, TopN, WindowTopN, Deduplicate:
 		n = &logical.Rank{}
-	case Over, StreamOver, WindowOver:
+	case TimeSort:
+		n = &logical.TimeSort{}
+	case MatchRecognize:
+		n = &logical.MatchRecognize{}
+	case CurrentWatermark:
+		n = &logical.CurrentWatermark{}
+	case Over, StreamOver, WindowOver, TimeOver:
 		n = &logical.Over{}
 	case Sort, Limit:
 		n = &logical.Sort{}
@@ -160,6 +166,17 @@ func specFields(m *message, n logical.Node) {
 		field(m, "functions", &n.Functions, listOf(optional(messageOf(windowFunctionFields))))
 		field(m, "window_keys", &n.WindowKeys, watermarkKeys(len(n.Partition)))
 		label(m, "at", &n.Place, position)
+		timeOrderField(m, &n.Order, n.Keys)
+	case *logical.TimeSort:
+		field(m, "partition", &n.Partition, columns)
+		field(m, "order_by", &n.Keys, sortKeys(column))
+		label(m, "at", &n.Place, position)
+		requireTimeKey(m, n.Keys)
+	case *logical.MatchRecognize:
+		matchFields(m, n)
+	case *logical.CurrentWatermark:
+		field(m, "time", &n.Column, column)
+		requireTime(m, n.Column)
 	case *logical.Sort:
 		field(m, "order_by", &n.Keys, sortKeys(column))
 		field(m, "limit", &n.Limit, integer)
@@ -168,6 +185,13 @@ func specFields(m *message, n logical.Node) {
 		label(m, "at", &n.Place, position)
 	default:
 		m.fail("%T has no stored form", n)
+	}
+	for i, hint := range logical.TTLHints(n) {
+		if i == 0 {
+			field(m, "ttl_hint", hint, integer)
+		} else {
+			field(m, "right_ttl_hint", hint, integer)
+		}
 	}
 }
 
@@ -251,6 +275,8 @@ func windowFunctionFields(m *message, f *logical.WindowFunction) {
 	})
 	field(m, "from", &f.Frame.From, bound)
 	field(m, "to", &f.Frame.To, bound)
+	field(m, "ignore_nulls", &f.IgnoreNulls, boolean)
+	field(m, "distance", &f.Distance, integer)
 	field(m, "type", &f.DataType, dataType)
 	label(m, "at", &f.Place, position)
 }

@@ -64,6 +64,8 @@ func operatorFields(m *message, o *Operator) {
 	m.require(len(m.scope.columns) <= maxColumns, "there are too many columns")
 	field(m, "properties", &o.Properties, messageOf(propertyFields))
 	choiceFields(m, o)
+	field(m, "state_ttl", &o.StateTTL, listOf(natural[int64]))
+	m.require(!o.HasTTL() || o.canExpire() && len(o.StateTTL) == len(o.Inputs), "the state TTL does not fit the operator")
 	m.indexes[o], m.operators = len(m.operators), append(m.operators, o)
 }
 

@@ -61,6 +61,14 @@ var goldenPlans = map[string][]query{
 		{text: `SELECT k, v FROM (SELECT k, v, row_number() OVER (PARTITION BY k ORDER BY proctime()) AS n FROM views) r WHERE n = 1`},
 		{text: `SELECT k, count(*) AS n FROM views GROUP BY k ORDER BY n DESC LIMIT 3`},
 	},
+	"stream_order": {
+		{text: `SELECT k, current_watermark(at) FROM clicks ORDER BY at, k`},
+		{text: `SELECT /*+ STATE_TTL('clicks' = '1 d') */ lag(v, 2) IGNORE NULLS OVER w, sum(v) OVER (w RANGE INTERVAL '1' MINUTE PRECEDING)
+			FROM clicks WINDOW w AS (PARTITION BY k ORDER BY at)`},
+		{text: `SELECT /*+ STATE_TTL('c' = '1 h', 'd' = '0') */ c.v, d.v FROM clicks c LEFT JOIN views d ON c.v < d.v`},
+		{text: `SELECT * FROM clicks MATCH_RECOGNIZE (PARTITION BY k ORDER BY at MEASURES FIRST(b.v, 1) AS v, sum(b.v) AS total
+			AFTER MATCH SKIP TO LAST b PATTERN (a b{2,}? c) WITHIN INTERVAL '1' HOUR DEFINE b AS v > PREV(v))`},
+	},
 	"upserts": {{`SELECT k, count(*) FROM clicks GROUP BY k`, physical.Sink{Table: "counts", Key: []int{0}}}},
 	"stream_join": {
 		{text: `SELECT c.v, d.s FROM clicks c LEFT JOIN changes d ON c.k = d.k`},

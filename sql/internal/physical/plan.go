@@ -51,6 +51,9 @@ type Operator struct {
 	Join logical.JoinStrategy
 	// AppendOnly indicates, for each input of such a join, that its rows are stored as a list instead of a multiset.
 	AppendOnly [2]bool
+	// StateTTL has the state TTL of each input in microseconds, or 0 for no expiry. It is empty for an operator that
+	// has never had a TTL.
+	StateTTL []int64
 	// EventTime is set for a TableScan that generates watermarks.
 	EventTime *EventTime
 	// Previous has the columns that an UpsertMaterialize wrote before the job was edited, if they were different.
@@ -102,6 +105,11 @@ const (
 	TemporalFilter   Kind = "TemporalFilter"   // retracts or releases rows as the clock advances
 	MaterializeExprs Kind = "MaterializeExprs" // stores non-deterministic values until their row is retracted
 	WindowOrder      Kind = "WindowOrder"      // orders the rows of each sink key by their windows
+
+	TimeSort         Kind = "TimeSort"         // emits rows in order when the watermark passes them
+	TimeOver         Kind = "TimeOver"         // evaluates window functions over rows in time order
+	MatchRecognize   Kind = "MatchRecognize"   // finds row patterns
+	CurrentWatermark Kind = "CurrentWatermark" // appends the watermark to each row
 
 	DropUpdateBefore  Kind = "DropUpdateBefore"  // turns a retraction stream into upserts by its unique key, without state
 	UpsertMaterialize Kind = "UpsertMaterialize" // turns a retraction stream into upserts by the sink's key
@@ -182,6 +190,10 @@ func (o *Operator) ExchangeKeys(input int) (keys []logical.Expr) {
 	case *logical.Rank:
 		columns = n.Partition
 	case *logical.Over:
+		columns = n.Partition
+	case *logical.TimeSort:
+		columns = n.Partition
+	case *logical.MatchRecognize:
 		columns = n.Partition
 	case *logical.SessionWindow:
 		columns = n.Partition

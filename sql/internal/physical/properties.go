@@ -126,9 +126,9 @@ func (o *Operator) deriveKeys() {
 		if len(n.Rows) <= 1 {
 			o.addUniqueKey(nil)
 		}
-	case *logical.Filter, *logical.ExtremumFilter, *logical.HashBuild:
+	case *logical.Filter, *logical.ExtremumFilter, *logical.HashBuild, *logical.CurrentWatermark:
 		o.inherit(true)
-	case *logical.TemporalFilter, *logical.MaterializeExprs, *logical.WindowOrder:
+	case *logical.TemporalFilter, *logical.MaterializeExprs, *logical.WindowOrder, *logical.TimeSort:
 		o.inherit(true)
 		o.Distribution = hashedBy(o.ExchangeKeys(0))
 	case *logical.Expand, *logical.ProjectSet:
@@ -158,6 +158,8 @@ func (o *Operator) deriveKeys() {
 	case *logical.SessionWindow:
 		o.inherit(true)
 		o.Distribution = hashed(n.Partition)
+	case *logical.MatchRecognize:
+		o.Distribution = hashed(logical.AllColumns(n)[:len(n.Partition)])
 	case *logical.Join:
 		o.joinKeys(n)
 	case *logical.TemporalJoin:

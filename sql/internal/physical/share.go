@@ -173,7 +173,8 @@ func (s *sharer) reference(n logical.Node) *reference {
 // positionOfState numbers the position in the text of a node that has state over a stream, and returns 0 for other nodes.
 func (s *sharer) positionOfState(n logical.Node) int {
 	switch n.(type) {
-	case *logical.Aggregate, *logical.Join, *logical.TemporalJoin, *logical.Rank, *logical.Over, *logical.SessionWindow:
+	case *logical.Aggregate, *logical.Join, *logical.TemporalJoin, *logical.Rank, *logical.Over, *logical.SessionWindow,
+		*logical.TimeSort, *logical.MatchRecognize:
 		return s.number(n.(interface{ At() parse.Place }).At())
 	}
 	return 0

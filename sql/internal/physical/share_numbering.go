@@ -81,7 +81,7 @@ func (v *numbering) class(n logical.Node, classes []int, inputs [][]int, extra i
 		return v.structure(prefix, inputs, func(m *message) { specFields(m, v.grouping(n, inputs[0])) })
 	case *logical.Expand:
 		prefix += fmt.Sprint(n.InitialRow)
-	case *logical.Scan, *logical.Values, *logical.Union, *logical.Join, *logical.TemporalJoin:
+	case *logical.Scan, *logical.Values, *logical.Union, *logical.Join, *logical.TemporalJoin, *logical.MatchRecognize:
 	default:
 		if !extendsInput(n) {
 			return v.fresh()
@@ -114,7 +114,7 @@ func extendsInput(n logical.Node) bool {
 	switch n.(type) {
 	case *logical.Filter, *logical.ExtremumFilter, *logical.Watermark, *logical.Rank, *logical.Over, *logical.Expand,
 		*logical.ProjectSet, *logical.TimeWindow, *logical.SessionWindow, *logical.TemporalFilter, *logical.MaterializeExprs,
-		*logical.HashBuild:
+		*logical.HashBuild, *logical.TimeSort, *logical.CurrentWatermark:
 		return true
 	}
 	return false

@@ -125,6 +125,14 @@ func AppendRow(b []byte, types []table.Type, columns []*table.Vector, i int) []b
 	return b
 }
 
+// AppendNullable appends a row of one column.
+func AppendNullable(b []byte, t table.Type, v *table.Vector, i int) []byte {
+	if v.Null(i) {
+		return append(b, 0)
+	}
+	return AppendValue(append(b, 1), t, v, i)
+}
+
 // IntegerIn returns an integer column of an encoded row. It reports false for NULL.
 func IntegerIn(row string, types []table.Type, column int) (int64, bool) {
 	for i := 0; ; i++ {

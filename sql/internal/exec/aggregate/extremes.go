@@ -35,7 +35,11 @@ func (o *streamAggregate) changeExtremes(h flow.Hash, key string, j int, values 
 	rows := p.Rows
 	for _, change := range values {
 		sign := 1 - 2*int64(change[0])
-		if set.Add(o.extremeEntry(j, change[1:]), sign) <= 0 && sign < 0 && o.ReadsCDC(0) {
+		entry := o.extremeEntry(j, change[1:])
+		if sign < 0 && o.HasTTL() && set.Count(entry) <= 0 { // The value has expired.
+			continue
+		}
+		if set.Add(entry, sign) <= 0 && sign < 0 && o.ReadsCDC(0) {
 			return o.Unmatched(0)
 		}
 		rows += sign

@@ -43,6 +43,7 @@ type streamAggregate struct {
 	values    *state.Maps[string, string, int64]
 	extremes  *ordered.Multisets // see [extremesState]
 	distincts distinctDecoder
+	expiry    *base.Expiry
 
 	// The current group, decoded.
 	group *runningGroup
@@ -106,7 +107,8 @@ func (o *streamAggregate) Open(ctx *operator.Context) (err error) {
 	if len(o.spec.windowKeys) > 0 {
 		return o.EventTime.OpenEventTime(ctx)
 	}
-	return nil
+	o.expiry, err = o.OpenExpiry(o, 0, o)
+	return err
 }
 
 func (o *streamAggregate) Inlet(flow.Port) any { return o }
@@ -132,6 +134,10 @@ func (o *streamAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			o.displayKey = displayKey
 		}
 		err := o.merge(h, in.Key, partials)
+		if o.HasTTL() {
+			o.expiry.Touch(h, in.Key, base.WholeKey)
+			o.resetOverdrawn()
+		}
 		if err == nil && o.ReadsCDC(0) && len(o.keyTypes) > 0 && o.accumulators[len(o.accumulators)-1].Rows < 0 {
 			err = o.Unmatched(0)
 		}
@@ -309,6 +315,7 @@ func (o *streamAggregate) emit(key, result string, retraction bool) error {
 
 func (o *streamAggregate) delete(h flow.Hash, key string) {
 	o.groups.Delete(h, key, struct{}{})
+	o.expiry.Forget(h, key, base.WholeKey)
 	if o.values != nil {
 		o.values.Clear(h, key)
 	}
@@ -346,10 +353,10 @@ func (o *streamAggregate) Watermark(t flow.Time) (flow.Time, error) {
 	}
 }
 
-// ProcessingTime emits the initial row of a global aggregate.
-func (o *streamAggregate) ProcessingTime(flow.Time) error {
-	if !o.spec.InitialRow {
-		return nil
+// ProcessingTime deletes expired state, and emits the initial row of a global aggregate.
+func (o *streamAggregate) ProcessingTime(now flow.Time) error {
+	if err := o.Operator.ProcessingTime(now); err != nil || !o.spec.InitialRow {
+		return err
 	}
 	return o.emitGlobalRow()
 }

@@ -14,6 +14,7 @@ import (
 func (o *streamAggregate) addDistinct(h flow.Hash, key string, j int, values []string) error {
 	for _, encoded := range values {
 		name, bits := o.distincts.read(o.aggregates[j], j, encoded)
+		o.expiry.Touch(h, key, name)
 		seen, _ := o.values.Get(h, key, name)
 		if bits &^= uint64(seen); bits == 0 {
 			continue
@@ -42,6 +43,9 @@ func (o *streamAggregate) changeValues(h flow.Hash, key string, j int, values []
 		before, _ := o.values.Get(h, key, name)
 		if before <= 0 && sign < 0 && o.ReadsCDC(0) {
 			return o.Unmatched(0)
+		}
+		if before <= 0 && sign < 0 && o.HasTTL() { // The value has expired.
+			continue
 		}
 		if before+sign == 0 {
 			o.values.Delete(h, key, name)

@@ -11,6 +11,7 @@ type Operator[Out any] struct {
 	operator.Base
 	transition
 	cdcInputs
+	stateTTL
 	Out   operator.Output[Out]
 	batch flow.Batch[table.Chunk]
 	// Stopped indicates that the job is stopping before the end of its input. An operator that needs all of its input
@@ -42,7 +43,7 @@ func (s *Operator[Out]) Open(ctx *operator.Context) error {
 	if _, chunks := any(&s.Out).(*operator.Output[table.Chunk]); !chunks { // For chunks, Send counts the rows.
 		s.Out.Metrics = ctx.Metrics
 	}
-	s.first = ctx.First
+	s.first, s.ctx = ctx.First, ctx
 	s.schedule(ctx.Task)
 	return s.Base.Open(ctx)
 }

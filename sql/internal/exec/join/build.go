@@ -50,7 +50,9 @@ func buildPartitioned(b *opgraph.Builder, n *logical.Join, states []graph.State,
 // buildStreamJoin builds a StreamJoin, a WindowJoin or a LookupJoin.
 func buildStreamJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
 	strategy, appendOnly := b.Op.Join, b.Op.AppendOnly
-	return buildPartitioned(b, n, streamJoinStates(strategy, appendOnly), func() operator.Operator {
+	model := newStreamJoin(n, strategy, appendOnly)
+	model.SetTTL(b.Op.StateTTL)
+	return buildPartitioned(b, n, model.states(), func() operator.Operator {
 		return newStreamJoin(n, strategy, appendOnly)
 	})
 }

@@ -1,8 +1,6 @@
 package join
 
 import (
-	"strings"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -71,12 +69,7 @@ func (m *multisets) migrateAll() {
 	if m.legacy == nil {
 		return
 	}
-	var keys []base.HashedKey
-	m.legacy.EachKey(func(h flow.Hash, key string) bool {
-		keys = append(keys, base.HashedKey{Hash: h, Key: strings.Clone(key)})
-		return true
-	})
-	for _, k := range keys {
+	for _, k := range base.KeysOfMaps(m.legacy) {
 		m.Of(k.Hash, k.Key)
 		m.store.Step() // stay within the memory budget
 	}

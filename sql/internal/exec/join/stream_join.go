@@ -7,14 +7,15 @@ import (
 	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/exec/opgraph"
 	"github.com/weirflow/weir/sql/internal/logical"
+	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
 // streamJoin is a hash join of which at least one input is unbounded. It has three strategies:
 //
-//   - Regular join. Both sides are stored indefinitely. An unmatched row is emitted at once, and retracted when its
-//     first match arrives.
+//   - Regular join. Both sides are stored until they expire. An unmatched row is emitted at once, and retracted when
+//     its first match arrives.
 //   - Window join. Matches are emitted as they arrive. When the watermark completes a key, its unmatched rows are
 //     emitted and its state is deleted.
 //   - Lookup join. Only the build side is stored. If it is bounded, probe rows are buffered until it has ended.
@@ -28,16 +29,31 @@ type streamJoin struct {
 	buffered base.Lists  // probe rows
 	built    bool        // probe rows need not wait
 
+	pairs   [2]*ordered.Multisets // nil unless countsPairs; see stream_matches.go
+	orphans [2]*ordered.Multisets // nil without a TTL; see stream_ttl.go
+	expiry  [2]*base.Expiry
+	mode    joinMode
+
 	// The row that is being probed. The callback is created once, because a closure per row would be allocated.
 	probe struct {
-		side    int
-		row     string
-		count   int64
-		matched bool
-		err     error
-		visit   rowVisitor
+		side     int
+		hash     flow.Hash
+		key, row string
+		count    int64
+		matches  int64 // at least 1 if there are any, and exact if pairs are counted
+		err      error
+		visit    rowVisitor
 	}
 }
+
+// joinMode says why a row is joined with the other side.
+type joinMode uint8
+
+const (
+	processing joinMode = iota // an input row changes the state and the output
+	replaying                  // a stored row changes only the output
+	expiring                   // an expired row changes only the state
+)
 
 func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, appendOnly [2]bool) *streamJoin {
 	s := &streamJoin{joinCore: newJoinCore(j, j.Residual), strategy: strategy, appendOnly: appendOnly, built: strategy.Lookup}
@@ -48,11 +64,21 @@ func newStreamJoin(j *logical.Join, strategy logical.JoinStrategy, appendOnly [2
 	return s
 }
 
-// streamJoinStates returns the states of a [streamJoin].
-func streamJoinStates(strategy logical.JoinStrategy, appendOnly [2]bool) (states []graph.State) {
-	for side := range appendOnly {
+// states returns the states of the join.
+func (s *streamJoin) states() (states []graph.State) {
+	strategy := s.strategy
+	for side, name := range sideNames {
 		if strategy.BuildSide != 1-side {
-			states = append(states, sideStates(side, appendOnly[side])...)
+			states = append(states, sideStates(side, s.appendOnly[side])...)
+		}
+		if s.countsPairs(side) {
+			states = append(states, ordered.States(name+" pairs")...)
+		}
+		if s.HasTTL() && s.appendOnly[side] {
+			states = append(states, sideStates(side, false)...)
+		}
+		if s.HasTTL() && emitsRowsAlone(s.kind, side) {
+			states = append(states, ordered.States(name+" orphans")...)
 		}
 	}
 	if strategy.BuildSide >= 0 {
@@ -72,7 +98,14 @@ func (s *streamJoin) Open(ctx *operator.Context) (err error) {
 		if s.strategy.BuildSide == 1-side {
 			continue
 		}
-		if s.sides[side], err = openSide(ctx, side, s.appendOnly[side]); err != nil {
+		s.sides[side], err = openSide(ctx, side, s.appendOnly[side])
+		if err == nil && s.countsPairs(side) {
+			s.pairs[side], err = ordered.Open(ctx.State, ctx.Operator, sideNames[side]+" pairs")
+		}
+		if err == nil && s.HasTTL() {
+			err = s.openTTL(ctx, side)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -98,7 +131,6 @@ func (s *streamJoin) prefetch(hashes []flow.Hash) {
 
 func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 	row, n := rowenc.CutSign(change)
-	own := s.sides[side]
 	switch {
 	case s.strategy.BuildSide == side:
 		return s.store(side, h, key, row, n)
@@ -114,9 +146,16 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 			return nil
 		}
 		s.Timers.Add(h, key, struct{}{}, at)
+	case s.HasTTL() && !(expiringSide{s, side}).admit(h, key, row, n):
+		return nil
 	}
-	sign := s.firstMatchEffect(1 - side)
-	if sign == 0 {
+	return s.apply(side, h, key, row, n)
+}
+
+// apply inserts n copies of a row into a join that stores both sides, or deletes -n copies.
+func (s *streamJoin) apply(side int, h flow.Hash, key, row string, n int64) error {
+	own, other := s.sides[side], s.sides[1-side]
+	if s.firstMatchEffect(1-side) == 0 || s.pairs[1-side] != nil {
 		if err := s.store(side, h, key, row, n); err != nil {
 			return err
 		}
@@ -127,15 +166,15 @@ func (s *streamJoin) process(side int, h flow.Hash, key, change string) error {
 		return err
 	}
 	after := own.has(h, key)
-	if !before && after {
-		if err := s.emitAlone(1-side, h, key, sign); err != nil {
+	if !before && after && other.has(h, key) {
+		if err := s.changeMatches(1-side, h, key, 1); err != nil {
 			return err
 		}
 	}
-	if err := s.join(side, h, key, row, n); err != nil || after || !before {
+	if err := s.join(side, h, key, row, n); err != nil || after || !before || !other.has(h, key) {
 		return err
 	}
-	return s.emitAlone(1-side, h, key, -sign)
+	return s.changeMatches(1-side, h, key, -1)
 }
 
 // store applies a change to the rows of a side.
@@ -160,19 +199,29 @@ func (s *streamJoin) firstMatchEffect(side int) int64 {
 
 // join emits the result for n copies of a row and the stored rows of the other side.
 func (s *streamJoin) join(side int, h flow.Hash, key, row string, n int64) error {
-	if s.filtering() && side == 1 {
+	if s.filtering() && side == 1 && s.pairs[0] == nil {
 		return nil // see firstMatchEffect
 	}
 	p := &s.probe
-	p.side, p.row, p.count, p.matched = side, row, n, false
+	p.side, p.hash, p.key, p.row, p.count, p.matches = side, h, key, row, n, 0
 	s.sides[1-side].each(h, key, p.visit)
-	if p.row = ""; p.err != nil {
+	if p.key, p.row = "", ""; p.err != nil {
 		return p.err
 	}
-	if p.matched && s.kind == logical.Semi || !p.matched && s.preserved(side) && !s.windowed() {
-		return s.emit(side, row, noRow, n)
+	if s.pairs[side] != nil && s.mode != replaying {
+		addTo(s.pairs[side], h, key, row, n*p.matches)
 	}
-	return nil
+	matched := n // copies
+	if p.matches == 0 {
+		matched = s.takeOrphans(side, h, key, row, n)
+	}
+	switch effect := s.firstMatchEffect(side); {
+	case effect == 0 || s.mode == expiring:
+		return nil
+	case effect > 0:
+		return s.emit(side, row, noRow, matched)
+	}
+	return s.emit(side, row, noRow, n-matched)
 }
 
 // joinCandidate joins the probed row with a stored row that has the same key.
@@ -182,24 +231,29 @@ func (s *streamJoin) joinCandidate(other string, count int64) (more bool) {
 	if match, p.err = s.matches(p.side, p.row, other); !match {
 		return p.err == nil
 	}
-	if p.matched = true; s.filtering() {
-		return false
+	if s.pairs[p.side] != nil {
+		p.matches += count
+	} else {
+		p.matches = 1
 	}
-	p.err = s.emit(p.side, p.row, s.sides[1-p.side].retain(s.output, other), p.count*count)
+	switch {
+	case s.pairs[1-p.side] != nil && s.mode != replaying:
+		p.err = s.joinCounted(other, count)
+	case s.filtering() || s.mode == expiring:
+		return s.pairs[p.side] != nil
+	default:
+		p.err = s.emitPair(other, count)
+	}
 	return p.err == nil
 }
 
-// emitAlone inserts (sign 1) or retracts (sign -1) the rows that a side has for a key, without a matching row.
-func (s *streamJoin) emitAlone(side int, h flow.Hash, key string, sign int64) (err error) {
-	rows := s.sides[side]
-	if !rows.has(h, key) {
+// emitPair emits the probed row with the copies of a matching row, if the result has pairs.
+func (s *streamJoin) emitPair(other string, copies int64) error {
+	if s.filtering() || s.mode == expiring {
 		return nil
 	}
-	rows.each(h, key, func(row string, count int64) bool {
-		err = s.emit(side, rows.retain(s.output, row), noRow, sign*count)
-		return err == nil
-	})
-	return err
+	p := &s.probe
+	return s.emit(p.side, p.row, s.sides[1-p.side].retain(s.output, other), p.count*copies)
 }
 
 // Watermark closes the complete keys of a window join. It holds the watermark back while probe rows are buffered.
@@ -216,14 +270,18 @@ func (s *streamJoin) Watermark(t flow.Time) (flow.Time, error) {
 
 func (s *streamJoin) closeKey(h flow.Hash, key string) error {
 	for side := range s.sides {
-		if s.preserved(side) && !s.sides[1-side].has(h, key) {
-			if err := s.emitAlone(side, h, key, 1); err != nil {
+		if s.preserved(side) {
+			if err := s.emitUnmatched(side, h, key); err != nil {
 				return err
 			}
 		}
 	}
-	s.sides[0].clear(h, key)
-	s.sides[1].clear(h, key)
+	for side, rows := range s.sides {
+		if rows.clear(h, key); s.pairs[side] != nil {
+			pairs := s.pairs[side].Of(h, key)
+			pairs.Clear()
+		}
+	}
 	return nil
 }
 
@@ -260,6 +318,8 @@ func (s *streamJoin) Replay() (err error) {
 			m.rows.migrateAll()
 		}
 	}
+	s.mode = replaying
+	defer func() { s.mode = processing }()
 	left, right := s.sides[0], s.sides[1]
 	left.eachKey(func(h flow.Hash, key, row string, count int64) bool {
 		err = s.join(0, h, key, left.retain(s.output, row), count)
@@ -267,8 +327,8 @@ func (s *streamJoin) Replay() (err error) {
 	})
 	if err == nil && s.preserved(1) {
 		right.eachKey(func(h flow.Hash, key, row string, count int64) bool {
-			if !left.has(h, key) {
-				err = s.emit(1, right.retain(s.output, row), noRow, count)
+			if !s.hasMatch(1, h, key, row) {
+				err = s.emit(1, right.retain(s.output, row), noRow, count-countOf(s.orphans[1], h, key, row))
 			}
 			return err == nil
 		})

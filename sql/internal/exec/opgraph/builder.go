@@ -68,6 +68,11 @@ func (b *Builder) Each(build func() ([]graph.Edge, error)) (err error) {
 	return nil
 }
 
+// HasTTL reports whether any operator of the plan has a state TTL.
+func (b *Builder) HasTTL() bool {
+	return slices.ContainsFunc(b.plan.Operators, (*physical.Operator).HasTTL)
+}
+
 // Producer returns the graph operator at which an edge starts.
 func (b *Builder) Producer(e graph.Edge) *graph.Operator { return b.byID[e.From] }
 
@@ -109,7 +114,13 @@ func (b *Builder) Stateful(o *graph.Operator, out operator.Edge) []graph.Edge {
 	if b.Op.Generation > 0 {
 		base.WithTransition(o.Impl.(*operator.Impl), b.Op.Generation)
 	}
-	base.WithCDCTables(o.Impl.(*operator.Impl), b.cdcInputs())
+	if !b.Op.HasTTL() || b.Op.Kind == physical.UpsertMaterialize { // With a TTL, an unmatched retraction proves nothing.
+		base.WithCDCTables(o.Impl.(*operator.Impl), b.cdcInputs())
+	}
+	base.WithTTL(o.Impl.(*operator.Impl), b.Op.StateTTL)
+	for input := range b.Op.StateTTL {
+		o.States = slices.Concat(o.States, base.ExpiryStates(input))
+	}
 	o.States = withLayouts(b.Op, o.States)
 	return b.Pinned(b.Describe(o), out)
 }

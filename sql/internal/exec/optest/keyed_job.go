@@ -26,11 +26,19 @@ type KeyedJob[O operator.Operator] struct {
 	Types    []table.Type // of the output
 	Subtasks []O
 	Metrics  obs.Operator
+	Now      flow.Time     // the processing time
 	Chunks   []table.Chunk // not yet decoded, so that a chunk which references state shows later modifications
 }
 
 // backgroundTask is a task that is never cancelled.
-type backgroundTask struct{ operator.Task }
+type backgroundTask struct {
+	operator.Task
+	now *flow.Time
+}
+
+func (t backgroundTask) Now() flow.Time { return *t.now }
+
+func (backgroundTask) WakeAt(operator.Operator, flow.Time) {}
 
 func (backgroundTask) Advance(operator.Operator, flow.Time) error { return nil }
 
@@ -58,7 +66,7 @@ func (j *KeyedJob[O]) Open() {
 		o := j.create()
 		j.Check(o.Outlet(0).Attach(j))
 		j.Check(o.Open(&operator.Context{Operator: "test", State: store, Metrics: &j.Metrics,
-			Task: backgroundTask{}, Log: slog.New(slog.DiscardHandler)}))
+			Task: backgroundTask{now: &j.Now}, Log: slog.New(slog.DiscardHandler)}))
 		j.Subtasks = append(j.Subtasks, o)
 	}
 }
@@ -90,6 +98,14 @@ func (j *KeyedJob[O]) Watermark(t flow.Time) {
 	for _, o := range j.Subtasks {
 		_, err := o.Watermark(t)
 		j.Check(err)
+	}
+}
+
+// Pass advances the processing time.
+func (j *KeyedJob[O]) Pass(time flow.Time) {
+	j.Now += time
+	for _, o := range j.Subtasks {
+		j.Check(o.ProcessingTime(j.Now))
 	}
 }
 

@@ -16,6 +16,7 @@ type deduplicate struct {
 	base.Operator[table.Chunk]
 	limit  int64 // 0: no limit
 	counts *state.Cells[string, struct{}, int64]
+	expiry *base.Expiry
 	output *rowenc.Builder
 	hashes []flow.Hash
 }
@@ -29,6 +30,9 @@ func (d *deduplicate) Open(ctx *operator.Context) (err error) {
 		return err
 	}
 	d.counts, err = state.NewCells[string, struct{}, int64](ctx.State, state.Descriptor{Operator: ctx.Operator, Name: "counts"})
+	if err == nil {
+		d.expiry, err = d.OpenExpiry(d, 0, d)
+	}
 	return err
 }
 
@@ -44,6 +48,7 @@ func (d *deduplicate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			continue
 		}
 		*count++
+		d.expiry.Touch(hashes[i], in.Key, base.WholeKey)
 		d.output.Read(in.Row, 0, width)
 		numbers := &d.output.Columns[width]
 		numbers.Integers = append(numbers.Integers, *count)

@@ -3,6 +3,7 @@ package topn
 import (
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/exec/base"
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
@@ -21,6 +22,7 @@ type ranking struct {
 	rows    ordered.Set
 	peers   ordered.Set // each distinct sort key once
 	buffer  []byte
+	expiry  *base.Expiry // nil unless single rows expire
 	// unmatched indicates that a row was deleted that was not stored.
 	unmatched bool
 }
@@ -89,6 +91,9 @@ func (r *ranking) add(entry string, n int64) {
 	if previous+n < 0 {
 		r.rows.Add(entry, -(previous + n))
 		r.unmatched = true
+	}
+	if r.expiry != nil {
+		r.trackEntry(entry, previous+n)
 	}
 	if r.indexed && (previous > 0) != (previous+n > 0) {
 		key := r.peerKey(entry)

@@ -98,6 +98,7 @@ type topN struct {
 
 	rows, peers *ordered.Multisets
 	legacy      base.Lists // unsorted partitions in checkpoints of earlier releases; each is migrated on first access
+	expiry      *base.Expiry
 
 	partitions batchPartitions
 	current    ranking
@@ -143,7 +144,10 @@ func (t *topN) Open(ctx *operator.Context) (err error) {
 	if len(t.spec.watermarkKeys) > 0 {
 		return t.EventTime.OpenEventTime(ctx)
 	}
-	return nil
+	if t.expiry, err = t.OpenExpiry(t, 0, t); t.spec.expiresRows() {
+		t.current.expiry = t.expiry
+	}
+	return err
 }
 
 func (t *topN) Inlet(flow.Port) any { return t }
@@ -163,6 +167,7 @@ func (t *topN) Receive(b *flow.Batch[rowenc.Encoded]) error {
 		if t.Timers != nil && !t.scheduleClose(h, key, first) {
 			continue
 		}
+		t.expiry.Touch(h, key, base.WholeKey)
 		t.seek(h, key)
 		if err := t.update(b.Values, &sortValues, first); err != nil {
 			return err

@@ -9,8 +9,11 @@ import (
 	"github.com/weirflow/weir/sql/internal/physical"
 )
 
-// BuildOver builds an Over, a StreamOver or a WindowOver.
+// BuildOver builds an Over, a StreamOver, a TimeOver or a WindowOver.
 func BuildOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
+	if b.Op.Kind == physical.TimeOver {
+		return buildTimeOver(b, n)
+	}
 	in, err := b.Partitioned()
 	if err != nil {
 		return nil, err

@@ -9,5 +9,7 @@
 // bounded input in keyed state, windowOver stores an unbounded one until the watermark closes each partition, and
 // streamOver updates the results of partitions that never close. Package topn has the ranking functions.
 //
+// If the window is ordered by time, timeOver evaluates each row once instead, and stores only the frames.
+//
 // The Build functions are called while the graph is built. An operator belongs to its task.
 package window

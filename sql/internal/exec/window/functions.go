@@ -165,6 +165,7 @@ func (p *windowPartition) compute(f *logical.WindowFunction, a *eval.AggregateFu
 	if a != nil {
 		return p.aggregate(f, a, to)
 	}
+	counted := p.countedRows(f)
 	take := func(i, from int, v *table.Vector) {
 		if from < 0 || from >= n || v.Null(from) {
 			to.SetNull(i, n)
@@ -187,13 +188,14 @@ func (p *windowPartition) compute(f *logical.WindowFunction, a *eval.AggregateFu
 			if f.Name == "lag" {
 				by = -by
 			}
-			from, v := i+int(by), &p.Columns[f.Args[0]]
+			from, v := counted.offset(i, int(by)), &p.Columns[f.Args[0]]
 			if (from < 0 || from >= n) && len(f.Args) > 2 {
 				from, v = i, &p.Columns[f.Args[2]]
 			}
 			take(i, from, v)
 		case "first_value", "last_value", "nth_value":
 			from, end := p.frame(f, i)
+			from, end = counted.before(from), counted.before(end)
 			at := from
 			switch v := &p.Columns[f.Args[len(f.Args)-1]]; {
 			case f.Name == "last_value":
@@ -206,7 +208,7 @@ func (p *windowPartition) compute(f *logical.WindowFunction, a *eval.AggregateFu
 			if at < from || at >= end {
 				at = -1
 			}
-			take(i, at, &p.Columns[f.Args[0]])
+			take(i, counted.row(at), &p.Columns[f.Args[0]])
 		case "ntile":
 			v := &p.Columns[f.Args[0]]
 			if v.Null(i) || v.Integers[i] < 1 {
@@ -272,23 +274,6 @@ func (p *windowPartition) edge(kind string, e logical.FrameBound, i, last int) i
 // aggregate computes an aggregate over the frame of each row. A frame that only grows is accumulated incrementally. Other
 // frames are combined from a segment tree of partial aggregates over 1, 2, 4, … rows.
 func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.AggregateFunction, to *table.Vector) error {
-	var arg, filter *table.Vector
-	if a.Arg != nil {
-		arg = &p.Columns[a.Arg.(*logical.Column).Index]
-	}
-	if a.Filter != nil {
-		filter = &p.Columns[a.Filter.(*logical.Column).Index]
-	}
-	add := func(to *eval.Partial, i int) error {
-		switch {
-		case filter != nil && (filter.Null(i) || !filter.Bools[i]), arg != nil && arg.Null(i):
-			return nil
-		case arg == nil:
-			to.Rows++
-			return nil
-		}
-		return a.Add(to, arg, i)
-	}
 	finish := func(sum *eval.Partial, i int) error {
 		if err := a.Finish(sum, to, i); err != nil || to.Texts == nil {
 			return err
@@ -302,7 +287,7 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 		for i := range p.Rows {
 			_, end := p.frame(f, i)
 			for ; done < end; done++ {
-				if err := add(&sum, done); err != nil {
+				if err := accumulate(a, &sum, p.Chunk, done); err != nil {
 					return err
 				}
 			}
@@ -314,7 +299,7 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 	}
 	levels := [][]eval.Partial{make([]eval.Partial, p.Rows)}
 	for i := range p.Rows {
-		if err := add(&levels[0][i], i); err != nil {
+		if err := accumulate(a, &levels[0][i], p.Chunk, i); err != nil {
 			return err
 		}
 	}
@@ -345,6 +330,21 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 		if err := finish(&sum, i); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// accumulate adds row i of a chunk to an accumulator, unless the aggregate skips it.
+func accumulate(a *eval.AggregateFunction, to *eval.Partial, c *table.Chunk, i int) error {
+	if a.Filter != nil {
+		if filter := &c.Columns[a.Filter.(*logical.Column).Index]; filter.Null(i) || !filter.Bools[i] {
+			return nil
+		}
+	}
+	if a.Arg == nil {
+		to.Rows++
+	} else if arg := &c.Columns[a.Arg.(*logical.Column).Index]; !arg.Null(i) {
+		return a.Add(to, arg, i)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 // their order of arrival, which breaks ties, so the first evaluation repeats the result that was emitted last.
 type streamOver struct {
 	*checkpointedOver
+	expiry *base.Expiry // of partitions
 	output *base.ChangeBuilder
 	order  []int // of the records of a batch, grouped by partition
 
@@ -34,6 +35,13 @@ func newStreamOver(n *logical.Over) *streamOver {
 		output: base.NewChangeBuilder(logical.ColumnTypes(n.Columns()))}
 	s.windowFunctions = newWindowFunctions(n, s.collect)
 	return s
+}
+
+func (s *streamOver) Open(ctx *operator.Context) (err error) {
+	if err = s.checkpointedOver.Open(ctx); err == nil {
+		s.expiry, err = s.OpenExpiry(s, 0, s)
+	}
+	return err
 }
 
 func (s *streamOver) Inlet(flow.Port) any { return s }
@@ -60,6 +68,7 @@ func (s *streamOver) Receive(b *flow.Batch[rowenc.Encoded]) error {
 			s.rows.Delete(h, key)
 		} else {
 			s.rows.Set(h, key, after)
+			s.expiry.Touch(h, key, base.WholeKey)
 		}
 	}
 	return s.Send(s.output.Take())
@@ -130,3 +139,14 @@ func (*streamOver) Watermark(t flow.Time) (flow.Time, error) { return t, nil }
 
 // EndInput emits nothing, because the result is up to date.
 func (*streamOver) EndInput(flow.Port) error { return nil }
+
+var _ base.Expirer = (*streamOver)(nil)
+
+func (s *streamOver) StoredKeys() []base.HashedKey { return s.rows.Keys() }
+
+func (*streamOver) EachMember(_ flow.Hash, _ string, f func(string)) { f(base.WholeKey) }
+
+func (s *streamOver) Expire(h flow.Hash, key, _ string) error {
+	s.rows.Delete(h, key)
+	return nil
+}

@@ -177,7 +177,7 @@ func (p *Partial) AddNumber(x *table.Number) (err error) {
 		addInteger(n, int64(x.Low))
 		return nil
 	}
-	p.Number, err = p.Number.Add(*x)
+	p.Number, err = p.Number.AddRounded(*x)
 	return err
 }
 
@@ -203,7 +203,7 @@ func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) 
 		case table.InIntegers:
 			addInteger(&p.Number, v.Integers[i])
 		default:
-			p.Number, err = p.Number.Add(v.Numbers[i])
+			p.Number, err = p.Number.AddRounded(v.Numbers[i])
 		}
 	default:
 		if p.Rows > 1 && a.Compare(v, i, a.Best(p), 0)*a.want <= 0 {
@@ -301,7 +301,7 @@ func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 		p.Rows += other.Rows
 		p.Float += other.Float
 		if a.Store != table.InFloats {
-			p.Number, err = p.Number.Add(other.Number)
+			p.Number, err = p.Number.AddRounded(other.Number)
 		}
 	case other.Rows == 0:
 	case a.Own != nil:
@@ -334,7 +334,7 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 	case a.Name == "sum":
 		to.Floats[i] = p.FloatValue()
 	case a.Name == "avg" && a.DataType.Kind == table.Decimal:
-		to.Numbers[i], err = p.Number.Divide(table.NumberOf(p.Rows))
+		to.Numbers[i], err = p.Number.DivideRounded(table.NumberOf(p.Rows))
 	case a.Name == "avg":
 		to.Floats[i] = p.FloatValue() / float64(p.Rows)
 	default:

@@ -1,11 +1,7 @@
 package kafka
 
 import (
-	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
@@ -15,117 +11,74 @@ import (
 // Driver exposes topics as tables. The options have the same names as in Flink; brokers is an alias of
 // properties.bootstrap.servers.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "kafka", Takes: flow.Appends, Read: readTable, Write: writeTable}
+	return connector.Driver{Name: "kafka", Takes: flow.Appends, Read: readTable, Write: writeTable, Topic: singleTopic}
 }
 
 // UpsertDriver exposes topics as upsert tables: a topic holds the latest row of each key, and a tombstone for a deleted
 // key.
 func UpsertDriver() connector.Driver {
-	return connector.Driver{Name: "upsert-kafka", Takes: flow.AllChanges, Write: writeTable}
+	d := Driver()
+	d.Name, d.Takes, d.Upsert = "upsert-kafka", flow.AllChanges, true
+	return d
 }
 
-// common are the options that reading and writing share.
-func common(d *connector.Definition) (brokers []string, topic string, opts []Option, err error) {
-	if topic, err = d.Need("topic"); err != nil {
-		return nil, "", nil, err
+func singleTopic(d *connector.Definition) string {
+	if topic := d.Option("topic"); !strings.Contains(topic, ";") {
+		return topic
 	}
-	addresses, err := d.Need("brokers", "properties.bootstrap.servers")
-	if err != nil {
-		return nil, "", nil, err
-	}
-	for _, b := range strings.Split(addresses, ",") {
-		brokers = append(brokers, strings.TrimSpace(b))
-	}
-	protocol := strings.ToUpper(d.Option("properties.security.protocol"))
-	switch protocol {
-	case "", "PLAINTEXT", "SASL_PLAINTEXT":
-	case "SSL", "SASL_SSL":
-		opts = append(opts, TLS(nil))
-	default:
-		return nil, "", nil, &connector.OptionError{Option: "properties.security.protocol", Reason: "must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"}
-	}
-	login, mechanism := d.Option("properties.sasl.jaas.config"), strings.ToUpper(d.Option("properties.sasl.mechanism"))
-	if !strings.HasPrefix(protocol, "SASL_") {
-		return brokers, topic, opts, nil
-	}
-	words := jaas.FindStringSubmatch(login)
-	if words == nil {
-		return nil, "", nil, &connector.OptionError{Option: "properties.sasl.jaas.config", Reason: `must contain username="…" password="…"`}
-	}
-	of := map[string]func(user, password string) Option{"": SASLPlain, "PLAIN": SASLPlain, "SCRAM-SHA-256": SASLScram256, "SCRAM-SHA-512": SASLScram512}[mechanism]
-	if of == nil {
-		return nil, "", nil, &connector.OptionError{Option: "properties.sasl.mechanism", Reason: "must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"}
-	}
-	return brokers, topic, append(opts, of(words[1], words[2])), nil
+	return ""
 }
-
-var jaas = regexp.MustCompile(`username="([^"]*)"\s+password="([^"]*)"`)
 
 func readTable(d *connector.Definition) (operator.Source[connector.Message], error) {
-	brokers, topics, both, err := common(d)
-	if err != nil {
-		return nil, err
+	o := newTableOptions(d)
+	o.readSourceOptions()
+	(&tableOptions{Definition: d}).readSinkOptions() // A table may have them too.
+	decode := Decoder[connector.Message](withoutHeaders)
+	if d.Headers {
+		decode = Messages()
 	}
-	var opts []SourceOption
-	for _, o := range both {
-		opts = append(opts, o)
+	if o.err != nil {
+		return nil, o.err
 	}
-	group := d.Option("properties.group.id")
-	if group != "" {
-		opts = append(opts, CommitTo(group))
-	}
-	at, mode := d.Option("scan.startup.timestamp-millis"), d.Option("scan.startup.mode")
-	switch mode {
-	case "", "earliest-offset":
-	case "latest-offset":
-		opts = append(opts, StartLatest())
-	case "group-offsets":
-		if group == "" {
-			return nil, &connector.OptionError{Option: "scan.startup.mode", Reason: "is group-offsets, which requires a consumer group: add 'properties.group.id' = '…'"}
-		}
-		opts = append(opts, StartCommitted(group))
-	case "timestamp":
-		milli, err := strconv.ParseInt(at, 10, 64)
-		if err != nil {
-			return nil, &connector.OptionError{Option: "scan.startup.timestamp-millis", Reason: "must be milliseconds since 1970"}
-		}
-		opts = append(opts, StartAt(time.UnixMilli(milli)))
-	default:
-		return nil, &connector.OptionError{Option: "scan.startup.mode", Reason: "must be earliest-offset, latest-offset, group-offsets or timestamp"}
-	}
-	switch d.Option("scan.bounded.mode") {
-	case "", "unbounded":
-	case "latest-offset":
-		opts = append(opts, EndLatest())
-	default:
-		return nil, &connector.OptionError{Option: "scan.bounded.mode", Reason: "must be unbounded or latest-offset"}
-	}
-	d.Option("sink.delivery-guarantee") // is for writing
-	return Source(brokers, strings.Split(topics, ";"), func(r Record) (connector.Message, error) {
-		if r.Value == nil {
-			return connector.Message{}, errTombstone
-		}
-		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time, Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}, nil
-	}, opts...), nil
+	return Source(o.brokers, o.topics, decode, o.source...), nil
 }
 
 func writeTable(d *connector.Definition) (operator.Sink[connector.Message], error) {
-	brokers, topic, both, err := common(d)
-	if err != nil {
-		return nil, err
+	o := newTableOptions(d)
+	o.readSinkOptions()
+	(&tableOptions{Definition: d}).readSourceOptions() // A table may have them too.
+	if d.Options("scan."); len(o.topics) != 1 {
+		o.fail("topic", "must name one topic in a table that is written")
 	}
-	var opts []SinkOption
-	for _, o := range both {
-		opts = append(opts, o)
+	if o.err != nil {
+		return nil, o.err
 	}
-	switch g := d.Option("sink.delivery-guarantee"); g {
-	case "", "exactly-once":
-	case "at-least-once":
-		opts = append(opts, AtLeastOnce())
-	default:
-		return nil, &connector.OptionError{Option: "sink.delivery-guarantee", Reason: fmt.Sprintf("is %q, but must be exactly-once or at-least-once", g)}
+	return Sink(o.brokers, o.topics[0], ToMessages(func(m connector.Message) (connector.Message, error) { return m, nil }), o.sink...), nil
+}
+
+// Messages returns each record as the input of the package format.
+func Messages() Decoder[connector.Message] {
+	return func(r Record) (connector.Message, error) {
+		m, err := withoutHeaders(r)
+		for _, h := range r.Headers {
+			m.Headers = append(m.Headers, connector.Header(h))
+		}
+		return m, err
 	}
-	d.Options("scan.") // are for reading
-	d.Option("properties.group.id")
-	return Sink(brokers, topic, func(m connector.Message) (Message, error) { return Message{Key: m.Key, Value: m.Value}, nil }, opts...), nil
+}
+
+func withoutHeaders(r Record) (connector.Message, error) {
+	return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time, Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}, nil
+}
+
+// ToMessages adapts an encoder of the package format.
+func ToMessages[T any](encode func(T) (connector.Message, error)) Encoder[T] {
+	return func(v T) (Message, error) {
+		from, err := encode(v)
+		m := Message{Key: from.Key, Value: from.Value, Time: from.Time}
+		for _, h := range from.Headers {
+			m.Headers = append(m.Headers, Header(h))
+		}
+		return m, err
+	}
 }

@@ -297,7 +297,7 @@ func (e *enumerator) offsets(ctx context.Context, ps []Partition, b bound, other
 		}
 	case boundGroup:
 		committed, err := e.admin.FetchOffsets(ctx, b.group)
-		if err != nil {
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return nil, e.failure(fmt.Sprintf("reading the offsets of group %q", b.group), err)
 		}
 		for _, p := range ps {
@@ -308,7 +308,13 @@ func (e *enumerator) offsets(ctx context.Context, ps []Partition, b bound, other
 			if ok && o.At >= 0 {
 				// Without its epoch, which may be an old one: Sarama's offset_manager.go never renews it.
 				given[p] = place{o.At, -1}
+			} else if b.reset == "none" {
+				return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("kafka: group %q has no offset for %s; "+
+					"set 'properties.auto.offset.reset' to earliest or latest", b.group, p)}
 			}
+		}
+		if b.reset == "latest" {
+			list = e.latest()
 		}
 	}
 	offsets := map[Partition]place{}

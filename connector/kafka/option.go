@@ -91,6 +91,7 @@ type bound struct {
 	time    time.Time
 	offsets map[Partition]int64
 	group   string
+	reset   string // auto.offset.reset: where a partition starts for which the group has no offset
 }
 
 type boundKind uint8

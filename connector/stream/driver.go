@@ -18,12 +18,44 @@ import (
 // If it is nil, that is the zero [Connection].
 func Driver(defaults func() (Connection, error)) connector.Driver {
 	d := driver{defaults}
-	return connector.Driver{Name: "stream", Takes: flow.Appends, Read: d.read, Write: d.write}
+	return connector.Driver{Name: "stream", Takes: flow.Appends, Read: d.read, Write: d.write, Topic: streamName}
 }
 
-// UpsertDriver writes a changelog to a stream: a record for each new row of a key, and a tombstone for a deleted key.
+// UpsertDriver exposes streams as upsert tables: a stream has a record for each new row of a key, and a tombstone for a
+// deleted key.
 func UpsertDriver(defaults func() (Connection, error)) connector.Driver {
-	return connector.Driver{Name: "upsert-stream", Takes: flow.AllChanges, Write: driver{defaults}.write}
+	d := Driver(defaults)
+	d.Name, d.Takes, d.Upsert = "upsert-stream", flow.AllChanges, true
+	return d
+}
+
+func streamName(d *connector.Definition) string { return cmp.Or(d.Option("stream", "topic"), d.Name) }
+
+// Messages returns each record of the stream with a name as the input of the package format.
+func Messages(name string) Decoder[connector.Message] { return messages(name, true) }
+
+func messages(name string, headers bool) Decoder[connector.Message] {
+	return func(r Record) (connector.Message, error) {
+		m := connector.Message{Key: r.Key, Value: r.Value, Time: r.Time, Topic: name, Partition: r.Partition, Offset: r.Offset}
+		if headers {
+			for key, value := range r.Headers.All {
+				m.Headers = append(m.Headers, connector.Header{Key: string(key), Value: value})
+			}
+		}
+		return m, nil
+	}
+}
+
+// ToMessages adapts an encoder of the package format.
+func ToMessages[T any](encode func(T) (connector.Message, error)) Encoder[T] {
+	return func(v T) (Message, error) {
+		from, err := encode(v)
+		m := Message{Key: from.Key, Value: from.Value, Time: from.Time}
+		for _, h := range from.Headers {
+			m.Headers = m.Headers.With(h.Key, h.Value)
+		}
+		return m, err
+	}
 }
 
 type driver struct{ defaults func() (Connection, error) }
@@ -37,21 +69,16 @@ type tableOptions struct {
 
 func (v driver) read(d *connector.Definition) (operator.Source[connector.Message], error) {
 	o, err := v.parse(d)
-	return Source(o.name, func(r Record) (connector.Message, error) {
-		if r.Value == nil {
-			return connector.Message{}, errTombstone
-		}
-		return connector.Message{Key: r.Key, Value: r.Value, Time: r.Time, Topic: o.name, Partition: r.Partition, Offset: r.Offset}, nil
-	}, o.source), err
+	return Source(o.name, messages(o.name, d.Headers), o.source), err
 }
 
 func (v driver) write(d *connector.Definition) (operator.Sink[connector.Message], error) {
 	o, err := v.parse(d)
-	return Sink(o.name, func(m connector.Message) (Message, error) { return Message{Key: m.Key, Value: m.Value}, nil }, o.sink), err
+	return Sink(o.name, ToMessages(func(m connector.Message) (connector.Message, error) { return m, nil }), o.sink), err
 }
 
 func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
-	o.name = cmp.Or(d.Option("stream", "topic"), d.Name)
+	o.name = streamName(d)
 	if topic := d.Option("topic"); topic != "" && topic != o.name {
 		return o, wrong("topic", "is another name for the option stream; remove one of them")
 	}

@@ -1,0 +1,195 @@
+package kafka
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/keystore"
+)
+
+// tableOptions translates the options of a table, and records the first error.
+type tableOptions struct {
+	*connector.Definition
+	brokers, topics []string
+	source          []SourceOption
+	sink            []SinkOption
+	err             error
+}
+
+func (o *tableOptions) fail(option, reason string, args ...any) {
+	if o.err == nil {
+		o.err = &connector.OptionError{Option: option, Reason: fmt.Sprintf(reason, args...)}
+	}
+}
+
+func (o *tableOptions) both(option Option) {
+	o.source, o.sink = append(o.source, option), append(o.sink, option)
+}
+
+// oneOf returns one of the given values, or "" if the option is not set.
+func (o *tableOptions) oneOf(option string, values ...string) string {
+	given := o.Option(option)
+	if i := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, given) }); i >= 0 {
+		return values[i]
+	} else if given != "" {
+		o.fail(option, "is %q, but must be %s", given, strings.Join(values, " or "))
+	}
+	return ""
+}
+
+// positive returns 0 if the option is not set.
+func (o *tableOptions) positive(option string) int {
+	n, err := strconv.ParseInt(cmp.Or(o.Option(option), "0"), 10, 32)
+	if o.Option(option) != "" && (err != nil || n < 1) {
+		o.fail(option, "is %q, but must be a positive integer", o.Option(option))
+	}
+	return int(n)
+}
+
+func splitList(text, separator string) []string {
+	return strings.Fields(strings.ReplaceAll(text, separator, " "))
+}
+
+// newTableOptions reads the options that reading and writing share.
+func newTableOptions(d *connector.Definition) *tableOptions {
+	o := &tableOptions{Definition: d, topics: splitList(d.Option("topic"), ";")}
+	if pattern := d.Option("topic-pattern"); pattern == "" {
+		_, o.err = d.Need("topic")
+	} else if _, err := regexp.Compile(pattern); err != nil {
+		o.fail("topic-pattern", "is not a valid regular expression: %v", err)
+	} else {
+		o.source = append(o.source, Pattern(pattern))
+	}
+	addresses, err := d.Need("brokers", "properties.bootstrap.servers")
+	o.brokers, o.err = splitList(addresses, ","), cmp.Or(o.err, err)
+	if id := d.Option("properties.client.id"); id != "" {
+		o.both(ClientID(id))
+	}
+	o.readSecurity()
+	return o
+}
+
+var jaas = regexp.MustCompile(`username=(?:"([^"]*)"|'([^']*)')\s+password=(?:"([^"]*)"|'([^']*)')`)
+
+func (o *tableOptions) readSecurity() {
+	const protocolOption, loginOption = "properties.security.protocol", "properties.sasl.jaas.config"
+	protocol := o.oneOf(protocolOption, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+	config, err := keystore.Config(func(option string) (string, string) { return "properties." + option, o.Option("properties." + option) })
+	o.oneOf("properties.ssl.endpoint.identification.algorithm", "https")
+	if o.err = cmp.Or(o.err, err); strings.HasSuffix(protocol, "SSL") {
+		o.both(TLS(config))
+	} else if config != nil {
+		o.fail(protocolOption, "must be SSL or SASL_SSL, because the table has a trust store or a key store")
+	}
+	login := jaas.FindStringSubmatch(o.Option(loginOption))
+	if !strings.HasPrefix(protocol, "SASL_") {
+		for _, option := range []string{loginOption, "properties.sasl.mechanism"} {
+			o.Ignore(option, fmt.Sprintf("has no effect unless '%s' is SASL_SSL or SASL_PLAINTEXT", protocolOption))
+		}
+		return
+	} else if login == nil {
+		o.fail(loginOption, `must contain username="…" password="…"`)
+		return
+	}
+	mechanisms := map[string]func(user, password string) Option{"PLAIN": SASLPlain, "SCRAM-SHA-256": SASLScram256, "SCRAM-SHA-512": SASLScram512}
+	name := cmp.Or(o.oneOf("properties.sasl.mechanism", slices.Sorted(maps.Keys(mechanisms))...), "PLAIN")
+	o.both(mechanisms[name](login[1]+login[2], login[3]+login[4]))
+}
+
+func (o *tableOptions) readSourceOptions() {
+	const discovery = "scan.topic-partition-discovery.interval"
+	group, reset := o.Option("properties.group.id"), o.oneOf("properties.auto.offset.reset", "earliest", "latest", "none")
+	if group != "" {
+		o.source = append(o.source, CommitTo(group))
+	}
+	start := o.bound("scan.startup.", "earliest-offset", "group-offsets")
+	// Flink's default mode, group-offsets, is the one to which auto.offset.reset applies.
+	if mode := o.Option("scan.startup.mode"); strings.EqualFold(mode, "group-offsets") || mode == "" && reset != "" && group != "" {
+		if start = (bound{kind: boundGroup, group: group, reset: reset}); group == "" {
+			o.fail("scan.startup.mode", "is group-offsets, which requires a consumer group: add 'properties.group.id' = '…'")
+		}
+	} else if mode == "" && reset == "latest" {
+		start.kind = boundLatest
+	}
+	o.source = append(o.source, startAt(start))
+	if end := o.bound("scan.bounded.", "unbounded"); end.kind != boundNone {
+		o.source = append(o.source, endAt(end))
+	}
+	if every, err := o.Duration(discovery); every > 0 || o.Option(discovery) == "0" {
+		o.source = append(o.source, Discover(every))
+	} else {
+		o.err = cmp.Or(o.err, err)
+	}
+	if o.oneOf("properties.isolation.level", "read_committed", "read_uncommitted") == "read_uncommitted" {
+		o.source = append(o.source, ReadUncommitted())
+	}
+	o.oneOf("properties.enable.auto.commit", "false")
+}
+
+// bound returns where a scan starts or ends. It is the zero value for the other modes.
+func (o *tableOptions) bound(prefix string, otherModes ...string) bound {
+	millis, err := strconv.ParseInt(o.Option(prefix+"timestamp-millis"), 10, 64)
+	mode := o.oneOf(prefix+"mode", append(otherModes, "latest-offset", "timestamp", "specific-offsets")...)
+	for option, itsMode := range map[string]string{"timestamp-millis": "timestamp", "specific-offsets": "specific-offsets"} {
+		if mode != itsMode {
+			o.Ignore(prefix+option, fmt.Sprintf("has no effect without '%smode' = '%s'", prefix, itsMode))
+		}
+	}
+	switch mode {
+	case "latest-offset":
+		return bound{kind: boundLatest}
+	case "specific-offsets":
+		return bound{kind: boundOffsets, offsets: o.offsets(prefix + mode)}
+	case "timestamp":
+		if err != nil {
+			o.fail(prefix+"timestamp-millis", "must be milliseconds since 1970")
+		}
+		return bound{kind: boundTime, time: time.UnixMilli(millis)}
+	}
+	return bound{}
+}
+
+func (o *tableOptions) offsets(option string) map[Partition]int64 {
+	all := map[Partition]int64{}
+	for pair := range strings.SplitSeq(strings.ReplaceAll(o.Option(option), " ", ""), ";") {
+		p, offset := Partition{Topic: singleTopic(o.Definition)}, int64(0)
+		_, err := fmt.Sscanf(pair+";", "partition:%d,offset:%d;", &p.Partition, &offset)
+		if all[p] = offset; err != nil || p.Topic == "" || p.Partition < 0 || offset < 0 {
+			o.fail(option, "requires a single topic, and must have the form 'partition:0,offset:42;partition:1,offset:300'")
+		}
+	}
+	return all
+}
+
+func (o *tableOptions) readSinkOptions() {
+	if g := o.oneOf("sink.delivery-guarantee", "exactly-once", "at-least-once", "none"); g == "at-least-once" || g == "none" {
+		o.sink = append(o.sink, AtLeastOnce())
+	}
+	if prefix := o.Option("sink.transactional-id-prefix"); prefix != "" {
+		o.sink = append(o.sink, TransactionPrefix(prefix))
+	}
+	if millis := o.positive("properties.transaction.timeout.ms"); millis > 0 {
+		o.sink = append(o.sink, TransactionTimeout(time.Duration(millis)*time.Millisecond))
+	}
+	if size := o.positive("properties.max.request.size"); size > 0 {
+		o.sink = append(o.sink, MaxMessage(size))
+	}
+	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+	if name := o.oneOf("properties.compression.type", slices.Sorted(maps.Keys(codecs))...); name != "" {
+		o.sink = append(o.sink, with(kgo.ProducerBatchCompression(codecs[name])))
+	}
+	// These values say what the sink always does.
+	o.oneOf("sink.partitioner", "default")
+	o.oneOf("properties.acks", "all", "-1")
+	o.oneOf("properties.enable.idempotence", "true")
+}

@@ -12,7 +12,8 @@ import (
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
-		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack"},
+		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
+		"internal/base/unscaled"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
 		"internal/extsort"},
 	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/avrorow", "internal/protorow"},
@@ -39,7 +40,7 @@ var neighbours = map[[2]string]string{
 // A subpackage that is not listed belongs to its parent. Tests may import any package of sql/.
 var sqlLayers = [][]string{
 	{"sql/internal/pattern"},
-	{"sql/internal/parse", "sql/internal/rowenc", "sql/internal/teststore", "sql/session/host", "sql/session/rowjson"},
+	{"sql/internal/parse", "sql/internal/rowenc", "sql/internal/teststore", "sql/session/host"},
 	{"sql/internal/sortkey", "sql/internal/function"},
 	{"sql/internal/logical", "sql/internal/ordered"},
 	{"sql/internal/eval"},

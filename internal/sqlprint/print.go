@@ -9,8 +9,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/sql/session/host"
-	"github.com/weirflow/weir/sql/session/rowjson"
 	"github.com/weirflow/weir/table"
 )
 
@@ -50,12 +50,12 @@ func (p *printer) End() error { return p.w.Flush() }
 
 type jsonPrinter struct {
 	printer
-	encoder *rowjson.Encoder
+	encoder *jsonrow.Encoder
 	row     []byte
 }
 
 func (p *jsonPrinter) Begin(columns []table.Column) error {
-	p.encoder = rowjson.New(columns)
+	p.encoder = jsonrow.NewEncoder(columns)
 	return p.printer.Begin(columns)
 }
 

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,61 +9,121 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/exec"
+	"github.com/weirflow/weir/sql/internal/parse"
+	"github.com/weirflow/weir/sql/internal/physical"
 )
 
 // The options that set the policy for records that cannot be decoded.
 const (
 	badRecords         = "bad-records"
+	badRecordsTable    = "bad-records.table"
 	badRecordsMaxCount = "bad-records.max-count"
 	badRecordsMaxShare = "bad-records.max-share"
 )
 
 // skipOptions are DuckDB's and Flink's ways to write 'bad-records' = 'skip'.
-var skipOptions = []string{"ignore_errors", "json.ignore-parse-errors", "value.json.ignore-parse-errors", "csv.ignore-parse-errors"}
-
-var badRecordOptions = append([]string{badRecords, badRecordsMaxCount, badRecordsMaxShare}, skipOptions...)
-
-// badPolicy returns the policy that the options select for a table. skip is the option to suggest for skipping bad
-// records, or "" if the table has none.
-func badPolicy(options *connector.Definition, skip string) (p operator.BadPolicy, _ error) {
-	invalid := func(option, reason string) (operator.BadPolicy, error) {
-		return p, &connector.OptionError{Option: option, Reason: reason}
-	}
-	mode := options.Option(badRecords)
-	for _, name := range badRecordOptions {
-		value := options.Option(name)
-		meaning := map[string]string{"true": "skip", "false": "fail"}[strings.ToLower(value)]
-		switch {
-		case value == "":
-		case skip == "":
-			return invalid(name, "applies only to tables over files, topics and streams; remove it")
-		case !slices.Contains(skipOptions, name):
-		case meaning == "":
-			return invalid(name, fmt.Sprintf("is %q, but must be true or false", value))
-		case mode != "" && mode != meaning:
-			return invalid(name, "contradicts another option; remove one of them")
-		default:
-			mode = meaning
+var skipOptions = func() []string {
+	all := []string{"ignore_errors"}
+	for _, name := range []string{"json", "csv", "protobuf", "debezium-json", "canal-json"} {
+		for _, role := range []string{"", "value.", "key."} {
+			all = append(all, role+name+".ignore-parse-errors")
 		}
 	}
+	return all
+}()
+
+var badRecordOptions = append([]string{badRecords, badRecordsTable, badRecordsMaxCount, badRecordsMaxShare}, skipOptions...)
+
+// badRecordHandling is what a table does with records that it cannot decode.
+type badRecordHandling struct{ handling exec.BadRecords }
+
+// BadRecords implements [exec.BadRecordTable].
+func (h *badRecordHandling) BadRecords() *exec.BadRecords { return &h.handling }
+
+func invalidOption(option, reason string, args ...any) error {
+	return &connector.OptionError{Option: option, Reason: fmt.Sprintf(reason, args...)}
+}
+
+// newBadRecordHandling reads the options of a table. skip is the option to suggest for skipping bad records, or "" if the
+// table has none.
+func newBadRecordHandling(options *connector.Definition, skip string) (*badRecordHandling, error) {
+	if i := slices.IndexFunc(badRecordOptions, func(name string) bool { return options.Option(name) != "" }); i >= 0 && skip == "" {
+		return nil, invalidOption(badRecordOptions[i], "applies only to tables over files, topics and streams; remove it")
+	}
+	mode, err := badRecordMode(options)
+	p, target := operator.BadPolicy{Mode: mode}, options.Option(badRecordsTable)
 	count, share := options.Option(badRecordsMaxCount), options.Option(badRecordsMaxShare)
 	p.MaxCount, _ = strconv.ParseInt(count, 10, 64) // An invalid number is 0.
 	p.MaxShare, _ = strconv.ParseFloat(share, 64)
 	switch {
+	case err != nil:
 	case count != "" && p.MaxCount < 1:
-		return invalid(badRecordsMaxCount, fmt.Sprintf("is %q, but must be a positive integer", count))
+		err = invalidOption(badRecordsMaxCount, "is %q, but must be a positive integer", count)
 	case share != "" && !(p.MaxShare > 0 && p.MaxShare <= 1):
-		return invalid(badRecordsMaxShare, fmt.Sprintf("is %q, but must be a fraction such as 0.01", share))
-	case mode == "skip":
-		p.Mode = operator.BadSkip
+		err = invalidOption(badRecordsMaxShare, "is %q, but must be a fraction such as 0.01", share)
+	case mode == operator.BadDeadLetter && target == "":
+		err = invalidOption(badRecords, "is dead-letter, which requires '%s' = 'name'", badRecordsTable)
+	case mode != operator.BadDeadLetter && target != "":
+		err = invalidOption(badRecordsTable, "requires 'bad-records' = 'dead-letter'")
+	case mode != operator.BadFail:
 	case count != "":
-		return invalid(badRecordsMaxCount, "requires 'bad-records' = 'skip'")
+		err = invalidOption(badRecordsMaxCount, "requires 'bad-records' = 'skip' or 'dead-letter'")
 	case share != "":
-		return invalid(badRecordsMaxShare, "requires 'bad-records' = 'skip'")
-	case mode != "" && mode != "fail":
-		return invalid(badRecords, fmt.Sprintf("is %q, but must be fail or skip", mode))
+		err = invalidOption(badRecordsMaxShare, "requires 'bad-records' = 'skip' or 'dead-letter'")
 	case skip != "":
 		p.Remedy = "to continue past such records, add " + skip + " to the options of the table"
 	}
-	return p, nil
+	return &badRecordHandling{exec.BadRecords{Policy: p, Table: target}}, err
+}
+
+var (
+	badModes     = map[string]operator.BadMode{"": operator.BadFail, "fail": operator.BadFail, "skip": operator.BadSkip, "dead-letter": operator.BadDeadLetter}
+	skipMeanings = map[string]string{"true": "skip", "false": "fail"}
+)
+
+func badRecordMode(options *connector.Definition) (operator.BadMode, error) {
+	name := options.Option(badRecords)
+	for _, option := range skipOptions {
+		value := options.Option(option)
+		switch meaning := skipMeanings[strings.ToLower(value)]; {
+		case value == "":
+		case meaning == "":
+			return 0, invalidOption(option, "is %q, but must be true or false", value)
+		case name != "" && name != meaning:
+			return 0, invalidOption(option, "contradicts another option; remove one of them")
+		default:
+			name = meaning
+		}
+	}
+	mode, ok := badModes[name]
+	if !ok {
+		return 0, invalidOption(badRecords, "is %q, but must be fail, skip or dead-letter", name)
+	}
+	return mode, nil
+}
+
+// openDeadLetters opens the dead-letter tables of a plan's scans.
+func (n *Session) openDeadLetters(p *physical.Plan) error {
+	for _, scan := range p.Scans() {
+		source, ok := scan.Table.(exec.BadRecordTable)
+		if !ok || source.BadRecords().Table == "" {
+			continue
+		}
+		bad := source.BadRecords()
+		t := cmp.Or(n.catalog.Table(bad.Table), n.catalog.Table(strings.ToLower(bad.Table)))
+		if t == nil || t.Key != nil || len(t.Columns) == 0 {
+			return parse.Errorf(scan.Place, bad.Table, "is the '%s' of this table, and must be a table with a connector and without a primary key",
+				badRecordsTable).Instead("write CREATE TABLE %s (source text, location text, reason text, raw bytea, at timestamptz) WITH (…)", bad.Table)
+		}
+		d, _, err := n.definition(t)
+		if err != nil {
+			return err
+		}
+		bad.Columns = d.Schema.Columns
+		if bad.Target, err = n.target(t, t.Place, bad.Columns); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -17,7 +17,7 @@ import (
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
 	o.Rules.RequiredOnly, o.Rules.Now = n.testing.plain, n.Now
 	o.Rules.BroadcastBytes = cmp.Or(o.Rules.BroadcastBytes, n.testing.broadcast, n.broadcastLimit())
-	o.StateTTL = n.stateTTL
+	o.StateTTL, o.Rules.TimeZone = n.stateTTL, n.timeZone
 	defer func(outer *compile.Options) { n.compiling = outer }(n.compiling)
 	n.compiling = &o
 	p, err := compile.Compile(ctx, n, statements, o)
@@ -89,7 +89,7 @@ func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
 func castToTable(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, error) {
 	var stored []string
 	for _, c := range t.Columns {
-		if c.As == nil {
+		if c.Writable() {
 			stored = append(stored, c.Name)
 		}
 	}
@@ -110,7 +110,7 @@ func castToTable(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query
 	from := &parse.Derived{Place: s.Place, Query: s.Query, Alias: parse.Alias{Name: "given", Columns: given}}
 	out := &parse.Select{Place: s.Place, From: []parse.From{from}}
 	for _, c := range t.Columns {
-		if c.As != nil {
+		if !c.Writable() {
 			continue
 		}
 		var x parse.Expr = &parse.Null{Place: s.Place}

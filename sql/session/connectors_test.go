@@ -313,3 +313,26 @@ func TestFollowed(t *testing.T) {
 		}
 	})
 }
+
+func TestLookupInDatabases(t *testing.T) {
+	databases(t, func(t *testing.T, d database) {
+		const partial = "'lookup.cache' = 'PARTIAL', 'lookup.partial-cache.expire-after-write' = '1 h'"
+		name, options := d.table(t, "id int, s varchar(9), n int")
+		options = "connector = '" + d.connector + "', " + options
+		gives(t, "CREATE TABLE d (id int, s text, n int) WITH ("+options+"); INSERT INTO d "+dimensionRows)
+		for _, cache := range []string{"'lookup.cache' = 'NONE'", partial + ", 'lookup.partial-cache.max-rows' = '20'", reloadEvery + "'1 h'"} {
+			checkLookups(t, options+", "+cache, withServers().Drivers...)
+		}
+		j := newLiveJob(t)
+		j.sources = withServers().Drivers
+		j.start(j.source("e", "n int")+"CREATE TABLE d WITH ("+options+", 'lookup.cache' = 'NONE'); CREATE TABLE cached WITH ("+partial+") LIKE d;"+
+			appending("a text, b text")+`SELECT d.s, cached.s FROM e JOIN d FOR SYSTEM_TIME AS OF proctime() ON e.n = d.n
+			JOIN cached FOR SYSTEM_TIME AS OF proctime() ON e.n = cached.n`, 1)
+		j.add("e", `{"n":1}`)
+		j.await("ü1|ü1")
+		d.do("ALTER TABLE " + name + " ADD COLUMN added int") // An idle lookup must hold no lock.
+		d.do("UPDATE " + name + " SET s = 'new'")
+		j.add("e", `{"n":1}`)
+		j.await("ü1|ü1", "new|ü1")
+	})
+}

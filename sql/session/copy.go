@@ -86,6 +86,9 @@ func (o exportOutput) End() error {
 // createTable defines a table with a connector. With AS, it also writes the rows of the query.
 func (n *Session) createTable(ctx context.Context, t *parse.CreateTable) (err error) {
 	name := catalog.Name(t.Name)
+	if t, err = n.catalog.ExpandLike(t); err != nil {
+		return err
+	}
 	if t.Query != nil {
 		if t.IfNotExists && (slices.Contains(n.Names(), name) || n.Given[name] != nil) {
 			return nil
@@ -93,6 +96,9 @@ func (n *Session) createTable(ctx context.Context, t *parse.CreateTable) (err er
 		if t, err = n.fill(ctx, t); err != nil {
 			return err
 		}
+	}
+	if t, err = n.withSchemaColumns(ctx, t); err != nil {
+		return err
 	}
 	view, err := n.tableView(t)
 	if err != nil {

@@ -127,6 +127,10 @@ func TestBadRecords(t *testing.T) {
 			t.Errorf("with %s, the notes are %q", options, notes)
 		}
 	}
+	onePercent := slices.Repeat(append(slices.Repeat(values[:1], 99), "[]"), 1100)
+	if _, err := query(", 'bad-records' = 'skip', 'bad-records.max-share' = '0.03'", onePercent...); err != nil {
+		t.Errorf("1 %% of bad records exceeds a limit of 3 %%: %v", err)
+	}
 	for _, c := range []struct {
 		options string
 		values  []string
@@ -134,12 +138,13 @@ func TestBadRecords(t *testing.T) {
 	}{
 		{"", values, `partition 3 of "t", offset 41: column "v"`},
 		{", 'bad-records' = 'fail'", values, "add 'bad-records' = 'skip'"},
+		{", 'bad-records' = 'skip', 'bad-records.max-share' = '0.005'", onePercent[:5000], "the limit is 0.5 %"},
 		{"", values[3:], "not valid UTF-8"},
 		{"", values[4:], "not a JSON object"},
 		{", 'bad-records' = 'skip', 'bad-records.max-count' = '3'", values, "the limit of 3 bad records"},
 		{", 'bad-records' = 'skip', 'bad-records.max-count' = '0'", nil, "must be a positive integer"},
 		{", 'bad-records.max-count' = '3'", nil, "requires 'bad-records' = 'skip'"},
-		{", 'bad-records' = 'ignore'", nil, "must be fail or skip"},
+		{", 'bad-records' = 'ignore'", nil, "must be fail, skip or dead-letter"},
 	} {
 		if _, err := query(c.options, c.values...); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("with %q, the error is %v, want %s", c.options, err, c.want)

@@ -88,7 +88,7 @@ func (l *droppedRows) report(final bool) {
 // skippingScan returns the scan of an operator if its table skips bad records, and otherwise nil.
 func skippingScan(o *physical.Operator) *logical.Scan {
 	if scan, ok := o.Node.(*logical.Scan); ok {
-		if t, ok := scan.Table.(exec.BadRecordTable); ok && t.BadPolicy().Mode == operator.BadSkip {
+		if t, ok := scan.Table.(exec.BadRecordTable); ok && t.BadRecords().Policy.Mode != operator.BadFail {
 			return scan
 		}
 	}

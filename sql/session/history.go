@@ -61,7 +61,9 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 		return nil, &connector.OptionError{Option: historyOverlap,
 			Reason: "and " + historyUntil + " are mutually exclusive; remove one of them"}
 	}
-	h.messages, _ = stream.(*messageTable)
+	if h.messages, _ = stream.(*messageTable); h.messages != nil && h.messages.mapping.Changes() != flow.Appends {
+		return nil, &connector.OptionError{Option: "history", Reason: "does not apply to messages with updates and deletions; remove it"}
+	}
 	if err := errors.Join(h.openFiles(ctx, n, t.Place, path), h.findEventTime(ctx, n, t)); err != nil {
 		return nil, err
 	}

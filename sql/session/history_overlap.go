@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -15,9 +16,9 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/connector/hybrid"
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -35,6 +36,8 @@ type historyBatch struct {
 	// identified holds the indexes of the rows or messages that were compared, and archived flags all of them.
 	identified []int32
 	archived   []bool
+	// err is the reason why the messages could not be compared, such as the outage of a schema registry.
+	err error
 }
 
 const overlapRemedy = "start the job from scratch with an explicit boundary: 'history.until' = 'timestamp', " +
@@ -61,7 +64,7 @@ func (h *historyTable) withoutOverlap(columns []string) operator.Source[table.Ch
 	type records = operator.Records[historyBatch]
 	logged := &loggedSource{batches, h.notices}
 	return connector.Convert(logged, func(ctx *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
-		d := jsonrow.Declared(&schema, columns)
+		d := h.messages.decoder(ctx.Context, columns)
 		return func(read *records, into *operator.Records[table.Chunk]) (err error) {
 			for i := 0; i < len(read.Values) && err == nil; i++ {
 				if b := &read.Values[i]; b.messages != nil {
@@ -111,23 +114,23 @@ func (w noticeWriter) Write(line []byte) (int, error) {
 
 // appendDecoded appends the chunk of the messages. Archived rows stay in it unselected, so that they advance the
 // watermark as they would without a history.
-func (b *historyBatch) appendDecoded(ctx *operator.ReaderContext, d *jsonrow.Decoder, chunks []table.Chunk) ([]table.Chunk, error) {
-	d.Begin(len(b.messages))
-	selected := []int32{}
-	for i := range b.messages {
-		row := d.Rows()
-		if err := decodeMessage(ctx, d, &b.messages[i]); err != nil {
-			return chunks, err
-		}
-		if b.archived != nil && !b.archived[i] && d.Rows() > row {
-			selected = append(selected, int32(row))
+func (b *historyBatch) appendDecoded(ctx *operator.ReaderContext, d *format.Decoder, chunks []table.Chunk) ([]table.Chunk, error) {
+	if b.err != nil {
+		return chunks, b.err
+	}
+	c, err := d.Decode(b.messages, ctx.Bad)
+	if c.Rows == 0 {
+		return chunks, err
+	}
+	if b.archived != nil {
+		c.Chosen = []int32{}
+		for row, message := range d.Origins() {
+			if !b.archived[message] {
+				c.Chosen = append(c.Chosen, int32(row))
+			}
 		}
 	}
-	rows := d.Rows()
-	if chunks = d.End(chunks); b.archived != nil && rows > 0 {
-		chunks[len(chunks)-1].Chosen = selected
-	}
-	return chunks, nil
+	return append(chunks, c), nil
 }
 
 // project returns the requested columns of the chunk, with the archived rows unselected.
@@ -189,7 +192,7 @@ func (h *historyTable) probe(after flow.Time) operator.Source[historyBatch] {
 // which is then handled like any other bad record.
 func (h *historyTable) newIdentifier() func(*historyBatch, []hybrid.Row) []hybrid.Row {
 	schema := h.Schema()
-	d := jsonrow.Declared(&schema, schema.Names())
+	d := h.messages.decoder(context.Background(), schema.Names())
 	var eventTime func(*table.Chunk) (table.Chunk, error)
 	if h.eventTime != nil {
 		eventTime, _ = exec.Computed(&logical.Project{Items: []logical.Item{{Expr: h.eventTime}}}) // The query reports an error.
@@ -216,23 +219,16 @@ func (h *historyTable) newIdentifier() func(*historyBatch, []hybrid.Row) []hybri
 }
 
 // allRows returns the rows of the batch with all columns, and sets identified.
-func (b *historyBatch) allRows(d *jsonrow.Decoder) table.Chunk {
+func (b *historyBatch) allRows(d *format.Decoder) table.Chunk {
 	if b.messages == nil {
 		for row := range selectedRows(&b.chunk) {
 			b.identified = append(b.identified, int32(row))
 		}
 		return b.chunk
 	}
-	d.Begin(len(b.messages))
-	for i := range b.messages {
-		if row := d.Rows(); d.Append(b.messages[i].Value) == nil && d.Rows() > row {
-			b.identified = append(b.identified, int32(i))
-		}
-	}
-	if chunks := d.End(nil); len(chunks) > 0 {
-		return chunks[0]
-	}
-	return table.Chunk{}
+	c, err := d.Decode(b.messages, func(operator.BadRecord) error { return nil })
+	b.identified, b.err = append(b.identified, d.Origins()[:c.Rows]...), err
+	return c
 }
 
 // appendRowKey appends the values of a row, as far as every file format preserves them: CSV does not distinguish NULL

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
@@ -23,7 +24,7 @@ import (
 // identity.
 var locatingOptions = map[string]string{
 	"path": "path", "topic": "topic", "table": "table", "table-name": "table", "index": "index", "key-prefix": "key-prefix",
-	"warehouse": "warehouse", "url": "database",
+	"warehouse": "warehouse", "topic-pattern": "topic-pattern", "url": "database",
 }
 
 // selectingOptions is like locatingOptions, for the options that decide which rows of that table are read.
@@ -41,7 +42,7 @@ var toleranceOptions = []string{"format", "union_by_name", "null_padding", "igno
 var serverOptions = []string{"url", "hosts", "brokers", "properties.bootstrap.servers", "catalog", "uri"}
 
 // verifyingConnectors store the identity of their topic or server with their read positions.
-var verifyingConnectors = []string{"kafka", "upsert-kafka", "stream", "postgres-cdc", "mysql-cdc"}
+var verifyingConnectors = []string{"kafka", "upsert-kafka", "stream", "upsert-stream", "postgres-cdc", "mysql-cdc"}
 
 // snapshotOptions select the version of a lake table. With the option follow they only say where a new job starts.
 var snapshotOptions = []string{"at", "snapshot", "version"}
@@ -140,13 +141,13 @@ func (n *Session) sourceIdentity(from *parse.Table) (identity string, servers []
 	case from.Path != "":
 		identity, options := fmt.Sprintf("file path='%s'", cleanPath(from.Path)), optionMap(from.Options)
 		for _, key := range slices.Sorted(maps.Keys(options)) {
-			if !slices.Contains(toleranceOptions, key) && !slices.Contains(badRecordOptions, key) {
+			if !slices.Contains(toleranceOptions, key) && !slices.Contains(badRecordOptions, key) && !strings.HasPrefix(key, lookupPrefix) {
 				identity += fmt.Sprintf(" %s='%s'", key, options[key])
 			}
 		}
 		return identity, nil
 	case n.catalog.ScannedTable(from.Name) != nil:
-		return n.tableIdentity(n.catalog.ScannedTable(from.Name))
+		return n.tableIdentity(catalog.WithOptions(n.catalog.ScannedTable(from.Name), from.Options))
 	case n.Given[strings.Join(from.Name, ".")] != nil:
 		return streamIdentity + strings.Join(from.Name, "."), nil
 	}

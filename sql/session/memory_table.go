@@ -143,7 +143,7 @@ func (n *Session) collect(ctx context.Context, name string, q *parse.Query) (*co
 	memory := mempool.Reserve(ctx, "the memory table "+name, "store the rows in files: CREATE TABLE … WITH (connector = 'file', …)")
 	defer memory.Free()
 	output := &reservingOutput{Output: rows, memory: memory}
-	err := n.query(ctx, q, output)
+	err := n.query(ctx, q, output, "")
 	rows.bytes = output.bytes
 	return rows, err
 }

@@ -62,6 +62,7 @@ type Options struct {
 	// DryRun compiles jobs and checks them against their checkpoints, but does not run them.
 	DryRun bool
 
+	timeZone    string // "" for UTC
 	runtimeMode string
 	stateTTL    time.Duration
 }

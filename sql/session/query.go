@@ -55,7 +55,7 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 	defer n.substituted.maskIn(&err)
 	switch s := s.(type) {
 	case *parse.Query:
-		return n.query(ctx, s, to)
+		return n.query(ctx, s, to, n.timeZone)
 	case *parse.CreateView:
 		if _, err := bind.Query(ctx, s.Query, n); err != nil {
 			return err

@@ -48,6 +48,9 @@ func (n *Session) digest(statements ...string) string {
 		}
 		fmt.Fprint(h, s)
 	}
+	if n.timeZone != "" {
+		fmt.Fprintf(h, ";\ntime zone %s", n.timeZone)
+	}
 	if n.stateTTL > 0 {
 		fmt.Fprintf(h, ";\nstate TTL %s", n.stateTTL)
 	}

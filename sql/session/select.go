@@ -14,8 +14,8 @@ import (
 	"github.com/weirflow/weir/sql/session/host"
 )
 
-// query runs a SELECT, and passes its rows to an output.
-func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
+// query runs a SELECT, and passes its rows to an output. zone is as for [inTimeZone].
+func (n *Session) query(ctx context.Context, q *parse.Query, to Output, zone string) error {
 	p, err := n.compileQuery(ctx, q)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func (n *Session) query(ctx context.Context, q *parse.Query, to Output) error {
 		memory := mempool.Reserve(ctx, "the updating result", "add ORDER BY with LIMIT, or print the changes with -o json")
 		to = &reservingOutput{Output: to, memory: memory, perRow: 64}
 	}
-	return n.runQuery(ctx, p, to, nil)
+	return n.runQuery(ctx, p, inTimeZone(to, zone), nil)
 }
 
 // runQuery runs the plan of a SELECT as a job without checkpoints. profile, unless nil, measures its operators.

@@ -19,7 +19,7 @@ import (
 // setting is an option that SET changes. The keys are those of Flink.
 type setting struct {
 	key, alias string
-	// get returns "" if the option has its default value, and set("") restores the default.
+	// set("") restores the default.
 	get func(o *Options) string
 	set func(o *Options, value string) error
 }
@@ -41,7 +41,7 @@ var settings = []setting{
 		get: func(o *Options) string { return o.Job },
 		set: func(o *Options, v string) error { o.Job = v; return CheckJobName(v) }},
 	{key: "table.exec.state.ttl", get: getStateTTL, set: setStateTTL},
-	fixedSetting("table.local-time-zone", "UTC"),
+	{key: "table.local-time-zone", alias: "timezone", get: func(o *Options) string { return cmp.Or(o.timeZone, "UTC") }, set: setTimeZone},
 }
 
 // fixedSetting is a setting that has only one supported value.
@@ -165,7 +165,7 @@ func (n *Session) set(s *parse.Set, to Output) error {
 	case err != nil:
 		return parse.Errorf(o.Place, "", "'%.100s' is not a valid value for '%s': %v", o.Value, o.Key, err)
 	}
-	if found.get(n.initialOptions()) == "" {
+	if found.get(n.initialOptions()) == found.get(&Options{}) {
 		n.Options = next
 	}
 	return nil

@@ -2,12 +2,14 @@ package session
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -15,17 +17,23 @@ import (
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
-	"github.com/weirflow/weir/sql/session/rowjson"
 	"github.com/weirflow/weir/table"
 )
 
 // sinkDriver returns the connector that writes a table.
 func (n *Session) sinkDriver(t *parse.CreateTable) (*connector.Driver, error) {
 	driver, err := n.driver(t)
-	if driver == nil && err == nil {
-		driver = &connector.Driver{Name: "file", Takes: flow.Appends}
+	switch {
+	case err != nil:
+		return nil, err
+	case driver == nil:
+		return &connector.Driver{Name: "file", Takes: flow.Appends}, nil
+	case driver.Write != nil && format.IsChangelog(formatName(t)):
+		changelog := *driver
+		changelog.Takes = flow.AllChanges
+		return &changelog, nil
 	}
-	return driver, err
+	return driver, nil
 }
 
 // sinkOf describes a table to the compiler.
@@ -36,7 +44,7 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 	}
 	var stored table.Schema
 	for _, c := range t.Columns {
-		if c.As == nil {
+		if c.Writable() {
 			stored.Columns = append(stored.Columns, table.Column{Name: c.Name})
 		}
 	}
@@ -49,6 +57,7 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 	}
 	// Two subtasks that write one key in the same transaction would each keep their row, or deadlock.
 	s.Table, s.Partitioned = strings.Join(t.Name, "."), driver.Into != nil && s.Key != nil
+	s.UpdateBefore = driver.Write != nil && format.IsChangelog(formatName(t))
 	return s, nil
 }
 
@@ -84,30 +93,33 @@ func (n *Session) insertGraph(p *physical.Plan, inserts []*parse.Insert) (*graph
 	var env exec.Env
 	var names []string
 	for i, s := range inserts {
-		target, err := n.target(s, sinks[i])
+		t, err := n.targetTable(s)
+		if err != nil {
+			return nil, err
+		}
+		target, err := n.target(t, s.Place, sinks[i].Columns())
 		if err != nil {
 			return nil, err
 		}
 		env.Targets, names = append(env.Targets, target), append(names, strings.Join(s.Table, "."))
 	}
+	if err := n.openDeadLetters(p); err != nil {
+		return nil, err
+	}
 	return newGraph("insert into "+strings.Join(names, ", "), p, env)
 }
 
-// target opens the sink of an INSERT.
-func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target, error) {
-	t, err := n.targetTable(s)
-	if err != nil {
-		return nil, err
-	}
+// target opens the sink of a table, for rows with the given columns.
+func (n *Session) target(t *parse.CreateTable, at parse.Place, rows []table.Column) (exec.Target, error) {
 	driver, err := n.sinkDriver(t)
 	if err != nil {
 		return nil, err
 	}
-	d, own, err := n.definition(t)
+	d, _, err := n.definition(t)
 	if err != nil {
 		return nil, err
 	}
-	name, key, columns := strings.Join(t.Name, "."), sink.Sink.Key, slices.Clone(sink.Columns())
+	columns := slices.Clone(rows)
 	for i, names := 0, declaredNames(t); i < len(columns); i++ {
 		// The key of a message may be NULL, but not that of a lake table. A database checks its own keys.
 		columns[i].Optional = !slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool {
@@ -119,76 +131,65 @@ func (n *Session) target(s *parse.Insert, sink *physical.Operator) (exec.Target,
 		columns[i].Name = cmp.Or(names[columns[i].Name], columns[i].Name)
 	}
 	var target exec.Target
-	switch format := own["format"]; {
-	case driver.Append != nil && (driver.Into == nil || len(key) == 0):
+	switch {
+	case driver.Append != nil && (driver.Into == nil || len(t.Key) == 0):
+		ignoreFormats(d)
 		var to operator.Sink[connector.Row]
 		to, err = driver.Append(d)
-		target = appendTarget(to, name, columns)
+		target = appendTarget(to, d.Name, columns)
 	case driver.Into != nil:
+		ignoreFormats(d)
 		target, err = changeTarget(driver, d, columns)
 	case driver.Name == "file":
-		target, err = fileTarget(d, format, columns)
-	case format != "json" && format != "":
-		return nil, parse.Errorf(s.Place, name, "has the format %q, which its connector cannot write", format).
-			Instead("set format = 'json'")
+		target, err = fileTarget(d, formatName(t), columns)
 	case driver.Write == nil:
-		return nil, parse.Errorf(s.Place, name, "has the connector %s, which can only be read", driver.Name)
-	case (driver.Name == "upsert-kafka" || driver.Name == "upsert-stream") && key == nil:
-		return nil, parse.Errorf(t.Place, name, "has no primary key, which upserts require").
-			Instead("add PRIMARY KEY (column) NOT ENFORCED to the table")
+		return nil, parse.Errorf(at, d.Name, "has the connector %s, which can only be read", driver.Name)
 	default:
-		target, err = messageTarget(driver, d, columns, key, own["key.format"])
+		target, err = messageTarget(t, driver, d, columns)
 	}
 	if err == nil {
-		err = d.Unknown()
+		err = n.checkOptions(d)
 	}
 	return target, atOption(t, err)
 }
 
-// messageTarget writes each row as a JSON message. With a key, a deletion is a message without a value.
-func messageTarget(driver *connector.Driver, d *connector.Definition, columns []table.Column, key []int, keyFormat string) (
-	exec.Target, error,
-) {
+// messageTarget writes each row as a message.
+func messageTarget(t *parse.CreateTable, driver *connector.Driver, d *connector.Definition, columns []table.Column) (exec.Target, error) {
 	sink, err := driver.Write(d)
 	if err != nil {
 		return nil, err
 	}
-	var keyColumns []table.Column
-	for _, i := range key {
-		keyColumns = append(keyColumns, columns[i])
-	}
-	encodeKey, err := newKeyEncoder(keyFormat, keyColumns)
-	if err != nil {
-		return nil, err
-	}
-	values := rowjson.New(columns)
-	return checked(sink, d.Name, columns, func(c *table.Chunk, row int) (m connector.Message, err error) {
-		if key != nil {
-			part := table.Chunk{Rows: c.Rows}
-			for _, i := range key {
-				part.Columns = append(part.Columns, c.Columns[i])
-			}
-			if m.Key, err = encodeKey(&part, row); err != nil {
-				return m, err
-			}
+	declared := d.Schema
+	if d.Schema.Columns = slices.Clone(columns); strings.Contains(formatName(t)+d.Option("key.format"), "avro") {
+		for i, c := range columns { // Nullability changes the encoding, so it must be as for reading.
+			d.Schema.Columns[i].Optional = declared.Columns[declared.Find(c.Name)].Optional
 		}
-		if c.Back(row) {
-			if m.Change = flow.Deleted; key != nil {
-				return m, nil
+	}
+	mapping, err := openFormats(t, driver, d)
+	if d.Schema = declared; err == nil {
+		_, err = mapping.NewEncoder()
+	}
+	return exec.Records(sink, func() exec.Recorder[connector.Message] {
+		e, _ := mapping.NewEncoder() // It has succeeded before.
+		return withNotNull(d.Name, columns, func(c *table.Chunk, row int) (connector.Message, error) {
+			m, err := e.Encode(c, row)
+			if _, classified := errors.AsType[*flow.Failure](err); err != nil && !classified {
+				err = &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("a row cannot be written to table %s: %v", d.Name, err)}
 			}
-		}
-		m.Value, err = values.Append(nil, c, row)
-		return m, err
-	}), nil
+			return m, err
+		})
+	}), err
 }
 
 // fileTarget writes files to a directory.
-func fileTarget(d *connector.Definition, format string, columns []table.Column) (exec.Target, error) {
+func fileTarget(d *connector.Definition, fileFormat string, columns []table.Column) (exec.Target, error) {
+	d.Ignore("key.format", "has no effect with this connector; remove it")
 	options := d.Options("")
-	delete(options, "follow")
-	delete(options, "source.monitor-interval")
-	if format != "" {
-		options["format"] = format
+	for _, option := range []string{"follow", "source.monitor-interval", "key.format", "value.format"} {
+		delete(options, option)
+	}
+	if fileFormat != "" {
+		options["format"] = fileFormat
 	}
 	sink, err := file.DefinedSink(connector.Define(d.Name, table.Schema{Columns: columns}, options))
 	if err != nil {
@@ -220,9 +221,13 @@ func changeTarget(driver *connector.Driver, d *connector.Definition, columns []t
 	}), nil
 }
 
-// checked is [exec.Records] for a table whose NOT NULL constraints are enforced. A retraction is exempt, because it
-// may carry only the key.
-func checked[T any](to operator.Sink[T], name string, columns []table.Column, record func(*table.Chunk, int) (T, error)) exec.Target {
+// checked is [exec.Records] for a stateless conversion, and a table whose NOT NULL constraints are enforced.
+func checked[T any](to operator.Sink[T], name string, columns []table.Column, record exec.Recorder[T]) exec.Target {
+	return exec.Records(to, func() exec.Recorder[T] { return withNotNull(name, columns, record) })
+}
+
+// withNotNull enforces the NOT NULL constraints of a table. A retraction is exempt, because it may carry only the key.
+func withNotNull[T any](name string, columns []table.Column, record exec.Recorder[T]) exec.Recorder[T] {
 	var required []int
 	for i, c := range columns {
 		if !c.Optional {
@@ -230,9 +235,9 @@ func checked[T any](to operator.Sink[T], name string, columns []table.Column, re
 		}
 	}
 	if required == nil {
-		return exec.Records(to, record)
+		return record
 	}
-	return exec.Records(to, func(c *table.Chunk, row int) (none T, _ error) {
+	return func(c *table.Chunk, row int) (none T, _ error) {
 		for _, i := range required {
 			if c.Columns[i].Null(row) && !c.Back(row) {
 				return none, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("the column %q of table %s is NOT NULL or part of "+
@@ -240,5 +245,5 @@ func checked[T any](to operator.Sink[T], name string, columns []table.Column, re
 			}
 		}
 		return record(c, row)
-	})
+	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -21,18 +20,16 @@ import (
 type connectorTable struct {
 	connector.TableProvider
 	properties table.Properties
-	bad        operator.BadPolicy
+	*badRecordHandling
+	lookupHandling
 }
 
 // Properties implements [connector.TableProvider].
 func (t *connectorTable) Properties() table.Properties { return t.properties }
 
-// BadPolicy implements [exec.BadRecordTable].
-func (t *connectorTable) BadPolicy() operator.BadPolicy { return t.bad }
-
 // unbounded returns a table that is planned as a stream, although its source ends.
 func unbounded(t connector.TableProvider) *connectorTable {
-	return &connectorTable{TableProvider: t, properties: table.Properties{Unbounded: true}}
+	return &connectorTable{TableProvider: t, properties: table.Properties{Unbounded: true}, badRecordHandling: &badRecordHandling{}}
 }
 
 // driver returns the connector that a table names, or nil for a fixed set of files.
@@ -70,14 +67,14 @@ func (n *Session) driver(t *parse.CreateTable) (*connector.Driver, error) {
 }
 
 // ownOptions are those that SQL handles itself.
-var ownOptions = append([]string{"connector", "format", "value.format", "key.format", "history", historyUntil, historyOverlap,
+var ownOptions = append([]string{"connector", "history", historyUntil, historyOverlap,
 	"scan.watermark.idle-timeout"}, badRecordOptions...)
 
 // definition returns the descriptor of a table for its connector, and separately the options that SQL handles itself.
 func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own map[string]string, err error) {
 	s := table.Schema{Key: t.Key}
 	for _, c := range t.Columns {
-		if c.As != nil || c.From != "" {
+		if c.As != nil {
 			continue
 		}
 		typ := catalog.StoredType(c.Type)
@@ -87,20 +84,17 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 		}
 		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !catalog.NotNull(t, &c)})
 	}
-	if err := s.Validate(); err != nil && len(t.Columns) > 0 {
+	if err := s.Validate(); err != nil && slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
 		return nil, nil, parse.Errorf(t.Place, strings.Join(t.Name, "."), "is not a valid table: %v", err)
 	}
 	own = map[string]string{}
 	options := map[string]string{}
 	for _, o := range t.Options {
-		if slices.Contains(ownOptions, o.Key) {
+		if slices.Contains(ownOptions, o.Key) || strings.HasPrefix(o.Key, lookupPrefix) {
 			own[o.Key] = o.Value
 		} else if options[o.Key], err = n.option(o); err != nil {
 			return nil, nil, err
 		}
-	}
-	if f := own["value.format"]; f != "" {
-		own["format"] = f
 	}
 	return connector.Define(strings.Join(t.Name, "."), s, options), own, nil
 }
@@ -125,6 +119,7 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err != nil {
 		return nil, err
 	}
+	t = scanned(t, driver)
 	d, own, err := n.definition(t)
 	if err != nil {
 		return nil, err
@@ -134,45 +129,69 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err != nil {
 		return nil, atOption(t, err)
 	}
-	opened, err := openTable(ctx, driver, d, own["format"])
+	opened, err := openTable(ctx, t, driver, d)
 	if err != nil {
 		return nil, atOption(t, err)
 	}
 	if len(opened.Schema().Columns) == 0 {
 		return nil, withoutColumns(t)
 	}
-	if err := d.Unknown(); err != nil {
+	if err := n.checkOptions(d); err != nil {
 		return nil, atOption(t, err)
 	}
 	skip := ""
 	if driver.Open == nil {
 		skip = "'bad-records' = 'skip'"
 	}
-	bad, err := badPolicy(options, skip)
+	bad, err := newBadRecordHandling(options, skip)
 	if err != nil {
 		return nil, atOption(t, err)
 	}
 	provider := connector.ProviderOf(opened)
 	properties := provider.Properties()
+	if m, ok := opened.(*messageTable); ok && m.retracting() {
+		properties.Unbounded, properties.Retracting = true, true
+	}
 	properties.Unbounded, properties.IdleTimeout = properties.Unbounded || n.testing.live, cmp.Or(idle, properties.IdleTimeout)
 	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {
 		return nil, atOption(t, err)
 	}
-	return &connectorTable{provider, properties, bad}, nil
+	lookups, err := newLookupHandling(t.Options, opened, bad, reopener(d, driver.Open))
+	return &connectorTable{provider, properties, bad, lookups}, atOption(t, err)
 }
 
-func openTable(ctx context.Context, driver *connector.Driver, d *connector.Definition, format string) (connector.Table, error) {
+// scanned returns the definition of the rows that a table's connector reads.
+func scanned(t *parse.CreateTable, driver *connector.Driver) *parse.CreateTable {
+	if hasUpserts(t, driver) {
+		return catalog.WithChangeColumns(t)
+	}
+	return t
+}
+
+// checkOptions rejects the options that a connector does not know, and warns about those that have no effect.
+func (n *Session) checkOptions(d *connector.Definition) error {
+	for _, warning := range d.Ignored() {
+		n.WarnOnce(fmt.Sprintf("table %s: %v", d.Name, warning))
+	}
+	return d.Unknown()
+}
+
+// ignoreFormats accepts the formats of a table whose connector has no messages.
+func ignoreFormats(d *connector.Definition) {
+	for _, option := range []string{"format", "value.format", "key.format"} {
+		d.Ignore(option, "has no effect with this connector; remove it")
+	}
+}
+
+func openTable(ctx context.Context, t *parse.CreateTable, driver *connector.Driver, d *connector.Definition) (connector.Table, error) {
 	switch {
 	case driver.Open != nil:
+		ignoreFormats(d)
 		return driver.Open(ctx, d)
 	case driver.Read == nil:
 		return nil, &connector.OptionError{Option: "connector", Reason: fmt.Sprintf("is %s, which can only be written", driver.Name)}
 	}
-	messages, err := driver.Read(d)
-	if err == nil && format != "" && format != "json" {
-		err = &connector.OptionError{Option: "format", Reason: fmt.Sprintf("is %q, but messages can be read only as json", format)}
-	}
-	return &messageTable{d.Schema, messages}, err
+	return openMessages(ctx, t, driver, d)
 }
 
 // Watermark returns the WATERMARK clause of a table's view, or nil.

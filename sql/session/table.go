@@ -14,7 +14,6 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/file"
-	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -59,20 +58,24 @@ func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []tabl
 	if err == nil && t.Of == nil && !t.Declared && !n.legacy { // A table with a name may be written too.
 		err = file.CheckReading(d)
 	}
-	if files.bad = bad; err == nil {
+	if files.badRecordHandling = bad; err == nil {
 		files.Table, err = file.OpenDefined(ctx, d)
 	}
 	if err != nil {
 		return files, err
 	}
 	for _, warning := range files.Warnings() {
-		n.warnOnce(strings.ReplaceAll(warning, path, t.Path))
+		n.WarnOnce(strings.ReplaceAll(warning, path, t.Path))
 	}
-	return files, nil
+	reopen := reopener(d, func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+		return file.OpenDefined(ctx, d)
+	})
+	files.lookupHandling, err = newLookupHandling(t.Options, files.Table, bad, reopen)
+	return files, err
 }
 
-// warnOnce shows a warning about files, which each statement opens several times.
-func (n *Session) warnOnce(text string) {
+// WarnOnce implements [bind.WarningCatalog].
+func (n *Session) WarnOnce(text string) {
 	if n.warned == nil {
 		n.warned = map[string]bool{}
 	}
@@ -83,10 +86,12 @@ func (n *Session) warnOnce(text string) {
 }
 
 // fileDefinition divides the options of files between their connector and the policy for bad records.
-func fileDefinition(path string, options []parse.Option, columns []table.Column) (*connector.Definition, operator.BadPolicy, error) {
+func fileDefinition(path string, options []parse.Option, columns []table.Column) (*connector.Definition, *badRecordHandling, error) {
 	all := optionMap(options)
-	bad, err := badPolicy(connector.Define("", table.Schema{}, all), "ignore_errors = true")
-	maps.DeleteFunc(all, func(key, _ string) bool { return key == "connector" || slices.Contains(badRecordOptions, key) })
+	bad, err := newBadRecordHandling(connector.Define("", table.Schema{}, all), "ignore_errors = true")
+	maps.DeleteFunc(all, func(key, _ string) bool {
+		return key == "connector" || slices.Contains(badRecordOptions, key) || strings.HasPrefix(key, lookupPrefix)
+	})
 	all["path"] = path
 	return connector.Define("", table.Schema{Columns: columns}, all), bad, err
 }
@@ -94,23 +99,27 @@ func fileDefinition(path string, options []parse.Option, columns []table.Column)
 // fileTable is a fixed set of files.
 type fileTable struct {
 	*file.Table
-	bad operator.BadPolicy
+	*badRecordHandling
+	lookupHandling
 }
-
-// BadPolicy implements [exec.BadRecordTable].
-func (t fileTable) BadPolicy() operator.BadPolicy { return t.bad }
 
 // Pin implements [physical.InferredTable].
 func (t fileTable) Pin(columns []table.Column) logical.Table {
-	return fileTable{t.WithInferred(columns), t.bad}
+	t.Table = t.WithInferred(columns)
+	return t
 }
 
 // tableView returns the view through which a table with a connector is read. The files may not exist yet, so their
 // columns are checked only when the table is read.
 func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
-	switch driver, err := n.driver(t); {
+	driver, err := n.driver(t)
+	metadata := slices.IndexFunc(t.Columns, func(c parse.ColumnDefinition) bool { return c.From != "" })
+	switch {
 	case err != nil:
 		return nil, err
+	case metadata >= 0 && (driver == nil || driver.Topic == nil):
+		return nil, parse.Errorf(t.Columns[metadata].Place, t.Columns[metadata].Name, "is a metadata column, which only topics and streams have").
+			Instead("remove it")
 	case driver == nil:
 		view, err := catalog.FileView(t, true)
 		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], t.Options, nil)
@@ -118,7 +127,7 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 	case len(t.Columns) == 0 && driver.Open == nil:
 		return nil, withoutColumns(t)
 	}
-	return catalog.ConnectorView(t)
+	return catalog.ConnectorView(scanned(t, driver))
 }
 
 // inferFileTypes makes the tables over files cast inferred types until restore is called, as the plans of version

@@ -228,3 +228,17 @@ func TestStopEndsTemporalFilterOfBoundedInput(t *testing.T) {
 		t.Errorf("the changes are %q, want only the insertion", got)
 	}
 }
+
+// TestTimestampDiffFilter compares the temporal filter with the function itself, on both sides of zero.
+func TestTimestampDiffFilter(t *testing.T) {
+	events, source := streamed(t, "e", "SELECT i, now() + i * INTERVAL '12 hours' AS at FROM generate_series(-5, 5, 2) i", "", 1)
+	s := Session{Options: Options{Drivers: []connector.Driver{source}}}
+	for _, condition := range []string{"< 0", "<= 0", "> -1", ">= 1", "< -1", "> 1"} {
+		query := events + "; SELECT i FROM e WHERE timestampdiff(DAY, now(), at) " + condition
+		got, err := addedLive(t, query, s)
+		want, batchErr := ask(t, query, s)
+		if slices.Sort(want); err != nil || batchErr != nil || len(want) == 0 || !slices.Equal(got, want) {
+			t.Errorf("%s: the rows are %q, %v; want %q, %v", condition, got, err, want, batchErr)
+		}
+	}
+}

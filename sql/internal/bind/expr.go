@@ -417,7 +417,15 @@ func castToCommonType(what string, all []*logical.Expr) (t table.Type, err error
 	return t, nil
 }
 
+// precisionUnits has the precisions of timestamps to which a cast can truncate, as it does in Flink.
+var precisionUnits = map[int]string{0: "second", 3: "milliseconds"}
+
 func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
+	if args := e.Type.Args; len(args) == 1 && precisionUnits[args[0]] != "" && isTimestamp(typeNames[e.Type.Name].Of()) {
+		exact := *e
+		exact.Type = &parse.Type{Place: e.Type.Place, Name: e.Type.Name}
+		return s.call(&parse.Call{Place: e.Place, Name: "date_trunc", Args: []parse.Expr{&parse.String{Place: e.Place, Text: precisionUnits[args[0]]}, &exact}})
+	}
 	x, err := s.bind(e.X)
 	if err != nil {
 		return nil, err

@@ -64,6 +64,9 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 			"is in FOR SYSTEM_TIME AS OF, which is supported only on the right side of a join").
 			Instead("join the table, or remove the clause")
 	}
+	if t.Name != nil && t.Options != nil {
+		return p.hintedTable(t)
+	}
 	if len(t.Name) == 1 {
 		if w := p.with[t.Name[0]]; w != nil {
 			return p.readCTE(t, w)
@@ -160,6 +163,9 @@ func (p *binder) view(t *parse.Table, v *parse.CreateView) (logical.Node, *scope
 	n, s, err := p.viewOrCTE(t, v.Query, &cte{}, parse.Alias{Name: v.Name[len(v.Name)-1], Columns: v.Columns})
 	if err == nil {
 		n, err = p.addWatermark(n, v)
+	}
+	if err == nil {
+		n = p.normalizeUpserts(n, s, v)
 	}
 	if inner, ok := errors.AsType[*parse.Error](err); ok {
 		return nil, nil, parse.Errorf(t.Place, qualifiedName(t.Name), "cannot be read: in its definition, %v", inner)

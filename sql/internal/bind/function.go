@@ -23,6 +23,9 @@ func (s *scope) call(e *parse.Call) (logical.Expr, error) {
 	case e.Star || e.Distinct || e.OrderBy != nil || e.Filter != nil || e.Within != nil:
 		return nil, parse.Errorf(e.Place, e.Name, "is not an aggregate function, so it does not take *, DISTINCT, ORDER BY or FILTER")
 	}
+	if x := s.groupWindowBound(e); x != nil {
+		return x, nil
+	}
 	args, err := s.bindAll(e.Args)
 	if err != nil {
 		return nil, err

@@ -60,8 +60,29 @@ func scopeOf(name string, columns []table.Column) *scope {
 
 // find resolves a name in this query, or else in an enclosing one.
 func (s *scope) find(n *parse.Name) (logical.Expr, error) {
+	if x, err := s.searchOutwards(n, (*scope).lookup); x != nil || err != nil {
+		return x, err
+	}
+	if i := aliasIndex(s.aliases, n); i >= 0 {
+		return s.aliases[i].Expr, nil
+	}
+	if x, err := s.nestedName(n); x != nil || err != nil {
+		return x, err
+	}
+	if c, err := s.searchOutwards(n, (*scope).findLoosely); c != nil || err != nil {
+		return c, err
+	}
+	if len(n.Parts) > 2 {
+		return nil, parse.Errorf(n.Place, strings.Join(n.Parts, "."), "has too many qualifiers").
+			Instead("write table.column, with an alias if two tables have the same name")
+	}
+	return s.column(n)
+}
+
+// searchOutwards returns a column of the nearest scope in which search finds it, or nil.
+func (s *scope) searchOutwards(n *parse.Name, search func(*scope, *parse.Name) (*logical.Column, error)) (none logical.Expr, _ error) {
 	for of := s; of != nil; of = of.parent {
-		c, err := of.lookup(n)
+		c, err := search(of, n)
 		switch {
 		case err != nil:
 			return nil, err
@@ -71,20 +92,7 @@ func (s *scope) find(n *parse.Name) (logical.Expr, error) {
 			return &correlated{c, of.level}, nil
 		}
 	}
-	if i := aliasIndex(s.aliases, n); i >= 0 {
-		return s.aliases[i].Expr, nil
-	}
-	if x, err := s.nestedName(n); x != nil || err != nil {
-		return x, err
-	}
-	if c, err := s.findLoosely(n); c != nil || err != nil {
-		return c, err
-	}
-	if len(n.Parts) > 2 {
-		return nil, parse.Errorf(n.Place, strings.Join(n.Parts, "."), "has too many qualifiers").
-			Instead("write table.column, with an alias if two tables have the same name")
-	}
-	return s.column(n)
+	return none, nil
 }
 
 // findLoosely resolves a name whose qualifier differs in case from that of its table, or is the source of its column.

@@ -1,9 +1,11 @@
 package bind
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
@@ -100,4 +102,24 @@ func singleGroupExpr(g parse.Group) parse.Expr {
 		return nil
 	}
 	return g.Sets[0][0]
+}
+
+var windowBoundCall = regexp.MustCompile(`^(?:tumble|hop|session)_(start|end|rowtime|proctime)$`)
+
+// groupWindowBound binds a call such as TUMBLE_END(…) within an expression. It returns nil for other calls, and if the
+// query has no group window.
+func (s *scope) groupWindowBound(e *parse.Call) logical.Expr {
+	m := windowBoundCall.FindStringSubmatch(e.Name)
+	if m == nil {
+		return nil
+	}
+	column := func(name string) parse.Expr { return &parse.Name{Place: e.Place, Parts: []string{groupWindow, name}} }
+	bound := column("window_" + m[1])
+	if strings.HasSuffix(m[1], "time") {
+		bound = &parse.Binary{Place: e.Place, Op: "-", Left: column("window_end"), Right: parse.Template("INTERVAL '1 millisecond'", e.Place)}
+	}
+	if x, err := s.bind(bound); err == nil {
+		return x
+	}
+	return nil
 }

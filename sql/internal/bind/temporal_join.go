@@ -66,30 +66,29 @@ func isProcessingTime(e logical.Expr, n logical.Node) bool {
 		return isProcessingTime(e, n.Input)
 	case *logical.Watermark:
 		return isProcessingTime(e, n.Input)
-	case *logical.Join:
-		return c.Index < len(n.Left.Columns()) && isProcessingTime(e, n.Left)
+	case *logical.Join, *logical.TableLookup, *logical.TemporalJoin, *logical.ProjectSet:
+		left := *n.Children()[0]
+		return c.Index < len(left.Columns()) && isProcessingTime(e, left)
 	}
 	return false
 }
 
 // joinAsOf binds a join with FOR SYSTEM_TIME AS OF. A bounded table without versions has the same rows at all times.
 func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *scope) (logical.Node, *scope, error) {
-	word := parse.Print(t.AsOf)
-	at, err := p.open(ls).bind(t.AsOf)
-	if err != nil {
-		return nil, nil, err
-	}
-	if !isTime(at.Type()) {
-		return nil, nil, parse.Errorf(t.AsOf.At(), word, "has the type %s, which is not a timestamp", typeLabel(at.Type())).
-			Instead("use a timestamp column or PROCTIME()")
-	}
-	always := *t
+	word, always := parse.Print(t.AsOf), *t
 	always.AsOf = nil
 	right, rs, err := p.relation(&always)
 	if err != nil {
 		return nil, nil, err
 	}
+	at, err := p.asOfTime(t, right, ls, rs)
+	if err != nil {
+		return nil, nil, err
+	}
 	v, now := p.versionsOf(t, right), isProcessingTime(at, left)
+	if now && logical.HasUnboundedInput(left) && p.isLookupTable(t, right) {
+		return p.joinLookup(f, left, right, ls, rs)
+	}
 	column, isColumn := at.(*logical.Column)
 	switch kind := joinKinds[f.Kind]; {
 	case v == nil && !logical.HasUnboundedInput(right):
@@ -97,7 +96,7 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	case kind != logical.Inner && kind != logical.Left:
 		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN")
 	case now:
-		if v != nil {
+		if v != nil && upsertsOf(right) == nil {
 			right = v.latest(right)
 		}
 		return p.joinBound(f, left, right, ls, rs, logical.HasUnboundedInput(right))
@@ -110,6 +109,22 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	}
 	return p.joinVersions(f, &logical.TemporalJoin{Place: f.Place, Left: left, Right: right, Times: [2]int{column.Index, v.time},
 		Outer: joinKinds[f.Kind] == logical.Left}, v, ls, rs)
+}
+
+// asOfTime binds the time of FOR SYSTEM_TIME AS OF. As in Flink, the processing time may be a column of either side.
+func (p *binder) asOfTime(t *parse.Table, right logical.Node, ls, rs *scope) (logical.Expr, error) {
+	at, err := p.open(ls).bind(t.AsOf)
+	if err != nil {
+		if own, missing := p.open(rs).bind(t.AsOf); missing == nil && isProcessingTime(own, right) {
+			return &logical.Call{Place: t.AsOf.At(), Name: "proctime", DataType: table.Instant.Of()}, nil
+		}
+		return nil, err
+	}
+	if !isTime(at.Type()) {
+		return nil, parse.Errorf(t.AsOf.At(), parse.Print(t.AsOf), "has the type %s, which is not a timestamp", typeLabel(at.Type())).
+			Instead("use a timestamp column or PROCTIME()")
+	}
+	return at, nil
 }
 
 func isTimestamp(t table.Type) bool { return t.Kind == table.Timestamp || t.Kind == table.Instant }
@@ -155,10 +170,17 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	for i, c := range n.Columns() {
 		s.names[i].Column.Optional = c.Optional
 	}
+	items := logical.Identity(n.Columns())
+	if upserts := upsertsOf(n.Right); upserts != nil {
+		n.Right, n.Upserts, n.ChangeTime = upserts, true, len(rs.names)+1
+		rest = slices.Insert(rest, 0, logical.Expr(logical.BoolCall(f.Place, "not", logical.Identity(n.Columns())[len(items)].Expr)))
+		if !n.Outer {
+			return &logical.Project{Input: logical.WithFilter(n, rest), Items: items}, s, nil
+		}
+	}
 	if !n.Outer || len(rest) == 0 {
 		return logical.WithFilter(n, rest), s, nil
 	}
-	items := logical.Identity(n.Columns())
 	for i := width; i < len(items); i++ {
 		items[i].Expr = &logical.Case{Place: f.Place, When: []logical.When{{If: logical.And(rest), Then: items[i].Expr}},
 			DataType: items[i].Type()}

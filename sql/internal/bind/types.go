@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -78,6 +79,7 @@ func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 		if err := to.Value.SetText(t, 0, text); err != nil {
 			return nil, parse.Errorf(c.Place, "", "%v", err)
 		}
+		to.Local = t.Kind == table.Instant && !function.HasZone(text)
 		return to, nil
 	}
 	return &logical.Call{Place: c.Place, Name: "cast", Args: []logical.Expr{e}, DataType: t}, nil

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -40,6 +41,17 @@ func ConnectorView(t *parse.CreateTable) (*parse.CreateView, error) {
 	return viewOver(t, &parse.Table{Place: t.Place, Name: append([]string{connectorSchema}, t.Name...)})
 }
 
+// WithChangeColumns returns a table of upserts with the hidden columns by which the binder applies them.
+func WithChangeColumns(t *parse.CreateTable) *parse.CreateTable {
+	column := func(name, typ, metadata string) parse.ColumnDefinition {
+		return parse.ColumnDefinition{Place: t.Place, Name: name, Type: &parse.Type{Place: t.Place, Name: typ}, From: metadata}
+	}
+	changes := *t
+	changes.Columns = append(slices.Clip(t.Columns), column(bind.DeletedColumn, "boolean", "deleted"),
+		column(bind.ChangeTimeColumn, "timestamptz", "timestamp"), column(bind.PartitionColumn, "integer", "partition"))
+	return &changes
+}
+
 // viewOver returns a view that casts the stored columns of a table to their declared types, and adds the computed
 // columns.
 func viewOver(t *parse.CreateTable, rows *parse.Table) (*parse.CreateView, error) {
@@ -48,10 +60,7 @@ func viewOver(t *parse.CreateTable, rows *parse.Table) (*parse.CreateView, error
 	computed := &parse.Select{Place: t.Place}
 	for _, c := range t.Columns {
 		column := &parse.Name{Place: c.Place, Parts: []string{c.Name}}
-		switch {
-		case c.From != "":
-			return nil, parse.Errorf(c.Place, c.Name, "is a metadata column, which is not supported").Instead("remove it")
-		case c.As != nil:
+		if c.As != nil {
 			computed.Items = append(computed.Items, parse.Item{Expr: c.As, Name: c.Name})
 			continue
 		}
@@ -105,9 +114,13 @@ func fieldsOf(name string, column parse.Expr, t *parse.Type) (all []parse.Item) 
 	return all
 }
 
+// widerTypes has the types of Flink that a table may declare, with the types that hold their values.
+var widerTypes = map[string]string{"char": "text", "character": "text", "tinyint": "smallint", "binary": "bytea", "varbinary": "bytea"}
+
 // StoredType returns the type with which a column is stored: without lengths and time precisions.
 func StoredType(t *parse.Type) parse.Type {
 	typ := *t
+	typ.Name = cmp.Or(widerTypes[typ.Name], typ.Name)
 	if typ.Name != "numeric" && typ.Name != "decimal" {
 		typ.Args = nil
 	}

@@ -13,7 +13,6 @@ func TestFileView(t *testing.T) {
 		{definition: "(a varchar(3), b AS a || 'x', c numeric(5, 2)) WITH (connector = 'filesystem', path = 'p', format = 'csv')",
 			query: "SELECT a AS a, a || 'x' AS b, c AS c FROM (SELECT a::varchar AS a, c::numeric(5, 2) AS c FROM read_csv('p'))"},
 		{definition: "(a int) WITH (format = 'csv')", err: "has no path"},
-		{definition: "(a int METADATA FROM 'offset') WITH (path = 'p')", err: "is a metadata column"},
 	} {
 		statements, err := parse.Parse("CREATE TABLE t " + c.definition + ";" + c.query)
 		if err != nil {

@@ -3,14 +3,16 @@ package evolve
 import (
 	"slices"
 
+	"github.com/weirflow/weir/sql/internal/bind"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/table"
 )
 
 // canReplay reports whether an operator can re-emit its current result from its state.
 func canReplay(o *physical.Operator) bool {
 	switch o.Kind {
-	case physical.GroupAggregate, physical.TopN:
+	case physical.GroupAggregate, physical.TopN, physical.ChangelogNormalize:
 		return o.Retracting()
 	case physical.MaterializeExprs:
 		return true
@@ -52,6 +54,8 @@ func (m *matcher) closure(vertices []*vertex) {
 					set(&from.replay)
 				case from.op.Retracting() || !from.op.Unbounded, from.op.Kind == physical.Expand: // Expand emits its seed rows once.
 					set(&from.restart)
+				case needsAllUpserts(v.op) && slices.ContainsFunc(from.op.Columns(), isDeletedColumn):
+					set(&from.restart)
 				}
 			}
 		}
@@ -77,3 +81,10 @@ func (m *matcher) mustRestart(v *vertex) bool {
 	}
 	return slices.ContainsFunc(v.edges(), func(e *edge) bool { return !e.continued || e.from.resends() })
 }
+
+// needsAllUpserts reports whether an operator builds a table from upserts, of which the later ones do not suffice.
+func needsAllUpserts(o *physical.Operator) bool {
+	return o.Kind == physical.ChangelogNormalize || o.Kind == physical.TemporalJoin
+}
+
+func isDeletedColumn(c table.Column) bool { return c.Name == bind.DeletedColumn }

@@ -112,6 +112,8 @@ func (b branch) through(o *physical.Operator) branch {
 		b = b.expanded(o, hashOf(c[n.Column], c.rest(n, "Column")))
 	case *logical.CurrentWatermark:
 		b.columns = appended(c, o, hashOf(o.Kind, c[n.Column]))
+	case *logical.TableLookup:
+		b = b.lookedUp(n)
 	case *logical.ProjectSet:
 		b = b.expanded(o, c.rest(n))
 	default:
@@ -120,6 +122,19 @@ func (b branch) through(o *physical.Operator) branch {
 		b.columns = out.columns
 	}
 	return b
+}
+
+// lookedUp extends the branch by a lookup join, whichever columns it reads.
+func (b branch) lookedUp(n *logical.TableLookup) branch {
+	stored := columns(mapped(n.Table.Columns(), tableColumn))
+	right := columns(mapped(n.Items, func(item logical.Item) hash { return stored.expr(item.Expr) }))
+	step := hashOf(n.Table.Name, n.Outer, mapped(n.LeftKeys, b.columns.expr), mapped(n.RightKeys, right.expr),
+		sorted(slices.Concat(b.columns, right).conjuncts(n.Residual)))
+	for slices.Contains(b.steps, step) {
+		step = hashOf(step)
+	}
+	b.columns = slices.Concat(b.columns, mapped(right, func(c hash) hash { return hashOf(step, c) }))
+	return b.with(step)
 }
 
 func (b branch) with(steps ...hash) branch {
@@ -162,8 +177,10 @@ func output(o *physical.Operator, in []relation) relation {
 		return joined(o, n, in)
 	case *logical.TemporalJoin:
 		j := joined(o, n.Join(), in)
-		j.rows = hashOf(j.rows, in[0].columns[n.Times[0]], in[1].columns[n.Times[1]])
+		j.rows = hashOf(j.rows, in[0].columns[n.Times[0]], in[1].columns[n.Times[1]], n.Upserts)
 		return j
+	case *logical.ChangelogNormalize:
+		return extended(o, in[0], sorted(mapped(n.Key, in[0].columns.at)))
 	case *logical.Rank:
 		c := in[0].columns
 		keys := mapped(n.Partition, c.at)

@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/exec/aggregate"
 	"github.com/weirflow/weir/sql/internal/exec/join"
+	"github.com/weirflow/weir/sql/internal/exec/lookup"
 	"github.com/weirflow/weir/sql/internal/exec/match"
 	"github.com/weirflow/weir/sql/internal/exec/opgraph"
 	"github.com/weirflow/weir/sql/internal/exec/sort"
@@ -105,6 +106,10 @@ func (b *build) operator() ([]graph.Edge, error) {
 		return nil, join.BuildStage(b.Builder, b.stages, n)
 	case *logical.TemporalJoin:
 		return join.BuildTemporal(b.Builder, n)
+	case *logical.TableLookup:
+		return lookup.Build(b.Builder, n)
+	case *logical.ChangelogNormalize:
+		return b.changelogNormalize(n)
 	case *logical.Rank:
 		if b.Op.Transient {
 			return sort.Build(b.Builder)

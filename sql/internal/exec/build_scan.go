@@ -19,11 +19,6 @@ type Scanner interface {
 	Source(r table.ScanRequest) operator.Source[table.Chunk]
 }
 
-// BadRecordTable is a table whose options can set the policy for bad records.
-type BadRecordTable interface {
-	BadPolicy() operator.BadPolicy
-}
-
 func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	t, err := b.timing(n)
 	if err != nil {
@@ -44,12 +39,16 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if src.Info().Unbounded && !b.Op.Unbounded {
 		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
 	}
-	var bad operator.BadPolicy
+	var bad BadRecords
 	if configured, ok := n.Table.(BadRecordTable); ok {
-		bad = configured.BadPolicy()
+		bad = *configured.BadRecords()
 	}
-	bad.Remedy = cmp.Or(bad.Remedy, "correct or remove the record")
-	return b.source(src, t, bad)
+	bad.Policy.Remedy = cmp.Or(bad.Policy.Remedy, "correct or remove the record")
+	rows, err := b.source(src, t, bad.Policy)
+	if err == nil && bad.Table != "" {
+		err = b.deadLetters(n, b.Producer(rows[0]), &bad)
+	}
+	return rows, err
 }
 
 // tableSource returns the source of a scan.
@@ -95,7 +94,8 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
-				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole, Bad: bad}))
+				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole, Bad: bad,
+					Rows: func(c *table.Chunk) int { return c.Rows }}))
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill(),
 				Transactional: info.Transactional, Snapshot: info.Snapshot},

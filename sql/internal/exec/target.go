@@ -17,12 +17,18 @@ import (
 // Target implements a sink of a plan: it adds the graph operators that receive the rows.
 type Target func(b *build, rows []graph.Edge) error
 
-// Records returns a target that converts each row into a record, and writes it to a connector's sink.
-func Records[T any](to operator.Sink[T], record func(c *table.Chunk, row int) (T, error)) Target {
+// Recorder converts a row into a record.
+type Recorder[T any] func(c *table.Chunk, row int) (T, error)
+
+// Records returns a target that writes rows to a connector's sink. Each subtask calls open for its own conversion.
+func Records[T any](to operator.Sink[T], open func() Recorder[T]) Target {
 	return func(b *build, rows []graph.Edge) error {
-		recorder := newRecorder(b, rows, -1, func(c *table.Chunk, row int, to *T) (err error) {
-			*to, err = record(c, row)
-			return err
+		recorder := newRecorder(b, rows, -1, func() func(*table.Chunk, int, *T) error {
+			record := open()
+			return func(c *table.Chunk, row int, to *T) (err error) {
+				*to, err = record(c, row)
+				return err
+			}
 		})
 		return addSink(b, reflect.TypeFor[T]().String(), b.Add(recorder, nil), to, sinkInstance(to))
 	}
@@ -45,15 +51,15 @@ func ChunkStream(last **graph.Operator) Target {
 // column with their event time, or -1.
 func RecordStream[T any](last **graph.Operator, time int, fill func(c *table.Chunk, row int, to *T) error) Target {
 	return func(b *build, rows []graph.Edge) error {
-		*last = newRecorder(b, rows, time, fill)
+		*last = newRecorder(b, rows, time, func() func(*table.Chunk, int, *T) error { return fill })
 		b.Pinned(*last, nil)
 		return nil
 	}
 }
 
 // newRecorder returns the operator that converts rows into records.
-func newRecorder[T any](b *build, rows []graph.Edge, time int, fill func(c *table.Chunk, row int, to *T) error) *graph.Operator {
-	instance := func() (*recorder[T], error) { return &recorder[T]{fill: fill, time: time}, nil }
+func newRecorder[T any](b *build, rows []graph.Edge, time int, newFill func() func(c *table.Chunk, row int, to *T) error) *graph.Operator {
+	instance := func() (*recorder[T], error) { return &recorder[T]{fill: newFill(), time: time}, nil }
 	o, _ := opgraph.Chained(b.Builder, "records", "ToRecords", rows, instance) // instance cannot fail.
 	o.Outputs = []graph.Output{{Type: reflect.TypeFor[T]().String(), Impl: operator.EdgeOf[T]()}}
 	return o

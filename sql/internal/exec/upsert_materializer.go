@@ -150,6 +150,11 @@ func (m *upsertMaterializer) update(k *upsertKey) error {
 		m.sent.Delete(k.hash, k.key, struct{}{})
 		return m.emit(sent, true)
 	}
+	if hasSent && m.of.Sink.UpdateBefore {
+		if err := m.emit(sent, true); err != nil {
+			return err
+		}
+	}
 	m.sent.Put(k.hash, k.key, struct{}{}, strings.Clone(row))
 	return m.emit(row, false)
 }

@@ -1,8 +1,10 @@
 package function
 
 import (
+	"cmp"
 	"math"
 
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/table"
 )
 
@@ -14,6 +16,9 @@ func castKernel(from, to table.Type) Kernel {
 			out.Texts[i] = a[0].Text(from, i)
 			return nil
 		}
+	case from.Kind == table.Array && to.Kind == table.Array && from.Element.Kind > table.Int64 && from.Element.Kind <= table.Decimal &&
+		to.Element.Kind >= table.Int16 && to.Element.Kind <= table.Int64:
+		return castElements(*from.Element, *to.Element)
 	case from.Kind == table.Text || from.Kind == table.Array || from.Kind == table.JSON:
 		return func(a []*table.Vector, out *table.Vector, i int) error { return out.SetText(to, i, a[0].Texts[i]) }
 	}
@@ -62,6 +67,22 @@ func castKernel(from, to table.Type) Kernel {
 		}
 		out.Integers[i] = n
 		return nil
+	}
+}
+
+// castElements casts an array whose elements cannot be converted by way of their text, because they must be rounded.
+func castElements(from, to table.Type) Kernel {
+	cast, one := castKernel(from, to), []*table.Vector{new(jsonrow.Scalar())}
+	return func(a []*table.Vector, out *table.Vector, i int) error {
+		all, err := table.Elements(a[0].Texts[i])
+		for j := 0; j < len(all) && err == nil; j++ {
+			if !all[j].Null {
+				err = cmp.Or(one[0].SetText(from, 0, all[j].Text), cast(one, one[0], 0))
+				all[j].Text = one[0].ElementText(to, 0)
+			}
+		}
+		out.Texts[i] = table.ArrayText(all)
+		return err
 	}
 }
 

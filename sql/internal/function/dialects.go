@@ -29,6 +29,7 @@ var dialectFunctions = []Function{
 	{Name: "map", Typing: Special, CalledOnNull: true},
 	{Name: "map_keys", Typing: Special, New: infallible(mapParts)},
 	{Name: "map_values", Typing: Special, New: infallible(mapParts)},
+	{Name: "str_to_map", Signatures: "text text text → map", Macros: []string{"s: str_to_map(s, ',', '=')"}, New: stringToMap},
 
 	{Name: "timestampdiff", Signatures: "text timestamp timestamp → bigint; text timestamptz timestamptz → bigint",
 		Check: checkSpanUnit, Kernel: wholeUnits},
@@ -82,12 +83,13 @@ var spanUnits = map[string]table.Span{
 	"hour": {Micros: 3600e6}, "minute": {Micros: 60e6}, "second": {Micros: 1e6}, "millisecond": {Micros: 1e3}, "microsecond": {Micros: 1},
 }
 
-func spanUnit(name string) table.Span {
+// SpanUnit returns the length of a unit of timestampdiff, or the zero value.
+func SpanUnit(name string) table.Span {
 	return spanUnits[strings.TrimSuffix(strings.ToLower(name), "s")]
 }
 
 func checkSpanUnit(e *Call) error {
-	if unit := e.Args[0]; unit.Value == nil || spanUnit(unit.Value.Texts[0]) == (table.Span{}) {
+	if unit := e.Args[0]; unit.Value == nil || SpanUnit(unit.Value.Texts[0]) == (table.Span{}) {
 		return parse.Errorf(unit.Place, "", "the first argument of %s must be a unit", e.Name).
 			Instead("use one of %s", strings.Join(slices.Sorted(maps.Keys(spanUnits)), ", "))
 	}
@@ -101,7 +103,7 @@ func monthNumber(micros int64) int64 {
 
 // wholeUnits returns the number of complete units between two times, as Flink's TIMESTAMPDIFF does.
 func wholeUnits(a []*table.Vector, to *table.Vector, i int) error {
-	unit, from, until, sign := spanUnit(a[0].Texts[i]), a[1].Integers[i], a[2].Integers[i], int64(1)
+	unit, from, until, sign := SpanUnit(a[0].Texts[i]), a[1].Integers[i], a[2].Integers[i], int64(1)
 	if unit.Months == 0 {
 		to.Integers[i] = (until - from) / unit.Micros
 		return nil
@@ -120,7 +122,7 @@ func wholeUnits(a []*table.Vector, to *table.Vector, i int) error {
 // crossedBoundaries returns the number of unit boundaries between two times, as DuckDB's date_diff does. Like DuckDB, it
 // counts weeks as seven days.
 func crossedBoundaries(a []*table.Vector, to *table.Vector, i int) error {
-	unit, from, until := spanUnit(a[0].Texts[i]), a[1].Integers[i], a[2].Integers[i]
+	unit, from, until := SpanUnit(a[0].Texts[i]), a[1].Integers[i], a[2].Integers[i]
 	if size := int64(unit.Months); size > 0 {
 		to.Integers[i] = FloorDiv(monthNumber(until), size) - FloorDiv(monthNumber(from), size)
 		return nil
@@ -131,7 +133,7 @@ func crossedBoundaries(a []*table.Vector, to *table.Vector, i int) error {
 }
 
 func addUnits(a []*table.Vector, to *table.Vector, i int) error {
-	unit, n := spanUnit(a[0].Texts[i]), a[1].Integers[i]
+	unit, n := SpanUnit(a[0].Texts[i]), a[1].Integers[i]
 	at, ok := table.Span{Months: unit.Months * int32(n), Micros: unit.Micros * n}.Add(a[2].Integers[i])
 	if to.Integers[i] = at; !ok || math.Abs(float64(unit.Order())*float64(n)) > 1<<62 {
 		return OutOfRange(table.Timestamp)

@@ -3,6 +3,7 @@ package function
 import (
 	"encoding/json"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -121,4 +122,36 @@ func (r *Renaming) apply(value []byte) string {
 		return "[" + strings.Join(parts, ",") + "]"
 	}
 	return string(value)
+}
+
+// stringToMap implements Flink's STR_TO_MAP, whose delimiters are regular expressions. Of equal keys, the last one counts.
+func stringToMap(e *Call) (_ Kernel, err error) {
+	var delimiters [2]*regexp.Regexp
+	for j, d := range e.Args[1:] {
+		if d.Value == nil {
+			return nil, parse.Errorf(d.Place, "", "the delimiters of str_to_map must be string constants")
+		} else if delimiters[j], err = regexp.Compile(d.Value.Texts[0]); err != nil {
+			return nil, parse.Errorf(d.Place, "", "%v", err)
+		}
+	}
+	positions := map[string]int{}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		var members []string
+		clear(positions)
+		for _, pair := range delimiters[0].Split(a[0].Texts[i], -1) {
+			if pair == "" {
+				continue
+			}
+			parts, value := delimiters[1].Split(pair, 2), []byte("null")
+			if len(parts) == 2 {
+				value = jsonrow.AppendString(nil, parts[1])
+			}
+			if _, ok := positions[parts[0]]; !ok {
+				positions[parts[0]], members = len(members), append(members, "")
+			}
+			members[positions[parts[0]]] = string(jsonrow.AppendString(nil, parts[0])) + ":" + string(value)
+		}
+		to.Texts[i] = "{" + strings.Join(members, ",") + "}"
+		return nil
+	}, nil
 }

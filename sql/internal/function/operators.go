@@ -31,6 +31,8 @@ func operators() (all []Function) {
 	}}, "inverse")
 	add(Function{New: infallible(func(e *Call) Kernel { return castKernel(e.Args[0].Type(), e.DataType) })}, "cast")
 	add(Function{Kernel: text(func(a []*table.Vector, i int) string { return a[0].Texts[i] + a[1].Texts[i] })}, "||")
+	add(Function{New: castInZone(false)}, "cast in zone")
+	add(Function{Result: Nullable, New: castInZone(true)}, "try cast in zone")
 	add(Function{New: like}, "like", "ilike")
 	add(Function{New: similar}, "similar")
 	add(Function{Result: Nullable, New: infallible(func(e *Call) Kernel {

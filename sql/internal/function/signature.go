@@ -26,6 +26,9 @@ func TypeNamed(name string) table.Type {
 	if element, ok := strings.CutSuffix(name, "[]"); ok {
 		return table.ArrayOf(TypeNamed(element))
 	}
+	if name == "map" {
+		return table.MapOf(table.Text.Of(), table.Text.Of())
+	}
 	kind, ok := kinds[name]
 	if !ok {
 		panic("function: a signature has the unknown type " + name)

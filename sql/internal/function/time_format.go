@@ -101,9 +101,16 @@ func toChar(e *Call) (Kernel, error) {
 	case table.Interval:
 		return intervalToChar(e.Args[1])
 	}
-	forms := parseTimeFormat(pattern)
+	forms, known := parseTimeFormat(pattern), zones{}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		t := time.UnixMicro(a[0].Integers[i]).UTC()
+		if len(a) > 2 { // The optimizer has added the session's time zone.
+			l, err := known.find(a[2].Texts[i])
+			if err != nil {
+				return err
+			}
+			t = t.In(l)
+		}
 		var b strings.Builder
 		for _, f := range forms {
 			b.WriteString(f.write(t))
@@ -224,12 +231,14 @@ func (f *formatElement) write(t time.Time) string {
 		return number((int(t.Month())+2)/3, 1)
 	case "RM":
 		return f.name([]string{"I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"}[t.Month()-1], 4)
-	case "TZH", "OF":
-		return "+00"
+	case "OF":
+		return strings.TrimSuffix(t.Format("-07:00"), ":00")
+	case "TZH":
+		return t.Format("-07")
 	case "TZM":
-		return "00"
+		return t.Format("-07:00")[len("-07:"):]
 	}
-	return f.name("UTC", 0) // TZ
+	return f.name(t.Format("MST"), 0) // TZ
 }
 
 // fromChar implements to_date and to_timestamp with a format string.

@@ -2,13 +2,10 @@ package function
 
 import (
 	"errors"
-	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
@@ -251,58 +248,4 @@ func extractFromInterval(unit string, s table.Span) table.Number {
 		return decimalOf(days+int64(s.Days)*day+s.Micros, 6)
 	}
 	return table.NumberOf(0)
-}
-
-// dateFormat implements Flink's DATE_FORMAT, whose patterns are Java's.
-func dateFormat(e *Call) (Kernel, error) {
-	c := e.Args[1]
-	pattern := c.Value.Texts[0]
-	var layout []string
-	for i := 0; i < len(pattern); {
-		n := 1
-		for i+n < len(pattern) && pattern[i+n] == pattern[i] {
-			n++
-		}
-		word := pattern[i : i+n]
-		form, known := map[string]string{"yyyy": "2006", "yy": "06", "MM": "01", "dd": "02", "HH": "15", "mm": "04", "ss": "05",
-			"SSS": "000"}[word]
-		switch letter := pattern[i]|0x20 >= 'a' && pattern[i]|0x20 <= 'z' || pattern[i] == '\''; {
-		case known:
-			layout = append(layout, form)
-		case letter:
-			return nil, parse.Errorf(c.At(), word, "is not a pattern that date_format supports").
-				Instead("use yyyy, yy, MM, dd, HH, mm, ss or SSS")
-		default:
-			layout = append(layout, "", word)
-		}
-		i += n
-	}
-	var last string // the previous result, which is usually in the same second
-	var lastAt int64
-	grain := second
-	if slices.Contains(layout, "000") {
-		grain = 1000
-	}
-	return func(a []*table.Vector, to *table.Vector, i int) error {
-		at := FloorDiv(a[0].Integers[i], grain)
-		if to.Texts[i] = last; at == lastAt && last != "" {
-			return nil
-		}
-		t := time.UnixMicro(a[0].Integers[i]).UTC()
-		var b []byte
-		for j := 0; j < len(layout); j++ {
-			switch form := layout[j]; form {
-			case "": // literal text follows
-				j++
-				b = append(b, layout[j]...)
-			case "000":
-				b = fmt.Appendf(b, "%03d", t.Nanosecond()/1_000_000)
-			default:
-				b = t.AppendFormat(b, form)
-			}
-		}
-		last, lastAt = string(b), at
-		to.Texts[i] = last
-		return nil
-	}, nil
 }

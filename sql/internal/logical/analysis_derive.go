@@ -11,6 +11,13 @@ func (a *Analysis) derive(n Node, in []Properties) (Properties, error) {
 	out := in[0]
 	switch n := n.(type) {
 	case *Filter, *ExtremumFilter, *ProjectSet, *MaterializeExprs, *CurrentWatermark:
+	case *ChangelogNormalize:
+		out.Retracting = true
+	case *TableLookup:
+		if out.Retracting {
+			return out, parse.Errorf(n.Place, "join", "is a lookup join, whose left input must be append-only").
+				Instead("join without FOR SYSTEM_TIME AS OF")
+		}
 	case *TimeSort:
 		return out.sortedBy(n.Keys[0].Column), nil
 	case *MatchRecognize:

@@ -32,6 +32,8 @@ type Const struct {
 	DataType table.Type
 	// Untyped reports that the literal became text only because its context required no other type.
 	Untyped bool
+	// Local marks a timestamptz that was written without a time zone, and so is in that of the session.
+	Local bool
 }
 
 // Call is a call of a function or an operator, such as "+", "and", "is null" or "cast".

@@ -75,6 +75,8 @@ func RewriteExprs(n Node, f func(Expr) Expr) Node {
 		})
 	case *Join:
 		n.LeftKeys, n.RightKeys, n.Residual = mapped(n.LeftKeys, f), mapped(n.RightKeys, f), optional(n.Residual)
+	case *TableLookup: // Its other expressions do not refer to its input.
+		n.LeftKeys, n.Residual = mapped(n.LeftKeys, f), optional(n.Residual)
 	case *TemporalJoin:
 		n.LeftKeys, n.RightKeys = mapped(n.LeftKeys, f), mapped(n.RightKeys, f)
 	case *ExtremumFilter:

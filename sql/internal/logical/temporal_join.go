@@ -17,6 +17,10 @@ type TemporalJoin struct {
 	Times [2]int
 	// Outer indicates that a left row without a version is emitted with NULLs.
 	Outer bool
+	// Upserts indicates that a version replaces an earlier one with the same time, and that a version without an event
+	// time, such as a deletion, has that of the right column ChangeTime.
+	Upserts    bool
+	ChangeTime int
 }
 
 // Columns returns the columns of both sides.

@@ -55,7 +55,7 @@ func originOf(n Node, column int) (Node, int) {
 		if c, ok := node.Items[column].Expr.(*Column); ok {
 			return originOf(node.Input, c.Index)
 		}
-	case *Filter, *Watermark, *CurrentWatermark, *Over, *Rank, *ProjectSet, *Join:
+	case *Filter, *Watermark, *CurrentWatermark, *Over, *Rank, *ProjectSet, *Join, *TableLookup:
 		if in := *n.Children()[0]; column < len(in.Columns()) {
 			return originOf(in, column)
 		}

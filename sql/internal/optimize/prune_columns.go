@@ -52,6 +52,12 @@ func prune(n logical.Node, wanted []int) (logical.Node, map[int]int) {
 		return j, at
 	case *logical.TemporalJoin:
 		return pruneTemporalJoin(n, wanted)
+	case *logical.TableLookup:
+		return pruneTableLookup(n, wanted)
+	case *logical.ChangelogNormalize:
+		c, at := pruneAppending(n, wanted, append([]int{n.Deleted, n.Partition, n.Time}, n.Key...))
+		c.Key, c.Deleted, c.Partition, c.Time = remapped(n.Key, at), at[n.Deleted], at[n.Partition], at[n.Time]
+		return c, at
 	case *logical.Rank:
 		r, at := pruneAppending(n, wanted, append(sortColumns(n.Keys), n.Partition...))
 		r.Unnumbered = !slices.Contains(wanted, len(n.Input.Columns()))
@@ -207,10 +213,24 @@ func pruneJoin(n *logical.Join, wanted []int) (*logical.Join, map[int]int) {
 
 func pruneTemporalJoin(n *logical.TemporalJoin, wanted []int) (logical.Node, map[int]int) {
 	times := []int{n.Times[0], len(n.Left.Columns()) + n.Times[1]}
+	if n.Upserts {
+		times = append(times, len(n.Left.Columns())+n.ChangeTime)
+	}
 	j, at := pruneJoin(n.Join(), logical.UnionOf(wanted, times))
 	t := *n
 	t.Left, t.Right, t.LeftKeys, t.RightKeys = j.Left, j.Right, j.LeftKeys, j.RightKeys
 	t.Times = [2]int{at[times[0]], at[times[1]] - len(j.Left.Columns())}
+	if n.Upserts {
+		t.ChangeTime = at[times[2]] - len(j.Left.Columns())
+	}
+	return &t, at
+}
+
+func pruneTableLookup(n *logical.TableLookup, wanted []int) (logical.Node, map[int]int) {
+	j, at := pruneJoin(n.Join(), wanted)
+	t, right := *n, j.Right.(*logical.Project)
+	t.Input, t.Table, t.Items = j.Left, right.Input.(*logical.Scan), right.Items
+	t.LeftKeys, t.RightKeys, t.Residual = j.LeftKeys, j.RightKeys, j.Residual
 	return &t, at
 }
 

@@ -41,6 +41,8 @@ func push(n logical.Node, predicates []logical.Expr) logical.Node {
 		return through(func(logical.Expr) bool { return true })
 	case *logical.TimeWindow:
 		return through(readsFirstColumns(len(n.Input.Columns())))
+	case *logical.TableLookup:
+		return through(readsFirstColumns(len(n.Input.Columns())))
 	case *logical.ProjectSet:
 		return through(readsFirstColumns(len(n.Input.Columns())))
 	case *logical.SessionWindow: // a predicate on any other column would open gaps between rows

@@ -18,6 +18,8 @@ type Options struct {
 	Conservative bool
 	// Now is the value of now() in a bounded query. Default: the current time.
 	Now time.Time
+	// TimeZone is the name of the session's time zone, or "" for UTC.
+	TimeZone string
 	// SinkKey lists the columns of the primary key of the table that the query writes, if it has one.
 	SinkKey []int
 	// SinkRetracts indicates that the table accepts retractions.
@@ -50,6 +52,7 @@ const (
 
 // rules are applied once each, in this order. Each has a file of its name.
 var rules = []rule{
+	{"time_zone", applyTimeZone, required},
 	{"time_functions", resolveTimeFunctions, required | version1},
 	{"fold_constants", infallible(foldConstants), 0},
 	{"simplify_outer_joins", infallible(simplifyOuterJoins), 0},

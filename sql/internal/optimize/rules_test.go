@@ -83,8 +83,10 @@ func TestRules(t *testing.T) {
 			if d.HasArg("keyed") { // The first column is the primary key of the sink.
 				key = []int{0}
 			}
+			var zone string
+			d.MaybeScanArgs(t, "zone", &zone)
 			before, result := logical.Explain(n), ""
-			_, err = Apply(n, Options{Now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), SinkKey: key, SinkRetracts: true, Trace: func(rule string, n logical.Node) {
+			_, err = Apply(n, Options{Now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), SinkKey: key, TimeZone: zone, SinkRetracts: true, Trace: func(rule string, n logical.Node) {
 				after := logical.Explain(n)
 				if rule == filepath.Base(path) && result == "" {
 					if result = after; after == before {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -106,6 +107,9 @@ func negate(e logical.Expr) logical.Expr {
 // for any other comparison.
 func moveTerm(at parse.Place, op string, difference, distance logical.Expr) logical.Expr {
 	d, ok := difference.(*logical.Call)
+	if ok && d.Name == "timestampdiff" {
+		return moveUnits(at, op, d, fold(distance))
+	}
 	if !ok || d.Name != "-" || len(d.Args) != 2 || !isPointInTime(d.Args[1]) {
 		return nil
 	}
@@ -119,6 +123,26 @@ func moveTerm(at parse.Place, op string, difference, distance logical.Expr) logi
 	}
 	sum := &logical.Call{Place: d.Place, Name: "+", Args: []logical.Expr{d.Args[1], c}, DataType: d.Args[1].Type()}
 	return logical.BoolCall(at, op, d.Args[0], sum)
+}
+
+// moveUnits is moveTerm for "timestampdiff(unit, a, b) op count", whose units are truncated towards zero.
+func moveUnits(at parse.Place, op string, d *logical.Call, count logical.Expr) logical.Expr {
+	unit := function.SpanUnit(constantWord(d.Args[0])).Micros
+	c, ok := count.(*logical.Const)
+	if !ok || c.Null() || c.DataType.Kind.Store() != table.InIntegers || unit == 0 || !slices.Contains([]string{"<", "<=", ">", ">="}, op) ||
+		math.Abs(float64(c.Value.Integers[0])*float64(unit)) > 1<<62 {
+		return nil
+	}
+	n := c.Value.Integers[0] // The condition becomes "< n" or ">= n".
+	if op == "<=" || op == ">" {
+		n, op = n+1, map[string]string{"<=": "<", ">": ">="}[op]
+	}
+	least := table.Span{Micros: n * unit} // the shortest difference that has n units
+	if n <= 0 {
+		least.Micros -= unit - 1
+	}
+	return moveTerm(at, op, &logical.Call{Place: d.Place, Name: "-", Args: []logical.Expr{d.Args[2], d.Args[1]}},
+		&logical.Const{Place: c.Place, DataType: table.Interval.Of(), Value: table.Vector{Intervals: []table.Span{least}}})
 }
 
 func isPointInTime(e logical.Expr) bool {

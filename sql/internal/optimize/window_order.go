@@ -127,7 +127,7 @@ func traceWindow(n logical.Node) windowTrace {
 	case *logical.Join:
 		return traceJoin(n)
 	case *logical.Filter, *logical.ExtremumFilter, *logical.TemporalFilter, *logical.ProjectSet, *logical.MaterializeExprs,
-		*logical.TemporalJoin, *logical.CurrentWatermark:
+		*logical.TemporalJoin, *logical.CurrentWatermark, *logical.TableLookup:
 		return traceThrough(n, 0, traceWindow(*n.Children()[0]))
 	}
 	return none

@@ -14,8 +14,26 @@ type hintComment struct {
 	text string
 }
 
-// stateTTL matches the start of the only hint that has a meaning. Others are comments.
-var stateTTL = regexp.MustCompile(`(?i)\bstate_ttl\s*\(`)
+// These match the start of the hints that have a meaning. Others are comments.
+var (
+	stateTTL    = regexp.MustCompile(`(?i)\bstate_ttl\s*\(`)
+	optionsHint = regexp.MustCompile(`(?i)^\s*options\s*\(`)
+)
+
+// optionsHint parses and consumes the OPTIONS hint before the current token, if there is one.
+func (p *parser) optionsHint() []Option {
+	c := p.tok.options
+	if p.tok.options = nil; c == nil {
+		return nil
+	}
+	in := parserAt(c.text, c.Place)
+	in.advance()
+	all := in.tableOptions()
+	if in.failed != nil {
+		p.fail(Errorf(c.Place, "", "the OPTIONS hint is not valid").Instead("write /*+ OPTIONS('key' = 'value') */"))
+	}
+	return all
+}
 
 // ttlHints parses the STATE_TTL hints before the current token.
 func (p *parser) ttlHints() (all []TTLHint) {

@@ -19,10 +19,11 @@ const (
 
 type token struct {
 	Place
-	kind  kind
-	value string
-	raw   string        // as written
-	hints []hintComment // the STATE_TTL hints before it
+	kind    kind
+	value   string
+	raw     string        // as written
+	hints   []hintComment // the STATE_TTL hints before it
+	options *hintComment  // the OPTIONS hint before it
 }
 
 func (t *token) is(v string) bool { return (t.kind == word || t.kind == sign) && t.value == v }
@@ -35,6 +36,7 @@ type lexer struct {
 	// column is the number of characters on the line before the offset counted.
 	column, counted int
 	hints           []hintComment // since the previous token
+	options         *hintComment
 }
 
 // position returns the position of a byte offset. Offsets must not decrease from one call to the next.
@@ -92,6 +94,8 @@ func (l *lexer) skip() *Error {
 			l.newlines(start)
 			if body, ok := strings.CutPrefix(l.text[start:l.at-2], "/*+"); ok && stateTTL.MatchString(body) {
 				l.hints = append(l.hints, hintComment{at, body})
+			} else if ok && optionsHint.MatchString(body) {
+				l.options = &hintComment{at, body}
 			}
 		default:
 			return nil
@@ -105,8 +109,8 @@ func (l *lexer) next() (token, *Error) {
 		return token{}, err
 	}
 	start := l.at
-	t := token{Place: l.position(start), hints: l.hints}
-	l.hints = nil
+	t := token{Place: l.position(start), hints: l.hints, options: l.options}
+	l.hints, l.options = nil, nil
 	if start == len(l.text) {
 		return t, nil
 	}

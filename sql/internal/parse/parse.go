@@ -155,6 +155,10 @@ func (p *parser) advance() {
 		p.fail(Errorf(hints[0].Place, "", "a STATE_TTL hint has no effect here").Instead("move it directly after SELECT"))
 		return
 	}
+	if hint := p.tok.options; hint != nil {
+		p.fail(Errorf(hint.Place, "", "an OPTIONS hint has no effect here").Instead("move it directly after the name of a table in FROM"))
+		return
+	}
 	p.tok = p.ahead
 	t, err := p.next()
 	if err != nil {

@@ -36,9 +36,13 @@ func (t *CreateTable) print(p *printer) {
 	if parts > 0 {
 		p.write(")")
 	}
-	if t.Options != nil {
-		p.write(" with (")
-		each(p, t.Options, func(o Option) { p.write(literal(o.Key), " = ", literal(o.Value)) })
+	if len(t.Options) > 0 {
+		p.write(" with ")
+		p.tableOptions(t.Options)
+	}
+	if t.Like != nil {
+		p.write(" like ", dotted(t.Like.Table), " (")
+		each(p, t.Like.Rules, func(r [2]string) { p.write(r[0], " ", r[1]) })
 		p.write(")")
 	}
 	if t.Query != nil {
@@ -53,4 +57,10 @@ func (v *CreateView) print(p *printer) {
 		p.write(" ", namesOf(v.Columns))
 	}
 	p.write(" as ", v.Query)
+}
+
+func (p *printer) tableOptions(all []Option) {
+	p.write("(")
+	each(p, all, func(o Option) { p.write(literal(o.Key), " = ", literal(o.Value)) })
+	p.write(")")
 }

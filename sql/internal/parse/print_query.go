@@ -151,7 +151,11 @@ func (a *Alias) print(p *printer) {
 func (t *Table) print(p *printer) {
 	switch {
 	case t.Name != nil:
-		p.write(dotted(t.Name))
+		if p.write(dotted(t.Name)); t.Options != nil {
+			p.write(" /*+ options")
+			p.tableOptions(t.Options)
+			p.write(" */")
+		}
 	case t.Options == nil:
 		p.write(literal(t.Path))
 	default:

@@ -344,7 +344,7 @@ func (p *parser) primaryRelation() From {
 		return f
 	}
 	t := &Table{Place: at, Name: p.tableName("the name of a table, or a file path in single quotes")}
-	if p.takeAll("for", "system_time") {
+	if t.Options = p.optionsHint(); p.takeAll("for", "system_time") {
 		p.expect("as")
 		p.expect("of")
 		t.AsOf = p.expr()

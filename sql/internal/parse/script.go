@@ -71,8 +71,9 @@ func (p *parser) set() Statement {
 	if p.tok.kind == end || p.tok.is(";") {
 		return s
 	}
-	s.Option = Option{Place: p.position(), Key: p.settingKey()}
-	if !p.take("to") {
+	if s.Option.Place = p.position(); p.takeAll("time", "zone") {
+		s.Option.Key = "timezone"
+	} else if s.Option.Key = p.settingKey(); !p.take("to") {
 		p.expect("=")
 	}
 	if s.Option.Value = p.tok.value; p.tok.kind != text && p.tok.kind != number && p.tok.kind != word {

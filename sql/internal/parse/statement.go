@@ -1,6 +1,9 @@
 package parse
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 func (p *parser) statement() Statement {
 	at := p.tok.Place
@@ -112,6 +115,10 @@ func (p *parser) create() Statement {
 		list(p, func() bool { p.tableElement(t); return true })
 		p.expect(")")
 	}
+	if p.tok.is("comment") && p.ahead.kind == text {
+		p.advance()
+		p.advance()
+	}
 	if o := (Option{Place: p.tok.Place, Key: "partition-by"}); p.takeAll("partitioned", "by") {
 		o.Value = strings.Join(p.names("the name of a column"), ", ")
 		if t.Options = append(t.Options, o); !p.tok.is("with") {
@@ -125,12 +132,26 @@ func (p *parser) create() Statement {
 	if len(t.Columns) > 0 && (p.tok.kind == end || p.tok.is(";")) {
 		return t // a table in memory
 	}
+	if p.tok.is("like") { // The options are not nil, because the table has a connector.
+		t.Options, t.Like = []Option{}, p.tableLike()
+		return t
+	}
 	if !p.tok.is("with") {
 		p.unexpected("WITH (connector = '…')")
 	}
 	p.advance()
+	if t.Options = append(t.Options, p.tableOptions()...); p.take("as") {
+		t.Query = p.query()
+	} else if p.tok.is("like") {
+		t.Like = p.tableLike()
+	}
+	return t
+}
+
+// tableOptions parses ('key' = 'value', …).
+func (p *parser) tableOptions() []Option {
 	p.expect("(")
-	t.Options = append(t.Options, list(p, func() Option {
+	all := list(p, func() Option {
 		o := Option{Place: p.tok.Place, Key: p.tok.value}
 		if p.tok.kind == text || p.tok.is("table") {
 			p.advance()
@@ -143,11 +164,29 @@ func (p *parser) create() Statement {
 		}
 		o.Value = p.optionValue()
 		return o
-	})...)
-	if p.expect(")"); p.take("as") {
-		t.Query = p.query()
+	})
+	p.expect(")")
+	return all
+}
+
+func (p *parser) tableLike() *TableLike {
+	p.expect("like")
+	l := &TableLike{Place: p.tok.Place}
+	if l.Table = p.path("the name of a table"); !p.take("(") {
+		return l
 	}
-	return t
+	keyword := func(all ...string) string {
+		i := slices.IndexFunc(all, p.take)
+		if i < 0 {
+			p.unexpected(strings.ToUpper(strings.Join(all, ", ")))
+		}
+		return all[i]
+	}
+	for ; !p.take(")"); p.take(",") {
+		l.Rules = append(l.Rules, [2]string{keyword("including", "excluding", "overwriting"),
+			keyword("all", "constraints", "generated", "metadata", "options", "partitions", "watermarks")})
+	}
+	return l
 }
 
 func (p *parser) ifNotExists() bool {

@@ -112,7 +112,7 @@ type Table struct {
 	Of []ColumnDefinition
 	// Declared is true if files without a schema are read with the types of Of. It is false in plans that cast inferred types.
 	Declared bool
-	// Options are those of the files. The first option of a call such as read_csv is the format.
+	// Options are those of the files, or of an OPTIONS hint. The first option of a call such as read_csv is the format.
 	Options []Option
 }
 

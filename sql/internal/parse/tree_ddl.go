@@ -11,6 +11,15 @@ type CreateTable struct {
 	Watermark   *Watermark
 	Options     []Option
 	Query       *Query
+	Like        *TableLike
+}
+
+// TableLike is LIKE table (…).
+type TableLike struct {
+	Place
+	Table []string
+	// Rules are pairs such as "excluding", "options".
+	Rules [][2]string
 }
 
 // ColumnDefinition is a physical, computed or metadata column.
@@ -24,6 +33,12 @@ type ColumnDefinition struct {
 	From    string // the key of METADATA FROM, which defaults to the column's name
 	Virtual bool
 }
+
+// Physical reports whether the column is stored in the table's rows.
+func (c ColumnDefinition) Physical() bool { return c.As == nil && c.From == "" }
+
+// Writable reports whether an INSERT provides the column.
+func (c ColumnDefinition) Writable() bool { return c.As == nil && !c.Virtual }
 
 // Watermark is WATERMARK FOR column AS expression.
 type Watermark struct {

@@ -163,6 +163,10 @@ func (b *builder) choose(n logical.Node) (*Operator, error) {
 		return b.subquery(n)
 	case *logical.TemporalJoin:
 		return b.simple(TemporalJoin, n, Hash)
+	case *logical.TableLookup:
+		return b.simple(TableLookup, n, Forward)
+	case *logical.ChangelogNormalize:
+		return b.simple(ChangelogNormalize, n, Hash)
 	case *logical.Rank:
 		return b.rank(n)
 	case *logical.TimeSort:

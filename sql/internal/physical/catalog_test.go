@@ -20,8 +20,10 @@ type testTable struct {
 	properties table.Properties
 	rows       int64
 	support    table.Support
+	lookup     bool
 }
 
+func (t *testTable) IsLookup() bool                         { return t.lookup }
 func (t *testTable) Schema() table.Schema                   { return t.schema }
 func (t *testTable) Properties() table.Properties           { return t.properties }
 func (t *testTable) Statistics(...string) table.Statistics  { return table.Statistics{Rows: t.rows} }
@@ -45,6 +47,8 @@ func newCatalog() *catalog {
 		tables: map[string]*testTable{
 			"small":    {schema: schema(""), rows: 100, support: table.Inexact},
 			"large":    {schema: schema(""), rows: 1e9, support: table.Exact},
+			"external": {schema: schema(""), lookup: true},
+			"log":      {schema: schema(""), properties: stream},
 			"clicks":   {schema: schema("at"), properties: stream},
 			"views":    {schema: schema("at"), properties: stream},
 			"versions": {schema: schema("at", "k"), properties: stream},
@@ -68,8 +72,12 @@ func (c *catalog) Files(context.Context, string, map[string]table.Kind) (logical
 	return c.tables["large"], nil
 }
 
-// View returns the view "declared", which reads files as the view of a CREATE TABLE does.
+// View returns the view "declared", which reads files as the view of a CREATE TABLE does, and the view "upserts".
 func (c *catalog) View(name []string) *parse.CreateView {
+	if name[0] == "upserts" {
+		q, _ := parse.ParseQuery(`SELECT *, v < 0 AS "$deleted", at::timestamptz AS "$timestamp", 0 AS "$partition" FROM log`)
+		return &parse.CreateView{Name: name, Query: q}
+	}
 	if !slices.Equal(name, []string{"declared"}) {
 		return nil
 	}
@@ -79,6 +87,12 @@ func (c *catalog) View(name []string) *parse.CreateView {
 	}}
 	body := &parse.Select{Items: []parse.Item{{Expr: &parse.Star{}}}, From: []parse.From{files}}
 	return &parse.CreateView{Name: name, Query: &parse.Query{Body: body}}
+}
+
+func (c *catalog) Key(*parse.CreateView) []string { return []string{"k"} }
+
+func (c *catalog) Watermark(*parse.CreateView) *parse.Watermark {
+	return &parse.Watermark{Column: "at", As: &parse.Name{Parts: []string{"at"}}}
 }
 
 func (c *catalog) Function(name string) *logical.Function { return c.functions[name] }

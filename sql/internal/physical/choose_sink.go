@@ -5,7 +5,7 @@ func (b *builder) sink(in *Operator, s Sink) {
 	x := Forward
 	switch {
 	case len(s.Key) == 0:
-	case in.Retracting() && !b.Checkpoints && in.updatesInOrder(s.Key):
+	case in.Retracting() && !b.Checkpoints && !s.UpdateBefore && in.updatesInOrder(s.Key):
 		// With checkpoints the materializer stays: after an edit, it deletes the rows that the old query wrote.
 		o := &Operator{Kind: DropUpdateBefore, Inputs: []Input{{in, Forward}}, Sink: &s, Properties: in.Properties}
 		o.Changelog = Upsert

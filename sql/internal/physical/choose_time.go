@@ -77,6 +77,9 @@ func (o *Operator) AppendOnlyRemedy() string {
 			return in.From.AppendOnlyRemedy()
 		}
 	}
+	if o.Kind == ChangelogNormalize {
+		return "read the messages as an append-only table, with a plain connector and format"
+	}
 	if o.Kind == TemporalFilter {
 		return "write proctime() instead of now() to test each row only once"
 	}

@@ -15,6 +15,7 @@ var notStored = map[string]string{
 	"logical.Scan.Table":     "is resolved by name",
 	"logical.Scan.Was":       "is used only by the reader of gob plans",
 	"logical.Function.Impl":  "is resolved by name",
+	"logical.Const.Local":    "is consumed by the optimizer",
 	"logical.Sort.Inherited": "is consumed by the optimizer",
 	"logical.Union.Inputs":   "is derived from the inputs of the operator",
 

@@ -46,6 +46,10 @@ func specOf(k Kind) (n logical.Node, ok bool) {
 		n = &logical.WindowOrder{}
 	case Rank, TopN, WindowTopN, Deduplicate:
 		n = &logical.Rank{}
+	case ChangelogNormalize:
+		n = &logical.ChangelogNormalize{}
+	case TableLookup:
+		n = &logical.TableLookup{Table: &logical.Scan{}}
 	case TimeSort:
 		n = &logical.TimeSort{}
 	case MatchRecognize:
@@ -151,6 +155,22 @@ func specFields(m *message, n logical.Node) {
 		joinTimeFields(m, &n.Times)
 		field(m, "outer", &n.Outer, boolean)
 		label(m, "at", &n.Place, position)
+		if field(m, "upserts", &n.Upserts, boolean); n.Upserts {
+			m.over(1)
+			field(m, "change_time", &n.ChangeTime, column)
+			requireTime(m, n.ChangeTime)
+		}
+	case *logical.TableLookup:
+		tableLookupFields(m, n)
+	case *logical.ChangelogNormalize:
+		field(m, "key", &n.Key, columns)
+		field(m, "deleted", &n.Deleted, column)
+		field(m, "partition", &n.Partition, column)
+		field(m, "time", &n.Time, column)
+		label(m, "at", &n.Place, position)
+		requireTime(m, n.Time)
+		m.require(!m.decoding || m.err != nil || m.scope.columns[n.Deleted].Type.Kind == table.Bool && m.scope.columns[n.Partition].Type.Kind == table.Int32,
+			"the metadata of an upsert has the wrong types")
 	case *logical.Rank:
 		field(m, "function", &n.Name, oneOf("row_number", "rank", "dense_rank"))
 		field(m, "partition", &n.Partition, columns)
@@ -193,6 +213,25 @@ func specFields(m *message, n logical.Node) {
 			field(m, "right_ttl_hint", hint, integer)
 		}
 	}
+}
+
+func tableLookupFields(m *message, n *logical.TableLookup) {
+	field(m, "left_keys", &n.LeftKeys, exprs)
+	field(m, "outer", &n.Outer, boolean)
+	label(m, "at", &n.Place, position)
+	field(m, "scan", n.Table, messageOf(scanFields))
+	if m.require(n.Table.Table != nil, "a lookup has no table"); m.err != nil {
+		return
+	}
+	m.scope = scope{columns: n.Table.Columns()}
+	if field(m, "items", &n.Items, items); m.err != nil {
+		return
+	}
+	m.scope = scope{columns: n.Join().Right.Columns()}
+	field(m, "right_keys", &n.RightKeys, exprs)
+	m.require(len(n.LeftKeys) == len(n.RightKeys) && len(n.LeftKeys) > 0, "the sides of a lookup have different numbers of keys, or none")
+	m.scope = scope{columns: slices.Concat(m.inputs[0].columns, m.scope.columns)}
+	field(m, "residual", &n.Residual, optionalExpr)
 }
 
 func scanFields(m *message, n *logical.Scan) {

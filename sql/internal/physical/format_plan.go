@@ -149,6 +149,7 @@ func choiceFields(m *message, o *Operator) {
 			field(m, "table", &s.Table, text)
 			field(m, "key", &s.Key, columns)
 			field(m, "partitioned", &s.Partitioned, boolean)
+			field(m, "update_before", &s.UpdateBefore, boolean)
 			field(m, "order_by", &s.Order, sortKeys(natural[int]))
 		})))
 		m.require(o.Sink != nil, "the sink is missing")

@@ -70,6 +70,11 @@ var goldenPlans = map[string][]query{
 			AFTER MATCH SKIP TO LAST b PATTERN (a b{2,}? c) WITHIN INTERVAL '1' HOUR DEFINE b AS v > PREV(v))`},
 	},
 	"upserts": {{`SELECT k, count(*) FROM clicks GROUP BY k`, physical.Sink{Table: "counts", Key: []int{0}}}},
+	"stream_tables": {
+		{`SELECT k, v FROM upserts`, physical.Sink{Table: "changelog", Key: []int{0}, UpdateBefore: true}},
+		{text: `SELECT c.v, d.s FROM clicks c JOIN upserts FOR SYSTEM_TIME AS OF c.at d ON c.k = d.k`},
+		{text: `SELECT c.v, d.s FROM clicks c LEFT JOIN external FOR SYSTEM_TIME AS OF PROCTIME() d ON c.k = d.k AND c.v < d.v`},
+	},
 	"stream_join": {
 		{text: `SELECT c.v, d.s FROM clicks c LEFT JOIN changes d ON c.k = d.k`},
 		{text: `SELECT c.v, d.s FROM clicks c JOIN small d ON c.k = d.k`},

@@ -101,10 +101,12 @@ const (
 	Sort       Kind = "Sort"       // the outermost ORDER BY, with its LIMIT and OFFSET
 	Limit      Kind = "Limit"      // the outermost LIMIT and OFFSET, without ORDER BY
 
-	Deduplicate      Kind = "Deduplicate"      // emits the first rows that arrive for each partition
-	TemporalFilter   Kind = "TemporalFilter"   // retracts or releases rows as the clock advances
-	MaterializeExprs Kind = "MaterializeExprs" // stores non-deterministic values until their row is retracted
-	WindowOrder      Kind = "WindowOrder"      // orders the rows of each sink key by their windows
+	ChangelogNormalize Kind = "ChangelogNormalize" // applies upserts and deletions by key
+	TableLookup        Kind = "TableLookup"        // joins with an external table, which it reads itself
+	Deduplicate        Kind = "Deduplicate"        // emits the first rows that arrive for each partition
+	TemporalFilter     Kind = "TemporalFilter"     // retracts or releases rows as the clock advances
+	MaterializeExprs   Kind = "MaterializeExprs"   // stores non-deterministic values until their row is retracted
+	WindowOrder        Kind = "WindowOrder"        // orders the rows of each sink key by their windows
 
 	TimeSort         Kind = "TimeSort"         // emits rows in order when the watermark passes them
 	TimeOver         Kind = "TimeOver"         // evaluates window functions over rows in time order
@@ -150,6 +152,8 @@ type Sink struct {
 	Key []int
 	// Partitioned requires that all rows with the same key reach the same subtask, even if there are no retractions.
 	Partitioned bool
+	// UpdateBefore indicates that the table needs the retraction of the row that an upsert replaces.
+	UpdateBefore bool
 	// Order is the ORDER BY of a query whose result is updated, for a caller that displays the current rows. It may
 	// refer to columns that the result does not have.
 	Order []logical.SortKey
@@ -187,6 +191,8 @@ func (o *Operator) ExchangeKeys(input int) (keys []logical.Expr) {
 		return [2][]logical.Expr{n.LeftKeys, n.RightKeys}[input]
 	case *logical.TemporalJoin:
 		return [2][]logical.Expr{n.LeftKeys, n.RightKeys}[input]
+	case *logical.ChangelogNormalize:
+		columns = n.Key
 	case *logical.Rank:
 		columns = n.Partition
 	case *logical.Over:

@@ -131,7 +131,10 @@ func (o *Operator) deriveKeys() {
 	case *logical.TemporalFilter, *logical.MaterializeExprs, *logical.WindowOrder, *logical.TimeSort:
 		o.inherit(true)
 		o.Distribution = hashedBy(o.ExchangeKeys(0))
-	case *logical.Expand, *logical.ProjectSet:
+	case *logical.ChangelogNormalize:
+		o.addUniqueKey(n.Key)
+		o.Distribution = hashed(n.Key)
+	case *logical.Expand, *logical.ProjectSet, *logical.TableLookup:
 		o.Distribution = o.Inputs[0].From.Distribution
 		if o.Kind == Expand { // It adds rows whose input columns are NULL.
 			o.Distribution = Distribution{}

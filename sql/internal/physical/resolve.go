@@ -34,7 +34,7 @@ func (t *storedTable) Schema() table.Schema { return table.Schema{Columns: t.col
 // changed in a way that the plan's operators, or the rows in their state, cannot handle.
 func (p *Plan) Resolve(r Resolver) error {
 	for _, o := range p.Operators {
-		if scan, ok := o.Node.(*logical.Scan); ok {
+		if scan := o.Scan(); scan != nil {
 			if err := o.resolveTable(scan, r); err != nil {
 				return err
 			}
@@ -52,6 +52,15 @@ func (p *Plan) Resolve(r Resolver) error {
 		}
 	}
 	return nil
+}
+
+// Scan returns the table that a TableScan or a TableLookup reads, and otherwise nil.
+func (o *Operator) Scan() *logical.Scan {
+	if lookup, ok := o.Node.(*logical.TableLookup); ok {
+		return lookup.Table
+	}
+	scan, _ := o.Node.(*logical.Scan)
+	return scan
 }
 
 func (o *Operator) resolveTable(scan *logical.Scan, r Resolver) error {

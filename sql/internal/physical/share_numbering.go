@@ -114,7 +114,7 @@ func extendsInput(n logical.Node) bool {
 	switch n.(type) {
 	case *logical.Filter, *logical.ExtremumFilter, *logical.Watermark, *logical.Rank, *logical.Over, *logical.Expand,
 		*logical.ProjectSet, *logical.TimeWindow, *logical.SessionWindow, *logical.TemporalFilter, *logical.MaterializeExprs,
-		*logical.HashBuild, *logical.TimeSort, *logical.CurrentWatermark:
+		*logical.HashBuild, *logical.TimeSort, *logical.CurrentWatermark, *logical.ChangelogNormalize:
 		return true
 	}
 	return false

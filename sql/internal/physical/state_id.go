@@ -17,7 +17,7 @@ var statePrefixes = map[Kind]string{
 	HashBuild: "build", BroadcastHashJoin: "probe", Buffer: "buffer",
 	Sort: "sort", UpsertMaterialize: "newest", SinkKind: "sink",
 	Deduplicate: "deduplicate", TemporalFilter: "filter", MaterializeExprs: "materialize", WindowOrder: "order",
-	TimeSort: "sort", TimeOver: "over", MatchRecognize: "match",
+	TimeSort: "sort", TimeOver: "over", MatchRecognize: "match", ChangelogNormalize: "upserts",
 }
 
 // stateID returns the id of the operator that computes n, or "" if it is stateless. These are the ids of a job's first

@@ -7,12 +7,12 @@ import (
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/ordered"
 	"github.com/weirflow/weir/sql/internal/rowenc"
 	"github.com/weirflow/weir/sql/internal/sortkey"
-	"github.com/weirflow/weir/sql/session/rowjson"
 	"github.com/weirflow/weir/table"
 )
 
@@ -199,5 +199,5 @@ func (o *object) finish(rest string) (json.RawMessage, error) {
 	if rest != "" {
 		return nil, fmt.Errorf("%d bytes follow the last column", len(rest))
 	}
-	return rowjson.NewForKeys(o.columns).Append(nil, &o.chunk, 0)
+	return jsonrow.NewKeyEncoder(o.columns).Append(nil, &o.chunk, 0)
 }

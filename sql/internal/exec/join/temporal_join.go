@@ -1,9 +1,12 @@
 package join
 
 import (
+	"strings"
+
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/ordered"
+	"github.com/weirflow/weir/sql/internal/rowenc"
 )
 
 // temporalJoin joins each left row with the version of its key that was valid at the row's event time. A row is
@@ -11,6 +14,7 @@ import (
 // only the latest is retained.
 type temporalJoin struct {
 	timedJoin
+	node *logical.TemporalJoin
 	// rowLag and lag are added to an event time to get the watermark from which no left row, and no row of either side,
 	// can arrive with that time.
 	rowLag, lag flow.Time
@@ -18,13 +22,20 @@ type temporalJoin struct {
 
 func newTemporalJoin(n *logical.TemporalJoin, rowLag, lag int64) *temporalJoin {
 	return &temporalJoin{timedJoin: timedJoin{joinCore: newJoinCore(n.Join(), nil), timeColumns: n.Times},
-		rowLag: flow.Time(rowLag), lag: flow.Time(lag)}
+		node: n, rowLag: flow.Time(rowLag), lag: flow.Time(lag)}
 }
 
 func (j *temporalJoin) Inlet(p flow.Port) any { return &streamJoinInlet{&j.joinCore, int(p), j} }
 
 func (j *temporalJoin) process(side int, h flow.Hash, key, row string) error {
 	at, ok := j.rowTime(side, row)
+	upsert := side == 1 && j.node.Upserts
+	if upsert && !ok {
+		at, ok = j.CurrentWatermark, true
+		if written, known := rowenc.IntegerIn(row, j.types[1], j.node.ChangeTime); known {
+			at = flow.Time(written)
+		}
+	}
 	switch {
 	case !ok && j.preserved(side):
 		return j.emit(side, row, noRow, 1)
@@ -35,6 +46,11 @@ func (j *temporalJoin) process(side int, h flow.Hash, key, row string) error {
 		rows := j.rows[side].Of(h, key)
 		if side == 1 || precedesAll(&rows, at) {
 			j.Timers.Add(h, key, struct{}{}, at.Plus(j.lag))
+		}
+		if upsert {
+			if c := rows.Seek(j.entry(at, noRow)); c.Valid() && timeAt(&c) == at {
+				rows.Add(strings.Clone(c.Value()), -c.Count())
+			}
 		}
 		rows.Add(j.entry(at, row), 1)
 	}

@@ -35,7 +35,7 @@ func keyLayout(op *physical.Operator) (l stateview.Layout, ok bool) {
 	case physical.GroupAggregate, physical.WindowAggregate:
 		keys = op.Columns()[:len(op.Node.(*logical.Aggregate).Keys)]
 	case physical.StreamJoin, physical.WindowJoin, physical.LookupJoin, physical.IntervalJoin, physical.TemporalJoin,
-		physical.TopN, physical.WindowTopN, physical.StreamOver, physical.WindowOver, physical.UpsertMaterialize:
+		physical.TopN, physical.WindowTopN, physical.StreamOver, physical.WindowOver, physical.UpsertMaterialize, physical.ChangelogNormalize:
 		l.Marked = true
 		for _, k := range op.ExchangeKeys(0) {
 			key := table.Column{Name: "key", Type: k.Type()}
@@ -77,7 +77,7 @@ func describeValues(l *stateview.Layout, op *physical.Operator, s *graph.State) 
 		l.Form, l.Order = stateview.Page, stateview.ByRank
 	case "last", "full":
 		l.Form = stateview.Block
-	case "sent":
+	case "sent", "current":
 		l.Form = stateview.Row
 	default:
 		return

@@ -1,0 +1,77 @@
+package session
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/slice"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// TestUpsertsSurviveRestarts compares a job over random change events with a map, while the job is cancelled and rescaled.
+// Some events are bad, and each of these must reach the dead-letter table once.
+func TestUpsertsSurviveRestarts(t *testing.T) {
+	j, r := newLiveJob(t), rand.New(rand.NewPCG(1, 2))
+	rejected := fmt.Sprintf("CREATE TABLE rejected (raw text) WITH (connector = 'file', path = '%s/rejected', format = 'json');", j.dir)
+	text := rejected + strings.Replace(j.source("c", "id int PRIMARY KEY, v int"), "'json'",
+		"'debezium-json', 'bad-records' = 'dead-letter', 'bad-records.table' = 'rejected'", 1) + updating("id int, v int") + "SELECT * FROM c WHERE v % 3 > 0"
+	model := map[int]string{}
+	for round := range 8 {
+		j.add("c", fmt.Sprint(round))
+		for i := range 200 {
+			id, v := r.IntN(30), 1000*round+i
+			if delete(model, id); r.IntN(4) == 0 {
+				j.add("c", fmt.Sprintf(`{"op":"d","before":{"id":%d}}`, id))
+			} else if j.add("c", fmt.Sprintf(`{"op":"u","after":{"id":%d,"v":%d}}`, id, v)); v%3 > 0 {
+				model[id] = fmt.Sprint(id, "|", v)
+			}
+		}
+		j.configure = func(s *Session) { s.testing.disk = true }
+		j.start(text, 1+round%3)
+		j.await(slices.Collect(maps.Values(model))...)
+	}
+	j.until("the dead letters", func() bool {
+		got, _ := ask(t, rejected+"SELECT string_agg(raw, '' ORDER BY raw) FROM rejected", Session{})
+		return slices.Equal(got, []string{"01234567"})
+	})
+}
+
+// An edited query must see the rows whose upserts were read earlier.
+func TestUpsertsAfterEdits(t *testing.T) {
+	j := newLiveJob(t)
+	start := strings.Replace(j.source("c", "id int PRIMARY KEY, a int, b int"), "'json'", "'debezium-json'", 1) + updating("id int PRIMARY KEY, v int")
+	j.configure = func(s *Session) { s.AllowDroppedState = true }
+	j.add("c", `{"op":"c","after":{"id":1,"a":2,"b":3}}`)
+	for _, edit := range [][2]string{{"a", "1|2"}, {"10 * a", "1|20"}, {"a + b", "1|5"}} {
+		j.start(start+"SELECT id, "+edit[0]+" FROM c", 2)
+		j.await(edit[1])
+	}
+}
+
+func TestChangelogSinkRetractsUpdatedRows(t *testing.T) {
+	j := newLiveJob(t)
+	j.start(j.source("e", "k text")+`CREATE TABLE o (k text PRIMARY KEY, n bigint) WITH (connector = 'appended results', format = 'debezium-json');
+		INSERT INTO o SELECT k, count(*) FROM e GROUP BY k`, 2)
+	want := []string{`{"before":null,"after":{"k":"a","n":1},"op":"c"}`, `{"before":{"k":"a","n":1},"after":null,"op":"d"}`,
+		`{"before":null,"after":{"k":"a","n":2},"op":"c"}`}
+	for _, n := range []int{1, 3} {
+		j.add("e", `{"k":"a"}`)
+		j.until(want[n-1], func() bool { return slices.Equal(messageValues(j.results), want[:n]) })
+	}
+}
+
+func TestUpsertsAcrossPartitions(t *testing.T) {
+	message := func(partition int32, at flow.Time, value string) connector.Message {
+		return connector.Message{Topic: "t", Partition: partition, Time: at, Key: []byte(`{"k":1}`), Value: []byte(value)}
+	}
+	d := connector.Driver{Name: "topic", Upsert: true, Read: func(*connector.Definition) (operator.Source[connector.Message], error) {
+		return slice.Of(message(1, 30, `{"v":1}`), message(1, 20, `{"v":2}`), message(0, 10, `{"v":3}`)), nil
+	}}
+	runCases(t, "CREATE TABLE t (k int PRIMARY KEY, v int) WITH (connector = 'topic'); TABLE t\n> 1|2", d)
+}

@@ -215,8 +215,10 @@ const wide = 256
 //
 // The address must never be a plain number while something is called: the stack may
 // move then, and the number with it go stale. The race detector calls something at
-// each access to memory, so that the number must not be in memory either.
+// each access to memory, so that the number must not be in memory either. If the function
+// were inlined, the compiler could schedule a call between its two conversions.
 //
+//go:noinline
 //go:nosplit
 //go:norace
 //go:nocheckptr

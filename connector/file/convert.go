@@ -167,6 +167,30 @@ func (t *Table) describeWorkbook(s *sampler) error {
 		if err == nil && len(book.Sheets) > 1 && t.options.sheet == "" {
 			t.warn("%s has the sheets %s, and only the first is read; set sheet to choose one", in.path, listed(book.Sheets))
 		}
+		if err == nil && t.options.declared == nil {
+			err = t.warnOfNumericStrings(book)
+		}
 		return err
 	}))
+}
+
+// warnOfNumericStrings looks in the first rows of a sheet for a string cell in a column that is inferred to be numeric.
+func (t *Table) warnOfNumericStrings(book *xlsx.Workbook) error {
+	const searched, cellDigits = 100, 15 // A longer number can be stored only as a string.
+	rows, err := book.Rows(book.Sheets[max(column(book.Sheets, t.options.sheet), 0)])
+	if err != nil {
+		return err
+	}
+	for n := 0; n < searched && err == nil; n++ { // The scan reports an error.
+		var cells []xlsx.Cell
+		_, cells, err = rows.Next()
+		for i, c := range cells[:min(len(cells), len(t.schema.Columns))] {
+			if of := t.schema.Columns[i]; c.IsString && c.Text != of.Name && isNumber(of.Type.Kind) && numberKind(c.Text) != 0 && len(c.Text) <= cellDigits {
+				t.warn("%s: strings such as %q in column %q are read as numbers; to keep them, declare the types or set all_varchar = true",
+					t.shownPath, c.Text, of.Name)
+				return rows.Close()
+			}
+		}
+	}
+	return rows.Close()
 }

@@ -30,7 +30,7 @@ type Export struct {
 	pack    io.WriteCloser
 	encoder encoder[connector.Row]
 
-	// Parquet needs the scale of a numeric. For the columns in unscaled it is that of the first rows, which are held back.
+	// Parquet and Avro need the scale of a numeric. For the columns in unscaled it is that of the first rows, which are held back.
 	unscaled  []int
 	held      []connector.Row
 	heldBytes int
@@ -51,7 +51,7 @@ func NewExport(d *connector.Definition) (*Export, error) {
 	dir, name := filepath.Split(o.path)
 	e := &Export{options: o, columns: slices.Clone(d.Schema.Columns), temp: filepath.Join(dir, "."+name+"-"+rand.Text()[:8]+".inprogress")}
 	for i, c := range e.columns {
-		if o.format == "parquet" && c.Type.Kind == table.Decimal && c.Type.Digits == 0 {
+		if (o.format == "parquet" || o.format == "avro") && c.Type.Kind == table.Decimal && c.Type.Digits == 0 {
 			e.unscaled, e.columns[i].Type.Digits = append(e.unscaled, i), table.MaxDigits
 		}
 	}

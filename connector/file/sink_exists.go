@@ -45,7 +45,8 @@ func IfExists(e Existing) SinkOption { return func(s *sinkSettings) { s.exists =
 
 // earlier is what a sink's folder holds of runs before this one.
 type earlier struct {
-	runs map[string]*earlierRun // by id
+	runs    map[string]*earlierRun // by id
+	foreign string                 // a data file that no sink has written, or ""
 }
 
 // earlierRun is what one sink has written.
@@ -132,6 +133,10 @@ func (c *committer) greet(found *earlier) error {
 	c.old, c.asked = nil, true
 	if err := c.remove(c.path(replaceName(c.id))); err != nil {
 		return err // of a run that has not come to it
+	}
+	if found.foreign != "" && c.sql && c.exists != Append {
+		return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("file: %s was written by another program, and would be read "+
+			"with the new files; remove it, write to another directory, or set if_exists = 'append'", found.foreign)}
 	}
 	if found.count("") == 0 {
 		return nil

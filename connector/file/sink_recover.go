@@ -140,6 +140,9 @@ func (r *recovery) file(dir, name string) (known bool, err error) {
 	}
 	id, epoch, ok := parseAnyFinal(name, r.c.prefix)
 	if !ok {
+		if formatNamed(name) != "" && name[0] != '.' && name[0] != '_' {
+			r.found.foreign = path
+		}
 		return false, nil
 	}
 	if id == r.c.id && epoch > r.restored {

@@ -41,6 +41,8 @@ type writer[T any] struct {
 	synced map[string]bool // folders whose names are safe
 	dirs   map[string]bool // folders that are there
 	bytes  int64           // written and not yet counted
+
+	evicted int // the parts that were finished to make room for others
 }
 
 // part is an open file.
@@ -183,6 +185,10 @@ func (w *writer[T]) part(key string) (*part[T], error) {
 	p, ok := w.open[key]
 	if !ok {
 		if len(w.open) >= w.sink.set.maxOpen {
+			if w.evicted++; w.evicted == w.sink.set.maxOpen && w.sink.set.sql {
+				w.ctx.Log.Warn(fmt.Sprintf("at most %d partitions are open at a time; if the rows are not grouped by partition, "+
+					"add ORDER BY on the partition columns to avoid many small files", w.sink.set.maxOpen))
+			}
 			if err := w.finish(w.oldest()); err != nil {
 				return nil, err
 			}

@@ -13,7 +13,7 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 	switch {
 	case err != nil:
 		return err
-	case stored.Equal(want), c.d.Named && storedAs(want, stored, s):
+	case stored.Equal(want) && (field == nil || c.d.Named), c.d.Named && storedAs(want, stored, s):
 	case c.d.Named:
 		return refused(c.d.Path, "has the column %q of type %s, but the table has it as %s: if the table's schema was changed, "+
 			"start the job again; otherwise rewrite the file, or do not select the column", v.is.Name, stored, want)

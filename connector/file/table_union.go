@@ -132,7 +132,7 @@ func (t *Table) checkColumns(env *environment, path string, has []string, read [
 // holdsType reports whether a column of a table holds the values of a file's column.
 func holdsType(column, stored table.Type) bool {
 	wider, ok := widerType(column, stored)
-	return ok && wider.Equal(column)
+	return ok && wider.Declaration() == column.Declaration()
 }
 
 func typeConflict(path string, want table.Column, stored table.Type) error {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -147,4 +148,16 @@ func TestPreviewWritesNoFiles(t *testing.T) {
 			t.Errorf("%s has written", text)
 		}
 	}
+}
+
+func TestNestedFieldsAfterTheSample(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for i := range 20 {
+		runCases(t, fmt.Sprintf("COPY (SELECT ROW(%s) s) TO 'd/%02d.parquet'", cmp.Or(map[int]string{1: "1.5::float8"}[i], "1"), i))
+	}
+	runCases(t, `SELECT sum(s.f1) FROM 'd'
+		! set union_by_name = true
+
+		SELECT sum(s.f1) FROM read_parquet('d', union_by_name = true)
+		> 20.5`)
 }

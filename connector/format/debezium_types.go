@@ -41,13 +41,14 @@ func (s *connectSchema) field(name string) *connectSchema {
 type connectTypes struct {
 	timeUnit      string // or ""
 	precise       bool   // decimals have the declared scale, in base64
+	quotedJSON    bool   // JSON documents are strings; the decoder of Avro has already unquoted them
 	precisions    map[string]int
 	unitOption    string
 	decimalOption string
 }
 
 func openConnectTypes(o *options) connectTypes {
-	c := connectTypes{unitOption: o.name("time-unit"), decimalOption: o.name("decimal-handling-mode")}
+	c := connectTypes{quotedJSON: o.format == "debezium-json", unitOption: o.name("time-unit"), decimalOption: o.name("decimal-handling-mode")}
 	if o.get("time-unit") != "" {
 		c.timeUnit = o.oneOf("time-unit", "milliseconds", "microseconds", "nanoseconds", "declared")
 	}
@@ -82,12 +83,8 @@ func (c *connectTypes) converter(column table.Column, s *connectSchema) jsonrow.
 	case t.Kind == table.Array:
 		return jsonrow.ArrayOf(t, c.converter(table.Column{Name: column.Name, Type: *t.Element}, cmp.Or(s.Items, &connectSchema{})))
 	case t.Kind == table.Bytes:
-		return convertStrings(cast, func(v *table.Vector, row int, text string) error {
-			b, err := binaryValue(text)
-			v.Texts[row] = asString(b)
-			return err
-		})
-	case t.Kind == table.JSON:
+		return convertStrings(cast, setBinary)
+	case t.Kind == table.JSON && c.quotedJSON:
 		return convertStrings(cast, func(v *table.Vector, row int, text string) error {
 			if v.Texts[row] = text; !json.Valid(asBytes(text)) {
 				v.Texts[row] = asString(jsonrow.AppendString(nil, text))
@@ -110,6 +107,12 @@ func convertStrings(cast jsonrow.Setter, set func(v *table.Vector, row int, text
 		}
 		return cast(v, row, value)
 	}
+}
+
+func setBinary(v *table.Vector, row int, text string) error {
+	b, err := binaryValue(text)
+	v.Texts[row] = asString(b)
+	return err
 }
 
 // binaryValue decodes base64, or the hexadecimal form that bytes from Avro have.

@@ -21,7 +21,7 @@ type Decoder struct {
 	columns    []table.Column
 	key, value partDecoder
 	changes    changeReader // or nil
-	metadata   []metadataColumn
+	steps      []columnStep
 
 	// The remaining fields describe the current batch.
 	chunk    table.Chunk
@@ -39,7 +39,8 @@ type partDecoder struct {
 	vectors []table.Vector // which share the memory of the chunk's
 }
 
-type metadataColumn struct {
+// columnStep sets a metadata column, or checks a column that is set.
+type columnStep struct {
 	target int
 	read   metadataReader
 }
@@ -53,6 +54,9 @@ func (m *Mapping) NewDecoder(ctx context.Context, columns []string) (_ *Decoder,
 			return nil, fmt.Errorf("the table has no column %q", name)
 		}
 		d.columns = append(d.columns, m.schema.Columns[i])
+		if check := jsonrow.CheckNested(d.columns[target].Type); check != nil && m.layout.CheckNested && m.layout.Metadata[d.columns[target].Name] == "" {
+			d.steps = append(d.steps, columnStep{target, func(_ *Decoder, v *table.Vector, row int) error { return check(v, row) }})
+		}
 		switch inKey, inValue := slices.Index(m.key.columns, i), slices.Index(m.value.columns, i); {
 		case inKey >= 0 && (inValue < 0 || m.layout.Upsert):
 			d.key.fields, d.key.targets = append(d.key.fields, m.key.fields[inKey]), append(d.key.targets, target)
@@ -60,7 +64,7 @@ func (m *Mapping) NewDecoder(ctx context.Context, columns []string) (_ *Decoder,
 			d.value.fields, d.value.targets = append(d.value.fields, m.value.fields[inValue]), append(d.value.targets, target)
 		default:
 			read, _ := m.metadataReader(d.columns[target], m.layout.Metadata[d.columns[target].Name]) // Open has checked it.
-			d.metadata = append(d.metadata, metadataColumn{target, read})
+			d.steps = append(d.steps, columnStep{target, read})
 		}
 	}
 	if d.key.fields != nil {
@@ -153,9 +157,9 @@ func (d *Decoder) addRow(kind flow.ChangeKind, decode decodeFunc, value []byte) 
 			return fmt.Errorf("its key %.60q does not fit 'key.format': %w", d.message.Key, err)
 		}
 	}
-	for _, c := range d.metadata {
+	for _, c := range d.steps {
 		if err := c.read(d, &d.chunk.Columns[c.target], row); err != nil {
-			return err
+			return fmt.Errorf("column %q: %w", d.columns[c.target].Name, err)
 		}
 	}
 	return nil

@@ -46,15 +46,11 @@ func (m *Mapping) NewEncoder() (_ *Encoder, err error) {
 			}
 		}
 	}
-	keyFields := m.key.fields
-	if keyFields == nil && m.envelope != nil { // A retraction must follow its row into the same partition.
-		keyFields, e.key.columns = m.value.fields, m.value.columns
-	}
-	if _, isJSON := m.key.codec.(*jsonCodec); keyFields == nil && !isJSON {
+	if _, isJSON := m.key.codec.(*jsonCodec); m.key.fields == nil && !isJSON {
 		return nil, invalid("key.format", "is set, but the table has no key: add a PRIMARY KEY or 'key.fields' = 'column'")
 	}
-	if keyFields != nil {
-		if e.key.encode, err = m.key.codec.encoder(keyFields); err != nil {
+	if m.key.fields != nil {
+		if e.key.encode, err = m.key.codec.encoder(m.key.fields); err != nil {
 			return nil, err
 		}
 	}

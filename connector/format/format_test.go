@@ -39,7 +39,7 @@ var (
 		"ts":"1969-12-31 23:59:59.000001","tz":"2026-01-01 00:00:00.5+00","span":"1 mon -2 days","doc":{"a":[1,null]},
 		"tags":["","NULL","x y"],"sizes":[0,-1],"counts":{"0":0,"-7":70},"items":[{"sku":"x","inner":{"n":1}},{"sku":null,"inner":null}]}`,
 		`{"b":false,"i16":0,"i32":0,"i64":0,"f32":0,"f64":"NaN","money":1.28,"s":"","bin":"\\x","ts":"1970-01-01","tags":[],"sizes":[],"counts":{},"items":[]}`,
-		`{"tags":[],"sizes":[],"counts":{},"items":[]}`,
+		`{"doc":"12","tags":[],"sizes":[],"counts":{},"items":[]}`,
 	}
 	allFormats = []string{"json", "csv", "avro", "avro-confluent", "protobuf-confluent", "json-confluent", "debezium-json",
 		"debezium-avro-confluent", "canal-json"}

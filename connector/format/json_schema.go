@@ -92,7 +92,7 @@ type subschema struct {
 	Ref                                           string `json:"$ref"`
 	Format                                        string
 	Type, Properties, AdditionalProperties, Items json.RawMessage
-	OneOf, AnyOf                                  []json.RawMessage
+	OneOf, AnyOf, AllOf                           []json.RawMessage
 	Required                                      []string
 }
 
@@ -108,7 +108,7 @@ func (w *schemaWalker) typeOf(document string, text []byte) (t table.Type, nulla
 	}
 	var choices []table.Type
 	kinds := strings.FieldsFunc(string(s.Type), func(r rune) bool { return !unicode.IsLetter(r) })
-	if len(kinds) == 0 && s.Properties != nil {
+	if len(kinds) == 0 && (s.Properties != nil || s.AllOf != nil) {
 		kinds = []string{"object"}
 	}
 	for _, kind := range kinds {
@@ -142,7 +142,7 @@ func (w *schemaWalker) kindOf(document string, s *subschema, kind string) table.
 	case kind == "array":
 		item, _ := inner(s.Items)
 		return table.ListOf(item)
-	case kind == "object" && s.Properties == nil:
+	case kind == "object" && s.Properties == nil && len(s.AllOf)+len(s.OneOf)+len(s.AnyOf) == 0:
 		value, _ := inner(s.AdditionalProperties)
 		return table.MapOf(table.Text.Of(), value)
 	case kind == "object":
@@ -152,6 +152,11 @@ func (w *schemaWalker) kindOf(document string, s *subschema, kind string) table.
 			w.omitNulls = w.omitNulls || !nullable && !slices.Contains(s.Required, name)
 			fields = append(fields, table.Column{Name: name, Type: t, Optional: true})
 		})
+		for _, part := range slices.Concat(s.AllOf, s.OneOf, s.AnyOf) {
+			if t, _ := inner(part); t.IsRow() {
+				fields = append(fields, slices.DeleteFunc(t.Shape.Fields, func(f table.Column) bool { return slices.Contains(names(fields), f.Name) })...)
+			}
+		}
 		return table.RowOf(fields...)
 	}
 	return cmp.Or(jsonKinds[kind+" "+s.Format], jsonKinds[kind], table.JSON).Of()

@@ -20,6 +20,8 @@ type Layout struct {
 	Metadata map[string]string
 	// Precisions has the declared fractional digits of times and timestamps, by paths in lower case such as "order.at".
 	Precisions map[string]int
+	// CheckNested makes a message bad if a value within a row, map or array does not have its declared type.
+	CheckNested bool
 	// Topic is the default prefix of the subjects in a schema registry.
 	Topic string
 }
@@ -65,6 +67,9 @@ func Open(d *connector.Definition, l Layout) (*Mapping, error) {
 func (m *Mapping) openFormats(d *connector.Definition) error {
 	value := &options{definition: d, layout: &m.layout, role: "value", format: cmp.Or(d.Option("value.format", "format"), "json")}
 	key := &options{definition: d, layout: &m.layout, role: "key", format: cmp.Or(d.Option("key.format"), "json"), value: value}
+	if d.Option("format") != value.format {
+		d.Ignore("format", "has no effect, because 'value.format' is set too; remove one of them")
+	}
 	plain := strings.Join(slices.Sorted(maps.Keys(codecs)), ", ")
 	switch {
 	case codecs[key.format] == nil:

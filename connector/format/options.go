@@ -67,7 +67,8 @@ func (o *options) formatOption() string {
 	return "format"
 }
 
-// schemaText returns the schema that the options contain or name, or "", and a function that reads the files beside it.
+// schemaText returns the schema that the options contain or name, or "", and a function that reads imports from the
+// directories above it.
 func (o *options) schemaText() (text string, imports func(path string) string) {
 	text, path := o.get("schema"), o.get("schema-file")
 	if path == "" {
@@ -80,8 +81,12 @@ func (o *options) schemaText() (text string, imports func(path string) string) {
 		o.fail("schema-file", "cannot be read: %v", cmp.Or(err, errors.New("the file is empty")))
 	}
 	return strings.TrimPrefix(string(data), "\ufeff"), func(imported string) string {
-		data, _ := confine.ReadFile(filepath.Join(filepath.Dir(path), imported)) // The parser reports a missing import.
-		return string(data)
+		for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
+			data, err := confine.ReadFile(filepath.Join(dir, imported))
+			if err == nil || dir == filepath.Dir(dir) {
+				return string(data) // The parser reports a missing import.
+			}
+		}
 	}
 }
 

@@ -131,3 +131,26 @@ func TestRegistryFailuresAreNotBadRecords(t *testing.T) {
 	failures.Store(2)
 	expect(t, decodeAll(t, m, values...), `{"b":true}`)
 }
+
+func TestNestedEvolution(t *testing.T) {
+	r := newRegistry(t)
+	avroOf := func(fields string) sr.Schema {
+		return sr.Schema{Schema: `{"type":"record","name":"R","fields":[{"name":"event","type":[{"type":"record","name":"Created","fields":[` + fields +
+			`]},{"type":"record","name":"Deleted","fields":[` + fields + `]}]}]}`}
+	}
+	old := register(t, r, "avro-confluent-value", avroOf(`{"name":"a","type":"int"}`))
+	current := register(t, r, "avro-confluent-value", avroOf(`{"name":"b","aliases":["a"],"type":"int"},{"name":"c","type":"int","default":2}`))
+	m, row := derived(t, r, "avro-confluent", "event jsonb"), `{"event":{"Deleted":{"b":1,"c":2}}}`
+	expect(t, decodeAll(t, m, old+"\x02\x02"), row)
+	expect(t, encodeAll(m, chunkOf(m.schema.Columns, row)), current+"\x02\x02\x04")
+
+	protoOf := func(name string) sr.Schema {
+		return sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message R { N n = 1; } message N { int32 ` + name + ` = 1; }`}
+	}
+	old = register(t, r, "protobuf-confluent-value", protoOf("a"))
+	register(t, r, "protobuf-confluent-value", protoOf("b"))
+	expect(t, decodeAll(t, derived(t, r, "protobuf-confluent", "n row<b integer>"), old+"\x00\x0a\x02\x08\x01"), `{"n":{"b":1}}`)
+
+	register(t, r, "json-confluent-value", sr.Schema{Type: sr.TypeJSON, Schema: `{"properties":{"a":{"type":"string"}},"allOf":[{"properties":{"b":{"type":"integer"}}}]}`})
+	derived(t, r, "json-confluent", "a text, b bigint")
+}

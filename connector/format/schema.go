@@ -42,7 +42,7 @@ func openFixed(o *options, l language) *fixedCodec {
 	if c.text, _ = o.schemaText(); c.text != "" {
 		var err error
 		if c.given, err = l.parse(c.text, nil); err != nil {
-			o.fail("schema", "cannot be used: %v", err)
+			o.fail(map[bool]string{true: "schema", false: "schema-file"}[o.get("schema") != ""], "cannot be used: %v", err)
 		}
 	}
 	return c

@@ -131,7 +131,9 @@ func EncodeChanges[T any](o Options) (func(flow.Change[T]) (connector.Message, e
 
 func encoderOf[T any](o Options, changes bool) (func(flow.Change[T]) (connector.Message, error), error) {
 	t, err := openTyped[T](o, changes)
-	if err == nil {
+	if err == nil && changes && t.key.fields == nil {
+		err = fmt.Errorf("changes need a message key to stay in order: tag a field of %s with `table:\",key\"`", reflect.TypeFor[T]())
+	} else if err == nil {
 		_, err = t.NewEncoder()
 	}
 	if err != nil {

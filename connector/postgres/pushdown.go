@@ -29,6 +29,9 @@ func (s *statement) translate(field int, declared table.Type, c table.Condition)
 	name := s.table.Fields[field].Column
 	column := s.table.columns[slices.IndexFunc(s.table.columns, func(col sourceColumn) bool { return col.Name == name })]
 	typ := operandType(declared, column)
+	if declared.Kind == table.Text && column.Send == "uuid_send" && dbrow.IsEquality(c) {
+		typ, c = "uuid", asUUIDs(c)
+	}
 	if typ == "" || typ == "text" && !s.utf8 && (!dbrow.IsEquality(c) || !dbrow.IsASCII(c)) {
 		return "", false
 	}
@@ -53,6 +56,17 @@ func (s *statement) translate(field int, declared table.Type, c table.Condition)
 		sql = dbrow.Comparison(quotedName, c, placeholder) + " AND " + sql
 	}
 	return sql, true
+}
+
+// asUUIDs converts an equality on the text of a UUID. Strings that are not such a text match no row.
+func asUUIDs(c table.Condition) table.Condition {
+	converted, v := table.Condition{Column: c.Column, Relation: table.IsOneOf}, table.NewVector(table.InTexts, 1)
+	for _, value := range c.Values {
+		if text, _ := value.(string); v.SetText(table.UUID.Of(), 0, text) == nil && v.Text(table.UUID.Of(), 0) == text {
+			converted.Values = append(converted.Values, v.Texts[0])
+		}
+	}
+	return converted
 }
 
 // operandType returns the type of the parameters with which a column is compared. It returns "" unless the server

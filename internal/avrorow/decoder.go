@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/avro"
 
@@ -53,9 +52,7 @@ func (s *Schema) Resolve(reader *Schema, columns []table.Column) *Decoder {
 			continue
 		}
 		wanted, typ := reader.field(c.Name)
-		at := slices.IndexFunc(s.record().fields, func(f avro.SchemaField) bool {
-			return slices.Contains(wanted.Aliases, f.Name) || slices.ContainsFunc(f.Aliases, func(a string) bool { return strings.EqualFold(a, c.Name) })
-		})
+		at := s.record().renamed(c.Name, wanted.Aliases)
 		if at >= 0 && d.targets[at] < 0 {
 			d.targets[at] = i
 		} else if value, ok := defaultOf(&wanted); ok {
@@ -64,6 +61,8 @@ func (s *Schema) Resolve(reader *Schema, columns []table.Column) *Decoder {
 			d.missing = append(d.missing, missingField{column: i, typ: nullNode})
 		}
 	}
+	d.resolved = map[*node]*resolution{}
+	d.resolve(s.root, reader.root)
 	return d
 }
 
@@ -117,7 +116,7 @@ func (d *Decoder) Decode(data []byte, into []table.Vector, row int) (rest []byte
 	}
 	for i, field := range root.children {
 		if at := d.targets[i]; at >= 0 {
-			d.value(d.branch(field), at, &into[at], row)
+			d.value(field, at, &into[at], row)
 		} else {
 			d.skip(field)
 		}
@@ -128,13 +127,14 @@ func (d *Decoder) Decode(data []byte, into []table.Vector, row int) (rest []byte
 	rest = d.data
 	for _, m := range d.missing {
 		d.data = m.value
-		d.value(d.branch(m.typ), m.column, &into[m.column], row)
+		d.value(m.typ, m.column, &into[m.column], row)
 	}
 	return rest, d.err
 }
 
-func (d *Decoder) value(n *node, column int, v *table.Vector, row int) {
-	c := &d.columns[column]
+func (d *Decoder) value(field *node, column int, v *table.Vector, row int) {
+	c, start := &d.columns[column], d.data
+	n := d.branch(field)
 	switch v.Nulls[row] = n.wire == null; {
 	case n.wire == null && !c.Optional:
 		d.fail(fmt.Errorf("column %q has no value, but is declared NOT NULL", c.Name))
@@ -144,7 +144,8 @@ func (d *Decoder) value(n *node, column int, v *table.Vector, row int) {
 	case n.wire == long && c.Type.Kind == table.Int64: // A time that is declared as an integer keeps its unit.
 		v.Integers[row] = d.long()
 	default:
-		if d.scratch = d.appendJSON(d.scratch[:0], n); d.err == nil {
+		d.data = start
+		if d.scratch = d.appendJSON(d.scratch[:0], field); d.err == nil {
 			d.fail(d.setters[column](v, row, bytes.Clone(d.scratch)))
 		}
 	}

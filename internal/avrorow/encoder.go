@@ -43,7 +43,8 @@ type encodedField struct {
 type typeEncoder struct {
 	set      jsonrow.Setter
 	members  *jsonvalue.Members
-	defaults map[int][]byte // by field
+	tag      *jsonvalue.Members // matches the name of a record
+	defaults map[int][]byte     // by field
 }
 
 // NewEncoder returns an encoder of the given columns. It fails if a column or a required field has no counterpart.
@@ -110,7 +111,8 @@ func (e *Encoder) Append(b []byte, from []table.Vector, row int) (_ []byte, err 
 func (e *Encoder) of(n *node) *typeEncoder {
 	t := e.types[n]
 	if t == nil {
-		t = &typeEncoder{set: jsonrow.CastTo(n.typ), members: jsonvalue.FoldedMembersOf(n.names...), defaults: map[int][]byte{}}
+		t = &typeEncoder{set: jsonrow.CastTo(n.typ), members: jsonvalue.FoldedMembersOf(n.names...), tag: jsonvalue.MembersOf(n.name),
+			defaults: map[int][]byte{}}
 		for i := range n.fields {
 			if value, ok := defaultOf(&n.fields[i]); ok {
 				t.defaults[i] = value
@@ -146,25 +148,22 @@ func (e *Encoder) appendJSON(b []byte, n *node, value []byte) (_ []byte, err err
 	e.depth++
 	defer func() { e.depth-- }()
 	if n.wire == record {
-		return e.appendRecord(b, n, value, false)
+		return e.appendRecord(b, n, value)
 	}
 	return e.appendItems(b, n, value)
 }
 
 // appendUnion uses the first branch that accepts a value. It prefers branches that need not convert it.
 func (e *Encoder) appendUnion(b []byte, n *node, value []byte) (written []byte, err error) {
-	several := len(n.children) > 2 || !slices.ContainsFunc(n.children, func(c *node) bool { return c.wire == null })
 	for _, preferred := range []bool{true, false} {
 		for i, branch := range n.children {
 			if branch.wire == null || branch.represents(value) != preferred {
 				continue
 			}
-			if written = binary.AppendVarint(b, int64(i)); several && branch.wire == record {
-				written, err = e.appendRecord(written, branch, value, true)
-			} else {
-				written, err = e.appendJSON(written, branch, value)
-			}
-			if err == nil {
+			inner := [1][]byte{value}
+			if n.tagged && branch.wire == record && (!e.of(branch).tag.Find(value, inner[:]) || inner[0] == nil) {
+				err = cmp.Or(err, fmt.Errorf(`%.40s must name its branch of the Avro union, as in {%q: {…}}`, value, branch.name))
+			} else if written, err = e.appendJSON(binary.AppendVarint(b, int64(i)), branch, inner[0]); err == nil {
 				return written, nil
 			}
 		}
@@ -189,13 +188,12 @@ func (n *node) represents(value []byte) bool {
 		k >= table.Int32 && k <= table.Float32
 }
 
-// appendRecord appends an object. A ROW that was read from JSON may have undeclared members, so these are an error only
-// if exact is true.
-func (e *Encoder) appendRecord(b []byte, n *node, value []byte, exact bool) (_ []byte, err error) {
+// appendRecord appends an object. A ROW that was read from JSON may have undeclared members, which it leaves out.
+func (e *Encoder) appendRecord(b []byte, n *node, value []byte) (_ []byte, err error) {
 	start, members := len(e.stack), e.of(n).members
 	e.stack = append(e.stack, make([][]byte, len(n.names))...)
 	defer func() { e.stack = e.stack[:start] }()
-	if !members.Find(value, e.stack[start:]) || exact && members.Unmatched() != "" {
+	if !members.Find(value, e.stack[start:]) {
 		return nil, fmt.Errorf("%.40s is not a row with the fields %q", value, n.names)
 	}
 	for i, name := range n.names {

@@ -24,11 +24,12 @@ var errTruncated = errors.New("the Avro record is truncated, or was written with
 
 // reader reads the binary encoding. After the first error it returns zero values.
 type reader struct {
-	data  []byte
-	err   error
-	depth int
-	items int64        // the fields, elements and entries of the current record
-	one   table.Vector // has room for one value of any type
+	data     []byte
+	err      error
+	depth    int
+	resolved map[*node]*resolution // of the nested records
+	items    int64                 // the fields, elements and entries of the current record
+	one      table.Vector          // has room for one value of any type
 }
 
 func newReader() reader { return reader{one: jsonrow.Scalar()} }
@@ -199,15 +200,21 @@ func (r *reader) skip(n *node) {
 
 // appendJSON reads a value, and appends it in the form of [table.Vector.AppendJSON].
 func (r *reader) appendJSON(b []byte, n *node) []byte {
+	tagged := n.tagged
 	switch n = r.branch(n); {
 	case n.wire == null:
 		return append(b, "null"...)
+	case n.wire == record && tagged:
+		return append(r.appendJSON(append(jsonrow.AppendString(append(b, '{'), n.name), ':'), n), '}')
 	case n.wire < record:
 		r.primitive(n, &r.one, 0)
 		b, _ = r.one.AppendJSON(b, n.typ, 0) // Only arrays and JSON can fail.
 		return b
 	}
-	brackets, field := "{}", 0
+	brackets, field, keys, defaults := "{}", 0, n.keys, ""
+	if changed := r.resolved[n]; changed != nil {
+		keys, defaults = changed.keys, changed.defaults
+	}
 	if n.wire == array {
 		brackets = "[]"
 	}
@@ -218,7 +225,7 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 			b = append(b, ',')
 		}
 		if n.wire == record {
-			b, field = append(b, n.keys[field]...), field+1
+			b, field = append(b, keys[field]...), field+1
 		} else if n.wire == mapping {
 			b = append(jsonrow.AppendString(b, name), ':')
 		}
@@ -226,5 +233,5 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 			r.fail(fmt.Errorf("a value has more than %d MiB", maxJSON>>20))
 		}
 	})
-	return append(b, brackets[1])
+	return append(append(b, defaults...), brackets[1])
 }

@@ -51,6 +51,9 @@ type node struct {
 	fields   []avro.SchemaField // of a record, for their aliases and default values
 	size     int                // of a fixed
 	keys     []string           // the names of the fields in JSON, each with its colon
+	// name is that of a record. A tagged union has several records, and shows each as an object with that name as its key.
+	name   string
+	tagged bool
 	// perSecond is the unit of a time, or 0.
 	perSecond int64
 	// decimal and scale describe bytes that hold a number. Its type is text if it has too many digits.
@@ -123,6 +126,7 @@ func (named names) compile(s *avro.SchemaNode, namespace string) (*node, error) 
 		if dot >= 0 {
 			namespace = s.Name[:dot]
 		}
+		n.name = strings.TrimPrefix(namespace+"."+s.Name[dot+1:], ".")
 		named[namespace+"."+s.Name[dot+1:]] = &n
 	}
 	if n.weight = 1; primitive {
@@ -140,6 +144,7 @@ func (named names) compile(s *avro.SchemaNode, namespace string) (*node, error) 
 		}
 	}
 	n.typ = n.compositeType()
+	n.tagged = n.wire == union && len(slices.DeleteFunc(slices.Clone(n.children), func(c *node) bool { return c.wire != record })) > 1
 	return &n, nil
 }
 

@@ -2,9 +2,11 @@ package protorow
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -20,6 +22,7 @@ import (
 type Decoder struct {
 	root    *Message
 	columns []decodedColumn
+	names   map[*field]protoreflect.Name // that the reader has for the fields
 	// slots and values are stacks with the fields of the messages that are being read. values[0] is unused.
 	slots   []slot
 	values  []occurrence
@@ -40,20 +43,36 @@ type slot struct{ first, last int32 }
 // NewDecoder returns a decoder of the given columns. reader is nil, or a version of the message from which the names of
 // the columns come: a field that was renamed is then found by its number.
 func (m *Message) NewDecoder(reader *Message, columns []table.Column) *Decoder {
-	d := &Decoder{root: m, one: jsonrow.Scalar(), values: make([]occurrence, 1)}
+	d := &Decoder{root: m, one: jsonrow.Scalar(), values: make([]occurrence, 1), names: map[*field]protoreflect.Name{}}
+	d.resolve(m, reader)
 	for _, c := range columns {
 		f := m.named(c.Name)
-		if f == nil && reader != nil && reader.descriptor.FullName() == m.descriptor.FullName() {
-			if renamed := reader.named(c.Name); renamed != nil {
-				if f = m.field(renamed.Number()); f != nil && reader.named(string(f.Name())) != nil {
-					f = nil // The fields were renumbered.
-				}
+		for i := 0; i < len(m.fields) && f == nil; i++ {
+			if strings.EqualFold(string(d.names[m.fields[i]]), c.Name) {
+				f = m.fields[i]
 			}
 		}
 		direct := f != nil && !f.repeated && f.isScalar() && jsonrow.Holds(&c.Type, &f.item)
 		d.columns = append(d.columns, decodedColumn{c, f, direct, jsonrow.CastTo(c.Type)})
 	}
 	return d
+}
+
+// resolve finds the names of a message's fields in another version of it, at all levels. Either may be nil.
+func (d *Decoder) resolve(written, wanted *Message) {
+	if written == nil || wanted == nil || written.descriptor.FullName() != wanted.descriptor.FullName() {
+		return
+	}
+	for _, f := range written.fields {
+		same := wanted.named(string(f.Name()))
+		if other := wanted.field(f.Number()); same == nil && other != nil && written.named(string(other.Name())) == nil {
+			same = other
+		}
+		if same != nil && d.names[f] == "" {
+			d.names[f] = same.Name()
+			d.resolve(f.message, same.message)
+		}
+	}
 }
 
 // named returns the field that matches a column, or nil.
@@ -246,7 +265,7 @@ func (d *Decoder) appendValue(b []byte, f *field, s slot, depth int) ([]byte, er
 				b = append(b, ',')
 			}
 			inner := f.message.fields[i]
-			b = append(append(append(b, '"'), inner.Name()...), '"', ':') // An identifier needs no escapes.
+			b = append(append(append(b, '"'), cmp.Or(d.names[inner], inner.Name())...), '"', ':') // An identifier needs no escapes.
 			b, err = d.appendField(b, inner, slots[i], depth+1)
 		}
 		return err

@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -116,6 +117,9 @@ func (n *Session) openDeadLetters(p *physical.Plan) error {
 			return parse.Errorf(scan.Place, bad.Table, "is the '%s' of this table, and must be a table with a connector and without a primary key",
 				badRecordsTable).Instead("write CREATE TABLE %s (source text, location text, reason text, raw bytea, at timestamptz) WITH (…)", bad.Table)
 		}
+		if readsTopicOf(n.catalog.ScannedTable(scan.From.Name), t) {
+			return parse.Errorf(scan.Place, scan.TableName(), "reads its own dead-letter topic").Instead("give table %s another topic", bad.Table)
+		}
 		d, _, err := n.definition(t)
 		if err != nil {
 			return err
@@ -126,4 +130,17 @@ func (n *Session) openDeadLetters(p *physical.Plan) error {
 		}
 	}
 	return nil
+}
+
+// readsTopicOf reports whether a source, which may be nil, reads the topic to which a sink writes.
+func readsTopicOf(source, sink *parse.CreateTable) bool {
+	if source == nil {
+		return false
+	}
+	written := func(o parse.Option) string { return o.Value }
+	from, to := locate(source, written), locate(sink, written)
+	topic := to.place["topic"] + to.place["stream"]
+	matches, _ := regexp.MatchString("^(?:"+from.place["topic-pattern"]+")$", topic) // The connector has validated it.
+	return topic != "" && slices.Equal(from.servers, to.servers) &&
+		(matches || slices.Contains(strings.Split(from.place["topic"]+from.place["stream"], ";"), topic))
 }

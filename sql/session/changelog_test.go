@@ -75,3 +75,12 @@ func TestUpsertsAcrossPartitions(t *testing.T) {
 	}}
 	runCases(t, "CREATE TABLE t (k int PRIMARY KEY, v int) WITH (connector = 'topic'); TABLE t\n> 1|2", d)
 }
+
+func TestChangedKeyFormatIsRejected(t *testing.T) {
+	j := newLiveJob(t)
+	text := j.source("e", "k text") + updating("k text PRIMARY KEY, n bigint") + "SELECT k, count(*) FROM e GROUP BY k"
+	j.add("e", `{"k":"a"}`)
+	j.start(text, 1)
+	j.await("a|1")
+	j.rejects(strings.Replace(text, "'results'", "'results', 'key.format' = 'raw'", 1), "no longer written")
+}

@@ -323,6 +323,12 @@ func TestLookupInDatabases(t *testing.T) {
 		for _, cache := range []string{"'lookup.cache' = 'NONE'", partial + ", 'lookup.partial-cache.max-rows' = '20'", reloadEvery + "'1 h'"} {
 			checkLookups(t, options+", "+cache, withServers().Drivers...)
 		}
+		if d.connector == "postgres" {
+			const id = "123e4567-e89b-12d3-a456-426614174000"
+			_, uuids := d.table(t, "id uuid")
+			gives(t, "CREATE TABLE u (id text) WITH (connector = 'postgres', "+uuids+"); INSERT INTO u VALUES ('"+id+"');"+
+				"SELECT * FROM u WHERE id IN ('x', '"+id+"'); SELECT * FROM u WHERE id = '"+strings.ToUpper(id)+"'", id)
+		}
 		j := newLiveJob(t)
 		j.sources = withServers().Drivers
 		j.start(j.source("e", "n int")+"CREATE TABLE d WITH ("+options+", 'lookup.cache' = 'NONE'); CREATE TABLE cached WITH ("+partial+") LIKE d;"+

@@ -118,7 +118,11 @@ func (n *Session) identify(p *physical.Plan) {
 		if scan, ok := o.Node.(*logical.Scan); ok {
 			o.Identity, o.Servers = n.sourceIdentity(scan.From)
 		} else if o.Sink != nil && n.catalog.Table(o.Sink.Table) != nil {
-			o.Identity, o.Servers = n.tableIdentity(n.catalog.Table(o.Sink.Table))
+			t := n.catalog.Table(o.Sink.Table)
+			o.Identity, o.Servers = n.tableIdentity(t)
+			if key := optionMap(t.Options)["key.format"]; t.Key != nil && key != "" && key != "json" {
+				o.Identity += fmt.Sprintf(" key.format='%s'", key) // Keys in another format do not replace those that were written.
+			}
 		}
 	}
 }

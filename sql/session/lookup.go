@@ -116,6 +116,9 @@ func parseLookupOptions(d *connector.Definition) (_ *lookup.Options, err error) 
 			return nil, invalidOption(lookupMissing, "must be true or false")
 		}
 		o.MaxRows, ttl = number(math.MaxInt64, lookupMaxRows, "lookup.cache.max-rows"), []string{lookupTTL, "lookup.cache.ttl"}
+		if o.MaxRows < math.MaxInt64 && d.Option(ttl...) == "" { // As in Flink, rows then stay until they are evicted.
+			o.TTL, ttl = math.MaxInt64, nil
+		}
 	case mode != "NONE":
 		return nil, invalidOption(lookupCache, "must be NONE, PARTIAL or FULL")
 	}

@@ -41,7 +41,8 @@ func hasUpserts(t *parse.CreateTable, driver *connector.Driver) bool {
 // openFormats returns the mapping between a table's messages and the columns of d.
 func openFormats(t *parse.CreateTable, driver *connector.Driver, d *connector.Definition) (*format.Mapping, error) {
 	l := format.Layout{Upsert: driver.Upsert, Metadata: map[string]string{}, Precisions: map[string]int{}}
-	if driver.Topic != nil {
+	mode, _ := badRecordMode(connector.Define("", table.Schema{}, optionMap(t.Options))) // A source reports the error.
+	if l.CheckNested = mode != operator.BadFail; driver.Topic != nil {
 		l.Topic = driver.Topic(d)
 	}
 	for _, c := range t.Columns {

@@ -78,7 +78,8 @@ func keepsFileOrder(p *physical.Plan) bool {
 	for _, o := range p.Operators {
 		switch node := o.Node.(type) {
 		case *logical.Scan:
-			if _, isFiles := node.Table.(fileTable); !isFiles {
+			_, recursive := node.Table.(*exec.Stored) // It has the rows in the order of the iterations.
+			if _, isFiles := node.Table.(fileTable); !isFiles && !recursive {
 				return false
 			}
 			filtered = filtered || node.Predicates != nil

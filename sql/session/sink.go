@@ -30,7 +30,8 @@ func (n *Session) sinkDriver(t *parse.CreateTable) (*connector.Driver, error) {
 		return &connector.Driver{Name: "file", Takes: flow.Appends}, nil
 	case driver.Write != nil && format.IsChangelog(formatName(t)):
 		changelog := *driver
-		changelog.Takes = flow.AllChanges
+		// Only a message key keeps the changes of a row in one partition, and so in order.
+		changelog.Takes, changelog.ByKey = flow.AllChanges, driver.ByKey || driver.Topic != nil && !hasOption(t.Options, "key.fields")
 		return &changelog, nil
 	}
 	return driver, nil

@@ -143,3 +143,18 @@ func TestTTLHints(t *testing.T) {
 		}
 	}
 }
+
+func TestScalarSubqueryDoesNotExpire(t *testing.T) {
+	j := newLiveJob(t)
+	text := "SET 'table.exec.state.ttl' = '1 h';" + j.source("a", "v int") + j.source("b", "v int") + updating("v int, n bigint") +
+		"SELECT v, (SELECT count(*) FROM b) FROM a WHERE v > (SELECT avg(v) FROM b)"
+	j.add("b", `{"v":1}`)
+	j.add("a", `{"v":2}`)
+	j.start(text, 1)
+	j.await("2|1")
+	j.clockAhead = 2 * time.Hour
+	j.start(text, 1)
+	<-j.committed
+	j.add("a", `{"v":3}`)
+	j.await("2|1", "3|1")
+}

@@ -3,6 +3,7 @@ package dbrow
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/operator"
@@ -25,6 +26,7 @@ func (p *Provider) Lookup(task *operator.ReaderContext, columns []string) connec
 type lookup struct {
 	converter
 	session Session // or nil
+	scans   bool    // the user has been warned
 }
 
 func (l *lookup) Read(ctx context.Context, conditions []table.Condition, emit func(*table.Chunk) error) (err error) {
@@ -34,7 +36,7 @@ func (l *lookup) Read(ctx context.Context, conditions []table.Condition, emit fu
 		}
 	}
 	err = l.session.Query(ctx, &Pushdown{request: table.ScanRequest{Predicates: []table.Predicate{{Conditions: conditions}}},
-		read: table.Schema{Columns: l.Columns}})
+		read: table.Schema{Columns: l.Columns}, unsent: l.warnOfScan})
 	for done := false; !done && err == nil; {
 		done, err = l.readPage(ctx, emit)
 	}
@@ -42,6 +44,14 @@ func (l *lookup) Read(ctx context.Context, conditions []table.Condition, emit fu
 		_ = l.Close() // The connection may be in the middle of a result.
 	}
 	return err
+}
+
+func (l *lookup) warnOfScan(c table.Condition) {
+	if !l.scans {
+		l.scans = true
+		l.task.Log.Warn(fmt.Sprintf("the database cannot search column %q of table %s by its declared type, so each lookup may read the whole table; "+
+			"declare the type that the column has in the database, or set 'lookup.cache' = 'FULL'", c.Column, l.provider.Name))
+	}
 }
 
 func (l *lookup) readPage(ctx context.Context, emit func(*table.Chunk) error) (done bool, err error) {

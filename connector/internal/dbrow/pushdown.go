@@ -15,6 +15,8 @@ type Pushdown struct {
 	read    table.Schema // the columns of the shape
 	// addsNulls is true if the source reads some values as NULL that are not NULL on the server.
 	addsNulls bool
+	// unsent, unless nil, is called for each condition that the server cannot evaluate.
+	unsent func(table.Condition)
 }
 
 // Filters reports whether there are predicates.
@@ -48,6 +50,8 @@ func (p *Pushdown) Clauses(split string, translate Translator) string {
 			}
 			if limited = limited && exact && sql != ""; sql != "" {
 				conditions, operands = append(conditions, sql), operands+len(c.Values)
+			} else if p.unsent != nil {
+				p.unsent(c)
 			}
 		}
 	}

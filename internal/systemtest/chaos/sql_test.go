@@ -13,7 +13,7 @@ import (
 )
 
 // sqlScript joins two streams, and writes the joined rows to files and their running totals to an Iceberg table. The
-// files also get the results of sqlOrdered.
+// files also get the results of sqlOrdered, and the table a total of the ticks, which are change events too.
 const sqlScript = `SET 'pipeline.name' = 'orders';
 SET 'execution.checkpointing.interval' = '100 ms';
 SET 'table.exec.state.ttl' = '1 d';
@@ -22,10 +22,12 @@ CREATE TABLE orders (id bigint, customer bigint)
 CREATE TABLE payments (id bigint, cents bigint)
 	WITH (connector = 'file', path = 'DIR/payments', format = 'json', 'source.monitor-interval' = '20 ms');
 ` + sqlSinks + sqlOrdered + `
+CREATE TABLE upserts (k int PRIMARY KEY, v bigint) WITH (format = 'debezium-json') LIKE ticks (EXCLUDING ALL INCLUDING OPTIONS);
 CREATE VIEW joined AS SELECT o.id, o.customer, p.cents FROM orders o JOIN payments p ON o.id = p.id;
 EXECUTE STATEMENT SET BEGIN
 	INSERT INTO paid SELECT id, cents FROM joined UNION ALL SELECT * FROM ordered;
-	INSERT INTO totals SELECT customer, count(*), sum(cents), max(cents) FROM joined GROUP BY customer;
+	INSERT INTO totals SELECT customer, count(*), sum(cents), max(cents) FROM joined GROUP BY customer
+		UNION ALL SELECT -1, count(*), sum(v), max(v) FROM upserts;
 END;`
 
 // sqlOrdered has the operators that process rows in time order, and a join with a residual condition. The ticks are in one
@@ -91,12 +93,13 @@ func (j *sqlJob) feed() {
 	j.rounds++
 }
 
-const ticksPerRound = 100
+const ticksPerRound, tickKeys = 100, 250
 
 func (j *sqlJob) feedTicks() {
 	var ticks []byte
 	for i := range ticksPerRound {
-		ticks = fmt.Appendf(ticks, `{"id":%d}`+"\n", j.rounds*ticksPerRound+i)
+		id := j.rounds*ticksPerRound + i
+		ticks = fmt.Appendf(ticks, `{"id":%d,"op":"u","after":{"k":%d,"v":%[1]d}}`+"\n", id, id%tickKeys)
 	}
 	f, err := os.OpenFile(filepath.Join(j.dir, "ticks.jsonl"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
 	if err == nil {
@@ -127,7 +130,8 @@ func (j *sqlJob) wantOrdered() results {
 // want returns the rows of both sinks for the input so far.
 func (j *sqlJob) want() (paid, totals results) {
 	paid, totals = j.wantOrdered(), results{}
-	byCustomer := map[int][3]int{}
+	last, keys := j.rounds*ticksPerRound-1, min(j.rounds*ticksPerRound, tickKeys)
+	byCustomer := map[int][3]int{-1: {keys, keys*last - keys*(keys-1)/2, last}}
 	for _, p := range j.payments {
 		if customer, ordered := j.customers[p[0]]; ordered {
 			paid.add(".", `{"id":%d,"cents":%d}`, p[0], p[1])

@@ -91,7 +91,7 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	}
 	column, isColumn := at.(*logical.Column)
 	switch kind := joinKinds[f.Kind]; {
-	case v == nil && !logical.HasUnboundedInput(right):
+	case v == nil && !logical.HasUnboundedInput(right) && (now || !readsUpserts(right)):
 		return p.joinBound(f, left, right, ls, rs, false)
 	case kind != logical.Inner && kind != logical.Left:
 		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN")
@@ -102,7 +102,7 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 		return p.joinBound(f, left, right, ls, rs, logical.HasUnboundedInput(right))
 	case v == nil:
 		return nil, nil, parse.Errorf(t.AsOf.At(), word, "refers to a table that is not versioned").
-			Instead("give the table a PRIMARY KEY and a WATERMARK FOR, or write AS OF PROCTIME()")
+			Instead("give the table a PRIMARY KEY and a WATERMARK FOR, and join with it directly and not through a view, or write AS OF PROCTIME()")
 	case !isColumn || !isTimestamp(column.DataType) || !isTimestamp(right.Columns()[v.time].Type):
 		return nil, nil, parse.Errorf(t.AsOf.At(), word, "must be a timestamp column, as must the event time of the versioned table").
 			Instead("use the column of WATERMARK FOR")

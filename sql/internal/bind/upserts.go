@@ -45,3 +45,9 @@ func upsertsOf(n logical.Node) logical.Node {
 	all := logical.Identity(current.Columns())
 	return &logical.Project{Input: current.Input, Items: append(slices.Clip(visible.Items), all[current.Deleted], all[current.Time])}
 }
+
+// readsUpserts reports whether a plan reads a table whose rows change, even if it is bounded.
+func readsUpserts(n logical.Node) (reads bool) {
+	logical.Walk(n, func(n logical.Node) { reads = reads || upsertsOf(n) != nil })
+	return reads
+}

@@ -29,7 +29,8 @@ func (c *Catalog[M]) ExpandLike(t *parse.CreateTable) (*parse.CreateTable, error
 			slices.ContainsFunc(t.Columns, func(own parse.ColumnDefinition) bool { return own.Name == c.Name })
 	}), t.Columns...)
 	expanded.Options = slices.DeleteFunc(slices.Clone(from.Options), func(o parse.Option) bool {
-		return excludes("options") && o.Key != "partition-by" || excludes("partitions") && o.Key == "partition-by"
+		derived := o.Place == from.Place // such as the id of the schema from which the columns come
+		return derived || excludes("options") && o.Key != "partition-by" || excludes("partitions") && o.Key == "partition-by"
 	})
 	if t.Key == nil && !excludes("constraints") {
 		expanded.Key = from.Key

@@ -2,6 +2,7 @@ package function
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -59,12 +60,18 @@ var dialectFunctions = []Function{
 	macro("from_unixtime", "seconds: date_format(to_timestamp(seconds), 'yyyy-MM-dd HH:mm:ss')",
 		"seconds pattern: date_format(to_timestamp(seconds), pattern)"),
 	macro("unix_timestamp", ": floor(extract(epoch FROM now()))::bigint", "t: floor(extract(epoch FROM t::timestamptz))::bigint"),
-	macro("convert_tz", "t source target: date_format(t::timestamp AT TIME ZONE source AT TIME ZONE target, 'yyyy-MM-dd HH:mm:ss')"),
+	macro("convert_tz", "t source target: date_format(t::timestamp AT TIME ZONE "+javaZone("source")+" AT TIME ZONE "+javaZone("target")+
+		", 'yyyy-MM-dd HH:mm:ss')"),
 	macro("quarter", "t: extract(quarter FROM t)::bigint"),
 	macro("week", "t: extract(week FROM t)::bigint"),
 	macro("dayofyear", "t: extract(doy FROM t)::bigint"),
 	macro("dayofmonth", "t: extract(day FROM t)::bigint"),
 	macro("dayofweek", "t: extract(dow FROM t)::bigint + 1"),
+}
+
+// javaZone returns SQL that converts a Java time zone, whose offsets have the opposite sign to those of AT TIME ZONE.
+func javaZone(parameter string) string {
+	return fmt.Sprintf("(CASE WHEN %s ~ '^(GMT|UTC)?[+-]' THEN translate(%[1]s, '+-GMTUC', '-+') ELSE %[1]s END)", parameter)
 }
 
 func macro(name string, forms ...string) Function {

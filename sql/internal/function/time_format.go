@@ -243,7 +243,12 @@ func (f *formatElement) write(t time.Time) string {
 
 // fromChar implements to_date and to_timestamp with a format string.
 func fromChar(e *Call) Kernel {
-	forms := parseTimeFormat(e.Args[1].Value.Texts[0])
+	pattern := e.Args[1].Value.Texts[0]
+	if strings.Contains(pattern, "MM") && strings.Contains(pattern, "mm") { // It is Java's: in PostgreSQL, both would be the month.
+		pattern = strings.NewReplacer("mm", "MI", "HH24", "HH24", "HH", "HH24", "SSSSSS", "US", "SSS", "MS", "MMMM", "Month", "MMM", "Mon",
+			" a", " AM", "XXX", "TZH:TZM", "'", `"`).Replace(pattern)
+	}
+	forms := parseTimeFormat(pattern)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		at, err := parseByFormat(forms, a[0].Texts[i])
 		if to.Integers[i] = at; e.DataType.Kind == table.Date {

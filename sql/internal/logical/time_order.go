@@ -76,7 +76,7 @@ func definitionOf(n Node, column int) Expr {
 func errNoTimeOrder(at parse.Place, word string, in Properties) *parse.Error {
 	if in.Retracting {
 		return parse.Errorf(at, word, "requires an append-only input over a stream, but its input has updates").
-			Instead("apply it before the aggregation, Top-N or outer join, or aggregate by a window")
+			Instead("apply it before the aggregation, outer join, rank() or dense_rank(), in a subquery, or aggregate by a window")
 	}
 	return parse.Errorf(at, word, "requires an ascending time attribute as its first ORDER BY key, because its input is unbounded").
 		Instead("order by the WATERMARK FOR column or by proctime()")

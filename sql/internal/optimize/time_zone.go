@@ -46,10 +46,26 @@ func (z *sessionZone) node(n logical.Node) logical.Node {
 		n.Items, n.RightKeys = each(n.Items), logical.RewriteExprs(n.Join(), z.expr).(*logical.Join).RightKeys
 	case *logical.MatchRecognize:
 		n.Variables, n.Measures = each(n.Variables), each(n.Measures)
+	case *logical.ProjectSet:
+		return z.series(n)
 	case *logical.TimeWindow:
 		z.err = cmp.Or(z.err, z.checkWindow(n))
 	}
 	return n
+}
+
+// series makes each generate_series over a timestamptz count its days and months in local time.
+func (z *sessionZone) series(n *logical.ProjectSet) logical.Node {
+	items, column := logical.Identity(n.Columns()), len(n.Input.Columns())
+	for _, f := range n.Functions {
+		if len(f.Args) == 3 && isInstant(f.Args[0]) && hasSpan(f.Args[2], func(s table.Span) bool { return s.Months != 0 || s.Days != 0 }) {
+			f.Args, f.Columns = []logical.Expr{z.convert(f.Args[0]), z.convert(f.Args[1]), f.Args[2]}, slices.Clone(f.Columns)
+			f.Columns[0].Type = table.Timestamp.Of()
+			items[column].Expr = z.convert(logical.Identity(n.Columns())[column].Expr)
+		}
+		column += len(f.Columns)
+	}
+	return &logical.Project{Input: n, Items: items}
 }
 
 // checkWindow rejects windows over a timestamptz whose bounds would differ between UTC and local time.
@@ -148,11 +164,15 @@ func usesCalendar(c *logical.Call) bool {
 	return false
 }
 
-// hasMonths reports whether an expression is an interval that is computed from a constant with months.
-func hasMonths(e logical.Expr) (has bool) {
+func hasMonths(e logical.Expr) bool {
+	return hasSpan(e, func(s table.Span) bool { return s.Months != 0 })
+}
+
+// hasSpan reports whether an expression is an interval that is computed from a constant that passes a test.
+func hasSpan(e logical.Expr, test func(table.Span) bool) (has bool) {
 	logical.Visit(e, func(e logical.Expr) {
 		c, ok := e.(*logical.Const)
-		has = has || ok && c.DataType.Kind == table.Interval && !c.Null() && c.Value.Intervals[0].Months != 0
+		has = has || ok && c.DataType.Kind == table.Interval && !c.Null() && test(c.Value.Intervals[0])
 	})
 	return has && e.Type().Kind == table.Interval
 }

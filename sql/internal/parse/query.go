@@ -350,6 +350,7 @@ func (p *parser) primaryRelation() From {
 		t.AsOf = p.expr()
 	}
 	t.Alias = p.alias()
+	t.Options = append(t.Options, p.optionsHint()...)
 	return t
 }
 

@@ -38,6 +38,7 @@ func (p *Plan) assignTTL(session int64) {
 		for i, in := range o.Inputs {
 			switch {
 			case !o.canExpire() || !in.From.Unbounded: // The rows of a bounded table are not written again.
+			case o.Kind == StreamJoin && in.From.Unique(nil): // Neither is the only row of a global aggregation.
 			case hints != nil:
 				ttl[i] = hints[i].Or(session)
 			case o.Kind == MatchRecognize:
@@ -71,7 +72,7 @@ func (o *Operator) describeTTL() string {
 // growingDespiteTTL is growingState for an operator with a TTL.
 func (o *Operator) growingDespiteTTL() string {
 	for i, in := range o.Inputs {
-		if in.From.Unbounded && o.TTL(i) == 0 {
+		if in.From.Unbounded && o.TTL(i) == 0 && !in.From.Unique(nil) {
 			return "all rows of its " + [2]string{"left", "right"}[i] + " input"
 		}
 	}

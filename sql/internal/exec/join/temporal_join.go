@@ -48,13 +48,22 @@ func (j *temporalJoin) process(side int, h flow.Hash, key, row string) error {
 			j.Timers.Add(h, key, struct{}{}, at.Plus(j.lag))
 		}
 		if upsert {
-			if c := rows.Seek(j.entry(at, noRow)); c.Valid() && timeAt(&c) == at {
-				rows.Add(strings.Clone(c.Value()), -c.Count())
-			}
+			j.deleteSuperseded(&rows, at)
 		}
 		rows.Add(j.entry(at, row), 1)
 	}
 	return nil
+}
+
+// deleteSuperseded deletes the versions that an upsert replaces: one with the same time, and deletions directly after it.
+// These have arrived earlier, and seem later only because they have the time of their message.
+func (j *temporalJoin) deleteSuperseded(versions *ordered.Set, at flow.Time) {
+	for c := versions.Seek(j.entry(at, noRow)); c.Valid(); c = versions.Seek(j.entry(at, noRow)) {
+		if _, timed := j.rowTime(1, c.Value()[timePrefix:]); timed && timeAt(&c) != at {
+			return
+		}
+		versions.Add(strings.Clone(c.Value()), -c.Count())
+	}
 }
 
 // Watermark emits the rows whose versions are known.

@@ -1,9 +1,11 @@
 package stage
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
+	"github.com/weirflow/weir/beam/coder"
 	"github.com/weirflow/weir/beam/window"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/codec"
@@ -90,7 +92,9 @@ func FuzzElements(f *testing.F) {
 		err := by.out.Attach(receiver[Keyed](func(b *flow.Batch[Keyed]) error {
 			for _, k := range b.Values {
 				n++
-				if err := m.read(k, func(window.Window, window.Time, string) error { return nil }); err != nil {
+				// Framing does not check values: a window with a negative duration is rejected only here.
+				err := m.read(k, func(window.Window, window.Time, string) error { return nil })
+				if err != nil && (!errors.Is(err, coder.ErrMalformed) || !hasNegativeDuration(m.header.Windows)) {
 					t.Fatal(err)
 				}
 			}
@@ -103,4 +107,22 @@ func FuzzElements(f *testing.F) {
 			t.Fatalf("%d elements of %d, %v", n, whole, err)
 		}
 	})
+}
+
+// hasNegativeDuration reports whether one of the encoded interval windows starts after its end.
+func hasNegativeDuration(windows []byte) bool {
+	for {
+		end, n, err := coder.Instant(windows)
+		if err != nil {
+			return false
+		}
+		duration, m, err := coder.Varint(windows[n:])
+		if err != nil {
+			return false
+		}
+		if duration < 0 || end-coder.Millis(duration) > end {
+			return true
+		}
+		windows = windows[n+m:]
+	}
 }

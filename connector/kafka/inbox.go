@@ -92,20 +92,30 @@ func (in *inbox) poll(ctx context.Context, client *kgo.Client, check func(contex
 				in.fail(err)
 				return false
 			}
+			in.wake() // The partitions may be empty.
 		}
 		return ctx.Err() == nil
 	}
+	quiet := time.AfterFunc(endWait, in.wake) // After endWait, all partitions count as empty.
+	defer quiet.Stop()
 	for in.wait(ctx) && known() {
-		in.ask()
-		fetches := client.PollRecords(ctx, pollRecords)
+		polling, interrupt := context.WithCancel(ctx)
+		in.ask(interrupt)
+		quiet.Reset(endWait)
+		fetches := client.PollRecords(polling, pollRecords)
+		interrupted := polling.Err() != nil && len(fetches) == 1 && fetches.Empty() && errors.Is(fetches.Err0(), context.Canceled)
+		interrupt()
 		if ctx.Err() != nil || fetches.IsClientClosed() {
 			return
+		}
+		if interrupted {
+			continue
 		}
 		if !known() { // some may have been added meanwhile
 			return
 		}
 		fetches.EachPartition(in.put)
-		in.asked(fetches.NumRecords() < pollRecords)
+		in.asked(fetches.NumRecords() < pollRecords || client.BufferedFetchRecords() == 0)
 		in.wake()
 		if fetches.Empty() {
 			select {
@@ -271,6 +281,12 @@ func (in *inbox) open(p position) {
 	}
 	in.mu.queues[p.partition()] = q
 	in.mu.fresh = append(in.mu.fresh, p)
+	if in.mu.interrupt != nil {
+		in.mu.interrupt()
+	}
+	if !in.mu.since.IsZero() {
+		in.mu.since = time.Now() // The time without records so far says nothing about this partition.
+	}
 }
 
 // end notes that nothing more comes of a partition.

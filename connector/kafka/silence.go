@@ -15,6 +15,8 @@ type asking struct {
 	last  time.Time // when it last had nothing more
 	polls int       // that took all that the client had
 	left  bool      // the last poll did not
+	// interrupt ends the current poll, so that a new partition is checked even if no record arrives.
+	interrupt context.CancelFunc
 }
 
 // there is what a partition had when reading began.
@@ -32,8 +34,11 @@ const (
 )
 
 // ask notes that the client is asked for records.
-func (in *inbox) ask() {
+func (in *inbox) ask(interrupt context.CancelFunc) {
 	in.mu.Lock()
+	if in.mu.interrupt = interrupt; len(in.mu.fresh) > 0 {
+		interrupt()
+	}
 	if !in.mu.left {
 		in.mu.since = time.Now()
 	}

@@ -224,10 +224,12 @@ func (r *reader) appendJSON(b []byte, n *node) []byte {
 		if len(b) > start {
 			b = append(b, ',')
 		}
-		if n.wire == record {
+		switch n.wire {
+		case record:
 			b, field = append(b, keys[field]...), field+1
-		} else if n.wire == mapping {
+		case mapping:
 			b = append(jsonrow.AppendString(b, name), ':')
+		default: // The elements of an array have no names.
 		}
 		if b = r.appendJSON(b, value); len(b) > maxJSON {
 			r.fail(fmt.Errorf("a value has more than %d MiB", maxJSON>>20))

@@ -173,7 +173,7 @@ func (p *binder) joinVersions(f *parse.Join, n *logical.TemporalJoin, v *version
 	items := logical.Identity(n.Columns())
 	if upserts := upsertsOf(n.Right); upserts != nil {
 		n.Right, n.Upserts, n.ChangeTime = upserts, true, len(rs.names)+1
-		rest = slices.Insert(rest, 0, logical.Expr(logical.BoolCall(f.Place, "not", logical.Identity(n.Columns())[len(items)].Expr)))
+		rest = slices.Insert(rest, 0, logical.BoolCall(f.Place, "not", logical.Identity(n.Columns())[len(items)].Expr))
 		if !n.Outer {
 			return &logical.Project{Input: logical.WithFilter(n, rest), Items: items}, s, nil
 		}

@@ -19,12 +19,13 @@ import (
 // field is NULL, and a value of another type is converted as by CAST.
 type Decoder struct {
 	reader
-	root    *node
-	columns []table.Column
-	targets []int // by field: the index of its column, or -1
-	missing []missingField
-	setters []jsonrow.Setter
-	scratch []byte
+	root     *node
+	columns  []table.Column
+	targets  []int // by field: the index of its column, or -1
+	missing  []missingField
+	setters  []jsonrow.Setter
+	scratch  []byte
+	elements []table.Element
 }
 
 // missingField is a column for which the writer's schema has no field, with its encoded default value.
@@ -143,12 +144,41 @@ func (d *Decoder) value(field *node, column int, v *table.Vector, row int) {
 		d.primitive(n, v, row)
 	case n.wire == long && c.Type.Kind == table.Int64: // A time that is declared as an integer keeps its unit.
 		v.Integers[row] = d.long()
+	case n.wire == array && c.Type.Kind == table.Array && d.readElements(n, c.Type.Element):
+		v.Texts[row] = table.ArrayText(d.elements)
 	default:
 		d.data = start
 		if d.scratch = d.appendJSON(d.scratch[:0], field); d.err == nil {
 			d.fail(d.setters[column](v, row, bytes.Clone(d.scratch)))
 		}
 	}
+}
+
+// readElements reads an array into d.elements. If an element needs a conversion to t, it returns false, and the caller
+// must read the array again.
+func (d *Decoder) readElements(n *node, t *table.Type) (ok bool) {
+	if t.Kind == table.JSON {
+		return false
+	}
+	items := d.items
+	d.elements, ok = d.elements[:0], true
+	d.members(n, func(_ string, e *node) {
+		switch e = d.branch(e); {
+		case e.wire == null:
+			d.elements = append(d.elements, table.Element{Null: true})
+		case e.wire < record && e.typ.Kind == t.Kind && jsonrow.Holds(t, &e.typ):
+			if d.primitive(e, &d.one, 0); d.err == nil {
+				d.elements = append(d.elements, table.Element{Text: d.one.ElementText(*t, 0)})
+			}
+		default:
+			ok = false
+			d.skip(e)
+		}
+	})
+	if !ok {
+		d.items = items
+	}
+	return ok
 }
 
 // Skip returns the bytes after the first record of data.

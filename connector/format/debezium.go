@@ -20,10 +20,12 @@ type debezium struct {
 	types  connectTypes
 	// writesSchema is the error for writing, if the options ask for a schema in each event.
 	writesSchema error
+	// writesSource is set for JSON, because Debezium's deserializer recognises an event by its member "source".
+	writesSource bool
 }
 
 func openDebezium(o *options, events codec) envelope {
-	d := &debezium{events: events, types: openConnectTypes(o)}
+	d := &debezium{events: events, types: openConnectTypes(o), writesSource: o.format == "debezium-json"}
 	if o.format == "debezium-json" && o.flag("schema-include") { // The reader recognises both forms.
 		d.writesSchema = o.errorf("schema-include", "applies only to reading; remove it")
 	}
@@ -157,8 +159,14 @@ func (d *debezium) writer(all []table.Column) (changeWriter, error) {
 	image := table.RowOf(all...)
 	columns := []table.Column{{Name: "before", Type: image, Optional: true}, {Name: "after", Type: image, Optional: true},
 		{Name: "op", Type: table.Text.Of(), Optional: true}}
+	if d.writesSource {
+		columns = append(columns, table.Column{Name: "source", Type: table.RowOf(table.Column{Name: "connector", Type: table.Text.Of()})})
+	}
 	encode, err := d.events.encoder(columns)
 	rows, event, text := jsonrow.NewEncoder(all), newVectors(columns, 1), []byte(nil)
+	if d.writesSource {
+		event[debeziumSource].Texts[0] = `{"connector":"weir"}`
+	}
 	return func(b []byte, from []table.Vector, row int, deleted bool) (_ []byte, err error) {
 		if text, err = rows.Append(text[:0], &table.Chunk{Columns: from}, row); err != nil {
 			return nil, err

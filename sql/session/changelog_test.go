@@ -58,8 +58,9 @@ func TestChangelogSinkRetractsUpdatedRows(t *testing.T) {
 	j := newLiveJob(t)
 	j.start(j.source("e", "k text")+`CREATE TABLE o (k text PRIMARY KEY, n bigint) WITH (connector = 'appended results', format = 'debezium-json');
 		INSERT INTO o SELECT k, count(*) FROM e GROUP BY k`, 2)
-	want := []string{`{"before":null,"after":{"k":"a","n":1},"op":"c"}`, `{"before":{"k":"a","n":1},"after":null,"op":"d"}`,
-		`{"before":null,"after":{"k":"a","n":2},"op":"c"}`}
+	const source = `,"source":{"connector":"weir"}}`
+	want := []string{`{"before":null,"after":{"k":"a","n":1},"op":"c"` + source, `{"before":{"k":"a","n":1},"after":null,"op":"d"` + source,
+		`{"before":null,"after":{"k":"a","n":2},"op":"c"` + source}
 	for _, n := range []int{1, 3} {
 		j.add("e", `{"k":"a"}`)
 		j.until(want[n-1], func() bool { return slices.Equal(messageValues(j.results), want[:n]) })

@@ -145,3 +145,18 @@ func startDebezium(t *testing.T, r realTopics, c *pgx.ConnConfig) (await func(ev
 		_ = java.Wait() // It was killed.
 	}
 }
+
+func TestDebeziumReadsChanges(t *testing.T) {
+	r := newRealTopics(t, "json", "avro")
+	for _, options := range []string{"KAFKA json, format = 'debezium-json'",
+		"KAFKA avro, format = 'debezium-avro-confluent', 'debezium-avro-confluent.url' = 'REGISTRY'"} {
+		r.run(t, "CREATE TABLE o (id int, s text, price numeric(6,2)) WITH ("+options+"); INSERT INTO o VALUES (1, 'a', -19.95), (2, NULL, NULL)")
+	}
+	java := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "-cp", neighbour(t, "WEIR_KAFKA_CLIENTS")+"/debezium/*",
+		"testdata/interop/Consume.java", r.brokers, r.registry, r.prefix)
+	java.Stderr = t.Output()
+	const want = "null -> Row[id=1, s=a, price=-19.95]\nnull -> Row[id=2, s=null, price=null]\n"
+	if got, err := java.Output(); err != nil || string(got) != want+want {
+		t.Errorf("the events are\n%s\nwant twice\n%s\n%v", got, want, err)
+	}
+}

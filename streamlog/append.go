@@ -20,7 +20,12 @@ type Appended struct {
 // Append validates a record batch, assigns its offsets and queues it for the next group commit. It blocks while the queue
 // is full, and does not retain data. A retry of an idempotent producer gets the offsets of the original batch.
 func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, error) {
-	b, maxTimestamp, err := l.validate(data)
+	return l.AppendInTxn(ctx, TxnProducer{}, to, data)
+}
+
+// AppendInTxn is like Append, and also accepts a transactional batch, whose header has the producer's epoch.
+func (l *Log) AppendInTxn(ctx context.Context, by TxnProducer, to Partition, data []byte) (Appended, error) {
+	b, maxTimestamp, err := l.validate(to.Stream, data)
 	if err != nil {
 		return Appended{}, err
 	}
@@ -34,7 +39,14 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 		return Appended{}, err
 	}
 	op := p.nextAppend(b, maxTimestamp, l.appendTimeLocked())
-	original, duplicate, err := p.checkSequence(op)
+	var join *txn
+	if b.Transactional() {
+		op.kind = kindTransactional
+		if join, err = l.joinTxnLocked(by, p, op); err != nil {
+			return Appended{}, err
+		}
+	}
+	original, duplicate, err := p.checkSequence(op, by.Version2 && b.Transactional())
 	if err != nil {
 		return Appended{}, err
 	}
@@ -44,7 +56,8 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 		if err := l.admitLocked(st, p, op); err != nil {
 			return Appended{}, err
 		}
-		l.enqueueLocked(st, p, op, b)
+		l.queueTxnLocked(join)
+		l.enqueueLocked(st.policy, p, op, b)
 	}
 	// A duplicate waits too, because its original may be in flight.
 	result := Appended{Commit: l.requestCommitLocked(), Offset: op.offset, Start: p.Start, AppendTime: -1}
@@ -52,15 +65,6 @@ func (l *Log) Append(ctx context.Context, to Partition, data []byte) (Appended, 
 		result.AppendTime = op.appendTime
 	}
 	return result, nil
-}
-
-func (l *Log) validate(data []byte) (b batch.Batch, maxTimestamp int64, err error) {
-	decoder := <-l.decoders
-	b, maxTimestamp, err = decoder.Validate(data)
-	if l.decoders <- decoder; err == nil && b.Transactional() {
-		err = fmt.Errorf("%w: transactions are not supported; unset transactional.id", batch.ErrInvalid)
-	}
-	return b, maxTimestamp, err
 }
 
 func (l *Log) appendTimeLocked() int64 {
@@ -89,6 +93,11 @@ func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]
 	batches := map[int32][]batch.Batch{}
 	for i, list := range records {
 		batches[i] = batch.Pack(list, batchSize)
+		for _, b := range batches[i] {
+			if _, _, err := l.validate(to.Name, b); err != nil {
+				return nil, err
+			}
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +125,7 @@ func (l *Log) AppendRecords(ctx context.Context, to Stream, records map[int32][]
 	for i, list := range batches {
 		for _, b := range list {
 			p := st.partitions[i]
-			l.enqueueLocked(st, p, p.nextAppend(b, b.MaxTimestamp(), now), b)
+			l.enqueueLocked(st.policy, p, p.nextAppend(b, b.MaxTimestamp(), now), b)
 		}
 	}
 	return offsets, l.awaitLocked(ctx, l.requestCommitLocked())
@@ -143,7 +152,7 @@ func (at *location) stamp(b batch.Batch, policy policy) {
 // nextAppend places a batch after the partition's batches in flight.
 func (p *partition) nextAppend(b batch.Batch, maxTimestamp, now int64) appendOp {
 	offset, latest := p.tail()
-	return appendOp{p.id, b.Producer(), location{
+	return appendOp{kindAppend, p.id, b.Producer(), location{
 		offset: offset, count: b.Count(), size: uint32(len(b)), maxTimestamp: maxTimestamp, appendTime: max(latest, now),
 	}}
 }
@@ -163,12 +172,16 @@ func (l *Log) admitLocked(st *stream, p *partition, op appendOp) error {
 	return nil
 }
 
-func (l *Log) enqueueLocked(st *stream, p *partition, op appendOp, b batch.Batch) {
-	entry := l.mu.pending
-	position, stored := entry.Add(b)
-	op.stamp(stored, st.policy)
+func (l *Log) enqueueLocked(policy policy, p *partition, op appendOp, b batch.Batch) {
+	position, stored := l.mu.pending.Add(b)
+	op.stamp(stored, policy)
+	l.recordAppendLocked(p, op, position)
+}
+
+// recordAppendLocked adds the operation for a batch at a position of the pending entry.
+func (l *Log) recordAppendLocked(p *partition, op appendOp, position int) {
 	op.position = uint32(position)
-	entry.Metadata = op.appendTo(entry.Metadata)
+	l.mu.pending.Metadata = op.appendTo(l.mu.pending.Metadata)
 	p.inFlight = append(p.inFlight, op)
 }
 

@@ -82,6 +82,12 @@ func (l *Log) requestCommitLocked() *Commit {
 	return l.mu.pending.commit
 }
 
+// queueLocked adds a command to the pending entry.
+func (l *Log) queueLocked(c *command) *Commit {
+	l.mu.pending.Metadata = append(l.mu.pending.Metadata, c.encode()...)
+	return l.requestCommitLocked()
+}
+
 // awaitDefinitionsLocked is like awaitRoomLocked, and also waits until no change to a definition is in flight.
 func (l *Log) awaitDefinitionsLocked(ctx context.Context) error {
 	for {
@@ -106,8 +112,7 @@ func (l *Log) execute(ctx context.Context, build func(*state) (*command, error))
 	if c == nil || err != nil {
 		return err
 	}
-	l.mu.pending.Metadata = append(l.mu.pending.Metadata, c.encode()...)
-	commit := l.requestCommitLocked()
+	commit := l.queueLocked(c)
 	if c.Define != nil || c.Delete != 0 {
 		l.mu.defining = commit
 	}

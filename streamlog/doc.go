@@ -1,5 +1,5 @@
 // Package streamlog stores streams: named sets of partitions, each an ordered log of record batches. It also stores
-// the sequence numbers of idempotent producers and the offsets of consumer groups.
+// the sequence numbers and transactions of producers, the offsets of consumer groups, and small key-value tables.
 //
 // All partitions share one journal, so one sync commits whatever has arrived for any of them, and an idle partition
 // has no file. With a file for each partition, the number of syncs would grow with the number of partitions.
@@ -19,7 +19,7 @@
 // Invariants:
 //
 //  1. A record is neither acknowledged nor readable before it is durable. It then keeps its offset and its bytes until
-//     retention or a user deletes it.
+//     retention, compaction or a user deletes it.
 //  2. A snapshot and the entries after it reproduce the state.
 //  3. Each sequence number of a producer is stored once, in order.
 //  4. A read verifies every byte that it returns, and never skips an offset. Corruption is an error for the affected
@@ -27,6 +27,10 @@
 //  5. A file is deleted only if the durable state does not refer to it, and no backup has pinned it.
 //  6. An offloaded file leaves the disk only after its object has been read back. An object is deleted only if the
 //     journal lists it as unreferenced.
+//  7. One entry has the outcome of a producer's transaction, all its markers and its offsets. A committed read returns no
+//     undecided record, and identifies the aborted ones.
+//  8. Compaction keeps the latest committed record of each key, unless that is an expired tombstone. A record that it has
+//     removed never returns.
 //
 // A Log is safe for concurrent use; a [Reader] is not.
 package streamlog

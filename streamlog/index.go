@@ -9,7 +9,7 @@ import (
 	"github.com/weirflow/weir/streamlog/journal"
 )
 
-// location describes one stored batch.
+// location describes one stored batch. Its offsets include any without a record that precede the batch.
 type location struct {
 	offset int64
 	// maxTimestamp is the greatest timestamp of the records. appendTime never decreases within a partition.
@@ -20,6 +20,9 @@ type location struct {
 }
 
 const locationSize = 40
+
+// noTimestamp is the maxTimestamp of a batch without records.
+const noTimestamp = -1
 
 func (l location) end() int64 { return l.offset + int64(l.count) }
 

@@ -36,10 +36,16 @@ type Log struct {
 	blocks   *blocks
 	decoders chan *batch.Decoder
 	lastFile atomic.Uint64
+	// schemaCheck is nil until the schema registry has started.
+	schemaCheck atomic.Pointer[SchemaCheck]
 	// wake tells the writer that there is a pending entry.
 	wake chan struct{}
 	// rolled tells runOffload that an extent has been sealed.
 	rolled chan struct{}
+	// txnChanged wakes runTxnTimeouts.
+	txnChanged chan struct{}
+	// compacting serialises compaction. It is taken before maintaining.
+	compacting sync.Mutex
 	// offloading serialises changes to the bucket. It is taken before maintaining.
 	offloading struct {
 		sync.Mutex
@@ -71,6 +77,9 @@ type Log struct {
 	mu struct {
 		sync.Mutex
 		state *state
+		// txns is ahead of the state's table by the commands in flight.
+		txns    *txnTable
+		catalog *Catalog
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
 		// defining is the latest entry that creates, alters or deletes a stream.
@@ -89,8 +98,8 @@ type Log struct {
 	}
 }
 
-// Open recovers the log, or creates it. It starts goroutines for writing, maintenance and offloading,
-// which run until Close.
+// Open recovers the log, or creates it. It starts goroutines for writing, maintenance, compaction, transaction
+// timeouts and offloading, which run until Close.
 func Open(o Options) (*Log, error) {
 	o.EnsureDefaults()
 	l := newLog(o)
@@ -99,8 +108,14 @@ func Open(o Options) (*Log, error) {
 		return nil, errors.Join(err, l.closeFiles())
 	}
 	l.measureFreeSpace()
+	l.mu.txns = newTxnTable()
+	for _, t := range l.mu.state.txns.all {
+		l.mu.txns.apply(t)
+	}
 	l.goroutines.Go(func() { l.runWriter(l.ctx) })
 	l.goroutines.Go(func() { l.runMaintenance(l.ctx) })
+	l.goroutines.Go(func() { l.runCompaction(l.ctx) })
+	l.goroutines.Go(func() { l.runTxnTimeouts(l.ctx) })
 	if o.Bucket != nil && !o.testing.manualOffload {
 		signal(l.rolled)
 		l.goroutines.Go(func() { l.runOffload(l.ctx) })
@@ -111,7 +126,7 @@ func Open(o Options) (*Log, error) {
 func newLog(o Options) *Log {
 	l := &Log{
 		o: o, clock: clock{o.Now, o.Now(), time.Now()}, indexes: newCache(o.IndexCache),
-		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), rolled: make(chan struct{}, 1), txnChanged: make(chan struct{}, 1),
 		decoders: make(chan *batch.Decoder, min(runtime.GOMAXPROCS(0), maxDecoders)),
 	}
 	for range cap(l.decoders) {
@@ -209,6 +224,10 @@ type Stats struct {
 	DiskBytes, BucketBytes int64
 	// BucketFailure is the error of the latest attempt to offload files or to delete objects, or nil.
 	BucketFailure error
+	// CompactionFailure is the error of the latest run of compaction, or nil.
+	CompactionFailure error
+	// OpenTxns is the number of producers' transactions that are undecided.
+	OpenTxns int
 	// CorruptFiles is the number of files that are known to be corrupt or missing.
 	CorruptFiles int
 	// Rejecting is the reason why records are being rejected, or nil.
@@ -225,7 +244,7 @@ func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, stats := l.mu.state, l.mu.stats
-	stats.DiskBytes = s.sealedBytes + s.active.Size
+	stats.DiskBytes, stats.OpenTxns = s.sealedBytes+s.active.Size, len(s.txns.ongoing)
 	stats.Rejecting = errors.Join(l.mu.failure, l.checkSpaceLocked())
 	if s.active.corrupt {
 		stats.CorruptFiles++

@@ -9,6 +9,10 @@ import (
 )
 
 func (l *Log) runMaintenance(ctx context.Context) {
+	l.periodically(ctx, l.Maintain, "stream maintenance failed, and will be retried")
+}
+
+func (l *Log) periodically(ctx context.Context, run func(context.Context) error, failure string) {
 	ticker := time.NewTicker(l.o.MaintenanceInterval)
 	defer ticker.Stop()
 	for {
@@ -17,8 +21,8 @@ func (l *Log) runMaintenance(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if err := l.Maintain(ctx); err != nil && ctx.Err() == nil {
-			l.o.Log.Error("stream maintenance failed, and will be retried", "err", err)
+		if err := run(ctx); err != nil && ctx.Err() == nil {
+			l.o.Log.Error(failure, "err", err)
 		}
 	}
 }
@@ -28,6 +32,7 @@ func (l *Log) Maintain(ctx context.Context) error {
 	l.maintaining.Lock()
 	defer l.maintaining.Unlock()
 	defer l.recordDurable()
+	l.expireTxnIDs()
 	return errors.Join(l.applyRetention(ctx), l.expireProducers(ctx), l.reclaim(ctx), l.scrub(ctx))
 }
 

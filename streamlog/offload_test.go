@@ -272,7 +272,7 @@ func TestOffloadUnderReader(t *testing.T) {
 		ctx, reader := r.t.Context(), r.NewReader()
 		defer reader.Close()
 		var got []string
-		_, err := reader.extract(p, 90, 1<<20, func(f *file, at location) error {
+		_, err := reader.extract(new(cursor), p, 90, 1<<20, func(f *file, at location) error {
 			switch at.offset {
 			case 92:
 				r.must(r.offload(ctx))

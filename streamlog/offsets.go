@@ -19,37 +19,42 @@ type Offset struct {
 // commits is decided; it must not use the log.
 func (l *Log) CommitOffsets(ctx context.Context, group string, offsets map[Partition]Offset, fence func() error) error {
 	return l.execute(ctx, func(s *state) (*command, error) {
-		if fence != nil {
-			if err := fence(); err != nil {
-				return nil, err
-			}
+		// Idle consumers commit the same offsets again and again. An entry in flight may change them, however.
+		change, err := s.planOffsets(group, offsets, fence, l.mu.writing == nil && l.mu.pending.Size() == 0)
+		if err != nil || len(change.Put) == 0 {
+			return nil, err
 		}
-		change, growth := &offsetsChange{Group: group}, 0
-		for name, o := range offsets {
-			_, p, err := s.lookup(name)
-			if err != nil {
-				return nil, err
-			}
-			next := storedOffset{p.id, o.Offset, o.Metadata}
-			old, exists := s.offsets[group][p.id]
-			// Idle consumers commit the same offsets again and again. An entry in flight may change them, however.
-			if exists && old == next && l.mu.writing == nil && l.mu.pending.Size() == 0 {
-				continue
-			}
-			if exists {
-				growth -= old.cost(group)
-			}
-			growth += next.cost(group)
-			change.Put = append(change.Put, next)
-		}
-		if growth > 0 && s.offsetBytes+growth > maxOffsetBytes {
-			return nil, fmt.Errorf("%w: they have reached the limit of %d bytes; delete unused consumer groups", ErrOffsetsFull, maxOffsetBytes)
-		}
-		if len(change.Put) == 0 {
-			return nil, nil
-		}
-		return &command{Commit: change}, nil
+		return &command{Commit: &change}, nil
 	})
+}
+
+func (s *state) planOffsets(group string, offsets map[Partition]Offset, fence func() error, skipUnchanged bool) (offsetsChange, error) {
+	change, growth := offsetsChange{Group: group}, 0
+	if fence != nil {
+		if err := fence(); err != nil {
+			return change, err
+		}
+	}
+	for name, o := range offsets {
+		_, p, err := s.lookup(name)
+		if err != nil {
+			return change, err
+		}
+		next := storedOffset{p.id, o.Offset, o.Metadata}
+		old, exists := s.offsets[group][p.id]
+		if exists && old == next && skipUnchanged {
+			continue
+		}
+		if exists {
+			growth -= old.cost(group)
+		}
+		growth += next.cost(group)
+		change.Put = append(change.Put, next)
+	}
+	if growth > 0 && s.offsetBytes+growth > maxOffsetBytes {
+		return change, fmt.Errorf("%w: they have reached the limit of %d bytes; delete unused consumer groups", ErrOffsetsFull, maxOffsetBytes)
+	}
+	return change, nil
 }
 
 // DeleteOffsets deletes the offsets of a group in the given partitions, where they exist.

@@ -15,7 +15,13 @@ import (
 const (
 	kindAppend  = 1
 	kindCommand = 2
+	// The remaining kinds append a batch of a producer's transaction, or the marker that ends it.
+	kindTransactional = 3
+	kindCommit        = 4
+	kindAbort         = 5
 )
+
+func isAppend(kind byte) bool { return kind >= kindAppend && kind <= kindAbort && kind != kindCommand }
 
 var le = binary.LittleEndian
 
@@ -28,6 +34,7 @@ type partitionID struct {
 
 // appendOp adds a batch of the entry's payload to a partition. Its position is relative to the payload.
 type appendOp struct {
+	kind      byte
 	partition partitionID
 	producer  batch.Producer
 	location
@@ -35,8 +42,10 @@ type appendOp struct {
 
 const appendOpSize = 23 + locationSize
 
+func (op appendOp) isMarker() bool { return op.kind == kindCommit || op.kind == kindAbort }
+
 func (op appendOp) appendTo(b []byte) []byte {
-	b = le.AppendUint32(append(b, kindAppend), op.partition.Stream)
+	b = le.AppendUint32(append(b, op.kind), op.partition.Stream)
 	b = le.AppendUint32(b, uint32(op.partition.Index))
 	b = le.AppendUint64(b, uint64(op.producer.ID))
 	b = le.AppendUint16(b, uint16(op.producer.Epoch))
@@ -46,6 +55,7 @@ func (op appendOp) appendTo(b []byte) []byte {
 
 func parseAppendOp(b []byte) appendOp {
 	return appendOp{
+		b[0],
 		partitionID{le.Uint32(b[1:]), int32(le.Uint32(b[5:]))},
 		batch.Producer{ID: int64(le.Uint64(b[9:])), Epoch: int16(le.Uint16(b[17:])), Sequence: int32(le.Uint32(b[19:]))},
 		index(b[23:]).at(0),
@@ -67,6 +77,10 @@ type command struct {
 	Publish *publication `msgpack:"publish,omitempty"`
 	// Pin protects a version from retention.
 	Pin *versionPin `msgpack:"pin,omitempty"`
+	// Txn changes a transactional id.
+	Txn *txn `msgpack:"txn,omitempty"`
+	// Values changes a key-value table.
+	Values *valuesChange `msgpack:"values,omitempty"`
 	// Swap replaces files.
 	Swap *swap `msgpack:"swap,omitempty"`
 	// Objects records changes to the bucket.
@@ -106,6 +120,8 @@ type storedOffset struct {
 type swap struct {
 	Add    []fileInfo `msgpack:"add"`
 	Remove []string   `msgpack:"remove"`
+	// Compacted lists the ranges in which the new files replace spans of files that remain.
+	Compacted []compactionStep `msgpack:"compacted,omitempty"`
 }
 
 type objectsChange struct {

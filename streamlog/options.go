@@ -21,7 +21,11 @@ var (
 	ErrOutOfRange        = errors.New("offset out of range")
 	ErrOutOfSequence     = errors.New("sequence number out of order")
 	ErrProducerFenced    = errors.New("the producer has a newer epoch")
+	ErrUnknownTxn        = errors.New("unknown transactional id")
+	ErrTxnState          = errors.New("invalid transaction state")
 	ErrOffsetsFull       = errors.New("too many committed offsets")
+	ErrNamespaceFull     = errors.New("a size limit has been reached")
+	ErrReadOnly          = errors.New("the stream is read-only")
 	// ErrConflict means that a request does not match the commit markers or the versions of a stream.
 	ErrConflict = errors.New("conflict")
 	// ErrUnavailable means that nothing was written, and that a retry may succeed.
@@ -45,6 +49,7 @@ const (
 	maxExtentBatches = 1 << 17 // the index of the active extent is in memory
 	maxSpanBatches   = 4096    // the index of a span is read as a whole
 	maxOffsetBytes   = 32 << 20
+	maxTxnBytes      = 32 << 20
 	maxDecoders      = 4
 )
 
@@ -81,6 +86,8 @@ type Options struct {
 	BucketCache int
 	// MaintenanceInterval is the time between runs of retention, rewriting and scrubbing. Default: 30 s.
 	MaintenanceInterval time.Duration
+	// CheckLocation may reject a new value of the setting iceberg.location. It must not use the log. Default: all are accepted.
+	CheckLocation func(location string) error
 	// Now is the wall clock. Default: time.Now.
 	Now func() time.Time
 	// Log receives reports of corruption and of failed writes. Default: nothing is logged.
@@ -88,6 +95,7 @@ type Options struct {
 
 	testing struct {
 		maxSpans, maxProducers int
+		maxAborted, maxKeys    int
 		maxInline, splitBytes  int64
 		blockSize              int64
 		manualOffload          bool
@@ -116,6 +124,8 @@ func (o *Options) EnsureDefaults() {
 	o.testing.blockSize = cmp.Or(o.testing.blockSize, 1<<20)
 	o.testing.maxSpans = cmp.Or(o.testing.maxSpans, 2_000_000)
 	o.testing.maxProducers = cmp.Or(o.testing.maxProducers, 500_000)
+	o.testing.maxAborted = cmp.Or(o.testing.maxAborted, 400_000)
+	o.testing.maxKeys = cmp.Or(o.testing.maxKeys, 6<<20) // in 128 MiB
 }
 
 // clock protects retention from jumps of the wall clock. It has two readings: the wall clock, and the wall clock at the

@@ -38,8 +38,9 @@ func (p producer) with(op appendOp) producer {
 }
 
 // checkSequence decides whether a batch is the producer's next one, a retry, or an error. It takes the batches in flight
-// into account. As in Kafka, an unknown producer may begin with any sequence number, because its state may have expired.
-func (p *partition) checkSequence(op appendOp) (original sequenced, duplicate bool, err error) {
+// into account. As in Kafka, an unknown producer may begin with any sequence number, because its state may have expired,
+// unless fromZero is set.
+func (p *partition) checkSequence(op appendOp, fromZero bool) (original sequenced, duplicate bool, err error) {
 	id := op.producer
 	if id.ID < 0 {
 		return sequenced{}, false, nil
@@ -48,14 +49,15 @@ func (p *partition) checkSequence(op appendOp) (original sequenced, duplicate bo
 	known := p.Producers[id.ID]
 	known.Recent = append(window[:0], known.Recent...)
 	for i := range p.inFlight {
-		if p.inFlight[i].producer.ID == id.ID {
+		if p.inFlight[i].producer.ID == id.ID && !p.inFlight[i].isMarker() {
 			known = known.with(p.inFlight[i])
 		}
 	}
 	var expected int32
 	switch {
-	case len(known.Recent) == 0:
+	case len(known.Recent) == 0 && !fromZero:
 		return sequenced{}, false, nil
+	case len(known.Recent) == 0:
 	case id.Epoch < known.Epoch:
 		return sequenced{}, false, fmt.Errorf("%w: producer %d sent epoch %d after epoch %d", ErrProducerFenced, id.ID, id.Epoch, known.Epoch)
 	case id.Epoch == known.Epoch:

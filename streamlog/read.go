@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -16,8 +17,12 @@ type cursor struct {
 	*Reader
 	partition *partition
 	Range
-	// offset is the first offset that has not been visited.
-	offset int64
+	// offset is the first offset that has not been visited, and limit the one at which the cursor stops.
+	offset, limit int64
+	// These are as the partition had them when the cursor was created.
+	stable      int64
+	aborted     abortedTxns
+	compactions int
 	// minTimestamp lets the cursor skip the batches whose records are all older.
 	minTimestamp int64
 }
@@ -29,7 +34,16 @@ func (r *Reader) newCursor(name Partition) (cursor, error) {
 	if err != nil {
 		return cursor{}, err
 	}
-	return cursor{Reader: r, partition: p, Range: Range{p.Start, p.End}, offset: p.Start, minTimestamp: math.MinInt64}, nil
+	return r.cursorLocked(p), nil
+}
+
+func (r *Reader) cursorLocked(p *partition) cursor {
+	c := cursor{Reader: r, partition: p, Range: Range{p.Start, p.End}, offset: p.Start, limit: p.End, minTimestamp: math.MinInt64,
+		stable: p.stable(), aborted: p.txns.Aborted, compactions: p.compactions}
+	if r.Committed {
+		c.limit = c.stable
+	}
+	return c
 }
 
 // nextSpan returns the next span to visit, or one without a file at the end.
@@ -65,16 +79,18 @@ func (c *cursor) nextSpan() (span, error) {
 var errStop = errors.New("stop")
 
 func (c *cursor) each(visit func(*file, location) error) error {
-	for c.offset < c.End {
+	for c.offset < c.limit {
 		s, err := c.nextSpan()
 		if err != nil || s.file == nil {
 			return err
 		}
 		x, err := c.readIndex(s)
 		x = x.from(c.offset)
-		for i := 0; err == nil && i < x.len() && c.offset < c.End; i++ {
+		for i := 0; err == nil && i < x.len() && c.offset < c.limit; i++ {
 			at := x.at(i)
-			if at.maxTimestamp >= c.minTimestamp {
+			if at.end() > c.limit {
+				return nil // compaction has merged the remaining offsets into a later batch, whose transaction the cursor does not know
+			} else if at.maxTimestamp >= c.minTimestamp {
 				err = visit(s.file, at)
 			}
 			if err == nil {
@@ -97,33 +113,62 @@ type Extract struct {
 	Range
 	// Bytes is the size of the batches, and NextBytes that of the first batch that did not fit, or 0.
 	Bytes, NextBytes int
+	// Stable is the partition's last stable offset.
+	Stable int64
+	// Aborted lists the transactions that a committed read overlaps. The consumer must skip their batches.
+	Aborted []AbortedTxn
 }
 
 // Measure reports what [Reader.Read] would return, without reading records.
 func (r *Reader) Measure(from Partition, offset int64, maxBytes int) (Extract, error) {
-	return r.extract(from, offset, maxBytes, func(*file, location) error { return nil })
+	return r.extract(new(cursor), from, offset, maxBytes, func(*file, location) error { return nil })
 }
 
-// Read appends whole batches to dst, up to maxBytes. The first batch contains the offset, and may begin before it. If
+// Read appends whole batches to dst, up to maxBytes. The first batch ends after the offset, and may begin before it. If
 // a later batch cannot be read, Read returns those before it, and the error is left for the next call.
 func (r *Reader) Read(dst []byte, from Partition, offset int64, maxBytes int) ([]byte, Extract, error) {
-	e, err := r.extract(from, offset, maxBytes, func(f *file, at location) (err error) {
-		dst, err = r.readBatch(dst, f, at)
-		return err
-	})
-	return dst, e, err
+	for before := len(dst); ; dst = dst[:before] {
+		var c cursor
+		e, err := r.extract(&c, from, offset, maxBytes, func(f *file, at location) (err error) {
+			dst, err = r.readBatch(dst, f, at)
+			return err
+		})
+		if r.Committed && e.Bytes > 0 {
+			e.Aborted = c.aborted.overlapping(Range{offset, c.offset})
+		}
+		// Without the marker of a listed transaction, the consumer would skip the producer's later batches too.
+		if len(e.Aborted) == 0 || !c.compactedSince() {
+			return dst, e, err
+		}
+	}
 }
 
-// ReadRange appends the batches that overlap a range to dst, until they have reached a size. A negative end means no
-// end. Errors are deferred as in [Reader.Read].
+func (c *cursor) compactedSince() (changed bool) {
+	c.log.inspect(func(*state) { changed = c.partition.compactions != c.compactions })
+	return changed
+}
+
+// ReadRange appends the committed batches that overlap a range to dst, until they have reached a size. A negative end means
+// no end. Empty batches stand for the offsets of aborted and removed ones. Errors are deferred as in [Reader.Read].
 func (r *Reader) ReadRange(dst []byte, from Partition, within Range, size int) ([]byte, error) {
+	var c cursor
 	before := len(dst)
-	e, err := r.extract(from, within.Start, math.MaxInt, func(f *file, at location) (err error) {
+	r.Committed = true
+	e, err := r.extract(&c, from, within.Start, math.MaxInt, func(f *file, at location) (err error) {
+		start := len(dst)
 		r.sparse = int64(size) <= r.log.blocks.size/4
-		if dst, err = r.readBatch(dst, f, at); err == nil && (len(dst)-before >= size || within.End >= 0 && at.end() >= within.End) {
+		if dst, err = r.readBatch(dst, f, at); err != nil {
+			return err
+		}
+		if b := batch.Batch(dst[start:]); c.aborted.contain(b) {
+			dst = batch.AppendEmpty(dst[:start], at.offset, at.count)
+		} else if b.Offset() > c.offset {
+			dst = slices.Insert(dst, start, batch.AppendEmpty(nil, c.offset, int32(b.Offset()-c.offset))...)
+		}
+		if len(dst)-before >= size || within.End >= 0 && at.end() >= within.End {
 			return errStop
 		}
-		return err
+		return nil
 	})
 	if err == nil && within.End > e.End {
 		return dst[:before], fmt.Errorf("%w: %s ends at %d", ErrOutOfRange, from, e.End)
@@ -132,10 +177,13 @@ func (r *Reader) ReadRange(dst []byte, from Partition, within Range, size int) (
 }
 
 // Diverges reports whether the batch at an offset has another [batch.Batch.PrefixChecksum] than a reader has seen. It
-// returns false if the batch has been deleted, or its index is corrupt.
+// returns false if the batch has been deleted or compacted, or its index is corrupt.
 func (r *Reader) Diverges(in Partition, offset int64, checksum uint32) (diverges bool, err error) {
-	_, err = r.extract(in, offset, math.MaxInt, func(_ *file, at location) error {
-		diverges = at.prefixChecksum != checksum
+	var c cursor
+	_, err = r.extract(&c, in, offset, math.MaxInt, func(_ *file, at location) error {
+		if at.prefixChecksum != checksum {
+			r.log.inspect(func(*state) { diverges = !c.partition.compaction.outdates(0, Range{offset, offset + 1}) })
+		}
 		return errStop
 	})
 	if errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrCorrupt) {
@@ -146,7 +194,7 @@ func (r *Reader) Diverges(in Partition, offset int64, checksum uint32) (diverges
 
 // Prefetch waits until [Reader.Records] can read the batch at an offset without waiting for the bucket.
 func (r *Reader) Prefetch(from Partition, offset int64) error {
-	_, err := r.extract(from, offset, math.MaxInt, func(f *file, at location) error {
+	_, err := r.extract(new(cursor), from, offset, math.MaxInt, func(f *file, at location) error {
 		return cmp.Or(r.use(f, func(handle io.ReaderAt) (err error) {
 			if _, offloaded := handle.(*offloadedFile); offloaded {
 				_, err = io.Copy(io.Discard, io.NewSectionReader(handle, int64(at.position), int64(at.size)))
@@ -157,12 +205,15 @@ func (r *Reader) Prefetch(from Partition, offset int64) error {
 	return err
 }
 
-// Records visits the records from an offset on, until the end or until visit returns false. A record is valid during
-// the call, which must be quick and must not use the log. Errors are deferred as in [Reader.Read].
-func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) bool) (Range, error) {
+// Records visits the committed records from an offset on, until the last stable offset or until visit returns false. It
+// returns the offset after the last batch that visit has accepted. A record is valid during the call, which must be quick and
+// must not use the log. Errors are deferred as in [Reader.Read].
+func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) bool) (next int64, err error) {
 	var data []byte
-	e, err := r.extract(from, offset, math.MaxInt, func(f *file, at location) (err error) {
-		if data, err = r.readBatch(data[:0], f, at); err != nil {
+	var c cursor
+	r.Committed = true
+	_, err = r.extract(&c, from, offset, math.MaxInt, func(f *file, at location) (err error) {
+		if data, err = r.readBatch(data[:0], f, at); err != nil || c.aborted.contain(data) {
 			return err
 		}
 		decoder, more := <-r.log.decoders, true
@@ -173,17 +224,17 @@ func (r *Reader) Records(from Partition, offset int64, visit func(batch.Record) 
 		}
 		return err
 	})
-	return e.Range, err
+	return max(c.offset, offset), err
 }
 
-func (r *Reader) extract(from Partition, offset int64, maxBytes int, visit func(*file, location) error) (e Extract, err error) {
+// extract opens the cursor c at an offset, and visits batches up to a size.
+func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, visit func(*file, location) error) (e Extract, err error) {
 	r.sparse = int64(maxBytes) <= r.log.blocks.size/4
-	c, err := r.newCursor(from)
-	if err != nil {
+	if *c, err = r.newCursor(from); err != nil {
 		return e, err
 	}
 	if c.offset = offset; offset < c.Start || offset > c.End {
-		return Extract{Range: c.Range}, fmt.Errorf("%w: %s starts at %d and ends at %d", ErrOutOfRange, from, c.Start, c.End)
+		return Extract{Range: c.Range, Stable: c.stable}, fmt.Errorf("%w: %s starts at %d and ends at %d", ErrOutOfRange, from, c.Start, c.End)
 	}
 	err = c.each(func(f *file, at location) error {
 		if int(at.size) > maxBytes-e.Bytes {
@@ -196,7 +247,7 @@ func (r *Reader) extract(from Partition, offset int64, maxBytes int, visit func(
 		}
 		return err
 	})
-	if e.Range = c.Range; err != nil && e.Bytes == 0 {
+	if e.Range, e.Stable = c.Range, c.stable; err != nil && e.Bytes == 0 {
 		return e, fmt.Errorf("%s: %w", from, err)
 	}
 	return e, nil

@@ -18,6 +18,9 @@ import (
 // Reader reads records. It keeps the latest file open and has a time limit for the bucket, so it is meant for one
 // request. It must be closed.
 type Reader struct {
+	// Committed makes reads end at the last stable offset.
+	Committed bool
+
 	log    *Log
 	file   *file
 	handle journal.Handle

@@ -92,9 +92,12 @@ func (l *Log) applyRetention(ctx context.Context) error {
 			st := s.streams[t.Partition.Stream]
 			return st == nil || st.policy != policies[st.Number] // a user has just changed the retention
 		})
-		for _, t := range trims {
-			s.partition(t.Partition).expired = t.Start
+		for i, t := range trims {
+			p := s.partition(t.Partition)
+			p.expired = min(t.Start, s.exportedEnd(p))
+			trims[i].Start = p.expired
 		}
+		trims = slices.DeleteFunc(trims, func(t trim) bool { return t.Start <= s.partition(t.Partition).Start })
 		if len(trims) == 0 {
 			return nil, nil
 		}

@@ -13,6 +13,8 @@ type snapshot struct {
 	Offsets      []offsetsChange  `msgpack:"offsets"`
 	Files        []fileInfo       `msgpack:"files"`
 	Unreferenced []string         `msgpack:"unreferenced,omitempty"`
+	Values       []valuesChange   `msgpack:"values,omitempty"`
+	Txns         []*txn           `msgpack:"txns,omitempty"`
 }
 
 type streamSnapshot struct {
@@ -20,20 +22,34 @@ type streamSnapshot struct {
 	Partitions []partitionState        `msgpack:"partitions"`
 	Markers    map[string]storedMarker `msgpack:"markers,omitempty"`
 	Pins       map[string]versionPin   `msgpack:"pins,omitempty"`
+	// Txns and Compaction have the partitions that need them, by index.
+	Txns       map[int]partitionTxns   `msgpack:"txns,omitempty"`
+	Compaction map[int]compactionState `msgpack:"compaction,omitempty"`
 }
 
 // snapshot returns a value that shares memory with the state. It is valid until the next entry is applied.
 func (s *state) snapshot() *snapshot {
-	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced))}
+	out := &snapshot{ID: s.id, LastStream: s.lastStream, Unreferenced: slices.Sorted(maps.Keys(s.unreferenced)),
+		Txns: slices.Collect(maps.Values(s.txns.all))}
 	for _, st := range s.streams {
-		stored := streamSnapshot{Definition: st.definition, Markers: st.markers, Pins: st.pins}
-		for _, p := range st.partitions {
+		stored := streamSnapshot{Definition: st.definition, Markers: st.markers, Pins: st.pins,
+			Txns: map[int]partitionTxns{}, Compaction: map[int]compactionState{}}
+		for i, p := range st.partitions {
 			stored.Partitions = append(stored.Partitions, p.partitionState)
+			if len(p.txns.Open)+len(p.txns.Aborted) > 0 {
+				stored.Txns[i] = p.txns
+			}
+			if p.compaction.Rewritten != nil {
+				stored.Compaction[i] = p.compaction
+			}
 		}
 		out.Streams = append(out.Streams, stored)
 	}
 	for group, offsets := range s.offsets {
 		out.Offsets = append(out.Offsets, offsetsChange{Group: group, Put: slices.Collect(maps.Values(offsets))})
+	}
+	for namespace, values := range s.values {
+		out.Values = append(out.Values, valuesChange{namespace, values})
 	}
 	for _, f := range s.sealed {
 		out.Files = append(out.Files, f.fileInfo)
@@ -51,12 +67,19 @@ func (s *state) restore(from *snapshot) {
 		maps.Copy(st.pins, stored.Pins)
 		s.markers += len(st.markers)
 		for i, p := range st.partitions {
-			p.partitionState = stored.Partitions[i]
+			p.partitionState, p.txns, p.compaction = stored.Partitions[i], stored.Txns[i], stored.Compaction[i]
+			s.aborted += len(p.txns.Aborted)
 			s.producers += len(p.Producers)
 		}
 	}
 	for i := range from.Offsets {
 		s.changeOffsets(&from.Offsets[i])
+	}
+	for i := range from.Values {
+		s.changeValues(&from.Values[i])
+	}
+	for _, t := range from.Txns {
+		s.txns.apply(t)
 	}
 	s.swapFiles(&swap{Add: from.Files})
 	s.changeObjects(&objectsChange{Register: from.Unreferenced})

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/weirflow/weir/streamlog/journal"
 )
@@ -22,10 +23,16 @@ type state struct {
 	active     *file
 	// unreferenced names the objects that may exist, and that no file refers to.
 	unreferenced map[string]bool
+	values       map[Namespace]map[string][]byte
+	txns         *txnTable
+	// definitions counts the changes to the set of streams. It is not stored.
+	definitions int
+	redefined   chan struct{} // see [Log.Redefined]; nil while nobody waits
 
 	// Totals, for the limits.
-	partitions, spans, producers, markers, offsetBytes, activeBatches int
-	sealedBytes                                                       int64
+	partitions, spans, producers, markers, aborted, offsetBytes, activeBatches int
+	sealedBytes                                                                int64
+	valueBytes                                                                 map[Namespace]int
 }
 
 type stream struct {
@@ -35,8 +42,9 @@ type stream struct {
 	markers    map[string]storedMarker // by sink
 	pins       map[string]versionPin
 	// transaction is the one that is using the stream, or nil. If blocked is set, appends wait for it.
-	transaction *Commit
-	blocked     bool
+	transaction     *Commit
+	transactionTime int64
+	blocked         bool
 }
 
 // partitionState is the part of a partition that a snapshot stores.
@@ -50,7 +58,9 @@ type partitionState struct {
 
 type partition struct {
 	partitionState
-	id partitionID
+	txns       partitionTxns
+	compaction compactionState
+	id         partitionID
 	// spans are in offset order, and end after Start. Only an unreadable file leaves a gap between them.
 	spans []span
 	// inFlight lists the appends that have offsets but are not yet durable.
@@ -58,12 +68,20 @@ type partition struct {
 	watchers []*Watcher
 	// expired is where retention last wanted the partition to start. It is not stored.
 	expired int64
+	// exported is the offset up to which the stream's Iceberg table is known to have the records. It is not stored.
+	exported int64
+	// compactions counts the steps of compaction in this process. compactingUntil is the horizon that a pass may reach.
+	compactions     int
+	compactingUntil int64
+	// compactionFailed belongs to [Log.Compact].
+	compactionFailed time.Time
 }
 
 func newState(active string) *state {
 	return &state{
 		streams: map[uint32]*stream{}, byName: map[string]*stream{}, offsets: map[string]map[partitionID]storedOffset{},
 		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
+		values: map[Namespace]map[string][]byte{}, valueBytes: map[Namespace]int{}, txns: newTxnTable(),
 	}
 }
 
@@ -105,7 +123,7 @@ func (p *partition) spansFrom(offset int64) []span {
 // that grows or is deleted. An operation on a stream that has been deleted in the meantime has no effect.
 func (s *state) apply(position int64, operations []byte, changed func(*partition)) error {
 	for len(operations) > 0 {
-		if operations[0] != kindAppend || len(operations) < appendOpSize {
+		if !isAppend(operations[0]) || len(operations) < appendOpSize {
 			c, rest, err := cutCommand(operations)
 			if err != nil {
 				return err
@@ -138,7 +156,10 @@ func (s *state) applyAppend(p *partition, op appendOp) {
 	} else {
 		p.inFlight = nil
 	}
-	if op.producer.ID < 0 {
+	if op.kind != kindAppend {
+		s.trackTxn(&p.txns, op)
+	}
+	if op.producer.ID < 0 || op.isMarker() {
 		return
 	}
 	if p.Producers == nil {
@@ -166,27 +187,28 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 		s.deleteStream(c.Delete, changed)
 	case c.Trim != nil:
 		for _, t := range c.Trim {
-			p := s.partition(t.Partition)
-			if p != nil && t.ExpiredAt != 0 {
-				t.Start = s.streams[p.id.Stream].pinnedStart(t, t.ExpiredAt)
-			}
-			if p != nil && t.Start > p.Start {
-				p.Start = min(t.Start, p.End)
-				s.setSpans(p, slices.Delete(p.spans, 0, len(p.spans)-len(p.spansFrom(p.Start))))
-			}
+			s.trim(t)
 		}
 	case c.Commit != nil:
 		s.changeOffsets(c.Commit)
 	case c.ExpireProducers != 0:
 		for p := range s.allPartitions() {
 			s.producers -= len(p.Producers)
-			maps.DeleteFunc(p.Producers, func(_ int64, known producer) bool { return known.latest().AppendTime < c.ExpireProducers })
+			maps.DeleteFunc(p.Producers, func(id int64, known producer) bool {
+				return known.latest().AppendTime < c.ExpireProducers && p.txns.openIndex(id) < 0
+			})
 			s.producers += len(p.Producers)
 		}
 	case c.Publish != nil:
 		s.publish(c.Publish, changed)
 	case c.Pin != nil:
 		s.applyPin(c.Pin)
+	case c.Txn != nil:
+		for _, committed := range s.txns.apply(c.Txn) {
+			s.changeOffsets(&committed)
+		}
+	case c.Values != nil:
+		s.changeValues(c.Values)
 	case c.Swap != nil:
 		s.swapFiles(c.Swap)
 	case c.Objects != nil:
@@ -194,11 +216,26 @@ func (s *state) applyCommand(c *command, changed func(*partition)) {
 	}
 }
 
+func (s *state) trim(t trim) {
+	p := s.partition(t.Partition)
+	if p != nil && t.ExpiredAt != 0 {
+		t.Start = s.streams[p.id.Stream].pinnedStart(t, t.ExpiredAt)
+	}
+	if p != nil && t.Start > p.Start {
+		p.Start = min(t.Start, p.End)
+		s.forgetAborted(p, p.Start)
+		s.setSpans(p, slices.Delete(p.spans, 0, len(p.spans)-len(p.spansFrom(p.Start))))
+	}
+}
+
 func (s *state) define(d definition) *stream {
 	st := cmp.Or(s.streams[d.Number], &stream{markers: map[string]storedMarker{}, pins: map[string]versionPin{}})
 	for _, p := range st.partitions {
-		p.expired = 0
+		if p.expired = 0; st.Config[IcebergLocation] != d.Config[IcebergLocation] {
+			p.exported = 0
+		}
 	}
+	s.countDefinition()
 	st.definition, st.policy = d, d.Config.policy()
 	s.streams[d.Number], s.byName[d.Name], s.lastStream = st, st, max(s.lastStream, d.Number)
 	for i := int32(len(st.partitions)); i < d.Partitions; i++ {
@@ -215,6 +252,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 	}
 	for _, p := range st.partitions {
 		s.setSpans(p, nil)
+		s.forgetAborted(p, p.End)
 		s.producers -= len(p.Producers)
 		s.partitions--
 		changed(p)
@@ -226,6 +264,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 			}
 		}
 	}
+	s.countDefinition()
 	s.markers -= len(st.markers)
 	delete(s.streams, number)
 	delete(s.byName, st.Name)
@@ -246,15 +285,19 @@ func (s *state) swapFiles(c *swap) {
 		s.sealed[info.Name] = &file{fileInfo: info}
 		s.sealedBytes += info.diskSize()
 	}
+	for _, step := range c.Compacted {
+		s.applyCompaction(step)
+	}
 }
 
 // attach makes partitions read from the spans of a sealed file, instead of any spans that they overlap.
 func (s *state) attach(f *file, spans []spanInfo) {
+	number, _, _ := parseFileName(f.Name)
 	f.recordBytes = 0
 	for _, info := range spans {
 		f.recordBytes += int64(info.Bytes)
 		p := s.partition(info.Partition)
-		if p == nil || info.End <= p.Start {
+		if p == nil || info.End <= p.Start || p.compaction.outdates(number, Range{info.Start, info.End}) {
 			continue
 		}
 		first := len(p.spans) - len(p.spansFrom(info.Start))

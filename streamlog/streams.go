@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -47,6 +48,28 @@ func (l *Log) Streams() (all []Stream) {
 		}
 	})
 	return all
+}
+
+// Catalog has the streams that existed at one moment, without their settings. It is immutable.
+type Catalog struct {
+	// Version grows with each change while the log is open.
+	Version int
+	ByName  map[string]Stream
+	ByID    map[[16]byte]Stream
+}
+
+// Catalog returns the same value until a stream is created, altered or deleted.
+func (l *Log) Catalog() *Catalog {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.mu.state; l.mu.catalog == nil || l.mu.catalog.Version != s.definitions {
+		l.mu.catalog = &Catalog{s.definitions, map[string]Stream{}, map[[16]byte]Stream{}}
+		for name, st := range s.byName {
+			described := Stream{Name: name, ID: st.ID, Partitions: st.Partitions}
+			l.mu.catalog.ByName[name], l.mu.catalog.ByID[st.ID] = described, described
+		}
+	}
+	return l.mu.catalog
 }
 
 // Stream returns one stream.
@@ -100,7 +123,7 @@ func (l *Log) redefine(s *state, d definition, next Stream, dryRun bool) (*comma
 	if next.Config["min.insync.replicas"] == "2" && !l.Redundant() {
 		return nil, fmt.Errorf("%w: min.insync.replicas must be 1, because streams.storage is local", ErrInvalidConfig)
 	}
-	if err := next.Config.Validate(); err != nil || dryRun {
+	if err := cmp.Or(next.Config.Validate(), l.checkExport(s, d, next.Config)); err != nil || dryRun {
 		return nil, err
 	}
 	d.Partitions, d.Config = next.Partitions, next.Config
@@ -132,6 +155,10 @@ func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) err
 			}
 			if offset > p.End {
 				return nil, fmt.Errorf("%w: %s ends at offset %d", ErrOutOfRange, name, p.End)
+			}
+			if exported := s.exportedEnd(p); offset > max(exported, p.Start) {
+				return nil, fmt.Errorf("%w: %s has been exported only up to offset %d; wait for the export, or unset %s",
+					ErrConflict, name, exported, IcebergLocation)
 			}
 			c.Trim = append(c.Trim, trim{Partition: p.id, Start: offset})
 		}

@@ -84,7 +84,7 @@ func (t *Transaction) Close() {
 
 // Add validates and copies a batch for a partition of the stream of one write.
 func (t *Transaction) Add(write int, partition int32, data []byte) error {
-	b, maxTimestamp, err := t.log.validate(data)
+	b, maxTimestamp, err := t.log.validate(t.writes[write].Stream.Name, data)
 	switch {
 	case err != nil:
 		return err
@@ -121,7 +121,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	}
 	done := &Commit{done: make(chan struct{})}
 	for _, st := range targets {
-		st.transaction, st.blocked = done, t.spool != nil
+		st.transaction, st.transactionTime, st.blocked = done, c.Time, t.spool != nil
 	}
 	defer func() {
 		for _, st := range targets {
@@ -133,13 +133,12 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		for _, staged := range t.batches {
 			st, b := targets[staged.write], batch.Batch(t.buffer[staged.position:][:staged.size])
 			p := st.partitions[staged.partition]
-			l.enqueueLocked(st, p, p.nextAppend(b, staged.maxTimestamp, c.Time), b)
+			l.enqueueLocked(st.policy, p, p.nextAppend(b, staged.maxTimestamp, c.Time), b)
 		}
 	} else if err := t.writeSegmentsLocked(ctx, targets, c, &segments); err != nil {
 		return err
 	}
-	l.mu.pending.Metadata = append(l.mu.pending.Metadata, (&command{Publish: c}).encode()...)
-	return l.awaitLocked(context.WithoutCancel(ctx), l.requestCommitLocked()) // the streams stay reserved until the outcome is known
+	return l.awaitLocked(context.WithoutCancel(ctx), l.queueLocked(&command{Publish: c})) // the streams stay reserved until the outcome is known
 }
 
 // awaitStreamsLocked returns the stream of each write, when no other transaction is using any of them.

@@ -23,7 +23,8 @@ type AsOf struct {
 	Job        string
 }
 
-// Version is the retained part of what a stream contained at one moment. It has all of a transaction or none of it.
+// Version is the retained part of what a stream contained at one moment. It has all of a [Transaction] or none of it, and
+// ends at the last stable offsets.
 type Version struct {
 	// Pin is for [Log.RenewPin].
 	Pin string
@@ -47,6 +48,50 @@ type versionPin struct {
 	Name   string  `msgpack:"name"`
 	Starts []int64 `msgpack:"starts"`
 	Until  int64   `msgpack:"until"`
+	// Time, unless 0, keeps compaction from using the records that were appended after it.
+	Time int64 `msgpack:"time,omitempty"`
+}
+
+// pinnedTime returns the earliest Time of the pins that last until now.
+func (st *stream) pinnedTime(now int64) int64 {
+	t := int64(math.MaxInt64)
+	for _, pin := range st.pins {
+		if pin.Until >= now && pin.Time != 0 {
+			t = min(t, pin.Time)
+		}
+	}
+	return t
+}
+
+// timeToPin returns a time up to which a version has every record. It is rounded down, so that readers share their pins.
+func (st *stream) timeToPin(limit int64) int64 {
+	for _, p := range st.partitions {
+		if len(p.txns.Open) > 0 {
+			limit = min(limit, p.txns.Open[0].AppendTime-1)
+		}
+		if len(p.inFlight) > 0 {
+			limit = min(limit, p.inFlight[0].appendTime-1)
+		}
+	}
+	if st.transaction != nil {
+		limit = min(limit, st.transactionTime-1)
+	}
+	return max(limit-limit%time.Minute.Milliseconds(), 1)
+}
+
+// checkVersion returns an error unless a stream has the complete version of an append time.
+func (st *stream) checkVersion(limit int64) error {
+	for _, p := range st.partitions {
+		if horizon := max(p.compaction.Horizon, p.compactingUntil); limit < horizon {
+			return fmt.Errorf("%w: compaction has removed the versions of stream %q before %s; choose a later one, or keep versions "+
+				"with min.compaction.lag.ms", ErrConflict, st.Name, time.UnixMilli(horizon).UTC().Format(time.RFC3339Nano))
+		}
+		if open := p.txns.Open; len(open) > 0 && open[0].AppendTime <= limit && limit < math.MaxInt64 {
+			return fmt.Errorf("%w: that version of stream %q has records of a transaction that is still open; try again when it has ended",
+				ErrConflict, st.Name)
+		}
+	}
+	return nil
 }
 
 // pinnedStart limits a new start offset to what the pins allow at a time.
@@ -88,7 +133,7 @@ func (l *Log) RenewPin(ctx context.Context, of Stream, name string) error {
 
 // pinStarts pins the records that retention has not yet expired. Records that only an earlier pin has kept are left
 // out, or else overlapping readers would suspend retention for good.
-func (l *Log) pinStarts(ctx context.Context, of Stream) (pin versionPin, err error) {
+func (l *Log) pinStarts(ctx context.Context, of Stream, limit int64) (pin versionPin, err error) {
 	err = l.execute(ctx, func(s *state) (*command, error) {
 		st, err := s.matching(of)
 		if err != nil {
@@ -99,6 +144,10 @@ func (l *Log) pinStarts(ctx context.Context, of Stream) (pin versionPin, err err
 			pin.Starts = append(pin.Starts, max(p.Start, p.expired))
 			hash.Write(le.AppendUint64(nil, uint64(max(p.Start, p.expired))))
 		}
+		if st.policy.compacts {
+			pin.Time = st.timeToPin(min(limit, l.appendTimeLocked()-1))
+			hash.Write(le.AppendUint64(nil, uint64(pin.Time)))
+		}
 		pin.Stream, pin.Name = st.Number, strconv.FormatUint(hash.Sum64(), 36)
 		pin.Until = st.pins[pin.Name].Until
 		return l.extend(pin), nil
@@ -106,13 +155,13 @@ func (l *Log) pinStarts(ctx context.Context, of Stream) (pin versionPin, err err
 	return pin, err
 }
 
-// Version resolves a version of a stream, and pins it against retention.
+// Version resolves a version of a stream, and pins it against retention and compaction.
 func (l *Log) Version(ctx context.Context, of Stream, at AsOf) (Version, error) {
-	pin, err := l.pinStarts(ctx, of)
+	limit, err := l.settle(ctx, of, at)
 	if err != nil {
 		return Version{}, err
 	}
-	limit, err := l.settle(ctx, of, at)
+	pin, err := l.pinStarts(ctx, of, limit)
 	if err != nil {
 		return Version{}, err
 	}
@@ -162,10 +211,12 @@ func (r *Reader) splitsAt(of Stream, starts []int64, limit int64) (splits [][]Ra
 		var st *stream
 		if st, err = s.matching(of); err != nil {
 			return
+		} else if err = st.checkVersion(limit); err != nil {
+			return
 		}
 		size := max(r.log.o.testing.splitBytes, int64(len(s.sealed))*r.log.o.ExtentSize/maxSplits)
 		for i, p := range st.partitions {
-			whole := Range{p.Start, p.End}
+			whole := Range{p.Start, p.stable()}
 			if i < len(starts) {
 				whole.Start = max(whole.Start, starts[i])
 			}
@@ -183,7 +234,7 @@ func (r *Reader) splitsAt(of Stream, starts []int64, limit int64) (splits [][]Ra
 		end := x.at(sort.Search(x.len()-1, func(i int) bool { return x.at(i).appendTime > limit })).offset
 		ranges := slices.DeleteFunc(splits[s.Partition.Index], func(part Range) bool { return part.Start >= end })
 		if splits[s.Partition.Index] = ranges; len(ranges) > 0 {
-			ranges[len(ranges)-1].End = end
+			ranges[len(ranges)-1].End = min(end, ranges[len(ranges)-1].End)
 		}
 	}
 	return splits, err
@@ -193,7 +244,9 @@ func (r *Reader) splitsAt(of Stream, starts []int64, limit int64) (splits [][]Ra
 func (p *partition) split(whole Range, size int64) (parts []Range) {
 	var pending int64
 	for _, s := range p.spansFrom(whole.Start) {
-		if pending += s.bytesFrom(whole.Start); pending < size {
+		if s.End > whole.End {
+			break
+		} else if pending += s.bytesFrom(whole.Start); pending < size {
 			continue
 		}
 		for n := max(s.bytesFrom(whole.Start)/size, 1); whole.Start < s.End; n-- {

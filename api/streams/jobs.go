@@ -90,3 +90,11 @@ type Write struct {
 	// Bytes is the size of the write's frames.
 	Bytes int64 `json:"bytes"`
 }
+
+// Mirror is the first line, in JSON, of a request that appends batches with their own offsets to a mirror stream. The
+// rest of the body is one frame for each partition, whose index is the partition.
+type Mirror struct {
+	ID string `json:"id"`
+	// Ends has the end offset that each of those partitions must have before the request.
+	Ends []Position `json:"ends"`
+}

@@ -28,7 +28,22 @@ type Info struct {
 	Ranges []Range `json:"ranges,omitempty"`
 	// Sinks has the sinks of the jobs that have written to the stream. Lists omit it.
 	Sinks []Sink `json:"sinks,omitempty"`
+	// Export is set if the stream is exported to an Iceberg table. Lists omit it.
+	Export *Export `json:"export,omitempty"`
 }
+
+// Export is the progress of a stream's Iceberg table.
+type Export struct {
+	// Lag is the number of offsets that the table does not cover yet.
+	Lag int64 `json:"lag"`
+	// Error is the reason why the latest attempt has failed, if it has.
+	Error string `json:"error,omitempty"`
+	// Diverged reports that the log no longer continues the table.
+	Diverged bool `json:"diverged,omitempty"`
+}
+
+// SchemaRegistryPath is where a server has Confluent's API for schema registries.
+const SchemaRegistryPath = "/schema-registry"
 
 // Range describes the records of a partition.
 type Range struct {
@@ -38,6 +53,8 @@ type Range struct {
 	// End is the offset that the next record will get.
 	End   int64 `json:"end"`
 	Bytes int64 `json:"bytes"`
+	// Unstable is the number of offsets from the first record of an open transaction on. They cannot be read yet.
+	Unstable int64 `json:"unstable,omitempty"`
 }
 
 // List is a page of streams, sorted by name.

@@ -51,6 +51,7 @@ const (
 	codecMask        = 0x07
 	appendTimeBit    = 0x08
 	transactionalBit = 0x10
+	controlBit       = 0x20
 )
 
 const magic = 2
@@ -91,10 +92,16 @@ func Cut(data []byte) (b Batch, rest []byte, err error) {
 	return data[:size], data[size:], nil
 }
 
+// First returns the first of some batches that have been verified.
+func First(data []byte) Batch { return data[:be.Uint32(data[atLength:])+atLeaderEpoch] }
+
 func (b Batch) attributes() uint16 { return be.Uint16(b[atAttributes:]) }
 
 // Offset returns the offset of the first record.
 func (b Batch) Offset() int64 { return int64(be.Uint64(b)) }
+
+// End returns the offset after the batch. After compaction, not every offset before it has a record.
+func (b Batch) End() int64 { return b.Offset() + int64(int32(be.Uint32(b[atLastDelta:]))) + 1 }
 
 // Count returns the number of records.
 func (b Batch) Count() int32 { return int32(be.Uint32(b[atCount:])) }

@@ -50,7 +50,7 @@ func compressions(b Batch) map[string]Batch {
 func TestCodecs(t *testing.T) {
 	var d Decoder
 	for name, data := range compressions(Build(NoProducer, records...)) {
-		b, latest, err := d.Validate(data)
+		b, latest, err := d.Validate(data, nil)
 		if err != nil || latest != 30 {
 			t.Fatalf("%s: greatest timestamp %d, error %v", name, latest, err)
 		}
@@ -59,7 +59,7 @@ func TestCodecs(t *testing.T) {
 		if diff := cmp.Diff(records, got, cmp.Comparer(func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) })); diff != "" {
 			t.Errorf("%s: %.500s", name, diff)
 		}
-		if _, _, err := d.Validate(repaired(data[:len(data)-12])); !errors.Is(err, ErrInvalid) {
+		if _, _, err := d.Validate(repaired(data[:len(data)-12]), nil); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s, truncated: %v", name, err)
 		}
 	}
@@ -67,7 +67,7 @@ func TestCodecs(t *testing.T) {
 
 func TestExpansionIsBounded(t *testing.T) {
 	for name, data := range compressions(Build(NoProducer, Record{Value: make([]byte, MaxUncompressed)})) {
-		if _, _, err := new(Decoder).Validate(data); !errors.Is(err, ErrTooLarge) {
+		if _, _, err := new(Decoder).Validate(data, nil); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestRejections(t *testing.T) {
 		"offset gap":       {func(b Batch) Batch { b[headerSize+3] = 2; return repaired(b) }, ErrInvalid},
 		"no sequence":      {func(b Batch) Batch { b[atProducerID] = 0; return repaired(b) }, ErrInvalid},
 	} {
-		if _, _, err := new(Decoder).Validate(c.change(Build(NoProducer, records[1:]...))); !errors.Is(err, c.want) {
+		if _, _, err := new(Decoder).Validate(c.change(Build(NoProducer, records[1:]...)), nil); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
@@ -108,7 +108,7 @@ func FuzzValidate(f *testing.F) {
 		if len(data) >= headerSize {
 			data = repaired(bytes.Clone(data))
 		}
-		b, _, err := d.Validate(data)
+		b, _, err := d.Validate(data, nil)
 		if err != nil {
 			return
 		}
@@ -130,7 +130,7 @@ func BenchmarkValidate(b *testing.B) {
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, _, err := d.Validate(data); err != nil {
+		if _, _, err := d.Validate(data, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -11,8 +11,9 @@ const Overhead = headerSize + 1 + binary.MaxVarintLen64 + 5*binary.MaxVarintLen3
 // Builder builds uncompressed batches, and reuses its memory. The zero value is empty.
 type Builder struct {
 	data         []byte
-	count        int64
 	base, latest int64
+	// offsets is the number of offsets so far, which exceeds count after Skip.
+	count, offsets int64
 }
 
 // Size returns the size of the batch so far, or 0 if it has no records.
@@ -22,6 +23,9 @@ func (b *Builder) Size() int { return len(b.data) }
 func (b *Builder) Fits(r *Record, size int) bool {
 	return b.count == 0 || len(b.data)+Overhead-headerSize+r.Size() <= size
 }
+
+// Skip leaves n offsets without a record. The batch must already have a record.
+func (b *Builder) Skip(n int32) { b.offsets += int64(n) }
 
 // Add copies a record, and ignores its offset.
 func (b *Builder) Add(r *Record) {
@@ -33,12 +37,12 @@ func (b *Builder) Add(r *Record) {
 		headers++
 	}
 	delta := r.Timestamp - b.base
-	size := 1 + varintSize(delta) + varintSize(b.count) + varintSize(int64(len(r.Key))) + varintSize(int64(len(r.Value))) + varintSize(headers) + r.Size()
+	size := 1 + varintSize(delta) + varintSize(b.offsets) + varintSize(int64(len(r.Key))) + varintSize(int64(len(r.Value))) + varintSize(headers) + r.Size()
 	data := append(binary.AppendVarint(b.data, int64(size)), 0) // no attributes
-	data = binary.AppendVarint(binary.AppendVarint(data, delta), b.count)
+	data = binary.AppendVarint(binary.AppendVarint(data, delta), b.offsets)
 	data = appendBytes(appendBytes(data, r.Key), r.Value)
 	b.data, b.latest = append(binary.AppendVarint(data, headers), r.Headers...), max(b.latest, r.Timestamp)
-	b.count++
+	b.count, b.offsets = b.count+1, b.offsets+1
 }
 
 func varintSize(v int64) int { return (bits.Len64(uint64(v<<1^v>>63)|1) + 6) / 7 }
@@ -48,7 +52,7 @@ func (b *Builder) Finish(p Producer) Batch {
 	out := Batch(b.data)
 	be.PutUint32(out[atLength:], uint32(len(out)-atLeaderEpoch))
 	out[atMagic] = magic
-	be.PutUint32(out[atLastDelta:], uint32(b.count-1))
+	be.PutUint32(out[atLastDelta:], uint32(b.offsets-1))
 	be.PutUint64(out[atBaseTimestamp:], uint64(b.base))
 	be.PutUint64(out[atMaxTimestamp:], uint64(b.latest))
 	be.PutUint64(out[atProducerID:], uint64(p.ID))
@@ -56,7 +60,7 @@ func (b *Builder) Finish(p Producer) Batch {
 	be.PutUint32(out[atSequence:], uint32(p.Sequence))
 	be.PutUint32(out[atCount:], uint32(b.count))
 	out.updateChecksum()
-	b.data, b.count = b.data[:0], 0
+	b.data, b.count, b.offsets = b.data[:0], 0, 0
 	return out
 }
 

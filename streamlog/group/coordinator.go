@@ -1,10 +1,12 @@
-// Package group coordinates the members of consumer groups, by Kafka's classic rebalance protocol.
+// Package group coordinates the members of groups. A classic group rebalances as a whole:
 //
 //	Empty ─join─► PreparingRebalance ─all have joined─► CompletingRebalance ─the leader syncs─► Stable
 //	                      ▲─────────── a member joins, leaves, changes or times out ────────────────┘
 //
-// The leader, one of the clients, assigns the partitions; the coordinator only relays its decision. Membership is not
-// stored: after a restart every member is unknown, and joins again. Package streamlog stores the offsets.
+// The leader, one of the clients, assigns the partitions; the coordinator only relays its decision. In consumer
+// groups and share groups the coordinator assigns them, and each member converges by its own heartbeats. Stable classic groups
+// and the members of consumer groups have a stored form, so they keep their partitions when the coordinator restarts. Other
+// members are then unknown, and join again. Package streamlog stores the offsets.
 //
 // Invariants:
 //
@@ -12,18 +14,19 @@
 //  2. While a group has members, only those of the current generation may commit offsets.
 //  3. A static instance id belongs to one member. Its previous member is fenced.
 //  4. Members, their metadata and their assignments take at most [MaxBytes].
+//  5. A member of a consumer group gets a partition only after its previous owner has revoked it or has been removed.
 //
 // A Coordinator has no goroutines, clocks or I/O. It may be used by one goroutine at a time.
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // MaxBytes bounds the memory of all groups together.
@@ -34,10 +37,11 @@ type State string
 
 // The states.
 const (
-	Empty      State = "Empty"
-	Preparing  State = "PreparingRebalance"
-	Completing State = "CompletingRebalance"
-	Stable     State = "Stable"
+	Empty       State = "Empty"
+	Preparing   State = "PreparingRebalance"
+	Completing  State = "CompletingRebalance"
+	Stable      State = "Stable"
+	Reconciling State = "Reconciling"
 )
 
 // Coordinator holds the groups that have members.
@@ -45,14 +49,17 @@ type Coordinator struct {
 	incarnation string
 	lastMember  uint64
 	groups      map[string]*group
+	assigned    map[string]*assignedGroup
 	bytes       int
 	// wake is at or before the earliest timeout, or zero if there is none.
 	wake time.Time
+	// changes has the stored forms that the caller has yet to take.
+	changes map[string][]byte
 }
 
 // NewCoordinator returns a coordinator without groups. Member ids contain the incarnation, which must be unique.
 func NewCoordinator(incarnation string) *Coordinator {
-	return &Coordinator{incarnation: incarnation, groups: map[string]*group{}}
+	return &Coordinator{incarnation: incarnation, groups: map[string]*group{}, assigned: map[string]*assignedGroup{}, changes: map[string][]byte{}}
 }
 
 // Identity is how a request names its sender.
@@ -80,6 +87,7 @@ func (c *Coordinator) find(name string, id Identity, generation int32) (*group, 
 // settle completes a rebalance that is ready, and updates the totals. It follows every change to a group.
 func (c *Coordinator) settle(g *group, now time.Time) {
 	g.completeJoin(now)
+	c.storeClassic(g)
 	c.bytes -= g.bytes
 	if g.bytes = g.size(); g.bytes == 0 {
 		delete(c.groups, g.name)
@@ -88,9 +96,13 @@ func (c *Coordinator) settle(g *group, now time.Time) {
 	c.bytes += g.bytes
 	c.groups[g.name] = g
 	for t := range g.deadlines {
-		if c.wake.IsZero() || t.Before(c.wake) {
-			c.wake = t
-		}
+		c.wakeBy(t)
+	}
+}
+
+func (c *Coordinator) wakeBy(t time.Time) {
+	if c.wake.IsZero() || t.Before(c.wake) {
+		c.wake = t
 	}
 }
 
@@ -100,7 +112,8 @@ func (c *Coordinator) Wake() time.Time { return c.wake }
 // Expire removes the members that have timed out.
 func (c *Coordinator) Expire(now time.Time) {
 	c.wake = time.Time{}
-	for _, name := range c.Names() {
+	c.expireAssigned(now)
+	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
 		g := c.groups[name]
 		g.expire(now)
 		c.settle(g, now)
@@ -121,6 +134,13 @@ func (c *Coordinator) Heartbeat(now time.Time, name string, id Identity, generat
 
 // Leave removes a member, and returns a Kafka error code. An administrator names only the instance.
 func (c *Coordinator) Leave(now time.Time, name string, id Identity) int16 {
+	if g := c.assigned[name]; g != nil {
+		if m := cmp.Or(g.static(id.Instance), g.members[id.Member]); m != nil {
+			g.remove(m)
+			c.settleAssigned(name, g)
+			return 0
+		}
+	}
 	g := c.groups[name]
 	if m := g.static(id.Instance); m != nil && id.Member == "" {
 		id.Member = m.Member
@@ -138,6 +158,8 @@ func (c *Coordinator) Leave(now time.Time, name string, id Identity) int16 {
 func (c *Coordinator) MayCommit(now time.Time, name string, id Identity, generation int32) int16 {
 	if generation < 0 && !c.HasMembers(name) {
 		return 0
+	} else if g := c.assigned[name]; g != nil {
+		return g.mayCommit(id, generation)
 	}
 	g, m, code := c.find(name, id, generation)
 	if code != 0 {
@@ -149,10 +171,25 @@ func (c *Coordinator) MayCommit(now time.Time, name string, id Identity, generat
 	return 0
 }
 
+// MayCommitInTxn is like MayCommit for a transactional producer, which need not name a member.
+func (c *Coordinator) MayCommitInTxn(now time.Time, name string, id Identity, generation int32) int16 {
+	if generation < 0 && id.Member == "" {
+		return 0
+	}
+	switch code := c.MayCommit(now, name, id, generation); code {
+	case kerr.RebalanceInProgress.Code:
+		return 0
+	case kerr.StaleMemberEpoch.Code:
+		return kerr.IllegalGeneration.Code
+	default:
+		return code
+	}
+}
+
 // HasMembers reports whether a group has members.
 func (c *Coordinator) HasMembers(name string) bool {
 	g := c.groups[name]
-	return g != nil && len(g.members) > 0
+	return g != nil && len(g.members) > 0 || c.assigned[name] != nil
 }
 
 // Subscriptions returns the topics that the members of a group consume.
@@ -165,28 +202,17 @@ func (c *Coordinator) Subscriptions(name string) map[string]bool {
 			}
 		}
 	}
+	if g := c.assigned[name]; g != nil {
+		for _, t := range subscribedTopics(g.sortedMembers()) {
+			topics[g.catalog.ByID[t.id].Name] = true
+		}
+	}
 	return topics
 }
 
 // Names returns the sorted names of the groups.
-func (c *Coordinator) Names() []string { return slices.Sorted(maps.Keys(c.groups)) }
-
-// Describe describes a group. One that the coordinator does not know is an empty group of consumers.
-func (c *Coordinator) Describe(name string) kmsg.DescribeGroupsResponseGroup {
-	out := kmsg.NewDescribeGroupsResponseGroup()
-	out.Group, out.State, out.ProtocolType = name, string(Empty), consumerProtocol
-	if !c.HasMembers(name) {
-		return out
-	}
-	g := c.groups[name]
-	out.State, out.ProtocolType = string(g.state), g.protocolType
-	for _, m := range g.members {
-		d := kmsg.DescribeGroupsResponseGroupMember{MemberID: m.Member, InstanceID: m.Instance, ClientID: m.client.ID, ClientHost: m.client.Host}
-		if g.state == Stable {
-			out.Protocol, d.MemberAssignment = g.protocol, m.assignment
-			d.ProtocolMetadata, _ = metadataOf(m.protocols, g.protocol)
-		}
-		out.Members = append(out.Members, d)
-	}
-	return out
+func (c *Coordinator) Names() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(c.groups)), maps.Keys(c.assigned))
+	slices.Sort(names)
+	return names
 }

@@ -40,6 +40,8 @@ type group struct {
 	// deadline ends the states Preparing and Completing.
 	deadline time.Time
 	bytes    int
+	// stored means that the group has a stored form, and replaced that a member has joined again since that was written.
+	stored, replaced bool
 }
 
 // memberOverhead estimates the memory of a member, apart from its fields of variable size.

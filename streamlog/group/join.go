@@ -25,6 +25,10 @@ func JoinError(code int16, memberID string) *kmsg.JoinGroupResponse {
 // Join adds or updates a member. The function reply is called once, by this call or a later one, and must not use the
 // coordinator. The request is not retained.
 func (c *Coordinator) Join(now time.Time, client Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) {
+	if c.assigned[req.Group] != nil {
+		reply(JoinError(kerr.InconsistentGroupProtocol.Code, req.MemberID))
+		return
+	}
 	g := c.groups[req.Group]
 	if g == nil {
 		g = &group{name: req.Group, state: Empty, offered: map[string]time.Time{}}
@@ -115,7 +119,7 @@ func (g *group) supported(protocols []protocol, except *member) (names []string)
 // replace puts m in the place of old. It returns the response if no rebalance is needed.
 func (g *group) replace(old, m *member, version int16, now time.Time) *kmsg.JoinGroupResponse {
 	at := slices.Index(g.members, old)
-	g.members[at], m.assignment = m, old.assignment
+	g.members[at], m.assignment, g.replaced = m, old.assignment, true
 	if old.Member == m.Member {
 		old.reject(kerr.RebalanceInProgress, now)
 		same := slices.EqualFunc(old.protocols, m.protocols, func(a, b protocol) bool {

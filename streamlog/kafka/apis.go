@@ -44,13 +44,13 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.DescribeLogDirs:  listing(serve(1, 4, (*request).describeLogDirs, "[ s { 4 } ]")),
 
 		// librdkafka compresses only if version 0 is listed (KAFKA-18659). Old message formats are rejected by batch.
-		kmsg.Produce:              serve(0, 11, (*request).produce, "s@3 2 4 [ s [ 4 b ] ]"),
-		kmsg.InitProducerID:       serve(0, 4, (*request).initProducerID, "s 4 8@3 2@3"),
+		kmsg.Produce:              serve(0, 12, (*request).produce, "s@3 2 4 [ s [ 4 b ] ]"),
+		kmsg.InitProducerID:       serve(0, 5, (*request).initProducerID, "s 4 8@3 2@3"),
 		kmsg.Fetch:                serve(4, 12, (*request).fetch, "4 4 4 4 1 4@7 4@7 [ s [ 4 4@9 8 4@12 8@5 4 ] ] [@7 s { 4 } ] s@11"),
 		kmsg.ListOffsets:          serve(1, 7, (*request).listOffsets, "4 1@2 [ s [ 4 4@4 8 ] ]"),
 		kmsg.OffsetForLeaderEpoch: serve(2, 4, (*request).offsetForLeaderEpoch, "4@3 [ s [ 4 4 4 ] ]"),
 
-		kmsg.FindCoordinator: serve(0, 4, (*request).findCoordinator, "s@0-3 1@1 {@4 s }"),
+		kmsg.FindCoordinator: serve(0, 6, (*request).findCoordinator, "s@0-3 1@1 {@4 s }"),
 		kmsg.JoinGroup:       serve(0, 9, (*request).joinGroup, "s 4 4@1 s s@5 s [ s b ] s@8"),
 		kmsg.SyncGroup:       serve(0, 5, (*request).syncGroup, "s 4 s s@3 s@5 s@5 [ s b ]"),
 		kmsg.Heartbeat:       serve(0, 4, (*request).heartbeat, "s 4 s s@3"),
@@ -62,6 +62,28 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.ListGroups:      listing(serve(0, 5, (*request).listGroups, "{@4 s } {@5 s }")),
 		kmsg.DeleteGroups:    serve(0, 2, (*request).deleteGroups, "{ s }"),
 
+		kmsg.AddPartitionsToTxn:   serve(0, 3, (*request).addPartitionsToTxn, "s 8 2 [ s { 4 } ]"),
+		kmsg.AddOffsetsToTxn:      serve(0, 4, (*request).addOffsetsToTxn, "s 8 2 s"),
+		kmsg.TxnOffsetCommit:      serve(0, 5, (*request).txnOffsetCommit, "s s 8 2 4@3 s@3 s@3 [ s [ 4 8 4@2 s ] ]"),
+		kmsg.EndTxn:               serve(0, 5, (*request).endTxn, "s 8 2 1"),
+		kmsg.DescribeProducers:    listing(serve(0, 0, (*request).describeProducers, "[ s { 4 } ]")),
+		kmsg.DescribeTransactions: listing(serve(0, 0, (*request).describeTransactions, "{ s }")),
+		kmsg.ListTransactions:     listing(serve(0, 1, (*request).listTransactions, "{ s } { 8 } 8@1")),
+
+		kmsg.ConsumerGroupHeartbeat:    serve(0, 1, (*request).consumerGroupHeartbeat, "s s 4 s s 4 { s } s@1 s [ 16 { 4 } ]"),
+		kmsg.ConsumerGroupDescribe:     listing(serve(0, 1, (*request).consumerGroupDescribe, "{ s } 1")),
+		kmsg.ShareGroupHeartbeat:       serve(1, 1, (*request).shareGroupHeartbeat, "s s 4 s { s }"),
+		kmsg.ShareGroupDescribe:        listing(serve(1, 1, (*request).shareGroupDescribe, "{ s } 1")),
+		kmsg.ShareFetch:                serve(1, 2, (*request).shareFetch, "s s 4 4 4 4 4 4 1@2 1@2 [ 16 [ 4 [ 8 8 { 1 } ] ] ] [ 16 { 4 } ]"),
+		kmsg.ShareAcknowledge:          serve(1, 2, (*request).shareAcknowledge, "s s 4 1@2 [ 16 [ 4 [ 8 8 { 1 } ] ] ]"),
+		kmsg.DescribeShareGroupOffsets: listing(serve(0, 1, (*request).describeShareGroupOffsets, "[ s [ s { 4 } ] ]")),
+		kmsg.AlterShareGroupOffsets:    serve(0, 0, (*request).alterShareGroupOffsets, "s [ s [ 4 8 ] ]"),
+		kmsg.DeleteShareGroupOffsets:   serve(0, 0, (*request).deleteShareGroupOffsets, "s [ s ]"),
+
+		kmsg.DescribeClientQuotas:         listing(serve(0, 1, (*request).describeClientQuotas, "[ s 1 s ] 1")),
+		kmsg.AlterClientQuotas:            serve(0, 1, (*request).alterClientQuotas, "[ [ s s ] [ s 8 1 ] ] 1"),
+		kmsg.DescribeUserSCRAMCredentials: serve(0, 0, (*request).describeUserSCRAMCredentials, "[ s ]"),
+
 		kmsg.CreateTopics:            serve(2, 7, (*request).createTopics, "[ s 4 2 [ 4 { 4 } ] [ s s ] ] 4 1"),
 		kmsg.DeleteTopics:            serve(1, 6, (*request).deleteTopics, "{@0-5 s } [@6 s 16 ] 4"),
 		kmsg.CreatePartitions:        serve(0, 3, (*request).createPartitions, "[ s 4 [ { 4 } ] ] 4 1"),
@@ -69,15 +91,24 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.DescribeConfigs:         listing(serve(1, 4, (*request).describeConfigs, "[ 1 s { s } ] 1 1@3")),
 		kmsg.AlterConfigs:            serve(0, 2, (*request).alterConfigs, "[ 1 s [ s s ] ] 1"),
 		kmsg.IncrementalAlterConfigs: serve(0, 1, (*request).incrementalAlterConfigs, "[ 1 s [ s 1 s ] ] 1"),
+		kmsg.ListConfigResources:     listing(serve(1, 1, (*request).listConfigResources, "{ 1 }")),
 		kmsg.DescribeACLs:            serve(1, 3, (*request).describeACLs, "1 s 1 s s 1 1"),
 	}
 }
 
 func (*request) apiVersions(*kmsg.ApiVersionsRequest) kmsg.Response { return supportedVersions(0) }
 
+// features has the levels by which clients choose their protocols.
+var features = map[string]int16{"transaction.version": 2, "group.version": 1, "share.version": 1}
+
 func supportedVersions(code int16) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	resp.ErrorCode = code
+	resp.ErrorCode, resp.FinalizedFeaturesEpoch = code, 1
+	for _, name := range slices.Sorted(maps.Keys(features)) {
+		level := features[name]
+		resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: name, MinVersion: 1, MaxVersion: level})
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: level, MaxVersionLevel: level})
+	}
 	for _, key := range slices.Sorted(maps.Keys(apis())) {
 		a := apis()[key]
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MinVersion: a.min, MaxVersion: a.max})

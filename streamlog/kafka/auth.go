@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,13 +14,14 @@ import (
 // Action is what a client needs permission for. Every client that has logged in may describe topics and groups.
 type Action string
 
-// The actions. UseGroup applies to a consumer group, and the others to a topic.
+// The actions. UseGroup applies to a group, Transact to a transactional id, and the others to a topic.
 const (
 	Consume  Action = "consume"
 	Produce  Action = "produce"
 	Create   Action = "create"
 	Manage   Action = "manage"
 	UseGroup Action = "group"
+	Transact Action = "transaction"
 )
 
 // Principal is the owner of a token.
@@ -132,16 +134,15 @@ func (c *connection) may(action Action, name string) bool {
 	return c.o.Authenticate == nil || c.login.principal.May(action, name)
 }
 
+var denials = map[Action]*kerr.Error{UseGroup: kerr.GroupAuthorizationFailed, Transact: kerr.TransactionalIDAuthorizationFailed}
+
 // authorise returns an error if the client lacks a permission. It audits at most one denial a second, because one
 // request can cause thousands.
 func (r *request) authorise(action Action, name string) error {
 	if r.may(action, name) {
 		return nil
 	}
-	kind := kerr.TopicAuthorizationFailed
-	if action == UseGroup {
-		kind = kerr.GroupAuthorizationFailed
-	}
+	kind := cmp.Or(denials[action], kerr.TopicAuthorizationFailed)
 	err := errorf(kind, "the token %q lacks the permission %.300q; see weir token create --grant", r.login.principal.Name, string(action)+":"+name)
 	if time.Since(r.login.denied) > time.Second {
 		r.login.denied = time.Now()

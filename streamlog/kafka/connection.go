@@ -34,13 +34,19 @@ const (
 // connection is the state of one client. Apart from the socket and the queue, only the reading goroutine uses it.
 type connection struct {
 	*Server
-	socket net.Conn
-	in     *bufio.Reader
+	serving context.Context
+	socket  net.Conn
+	in      *bufio.Reader
 	// close ends the connection for a reason.
 	close context.CancelCauseFunc
 	login login
 	// rejected holds, for each partition, a batch that its producer will retry; see appendBatch.
 	rejected map[streamlog.Partition]rejection
+	// mutedUntil is when a throttled client may send its next request.
+	mutedUntil      time.Time
+	hasShareSession bool
+	// hangUp closes the socket.
+	hangUp func()
 
 	// queue holds the produce requests that wait for a commit, and unanswered counts them.
 	queue      chan *produced
@@ -62,18 +68,19 @@ type request struct {
 
 func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 	ctx, cancel := context.WithCancelCause(serving)
-	c := &connection{Server: s, socket: socket, close: cancel, queue: make(chan *produced, maxInFlight)}
+	c := &connection{Server: s, serving: serving, socket: socket, close: cancel, queue: make(chan *produced, maxInFlight)}
 	if s.o.TLS != nil {
 		c.socket = tls.Server(socket, s.o.TLS)
 	}
 	c.in, c.login.deadline = bufio.NewReader(c.socket), time.Now().Add(loginTimeout)
 	_ = socket.SetWriteDeadline(c.login.deadline) // for the TLS handshake; if the socket is closed, reading fails too
-	hangUp := sync.OnceFunc(func() {
+	c.hangUp = sync.OnceFunc(func() {
 		resetOnClose(socket, serving.Err() != nil || errors.Is(context.Cause(ctx), journal.ErrUnreachable))
 		_ = socket.Close()
 	})
-	defer hangUp()
-	defer context.AfterFunc(ctx, hangUp)()
+	defer c.closeShareSessions(serving)
+	defer c.hangUp()
+	defer context.AfterFunc(ctx, c.hangUp)()
 
 	var responder sync.WaitGroup
 	responder.Go(func() {
@@ -97,8 +104,17 @@ func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
 	s.warn("closing the connection of a Kafka client", "client", socket.RemoteAddr(), "err", context.Cause(ctx))
 }
 
+// abandon closes the connection before any further response is written.
+func (c *connection) abandon(reason error) {
+	c.close(reason)
+	c.hangUp()
+}
+
 // serveRequest reads and executes one request.
 func (c *connection) serveRequest(ctx context.Context) error {
+	if !c.mutedUntil.IsZero() {
+		pause(ctx, min(time.Until(c.mutedUntil), idleTimeout))
+	}
 	deadline := time.Now().Add(idleTimeout)
 	if !c.loggedIn() {
 		deadline = c.login.deadline

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/share"
 )
 
 // protocolError is a Kafka error with a message of our own.
@@ -36,6 +37,11 @@ var kinds = []struct {
 	{streamlog.ErrOutOfRange, kerr.OffsetOutOfRange},
 	{streamlog.ErrOutOfSequence, kerr.OutOfOrderSequenceNumber},
 	{streamlog.ErrProducerFenced, kerr.InvalidProducerEpoch},
+	{streamlog.ErrUnknownTxn, kerr.InvalidProducerIDMapping},
+	{streamlog.ErrTxnState, kerr.InvalidTxnState},
+	{streamlog.ErrNamespaceFull, kerr.PolicyViolation},
+	{streamlog.ErrReadOnly, kerr.InvalidRecord}, // Every client reports this error with its message, and none retries.
+	{share.ErrNotAcquired, kerr.InvalidRecordState},
 	{streamlog.ErrOffsetsFull, kerr.InvalidCommitOffsetSize},
 	{streamlog.ErrCorrupt, kerr.CorruptMessage},
 	{batch.ErrCorrupt, kerr.CorruptMessage},

@@ -16,8 +16,9 @@ const (
 	maxFetch = 4<<20 - 128<<10
 	// smallFetch replaces maxFetch when memory is short. A Java consumer does not read its socket while it processes
 	// records, so a large response can occupy memory for long; a small one fits in the socket's buffer.
-	smallFetch   = 60 << 10
-	maxFetchWait = 30 * time.Second
+	smallFetch    = 60 << 10
+	maxFetchWait  = 30 * time.Second
+	readCommitted = 1
 )
 
 // fetch is a fetch request in progress. It first measures the available batches by their index, then reserves memory,
@@ -45,6 +46,7 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	}
 	r.releaseFrame()
 	f := fetch{reader: r.log.NewReader()}
+	f.reader.Committed = req.IsolationLevel == readCommitted
 	envelope := 32
 	for _, t := range req.Topics {
 		err := r.authorise(Consume, t.Topic)
@@ -54,7 +56,7 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 			f.parts = append(f.parts, fetchPart{name: name, offset: p.FetchOffset, maxBytes: int(p.PartitionMaxBytes), err: err})
 		}
 	}
-	limit := min(int(req.MaxBytes), maxFetch)
+	limit := r.fetchLimit(min(int(req.MaxBytes), maxFetch))
 	r.awaitRecords(&f, req, limit)
 	if slices.ContainsFunc(f.parts, func(p fetchPart) bool { return errors.Is(p.err, streamlog.ErrOutOfRange) }) {
 		if err := r.log.Confirm(r.ctx); err != nil { // the consumer may be ahead of a former leader, and would reset its offset
@@ -67,12 +69,8 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	memory, ok := r.responses.tryReserve(2 * bufferSize(f.bytes+envelope))
 	if !ok {
 		f.measure(min(limit, smallFetch))
-		from := r.smallFetches
-		if f.bytes > smallFetch {
-			from = r.responses // its first batch is large
-		}
 		var err error
-		if memory, err = from.reserve(r.ctx, 2*bufferSize(f.bytes+envelope)); err != nil {
+		if memory, err = r.fetchBudget(f.bytes).reserve(r.ctx, 2*bufferSize(f.bytes+envelope)); err != nil {
 			return nil // the connection is closed
 		}
 	}
@@ -82,6 +80,14 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	defer records.release()
 	r.write(r.encode(out.bytes, r.readRecords(&f, req, records.bytes)), r.memory, memory)
 	return nil
+}
+
+// fetchBudget returns the budget for which a fetch waits after it has been reduced. Its first batch may still be large.
+func (s *Server) fetchBudget(size int) *budget {
+	if size > smallFetch {
+		return s.responses
+	}
+	return s.smallFetches
 }
 
 // awaitRecords measures until there are enough records, the client's time is up, or others need the request's memory.
@@ -150,14 +156,21 @@ func (r *request) readRecords(f *fetch, req *kmsg.FetchRequest, records []byte) 
 				records, p.extract, p.err = f.reader.Read(records, p.name, p.offset, p.extract.Bytes)
 			}
 			if p.err != nil && !errors.Is(p.err, streamlog.ErrOutOfRange) {
-				p.extract.Range = streamlog.Range{Start: -1, End: -1}
+				p.extract.Range, p.extract.Stable = streamlog.Range{Start: -1, End: -1}, -1
 				r.warn("cannot serve a fetch", "client", r.socket.RemoteAddr(), "err", p.err) // the response has no message
 			}
 			out.Default()
 			out.Partition, out.ErrorCode, out.RecordBatches = p.name.Index, code(p.err), records[start:]
-			out.LogStartOffset, out.HighWatermark, out.LastStableOffset = p.extract.Start, p.extract.End, p.extract.End
+			out.LogStartOffset, out.HighWatermark, out.LastStableOffset = p.extract.Start, p.extract.End, p.extract.Stable
+			if f.reader.Committed {
+				out.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, len(p.extract.Aborted))
+			}
+			for j, a := range p.extract.Aborted {
+				out.AbortedTransactions[j].ProducerID, out.AbortedTransactions[j].FirstOffset = a.Producer, a.First
+			}
 		}
 		resp.Topics, parts = append(resp.Topics, topic), parts[len(t.Partitions):]
 	}
+	resp.ThrottleMillis = r.throttle(consumerRate, len(records))
 	return resp
 }

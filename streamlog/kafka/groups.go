@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -12,12 +14,25 @@ import (
 	"github.com/weirflow/weir/streamlog/group"
 )
 
-// groupType is Kafka's name for groups that use JoinGroup and SyncGroup.
-const groupType = "classic"
+// groupType returns the type of a group. One that has only committed offsets counts as classic.
+func (s *Server) groupType(name string) (typ group.Type) {
+	if s.groups.with(func(c *group.Coordinator, _ time.Time) { typ = c.Type(name) }); typ == "" && s.shares.has(name) {
+		return group.Share
+	}
+	return cmp.Or(typ, group.Classic)
+}
+
+// checkGroupType keeps a share group and another group from having the same name, since neither would see the other's positions.
+func (s *Server) checkGroupType(name string, typ group.Type) error {
+	if typ == group.Share && len(s.log.Offsets(name)) > 0 || typ != group.Share && s.shares.has(name) {
+		return errorf(kerr.GroupIDNotFound, "group %.260q is not a %s group; delete it, or use another name", name, typ)
+	}
+	return nil
+}
 
 // Groups returns the sorted names of the groups that have members or committed offsets.
 func (s *Server) Groups() []string {
-	names := s.log.Groups()
+	names := append(s.log.Groups(), s.shares.names()...)
 	s.groups.with(func(c *group.Coordinator, _ time.Time) { names = append(names, c.Names()...) })
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -47,8 +62,12 @@ func (r *request) describeGroups(req *kmsg.DescribeGroupsRequest) kmsg.Response 
 func (r *request) listGroups(req *kmsg.ListGroupsRequest) kmsg.Response {
 	resp, hasState, hasType := kmsg.NewPtrListGroupsResponse(), matcher(req.StatesFilter), matcher(req.TypesFilter)
 	for _, name := range r.Groups() {
-		if d := r.DescribeGroup(name); hasState(d.State) && hasType(groupType) {
-			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: d.ProtocolType, GroupState: d.State, GroupType: groupType})
+		d, typ := r.DescribeGroup(name), r.groupType(name)
+		if typ == group.Share {
+			d.ProtocolType = string(typ)
+		}
+		if hasState(d.State) && hasType(string(typ)) {
+			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: d.ProtocolType, GroupState: d.State, GroupType: string(typ)})
 		}
 	}
 	return resp
@@ -63,19 +82,22 @@ func matcher(filter []string) func(string) bool {
 	return func(value string) bool { return len(set) == 0 || set[strings.ToLower(value)] }
 }
 
+// DeleteGroup deletes the positions of a group without members.
+func (s *Server) DeleteGroup(ctx context.Context, name string) error {
+	switch offsets := s.log.Offsets(name); {
+	case len(s.DescribeGroup(name).Members) > 0:
+		return kerr.NonEmptyGroup
+	case len(offsets) == 0:
+		return s.deleteSharePositions(ctx, name, func(string) bool { return true })
+	default:
+		return s.log.DeleteOffsets(ctx, name, slices.Collect(maps.Keys(offsets)))
+	}
+}
+
 func (r *request) deleteGroups(req *kmsg.DeleteGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	for _, name := range req.Groups {
-		err := r.administer(UseGroup, name, "", false, func() error {
-			offsets := r.log.Offsets(name)
-			switch {
-			case len(r.DescribeGroup(name).Members) > 0:
-				return kerr.NonEmptyGroup
-			case len(offsets) == 0:
-				return kerr.GroupIDNotFound
-			}
-			return r.log.DeleteOffsets(r.ctx, name, slices.Collect(maps.Keys(offsets)))
-		})
+		err := r.administer(UseGroup, name, "", false, func() error { return r.DeleteGroup(r.ctx, name) })
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: groupCode(err)})
 	}
 	return resp

@@ -17,6 +17,7 @@ const (
 func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 	reader := r.log.NewReader()
 	defer reader.Close()
+	reader.Committed = req.IsolationLevel == readCommitted
 	resp := kmsg.NewPtrListOffsetsResponse()
 	for _, t := range req.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
@@ -35,6 +36,9 @@ func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 
 func (r *request) findOffset(reader *streamlog.Reader, in streamlog.Partition, timestamp int64) (streamlog.Timestamped, error) {
 	offsets, err := r.log.Range(in)
+	if reader.Committed {
+		offsets, err = r.log.StableRange(in)
+	}
 	switch {
 	case timestamp == latestOffset:
 		return streamlog.Timestamped{Offset: offsets.End, Timestamp: -1}, err

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net"
@@ -17,6 +18,8 @@ import (
 // coordinator gives a [group.Coordinator] its lock and its clock. The lock may be taken while the log's is held.
 type coordinator struct {
 	timer *time.Timer
+	// queue is held from taking changes until the log has queued them, and is taken before both locks.
+	queue chan *memberQueue
 	mu    struct {
 		sync.Mutex
 		groups *group.Coordinator
@@ -24,7 +27,8 @@ type coordinator struct {
 }
 
 func newCoordinator() *coordinator {
-	c := &coordinator{timer: time.NewTimer(0)}
+	c := &coordinator{timer: time.NewTimer(0), queue: make(chan *memberQueue, 1)}
+	c.queue <- &memberQueue{unqueued: map[string][]byte{}}
 	c.mu.groups = group.NewCoordinator(rand.Text())
 	return c
 }
@@ -38,11 +42,13 @@ func (c *coordinator) with(f func(*group.Coordinator, time.Time)) {
 	}
 }
 
-func (c *coordinator) run(ctx context.Context) {
+// expireMembers removes the members that time out, until ctx ends.
+func (s *Server) expireMembers(ctx context.Context) {
 	for {
 		select {
-		case <-c.timer.C:
-			c.with((*group.Coordinator).Expire)
+		case <-s.groups.timer.C:
+			s.groups.with((*group.Coordinator).Expire)
+			_, _ = s.queueMembers(ctx) // After an error, the next request stores the changes.
 		case <-ctx.Done():
 			return
 		}
@@ -51,12 +57,16 @@ func (c *coordinator) run(ctx context.Context) {
 
 const maxGroupName = 512
 
+func checkGroupName(name string) error {
+	if name == "" || len(name) > maxGroupName {
+		return kerr.InvalidGroupID
+	}
+	return nil
+}
+
 // inGroup calls f if the client may use the group, and returns the resulting Kafka error code.
 func (r *request) inGroup(name string, f func(*group.Coordinator, time.Time) int16) (result int16) {
-	if name == "" || len(name) > maxGroupName {
-		return kerr.InvalidGroupID.Code
-	}
-	if err := r.authorise(UseGroup, name); err != nil {
+	if err := cmp.Or(checkGroupName(name), r.authorise(UseGroup, name)); err != nil {
 		return code(err)
 	}
 	r.groups.with(func(c *group.Coordinator, now time.Time) { result = f(c, now) })
@@ -71,27 +81,37 @@ func (r *request) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 	return resp
 }
 
-// rejoinDelay gives the members of a group time to notice a restart of the server, by their next heartbeat, before their
-// partitions are assigned to others.
+// rejoinDelay gives members that were not stored time to notice a restart of the server, by their next heartbeat, before
+// their partitions are assigned to others.
 const rejoinDelay = 5 * time.Second
 
-func (r *request) joinGroup(req *kmsg.JoinGroupRequest) kmsg.Response {
-	if _, known := slices.BinarySearch(r.earlierGroups, req.Group); known && time.Since(r.started) < rejoinDelay {
-		select {
-		case <-time.After(rejoinDelay - time.Since(r.started)):
-		case <-r.ctx.Done():
-			return nil
-		}
+// prepareJoin returns nil when a member of a type may join a group.
+func (r *request) prepareJoin(name string, typ group.Type) error {
+	if _, known := slices.BinarySearch(r.earlierGroups, name); known && time.Since(r.started) < rejoinDelay {
+		pause(r.ctx, rejoinDelay-time.Since(r.started))
 	}
+	return cmp.Or(r.ctx.Err(), r.checkGroupType(name, typ))
+}
+
+func (r *request) client() group.Client {
 	host, _, _ := net.SplitHostPort(r.socket.RemoteAddr().String())
+	return group.Client{ID: r.clientID, Host: "/" + host}
+}
+
+func (r *request) joinGroup(req *kmsg.JoinGroupRequest) kmsg.Response {
+	if err := r.prepareJoin(req.Group, group.Classic); r.ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return group.JoinError(kerr.InconsistentGroupProtocol.Code, req.MemberID)
+	}
 	reply := make(chan kmsg.Response, 1)
 	if code := r.inGroup(req.Group, func(c *group.Coordinator, now time.Time) int16 {
-		c.Join(now, group.Client{ID: r.clientID, Host: "/" + host}, req, func(resp *kmsg.JoinGroupResponse) { reply <- resp })
+		c.Join(now, r.client(), req, func(resp *kmsg.JoinGroupResponse) { reply <- resp })
 		return 0
 	}); code != 0 {
 		return group.JoinError(code, req.MemberID)
 	}
-	return r.await(reply)
+	return r.await(reply, group.JoinError(kerr.CoordinatorNotAvailable.Code, req.MemberID))
 }
 
 func (r *request) syncGroup(req *kmsg.SyncGroupRequest) kmsg.Response {
@@ -102,15 +122,18 @@ func (r *request) syncGroup(req *kmsg.SyncGroupRequest) kmsg.Response {
 	}); code != 0 {
 		return &kmsg.SyncGroupResponse{ErrorCode: code}
 	}
-	return r.await(reply)
+	return r.await(reply, &kmsg.SyncGroupResponse{ErrorCode: kerr.CoordinatorNotAvailable.Code})
 }
 
-// await waits for the other members. The coordinator has copied what it needs of the request.
-func (r *request) await(reply <-chan kmsg.Response) kmsg.Response {
+// await waits for the other members, and until the group is stored. The coordinator has copied what it needs of the request.
+func (r *request) await(reply <-chan kmsg.Response, unavailable kmsg.Response) kmsg.Response {
 	r.releaseFrame()
 	r.memory.release()
 	select {
 	case resp := <-reply:
+		if r.storeMembers(r.ctx) != nil {
+			return unavailable
+		}
 		return resp
 	case <-r.ctx.Done():
 		return nil
@@ -135,5 +158,8 @@ func (r *request) leaveGroup(req *kmsg.LeaveGroupRequest) kmsg.Response {
 		}
 		return 0
 	})
+	if resp.ErrorCode == 0 {
+		resp.ErrorCode = code(r.storeMembers(r.ctx))
+	}
 	return resp
 }

@@ -33,9 +33,9 @@ func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 			resp.Topics = append(resp.Topics, r.topicMetadata(st, nil))
 		}
 	}
-	topics, named := resolver{log: r.log}, seen{}
+	named := seen{}
 	for _, t := range req.Topics {
-		st, err := topics.find(t.Topic, t.TopicID)
+		st, err := r.findTopic(t.Topic, t.TopicID)
 		if errors.Is(err, streamlog.ErrNotFound) && r.o.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
 			st, err = r.autoCreate(st.Name)
 		}
@@ -72,29 +72,17 @@ func (r *request) topicMetadata(st streamlog.Stream, err error) kmsg.MetadataRes
 	return t
 }
 
-// resolver finds the streams that one request names, by name or by id.
-type resolver struct {
-	log  *streamlog.Log
-	byID map[[16]byte]streamlog.Stream
-}
-
-// find returns the requested name or id along with an error.
-func (v *resolver) find(name *string, id [16]byte) (streamlog.Stream, error) {
+// findTopic finds a stream by name or by id. It returns the requested name or id along with an error.
+func (s *Server) findTopic(name *string, id [16]byte) (streamlog.Stream, error) {
 	if name != nil && (*name != "" || id == [16]byte{}) {
 		if err := streamlog.ValidateName(*name); err != nil {
 			return streamlog.Stream{Name: *name}, err
 		}
-		st, err := v.log.Stream(*name)
+		st, err := s.log.Stream(*name)
 		st.Name = *name
 		return st, err
 	}
-	if v.byID == nil {
-		v.byID = map[[16]byte]streamlog.Stream{}
-		for _, st := range v.log.Streams() {
-			v.byID[st.ID] = st
-		}
-	}
-	if st, ok := v.byID[id]; ok {
+	if st, ok := s.log.Catalog().ByID[id]; ok {
 		return st, nil
 	}
 	return streamlog.Stream{ID: id}, kerr.UnknownTopicID

@@ -17,51 +17,75 @@ import (
 // maxOffsetMetadata is Kafka's offset.metadata.max.bytes.
 const maxOffsetMetadata = 4096
 
-// checkConsumable returns a Kafka error code unless the partition exists and the client may consume it.
-func (r *request) checkConsumable(name streamlog.Partition) int16 {
-	err := r.authorise(Consume, name.Stream)
+// checkPartition returns a Kafka error code unless the partition exists and the client may apply an action to it.
+func (r *request) checkPartition(action Action, name streamlog.Partition) int16 {
+	err := r.authorise(action, name.Stream)
 	if err == nil {
 		_, err = r.log.Range(name)
 	}
 	return code(err)
 }
 
+// offsetCommit collects the valid offsets of a request.
+type offsetCommit struct {
+	request   *request
+	mayCommit func(*group.Coordinator, time.Time) int16
+	rejected  int16
+	offsets   map[streamlog.Partition]streamlog.Offset
+	// results are the error codes of those offsets in the response.
+	results []*int16
+}
+
+func (r *request) newOffsetCommit(name string, mayCommit func(*group.Coordinator, time.Time) int16) *offsetCommit {
+	c := &offsetCommit{request: r, mayCommit: mayCommit, offsets: map[streamlog.Partition]streamlog.Offset{}}
+	c.rejected = cmp.Or(r.inGroup(name, mayCommit), code(r.checkGroupType(name, group.Consumer)))
+	return c
+}
+
+func (c *offsetCommit) add(name streamlog.Partition, offset int64, metadata *string, result *int16) {
+	o := streamlog.Offset{Offset: offset, Metadata: *cmp.Or(metadata, new(""))}
+	if *result = cmp.Or(c.rejected, c.request.checkPartition(Consume, name)); len(o.Metadata) > maxOffsetMetadata {
+		*result = kerr.OffsetMetadataTooLarge.Code
+	} else if *result == 0 {
+		c.offsets[name], c.results = o, append(c.results, result)
+	}
+}
+
+// fence keeps a commit that has waited for the journal from overwriting that of a partition's next owner.
+func (c *offsetCommit) fence() (err error) {
+	c.request.groups.with(func(g *group.Coordinator, now time.Time) { err = kerr.ErrorForCode(c.mayCommit(g, now)) })
+	return err
+}
+
+func (c *offsetCommit) finish(store func() int16) {
+	if len(c.offsets) > 0 {
+		outcome := store()
+		for _, result := range c.results {
+			*result = outcome
+		}
+	}
+}
+
 func (r *request) offsetCommit(req *kmsg.OffsetCommitRequest) kmsg.Response {
-	mayCommit := func(c *group.Coordinator, now time.Time) int16 {
+	commit := r.newOffsetCommit(req.Group, func(c *group.Coordinator, now time.Time) int16 {
 		return c.MayCommit(now, req.Group, group.Identity{Member: req.MemberID, Instance: req.InstanceID}, req.Generation)
-	}
-	// A commit may have to wait for the journal, and must not then overwrite that of a partition's next owner.
-	fence := func() (err error) {
-		r.groups.with(func(c *group.Coordinator, now time.Time) { err = kerr.ErrorForCode(mayCommit(c, now)) })
-		return err
-	}
-	rejected := r.inGroup(req.Group, mayCommit)
-	resp, offsets := kmsg.NewPtrOffsetCommitResponse(), map[streamlog.Partition]streamlog.Offset{}
+	})
+	resp := kmsg.NewPtrOffsetCommitResponse()
 	for _, t := range req.Topics {
-		topic := kmsg.OffsetCommitResponseTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			name, metadata := streamlog.Partition{Stream: t.Topic, Index: p.Partition}, *cmp.Or(p.Metadata, new(""))
-			out := kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: cmp.Or(rejected, r.checkConsumable(name))}
-			if len(metadata) > maxOffsetMetadata {
-				out.ErrorCode = kerr.OffsetMetadataTooLarge.Code
-			} else if out.ErrorCode == 0 {
-				offsets[name] = streamlog.Offset{Offset: p.Offset, Metadata: metadata}
-			}
-			topic.Partitions = append(topic.Partitions, out)
+		topic := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))}
+		for i, p := range t.Partitions {
+			topic.Partitions[i].Partition = p.Partition
+			commit.add(streamlog.Partition{Stream: t.Topic, Index: p.Partition}, p.Offset, p.Metadata, &topic.Partitions[i].ErrorCode)
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	if len(offsets) == 0 {
-		return resp
-	}
-	if err := r.log.CommitOffsets(r.ctx, req.Group, offsets, fence); err != nil {
-		r.warn("cannot commit offsets", "group", req.Group, "err", err)
-		for _, t := range resp.Topics {
-			for i := range t.Partitions {
-				t.Partitions[i].ErrorCode = cmp.Or(t.Partitions[i].ErrorCode, groupCode(err))
-			}
+	commit.finish(func() int16 {
+		err := r.log.CommitOffsets(r.ctx, req.Group, commit.offsets, commit.fence)
+		if err != nil {
+			r.warn("cannot commit offsets", "group", req.Group, "err", err)
 		}
-	}
+		return groupCode(err)
+	})
 	return resp
 }
 
@@ -75,7 +99,7 @@ func (r *request) offsetFetch(req *kmsg.OffsetFetchRequest) kmsg.Response {
 		for _, t := range g.Topics {
 			wanted[t.Topic] = append(wanted[t.Topic], t.Partitions...)
 		}
-		resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, Topics: r.committed(g.Group, wanted, g.Topics == nil)})
+		resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, Topics: r.committed(g.Group, wanted, g.Topics == nil, req.RequireStable)})
 	}
 	if req.Version >= 8 {
 		return resp
@@ -85,7 +109,7 @@ func (r *request) offsetFetch(req *kmsg.OffsetFetchRequest) kmsg.Response {
 	for _, t := range req.Topics {
 		wanted[t.Topic] = append(wanted[t.Topic], t.Partitions...)
 	}
-	for _, t := range r.committed(req.Group, wanted, req.Topics == nil && req.Version >= 2) {
+	for _, t := range r.committed(req.Group, wanted, req.Topics == nil && req.Version >= 2, req.RequireStable) {
 		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseTopicPartition(p))
@@ -95,9 +119,17 @@ func (r *request) offsetFetch(req *kmsg.OffsetFetchRequest) kmsg.Response {
 	return resp
 }
 
-// committed returns a group's offsets in the wanted partitions, or all of them.
-func (r *request) committed(name string, wanted map[string][]int32, all bool) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+// committed returns a group's offsets in the wanted partitions, or all of them. With stable, the client must ask again
+// for a partition whose offset an open transaction may change.
+func (r *request) committed(name string, wanted map[string][]int32, all, stable bool) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	var pending map[streamlog.Partition]bool
+	if stable {
+		pending = r.log.PendingOffsets(name)
+	}
 	offsets := r.log.Offsets(name)
+	for p := range pending {
+		offsets[p] = streamlog.Offset{Offset: -1}
+	}
 	if all {
 		for p := range offsets {
 			wanted[p.Stream] = append(wanted[p.Stream], p.Index)
@@ -107,13 +139,15 @@ func (r *request) committed(name string, wanted map[string][]int32, all bool) (t
 		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: stream}
 		slices.Sort(wanted[stream])
 		for _, index := range slices.Compact(wanted[stream]) {
-			o, ok := offsets[streamlog.Partition{Stream: stream, Index: index}]
+			p := streamlog.Partition{Stream: stream, Index: index}
+			o, ok := offsets[p]
+			out := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: index, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata}
 			if !ok {
-				o.Offset = -1
+				out.Offset = -1
+			} else if pending[p] {
+				out.ErrorCode = kerr.UnstableOffsetCommit.Code
 			}
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
-				Partition: index, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
-			})
+			topic.Partitions = append(topic.Partitions, out)
 		}
 		topics = append(topics, topic)
 	}
@@ -137,7 +171,7 @@ func (r *request) offsetDelete(req *kmsg.OffsetDeleteRequest) kmsg.Response {
 		topic := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
-			out := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: r.checkConsumable(name)}
+			out := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: r.checkPartition(Consume, name)}
 			if subscribed[t.Topic] {
 				out.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			} else if out.ErrorCode == 0 {

@@ -1,10 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,9 +29,13 @@ type produced struct {
 func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	timeout := max(time.Duration(req.TimeoutMillis)*time.Millisecond, minProduceTimeout)
 	p := &produced{resp: kmsg.NewPtrProduceResponse(), deadline: time.Now().Add(timeout)}
-	var failure error
+	var failure, denied error
+	by, bytes := streamlog.TxnProducer{Version2: req.Version >= 12}, 0
+	if req.TransactionID != nil {
+		by.Name, denied = *req.TransactionID, r.authorise(Transact, *req.TransactionID)
+	}
 	for _, t := range req.Topics {
-		topicErr := r.authorise(Produce, t.Topic)
+		topicErr := cmp.Or(denied, r.authorise(Produce, t.Topic))
 		if req.Acks < -1 || req.Acks > 1 {
 			topicErr = kerr.InvalidRequiredAcks
 		}
@@ -39,13 +43,16 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 		for i, in := range t.Partitions {
 			var a streamlog.Appended
 			name, err := streamlog.Partition{Stream: t.Topic, Index: in.Partition}, topicErr
-			if err == nil {
-				a, err = r.appendBatch(name, in.Records)
+			if bytes += len(in.Records); err == nil {
+				a, err = r.appendBatch(by, name, in.Records)
 			}
 			out := &topic.Partitions[i]
 			out.Default()
 			if out.Partition = in.Partition; err != nil {
 				out.BaseOffset, out.ErrorCode, out.ErrorMessage, failure = -1, code(err), message(err), err
+				if bad, ok := errors.AsType[*batch.RecordError](err); ok {
+					out.ErrorRecords = []kmsg.ProduceResponseTopicPartitionErrorRecord{{RelativeOffset: bad.Index, ErrorMessage: message(bad.Reason)}}
+				}
 				r.warn("rejecting records of a Kafka client", "client", r.socket.RemoteAddr(), "to", name, "err", err)
 				continue
 			}
@@ -55,7 +62,8 @@ func (r *request) produce(req *kmsg.ProduceRequest) kmsg.Response {
 	}
 	req.Topics = nil // they refer to the frame
 	r.releaseFrame()
-	if req.Acks != 0 {
+	r.confirmRejection(failure)
+	if p.resp.ThrottleMillis = r.throttle(producerRate, bytes); req.Acks != 0 {
 		p.request = *r
 		r.memory = reservation{}
 		r.unanswered.Add(1)
@@ -77,14 +85,14 @@ type rejection struct {
 //
 // The later batches get the error of the first, and not OUT_OF_ORDER_SEQUENCE_NUMBER. That error makes librdkafka raise
 // its epoch and renumber the batches of all partitions, which duplicates those that were stored after a timeout.
-func (r *request) appendBatch(to streamlog.Partition, data []byte) (streamlog.Appended, error) {
+func (r *request) appendBatch(by streamlog.TxnProducer, to streamlog.Partition, data []byte) (streamlog.Appended, error) {
 	if first, ok := r.rejected[to]; ok {
 		if p := batch.ProducerOf(data); p.ID == first.ID && p.Epoch == first.Epoch && p.Sequence > first.Sequence {
 			return streamlog.Appended{}, errorf(first.kind, "the batch with sequence number %d must be retried first", first.Sequence)
 		}
 		delete(r.rejected, to)
 	}
-	a, err := r.log.Append(r.ctx, to, data)
+	a, err := r.log.AppendInTxn(r.ctx, by, to, data)
 	if p := batch.ProducerOf(data); err != nil && p.ID >= 0 && kindOf(err).Retriable && streamlog.ValidateName(to.Stream) == nil {
 		if r.rejected == nil {
 			r.rejected = map[streamlog.Partition]rejection{}
@@ -121,15 +129,4 @@ func (p *produced) wait() error {
 	ctx, cancel := context.WithDeadline(p.ctx, p.deadline)
 	defer cancel()
 	return p.commit.Wait(ctx)
-}
-
-// initProducerID assigns a random id, which needs no stored counter: among the producers that a partition remembers,
-// two equal ids of 63 bits are improbable.
-func (r *request) initProducerID(req *kmsg.InitProducerIDRequest) kmsg.Response {
-	if req.TransactionalID != nil {
-		r.warn("rejecting a transactional producer: streams do not support transactions; "+
-			"unset transactional.id or, in a Weir job, make the Kafka sink at-least-once", "client", r.socket.RemoteAddr())
-		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.UnsupportedVersion.Code, ProducerID: -1, ProducerEpoch: -1}
-	}
-	return &kmsg.InitProducerIDResponse{ProducerID: rand.Int64()}
 }

@@ -128,7 +128,7 @@ func (r *Router) Serve(ctx context.Context, l net.Listener) error {
 func (r *Router) Lead(ctx context.Context, s *Server) {
 	var goroutines sync.WaitGroup
 	defer goroutines.Wait()
-	goroutines.Go(func() { s.groups.run(ctx) })
+	goroutines.Go(func() { s.expireMembers(ctx) })
 	local := &localLeader{ctx, make(chan func(*Server))}
 	r.local.Store(local)
 	defer r.local.Store(nil)

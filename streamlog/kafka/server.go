@@ -80,12 +80,14 @@ type Server struct {
 	port      int32
 	clusterID string
 	groups    *coordinator
+	shares    *shares
+	quotas    quotas
 	// A request reserves from the budgets in this order, and at most once from each, which rules out deadlock.
 	frames, elements, responses, smallFetches *budget
 
 	// listings limits how many responses of unknown size are built at once, before their memory is reserved.
 	listings chan struct{}
-	// earlierGroups are the groups that had offsets when the server started.
+	// earlierGroups are the groups that had offsets but no stored members when the server started.
 	earlierGroups []string
 	started       time.Time
 }
@@ -98,13 +100,15 @@ func NewServer(log *streamlog.Log, o Options) (*Server, error) {
 		return nil, fmt.Errorf("the advertised address %q is not host:port", o.Advertise)
 	}
 	id := log.ID()
-	return &Server{
+	s := &Server{
 		acceptor: newAcceptor(o), log: log, host: host, port: port, clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
-		groups: newCoordinator(), listings: make(chan struct{}, maxListings),
-		earlierGroups: log.Groups(), started: time.Now(),
+		groups: newCoordinator(), listings: make(chan struct{}, maxListings), started: time.Now(),
 		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
 		responses: newBudget(o.Memory * 5 / 20), smallFetches: newBudget(o.Memory * 4 / 20),
-	}, nil
+	}
+	var err error
+	s.shares, err = loadShares(log, s.warn)
+	return s, cmp.Or(err, s.quotas.load(log), s.restoreMembers())
 }
 
 func splitAddress(address string) (host string, port int32, ok bool) {
@@ -115,5 +119,5 @@ func splitAddress(address string) (host string, port int32, ok bool) {
 
 // Serve accepts clients until ctx ends. It closes the listener and all connections before it returns.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	return s.accept(ctx, l, s.groups.run, s.serveConnection)
+	return s.accept(ctx, l, s.expireMembers, s.serveConnection)
 }

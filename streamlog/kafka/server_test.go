@@ -252,7 +252,7 @@ func TestAdministration(t *testing.T) {
 	b.is(create("t", 1<<30, 1, "retention.ms", "-1"), kerr.InvalidPartitions)
 	b.is(create("a/b", 1, 1, "retention.ms", "-1"), kerr.InvalidTopicException)
 	b.is(create("t", 1, 1, "retention.ms", "7d"), kerr.InvalidConfig)
-	b.is(create("t", 1, 1, "cleanup.policy", "compact"), kerr.InvalidConfig)
+	b.is(create("t", 1, 1, "cleanup.policy", "compacted"), kerr.InvalidConfig)
 	b.is(create("t", 1, 1, "retention", "1"), kerr.InvalidConfig)
 	b.is(c.ProduceSync(b.ctx, &kgo.Record{Topic: "absent"}).FirstErr(), kerr.UnknownTopicOrPartition)
 	b.equal(len(b.log.Streams()), 0)
@@ -288,9 +288,6 @@ func TestAdministration(t *testing.T) {
 	must(admin.DeleteTopic(b.ctx, "t"))
 	b.topic("t", 3)
 	b.equal(len(must(admin.FetchOffsets(b.ctx, "g"))), 0)
-
-	_, _, err := b.client(kgo.TransactionalID("x")).ProducerID(b.ctx)
-	b.is(err, kerr.UnsupportedVersion)
 }
 
 func TestPermissions(t *testing.T) {

@@ -22,7 +22,7 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 		out := kmsg.NewCreateTopicsResponseTopic()
 		if out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, code(err), message(err); err == nil {
 			out.TopicID, out.NumPartitions, out.ReplicationFactor = st.ID, st.Partitions, 1
-			for _, c := range topicConfigs(st.Config) {
+			for _, c := range configEntries(streamlog.Settings, st.Config) {
 				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
 			}
 		}
@@ -69,9 +69,9 @@ func (r *request) deleteTopics(req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	for _, name := range req.TopicNames {
 		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
 	}
-	resp, topics := kmsg.NewPtrDeleteTopicsResponse(), resolver{log: r.log}
+	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, t := range req.Topics {
-		st, err := topics.find(t.Topic, t.TopicID)
+		st, err := r.findTopic(t.Topic, t.TopicID)
 		if err == nil {
 			err = r.administer(Manage, st.Name, "", false, func() error { return r.log.Delete(r.ctx, st) })
 		}
@@ -126,7 +126,7 @@ func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		detail := fmt.Sprintf("%d records in %d partitions", records, len(before))
-		if err := r.administer(Manage, t.Topic, detail, false, func() error { return r.log.DeleteRecords(r.ctx, before) }); err != nil {
+		if err := r.administer(Manage, t.Topic, detail, false, func() error { return r.truncate(t.Topic, before) }); err != nil {
 			for i := range topic.Partitions {
 				topic.Partitions[i].LowWatermark, topic.Partitions[i].ErrorCode = -1, code(err)
 			}
@@ -134,4 +134,12 @@ func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return resp
+}
+
+// truncate refuses a topic that is only compacted, as Kafka does, because its oldest records may be the latest of their keys.
+func (r *request) truncate(topic string, before map[streamlog.Partition]int64) error {
+	if st, err := r.log.Stream(topic); err == nil && !st.Config.HasPolicy("delete") {
+		return errorf(kerr.PolicyViolation, "the cleanup.policy of topic %q does not include delete", topic)
+	}
+	return r.log.DeleteRecords(r.ctx, before)
 }

@@ -40,7 +40,10 @@ func (b *broker) connect() wire {
 	client, server := net.Pipe()
 	var serving sync.WaitGroup
 	serving.Go(func() { b.serveConnection(b.ctx, server) })
-	b.t.Cleanup(serving.Wait)
+	b.t.Cleanup(func() {
+		client.Close()
+		serving.Wait()
+	})
 	return wire{client}
 }
 
@@ -293,7 +296,7 @@ func TestBadInputClosesOnlyItsConnection(t *testing.T) {
 		"negative size":        {255, 255, 255, 255, 0, 0, 0, 9},
 		"oversized":            {127, 0, 0, 0, 0, 0, 0, 9},
 		"zeros":                make([]byte, 100),
-		"unsupported API":      encode(new(kmsg.EndTxnRequest)),
+		"unsupported API":      encode(new(kmsg.WriteTxnMarkersRequest)),
 		"unsupported version":  encode(&kmsg.FetchRequest{Version: 1}),
 		"truncated":            framed(heartbeat[4 : len(heartbeat)-3]),
 		"four billion tags":    framed(heartbeat[4:len(heartbeat)-1], []byte{255, 255, 255, 255, 15}),

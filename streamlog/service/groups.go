@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/share"
 )
 
 // Coordinator knows the members of consumer groups.
@@ -20,6 +21,10 @@ type Coordinator interface {
 	Groups() []string
 	// DescribeGroup must not use the log.
 	DescribeGroup(name string) kmsg.DescribeGroupsResponseGroup
+	DeleteGroup(ctx context.Context, name string) error
+	// ShareProgress is empty unless the group is a share group.
+	ShareProgress(name string) map[streamlog.Partition]share.Progress
+	ResetShareGroup(ctx context.Context, name string, offsets map[streamlog.Partition]int64) error
 }
 
 // Groups lists the consumer groups.
@@ -37,6 +42,10 @@ func (s *Service) Groups() streams.GroupList {
 // Group returns a consumer group with its progress in each partition.
 func (s *Service) Group(name string) (streams.Group, error) {
 	d, committed := s.Coordinator.DescribeGroup(name), s.Log.Offsets(name)
+	shared := s.Coordinator.ShareProgress(name)
+	for p, progress := range shared {
+		committed[p] = streamlog.Offset{Offset: progress.Start}
+	}
 	g := streams.Group{Name: name, State: d.State, Members: len(d.Members), Streams: []string{}}
 	if g.Members == 0 && len(committed) == 0 {
 		return g, api.Errorf(api.CodeNotFound, "there is no consumer group %.260q", name).WithHint("weir stream groups lists them")
@@ -56,7 +65,9 @@ func (s *Service) Group(name string) (streams.Group, error) {
 			continue // the stream has been deleted
 		}
 		progress := streams.GroupPartition{Stream: p.Stream, Partition: p.Index, Committed: committed[p].Offset, End: r.End, Client: clients[p]}
-		progress.Lag = r.Lag(progress.Committed)
+		if progress.Lag = r.Lag(progress.Committed); len(shared) > 0 {
+			progress.Lag = shared[p].Lag
+		}
 		g.Partitions, g.Streams, g.Lag = append(g.Partitions, progress), append(g.Streams, p.Stream), g.Lag+progress.Lag
 	}
 	g.Streams = slices.Compact(g.Streams)
@@ -101,7 +112,12 @@ func (s *Service) ResetGroup(ctx context.Context, group, stream string, to strea
 		r, _ := s.Log.Range(p) // CommitOffsets reports a missing partition
 		offsets[p] = streamlog.Offset{Offset: max(offset, r.Start)}
 	}
-	if err := s.Log.CommitOffsets(ctx, group, offsets, func() error { return s.checkInactive(group) }); err != nil {
+	if len(s.Coordinator.ShareProgress(group)) == 0 {
+		err = s.Log.CommitOffsets(ctx, group, offsets, func() error { return s.checkInactive(group) })
+	} else if err = s.checkInactive(group); err == nil {
+		err = s.Coordinator.ResetShareGroup(ctx, group, positions)
+	}
+	if err != nil {
 		return streams.Group{}, apiError(err)
 	}
 	return s.Group(group)
@@ -111,7 +127,7 @@ func (s *Service) ResetGroup(ctx context.Context, group, stream string, to strea
 func (s *Service) DeleteGroup(ctx context.Context, group string) (api.Done, error) {
 	_, err := s.Group(group)
 	if err = cmp.Or(err, s.checkInactive(group)); err == nil {
-		err = s.Log.DeleteOffsets(ctx, group, slices.Collect(maps.Keys(s.Log.Offsets(group))))
+		err = s.Coordinator.DeleteGroup(ctx, group)
 	}
 	return api.Done{Message: fmt.Sprintf("deleted consumer group %q", group)}, apiError(err)
 }

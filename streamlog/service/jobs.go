@@ -54,7 +54,7 @@ func (s *Service) Read(ctx context.Context, dst []byte, name string, request str
 	room, share := readBytes, max(readBytes/max(len(request.Splits), 1), minShare)
 	for i, split := range request.Splits {
 		p := streamlog.Partition{Stream: name, Index: split.Partition}
-		if r, err := s.Log.Range(p); err == nil && r.End == split.Start && split.End < 0 {
+		if split.End < 0 && s.caughtUp(p, split.Start) {
 			continue
 		}
 		header := len(dst)
@@ -104,7 +104,7 @@ func (s *Service) Commit(ctx context.Context, request []streams.Write, frames io
 	}
 	defer t.Close()
 	for i, w := range request {
-		if err := addFrames(t, i, &io.LimitedReader{R: frames, N: w.Bytes}); err != nil {
+		if err := readFrames(&io.LimitedReader{R: frames, N: w.Bytes}, func(p int32, data []byte) error { return t.Add(i, p, data) }); err != nil {
 			return apiError(err)
 		}
 	}
@@ -114,7 +114,8 @@ func (s *Service) Commit(ctx context.Context, request []streams.Write, frames io
 	return apiError(t.Commit(ctx))
 }
 
-func addFrames(t *streamlog.Transaction, write int, frames *io.LimitedReader) error {
+// readFrames passes each frame to add, with its index. The data is valid during the call.
+func readFrames(frames *io.LimitedReader, add func(index int32, data []byte) error) error {
 	var data []byte
 	read := func(n int64) error {
 		if n > min(frames.N, streamlog.MaxBatch) {
@@ -134,9 +135,35 @@ func addFrames(t *streamlog.Transaction, write int, frames *io.LimitedReader) er
 		if err := read(size); err != nil {
 			return err
 		}
-		if err := t.Add(write, int32(partition), data); err != nil {
+		if err := add(int32(partition), data); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Mirror appends batches with their own offsets atomically. frames has the given size.
+func (s *Service) Mirror(ctx context.Context, name string, request streams.Mirror, frames io.Reader, size int64) error {
+	st, err := s.find(name, request.ID)
+	if err != nil {
+		return err
+	}
+	ends := map[int32]int64{}
+	for _, at := range request.Ends {
+		ends[at.Partition] = at.Offset
+	}
+	copies := map[int32]streamlog.Copy{}
+	err = readFrames(&io.LimitedReader{R: frames, N: size}, func(partition int32, data []byte) error {
+		end, ok := ends[partition]
+		if !ok {
+			return api.Errorf(api.CodeInvalid, "partition %d has no end offset, or two frames", partition)
+		}
+		delete(ends, partition)
+		copies[partition] = streamlog.Copy{After: end, Batches: slices.Clone(data)}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return apiError(s.Log.AppendCopies(ctx, st, copies))
 }

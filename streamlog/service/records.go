@@ -71,7 +71,7 @@ func (s *Service) Await(ctx context.Context, name string, request streams.Fetch)
 	defer reader.Close()
 	for _, at := range request.From {
 		p := streamlog.Partition{Stream: name, Index: at.Partition}
-		if r, err := s.Log.Range(p); err != nil || r.End != at.Offset {
+		if !s.caughtUp(p, at.Offset) {
 			return apiError(reader.Prefetch(p, at.Offset))
 		}
 	}
@@ -82,6 +82,16 @@ func (s *Service) Await(ctx context.Context, name string, request streams.Fetch)
 	case <-ctx.Done():
 	}
 	return ctx.Err()
+}
+
+// caughtUp reports whether an offset is valid, and no committed record can be read from it yet.
+func (s *Service) caughtUp(p streamlog.Partition, offset int64) bool {
+	r, err := s.Log.StableRange(p)
+	if err != nil || offset <= r.End {
+		return err == nil && offset == r.End
+	}
+	r, err = s.Log.Range(p)
+	return err == nil && offset <= r.End
 }
 
 // Fetch reads records without waiting. If an error follows some records, it is left for the next request.
@@ -100,7 +110,7 @@ func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, er
 		at := &next[reached]
 		p := streamlog.Partition{Stream: name, Index: at.Partition}
 		var tooLarge error
-		_, err := reader.Records(p, at.Offset, func(r batch.Record) bool {
+		passed, err := reader.Records(p, at.Offset, func(r batch.Record) bool {
 			record, ok := encodeRecord(p.Index, r)
 			if !ok {
 				tooLarge = api.Errorf(api.CodeTooLarge, "the record at offset %d of %s has more than %d bytes or %d headers",
@@ -110,6 +120,7 @@ func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, er
 			out.Records, at.Offset, size, elements = append(out.Records, record), r.Offset+1, size+r.Size(), elements+1+len(record.Headers)
 			return room()
 		})
+		at.Offset = max(at.Offset, passed)
 		if err = cmp.Or(err, tooLarge); err != nil && len(out.Records) == 0 {
 			return out, apiError(err)
 		} else if err != nil {

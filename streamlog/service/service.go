@@ -29,6 +29,8 @@ type Service struct {
 	Coordinator Coordinator
 	// Partitions is the number of partitions of a stream whose creator does not choose one.
 	Partitions int32
+	// ExportError, if set, returns why the export of a stream fails, or nil.
+	ExportError func(streamlog.Stream) error
 	// The remaining fields are for Status. Replicas is nil unless the storage is replicated.
 	Storage, Leader string
 	Replicas        *replica.Store
@@ -53,6 +55,7 @@ var codes = []struct {
 	{journal.ErrUnreachable, api.CodeUnavailable, "weir stream status shows the replicas"},
 	{journal.ErrFenced, api.CodeUnavailable, "try again in a moment"},
 	{streamlog.ErrConflict, api.CodeConflict, ""},
+	{streamlog.ErrReadOnly, api.CodeConflict, ""},
 	{batch.ErrInvalid, api.CodeInvalid, ""},
 	{batch.ErrCorrupt, api.CodeInvalid, ""},
 	{streamlog.ErrCorrupt, api.CodeInternal, "restore the file from a backup, or delete its records with weir stream truncate"},
@@ -85,8 +88,9 @@ func (s *Service) describe(st streamlog.Stream) streams.Info {
 	info := streams.Info{Name: st.Name, ID: idOf(st), Partitions: st.Partitions, Config: st.Config}
 	for i := range st.Partitions {
 		p := streamlog.Partition{Stream: st.Name, Index: i}
+		stable, _ := s.Log.StableRange(p)
 		offsets, _ := s.Log.Range(p) // empty if the stream has just been deleted
-		r := streams.Range{Partition: i, Start: offsets.Start, End: offsets.End, Bytes: s.Log.Size(p)}
+		r := streams.Range{Partition: i, Start: offsets.Start, End: offsets.End, Bytes: s.Log.Size(p), Unstable: max(offsets.End-stable.End, 0)}
 		info.Ranges, info.Records, info.Bytes = append(info.Ranges, r), info.Records+r.End-r.Start, info.Bytes+r.Bytes
 	}
 	return info
@@ -115,6 +119,12 @@ func (s *Service) Describe(name string) (streams.Info, error) {
 	info := s.describe(st)
 	for _, sink := range s.Log.Sinks(st) {
 		info.Sinks = append(info.Sinks, streams.Sink{Name: sink.Name, Marker: streams.Marker(sink.Marker), Oldest: sink.Oldest, TimeMillis: sink.Time})
+	}
+	if st.Config[streamlog.IcebergLocation] != "" && s.ExportError != nil {
+		info.Export = &streams.Export{Lag: s.Log.ExportLag(st)}
+		if err := s.ExportError(st); err != nil {
+			info.Export.Error, info.Export.Diverged = err.Error(), errors.Is(err, streamlog.ErrConflict)
+		}
 	}
 	return info, err
 }

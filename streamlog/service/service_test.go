@@ -14,15 +14,19 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/kafka"
 )
 
 // members is a coordinator with the single group g.
-type members []kmsg.DescribeGroupsResponseGroupMember
+type members struct {
+	Coordinator
+	list []kmsg.DescribeGroupsResponseGroupMember
+}
 
 func (members) Groups() []string { return []string{"g"} }
 
 func (m members) DescribeGroup(string) kmsg.DescribeGroupsResponseGroup {
-	return kmsg.DescribeGroupsResponseGroup{ProtocolType: "consumer", Members: m}
+	return kmsg.DescribeGroupsResponseGroup{ProtocolType: "consumer", Members: m.list}
 }
 
 func must[T any](v T, err error) T {
@@ -43,7 +47,7 @@ func codeOf[T any](_ T, err error) api.ErrorCode {
 func newService(t *testing.T) *Service {
 	log := must(streamlog.Open(streamlog.Options{Dir: "/streams", FS: vfs.NewMem()}))
 	t.Cleanup(func() { must(0, log.Close()) })
-	s := &Service{Log: log, Coordinator: members{}, Partitions: 3}
+	s := &Service{Log: log, Coordinator: members{Coordinator: must(kafka.NewServer(log, kafka.Options{Advertise: "127.0.0.1:1"}))}, Partitions: 3}
 	must(s.Create(t.Context(), "s", streams.Spec{Config: map[string]string{"max.message.bytes": "1000"}}))
 	return s
 }
@@ -134,7 +138,7 @@ func TestActiveGroup(t *testing.T) {
 	must(s.Produce(ctx, "s", recordsIn(0, 0, 0, 1)))
 	must(s.ResetGroup(ctx, "g", "s", to))
 	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "s", Partitions: []int32{1}}}}
-	s.Coordinator = members{{ClientID: "app", ClientHost: "/host", MemberAssignment: assignment.AppendTo(nil)}}
+	s.Coordinator = members{s.Coordinator, []kmsg.DescribeGroupsResponseGroupMember{{ClientID: "app", ClientHost: "/host", MemberAssignment: assignment.AppendTo(nil)}}}
 	if codeOf(s.ResetGroup(ctx, "g", "s", to)) != api.CodeConflict || codeOf(s.DeleteGroup(ctx, "g")) != api.CodeConflict {
 		t.Error("the offsets of an active group can be changed")
 	}

@@ -30,6 +30,25 @@ var plants = []struct{ name, file, old, new string }{
 	{"trust a forgetful bucket", "bucketstore/store.go", "size, err := s.bucket.Size(ctx, name)", "size, err := int64(len(data)), error(nil)"},
 	{"adopt late uploads", "bucketstore/layout.go", "p.epoch == epoch", "p.epoch <= epoch"},
 	{"delete the objects of epochs", "bucketstore/recover.go", "strings.HasPrefix(name, manifestDir)", "strings.HasPrefix(name, manifestDir) || name > epochDir && name < numbered(epochDir, s.epoch)"},
+
+	{"read beyond the last stable offset", "read.go", "c.limit = c.stable", "c.limit = p.End"},
+	{"take an abort for a commit", "txn_partition.go", "if op.kind == kindAbort {", "if false {"},
+	{"forget aborted transactions at a restart", "snapshot.go", "len(p.txns.Open)+len(p.txns.Aborted) > 0", "len(p.txns.Open) > 0"},
+	{"commit the offsets of an aborted transaction", "txn_table.go", "c.Status.State == TxnCommitted {", "c.Status.State != TxnOngoing {"},
+	{"accept a fenced producer", "txn_table.go", "case t.Status.Producer != by.ProducerEpoch:", "case false:"},
+	{"accept a write outside a transaction", "txn_table.go", "case !mayBegin && (!open || added != nil):", "case false:"},
+	{"keep the epoch at a timeout", "txn_coordinator.go", "t.Status.Producer, true}", "t.Status.Producer, false}"},
+
+	{"compact undecided records", "compact_plan.go", "sealedEnd := p.stable()", "sealedEnd := p.End"},
+	{"let an aborted record supersede", "compact.go", " || c.aborted.contain(b) {", " {"},
+	{"keep aborted records without their marker", "compact.go", "case b.Control(), p.cursor.aborted.contain(b):", "case b.Control():"},
+	{"keep the value of a deleted key", "compact.go", "superseded = p.keys.contains(records)", "superseded = 0"},
+	{"remove tombstones at once", "compact_plan.go", "now-st.policy.tombstoneMillis", "now"},
+	{"compact a pinned version", "compact_plan.go", "pinned := st.pinnedTime(now)", "pinned := now"},
+
+	{"forget aborted transactions when records are deleted", "state.go", "s.forgetAborted(p, p.Start)", "s.forgetAborted(p, p.End)"},
+	{"fail a read whose file is deleted", "read.go", "err != nil && !errors.Is(err, errReplaced)", "err != nil"},
+	{"list a transaction whose marker was removed", "read.go", " || !c.compactedSince()", " || true"},
 }
 
 // TestPlantedBugs checks that the simulations find each bug. Without WEIR_STREAM_PLANTS, it only checks that the bugs

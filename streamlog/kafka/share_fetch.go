@@ -1,0 +1,218 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/share"
+)
+
+const (
+	// maxShareFetch is the size of the records in one response, unless its first batch is larger.
+	maxShareFetch = 1<<20 - 32<<10
+	// lockPoll is how often a waiting request looks for expired locks.
+	lockPoll = time.Second
+)
+
+// shareFetch acquires records for a request.
+type shareFetch struct {
+	*shareRequest
+	reader *streamlog.Reader
+	// wanted is the number of records that may still be acquired. Unless exact is set, the last batch may exceed it.
+	wanted int64
+	exact  bool
+	// done means that the response has records or an error.
+	done bool
+	// records has room for maxBytes, and is nil until the memory is reserved.
+	records  *buffer
+	maxBytes int
+	used     int
+	reserved reservation
+}
+
+// shareSource is a partition that has available records.
+type shareSource struct {
+	*sharePartition
+	id     sharePartitionID
+	name   streamlog.Partition
+	stable int64
+}
+
+func (r *request) shareFetch(req *kmsg.ShareFetchRequest) kmsg.Response {
+	s, err := r.newShareRequest(req.GroupID, req.MemberID)
+	if err != nil {
+		return &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err)}
+	}
+	f := &shareFetch{shareRequest: s, reader: r.log.NewReader(), wanted: int64(req.MaxRecords), exact: req.ShareAcquireMode == 1,
+		maxBytes: r.fetchLimit(min(int(req.MaxBytes), maxShareFetch))}
+	defer f.release()
+	if err = s.update(req, true); err == nil && len(s.partitions) > 0 && f.wanted > 0 && !req.IsRenewAck {
+		err = f.await(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	}
+	topics, err := s.finish(err)
+	out := newBuffer(f.used + 64*len(s.results))
+	defer out.release()
+	r.write(r.encode(out.bytes, &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err), Topics: topics,
+		ThrottleMillis: r.throttle(consumerRate, f.used), AcquisitionLockTimeoutMillis: int32(s.lockDuration.Milliseconds())}), r.memory, f.reserved)
+	return nil
+}
+
+func (f *shareFetch) release() {
+	f.reader.Close()
+	if f.reserved.release(); f.records != nil {
+		f.records.release()
+		f.records = nil
+	}
+}
+
+// await acquires records, and waits for up to some time while there are none.
+func (f *shareFetch) await(patience time.Duration) error {
+	var watcher *streamlog.Watcher
+	for deadline := time.Now().Add(patience); f.ctx.Err() == nil; {
+		names, sources, changed, err := f.findSources()
+		for i, first := 0, rand.IntN(len(sources)+1); i < len(sources) && f.wanted > 0 && err == nil; i++ {
+			err = f.read(sources[(first+i)%len(sources)])
+		}
+		if err != nil || f.done || time.Until(deadline) <= 0 || f.memory.wanted() {
+			return err
+		}
+		if f.release(); watcher == nil {
+			watcher = f.log.Watch(names)
+			defer watcher.Close()
+		} else if len(sources) == 0 {
+			select {
+			case <-watcher.Changed():
+			case <-changed:
+			case <-time.After(min(time.Until(deadline), lockPoll)):
+			case <-f.ctx.Done():
+			}
+		}
+	}
+	return f.ctx.Err()
+}
+
+func (f *shareFetch) fail(id sharePartitionID, err error) {
+	out := f.result(id)
+	out.ErrorCode, out.ErrorMessage, f.done = code(err), message(err), true
+}
+
+// findSources returns the session's partitions, those that have available records, and a channel that reports released ones.
+func (f *shareFetch) findSources() (names []streamlog.Partition, sources []shareSource, changed <-chan struct{}, err error) {
+	f.shares.mu.Lock()
+	defer f.shares.mu.Unlock()
+	now := time.Now()
+	for _, id := range f.partitions {
+		name, denied := f.resolve(id)
+		r, missing := f.log.StableRange(name)
+		if err := cmp.Or(denied, missing); err != nil {
+			f.fail(id, err)
+			continue
+		}
+		if f.shares.partitionLocked(f.group, id) == nil {
+			latest := f.groupSetting(f.group, "share.auto.offset.reset") == "latest"
+			if f.commit, err = f.shares.beginLocked(f.ctx, f.group, f.catalog.ByID[id.topic], latest); err != nil {
+				return nil, nil, nil, err
+			}
+		}
+		p := f.shares.partitionLocked(f.group, id)
+		p.Release("", now, f.deliveryLimit)
+		p.Skip(0, r.Start)
+		if names = append(names, name); p.Next() < r.End {
+			sources = append(sources, shareSource{p, id, name, r.End})
+		}
+	}
+	if _, err = f.shares.storeLocked(f.ctx, f.group, f.partitions); names != nil {
+		changed = f.shares.mu.groups[f.group].changed
+	}
+	return names, sources, changed, err
+}
+
+func (f *shareFetch) next(s shareSource) int64 {
+	f.shares.mu.Lock()
+	defer f.shares.mu.Unlock()
+	return min(s.Next(), s.stable)
+}
+
+// reserve gets the memory for the records and for the encoded response, with room for the first batch of a source.
+func (f *shareFetch) reserve(s shareSource) (err error) {
+	e, _ := f.reader.Measure(s.name, f.next(s), 0) // Reading reports the error.
+	var ok bool
+	if f.reserved, ok = f.responses.tryReserve(2 * bufferSize(max(f.maxBytes, e.NextBytes))); !ok {
+		f.maxBytes = min(f.maxBytes, smallFetch)
+		f.reserved, err = f.fetchBudget(e.NextBytes).reserve(f.ctx, 2*bufferSize(max(f.maxBytes, e.NextBytes)))
+	}
+	f.maxBytes = max(f.maxBytes, e.NextBytes)
+	f.records = newBuffer(f.maxBytes)
+	return err
+}
+
+// read acquires records of one partition.
+func (f *shareFetch) read(s shareSource) error {
+	if f.records == nil {
+		if err := f.reserve(s); err != nil {
+			return err
+		}
+	}
+	s.reading.Lock()
+	defer s.reading.Unlock()
+	var data []byte
+	next := f.next(s)
+	e, err := f.reader.Measure(s.name, next, f.maxBytes-f.used)
+	if err == nil && e.Bytes > 0 && next < s.stable {
+		data, err = f.reader.ReadRange(f.records.bytes[f.used:f.used], s.name, streamlog.Range{Start: next, End: min(next+f.wanted, s.stable)}, e.Bytes)
+	}
+	if err == nil && f.log.Catalog().ByName[s.name.Stream].ID != s.id.topic {
+		err = streamlog.ErrNotFound
+	}
+	if err == nil {
+		f.acquire(s, data)
+	} else if !errors.Is(err, streamlog.ErrOutOfRange) { // findSources skips deleted records
+		f.fail(s.id, err)
+	}
+	return nil
+}
+
+// acquire locks the available records of some batches, and adds the batches that have any to the response.
+func (f *shareFetch) acquire(s shareSource, data []byte) {
+	f.shares.mu.Lock()
+	defer f.shares.mu.Unlock()
+	var deliveries []share.Delivery
+	kept, lease := data[:0], f.lease()
+	for len(data) > 0 && f.wanted > 0 {
+		b := batch.First(data)
+		if data = data[len(b):]; b.Control() || b.Count() == 0 {
+			s.Skip(b.Offset(), b.End())
+			continue
+		}
+		limit := int64(math.MaxInt64)
+		if f.exact {
+			limit = f.wanted
+		}
+		acquired, n, alone := s.Acquire(lease, b.Offset(), b.End(), limit, !f.done)
+		if f.wanted -= n; alone {
+			f.wanted = 0
+		}
+		if n > 0 {
+			deliveries, kept, f.done = append(deliveries, acquired...), append(kept, b...), true
+		}
+	}
+	if len(deliveries) == 0 {
+		return
+	}
+	out := f.result(s.id)
+	out.Records, f.used = slices.Clip(kept), min(f.used+len(kept), f.maxBytes)
+	for i, d := range deliveries {
+		if i == 0 || deliveries[i-1].End != d.Start || deliveries[i-1].Count != d.Count {
+			out.AcquiredRecords = append(out.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: d.Start, DeliveryCount: d.Count})
+		}
+		out.AcquiredRecords[len(out.AcquiredRecords)-1].LastOffset = d.End - 1
+	}
+}

@@ -1,0 +1,137 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/group"
+	"github.com/weirflow/weir/streamlog/share"
+)
+
+// ShareProgress returns the positions of a share group. It is empty for other groups.
+func (s *Server) ShareProgress(name string) map[streamlog.Partition]share.Progress {
+	catalog := s.shares.lock()
+	defer s.shares.mu.Unlock()
+	all := map[streamlog.Partition]share.Progress{}
+	if g := s.shares.mu.groups[name]; g != nil {
+		for id, p := range g.partitions {
+			in := streamlog.Partition{Stream: catalog.ByID[id.topic].Name, Index: id.index}
+			if r, err := s.log.Range(in); err == nil {
+				p.Skip(0, r.Start)
+				all[in] = share.Progress{Start: p.Start(), Lag: p.Lag(r.End)}
+			}
+		}
+	}
+	return all
+}
+
+// ResetShareGroup sets the start offsets of a share group without members. A negative offset deletes the position.
+func (s *Server) ResetShareGroup(ctx context.Context, name string, offsets map[streamlog.Partition]int64) error {
+	if len(s.DescribeGroup(name).Members) > 0 {
+		return errorf(kerr.NonEmptyGroup, "group %.260q has active members; stop its consumers first", name)
+	} else if err := cmp.Or(checkGroupName(name), s.checkGroupType(name, group.Share)); err != nil {
+		return err
+	}
+	catalog, starts := s.log.Catalog(), map[sharePartitionID]int64{}
+	for in, offset := range offsets {
+		if r, err := s.log.Range(in); err != nil {
+			return err
+		} else if offset > r.End {
+			return fmt.Errorf("%w: %s ends at offset %d", streamlog.ErrOutOfRange, in, r.End)
+		}
+		starts[sharePartitionID{catalog.ByName[in.Stream].ID, in.Index}] = offset
+	}
+	s.shares.mu.Lock()
+	commit, err := s.shares.resetLocked(ctx, name, starts)
+	if s.shares.mu.Unlock(); err != nil {
+		return err
+	}
+	return commit.Wait(ctx)
+}
+
+// deleteSharePositions deletes the positions of a share group in the topics that a function selects.
+func (s *Server) deleteSharePositions(ctx context.Context, name string, selected func(topic string) bool) error {
+	progress, deleted := s.ShareProgress(name), map[streamlog.Partition]int64{}
+	if len(progress) == 0 {
+		return kerr.GroupIDNotFound
+	}
+	for in := range progress {
+		if selected(in.Stream) {
+			deleted[in] = -1
+		}
+	}
+	return s.ResetShareGroup(ctx, name, deleted)
+}
+
+func (r *request) describeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
+	resp, named := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), seen{}
+	for _, g := range req.Groups {
+		if named.again(g.GroupID) {
+			continue
+		}
+		out, progress, wanted := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}, r.ShareProgress(g.GroupID), map[string][]int32{}
+		for _, t := range g.Topics {
+			wanted[t.Topic] = append(wanted[t.Topic], t.Partitions...)
+		}
+		for in := range progress {
+			if g.Topics == nil {
+				wanted[in.Stream] = append(wanted[in.Stream], in.Index)
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(wanted)) {
+			topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: name, TopicID: r.log.Catalog().ByName[name].ID}
+			for _, i := range slices.Sorted(slices.Values(wanted[name])) {
+				p, ok := progress[streamlog.Partition{Stream: name, Index: i}]
+				if !ok {
+					p = share.Progress{Start: -1, Lag: -1}
+				}
+				topic.Partitions = append(topic.Partitions, kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: i, StartOffset: p.Start, Lag: p.Lag})
+			}
+			out.Topics = append(out.Topics, topic)
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	return resp
+}
+
+func (r *request) alterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
+	resp, offsets := kmsg.NewPtrAlterShareGroupOffsetsResponse(), map[streamlog.Partition]int64{}
+	for _, t := range req.Topics {
+		topic := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: r.log.Catalog().ByName[t.Topic].ID}
+		for _, p := range t.Partitions {
+			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
+			out := kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: r.checkPartition(Consume, name)}
+			if topic.Partitions = append(topic.Partitions, out); out.ErrorCode == 0 {
+				offsets[name] = p.StartOffset
+			}
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	detail := fmt.Sprintf("%d partitions", len(offsets))
+	if err := r.administer(UseGroup, req.GroupID, detail, false, func() error { return r.ResetShareGroup(r.ctx, req.GroupID, offsets) }); err != nil {
+		return &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: groupCode(err), ErrorMessage: message(err)}
+	}
+	return resp
+}
+
+func (r *request) deleteShareGroupOffsets(req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
+	resp, selected := kmsg.NewPtrDeleteShareGroupOffsetsResponse(), map[string]bool{}
+	for _, t := range req.Topics {
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: r.log.Catalog().ByName[t.Topic].ID,
+			ErrorCode: r.checkPartition(Consume, streamlog.Partition{Stream: t.Topic})}
+		resp.Topics, selected[t.Topic] = append(resp.Topics, out), out.ErrorCode == 0
+	}
+	if err := r.administer(UseGroup, req.GroupID, fmt.Sprintf("%d topics", len(selected)), false, func() error {
+		return r.deleteSharePositions(r.ctx, req.GroupID, func(topic string) bool { return selected[topic] })
+	}); err != nil {
+		return &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: groupCode(err), ErrorMessage: message(err)}
+	}
+	return resp
+}

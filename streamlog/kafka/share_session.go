@@ -1,0 +1,279 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/share"
+)
+
+// Special epochs of a share session.
+const (
+	openSession  = 0
+	closeSession = -1
+)
+
+const (
+	maxShareSessions     = 8192
+	maxSessionPartitions = 1_000_000
+)
+
+type shareMember struct{ group, member string }
+
+// shareSession has the partitions that a member fetches. It ends with the connection that has opened it.
+type shareSession struct {
+	owner     *connection
+	nextEpoch int32
+	// partitions is replaced and never modified, so a copy remains valid without the lock.
+	partitions []sharePartitionID
+}
+
+// shareRequest is a ShareFetch or a ShareAcknowledge in progress.
+type shareRequest struct {
+	*request
+	shareMember
+	lockDuration  time.Duration
+	deliveryLimit int16
+	catalog       *streamlog.Catalog
+	partitions    []sharePartitionID // of the session
+	results       map[sharePartitionID]*kmsg.ShareFetchResponseTopicPartition
+	// commit, unless nil, must precede the response.
+	commit *streamlog.Commit
+}
+
+func (r *request) newShareRequest(group, member *string) (*shareRequest, error) {
+	r.releaseFrame()
+	if group == nil || member == nil || *member == "" || len(*member) > maxGroupName {
+		return nil, errorf(kerr.InvalidRequest, "the request needs a group and a member id")
+	}
+	return &shareRequest{request: r, shareMember: shareMember{*group, *member}, results: map[sharePartitionID]*kmsg.ShareFetchResponseTopicPartition{},
+		lockDuration: r.groupDuration(*group, "share.record.lock.duration.ms"), deliveryLimit: r.deliveryLimitOf(*group),
+	}, cmp.Or(checkGroupName(*group), r.authorise(UseGroup, *group))
+}
+
+func (s *Server) deliveryLimitOf(group string) int16 {
+	return int16(s.groupNumber(group, "share.delivery.count.limit"))
+}
+
+func (r *shareRequest) lease() share.Lease {
+	return share.Lease{Member: r.member, Until: time.Now().Add(r.lockDuration), DeliveryLimit: r.deliveryLimit}
+}
+
+func (r *shareRequest) result(id sharePartitionID) *kmsg.ShareFetchResponseTopicPartition {
+	if r.results[id] == nil {
+		r.results[id] = &kmsg.ShareFetchResponseTopicPartition{Partition: id.index, Records: []byte{},
+			CurrentLeader: kmsg.ShareFetchResponseTopicPartitionCurrentLeader{LeaderID: -1, LeaderEpoch: -1}}
+	}
+	return r.results[id]
+}
+
+// resolve returns the name of a partition that the client may consume.
+func (r *shareRequest) resolve(id sharePartitionID) (streamlog.Partition, error) {
+	st, ok := r.catalog.ByID[id.topic]
+	name := streamlog.Partition{Stream: st.Name, Index: id.index}
+	if !ok {
+		return name, kerr.UnknownTopicID
+	} else if id.index < 0 || id.index >= st.Partitions {
+		return name, kerr.UnknownTopicOrPartition
+	}
+	return name, r.authorise(Consume, st.Name)
+}
+
+// update advances the session, and applies the acknowledgements. With fetches, the named partitions join the session.
+func (r *shareRequest) update(req *kmsg.ShareFetchRequest, fetches bool) error {
+	r.catalog = r.shares.lock()
+	defer r.shares.mu.Unlock()
+	session, err := r.sessionLocked(req.ShareSessionEpoch, fetches)
+	if err != nil {
+		return err
+	}
+	var named []sharePartitionID
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			id := sharePartitionID{t.TopicID, p.Partition}
+			out, err := r.result(id), r.acknowledgeLocked(id, p.AcknowledgementBatches)
+			named, out.AcknowledgeErrorCode, out.AcknowledgeErrorMessage = append(named, id), code(err), message(err)
+		}
+	}
+	if r.commit, err = r.shares.storeLocked(r.ctx, r.group, named); req.ShareSessionEpoch == closeSession {
+		r.closeSessionLocked(r.ctx, r.shareMember)
+	} else if fetches {
+		r.partitions = mergePartitions(session.partitions, named, req.ForgottenTopicsData)
+		r.shares.mu.sessionPartitions += len(r.partitions) - len(session.partitions)
+		if session.partitions = r.partitions; r.shares.mu.sessionPartitions > maxSessionPartitions {
+			r.closeSessionLocked(r.ctx, r.shareMember)
+			return kerr.ShareSessionLimitReached
+		}
+	}
+	return err
+}
+
+func mergePartitions(known, added []sharePartitionID, forgotten []kmsg.ShareFetchRequestForgottenTopicsData) []sharePartitionID {
+	if len(added)+len(forgotten) == 0 {
+		return known
+	}
+	skipped := map[sharePartitionID]bool{}
+	for _, t := range forgotten {
+		for _, i := range t.Partitions {
+			skipped[sharePartitionID{t.TopicID, i}] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Concat(known, added), func(id sharePartitionID) bool {
+		skip := skipped[id]
+		skipped[id] = true
+		return skip
+	})
+}
+
+func (r *shareRequest) sessionLocked(epoch int32, mayOpen bool) (*shareSession, error) {
+	all := r.shares.mu.sessions
+	session := all[r.shareMember]
+	switch {
+	case epoch == openSession && mayOpen:
+		if r.closeSessionLocked(r.ctx, r.shareMember); len(all) >= maxShareSessions {
+			return nil, kerr.ShareSessionLimitReached
+		}
+		session, r.hasShareSession = &shareSession{owner: r.connection}, true
+		all[r.shareMember] = session
+	case session == nil:
+		return nil, kerr.ShareSessionNotFound
+	case epoch != session.nextEpoch && epoch != closeSession:
+		return nil, kerr.InvalidShareSessionEpoch
+	}
+	session.nextEpoch = session.nextEpoch%math.MaxInt32 + 1
+	return session, nil
+}
+
+// closeSessionLocked ends a member's session, if it has one, and releases its records.
+func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
+	session, g := s.shares.mu.sessions[of], s.shares.mu.groups[of.group]
+	if session == nil {
+		return
+	}
+	delete(s.shares.mu.sessions, of)
+	if s.shares.mu.sessionPartitions -= len(session.partitions); g == nil {
+		return
+	}
+	ids, limit := make([]sharePartitionID, 0, len(g.partitions)), s.deliveryLimitOf(of.group)
+	for id, p := range g.partitions {
+		p.Release(of.member, time.Now(), limit)
+		ids = append(ids, id)
+	}
+	_, _ = s.shares.storeLocked(ctx, of.group, ids) // Only delivery counts have changed, and the next request stores them too.
+}
+
+// closeShareSessions ends the sessions of a connection. It does nothing if the server stops, which is no fault of the records.
+func (c *connection) closeShareSessions(serving context.Context) {
+	if !c.hasShareSession || serving.Err() != nil {
+		return
+	}
+	c.shares.mu.Lock()
+	defer c.shares.mu.Unlock()
+	for member, session := range c.shares.mu.sessions {
+		if session.owner == c {
+			c.closeSessionLocked(serving, member)
+		}
+	}
+}
+
+type ackBatch = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
+
+func (r *shareRequest) acknowledgeLocked(id sharePartitionID, batches []ackBatch) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	_, err := r.resolve(id)
+	acks, valid := parseAcks(batches)
+	p := r.shares.partitionLocked(r.group, id)
+	switch {
+	case err != nil:
+		return err
+	case !valid:
+		return errorf(kerr.InvalidRequest, "the acknowledgements are not in order, or have invalid types")
+	case p == nil:
+		return share.ErrNotAcquired
+	}
+	p.Release("", time.Now(), r.deliveryLimit)
+	return p.Acknowledge(r.lease(), acks)
+}
+
+// parseAcks converts batches, each of which has one type for all its offsets or one for each.
+func parseAcks(batches []ackBatch) (acks []share.Ack, valid bool) {
+	next := int64(0)
+	for _, b := range batches {
+		size, types := b.LastOffset+1-b.FirstOffset, int64(len(b.AcknowledgeTypes))
+		if b.FirstOffset < next || b.LastOffset < b.FirstOffset || b.LastOffset == math.MaxInt64 || types != 1 && types != size {
+			return nil, false
+		}
+		next = b.FirstOffset
+		for i, t := range b.AcknowledgeTypes {
+			if share.Outcome(t) < share.Gap || share.Outcome(t) > share.Renew {
+				return nil, false
+			} else if i == 0 || t != b.AcknowledgeTypes[i-1] {
+				acks = append(acks, share.Ack{Start: next, Outcome: share.Outcome(t)})
+			}
+			next += size / types
+			acks[len(acks)-1].End = next
+		}
+	}
+	return acks, true
+}
+
+// finish waits until the acknowledgements are durable, and groups the results by topic. If they cannot be stored it closes the
+// connection, which every client takes for an unknown outcome.
+func (r *shareRequest) finish(err error) (topics []kmsg.ShareFetchResponseTopic, _ error) {
+	if err == nil && r.commit != nil {
+		err = r.commit.Wait(r.ctx)
+	}
+	if err != nil {
+		if c := code(err); c == kerr.KafkaStorageError.Code || c == kerr.RequestTimedOut.Code {
+			r.abandon(err)
+		}
+		return nil, err
+	}
+	byTopic := map[[16]byte][]kmsg.ShareFetchResponseTopicPartition{}
+	for id, out := range r.results {
+		byTopic[id.topic] = append(byTopic[id.topic], *out)
+	}
+	for id, partitions := range byTopic {
+		topics = append(topics, kmsg.ShareFetchResponseTopic{TopicID: id, Partitions: partitions})
+	}
+	return topics, nil
+}
+
+func (r *request) shareAcknowledge(req *kmsg.ShareAcknowledgeRequest) kmsg.Response {
+	s, err := r.newShareRequest(req.GroupID, req.MemberID)
+	if err != nil {
+		return &kmsg.ShareAcknowledgeResponse{ErrorCode: code(err), ErrorMessage: message(err)}
+	}
+	asFetch := &kmsg.ShareFetchRequest{ShareSessionEpoch: req.ShareSessionEpoch}
+	for _, t := range req.Topics {
+		topic := kmsg.ShareFetchRequestTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			partition := kmsg.ShareFetchRequestTopicPartition{Partition: p.Partition}
+			for _, b := range p.AcknowledgementBatches {
+				partition.AcknowledgementBatches = append(partition.AcknowledgementBatches, ackBatch(b))
+			}
+			topic.Partitions = append(topic.Partitions, partition)
+		}
+		asFetch.Topics = append(asFetch.Topics, topic)
+	}
+	topics, err := s.finish(s.update(asFetch, false))
+	resp := &kmsg.ShareAcknowledgeResponse{ErrorCode: code(err), ErrorMessage: message(err), AcquisitionLockTimeoutMillis: int32(s.lockDuration.Milliseconds())}
+	for _, t := range topics {
+		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition, ErrorCode: p.AcknowledgeErrorCode,
+				ErrorMessage: p.AcknowledgeErrorMessage, CurrentLeader: kmsg.ShareAcknowledgeResponseTopicPartitionCurrentLeader(p.CurrentLeader)})
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}

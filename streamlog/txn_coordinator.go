@@ -1,0 +1,185 @@
+package streamlog
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/streamlog/batch"
+)
+
+// MaxTxnTimeout is the longest timeout that a producer may choose for its transactions.
+const MaxTxnTimeout = time.Hour
+
+// How long an idle transactional id is kept: normally as long as in Kafka, and briefly when they approach their limit.
+const (
+	txnExpiry        = 7 * 24 * time.Hour
+	crowdedTxnExpiry = time.Hour
+)
+
+// InitProducer makes the caller the owner of a transactional id, fences the previous one and aborts its transaction.
+func (l *Log) InitProducer(ctx context.Context, by TxnProducer, timeout time.Duration) (ProducerEpoch, error) {
+	return l.changeTxn(ctx, by.Name, func(now int64) (*txn, error) {
+		return l.mu.txns.initialise(by, timeout.Milliseconds(), now, rand.Int64())
+	})
+}
+
+// AddToTxn begins a transaction unless one is open, and lets it write to some partitions.
+func (l *Log) AddToTxn(ctx context.Context, by TxnProducer, partitions []Partition) error {
+	_, err := l.changeTxn(ctx, by.Name, func(now int64) (*txn, error) {
+		var ids []partitionID
+		for _, name := range partitions {
+			_, p, err := l.mu.state.lookup(name)
+			if err != nil {
+				return nil, err
+			}
+			ids = append(ids, p.id)
+		}
+		return l.mu.txns.extend(by, true, ids, nil, now)
+	})
+	return err
+}
+
+// CommitOffsetsInTxn is like [Log.CommitOffsets], but the offsets take effect when the transaction commits.
+func (l *Log) CommitOffsetsInTxn(ctx context.Context, by TxnProducer, group string, offsets map[Partition]Offset, fence func() error) error {
+	_, err := l.changeTxn(ctx, by.Name, func(now int64) (*txn, error) {
+		change, err := l.mu.state.planOffsets(group, offsets, fence, false)
+		if err != nil {
+			return nil, err
+		}
+		return l.mu.txns.extend(by, by.Version2, nil, []offsetsChange{change}, now)
+	})
+	return err
+}
+
+// EndTxn commits or aborts a transaction, atomically in all its partitions. It returns the epoch for the next one.
+func (l *Log) EndTxn(ctx context.Context, by TxnProducer, outcome TxnState) (ProducerEpoch, error) {
+	return l.changeTxn(ctx, by.Name, func(now int64) (*txn, error) { return l.mu.txns.end(by, outcome, now, rand.Int64()) })
+}
+
+// changeTxn commits the command that decide returns, and returns the resulting owner of the id. A request without a command
+// waits too, because it may repeat one that is in flight.
+func (l *Log) changeTxn(ctx context.Context, name string, decide func(now int64) (*txn, error)) (ProducerEpoch, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for {
+		if err := l.awaitRoomLocked(ctx); err != nil {
+			return NoEpoch, err
+		}
+		blocker := l.blockerLocked(l.mu.txns.ongoing[name])
+		if blocker == nil {
+			break
+		} else if err := l.awaitLocked(ctx, blocker); err != nil {
+			return NoEpoch, err
+		}
+	}
+	c, err := decide(l.appendTimeLocked())
+	if err != nil {
+		return NoEpoch, err
+	}
+	l.queueTxnLocked(c)
+	owner := l.mu.txns.all[name].Status.Producer
+	return owner, l.awaitLocked(ctx, l.requestCommitLocked())
+}
+
+// blockerLocked returns a large commit of a job that keeps a transaction, which may be nil, from writing its markers.
+func (l *Log) blockerLocked(t *txn) *Commit {
+	for i := 0; t != nil && i < len(t.Partitions); i++ {
+		if st := l.mu.state.streams[t.Partitions[i].Stream]; st != nil && st.blocked {
+			return st.transaction
+		}
+	}
+	return nil
+}
+
+// queueTxnLocked queues a command, unless it is nil, with the markers of the transaction that it ends.
+func (l *Log) queueTxnLocked(c *txn) {
+	if c == nil {
+		return
+	}
+	if t := l.mu.txns.ongoing[c.Name]; t != nil && c.Status.State != TxnOngoing {
+		commit := c.Status.State == TxnCommitted
+		marker := batch.TransactionMarker(t.Status.Producer.ID, t.Status.Producer.Epoch, commit, c.Status.Since)
+		for _, id := range t.Partitions {
+			if p := l.mu.state.partition(id); p != nil {
+				op := p.nextAppend(marker, noTimestamp, c.Status.Since)
+				if op.kind = kindAbort; commit {
+					op.kind = kindCommit
+				}
+				l.enqueueLocked(policy{}, p, op, marker)
+			}
+		}
+	}
+	l.mu.txns.apply(c)
+	l.queueLocked(&command{Txn: c})
+	signal(l.txnChanged)
+}
+
+// joinTxnLocked verifies that a transactional batch belongs to an open transaction. It returns the command that must precede
+// the batch, or nil.
+func (l *Log) joinTxnLocked(by TxnProducer, p *partition, op appendOp) (*txn, error) {
+	by.ProducerEpoch = ProducerEpoch{op.producer.ID, op.producer.Epoch}
+	c, err := l.mu.txns.extend(by, by.Version2, []partitionID{p.id}, nil, l.appendTimeLocked())
+	if err == nil && l.mu.state.aborted >= l.o.testing.maxAborted {
+		err = fmt.Errorf("%w: it must first delete the records of %d aborted transactions", ErrUnavailable, l.mu.state.aborted)
+	}
+	return c, err
+}
+
+// runTxnTimeouts looks for expired transactions once a second, while any are open.
+func (l *Log) runTxnTimeouts(ctx context.Context) {
+	for open := true; ctx.Err() == nil; {
+		if !open {
+			select {
+			case <-l.txnChanged:
+			case <-ctx.Done():
+			}
+		}
+		select {
+		case <-time.After(time.Second):
+			open = l.abortExpired()
+		case <-ctx.Done():
+		}
+	}
+}
+
+// abortExpired reports whether any transactions remain open. It raises the epoch of those that it aborts, so that their
+// producers cannot commit the rest of their records.
+func (l *Log) abortExpired() (open bool) {
+	var names []string
+	l.inspect(func(*state) {
+		now := l.appendTimeLocked()
+		for name, t := range l.mu.txns.ongoing {
+			// A transaction seems to begin in the future if the clock of the previous leader was ahead.
+			t.Status.Since = min(t.Status.Since, now)
+			if now-t.Status.Since > t.Status.TimeoutMillis && l.blockerLocked(t) == nil && l.mu.pending.Size() < maxEntry {
+				c, _ := l.mu.txns.end(TxnProducer{name, t.Status.Producer, true}, TxnAborted, now, rand.Int64()) // its owner may always abort
+				l.queueTxnLocked(c)
+				names = append(names, name)
+			}
+		}
+		open = len(l.mu.txns.ongoing) > 0
+	})
+	if slices.Sort(names); names != nil {
+		l.o.Log.Warn("aborting transactions that have exceeded transaction.timeout.ms", "count", len(names), "first", names[0])
+	}
+	return open
+}
+
+// expireTxnIDs deletes the transactional ids that have been idle for long.
+func (l *Log) expireTxnIDs() {
+	now, _ := l.clock.read()
+	l.inspect(func(*state) {
+		cutoff := now - txnExpiry.Milliseconds()
+		if l.mu.txns.bytes > maxTxnBytes/4 {
+			cutoff = now - crowdedTxnExpiry.Milliseconds()
+		}
+		for name, t := range l.mu.txns.all {
+			if t.Status.State != TxnOngoing && t.Status.Since < cutoff && l.mu.pending.Size() < maxEntry {
+				l.queueTxnLocked(&txn{Name: name})
+			}
+		}
+	})
+}

@@ -1,0 +1,90 @@
+package streamlog
+
+import (
+	"maps"
+	"math"
+	"slices"
+)
+
+// Txns returns the status of each transactional id.
+func (l *Log) Txns() map[string]TxnStatus {
+	all := map[string]TxnStatus{}
+	l.inspect(func(s *state) {
+		for name, t := range s.txns.all {
+			all[name] = t.Status
+		}
+	})
+	return all
+}
+
+// Txn returns the status of a transactional id, which is zero if it is unknown, and the partitions of its open transaction,
+// grouped by stream.
+func (l *Log) Txn(name string) (status TxnStatus, partitions []Partition) {
+	l.inspect(func(s *state) {
+		if t := s.txns.all[name]; t != nil {
+			status = t.Status
+			for _, id := range t.Partitions {
+				if st := s.streams[id.Stream]; st != nil {
+					partitions = append(partitions, Partition{st.Name, id.Index})
+				}
+			}
+		}
+	})
+	return status, partitions
+}
+
+// PendingOffsets returns the partitions in which an undecided transaction has an offset of a group. The caller must read
+// the committed offsets afterwards.
+func (l *Log) PendingOffsets(group string) map[Partition]bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, pending := l.mu.state, map[Partition]bool{}
+	for _, t := range slices.AppendSeq(slices.Collect(maps.Values(s.txns.ongoing)), maps.Values(l.mu.txns.ongoing)) {
+		for _, c := range t.Offsets {
+			for i := 0; c.Group == group && i < len(c.Put); i++ {
+				if id := c.Put[i].Partition; s.partition(id) != nil {
+					pending[Partition{s.streams[id.Stream].Name, id.Index}] = true
+				}
+			}
+		}
+	}
+	return pending
+}
+
+// StableRange is like [Log.Range], but ends at the first record of an open transaction.
+func (l *Log) StableRange(of Partition) (Range, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, p, err := l.mu.state.lookup(of)
+	if err != nil {
+		return Range{}, err
+	}
+	return Range{p.Start, p.stable()}, nil
+}
+
+// ProducerStatus is what a partition knows about an idempotent producer.
+type ProducerStatus struct {
+	ProducerEpoch
+	LastSequence int32
+	// TxnStart is the first offset of its open transaction, or -1.
+	AppendTime, TxnStart int64
+}
+
+// Producers returns the producers of a partition, sorted by id.
+func (l *Log) Producers(of Partition) (all []ProducerStatus, _ error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, p, err := l.mu.state.lookup(of)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(p.Producers)) {
+		latest := p.Producers[id].latest()
+		s := ProducerStatus{ProducerEpoch{id, p.Producers[id].Epoch}, (latest.Sequence + latest.Count - 1) & math.MaxInt32, latest.AppendTime, -1}
+		if at := p.txns.openIndex(id); at >= 0 {
+			s.TxnStart = p.txns.Open[at].First
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}

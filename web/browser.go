@@ -49,6 +49,9 @@ func (c *call) token() string {
 	if text, given := strings.CutPrefix(c.r.Header.Get("Authorization"), "Bearer "); given {
 		return text
 	}
+	if _, password, given := c.r.BasicAuth(); given && c.route.registry {
+		return password
+	}
 	if others := c.otherLogins(); len(others) > 0 && !c.hasLogin() {
 		return others[0].Value
 	}

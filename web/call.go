@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/web/token"
 )
 
@@ -46,6 +47,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
 	if s.serveBrowser(w, r) {
+		return
+	}
+	if strings.HasPrefix(r.URL.Path+"/", streams.SchemaRegistryPath+"/") && s.backend != nil {
+		s.serve(registryRoute(r), w, r)
 		return
 	}
 	// The mux would clean the path and redirect; nobody who means well needs that.
@@ -131,7 +136,7 @@ func (c *call) do() (any, error) {
 	if err := c.admit(); err != nil {
 		return nil, err
 	}
-	if err := c.parseQuery(); err != nil {
+	if err := c.parseQuery(); err != nil && !c.route.registry {
 		return nil, err
 	}
 	if forwarded, err := c.forward(); forwarded || err != nil {
@@ -231,6 +236,10 @@ func (c *call) refuse(err error) {
 	}
 	if e.Code == api.CodeTooMany || e.Code == api.CodeUnavailable || e.Code == api.CodeNoLeader {
 		c.w.Header().Set("Retry-After", "1")
+	}
+	if c.route.registry {
+		writeRegistry(c.w, e.Code.Status(), registryError{e.Code.Status(), e.Error()})
+		return
 	}
 	writeError(c.w, e)
 }

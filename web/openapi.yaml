@@ -1089,6 +1089,22 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default:
           $ref: "#/components/responses/Error"
+  /v1/streams/{stream}/mirror:
+    post:
+      operationId: mirrorBatches
+      summary: "Append record batches with their own offsets to a mirror stream"
+      description: "Requires a token with the role submit, or with the grant produce."
+      parameters:
+        - {name: stream, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default:
+          $ref: "#/components/responses/Error"
   /v1/stream-status:
     get:
       operationId: getStreamStatus
@@ -2695,6 +2711,20 @@ components:
           type: array
           items: {$ref: "#/components/schemas/StateGet"}
       required: [get]
+    StreamExport:
+      description: "Export is the progress of a stream's Iceberg table."
+      type: object
+      properties:
+        lag:
+          description: "Lag is the number of offsets that the table does not cover yet."
+          type: integer
+        error:
+          description: "Error is the reason why the latest attempt has failed, if it has."
+          type: string
+        diverged:
+          description: "Diverged reports that the log no longer continues the table."
+          type: boolean
+      required: [lag]
     StreamFetch:
       description: "Fetch is a request to read records."
       type: object
@@ -2817,6 +2847,9 @@ components:
           description: "Sinks has the sinks of the jobs that have written to the stream. Lists omit it."
           type: array
           items: {$ref: "#/components/schemas/StreamSink"}
+        export:
+          description: "Export is set if the stream is exported to an Iceberg table. Lists omit it."
+          $ref: "#/components/schemas/StreamExport"
       required: [name, id, partitions, records, bytes, config]
     StreamList:
       description: "List is a page of streams, sorted by name."
@@ -2908,6 +2941,9 @@ components:
           description: "End is the offset that the next record will get."
           type: integer
         bytes:
+          type: integer
+        unstable:
+          description: "Unstable is the number of offsets from the first record of an open transaction on. They cannot be read yet."
           type: integer
       required: [partition, start, end, bytes]
     StreamRead:

@@ -39,6 +39,8 @@ type route struct {
 	lookup bool
 	// unmetered exempts a caller who has the grant from the limit on the rate of requests.
 	unmetered bool
+	// registry marks the routes of the schema registry, which has its own parameters and its own form of errors.
+	registry bool
 	// limit is how long it may take; 0 is the usual time.
 	limit  time.Duration
 	handle func(*Server, *call) (any, error)

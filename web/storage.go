@@ -31,6 +31,7 @@ type Streams interface {
 	Version(ctx context.Context, name string, r streams.VersionRequest) (streams.Version, error)
 	Read(ctx context.Context, dst []byte, name string, r streams.Read) ([]byte, error)
 	Commit(ctx context.Context, writes []streams.Write, frames io.Reader) error
+	Mirror(ctx context.Context, name string, m streams.Mirror, frames io.Reader, size int64) error
 	Status(ctx context.Context) (streams.Status, error)
 	// Confirm returns nil if the server has everything that was acknowledged before the call.
 	Confirm(ctx context.Context) error
@@ -81,6 +82,8 @@ var storageRoutes = []route{
 		request: streams.Read{}, raw: "application/octet-stream", handle: stored(readBatches)},
 	{method: "POST", path: "/v1/streams/{stream}/commit", id: "commitBatches", summary: "Append record batches to this and other streams atomically, with commit markers",
 		role: token.Submit, grant: "produce", local: true, records: true, unmetered: true, upload: true, limit: commitLimit, response: api.Done{}, handle: stored(commitBatches)},
+	{method: "POST", path: "/v1/streams/{stream}/mirror", id: "mirrorBatches", summary: "Append record batches with their own offsets to a mirror stream",
+		role: token.Submit, grant: "produce", local: true, records: true, unmetered: true, upload: true, limit: time.Minute, response: api.Done{}, handle: stored(mirrorBatches)},
 	{method: "GET", path: "/v1/stream-status", id: "getStreamStatus", summary: "Get the leader of the streams and the state of their replicas", role: token.Read, local: true,
 		response: streams.Status{}, handle: stored(func(s Streams, c *call) (any, error) { return s.Status(c.ctx) })},
 

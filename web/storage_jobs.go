@@ -25,6 +25,8 @@ const (
 	maxWrites = 256 << 10
 	// maxRead is the size of a read request, which may name every partition.
 	maxRead = 8 << 20
+	// maxMirror is the size of a request of a mirror. It has room for a batch of the maximum size.
+	maxMirror = 24 << 20
 )
 
 var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -90,4 +92,21 @@ func commitBatches(s Streams, c *call) (any, error) {
 	}
 	c.detail = "streams " + strings.Join(names, ", ")
 	return api.Done{Message: "committed"}, s.Commit(c.ctx, writes, body)
+}
+
+func mirrorBatches(s Streams, c *call) (any, error) {
+	if c.r.ContentLength < 0 || c.r.ContentLength > maxMirror {
+		return nil, api.Errorf(api.CodeTooLarge, "the request must declare its length, of at most %d bytes", maxMirror)
+	}
+	if err := c.await(c.server.largeCommits); err != nil {
+		return nil, err
+	}
+	defer c.server.largeCommits.free()
+	var request streams.Mirror
+	body := bufio.NewReaderSize(c.r.Body, maxWrites)
+	line, err := body.ReadSlice('\n')
+	if err != nil || json.Unmarshal(line, &request) != nil {
+		return nil, invalid("the body must begin with a line of at most %d bytes that has a JSON object", maxWrites)
+	}
+	return api.Done{Message: "appended"}, s.Mirror(c.ctx, c.about, request, body, c.r.ContentLength-int64(len(line)))
 }

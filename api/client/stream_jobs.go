@@ -41,6 +41,21 @@ func (c *Client) ReadBatches(ctx context.Context, name string, read streams.Read
 	return frames, err
 }
 
+// MirrorBatches appends frames to a mirror stream atomically; see [streams.Mirror]. After a timeout or a lost
+// connection, the end offsets reveal the outcome.
+func (c *Client) MirrorBatches(ctx context.Context, name string, m streams.Mirror, frames []byte) error {
+	line, err := json.Marshal(m)
+	if err != nil {
+		return fmt.Errorf("client: %w", err)
+	}
+	line = append(line, '\n')
+	r := request{method: http.MethodPost, path: streamPath(name, "/mirror"), kind: "application/octet-stream", size: int64(len(line) + len(frames))}
+	r.body = func() (io.ReadCloser, error) {
+		return io.NopCloser(io.MultiReader(bytes.NewReader(line), bytes.NewReader(frames))), nil
+	}
+	return c.call(ctx, r, nil, new(api.Done))
+}
+
 // CommitBatches executes writes atomically; see [streams.Write]. frames is called for each attempt. After a timeout or
 // a lost connection, the markers reveal the outcome. Jobs use package connector/stream instead.
 func (c *Client) CommitBatches(ctx context.Context, writes []streams.Write, frames func() io.ReadCloser) error {

@@ -47,7 +47,11 @@ func (s avroSchema) named(all, some []table.Column) []table.Column {
 }
 
 func (s avroSchema) decoder(reader schema, all, read []table.Column) (decodeFunc, error) {
-	d := s.Resolve(cmp.Or[schema](reader, s).(avroSchema).Schema, s.named(all, read))
+	own := cmp.Or[schema](reader, s).(avroSchema).Schema
+	if !s.Resolve(own, s.named(all, all)).Matches() {
+		return rejectUnrelated(s.Columns()), nil
+	}
+	d := s.Resolve(own, s.named(all, read))
 	return func(data []byte, into []table.Vector, row int) error {
 		rest, err := d.Decode(data, into, row)
 		if err == nil && len(rest) > 0 {

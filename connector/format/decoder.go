@@ -54,7 +54,7 @@ func (m *Mapping) NewDecoder(ctx context.Context, columns []string) (_ *Decoder,
 			return nil, fmt.Errorf("the table has no column %q", name)
 		}
 		d.columns = append(d.columns, m.schema.Columns[i])
-		if check := jsonrow.CheckNested(d.columns[target].Type); check != nil && m.layout.CheckNested && m.layout.Metadata[d.columns[target].Name] == "" {
+		if check := jsonrow.CheckNested(d.columns[target].Type); check != nil && m.checkNested && m.layout.Metadata[d.columns[target].Name] == "" {
 			d.steps = append(d.steps, columnStep{target, func(_ *Decoder, v *table.Vector, row int) error { return check(v, row) }})
 		}
 		switch inKey, inValue := slices.Index(m.key.columns, i), slices.Index(m.value.columns, i); {

@@ -20,21 +20,24 @@ type Layout struct {
 	Metadata map[string]string
 	// Precisions has the declared fractional digits of times and timestamps, by paths in lower case such as "order.at".
 	Precisions map[string]int
-	// CheckNested makes a message bad if a value within a row, map or array does not have its declared type.
-	CheckNested bool
 	// Topic is the default prefix of the subjects in a schema registry.
 	Topic string
+	// Sample, if set, is a value of the format protobuf-confluent, whose message [Mapping.Describe] then describes.
+	Sample []byte
+	// Registry, if set, returns the schema registry to use if no option names one.
+	Registry func() (connector.Registry, error)
 }
 
 // Mapping assigns the columns of a table to the keys, values and metadata of messages. It is safe for concurrent use.
 type Mapping struct {
-	layout     Layout
-	schema     table.Schema
-	key, value part
-	envelope   envelope // replaces the codec of the values in a changelog
-	keyPrefix  string
-	keyFields  []string
-	exceptKey  bool
+	layout      Layout
+	schema      table.Schema
+	key, value  part
+	envelope    envelope // replaces the codec of the values in a changelog
+	keyPrefix   string
+	keyFields   []string
+	exceptKey   bool
+	checkNested bool
 }
 
 // part is the key or the value of a message.
@@ -47,7 +50,7 @@ type part struct {
 
 // Open reads the options of a definition that concern formats. It does not contact a schema registry.
 func Open(d *connector.Definition, l Layout) (*Mapping, error) {
-	m := &Mapping{layout: l, schema: d.Schema}
+	m := &Mapping{layout: l, schema: d.Schema, checkNested: d.CheckNested}
 	if err := cmp.Or(m.openFormats(d), m.readKeyOptions(d)); err != nil {
 		return nil, err
 	}

@@ -30,19 +30,44 @@ func protobufLanguage(o *options) language {
 			}
 			return files(path)
 		})
-		return &protobufSchema{f, name, o.format != "protobuf"}, err
+		return &protobufSchema{f, name, o.name("message"), o.format != "protobuf", o.layout.Sample}, err
 	}, protorow.Derive}
 }
 
 type protobufSchema struct {
-	file *protorow.File
-	name string // of the table's message, or "" for the first
+	file   *protorow.File
+	name   string // of the table's message, rootMessage, or "" for the first
+	option string // that has the name
 	// indexed indicates that each value begins with the indexes of its message in the file.
 	indexed bool
+	sample  []byte // see [Layout.Sample]
+}
+
+// rootMessage selects the only message of a file that is not a part of another.
+const rootMessage = "*"
+
+const maxMessageNesting = 100
+
+// resolvedName returns the name of the table's message.
+func (s *protobufSchema) resolvedName() (string, error) {
+	if s.name != rootMessage {
+		return s.name, nil
+	}
+	roots := s.file.Roots()
+	if len(roots) != 1 {
+		return "", fmt.Errorf("the Protobuf schema has the independent messages %q; select one in CREATE TABLE … WITH (…, '%s' = 'name')", roots, s.option)
+	}
+	return roots[0], nil
 }
 
 func (s *protobufSchema) message() (m *protorow.Message, path []int, err error) {
-	if path, err = s.file.Path(s.name); err == nil {
+	name, err := s.resolvedName()
+	if err == nil && s.indexed && hasSchemaID(s.sample) {
+		path, _, err = new(sr.ConfluentHeader).DecodeIndex(s.sample[headerSize:], maxMessageNesting)
+	} else if err == nil {
+		path, err = s.file.Path(name)
+	}
+	if err == nil {
 		m, err = s.file.Message(path)
 	}
 	return m, path, err
@@ -86,8 +111,7 @@ func (s *protobufSchema) decoder(reader schema, all, read []table.Column) (decod
 
 // indexedMessage returns the message that the indexes at the start of a value select.
 func (s *protobufSchema) indexedMessage(data []byte, all []table.Column) (m *protorow.Message, rest []byte, err error) {
-	const maxNesting = 100
-	path, rest, err := new(sr.ConfluentHeader).DecodeIndex(data, maxNesting)
+	path, rest, err := new(sr.ConfluentHeader).DecodeIndex(data, maxMessageNesting)
 	if err != nil {
 		return nil, nil, fmt.Errorf("its Protobuf message indexes are not valid: %w", err)
 	}

@@ -116,6 +116,9 @@ func (c *registeredCodec) describe(ctx context.Context, pin map[string]string) (
 	if c.id == 0 {
 		pin[c.idOption] = strconv.Itoa(id)
 	}
+	if p, ok := s.(*protobufSchema); ok && p.name == rootMessage {
+		pin[p.option], _ = p.resolvedName() // The columns report its error.
+	}
 	return s.columns()
 }
 

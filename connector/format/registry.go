@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/keystore"
 	"github.com/weirflow/weir/flow"
 )
@@ -39,9 +40,13 @@ func openRegistry(o *options) *registry {
 	secure, err := keystore.Config(func(option string) (string, string) { return o.name(option), o.get(option) })
 	o.err = cmp.Or(o.err, err)
 	// Requests are rare, and nothing closes the client, so it keeps no connections.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}
-	settings := []sr.ClientOpt{sr.HTTPClient(&http.Client{Transport: transport, Timeout: requestTimeout}), sr.UserAgent("weir"),
-		sr.URLs(strings.Fields(strings.ReplaceAll(address(o), ",", " "))...)}
+	at := connector.Registry{URLs: strings.Fields(strings.ReplaceAll(address(o), ",", " ")),
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}}
+	if len(at.URLs) == 0 && o.layout.Registry != nil {
+		at, err = o.layout.Registry()
+		o.err, r.urlOption, r.loginOption = cmp.Or(o.err, err), "address", "credentials"
+	}
+	settings := []sr.ClientOpt{sr.HTTPClient(&http.Client{Transport: at.Transport, Timeout: requestTimeout}), sr.UserAgent("weir"), sr.URLs(at.URLs...)}
 	o.oneOf("basic-auth.credentials-source", "USER_INFO", "URL")
 	o.oneOf("bearer-auth.credentials-source", "STATIC_TOKEN")
 	if user, password, ok := strings.Cut(o.get("basic-auth.user-info"), ":"); ok {
@@ -52,7 +57,7 @@ func openRegistry(o *options) *registry {
 	if token := o.get("bearer-auth.token"); token != "" {
 		settings = append(settings, sr.BearerToken(token))
 	}
-	if r.client, err = sr.NewClient(settings...); err != nil || address(o) == "" {
+	if r.client, err = sr.NewClient(settings...); err != nil || len(at.URLs) == 0 {
 		o.fail("url", "must be set to the address of the schema registry, such as 'http://localhost:8081'")
 	}
 	return r

@@ -92,6 +92,12 @@ func (c *fixedCodec) encoder(all []table.Column) (encodeFunc, error) {
 	return checkedEncoder(s, all)
 }
 
+// rejectUnrelated returns the decoder of a schema that has none of a table's columns, which would give rows of NULLs.
+func rejectUnrelated(fields []table.Column) decodeFunc {
+	err := fmt.Errorf("its schema has the fields %.40q, none of which is a column; declare these columns", names(fields[:min(len(fields), 20)]))
+	return func([]byte, []table.Vector, int) error { return err }
+}
+
 // checkedEncoder returns an encoder that leaves out no column and no nested field.
 func checkedEncoder(s schema, all []table.Column) (encodeFunc, error) {
 	if err := checkFields(s, all); err != nil {

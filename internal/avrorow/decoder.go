@@ -67,6 +67,9 @@ func (s *Schema) Resolve(reader *Schema, columns []table.Column) *Decoder {
 	return d
 }
 
+// Matches reports whether any column has a field in the writer's schema.
+func (d *Decoder) Matches() bool { return len(d.missing) < len(d.columns) }
+
 // asRecord returns the root, within a record of one field unless it is a record.
 func (s *Schema) asRecord() *node {
 	if s.isRecord() {

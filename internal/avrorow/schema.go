@@ -68,17 +68,11 @@ const maxWeight = 100_000
 
 // Parse compiles a schema. references are the schemas whose named types it uses, each after those that it needs itself.
 func Parse(text string, references ...string) (*Schema, error) {
-	var root *node
-	var known avro.SchemaCache
-	for _, r := range references {
-		if _, err := known.Parse(r, avro.WithLaxNames(nil)); err != nil {
-			return nil, fmt.Errorf("a referenced Avro schema is not valid: %w", err)
-		}
+	s, err := ParseLibrary(text, references...)
+	if err != nil {
+		return nil, err
 	}
-	s, err := known.Parse(text, avro.WithLaxNames(nil))
-	if err == nil {
-		root, err = names{}.compile(s.Root(), "")
-	}
+	root, err := names{}.compile(s.Root(), "")
 	if err != nil {
 		return nil, fmt.Errorf("the Avro schema is not valid: %w", err)
 	}

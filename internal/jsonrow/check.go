@@ -23,6 +23,20 @@ func CheckNested(t table.Type) func(v *table.Vector, row int) error {
 	}
 }
 
+// CheckNested makes the decoder apply [CheckNested] to its columns.
+func (d *Decoder) CheckNested() {
+	for i, f := range d.fields {
+		if check := CheckNested(f.Type); check != nil {
+			d.fields[i].set = func(v *table.Vector, row int, value []byte) error {
+				if err := f.set(v, row, value); err != nil {
+					return err
+				}
+				return check(v, row)
+			}
+		}
+	}
+}
+
 // checker returns the check of a JSON value, which may be nil. asText is true where SQL casts the text of a value.
 func checker(t table.Type, asText bool) func(value []byte) error {
 	var each func(value []byte) (valid bool)
@@ -37,7 +51,9 @@ func checker(t table.Type, asText bool) func(value []byte) error {
 		each = func(value []byte) bool {
 			valid := members.Find(value, values)
 			for i := 0; i < len(fields) && valid && err == nil; i++ {
-				err = fields[i](values[i])
+				if err = fields[i](values[i]); err != nil {
+					err = fmt.Errorf("field %q: %w", t.Shape.Fields[i].Name, err)
+				}
 			}
 			return valid
 		}

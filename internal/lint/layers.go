@@ -17,8 +17,8 @@ var layers = [][]string{
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
 		"internal/extsort"},
 	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/avrorow", "internal/protorow"},
-	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web"},
-	{"internal/node", "internal/sqlprint"},
+	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web", "internal/schemaregistry"},
+	{"internal/node", "internal/sqlprint", "internal/streamexport", "internal/mirror"},
 	{"agent"},
 	{"sdk/run", "sdk/sql", "sdk/sdktest", "internal/localcluster", "internal/testkit"},
 	{"cmd", "examples", "bench", "docs", "internal/systemtest", "scripts/release"},
@@ -58,7 +58,8 @@ var sqlLayers = [][]string{
 }
 
 // inTests is what the tests of a folder may import in addition.
-var inTests = map[string][]string{"sql/session": {"internal/node", "internal/sqlprint"}} // a runner and a printer
+var inTests = map[string][]string{"sql/session": {"internal/node", "internal/sqlprint"}, // a runner and a printer
+	"internal/streamexport": {"internal/node"}}
 
 // forTests are the members that any test file may import: they exist for that.
 var forTests = []string{"internal/testkit", "internal/localcluster", "bench/text"}

@@ -57,6 +57,9 @@ func Parse(text string, imports func(path string) string) (*File, error) {
 	return &File{files[0]}, nil
 }
 
+// Descriptor returns the compiled form of the file.
+func (f *File) Descriptor() protoreflect.FileDescriptor { return f.descriptor }
+
 // setJSONNames fills in the names that Python's generated descriptors omit, and that protocompile requires to be distinct.
 func setJSONNames(all []*descriptorpb.DescriptorProto) {
 	for _, m := range all {
@@ -89,6 +92,31 @@ func (f *File) Path(name string) ([]int, error) {
 		return path, nil
 	}
 	return nil, fmt.Errorf("the Protobuf schema has no message %q: its messages are %q", name[1:], known)
+}
+
+// Roots returns the names of the top-level messages that no other message of the file has as a field.
+func (f *File) Roots() (names []string) {
+	top, used := f.descriptor.Messages(), map[protoreflect.FullName]bool{}
+	var visit func(m, within protoreflect.MessageDescriptor)
+	visit = func(m, within protoreflect.MessageDescriptor) {
+		for i := range m.Fields().Len() {
+			if inner := m.Fields().Get(i).Message(); inner != nil && inner != within {
+				used[inner.FullName()] = true
+			}
+		}
+		for i := range m.Messages().Len() {
+			visit(m.Messages().Get(i), within)
+		}
+	}
+	for i := range top.Len() {
+		visit(top.Get(i), top.Get(i))
+	}
+	for i := range top.Len() {
+		if name := top.Get(i).FullName(); !used[name] {
+			names = append(names, string(name))
+		}
+	}
+	return names
 }
 
 // Message returns the message at a path, which must not be empty.

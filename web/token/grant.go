@@ -11,14 +11,14 @@ import (
 type Grant string
 
 // leastRole gives, for each action, the role that may apply it to every stream or group.
-var leastRole = map[string]Role{"consume": Data, "group": Data, "produce": Submit, "create": Submit, "manage": Admin}
+var leastRole = map[string]Role{"consume": Data, "group": Data, "produce": Submit, "transaction": Submit, "create": Submit, "manage": Admin}
 
 // ParseGrant validates a grant.
 func ParseGrant(text string) (Grant, error) {
 	action, name, _ := strings.Cut(text, ":")
 	if leastRole[action] == "" || name == "" || strings.Contains(strings.TrimSuffix(name, "*"), "*") {
 		return "", fmt.Errorf("token: %q is not a grant: write ACTION:NAME or ACTION:PREFIX*, "+
-			"where the action is consume, produce, create, manage or group", text)
+			"where the action is consume, produce, create, manage, group or transaction", text)
 	}
 	return Grant(text), nil
 }

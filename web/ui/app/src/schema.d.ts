@@ -1247,6 +1247,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/streams/{stream}/mirror": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append record batches with their own offsets to a mirror stream
+         * @description Requires a token with the role submit, or with the grant produce.
+         */
+        post: operations["mirrorBatches"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/stream-status": {
         parameters: {
             query?: never;
@@ -2266,6 +2286,15 @@ export interface components {
             at?: string;
             get: components["schemas"]["StateGet"][];
         };
+        /** @description Export is the progress of a stream's Iceberg table. */
+        StreamExport: {
+            /** @description Lag is the number of offsets that the table does not cover yet. */
+            lag: number;
+            /** @description Error is the reason why the latest attempt has failed, if it has. */
+            error?: string;
+            /** @description Diverged reports that the log no longer continues the table. */
+            diverged?: boolean;
+        };
         /** @description Fetch is a request to read records. */
         StreamFetch: {
             /** @description ID is the ID of the stream. If it is set, the request fails for a later stream with the same name. */
@@ -2336,6 +2365,8 @@ export interface components {
             ranges?: components["schemas"]["StreamRange"][];
             /** @description Sinks has the sinks of the jobs that have written to the stream. Lists omit it. */
             sinks?: components["schemas"]["StreamSink"][];
+            /** @description Export is set if the stream is exported to an Iceberg table. Lists omit it. */
+            export?: components["schemas"]["StreamExport"];
         };
         /** @description List is a page of streams, sorted by name. */
         StreamList: {
@@ -2388,6 +2419,8 @@ export interface components {
             /** @description End is the offset that the next record will get. */
             end: number;
             bytes: number;
+            /** @description Unstable is the number of offsets from the first record of an open transaction on. They cannot be read yet. */
+            unstable?: number;
         };
         /** @description Read requests record batches. The response has a frame for each split that has records, with the split's index. The first and last batches may exceed the split. An empty frame means that the response had no room for the records. */
         StreamRead: {
@@ -4618,6 +4651,33 @@ export interface operations {
         };
     };
     commitBatches: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    mirrorBatches: {
         parameters: {
             query?: never;
             header?: never;

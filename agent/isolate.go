@@ -28,6 +28,14 @@ func (a *Agent) credentials() (map[string]string, error) {
 	return all, nil
 }
 
+func (a *Agent) sqlPolicy(credentials map[string]string) *confine.Policy {
+	policy := &confine.Policy{Allow: a.o.Config.SQLLocations(), Protect: []string{a.o.Config.DataDir}}
+	for _, path := range credentials {
+		policy.Protect = append(policy.Protect, path, path+".new") // the name under which a replacement is written
+	}
+	return policy
+}
+
 // isolate sets the options that keep executors away from the agent's files: the locations that SQL may access, and
 // the user that executors run as.
 func (a *Agent) isolate(o *executor.Options) error {
@@ -36,11 +44,7 @@ func (a *Agent) isolate(o *executor.Options) error {
 	if err != nil {
 		return err
 	}
-	policy := confine.Policy{Allow: c.SQLLocations(), Protect: []string{c.DataDir}}
-	for _, path := range credentials {
-		policy.Protect = append(policy.Protect, path, path+".new") // the name under which a replacement is written
-	}
-	encoded, err := json.Marshal(&policy)
+	encoded, err := json.Marshal(a.sqlPolicy(credentials))
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,8 @@ import (
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/cluster/gossip"
+	"github.com/weirflow/weir/internal/schemaregistry"
+	"github.com/weirflow/weir/internal/streamexport"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/bucketstore"
 	"github.com/weirflow/weir/streamlog/journal"
@@ -62,7 +64,14 @@ type streams struct {
 
 type openStreams struct {
 	service.Service
-	server *kafka.Server
+	*schemaregistry.Registry
+	server   *kafka.Server
+	exporter *streamexport.Exporter
+}
+
+func (o *openStreams) close() error {
+	o.exporter.Close()
+	return o.Log.Close()
 }
 
 func (a *Agent) openStreams() (err error) {
@@ -91,7 +100,7 @@ func (a *Agent) openStreams() (err error) {
 	}
 	open, err := s.openLog(s.options, nil)
 	if err == nil {
-		a.onClose(open.Log.Close)
+		a.onClose(open.close)
 	}
 	return err
 }
@@ -117,7 +126,7 @@ func (s *streams) configureLog() (err error) {
 	a, c := s.agent, s.config
 	s.options = streamlog.Options{
 		Dir: a.dir(localStreamsDir), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
-		Now: a.o.Host.Wall, Log: a.log,
+		CheckLocation: a.checkExportLocation, Now: a.o.Host.Wall, Log: a.log,
 	}
 	if c.Bucket == "" {
 		return nil
@@ -154,13 +163,18 @@ func (s *streams) openLog(o streamlog.Options, replicas *replica.Store) (*openSt
 	if err != nil {
 		return nil, err
 	}
+	registry, err := schemaregistry.Open(log)
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
 	server, err := kafka.NewServer(log, s.kafka)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen.kafka: %w", err), log.Close())
 	}
-	open := &openStreams{server: server, Service: service.Service{
+	exporter := streamexport.Start(log, registry, s.agent.log)
+	open := &openStreams{server: server, exporter: exporter, Registry: registry, Service: service.Service{
 		Log: log, Coordinator: server, Partitions: s.kafka.Partitions, Storage: s.config.Storage, Leader: s.agent.node.Name, Replicas: replicas,
-		Misconfigured: s.misconfigured,
+		Misconfigured: s.misconfigured, ExportError: exporter.Failure,
 	}}
 	s.open.Store(open)
 	return open, nil

@@ -83,7 +83,7 @@ func (s *streams) leadEpoch(ctx context.Context, unclean bool) (served bool, err
 	s.problem.Store(nil)
 	s.router.Lead(ctx, open.server)
 	s.open.Store(nil)
-	return true, errors.Join(context.Cause(ctx), open.Log.Close())
+	return true, errors.Join(context.Cause(ctx), open.close())
 }
 
 func (s *streams) openReplicas(ctx context.Context, resign context.CancelCauseFunc, unclean bool) (*replica.Store, error) {

@@ -14,6 +14,9 @@ var (
 	streamsDisk            = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
 	streamsBucket          = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
 	streamsOffloadFails    = agentDesc("streams_offload_failing", "1 if the latest attempt to move files to the bucket, or to delete them from it, has failed; otherwise 0.")
+	streamsCompactionFails = agentDesc("streams_compaction_failing", "1 if the latest run of compaction has failed; otherwise 0.")
+	streamsOpenTxns        = agentDesc("streams_open_transactions", "Transactions of Kafka producers that have neither committed nor aborted.")
+	streamsUndeliverable   = agentDesc("streams_undeliverable_records_total", "Records that share groups have given up at their delivery limit.")
 	streamsRejecting       = agentDesc("streams_rejecting", "1 while stream storage rejects records, because of its quota or a full or failing disk; otherwise 0.")
 	streamsCorrupt         = agentDesc("streams_corrupt_files", "Files of stream storage that are known to be corrupt or missing.")
 	streamsCommits         = agentDesc("streams_commits_total", "Group commits of the stream journal. Each is one write and one sync.")
@@ -22,6 +25,8 @@ var (
 	streamsConnections     = agentDesc("streams_connections", "Open connections of Kafka clients.")
 	streamRecords          = agentDesc("stream_records_total", "Records appended to the stream since it was created.", "stream")
 	streamBytes            = agentDesc("stream_bytes", "Approximate size of the records that the stream retains.", "stream")
+	streamExportLag        = agentDesc("stream_export_lag_records", "Offsets of the stream that its Iceberg table does not cover yet.", "stream")
+	streamExportFails      = agentDesc("stream_export_failing", "1 if the latest attempt to export the stream to its Iceberg table has failed; otherwise 0.", "stream")
 	streamLag              = agentDesc("stream_group_lag_records", "Retained records after a consumer group's committed offsets, in the partitions that have one.", "stream", "group")
 )
 
@@ -31,7 +36,8 @@ type streamCollector struct{ *streams }
 // Describe lists the families.
 func (streamCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{streamsServing, streamsUnderReplicated, streamsDisk, streamsBucket, streamsOffloadFails, streamsRejecting, streamsCorrupt, streamsCommits, streamsCommitTime,
-		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag} {
+		streamsWritten, streamsConnections, streamRecords, streamBytes, streamLag, streamsCompactionFails, streamsOpenTxns, streamsUndeliverable,
+		streamExportLag, streamExportFails} {
 		to <- d
 	}
 }
@@ -68,6 +74,9 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(streamsDisk, stats.DiskBytes)
 	gauge(streamsBucket, stats.BucketBytes)
 	gauge(streamsOffloadFails, failing(stats.BucketFailure))
+	gauge(streamsCompactionFails, failing(stats.CompactionFailure))
+	gauge(streamsOpenTxns, int64(stats.OpenTxns))
+	counter(streamsUndeliverable, float64(open.server.Exhausted()))
 	gauge(streamsRejecting, failing(stats.Rejecting))
 	gauge(streamsCorrupt, int64(stats.CorruptFiles))
 	gauge(streamsConnections, connections)
@@ -84,10 +93,17 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 		}
 		counter(streamRecords, float64(records), st.Name)
 		gauge(streamBytes, bytes, st.Name)
+		if st.Config[streamlog.IcebergLocation] != "" {
+			gauge(streamExportLag, open.Log.ExportLag(st), st.Name)
+			gauge(streamExportFails, failing(open.exporter.Failure(st)), st.Name)
+		}
 	}
 	lags := map[[2]string]int64{}
-	for _, group := range open.Log.Groups() {
+	for _, group := range open.server.Groups() {
 		label := strings.ToValidUTF8(group, "\uFFFD") // as Prometheus requires
+		for p, progress := range open.server.ShareProgress(group) {
+			lags[[2]string{p.Stream, label}] += progress.Lag
+		}
 		for p, committed := range open.Log.Offsets(group) {
 			offsets, _ := open.Log.Range(p)
 			lags[[2]string{p.Stream, label}] += offsets.Lag(committed.Offset)

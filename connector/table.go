@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,7 +44,59 @@ type Driver struct {
 	// Topic is set by a connector whose messages have positions, timestamps and headers, which metadata columns require.
 	// It returns the name of a table's topic, or "" if the table has several.
 	Topic func(d *Definition) string
+	// Registry, if set, returns the schema registry of a table whose format names none.
+	Registry func(d *Definition) (Registry, error)
+	// Lookup, if set, finds a table that no statement has defined. It returns the options of the table, with a connector
+	// and a format that has a schema, or nil if there is no such table. For a [Driver.Upsert] connector, the key of the
+	// message is the primary key.
+	Lookup func(ctx context.Context, name string) (options map[string]string, err error)
+	// Archive, if set, returns the archive that replaces Read for a table, or nil.
+	Archive func(ctx context.Context, d *Definition) (*Archive, error)
+	// OpenArchive is set by the connector that reads archives. undecoded reports that the archive may have rows with a
+	// [ValueColumn].
+	OpenArchive func(ctx context.Context, a *Archive, columns []table.Column) (t TableProvider, undecoded bool, err error)
 }
+
+// Registry says how to reach a schema registry with Confluent's API.
+type Registry struct {
+	URLs      []string
+	Transport http.RoundTripper
+}
+
+// Archive is an Iceberg table that has the older messages of a topic as rows.
+type Archive struct {
+	// Location is the directory of the table, or "" if the topic has none at present. Source identifies the topic.
+	Location, Source string
+	// After returns the messages that follow a version of the table.
+	After func(read table.Version) operator.Source[Message]
+}
+
+// OffsetsOf parses the position at which an archive ends.
+func OffsetsOf(p table.Position) (map[int32]int64, error) {
+	offsets := map[int32]int64{}
+	for partition, offset := range p {
+		i, err := strconv.ParseInt(partition, 10, 32)
+		if err == nil {
+			offsets[int32(i)], err = strconv.ParseInt(offset, 10, 64)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the table records an invalid partition or offset: %w", err)
+		}
+	}
+	return offsets, nil
+}
+
+// The columns of an [Archive] besides those of the messages' schema. A message that was not decoded has its value, and
+// the reason if the topic has a schema.
+const (
+	KeyColumn       = "_key"
+	PartitionColumn = "_partition"
+	OffsetColumn    = "_offset"
+	TimestampColumn = "_timestamp"
+	HeadersColumn   = "_headers"
+	ValueColumn     = "_value"
+	ErrorColumn     = "_error"
+)
 
 // Table is a readable table whose columns are known only at run time. See also [TableProvider].
 type Table interface {
@@ -94,6 +147,8 @@ type Definition struct {
 	Schema table.Schema
 	// Headers indicates that a column needs the headers of the messages.
 	Headers bool
+	// CheckNested makes a record bad if a value within a row, map or array does not have its declared type.
+	CheckNested bool
 
 	options map[string]string
 	asked   map[string]bool
@@ -183,12 +238,18 @@ func (d *Definition) Ignored() []*OptionError { return d.ignored }
 // Unknown returns an error if the definition has an option that no caller has looked up.
 func (d *Definition) Unknown() error {
 	for _, name := range slices.Sorted(maps.Keys(d.options)) {
-		if !d.asked[name] {
+		if remedy := jobSettings[name]; remedy != "" && !d.asked[name] {
+			return &OptionError{Option: name, Reason: "applies to the whole job in Weir; remove it, and use SET '" + remedy + "'"}
+		} else if !d.asked[name] {
 			return &OptionError{Option: name, Reason: fmt.Sprintf("is not an option of this table; the supported options are %s", strings.Join(slices.Sorted(maps.Keys(d.asked)), ", "))}
 		}
 	}
 	return nil
 }
+
+// jobSettings maps options of Flink's tables to the settings that replace them.
+var jobSettings = map[string]string{"sink.parallelism": "parallelism.default", "scan.parallelism": "parallelism.default",
+	"sink.buffer-flush.interval": "execution.checkpointing.interval", "sink.buffer-flush.max-rows": "execution.checkpointing.interval"}
 
 func quoted(name string) string {
 	if strings.ContainsAny(name, ".-") {

@@ -260,6 +260,32 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_streams_compaction_failing{instance="s1"}', values: '0 1x12'}
+    alert_rule_test:
+      - {alertname: WeirStreamCompactionFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirStreamCompactionFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: warning}
+            exp_annotations:
+              summary: The streams on s1 cannot be compacted
+              description: Superseded records accumulate. The agent's log gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_stream_export_failing{instance="s1",stream="orders"}', values: '0 1x12'}
+    alert_rule_test:
+      - {alertname: WeirStreamExportFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirStreamExportFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {stream: orders, severity: warning}
+            exp_annotations:
+              summary: Stream orders cannot be exported to its Iceberg table
+              description: Retention waits for the export. weir stream describe gives the reason.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_streams_serving{instance="s1"}', values: '1 0x20'}
     alert_rule_test:
       - {alertname: WeirStreamsUnavailable, eval_time: 1m, exp_alerts: []}

@@ -33,7 +33,8 @@ API, with the same context and token as the other commands.`,
 	}
 	cmd.AddCommand(newStreamCreateCmd(), newStreamListCmd(), newStreamDescribeCmd(), newStreamAlterCmd(), newStreamTruncateCmd(),
 		newStreamDeleteCmd(), newStreamProduceCmd(), newStreamConsumeCmd(), newStreamGroupsCmd(), newStreamResetGroupCmd(),
-		newStreamDeleteGroupCmd(), newStreamBackupCmd(), newStreamRestoreCmd(), newStreamStatusCmd(), newStreamCredentialsCmd())
+		newStreamDeleteGroupCmd(), newStreamBackupCmd(), newStreamRestoreCmd(), newStreamStatusCmd(), newStreamCredentialsCmd(),
+		newStreamMirrorCmd())
 	return cmd
 }
 
@@ -212,6 +213,9 @@ func newStreamDescribeCmd() *cobra.Command {
 			fmt.Fprintln(t, "\nPARTITION\tSTART OFFSET\tEND OFFSET\tSIZE")
 			for _, r := range info.Ranges {
 				fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", r.Partition, r.Start, r.End, size(r.Bytes))
+			}
+			if e := info.Export; e != nil {
+				fmt.Fprintf(t, "\nEXPORT LAG\tEXPORT ERROR\n%d\t%s\n", e.Lag, dash(display.Line(e.Error)))
 			}
 			if len(info.Sinks) > 0 {
 				fmt.Fprintln(t, "\nJOB\tSINK\tCHECKPOINTS\tLAST COMMIT")

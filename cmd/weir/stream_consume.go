@@ -68,7 +68,8 @@ type consumer struct {
 const discoveryInterval = 5 * time.Second
 
 func (s *consumer) pastEnd(at streams.Position) bool {
-	return !s.follow && at.Offset >= s.stream.Ranges[at.Partition].End
+	r := s.stream.Ranges[at.Partition]
+	return !s.follow && at.Offset >= r.End-r.Unstable
 }
 
 func (s *consumer) run(ctx context.Context, out *recordPrinter) error {

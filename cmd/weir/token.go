@@ -48,7 +48,8 @@ func newTokenCreateCmd() *cobra.Command {
 	cmd.Flags().StringVar(&role, "role", "read", "`ROLE` of the token: read, data, submit or admin")
 	cmd.Flags().StringVar(&ttl, "ttl", "", "validity period (`TIME`), such as 90d (default: until revoked); all servers must run a release that supports expiry")
 	cmd.Flags().StringArrayVar(&granted, "grant", nil, "permission for Kafka clients beyond the role, as `ACTION:NAME`: "+
-		"consume, produce, create or manage with a stream, or group with a consumer group; a name that ends with * is a prefix; repeatable")
+		"consume, produce, create or manage with a stream, group with a consumer group, or transaction with a transactional id; "+
+		"a name that ends with * is a prefix; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := token.ParseRole(role)
 		if err != nil {

@@ -21,17 +21,37 @@ func OpenBucket(ctx context.Context, location string) (b object.Bucket, root str
 	if p == nil {
 		return object.Open(ctx, location)
 	}
-	root, name, query, err := object.Split(location)
+	c, err := p.confined(location)
 	if err != nil {
 		return nil, "", err
+	} else if slices.Contains(p.Allow, Anywhere) {
+		return object.Open(ctx, location)
+	}
+	if c.inner, root, err = object.Open(ctx, location); err != nil {
+		return nil, "", err
+	}
+	return c, root, nil
+}
+
+// CheckAny returns an error if the policy denies a local path or the URL of a bucket.
+func (p *Policy) CheckAny(location string) error {
+	if path, local := localPath(location); local {
+		return p.Check(path)
+	}
+	_, err := p.confined(location)
+	return err
+}
+
+// confined returns the unopened bucket of a URL that the policy allows.
+func (p *Policy) confined(location string) (*bucket, error) {
+	root, name, query, err := object.Split(location)
+	if err != nil {
+		return nil, err
 	}
 	for _, key := range query["private_key_path"] { // of gs://
 		if err := p.Check(key); err != nil {
-			return nil, "", err
+			return nil, err
 		}
-	}
-	if slices.Contains(p.Allow, Anywhere) {
-		return object.Open(ctx, location)
 	}
 	c := &bucket{policy: p, root: root}
 	for _, allowed := range p.Allow {
@@ -39,13 +59,10 @@ func OpenBucket(ctx context.Context, location string) (b object.Bucket, root str
 			c.prefixes = append(c.prefixes, "/"+prefix)
 		}
 	}
-	if !c.allows(name) {
-		return nil, "", p.outside(location)
+	if !c.allows(name) && !slices.Contains(p.Allow, Anywhere) {
+		return nil, p.outside(location)
 	}
-	if c.inner, root, err = object.Open(ctx, location); err != nil {
-		return nil, "", err
-	}
-	return c, root, nil
+	return c, nil
 }
 
 func sameParameters(a, b url.Values) bool {

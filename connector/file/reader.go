@@ -43,7 +43,7 @@ type environment struct {
 // bad hands over a bad record. raw may be of any length.
 func (e *environment) bad(where string, raw []byte, reason string) error {
 	if e.set.sql {
-		reason = sqlMessage(reason)
+		reason = sqlMessage(reason) + headerAdvice(where, reason)
 	}
 	return e.ctx.Bad(operator.BadRecord{
 		Operator: e.ctx.Name,

@@ -25,11 +25,12 @@ type Table struct {
 	schema table.Schema
 	stored int
 	// declared is true if the types of CSV or JSON columns are the caller's, and overridden has those that [Table.As] set.
-	declared   bool
-	overridden map[string]bool
-	layouts    map[string][]string // of the times in CSV columns
-	variants   []variant
-	warnings   []string
+	declared    bool
+	overridden  map[string]bool
+	layouts     map[string][]string // of the times in CSV columns
+	variants    []variant
+	warnings    []string
+	checkNested bool // see [connector.Definition]
 	// footers are those of all Parquet files, or nil if there are too many files.
 	footers []*parquet.Footer
 }

@@ -56,7 +56,7 @@ func (c *csvChunks) bind(t *Table, columns []table.Column) {
 		if at < 0 || c.table.set1[at] != nil && c.table.names[at] != of.Name {
 			continue
 		}
-		c.table.set1[at] = c.setter(&c.vectors[i], &cellParser{typ: of.Type, inferred: !t.declared && !t.overridden[of.Name],
+		c.table.set1[at] = c.setter(&c.vectors[i], &cellParser{typ: of.Type, check: t.nestedCheck(of.Type), inferred: !t.declared && !t.overridden[of.Name],
 			layouts: t.layouts[of.Name], numerals: numerals{decimal: t.set.decimal}})
 		if of.Type.Kind == table.Text && !slices.Contains(t.set.nulls, "") {
 			c.table.empty[at] = func(p unsafe.Pointer, _ string) error {

@@ -21,6 +21,15 @@ type cellParser struct {
 	inferred bool
 	// layouts are the formats of times besides ISO 8601.
 	layouts []string
+	// check validates the parts of a nested value. It may be nil.
+	check func(v *table.Vector, row int) error
+}
+
+func (t *Table) nestedCheck(of table.Type) func(v *table.Vector, row int) error {
+	if !t.checkNested {
+		return nil
+	}
+	return jsonrow.CheckNested(of)
 }
 
 // set parses a value that is trimmed and not empty.
@@ -45,6 +54,8 @@ func (p *cellParser) set(v *table.Vector, row int, s string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, p.advice(s))
+	} else if p.check != nil {
+		return p.check(v, row)
 	}
 	return nil
 }

@@ -35,8 +35,12 @@ func (t *Table) openJSON(in *input, d splitData, env *environment, columns []tab
 	if t.declared {
 		decoder = jsonrow.Declared
 	}
-	return &jsonChunks{lines: l, columns: columns, complete: !t.declared && len(columns) == t.stored,
-		decoder: decoder(&table.Schema{Columns: t.schema.Columns[:t.stored]}, (&table.Schema{Columns: columns}).Names())}, nil
+	c := &jsonChunks{lines: l, columns: columns, complete: !t.declared && len(columns) == t.stored,
+		decoder: decoder(&table.Schema{Columns: t.schema.Columns[:t.stored]}, (&table.Schema{Columns: columns}).Names())}
+	if t.checkNested {
+		c.decoder.CheckNested()
+	}
+	return c, nil
 }
 
 func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, error) {

@@ -60,7 +60,7 @@ func OpenDefined(ctx context.Context, d *connector.Definition) (*Table, error) {
 	} else if o.strict {
 		return nil, invalidOption("known_fields_only", "requires declared columns; declare them, or remove it")
 	}
-	t := &Table{options: o}
+	t := &Table{options: o, checkNested: d.CheckNested}
 	if err := t.withFiles(ctx, o.declared != nil, t.describe); err != nil {
 		return nil, sqlError(err)
 	}

@@ -258,6 +258,18 @@ func sqlMessage(text string) string {
 	return encodingAdvice.ReplaceAllString(sqlAdvice.Replace(text), "encoding = '$1'")
 }
 
+// earlyWideRow matches the position and the reason of a bad record that has more fields than the header, in lines 2 to 9.
+var earlyWideRow = regexp.MustCompile(`:([2-9]) it has \d+ fields, but there are \d+ columns$`)
+
+// headerAdvice returns the remedy for a bad record that may be the last row of a header with several rows, or "".
+func headerAdvice(where, reason string) string {
+	m := earlyWideRow.FindStringSubmatch(where + " " + reason)
+	if m == nil {
+		return ""
+	}
+	return fmt.Sprintf("; if this row has the column names, set skip = %d", m[1][0]-'1')
+}
+
 // sqlError returns an error whose remedy is a table option.
 func sqlError(err error) error {
 	if err == nil || sqlMessage(err.Error()) == err.Error() {

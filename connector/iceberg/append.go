@@ -174,6 +174,8 @@ type appending struct {
 	after map[string]int64
 	// replaces indicates that the snapshot has none of the table's current files.
 	replaces bool
+	// removed has the paths of the files that the snapshot no longer has.
+	removed map[string]bool
 }
 
 func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
@@ -212,13 +214,17 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if err == nil {
 		list, err = m.merge(list)
 	}
+	removals := map[string]int64{}
+	for i := 0; i < len(list) && len(a.removed) > 0 && err == nil; i++ {
+		list[i], err = m.without(&list[i], func(e *entry, _ int) bool { return a.removed[e.File.Path] }, removals)
+	}
 	if err == nil {
 		err = m.list(append(fresh, list...), s.Parent)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: writing a snapshot of %s: %w", t.name, err)
 	}
-	if s.Summary = a.summary(base, files); a.replaces {
+	if s.Summary = a.summary(base, files, removals); a.replaces {
 		summariseRemoval(s.Summary, parent)
 	}
 	if err := t.goOn(s, parent, a.after); err != nil {
@@ -231,32 +237,44 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 }
 
 // summary is what people and tools read of a snapshot ("Optional Snapshot Summary Fields" in the specification's Appendix F).
-func (a *appending) summary(parent *snapshot, files []*newFile) map[string]string {
-	n := map[string]int64{}
-	operation := "append"
+func (a *appending) summary(parent *snapshot, files []*newFile, removals map[string]int64) map[string]string {
+	n, operation := maps.Clone(removals), "append"
 	for _, f := range files {
-		d := &f.e.File
-		n["added-files-size"] += d.Size
-		if d.Content == rows {
-			n["added-data-files"]++
-			n["added-records"] += d.Records
-			continue
-		}
-		operation = "overwrite"
-		n["added-delete-files"]++
-		n["added-equality-delete-files"]++
-		n["added-equality-deletes"] += d.Records
+		countFile(n, &f.e.File, "added", "added")
 	}
-	total := map[string]string{"total-data-files": "added-data-files", "total-records": "added-records", "total-files-size": "added-files-size",
-		"total-delete-files": "added-delete-files", "total-equality-deletes": "added-equality-deletes", "total-position-deletes": ""}
-	text := map[string]string{"operation": operation, jobSummary: a.c.job, epochSummary: epochText(a.epoch), filesSummary: a.sum}
-	for name, of := range total {
+	if len(removals) > 0 || n["added-delete-files"] > 0 {
+		operation = "overwrite"
+	}
+	text := summaryOf(operation, parent, n)
+	if a.c.job != "" {
+		text[jobSummary], text[epochSummary], text[filesSummary] = a.c.job, epochText(a.epoch), a.sum
+	}
+	return text
+}
+
+// countFile counts a file that a snapshot adds or removes. The specification has two words for the latter.
+func countFile(n map[string]int64, d *dataFile, ofData, ofOthers string) {
+	n[ofOthers+"-files-size"] += d.Size
+	if kind := map[int32]string{positions: "position", equals: "equality"}[d.Content]; kind != "" {
+		n[ofOthers+"-delete-files"]++
+		n[ofOthers+"-"+kind+"-delete-files"]++
+		n[ofOthers+"-"+kind+"-deletes"] += d.Records
+	} else {
+		n[ofData+"-data-files"]++
+		n[ofData+"-records"] += d.Records
+	}
+}
+
+// summaryOf returns the counts of a snapshot, with those totals that its parent has. parent may be nil.
+func summaryOf(operation string, parent *snapshot, n map[string]int64) map[string]string {
+	text := map[string]string{"operation": operation}
+	for _, of := range []string{"data-files", "records", "files-size", "delete-files", "equality-deletes", "position-deletes"} {
 		before, err := int64(0), error(nil)
 		if parent != nil {
-			before, err = strconv.ParseInt(parent.Summary[name], 10, 64)
+			before, err = strconv.ParseInt(parent.Summary["total-"+of], 10, 64)
 		}
 		if err == nil {
-			text[name] = strconv.FormatInt(before+n[of], 10)
+			text["total-"+of] = strconv.FormatInt(before+n["added-"+of]-n["deleted-"+of]-n["removed-"+of], 10)
 		}
 	}
 	for name, v := range n {

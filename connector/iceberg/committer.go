@@ -84,6 +84,9 @@ func (t *lakeTable) marker(job string) flow.Epoch {
 func (c *committer) marker(t *lakeTable) flow.Epoch { return t.marker(c.job) }
 
 func (c *committer) markerOf(epoch flow.Epoch) map[string]string {
+	if c.job == "" { // An archive has offsets instead.
+		return nil
+	}
 	return map[string]string{markerProperty + c.job: epochText(epoch)}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/connector"
@@ -19,7 +18,7 @@ import (
 // [Source], with all of their columns except lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
 // if they have a primary key.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, OpenArchive: openArchived, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		name, in, err := nameOf(d)
 		if err != nil {
 			return nil, err
@@ -86,11 +85,7 @@ func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 		return fmt.Errorf("iceberg: reading %s: %w: its columns %q are all lists, maps, structs or other types that cannot be read",
 			t.name, ErrUnsupported, r.schemaOf(t, s).names())
 	}
-	var estimate table.Statistics
-	if s != nil { // Writers may leave out the totals.
-		estimate.Rows, _ = strconv.ParseInt(s.Summary["total-records"], 10, 64)
-		estimate.Bytes, _ = strconv.ParseInt(s.Summary["total-files-size"], 10, 64)
-	}
+	estimate := s.totals()
 	to.Estimate = func() table.Statistics { return estimate }
 	return nil
 }

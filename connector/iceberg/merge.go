@@ -9,7 +9,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -224,9 +223,7 @@ func (m *merging) commit(ctx context.Context, list []manifest) (*lakeTable, erro
 		for i, f := range group {
 			entries[i] = f.e
 			entries[i].Snapshot = &s.ID
-			counts["added-data-files"]++
-			counts["added-records"] += f.e.File.Records
-			counts["added-files-size"] += f.e.File.Size
+			countFile(counts, &f.e.File, "added", "added")
 		}
 		one, err := w.write(ofData, group[0].spec, entries)
 		if err != nil {
@@ -235,7 +232,7 @@ func (m *merging) commit(ctx context.Context, list []manifest) (*lakeTable, erro
 		all = append(all, one)
 	}
 	for i := range list {
-		one, err := m.without(w, &list[i], counts)
+		one, err := w.without(&list[i], m.replaced, counts)
 		if err != nil {
 			return nil, err
 		}
@@ -244,17 +241,7 @@ func (m *merging) commit(ctx context.Context, list []manifest) (*lakeTable, erro
 	if err := w.list(all, s.Parent); err != nil {
 		return nil, err
 	}
-	s.Summary = map[string]string{"operation": "replace"}
-	for name, of := range map[string][2]string{"total-data-files": {"added-data-files", "deleted-data-files"}, "total-records": {"added-records", "deleted-records"},
-		"total-files-size": {"added-files-size", "removed-files-size"}, "total-delete-files": {"", "removed-delete-files"}, "total-equality-deletes": {"", "removed-equality-deletes"},
-		"total-position-deletes": {"", "removed-position-deletes"}} {
-		if before, err := strconv.ParseInt(m.s.Summary[name], 10, 64); err == nil {
-			s.Summary[name] = strconv.FormatInt(before+counts[of[0]]-counts[of[1]], 10)
-		}
-	}
-	for name, n := range counts {
-		s.Summary[name] = strconv.FormatInt(n, 10)
-	}
+	s.Summary = summaryOf("replace", m.s, counts)
 	if err := m.t.goOn(s, m.s, nil); err != nil {
 		return nil, err
 	}
@@ -262,27 +249,18 @@ func (m *merging) commit(ctx context.Context, list []manifest) (*lakeTable, erro
 	return m.c.catalog.commit(ctx, m.t, &change{snapshot: s})
 }
 
-// without is a manifest in which the files are deleted that were replaced; the same one if it has none of them.
-func (m *merging) without(w *manifests, of *manifest, counts map[string]int64) (manifest, error) {
+// without returns a manifest in which the replaced files are marked as deleted, or the same one if it has none of them.
+func (w *manifests) without(of *manifest, replaced func(e *entry, spec int) bool, counts map[string]int64) (manifest, error) {
 	var entries []entry
 	changed := false
-	err := m.t.entries(w.ctx, of, func(e *entry) error {
+	err := w.t.entries(w.ctx, of, func(e *entry) error {
 		if e.Status == deleted {
 			return nil
 		}
-		if e.Status = existing; m.replaced(e, int(of.Spec)) {
+		if e.Status = existing; replaced(e, int(of.Spec)) {
 			changed = true
 			e.Status, e.Snapshot = deleted, &w.s.ID
-			kind := map[int32]string{positions: "position", equals: "equality"}[e.File.Content]
-			if kind == "" {
-				counts["deleted-data-files"]++
-				counts["deleted-records"] += e.File.Records
-			} else {
-				counts["removed-delete-files"]++
-				counts["removed-"+kind+"-delete-files"]++
-				counts["removed-"+kind+"-deletes"] += e.File.Records
-			}
-			counts["removed-files-size"] += e.File.Size
+			countFile(counts, &e.File, "deleted", "removed")
 		}
 		entries = append(entries, *e)
 		return nil

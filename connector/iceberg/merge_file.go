@@ -156,7 +156,12 @@ func (m *mergedFile) copy(rows []int, values map[int32]*parquet.Values) error {
 			}
 		}
 	}
-	m.rows += int64(len(rows))
+	return m.added(len(rows))
+}
+
+// added counts the rows that were written to all columns.
+func (m *mergedFile) added(rows int) error {
+	m.rows += int64(rows)
 	if m.w.Buffered() < mergedGroup {
 		return nil
 	}

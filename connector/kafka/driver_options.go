@@ -148,7 +148,7 @@ func (o *tableOptions) bound(prefix string, otherModes ...string) bound {
 	case "latest-offset":
 		return bound{kind: boundLatest}
 	case "specific-offsets":
-		return bound{kind: boundOffsets, offsets: o.offsets(prefix + mode)}
+		return bound{kind: boundOffsets, offsets: o.offsets(prefix + mode), option: prefix + mode}
 	case "timestamp":
 		if err != nil {
 			o.fail(prefix+"timestamp-millis", "must be milliseconds since 1970")
@@ -163,6 +163,9 @@ func (o *tableOptions) offsets(option string) map[Partition]int64 {
 	for pair := range strings.SplitSeq(strings.ReplaceAll(o.Option(option), " ", ""), ";") {
 		p, offset := Partition{Topic: singleTopic(o.Definition)}, int64(0)
 		_, err := fmt.Sscanf(pair+";", "partition:%d,offset:%d;", &p.Partition, &offset)
+		if _, repeated := all[p]; repeated && err == nil {
+			o.fail(option, "lists partition %d twice; remove one of its offsets", p.Partition)
+		}
 		if all[p] = offset; err != nil || p.Topic == "" || p.Partition < 0 || offset < 0 {
 			o.fail(option, "requires a single topic, and must have the form 'partition:0,offset:42;partition:1,offset:300'")
 		}

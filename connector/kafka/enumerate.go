@@ -124,6 +124,11 @@ func (e *enumerator) splits(ctx context.Context) ([]operator.Split, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.first && e.start.option != "" {
+		if err := e.checkStart(ctx, found); err != nil {
+			return nil, err
+		}
+	}
 	fresh := slices.DeleteFunc(found, func(p Partition) bool { return e.known[p] })
 	if e.end.kind == boundOffsets {
 		if err := e.missing(found); err != nil {
@@ -220,12 +225,35 @@ func (e *enumerator) partitions(ctx context.Context) ([]Partition, error) {
 	return found, nil
 }
 
+// checkStart rejects start offsets that do not exist.
+func (e *enumerator) checkStart(ctx context.Context, found []Partition) error {
+	first, err := e.offsets(ctx, found, bound{}, e.admin.ListStartOffsets)
+	if err != nil {
+		return err
+	}
+	ends, err := e.offsets(ctx, found, bound{}, e.admin.ListEndOffsets)
+	if err != nil {
+		return err
+	}
+	for p, offset := range e.start.offsets {
+		reason := fmt.Sprintf("its offsets are %d to %d", first[p].offset, ends[p].offset)
+		if !slices.Contains(found, p) {
+			reason = fmt.Sprintf("the topic's partitions are 0 to %d", len(found)-1)
+		} else if first[p].offset <= offset && offset <= ends[p].offset {
+			continue
+		}
+		return &flow.Failure{Domain: flow.DomainUser,
+			Message: fmt.Sprintf("kafka: '%s' has the offset %d for %s, but %s; correct the option", e.start.option, offset, p, reason)}
+	}
+	return nil
+}
+
 // missing refuses an end in a partition that is not read: the source would end without it.
 func (e *enumerator) missing(found []Partition) error {
 	for p := range e.end.offsets {
 		if !slices.Contains(found, p) {
-			return fmt.Errorf("kafka: EndOffsets names partition %s, which is not among the %d partitions of the source's topics on the brokers %q: %w",
-				p, len(found), e.brokers, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.UnknownTopicOrPartition})
+			return fmt.Errorf("kafka: %s names partition %s, which is not among the %d partitions of the source's topics on the brokers %q: %w",
+				cmp.Or(e.end.option, "EndOffsets"), p, len(found), e.brokers, &flow.Failure{Domain: flow.DomainUser, Cause: kerr.UnknownTopicOrPartition})
 		}
 	}
 	return nil

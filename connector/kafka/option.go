@@ -92,6 +92,8 @@ type bound struct {
 	offsets map[Partition]int64
 	group   string
 	reset   string // auto.offset.reset: where a partition starts for which the group has no offset
+	// option, if set, is the table option with the offsets, which must then exist when the job starts.
+	option string
 }
 
 type boundKind uint8

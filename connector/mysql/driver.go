@@ -65,7 +65,7 @@ func reusedKey(ctx context.Context, d *connector.Definition, opts []SourceOption
 }
 
 func named(d *connector.Definition) (url, name string, err error) {
-	url, err = d.Need("url")
+	url, err = dbrow.URLOf(d)
 	return url, cmp.Or(d.Option("table", "table-name"), d.Name), err
 }
 

@@ -47,7 +47,7 @@ func parseURL(text string) (*server, error) {
 			s.secure()
 		case key == "tls" && value == "skip-verify":
 			s.secure().InsecureSkipVerify = true
-		case key == "tls" && value == "false":
+		case key == "tls" && value == "false", key == "useSSL" && value == "false": // The latter is JDBC's.
 		case key == "ca":
 			pem, err := confine.ReadFile(value)
 			if err != nil {

@@ -79,7 +79,7 @@ func named(d *connector.Definition) (url, name string, err error) {
 	if name = d.Option("table", "table-name"); name == "" {
 		name = d.Name
 	}
-	url, err = d.Need("url")
+	url, err = dbrow.URLOf(d)
 	return url, name, err
 }
 
@@ -98,8 +98,8 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
 		return nil, err
 	}
-	t.Connect = func(ctx context.Context, shape *dbrow.Shape, _ *slog.Logger) (dbrow.Session, error) {
-		return of(shape.Table()).lookupSession(ctx)
+	t.Connect = func(ctx context.Context, shape *dbrow.Shape, log *slog.Logger) (dbrow.Session, error) {
+		return of(shape.Table()).lookupSession(ctx, log)
 	}
 	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 		s := of(shape.Table())

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -48,6 +50,20 @@ func (s *source) resolveReadable(ctx context.Context, conn *pgx.Conn) (*source, 
 		}
 	}
 	return s, err
+}
+
+// warnOfPadding logs the char(n) columns that SQL reads from the resolved tables. PostgreSQL ignores their trailing spaces in
+// comparisons, and SQL does not.
+func (s *source) warnOfPadding(log *slog.Logger) {
+	for _, t := range s.tables {
+		for _, c := range t.columns {
+			padded := c.Send == "bpcharsend" && c.SQL != "character(1)"
+			if padded && t.SQL() && slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return f.Column == c.Name }) {
+				log.Warn(fmt.Sprintf("postgres: column %q of table %s has type %s, so its values are padded with spaces, which count in "+
+					"comparisons and joins; compare rtrim(%[1]q) instead", c.Name, quoted(t.name), c.SQL))
+			}
+		}
+	}
 }
 
 // look describes the table, which it finds by its OID if that is known.

@@ -32,6 +32,9 @@ func (s *statement) translate(field int, declared table.Type, c table.Condition)
 	if declared.Kind == table.Text && column.Send == "uuid_send" && dbrow.IsEquality(c) {
 		typ, c = "uuid", asUUIDs(c)
 	}
+	if declared.Kind == table.Text && column.Send == "bpcharsend" && dbrow.IsEquality(c) && (s.utf8 || dbrow.IsASCII(c)) {
+		typ = "bpchar" // The server also returns the rows that differ in trailing spaces.
+	}
 	if typ == "" || typ == "text" && !s.utf8 && (!dbrow.IsEquality(c) || !dbrow.IsASCII(c)) {
 		return "", false
 	}
@@ -47,7 +50,9 @@ func (s *statement) translate(field int, declared table.Type, c table.Condition)
 	s.parameters = append(s.parameters, operands...)
 	placeholder := func(i int) string { return fmt.Sprintf("$%d::%s", first+i, typ) }
 	quotedName := quoted(pgx.Identifier{name})
-	if typ != "text" {
+	if typ == "bpchar" {
+		return dbrow.Comparison(quotedName, c, placeholder), false
+	} else if typ != "text" {
 		// NaN is greater than all numbers in PostgreSQL, and unordered in a condition.
 		return dbrow.Comparison(quotedName, c, placeholder), typ != "float8" || c.Relation != table.IsGreater && c.Relation != table.IsAtLeast
 	}
@@ -116,7 +121,7 @@ func operandText(typ string, v any) (string, bool) {
 		case "uuid":
 			return hex.EncodeToString([]byte(v)), len(v) == 16
 		}
-		return v, typ == "text" && utf8.ValidString(v) && !strings.Contains(v, "\x00")
+		return v, (typ == "text" || typ == "bpchar") && utf8.ValidString(v) && !strings.Contains(v, "\x00")
 	}
 	return "", false
 }

@@ -18,14 +18,15 @@ import (
 // If it is nil, that is the zero [Connection].
 func Driver(defaults func() (Connection, error)) connector.Driver {
 	d := driver{defaults}
-	return connector.Driver{Name: "stream", Takes: flow.Appends, Read: d.read, Write: d.write, Topic: streamName}
+	return connector.Driver{Name: "stream", Takes: flow.Appends, Read: d.read, Write: d.write, Topic: streamName,
+		Registry: d.registry, Lookup: d.lookup, Archive: d.archive}
 }
 
 // UpsertDriver exposes streams as upsert tables: a stream has a record for each new row of a key, and a tombstone for a
 // deleted key.
 func UpsertDriver(defaults func() (Connection, error)) connector.Driver {
 	d := Driver(defaults)
-	d.Name, d.Takes, d.Upsert = "upsert-stream", flow.AllChanges, true
+	d.Name, d.Takes, d.Upsert, d.Lookup = "upsert-stream", flow.AllChanges, true, nil
 	return d
 }
 
@@ -62,9 +63,10 @@ type driver struct{ defaults func() (Connection, error) }
 
 // tableOptions has the options for both directions, so that a misspelt one is rejected in either.
 type tableOptions struct {
-	name   string
-	source SourceOptions
-	sink   SinkOptions
+	name    string
+	source  SourceOptions
+	sink    SinkOptions
+	history bool
 }
 
 func (v driver) read(d *connector.Definition) (operator.Source[connector.Message], error) {
@@ -77,18 +79,29 @@ func (v driver) write(d *connector.Definition) (operator.Sink[connector.Message]
 	return Sink(o.name, ToMessages(func(m connector.Message) (connector.Message, error) { return m, nil }), o.sink), err
 }
 
+func (v driver) connection(d *connector.Definition) (c Connection, err error) {
+	if c.Address = d.Option("address"); c.Address == "" && v.defaults != nil {
+		if c, err = v.defaults(); err != nil {
+			return c, err
+		}
+	}
+	c.Credentials = override(c.Credentials, cmp.Or(d.Option("credentials"), os.Getenv(CredentialsEnv)))
+	return c, nil
+}
+
 func (v driver) parse(d *connector.Definition) (o tableOptions, err error) {
 	o.name = streamName(d)
 	if topic := d.Option("topic"); topic != "" && topic != o.name {
 		return o, wrong("topic", "is another name for the option stream; remove one of them")
 	}
-	c := Connection{Address: d.Option("address")}
-	if c.Address == "" && v.defaults != nil {
-		if c, err = v.defaults(); err != nil {
-			return o, err
-		}
+	c, err := v.connection(d)
+	if err != nil {
+		return o, err
 	}
-	c.Credentials = override(c.Credentials, cmp.Or(d.Option("credentials"), os.Getenv(CredentialsEnv)))
+	history := d.Option(historyOption)
+	if o.history = history == "true"; !o.history && history != "" && history != "false" {
+		return o, wrong(historyOption, "must be true or false")
+	}
 	partitions, err := positive(d, "partitions", math.MaxInt32)
 	o.source.Connection, o.sink = c, SinkOptions{c, int32(partitions)}
 	return o, cmp.Or(err, parseStart(d, &o.source), parseEnd(d, &o.source))

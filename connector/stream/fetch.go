@@ -45,7 +45,7 @@ func (s *split) reaches(offset int64) bool { return s.End >= 0 && offset >= s.En
 func (s *split) unfetched() streams.Split {
 	rest := s.Split
 	if n := len(s.batches); n > 0 {
-		rest.Start, rest.Previous = s.fetched, s.batches[n-1].PrefixChecksum()
+		rest.Start, rest.Previous = s.fetched, checksumOf(s.batches[n-1])
 	}
 	return rest
 }
@@ -147,7 +147,13 @@ func (f *fetcher) fetch(ctx context.Context, interrupt context.CancelFunc) error
 	})
 }
 
-func endOf(b batch.Batch) int64 { return b.Offset() + int64(b.Count()) }
+// checksumOf returns the value for [streams.Split.Previous]. An empty batch may stand for one that the server has left out.
+func checksumOf(b batch.Batch) uint32 {
+	if b.Count() == 0 {
+		return 0
+	}
+	return b.PrefixChecksum()
+}
 
 // parseFrames verifies a response, and returns its batches by the index of their split.
 func parseFrames(frames []byte, splits []streams.Split) (map[int][]batch.Batch, error) {
@@ -160,10 +166,10 @@ func parseFrames(frames []byte, splits []streams.Split) (map[int][]batch.Batch, 
 		var batches []batch.Batch
 		for data, next := frames[streams.FrameHeaderSize:][:size], splits[index].Start; len(data) > 0; {
 			b, rest, err := batch.Cut(data)
-			if err != nil || b.Offset() > next || endOf(b) <= next {
+			if err != nil || b.Offset() > next || b.End() <= next {
 				return nil, errors.Join(fmt.Errorf("the response lacks offset %d of partition %d", next, splits[index].Partition), err)
 			}
-			batches, data, next = append(batches, b), rest, endOf(b)
+			batches, data, next = append(batches, b), rest, b.End()
 		}
 		all[int(index)], frames = batches, frames[streams.FrameHeaderSize+size:]
 	}
@@ -187,7 +193,7 @@ func (f *fetcher) store(splits []*split, request streams.Read, batches map[int][
 			s.checked = now
 		}
 		for _, b := range received {
-			s.batches, s.bytes, s.fetched, served[s] = append(s.batches, b), s.bytes+len(b), endOf(b), true
+			s.batches, s.bytes, s.fetched, served[s] = append(s.batches, b), s.bytes+len(b), b.End(), true
 		}
 		if s.paused && served[s] {
 			f.shelveLocked(s)

@@ -155,7 +155,8 @@ func (r *reader) chooseSplit() (bool, error) {
 	return false, r.mu.err
 }
 
-// take returns up to limit records of the current split, and advances its position. It returns none if it must wait.
+// take returns up to limit records of the current split, and advances its position. It returns no records and no size
+// if it must wait.
 func (r *reader) take(limit int) (records []batch.Record, size int, err error) {
 	s := r.current
 	if len(r.records) == 0 {
@@ -174,7 +175,12 @@ func (r *reader) take(limit int) (records []batch.Record, size int, err error) {
 	records, r.records = r.records[:n], r.records[n:]
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.Start, s.Previous = s.Start+int64(n), s.batches[0].PrefixChecksum(); len(r.records) == 0 {
+	if s.Previous = checksumOf(s.batches[0]); len(r.records) > 0 {
+		s.Start = r.records[0].Offset
+	} else {
+		if s.Start = s.batches[0].End(); s.reaches(s.Start) {
+			s.Start = s.End
+		}
 		size, s.batches[0] = len(s.batches[0]), nil
 		s.batches, s.bytes = s.batches[1:], s.bytes-size
 	}
@@ -223,12 +229,13 @@ func (r *decodingReader[T]) Read(into *operator.Records[T], limit int) (operator
 		if err != nil {
 			return operator.More, err
 		}
-		if len(records) == 0 {
+		if len(records) == 0 && size == 0 {
 			break
 		}
-		if into.Bytes, limit = into.Bytes+int64(size), limit-len(records); r.current.End >= 0 {
-			into.Progress += int64(len(records))
-		}
+		into.Bytes, limit = into.Bytes+int64(size), limit-len(records)
+	}
+	if r.current.End >= 0 {
+		into.Progress += r.current.Start - r.first
 	}
 	into.Done = r.finish()
 	return operator.More, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
+	"github.com/weirflow/weir/table"
 )
 
 // SourceOptions configure a [Source]. The zero value reads all retained records, and then follows new ones.
@@ -56,12 +57,15 @@ func (v Version) request() streams.VersionRequest {
 // Source reads a stream. The timestamp of each record becomes its event time.
 func Source[T any](name string, decode Decoder[T], o SourceOptions) operator.Source[T] {
 	o.Bounded = o.Bounded || o.AsOf != Version{}
-	return &source[T]{sourceConfig{name, o}, decode}
+	return &source[T]{sourceConfig{name: name, SourceOptions: o}, decode}
 }
 
 type sourceConfig struct {
 	name string
 	SourceOptions
+	// after is where the archive of the stream with the ID afterID ends, if the source continues it.
+	after   table.Position
+	afterID string
 }
 
 type source[T any] struct {
@@ -195,6 +199,14 @@ func (e *enumerator) firstSplits(ctx context.Context, c *client.Client) (splits 
 	if version.ID != info.ID {
 		return nil, fmt.Errorf("stream %q has just been created again", info.Name)
 	}
+	if e.config.after != nil { // Retention may have advanced before the pin.
+		if info, err = describe(ctx, c, info.Name, info.ID); err == nil {
+			_, err = e.config.archiveEnds(info)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	e.state = enumeratorState{info.Name, info.ID, e.config.end(), info.Partitions}
 	var ranges []streams.Split
 	for _, s := range version.Splits {
@@ -217,7 +229,7 @@ func (e *enumerator) firstSplits(ctx context.Context, c *client.Client) (splits 
 // unboundedRanges starts each partition with its history, or else at its end.
 func unboundedRanges(info streams.Info, history []streams.Split, starts map[int32]int64) (all []streams.Split) {
 	for _, r := range info.Ranges {
-		s := streams.Split{Partition: r.Partition, Start: max(r.End, starts[r.Partition]), End: -1}
+		s := streams.Split{Partition: r.Partition, Start: max(r.End-r.Unstable, starts[r.Partition]), End: -1}
 		if len(history) > 0 && history[0].Partition == r.Partition {
 			s.Start, history = history[0].Start, history[1:]
 		}
@@ -228,10 +240,13 @@ func unboundedRanges(info streams.Info, history []streams.Split, starts map[int3
 
 // starts returns the offsets before which records are skipped.
 func (s *sourceConfig) starts(ctx context.Context, c *client.Client, info streams.Info) (map[int32]int64, error) {
+	if s.after != nil {
+		return s.archiveEnds(info)
+	}
 	starts, at := map[int32]int64{}, s.StartAt
 	if s.StartLatest {
 		for _, r := range info.Ranges {
-			starts[r.Partition] = r.End
+			starts[r.Partition] = r.End - r.Unstable
 		}
 	}
 	if s.StartAgo > 0 {

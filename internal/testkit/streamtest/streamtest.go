@@ -11,7 +11,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/weirflow/weir/internal/schemaregistry"
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/kafka"
 	"github.com/weirflow/weir/streamlog/service"
 	"github.com/weirflow/weir/web"
 	"github.com/weirflow/weir/web/webtest"
@@ -23,8 +25,13 @@ type Server struct {
 	// LoseResponse, if set, selects requests that are executed but not answered.
 	LoseResponse atomic.Pointer[func(*http.Request) bool]
 
-	t   *testing.T
-	log atomic.Pointer[streamlog.Log]
+	t    *testing.T
+	open atomic.Pointer[served]
+}
+
+type served struct {
+	service.Service
+	*schemaregistry.Registry
 }
 
 // Start starts a server that runs until the test ends.
@@ -33,7 +40,7 @@ func Start(t *testing.T) *Server {
 	s.Restore(nil)
 	handler := web.New(webtest.New(), web.Options{
 		Log: slog.New(slog.DiscardHandler), Rate: 1e6, Burst: 1e6,
-		Streams: func() (web.Streams, error) { return &service.Service{Log: s.Log(), Partitions: 1}, nil },
+		Streams: func() (web.Streams, error) { return s.open.Load(), nil },
 	})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if lose := s.LoseResponse.Load(); lose != nil && (*lose)(r) {
@@ -49,7 +56,10 @@ func Start(t *testing.T) *Server {
 }
 
 // Log returns the current log.
-func (s *Server) Log() *streamlog.Log { return s.log.Load() }
+func (s *Server) Log() *streamlog.Log { return s.open.Load().Log }
+
+// Registry returns the schema registry of the current log.
+func (s *Server) Registry() *schemaregistry.Registry { return s.open.Load().Registry }
 
 // Restore replaces the log by a backup or, if that is nil, by an empty one.
 func (s *Server) Restore(backup io.Reader) {
@@ -64,5 +74,13 @@ func (s *Server) Restore(backup io.Reader) {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _ = log.Close() }) // it is in memory
-	s.log.Store(log)
+	registry, err := schemaregistry.Open(log)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	groups, err := kafka.NewServer(log, kafka.Options{Advertise: "127.0.0.1:1"}) // It has no listener.
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.open.Store(&served{service.Service{Log: log, Coordinator: groups, Partitions: 1}, registry})
 }

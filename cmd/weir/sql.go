@@ -68,7 +68,7 @@ code is 1: use --fresh for a batch that must run every time.`,
 
 // addSQLJobFlags adds the flags that apply to a job, both in this process and on a cluster.
 func addSQLJobFlags(fs *pflag.FlagSet, o *session.Options) {
-	fs.StringVar(&o.Job, "job", "", "`NAME` of the job (default: insert-into- and the name of its first target table)")
+	fs.StringVar(&o.Job, "job", "", "`NAME` of the job (default: insert-into- and the name of its first target table, or copy-to- and its path)")
 	fs.StringVar(&o.State, "state", "", "`DIR` or URL for the checkpoints of jobs; running the same script again resumes from there")
 	fs.Func(intervalFlag, intervalUsage, func(value string) (err error) {
 		o.CheckpointInterval, err = parseInterval(value)

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -111,39 +111,51 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// database is as much of one as the sink needs. A transaction's changes are there after its commit.
+// database has what the sink needs of one. A transaction's changes take effect at its commit.
 type database struct {
+	mu     sync.Mutex
 	marks  map[string]string
 	events map[int64]int
-	undo   func()
 }
 
-func (d *database) Connect(context.Context) (driver.Conn, error) { return d, nil }
+func (d *database) Connect(context.Context) (driver.Conn, error) { return &session{database: d}, nil }
 func (d *database) Driver() driver.Driver                        { return nil }
-func (d *database) Prepare(string) (driver.Stmt, error)          { return nil, errors.ErrUnsupported }
-func (d *database) Close() error                                 { return nil }
-func (d *database) Commit() error                                { return nil }
-func (d *database) Rollback() error                              { d.undo(); return nil }
 
-func (d *database) Begin() (driver.Tx, error) {
-	marks, events := maps.Clone(d.marks), maps.Clone(d.events)
-	d.undo = func() { d.marks, d.events = marks, events }
-	return d, nil
+// session has its own changes, because database/sql may roll back a cancelled transaction after the next one has begun.
+type session struct {
+	*database
+	changes []func()
 }
 
-func (d *database) QueryContext(_ context.Context, _ string, args []driver.NamedValue) (driver.Rows, error) {
-	mark, ok := d.marks[args[0].Value.(string)]
+func (s *session) Prepare(string) (driver.Stmt, error) { return nil, errors.ErrUnsupported }
+func (s *session) Close() error                        { return nil }
+func (s *session) Begin() (driver.Tx, error)           { s.changes = nil; return s, nil }
+func (s *session) Rollback() error                     { return nil }
+
+func (s *session) Commit() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, apply := range s.changes {
+		apply()
+	}
+	return nil
+}
+
+func (s *session) QueryContext(_ context.Context, _ string, args []driver.NamedValue) (driver.Rows, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	mark, ok := s.marks[args[0].Value.(string)]
 	return &answer{mark, ok}, nil
 }
 
-func (d *database) ExecContext(_ context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
+func (s *session) ExecContext(_ context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
 	switch verb, _, _ := strings.Cut(query, " ("); verb {
 	case "DELETE FROM marks WHERE name = $1":
-		delete(d.marks, args[0].Value.(string))
+		s.changes = append(s.changes, func() { delete(s.marks, args[0].Value.(string)) })
 	case "INSERT INTO marks":
-		d.marks[args[0].Value.(string)] = args[1].Value.(string)
+		s.changes = append(s.changes, func() { s.marks[args[0].Value.(string)] = args[1].Value.(string) })
 	case "INSERT INTO events":
-		d.events[args[0].Value.(int64)]++
+		s.changes = append(s.changes, func() { s.events[args[0].Value.(int64)]++ })
 	default:
 		return nil, fmt.Errorf("unknown: %s", query)
 	}

@@ -37,7 +37,12 @@ var skipOptions = func() []string {
 var badRecordOptions = append([]string{badRecords, badRecordsTable, badRecordsMaxCount, badRecordsMaxShare}, skipOptions...)
 
 // badRecordHandling is what a table does with records that it cannot decode.
-type badRecordHandling struct{ handling exec.BadRecords }
+type badRecordHandling struct {
+	handling exec.BadRecords
+	// checksNested applies the policy to the values within nested columns. It is not the default, with which a table may
+	// declare the wrong type for a field that no query uses.
+	checksNested bool
+}
 
 // BadRecords implements [exec.BadRecordTable].
 func (h *badRecordHandling) BadRecords() *exec.BadRecords { return &h.handling }
@@ -75,7 +80,7 @@ func newBadRecordHandling(options *connector.Definition, skip string) (*badRecor
 	case skip != "":
 		p.Remedy = "to continue past such records, add " + skip + " to the options of the table"
 	}
-	return &badRecordHandling{exec.BadRecords{Policy: p, Table: target}}, err
+	return &badRecordHandling{exec.BadRecords{Policy: p, Table: target}, mode != operator.BadFail || options.Option(badRecords) != ""}, err
 }
 
 var (

@@ -58,17 +58,24 @@ func splitJobScript(text string) (before []parse.Statement, inserts []*parse.Ins
 		return nil, nil, err
 	}
 	for _, s := range all {
+		if c, ok := s.(*parse.Copy); ok && writesDirectory(c) {
+			if s, err = copyTarget(c); err != nil {
+				return nil, nil, err
+			}
+		}
 		_, isReset := s.(*parse.Reset)
 		set, isSet := s.(*parse.Set)
 		switch sets := isReset || isSet && set.Option.Key != ""; {
-		case jobInserts(s) != nil && inserts != nil:
+		case (jobInserts(s) != nil || filledTable(s) != nil) && inserts != nil:
 			return nil, nil, parse.Errorf(s.At(), "", "the script has a second INSERT, but is submitted as one job").
 				Instead("enclose the INSERTs in EXECUTE STATEMENT SET BEGIN … END, or submit each in a script of its own")
 		case jobInserts(s) != nil:
 			inserts = jobInserts(s)
+		case filledTable(s) != nil:
+			before, inserts = append(before, s), insertOf(filledTable(s))
 		case writtenQuery(s) != nil:
-			return nil, nil, parse.Errorf(s.At(), "", "COPY and CREATE TABLE … WITH (…) AS cannot be submitted to a cluster").
-				Instead("declare the table's columns, and write INSERT INTO name SELECT …")
+			return nil, nil, parse.Errorf(s.At(), "", "a job on a cluster cannot COPY to a single file").
+				Instead("end the path with a slash to write files into a directory")
 		case sets && inserts != nil:
 			return nil, nil, parse.Errorf(s.At(), "", "a setting has no effect after the INSERT").Instead("move it before the INSERT")
 		case !sets && !isDefinition(s):
@@ -82,6 +89,23 @@ func splitJobScript(text string) (before []parse.Statement, inserts []*parse.Ins
 		return nil, nil, errors.New("the script has no INSERT INTO statement to run as a job")
 	}
 	return before, inserts, nil
+}
+
+// filledTable returns a CREATE TABLE … WITH (…) AS, or nil for other statements.
+func filledTable(s parse.Statement) *parse.CreateTable {
+	if t, ok := s.(*parse.CreateTable); ok && writtenQuery(t) != nil {
+		return t
+	}
+	return nil
+}
+
+// runBeforeJob runs a statement of a job script. It only defines the table that the job fills.
+func (n *Session) runBeforeJob(ctx context.Context, s parse.Statement) error {
+	if t := filledTable(s); t != nil {
+		_, err := n.createTarget(ctx, t)
+		return err
+	}
+	return n.Run(ctx, s, nil)
 }
 
 func isDefinition(s parse.Statement) bool {
@@ -100,7 +124,7 @@ func (n *Session) PrepareJob(ctx context.Context, text string, o host.Options) (
 		return nil, err
 	}
 	for _, s := range before {
-		if err := n.Run(ctx, s, nil); err != nil {
+		if err := n.runBeforeJob(ctx, s); err != nil {
 			return nil, err
 		}
 	}
@@ -114,6 +138,9 @@ func (n *Session) PrepareJob(ctx context.Context, text string, o host.Options) (
 func Variables(text string) (names []string) {
 	all, _ := parse.Parse(text) // Running the script reports the error.
 	for _, s := range all {
+		if c, ok := s.(*parse.Copy); ok {
+			s = &parse.CreateTable{Options: c.Options}
+		}
 		if t, ok := s.(*parse.CreateTable); ok {
 			for _, o := range t.Options {
 				for _, match := range variable.FindAllStringSubmatch(o.Value, -1) {

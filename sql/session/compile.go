@@ -36,6 +36,9 @@ func (n *Session) compileQuery(ctx context.Context, q *parse.Query) (*physical.P
 func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o compile.Options) (*physical.Plan, error) {
 	statements := make([]compile.Statement, len(inserts))
 	for i, s := range inserts {
+		if err := n.Discover(ctx, s.Place, s.Table); err != nil {
+			return nil, err
+		}
 		t, err := n.targetTable(s)
 		if err != nil {
 			return nil, err
@@ -44,7 +47,7 @@ func (n *Session) compileInserts(ctx context.Context, inserts []*parse.Insert, o
 		if err != nil {
 			return nil, err
 		}
-		if statements[i].Query, err = castToTable(s, t, len(given)); err != nil {
+		if statements[i].Query, err = castToTable(s, t, len(given), n.keyColumns(t)); err != nil {
 			return nil, err
 		}
 		if statements[i].Sink, err = n.sinkOf(t); err != nil {
@@ -84,9 +87,18 @@ func (n *Session) targetTable(s *parse.Insert) (*parse.CreateTable, error) {
 	}
 }
 
+// keyColumns returns the columns by whose bytes the target of a table identifies or partitions its rows.
+func (n *Session) keyColumns(t *parse.CreateTable) []string {
+	if n.views.RowsAsText {
+		return nil
+	}
+	return slices.Concat(t.Key, strings.Split(optionMap(t.Options)["key.fields"], ";"))
+}
+
 // castToTable returns the query of an INSERT, converted to the names and types of the table's columns. Omitted
-// columns are NULL. width is the number of columns that the query has.
-func castToTable(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query, error) {
+// columns are NULL. width is the number of columns that the query has. Equal values of the columns in key get the
+// same text.
+func castToTable(s *parse.Insert, t *parse.CreateTable, width int, key []string) (*parse.Query, error) {
 	var stored []string
 	for _, c := range t.Columns {
 		if c.Writable() {
@@ -117,8 +129,9 @@ func castToTable(s *parse.Insert, t *parse.CreateTable, width int) (*parse.Query
 		if slices.Contains(given, c.Name) {
 			x = &parse.Name{Place: s.Place, Parts: []string{c.Name}}
 		}
+		isKey := slices.ContainsFunc(key, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), c.Name) })
 		out.Items = append(out.Items,
-			parse.Item{Expr: &parse.Cast{Place: s.Place, X: x, Type: new(catalog.StoredType(c.Type))}, Name: c.Name})
+			parse.Item{Expr: &parse.Cast{Place: s.Place, X: x, Type: new(catalog.StoredType(c.Type)), Key: isKey}, Name: c.Name})
 	}
 	return &parse.Query{Place: s.Place, Body: out}, nil
 }

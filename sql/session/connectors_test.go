@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -323,7 +324,23 @@ func TestLookupInDatabases(t *testing.T) {
 		for _, cache := range []string{"'lookup.cache' = 'NONE'", partial + ", 'lookup.partial-cache.max-rows' = '20'", reloadEvery + "'1 h'"} {
 			checkLookups(t, options+", "+cache, withServers().Drivers...)
 		}
+		flink := regexp.MustCompile(`connector = '\w+'(.*)'(\w+)://(\w+):?(\w*)@([^']*)'`).
+			ReplaceAllString(options, "connector = 'jdbc'$1'jdbc:$2://$5', username = '$3', password = '$4'")
+		if flink == options {
+			t.Fatalf("%s has no URL", options)
+		}
+		checkLookups(t, strings.Replace(flink, "jdbc:postgres:", "jdbc:postgresql:", 1), withServers().Drivers...)
 		if d.connector == "postgres" {
+			_, padded := d.table(t, "code char(3)")
+			gives(t, "CREATE TABLE p (code text) WITH (connector = 'postgres', "+padded+"); INSERT INTO p VALUES ('a'), ('b');"+
+				"SELECT count(*) FROM p WHERE code = 'a'; SELECT count(*) FROM p WHERE code = rpad('a', 3)", "0", "1")
+			var notices []string
+			s := withServers()
+			s.SayJobLog, s.Say = true, func(text string) { notices = append(notices, text) }
+			_, err := ask(t, "CREATE TABLE p (code text) WITH (connector = 'postgres', "+padded+"); SELECT count(*) FROM p WHERE code = 'a'", s)
+			if err != nil || len(notices) != 1 || !strings.Contains(notices[0], "has type character(3), so its values are padded") {
+				t.Errorf("reading a char(3) gives the notices %q, %v", notices, err)
+			}
 			const id = "123e4567-e89b-12d3-a456-426614174000"
 			_, uuids := d.table(t, "id uuid")
 			gives(t, "CREATE TABLE u (id text) WITH (connector = 'postgres', "+uuids+"); INSERT INTO u VALUES ('"+id+"');"+

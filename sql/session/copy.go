@@ -16,18 +16,26 @@ import (
 
 // copyTo runs COPY. A single file is written by the session, in the order of the rows. A directory is written by a job.
 func (n *Session) copyTo(ctx context.Context, c *parse.Copy) error {
-	t := &parse.CreateTable{Place: c.Place, Name: []string{"COPY"}, Options: c.Options, Query: c.Query}
-	if err := file.CheckWriting(connector.Define("", table.Schema{}, optionMap(c.Options))); err != nil {
-		return atOption(t, err)
-	}
-	if !writesDirectory(c) {
+	t, err := copyTarget(c)
+	if err != nil {
+		return err
+	} else if !writesDirectory(c) {
 		return atOption(t, n.export(ctx, c))
 	}
+	_, err = n.fill(ctx, t)
+	return err
+}
+
+// copyTable is the name of the table that a COPY writes.
+const copyTable = "COPY"
+
+// copyTarget returns the CREATE TABLE … AS that is equivalent to a COPY into a directory.
+func copyTarget(c *parse.Copy) (*parse.CreateTable, error) {
+	t := &parse.CreateTable{Place: c.Place, Name: []string{copyTable}, Options: c.Options, Query: c.Query}
 	if !hasOption(t.Options, "format") {
 		t.Options = append(slices.Clip(t.Options), parse.Option{Place: c.Place, Key: "format", Value: "csv"})
 	}
-	_, err := n.fill(ctx, t)
-	return err
+	return t, atOption(t, file.CheckWriting(connector.Define("", table.Schema{}, optionMap(c.Options))))
 }
 
 func writesDirectory(c *parse.Copy) bool {
@@ -86,7 +94,15 @@ func (o exportOutput) End() error {
 // createTable defines a table with a connector. With AS, it also writes the rows of the query.
 func (n *Session) createTable(ctx context.Context, t *parse.CreateTable) (err error) {
 	name := catalog.Name(t.Name)
+	if t.Like != nil {
+		if err := n.Discover(ctx, t.Like.Place, t.Like.Table); err != nil {
+			return err
+		}
+	}
 	if t, err = n.catalog.ExpandLike(t); err != nil {
+		return err
+	}
+	if t, err = n.resolveJDBC(t); err != nil {
 		return err
 	}
 	if t.Query != nil {
@@ -108,8 +124,27 @@ func (n *Session) createTable(ctx context.Context, t *parse.CreateTable) (err er
 }
 
 // fill runs the job of CREATE TABLE … AS, and returns the definition with the query's columns. It leaves the catalog
-// unchanged. Unless the options say otherwise, it refuses a directory that has the results of an earlier run.
-func (n *Session) fill(ctx context.Context, t *parse.CreateTable) (_ *parse.CreateTable, err error) {
+// unchanged.
+func (n *Session) fill(ctx context.Context, t *parse.CreateTable) (*parse.CreateTable, error) {
+	defined, err := n.createTarget(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	err = n.insert(ctx, insertOf(t))
+	return defined, cmp.Or(err, n.catalog.Drop(&parse.Drop{Name: t.Name}))
+}
+
+func insertOf(t *parse.CreateTable) []*parse.Insert {
+	s := &parse.Insert{Place: t.Place, Table: t.Name, Query: t.Query}
+	if catalog.Name(t.Name) == copyTable {
+		s.Path = optionMap(t.Options)["path"]
+	}
+	return []*parse.Insert{s}
+}
+
+// createTarget defines the table of CREATE TABLE … AS for its job, and returns the definition for later statements. Unless
+// the options say otherwise, the job refuses a directory that has the results of an earlier run.
+func (n *Session) createTarget(ctx context.Context, t *parse.CreateTable) (*parse.CreateTable, error) {
 	defined := *t
 	if defined.Query = nil; t.Columns == nil {
 		columns, err := n.columns(ctx, t.Query)
@@ -124,11 +159,7 @@ func (n *Session) fill(ctx context.Context, t *parse.CreateTable) (_ *parse.Crea
 	if driver, err := n.sinkDriver(t); err == nil && driver.Name == "file" && !hasOption(t.Options, "if_exists") {
 		first.Options = append(slices.Clip(t.Options), parse.Option{Place: t.Place, Key: "if_exists", Value: "fail"})
 	}
-	if err := n.createTable(ctx, &first); err != nil {
-		return nil, err
-	}
-	err = n.insert(ctx, []*parse.Insert{{Place: t.Place, Table: t.Name, Query: t.Query}})
-	return &defined, cmp.Or(err, n.catalog.Drop(&parse.Drop{Name: t.Name}))
+	return &defined, n.createTable(ctx, &first)
 }
 
 // declare returns the definitions of columns.

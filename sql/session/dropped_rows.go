@@ -2,7 +2,6 @@ package session
 
 import (
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -77,7 +76,7 @@ func (l *droppedRows) report(final bool) {
 		switch scan := skippingScan(o); {
 		case total == 0 || !final && total == l.reported[o.StateID]:
 		case scan != nil:
-			l.say("%s of table %s skipped %s", counted(total, "bad record"), strings.TrimPrefix(scan.Name, "connector."), when)
+			l.say("%s of table %s skipped %s", counted(total, "bad record"), scan.TableName(), when)
 		default:
 			l.say("%s dropped %s; to keep such rows, increase the delay in WATERMARK FOR: %s", counted(total, "late row"), when, o.Describe())
 		}

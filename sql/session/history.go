@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -51,18 +50,18 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	path, until, overlap := options.Option("history"), options.Option(historyUntil), options.Option(historyOverlap)
 	switch {
 	case path == "" && until+overlap != "":
-		return nil, &connector.OptionError{Option: "history",
-			Reason: "is missing, but the table has an option for it: add history = 'folder/'"}
+		return nil, invalidOption("history",
+			"is missing, but the table has an option for it: add history = 'folder/'")
 	case path == "":
 		return h.TableProvider, nil
 	case overlap != "" && overlap != "skip" && overlap != "none":
-		return nil, &connector.OptionError{Option: historyOverlap, Reason: fmt.Sprintf("is %q, but must be skip or none", overlap)}
+		return nil, invalidOption(historyOverlap, "is %q, but must be skip or none", overlap)
 	case overlap != "" && until != "":
-		return nil, &connector.OptionError{Option: historyOverlap,
-			Reason: "and " + historyUntil + " are mutually exclusive; remove one of them"}
+		return nil, invalidOption(historyOverlap,
+			"and "+historyUntil+" are mutually exclusive; remove one of them")
 	}
 	if h.messages, _ = stream.(*messageTable); h.messages != nil && h.messages.mapping.Changes() != flow.Appends {
-		return nil, &connector.OptionError{Option: "history", Reason: "does not apply to messages with updates and deletions; remove it"}
+		return nil, invalidOption("history", "does not apply to messages with updates and deletions; remove it")
 	}
 	if err := errors.Join(h.openFiles(ctx, n, t.Place, path), h.findEventTime(ctx, n, t)); err != nil {
 		return nil, err
@@ -74,12 +73,12 @@ func (n *Session) withHistory(ctx context.Context, t *parse.CreateTable, options
 	}
 	v := table.NewVector(table.InIntegers, 1)
 	if v.SetText(table.Instant.Of(), 0, until) != nil {
-		return nil, &connector.OptionError{Option: historyUntil,
-			Reason: fmt.Sprintf("is %q, but must be a timestamp such as '2026-05-06 00:00:00'", until)}
+		return nil, invalidOption(historyUntil,
+			"is %q, but must be a timestamp such as '2026-05-06 00:00:00'", until)
 	}
 	if h.eventTime == nil {
-		return nil, &connector.OptionError{Option: historyUntil,
-			Reason: "requires an event time: add WATERMARK FOR column AS … to the table"}
+		return nil, invalidOption(historyUntil,
+			"requires an event time: add WATERMARK FOR column AS … to the table")
 	}
 	h.until = new(flow.Time(v.Integers[0]))
 	return h, nil
@@ -90,22 +89,22 @@ func (h *historyTable) openFiles(ctx context.Context, n *Session, at parse.Place
 	schema := h.Schema()
 	files, err := n.openFiles(ctx, &parse.Table{Path: path}, schema.Columns)
 	if err != nil {
-		return &connector.OptionError{Option: "history", Reason: "cannot be read: " + err.Error()}
+		return invalidOption("history", "cannot be read: %v", err)
 	}
 	h.files, h.casts = files, &logical.Project{}
 	stored := files.Schema()
 	for _, c := range schema.Columns {
 		i := stored.Find(c.Name)
 		if i < 0 {
-			return &connector.OptionError{Option: "history",
-				Reason: fmt.Sprintf("names files that have no column %q; their columns are %q", c.Name, stored.Names())}
+			return invalidOption("history",
+				"names files that have no column %q; their columns are %q", c.Name, stored.Names())
 		}
 		e, err := bind.Cast(at,
 			&logical.Column{Place: at, Index: i, Name: c.Name, DataType: stored.Columns[i].Type, Optional: true}, c.Type)
 		if err != nil {
-			return &connector.OptionError{Option: "history",
-				Reason: fmt.Sprintf("names files whose column %q has type %s, which cannot be cast to %s", c.Name,
-					stored.Columns[i].Type, c.Type)}
+			return invalidOption("history",
+				"names files whose column %q has type %s, which cannot be cast to %s", c.Name,
+				stored.Columns[i].Type, c.Type)
 		}
 		h.casts.Items = append(h.casts.Items, logical.Item{Expr: e, Name: c.Name})
 	}

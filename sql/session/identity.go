@@ -77,6 +77,7 @@ func locate(t *parse.CreateTable, value func(parse.Option) string) location {
 	if namedByDefault[l.connector] == "stream" { // Only for these connectors, so that the stored identities of others stay the same.
 		l.servers, l.place["stream"] = serverAddresses(given["address"]), cmp.Or(given["stream"], given["topic"])
 		l.selection["checkpoint"], l.selection["checkpoint.job"] = given["checkpoint"], given["checkpoint.job"]
+		l.selection[archiveOption] = strings.TrimSuffix(given[archiveOption], "false")
 		delete(given, "topic")
 	}
 	for key, value := range given {

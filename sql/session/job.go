@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"regexp"
 	"runtime"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/flow"
@@ -36,10 +39,33 @@ func (n *Session) planGraph(g *graph.Graph) (*graph.Plan, error) {
 
 // defaultJobName is the name of a job for which the user has chosen none.
 func defaultJobName(inserts []*parse.Insert) string {
+	if path := inserts[0].Path; path != "" {
+		return copyJobName(path)
+	}
 	return defaultJobPrefix + strings.Join(inserts[0].Table, ".")
 }
 
-const defaultJobPrefix = "insert-into-"
+// The prefixes of the default names of jobs.
+const (
+	defaultJobPrefix = "insert-into-"
+	copyJobPrefix    = "copy-to-"
+)
+
+var (
+	urlExtras    = regexp.MustCompile(`^\w+://(?:[^/]*@)?([^?]*).*`) // A user and parameters may be secret.
+	notInJobName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+)
+
+// copyJobName returns a valid job name for a directory. If that lacks letters of the path, it ends in a checksum.
+func copyJobName(path string) string {
+	const longest = 60
+	path = strings.TrimRight(urlExtras.ReplaceAllString(path, "$1"), "/")
+	name := strings.Trim(notInJobName.ReplaceAllString(path, "-"), "-")
+	if name == "" || len(name) > longest || strings.ContainsFunc(path, func(r rune) bool { return r > unicode.MaxASCII }) {
+		name = strings.TrimLeft(fmt.Sprintf("%s-%08x", name[max(len(name)-longest, 0):], crc32.ChecksumIEEE([]byte(path))), "-")
+	}
+	return copyJobPrefix + name
+}
 
 // insert runs an INSERT, or the INSERTs of a statement set, as one job.
 func (n *Session) insert(ctx context.Context, inserts []*parse.Insert) error {

@@ -96,7 +96,9 @@ func checkRenamed(ctx context.Context, storage store.Storage, job *Job) error {
 	if err != nil {
 		return err
 	}
-	others = slices.DeleteFunc(others, func(id flow.JobID) bool { return !strings.HasPrefix(string(id), defaultJobPrefix) })
+	others = slices.DeleteFunc(others, func(id flow.JobID) bool {
+		return !strings.HasPrefix(string(id), defaultJobPrefix) && !strings.HasPrefix(string(id), copyJobPrefix)
+	})
 	for _, other := range others[:min(len(others), maxNeighbours)] {
 		g, finished, err := latestGraph(ctx, storage, other)
 		if err != nil || g == nil || finished {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	sizes "github.com/weirflow/weir/internal/base/size"
 	"maps"
 	"math"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
+	sizes "github.com/weirflow/weir/internal/base/size"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/exec/lookup"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -91,7 +91,9 @@ func rescans(planned table.Schema, reopen func(context.Context) (connector.Table
 func reopener(d *connector.Definition, open func(context.Context, *connector.Definition) (connector.Table, error)) func(context.Context) (connector.Table, error) {
 	options := d.Options("")
 	return func(ctx context.Context) (connector.Table, error) {
-		return open(ctx, connector.Define(d.Name, d.Schema, options))
+		own := connector.Define(d.Name, d.Schema, options)
+		own.CheckNested = d.CheckNested
+		return open(ctx, own)
 	}
 }
 

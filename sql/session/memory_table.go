@@ -73,7 +73,7 @@ func (n *Session) insertIntoMemory(ctx context.Context, s *parse.Insert, k *memo
 			return err
 		}
 	}
-	q, err := castToTable(s, &t, len(given))
+	q, err := castToTable(s, &t, len(given), nil)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -41,9 +42,11 @@ func hasUpserts(t *parse.CreateTable, driver *connector.Driver) bool {
 // openFormats returns the mapping between a table's messages and the columns of d.
 func openFormats(t *parse.CreateTable, driver *connector.Driver, d *connector.Definition) (*format.Mapping, error) {
 	l := format.Layout{Upsert: driver.Upsert, Metadata: map[string]string{}, Precisions: map[string]int{}}
-	mode, _ := badRecordMode(connector.Define("", table.Schema{}, optionMap(t.Options))) // A source reports the error.
-	if l.CheckNested = mode != operator.BadFail; driver.Topic != nil {
+	if driver.Topic != nil {
 		l.Topic = driver.Topic(d)
+	}
+	if driver.Registry != nil {
+		l.Registry = func() (connector.Registry, error) { return driver.Registry(d) }
 	}
 	for _, c := range t.Columns {
 		if i := d.Schema.Find(c.Name); c.From != "" && i >= 0 {
@@ -84,33 +87,47 @@ func (n *Session) withSchemaColumns(ctx context.Context, t *parse.CreateTable) (
 	if driver == nil || driver.Open != nil || slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
 		return t, err
 	}
-	d, _, err := n.definition(t)
+	columns, pin, err := n.schemaColumns(ctx, t, driver)
 	if err != nil {
 		return nil, err
+	}
+	derived := *t
+	derived.Columns, derived.Options = append(columns, t.Columns...), slices.Clip(t.Options)
+	var pinned []parse.Option
+	for _, key := range slices.Sorted(maps.Keys(pin)) {
+		if optionMap(t.Options)[archiveOption] != "true" || !strings.HasSuffix(key, ".schema-id") { // An archive has no reader schema.
+			pinned = append(pinned, parse.Option{Place: t.Place, Key: key, Value: pin[key]})
+		}
+	}
+	return catalog.WithOptions(&derived, pinned), nil
+}
+
+// schemaColumns returns the columns of the schema of a table's format, and the options that select the same schema again.
+func (n *Session) schemaColumns(ctx context.Context, t *parse.CreateTable, driver *connector.Driver) (
+	declared []parse.ColumnDefinition, pin map[string]string, _ error,
+) {
+	d, _, err := n.definition(t)
+	if err != nil {
+		return nil, nil, err
 	}
 	mapping, err := openFormats(t, driver, d)
 	if err != nil {
-		return nil, atOption(t, err)
+		return nil, nil, atOption(t, err)
 	}
 	columns, pin, err := mapping.Describe(ctx)
 	if err != nil {
-		return nil, parse.Errorf(t.Place, d.Name, "has no columns, and its schema cannot be read: %v", err)
+		return nil, nil, parse.Errorf(t.Place, d.Name, "has no columns, and its schema cannot be read: %v", err)
 	}
-	derived := *t
-	if derived.Columns, err = declare(t.Place, columns); err != nil {
-		return nil, err
+	if declared, err = declare(t.Place, columns); err != nil {
+		return nil, nil, err
 	}
-	for i, c := range derived.Columns { // As if the names had been written without quotes.
+	for i, c := range declared { // As if the names had been written without quotes.
 		lower := strings.ToLower(c.Name)
 		if lower != c.Name && (&table.Schema{Columns: columns}).Find(lower) == i && !slices.Contains(t.Key, c.Name) {
-			derived.Columns[i].Name, derived.Columns[i].Written = lower, c.Name
+			declared[i].Name, declared[i].Written = lower, c.Name
 		}
 	}
-	derived.Columns, derived.Options = append(derived.Columns, t.Columns...), slices.Clip(t.Options)
-	for _, key := range slices.Sorted(maps.Keys(pin)) {
-		derived.Options = append(derived.Options, parse.Option{Place: t.Place, Key: key, Value: pin[key]})
-	}
-	return &derived, nil
+	return declared, pin, nil
 }
 
 // messageTable is a table whose rows are decoded from a connector's messages.

@@ -45,7 +45,8 @@ type Options struct {
 	// Distributed indicates that jobs run on a cluster, where it costs more to broadcast the input of a join.
 	Distributed bool
 
-	// Job is the name of the job of an INSERT. Default: "insert-into-" and the name of the first target table.
+	// Job is the name of the job of an INSERT. Default: "insert-into-" and the name of the first target table,
+	// or for a COPY "copy-to-" and its path.
 	Job string
 	// CheckpointInterval is the time between two commits of a job's sinks. Default: 1 s.
 	CheckpointInterval time.Duration

@@ -28,9 +28,11 @@ type Session struct {
 	jobs     map[string]int // the number of jobs that have ended, by name
 	restored string         // the savepoint that the last job started from
 
-	compiling *compile.Options // of the plan that is being compiled, or nil
-	legacy    bool             // see [bind.LegacyCatalog]
-	warned    map[string]bool  // the warnings about files that were shown
+	compiling  *compile.Options     // of the plan that is being compiled, or nil
+	legacy     bool                 // see [bind.LegacyCatalog]
+	views      catalog.ViewOptions  // see [Session.useViews]
+	discovered []*parse.CreateTable // see [Session.Discover]
+	warned     map[string]bool      // the warnings about files that were shown
 
 	testing struct {
 		plain     bool // apply only the required rules
@@ -53,6 +55,7 @@ func (n *Session) say(format string, args ...any) {
 // Run runs a statement.
 func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err error) {
 	defer n.substituted.maskIn(&err)
+	n.forgetDiscovered()
 	switch s := s.(type) {
 	case *parse.Query:
 		return n.query(ctx, s, to, n.timeZone)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/sql/internal/catalog"
 	"github.com/weirflow/weir/sql/internal/compile"
 	"github.com/weirflow/weir/sql/internal/evolve"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -39,7 +40,7 @@ type version struct {
 // because its options may contain passwords.
 func (n *Session) digest(statements ...string) string {
 	h := sha256.New()
-	for _, definition := range n.catalog.Definitions() {
+	for _, definition := range slices.DeleteFunc(n.catalog.Definitions(), n.isDiscovered) {
 		fmt.Fprintf(h, "%s;\n", parse.Print(definition))
 	}
 	for i, s := range statements {
@@ -61,7 +62,9 @@ func (n *Session) digest(statements ...string) string {
 func (q jobSQL) plan(o compile.Options) (*physical.Plan, error) {
 	o.Checkpoints = true
 	if o.Rules.Version1 || o.Rules.Conservative {
-		defer q.session.inferFileTypes()()
+		defer q.session.useViews(catalog.ViewOptions{Inferred: true, RowsAsText: true, Shapeless: o.Rules.Version1})()
+	} else if o.RowsAsText {
+		defer q.session.useViews(catalog.ViewOptions{RowsAsText: true})()
 	}
 	p, err := q.compile(o)
 	if err == nil {
@@ -117,6 +120,15 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 			result = cmp.Or(q.better(result, stored, compile.Options{Sharing: sharing}, o), result)
 		}
 	}
+	for _, sharing := range []physical.Sharing{physical.ShareReferences, physical.ShareEqual, physical.ShareNothing} {
+		if result.Losses() == 0 || !q.session.declaresNested() {
+			break
+		}
+		if older := q.better(result, stored, compile.Options{Sharing: sharing, RowsAsText: true}, o); older != nil {
+			result = older
+			result.Effects = append(result.Effects, evolve.Effect{Severity: evolve.Harmless, Text: rowsAsTextNote})
+		}
+	}
 	if stored.Version1 && !result.Identical {
 		if older := q.reconcileWithOlderRules(stored, o, result); older != nil {
 			result, v.Version1 = older, true
@@ -124,6 +136,17 @@ func (q jobSQL) continueFrom(ctx context.Context, stored *version, o evolve.Opti
 	}
 	v.plan, err = q.session.reopen(ctx, result.Plan)
 	return v, result, err
+}
+
+const rowsAsTextNote = "the job keeps the plan of the earlier release that started it, in which the fields of a ROW column are " +
+	"case-sensitive and nested keys are compared as text; to change that, start it with empty state (--fresh)"
+
+// declaresNested reports whether any table has a column of a nested type.
+func (n *Session) declaresNested() bool {
+	return slices.ContainsFunc(n.catalog.Definitions(), func(s parse.Statement) bool {
+		t, ok := s.(*parse.CreateTable)
+		return ok && slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool { return c.Type != nil && c.Type.Fields != nil })
+	})
 }
 
 // better compiles the SQL with other options, and returns the outcome of the edit if it then loses less, or else nil.
@@ -181,6 +204,9 @@ func recordEdit(sql *graph.SQL, r *evolve.Result) {
 func (n *Session) resume(ctx context.Context, inserts []*parse.Insert, o host.Options) (*physical.Plan, *graph.SQL, error) {
 	texts := make([]string, len(inserts))
 	for i, s := range inserts {
+		if err := n.Discover(ctx, s.Place, s.Table); err != nil {
+			return nil, nil, err
+		}
 		texts[i] = parse.Print(s)
 	}
 	q := jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) { return n.compileInserts(ctx, inserts, o) }}

@@ -13,6 +13,7 @@ import (
 	"github.com/weirflow/weir/sql/internal/exec"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/internal/physical"
+	"github.com/weirflow/weir/table"
 )
 
 // shipment is what the coordinator of a job sends to its executors, which run the same release. It has no table
@@ -24,6 +25,10 @@ type shipment struct {
 	Stored []byte
 	// Tables holds the memory tables that the plan reads. Computing them again could give other rows.
 	Tables map[string]*exec.Stored
+	// Target has the columns of the first target, which CREATE TABLE … AS derives from its query.
+	Target []table.Column
+	// Discovered has the definitions of the streams that the script names without defining them. They have no secrets.
+	Discovered []string
 }
 
 // maxShipment is the maximum size of an encoded shipment. It must fit in one message between executors.
@@ -36,6 +41,14 @@ func (n *Session) ShipJob(job *Job) ([]byte, error) {
 		return nil, err
 	}
 	s := shipment{Plan: plan, Stored: job.Plan.Graph.StoredPlans(), Tables: map[string]*exec.Stored{}}
+	target, _, err := n.definition(n.catalog.Table(job.physical.Sinks()[0].Sink.Table))
+	if err != nil {
+		return nil, err
+	}
+	s.Target = target.Schema.Columns
+	for _, t := range n.discovered {
+		s.Discovered = append(s.Discovered, parse.Print(t))
+	}
 	var at parse.Place
 	for _, scan := range job.physical.Scans() {
 		name := strings.Join(scan.From.Name, ".")
@@ -73,10 +86,23 @@ func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *
 	}
 	for _, statement := range before { // The plan refers to no view, and settings are for the coordinator.
 		if t, ok := statement.(*parse.CreateTable); ok && t.Options != nil {
-			if err := n.Run(ctx, t, nil); err != nil {
+			if t.Query != nil && t.Columns == nil {
+				if t.Columns, err = declare(t.Place, s.Target); err != nil {
+					return nil, err
+				}
+			}
+			if err := n.runBeforeJob(ctx, t); err != nil {
 				return nil, err
 			}
 		}
+	}
+	n.forgetDiscovered()
+	discovered, err := parse.Parse(strings.Join(s.Discovered, ";"))
+	for i := 0; i < len(discovered) && err == nil; i++ {
+		err = n.Run(ctx, discovered[i], nil)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err := compile.Resolve(ctx, n, plan); err != nil {
 		return nil, err

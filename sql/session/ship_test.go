@@ -59,6 +59,8 @@ func TestShippedPlan(t *testing.T) {
 		"INSERT INTO sink SELECT k, count(*) FROM a WHERE at > now() - INTERVAL '1' HOUR GROUP BY k",
 		"INSERT INTO sink SELECT a.k, (SELECT count(*) FROM b) FROM a JOIN b ON a.k = b.k",
 		"INSERT INTO sink SELECT t.k, count(DISTINCT a.at) FROM ticks t JOIN a ON t.k = a.k GROUP BY t.k",
+		"CREATE TABLE made WITH (connector = 'blackhole') AS SELECT k, ROW(at) AS r FROM a",
+		"COPY a TO '" + dir + "/out/' (format parquet)",
 		`EXECUTE STATEMENT SET BEGIN
 			INSERT INTO sink SELECT k, count(*) FROM TABLE(TUMBLE(TABLE ticks, DESCRIPTOR(at), INTERVAL '1' SECOND)) GROUP BY k, window_start;
 			INSERT INTO sink SELECT k, n FROM (SELECT k, row_number() OVER (PARTITION BY k ORDER BY at) AS n FROM ticks) t WHERE n < 3;

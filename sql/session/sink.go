@@ -52,7 +52,7 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 	for _, name := range t.Key {
 		i := stored.Find(name)
 		if i < 0 {
-			return s, parse.Errorf(t.Place, name, "is part of the primary key, but is not a column that is written")
+			return s, cmp.Or[error](checkKey(t), parse.Errorf(t.Place, name, "is part of the primary key, but is not a column that is written"))
 		}
 		s.Key = append(s.Key, i)
 	}

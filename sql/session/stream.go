@@ -85,7 +85,7 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 		s.Columns = append(s.Columns, table.Column{Name: c.Name, Type: of, Optional: !catalog.NotNull(t, &c)})
 	}
 	if err := s.Validate(); err != nil && slices.ContainsFunc(t.Columns, parse.ColumnDefinition.Physical) {
-		return nil, nil, parse.Errorf(t.Place, strings.Join(t.Name, "."), "is not a valid table: %v", err)
+		return nil, nil, cmp.Or[error](checkKey(t), parse.Errorf(t.Place, strings.Join(t.Name, "."), "is not a valid table: %v", err))
 	}
 	own = map[string]string{}
 	options := map[string]string{}
@@ -97,6 +97,26 @@ func (n *Session) definition(t *parse.CreateTable) (d *connector.Definition, own
 		}
 	}
 	return connector.Define(strings.Join(t.Name, "."), s, options), own, nil
+}
+
+// checkKey returns an error if the primary key of a table names a computed column, or no column at all.
+func checkKey(t *parse.CreateTable) error {
+	var names []string
+	for _, c := range t.Columns {
+		if c.As != nil && slices.Contains(t.Key, c.Name) {
+			return parse.Errorf(c.Place, c.Name, "is a computed column, which cannot be part of the primary key").
+				Instead("use the columns from which it is computed")
+		} else if c.As == nil && !bind.IsChangeColumn(c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	for _, name := range t.Key {
+		if !slices.Contains(names, name) {
+			return parse.Errorf(t.Place, name, "is part of the primary key, but is not a column of the table").
+				Instead("use one of %s", strings.Join(names, ", "))
+		}
+	}
+	return nil
 }
 
 // atOption adds to an error about an option the option's position in the statement.
@@ -129,6 +149,15 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err != nil {
 		return nil, atOption(t, err)
 	}
+	skip := ""
+	if driver.Open == nil {
+		skip = "'bad-records' = 'skip'"
+	}
+	bad, err := newBadRecordHandling(options, skip)
+	if err != nil {
+		return nil, atOption(t, err)
+	}
+	d.CheckNested = bad.checksNested
 	opened, err := openTable(ctx, t, driver, d)
 	if err != nil {
 		return nil, atOption(t, err)
@@ -139,18 +168,17 @@ func (n *Session) connect(ctx context.Context, t *parse.CreateTable) (*connector
 	if err := n.checkOptions(d); err != nil {
 		return nil, atOption(t, err)
 	}
-	skip := ""
-	if driver.Open == nil {
-		skip = "'bad-records' = 'skip'"
-	}
-	bad, err := newBadRecordHandling(options, skip)
-	if err != nil {
+	if opened, err = n.withArchive(ctx, t, driver, d, opened); err != nil {
 		return nil, atOption(t, err)
 	}
 	provider := connector.ProviderOf(opened)
 	properties := provider.Properties()
 	if m, ok := opened.(*messageTable); ok && m.retracting() {
 		properties.Unbounded, properties.Retracting = true, true
+		if strings.HasPrefix(formatName(t), "debezium-") {
+			n.WarnOnce(fmt.Sprintf("table %s has no primary key, so its rows are wrong if Debezium repeats an event, or if a deletion "+
+				"has only the key; add PRIMARY KEY (column) NOT ENFORCED", d.Name))
+		}
 	}
 	properties.Unbounded, properties.IdleTimeout = properties.Unbounded || n.testing.live, cmp.Or(idle, properties.IdleTimeout)
 	if provider, err = n.withHistory(ctx, t, options, opened); err != nil {

@@ -93,7 +93,9 @@ func fileDefinition(path string, options []parse.Option, columns []table.Column)
 		return key == "connector" || slices.Contains(badRecordOptions, key) || strings.HasPrefix(key, lookupPrefix)
 	})
 	all["path"] = path
-	return connector.Define("", table.Schema{Columns: columns}, all), bad, err
+	d := connector.Define("", table.Schema{Columns: columns}, all)
+	d.CheckNested = bad.checksNested
+	return d, bad, err
 }
 
 // fileTable is a fixed set of files.
@@ -112,6 +114,8 @@ func (t fileTable) Pin(columns []table.Column) logical.Table {
 // tableView returns the view through which a table with a connector is read. The files may not exist yet, so their
 // columns are checked only when the table is read.
 func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
+	as := n.views
+	as.Inferred = false // Version 1 had no OPTIONS hint, which is the only caller while other views are in use.
 	driver, err := n.driver(t)
 	metadata := slices.IndexFunc(t.Columns, func(c parse.ColumnDefinition) bool { return c.From != "" })
 	switch {
@@ -121,28 +125,31 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 		return nil, parse.Errorf(t.Columns[metadata].Place, t.Columns[metadata].Name, "is a metadata column, which only topics and streams have").
 			Instead("remove it")
 	case driver == nil:
-		view, err := catalog.FileView(t, true)
+		view, err := catalog.FileView(t, as)
 		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], t.Options, nil)
 		return view, atOption(t, cmp.Or(err, invalid, file.CheckDefinition(d)))
 	case len(t.Columns) == 0 && driver.Open == nil:
 		return nil, withoutColumns(t)
 	}
-	return catalog.ConnectorView(scanned(t, driver))
+	return catalog.ConnectorView(scanned(t, driver), as)
 }
 
-// inferFileTypes makes the tables over files cast inferred types until restore is called, as the plans of version
-// 1 did. The ids of their operators depend on these casts.
-func (n *Session) inferFileTypes() (restore func()) {
+// useViews makes the tables have the views of an earlier release until restore is called. The ids and the state of that
+// release's operators depend on them.
+func (n *Session) useViews(as catalog.ViewOptions) (restore func()) {
 	current := n.catalog
-	n.catalog = current.WithViews(func(t *parse.CreateTable) *parse.CreateView {
-		if driver, err := n.driver(t); driver != nil || err != nil {
-			return nil
+	n.catalog = current.WithViews(func(t *parse.CreateTable) (v *parse.CreateView) {
+		switch driver, err := n.driver(t); { // CREATE TABLE has reported any error.
+		case err != nil:
+		case driver == nil:
+			v, _ = catalog.FileView(t, as)
+		default:
+			v, _ = catalog.ConnectorView(scanned(t, driver), as)
 		}
-		v, _ := catalog.FileView(t, false) // CREATE TABLE has reported any error.
 		return v
 	})
-	n.legacy = true
-	return func() { n.catalog, n.legacy = current, false }
+	n.views, n.legacy = as, as.Inferred
+	return func() { n.catalog, n.views, n.legacy = current, catalog.ViewOptions{}, false }
 }
 
 // Legacy implements [bind.LegacyCatalog].

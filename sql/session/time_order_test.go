@@ -44,7 +44,8 @@ func randomOver(r *rand.Rand) string {
 	}
 	query := "SELECT id"
 	for range 1 + r.IntN(4) {
-		call := pick("count(*)", "sum(v)", "avg(v)", "min(s)", "max(v) FILTER (WHERE s > 'f')", "bit_xor(v)", "median(v)", "arg_max(s, id)")
+		call := pick("count(*)", "sum(v)", "avg(v)", "min(s)", "max(v) FILTER (WHERE s > 'f')", "bit_xor(v)", "median(v)", "arg_max(s, id)",
+			"count(DISTINCT v)", "sum(DISTINCT v)", "array_agg(DISTINCT v) FILTER (WHERE s > 'f')", "avg(v * INTERVAL '1 day')")
 		if total && r.IntN(2) == 0 {
 			call = pick("lag(v)", "lag(v, 3, -id)", "lead(v, 2)", "lead(s, -1, 'none')", "lag(v, 0)", "first_value(v)", "last_value(v)",
 				"nth_value(v, 2)") + pick("", " IGNORE NULLS")
@@ -68,6 +69,7 @@ func TestTimeOrderEqualsBatch(t *testing.T) {
 			PATTERN (a b+) WITHIN INTERVAL '5' SECOND DEFINE b AS v > PREV(v)) GROUP BY TUMBLE(at, INTERVAL '2' SECOND)`,
 		`WITH m AS (SELECT * FROM e MATCH_RECOGNIZE (ORDER BY ts, id MEASURES a.id AS x, c.id AS y AFTER MATCH SKIP TO NEXT ROW
 			PATTERN (a b*? c) DEFINE c AS c.v = a.v)) SELECT l.x, r.y FROM m l JOIN m r ON l.y = r.x`,
+		"SELECT sum(d), avg(d) FROM (SELECT max(ts) - min(ts) AS d FROM e GROUP BY ROW(k, s > 'f')) t",
 		"SELECT id FROM e WHERE current_watermark(ts) IS NULL OR ts > current_watermark(ts)",
 		`SELECT a.id, b.id FROM TUMBLE(e, ts, INTERVAL '5' SECOND) a FULL JOIN TUMBLE(e, ts, INTERVAL '5' SECOND) b
 			ON a.window_end = b.window_end AND a.v > b.v + 15`,
@@ -115,6 +117,7 @@ func TestTimeOrderResumes(t *testing.T) {
 	for name, c := range map[string]struct{ query, first, then string }{
 		"sort":        {"SELECT v FROM e ORDER BY ts", "+1 +3 +2", " +4 +5"},
 		"over":        {"SELECT sum(v) OVER (PARTITION BY k ORDER BY ts ROWS 1 PRECEDING) FROM e", "+1 +4 +5", " +6 +9"},
+		"distinct":    {"SELECT count(DISTINCT v % 2) OVER (PARTITION BY k ORDER BY ts ROWS 1 PRECEDING) FROM e", "+1 +1 +2", " +1 +2"},
 		"lead":        {"SELECT lead(v) OVER (PARTITION BY k ORDER BY ts) FROM e", "+3 +2", " +4 +5"},
 		"deduplicate": {"SELECT v FROM e QUALIFY row_number() OVER (PARTITION BY v > 3 ORDER BY ts) = 1", "+1", " +4"},
 		"match": {"SELECT n FROM e MATCH_RECOGNIZE (PARTITION BY k ORDER BY ts MEASURES a.v * 10 + b.v AS n PATTERN (a b) DEFINE b AS v > a.v)",

@@ -99,6 +99,9 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 			args[i] = typedAsText(args[i])
 		}
 	}
+	if a.Distinct && builtIn.Collects && len(args) == 1 && hasShape(args[0].Type()) {
+		args[0] = canonical(args[0])
+	}
 	if builtIn.Collects {
 		return a, filter, typeCollecting(a, in, e, args)
 	}
@@ -111,6 +114,9 @@ func (s *scope) newAggregate(e *parse.Call, in *scope) (a *logical.AggregateCall
 	a.Arg = args[0] // an ORDER BY cannot affect the result
 	if row, ok := a.Arg.(*logical.Call); ok && row.Name == "object" && row.DataType.IsRow() && a.Name == "count" {
 		a.Arg = comparableRow(row)
+	}
+	if a.Distinct && a.Name == "count" {
+		a.Arg = canonical(a.Arg)
 	}
 	return a, filter, typeAggregate(a)
 }
@@ -262,7 +268,7 @@ func typeAggregate(a *logical.AggregateCall) error {
 	t := a.Arg.Type()
 	switch a.Name {
 	case "count":
-		if a.Distinct && t.Kind == table.JSON {
+		if a.Distinct && lacksEquality(t) {
 			return parse.Errorf(a.Place, "distinct", "cannot be applied to JSON, which has no equality").Instead("cast it to text")
 		}
 		a.DataType = table.Int64.Of()
@@ -283,11 +289,13 @@ func typeAggregate(a *logical.AggregateCall) error {
 			a.DataType = table.Int64.Of()
 		case table.Int64, table.Decimal:
 			a.DataType = table.Decimal.Of()
-		case table.Float32, table.Float64:
+		case table.Float32, table.Float64, table.Interval:
 			a.DataType = t
 		}
 	case "avg":
 		switch {
+		case t.Kind == table.Interval:
+			a.DataType = t
 		case numeric[t.Kind] > 4:
 			a.DataType = table.Float64.Of()
 		case isNumber(t):

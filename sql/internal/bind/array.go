@@ -10,6 +10,12 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
+// The functions that test the elements of an array for equality, and those that order them.
+var (
+	equatingFunctions = []string{"array_contains", "array_position", "array_positions", "array_remove", "array_replace", "array_distinct"}
+	sortingFunctions  = []string{"array_sort", "array_min", "array_max"}
+)
+
 // arrayCall binds a function whose types depend on the element type of an array.
 func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	f := function.Named(e.Name)
@@ -54,17 +60,29 @@ func arrayCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		}
 		return function.TypeNamed(word)
 	}
-	if result == "sum" {
+	if result == "sum" && element.Kind == table.Interval {
+		return nil, parse.Errorf(e.Place, e.Name, "does not accept intervals").Instead("apply sum to the rows of unnest")
+	} else if result == "sum" {
 		sum := logical.AggregateCall{Place: e.Place, Name: "sum", Arg: &logical.Column{DataType: element}}
 		if err := typeAggregate(&sum); err != nil {
 			return nil, err
 		}
 		types[result] = sum.DataType
 	}
+	equates := slices.Contains(equatingFunctions, f.Name)
+	if equates && cannotEquate(types["array"], args...) {
+		return nil, noEquality(e.Place, e.Name, args...)
+	} else if slices.Contains(sortingFunctions, f.Name) && element.Shape != nil {
+		return nil, parse.Errorf(e.Place, e.Name, "cannot sort elements of type %s", element.Declaration()).
+			Instead("unnest the array, and sort by a part of its elements")
+	}
 	for i := range args {
 		var err error
 		if args[i], err = convert(args[i], resolve(form[i])); err != nil {
 			return nil, err
+		}
+		if equates {
+			args[i] = canonicalAs(args[i], resolve(form[i]))
 		}
 	}
 	return &logical.Call{Place: e.Place, Name: cmp.Or(f.CallName, f.Name), Args: args, DataType: resolve(result)}, nil
@@ -155,7 +173,7 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 			Instead("write = ANY (ARRAY[…])")
 	}
 	t, ok := commonType(x.Type(), *a.Type().Element)
-	if !ok || t.Kind == table.JSON {
+	if !ok || t.Kind == table.JSON && (!hasCanonicalForm(t) || e.Op != "=" && e.Op != "<>") {
 		return nil, operandMismatch(e.Place, e.Op, x, a, "cast one of them")
 	}
 	if x, err = convert(x, withoutModifiers(t)); err != nil {
@@ -163,6 +181,10 @@ func (s *scope) anyOf(e *parse.Quantified) (logical.Expr, error) {
 	}
 	if a, err = convert(a, table.ArrayOf(withoutModifiers(t))); err != nil {
 		return nil, err
+	}
+	if t.Kind == table.JSON {
+		x = equalityKey(x, t)
+		a = &logical.Call{Place: e.Place, Name: "cast", Args: []logical.Expr{canonicalAs(a, table.ArrayOf(t))}, DataType: table.ArrayOf(x.Type())}
 	}
 	name := "any " + e.Op
 	if e.All {

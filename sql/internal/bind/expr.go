@@ -284,12 +284,7 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	if l, ok := e.X.(*parse.Row); ok {
 		var out logical.Expr
 		for _, x := range e.List {
-			r, ok := x.(*parse.Row)
-			if !ok {
-				return nil, parse.Errorf(x.At(), parse.Print(x), "is not a row of %d values", len(l.Parts)).
-					Instead("write (a, b) IN ((1, 2), (3, 4))")
-			}
-			equal, err := s.rowComparison(&parse.Binary{Place: e.Place, Op: "="}, l, r)
+			equal, err := s.equalsRow(e.Place, l, x)
 			if err != nil {
 				return nil, err
 			}
@@ -315,12 +310,32 @@ func (s *scope) in(e *parse.In) (logical.Expr, error) {
 	if t.Kind == 0 {
 		t = table.Text.Of()
 	}
+	if cannotEquate(t, all...) {
+		return nil, noEquality(e.Place, "in", all...)
+	}
 	for i := range all {
 		if all[i], err = convert(all[i], withoutModifiers(t)); err != nil {
 			return nil, err
 		}
+		all[i] = equalityKey(all[i], t)
 	}
 	return negated(&logical.Call{Place: e.Place, Name: "in", Args: all, DataType: table.Bool.Of()}, e.Not), nil
+}
+
+// equalsRow binds the comparison of ROW(…) with an item of an IN list.
+func (s *scope) equalsRow(at parse.Place, l *parse.Row, item parse.Expr) (logical.Expr, error) {
+	if r, ok := item.(*parse.Row); ok {
+		return s.rowComparison(&parse.Binary{Place: at, Op: "="}, l, r)
+	}
+	pair, err := s.bindAll([]parse.Expr{l, item})
+	if err != nil {
+		return nil, err
+	}
+	if !pair[1].Type().IsRow() {
+		return nil, parse.Errorf(item.At(), parse.Print(item), "is not a row of %d values", len(l.Parts)).
+			Instead("write (a, b) IN ((1, 2), (3, 4))")
+	}
+	return operator(at, "=", pair[0], pair[1])
 }
 
 func (s *scope) like(e *parse.Like) (logical.Expr, error) {
@@ -434,6 +449,18 @@ func (s *scope) cast(e *parse.Cast) (logical.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.Stored {
+		if _, err := fieldNames(e.Place, x.Type(), t, true); err != nil {
+			return nil, err
+		}
+	}
+	if x, err = explicitCast(e, x, t); err == nil && e.Key {
+		x = canonical(x)
+	}
+	return x, err
+}
+
+func explicitCast(e *parse.Cast, x logical.Expr, t table.Type) (logical.Expr, error) {
 	if e.Try {
 		x = typedAsText(x)
 	}

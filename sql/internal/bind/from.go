@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -64,6 +65,11 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 			"is in FOR SYSTEM_TIME AS OF, which is supported only on the right side of a join").
 			Instead("join the table, or remove the clause")
 	}
+	if c, ok := p.catalog.(DiscoveringCatalog); ok && t.Name != nil && (len(t.Name) > 1 || p.with[t.Name[0]] == nil) {
+		if err := c.Discover(p.ctx, t.Place, t.Name); err != nil {
+			return nil, nil, err
+		}
+	}
 	if t.Name != nil && t.Options != nil {
 		return p.hintedTable(t)
 	}
@@ -80,6 +86,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 	var got logical.Table
 	var err error
 	name, word := qualifiedName(t.Name), qualifiedName(t.Name)
+	word, ofConnector := strings.CutPrefix(word, logical.ConnectorSchema+".")
 	a := t.Alias
 	if t.Name == nil {
 		name, word = "'"+t.Path+"'", t.Path
@@ -101,7 +108,7 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		return nil, nil, parse.Errorf(t.Place, word, "is not a known table").
 			Instead("to read files, put their path in single quotes: 'folder/*.parquet'")
 	}
-	if option, ok := errors.AsType[*parse.Error](err); ok && t.Name == nil {
+	if option, ok := errors.AsType[*parse.Error](err); ok && (t.Name == nil || ofConnector) {
 		return nil, nil, option
 	}
 	if err != nil {
@@ -116,6 +123,12 @@ func (p *binder) table(t *parse.Table) (logical.Node, *scope, error) {
 		return aliased(t.Place, &logical.Watermark{Place: t.Place, Input: n, Column: s.Find(s.Time)}, a)
 	}
 	return aliased(t.Place, n, a)
+}
+
+// DiscoveringCatalog is a catalog that also has tables which no statement has defined.
+type DiscoveringCatalog interface {
+	// Discover adds the table with a name, if the catalog lacks that name and can find such a table.
+	Discover(ctx context.Context, at parse.Place, name []string) error
 }
 
 // DeclaringCatalog is a catalog that can read files with options and declared columns.

@@ -95,6 +95,8 @@ func (s *scope) rewrittenCall(e *parse.Call, f *function.Function, args []logica
 	switch {
 	case forms != nil && f.Signatures == "":
 		return nil, parse.Errorf(e.Place, e.Name, "has %d arguments", len(args)).Instead("write %s", strings.Join(forms, " or "))
+	case f.Name == "strftime", f.Name == "strptime":
+		return strftimeCall(e, args)
 	case f.Name == "map":
 		return mapOf(e, args)
 	case f.Name == "map_keys", f.Name == "map_values":
@@ -223,7 +225,11 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 		all[i] = &args[i]
 	}
 	var err error
-	if c.DataType, err = castToCommonType(e.Name, all); err == nil && e.Name != "coalesce" && c.DataType.Kind == table.JSON {
+	switch c.DataType, err = castToCommonType(e.Name, all); {
+	case err != nil || e.Name == "coalesce":
+	case e.Name == "nullif" && hasCanonicalForm(c.DataType):
+		return nestedNullIf(e.Place, args[0], args[1], c.DataType), nil
+	case c.DataType.Kind == table.JSON || slices.ContainsFunc(args, func(x logical.Expr) bool { return hasShape(x.Type()) }):
 		err = parse.Errorf(e.Place, e.Name, "cannot compare JSON values").Instead("cast it to text")
 	}
 	return c, err

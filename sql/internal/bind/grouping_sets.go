@@ -2,6 +2,7 @@ package bind
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
@@ -13,15 +14,16 @@ type groups struct {
 	*logical.Aggregate
 	written []logical.Item
 	sets    [][]int // nil means one set with all keys
+	input   []scopedColumn
 }
 
 // group returns the aggregation of n by keys, or by grouping sets of them.
 func group(at parse.Place, n logical.Node, keys []logical.Item, sets [][]int, aggregates []*logical.AggregateCall) *groups {
-	g := &groups{&logical.Aggregate{Place: at, Input: n, Keys: keys, Aggregates: aggregates}, keys, sets}
+	g := &groups{Aggregate: &logical.Aggregate{Place: at, Input: n, Keys: canonicalItems(keys), Aggregates: aggregates}, written: keys, sets: sets}
 	if sets == nil {
 		return g
 	}
-	s := &logical.Expand{Place: at, Input: n, Keys: keys, Sets: sets}
+	s := &logical.Expand{Place: at, Input: n, Keys: canonicalItems(keys), Sets: sets}
 	columns, width := logical.Identity(s.Columns()), len(n.Columns())
 	g.Input, g.Keys = s, columns[width:width+len(keys)+1]
 	if s.Total() {
@@ -66,12 +68,35 @@ func (g *groups) overGroups(e logical.Expr) (logical.Expr, error) {
 			}
 		}
 		if c, ok := e.(*logical.Column); ok && err == nil {
-			err = parse.Errorf(c.Place, c.Name, "must appear in GROUP BY or be used in an aggregate function").
-				Instead("add it to GROUP BY, or write min(%s)", c.Name)
+			if i, path := g.rowOf(c); i >= 0 {
+				x := at(c.Place, i)
+				for j := 0; j < len(path) && err == nil; j++ {
+					x, err = member(c.Place, x, textConstant(c.Place, path[j]), true)
+				}
+				return x, true
+			}
+			name := logical.DisplayName(c.Name)
+			err = parse.Errorf(c.Place, name, "must appear in GROUP BY or be used in an aggregate function").
+				Instead("add it to GROUP BY, or write min(%s)", name)
 		}
 		return e, false
 	})
 	return out, err
+}
+
+// rowOf returns the key of which a column is a flattened field (see [Within]), and the names that lead from that key to
+// the field. The key is -1 if there is none.
+func (g *groups) rowOf(field *logical.Column) (key int, path []string) {
+	for i, k := range g.written {
+		row, ok := k.Expr.(*logical.Column)
+		if !ok || !row.DataType.IsRow() || max(row.Index, field.Index) >= len(g.input) || g.input[row.Index].table != g.input[field.Index].table {
+			continue
+		}
+		if rest, ok := strings.CutPrefix(field.Name, row.Name+Within); ok {
+			return i, strings.Split(rest, Within)
+		}
+	}
+	return -1, nil
 }
 
 // grouping binds grouping(…): a bit mask in which the last argument is the lowest bit, and a bit is 1 if the row's
@@ -199,7 +224,7 @@ func (s *scope) key(e parse.Expr, items []logical.Item) (logical.Item, error) {
 		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is a subquery in the SELECT list, which GROUP BY cannot refer to").
 			Instead("select it in a subquery in FROM")
 	}
-	if x = typedAsText(x); x.Type().Kind == table.JSON {
+	if x = typedAsText(x); lacksEquality(x.Type()) {
 		return logical.Item{}, parse.Errorf(e.At(), parse.Print(e), "is JSON, which cannot be a grouping key").Instead("cast it to text")
 	}
 	return logical.Item{Expr: x, Name: name}, nil

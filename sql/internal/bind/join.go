@@ -272,8 +272,9 @@ func equalityOperands(e logical.Expr, width int) (left, right logical.Expr) {
 
 // addEquality adds a pair of join keys.
 func addEquality(j *logical.Join, left, right logical.Expr) error {
+	left, right = equatable(left, right)
 	t, ok := commonType(left.Type(), right.Type())
-	if !ok || t.Kind == table.JSON {
+	if !ok || t.Kind == table.JSON || hasShape(left.Type()) || hasShape(right.Type()) {
 		return operandMismatch(j.Place, "=", left, right, "cast one of them")
 	}
 	left, right, err := convertBoth(left, right, withoutModifiers(t))

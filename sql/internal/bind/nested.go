@@ -3,6 +3,7 @@ package bind
 import (
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/function"
@@ -70,20 +71,50 @@ func member(at parse.Place, x, key logical.Expr, identifier bool) (_ logical.Exp
 		if key, err = castTo(key, *t.Shape.Key); err != nil {
 			return nil, err
 		}
-		return fromJSON(call("->", table.JSON.Of(), x, asText(key)), *t.Shape.Value), nil
+		return call(function.MapValue, *t.Shape.Value, x, asText(key), textConstant(at, pathOf(x))), nil
 	case t.IsRow():
 		fields, i := table.Schema{Columns: t.Shape.Fields}, -1
-		if isConst && name.DataType.Kind == table.Text {
-			i = fields.Find(name.Value.Texts[0])
+		written := key.String()
+		if isConst && name.DataType.Kind == table.Text && !name.Null() {
+			i, written = fields.Find(name.Value.Texts[0]), strconv.Quote(name.Value.Texts[0])
 		}
 		if i < 0 {
-			return nil, parse.Errorf(at, "", "the row has no field %s", key).Instead("its fields are %s", strings.Join(fields.Names(), ", "))
+			return nil, parse.Errorf(at, "", "the row has no field %s", written).Instead("its fields are %s", strings.Join(fields.Names(), ", "))
 		}
-		return fromJSON(call("field", table.JSON.Of(), x, textConstant(at, fields.Columns[i].Name)), fields.Columns[i].Type), nil
+		f := fields.Columns[i]
+		args := []logical.Expr{x, textConstant(at, f.Name), textConstant(at, pathOf(x))}
+		for _, other := range fields.Names() {
+			if other != f.Name && strings.EqualFold(other, f.Name) {
+				args = append(args, textConstant(at, other))
+			}
+		}
+		return call(function.RowField, f.Type, args...), nil
 	case identifier:
 		return call("field", table.JSON.Of(), x, typedAsText(key)), nil
 	}
 	return operator(at, "->", x, key)
+}
+
+// pathOf returns how messages refer to a nested value, as in "order.items[…]", or "" if it is not part of a column.
+func pathOf(x logical.Expr) string {
+	switch x := x.(type) {
+	case *correlated:
+		return pathOf(x.Expr)
+	case *logical.Column:
+		return logical.DisplayName(x.Name)
+	case *logical.Call:
+		switch x.Name {
+		case function.RowField:
+			return function.FieldPath(pathOf(x.Args[0]), x.Args[1].(*logical.Const).Value.Texts[0])
+		case function.MapValue, "element":
+			if path := pathOf(x.Args[0]); path != "" {
+				return path + "[…]"
+			}
+		case "from json", "cast":
+			return pathOf(x.Args[0])
+		}
+	}
+	return ""
 }
 
 // fromJSON converts a part of a nested value to its type. JSON's null becomes NULL.
@@ -141,42 +172,48 @@ func mapOf(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	return &logical.Call{Place: e.Place, Name: "object", Args: args, DataType: table.MapOf(key, value)}, err
 }
 
-// reshape gives an expression a type that differs from its own only in the shapes of nested values. Fields correspond by
-// name, except that those of ROW(…) are named by their position.
+// reshape gives an expression a type that differs from its own only in the shapes of nested values.
 func reshape(at parse.Place, x logical.Expr, t table.Type) (logical.Expr, error) {
 	if x.Type().Declaration() == t.Declaration() {
 		return x, nil
 	}
-	names, err := fieldNames(at, x.Type(), t)
-	switch c, isColumn := x.(*logical.Column); {
-	case err != nil:
-		return nil, err
-	case names != nil:
-		plan, _ := json.Marshal(names) // It has only strings and lists.
-		return fromJSON(&logical.Call{Place: at, Name: "name fields", Args: []logical.Expr{asElement(x), textConstant(at, string(plan))},
-			DataType: table.JSON.Of()}, t), nil
-	case isColumn:
-		retyped := *c
+	if named, err := renameFields(at, x, t); named != x || err != nil {
+		return named, err
+	}
+	switch x := x.(type) {
+	case *logical.Column:
+		retyped := *x
 		retyped.DataType = t
 		return &retyped, nil
-	}
-	if c, ok := x.(*logical.Call); ok {
-		retyped := *c
+	case *logical.Call:
+		retyped := *x
 		retyped.DataType = t
 		return &retyped, nil
 	}
 	return &logical.Call{Place: at, Name: "cast", Args: []logical.Expr{x}, DataType: t}, nil
 }
 
-// fieldNames returns how to name the anonymous rows within a value, or nil if it has none.
-func fieldNames(at parse.Place, from, to table.Type) (r *function.Renaming, err error) {
-	switch {
+// renameFields converts x to the type t if any of its rows correspond to those of t by position. Otherwise it returns x.
+func renameFields(at parse.Place, x logical.Expr, t table.Type) (logical.Expr, error) {
+	names, err := fieldNames(at, x.Type(), t, false)
+	if names == nil || err != nil {
+		return x, err
+	}
+	plan, _ := json.Marshal(names) // It has only strings and lists.
+	return fromJSON(&logical.Call{Place: at, Name: function.NameFields, Args: []logical.Expr{asElement(x), textConstant(at, string(plan))},
+		DataType: table.JSON.Of()}, t), nil
+}
+
+// fieldNames returns how to rename the fields of the rows within a value, or nil if all of them correspond by name. With
+// stored, named fields must do so.
+func fieldNames(at parse.Place, from, to table.Type, stored bool) (r *function.Renaming, err error) {
+	switch from, to = table.ArrayOf(from).Item(), table.ArrayOf(to).Item(); { // An inner array is stored as JSON.
 	case from.Kind == table.Array && to.Kind == table.Array:
-		r, err = fieldNames(at, from.Item(), to.Item())
+		r, err = fieldNames(at, from.Item(), to.Item(), stored)
 	case from.IsMap() && to.IsMap():
-		r, err = fieldNames(at, *from.Shape.Value, *to.Shape.Value)
+		r, err = fieldNames(at, *from.Shape.Value, *to.Shape.Value, stored)
 	case from.IsRow() && to.IsRow():
-		return rowFieldNames(at, from, to)
+		return rowFieldNames(at, from, to, stored)
 	}
 	if r != nil {
 		r = &function.Renaming{Each: r}
@@ -184,24 +221,61 @@ func fieldNames(at parse.Place, from, to table.Type) (r *function.Renaming, err 
 	return r, err
 }
 
-func rowFieldNames(at parse.Place, from, to table.Type) (r *function.Renaming, _ error) {
-	for i, f := range from.Shape.Fields {
-		if f.Name != function.AnonymousField(i) {
-			return r, nil
-		}
-	}
-	if len(from.Shape.Fields) != len(to.Shape.Fields) {
-		return nil, parse.Errorf(at, "", "a row of %d values cannot be cast to %s", len(from.Shape.Fields), to.Declaration()).
+func rowFieldNames(at parse.Place, from, to table.Type, stored bool) (*function.Renaming, error) {
+	given, wanted := table.Schema{Columns: from.Shape.Fields}, table.Schema{Columns: to.Shape.Fields}
+	r, byName := &function.Renaming{Names: wanted.Names()}, !isAnonymous(from) && sharesName(from, to)
+	switch {
+	case byName:
+		r.From = r.Names
+	case stored && !isAnonymous(from):
+		return nil, parse.Errorf(at, "", "the stored type %s has no field of the declared type %s", from.Declaration(), to.Declaration()).
+			Instead("declare the fields with their stored names")
+	case len(given.Columns) != len(wanted.Columns) && isAnonymous(from):
+		return nil, parse.Errorf(at, "", "a row of %d values cannot be cast to %s", len(given.Columns), to.Declaration()).
 			Instead("give a value for each field")
+	case len(given.Columns) != len(wanted.Columns):
+		return nil, parse.Errorf(at, "", "%s cannot be cast to %s, because they have no field name in common and differ in the number of fields",
+			from.Declaration(), to.Declaration()).Instead("write ROW(…) with a value for each field")
+	case !isAnonymous(from):
+		r.From = given.Names()
 	}
-	r = &function.Renaming{}
-	for i, f := range to.Shape.Fields {
-		inner, err := fieldNames(at, from.Shape.Fields[i].Type, f.Type)
-		if r.Names, r.Fields = append(r.Names, f.Name), append(r.Fields, inner); err != nil {
+	renames := !byName && !slices.Equal(given.Names(), r.Names)
+	r.Fields = make([]*function.Renaming, len(r.Names))
+	for i, f := range wanted.Columns {
+		source := i
+		if byName {
+			source = given.Find(f.Name)
+		}
+		if source < 0 {
+			continue
+		}
+		inner, err := fieldNames(at, given.Columns[source].Type, f.Type, stored)
+		if err != nil {
 			return nil, err
 		}
+		r.Fields[i], renames = inner, renames || inner != nil
+	}
+	if !renames {
+		r = nil
 	}
 	return r, nil
+}
+
+// isAnonymous reports whether a row type is that of ROW(…).
+func isAnonymous(row table.Type) bool {
+	for i, f := range row.Shape.Fields {
+		if f.Name != function.AnonymousField(i) {
+			return false
+		}
+	}
+	return true
+}
+
+// sharesName reports whether two row types have a field name in common, regardless of case.
+func sharesName(a, b table.Type) bool {
+	return slices.ContainsFunc(a.Shape.Fields, func(f table.Column) bool {
+		return slices.ContainsFunc(b.Shape.Fields, func(g table.Column) bool { return strings.EqualFold(f.Name, g.Name) })
+	})
 }
 
 // unnested converts the columns of UNNEST in a FROM clause to the types within its argument. The entries of a map are
@@ -244,27 +318,54 @@ func mapCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 
 // commonShape returns the common type of two JSON values, which has no shape unless theirs correspond.
 func commonShape(a, b table.Type) table.Type {
-	common := func(a, b table.Type) table.Type {
-		if t, ok := commonType(a, b); ok {
-			return t
-		} else if a.Kind == table.Text { // It may be an untyped NULL.
-			return b
-		}
-		return a
-	}
 	switch x, y := a.Shape, b.Shape; {
-	case x == nil || y == nil || a.IsMap() != b.IsMap():
-	case !slices.EqualFunc(x.Fields, y.Fields, func(f, g table.Column) bool { return f.Name == g.Name }):
+	case x == nil || y == nil || a.IsMap() != b.IsMap() || a.IsRow() != b.IsRow():
+		return table.JSON.Of()
 	case a.IsMap():
-		return table.MapOf(common(*x.Key, *y.Key), common(*x.Value, *y.Value))
+		return table.MapOf(commonPart(*x.Key, *y.Key), commonPart(*x.Value, *y.Value))
 	case a.IsRow():
-		fields := slices.Clone(x.Fields)
-		for i := range fields {
-			fields[i].Type = common(fields[i].Type, y.Fields[i].Type)
-		}
-		return table.RowOf(fields...)
+		return commonRow(a, b)
 	default:
-		return *table.ListOf(table.ArrayOf(common(*x.Value, *y.Value))).Element
+		return *table.ListOf(table.ArrayOf(commonPart(*x.Value, *y.Value))).Element
 	}
-	return table.JSON.Of()
+}
+
+// commonPart returns the common type of two parts of nested values, which are converted when they are accessed.
+func commonPart(a, b table.Type) table.Type {
+	if t, ok := commonType(a, b); ok {
+		return t
+	} else if a.Kind == table.Text { // It may be an untyped NULL.
+		return b
+	}
+	return a
+}
+
+// commonRow returns the common type of two rows. Their fields correspond as in a cast, and have the names of the first row
+// that is not a ROW(…).
+func commonRow(a, b table.Type) table.Type {
+	if isAnonymous(a) && !isAnonymous(b) {
+		a, b = b, a
+	}
+	fields, others := slices.Clone(a.Shape.Fields), table.Schema{Columns: b.Shape.Fields}
+	literal := isAnonymous(b) && !isAnonymous(a)
+	byName := !literal && sharesName(a, b)
+	switch {
+	case len(fields) != len(others.Columns) && byName:
+		return table.JSON.Of()
+	case len(fields) != len(others.Columns):
+		return a // The conversion of b reports the mismatch.
+	}
+	for i, f := range fields {
+		at := i
+		if byName {
+			at = others.Find(f.Name)
+		}
+		if at < 0 {
+			return table.JSON.Of()
+		}
+		if _, ok := commonType(f.Type, others.Columns[at].Type); ok || !literal { // Otherwise the declared type counts.
+			fields[i].Type = commonPart(f.Type, others.Columns[at].Type)
+		}
+	}
+	return table.RowOf(fields...)
 }

@@ -20,12 +20,15 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		if err != nil {
 			return nil, err
 		}
-	case "=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from":
+	case "=", "<>", "is distinct from", "is not distinct from":
+		x, y = equatable(x, y)
+		fallthrough
+	case "<", "<=", ">", ">=":
 		t, ok := commonType(x.Type(), y.Type())
 		if t.Kind == 0 {
 			t = table.Text.Of()
 		}
-		if !ok || t.Kind == table.JSON || t.Kind.Store() == 0 {
+		if !ok || t.Kind == table.JSON || t.Kind.Store() == 0 || hasShape(x.Type()) || hasShape(y.Type()) {
 			return nil, operandMismatch(at, op, x, y, "cast one of them")
 		}
 		if x, y, err = convertBoth(x, y, withoutModifiers(t)); err != nil {
@@ -85,8 +88,14 @@ func operator(at parse.Place, op string, x, y logical.Expr) (logical.Expr, error
 		if !ok || t.Kind != table.Array && (t.Kind != table.JSON || op == "&&") {
 			return nil, operandMismatch(at, op, x, y, "it needs two arrays")
 		}
+		if t.Kind == table.Array && cannotEquate(t, x, y) {
+			return nil, operandMismatch(at, op, x, y, "their elements need a common type that has equality")
+		}
 		if x, y, err = convertBoth(x, y, t); err != nil {
 			return nil, err
+		}
+		if t.Kind == table.Array {
+			x, y = canonicalAs(x, t), canonicalAs(y, t)
 		}
 		return &logical.Call{Place: at, Name: map[bool]string{true: "overlaps", false: "contains"}[op == "&&"], Args: []logical.Expr{x, y},
 			DataType: of}, nil
@@ -138,7 +147,7 @@ func convertBoth(x, y logical.Expr, t table.Type) (logical.Expr, logical.Expr, e
 
 // convert is like castTo, but does not cast a decimal to another decimal type.
 func convert(e logical.Expr, t table.Type) (logical.Expr, error) {
-	if t.Digits == 0 && e.Type().Kind == t.Kind && t.Kind != table.Array {
+	if t.Digits == 0 && e.Type().Kind == t.Kind && t.Kind != table.Array && t.Kind != table.JSON {
 		return e, nil
 	}
 	return castTo(e, t)

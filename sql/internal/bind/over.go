@@ -52,8 +52,8 @@ func (s *scope) over(e *parse.Call) (logical.Expr, error) {
 		return nil, err
 	}
 	if s.isAggregate(e.Name) && !function.Is(e.Name, function.Window) {
-		if e.Distinct || e.OrderBy != nil {
-			return nil, parse.Errorf(e.Place, e.Name, "does not support DISTINCT or ORDER BY as a window function").
+		if e.OrderBy != nil {
+			return nil, parse.Errorf(e.Place, e.Name, "does not support ORDER BY as a window function").
 				Instead("compute it in a query with GROUP BY, and join with the result")
 		}
 		plain := *e
@@ -116,6 +116,9 @@ func (s *scope) mergeNamedWindow(o *parse.Window) (*parse.Window, error) {
 func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 	if r.partition, err = s.bindAll(e.Over.PartitionBy); err != nil {
 		return err
+	}
+	for i, x := range r.partition {
+		r.partition[i] = equalityKey(x, x.Type())
 	}
 	for _, o := range e.Over.OrderBy {
 		x, err := s.bind(o.Expr)
@@ -180,6 +183,8 @@ func (s *scope) windowFunction(e *parse.Call, w *overCall) (err error) {
 		if len(w.args) == 3 {
 			if w.DataType, err = castToCommonType(e.Name, []*logical.Expr{&w.args[0], &w.args[2]}); err != nil {
 				return err
+			} else if hasShape(w.DataType) { // The first argument keeps its own shape.
+				return whole(1)
 			}
 		}
 	}

@@ -91,10 +91,7 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 		return nil, err
 	}
 	if q.OrderBy == nil && q.Limit == nil && q.Offset == nil {
-		if hidden.added > 0 { // added for DISTINCT ON
-			n = &logical.Project{Input: n, Items: logical.Identity(n.Columns())[:len(n.Columns())-hidden.added]}
-		}
-		return n, nil
+		return hidden.without(n), nil
 	}
 	sort := &logical.Sort{Place: q.Place, Input: n, Limit: -1, Visible: len(n.Columns()) - hidden.added}
 	for i, o := range q.OrderBy {
@@ -190,6 +187,14 @@ type order struct {
 	added int
 }
 
+// without removes the added columns from a query that is not sorted. DISTINCT ON may have added them.
+func (o order) without(n logical.Node) logical.Node {
+	if o.added == 0 {
+		return n
+	}
+	return &logical.Project{Input: n, Items: logical.Identity(n.Columns())[:len(n.Columns())-o.added]}
+}
+
 func (p *binder) body(b parse.Body, by []parse.Order) (logical.Node, order, error) {
 	if p.selects++; p.selects > maxNodes {
 		return nil, order{}, tooLarge(b.At())
@@ -260,11 +265,11 @@ func ordinal(e parse.Expr, columns int) (int, bool, error) {
 func distinct(at parse.Place, n logical.Node) (logical.Node, error) {
 	keys := logical.Identity(n.Columns())
 	for _, k := range keys {
-		if k.Type().Kind == table.JSON {
+		if lacksEquality(k.Type()) {
 			return nil, parse.Errorf(at, k.Name, "is JSON, which has no equality").Instead("cast it to text")
 		}
 	}
-	return &logical.Aggregate{Place: at, Input: n, Keys: keys}, nil
+	return &logical.Aggregate{Place: at, Input: n, Keys: canonicalItems(keys)}, nil
 }
 
 // qualifiedName returns a qualified name as it is written.

@@ -145,7 +145,9 @@ func (r *Recursion) fit(n logical.Node, err error) (logical.Node, error) {
 			return nil, parse.Errorf(r.Place, r.Name, "has the type %s in the column %s before UNION, but %s after it", c.Type, c.Name,
 				items[i].Type()).Instead("cast one of them")
 		}
-		items[i].Expr, _ = castTo(items[i].Expr, c.Type) // Only the cast of a constant can fail.
+		if items[i].Expr, err = castTo(items[i].Expr, c.Type); err != nil {
+			return nil, err
+		}
 	}
 	return &logical.Project{Input: n, Items: items}, nil
 }

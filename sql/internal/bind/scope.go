@@ -140,7 +140,7 @@ func (s *scope) column(n *parse.Name) (*logical.Column, error) {
 
 // Within separates the name of a row column from the name of a field, in the name of the column that holds the field.
 // SQL refers to it as column.field or table.column.field, and * omits it.
-const Within = "\x00"
+const Within = logical.FieldSeparator
 
 // lookup returns nil if there is no such column.
 func (s *scope) lookup(n *parse.Name) (c *logical.Column, err error) {
@@ -196,7 +196,10 @@ func (s *scope) unknownColumn(n *parse.Name, from, name string) error {
 	tables := false
 	for _, c := range s.names {
 		tables = tables || c.hasQualifier(from)
-		if name := strings.ReplaceAll(c.Name, Within, "."); !slices.Contains(names, name) && name != "" && (from == "" || c.hasQualifier(from)) {
+		if IsChangeColumn(c.Name) {
+			continue
+		}
+		if name := logical.DisplayName(c.Name); !slices.Contains(names, name) && name != "" && (from == "" || c.hasQualifier(from)) {
 			names = append(names, name)
 		}
 	}

@@ -51,6 +51,10 @@ func (p *binder) selectClause(q *parse.Select, by []parse.Order) (logical.Node, 
 		if err != nil {
 			return nil, o, err
 		}
+		if cannotEquate(x.Type(), x) {
+			return nil, o, noEquality(e.At(), "distinct", x)
+		}
+		x = equalityKey(x, x.Type())
 		at := sel.columnFor(x)
 		if at == len(sel.items) {
 			sel.items = append(sel.items, logical.Item{Expr: x, Name: nameOf(e)})
@@ -163,6 +167,7 @@ func (sel *selection) addGrouping(
 		}
 	}
 	g := group(sel.Place, n, keys, sets, sel.aggregates)
+	g.input = s.names
 	if having == nil {
 		return g.Aggregate, g.overGroups, nil
 	}

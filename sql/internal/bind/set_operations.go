@@ -59,11 +59,11 @@ func (p *binder) values(v *parse.Values) (logical.Node, error) {
 func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 	var inputs []logical.Node
 	for _, b := range []parse.Body{c.Left, c.Right} {
-		n, _, err := p.body(b, nil)
+		n, hidden, err := p.body(b, nil)
 		if err != nil {
 			return nil, err
 		}
-		inputs = append(inputs, n)
+		inputs = append(inputs, hidden.without(n))
 	}
 	left, right := inputs[0].Columns(), inputs[1].Columns()
 	typeLiterals(inputs[0], left, right)
@@ -80,10 +80,10 @@ func (p *binder) setOperation(c *parse.Combined) (logical.Node, error) {
 				right[i].Type).Instead("cast one of them")
 		}
 		for side, from := range []table.Column{left[i], right[i]} {
-			if from.Type.Equal(t) {
-				from.Type = t // Its shape may differ.
-			}
 			x, err := castTo(&logical.Column{Place: c.Place, Index: i, Name: from.Name, DataType: from.Type, Optional: from.Optional}, t)
+			if err == nil {
+				x, err = reshape(c.Place, x, t)
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -125,6 +125,7 @@ func intersectOrExcept(c *parse.Combined, sides [2]*logical.Project) (logical.No
 	width := len(sides[0].Items)
 	u := &logical.Union{}
 	for i, side := range sides {
+		side.Items = canonicalItems(side.Items)
 		var n logical.Node = side
 		if c.All {
 			r := &logical.Rank{Place: c.Place, Input: n, Name: "row_number"}

@@ -176,7 +176,7 @@ func (s *scope) inSubquery(at parse.Place, left parse.Expr, q *parse.Query) (log
 	if err := s.checkSubqueryAllowed(at, "in"); err != nil {
 		return nil, err
 	}
-	xs, n, err := s.comparisonOperand(at, left, q)
+	xs, n, err := s.comparisonOperand(at, left, q, true)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (s *scope) inSubquery(at parse.Place, left parse.Expr, q *parse.Query) (log
 }
 
 // comparisonOperand binds the left side of a comparison with a subquery, and casts both sides to their common types.
-func (s *scope) comparisonOperand(at parse.Place, left parse.Expr, q *parse.Query) ([]logical.Expr, logical.Node, error) {
+func (s *scope) comparisonOperand(at parse.Place, left parse.Expr, q *parse.Query, equality bool) ([]logical.Expr, logical.Node, error) {
 	parts := []parse.Expr{left}
 	if r, ok := left.(*parse.Row); ok {
 		parts = r.Parts
@@ -203,8 +203,11 @@ func (s *scope) comparisonOperand(at parse.Place, left parse.Expr, q *parse.Quer
 			Instead("select as many columns as there are values")
 	}
 	for i := range xs {
+		if equality {
+			xs[i], columns[i].Expr = equatable(xs[i], columns[i].Expr)
+		}
 		t, ok := commonType(xs[i].Type(), columns[i].Type())
-		if !ok || t.Kind == table.JSON {
+		if !ok || t.Kind == table.JSON || hasShape(xs[i].Type()) || hasShape(columns[i].Type()) {
 			return nil, nil, operandMismatch(at, "=", xs[i], columns[i].Expr, "cast one of them")
 		}
 		if xs[i], columns[i].Expr, err = convertBoth(xs[i], columns[i].Expr, withoutModifiers(t)); err != nil {
@@ -272,7 +275,7 @@ func (s *scope) quantified(e *parse.Quantified) (logical.Expr, error) {
 	if err := s.checkSubqueryAllowed(e.Place, e.Op); err != nil {
 		return nil, err
 	}
-	xs, n, err := s.comparisonOperand(e.Place, e.X, q.Query)
+	xs, n, err := s.comparisonOperand(e.Place, e.X, q.Query, e.Op == "=" || e.Op == "<>")
 	if err != nil {
 		return nil, err
 	}

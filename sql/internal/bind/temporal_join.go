@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -96,6 +98,10 @@ func (p *binder) joinAsOf(f *parse.Join, t *parse.Table, left logical.Node, ls *
 	case kind != logical.Inner && kind != logical.Left:
 		return nil, nil, parse.Errorf(f.Place, f.Kind, "is not supported with FOR SYSTEM_TIME AS OF").Instead("write JOIN or LEFT JOIN")
 	case now:
+		if c, warns := p.catalog.(WarningCatalog); warns && logical.HasUnboundedInput(right) {
+			c.WarnOnce(fmt.Sprintf("the join with %s does not wait until that table's backlog has been read, so the first rows may miss "+
+				"their matches; for a deterministic result, join AS OF the event time", cmp.Or(t.Path, qualifiedName(t.Name))))
+		}
 		if v != nil && upsertsOf(right) == nil {
 			right = v.latest(right)
 		}

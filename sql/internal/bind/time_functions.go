@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -71,4 +72,28 @@ func volatileOrigin(n logical.Node, columns []int, streaming bool) (found *logic
 		}
 	}
 	return found
+}
+
+// strftimeCall binds strftime as to_char, and strptime as to_timestamp.
+func strftimeCall(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
+	var format *logical.Const
+	if len(args) == 2 {
+		format, _ = typedAsText(args[1]).(*logical.Const)
+	}
+	if format == nil || format.Null() || format.DataType.Kind != table.Text {
+		return nil, parse.Errorf(e.Place, e.Name, "takes a value and a constant format").Instead("write %s(value, '%%Y-%%m-%%d')", e.Name)
+	}
+	template, err := function.TemplateOfStrftime(format.Place, format.Value.Texts[0])
+	x := args[0]
+	switch args = []logical.Expr{x, textConstant(format.Place, template)}; {
+	case err != nil:
+	case e.Name == "strftime":
+		return overloaded(&parse.Call{Place: e.Place, Name: "to_char"}, args)
+	case !isTime(x.Type()): // The reader of a file may have recognised the format.
+		x, err = overloaded(&parse.Call{Place: e.Place, Name: "to_timestamp"}, args)
+	}
+	if err != nil || function.PatternHasZone(template) {
+		return x, err
+	}
+	return castTo(x, table.Timestamp.Of())
 }

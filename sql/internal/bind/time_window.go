@@ -69,6 +69,13 @@ func (p *binder) windows(f *parse.Function) (logical.Node, *scope, error) {
 				if err != nil {
 					return nil, nil, err
 				}
+				if cannotEquate(key.DataType, key) {
+					return nil, nil, noEquality(f.Place, name, key)
+				} else if hasCanonicalForm(key.DataType) {
+					items := logical.Identity(n.Input.Columns())
+					items[key.Index].Expr = canonical(key)
+					n.Input = &logical.Project{Input: n.Input, Items: items}
+				}
 				n.Partition = append(n.Partition, key.Index)
 			}
 		}

@@ -56,7 +56,7 @@ func castsImplicitly(to, from table.Type) bool {
 func castTo(e logical.Expr, t table.Type) (logical.Expr, error) {
 	from := e.Type()
 	if from.Equal(t) {
-		return e, nil
+		return renameFields(logical.PlaceOf(e), e, t)
 	}
 	c, ok := e.(*logical.Const)
 	if !ok {

@@ -15,6 +15,11 @@ const (
 	PartitionColumn  = "$partition"
 )
 
+// IsChangeColumn reports whether a name is that of a hidden column of a table of upserts.
+func IsChangeColumn(name string) bool {
+	return name == DeletedColumn || name == ChangeTimeColumn || name == PartitionColumn
+}
+
 // normalizeUpserts applies the upserts of a table that has the hidden columns, and removes these columns.
 func (p *binder) normalizeUpserts(n logical.Node, s *scope, v *parse.CreateView) logical.Node {
 	schema := table.Schema{Columns: n.Columns()}

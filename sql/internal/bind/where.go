@@ -66,7 +66,7 @@ func (p *binder) filter(n logical.Node, s *scope, e parse.Expr, where string) (l
 // inToJoin turns x IN (query) into a join. It returns nil for NOT IN over nullable columns, which no join expresses.
 func (p *binder) inToJoin(n logical.Node, s *scope, in *parse.In, not bool) (logical.Node, error) {
 	s.p = p
-	xs, inner, err := s.comparisonOperand(in.Place, in.X, in.Query)
+	xs, inner, err := s.comparisonOperand(in.Place, in.X, in.Query, true)
 	if err != nil {
 		return nil, err
 	}

@@ -123,6 +123,14 @@ func (c *Catalog[M]) ScannedTable(name []string) *parse.CreateTable {
 	return c.Table(Name(name[1:]))
 }
 
+// Unscanned returns the name of the table whose [ConnectorView] reads a name, or else the name itself.
+func Unscanned(name []string) []string {
+	if len(name) > 1 && name[0] == connectorSchema {
+		return name[1:]
+	}
+	return name
+}
+
 // MemoryTable returns the memory table with a name, or nil.
 func (c *Catalog[M]) MemoryTable(name string) *M { return c.relations[name].memory }
 

@@ -29,7 +29,7 @@ func run(t *testing.T, c *testCatalog, script string) error {
 		case *parse.CreateTable:
 			if s.Options == nil {
 				err = c.CreateMemoryTable(s, func() (*parse.CreateTable, error) { return s, nil })
-			} else if v, invalid := ConnectorView(s); invalid != nil {
+			} else if v, invalid := ConnectorView(s, ViewOptions{}); invalid != nil {
 				err = invalid
 			} else {
 				err = c.CreateTable(s, v, Name(s.Name) == "external")

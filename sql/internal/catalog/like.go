@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/parse"
 )
@@ -29,7 +30,7 @@ func (c *Catalog[M]) ExpandLike(t *parse.CreateTable) (*parse.CreateTable, error
 			slices.ContainsFunc(t.Columns, func(own parse.ColumnDefinition) bool { return own.Name == c.Name })
 	}), t.Columns...)
 	expanded.Options = slices.DeleteFunc(slices.Clone(from.Options), func(o parse.Option) bool {
-		derived := o.Place == from.Place // such as the id of the schema from which the columns come
+		derived := o.Place == from.Place && strings.HasSuffix(o.Key, "schema-id") // of the schema from which the columns come
 		return derived || excludes("options") && o.Key != "partition-by" || excludes("partitions") && o.Key == "partition-by"
 	})
 	if t.Key == nil && !excludes("constraints") {

@@ -6,16 +6,26 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/sql/internal/bind"
+	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
-// connectorSchema is the hidden schema in which the view of a CREATE TABLE finds the table that its connector reads.
-// Stored plans contain its name.
-const connectorSchema = "connector"
+const connectorSchema = logical.ConnectorSchema
 
-// FileView returns the view of a CREATE TABLE over a fixed set of files. declared makes formats without a schema read
-// the declared types. Otherwise the view casts the types that are inferred, as the plans of version 1 did.
-func FileView(t *parse.CreateTable, declared bool) (*parse.CreateView, error) {
+// ViewOptions make the view of a table as earlier releases did. The state of the jobs that they started depends on its
+// expressions. The zero value gives the current view.
+type ViewOptions struct {
+	// Inferred makes the view of files without a schema cast the types that are inferred, as the plans of version 1 did.
+	// Otherwise the files are read with the declared types.
+	Inferred bool
+	// RowsAsText reads the fields of a ROW column by casting the result of ->>, and compares keys by their JSON text.
+	RowsAsText bool
+	// Shapeless gives ROW and MAP columns the type jsonb, as version 1 did. It requires RowsAsText.
+	Shapeless bool
+}
+
+// FileView returns the view of a CREATE TABLE over a fixed set of files.
+func FileView(t *parse.CreateTable, as ViewOptions) (*parse.CreateView, error) {
 	path, options := "", []parse.Option(nil)
 	for _, o := range t.Options {
 		switch o.Key {
@@ -33,12 +43,12 @@ func FileView(t *parse.CreateTable, declared bool) (*parse.CreateView, error) {
 		return nil, parse.Errorf(t.Place, "", "the table %s has no path", t.Name).
 			Instead("write WITH (connector = 'file', path = 'folder/*.csv')")
 	}
-	return viewOver(t, &parse.Table{Place: t.Place, Path: path, Declared: declared, Options: options})
+	return viewOver(t, &parse.Table{Place: t.Place, Path: path, Declared: !as.Inferred, Options: options}, as)
 }
 
 // ConnectorView returns the view of a CREATE TABLE whose rows a connector reads: see [Catalog.ScannedTable].
-func ConnectorView(t *parse.CreateTable) (*parse.CreateView, error) {
-	return viewOver(t, &parse.Table{Place: t.Place, Name: append([]string{connectorSchema}, t.Name...)})
+func ConnectorView(t *parse.CreateTable, as ViewOptions) (*parse.CreateView, error) {
+	return viewOver(t, &parse.Table{Place: t.Place, Name: append([]string{connectorSchema}, t.Name...)}, as)
 }
 
 // WithChangeColumns returns a table of upserts with the hidden columns by which the binder applies them.
@@ -54,21 +64,23 @@ func WithChangeColumns(t *parse.CreateTable) *parse.CreateTable {
 
 // viewOver returns a view that casts the stored columns of a table to their declared types, and adds the computed
 // columns.
-func viewOver(t *parse.CreateTable, rows *parse.Table) (*parse.CreateView, error) {
+func viewOver(t *parse.CreateTable, rows *parse.Table, as ViewOptions) (*parse.CreateView, error) {
 	var fields []parse.Item
 	stored := &parse.Select{Place: t.Place, From: []parse.From{rows}}
 	computed := &parse.Select{Place: t.Place}
 	for _, c := range t.Columns {
 		column := &parse.Name{Place: c.Place, Parts: []string{c.Name}}
 		if c.As != nil {
-			computed.Items = append(computed.Items, parse.Item{Expr: c.As, Name: c.Name})
+			computed.Items = append(computed.Items, parse.Item{Expr: unlessDeleted(t, c.As), Name: c.Name})
 			continue
 		}
 		typ := StoredType(c.Type)
 		rows.Of = append(rows.Of, parse.ColumnDefinition{Place: c.Place, Name: c.Name, Type: &typ, NotNull: NotNull(t, &c)})
-		stored.Items = append(stored.Items, parse.Item{Expr: &parse.Cast{Place: c.Place, X: column, Type: &typ}, Name: c.Name})
+		cast := parse.Cast{Place: c.Place, X: column, Type: as.castType(c.Type), Stored: true}
+		fields = append(fields, as.fieldsOf(c.Name, new(cast), c.Type)...)
+		cast.Key = hasUpserts(t) && slices.Contains(t.Key, c.Name) && !as.RowsAsText
+		stored.Items = append(stored.Items, parse.Item{Expr: &cast, Name: c.Name})
 		computed.Items = append(computed.Items, parse.Item{Expr: column, Name: c.Name})
-		fields = append(fields, fieldsOf(c.Name, &parse.Cast{Place: c.Place, X: column, Type: &typ}, c.Type)...)
 	}
 	for _, f := range fields { // They follow the table's own columns, which an alias may rename by position.
 		stored.Items = append(stored.Items, f)
@@ -82,36 +94,74 @@ func viewOver(t *parse.CreateTable, rows *parse.Table) (*parse.CreateView, error
 	return &parse.CreateView{Place: t.Place, Name: t.Name, Query: &parse.Query{Place: t.Place, Body: computed}}, nil
 }
 
+// hasUpserts reports whether a definition is a result of [WithChangeColumns].
+func hasUpserts(t *parse.CreateTable) bool {
+	return slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool { return c.Name == bind.DeletedColumn })
+}
+
+// unlessDeleted keeps a computed column of a table of upserts from being evaluated with the values that a deletion lacks.
+func unlessDeleted(t *parse.CreateTable, computed parse.Expr) parse.Expr {
+	isValue := func(e parse.Expr) bool {
+		name, ok := e.(*parse.Name)
+		return ok && slices.ContainsFunc(t.Columns, func(c parse.ColumnDefinition) bool {
+			return strings.EqualFold(c.Name, name.Parts[0]) && c.Physical() && !slices.Contains(t.Key, c.Name)
+		})
+	}
+	if !hasUpserts(t) || !parse.Some(computed, isValue) {
+		return computed
+	}
+	guarded := parse.Template(`CASE WHEN NOT "`+bind.DeletedColumn+`" THEN NULL END`, computed.At()).(*parse.Case)
+	guarded.When[0].Then = computed
+	return guarded
+}
+
 // NotNull reports whether a column is NOT NULL, by its own constraint or as part of the primary key.
 func NotNull(t *parse.CreateTable, c *parse.ColumnDefinition) bool {
 	return c.NotNull || slices.Contains(t.Key, c.Name)
 }
 
+// castType returns the type that a column or a field has in the view.
+func (as ViewOptions) castType(declared *parse.Type) *parse.Type {
+	if as.Shapeless && (declared.Name == "row" || declared.Name == "map") {
+		return &parse.Type{Place: declared.Place, Name: "jsonb"}
+	}
+	return new(StoredType(declared))
+}
+
 // fieldsOf flattens the fields of a ROW column, recursively. Each becomes a column whose name is qualified by the
-// row's.
-func fieldsOf(name string, column parse.Expr, t *parse.Type) (all []parse.Item) {
+// row's, so that operators store only the fields that a query uses.
+func (as ViewOptions) fieldsOf(name string, column parse.Expr, t *parse.Type) (all []parse.Item) {
 	if t.Name != "row" {
 		return nil
 	}
 	for _, f := range t.Fields {
-		typ, op := StoredType(f.Type), "->>"
-		if typ.Name == "jsonb" || typ.Name == "row" {
-			op = "->"
-		} else if typ.Fields != nil {
+		if f.Type.Fields != nil && f.Type.Name != "row" {
 			continue // The binder finds it by the shape of the row.
 		}
-		member := func(key string) parse.Expr {
-			return &parse.Binary{Place: column.At(), Op: op, Left: column, Right: &parse.String{Place: column.At(), Text: key}}
+		var x parse.Expr = &parse.Index{Place: column.At(), X: column, I: &parse.String{Place: column.At(), Text: f.Name}, Field: true}
+		if as.RowsAsText {
+			x = textField(column, f.Name, as.castType(f.Type))
 		}
-		x := member(f.Name)
-		if lower := strings.ToLower(f.Name); lower != f.Name {
-			x = &parse.Call{Place: column.At(), Name: "coalesce", Args: []parse.Expr{x, member(lower)}}
-		}
-		x = &parse.Cast{Place: column.At(), X: x, Type: &typ}
 		inner := name + bind.Within + f.Name
-		all = append(append(all, parse.Item{Expr: x, Name: inner}), fieldsOf(inner, x, f.Type)...)
+		all = append(append(all, parse.Item{Expr: x, Name: inner}), as.fieldsOf(inner, x, f.Type)...)
 	}
 	return all
+}
+
+// textField returns a field for [ViewOptions.RowsAsText]. Its key is spelled as declared, or in lower case.
+func textField(row parse.Expr, name string, typ *parse.Type) parse.Expr {
+	op := "->>"
+	if typ.Name == "jsonb" || typ.Name == "row" {
+		op = "->"
+	}
+	member := func(key string) parse.Expr {
+		return &parse.Binary{Place: row.At(), Op: op, Left: row, Right: &parse.String{Place: row.At(), Text: key}}
+	}
+	x := member(name)
+	if lower := strings.ToLower(name); lower != name {
+		x = &parse.Call{Place: row.At(), Name: "coalesce", Args: []parse.Expr{x, member(lower)}}
+	}
+	return &parse.Cast{Place: row.At(), X: x, Type: typ}
 }
 
 // widerTypes has the types of Flink that a table may declare, with the types that hold their values.

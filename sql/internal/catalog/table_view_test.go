@@ -18,7 +18,7 @@ func TestFileView(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		switch v, err := FileView(statements[0].(*parse.CreateTable), true); {
+		switch v, err := FileView(statements[0].(*parse.CreateTable), ViewOptions{}); {
 		case (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err):
 			t.Errorf("%s: the error is %v, want %q", c.definition, err, c.err)
 		case err == nil && parse.Print(v.Query) != parse.Print(statements[1]):

@@ -41,6 +41,8 @@ type Options struct {
 	StateTTL time.Duration
 	// Rules select the optimizer's rules.
 	Rules optimize.Options
+	// RowsAsText asks the caller for the views that earlier releases had for tables with nested columns.
+	RowsAsText bool
 	// Legacy, if set, is called with the optimized plan of the only statement. It returns the plan to run instead, and the
 	// ids of its nodes: see [physical.Options].
 	Legacy func(logical.Node) (logical.Node, map[logical.Node]string, error)

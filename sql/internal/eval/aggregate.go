@@ -202,6 +202,8 @@ func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) 
 			p.Float += v.Floats[i]
 		case table.InIntegers:
 			addInteger(&p.Number, v.Integers[i])
+		case table.InIntervals:
+			err = a.addInterval(p, v.Intervals[i], 1)
 		default:
 			p.Number, err = p.Number.AddRounded(v.Numbers[i])
 		}
@@ -240,8 +242,7 @@ func (a *AggregateFunction) setBest(p *Partial, v *table.Vector, i int) {
 	case table.InNumbers:
 		p.Number = v.Numbers[i]
 	case table.InIntervals:
-		s := v.Intervals[i]
-		p.Number = table.Number{High: int64(s.Months)<<32 | int64(uint32(s.Days)), Low: uint64(s.Micros)}
+		p.setInterval(v.Intervals[i])
 	}
 }
 
@@ -259,7 +260,7 @@ func (a *AggregateFunction) value(p *Partial, to *table.Vector, i int) {
 	case table.InNumbers:
 		to.Numbers[i] = p.Number
 	case table.InIntervals:
-		to.Intervals[i] = table.Span{Months: int32(p.Number.High >> 32), Days: int32(p.Number.High), Micros: int64(p.Number.Low)}
+		to.Intervals[i] = p.interval()
 	}
 }
 
@@ -273,7 +274,10 @@ func (a *AggregateFunction) Change(p *Partial, v *table.Vector, i int, retract b
 			return err
 		}
 	}
-	if retract {
+	if retract && a.DataType.Kind == table.Interval {
+		p.Rows--
+		return a.addInterval(p, one.interval(), -1)
+	} else if retract {
 		one.Rows, one.Number = -one.Rows, one.Number.Negative()
 	}
 	return a.Merge(p, &one)
@@ -300,7 +304,9 @@ func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 	case a.Name == "sum" || a.Name == "avg": // with retractions, a partial of zero rows can have a sum
 		p.Rows += other.Rows
 		p.Float += other.Float
-		if a.Store != table.InFloats {
+		if a.Store == table.InIntervals {
+			err = a.addInterval(p, other.interval(), 1)
+		} else if a.Store != table.InFloats {
 			p.Number, err = p.Number.AddRounded(other.Number)
 		}
 	case other.Rows == 0:
@@ -322,6 +328,10 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 		to.Integers[i] = p.Rows
 	case p.Rows == 0:
 		to.SetNull(i, i+1)
+	case a.Name == "sum" && a.Store == table.InIntervals:
+		to.Intervals[i] = p.interval()
+	case a.Name == "avg" && a.Store == table.InIntervals:
+		to.Intervals[i], err = function.ScaleInterval(p.interval(), float64(p.Rows), true)
 	case a.Name == "sum" && a.DataType.Kind.Store() == table.InIntegers:
 		n, ok := p.Number.Integer()
 		if to.Integers[i] = n; !ok {

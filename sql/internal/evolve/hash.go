@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
@@ -67,6 +68,12 @@ func (c columns) expr(e logical.Expr) hash {
 func (c columns) call(e *logical.Call) hash {
 	name, args, typ := e.Name, mapped(e.Args, c.expr), e.DataType.String()
 	switch name {
+	case function.RowField, function.MapValue:
+		// Earlier releases compiled them to two calls, which have the same value. The other arguments do not identify it.
+		if len(args) > 2 {
+			member := hashOf("call", map[string]string{function.RowField: "field", function.MapValue: "->"}[name], table.JSON.Of().String(), 0, args[:2])
+			name, args = "from json", []hash{member, hashOf("constant", table.Text.Of().String(), typ)}
+		}
 	case "cast":
 		if e.Args[0].Type().String() == typ {
 			return args[0]

@@ -39,6 +39,13 @@ var dialectFunctions = []Function{
 	{Name: "timestampadd", Signatures: "text integer timestamp → timestamp; text integer timestamptz → timestamptz; " +
 		"text bigint timestamp → timestamp; text bigint timestamptz → timestamptz", Check: checkSpanUnit, Kernel: addUnits},
 	{Name: "json_value", Signatures: "text text → text; jsonb text → text", Result: Nullable, Check: constantPattern, New: jsonValue},
+	{Name: "json_query", Signatures: "text text → text; jsonb text → text", Result: Nullable, Check: constantPattern, New: jsonValue},
+	{Name: "json_exists", Signatures: "text text → boolean; jsonb text → boolean", Check: constantPattern, New: jsonValue},
+	{Name: "parse_url", Signatures: "text text → text; text text text → text", Result: Nullable, Kernel: parseURL},
+	{Name: "url_decode", Signatures: "text → text", Result: Nullable, Kernel: decodeURL},
+	{Name: "strftime", Typing: Special},
+	{Name: "strptime", Typing: Special},
+	{Name: "to_number", Signatures: "text text → numeric", Check: constantPattern, New: toNumber},
 	{Name: "uuid", Signatures: "→ text", Volatile: true, Kernel: text(func([]*table.Vector, int) string { return uuid.NewString() })},
 	{Name: "rand", Signatures: "→ double", Volatile: true, Kernel: func(_ []*table.Vector, to *table.Vector, i int) error {
 		to.Floats[i] = rand.Float64()
@@ -50,6 +57,8 @@ var dialectFunctions = []Function{
 	macro("nvl", "a b: coalesce(a, b)"),
 	macro("if", "c a b: CASE WHEN c THEN a ELSE b END"),
 	macro("truncate", "x: trunc(x)", "x digits: trunc(x, digits)"),
+	macro("width_bucket", "x low high n: CASE WHEN (x - low) * sign(high - low) < 0 THEN 0 WHEN (x - high) * sign(high - low) >= 0 AND low <> high "+
+		"THEN n + 1 ELSE floor((x * 1.0 - low) * n / (high - low))::int + 1 END"),
 	macro("instr", "s part: strpos(s, part)"),
 	macro("locate", "part s: strpos(s, part)"),
 	macro("regexp", "s pattern: regexp_like(s, pattern)"),
@@ -59,7 +68,8 @@ var dialectFunctions = []Function{
 	macro("to_timestamp_ltz", "millis: to_timestamp(millis / 1000::float8)", "n digits: to_timestamp(n / power(10::float8, digits))"),
 	macro("from_unixtime", "seconds: date_format(to_timestamp(seconds), 'yyyy-MM-dd HH:mm:ss')",
 		"seconds pattern: date_format(to_timestamp(seconds), pattern)"),
-	macro("unix_timestamp", ": floor(extract(epoch FROM now()))::bigint", "t: floor(extract(epoch FROM t::timestamptz))::bigint"),
+	macro("unix_timestamp", ": floor(extract(epoch FROM now()))::bigint", "t: floor(extract(epoch FROM t::timestamptz))::bigint",
+		"t pattern: floor(extract(epoch FROM to_timestamp(t, pattern)))::bigint"),
 	macro("convert_tz", "t source target: date_format(t::timestamp AT TIME ZONE "+javaZone("source")+" AT TIME ZONE "+javaZone("target")+
 		", 'yyyy-MM-dd HH:mm:ss')"),
 	macro("quarter", "t: extract(quarter FROM t)::bigint"),
@@ -148,19 +158,35 @@ func addUnits(a []*table.Vector, to *table.Vector, i int) error {
 	return nil
 }
 
-// pathStep matches .key, ['key'] or [index].
-var pathStep = regexp.MustCompile(`^(?:\.([^.\[*]+)|\.?\['([^']+)'\]|\[(\d{1,9})\])`)
+// pathStep matches .key, ."key", .'key', ["key"], ['key'] or [index].
+var pathStep = regexp.MustCompile(`^(?:\.([^.\[*"'][^.\[*]*)|\.` + quotedKey + `|\.?\[\s*` + quotedKey + `\s*\]|\[(\d{1,9})\])`)
 
-// jsonValue implements JSON_VALUE: the scalar at a path as a string, or NULL if there is none or the JSON is invalid.
+const quotedKey = `("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')`
+
+// unquoteKey returns the content of a quoted key of a JSON path, which has the escapes of a JSON string, and \'.
+func unquoteKey(quoted string) (key string, ok bool) {
+	escaped := strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `\'`, `'`, `"`, `\"`).Replace(quoted[1 : len(quoted)-1])
+	if json.Unmarshal([]byte(`"`+escaped+`"`), &key) == nil {
+		return key, true
+	}
+	return quoted[1 : len(quoted)-1], quoted[0] == '\'' // In single quotes, a backslash may also stand for itself.
+}
+
+// jsonValue implements JSON_VALUE: the scalar at a path as a string, or NULL if there is none or the JSON is invalid. It also
+// implements JSON_QUERY, which returns an object or an array, and JSON_EXISTS.
 func jsonValue(e *Call) (Kernel, error) {
 	written := e.Args[1].Value.Texts[0]
 	path, ok := strings.CutPrefix(strings.TrimPrefix(strings.TrimPrefix(written, "lax "), "strict "), "$")
 	var steps []func(value []byte) []byte
-	for m := pathStep.FindStringSubmatch(path); m != nil; m = pathStep.FindStringSubmatch(path) {
-		path, steps = path[len(m[0]):], append(steps, jsonStep(m[1]+m[2], m[3]))
+	for m := pathStep.FindStringSubmatch(path); m != nil && ok; m = pathStep.FindStringSubmatch(path) {
+		key := m[1]
+		if quoted := m[2] + m[3]; quoted != "" {
+			key, ok = unquoteKey(quoted)
+		}
+		path, steps = path[len(m[0]):], append(steps, jsonStep(key, m[4]))
 	}
 	if !ok || path != "" {
-		return nil, parse.Errorf(e.Args[1].Place, written, "is not a supported JSON path").Instead("use keys and indexes, as in $.items[0].name")
+		return nil, parse.Errorf(e.Args[1].Place, written, "is not a supported JSON path").Instead("use keys and indexes, as in $.items[0].name or $.\"first name\"")
 	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		value := bytesOf(strings.TrimSpace(a[0].Texts[i]))
@@ -168,6 +194,12 @@ func jsonValue(e *Call) (Kernel, error) {
 			value = step(value)
 		}
 		switch s, isString := jsonvalue.TextOf(value); {
+		case e.Name == "json_exists":
+			to.Bools[i] = json.Valid(value)
+		case e.Name == "json_query":
+			if to.Texts[i] = string(value); !json.Valid(value) || value[0] != '{' && value[0] != '[' {
+				setNull(to, i)
+			}
 		case isString:
 			to.Texts[i] = s
 		case len(value) == 0 || strings.IndexByte("n{[", value[0]) >= 0 || !json.Valid(value):
@@ -179,7 +211,7 @@ func jsonValue(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// jsonStep returns a function that selects a key or, if that is empty, an index.
+// jsonStep returns a function that selects an index or, if that is empty, a key.
 func jsonStep(key, index string) func(value []byte) []byte {
 	members, found := jsonvalue.MembersOf(key), make([][]byte, 1)
 	want, _ := strconv.Atoi(index) // The pattern has checked it.
@@ -190,7 +222,7 @@ func jsonStep(key, index string) func(value []byte) []byte {
 				found[0] = e
 			}
 		}
-		if found[0] = nil; key != "" && members.Find(value, found) || key == "" && jsonvalue.EachElement(value, element) {
+		if found[0] = nil; index == "" && members.Find(value, found) || index != "" && jsonvalue.EachElement(value, element) {
 			return found[0]
 		}
 		return nil

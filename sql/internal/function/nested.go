@@ -1,6 +1,7 @@
 package function
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"regexp"
@@ -48,6 +49,27 @@ func fromJSON(e *Call) Kernel {
 	}
 }
 
+// canonical applies [jsonrow.Canonical] for the type that its second argument has as JSON.
+func canonical(e *Call) (Kernel, error) {
+	var t table.Type
+	if shape := e.Args[1].Value; shape == nil || json.Unmarshal([]byte(shape.Texts[0]), &t) != nil {
+		return nil, parse.Errorf(e.Place, "", "the plan has an invalid comparison of nested values")
+	}
+	rewrite, set := jsonrow.Canonical(t), jsonrow.CastTo(t)
+	var given, rewritten []byte
+	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+		if given, err = a[0].AppendJSON(given[:0], t, i); err != nil {
+			return err
+		} else if rewritten, err = rewrite(rewritten[:0], bytes.TrimSpace(given)); err != nil {
+			return badNested("", err)
+		} else if rewritten[0] == 'n' {
+			setNull(to, i)
+			return nil
+		}
+		return set(to, i, bytes.Clone(rewritten))
+	}, nil
+}
+
 // object builds a row or a map from keys and values, in their order. Of equal keys, the last one counts.
 func object(e *Call) Kernel {
 	keys := table.NewVector(table.InTexts, len(e.Args)/2)
@@ -71,27 +93,59 @@ func object(e *Call) Kernel {
 	}
 }
 
-// mapParts returns the keys or the values of a map, as a JSON array.
+// mapParts returns the keys or the values of a map, as a JSON array. Of equal keys, the last one counts.
 func mapParts(e *Call) Kernel {
-	return text(func(a []*table.Vector, i int) string {
+	positions := map[string]int{}
+	return func(a []*table.Vector, to *table.Vector, i int) error {
 		var parts []string
-		jsonvalue.EachMember(bytesOf(a[0].Texts[i]), func(key string, value []byte) {
+		clear(positions)
+		isObject := jsonvalue.EachMember(bytesOf(a[0].Texts[i]), func(key string, value []byte) {
 			if e.Name == "map_keys" {
 				value = []byte(jsonText(key))
 			}
-			parts = append(parts, string(value))
+			if at, repeated := positions[key]; repeated {
+				parts[at] = string(value)
+			} else {
+				positions[key], parts = len(parts), append(parts, string(value))
+			}
 		})
-		return "[" + strings.Join(parts, ",") + "]"
-	})
+		if !isObject {
+			to.Texts[i] = "null"
+			return requireObject("", "map", a[0].Texts[i])
+		}
+		to.Texts[i] = "[" + strings.Join(parts, ",") + "]"
+		return nil
+	}
 }
 
-// Renaming names the fields of the anonymous rows within a value. Plans store it as JSON.
+// Renaming renames the fields of the rows within a value. Plans store it as JSON.
 type Renaming struct {
 	// Each applies to the elements of an array, or to the values of a map.
 	Each *Renaming `json:"each,omitempty"`
 	// Names are the new names of a row's fields, and Fields apply to their values.
 	Names  []string    `json:"names,omitempty"`
 	Fields []*Renaming `json:"fields,omitempty"`
+	// From are the old names, unless the row is a ROW(…). Other members are then dropped, because they may have a new name.
+	From []string `json:"from,omitempty"`
+
+	members *jsonvalue.Members // finds From
+}
+
+// String returns a form such as `each ("x", "y" ("z"))`, or `("a" to "x")` for named fields.
+func (r *Renaming) String() string {
+	if r.Each != nil {
+		return "each " + r.Each.String()
+	}
+	parts := make([]string, len(r.Names))
+	for i, name := range r.Names {
+		if parts[i] = strconv.Quote(name); i < len(r.From) {
+			parts[i] = strconv.Quote(r.From[i]) + " to " + parts[i]
+		}
+		if i < len(r.Fields) && r.Fields[i] != nil {
+			parts[i] += " " + r.Fields[i].String()
+		}
+	}
+	return "(" + strings.Join(parts, ", ") + ")"
 }
 
 func nameFields(e *Call) (Kernel, error) {
@@ -116,12 +170,32 @@ func (r *Renaming) apply(value []byte) string {
 	}
 	switch {
 	case r == nil:
+	case r.From != nil:
+		return r.applyToNamed(value)
 	case jsonvalue.EachMember(value, member):
 		return "{" + strings.Join(parts, ",") + "}"
 	case jsonvalue.EachElement(value, func(e []byte) { parts = append(parts, r.Each.apply(e)) }):
 		return "[" + strings.Join(parts, ",") + "]"
 	}
 	return string(value)
+}
+
+// applyToNamed renames the fields of a row whose old names are in From.
+func (r *Renaming) applyToNamed(value []byte) string {
+	if r.members == nil {
+		r.members = jsonvalue.FoldedMembersOf(r.From...)
+	}
+	found := make([][]byte, len(r.From))
+	if !r.members.Find(value, found) {
+		return string(value) // An access reports it.
+	}
+	var parts []string
+	for i := range min(len(found), len(r.Names), len(r.Fields)) {
+		if found[i] != nil {
+			parts = append(parts, jsonText(r.Names[i])+":"+r.Fields[i].apply(found[i]))
+		}
+	}
+	return "{" + strings.Join(parts, ",") + "}"
 }
 
 // stringToMap implements Flink's STR_TO_MAP, whose delimiters are regular expressions. Of equal keys, the last one counts.

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
+	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
 
@@ -128,4 +130,32 @@ func (f *numberFormat) write(n table.Number) (string, error) {
 	}
 	trimmed := strings.TrimLeft(s, " ")
 	return s[:len(s)-len(trimmed)] + mark + trimmed + f.text, nil
+}
+
+// toNumber implements to_number. Where PostgreSQL would drop the digits that the format has no room for, it fails.
+func toNumber(e *Call) (Kernel, error) {
+	format := strings.ToUpper(e.Args[1].Value.Texts[0])
+	plain := strings.NewReplacer("FM", "", "MI", "", "PL", "", "SG", "", "S", "", "L", "", "$", "", "%", "", " ", "", "G", "", ",", "",
+		"D", ".", "0", "9").Replace(format)
+	whole, fraction, _ := strings.Cut(plain, ".")
+	if plain == "" || strings.Trim(whole+fraction, "9") != "" {
+		return nil, parse.Errorf(e.Args[1].Place, format, "is not a supported format").Instead("use 9, 0, D or the point, G or the comma, L and S")
+	}
+	grouped := strings.ContainsAny(strings.ReplaceAll(format, "SG", ""), "G,")
+	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+		digits := strings.Map(func(r rune) rune {
+			if r == ',' && grouped || r == '%' || r == '+' || unicode.IsSpace(r) || unicode.Is(unicode.Sc, r) {
+				return -1
+			}
+			return r
+		}, a[0].Texts[i])
+		if unsigned, negative := strings.CutSuffix(digits, "-"); negative {
+			digits = "-" + unsigned
+		}
+		before, after, _ := strings.Cut(strings.TrimPrefix(digits, "-"), ".")
+		if to.Numbers[i], err = table.ParseNumber(digits); err != nil || len(before) > len(whole) || len(after) > len(fraction) {
+			return fmt.Errorf("%.40q does not match the format %q", a[0].Texts[i], format)
+		}
+		return nil
+	}, nil
 }

@@ -50,7 +50,10 @@ func operators() (all []Function) {
 	add(Function{Result: Nullable, New: field}, "field")
 	add(Function{Result: Nullable, New: infallible(fromJSON)}, "from json")
 	add(Function{CalledOnNull: true, Result: NotNull, New: infallible(object)}, "object")
-	add(Function{New: nameFields}, "name fields")
+	add(Function{Result: Nullable, New: canonical}, Canonical)
+	add(Function{Result: Nullable, New: rowField}, RowField)
+	add(Function{Result: Nullable, New: mapValue}, MapValue)
+	add(Function{New: nameFields}, NameFields)
 	add(Function{Result: Nullable, New: regexpKernel}, "substring from")
 	return all
 }

@@ -51,6 +51,5 @@ func castInZone(try bool) func(*Call) (Kernel, error) {
 
 // PatternHasZone reports whether a pattern of to_timestamp has a field for the time zone.
 func PatternHasZone(pattern string) bool {
-	return strings.Contains(strings.ToUpper(pattern), "XXX") ||
-		slices.ContainsFunc(parseTimeFormat(pattern), func(f formatElement) bool { return f.word == "OF" || strings.HasPrefix(f.word, "TZ") })
+	return slices.ContainsFunc(parseInputFormat(pattern), func(f formatElement) bool { return f.word == "OF" || strings.HasPrefix(f.word, "TZ") })
 }

@@ -2,6 +2,7 @@ package function
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -241,14 +242,18 @@ func (f *formatElement) write(t time.Time) string {
 	return f.name(t.Format("MST"), 0) // TZ
 }
 
-// fromChar implements to_date and to_timestamp with a format string.
-func fromChar(e *Call) Kernel {
-	pattern := e.Args[1].Value.Texts[0]
-	if strings.Contains(pattern, "MM") && strings.Contains(pattern, "mm") { // It is Java's: in PostgreSQL, both would be the month.
+// parseInputFormat is like parseTimeFormat, but also accepts Java's patterns.
+func parseInputFormat(pattern string) []formatElement {
+	if strings.Contains(pattern, "MM") && strings.Contains(pattern, "mm") { // In PostgreSQL, both would be the month.
 		pattern = strings.NewReplacer("mm", "MI", "HH24", "HH24", "HH", "HH24", "SSSSSS", "US", "SSS", "MS", "MMMM", "Month", "MMM", "Mon",
 			" a", " AM", "XXX", "TZH:TZM", "'", `"`).Replace(pattern)
 	}
-	forms := parseTimeFormat(pattern)
+	return slices.DeleteFunc(parseTimeFormat(pattern), func(f formatElement) bool { return f == formatElement{} })
+}
+
+// fromChar implements to_date and to_timestamp with a format string.
+func fromChar(e *Call) Kernel {
+	forms := parseInputFormat(e.Args[1].Value.Texts[0])
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		at, err := parseByFormat(forms, a[0].Texts[i])
 		if to.Integers[i] = at; e.DataType.Kind == table.Date {

@@ -40,16 +40,9 @@ func timeArithmetic(e *Call) Kernel {
 			return nil
 		}
 	case right == table.Interval && left == table.Interval:
-		return func(a []*table.Vector, to *table.Vector, i int) error {
-			x, y := a[0].Intervals[i], a[1].Intervals[i]
-			months, days := int64(x.Months)+sign*int64(y.Months), int64(x.Days)+sign*int64(y.Days)
-			micros := x.Micros + sign*y.Micros
-			if months != int64(int32(months)) || days != int64(int32(days)) ||
-				math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
-				return OutOfRange(table.Interval)
-			}
-			to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: micros}
-			return nil
+		return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+			to.Intervals[i], err = AddIntervals(a[0].Intervals[i], a[1].Intervals[i], sign)
+			return err
 		}
 	case right == table.Interval:
 		return func(a []*table.Vector, to *table.Vector, i int) error {
@@ -82,32 +75,44 @@ func timeArithmetic(e *Call) Kernel {
 	}
 }
 
-// scaleInterval multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24
-// hours.
-func scaleInterval(divides bool) Kernel {
-	return func(a []*table.Vector, to *table.Vector, i int) error {
-		s, by := a[0].Intervals[i], a[1].Floats[i]
-		if divides && by == 0 {
-			return table.ErrZero
-		}
-		scaled := func(x float64) float64 {
-			if divides {
-				return x / by
-			}
-			return x * by
-		}
-		exact := func(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 } // removes floating-point noise
-		months, part := math.Modf(scaled(float64(s.Months)))
-		more, rest := math.Modf(exact(30 * part))
-		days, part := math.Modf(scaled(float64(s.Days)))
-		days += more
-		micros := math.RoundToEven(scaled(float64(s.Micros)) + exact((part+rest)*24*60*60)*1e6)
-		if !(math.Abs(months) < math.MaxInt32 && math.Abs(days) < math.MaxInt32 && math.Abs(micros) < 9e18) {
-			return OutOfRange(table.Interval)
-		}
-		to.Intervals[i] = table.Span{Months: int32(months), Days: int32(days), Micros: int64(micros)}
-		return nil
+// AddIntervals returns x + y, or x - y if sign is -1.
+func AddIntervals(x, y table.Span, sign int64) (table.Span, error) {
+	months, days := int64(x.Months)+sign*int64(y.Months), int64(x.Days)+sign*int64(y.Days)
+	if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(float64(x.Micros)+float64(sign)*float64(y.Micros)) > 9.2e18 {
+		return x, OutOfRange(table.Interval)
 	}
+	return table.Span{Months: int32(months), Days: int32(days), Micros: x.Micros + sign*y.Micros}, nil
+}
+
+func scaleInterval(divides bool) Kernel {
+	return func(a []*table.Vector, to *table.Vector, i int) (err error) {
+		to.Intervals[i], err = ScaleInterval(a[0].Intervals[i], a[1].Floats[i], divides)
+		return err
+	}
+}
+
+// ScaleInterval multiplies or divides an interval. A fraction of a month counts 30 days, and a fraction of a day 24
+// hours.
+func ScaleInterval(s table.Span, by float64, divides bool) (table.Span, error) {
+	if divides && by == 0 {
+		return s, table.ErrZero
+	}
+	scaled := func(x float64) float64 {
+		if divides {
+			return x / by
+		}
+		return x * by
+	}
+	exact := func(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 } // removes floating-point noise
+	months, part := math.Modf(scaled(float64(s.Months)))
+	more, rest := math.Modf(exact(30 * part))
+	days, part := math.Modf(scaled(float64(s.Days)))
+	days += more
+	micros := math.RoundToEven(scaled(float64(s.Micros)) + exact((part+rest)*24*60*60)*1e6)
+	if !(math.Abs(months) < math.MaxInt32 && math.Abs(days) < math.MaxInt32 && math.Abs(micros) < 9e18) {
+		return s, OutOfRange(table.Interval)
+	}
+	return table.Span{Months: int32(months), Days: int32(days), Micros: int64(micros)}, nil
 }
 
 // unitKernel returns the kernel of a function whose first argument is a constant unit.

@@ -23,7 +23,7 @@ func argument(name, list string) string {
 func ColumnNames(all []table.Column, columns []int) string {
 	names := make([]string, len(columns))
 	for i, c := range columns {
-		names[i] = fmt.Sprintf("%s#%d", all[c].Name, c)
+		names[i] = fmt.Sprintf("%s#%d", DisplayName(all[c].Name), c)
 	}
 	return strings.Join(names, ", ")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -72,7 +73,13 @@ func (c *Call) Type() table.Type { return c.DataType }
 func (c *Case) Type() table.Type { return c.DataType }
 
 // String returns the column's name and position.
-func (c *Column) String() string { return fmt.Sprintf("%s#%d", c.Name, c.Index) }
+func (c *Column) String() string { return fmt.Sprintf("%s#%d", DisplayName(c.Name), c.Index) }
+
+// FieldSeparator separates the name of a row from that of its field, in the name of a column that holds the field.
+const FieldSeparator = "\x00"
+
+// DisplayName returns the name of a column as SQL refers to it.
+func DisplayName(name string) string { return strings.ReplaceAll(name, FieldSeparator, ".") }
 
 // Null reports whether the constant is NULL.
 func (c *Const) Null() bool { return c.Value.Null(0) }
@@ -101,6 +108,8 @@ func (c *Call) String() string {
 		return fmt.Sprintf("%s(stage %d: %s)", c.Name, c.Build, strings.Join(args, ", "))
 	case c.Name == "cast":
 		return args[0] + "::" + c.DataType.String()
+	case c.UDF == nil && function.IsNestedOperator(c.Name):
+		return c.Described().FormatNested(args)
 	case len(args) == 2 && infix(c.Name):
 		return "(" + args[0] + " " + c.Name + " " + args[1] + ")"
 	}

@@ -63,7 +63,7 @@ func (i Item) String() string {
 	if c, ok := i.Expr.(*Column); ok && c.Name == i.Name {
 		return c.String()
 	}
-	return i.Expr.String() + " as " + i.Name
+	return i.Expr.String() + " as " + DisplayName(i.Name)
 }
 
 // Describe implements [Node].

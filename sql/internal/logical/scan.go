@@ -46,7 +46,11 @@ func (*Values) Children() []*Node { return nil }
 
 // TableName returns the name of the table as the user has written it. The catalog has the rows of a connector's table
 // in a hidden schema.
-func (n *Scan) TableName() string { return strings.TrimPrefix(n.Name, "connector.") }
+func (n *Scan) TableName() string { return strings.TrimPrefix(n.Name, ConnectorSchema+".") }
+
+// ConnectorSchema is the hidden schema in which the view of a CREATE TABLE finds the table that its connector reads.
+// Stored plans contain its name.
+const ConnectorSchema = "connector"
 
 // Describe implements [Node].
 func (n *Scan) Describe() string {

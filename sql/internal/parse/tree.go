@@ -160,6 +160,8 @@ type Insert struct {
 	Table   []string
 	Columns []string
 	Query   *Query
+	// Path is the directory that is written, if the INSERT stands for a COPY.
+	Path string
 }
 
 // Change is UPDATE … SET … WHERE … or DELETE FROM … WHERE ….

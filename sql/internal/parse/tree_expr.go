@@ -97,6 +97,9 @@ type (
 		X    Expr
 		Type *Type
 		Try  bool // TRY_CAST
+		// Stored marks the cast of a stored column to its declared type, which never matches named fields by position. Key
+		// marks that of a key column, which gives equal rows and maps the same text. Neither has a syntax.
+		Stored, Key bool
 	}
 	// Call is a function call.
 	Call struct {

@@ -44,7 +44,8 @@ type Table interface {
 func Build(b *opgraph.Builder, n *logical.TableLookup) ([]graph.Edge, error) {
 	t, ok := n.Table.Table.(Table)
 	if !ok || t.LookupOptions() == nil {
-		return nil, parse.Errorf(n.Place, n.Table.TableName(), "no longer has the option 'lookup.cache'")
+		return nil, parse.Errorf(n.Place, n.Table.TableName(), "no longer has the option 'lookup.cache'").
+			Instead("restore the option, or start the job with --fresh")
 	}
 	options, columns := t.LookupOptions(), keyColumns(n)
 	if !options.Full && slices.Max(columns) == "" {

@@ -38,7 +38,7 @@ func newWindowFunctions(n *logical.Over, emit func(table.Chunk) error) *windowFu
 	for _, f := range n.Functions {
 		var a *eval.AggregateFunction
 		if f.Aggregate != nil {
-			if a = eval.AggregateOf(f.Aggregate); !f.Frame.From.Unbounded {
+			if a = eval.AggregateOf(f.Aggregate); !f.Frame.From.Unbounded || a.Distinct {
 				segmentTree = 2 * int64(unsafe.Sizeof(eval.Partial{}))
 			}
 		}
@@ -281,7 +281,9 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 		p.bytes += int64(len(to.Texts[i])) // The results of array_agg can be far larger than the partition.
 		return p.reserve(p.Rows, p.bytes)
 	}
-	if f.Frame.From.Unbounded {
+	if a.Distinct {
+		return p.distinctAggregate(f, a, finish)
+	} else if f.Frame.From.Unbounded {
 		var sum eval.Partial
 		done := 0
 		for i := range p.Rows {
@@ -336,15 +338,22 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 
 // accumulate adds row i of a chunk to an accumulator, unless the aggregate skips it.
 func accumulate(a *eval.AggregateFunction, to *eval.Partial, c *table.Chunk, i int) error {
-	if a.Filter != nil {
-		if filter := &c.Columns[a.Filter.(*logical.Column).Index]; filter.Null(i) || !filter.Bools[i] {
-			return nil
-		}
-	}
-	if a.Arg == nil {
+	switch {
+	case skips(a, c, i):
+	case a.Arg == nil:
 		to.Rows++
-	} else if arg := &c.Columns[a.Arg.(*logical.Column).Index]; !arg.Null(i) {
-		return a.Add(to, arg, i)
+	default:
+		return a.Add(to, &c.Columns[a.Arg.(*logical.Column).Index], i)
 	}
 	return nil
+}
+
+// skips reports whether row i of a chunk fails an aggregate's filter, or has a NULL argument.
+func skips(a *eval.AggregateFunction, c *table.Chunk, i int) bool {
+	if a.Filter != nil {
+		if filter := &c.Columns[a.Filter.(*logical.Column).Index]; filter.Null(i) || !filter.Bools[i] {
+			return true
+		}
+	}
+	return a.Arg != nil && c.Columns[a.Arg.(*logical.Column).Index].Null(i)
 }

@@ -63,10 +63,16 @@ func (p *position) read(s string) (rest string) {
 
 func frameState(function int) string { return fmt.Sprint("frame ", function) }
 
+func distinctState(function int) string { return fmt.Sprint("distinct ", function) }
+
+func isDistinct(f *logical.WindowFunction) bool { return f.Aggregate != nil && f.Aggregate.Distinct }
+
 func buildTimeOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 	states := ordered.States("waiting")
-	for i := range n.Functions {
-		states = append(states, ordered.States(frameState(i))...)
+	for i, f := range n.Functions {
+		if states = append(states, ordered.States(frameState(i))...); isDistinct(f) {
+			states = append(states, ordered.States(distinctState(i))...)
+		}
 	}
 	spec := timeorder.Spec{Place: n.Place, Order: n.Order, Keys: n.Keys}
 	return timeorder.Build(b, "time over", spec, func() (timeorder.Processor, error) { return newTimeOver(n), nil }, states...)
@@ -89,6 +95,9 @@ func (o *timeOver) Open(ctx *operator.Context, out *timeorder.Output) (err error
 	for i := 0; i < len(o.frames) && err == nil; i++ {
 		o.frames[i].out = out
 		o.frames[i].all, err = ordered.Open(ctx.State, ctx.Operator, frameState(i))
+		if err == nil && isDistinct(o.frames[i].function) {
+			o.frames[i].allCopies, err = ordered.Open(ctx.State, ctx.Operator, distinctState(i))
+		}
 	}
 	return err
 }
@@ -100,6 +109,9 @@ func (o *timeOver) Load(h flow.Hash, key, stored string) {
 	for _, f := range o.frames {
 		if f.entries = f.all.Of(h, key); f.aggregate != nil {
 			stored = f.aggregate.load(stored)
+		}
+		if f.allCopies != nil {
+			f.copies = f.allCopies.Of(h, key)
 		}
 	}
 }
@@ -120,7 +132,9 @@ func (o *timeOver) Store(b []byte) ([]byte, flow.Time) {
 func (o *timeOver) Clear() {
 	o.latest = position{}
 	for _, f := range o.frames {
-		f.entries.Clear()
+		if f.entries.Clear(); f.allCopies != nil {
+			f.copies.Clear()
+		}
 	}
 }
 

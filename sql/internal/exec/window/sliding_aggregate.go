@@ -36,7 +36,7 @@ type slidingAggregate struct {
 func newSlidingAggregate(f *slidingFrame, delayed bool) *slidingAggregate {
 	fn := eval.AggregateOf(f.function.Aggregate)
 	return &slidingAggregate{slidingFrame: f, fn: fn, rescans: fn.Own != nil && fn.Own.Collects,
-		running: f.from.Unbounded && f.to.Offset == 0 && (f.unit == byRow || !delayed)}
+		running: !fn.Distinct && f.from.Unbounded && f.to.Offset == 0 && (f.unit == byRow || !delayed)}
 }
 
 // load reads what store has written, or resets the aggregate if stored is empty.
@@ -64,7 +64,9 @@ func (a *slidingAggregate) push(c *table.Chunk, i int, at position) error {
 	if err := accumulate(a.fn, &a.one, c, i); err != nil || a.one.Rows == 0 {
 		return err
 	}
-	a.scratch = a.one.Append(a.entryKey(at))
+	if a.scratch = a.one.Append(a.entryKey(at)); a.fn.Distinct {
+		a.scratch = appendDistinctKey(a.scratch, a.fn, c, i)
+	}
 	a.entries.Add(rowenc.Lent(a.scratch), 1)
 	return nil
 }
@@ -75,6 +77,8 @@ func (a *slidingAggregate) appendResult(c *table.Chunk, i int, at position) (err
 	case a.running && a.unit == byRow:
 		err = accumulate(a.fn, result, c, i)
 	case a.running:
+	case a.fn.Distinct:
+		err = a.slideDistinct(at)
 	case a.from.Unbounded:
 		err = a.merge(result, 0, a.end(at))
 		a.entries.DeleteBefore(a.bound(at, a.to.Offset+1))
@@ -116,9 +120,10 @@ func (a *slidingAggregate) merge(into *eval.Partial, from, to int64) error {
 		if a.fn.Own != nil { // Such accumulators retain strings.
 			partial = a.out.Retain(partial)
 		}
-		a.one.Read(partial)
-		if err := a.fn.Merge(into, &a.one); err != nil {
-			return err
+		if key := a.one.Read(partial); !a.fn.Distinct || a.copies.Add(key, 1) == 0 {
+			if err := a.fn.Merge(into, &a.one); err != nil {
+				return err
+			}
 		}
 		c.Next()
 	}

@@ -27,6 +27,10 @@ type slidingFrame struct {
 	all     *ordered.Multisets
 	entries ordered.Set // of the current partition
 	scratch []byte
+
+	// allCopies has the values in the frames of a DISTINCT aggregate, and is otherwise nil.
+	allCopies *ordered.Multisets
+	copies    ordered.Set
 }
 
 // entryKeyBytes is the size of the two numbers with which an entry starts.

@@ -161,8 +161,9 @@ STREAM_SEEDS     ?= 2000
 STREAM_SCHEDULES ?= 10000
 
 .PHONY: stream-model
-stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts, and simulate its replication under STREAM_SCHEDULES schedules
+stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts, and simulate transactions, compaction and replication under STREAM_SCHEDULES schedules
 	$(call stage,stream model,WEIR_STREAM_SEEDS=$(STREAM_SEEDS) $(gotest) -count=1 -timeout 1h -run '^TestModel$$' ./streamlog)
+	$(call stage,transactions and compaction,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog)
 	$(call stage,replication,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog/replica ./streamlog/bucketstore)
 
 STREAM_RUNS ?= 50
@@ -208,6 +209,10 @@ SOAK_TIME ?= 1h
 .PHONY: soak
 soak: ## run the clickstream example on a cluster for SOAK_TIME; fail if the cost of checkpoints keeps growing
 	@WEIR_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/testkit/soak
+
+.PHONY: stream-soak
+stream-soak: ## run transactions, retention, compaction and offloading for SOAK_TIME; fail if memory, files or disk keep growing
+	@WEIR_STREAM_SOAK_TIME=$(SOAK_TIME) go test -count=1 -v -timeout 0 -run '^TestStreamSoak$$' ./internal/testkit/soak
 
 # Two seconds of it are part of make test.
 .PHONY: fuzz-ports
@@ -255,6 +260,7 @@ $(GOLANGCI):
 
 # The tests find their neighbours by WEIR_KAFKA, WEIR_POSTGRES, WEIR_MYSQL, WEIR_REDIS, WEIR_OPENSEARCH and WEIR_STORES, and restart the first
 # four by running WEIR_KAFKA_RESTART, WEIR_POSTGRES_RESTART, WEIR_MYSQL_RESTART and WEIR_REDIS_RESTART.
+# The tests of stream storage run beside the others, up to the first folder that restarts a shared server.
 .PHONY: integration
 integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB and MySQL, Redis, OpenSearch, four kinds of storage, tables, Beam's SDKs
 	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))
@@ -276,7 +282,7 @@ integration: ## test against real external systems: Kafka, PostgreSQL, MariaDB a
 	WEIR_REDIS=redis://127.0.0.1:19640 WEIR_REDIS_RESTART="$(CURDIR)/scripts/redis/server restart $(REDIS_DIR)" \
 	WEIR_OPENSEARCH=http://127.0.0.1:19650 \
 	WEIR_STORES="127.0.0.1:19600 127.0.0.1:19601 127.0.0.1:19602 127.0.0.1:19603" WEIR_BEAM=$(BEAM_DIR) WEIR_LAKE=$(LAKE_DIR)/venv/bin/python WEIR_CATALOG=http://127.0.0.1:19660 \
-		scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
+		BESIDE=./internal/systemtest/streams UNTIL=./connector/kafka scripts/tagged integration $(gotest) -count=1 -timeout 20m -tags integration,$(tags)
 
 # BEAM_SUITES names a directory with harnesses for Go's and Python's tests (see scripts/beam/suites),
 # which run more of them; BEAM_ENDPOINT a runner that is there already, such as a cluster.

@@ -4,7 +4,7 @@ package main
 
 import "github.com/weirflow/weir/bench/report/page"
 
-// ofStreamStorage is the section about stored streams. Each row names its peer.
+// ofStreamStorage has the sections about stored streams. Each row names its peer.
 func ofStreamStorage() []page.Section {
 	on := func(name, side string) page.Side {
 		return page.Side{Command: []string{".cache/bin/bench-streams", name, side}}
@@ -33,6 +33,21 @@ with log-normal latencies whose median is 100 ms for an upload and 25 ms for oth
 			beside("stream-replicated", "two of three replicas, against BookKeeper", "replicated", page.Side{Command: []string{"bench/peers/bookkeeper/run"}}),
 			beside("stream-bucket", "bucket-only storage", "bucket", alone),
 			beside("stream-idle", "10,000 idle partitions", "idle", alone),
+		},
+	}, {
+		Name: "stream-features", Title: "Transactions, compaction and share groups against Kafka", Figures: true,
+		Text: `The client and the brokers are those of the previous section, and each broker is warmed up on the workload. For transactions and share
+groups, Kafka syncs every write to the topic and to its coordinator's topic. One producer writes 500,000 records of 1 kB to 8 partitions, in
+transactions of 1,000 records, and then commits one record at a time. Kafka answers a commit before it writes the markers, for which the next
+write then waits. The share group has one member, which accepts 500,000 records of 1 kB from 4 partitions.
+
+The compacted partition has 10 million keys in uncompressed records of 40 bytes, and a second record for every other key. Both brokers have
+files of 128 MiB and a key index of 128 MiB. The CPU time is per GB before compaction, and includes the idle time until it starts.
+Kafka's memory follows from its heap of 2 GB. Every run reads its records back and checks them.`,
+		Rows: []page.Row{
+			beside("stream-transactions", "transactions, against Kafka with fsync", "transactions", on("transactions", "kafka-fsync")),
+			beside("stream-compaction", "compaction of 10 million keys", "compaction", on("compaction", "kafka")),
+			beside("stream-share", "a share group, against Kafka with fsync", "share", on("share", "kafka-fsync")),
 		},
 	}}
 }

@@ -60,13 +60,16 @@ func (r *rig) fill(topic string, partitions int) (wall, cpu float64, err error) 
 		return 0, 0, err
 	}
 	defer c.Close()
-	return r.timed(func() error {
-		var outcome kgo.FirstErrPromise
-		for i := range records {
-			c.Produce(r.ctx, recordOf(i), outcome.Promise())
-		}
-		return errors.Join(c.Flush(r.ctx), outcome.Err())
-	})
+	return r.timed(func() error { return r.produceRange(c, 0, records) })
+}
+
+// produceRange returns when n records have been acknowledged.
+func (r *rig) produceRange(c *kgo.Client, first, n int) error {
+	var outcome kgo.FirstErrPromise
+	for i := range n {
+		c.Produce(r.ctx, recordOf(first+i), outcome.Promise())
+	}
+	return errors.Join(c.Flush(r.ctx), outcome.Err())
 }
 
 // checkKeys compares the sum of the keys that were read with that of the keys that fill writes.
@@ -77,8 +80,8 @@ func checkKeys(sum uint64) error {
 	return nil
 }
 
-func (r *rig) consume(topic string) error {
-	c, err := r.client(kgo.ConsumeTopics(topic))
+func (r *rig) consume(topic string, options ...kgo.Opt) error {
+	c, err := r.client(append(options, kgo.ConsumeTopics(topic))...)
 	if err != nil {
 		return err
 	}
@@ -90,6 +93,27 @@ func (r *rig) consume(topic string) error {
 		err = fetches.Err()
 	}
 	return cmp.Or(err, checkKeys(sum))
+}
+
+// configure changes the settings of a topic.
+func (r *rig) configure(c *kgo.Client, topic string, settings map[string]string) error {
+	var changes []kadm.AlterConfig
+	for name, value := range settings {
+		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
+	}
+	results, err := kadm.NewClient(c).AlterTopicConfigs(r.ctx, changes, topic)
+	if err != nil {
+		return err
+	}
+	return results[0].Err
+}
+
+// syncInternal makes Kafka with fsync also sync the topic of a coordinator, which must exist.
+func (r *rig) syncInternal(c *kgo.Client, topic string) error {
+	if r.side != "kafka-fsync" {
+		return nil
+	}
+	return r.configure(c, topic, map[string]string{"flush.messages": "1"})
 }
 
 const acknowledgement = "acknowledgement, p50"

@@ -4,7 +4,8 @@
 //
 //	streams CASE [weir|kafka|kafka-fsync|disk]
 //
-// It runs in the root of a checkout, uses bin/weir, keeps its data in .cache, and prints one line of JSON.
+// It runs in the root of a checkout, uses bin/weir, keeps its data in .cache, and prints one line of JSON. The case baseline
+// compares bin/weir with bin/weir-baseline, which is a build of another revision.
 package main
 
 import (
@@ -30,6 +31,7 @@ import (
 var cases = map[string]func(*rig) error{
 	"throughput": (*rig).throughput, "scan": (*rig).scan, "disk": (*rig).disk,
 	"replicated": (*rig).replicated, "bucket": (*rig).bucket, "idle": (*rig).idle,
+	"transactions": (*rig).transactions, "compaction": (*rig).compaction, "share": (*rig).share, "baseline": (*rig).baseline,
 }
 
 // rig is one run of a case on one side.
@@ -103,7 +105,7 @@ func (r *rig) start() error {
 }
 
 func (r *rig) startWeir(o localcluster.Options) (err error) {
-	if o.Binary, err = filepath.Abs("bin/weir"); err != nil {
+	if o.Binary, err = filepath.Abs(cmp.Or(o.Binary, "bin/weir")); err != nil {
 		return err
 	}
 	o.Dir = r.dir

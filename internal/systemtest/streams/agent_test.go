@@ -41,6 +41,7 @@ type agent struct {
 	*localcluster.Cluster
 	t           *testing.T
 	ctx         context.Context
+	cancel      context.CancelFunc
 	weir, kafka string
 }
 
@@ -59,7 +60,7 @@ func startCluster(t *testing.T, o localcluster.Options) *agent {
 	a.must(err)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
-	a.ctx, o.Binary, o.Dir = ctx, a.weir, cmp.Or(o.Dir, t.TempDir())
+	a.ctx, a.cancel, o.Binary, o.Dir = ctx, cancel, a.weir, cmp.Or(o.Dir, t.TempDir())
 	a.Cluster, err = localcluster.Start(ctx, o)
 	a.must(err)
 	a.kafka = a.Servers()[0].Kafka

@@ -110,3 +110,15 @@ ssl.keystore.location=%s
 	a.must(err)
 	a.contains(audit, "kafkaMetadata", "kafkaProduce", "forbidden")
 }
+
+// TestJavaConfigs lists settings and quotas with kafka-configs.sh, which needs other requests than those that change them.
+func TestJavaConfigs(t *testing.T) {
+	t.Parallel()
+	a := start(t, false)
+	a.java("", "ConfigCommand", "--alter --entity-type groups --entity-name idle --add-config share.auto.offset.reset=earliest")
+	a.contains(a.java("", "ConfigCommand", "--describe --entity-type groups"), "group idle are: share.auto.offset.reset=earliest")
+	a.java("", "ConfigCommand", "--alter --entity-type users --entity-name billing --add-config producer_byte_rate=1000")
+	for _, users := range []string{"", " --entity-name billing"} {
+		a.contains(a.java("", "ConfigCommand", "--describe --entity-type users"+users), "'billing' are producer_byte_rate=1000")
+	}
+}

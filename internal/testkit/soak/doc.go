@@ -8,5 +8,8 @@
 //	make soak                  an hour; what rises slowly shows after that
 //	make soak SOAK_TIME=4m     shows that the harness works
 //
+// A second soak, make stream-soak, does the same for stream storage: a broker serves transactions, a consumer group and a
+// share group while it applies retention, compacts and offloads. Its topics are read back and checked at each sample.
+//
 // [Judge] compares two windows of what was measured. It knows neither clock nor processes.
 package soak

@@ -16,6 +16,11 @@ def librdkafka():
     admin.create_topics([rd_admin.NewTopic("rd", 1, config={"retention.ms": "3600000"})])["rd"].result()
     resource = rd_admin.ConfigResource("topic", "rd")
     assert admin.describe_configs([resource])[resource].result()["retention.ms"].value == "3600000"
+    for op, item, want in (("APPEND", "compact", "compact,delete"), ("SUBTRACT", "compact", "delete")):
+        change = rd_admin.ConfigEntry("cleanup.policy", item, incremental_operation=rd_admin.AlterConfigOpType[op])
+        altered = rd_admin.ConfigResource("topic", "rd", incremental_configs=[change])
+        admin.incremental_alter_configs([altered])[altered].result()
+        assert admin.describe_configs([resource])[resource].result()["cleanup.policy"].value == want
     for n, codec in enumerate(["none", "gzip", "snappy", "lz4", "zstd"]):
         producer = rd.Producer(base | {"enable.idempotence": True, "compression.type": codec})
         for i in range(100 * n, 100 * n + 100):

@@ -179,3 +179,19 @@ groups:
         annotations:
           summary: The streams on {{ $labels.instance }} cannot change their bucket
           description: Files accumulate on the disk or in the bucket. The agent's log gives the reason.
+
+      - alert: WeirStreamCompactionFailing
+        expr: max by (instance) (weir_streams_compaction_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The streams on {{ $labels.instance }} cannot be compacted
+          description: Superseded records accumulate. The agent's log gives the reason.
+
+      - alert: WeirStreamExportFailing
+        expr: max by (stream) (weir_stream_export_failing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Stream {{ $labels.stream }} cannot be exported to its Iceberg table
+          description: Retention waits for the export. weir stream describe gives the reason.

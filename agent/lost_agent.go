@@ -27,7 +27,7 @@ const dialWithin = time.Second
 func (l *leader) Lost(id api.NodeID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.heard[id] == nil || l.mu.looking == nil || len(l.mu.looking) >= maxSuspects || l.mu.looking[id] {
+	if l.mu.looking == nil || len(l.mu.looking) >= maxSuspects || l.mu.looking[id] {
 		return
 	}
 	v := l.raft.Registry().View()
@@ -35,13 +35,16 @@ func (l *leader) Lost(id api.NodeID) {
 	if n == nil || n.Gone() || n.Info.RPC == "" {
 		return
 	}
+	if l.mu.heard[id] == nil { // The connection ended while the agent's registration was being committed.
+		l.mu.heard[id] = &contact{at: l.mu.since}
+	}
 	l.mu.looking[id] = true
 	ctx, since := l.mu.ctx, l.mu.heard[id].at
 	l.side.Go(func() {
 		dead := l.ended(ctx, n.Info.RPC, func() bool { return l.heardSince(id, since) })
 		l.mu.Lock()
 		delete(l.mu.looking, id)
-		// Not an old word about an agent that has come again meanwhile.
+		// The result is out of date if the agent has reported meanwhile.
 		c := l.mu.heard[id]
 		if dead = dead && ctx.Err() == nil && c != nil && !c.at.After(since); dead {
 			c.dead = true

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -81,7 +81,8 @@ type Node interface {
 // Loser is a Node that wants to know when the connection ends over which an agent has
 // reported: its process may have ended, or it dials again.
 type Loser interface {
-	// Lost must not block.
+	// Lost is called after the connection's last call of Report has returned, so that no report of a dead agent can
+	// follow it. It must not block.
 	Lost(api.NodeID)
 }
 
@@ -124,7 +125,8 @@ func (s *NodeServer) report(_ any, ctx context.Context, decode func(any) error, 
 		return nil, status.Error(codes.InvalidArgument, "a report: "+cut(err.Error()))
 	}
 	if c, ok := ctx.Value(connection{}).(*agentConn); ok {
-		c.of.Store(&r.Node.ID)
+		c.update(func() { c.agent, c.reports = r.Node.ID, c.reports+1 })
+		defer c.update(func() { c.reports-- })
 	}
 	o, err := s.node.Report(ctx, r)
 	if err != nil {
@@ -141,22 +143,34 @@ type connections struct{ node Node }
 type connection struct{}
 
 // agentConn is a connection, with the agent that has reported over it.
-type agentConn struct{ of atomic.Pointer[api.NodeID] }
+type agentConn struct {
+	node Node
 
-func (*connections) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
-	return context.WithValue(ctx, connection{}, &agentConn{})
+	mu      sync.Mutex
+	agent   api.NodeID
+	reports int // calls in progress
+	ended   bool
 }
 
-func (h *connections) HandleConn(ctx context.Context, s stats.ConnStats) {
-	if _, ended := s.(*stats.ConnEnd); !ended {
-		return
+// update applies a change under the lock, and notifies the node if the connection has ended and no report is in progress.
+func (c *agentConn) update(change func()) {
+	c.mu.Lock()
+	change()
+	agent, lost := c.agent, c.ended && c.reports == 0
+	c.mu.Unlock()
+	if l, ok := c.node.(Loser); ok && lost && agent != "" {
+		l.Lost(agent)
 	}
-	c, ok := ctx.Value(connection{}).(*agentConn)
-	if !ok {
-		return
-	}
-	if l, ok := h.node.(Loser); ok && c.of.Load() != nil {
-		l.Lost(*c.of.Load())
+}
+
+func (h *connections) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+	return context.WithValue(ctx, connection{}, &agentConn{node: h.node})
+}
+
+func (*connections) HandleConn(ctx context.Context, s stats.ConnStats) {
+	_, ended := s.(*stats.ConnEnd)
+	if c, ok := ctx.Value(connection{}).(*agentConn); ok && ended {
+		c.update(func() { c.ended = true })
 	}
 }
 

@@ -96,3 +96,51 @@ func TestNodes(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// slowNode finishes a report some time after its connection has ended.
+type slowNode struct {
+	oneNode
+	events chan string
+	lost   chan struct{}
+}
+
+func (n *slowNode) Report(ctx context.Context, _ *api.Report) (*api.Orders, error) {
+	n.events <- "report started"
+	<-ctx.Done()
+	select {
+	case <-n.lost:
+	case <-time.After(200 * time.Millisecond):
+	}
+	n.events <- "report finished"
+	return nil, ctx.Err()
+}
+
+func (n *slowNode) Lost(id api.NodeID) {
+	n.events <- "lost " + string(id)
+	close(n.lost)
+}
+
+// A report that finished after the notification would make a dead agent look alive until its lease expires.
+func TestLostFollowsLastReport(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &slowNode{events: make(chan string, 3), lost: make(chan struct{})}
+	s := rpc.NewNodeServer(n, nil, rpc.Options{})
+	defer s.Close()
+	go func() { _ = s.Serve(l) }()
+	c, err := rpc.NewNodeClient(l.Addr().String(), nil, rpc.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _, _ = c.Report(t.Context(), &api.Report{Node: api.Node{ID: "a"}}) }()
+	<-n.events
+	if err := c.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := <-n.events + ", " + <-n.events; got != "report finished, lost a" {
+		t.Errorf("the order is: %s", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 
 	hraft "github.com/hashicorp/raft"
 
@@ -55,7 +56,7 @@ func (n *Node) ApplyEntry(ctx context.Context, data []byte) (result registry.Res
 	answer := make(chan registry.Result, 1)
 	err = n.do(ctx, func() error {
 		f := n.raft.Apply(data, rpcTime)
-		if err := f.Error(); err != nil {
+		if err := n.await(f); err != nil {
 			return err
 		}
 		r, ok := f.Response().(registry.Result)
@@ -78,7 +79,7 @@ func (n *Node) ApplyEntry(ctx context.Context, data []byte) (result registry.Res
 
 // Sync returns when this server leads and its registry has all that was decided before the call.
 func (n *Node) Sync(ctx context.Context) error {
-	return n.do(ctx, func() error { return n.raft.Barrier(rpcTime).Error() })
+	return n.do(ctx, func() error { return n.await(n.raft.Barrier(rpcTime)) })
 }
 
 // Snapshot replaces the log by a snapshot now.
@@ -143,6 +144,15 @@ func (n *Node) do(ctx context.Context, call func() error) error {
 	case <-n.ended:
 		return fmt.Errorf("%w: %w", ErrClosed, ErrUncertain)
 	}
+}
+
+// await waits for the future of a log entry, or until the server has shut down. The library never completes an entry that is
+// committed but not applied at shutdown. Its futures have a field for this case, which it sets only for snapshots.
+func (n *Node) await(f hraft.Future) error {
+	if shutdown := reflect.Indirect(reflect.ValueOf(f)).FieldByName("ShutdownCh"); shutdown.CanSet() {
+		shutdown.Set(reflect.ValueOf(n.ended))
+	}
+	return f.Error()
 }
 
 // explain turns the library's errors into ours.

@@ -385,3 +385,18 @@ func (l *lines) wait(t *testing.T, what string) int {
 }
 
 var _ io.Writer = (*lines)(nil)
+
+// The wait for an entry ends at shutdown, even if the library never completes its future.
+func TestAwaitEndsAtShutdown(t *testing.T) {
+	d := &disk{}
+	n := newServers(t, func(o *Options) { o.testing.disk = d.plug }).start("a")
+	d.mu.Lock() // The disk hangs.
+	resume := sync.OnceFunc(d.mu.Unlock)
+	defer resume()
+	defer time.AfterFunc(patience, resume).Stop()
+	closed := &Node{ended: make(chan struct{})}
+	close(closed.ended)
+	if err := closed.await(n.raft.Barrier(rpcTime)); !errors.Is(err, hraft.ErrRaftShutdown) {
+		t.Fatalf("got %v, want the error of a shutdown", err)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -55,8 +56,11 @@ func (c crowdTransport) Shutdown() error {
 	return nil
 }
 
-// TestCrowd: twenty members, in memory; five leave and five die.
-func TestCrowd(t *testing.T) {
+// TestCrowd: twenty members, in memory; five leave and five die. The clock is simulated, so that a busy machine
+// makes no member miss a probe.
+func TestCrowd(t *testing.T) { synctest.Test(t, testCrowd) }
+
+func testCrowd(t *testing.T) {
 	const count = 20
 	var network memberlist.MockNetwork
 	over, wg := make(chan struct{}), new(sync.WaitGroup)

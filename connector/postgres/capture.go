@@ -86,7 +86,7 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	if err == nil && c.job.Durable && found.There {
 		_, err = conn.Exec(ctx, "SELECT pg_drop_replication_slot($1)", c.slot)
 	}
-	c.start = place{System: found.System}
+	c.start = place{System: found.System, Trimmed: c.tables[0].trim}
 	return resolved, err
 }
 

@@ -88,9 +88,14 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 	if err != nil {
 		return nil, err
 	}
+	trim, err := trimsPadding(d)
+	if err != nil {
+		return nil, err
+	}
 	of := func(t dbrow.Table) *source {
 		s := newSource(url, bounded)
 		s.add(name, t)
+		s.tables[0].trim = trim
 		return s
 	}
 	t := &dbrow.Provider{Name: name, Of: d.Schema, Tag: "pg", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
@@ -98,8 +103,8 @@ func open(ctx context.Context, d *connector.Definition, bounded bool, read func(
 	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
 		return nil, err
 	}
-	t.Connect = func(ctx context.Context, shape *dbrow.Shape, log *slog.Logger) (dbrow.Session, error) {
-		return of(shape.Table()).lookupSession(ctx, log)
+	t.Connect = func(ctx context.Context, shape *dbrow.Shape, _ *slog.Logger) (dbrow.Session, error) {
+		return of(shape.Table()).lookupSession(ctx)
 	}
 	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
 		s := of(shape.Table())
@@ -163,6 +168,7 @@ func into(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], e
 	if err != nil {
 		return nil, err
 	}
+	d.Option(paddingOption) // A table that is read may also be written.
 	var opts []Option
 	if len(d.Schema.Key) > 0 {
 		opts = append(opts, Key(d.Schema.Key...))

@@ -87,6 +87,7 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 	if err != nil {
 		return nil, s.failure("inspecting the tables", err)
 	}
+	s.keepPaddingOf(from, task.Log)
 	f := &following{source: s, decoder: newDecoder(from, s.tables, types, w.guard), watcher: w, committed: c, log: task.Log}
 	if f.feed, err = s.dial(ctx, "database"); err != nil {
 		return nil, err

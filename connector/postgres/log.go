@@ -35,6 +35,8 @@ type place struct {
 	Checked uint32 `msgpack:"checked,omitempty"`
 	// Holding indicates that the changes counted in Read were reordered for a deferrable key; see [heldRows].
 	Holding bool `msgpack:"holding,omitempty"`
+	// Trimmed indicates that the snapshot has read char(n) values without their trailing spaces.
+	Trimmed bool `msgpack:"trimmed,omitempty"`
 	// Temporary and Publication are set in a job without checkpoints; see [capture].
 	Temporary   string `msgpack:"temporary,omitempty"`
 	Publication string `msgpack:"publication,omitempty"`
@@ -43,7 +45,8 @@ type place struct {
 // version returns the form in which the snapshot passes the start position to the next phase.
 func (p place) version() table.Version {
 	return table.Version{ID: p.System, After: table.Position{"": pglogrepl.LSN(p.LSN).String(), "tables": p.Tables,
-		"checked": strconv.FormatUint(uint64(p.Checked), 10), "temporary": p.Temporary, "publication": p.Publication}}
+		"checked": strconv.FormatUint(uint64(p.Checked), 10), "temporary": p.Temporary, "publication": p.Publication,
+		"trimmed": strconv.FormatBool(p.Trimmed)}}
 }
 
 // startOf is the inverse of [place.version].
@@ -51,7 +54,7 @@ func startOf(v table.Version) (place, error) {
 	lsn, err := pglogrepl.ParseLSN(v.After[""])
 	checked, _ := strconv.ParseUint(v.After["checked"], 10, 32) // Earlier releases have stored none.
 	return place{LSN: uint64(lsn), Behind: true, System: v.ID, Tables: v.After["tables"], Checked: uint32(checked),
-		Temporary: v.After["temporary"], Publication: v.After["publication"]}, err
+		Temporary: v.After["temporary"], Publication: v.After["publication"], Trimmed: v.After["trimmed"] == "true"}, err
 }
 
 // decoder makes changes of the messages of pgoutput (PostgreSQL's docs, "Logical Replication Message Formats"). It does no I/O.
@@ -202,7 +205,7 @@ func (d *decoder) relation(b []byte) error {
 			continue
 		}
 		f, described := r.Fields[field], d.column(types[i])
-		read, err := readingOf(&r.Table, f, described, d.values)
+		read, err := r.readingOf(f, described, d.values)
 		if err != nil {
 			return &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("column %q of table %s was changed: %w", column, quoted(r.name), err)}
 		}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -50,20 +48,6 @@ func (s *source) resolveReadable(ctx context.Context, conn *pgx.Conn) (*source, 
 		}
 	}
 	return s, err
-}
-
-// warnOfPadding logs the char(n) columns that SQL reads from the resolved tables. PostgreSQL ignores their trailing spaces in
-// comparisons, and SQL does not.
-func (s *source) warnOfPadding(log *slog.Logger) {
-	for _, t := range s.tables {
-		for _, c := range t.columns {
-			padded := c.Send == "bpcharsend" && c.SQL != "character(1)"
-			if padded && t.SQL() && slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return f.Column == c.Name }) {
-				log.Warn(fmt.Sprintf("postgres: column %q of table %s has type %s, so its values are padded with spaces, which count in "+
-					"comparisons and joins; compare rtrim(%[1]q) instead", c.Name, quoted(t.name), c.SQL))
-			}
-		}
-	}
 }
 
 // look describes the table, which it finds by its OID if that is known.
@@ -128,7 +112,7 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 				quoted(t.name), f.Column, t.Row, t.Exclusion())
 		}
 		col := c.columns[at]
-		r, err := readingOf(&t.Table, f, col, types)
+		r, err := t.readingOf(f, col, types)
 		if err != nil {
 			return nil, userFailure("column %q of table %s: %w", f.Column, quoted(t.name), err)
 		}

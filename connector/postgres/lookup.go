@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"log/slog"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
 )
@@ -13,7 +12,7 @@ type lookupSession struct {
 	conn *feed
 }
 
-func (s *source) lookupSession(ctx context.Context, log *slog.Logger) (dbrow.Session, error) {
+func (s *source) lookupSession(ctx context.Context) (dbrow.Session, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
@@ -21,7 +20,6 @@ func (s *source) lookupSession(ctx context.Context, log *slog.Logger) (dbrow.Ses
 	if err != nil {
 		return nil, err
 	}
-	s.warnOfPadding(log)
 	l := &lookupSession{rows: copying{source: s, table: s.tables[0], at: piece{Of: quoted(s.tables[0].name)}, done: func(*feed) {}}}
 	if l.conn, err = s.dial(ctx, ""); err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func (s *statement) translate(field int, declared table.Type, c table.Condition)
 	if declared.Kind == table.Text && column.Send == "uuid_send" && dbrow.IsEquality(c) {
 		typ, c = "uuid", asUUIDs(c)
 	}
-	if declared.Kind == table.Text && column.Send == "bpcharsend" && dbrow.IsEquality(c) && (s.utf8 || dbrow.IsASCII(c)) {
+	if declared.Kind == table.Text && column.padded() && dbrow.IsEquality(c) && (s.utf8 || dbrow.IsASCII(c)) {
 		typ = "bpchar" // The server also returns the rows that differ in trailing spaces.
 	}
 	if typ == "" || typ == "text" && !s.utf8 && (!dbrow.IsEquality(c) || !dbrow.IsASCII(c)) {

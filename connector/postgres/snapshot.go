@@ -162,7 +162,6 @@ func (e *snapshot) open(ctx context.Context) (resolved *source, name string, err
 		stop := e.reportWait(ctx, discovery.From(ctx).Log, e.conn.PgConn().PID(), "read "+e.tableNames())
 		resolved, err = e.resolveReadable(ctx, e.conn)
 		if stop(); err == nil {
-			resolved.warnOfPadding(discovery.From(ctx).Log)
 			_, err = e.conn.Exec(ctx, begin+settings)
 		}
 		if err == nil {
@@ -173,7 +172,6 @@ func (e *snapshot) open(ctx context.Context) (resolved *source, name string, err
 	if resolved, err = e.capture.prepare(ctx, e.conn); err != nil {
 		return nil, "", err
 	}
-	resolved.warnOfPadding(discovery.From(ctx).Log)
 	if name, err = e.capture.exportSnapshot(ctx, e.conn); err == nil {
 		_, err = e.conn.Exec(ctx, begin+"SET TRANSACTION SNAPSHOT '"+name+"'; "+settings)
 	}

@@ -245,19 +245,22 @@ type reading struct {
 
 // readingOf returns the reading of a column, or an error if the field can hold none of its values. A field that is not
 // a pointer is zero if the column is NULL.
-func readingOf(of *dbrow.Table, f dbrow.Field, c sourceColumn, types *pgtype.Map) (reading, error) {
-	r := reading{table: of, send: c.Send}
-	var t reflect.Type
-	r.Place, t = dbrow.PlaceOf(of.Row, f)
-	if t.Implements(maybeType) {
-		r.sent = r.Offset + t.Field(1).Offset
-		r.Place, t = r.Inner(t, 0)
+func (t *sourceTable) readingOf(f dbrow.Field, c sourceColumn, types *pgtype.Map) (reading, error) {
+	r := reading{table: &t.Table, send: c.Send}
+	var typ reflect.Type
+	r.Place, typ = dbrow.PlaceOf(t.Row, f)
+	if typ.Implements(maybeType) {
+		r.sent = r.Offset + typ.Field(1).Offset
+		r.Place, typ = r.Inner(typ, 0)
 	}
-	r.text, r.viaPgx = textSetterOf(c.Send, c.Type, t, types)
-	r.binary = setterOf(c.Send, c.Type, t, types)
+	r.text, r.viaPgx = textSetterOf(c.Send, c.Type, typ, types)
+	r.binary = setterOf(c.Send, c.Type, typ, types)
 	// pgx copies the text of any type into bytes. A sink would take them for the binary format.
-	if r.text == nil || r.viaPgx && isBytes(t) && r.binary == nil {
-		return r, of.Mismatch(f, "has type "+c.SQL, table.Text)
+	if r.text == nil || r.viaPgx && isBytes(typ) && r.binary == nil {
+		return r, t.Mismatch(f, "has type "+c.SQL, table.Text)
+	}
+	if t.trim && c.padded() {
+		r.binary, r.text = trimming(r.binary), trimming(r.text)
 	}
 	return r, nil
 }

@@ -331,16 +331,6 @@ func TestLookupInDatabases(t *testing.T) {
 		}
 		checkLookups(t, strings.Replace(flink, "jdbc:postgres:", "jdbc:postgresql:", 1), withServers().Drivers...)
 		if d.connector == "postgres" {
-			_, padded := d.table(t, "code char(3)")
-			gives(t, "CREATE TABLE p (code text) WITH (connector = 'postgres', "+padded+"); INSERT INTO p VALUES ('a'), ('b');"+
-				"SELECT count(*) FROM p WHERE code = 'a'; SELECT count(*) FROM p WHERE code = rpad('a', 3)", "0", "1")
-			var notices []string
-			s := withServers()
-			s.SayJobLog, s.Say = true, func(text string) { notices = append(notices, text) }
-			_, err := ask(t, "CREATE TABLE p (code text) WITH (connector = 'postgres', "+padded+"); SELECT count(*) FROM p WHERE code = 'a'", s)
-			if err != nil || len(notices) != 1 || !strings.Contains(notices[0], "has type character(3), so its values are padded") {
-				t.Errorf("reading a char(3) gives the notices %q, %v", notices, err)
-			}
 			const id = "123e4567-e89b-12d3-a456-426614174000"
 			_, uuids := d.table(t, "id uuid")
 			gives(t, "CREATE TABLE u (id text) WITH (connector = 'postgres', "+uuids+"); INSERT INTO u VALUES ('"+id+"');"+
@@ -358,4 +348,47 @@ func TestLookupInDatabases(t *testing.T) {
 		j.add("e", `{"n":1}`)
 		j.await("ü1|ü1", "new|ü1")
 	})
+}
+
+// A char(n) compares as it does on its server, in filters and in each kind of join.
+func TestCharPadding(t *testing.T) {
+	databases(t, func(t *testing.T, d database) {
+		name, options := d.table(t, "code char(3) PRIMARY KEY, wide char(5)")
+		d.do("INSERT INTO " + name + " VALUES ('a', 'a'), (' b', ''), ('ccc', 'a')")
+		define := func(more string) string {
+			return "CREATE TABLE p WITH (connector = '" + d.connector + "', " + options + more + ");"
+		}
+		gives(t, define("")+"SELECT code || '.' FROM p WHERE code IN ('a', ' b') ORDER BY 1", " b.", "a.")
+		gives(t, define("")+"SELECT count(*) FROM p WHERE code <> 'a'; SELECT count(*) FROM p JOIN p q ON p.code = q.wide", "2", "2")
+		j := newLiveJob(t)
+		j.sources = withServers().Drivers
+		j.start(j.source("e", "code text")+define(", 'lookup.cache' = 'NONE'")+appending("wide text")+
+			"SELECT wide FROM e JOIN p FOR SYSTEM_TIME AS OF proctime() USING (code)", 1)
+		j.add("e", `{"code":"a"}`)
+		j.await("a")
+		if d.connector == "postgres" {
+			gives(t, define(", 'char-padding' = 'keep'")+"INSERT INTO p VALUES ('d', 'e'); SELECT wide || '.' FROM p WHERE code = 'd  '", "e    .")
+			gives(t, define(", 'char-padding' = 'yes'")+"TABLE p", "error: must be 'trim' or 'keep'")
+			checkResumedPadding(t, d, "keep", "trim", "  ") // This is also the position of a release without the option.
+			checkResumedPadding(t, d, "trim", "keep", "")
+		}
+	})
+}
+
+// checkResumedPadding checks that a CDC job retracts the rows of its snapshot after 'char-padding' has changed.
+func checkResumedPadding(t *testing.T, d database, before, after, padding string) {
+	name, options := d.table(t, "code char(3) PRIMARY KEY")
+	d.do("INSERT INTO " + name + " VALUES ('a')")
+	job := "CREATE TABLE p WITH (connector = 'postgres-cdc', 'char-padding' = '%s', " + options + d.followed(name) + ");" +
+		updating("code text") + "TABLE p"
+	j := newLiveJob(t)
+	j.sources, j.configure = withServers().Drivers, func(s *Session) { s.SayJobLog = true }
+	j.start(fmt.Sprintf(job, before), 1)
+	j.await("a" + padding)
+	j.start(fmt.Sprintf(job, after), 1)
+	d.do("UPDATE " + name + " SET code = 'b'")
+	j.await("b" + padding)
+	if j.stop(); !strings.Contains(strings.Join(j.notes, "\n"), "set 'char-padding' = '"+before+"'") {
+		t.Errorf("the notices are %q", j.notes)
+	}
 }

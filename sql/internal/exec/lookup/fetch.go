@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -61,7 +60,6 @@ func (j *join) query(ctx context.Context, conditions []table.Condition, into map
 		if err != nil {
 			return err
 		}
-		j.warnOfPadding(&c, key)
 		for _, r := range j.encoder.Encode(&c, key) {
 			e := into[r.Key]
 			if e == nil && j.options.Full {
@@ -78,19 +76,6 @@ func (j *join) query(ctx context.Context, conditions []table.Condition, into map
 		}
 		return nil
 	})
-}
-
-// warnOfPadding warns once about a key with trailing spaces, which PostgreSQL would ignore in a char(n).
-func (j *join) warnOfPadding(c *table.Chunk, key []*table.Vector) {
-	for i := 0; i < len(key) && !j.warned; i++ {
-		j.warned = j.keyTypes[i].Kind == table.Text && slices.ContainsFunc(eval.Selection(c), func(row int32) bool {
-			return !key[i].Null(int(row)) && strings.HasSuffix(key[i].Texts[row], " ")
-		})
-		if j.warned {
-			j.log.Warn(fmt.Sprintf("a key of table %s ends in spaces, and matches only strings with the same spaces; "+
-				"if its type is char(n), compare it with rpad(value, n)", j.node.Table.TableName()))
-		}
-	}
 }
 
 // refuse applies the table's policy to a record that the current query cannot read.

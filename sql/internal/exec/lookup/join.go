@@ -2,7 +2,6 @@ package lookup
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
 
 	"github.com/weirflow/weir/connector"
@@ -25,8 +24,6 @@ type join struct {
 	keyColumns []string
 	keyTypes   []table.Type
 	client     connector.Lookup
-	log        *slog.Logger
-	warned     bool // of padded keys
 
 	leftKeys, rightKeys []eval.Program
 	project             eval.ChunkFunc
@@ -64,7 +61,6 @@ func newJoin(n *logical.TableLookup, options *Options, keyColumns []string) (*jo
 }
 
 func (j *join) Open(ctx *operator.Context) error {
-	j.log = ctx.Log
 	j.client = j.options.Open(&operator.ReaderContext{Context: ctx.Task.Context(), Job: ctx.Job, Operator: ctx.Operator, Name: ctx.Name,
 		Parallelism: 1, Log: ctx.Log, Metrics: ctx.Metrics, Now: ctx.Task.Now, Bad: j.refuse}, (&table.Schema{Columns: j.node.Table.Columns()}).Names())
 	return j.Operator.Open(ctx)

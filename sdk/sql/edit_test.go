@@ -139,3 +139,24 @@ func TestEditedChainOfQueries(t *testing.T) {
 		e.want(e.run(false, chain("SELECT value * 3 FROM raw WHERE value < 9"), 1, 10), map[int64]int64{0: 2, 1: 4})
 	})
 }
+
+// Two queries with the same text keep their own state when the program builds them in another order.
+func TestReorderedQueriesWithOneText(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEditedProgram(t)
+		inOrder := func(text string, parities ...int64) func(*sdk.Pipeline, *sdk.Stream[int64]) {
+			return func(p *sdk.Pipeline, numbers *sdk.Stream[int64]) {
+				var totals [2]*sdk.Stream[sdk.Change[parityTotal]]
+				for _, parity := range parities {
+					some := sdk.Filter(numbers, func(n int64) bool { return n%2 == parity }, sdk.ID(fmt.Sprint("parity-", parity)))
+					totals[parity] = sql.Changes[parityTotal](p, text, sql.Table("numbers", some))
+				}
+				sdk.Write(sdk.Union(totals[0], totals[1]), e.totals, sdk.ID("totals"))
+			}
+		}
+		e.want(e.run(false, inOrder(parityTotals, 0, 1), 1, 2), map[int64]int64{0: 2, 1: 1})
+		e.want(e.run(false, inOrder(parityTotals, 1, 0), 3, 4), map[int64]int64{0: 6, 1: 4})
+		aliased := strings.Replace(parityTotals, "FROM numbers", "FROM numbers AS n", 1)
+		e.want(e.run(false, inOrder(aliased, 0, 1), 5, 6), map[int64]int64{0: 12, 1: 9})
+	})
+}

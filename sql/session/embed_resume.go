@@ -35,18 +35,21 @@ func reconcileProgram(g, last *graph.Graph, allowDropped bool) (*graph.Graph, er
 			Prefix: fmt.Sprintf("q%d", i+1),
 			Fixed:  func(source *physical.Operator) bool { return e.advanced(source.Identity, g, last) }})
 	}
-	// A query continues from the stored one with the same text, or else from one that it fits, or else from the next.
-	for pass := range 3 {
+	// A query continues from the stored one with the same text, or else from one that it fits, or else from the next. Queries
+	// may differ only in their streams, so each step prefers a stored query that has read the same ones.
+	for _, needs := range []struct{ text, fit, streams bool }{
+		{text: true, streams: true}, {text: true}, {fit: true, streams: true}, {fit: true}, {streams: true}, {},
+	} {
 		for i := range queries {
 			for k := 0; k < len(stored) && versions[i] == nil; k++ {
-				if pass == 0 && stored[k].Digest != queries[i].sql.digest {
+				if needs.text && stored[k].Digest != queries[i].sql.digest || needs.streams && !queries[i].hasStreamsOf(stored[k], last) {
 					continue
 				}
 				v, r, err := try(i, stored[k])
 				if err != nil {
 					return nil, err
 				}
-				if pass != 1 || r.Losses() == 0 {
+				if !needs.fit || r.Losses() == 0 {
 					versions[i], results[i], stored = v, r, slices.Delete(stored, k, k+1)
 				}
 			}
@@ -211,20 +214,40 @@ func (e *Embedded) advanced(identity string, g, last *graph.Graph) bool {
 	return false
 }
 
+// storedEdges returns the edges on which an operator of a stored plan has read a stream of the program, or nil.
+func storedEdges(o *physical.Operator, last *graph.Graph) []graph.Edge {
+	feed := last.Operator(flow.OperatorID(o.StateID))
+	if o.Kind != physical.TableScan || feed == nil || len(feed.Inputs) == 0 {
+		return nil
+	}
+	return feed.Inputs[0].Edges
+}
+
+// comesFrom reports whether a stream, which may be nil, comes from the same outputs as some edges.
+func comesFrom(stream *exec.Feed, edges []graph.Edge) bool {
+	return stream != nil && slices.EqualFunc(stream.Edges(), edges, func(a, b graph.Edge) bool { return a.From == b.From && a.Output == b.Output })
+}
+
+// hasStreamsOf reports whether each stream of a stored version still has its name, and comes from the same operators.
+func (e *Embedded) hasStreamsOf(stored *version, last *graph.Graph) bool {
+	streams := e.streams()
+	return !slices.ContainsFunc(stored.plan.Operators, func(o *physical.Operator) bool {
+		edges := storedEdges(o, last)
+		return edges != nil && !comesFrom(streams[o.Identity], edges)
+	})
+}
+
 // withCurrentStreams returns a stored version in which each stream has the identity that it has now. A stream is the
 // same if it comes from the same operators, or else if it has the same name and one of the same sources.
 func (e *Embedded) withCurrentStreams(stored *version, g, last *graph.Graph) *version {
 	out, streams := &version{stored.Query, stored.plan.Clone()}, e.streams()
-	sameEdge := func(a, b graph.Edge) bool { return a.From == b.From && a.Output == b.Output }
 	for _, o := range out.plan.Operators {
-		feed := last.Operator(flow.OperatorID(o.StateID))
-		if o.Kind != physical.TableScan || feed == nil || len(feed.Inputs) == 0 {
+		edges := storedEdges(o, last)
+		if edges == nil {
 			continue
 		}
 		candidates := append([]string{o.Identity}, slices.Sorted(maps.Keys(streams))...)
-		if i := slices.IndexFunc(candidates, func(identity string) bool {
-			return streams[identity] != nil && slices.EqualFunc(streams[identity].Edges(), feed.Inputs[0].Edges, sameEdge)
-		}); i >= 0 {
+		if i := slices.IndexFunc(candidates, func(identity string) bool { return comesFrom(streams[identity], edges) }); i >= 0 {
 			o.Identity = candidates[i]
 		} else if !e.advanced(o.Identity, g, last) {
 			o.Identity = "previous " + o.Identity

@@ -122,8 +122,8 @@ func function(f *session.Function, err error) Option {
 }
 
 // Query returns the stream of a query's result rows, in no particular order. Statements before the query may define
-// views, and tables over files and [Connectors]. Each field of T receives the column with the same name; a field with
-// the tag `table:",time"` becomes the record's event time. T may be [Row].
+// views, and tables over files and [Connectors], and may SET the state TTL and the time zone. Each field of T receives
+// the column with the same name; a field with the tag `table:",time"` becomes the record's event time. T may be [Row].
 //
 // A query whose result has retractions is rejected, with an error that names the operator that causes them: see
 // [Changes].
@@ -142,7 +142,7 @@ func Changes[T any](p *sdk.Pipeline, text string, opts ...Option) *sdk.Stream[sd
 // columns. Each chunk flags its retracted rows.
 func Chunks(p *sdk.Pipeline, text string, opts ...Option) (s *sdk.Stream[table.Chunk], columns []table.Column) {
 	s = sdk.Splice[table.Chunk](p, "sql", streamsOf(opts), func(g *graph.Graph, edges [][]graph.Edge) (*graph.Operator, error) {
-		query, err := compileQuery(g, edges, text, opts, table.Schema{})
+		query, err := compileQuery(g, edges, text, opts, table.Schema{}, false)
 		if err != nil {
 			return nil, err
 		}
@@ -163,7 +163,7 @@ func streamsOf(opts []Option) (in []sdk.AnyStream) {
 
 // compileQuery compiles a text. Its result is converted to the columns of records, if there are any. edges has an entry for
 // each option that is a table.
-func compileQuery(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, records table.Schema) (*session.Embedded, error) {
+func compileQuery(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, records table.Schema, appendOnly bool) (*session.Embedded, error) {
 	n := &session.Session{Options: session.Options{Given: map[string]session.Table{}, Functions: map[string]*session.Function{}}}
 	for _, o := range opts {
 		var own []graph.Edge
@@ -176,13 +176,13 @@ func compileQuery(g *graph.Graph, edges [][]graph.Edge, text string, opts []Opti
 			}
 		}
 	}
-	return n.Embed(context.Background(), text, records)
+	return n.Embed(context.Background(), text, records, appendOnly)
 }
 
 // splice adds a query whose records of type T contain rows of type R. row sets a record's change kind and returns its row.
 func splice[T, R any](p *sdk.Pipeline, text string, opts []Option, changes bool, row func(*T, flow.ChangeKind) *R) *sdk.Stream[T] {
 	return sdk.Splice[T](p, "sql", streamsOf(opts), func(g *graph.Graph, edges [][]graph.Edge) (*graph.Operator, error) {
-		r, err := resultOf(g, edges, text, opts, reflect.TypeFor[R]())
+		r, err := resultOf(g, edges, text, opts, reflect.TypeFor[R](), !changes)
 		if err != nil {
 			return nil, err
 		}
@@ -217,7 +217,7 @@ type result struct {
 	fill   func(c *table.Chunk, i int, row reflect.Value) error
 }
 
-func resultOf(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, row reflect.Type) (r *result, err error) {
+func resultOf(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, row reflect.Type, appendOnly bool) (r *result, err error) {
 	r = &result{}
 	var fields []table.Binding
 	if row != reflect.TypeFor[Row]() {
@@ -225,7 +225,7 @@ func resultOf(g *graph.Graph, edges [][]graph.Edge, text string, opts []Option, 
 			return nil, err
 		}
 	}
-	if r.query, err = compileQuery(g, edges, text, opts, r.schema); err != nil {
+	if r.query, err = compileQuery(g, edges, text, opts, r.schema, appendOnly); err != nil {
 		return nil, err
 	}
 	if fields == nil {

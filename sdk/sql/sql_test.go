@@ -268,6 +268,7 @@ func TestRefused(t *testing.T) {
 		"its signature is shout(text)":           ask[string]("SELECT shout(id) FROM orders"),
 		"remove ORDER BY":                        ask[int]("SELECT spread(id ORDER BY id) FROM orders"),
 		"end the text with SELECT":               ask[int]("SHOW TABLES"),
+		"applies to the whole job":               ask[int]("SET 'parallelism.default' = '2'; SELECT 1"),
 		"only definitions may precede the query": ask[int]("CREATE TABLE t AS SELECT * FROM orders; SELECT 1"),
 		"already has a function upper":           ask[int]("SELECT 1", sql.Function("upper", strings.ToUpper)),
 		"two functions are named shout":          ask[int]("SELECT 1", sql.Function("Shout", strings.ToLower)),

@@ -20,7 +20,8 @@ func (n *Session) Function(name string) *logical.Function { return n.Functions[n
 
 // Embed compiles a text that a program runs as a part of its own job: definitions, followed by one query. If the
 // program's records have a schema with columns, the rows are converted to it, and its key is the key of the result.
-func (n *Session) Embed(ctx context.Context, text string, records table.Schema) (_ *Embedded, err error) {
+// appendOnly indicates that the program accepts no retractions.
+func (n *Session) Embed(ctx context.Context, text string, records table.Schema, appendOnly bool) (_ *Embedded, err error) {
 	defer n.substituted.maskIn(&err)
 	all, err := parse.Parse(text)
 	if err != nil {
@@ -30,10 +31,8 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 		return nil, errors.New("the SQL text has no query")
 	}
 	for _, s := range all[:len(all)-1] {
-		t, isTable := s.(*parse.CreateTable)
-		if _, isView := s.(*parse.CreateView); !isView && (!isTable || t.Options == nil) {
-			return nil, parse.Errorf(s.At(), "", "only definitions may precede the query").
-				Instead("use CREATE VIEW or CREATE TABLE … WITH (…)")
+		if err := checkEmbeddable(s); err != nil {
+			return nil, err
 		}
 		if err := n.Run(ctx, s, nil); err != nil {
 			return nil, err
@@ -43,7 +42,7 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 	if !ok {
 		return nil, parse.Errorf(all[len(all)-1].At(), "", "the last statement is not a query").Instead("end the text with SELECT")
 	}
-	statement := compile.Statement{Query: q, Unordered: true, Columns: records.Columns}
+	statement := compile.Statement{Query: q, Unordered: true, AppendOnly: appendOnly, Columns: records.Columns}
 	for _, name := range records.Key {
 		statement.Sink.Key = append(statement.Sink.Key, records.Find(name))
 	}
@@ -56,6 +55,25 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema) 
 		return nil, err
 	}
 	return &Embedded{sql: sql, plan: p, records: records}, nil
+}
+
+// checkEmbeddable returns an error unless a statement may precede an embedded query.
+func checkEmbeddable(s parse.Statement) error {
+	switch s := s.(type) {
+	case *parse.CreateView:
+		return nil
+	case *parse.CreateTable:
+		if s.Options != nil {
+			return nil
+		}
+	case *parse.Set:
+		found, err := findSetting(s.At(), s.Option.Key)
+		if err != nil || found.ofQuery {
+			return err
+		}
+		return parse.Errorf(s.At(), "", "'%s' applies to the whole job", s.Option.Key).Instead("use the program's flags or run options")
+	}
+	return parse.Errorf(s.At(), "", "only definitions may precede the query").Instead("use CREATE VIEW or CREATE TABLE … WITH (…)")
 }
 
 // programInterface describes the Go types on which the plan of an embedded query depends.

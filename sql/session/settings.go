@@ -19,6 +19,8 @@ import (
 // setting is an option that SET changes. The keys are those of Flink.
 type setting struct {
 	key, alias string
+	// ofQuery indicates that the setting affects how a query is compiled, rather than how its job runs.
+	ofQuery bool
 	// set("") restores the default.
 	get func(o *Options) string
 	set func(o *Options, value string) error
@@ -40,8 +42,9 @@ var settings = []setting{
 	{key: "pipeline.name",
 		get: func(o *Options) string { return o.Job },
 		set: func(o *Options, v string) error { o.Job = v; return CheckJobName(v) }},
-	{key: "table.exec.state.ttl", get: getStateTTL, set: setStateTTL},
-	{key: "table.local-time-zone", alias: "timezone", get: func(o *Options) string { return cmp.Or(o.timeZone, "UTC") }, set: setTimeZone},
+	{key: "table.exec.state.ttl", ofQuery: true, get: getStateTTL, set: setStateTTL},
+	{key: "table.local-time-zone", alias: "timezone", ofQuery: true,
+		get: func(o *Options) string { return cmp.Or(o.timeZone, "UTC") }, set: setTimeZone},
 }
 
 // fixedSetting is a setting that has only one supported value.

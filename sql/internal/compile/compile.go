@@ -23,6 +23,8 @@ type Statement struct {
 	Sink physical.Sink
 	// Retracts indicates that the destination accepts retractions.
 	Retracts bool
+	// AppendOnly indicates that a caller, to which the rows are returned, rejects retractions.
+	AppendOnly bool
 	// Unordered indicates that the destination has no order, so that ORDER BY only matters for LIMIT and OFFSET.
 	Unordered bool
 	// Bound, if set, is the plan of the statement, which then needs no Query.
@@ -57,7 +59,7 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 	}
 	for i, s := range statements {
 		o.Rules.SinkKey, o.Rules.SinkRetracts = s.Sink.Key, s.Retracts
-		o.Rules.SinkAppends = s.Sink.Table != "" && !s.Retracts
+		o.Rules.SinkAppends = s.AppendOnly || s.Sink.Table != "" && !s.Retracts
 		n, err := s.bind(ctx, c)
 		if err != nil {
 			return nil, err

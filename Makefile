@@ -126,7 +126,7 @@ planted: ## inject bugs into the engine and the cluster, one at a time, and chec
 # a table that is read after each of them, so their time grows with the square of their number.
 .PHONY: chaos
 chaos: ## kill jobs: 200 seeds in process, 50 for each source and sink (10 for lakes), 20 of real processes, an example, and Kafka to Kafka
-	$(call stage,kills in process,WEIR_CHAOS_SEEDS=200 go test -count=1 -v -timeout 15m -run '^TestSurvives$$' ./internal/testkit/metamorphic)
+	$(call stage,kills in process,WEIR_CHAOS_SEEDS=200 go test -count=1 -v -timeout 15m -run '^TestSurvives' ./internal/testkit/metamorphic)
 	$(call stage,kills of sources and sinks,WEIR_CHAOS_SEEDS=50 go test -count=1 -timeout 15m -run 'Surviv|Kill' $$(go list ./connector/... | grep -vE '/(iceberg|delta)$$'))
 	$(call stage,kills of the sinks of lakes,WEIR_CHAOS_SEEDS=10 go test -count=1 -timeout 15m -run 'Surviv|Kill' ./connector/iceberg ./connector/delta)
 	$(call stage,start Kafka,scripts/kafka/broker start $(KAFKA_DIR))

@@ -18,6 +18,7 @@ import (
 // build makes an sdk pipeline of a description, for one run.
 type build struct {
 	p     *Pipeline
+	built *sdk.Pipeline
 	in    *Input
 	c     Config
 	watch *watch
@@ -33,6 +34,7 @@ type build struct {
 // pipeline builds it.
 func (b *build) pipeline() *sdk.Pipeline {
 	p := sdk.New("metamorphic")
+	b.built = p
 	if b.p.KeyGroups > 0 {
 		p.MaxParallelism(b.p.KeyGroups)
 	}
@@ -213,6 +215,7 @@ type source struct {
 
 func (s *source) Info() operator.SourceInfo {
 	info := s.Source.Info()
+	info.Unbounded = info.Unbounded || s.c.Streaming
 	if s.c.OnDemand {
 		info.Assign = operator.AssignOnDemand
 	}

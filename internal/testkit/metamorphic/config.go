@@ -2,6 +2,7 @@ package metamorphic
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"pgregory.net/rapid"
@@ -18,6 +19,8 @@ type Config struct {
 	Splits int
 	// Unbounded is a set of sources, by bit, that have no end.
 	Unbounded uint
+	// Streaming makes the sources that end declare themselves unbounded, so that queries get streaming plans.
+	Streaming bool
 	// Untimed is a set of sources, by bit, whose records have no event time until they
 	// are given one.
 	Untimed uint
@@ -81,6 +84,9 @@ func DrawConfig(t *rapid.T, p *Pipeline, in *Input, large bool) Config {
 		c.Batch, c.Align = true, false
 		c.TaskInput = rapid.SampledFrom([]int64{1, -1, 100, 1000, 5000, 0}).Draw(t, "bytes for a task")
 	}
+	if !c.Batch && slices.ContainsFunc(p.Nodes, func(n *node) bool { return n.op.sql }) {
+		c.Streaming = rapid.IntRange(0, 3).Draw(t, "streaming plans") < 3
+	}
 	if !in.late && !p.Timed() && rapid.Bool().Draw(t, "any untimed") {
 		c.Untimed = rapid.UintRange(0, 1<<p.Sources-1).Draw(t, "untimed")
 	}
@@ -110,6 +116,6 @@ func (c Config) anyUnbounded() bool { return c.Unbounded != 0 }
 
 // String is one line.
 func (c Config) String() string {
-	return fmt.Sprintf("run: parallelism %d, chaining %t, batch %d, credit %d, epoch every %v, splits %d, unbounded %b, untimed %b, on demand %t, uneven %t, align %t, yield %d, slow %d, idle %v, quiet split %t, partial %t, late by split %t, ids %t, changed %d, random scheduling %t, batch mode %t, %d bytes for a task, seed %d",
-		c.Parallelism, c.Chaining, c.BatchSize, c.Credit, c.Interval, c.Splits, c.Unbounded, c.Untimed, c.OnDemand, c.Uneven, c.Align, c.Yield, c.Slow, c.Idle, c.Quiet, c.Partial, c.BySplit, c.IDs, c.Changed, c.Scheduling, c.Batch, c.TaskInput, c.Seed)
+	return fmt.Sprintf("run: parallelism %d, chaining %t, batch %d, credit %d, epoch every %v, splits %d, unbounded %b, streaming plans %t, untimed %b, on demand %t, uneven %t, align %t, yield %d, slow %d, idle %v, quiet split %t, partial %t, late by split %t, ids %t, changed %d, random scheduling %t, batch mode %t, %d bytes for a task, seed %d",
+		c.Parallelism, c.Chaining, c.BatchSize, c.Credit, c.Interval, c.Splits, c.Unbounded, c.Streaming, c.Untimed, c.OnDemand, c.Uneven, c.Align, c.Yield, c.Slow, c.Idle, c.Quiet, c.Partial, c.BySplit, c.IDs, c.Changed, c.Scheduling, c.Batch, c.TaskInput, c.Seed)
 }

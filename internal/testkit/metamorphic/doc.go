@@ -36,6 +36,8 @@
 // [Survive] runs a job that is killed and goes on, with or without an end, as a program that has changed: what it
 // gives in all is what one run gives, or the changed program is refused. What is not covered: processing time.
 //
+// The tests also draw SQL queries as ops (ops_sql_test.go), with batch and with streaming plans.
+//
 // How to run it:
 //
 //	go test ./internal/testkit/metamorphic                      500 seeds, from 1 on

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -54,8 +55,14 @@ func setFlag(t *testing.T, name, value string) {
 }
 
 // TestSameResult is the test that states the mission.
-func TestSameResult(t *testing.T) {
-	n := seeds(t)
+func TestSameResult(t *testing.T) { testSameResult(t, ops, seeds(t)) }
+
+// withSQL are the queries, and the ops that disturb their input or check the watermarks of their output.
+var withSQL = append(slices.Clone(sqlOps), flatMapOp, delayOp, unionOp, rebalanceOp, timerOp, windowOp)
+
+func TestSameResultOfSQL(t *testing.T) { testSameResult(t, withSQL, max(40, seeds(t)/2)) }
+
+func testSameResult(t *testing.T, ops []*op, n int) {
 	setFlag(t, "rapid.checks", strconv.Itoa(n))
 	setFlag(t, "rapid.seed", "1")
 	setFlag(t, "rapid.nofailfile", "true")
@@ -75,7 +82,7 @@ func TestSameResult(t *testing.T) {
 			seed++
 		}
 		large := rapid.IntRange(0, 7).Draw(rt, "large") == 7
-		p := DrawPipeline(rt, 8, large)
+		p := DrawPipeline(rt, ops, 8, large)
 		size := 150
 		if large {
 			size = 15_000
@@ -121,7 +128,7 @@ func TestSameResult(t *testing.T) {
 		}
 	})
 	for _, o := range ops {
-		if made[o.name] == 0 && n >= 500 {
+		if made[o.name] == 0 && n >= 250 {
 			t.Errorf("no %s has made a record: the drawing is no good", o.name)
 		}
 	}

@@ -51,6 +51,10 @@ type op struct {
 	// net: its result holds pairs that are taken back again, so that only what is
 	// left in the end is the same in every run. Nobody reads it but a sink.
 	net bool
+	// needsEnd: some of its results are emitted only at the end of the input.
+	needsEnd bool
+	// sql: it is a query, whose plan depends on whether the sources are bounded.
+	sql bool
 	// grow is how many records come out for one that goes in.
 	grow float64
 	draw func(t *rapid.T, n *node)
@@ -62,8 +66,8 @@ type op struct {
 	eval  func(n *node, in [][]Record) [][]Record
 }
 
-// DrawPipeline draws a pipeline of at most nodes ops, for large input or not.
-func DrawPipeline(t *rapid.T, nodes int, large bool) *Pipeline {
+// DrawPipeline draws a pipeline of at most nodes of the given ops, for large input or not.
+func DrawPipeline(t *rapid.T, from []*op, nodes int, large bool) *Pipeline {
 	p := &Pipeline{
 		Sources:   rapid.IntRange(1, 3).Draw(t, "sources"),
 		KeyGroups: rapid.SampledFrom([]int{0, 4, 7, 1000}).Draw(t, "key groups"),
@@ -72,7 +76,7 @@ func DrawPipeline(t *rapid.T, nodes int, large bool) *Pipeline {
 		p.Nodes = append(p.Nodes, &node{id: i, op: sourceOp, par: drawParallelism(t), size: 1})
 	}
 	for range rapid.IntRange(1, nodes).Draw(t, "nodes") {
-		o := rapid.SampledFrom(ops).Draw(t, "op")
+		o := rapid.SampledFrom(from).Draw(t, "op")
 		if !large || !o.small {
 			p.draw(t, o)
 		}
@@ -143,7 +147,7 @@ func (p *Pipeline) taken() bool {
 
 // Final reports whether the result needs the end of the input.
 func (p *Pipeline) Final() bool {
-	return slices.ContainsFunc(p.Nodes, (*node).global)
+	return slices.ContainsFunc(p.Nodes, func(n *node) bool { return n.global() || n.op.needsEnd })
 }
 
 // global reports whether n has results at the end of all time. There is no room for

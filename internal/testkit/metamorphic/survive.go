@@ -1,6 +1,7 @@
 package metamorphic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -405,6 +406,9 @@ func (w *world) live(ctx context.Context, p *Pipeline, in *Input, f Faults, of L
 	}
 	if of.Scheduling {
 		opt.Seed = of.Seed
+	}
+	if plan, err = process.Reconcile(ctx, plan, opt); err != nil {
+		return cmp.Or(l.at("", 0), err) // The process may have been killed while it read the checkpoint.
 	}
 	e, err := process.NewEmbedded(plan, opt)
 	if err != nil {

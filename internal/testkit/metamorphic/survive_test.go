@@ -14,7 +14,11 @@ import (
 
 // TestSurvives kills the processes of a job, and wants the result of one that was left
 // alone.
-func TestSurvives(t *testing.T) {
+func TestSurvives(t *testing.T) { testSurvives(t, ops) }
+
+func TestSurvivesWithSQL(t *testing.T) { testSurvives(t, withSQL) }
+
+func testSurvives(t *testing.T, ops []*op) {
 	n := 40 // make chaos asks for more
 	if invariants.Race {
 		n = 12 // of the same ones: each takes several times as long, and races do not hide in the seed
@@ -39,7 +43,7 @@ func TestSurvives(t *testing.T) {
 			seed++
 		}
 		large := rapid.IntRange(0, 3).Draw(rt, "large") == 3
-		p := DrawPipeline(rt, 6, large)
+		p := DrawPipeline(rt, ops, 6, large)
 		p.OneLane()
 		size := 1500
 		if large {

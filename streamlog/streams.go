@@ -109,8 +109,19 @@ func (l *Log) Alter(ctx context.Context, name string, dryRun bool, change func(*
 		if err := change(&next); err != nil {
 			return nil, err
 		}
+		if next.Partitions > st.Partitions && st.hasPlacedKeys(next.Config) {
+			return nil, fmt.Errorf("%w: stream %q is compacted, and more partitions would separate keys from their older records, which "+
+				"could then never be replaced or deleted; copy it to a new stream with more partitions", ErrInvalidPartitions, name)
+		}
 		return l.redefine(s, st.definition, next, dryRun)
 	})
+}
+
+// hasPlacedKeys reports whether, with some settings, the stream has keys that must stay in their partitions. A mirror has the
+// partitions of its source in any case.
+func (st *stream) hasPlacedKeys(c Config) bool {
+	return c.HasPolicy("compact") && c[MirrorSource] == "" &&
+		slices.ContainsFunc(st.partitions, func(p *partition) bool { return p.End > p.Start || len(p.inFlight) > 0 })
 }
 
 func (l *Log) redefine(s *state, d definition, next Stream, dryRun bool) (*command, error) {

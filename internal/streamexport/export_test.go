@@ -191,6 +191,8 @@ func TestHistoryAndTailAreOneTable(t *testing.T) {
 		r.expect(batchMode+"SELECT count(*), sum(n) FROM s WHERE city = 'Oslo' AND tip IS NULL", "1|1")
 		r.expect(batchMode+"SELECT n FROM s WHERE tip > 0", "1099511627776")
 		r.expect(batchMode+"SELECT n FROM s WHERE _timestamp BETWEEN '1970-01-01 00:00:02Z' AND '1970-01-01 00:00:03Z'", "1099511627776 2")
+		r.expect(`CREATE TABLE d WITH (connector = 'stream', stream = 's', format = 'avro-confluent', 'scan.history' = 'true',
+			'scan.bounded.mode' = 'latest-offset'); SELECT tip FROM d`, "- - - 5")
 		r.expect("SELECT city FROM s LIMIT 4", "Bern Oslo Oslo Rome")
 		r.must(r.round())
 	}
@@ -422,4 +424,15 @@ func TestExporterFollowsDefinitions(t *testing.T) {
 	r.relocate()
 	await(func() bool { return r.Log().ExportLag(r.stream) == 0 && e.Failure(r.stream) == nil })
 	r.expect("SELECT _offset FROM lake", "0 1")
+}
+
+// A tombstone in a new partition would not delete the key's record in its old one.
+func TestCompactedStreamKeepsItsPartitions(t *testing.T) {
+	r := start(t, "compact")
+	grow := func() error {
+		return r.Log().Alter(t.Context(), "s", false, func(st *streamlog.Stream) error { st.Partitions++; return nil })
+	}
+	r.must(grow())
+	r.write(0, "k", "a")
+	r.fails(grow(), "copy it to a new stream")
 }

@@ -56,14 +56,24 @@ func shredderOf(name string, t table.Type) shredder {
 		}
 	case t.IsMap():
 		key, item := shredderOf(name, *t.Shape.Key), shredderOf(name, *t.Shape.Value)
+		positions, one := map[string]int{}, jsonrow.Scalar()
 		present = func(value []byte, within func(shredder, []byte) any) (any, bool) {
 			var list []any
+			clear(positions)
 			ok := jsonvalue.EachMember(value, func(k string, v []byte) {
 				text := []byte(k)
 				if !isNested(*t.Shape.Key) {
 					text, _ = json.Marshal(k) // A string cannot fail.
 				}
-				list = append(list, map[string]any{"key": within(key, text), "value": within(item, v)})
+				entry := map[string]any{"key": within(key, text), "value": within(item, v)}
+				if one.SetText(*t.Shape.Key, 0, k) == nil {
+					k = one.Text(*t.Shape.Key, 0)
+				}
+				if at, repeated := positions[k]; repeated { // The last one counts, but other readers would take the first.
+					list[at] = entry
+				} else {
+					positions[k], list = len(list), append(list, entry)
+				}
 			})
 			return list, ok
 		}

@@ -178,8 +178,8 @@ func typeCollecting(a *logical.AggregateCall, in *scope, e *parse.Call, args []l
 		if err != nil {
 			return err
 		}
-		if x = typedAsText(x); x.Type().Kind == table.JSON {
-			return parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which cannot be sorted").Instead("cast it to text")
+		if x = typedAsText(x); lacksOrder(x.Type()) {
+			return noOrder(o.At(), parse.Print(o.Expr), x.Type())
 		}
 		keys, a.OrderBy = append(keys, x), append(a.OrderBy, sortKey(i, o))
 	}
@@ -274,7 +274,7 @@ func typeAggregate(a *logical.AggregateCall) error {
 		a.DataType = table.Int64.Of()
 		return nil
 	case "min", "max":
-		if t.Kind != table.Bool && t.Kind != table.JSON && t.Kind != table.UUID && t.Kind.Store() != 0 {
+		if t.Kind != table.Bool && !lacksOrder(t) && t.Kind != table.UUID && t.Kind.Store() != 0 {
 			a.DataType, a.Distinct = t, false
 			return nil
 		}

@@ -71,7 +71,7 @@ func member(at parse.Place, x, key logical.Expr, identifier bool) (_ logical.Exp
 		if key, err = castTo(key, *t.Shape.Key); err != nil {
 			return nil, err
 		}
-		return call(function.MapValue, *t.Shape.Value, x, asText(key), textConstant(at, pathOf(x))), nil
+		return call(function.MapValue, *t.Shape.Value, x, asText(key), textConstant(at, pathOf(x)), key), nil
 	case t.IsRow():
 		fields, i := table.Schema{Columns: t.Shape.Fields}, -1
 		written := key.String()

@@ -76,6 +76,17 @@ func equalityKey(x logical.Expr, t table.Type) logical.Expr {
 // neither equality nor order.
 func hasShape(t table.Type) bool { return t.Shape != nil || t.Element != nil && t.Element.Shape != nil }
 
+// lacksOrder reports whether the values of a type cannot be sorted.
+func lacksOrder(t table.Type) bool { return t.Kind == table.JSON || hasShape(t) }
+
+// noOrder returns the error for a sort key of such a type.
+func noOrder(at parse.Place, key string, t table.Type) error {
+	if hasShape(t) {
+		return parse.Errorf(at, key, "is of the nested type %s, which cannot be sorted", t.Declaration()).Instead("sort by its fields or elements")
+	}
+	return parse.Errorf(at, key, "is JSON, which cannot be sorted").Instead("cast it to text")
+}
+
 // cannotEquate reports whether any operand is nested, although their common type t has no canonical form.
 func cannotEquate(t table.Type, operands ...logical.Expr) bool {
 	return !hasCanonicalForm(t) && slices.ContainsFunc(operands, func(x logical.Expr) bool { return hasShape(x.Type()) })

@@ -125,6 +125,9 @@ func (s *scope) window(e *parse.Call, r *windowSpec) (err error) {
 		if err != nil {
 			return err
 		}
+		if hasShape(x.Type()) {
+			return noOrder(o.At(), parse.Print(o.Expr), x.Type())
+		}
 		r.by, r.keys = append(r.by, typedAsText(x)), append(r.keys, sortKey(0, o))
 	}
 	if observesOrder(e) {

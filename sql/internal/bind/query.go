@@ -96,8 +96,8 @@ func (p *binder) query(q *parse.Query) (logical.Node, error) {
 	sort := &logical.Sort{Place: q.Place, Input: n, Limit: -1, Visible: len(n.Columns()) - hidden.added}
 	for i, o := range q.OrderBy {
 		k := sortKey(hidden.keys[i], o)
-		if t := n.Columns()[k.Column].Type; t.Kind == table.JSON {
-			return nil, parse.Errorf(o.At(), parse.Print(o.Expr), "is JSON, which cannot be sorted").Instead("cast it to text")
+		if t := n.Columns()[k.Column].Type; lacksOrder(t) {
+			return nil, noOrder(o.At(), parse.Print(o.Expr), t)
 		}
 		sort.Keys = append(sort.Keys, k)
 	}

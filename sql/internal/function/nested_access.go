@@ -16,7 +16,7 @@ import (
 const (
 	// RowField takes a row and the name of a field, and MapValue a map and a key as text. Both convert the member to their
 	// result type. Their third argument is the path by which messages refer to the first, or "". Further arguments of
-	// RowField are the other fields whose names differ only in case.
+	// RowField are the other fields whose names differ only in case. A fourth argument of MapValue has the type of the keys.
 	RowField = "row field"
 	MapValue = "map value"
 	// Canonical takes a value and its type as JSON.
@@ -102,18 +102,21 @@ func rowField(e *Call) (Kernel, error) {
 	}, nil
 }
 
-// mapValue implements [MapValue]. Of equal keys, the last one counts.
+// mapValue implements [MapValue]. A stored key may be any spelling of its value. Of equal keys, the last one counts.
 func mapValue(e *Call) (Kernel, error) {
 	path, ok := e.constantText(2)
 	if !ok {
 		return nil, parse.Errorf(e.Place, "", "the plan has an invalid access to a map")
 	}
-	set := jsonrow.CastTo(e.DataType)
+	set, keyType, one := jsonrow.CastTo(e.DataType), table.Text.Of(), jsonrow.Scalar()
+	if len(e.Args) > 3 {
+		keyType = e.Args[3].DataType
+	}
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		var found []byte
 		key := a[1].Texts[i]
 		if !jsonvalue.EachMember(bytesOf(a[0].Texts[i]), func(k string, value []byte) {
-			if k == key {
+			if k == key || keyType.Kind != table.Text && one.SetText(keyType, 0, k) == nil && one.Text(keyType, 0) == key {
 				found = value
 			}
 		}) {

@@ -18,6 +18,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
 )
 
 // firstContact is how long a look for partitions waits for an answer: an address
@@ -153,6 +154,11 @@ func (e *enumerator) splits(ctx context.Context) ([]operator.Split, error) {
 			return nil, err
 		}
 	}
+	if e.end.kind == boundOffsets && e.end.option != "" {
+		if err := e.checkEnds(ctx, fresh); err != nil {
+			return nil, err
+		}
+	}
 	earliest := start.kind == boundNone
 	var splits []operator.Split
 	for _, p := range fresh {
@@ -244,6 +250,25 @@ func (e *enumerator) checkStart(ctx context.Context, found []Partition) error {
 		}
 		return &flow.Failure{Domain: flow.DomainUser,
 			Message: fmt.Sprintf("kafka: '%s' has the offset %d for %s, but %s; correct the option", e.start.option, offset, p, reason)}
+	}
+	return nil
+}
+
+// checkEnds rejects an end offset before the start offset of its partition, and warns about one that the source must wait for.
+func (e *enumerator) checkEnds(ctx context.Context, ps []Partition) error {
+	latest, err := e.offsets(ctx, ps, bound{kind: boundLatest}, nil)
+	if err != nil {
+		return err
+	}
+	for _, p := range ps {
+		switch end := e.end.offsets[p]; {
+		case end < e.start.offsets[p]:
+			return &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf(
+				"kafka: '%s' has the offset %d for %s, which is before its start offset %d; correct the option", e.end.option, end, p, e.start.offsets[p])}
+		case end > latest[p].offset:
+			discovery.From(ctx).Log.Warn(fmt.Sprintf("kafka: '%s' has the offset %d for %s, which ends at offset %d so far; "+
+				"the query waits for more records", e.end.option, end, p, latest[p].offset))
+		}
 	}
 	return nil
 }

@@ -392,6 +392,7 @@ func (e *enumerator) Snapshot() ([]byte, error) {
 			binary.LittleEndian.PutUint64(l.Samples[8*i:], sum)
 		}
 	}
+	noted := slices.ContainsFunc(e.rest, func(f found) bool { return f.note != nil })
 	for _, f := range e.rest {
 		l.Rest = append(l.Rest, listedFile{Path: f.path, Size: f.size, ModTime: f.modTime})
 		if f.version != "" {
@@ -400,7 +401,7 @@ func (e *enumerator) Snapshot() ([]byte, error) {
 		if f.named {
 			l.Values = append(l.Values, f.values)
 		}
-		if f.note != nil {
+		if noted {
 			l.Notes = append(l.Notes, f.note)
 		}
 	}

@@ -44,8 +44,7 @@ type Find struct {
 	// Values holds, as strings, the partition values: columns that the file does not store because all of its rows have
 	// the same value. nil means null. The finder must evaluate [Where] predicates on these columns.
 	Values map[string]*string
-	// Note is metadata that the finder needs when the file is read; see [ViewedBy]. Either all files have a note, or
-	// none does.
+	// Note is metadata that the finder needs when the file is read; see [ViewedBy]. It may be nil.
 	Note []byte
 }
 

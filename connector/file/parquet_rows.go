@@ -120,7 +120,7 @@ func (c *parquetRows) readFooter() (names []string, err error) {
 	names, err = c.view.Named(c.footer)
 	for i, name := range names {
 		// In Delta Lake an empty string is a null partition value, even if the file stores the string.
-		if value, partition := c.d.Values[name]; partition && value == nil && c.view == nil {
+		if value, partition := c.d.Values[name]; partition && value == nil && (c.view == nil || c.view.NullPartitions) {
 			names[i] = ""
 		}
 	}

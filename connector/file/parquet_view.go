@@ -34,7 +34,7 @@ func (c *parquetColumn) early() bool { return len(c.tests) > 0 || c.keyed }
 
 // askView learns what the table has of the file.
 func (c *parquetRows) askView() (err error) {
-	if c.env.set.view != nil && c.d.Note != nil {
+	if c.env.set.view != nil && len(c.d.Note) > 0 {
 		c.view, err = c.env.set.view(c.env.ctx.Context, c.d.Note)
 	}
 	return err

@@ -43,27 +43,15 @@ func fieldType(f parquet.Field) table.Type {
 	case key != nil:
 		return table.MapOf(fieldType(*key), fieldType(*value))
 	case f.Element() != nil:
-		return table.ListOf(fieldType(*f.Element()))
+		element := *f.Element()
+		element.Repeated = false
+		return table.ListOf(fieldType(element))
 	}
 	fields := make([]table.Column, len(f.Fields))
 	for i, inner := range f.Fields {
 		fields[i] = table.Column{Name: inner.Name, Type: fieldType(inner), Optional: true}
 	}
 	return table.RowOf(fields...)
-}
-
-// formatLeaf converts the values of a leaf like those of a flat column.
-func formatLeaf(s *parquet.Schema) (parquet.LeafFormat, error) {
-	c := vectorColumn{is: table.Column{Type: leafType(s)}, schema: s}
-	var values table.Vector
-	return func(b []byte, v *parquet.Values, i, n int) ([]byte, error) {
-		if i == 0 {
-			if _, reason := c.fill(&values, v, n); reason != "" {
-				return b, fmt.Errorf("%w: the field %q: %s", parquet.ErrDamaged, s.Name, reason)
-			}
-		}
-		return values.AppendJSON(b, c.is.Type, i)
-	}, nil
 }
 
 // nestedColumn reads a list, a map or a struct.
@@ -114,7 +102,7 @@ func (c *nestedColumn) fill(to *table.Vector, rows []uint32) (row int, reason st
 	return 0, ""
 }
 
-// widen converts the n values of a vector to a type that [widerType] has chosen.
+// widen converts the n values of a vector to a type that [widerType] has chosen, or that [widens] allows.
 func widen(v *table.Vector, n int, from, to table.Type) (row int, reason string) {
 	wide := table.NewVector(to.Kind.Store(), n)
 	for i := range n {

@@ -10,10 +10,22 @@ import (
 func (c *parquetChunks) openColumn(v *vectorColumn) error {
 	s, want := &c.footer.Columns[v.index], v.is.Type
 	stored, field, err := columnType(c.footer, v.index)
+	leaves := projection{}
 	switch {
 	case err != nil:
 		return err
-	case stored.Equal(want) && (field == nil || c.d.Named), c.d.Named && storedAs(want, stored, s):
+	case field != nil && c.d.Named:
+		var m *parquet.Mapping
+		if c.view != nil {
+			m = c.view.Nested[c.names[v.index]]
+		}
+		if err := leaves.field(field, want, m); err != nil {
+			return refused(c.d.Path, "does not match the table in the column %q: %v; if the table's schema was changed, "+
+				"start the job from scratch (--fresh); otherwise rewrite the file, or do not select the column", v.is.Name, err)
+		}
+	case field == nil && stored.Equal(want), c.d.Named && storedAs(want, stored, s):
+	case c.d.Named && widens(stored, want):
+		v.is.Type, v.wider = stored, &want
 	case c.d.Named:
 		return refused(c.d.Path, "has the column %q of type %s, but the table has it as %s: if the table's schema was changed, "+
 			"start the job again; otherwise rewrite the file, or do not select the column", v.is.Name, stored, want)
@@ -24,7 +36,7 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 	}
 	if field != nil {
 		v.nested = &nestedColumn{set: jsonrow.CastTo(want)}
-		v.nested.Nested, err = c.footer.Nested(c.in, field, formatLeaf)
+		v.nested.Nested, err = c.footer.Nested(c.in, field, leaves.format)
 		return err
 	}
 	v.schema = s
@@ -51,6 +63,20 @@ func storedAs(declared, stored table.Type, s *parquet.Schema) bool {
 		return to == table.Text && s.Physical == parquet.Bytes || to == table.UUID && s.Physical == parquet.Fixed && s.Length == 16
 	}
 	return false
+}
+
+// widens reports whether a table's column may have been widened from one type to another in a way that changes the
+// representation of its values. The conversion rejects an integer that does not fit.
+func widens(from, to table.Type) bool {
+	switch from.Kind {
+	case table.Int16, table.Int32:
+		return to.Kind == table.Float64 || to.Kind == table.Decimal
+	case table.Int64:
+		return to.Kind == table.Decimal
+	case table.Decimal:
+		return to.Kind == table.Decimal && to.Scale > from.Scale && to.Digits-to.Scale >= from.Digits-from.Scale
+	}
+	return from.Kind == table.Date && to.Kind == table.Timestamp
 }
 
 // parquetType returns the SQL type of a column, and whether it has one.

@@ -10,6 +10,16 @@ type Field struct {
 	Schema
 	Repeated bool
 	Fields   []Field // nil for a leaf
+	// Members, unless nil, are the members that a struct has when it is read, instead of its Fields.
+	Members []Member
+}
+
+// Member is a member of a struct that is read with another schema than it was written with.
+type Member struct {
+	Name string
+	// Field is the position of its value among the struct's fields, or -1 if its value is the JSON in Constant.
+	Field    int
+	Constant []byte
 }
 
 // StructOf returns an optional group of fields.

@@ -28,7 +28,8 @@ func (f *Field) Entry() (key, value *Field) {
 	return &f.Fields[0].Fields[0], &f.Fields[0].Fields[1]
 }
 
-// Element returns the element of a list, or nil if f is not a list. A map without values is a list of its keys.
+// Element returns the element of a list, or nil if f is not a list. A map without values is a list of its keys. In the
+// lists of older writers, the element is the repeated field itself.
 func (f *Field) Element() *Field {
 	switch key, _ := f.Entry(); {
 	case key != nil || !f.isCollection():
@@ -36,9 +37,7 @@ func (f *Field) Element() *Field {
 	case f.wrapsElement():
 		return &f.Fields[0].Fields[0]
 	}
-	element := f.Fields[0]
-	element.Repeated = false
-	return &element
+	return &f.Fields[0]
 }
 
 // Nested reads a column that is not flat, row by row, as JSON. Lists are arrays, and groups and maps are objects.
@@ -58,16 +57,44 @@ func (f *Footer) Nested(r io.ReaderAt, field *Field, format func(*Schema) (LeafF
 	if len(root.leaves) == 0 {
 		return nil, fmt.Errorf("%w: the column %q is a group without fields", ErrUnsupported, field.Name)
 	}
-	root.markMaps()
+	root.prepare()
 	return &Nested{root: root, footer: f}, nil
 }
 
-func (a *assembler) markMaps() {
+// prepare marks the maps, and plans the structs that have Members.
+func (a *assembler) prepare() {
 	key, _ := a.Entry()
 	a.asObject = key != nil && len(a.children[0].children) == 2
-	for _, child := range a.children {
-		child.markMaps()
+	for i, child := range a.children {
+		child.prepare()
+		if a.Members != nil && !slices.ContainsFunc(a.Members, func(m Member) bool { return m.Field == i }) {
+			a.dropped = append(a.dropped, child)
+		}
 	}
+	separator := '{'
+	for _, m := range a.Members {
+		name, _ := json.Marshal(m.Name) // A string cannot fail.
+		a.keys, separator = append(a.keys, fmt.Appendf(nil, "%c%s:", separator, name)), ','
+	}
+}
+
+// projected appends a struct that has Members.
+func (a *assembler) projected(b []byte) (_ []byte, err error) {
+	start := len(b)
+	for _, child := range a.dropped { // Their levels may be all that tells whether the struct is null.
+		if b, err = child.value(b[:start]); err != nil {
+			return b, err
+		}
+	}
+	b = b[:start]
+	for i, m := range a.Members {
+		if b = append(b, a.keys[i]...); m.Field < 0 {
+			b = append(b, m.Constant...)
+		} else if b, err = a.children[m.Field].value(b); err != nil {
+			return b, err
+		}
+	}
+	return append(b, '}'), nil
 }
 
 // Open continues with a row group.

@@ -83,6 +83,9 @@ type assembler struct {
 	leaves   []*leafReader // all that are read below it
 	// asObject makes a map an object instead of an array of entries.
 	asObject bool
+	// keys has the JSON that precedes each of Members, and dropped the children that are not among them.
+	keys    [][]byte
+	dropped []*assembler
 }
 
 func (a *assembler) open(group int) error {
@@ -181,6 +184,8 @@ func (a *assembler) content(b []byte) (_ []byte, err error) {
 	switch {
 	case a.Fields == nil:
 		return a.leaves[0].value(b)
+	case a.Members != nil:
+		return a.projected(b)
 	case a.asObject:
 		return a.children[0].object(b)
 	case a.isCollection() && a.wrapsElement():

@@ -6,14 +6,20 @@ import (
 	"math"
 	"math/big"
 	"slices"
+	"strings"
 )
 
 // View says which columns and rows of a file belong to a table whose log names the file.
 type View struct {
-	// Columns has the table's names for the ids of the file's columns. The table lacks the others. If it is nil the file's names are the
-	// table's. Names is for files without ids: it has the table's names for those in the file.
+	// Columns has the table's names for the ids of the file's columns. The table lacks the others. Names is for files without
+	// ids: it has the table's names for those in the file. If Columns is nil, Names applies to all files and has its keys in lower
+	// case. If both are nil, the file's names are the table's.
 	Columns map[int32]string
 	Names   map[string]string
+	// Nested has the mappings of nested columns, by the table's names. It is nil if files have the table's names for fields.
+	Nested map[string]*Mapping
+	// NullPartitions indicates that a null partition value overrides the file's column, as it does without a view.
+	NullPartitions bool
 	// Gone are rows that were deleted by their numbers in the file, from 0 on, in order.
 	Gone []int64
 	// Without has rows that were deleted by their values.
@@ -33,8 +39,10 @@ func (v *View) Named(f *Footer) ([]string, error) {
 	ids := slices.ContainsFunc(f.Columns, func(s Schema) bool { return s.ID != 0 })
 	for i := range f.Columns {
 		switch s := &f.Columns[i]; {
-		case v == nil || v.Columns == nil:
+		case v == nil || v.Columns == nil && v.Names == nil:
 			names[i] = s.Name
+		case v.Columns == nil:
+			names[i] = v.Names[strings.ToLower(s.Name)]
 		case ids:
 			names[i] = v.Columns[s.ID]
 		case len(v.Without) > 0:

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/weirflow/weir/internal/parquet"
 )
@@ -22,6 +23,7 @@ type action struct {
 	DomainMetadata *domainMetadata `json:"domainMetadata,omitempty"`
 	CommitInfo     json.RawMessage `json:"commitInfo,omitempty"`
 	CDC            json.RawMessage `json:"cdc,omitempty"`
+	Sidecar        *sidecar        `json:"sidecar,omitempty"`
 
 	// unknown names a field of the stored action that this type lacks, so that a checkpoint would lose it.
 	unknown string
@@ -92,7 +94,7 @@ type deletionVector struct {
 type fileKey struct{ path, vector string }
 
 func (f *logicalFile) key() fileKey {
-	k := fileKey{path: f.Path}
+	k := fileKey{path: withoutFileScheme(f.Path)}
 	if v := f.DeletionVector; v != nil {
 		if k.vector = v.StorageType + v.PathOrInlineDv; v.Offset != nil {
 			k.vector += fmt.Sprint("@", *v.Offset)
@@ -101,11 +103,24 @@ func (f *logicalFile) key() fileKey {
 	return k
 }
 
+// withoutFileScheme gives file:/a, file:///a and /a the same spelling.
+func withoutFileScheme(uri string) string {
+	if path, local := strings.CutPrefix(uri, "file:/"); local {
+		return "/" + strings.TrimLeft(path, "/")
+	}
+	return uri
+}
+
 // txn is a transaction identifier: the progress of an application, which is committed together with its data.
 type txn struct {
 	AppID       string `json:"appId"`
 	Version     int64  `json:"version"`
 	LastUpdated *int64 `json:"lastUpdated,omitempty"`
+}
+
+// sidecar references a file that has some of the file actions of a V2 checkpoint.
+type sidecar struct {
+	Path string `json:"path"`
 }
 
 type domainMetadata struct {
@@ -162,8 +177,9 @@ func parseLeniently(line []byte) (a action, err error) {
 	if err := errors.Join(json.Unmarshal(line, &a), json.Unmarshal(line, &members)); err != nil {
 		return a, err
 	}
-	delete(members, "commitInfo") // No checkpoint has these.
-	delete(members, "cdc")
+	for _, name := range []string{"commitInfo", "cdc", "sidecar", "checkpointMetadata"} { // They are not part of the table's state.
+		delete(members, name)
+	}
 	if tombstone, ok := members["remove"].(map[string]any); ok {
 		delete(tombstone, "stats")
 		delete(tombstone, "tags")

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -52,29 +54,49 @@ var checkpointSchema = []parquet.Field{
 	parquet.StructOf("domainMetadata", text("domain"), text("configuration"), boolean("removed")),
 }
 
-// readCheckpoint adds the actions in a file of a checkpoint to a state.
+// readCheckpoint adds the actions in a file of a checkpoint, and in its sidecars, to a state.
 func (l *log) readCheckpoint(ctx context.Context, name string, s *state) error {
+	sidecars, err := l.readActions(ctx, name, s)
+	for i := 0; i < len(sidecars) && err == nil; i++ {
+		// The path may be absolute, but the file is always in the table's own directory of sidecars.
+		var unescaped string
+		if unescaped, err = url.PathUnescape(sidecars[i]); err != nil {
+			return fmt.Errorf("delta: the checkpoint %s of %s has an invalid path: %w", name, l.at, err)
+		}
+		_, err = l.readActions(ctx, "_sidecars/"+path.Base(unescaped), s)
+	}
+	return err
+}
+
+// readActions adds the actions in one JSON or Parquet file to a state, and returns the sidecars that it references.
+func (l *log) readActions(ctx context.Context, name string, s *state) (sidecars []string, _ error) {
 	data, err := l.Read(ctx, l.entry(name))
 	if err != nil {
-		return fmt.Errorf("delta: reading the checkpoint %s of %s: %w", name, l.at, err)
+		return nil, fmt.Errorf("delta: reading the checkpoint %s of %s: %w", name, l.at, err)
 	}
-	r := bytes.NewReader(data)
-	footer, err := parquet.ReadFooter(r, r.Size())
-	if err == nil {
-		each := func(row []byte) error {
-			actions, err := parseActions(row)
-			s.reconcile(actions)
-			return err
+	each := func(rows []byte) error {
+		actions, err := parseActions(rows)
+		s.reconcile(actions)
+		for i := range actions {
+			if f := actions[i].Sidecar; f != nil {
+				sidecars = append(sidecars, f.Path)
+			}
 		}
+		return err
+	}
+	var footer *parquet.Footer
+	if r := bytes.NewReader(data); strings.HasSuffix(name, ".json") {
+		err = each(data)
+	} else if footer, err = parquet.ReadFooter(r, r.Size()); err == nil {
 		if err = footer.ReadJSON(r, isStored, each); errors.Is(err, parquet.ErrUnsupported) {
 			s.unknown = "a column of " + name
 			err = footer.ReadJSON(r, isKnown, each)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("delta: the checkpoint %s of %s cannot be read: %w", name, l.at, err)
+		return nil, fmt.Errorf("delta: the checkpoint %s of %s cannot be read: %w", name, l.at, err)
 	}
-	return nil
+	return sidecars, nil
 }
 
 // isStored selects the columns of a checkpoint that the next one must retain. Parsed statistics and partition values
@@ -83,9 +105,9 @@ func isStored(path []string) bool {
 	return path[0] != "commitInfo" && path[0] != "cdc" && (len(path) < 2 || !strings.HasSuffix(path[1], "_parsed"))
 }
 
-// isKnown selects the columns of checkpointSchema.
+// isKnown selects the columns of checkpointSchema, and the paths of sidecars.
 func isKnown(path []string) bool {
-	fields := checkpointSchema
+	fields := append(slices.Clip(checkpointSchema), parquet.StructOf("sidecar", text("path")))
 	for _, name := range path[:min(len(path), 2)] {
 		i := slices.IndexFunc(fields, func(f parquet.Field) bool { return f.Name == name })
 		if i < 0 {

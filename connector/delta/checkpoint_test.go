@@ -34,7 +34,7 @@ func TestListing(t *testing.T) {
 		entries = append(entries, lake.Entry{Name: strings.Repeat("0", 18) + name})
 	}
 	all := newListing(entries)
-	if all.latest() != 2 || all.checkpointFor(2) != 1 || len(all.checkpoints[1]) != 1 || all.checkpointFor(0) != 0 || all.v2 {
+	if all.latest() != 2 || all.checkpointFor(2) != 1 || len(all.checkpoints[1]) != 1 || all.checkpointFor(0) != 0 {
 		t.Errorf("the listing is %+v", all)
 	}
 }

@@ -96,7 +96,7 @@ func TestSQLMessages(t *testing.T) {
 	})
 	_, err := Driver().Open(t.Context(), connector.Define("t", table.Schema{}, map[string]string{"path": o.location}))
 	if !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), `["tags"]`) {
-		t.Errorf("a table with only nested columns: %v", err)
+		t.Errorf("a table with only columns of invalid types: %v", err)
 	}
 }
 
@@ -125,30 +125,6 @@ func TestInCommitTimestamps(t *testing.T) {
 			later := time.Now().AddDate(1, 0, 0)
 			no(t, os.Chtimes(o.entry(commitName(v)), later, later))
 		}
-	}
-}
-
-func TestDeletionVectors(t *testing.T) {
-	o := newOwner(t, t.TempDir())
-	o.insert(0, 2)
-	f := o.latest().ordered()[0]
-	const vector = `,"deletionVector":{"storageType":"u","pathOrInlineDv":"x","offset":1,"sizeInBytes":34,"cardinality":1}`
-	fileAction := func(kind, vector string) string {
-		return fmt.Sprintf(`{%q:{"path":%q,"size":%d,"stats":%q,"dataChange":true%s}}`, kind, f.Path, f.Size, f.Stats, vector)
-	}
-	o.commit(`{"protocol":{"minReaderVersion":3,"minWriterVersion":7,`+
-		`"readerFeatures":["deletionVectors"],"writerFeatures":["deletionVectors"]}}`,
-		fileAction("add", vector), fileAction("remove", ""))
-	o.insert(2, 3)
-	for range 2 {
-		if _, err := read(t, Source[ride](o.location)); !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), "PURGE") {
-			t.Errorf("a file with a deletion vector: %v", err)
-		}
-		o.cleanUp()
-	}
-	o.commit(fileAction("add", ""), fileAction("remove", vector))
-	if got := o.rows(); !slices.Equal(got, upTo(3)) {
-		t.Errorf("without deletion vectors, the table has %v", got)
 	}
 }
 

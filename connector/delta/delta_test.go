@@ -423,7 +423,7 @@ func TestRefused(t *testing.T) {
 		{`{"minReaderVersion":1,"minWriterVersion":2}`, schema, `[]`, "", ""},
 		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["timestampNtz"],"writerFeatures":["timestampNtz","appendOnly"]}`, schema, `[]`, "", ""},
 		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["deletionVectors"],"writerFeatures":["deletionVectors"]}`, schema, `[]`, "", ""},
-		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["v2Checkpoint"]}`, schema, `[]`, "v2Checkpoint", "v2Checkpoint"},
+		{`{"minReaderVersion":3,"minWriterVersion":7,"readerFeatures":["catalogManaged"]}`, schema, `[]`, "catalogManaged", "catalogManaged"},
 		{`{"minReaderVersion":1,"minWriterVersion":7,"writerFeatures":["rowTracking"]}`, schema, `[]`, "", "rowTracking"},
 		{`{"minReaderVersion":4,"minWriterVersion":8}`, schema, `[]`, "reader version 4", "reader version 4"},
 		{`{"minReaderVersion":1,"minWriterVersion":8}`, schema, `[]`, "", "writer version 8"},

@@ -13,8 +13,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver exposes tables to SQL as connector = 'delta'. They are read as by [Source], with all of their columns except
-// lists, maps and structs, and written as by [Sink].
+// Driver exposes tables to SQL as connector = 'delta'. They are read as by [Source], but including lists, maps and
+// structs, and written as by [Sink].
 func Driver() connector.Driver {
 	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: openTable}
 }
@@ -37,7 +37,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 		r := r
 		r.columns, r.pushed = columns, conditions
-		files := file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0))
+		files := file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))
 		return &source[table.Chunk]{Source: files.Source(request), r: &r}
 	}
 	return t, r.describe(ctx, t)
@@ -62,17 +62,12 @@ func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
 		return err
 	}
 	for _, c := range schema.Fields {
-		t.Add(c.Name, c.simple(), kinds)
+		t.Add(c.Name, c.sqlType())
 	}
 	if len(t.Of.Columns) == 0 {
-		return fmt.Errorf("delta: reading %s: %w: all of its columns, %q, have types such as lists, maps and structs, which cannot be read",
+		return fmt.Errorf("delta: reading %s: %w: all of its columns, %q, have types that cannot be read",
 			l.at, ErrUnsupported, schema.names())
 	}
 	t.Estimate = sync.OnceValue(func() table.Statistics { return estimate(s.ordered()) })
 	return nil
 }
-
-// kinds maps the types of Delta Lake ("Primitive Types" in PROTOCOL.md) to the kinds of columns.
-var kinds = map[string]table.Kind{"boolean": table.Bool, "byte": table.Int16, "short": table.Int16, "integer": table.Int32,
-	"long": table.Int64, "float": table.Float32, "double": table.Float64, "string": table.Text, "binary": table.Bytes,
-	"date": table.Date, "timestamp": table.Instant, "timestamp_ntz": table.Timestamp}

@@ -1,6 +1,7 @@
 package delta
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,7 +15,8 @@ var ErrUnsupported = errors.New("the table uses an unsupported feature")
 // The table features that this package supports. Most of them demand something only when a property, a column or a file
 // makes them active, which the functions of this file check.
 var (
-	readerFeatures = []string{"columnMapping", "deletionVectors", "timestampNtz", "vacuumProtocolCheck"}
+	readerFeatures = []string{"columnMapping", "deletionVectors", "timestampNtz", "typeWidening", "typeWidening-preview", "v2Checkpoint",
+		"vacuumProtocolCheck", "variantType", "variantType-preview", "variantShredding", "variantShredding-preview"}
 	writerFeatures = append([]string{"allowColumnDefaults", "appendOnly", "changeDataFeed", "checkConstraints", "domainMetadata",
 		"generatedColumns", "identityColumns", "inCommitTimestamp", "invariants"}, readerFeatures...)
 )
@@ -29,20 +31,33 @@ func unsupported(features, supported []string) string {
 
 const dropFeature = "remove it in Spark with ALTER TABLE … DROP FEATURE"
 
-// readable returns an error unless the table can be read. The caller checks that no file has a deletion vector.
+// readable returns an error unless the table can be read.
 func (p *protocol) readable(m *metaData) error {
 	unknown := unsupported(p.ReaderFeatures, readerFeatures)
-	switch mode := m.property("delta.columnMapping.mode"); {
+	mode := p.mappingMode(m)
+	switch {
 	case p.MinReaderVersion > featuresReader:
 		return fmt.Errorf("%w: reader version %d", ErrUnsupported, p.MinReaderVersion)
 	case unknown != "":
 		return fmt.Errorf("%w: %s; %s", ErrUnsupported, unknown, dropFeature)
-	case mode != "" && mode != "none" && p.MinReaderVersion > 1:
-		return fmt.Errorf("%w: column mapping (delta.columnMapping.mode); %s", ErrUnsupported, dropFeature)
+	case mode != unmapped && mode != byName && mode != byID:
+		return fmt.Errorf("%w: the column mapping mode %q; %s", ErrUnsupported, mode, dropFeature)
 	case m.Format.Provider != "" && m.Format.Provider != "parquet":
 		return fmt.Errorf("%w: files in the format %s", ErrUnsupported, m.Format.Provider)
 	}
-	return nil
+	s, err := m.schema()
+	if err != nil {
+		return err
+	}
+	return checkReadable(s.Fields, true, mode)
+}
+
+// mappingMode returns the column mapping mode, whose property counts only if the protocol has the feature.
+func (p *protocol) mappingMode(m *metaData) mappingMode {
+	if p.MinReaderVersion != 2 && !slices.Contains(p.ReaderFeatures, "columnMapping") {
+		return unmapped
+	}
+	return cmp.Or(mappingMode(strings.ToLower(m.property("delta.columnMapping.mode"))), unmapped)
 }
 
 // writable returns an error unless rows can be appended without evaluating an expression of the table.
@@ -54,6 +69,9 @@ func (p *protocol) writable(m *metaData) error {
 		return fmt.Errorf("%w: writer version %d", ErrUnsupported, p.MinWriterVersion)
 	}
 	const elsewhere = "write to another table, and copy its rows with an engine that supports this"
+	if p.mappingMode(m) != unmapped {
+		return fmt.Errorf("%w: writing with column mapping (delta.columnMapping.mode); %s", ErrUnsupported, elsewhere)
+	}
 	if unknown := unsupported(p.WriterFeatures, writerFeatures); unknown != "" {
 		return fmt.Errorf("%w: %s, which writers must support; %s", ErrUnsupported, unknown, elsewhere)
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,7 +33,7 @@ func failed(err error) error {
 		return err
 	}
 	permanent := []error{ErrUnsupported, ErrNoTable, ErrConflict, errNoVersion, store.ErrUnconditional, errors.ErrUnsupported,
-		fs.ErrPermission}
+		fs.ErrPermission, lake.ErrVector}
 	retryable := !slices.ContainsFunc(permanent, func(target error) bool { return errors.Is(err, target) })
 	return &flow.Failure{Domain: flow.DomainExternal, Retryable: retryable, Cause: err}
 }
@@ -55,6 +57,20 @@ func open(ctx context.Context, location string) (*log, error) {
 
 // entry returns the path of a file of the log.
 func (l *log) entry(name string) string { return l.root + "/" + logFolder + "/" + name }
+
+// resolve returns the path of a file that the log references by a URI.
+func (l *log) resolve(uri string) (string, error) {
+	path, err := url.PathUnescape(withoutFileScheme(uri))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("delta: the log of %s names the file %q, which is not a valid path: %w", l.at, uri, err)
+	case !strings.Contains(path, "://") && !strings.HasPrefix(path, "/"):
+		return l.root + "/" + path, nil
+	case !strings.HasPrefix(path, l.root+"/"):
+		return "", fmt.Errorf("delta: %s: %w: files outside the table's location, such as %s", l.at, ErrUnsupported, path)
+	}
+	return path, nil
+}
 
 func commitName(v version) string { return fmt.Sprintf("%020d.json", v) }
 
@@ -96,8 +112,10 @@ func (c *commit) timestamp() int64 {
 type listing struct {
 	commits     map[version]time.Time // the modification times
 	checkpoints map[version][]string  // the parts of one complete checkpoint
-	v2          bool                  // a checkpoint has a UUID in its name
 }
+
+// uuidNamed matches the name of a V2 checkpoint, after its version.
+var uuidNamed = regexp.MustCompile(`^checkpoint\.[0-9a-fA-F-]{36}\.(json|parquet)$`)
 
 // newListing sorts the entries of a log's directory by kind, and ignores all but commits and complete checkpoints.
 func newListing(entries []lake.Entry) *listing {
@@ -117,15 +135,13 @@ func newListing(entries []lake.Entry) *listing {
 		switch _, err := fmt.Sscanf(kind, "checkpoint.%d.%d.parquet", &part, &parts); {
 		case kind == "json":
 			all.commits[v] = e.Modified
-		case kind == "checkpoint.parquet":
+		case kind == "checkpoint.parquet", uuidNamed.MatchString(kind):
 			all.checkpoints[v] = []string{e.Name}
 		case err == nil && kind == fmt.Sprintf("checkpoint.%010d.%010d.parquet", part, parts):
 			k := multipart{v, parts}
 			if incomplete[k] = append(incomplete[k], e.Name); len(incomplete[k]) == parts {
 				all.checkpoints[v] = incomplete[k]
 			}
-		case strings.HasPrefix(kind, "checkpoint.") && strings.Count(kind, "-") == 4:
-			all.v2 = true
 		}
 	}
 	return all
@@ -152,8 +168,6 @@ func (l *log) missing(all *listing, v, absent version) error {
 	switch latest := all.latest(); {
 	case v > latest:
 		return fmt.Errorf("delta: %s %w %d: its latest version is %d", l.at, errNoVersion, v, latest)
-	case all.v2:
-		return fmt.Errorf("delta: reading %s: %w: v2Checkpoint; %s", l.at, ErrUnsupported, dropFeature)
 	case v < latest:
 		return fmt.Errorf("delta: %s %w %d any more, because its log was cleaned up; request a later version, up to %d",
 			l.at, errNoVersion, v, latest)
@@ -173,17 +187,37 @@ func (l *log) load(ctx context.Context, v version, until time.Time) (*state, err
 	}
 }
 
-func (l *log) loadOnce(ctx context.Context, v version, until time.Time) (*state, error) {
-	entries, err := l.List(ctx, l.root+"/"+logFolder)
+// list returns the files of the log from a version on.
+func (l *log) list(ctx context.Context, from version) (*listing, error) {
+	entries, err := l.List(ctx, l.root+"/"+logFolder, fmt.Sprintf("%020d", from))
 	if err != nil {
 		return nil, fmt.Errorf("delta: listing the log of %s: %w", l.at, err)
 	}
-	all := newListing(entries)
+	return newListing(entries), nil
+}
+
+// listFor returns the files that [log.load] needs. It skips those before the last checkpoint if it can.
+func (l *log) listFor(ctx context.Context, v version, until time.Time) (*listing, error) {
+	last, err := l.lastCheckpoint(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if last > 0 && until.IsZero() && (v == newest || v >= last) {
+		if recent, err := l.list(ctx, last); err != nil || recent.checkpoints[last] != nil {
+			return recent, err
+		}
+	}
+	return l.list(ctx, 0)
+}
+
+func (l *log) loadOnce(ctx context.Context, v version, until time.Time) (*state, error) {
+	all, err := l.listFor(ctx, v, until)
+	if err != nil {
+		return nil, err
+	}
 	switch {
-	case all.latest() == newest && !all.v2:
-		return nil, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
 	case all.latest() == newest:
-		return nil, l.missing(all, newest, 0)
+		return nil, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
 	case !until.IsZero():
 		if v, err = l.versionAt(ctx, all, until); err != nil {
 			return nil, err
@@ -232,6 +266,9 @@ func (l *log) loadVersion(ctx context.Context, all *listing, v version) (_ *stat
 	}
 	if s.metaData.SchemaString == "" {
 		return nil, fmt.Errorf("delta: the log of %s contains no schema for the table up to version %d", l.at, v)
+	}
+	if s.protocol.MinReaderVersion == 0 {
+		return nil, fmt.Errorf("delta: the log of %s contains no protocol up to version %d; restore it from a backup", l.at, v)
 	}
 	return s, nil
 }

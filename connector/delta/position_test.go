@@ -78,7 +78,7 @@ func (o *owner) cleanUp() {
 
 func (o *owner) drop() {
 	for _, dir := range []string{o.root, o.root + "/" + logFolder} {
-		entries, err := o.List(o.t.Context(), dir)
+		entries, err := o.List(o.t.Context(), dir, "")
 		no(o.t, err)
 		for _, e := range entries {
 			no(o.t, o.Remove(o.t.Context(), dir+"/"+e.Name))

@@ -57,7 +57,7 @@ func Source[T any](location string, opts ...SourceOption) operator.Source[T] {
 	for _, o := range opts {
 		o(r)
 	}
-	s := &source[T]{Source: file.Parquet[T](location, file.Where(r.where...), file.FoundBy(r.finder, r.follow != 0)), r: r}
+	s := &source[T]{Source: file.Parquet[T](location, file.Where(r.where...), file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view)), r: r}
 	s.err = r.validate(reflect.TypeFor[T]())
 	return s
 }

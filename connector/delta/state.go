@@ -69,15 +69,16 @@ func (s *state) reconcile(actions []action) {
 		a := &actions[i]
 		switch s.unknown = cmp.Or(s.unknown, a.unknown); {
 		case a.Add != nil:
-			s.files[a.Add.Path] = *a.Add
+			s.files[a.Add.key().path] = *a.Add
 			delete(s.tombstones, a.Add.key())
 		case a.Remove != nil:
-			if f := s.files[a.Remove.Path]; f.key() == a.Remove.key() {
-				delete(s.files, f.Path)
+			key := a.Remove.key()
+			if f := s.files[key.path]; f.key() == key {
+				delete(s.files, key.path)
 			}
 			tombstone := *a.Remove
 			tombstone.Stats, tombstone.Tags = "", nil
-			s.tombstones[tombstone.key()] = tombstone
+			s.tombstones[key] = tombstone
 		case a.Txn != nil:
 			s.txns[a.Txn.AppID] = *a.Txn
 		case a.DomainMetadata != nil && a.DomainMetadata.Removed:

@@ -44,7 +44,10 @@ func testsOf(where []table.Condition, s *schema, partitions []string) (tests, er
 			return nil, fmt.Errorf("there is no column %q, which Where refers to; the columns are %q", w.Column, s.names())
 		}
 		t := test{column: c.Name, partition: slices.Contains(partitions, c.Name), relation: w.Relation}
-		t.Comparison = compare(w, c.simple())
+		// The bounds of a float are printed with too few digits to bound the double that it was widened to.
+		if t.partition || c.simple() != "double" || c.annotations().TypeChanges == nil {
+			t.Comparison = compare(w, c.simple())
+		}
 		if t.May == nil && w.Relation != table.IsNull && w.Relation != table.IsNotNull {
 			if t.partition {
 				return nil, fmt.Errorf("the condition %s compares a column of type %s with another type", w, c.Type)
@@ -78,6 +81,9 @@ func estimate(files []add) (s table.Statistics) {
 		}
 		if i < sampledFiles && json.Unmarshal([]byte(files[i].Stats), &of) == nil {
 			rows, counted = rows+of.NumRecords, counted+files[i].Size
+			if v := files[i].DeletionVector; v != nil {
+				rows -= v.Cardinality
+			}
 		}
 	}
 	if counted > 0 {

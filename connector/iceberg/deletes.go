@@ -28,6 +28,8 @@ type deletes struct {
 	files map[string][]entry
 	parts map[string]*deletedRows
 	bytes int64
+	// vectors are the deletion vectors, by the paths of their data files.
+	vectors map[string]*entry
 }
 
 // deletedRows are those of a partition.
@@ -53,7 +55,10 @@ const mostDeleted = 1 << 30
 
 // view returns the columns and the deleted rows of a data file.
 func (r *reading) view(ctx context.Context, n *note) (*parquet.View, error) {
-	v := &parquet.View{Columns: n.Columns, Names: n.Names}
+	v := &parquet.View{Columns: n.Columns, Names: n.Names, Nested: map[string]*parquet.Mapping{}}
+	for id, m := range n.Nested {
+		v.Nested[n.Columns[id]] = m
+	}
 	if n.Snapshot == 0 {
 		return v, nil
 	}
@@ -81,6 +86,10 @@ func (r *reading) view(ctx context.Context, n *note) (*parquet.View, error) {
 			deleted := func(key []byte) bool { return k.newest[string(key)] > n.Sequence }
 			v.Without = append(v.Without, parquet.Without{IDs: k.ids, Deleted: d.t.withConstants(k.ids, values.identityValues(sp), deleted)})
 		}
+	}
+	if e := d.vectors[n.Path]; e != nil && *e.Sequence >= n.Sequence { // It supersedes the position delete files.
+		v.Gone, err = d.readVector(ctx, &e.File)
+		return v, failed(err)
 	}
 	slices.Sort(v.Gone)
 	return v, nil
@@ -153,7 +162,7 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 	if err != nil {
 		return err
 	}
-	files := map[string][]entry{}
+	files, vectors := map[string][]entry{}, map[string]*entry{}
 	for i := range list {
 		m := &list[i]
 		if m.Content != ofDeletes {
@@ -164,8 +173,7 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 				return nil
 			}
 			if strings.EqualFold(e.File.Format, "puffin") {
-				return fmt.Errorf("%w: deletion vectors; apply them to the data files, as rewrite_data_files in Spark does, "+
-					"and set write.delete.mode, write.update.mode and write.merge.mode to copy-on-write", ErrUnsupported)
+				return t.addVector(vectors, e)
 			}
 			if !strings.EqualFold(e.File.Format, "parquet") {
 				return fmt.Errorf("%w: delete files in the format %s", ErrUnsupported, e.File.Format)
@@ -178,7 +186,7 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 			return err
 		}
 	}
-	d.of, d.t, d.files, d.parts, d.bytes = id, t, files, map[string]*deletedRows{}, 0
+	d.of, d.t, d.files, d.vectors, d.parts, d.bytes = id, t, files, vectors, map[string]*deletedRows{}, 0
 	return nil
 }
 
@@ -199,9 +207,9 @@ func (d *deletes) rows(ctx context.Context, partition string) (*deletedRows, err
 	if len(d.files[partition]) == 0 {
 		return rows, nil
 	}
-	s, _, err := lake.Open(d.t.with(ctx), d.t.root+d.t.query)
+	s, err := d.openStore(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("iceberg: opening the table %s: %w", d.t.name, err)
+		return nil, err
 	}
 	defer s.Close()
 	var mu sync.Mutex
@@ -209,22 +217,33 @@ func (d *deletes) rows(ctx context.Context, partition string) (*deletedRows, err
 	group.SetLimit(side)
 	for i := range d.files[partition] {
 		e := &d.files[partition][i]
-		group.Go(func() error {
-			switch err := d.read(gctx, s, e, rows, &mu); {
-			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
-				return fmt.Errorf("iceberg: %w: the delete file %s no longer exists, probably because snapshot %d of %s has expired; "+
-					"retain snapshots for longer, and %s", ErrConflict, e.File.Path, d.of, d.t.name, fromScratch)
-			case err != nil:
-				return fmt.Errorf("iceberg: reading the delete file %s: %w", e.File.Path, err)
-			}
-			return nil
-		})
+		group.Go(func() error { return d.unreadable(&e.File, d.read(gctx, s, e, rows, &mu)) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
 	d.parts[partition] = rows
 	return rows, nil
+}
+
+func (d *deletes) openStore(ctx context.Context) (lake.Store, error) {
+	s, _, err := lake.Open(d.t.with(ctx), d.t.root+d.t.query)
+	if err != nil {
+		return nil, fmt.Errorf("iceberg: opening the table %s: %w", d.t.name, err)
+	}
+	return s, nil
+}
+
+// unreadable explains the error of reading a delete file, which may be nil.
+func (d *deletes) unreadable(f *dataFile, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
+		return fmt.Errorf("iceberg: %w: the delete file %s no longer exists, probably because snapshot %d of %s has expired; "+
+			"retain snapshots for longer, and %s", ErrConflict, f.Path, d.of, d.t.name, fromScratch)
+	case err != nil:
+		return fmt.Errorf("iceberg: reading the delete file %s: %w", f.Path, err)
+	}
+	return nil
 }
 
 // The columns of files with positions ("Reserved Field IDs").
@@ -276,6 +295,9 @@ func (d *deletes) read(ctx context.Context, s lake.Store, e *entry, rows *delete
 	for _, id := range e.File.EqualityIDs {
 		if typ := d.t.typeOf(id); typ == "float" || typ == "double" || typ == "" || d.t.nested(id) {
 			return fmt.Errorf("%w: equality deletes on the column %d of type %q", ErrUnsupported, id, typ)
+		}
+		if slices.ContainsFunc(d.t.Schemas, func(s schema) bool { return s.column(id) != nil && s.column(id).hasDefault() }) {
+			return fmt.Errorf("%w: equality deletes on the column %d, which has an initial default value; compact the table", ErrUnsupported, id)
 		}
 	}
 	keys := map[string]bool{}

@@ -15,7 +15,7 @@ import (
 )
 
 // Driver exposes tables to SQL as connector = 'iceberg', by path or by name in a REST catalog. They are read as by
-// [Source], with all of their columns except lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
+// [Source], but including lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
 // if they have a primary key.
 func Driver() connector.Driver {
 	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, OpenArchive: openArchived, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -30,8 +30,17 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
+		branch, tag := d.Option("branch"), d.Option("tag")
 		of := func(columns table.Schema) *reading {
-			return &reading{name: name, catalog: in, snapshot: m.Number, time: m.Time, follow: m.Follow, columns: columns, sql: true}
+			return &reading{name: name, catalog: in, snapshot: m.Number, time: m.Time, follow: m.Follow, columns: columns, sql: true,
+				branch: branch, tag: tag}
+		}
+		if of(table.Schema{}).ambiguous() {
+			option := "tag"
+			if branch != "" {
+				option = "branch"
+			}
+			return nil, &connector.OptionError{Option: option, Reason: "conflicts with another option; keep only one of branch, tag, snapshot and at"}
 		}
 		t := &lake.Defined{Follow: m.Follow != 0}
 		t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
@@ -70,27 +79,21 @@ func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 		return err
 	}
 	defer c.Close() // It was only read.
+	if t, err = r.onBranch(t); err != nil {
+		return err
+	}
 	s, err := r.choose(t)
 	if err != nil {
 		return err
 	}
 	for _, c := range r.schemaOf(t, s).Fields {
-		typ := c.simple()
-		if strings.HasPrefix(typ, "fixed[") {
-			typ = "binary"
-		}
-		to.Add(c.Name, typ, kinds)
+		to.Add(c.Name, c.sqlType())
 	}
 	if len(to.Of.Columns) == 0 {
-		return fmt.Errorf("iceberg: reading %s: %w: its columns %q are all lists, maps, structs or other types that cannot be read",
+		return fmt.Errorf("iceberg: reading %s: %w: its columns %q all have types that cannot be read",
 			t.name, ErrUnsupported, r.schemaOf(t, s).names())
 	}
 	estimate := s.totals()
 	to.Estimate = func() table.Statistics { return estimate }
 	return nil
 }
-
-// kinds are those of Iceberg's types ("Primitive Types" in the specification). Nanoseconds are cut to microseconds.
-var kinds = map[string]table.Kind{"boolean": table.Bool, "int": table.Int32, "long": table.Int64, "float": table.Float32, "double": table.Float64, "string": table.Text,
-	"binary": table.Bytes, "uuid": table.UUID, "date": table.Date, "time": table.TimeOfDay, "timestamp": table.Timestamp, "timestamptz": table.Instant,
-	"timestamp_ns": table.Timestamp, "timestamptz_ns": table.Instant}

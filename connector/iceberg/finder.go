@@ -14,6 +14,7 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
 
@@ -36,6 +37,8 @@ type found struct {
 	// Table is the table's UUID.
 	Table   string   `msgpack:"table,omitempty"`
 	Columns fieldIDs `msgpack:"columns,omitempty"`
+	// Nested has the nested columns that the job has read, by their field ids.
+	Nested map[int32]*parquet.Mapping `msgpack:"nested,omitempty"`
 }
 
 // Find implements file.Finder.
@@ -64,6 +67,9 @@ func (f *finder) poll(ctx context.Context) (files []file.Find, err error) {
 		return nil, recreated(t.name)
 	case f.Begun && f.Columns == nil:
 		f.Columns = t.formerIDs(f.r.names())
+	}
+	if t, err = f.r.onBranch(t); err != nil {
+		return nil, err
 	}
 	if f.ID == nil { // Nothing was read yet, so the table's history does not matter.
 		files, err = f.first(ctx, t)
@@ -102,6 +108,13 @@ func (f *finder) scan(ctx context.Context, t *lakeTable, s *snapshot, added bool
 	if err != nil {
 		return nil, err
 	}
+	for id, now := range p.nested {
+		if was := f.Nested[id]; was != nil && was.Lost(now) != "" {
+			return nil, fmt.Errorf("iceberg: %w: the field %q of %s, whose column the job reads, was renamed, dropped or replaced; "+
+				"rename it back, or adapt the query and %s", ErrConflict, was.Lost(now), t.name, f.r.reread())
+		}
+	}
+	f.Nested = p.nested
 	return p.files(ctx)
 }
 
@@ -169,7 +182,7 @@ func (f *finder) unread(ctx context.Context, t *lakeTable) ([]*snapshot, error) 
 
 // reread returns the remedy for a source that cannot continue.
 func (r *reading) reread() string {
-	if r.snapshot != nil || !r.time.IsZero() { // It would reach the same snapshot again.
+	if r.pinned() { // It would reach the same snapshot again.
 		return "remove the source's starting snapshot or timestamp, and " + fromScratch
 	}
 	return fromScratch
@@ -220,6 +233,8 @@ func (r *reading) choose(t *lakeTable) (*snapshot, error) {
 		remedy = "; to resume a job that has already read it, remove the option 'snapshot' or 'at'"
 	}
 	switch {
+	case r.tag != "":
+		return t.referenced("tag", r.tag)
 	case r.snapshot != nil:
 		if s := t.snapshot(*r.snapshot); s != nil {
 			return s, nil

@@ -129,7 +129,7 @@ func (f *folder) newest(ctx context.Context) (name string, data []byte, err erro
 			return name, data, nil
 		}
 	}
-	all, err := f.store.List(ctx, f.root+"/metadata")
+	all, err := f.store.List(ctx, f.root+"/metadata", "")
 	if err != nil {
 		return "", nil, fmt.Errorf("iceberg: listing %s: %w", f.root+"/metadata", err)
 	}

@@ -271,7 +271,7 @@ func TestUnreadableTables(t *testing.T) {
 		m["schemas"].([]any)[0].(object)["fields"] = []object{{"id": 9, "name": "tags", "type": object{"type": "list"}}}
 	})
 	_, err := selectAll(t, define(map[string]string{"path": nested}, ""))
-	wantStop(t, failed(err), `["tags"] are all lists`)
+	wantStop(t, failed(err), `["tags"] all have types`)
 
 	location := edited(t, func(object) {})
 	c := &folder{at: location}
@@ -289,5 +289,5 @@ func TestUnreadableTables(t *testing.T) {
 	no(t, err)
 	commitManifests(t, &folder{at: location}, "delete", func(list []manifest) []manifest { return append(list, m) })
 	_, err = read(t, Source[ride](location))
-	wantStop(t, err, "deletion vectors", "rewrite_data_files")
+	wantStop(t, err, "lacks the data file or the range of a deletion vector")
 }

@@ -119,6 +119,9 @@ type dataFile struct {
 	EqualityIDs  []int32        `avro:"equality_ids,omitzero"`
 	SortOrder    *int32         `avro:"sort_order_id"`
 	Referenced   *string        `avro:"referenced_data_file"`
+	// The range of a deletion vector in its Puffin file, in format version 3.
+	ContentOffset *int64 `avro:"content_offset"`
+	ContentSize   *int64 `avro:"content_size_in_bytes"`
 }
 
 type count struct {

@@ -49,7 +49,7 @@ func TestMerge(t *testing.T) {
 	if n := lt.current().Summary["total-data-files"]; n != strconv.Itoa(files[rows]) {
 		t.Errorf("the summary says that there are %s files, not %d", n, files[rows])
 	}
-	there, err := lt.List(t.Context(), location+"/data")
+	there, err := lt.List(t.Context(), location+"/data", "")
 	no(t, err)
 	if len(there) > 20 {
 		t.Errorf("%d files are left in the folder", len(there))

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
 
@@ -31,7 +32,11 @@ type plan struct {
 	columns map[int32]string  // the job's names, by field id
 	names   map[string]string // the job's names, by the names in files without field ids
 	// undecided lists the columns with a Where condition that partition values cannot decide.
-	undecided []int32
+	undecided   []int32
+	nameMapping []mappedField
+	// nested and defaults have the nested columns that the job reads, and the initial default values, by field id.
+	nested   map[int32]*parquet.Mapping
+	defaults map[int32]*string
 }
 
 // note is the scan task of a file: what its reader needs to know.
@@ -39,6 +44,9 @@ type note struct {
 	Table   string            `msgpack:"table,omitempty"` // the UUID
 	Columns map[int32]string  `msgpack:"columns"`
 	Names   map[string]string `msgpack:"names,omitempty"`
+	// Nested has the nested columns, and Defaulted the names of the columns whose default values are in the split.
+	Nested    map[int32]*parquet.Mapping `msgpack:"nested,omitempty"`
+	Defaulted []string                   `msgpack:"defaulted,omitempty"`
 	// The other fields are set if the snapshot has delete files.
 	Snapshot  int64  `msgpack:"snapshot,omitempty"`
 	Sequence  int64  `msgpack:"sequence,omitempty"`
@@ -67,9 +75,28 @@ func (n *note) adapt(s *schema, wanted *table.Schema) {
 	}
 }
 
+// checkPlanned returns an error if the job has begun to read a column for which the scan task lacks more than the name.
+func (n *note) checkPlanned(t *lakeTable, r *reading) error {
+	names := r.names()
+	for id, name := range n.Columns {
+		for i := len(t.Schemas) - 1; i >= 0 && slices.Contains(names, name); i-- {
+			c := t.Schemas[i].column(id)
+			if c == nil {
+				continue
+			}
+			if r.sql && c.simple() == "" && n.Nested[id] == nil || c.hasDefault() && !slices.Contains(n.Defaulted, name) {
+				return user("the job has unread files of %s that were planned before it was edited to read %q; "+
+					"undo the edit until it has read them, or %s", t.name, name, fromScratch)
+			}
+			break
+		}
+	}
+	return nil
+}
+
 // schemaOf is that by which a snapshot is read: the one that it was made with if it was asked for, and otherwise the current one.
 func (r *reading) schemaOf(t *lakeTable, s *snapshot) *schema {
-	if s != nil && s.Schema != nil && (r.snapshot != nil || !r.time.IsZero()) {
+	if s != nil && s.Schema != nil && r.pinned() {
 		if as := t.schemaOf(*s.Schema); as != nil {
 			return as
 		}
@@ -96,7 +123,13 @@ func (r *reading) names() []string {
 
 // planOf prepares the scan of a snapshot. previous is the job's mapping of columns so far.
 func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added bool) (*plan, error) {
-	p := &plan{t: t, s: s, added: added, sql: r.sql, schema: r.schemaOf(t, s), columns: map[int32]string{}}
+	p := &plan{t: t, s: s, added: added, sql: r.sql, schema: r.schemaOf(t, s), columns: map[int32]string{},
+		nested: map[int32]*parquet.Mapping{}, defaults: map[int32]*string{}}
+	if text := t.Properties[nameMapping]; text != "" {
+		if err := json.Unmarshal([]byte(text), &p.nameMapping); err != nil {
+			return nil, fmt.Errorf("iceberg: the property %s of %s cannot be read: %w", nameMapping, t.name, err)
+		}
+	}
 	ids := bind(p.schema, r.names(), previous)
 	for _, c := range r.columns.Columns {
 		if err := p.want(c.Name, ids[c.Name], c.Optional); err != nil {
@@ -111,6 +144,10 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added boo
 		name := r.columnName(w)
 		if err := p.want(name, ids[name], false); err != nil {
 			return nil, err
+		}
+		if i < len(r.where) && p.defaults[ids[name]] != nil {
+			return nil, fmt.Errorf("iceberg: reading %s: %w: Where on the column %q, which has a default value for older rows; "+
+				"use sdk.Filter instead", t.name, ErrUnsupported, name)
 		}
 		pointer := true
 		if at := r.columns.Find(w.Column); at >= 0 && i < len(r.where) {
@@ -127,14 +164,15 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added boo
 			p.columns[c.ID] = name
 		}
 	}
-	return p, p.mapped()
+	p.mapNames()
+	return p, nil
 }
 
 // promoted reports whether the type to is wider than from.
 func promoted(from, to string) bool { return promotes(from, to) && !promotes(to, from) }
 
 // want adds a column to the projection. id is 0 if the job has never found the column.
-func (p *plan) want(name string, id int32, optional bool) error {
+func (p *plan) want(name string, id int32, optional bool) (err error) {
 	c := p.schema.column(id)
 	remedy := "map the column with a `parquet:\"...\"` tag, or make the field a pointer"
 	if p.sql {
@@ -147,8 +185,13 @@ func (p *plan) want(name string, id int32, optional bool) error {
 		return user("the column %q was dropped from the table %s; %s", name, p.t.name, remedy)
 	case c == nil:
 		return user("the table %s %s; %s", p.t.name, p.t.missingColumn(p.schema, name), remedy)
-	case len(c.InitialDefault) > 0 && string(c.InitialDefault) != "null":
-		return fmt.Errorf("iceberg: reading %s: %w: the column %q has a default value for older rows", p.t.name, ErrUnsupported, name)
+	case c.simple() == "":
+		p.nested[id], err = c.mapping(p.nameMapping)
+	case c.hasDefault():
+		p.defaults[id], err = c.initialDefault(p.sql)
+	}
+	if err != nil {
+		return fmt.Errorf("iceberg: reading %s: %w", p.t.name, err)
 	}
 	p.columns[c.ID] = name
 	return nil
@@ -157,28 +200,19 @@ func (p *plan) want(name string, id int32, optional bool) error {
 // nameMapping is the table property that assigns field ids to the columns of files that have none.
 const nameMapping = "schema.name-mapping.default"
 
-// mapped reads the names by which files are known that were not written for the table ("Column Projection").
-func (p *plan) mapped() error {
-	text := p.t.Properties[nameMapping]
-	if text == "" {
-		return nil
-	}
-	var all []struct {
-		ID    int32    `json:"field-id"`
-		Names []string `json:"names"`
-	}
-	if err := json.Unmarshal([]byte(text), &all); err != nil {
-		return fmt.Errorf("iceberg: the property schema.name-mapping.default of %s cannot be read: %w", p.t.name, err)
+// mapNames finds the names of the columns in files that were not written for the table ("Column Projection").
+func (p *plan) mapNames() {
+	if p.nameMapping == nil {
+		return
 	}
 	p.names = map[string]string{}
-	for _, m := range all {
+	for _, m := range p.nameMapping {
 		if name := p.columns[m.ID]; name != "" {
 			for _, n := range m.Names {
 				p.names[n] = name
 			}
 		}
 	}
-	return nil
 }
 
 // side is how many manifests are read side by side.
@@ -327,7 +361,11 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 			return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in another bucket, such as %s", p.t.name, ErrUnsupported, path)
 		}
 	}
-	n := note{Table: p.t.UUID, Columns: p.columns, Names: p.names}
+	n := note{Table: p.t.UUID, Columns: p.columns, Names: p.names, Nested: p.nested}
+	values := map[string]*string{} // A partition value takes precedence over a default, and the file's column over both.
+	for id, value := range p.defaults {
+		values[p.columns[id]], n.Defaulted = value, append(n.Defaulted, p.columns[id])
+	}
 	if deletes {
 		n.Snapshot, n.Sequence, n.Partition, n.Path = p.s.ID, *e.Sequence, e.partitionKey(sp.ID), f.Path
 	}
@@ -335,7 +373,7 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 	if err != nil {
 		return file.Find{}, fmt.Errorf("iceberg: encoding the scan task for %s: %w", path, err)
 	}
-	find := file.Find{Path: path, Size: f.Size, Modified: time.UnixMilli(p.s.Time), Note: b}
+	find := file.Find{Path: path, Size: f.Size, Modified: time.UnixMilli(p.s.Time), Note: b, Values: values}
 	for i, part := range sp.Fields {
 		if name := p.columns[part.Source]; name != "" && part.Transform == identity {
 			_, stored := valueOf[int64](f.Values, part.Source)
@@ -343,12 +381,9 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 				return find, fmt.Errorf("iceberg: reading %s: %w: Where on the column %q of type %s, which %s has only as a partition value; "+
 					"use sdk.Filter instead", p.t.name, ErrUnsupported, name, types[i], path)
 			}
-			if find.Values == nil {
-				find.Values = map[string]*string{}
-			}
 			if v := e.partition[i]; v != nil {
 				text := textOf(types[i], *v)
-				if p.sql && (types[i] == "binary" || strings.HasPrefix(types[i], "fixed[")) {
+				if p.sql && isBinary(types[i]) {
 					text = `\x` + hex.EncodeToString([]byte(text))
 				}
 				find.Values[name] = &text

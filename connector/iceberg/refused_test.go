@@ -50,7 +50,7 @@ func TestRefused(t *testing.T) {
 		{func(m object) { field(m, 1)["name"] = "town" }, `no column "city"`, `no column "city"`},
 		{func(m object) { field(m, 1)["name"] = "City" }, "", `not "city"`},
 		{func(m object) { field(m, 0)["type"] = "int" }, "", "of type"},
-		{func(m object) { field(m, 1)["initial-default"] = "Oslo" }, "default value", ""},
+		{func(m object) { field(m, 1)["initial-default"] = "Oslo" }, "", ""},
 		{func(m object) { delete(m, "schemas") }, "lacks the table's schema", "lacks the table's schema"},
 	} {
 		location := edited(t, c.edit)

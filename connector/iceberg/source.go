@@ -27,14 +27,15 @@ func (o sourceOption) source(r *reading) { o(r) }
 
 // reading is what is read of a table.
 type reading struct {
-	name     string
-	catalog  catalogs // nil where the table is named by its place
-	snapshot *int64
-	time     time.Time
-	follow   time.Duration
-	where    []table.Condition
-	columns  table.Schema // of the records
-	deletes  deletes
+	name        string
+	catalog     catalogs // nil where the table is named by its place
+	snapshot    *int64
+	time        time.Time
+	branch, tag string
+	follow      time.Duration
+	where       []table.Condition
+	columns     table.Schema // of the records
+	deletes     deletes
 	// pushed are the conditions of a scan request, which only skip files.
 	pushed []table.Condition
 	// others are columns that scan tasks map although they are not read: a job may resume with a query that reads them.
@@ -101,8 +102,11 @@ func (s *source[T]) files(t *lakeTable, f *finder) operator.Source[T] {
 		if n.Table != "" && n.Table != t.UUID {
 			return nil, failed(recreated(t.name))
 		}
-		if r.snapshot == nil && r.time.IsZero() {
+		if !r.pinned() {
 			n.adapt(t.schema(), &r.columns)
+		}
+		if err := n.checkPlanned(t, r); err != nil {
+			return nil, err
 		}
 		return r.view(ctx, &n)
 	}
@@ -115,6 +119,8 @@ func (r *reading) validate(t reflect.Type, files any) (err error) {
 		return fmt.Errorf("iceberg: the interval of Follow is %v; it must be more than 0", r.follow)
 	case r.snapshot != nil && !r.time.IsZero():
 		return errors.New("iceberg: Snapshot and At are mutually exclusive; remove one of them")
+	case r.ambiguous():
+		return errors.New("iceberg: Branch, Tag, Snapshot and At are mutually exclusive; keep only one of them")
 	}
 	c, err := named(r.name, r.catalog)
 	if err != nil {
@@ -144,6 +150,12 @@ func (s *source[T]) Info() operator.SourceInfo {
 	}
 	if !r.time.IsZero() {
 		add("at", r.time.Format(time.RFC3339))
+	}
+	if r.branch != "" {
+		add("branch", r.branch)
+	}
+	if r.tag != "" {
+		add("tag", r.tag)
 	}
 	for _, w := range r.where {
 		add("where", w.String())

@@ -151,7 +151,7 @@ func failed(err error) error {
 		return err
 	}
 	stays := false
-	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, errDamaged,
+	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, errDamaged, lake.ErrVector,
 		store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission} {
 		stays = stays || errors.Is(err, is)
 	}

@@ -2,6 +2,7 @@ package lake
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -54,16 +55,36 @@ func (d *Defined) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	return d.Read(r, s, conditions)
 }
 
-// Add adds a column if its type is in kinds or is a decimal in the notation of Iceberg and Delta Lake. Columns of other
-// types are skipped.
-func (d *Defined) Add(name, typ string, kinds map[string]table.Kind) {
-	t := kinds[typ].Of()
-	if n, _ := fmt.Sscanf(typ, "decimal(%d,%d)", &t.Digits, &t.Scale); n == 2 {
-		t.Kind = table.Decimal
-	}
+// Add adds a column, unless its type has no kind.
+func (d *Defined) Add(name string, t table.Type) {
 	if t.Kind != 0 {
 		d.Of.Columns = append(d.Of.Columns, table.Column{Name: name, Type: t, Optional: true})
 	}
+}
+
+// PrimitiveType returns a type that is in kinds, or is a decimal in the notation of Iceberg and Delta Lake. Other types have
+// no kind.
+func PrimitiveType(name string, kinds map[string]table.Kind) table.Type {
+	t := kinds[name].Of()
+	if n, _ := fmt.Sscanf(name, "decimal(%d,%d)", &t.Digits, &t.Scale); n == 2 {
+		t.Kind = table.Decimal
+	}
+	return t
+}
+
+// NestedType returns the type of a "struct" of fields, a "list" of an element, or a "map" of a key and a value. It has no kind
+// if one of these parts has none.
+func NestedType(kind string, parts []table.Column) table.Type {
+	switch {
+	case slices.ContainsFunc(parts, func(c table.Column) bool { return c.Type.Kind == 0 }):
+	case kind == "struct":
+		return table.RowOf(parts...)
+	case kind == "list" && len(parts) == 1:
+		return table.ListOf(parts[0].Type)
+	case kind == "map" && len(parts) == 2:
+		return table.MapOf(parts[0].Type, parts[1].Type)
+	}
+	return table.Type{}
 }
 
 // Chosen selects the version of a table to read, and whether to follow it.

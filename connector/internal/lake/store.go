@@ -35,8 +35,9 @@ func (e Entry) Same(other Entry) bool {
 
 // Store is the storage that holds tables. Its errors wrap fs.ErrNotExist and fs.ErrExist.
 type Store interface {
-	// List returns the files of a directory in sorted order, or no files if the directory does not exist.
-	List(ctx context.Context, folder string) ([]Entry, error)
+	// List returns the files of a directory whose names sort after a given one, in sorted order. A directory that does not
+	// exist has no files.
+	List(ctx context.Context, folder, after string) ([]Entry, error)
 	// Stat describes one file. The entry has no name.
 	Stat(ctx context.Context, path string) (Entry, error)
 	Read(ctx context.Context, path string) ([]byte, error)
@@ -121,17 +122,20 @@ func (s *inBucket) name(path string) (string, error) {
 	return name, nil
 }
 
-func (s *inBucket) List(ctx context.Context, folder string) ([]Entry, error) {
+func (s *inBucket) List(ctx context.Context, folder, after string) ([]Entry, error) {
 	prefix, err := s.name(folder + "/")
 	if err != nil {
 		return nil, err
 	}
+	if after != "" {
+		after = prefix + after
+	}
 	var all []Entry
-	for o, err := range s.Bucket.List(ctx, prefix, "", true) {
+	for o, err := range s.Bucket.List(ctx, prefix, after, true) {
 		if err != nil {
 			return nil, err
 		}
-		if !o.Folder {
+		if !o.Folder && o.Name > after {
 			all = append(all, Entry{strings.TrimPrefix(o.Name, prefix), o.Size, o.Modified, o.Version})
 		}
 	}
@@ -218,7 +222,7 @@ func like(err error) error {
 // disk is that of this machine.
 type disk struct{}
 
-func (disk) List(_ context.Context, folder string) ([]Entry, error) {
+func (disk) List(_ context.Context, folder, after string) ([]Entry, error) {
 	if err := confine.Check(folder); err != nil {
 		return nil, err
 	}
@@ -228,7 +232,7 @@ func (disk) List(_ context.Context, folder string) ([]Entry, error) {
 	}
 	var all []Entry
 	for _, f := range files {
-		if f.IsDir() {
+		if f.IsDir() || f.Name() <= after {
 			continue
 		}
 		info, ierr := f.Info()

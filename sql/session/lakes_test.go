@@ -1,0 +1,85 @@
+//go:build integration
+
+package session
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestNestedLakeColumns reads structs whose fields were added, promoted, renamed and replaced, also in lists and maps.
+func TestNestedLakeColumns(t *testing.T) {
+	dir := t.TempDir()
+	python(t, "testdata/lake_nested.py", "write", dir)
+	define := func(connector, options string) string {
+		return fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s/%[1]s'%[3]s);", connector, dir, options)
+	}
+	for _, connector := range []string{"iceberg", "delta"} {
+		for _, value := range []string{"r", "l[1]", "m['k']"} {
+			gives(t, define(connector, "")+"SELECT id, "+value+" FROM t ORDER BY 1", `1|{"n":1,"b":null}`, "2|NULL", `3|{"n":1099511627776,"b":"new"}`)
+		}
+		gives(t, define(connector, "")+"SELECT id FROM t WHERE r IS NULL; SELECT r.n FROM t WHERE r.b = 'new'", "2", "1099511627776")
+	}
+	gives(t, define("iceberg", ", tag = 'v1'")+"SELECT count(*), max(r.a), max(r.b) FROM t", "2|1|old")
+	gives(t, define("iceberg", ", branch = 'audit'")+"SELECT count(*), max(r.n), max(r.b) FROM t", "2|1|NULL")
+	gives(t, define("iceberg", ", branch = 'audit', tag = 'v1'")+"TABLE t", "error: keep only one")
+	gives(t, strings.Replace(define("iceberg", ", branch = 'audit'"), "WITH", "(id bigint) WITH", 1)+"INSERT INTO t VALUES (1)", "error: branch")
+
+	j, job := newLiveJob(t), define("iceberg", ", follow = '10 ms'")+appending("n bigint")+"SELECT r.n FROM t WHERE id = 1"
+	j.sources = withServers().Drivers
+	j.start(job, 1)
+	j.await("1")
+	j.stop()
+	python(t, "testdata/lake_nested.py", "rename", dir)
+	j.start(job, 1)
+	if <-j.ended; !strings.Contains(fmt.Sprint(j.err), `the field "r.n"`) || len(j.rows()) != 1 {
+		t.Errorf("after a field was renamed, the job has the rows %q and the error %v", j.rows(), j.err)
+	}
+}
+
+// TestPublicLakeTables compares the test tables of delta-rs, delta-kernel-rs and duckdb-iceberg with other readers.
+func TestPublicLakeTables(t *testing.T) {
+	for connector, c := range map[string]struct {
+		marker string
+		floor  int
+	}{"delta": {"_delta_log", 175}, "iceberg": {"metadata", 14}} {
+		t.Run(connector, func(t *testing.T) {
+			var tables []string
+			var failures []error
+			results := t.TempDir()
+			err := filepath.WalkDir(publicSuite(t, connector), func(path string, e fs.DirEntry, err error) error {
+				if err == nil && e.Name() == c.marker {
+					table := filepath.Dir(path)
+					if _, err := os.Stat(path + "/vfinal.metadata.json"); err == nil { // It has no version number.
+						table = path + "/vfinal.metadata.json"
+					}
+					_, err := ask(t, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); COPY (TABLE t) TO '%s/%d.jsonl'",
+						connector, table, results, len(tables)), withServers())
+					tables, failures = append(tables, table), append(failures, err)
+				}
+				return err
+			})
+			if err == nil {
+				err = os.WriteFile(results+"/list", []byte(strings.Join(tables, "\n")), 0o600)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			python(t, "testdata/public_lakes.py", connector, results)
+			verdicts, err := os.ReadFile(results + "/verdicts")
+			counts := map[string]int{}
+			for i, verdict := range strings.Fields(string(verdicts)) {
+				if counts[verdict]++; verdict == "rejected" || verdict == "unchecked" {
+					t.Logf("%s: %s: %v", verdict, tables[i], failures[i])
+				}
+			}
+			if t.Log(counts); err != nil || counts["equal"] < c.floor {
+				t.Errorf("%d tables are equal, want at least %d: %v", counts["equal"], c.floor, err)
+			}
+		})
+	}
+}

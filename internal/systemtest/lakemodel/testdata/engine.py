@@ -35,6 +35,10 @@ def answer(request: dict[str, Any]) -> dict[str, Any]:
             return {"Skipped": True}
         except table.conflicts as error:
             conflict = error
+        except FileNotFoundError as error:
+            if not table.has_expired(before):
+                raise
+            conflict = error
     raise conflict
 
 

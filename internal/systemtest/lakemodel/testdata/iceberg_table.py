@@ -147,6 +147,9 @@ class Iceberg(Table):
             "Wide": t.schema().fields[1].field_type == LongType(),
         }
 
+    def has_expired(self, described: dict[str, Any]) -> bool:
+        return self.load().snapshot_by_id(described["Head"]) is None
+
     def read(self, known: str) -> dict[str, Any]:
         t = self.load()
         location, snapshot = t.metadata_location, t.metadata.current_snapshot_id

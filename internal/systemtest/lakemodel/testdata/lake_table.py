@@ -49,6 +49,10 @@ class Table:
     def describe(self) -> dict[str, Any]:
         raise NotImplementedError
 
+    def has_expired(self, described: dict[str, Any]) -> bool:
+        """Reports whether the running writer has expired the version that was current in a description."""
+        return False
+
     def remove_files(self) -> None:
         os.rename(self.path, self.path + ".dropped")
         shutil.rmtree(self.path + ".dropped")

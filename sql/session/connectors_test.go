@@ -367,7 +367,8 @@ func TestCharPadding(t *testing.T) {
 		j.add("e", `{"code":"a"}`)
 		j.await("a")
 		if d.connector == "postgres" {
-			gives(t, define(", 'char-padding' = 'keep'")+"INSERT INTO p VALUES ('d', 'e'); SELECT wide || '.' FROM p WHERE code = 'd  '", "e    .")
+			kept := strings.Replace(define(", 'char-padding' = 'keep'"), "WITH", "(code text, wide text) WITH", 1)
+			gives(t, kept+"INSERT INTO p VALUES ('d', 'e'); SELECT wide || '.' FROM p WHERE code = 'd  '", "e    .")
 			gives(t, define(", 'char-padding' = 'yes'")+"TABLE p", "error: must be 'trim' or 'keep'")
 			checkResumedPadding(t, d, "keep", "trim", "  ") // This is also the position of a release without the option.
 			checkResumedPadding(t, d, "trim", "keep", "")

@@ -24,16 +24,18 @@ type Decoder struct {
 	columns []decodedColumn
 	names   map[*field]protoreflect.Name // that the reader has for the fields
 	// slots and values are stacks with the fields of the messages that are being read. values[0] is unused.
-	slots   []slot
-	values  []occurrence
-	one     table.Vector
-	scratch []byte
+	slots    []slot
+	values   []occurrence
+	one      table.Vector
+	scratch  []byte
+	elements []table.Element
 }
 
 type decodedColumn struct {
 	table.Column
 	field  *field // or nil
 	direct bool   // the column stores the field's values as they are
+	array  bool   // the column is an array that stores the repeated values as they are
 	set    jsonrow.Setter
 }
 
@@ -53,7 +55,9 @@ func (m *Message) NewDecoder(reader *Message, columns []table.Column) *Decoder {
 			}
 		}
 		direct := f != nil && !f.repeated && f.isScalar() && jsonrow.Holds(&c.Type, &f.item)
-		d.columns = append(d.columns, decodedColumn{c, f, direct, jsonrow.CastTo(c.Type)})
+		array := f != nil && f.repeated && f.message == nil && c.Type.Kind == table.Array &&
+			c.Type.Element.Kind == f.item.Kind && jsonrow.Holds(c.Type.Element, &f.item)
+		d.columns = append(d.columns, decodedColumn{c, f, direct, array, jsonrow.CastTo(c.Type)})
 	}
 	return d
 }
@@ -108,6 +112,8 @@ func (d *Decoder) column(c *decodedColumn, s slot, v *table.Vector, row int) (er
 	switch {
 	case c.direct:
 		return d.scalar(f, s, v, row)
+	case c.array:
+		return d.array(f, s, v, row)
 	case f.repeated:
 	case f.kind == protoreflect.EnumKind && (c.Type.Kind == table.Int32 || c.Type.Kind == table.Int64):
 		v.Integers[row] = int64(int32(d.last(f, s).bits))
@@ -121,11 +127,30 @@ func (d *Decoder) column(c *decodedColumn, s slot, v *table.Vector, row int) (er
 	return c.set(v, row, bytes.Clone(d.scratch))
 }
 
+// array reads a repeated scalar without converting it to JSON.
+func (d *Decoder) array(f *field, s slot, v *table.Vector, row int) error {
+	d.elements = d.elements[:0]
+	for at, size := s.first, 0; at != 0; at = d.values[at].next {
+		if err := f.read(&d.values[at], &d.one, 0); err != nil {
+			return err
+		}
+		text := d.one.ElementText(f.item, 0)
+		if size += len(text) + 1; size > maxJSON {
+			return errTooLarge
+		}
+		d.elements = append(d.elements, table.Element{Text: text})
+	}
+	v.Texts[row] = table.ArrayText(d.elements)
+	return nil
+}
+
 // push returns empty slots for the fields of a message.
 func (d *Decoder) push(m *Message) []slot {
 	d.slots = append(d.slots, make([]slot, len(m.fields))...)
 	return d.slots[len(d.slots)-len(m.fields):]
 }
+
+var errTooLarge = fmt.Errorf("a value has more than %d MiB", maxJSON>>20)
 
 var errMalformed = errors.New("the Protobuf message is truncated, or was written with another schema")
 
@@ -251,7 +276,7 @@ func (d *Decoder) appendValue(b []byte, f *field, s slot, depth int) ([]byte, er
 	case depth > maxDepth:
 		return nil, fmt.Errorf("the Protobuf message is nested more than %d levels deep", maxDepth)
 	case len(b) > maxJSON:
-		return nil, fmt.Errorf("a value has more than %d MiB", maxJSON>>20)
+		return nil, errTooLarge
 	case f.isScalar():
 		if err := d.scalar(f, s, &d.one, 0); err != nil {
 			return nil, err

@@ -14,7 +14,7 @@ import (
 
 // A deletion vector is the set of the positions of a data file's deleted rows. Delta Lake ("Deletion Vector Format" in
 // PROTOCOL.md) and Iceberg (the Puffin blob deletion-vector-v1) store it in the same way: a magic number and a 64-bit Roaring
-// bitmap, which in a file stand between their length and their CRC-32.
+// bitmap. In a file, a length precedes them and a CRC-32 follows.
 const (
 	vectorMagic = 1681511377
 	// VectorFraming is the size of the length and the checksum.

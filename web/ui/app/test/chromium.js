@@ -18,13 +18,16 @@ export async function enter(browser, link, wrong, options = {}) {
   const page = await (await browser.newContext({ viewport: { width: 1280, height: 860 }, ...options })).newPage();
   page.setDefaultTimeout(+(PATIENCE ?? 60) * 1000);
   page.on("pageerror", (e) => wrong.push(e.message));
-  page.on("console", (m) => m.type() === "error" && wrong.push(m.text()));
+  page.on("console", (m) => m.type() === "error" && wrong.push(`${m.text()} at ${m.location().url}`));
   const session = await page.context().newCDPSession(page);
   await session.send("Performance.enable", { timeDomain: "threadTicks" }); // the time of a processor, not of the clock
   sessions.set(page, session);
   await page.goto(link);
   return page;
 }
+
+/** except returns the errors that are not responses with this HTTP status, or with this status from these routes. */
+export const except = (wrong, status, routes = /./) => wrong.filter((w) => !(w.includes(`status of ${status} `) && routes.test(w)));
 
 /** accessible wants that nothing serious stands in the way of people who use a keyboard or a screen reader. */
 export async function accessible(page, where) {

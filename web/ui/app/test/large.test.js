@@ -1,7 +1,7 @@
 // A job of 120 operators and more than 1,000 tasks: it can be read, and does not make the page slow.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, cost, enter, launch, shot } from "./chromium.js";
+import { accessible, cost, enter, except, launch, shot } from "./chromium.js";
 
 const { CITY } = process.env;
 
@@ -63,5 +63,5 @@ test("it takes little to follow it", async (t) => {
   const work = (await cost(page)).work - before;
   t.diagnostic(`${work.toFixed(2)} s of work for three updates in 6 s`);
   assert.ok(work < 2, `the browser has worked for ${work} s`);
-  assert.deepEqual(wrong.filter((w) => !w.includes("404")), []); // a job in one process has no history
+  assert.deepEqual(except(wrong, 404), []); // a job in one process has no history
 });

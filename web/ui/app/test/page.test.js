@@ -1,7 +1,7 @@
 // Tests of the web UI in Chromium. See internal/systemtest/browser, which starts the cluster.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, cost, enter, launch, shot } from "./chromium.js";
+import { accessible, cost, enter, except, launch, shot } from "./chromium.js";
 
 const { ADMIN, DATA, READER, SHOP, STATE } = process.env;
 
@@ -155,6 +155,7 @@ test("rescale, save and stop", async () => {
   await admin.getByRole("region", { name: "Retained checkpoints" }).locator("button[aria-expanded]").first().click();
   await admin.getByText(/reconciled at this checkpoint/).waitFor();
   await accessible(admin, "checkpoints");
+  assert.deepEqual(except(wrong, 503), []);
   await admin.getByRole("button", { name: "Stop", exact: true }).click();
   await admin.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
   await admin.locator(".status.stopped").first().waitFor();
@@ -164,5 +165,7 @@ test("rescale, save and stop", async () => {
 });
 
 test("nothing went wrong in the page", () => {
-  assert.deepEqual(wrong.filter((w) => !w.includes("503")), []); // while a job starts again, it can't say what it does
+  // A job answers 503 while it restarts. Once it has stopped, it answers 409 on the routes of running jobs, which a page polls until
+  // it sees the new status.
+  assert.deepEqual(except(except(wrong, 503), 409, /\/v1\/jobs\/shop\/(checkpoints\/history|subtasks)/), []);
 });

@@ -2,7 +2,7 @@
 // starts the cluster and submits the jobs.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { accessible, enter, launch, shot } from "./chromium.js";
+import { accessible, enter, except, launch, shot } from "./chromium.js";
 
 const { LEDGERS } = process.env;
 
@@ -75,5 +75,5 @@ test("checkpoints show the time that barriers spend in queues", async () => {
   await history.getByText(/^snapshot .* synchronous/).first().waitFor();
   await accessible(page, "the checkpoint history");
   await shot(page, "checkpoints");
-  assert.deepEqual(wrong.filter((w) => !w.includes("503")), []);
+  assert.deepEqual(except(wrong, 503), []);
 });

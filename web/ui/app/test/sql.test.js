@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { accessible, enter, launch } from "./chromium.js";
+import { accessible, enter, except, launch } from "./chromium.js";
 
 const { ANALYST, VISITOR, STATE } = process.env;
 
@@ -82,7 +82,7 @@ test("a query becomes a job", async () => {
   await page.getByRole("button", { name: "Replace", exact: true }).click();
   await page.getByRole("heading", { name: "insert-into-nowhere", exact: true }).waitFor();
   assert.equal(await version(), 2);
-  assert.deepEqual(wrong.filter((w) => !w.includes("503")), []); // while a job starts, it can't say what it does
+  assert.deepEqual(except(wrong, 503), []); // while a job starts, it can't say what it does
 });
 
 test("who may not submit may not run SQL", async () => {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weirflow/weir/api/client"
 	"github.com/weirflow/weir/connector/kafka"
+	"github.com/weirflow/weir/internal/base/properties"
 	"github.com/weirflow/weir/internal/mirror"
 	"github.com/weirflow/weir/obs/display"
 )
@@ -33,7 +34,7 @@ The streams are read-only until --promote. Stop the producers before that, and t
 		Args: exactly(1, "a pattern of topics")}
 	o, f := mirror.Options{Refresh: 10 * time.Second}, cmd.Flags()
 	brokers := f.StringSlice("brokers", nil, "`ADDRESSES` of Kafka brokers, separated by commas; required")
-	properties := f.String("properties", "", "`FILE` with the security properties of a Java client, such as security.protocol")
+	propertiesFile := f.String("properties", "", "`FILE` with the security properties of a Java client, such as security.protocol")
 	registry := f.String("schema-registry", "", "`URL` of the cluster's schema registry; "+registryLoginEnv+" may have USER:PASSWORD")
 	f.BoolVarP(&o.Follow, "follow", "f", false, "keep copying until interrupted")
 	f.BoolVar(&o.Promote, "promote", false, "copy the rest, and make the streams writable")
@@ -52,7 +53,7 @@ The streams are read-only until --promote. Stop the producers before that, and t
 		if o.Registry, err = sourceRegistry(*registry); err != nil {
 			return err
 		}
-		given, err := readProperties(*properties)
+		given, err := readProperties(*propertiesFile)
 		if err != nil {
 			return err
 		}
@@ -84,40 +85,18 @@ func sourceRegistry(address string) (registry *sr.Client, _ error) {
 	return sr.NewClient(options...)
 }
 
-var (
-	propertyLine = regexp.MustCompile(`^([^=:\s]+)\s*[=:\s]\s*(.*)$`)
-	propertyName = regexp.MustCompile(`^[\w.-]+$`)
-	escapedSign  = regexp.MustCompile(`\\([\\=: ])`)
-)
-
-// readProperties reads a properties file of Java. An empty path has no properties.
+// readProperties reads a Java properties file. An empty path has no properties.
 func readProperties(path string) (map[string]string, error) {
-	all := map[string]string{}
 	if path == "" {
-		return all, nil
+		return map[string]string{}, nil
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("--properties: %w", err)
 	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(data), "\uFEFF"))
-	if strings.ContainsRune(text, 0) {
-		return nil, fmt.Errorf("--properties: %s seems to be in UTF-16; save it as UTF-8", path)
-	}
-	begun := ""
-	for line := range strings.Lines(text + "\n\n") {
-		if line = strings.TrimSpace(line); begun == "" && (line == "" || line[0] == '#' || line[0] == '!') {
-			continue
-		}
-		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
-			begun += line[:len(line)-1]
-			continue
-		}
-		m := propertyLine.FindStringSubmatch(begun + line)
-		if begun = ""; m == nil || !propertyName.MatchString(m[1]) {
-			return nil, fmt.Errorf("--properties: %s has a line that is not NAME=VALUE", path)
-		}
-		all[m[1]] = escapedSign.ReplaceAllString(m[2], "$1")
+	all, err := properties.Parse(data)
+	if err != nil {
+		return nil, fmt.Errorf("--properties: %s %w", path, err)
 	}
 	return all, nil
 }

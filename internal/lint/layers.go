@@ -13,7 +13,7 @@ import (
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
-		"internal/base/unscaled"},
+		"internal/base/unscaled", "internal/base/properties"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
 		"internal/extsort"},
 	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/avrorow", "internal/protorow"},

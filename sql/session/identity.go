@@ -45,7 +45,7 @@ var serverOptions = []string{"url", "hosts", "brokers", "properties.bootstrap.se
 var verifyingConnectors = []string{"kafka", "upsert-kafka", "stream", "upsert-stream", "postgres-cdc", "mysql-cdc"}
 
 // snapshotOptions select the version of a lake table. With the option follow they only say where a new job starts.
-var snapshotOptions = []string{"at", "snapshot", "tag", "version"}
+var snapshotOptions = []string{"at", "instant", "snapshot", "tag", "version"}
 
 // namedByDefault maps connectors to the option that defaults to the table's SQL name.
 var namedByDefault = map[string]string{

@@ -41,12 +41,12 @@ func TestNestedLakeColumns(t *testing.T) {
 	}
 }
 
-// TestPublicLakeTables compares the test tables of delta-rs, delta-kernel-rs and duckdb-iceberg with other readers.
+// TestPublicLakeTables compares the test tables of delta-rs, delta-kernel-rs, duckdb-iceberg and hudi-rs with other readers.
 func TestPublicLakeTables(t *testing.T) {
 	for connector, c := range map[string]struct {
-		marker string
-		floor  int
-	}{"delta": {"_delta_log", 175}, "iceberg": {"metadata", 14}} {
+		marker, options string
+		floor           int
+	}{"delta": {"_delta_log", "", 175}, "iceberg": {"metadata", "", 14}, "hudi": {".hoodie", ", 'query-type' = 'read_optimized'", 39}} {
 		t.Run(connector, func(t *testing.T) {
 			var tables []string
 			var failures []error
@@ -57,9 +57,12 @@ func TestPublicLakeTables(t *testing.T) {
 					if _, err := os.Stat(path + "/vfinal.metadata.json"); err == nil { // It has no version number.
 						table = path + "/vfinal.metadata.json"
 					}
-					_, err := ask(t, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); COPY (TABLE t) TO '%s/%d.jsonl'",
-						connector, table, results, len(tables)), withServers())
+					_, err := ask(t, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'%s); COPY (TABLE t) TO '%s/%d.jsonl'",
+						connector, table, c.options, results, len(tables)), withServers())
 					tables, failures = append(tables, table), append(failures, err)
+					if connector == "hudi" {
+						return filepath.SkipDir // It contains the metadata table.
+					}
 				}
 				return err
 			})

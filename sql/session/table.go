@@ -40,10 +40,15 @@ func (n *Session) DeclaredFiles(ctx context.Context, t *parse.Table, columns []t
 // stdinPath is the path of the standard input.
 const stdinPath = "/dev/stdin"
 
+// tableFormats are recognised by their metadata. Their directories also contain files whose rows were updated or deleted.
+var tableFormats = []struct{ name, connector, metadata string }{{"Delta Lake", "delta", "_delta_log"}, {"Hudi", "hudi", ".hoodie"}}
+
 func (n *Session) openFiles(ctx context.Context, t *parse.Table, declared []table.Column) (files fileTable, err error) {
-	// The directory of a Delta table also contains files whose rows were deleted.
-	if _, err := os.Stat(filepath.Join(t.Path, "_delta_log")); err == nil && confine.Check(t.Path) == nil {
-		return files, fmt.Errorf("%s is a Delta Lake table: read it with CREATE TABLE name WITH (connector = 'delta', path = '…')", t.Path)
+	for _, format := range tableFormats {
+		if _, err := os.Stat(filepath.Join(t.Path, format.metadata)); err == nil && confine.Check(t.Path) == nil {
+			return files, fmt.Errorf("%s is a %s table: read it with CREATE TABLE name WITH (connector = '%s', path = '…')",
+				t.Path, format.name, format.connector)
+		}
 	}
 	path := t.Path
 	if path == stdinPath && n.Stdin != nil {

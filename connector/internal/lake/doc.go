@@ -1,4 +1,4 @@
-// Package lake contains the code that the connectors of table formats (Iceberg, Delta Lake) share: access to metadata
+// Package lake contains the code that the connectors of table formats (Iceberg, Delta Lake, Hudi) share: access to metadata
 // files, pruning of data files by min/max statistics, and the handling of a job's commit marker.
 //
 // A store is the local disk or a bucket. Paths in a store are written as in package file: /lake/rides/a.parquet or

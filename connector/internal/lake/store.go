@@ -38,6 +38,9 @@ type Store interface {
 	// List returns the files of a directory whose names sort after a given one, in sorted order. A directory that does not
 	// exist has no files.
 	List(ctx context.Context, folder, after string) ([]Entry, error)
+	// Walk calls visit for each file below a directory, except for those below its subdirectory skip. The entry's name is
+	// the relative path, with forward slashes.
+	Walk(ctx context.Context, folder, skip string, visit func(Entry)) error
 	// Stat describes one file. The entry has no name.
 	Stat(ctx context.Context, path string) (Entry, error)
 	Read(ctx context.Context, path string) ([]byte, error)
@@ -140,6 +143,22 @@ func (s *inBucket) List(ctx context.Context, folder, after string) ([]Entry, err
 		}
 	}
 	return all, nil
+}
+
+func (s *inBucket) Walk(ctx context.Context, folder, skip string, visit func(Entry)) error {
+	prefix, err := s.name(folder + "/")
+	if err != nil {
+		return err
+	}
+	for o, err := range s.Bucket.List(ctx, prefix, "", false) {
+		if err != nil {
+			return err
+		}
+		if name := strings.TrimPrefix(o.Name, prefix); !o.Folder && !strings.HasPrefix(name, skip+"/") {
+			visit(Entry{name, o.Size, o.Modified, o.Version})
+		}
+	}
+	return nil
 }
 
 func (s *inBucket) Stat(ctx context.Context, path string) (Entry, error) {
@@ -245,6 +264,33 @@ func (disk) List(_ context.Context, folder, after string) ([]Entry, error) {
 		all = append(all, Entry{Name: f.Name(), Size: info.Size(), Modified: info.ModTime()})
 	}
 	return all, err
+}
+
+func (disk) Walk(ctx context.Context, folder, skip string, visit func(Entry)) error {
+	for queue := []string{"."}; len(queue) > 0; queue = queue[1:] {
+		dir := filepath.Join(folder, queue[0])
+		if err := cmp.Or(ctx.Err(), confine.Check(dir)); err != nil {
+			return err
+		}
+		files, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		for _, f := range files {
+			name := filepath.ToSlash(filepath.Join(queue[0], f.Name()))
+			info, err := os.Stat(filepath.Join(dir, f.Name())) // It follows symbolic links, and fails on a loop.
+			switch {
+			case errors.Is(err, fs.ErrNotExist), name == skip:
+			case err != nil:
+				return err
+			case info.IsDir():
+				queue = append(queue, name)
+			default:
+				visit(Entry{Name: name, Size: info.Size(), Modified: info.ModTime()})
+			}
+		}
+	}
+	return nil
 }
 
 func (disk) Stat(_ context.Context, path string) (Entry, error) {

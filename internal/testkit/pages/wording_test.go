@@ -24,6 +24,7 @@ var searches = map[string][]string{
 	"guide/files.md":             {"pushdown", "schema inference"},
 	"guide/hosts.md":             {"high availability", "quorum"},
 	"guide/http-api.md":          {"REST API"},
+	"guide/hudi.md":              {"incremental query", "read-optimized"},
 	"guide/iceberg.md":           {"time travel", "compaction"},
 	"guide/kafka.md":             {"tombstone"},
 	"guide/lookups.md":           {"queryable state"},

@@ -1,4 +1,4 @@
-"""Compares Weir's reading of lake tables with that of DuckDB or deltalake: public_lakes.py delta|iceberg RESULTS.
+"""Compares Weir's reading of lake tables with that of DuckDB, deltalake or hudi-rs: public_lakes.py delta|iceberg|hudi RESULTS.
 
 RESULTS/list has the path of one table in each line, and RESULTS/N.jsonl has Weir's rows of line N, unless Weir has rejected
 the table. The script fails if any rows differ, and writes the verdict for each table to RESULTS/verdicts.
@@ -17,6 +17,7 @@ from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
 
 import deltalake
 import duckdb
+import hudi
 import pyarrow as pa
 
 connector, results = sys.argv[1], pathlib.Path(sys.argv[2])
@@ -45,6 +46,15 @@ def by_duckdb(path: str) -> pa.Table:
 
 def by_deltalake(path: str) -> pa.Table:
     return pa.table(deltalake.QueryBuilder().register("t", deltalake.DeltaTable(path)).execute("SELECT * FROM t").read_all())
+
+
+def by_hudi(path: str) -> pa.Table:
+    table = hudi.HudiTableBuilder.from_base_uri(path).build()
+    batches = table.read(hudi.HudiReadOptions().with_hudi_option("hoodie.read.use.read_optimized.mode", "true"))
+    rows = pa.concat_tables([pa.table(b) for b in batches], promote_options="default") if batches else table.get_schema().empty_table()
+    if table.hudi_options().get("hoodie.populate.meta.fields") == "false":  # Weir leaves out these empty columns.
+        return rows.drop_columns([name for name in rows.column_names if name.startswith("_hoodie_")])
+    return rows
 
 
 def canonical(value: object, kind: pa.DataType) -> object:
@@ -101,7 +111,7 @@ def main() -> None:
     for i, path in enumerate((results / "list").read_text().splitlines()):
         ours = results / f"{i}.jsonl"
         try:
-            found = pool.submit(verdict, by_duckdb, path, ours).result()
+            found = pool.submit(verdict, by_hudi if connector == "hudi" else by_duckdb, path, ours).result()
         except BrokenProcessPool:
             found, pool = "unchecked" if ours.exists() else "unreadable", ProcessPoolExecutor(1)
         if connector == "delta" and found in ("different", "unchecked"):  # DuckDB reads some mapped partition columns as NULL.

@@ -44,6 +44,9 @@ type Driver struct {
 	// Topic is set by a connector whose messages have positions, timestamps and headers, which metadata columns require.
 	// It returns the name of a table's topic, or "" if the table has several.
 	Topic func(d *Definition) string
+	// Metadata has the keys of the metadata columns that Open supports: see [Definition.Metadata]. Such a table may have
+	// the option 'changelog-mode' = 'upsert', with which SQL also asks for the keys deleted, timestamp and partition.
+	Metadata []string
 	// Registry, if set, returns the schema registry of a table whose format names none.
 	Registry func(d *Definition) (Registry, error)
 	// Lookup, if set, finds a table that no statement has defined. It returns the options of the table, with a connector
@@ -145,6 +148,8 @@ type Definition struct {
 	Name string
 	// Schema holds the columns that are read and written, and the primary key.
 	Schema table.Schema
+	// Metadata maps the names of the metadata columns in Schema to their keys. It is set for [Driver.Open].
+	Metadata map[string]string
 	// Headers indicates that a column needs the headers of the messages.
 	Headers bool
 	// CheckNested makes a record bad if a value within a row, map or array does not have its declared type.

@@ -23,45 +23,56 @@ func Driver() connector.Driver {
 	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
-			return open(ctx, d, true, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
+			t, of, err := open(ctx, d, d.Schema)
+			if err != nil {
+				return nil, err
+			}
+			t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
+				s := of(shape.Table())
+				s.pushdown = pushdown
 				return shape.Rows(readTable[dbrow.Held]{s})
-			})
+			}
+			return t, nil
 		}}
 }
 
-// ChangeDriver exposes change data capture to SQL as connector = 'mysql-cdc'. Tables are read as by [Changes].
+// ChangeDriver exposes change data capture to SQL as connector = 'mysql-cdc'. Tables are read as by [Changes], and the tables
+// of a job that have the same value of the option 'shared-source' as by [AllChanges].
 func ChangeDriver() connector.Driver {
-	return connector.Driver{Name: "mysql-cdc", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-		opts, err := sourceOptions(d)
-		if err != nil {
-			return nil, err
-		}
-		key, err := reusedKey(ctx, d, opts)
-		if err != nil {
-			return nil, err
-		}
-		return open(ctx, d, false, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
-			s.reusedKey = key
-			return shape.Changes(follow[dbrow.Held](s.with(opts)))
-		})
-	}}
+	return connector.Driver{Name: "mysql-cdc", Metadata: dbrow.MetadataKeys, Open: openChanges}
 }
 
-// reusedKey returns the primary key of a CDC table whose options skip the removal of rows; see [dbrow.ReusedKey].
-func reusedKey(ctx context.Context, d *connector.Definition, opts []SourceOption) ([]string, error) {
-	url, name, err := named(d)
+func openChanges(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	opts, settings, err := sourceOptions(d)
 	if err != nil {
 		return nil, err
 	}
-	s := newSource(url, false)
-	s.add(name, dbrow.Table{})
-	switch s = s.with(opts); {
-	case s.err != nil, !s.skipTruncate && !s.skipCascades: // The source reports its error when it is validated.
-		return nil, nil
-	case len(d.Schema.Key) > 0:
-		return d.Schema.Key, nil
+	d.Option("shared-source") // SQL groups the tables by it.
+	c, stored, err := dbrow.NewCapture(d)
+	if err != nil {
+		return nil, err
 	}
-	return s.primaryKey(ctx)
+	t, of, err := open(ctx, d, stored)
+	if err != nil {
+		return nil, err
+	}
+	url, _, _ := named(d) // It has succeeded in open.
+	t.Capture, c.Settings, settings["url"] = c, settings, url
+	c.Follow = func(tables []dbrow.Captured) operator.Source[flow.Change[dbrow.Held]] {
+		s := newSource(url, false)
+		for _, t := range tables {
+			s.add(t.Name, t.Table)
+			s.reusedKey = append(s.reusedKey, t.ReusedKey...)
+		}
+		return follow[dbrow.Held](s.with(opts))
+	}
+	// The source reports its error when it is validated.
+	if own := of(dbrow.Table{}).with(opts); own.err == nil && (own.skipTruncate || own.skipCascades) {
+		if c.ReusedKey = stored.Key; len(c.ReusedKey) == 0 {
+			c.ReusedKey, err = own.primaryKey(ctx)
+		}
+	}
+	return t, err
 }
 
 func named(d *connector.Definition) (url, name string, err error) {
@@ -69,33 +80,28 @@ func named(d *connector.Definition) (url, name string, err error) {
 	return url, cmp.Or(d.Option("table", "table-name"), d.Name), err
 }
 
-func open(ctx context.Context, d *connector.Definition, bounded bool, read func(*source, *dbrow.Shape) operator.Source[table.Chunk]) (connector.Table, error) {
+// open returns a table with the given columns, or else with those of the database table. of creates a bounded source of it.
+func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
 	url, name, err := named(d)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	of := func(t dbrow.Table) *source {
-		s := newSource(url, bounded)
+	of = func(t dbrow.Table) *source {
+		s := newSource(url, true)
 		s.add(name, t)
 		return s
 	}
-	t := &dbrow.Provider{Name: name, Of: d.Schema, Tag: "mysql", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
-	t.PrimaryKey = of(dbrow.Table{}).primaryKey
+	t := &dbrow.Provider{Name: name, Of: stored, Tag: "mysql", Estimate: of(dbrow.Table{}).estimate, PrimaryKey: of(dbrow.Table{}).primaryKey}
 	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	t.Connect = func(ctx context.Context, shape *dbrow.Shape, log *slog.Logger) (dbrow.Session, error) {
 		return of(shape.Table()).lookupSession(ctx, log)
 	}
-	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
-		s := of(shape.Table())
-		s.pushdown = pushdown
-		return read(s, shape)
-	}
 	if len(t.Of.Columns) == 0 {
 		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx)
 	}
-	return t, err
+	return t, of, err
 }
 
 // askWait is how long a server may take to tell the columns of a table.

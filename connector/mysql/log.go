@@ -36,6 +36,8 @@ type decoder struct {
 	end    uint64 // of the event in hand, in its file
 	sum    int    // bytes of the checksum that events have
 	packed packed // the compressed transaction in hand
+	// position caches the result of transaction.
+	position string
 
 	logger *slog.Logger
 	schema schema
@@ -206,15 +208,29 @@ const flagPreparedXA = 64
 
 // begin notes the id of the transaction that comes. MySQL says when it was committed to the microsecond.
 func (d *decoder) begin(id replication.Event, at flow.Time, exact time.Time) {
-	d.next, d.time, d.open, d.xa.current = id, at, false, nil
+	d.next, d.time, d.open, d.xa.current, d.position = id, at, false, nil, ""
 	if !exact.IsZero() {
 		d.time = flow.TimeOf(exact)
 	}
 }
 
 func (d *decoder) commit() error {
-	d.open, d.skip = false, 0
+	d.open, d.skip, d.position = false, 0, ""
 	return d.through(d.end)
+}
+
+// transaction returns the GTID of the current transaction or, on a server without GTIDs, the position at which it begins.
+func (d *decoder) transaction() string {
+	if d.position != "" {
+		return d.position
+	}
+	d.position = d.place.String()
+	if e, ok := d.next.(gomysql.BinlogGTIDEvent); ok && d.File == "" {
+		if id, err := e.GTIDNext(); err == nil {
+			d.position = id.String()
+		}
+	}
+	return d.position
 }
 
 func (d *decoder) gap(why string) error {
@@ -407,6 +423,9 @@ func (d *decoder) row(r *relation, b []byte, record rowPointer) (rest []byte, ba
 	var row rowPointer
 	if record != nil {
 		row = r.In(record)
+		if r.WantsPosition {
+			r.SetPosition(record, d.transaction())
+		}
 	}
 	nulls, b := b[:(len(r.columns)+7)/8], b[(len(r.columns)+7)/8:]
 	for i := range r.columns {

@@ -182,6 +182,11 @@ func (s *source) resolve(ctx context.Context, c *session, log *slog.Logger) (*so
 			continue
 		}
 		t = found.tables[i]
+		if slices.ContainsFunc(found.tables[:i], func(other *sourceTable) bool {
+			return found.about.same(other.name.database, t.name.database) && found.about.same(other.name.table, t.name.table)
+		}) {
+			return s, userFailure("the source names table %v twice, but can read it only once: use the same name for both", t.name)
+		}
 		if t.definition, err = found.describe(ctx, c, t, t.name); err != nil {
 			return s, err
 		}

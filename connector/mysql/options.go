@@ -1,6 +1,10 @@
 package mysql
 
-import "github.com/weirflow/weir/connector"
+import (
+	"cmp"
+
+	"github.com/weirflow/weir/connector"
+)
 
 // SourceOption is an option of a source.
 type SourceOption interface{ source(*source) }
@@ -43,16 +47,18 @@ func (t *sourceTable) option(o skipOption) string {
 	return o.goName
 }
 
-// sourceOptions returns the options that the definition of a CDC table sets.
-func sourceOptions(d *connector.Definition) (opts []SourceOption, err error) {
+// sourceOptions returns the options that the definition of a CDC table sets, and their values for [dbrow.Capture].
+func sourceOptions(d *connector.Definition) (opts []SourceOption, settings map[string]string, _ error) {
+	settings = map[string]string{}
 	for _, o := range []skipOption{skipTruncateOption, skipAlterOption, skipCascadesOption} {
-		switch value := d.Option(o.sqlName); value {
+		value := cmp.Or(d.Option(o.sqlName), "false")
+		switch settings[o.sqlName] = value; value {
 		case "true":
 			opts = append(opts, o.option())
-		case "", "false":
+		case "false":
 		default:
-			return nil, &connector.OptionError{Option: o.sqlName, Reason: "is " + textOf(value) + ", but must be 'true' or 'false'"}
+			return nil, nil, &connector.OptionError{Option: o.sqlName, Reason: "is " + textOf(value) + ", but must be 'true' or 'false'"}
 		}
 	}
-	return opts, nil
+	return opts, settings, nil
 }

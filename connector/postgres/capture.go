@@ -100,10 +100,10 @@ func (s *source) describeTables(ctx context.Context, conn *pgx.Conn) ([]*tableSt
 	tables, err := decodeStates(text)
 	for i, t := range tables {
 		if err == nil && (t.Kind == "r" || t.Kind == "p") {
-			err = cmp.Or(t.checkStorage(), t.checkIdentity(s.tables[i].whole))
+			err = cmp.Or(t.checkStorage(), t.checkIdentity(s.tables[i].whole), t.checkUpsertKey(s.tables[i].upsertKey))
 		}
 	}
-	return tables, seen, err
+	return tables, seen, cmp.Or(err, s.checkDistinct(tables))
 }
 
 // exportSnapshot creates the temporary slot, and returns the name of the snapshot at which it starts.

@@ -117,7 +117,11 @@ func (t *tableState) checkIdentity(whole bool) error {
 	default:
 		cause = "has no replica identity, so the WAL does not identify updated or deleted rows"
 	}
-	return userFailure("table %s %s: run %s", t.Name, cause, setFullIdentity(names))
+	remedy := setFullIdentity(names)
+	if whole && t.Key.Constraint != 0 && len(t.insufficientIdentities(false)) == 0 {
+		remedy += "; or declare its primary key, and add the table option 'changelog-mode' = 'upsert'"
+	}
+	return userFailure("table %s %s: run %s", t.Name, cause, remedy)
 }
 
 // setFullIdentity returns the statements that set REPLICA IDENTITY FULL on tables.

@@ -21,58 +21,17 @@ func Driver() connector.Driver {
 	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
-			return open(ctx, d, true, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
-				return shape.Rows(readTable[dbrow.Held]{s})
-			})
-		}}
-}
-
-// ChangeDriver exposes change data capture to SQL as connector = 'postgres-cdc'. Tables are read as by [Changes] and
-// require REPLICA IDENTITY FULL. The option slot is mandatory, because the server continues to retain WAL for the
-// replication slot after a job with checkpoints has stopped. The options 'skip-truncate' and 'skip-alter' correspond to
-// [SkipTruncate] and [SkipAlter].
-func ChangeDriver() connector.Driver {
-	return connector.Driver{Name: "postgres-cdc", Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-		slot, err := d.Need("slot", "slot.name")
-		if err != nil {
-			return nil, err
-		}
-		opts := []SourceOption{Slot(slot), Publication(d.Option("publication"))}
-		for name, option := range map[string]SourceOption{"skip-truncate": SkipTruncate(), "skip-alter": SkipAlter()} {
-			switch value := d.Option(name); strings.ToLower(value) {
-			case "true":
-				opts = append(opts, option)
-			case "", "false":
-			default:
-				return nil, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", value)}
+			t, of, err := open(ctx, d, d.Schema)
+			if err != nil {
+				return nil, err
 			}
-		}
-		key, err := reusedKey(ctx, d, opts)
-		if err != nil {
-			return nil, err
-		}
-		return open(ctx, d, false, func(s *source, shape *dbrow.Shape) operator.Source[table.Chunk] {
-			s.tables[0].whole, s.reusedKey = true, key
-			return shape.Changes(follow[dbrow.Held](s.with(opts)))
-		})
-	}}
-}
-
-// reusedKey returns the primary key of a CDC table whose options skip the removal of rows; see [dbrow.ReusedKey].
-func reusedKey(ctx context.Context, d *connector.Definition, opts []SourceOption) ([]string, error) {
-	url, name, err := named(d)
-	if err != nil {
-		return nil, err
-	}
-	s := newSource(url, false)
-	s.add(name, dbrow.Table{})
-	switch s = s.with(opts); {
-	case s.err != nil, !s.skipTruncate: // The source reports its error when it is validated.
-		return nil, nil
-	case len(d.Schema.Key) > 0:
-		return d.Schema.Key, nil
-	}
-	return s.primaryKey(ctx)
+			t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
+				s := of(shape.Table())
+				s.pushdown = pushdown
+				return shape.Rows(readTable[dbrow.Held]{s})
+			}
+			return t, nil
+		}}
 }
 
 func named(d *connector.Definition) (url, name string, err error) {
@@ -83,38 +42,33 @@ func named(d *connector.Definition) (url, name string, err error) {
 	return url, name, err
 }
 
-func open(ctx context.Context, d *connector.Definition, bounded bool, read func(*source, *dbrow.Shape) operator.Source[table.Chunk]) (connector.Table, error) {
+// open returns a table with the given columns, or else with those of the database table. of creates a bounded source of it.
+func open(ctx context.Context, d *connector.Definition, stored table.Schema) (_ *dbrow.Provider, of func(dbrow.Table) *source, _ error) {
 	url, name, err := named(d)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	trim, err := trimsPadding(d)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	of := func(t dbrow.Table) *source {
-		s := newSource(url, bounded)
+	of = func(t dbrow.Table) *source {
+		s := newSource(url, true)
 		s.add(name, t)
 		s.tables[0].trim = trim
 		return s
 	}
-	t := &dbrow.Provider{Name: name, Of: d.Schema, Tag: "pg", Changes: !bounded, Estimate: of(dbrow.Table{}).estimate}
-	t.PrimaryKey = of(dbrow.Table{}).primaryKey
+	t := &dbrow.Provider{Name: name, Of: stored, Tag: "pg", Estimate: of(dbrow.Table{}).estimate, PrimaryKey: of(dbrow.Table{}).primaryKey}
 	if t.BadValues, err = dbrow.BadValuesOf(d); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	t.Connect = func(ctx context.Context, shape *dbrow.Shape, _ *slog.Logger) (dbrow.Session, error) {
 		return of(shape.Table()).lookupSession(ctx)
 	}
-	t.Read = func(shape *dbrow.Shape, pushdown *dbrow.Pushdown) operator.Source[table.Chunk] {
-		s := of(shape.Table())
-		s.pushdown = pushdown
-		return read(s, shape)
-	}
 	if len(t.Of.Columns) == 0 {
 		t.Of.Columns, err = of(dbrow.Table{}).columns(ctx)
 	}
-	return t, err
+	return t, of, err
 }
 
 // columns asks for those of the source's table.

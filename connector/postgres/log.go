@@ -70,6 +70,7 @@ type decoder struct {
 	given    int   // changes of the page, with those that were refused
 	open     bool  // in a transaction
 	time     flow.Time
+	position string // the commit LSN of the transaction, once a row has needed it
 	of       map[uint32]*relation
 	old, new []value
 	held     heldRows
@@ -127,7 +128,7 @@ func (d *decoder) message(b []byte, to dbrow.To) (err error) {
 	}()
 	switch b[0] {
 	case 'B':
-		d.open, d.skip = true, d.at.Read
+		d.open, d.skip, d.position = true, d.at.Read, ""
 		d.beginHolding()
 		d.guard.commit = pglogrepl.LSN(binary.BigEndian.Uint64(b[1:]))
 		d.time = flow.Time(int64(binary.BigEndian.Uint64(b[9:])) + y2k)
@@ -244,6 +245,10 @@ func (d *decoder) change(r *relation, what byte, b []byte, to dbrow.To) (err err
 			return err
 		}
 	}
+	// A query for an omitted value must see the transaction.
+	if !d.guard.checked && r.upsertKey != nil && slices.ContainsFunc(d.new, func(v value) bool { return v.kind == 'u' }) {
+		return errUnchecked
+	}
 	if len(r.nullSoFar) > 0 || len(r.narrow) > 0 {
 		if err := d.guard.inspect(r, what, d.old, d.new); err != nil {
 			return err
@@ -319,6 +324,12 @@ func (d *decoder) emit(r *relation, row, old []value, kind flow.ChangeKind, to d
 func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
 	record := to.Next()
 	p := r.In(record)
+	if r.WantsPosition {
+		if d.position == "" {
+			d.position = d.guard.commit.String()
+		}
+		r.SetPosition(record, d.position)
+	}
 	for i, v := range row {
 		if i >= len(r.reads) || r.reads[i] == nil {
 			continue
@@ -332,7 +343,9 @@ func (d *decoder) fill(r *relation, to dbrow.To, row, old []value) error {
 		case 'n', 'b', 't':
 			err = read.put(record, p, v.data, v.kind == 't' || read.binary == nil, &d.texts)
 		case 'u':
-			if read.sent == 0 {
+			if r.upsertKey != nil {
+				r.Unchanged(record, read.Field)
+			} else if read.sent == 0 {
 				err = fmt.Errorf("column %q: %w", r.names[i], errUnsent)
 			}
 		}

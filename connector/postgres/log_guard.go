@@ -35,7 +35,7 @@ type narrowIdentity struct {
 }
 
 // errUnchecked makes the reader reconnect, and thereby check the catalogs again.
-var errUnchecked = errors.New("a transaction has altered a table, but is not visible to other sessions yet; " +
+var errUnchecked = errors.New("a transaction has altered a table or omitted a large value, but is not visible to other sessions yet; " +
 	"it may be waiting for a synchronous standby")
 
 // logged returns the column to which a name in a Relation message refers, or nil.

@@ -120,7 +120,7 @@ func (t *sourceTable) fit(c *catalogue, followed bool) (*sourceTable, error) {
 		case !followed:
 		case col.Made:
 			return nil, t.generated(col)
-		case col.Apart && c.Identity != "f" && r.sent == 0:
+		case col.Apart && c.Identity != "f" && r.sent == 0 && t.upsertKey == nil:
 			return nil, userFailure("an update of table %s that does not change column %q may omit its value (TOAST): run ALTER TABLE %[1]s REPLICA IDENTITY FULL, "+
 				"make the field a postgres.Maybe, or exclude it with `pg:\"-\"`", quoted(t.name), f.Column)
 		}

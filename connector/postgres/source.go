@@ -85,6 +85,8 @@ type sourceTable struct {
 	dbrow.Table
 	// whole indicates that the whole old row is needed, to retract it.
 	whole bool
+	// upsertKey is the declared primary key of a SQL table that needs only that of the old row.
+	upsertKey []string
 	// trim indicates that char(n) values are read without their trailing spaces.
 	trim bool
 	// deferrableKey has the columns of the primary key if that is deferrable; see [heldRows].

@@ -16,7 +16,7 @@ var layers = [][]string{
 		"internal/base/unscaled", "internal/base/properties"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
 		"internal/extsort"},
-	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/avrorow", "internal/protorow"},
+	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/sharedsource", "internal/avrorow", "internal/protorow"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web", "internal/schemaregistry"},
 	{"internal/node", "internal/sqlprint", "internal/streamexport", "internal/mirror"},
 	{"agent"},

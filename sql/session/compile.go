@@ -21,10 +21,13 @@ func (n *Session) compile(ctx context.Context, statements []compile.Statement, o
 	defer func(outer *compile.Options) { n.compiling = outer }(n.compiling)
 	n.compiling = &o
 	p, err := compile.Compile(ctx, n, statements, o)
-	if err != nil || n.testing.compiled == nil {
-		return p, err
+	if err == nil && n.testing.compiled != nil {
+		p, err = n.testing.compiled(ctx, n, p)
 	}
-	return n.testing.compiled(ctx, n, p)
+	if err == nil {
+		n.identify(p)
+	}
+	return p, err
 }
 
 // compileQuery returns the plan of a SELECT.

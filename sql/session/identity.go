@@ -29,7 +29,8 @@ var locatingOptions = map[string]string{
 
 // selectingOptions is like locatingOptions, for the options that decide which rows of that table are read.
 var selectingOptions = map[string]string{
-	"slot": "slot", "slot.name": "slot", "number-of-rows": "number-of-rows", "branch": "branch",
+	"slot": "slot", "slot.name": "slot", "shared-source": "shared-source", "changelog-mode": "changelog-mode",
+	"number-of-rows": "number-of-rows", "branch": "branch",
 	"history": "history", "history.until": "history.until", "history.overlap": "history.overlap",
 }
 
@@ -100,6 +101,9 @@ func locate(t *parse.CreateTable, value func(parse.Option) string) location {
 		}
 	}
 	slices.Sort(l.servers)
+	if l.selection["changelog-mode"] == "all" { // the default
+		delete(l.selection, "changelog-mode")
+	}
 	if l.connector == "file" {
 		l.selection["format"] = given["format"]
 		if given["source.monitor-interval"] != "" { // A directory's positions differ from those of a growing file.

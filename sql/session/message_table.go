@@ -34,8 +34,11 @@ func formatName(t *parse.CreateTable) string {
 	return cmp.Or(options["value.format"], options["format"])
 }
 
-// hasUpserts reports whether a table's messages change its rows by primary key.
+// hasUpserts reports whether a table's messages, or the changes that its connector reads, apply by primary key.
 func hasUpserts(t *parse.CreateTable, driver *connector.Driver) bool {
+	if driver.Metadata != nil {
+		return t.Key != nil && optionMap(t.Options)["changelog-mode"] == "upsert"
+	}
 	return driver.Open == nil && t.Key != nil && (driver.Upsert || format.IsChangelog(formatName(t)))
 }
 

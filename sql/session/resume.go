@@ -66,11 +66,7 @@ func (q jobSQL) plan(o compile.Options) (*physical.Plan, error) {
 	} else if o.RowsAsText {
 		defer q.session.useViews(catalog.ViewOptions{RowsAsText: true})()
 	}
-	p, err := q.compile(o)
-	if err == nil {
-		q.session.identify(p)
-	}
-	return p, err
+	return q.compile(o)
 }
 
 // unchanged returns the stored plan, ready to run, if the SQL and its tables are those from which it was compiled. The

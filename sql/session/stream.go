@@ -215,6 +215,12 @@ func openTable(ctx context.Context, t *parse.CreateTable, driver *connector.Driv
 	switch {
 	case driver.Open != nil:
 		ignoreFormats(d)
+		d.Metadata = map[string]string{}
+		for _, c := range t.Columns {
+			if c.From != "" {
+				d.Metadata[c.Name] = c.From
+			}
+		}
 		return driver.Open(ctx, d)
 	case driver.Read == nil:
 		return nil, &connector.OptionError{Option: "connector", Reason: fmt.Sprintf("is %s, which can only be written", driver.Name)}

@@ -122,13 +122,12 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 	as := n.views
 	as.Inferred = false // Version 1 had no OPTIONS hint, which is the only caller while other views are in use.
 	driver, err := n.driver(t)
-	metadata := slices.IndexFunc(t.Columns, func(c parse.ColumnDefinition) bool { return c.From != "" })
+	if err == nil {
+		err = checkMetadata(t, driver)
+	}
 	switch {
 	case err != nil:
 		return nil, err
-	case metadata >= 0 && (driver == nil || driver.Topic == nil):
-		return nil, parse.Errorf(t.Columns[metadata].Place, t.Columns[metadata].Name, "is a metadata column, which only topics and streams have").
-			Instead("remove it")
 	case driver == nil:
 		view, err := catalog.FileView(t, as)
 		d, _, invalid := fileDefinition(optionMap(t.Options)["path"], t.Options, nil)
@@ -137,6 +136,20 @@ func (n *Session) tableView(t *parse.CreateTable) (*parse.CreateView, error) {
 		return nil, withoutColumns(t)
 	}
 	return catalog.ConnectorView(scanned(t, driver), as)
+}
+
+// checkMetadata rejects the metadata columns that a connector lacks. The format of a topic checks its own.
+func checkMetadata(t *parse.CreateTable, driver *connector.Driver) error {
+	for _, c := range t.Columns {
+		switch {
+		case c.From == "", driver != nil && (driver.Topic != nil || slices.Contains(driver.Metadata, c.From)):
+		case driver == nil || driver.Metadata == nil:
+			return parse.Errorf(c.Place, c.Name, "is a metadata column, which only topics, streams and CDC tables have").Instead("remove it")
+		default:
+			return parse.Errorf(c.Place, c.Name, "has the unknown metadata key %q", c.From).Instead("use one of %s", strings.Join(driver.Metadata, ", "))
+		}
+	}
+	return nil
 }
 
 // useViews makes the tables have the views of an earlier release until restore is called. The ids and the state of that

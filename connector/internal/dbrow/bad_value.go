@@ -166,7 +166,7 @@ func (s *Shape) remedy(column int) string {
 	} else if s.provider.BadValues == NullBadValues {
 		text = "The column is NOT NULL or part of the primary key, so the value cannot be read as NULL. " +
 			"To leave such rows out, set '" + badValuesOption + "' = 'skip'"
-		if s.provider.Changes {
+		if s.provider.Capture != nil {
 			text += " and start the job with --fresh"
 		}
 	}
@@ -177,7 +177,7 @@ func (s *Shape) remedy(column int) string {
 	if kind := s.Columns[column].Type.Kind; kind == table.Int16 || kind == table.Int32 {
 		text += " or as a wider integer type"
 	}
-	if s.provider.Changes {
+	if s.provider.Capture != nil {
 		text += ", after which a job with state needs --fresh"
 	}
 	return text

@@ -34,9 +34,9 @@ func TestBadValues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		shape := (&Provider{Name: "t", Of: schema, Changes: true, BadValues: policy}).shape([]string{c.column})
+		shape := (&Provider{Name: "t", Of: schema, Capture: &Capture{}, BadValues: policy}).shape([]string{c.column})
 		task := &operator.ReaderContext{Context: t.Context(), Metrics: &obs.Operator{}, Log: slog.New(slog.DiscardHandler)}
-		chunk, err := (&converter{shape, task, map[int]bool{}}).chunk(len(rows), []bool{false, false, true}, func(i int) Held {
+		chunk, skipped, err := (&converter{shape, task, map[int]bool{}}).fill(len(rows), []bool{false, false, true}, func(i int) Held {
 			h := Held{row: reflect.New(shape.Row).UnsafePointer()}
 			for j, column := range shape.Columns {
 				if v, ok := rows[i][column.Name]; ok {
@@ -45,6 +45,10 @@ func TestBadValues(t *testing.T) {
 			}
 			return h
 		})
+		if chunk = without(chunk, skipped); err != nil {
+			chunk.Rows = 0
+		}
+		chunk.Columns = chunk.Columns[:shape.emitted]
 		var changes []string
 		for i := range chunk.Rows {
 			sign := map[bool]string{false: "+", true: "-"}[chunk.Back(i)]

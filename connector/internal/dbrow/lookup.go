@@ -59,7 +59,7 @@ func (l *lookup) readPage(ctx context.Context, emit func(*table.Chunk) error) (d
 	if done, err = l.session.Next(ctx, to); err != nil || to.err != nil {
 		return false, cmp.Or(err, to.err)
 	}
-	c, err := l.chunk(len(to.Page.Values), nil, func(i int) Held { return to.Page.Values[i] })
+	c, err := l.chunk(len(to.Page.Values), func(i int) Held { return to.Page.Values[i] })
 	if err != nil {
 		return false, err
 	}

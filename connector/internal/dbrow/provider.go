@@ -23,10 +23,10 @@ type Provider struct {
 	// PrimaryKey queries the columns of the table's primary key, by which a message about a bad value identifies the row
 	// if the definition declares no key. It may be nil.
 	PrimaryKey func(ctx context.Context) ([]string, error)
-	// Changes is true for change data capture. It supports no pushdown: an update that moves a row out of a filter must
+	// Capture is set for change data capture. It supports no pushdown: an update that moves a row out of a filter must
 	// still retract the old row.
-	Changes bool
-	// Read creates the source for the columns of a shape. The source may leave out rows that fail the pushdown.
+	Capture *Capture
+	// Read creates the bounded source for the columns of a shape. The source may leave out rows that fail the pushdown.
 	Read func(*Shape, *Pushdown) operator.Source[table.Chunk]
 	// Connect opens a connection for lookups of the columns of a shape.
 	Connect func(context.Context, *Shape, *slog.Logger) (Session, error)
@@ -40,11 +40,16 @@ type Provider struct {
 var _ connector.TableProvider = (*Provider)(nil)
 
 // Schema implements [connector.TableProvider].
-func (p *Provider) Schema() table.Schema { return p.Of }
+func (p *Provider) Schema() table.Schema {
+	if p.Capture != nil {
+		return p.Capture.schema(p.Of)
+	}
+	return p.Of
+}
 
 // Properties implements [connector.TableProvider].
 func (p *Provider) Properties() table.Properties {
-	return table.Properties{Unbounded: p.Changes, Retracting: p.Changes}
+	return table.Properties{Unbounded: p.Capture != nil, Retracting: p.Capture != nil && p.Capture.Mode == Retractions}
 }
 
 // estimateTimeout bounds the time for which an unreachable server delays planning.
@@ -53,7 +58,7 @@ const estimateTimeout = 2 * time.Second
 // Statistics implements [connector.TableProvider]. It asks the server once.
 func (p *Provider) Statistics(...string) table.Statistics {
 	p.estimated.Do(func() {
-		if p.Changes {
+		if p.Capture != nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), estimateTimeout)
@@ -68,7 +73,7 @@ func (p *Provider) Statistics(...string) table.Statistics {
 // Supports implements [connector.TableProvider]. Whether the server can evaluate a condition depends on the column's
 // type in the database, which is known only when the job runs. The source therefore evaluates the row filter too.
 func (p *Provider) Supports(predicate table.Predicate) table.Support {
-	if p.Changes || len(predicate.Conditions) == 0 {
+	if p.Capture != nil || len(predicate.Conditions) == 0 {
 		return table.Unsupported
 	}
 	return table.Exact
@@ -81,6 +86,9 @@ func (p *Provider) Scan(columns []string) operator.Source[table.Chunk] {
 
 // Source implements [connector.TableProvider].
 func (p *Provider) Source(r table.ScanRequest) operator.Source[table.Chunk] {
+	if p.Capture != nil {
+		return p.scan(r.Columns)
+	}
 	supported := table.ScanRequest{Columns: r.Columns}
 	for _, predicate := range r.Predicates {
 		if p.Supports(predicate) == table.Exact {
@@ -88,7 +96,7 @@ func (p *Provider) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 		}
 	}
 	// The server does not know which rows and values are bad, so its LIMIT could count rows that the source drops.
-	if len(supported.Predicates) == len(r.Predicates) && !p.Changes && p.BadValues == FailOnBadValues {
+	if len(supported.Predicates) == len(r.Predicates) && p.BadValues == FailOnBadValues {
 		supported.Limit = r.Limit
 	}
 	shape := p.shape(supported.ColumnsRead())
@@ -104,7 +112,7 @@ func (p *Provider) shape(emitted []string) *Shape {
 	}
 	for _, c := range p.Of.Columns {
 		// Which rows are skipped must not depend on the columns that a query uses.
-		if !slices.Contains(emitted, c.Name) && (p.BadValues == SkipBadValues || p.Changes && slices.Contains(p.Of.Key, c.Name)) {
+		if !slices.Contains(emitted, c.Name) && (p.BadValues == SkipBadValues || p.Capture != nil && slices.Contains(p.Of.Key, c.Name)) {
 			columns = append(columns, c)
 		}
 	}

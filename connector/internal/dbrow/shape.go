@@ -53,6 +53,10 @@ const secondsPerDay = 24 * 60 * 60
 type Held struct {
 	row unsafe.Pointer
 	bad *badValue // the values that their fields cannot hold
+	// These are for change data capture.
+	table     int32       // the index among the tables of the source
+	unchanged *columnList // the values that the log omits
+	position  string      // of the transaction, or ""
 }
 
 // fields are the pointers of a row.
@@ -76,13 +80,23 @@ type converter struct {
 	warned map[int]bool // the columns in which a bad value has been logged
 }
 
-// chunk converts n records. gone holds their retraction flags, and may be nil.
-func (s *converter) chunk(n int, gone []bool, record func(i int) Held) (table.Chunk, error) {
-	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(s.Columns)), Gone: gone}
+// chunk converts n rows.
+func (s *converter) chunk(n int, record func(i int) Held) (table.Chunk, error) {
+	c, skipped, err := s.fill(n, nil, record)
+	if err != nil {
+		return table.Chunk{}, err
+	}
+	c.Columns = c.Columns[:s.emitted]
+	return without(c, skipped), nil
+}
+
+// fill converts all columns of n records, and returns the rows that their bad values exclude. gone holds the retraction
+// flags, and may be nil.
+func (s *converter) fill(n int, gone []bool, record func(i int) Held) (c table.Chunk, skipped []int, _ error) {
+	c = table.Chunk{Rows: n, Columns: make([]table.Vector, len(s.Columns)), Gone: gone}
 	for j, of := range s.Columns {
 		c.Columns[j] = table.NewVector(of.Type.Kind.Store(), n)
 	}
-	var skipped []int
 	for i := range n {
 		h := record(i)
 		for j, p := range s.fields(h.row) {
@@ -97,14 +111,13 @@ func (s *converter) chunk(n int, gone []bool, record func(i int) Held) (table.Ch
 		}
 		skip, err := s.handle(&c, i, h.bad)
 		if err != nil {
-			return table.Chunk{}, err
+			return c, nil, err
 		}
 		if skip {
 			skipped = append(skipped, i)
 		}
 	}
-	c.Columns = c.Columns[:s.emitted]
-	return without(c, skipped), nil
+	return c, skipped, nil
 }
 
 // put stores a value in row i, and reports whether the type can hold it. Only a value that is a string can be invalid.
@@ -143,32 +156,7 @@ func (s *Shape) Rows(from operator.Source[Held]) operator.Source[table.Chunk] {
 	return connector.Convert(from, func(task *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
 		to := &converter{s, task, map[int]bool{}}
 		return func(read *records, into *operator.Records[table.Chunk]) error {
-			c, err := to.chunk(len(read.Values), nil, func(i int) Held { return read.Values[i] })
-			if c.Rows > 0 {
-				into.Values = append(into.Values, c)
-			}
-			return err
-		}
-	})
-}
-
-// Changes converts changes to chunks. The changes must include the whole old row, which is emitted as a retraction.
-func (s *Shape) Changes(from operator.Source[flow.Change[Held]]) operator.Source[table.Chunk] {
-	type records = operator.Records[flow.Change[Held]]
-	from = withPolicy{from, s.provider.BadValues}
-	return connector.Convert(from, func(task *operator.ReaderContext) func(*records, *operator.Records[table.Chunk]) error {
-		to := &converter{s, task, map[int]bool{}}
-		return func(read *records, into *operator.Records[table.Chunk]) error {
-			var gone []bool
-			for i := range read.Values {
-				if !read.Values[i].Kind.There() {
-					if gone == nil {
-						gone = make([]bool, len(read.Values))
-					}
-					gone[i] = true
-				}
-			}
-			c, err := to.chunk(len(read.Values), gone, func(i int) Held { return read.Values[i].Row })
+			c, err := to.chunk(len(read.Values), func(i int) Held { return read.Values[i] })
 			if c.Rows > 0 {
 				into.Values = append(into.Values, c)
 			}

@@ -19,7 +19,11 @@ type Table struct {
 	// Declared holds the column of each field if SQL reads the table. It is nil if the rows are a program's structs.
 	Declared []table.Column
 
-	tag string // the key of the struct tags
+	// WantsPosition asks the source to call [Table.SetPosition] for each change.
+	WantsPosition bool
+
+	tag   string // the key of the struct tags
+	index int32  // among the tables of a source of SQL
 }
 
 // SQL reports whether SQL reads the table, in which case messages must offer remedies that exist in SQL.
@@ -78,7 +82,15 @@ func (t *Table) In(record unsafe.Pointer) unsafe.Pointer {
 	}
 	row := reflect.New(t.Row).UnsafePointer()
 	*(*unsafe.Pointer)(unsafe.Add(record, t.At)) = row
+	if t.SQL() {
+		(*Held)(record).table = t.index
+	}
 	return row
+}
+
+// SetPosition records the position of a change's transaction in the log, for a metadata column.
+func (t *Table) SetPosition(record unsafe.Pointer, position string) {
+	(*Held)(record).position = position
 }
 
 // Place is the location of a column's value within a row.

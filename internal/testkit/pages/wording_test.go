@@ -14,6 +14,7 @@ import (
 var searches = map[string][]string{
 	"guide/alerting.md":          {"alert"},
 	"guide/browser.md":           {"web UI", "flame graph"},
+	"guide/cdc-sql.md":           {"replica identity", "metadata column"},
 	"guide/changes.md":           {"change data capture", "changelog", "retraction", "upsert", "append-only"},
 	"guide/checkpoints.md":       {"checkpoint interval", "in-flight", "unaligned checkpoint"},
 	"guide/cluster-security.md":  {"mTLS", "permission"},

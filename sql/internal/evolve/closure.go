@@ -44,6 +44,7 @@ func (m *matcher) closure(vertices []*vertex) {
 				set(&v.restart)
 			}
 		}
+		changed = restartSharedSources(vertices) || changed
 		for _, v := range slices.Backward(vertices) {
 			if !v.restart {
 				continue

@@ -77,6 +77,8 @@ func (r *reporter) source(v *vertex) {
 		r.add(Lossy, "%s lacks the records that the program has already read", name(v.op))
 	case v.stored == nil && v.op.Kind == physical.TableScan:
 		r.add(Harmless, "%s is a new source, and is read from its start", name(v.op))
+	case v.restartsWithOthers:
+		r.add(Lossy, "%s is read again from its start, because another table with its %s is new or is read again", name(v.op), v.op.SharedOption())
 	case v.op.Unbounded:
 		r.add(Lossy, "%s is read again from its start, because it has updates", name(v.op))
 	case v.op.Kind == physical.TableScan:

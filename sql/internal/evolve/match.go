@@ -21,6 +21,8 @@ type vertex struct {
 
 	restart bool // it starts with empty state; a sink needs all of its input again
 	replay  bool // it keeps its state, and re-emits its result
+	// restartsWithOthers indicates a scan that restarts only because of the source that it shares.
+	restartsWithOthers bool
 }
 
 // edge is a branch of a vertex's input.

@@ -28,6 +28,7 @@ func (m *matcher) rewrite(vertices []*vertex, o Options, result *Result) {
 	for _, v := range vertices {
 		r.built[v] = r.vertex(v)
 	}
+	r.keepSharedSources(vertices)
 	for _, o := range m.stored.Operators {
 		if stateful(o) && !r.ids[o.StateID] {
 			result.Dropped = append(result.Dropped, o.StateID)

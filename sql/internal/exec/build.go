@@ -40,7 +40,8 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
 	b.upsertSinks, b.reusedKeys = map[*physical.Operator]*upsertSink{}, map[*physical.Operator][]string{}
 	b.Identified, b.Added = env.Identified, env.Added
-	return b.Each(func() ([]graph.Edge, error) {
+	b.shared, b.sharedScans = p.SharedSources(), map[*physical.Operator]*sharedScan{}
+	err := b.Each(func() ([]graph.Edge, error) {
 		out, err := b.operator()
 		if err == nil && env.Added != nil && len(b.Op.Inputs) == 0 { // The metrics of a source count chunks.
 			counter, _ := opgraph.Chained(b.Builder, "count", "Count", out, newUnion) // It cannot fail.
@@ -48,6 +49,10 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 		}
 		return out, err
 	})
+	for i := 0; i < len(b.gates) && err == nil; i++ {
+		err = b.gates[i]()
+	}
+	return err
 }
 
 // build holds the state of one call of Build.
@@ -58,6 +63,10 @@ type build struct {
 	stages      join.Stages
 	upsertSinks map[*physical.Operator]*upsertSink // by materializer
 	reusedKeys  map[*physical.Operator][]string    // by table scan
+	shared      map[string][]*physical.Operator    // see [physical.Plan.SharedSources]
+	sharedScans map[*physical.Operator]*sharedScan
+	// gates make the sources await their stages. A shared source may await one that is built after it.
+	gates []func() error
 }
 
 // operator adds the graph operators for b.Op, and returns the edges that carry its rows.
@@ -66,7 +75,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.Scan:
 		return b.scan(n)
 	case *logical.Values:
-		return b.source(&valuesSource{n}, nil, operator.BadPolicy{})
+		return b.source(&valuesSource{n}, nil, operator.BadPolicy{}, b.Op.Await), nil
 	case *logical.Filter:
 		if len(b.Op.StagesRead()) > 0 {
 			return join.BuildStageReader(b.Builder, b.stages, "filter")

@@ -27,14 +27,14 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if f, ok := n.Table.(*Feed); ok {
 		return b.feed(f, n, t), nil
 	}
-	src, err := b.tableSource(n)
+	if err := b.share(); err != nil {
+		return nil, err
+	} else if member := b.sharedScans[b.Op]; member != nil {
+		return b.sharedScan(member)
+	}
+	src, err := b.validSource(n)
 	if err != nil {
 		return nil, err
-	}
-	if v, ok := src.(interface{ Validate() error }); ok {
-		if err := v.Validate(); err != nil {
-			return nil, &parse.Error{Place: n.Place, Word: n.Name, Reason: "cannot be read: " + err.Error()}
-		}
 	}
 	if src.Info().Unbounded && !b.Op.Unbounded {
 		return nil, parse.Errorf(n.Place, n.Name, "is unbounded, although its connector declared it as bounded")
@@ -44,11 +44,22 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 		bad = *configured.BadRecords()
 	}
 	bad.Policy.Remedy = cmp.Or(bad.Policy.Remedy, "correct or remove the record")
-	rows, err := b.source(src, t, bad.Policy)
-	if err == nil && bad.Table != "" {
+	rows := b.source(src, t, bad.Policy, b.Op.Await)
+	if bad.Table != "" {
 		err = b.deadLetters(n, b.Producer(rows[0]), &bad)
 	}
 	return rows, err
+}
+
+// validSource returns the source of a scan, if its options are valid.
+func (b *build) validSource(n *logical.Scan) (operator.Source[table.Chunk], error) {
+	src, err := b.tableSource(n)
+	if v, ok := src.(interface{ Validate() error }); ok {
+		if err := v.Validate(); err != nil {
+			return nil, &parse.Error{Place: n.Place, Word: n.Name, Reason: "cannot be read: " + err.Error()}
+		}
+	}
+	return src, err
 }
 
 // tableSource returns the source of a scan.
@@ -81,16 +92,15 @@ func (b *build) timing(n *logical.Scan) (*sourceEventTime, error) {
 	return &sourceEventTime{at: e.Expr, delay: time.Duration(e.Delay) * time.Microsecond, idle: n.Properties().IdleTimeout}, nil
 }
 
-func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad operator.BadPolicy) ([]graph.Edge, error) {
+// source adds the source operator of b.Op, which emits nothing before the stages in await are complete.
+func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad operator.BadPolicy, await []int) []graph.Edge {
 	info, whole := src.Info(), b.Unbounded && !b.Op.Unbounded
-	gate, err := b.stages.Gate(b.Op.Await, whole)
-	if err != nil {
-		return nil, err
-	}
-	if info.Snapshot && info.Transactional {
-		b.MarkCDC()
-		b.reusedKeys[b.Op] = reusedKeyOf(info.Attrs)
-	}
+	var gate func(operator.Operator) operator.Operator
+	b.gates = append(b.gates, func() (err error) {
+		gate, err = b.stages.Gate(await, whole)
+		return err
+	})
+	b.noteCDC(info)
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
@@ -99,7 +109,15 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill(),
 				Transactional: info.Transactional, Snapshot: info.Snapshot},
-		}}, opgraph.ChunkEdge), nil
+		}}, opgraph.ChunkEdge)
+}
+
+// noteCDC records whether the scan b.Op has a CDC source.
+func (b *build) noteCDC(info operator.SourceInfo) {
+	if info.Snapshot && info.Transactional {
+		b.MarkCDC()
+		b.reusedKeys[b.Op] = reusedKeyOf(info.Attrs)
+	}
 }
 
 // feed adds the operator that converts the records of a program's stream into chunks.

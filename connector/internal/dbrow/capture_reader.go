@@ -1,0 +1,165 @@
+package dbrow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/sharedsource"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+type (
+	changeRecords  = operator.Records[flow.Change[Held]]
+	convertChanges = func(*changeRecords, *operator.Records[table.Chunk]) error
+)
+
+// changeReader converts the changes that one subtask reads. It keeps their order within each table.
+type changeReader struct {
+	tables []*tableReader
+	tagged bool
+}
+
+type tableReader struct {
+	converter
+	layout   *changeLayout
+	key      []int // the columns of the primary key, in a table of upserts
+	reselect reselector
+	// rows has the indexes of the table's records in the current batch.
+	rows []int
+	read *changeRecords
+}
+
+func newChangeReader(task *operator.ReaderContext, layouts []*changeLayout, tagged bool) *changeReader {
+	r := &changeReader{tagged: tagged}
+	for _, l := range layouts {
+		t := &tableReader{converter: converter{l.Shape, task, map[int]bool{}}, layout: l}
+		for _, name := range l.provider.Of.Key {
+			t.key = append(t.key, (&table.Schema{Columns: l.Columns}).Find(name))
+		}
+		r.tables = append(r.tables, t)
+	}
+	return r
+}
+
+func (r *changeReader) convert(read *changeRecords, into *operator.Records[table.Chunk]) error {
+	for i := range read.Values {
+		t := r.tables[read.Values[i].Row.table]
+		t.rows = append(t.rows, i)
+	}
+	for _, t := range r.tables {
+		if len(t.rows) == 0 {
+			continue
+		}
+		t.read = read
+		c, err := t.changes()
+		if t.rows = t.rows[:0]; err != nil {
+			return err
+		}
+		for _, out := range t.layout.outputs {
+			own := c
+			own.Columns = make([]table.Vector, len(out.columns), len(out.columns)+1)
+			for i, at := range out.columns {
+				own.Columns[i] = c.Columns[at]
+			}
+			if r.tagged {
+				own = sharedsource.Tag(own, out.member)
+			}
+			if own.Rows > 0 {
+				into.Values = append(into.Values, own)
+			}
+		}
+	}
+	return nil
+}
+
+func (t *tableReader) change(row int) *flow.Change[Held] { return &t.read.Values[t.rows[row]] }
+
+// changes returns the table's changes in the current batch, with all columns of the layout.
+func (t *tableReader) changes() (table.Chunk, error) {
+	var gone []bool
+	for row := range t.rows {
+		if !t.change(row).Kind.There() {
+			if gone == nil {
+				gone = make([]bool, len(t.rows))
+			}
+			gone[row] = true
+		}
+	}
+	c, dropped, err := t.fill(len(t.rows), gone, func(row int) Held { return t.change(row).Row })
+	mode := t.provider.Capture.Mode
+	if err == nil && mode == Upserts {
+		dropped, err = t.upserts(&c, dropped)
+	}
+	if err != nil {
+		return c, err
+	}
+	for _, key := range t.layout.metadata {
+		c.Columns = append(c.Columns, t.metadata(key, &c))
+	}
+	if mode != Retractions {
+		c.Gone = nil
+	}
+	return without(c, dropped), nil
+}
+
+// upserts makes the retraction flags of a chunk mark the deletions by key, and returns the rows to leave out. A row that is
+// skipped for a bad value deletes its key.
+func (t *tableReader) upserts(c *table.Chunk, skipped []int) (dropped []int, _ error) {
+	if c.Gone == nil {
+		c.Gone = make([]bool, c.Rows)
+	}
+	for _, row := range skipped {
+		c.Gone[row] = true
+	}
+	for row := range c.Rows {
+		switch keyless := slices.ContainsFunc(t.key, func(k int) bool { return c.Columns[k].Null(row) }); {
+		case keyless && !slices.Contains(skipped, row):
+			return nil, &flow.Failure{Domain: flow.DomainUser, Message: fmt.Sprintf("table %s: a change has NULL or a bad value in the "+
+				"primary key %q; declare the key that the database table has, with types that hold its values, and start the job with --fresh",
+				t.provider.Name, t.provider.Of.Key)}
+		case keyless, t.change(row).Kind == flow.UpdatedFrom && row+1 < c.Rows && t.sameKey(c, row, row+1):
+			dropped = append(dropped, row)
+		}
+	}
+	return dropped, t.completeUnchanged(c)
+}
+
+func (t *tableReader) sameKey(c *table.Chunk, a, b int) bool {
+	return !slices.ContainsFunc(t.key, func(k int) bool {
+		v := &c.Columns[k]
+		switch typ := t.Columns[k].Type; {
+		case v.Null(b):
+			return true
+		case typ.Kind.Store() == table.InIntegers:
+			return v.Integers[a] != v.Integers[b]
+		case typ.Kind.Store() == table.InTexts:
+			return v.Texts[a] != v.Texts[b]
+		default:
+			return v.Text(typ, a) != v.Text(typ, b)
+		}
+	})
+}
+
+// rowKinds are the values of Flink CDC's row_kind.
+var rowKinds = [...]string{flow.Inserted: "+I", flow.UpdatedFrom: "-U", flow.UpdatedTo: "+U", flow.Deleted: "-D"}
+
+func (t *tableReader) metadata(key string, c *table.Chunk) table.Vector {
+	v := table.NewVector(metadataKinds[key].Store(), c.Rows)
+	for row := range c.Rows {
+		switch key {
+		case rowKindKey:
+			v.Texts[row] = rowKinds[t.change(row).Kind]
+		case timeKey, changeTimeKey:
+			v.Integers[row] = int64(t.read.Time(t.rows[row]))
+		case deletedKey:
+			v.Bools[row] = c.Back(row)
+		case positionKey:
+			if v.Texts[row] = t.change(row).Row.position; v.Texts[row] == "" {
+				v.SetNull(row, c.Rows)
+			}
+		}
+	}
+	return v
+}

@@ -1,0 +1,106 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// ChangeDriver exposes change data capture to SQL as connector = 'postgres-cdc'. Tables are read as by [Changes], and the
+// tables of a job that name the same slot as by [AllChanges]. They require REPLICA IDENTITY FULL, unless they have the
+// option 'changelog-mode' = 'upsert'. The option slot is mandatory, because the server continues to retain WAL for the
+// replication slot after a job with checkpoints has stopped. The options 'skip-truncate' and 'skip-alter' correspond to
+// [SkipTruncate] and [SkipAlter].
+func ChangeDriver() connector.Driver {
+	return connector.Driver{Name: "postgres-cdc", Metadata: dbrow.MetadataKeys, Open: openChanges}
+}
+
+// flagOptions are the table options that are 'true' or 'false'.
+var flagOptions = map[string]func() SourceOption{"skip-truncate": SkipTruncate, "skip-alter": SkipAlter}
+
+// sourceOptions returns the options of a CDC table, and their values for [dbrow.Capture].
+func sourceOptions(d *connector.Definition) (opts []SourceOption, settings map[string]string, _ error) {
+	slot, err := d.Need("slot", "slot.name")
+	if err != nil {
+		return nil, nil, err
+	}
+	settings = map[string]string{"publication": cmp.Or(d.Option("publication"), slot)}
+	opts = []SourceOption{Slot(slot), Publication(settings["publication"])}
+	for name, option := range flagOptions {
+		value := d.Option(name)
+		switch settings[name] = cmp.Or(strings.ToLower(value), "false"); settings[name] {
+		case "true":
+			opts = append(opts, option())
+		case "false":
+		default:
+			return nil, nil, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", value)}
+		}
+	}
+	return opts, settings, nil
+}
+
+func openChanges(ctx context.Context, d *connector.Definition) (connector.Table, error) {
+	opts, settings, err := sourceOptions(d)
+	if err != nil {
+		return nil, err
+	}
+	c, stored, err := dbrow.NewCapture(d)
+	if err == nil {
+		err = c.SetReselect(d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t, of, err := open(ctx, d, stored)
+	if err != nil {
+		return nil, err
+	}
+	own := of(dbrow.Table{}).with(opts)
+	url, trim := own.url, own.tables[0].trim
+	t.Capture, c.Settings, settings["url"], settings[paddingOption] = c, settings, url, strconv.FormatBool(trim)
+	c.Follow = func(tables []dbrow.Captured) operator.Source[flow.Change[dbrow.Held]] {
+		s := newSource(url, false)
+		for i, t := range tables {
+			s.add(t.Name, t.Table)
+			s.tables[i].whole, s.tables[i].upsertKey, s.tables[i].trim = t.Key == nil, t.Key, trim
+			s.reusedKey = append(s.reusedKey, t.ReusedKey...)
+		}
+		return follow[dbrow.Held](s.with(opts))
+	}
+	if own.err == nil && own.skipTruncate { // The source reports its error when it is validated.
+		if c.ReusedKey = stored.Key; len(c.ReusedKey) == 0 {
+			c.ReusedKey, err = own.primaryKey(ctx)
+		}
+	}
+	return t, err
+}
+
+// checkUpsertKey returns an error unless the WAL has the old values of a declared key, and they identify a row.
+func (t *tableState) checkUpsertKey(key []string) error {
+	if key == nil || t.Full || slices.Equal(slices.Sorted(slices.Values(key)), slices.Sorted(slices.Values(t.Identity))) {
+		return nil
+	}
+	return userFailure("table %s is declared with the primary key %q, but the WAL identifies its rows by %q: declare that key, or run %s",
+		t.Name, key, t.Identity, setFullIdentity([]string{t.Name}))
+}
+
+// checkDistinct returns an error if two names of a source refer to one table, because only one of them would get its changes.
+func (s *source) checkDistinct(tables []*tableState) error {
+	seen := map[uint32]int{}
+	for i, t := range tables {
+		if first, ok := seen[t.OID]; ok && t.OID != 0 {
+			return userFailure("%s and %s are the same table, which one replication slot can read only once: use the same name for both",
+				s.tables[first].configured, s.tables[i].configured)
+		}
+		seen[t.OID] = i
+	}
+	return nil
+}

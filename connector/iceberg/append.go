@@ -174,8 +174,10 @@ type appending struct {
 	after map[string]int64
 	// replaces indicates that the snapshot has none of the table's current files.
 	replaces bool
-	// removed has the paths of the files that the snapshot no longer has.
-	removed map[string]bool
+	// deletedKeys, unless nil, are deleted from the table's current files, by position deletes.
+	deletedKeys *deletedKeys
+	// converted has the ids of the snapshots that were offered without the equality delete files.
+	converted []int64
 }
 
 func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
@@ -209,14 +211,22 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &manifests{t: t, s: s, ctx: ctx}
+	c := newConversion(t)
+	if a.c.w.positionDeletes || a.deletedKeys != nil {
+		if files, err = c.convert(ctx, s, list, files, last, a.deletedKeys); err != nil {
+			t.discard(ctx, c.written)
+			return nil, fmt.Errorf("iceberg: writing position deletes for %s: %w", t.name, err)
+		}
+		a.converted = append(a.converted, s.ID)
+	}
+	m := &manifests{t: t, s: s, ctx: ctx, written: c.written}
 	fresh, err := m.of(files, last)
 	if err == nil {
 		list, err = m.merge(list)
 	}
 	removals := map[string]int64{}
-	for i := 0; i < len(list) && len(a.removed) > 0 && err == nil; i++ {
-		list[i], err = m.without(&list[i], func(e *entry, _ int) bool { return a.removed[e.File.Path] }, removals)
+	for i := 0; i < len(list) && len(c.removed) > 0 && err == nil; i++ {
+		list[i], err = m.without(&list[i], func(e *entry, _ int) bool { return c.removed[e.File.Path] }, removals)
 	}
 	if err == nil {
 		err = m.list(append(fresh, list...), s.Parent)
@@ -234,6 +244,15 @@ func (a *appending) make(ctx context.Context, t *lakeTable) (*change, error) {
 		a.c.warnOnce("snapshots are not expired, because the table has the property gc.enabled = false")
 	}
 	return &change{snapshot: s, set: a.c.markerOf(a.epoch), expired: t.expirable(a.c.w.expire, time.Now()), written: m.written}, nil
+}
+
+// discardConverted deletes the equality delete files of a commit whose snapshot s, which may be nil, has position deletes instead.
+func (a *appending) discardConverted(ctx context.Context, t *lakeTable, s *snapshot) {
+	for _, f := range a.files {
+		if f.e.File.Content == equals && s != nil && slices.Contains(a.converted, s.ID) {
+			t.discard(ctx, []string{plain(f.e.File.Path)})
+		}
+	}
 }
 
 // summary is what people and tools read of a snapshot ("Optional Snapshot Summary Fields" in the specification's Appendix F).

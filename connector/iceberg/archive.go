@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
 
@@ -220,35 +220,32 @@ func (a *Archive) finishFile(ctx context.Context) error {
 	if a.open == nil {
 		return nil
 	}
-	f, err := a.store(ctx, a.c.t, rows, a.open)
-	if a.open = nil; f != nil {
+	spec := a.c.t.unpartitionedSpec()
+	if spec == nil {
+		return user("the table %s no longer has an unpartitioned spec; %s", a.c.t.name, anotherLocation)
+	}
+	f := &newFile{spec: spec.ID}
+	stored, err := a.c.t.store(ctx, f, a.open, &a.orphans)
+	if a.open = nil; stored {
 		a.files = append(a.files, f)
 	}
 	return err
 }
 
-// store writes a file into the table's directory. It returns nil for a file without rows.
-func (a *Archive) store(ctx context.Context, t *lakeTable, content int32, from *mergedFile) (*newFile, error) {
-	data, records, err := from.finish()
-	if err != nil || records == 0 {
-		return nil, err
+// deletedKeys returns the keys whose rows a commit deletes from a keyed archive, or nil. An archive has position deletes, because
+// not all engines read equality deletes.
+func (a *Archive) deletedKeys(t *lakeTable, keys map[string]int) (*deletedKeys, error) {
+	column := t.schema().find(connector.KeyColumn)
+	if t.current() == nil || len(keys) == 0 || !a.keyed {
+		return nil, nil
+	} else if column == nil {
+		return nil, user("the table %s no longer has the column %s; %s", t.name, connector.KeyColumn, anotherLocation)
 	}
-	spec := t.unpartitionedSpec()
-	if spec == nil {
-		return nil, user("the table %s no longer has an unpartitioned spec; %s", t.name, anotherLocation)
+	d, stored := &deletedKeys{ids: []int32{column.ID}, newest: make(map[string]int64, len(keys))}, storage["binary"]
+	for key := range keys {
+		d.newest[string(parquet.AppendKey(nil, &stored, constantColumn(&stored, key), 0))] = t.LastSequence + 1
 	}
-	kind := "records"
-	if content == positions {
-		kind = "deletes"
-	}
-	path := fmt.Sprintf("%s/%s-%016x.parquet", t.dataDir(), kind, rand.Uint64())
-	a.orphans = append(a.orphans, path)
-	if err := t.Set(ctx, path, data); err != nil {
-		return nil, fmt.Errorf("iceberg: writing %s: %w", path, err)
-	}
-	f := &newFile{spec: spec.ID, e: entry{Status: added,
-		File: dataFile{Content: content, Path: t.uri(path), Format: "PARQUET", Records: records, Size: int64(len(data))}}}
-	return f, f.inspect(ctx, t)
+	return d, nil
 }
 
 // Commit adds the rows that were written, which are those of the messages before the offsets next. In a keyed table it
@@ -271,13 +268,12 @@ func (a *Archive) Commit(ctx context.Context, serial int64, next map[int32]int64
 		} else if t.UUID != a.uuid || !maps.Equal(offsets, a.offsets) {
 			return nil, fmt.Errorf("iceberg: %w: another process has exported to %s, or has rolled it back", ErrConflict, t.name)
 		}
-		add, before := &appending{c: a.c, files: slices.Clone(a.files), after: after}, len(a.orphans)
-		if err := a.deleteKeys(ctx, t, replaced, add); err != nil {
+		keys, err := a.deletedKeys(t, replaced)
+		if err != nil {
 			return nil, err
 		}
-		do, err := add.make(ctx, t)
+		do, err := (&appending{c: a.c, files: a.files, after: after, deletedKeys: keys}).make(ctx, t)
 		if err == nil {
-			do.written = append(do.written, a.orphans[before:]...)
 			do.set = map[string]string{serialProperty: strconv.FormatInt(serial, 10)}
 			offered, a.orphans = do.snapshot, nil
 		}

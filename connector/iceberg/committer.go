@@ -250,6 +250,7 @@ func (c *committer) commit(ctx context.Context, epoch flow.Epoch, all committabl
 	}
 	c.state.Name, c.state.Table = c.w.address(), c.t.UUID
 	c.state.advance(c.snapshotOf(c.t, epoch))
+	a.discardConverted(ctx, c.t, c.snapshotOf(c.t, epoch))
 	if published && len(files) > 0 {
 		c.unsaved = nil
 		c.merge(ctx)

@@ -23,7 +23,7 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
-		for _, writers := range []string{"partition-by", "expire-after", "merge-files", "stale-rows", "add-columns", "ignore-rollbacks"} {
+		for _, writers := range []string{"partition-by", "expire-after", "merge-files", "delete-files", "stale-rows", "add-columns", "ignore-rollbacks"} {
 			d.Option(writers)
 		}
 		m, err := lake.Choose(d, "snapshot")

@@ -38,6 +38,7 @@ type writing struct {
 	changes    bool
 
 	addColumns, ignoreRollbacks bool
+	positionDeletes             bool
 	staleRows                   resync.Policy
 
 	testing struct {
@@ -218,6 +219,8 @@ func (w *writing) learn() (err error) {
 		return errors.New("iceberg: After applies only to appended rows, because deletions do not record their source offsets")
 	case w.changes && len(w.keys) == 0:
 		return errors.New("iceberg: changes require a Key: the columns that uniquely identify a row")
+	case w.positionDeletes && !w.changes:
+		return errors.New("iceberg: PositionDeletes applies only to ChangeSink")
 	case w.merge < 0 || w.merge == 1:
 		return fmt.Errorf("iceberg: MergeFiles is %d; it must be at least 2", w.merge)
 	case w.expire < 0:

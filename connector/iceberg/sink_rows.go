@@ -54,6 +54,14 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 	if w.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), changes); err != nil {
 		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
 	}
+	switch text := d.Option("delete-files"); {
+	case text != "" && text != "equality" && text != "position":
+		return nil, &connector.OptionError{Option: "delete-files", Reason: fmt.Sprintf("is %q, but must be 'equality' or 'position'", text)}
+	case text != "" && !changes:
+		return nil, &connector.OptionError{Option: "delete-files", Reason: "applies only to a table with a primary key; remove it"}
+	default:
+		w.positionDeletes = text == "position"
+	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
 		if typeName(c.Type) == "" {

@@ -117,6 +117,13 @@ func TestLakesWritten(t *testing.T) {
 
 	counts := fmt.Sprintf(`CREATE TABLE t (day date PRIMARY KEY, n bigint) WITH (connector = 'iceberg', path = '%s/counts', 'partition-by' = 'month(day)'); `, dir)
 	gives(t, counts+"INSERT INTO t VALUES ('2026-01-01', 1), ('2026-02-01', 2); INSERT INTO t VALUES ('2026-02-01', 3); SELECT * FROM t ORDER BY 1", "2026-01-01|1", "2026-02-01|3")
+	positions := strings.Replace(counts, "/counts'", "/positions', 'delete-files' = 'position'", 1)
+	gives(t, positions+"INSERT INTO t SELECT DATE '2026-01-01' + n::int, n FROM generate_series(0, 39) s (n); "+
+		"INSERT INTO t VALUES ('2026-01-02', -1), ('2026-02-01', -2), ('2026-02-02', -3), ('2026-02-03', -4)")
+	python(t, "-c", "import glob, sys; from pyiceberg.table import StaticTable; "+
+		"t = StaticTable.from_metadata(max(glob.glob(sys.argv[1] + '/metadata/*.metadata.json'))); "+
+		"n = t.scan().to_arrow()['n'].to_pylist(); "+
+		"assert sorted(n) == sorted({*range(-4, 40)} - {1, 31, 32, 33}), n; assert len(t.inspect.delete_files()) == 1", dir+"/positions")
 	s := withServers()
 	s.Parallelism = 2 // Both read rows of the same key.
 	if _, err := ask(t, counts+"CREATE TABLE few (n int); "+strings.Repeat("INSERT INTO few VALUES (1); ", 8)+"INSERT INTO t SELECT DATE '2026-03-01', n FROM few", s); err != nil {

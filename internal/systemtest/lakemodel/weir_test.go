@@ -36,6 +36,9 @@ func (r *run) resetWriter() {
 	}
 	from := "changes"
 	if r.upsert {
+		if r.random.IntN(2) == 0 {
+			options += ", 'delete-files' = 'position'"
+		}
 		key = ", PRIMARY KEY (id) NOT ENFORCED"
 		from = "(SELECT *, row_number() OVER (PARTITION BY id ORDER BY serial DESC) AS n FROM changes) c WHERE n = 1 AND NOT deleted"
 	}

@@ -63,6 +63,8 @@ type Bucket struct {
 	fs     vfs.FS
 	cloud  bool   // one of the two, whose answers are known
 	in     string // names the bucket in messages, where it is known
+	// leased is the transport of a bucket with temporary credentials, and otherwise nil.
+	leased *leasedTransport
 }
 
 // New returns a storage in b. Closing the storage closes b. fs is the local file system.

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/api/googleapi"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/checkpoint/store/object"
 )
 
 // putIfAbsent is the operation of which alone ErrExists is an outcome.
@@ -34,6 +35,9 @@ func (b *Bucket) wrap(ctx context.Context, op, key string, err error) error {
 	m := b.meaning(op, err)
 	if m.text != "" {
 		err = told{m.text, err}
+	}
+	if b.leased != nil && rejectsCredentials(err) {
+		m.kind, m.advice = object.ErrCredentials, "check the privileges that the catalog grants on the table"
 	}
 	if m.advice != "" {
 		m.advice = "; " + m.advice

@@ -23,6 +23,9 @@ func init() {
 // openObjects opens a bucket for users' data, by the clients that gocloud.dev has made of a URL. What it has in front of
 // these knows neither versions nor uploads that another process completes.
 func openObjects(ctx context.Context, u *url.URL) (object.Bucket, error) {
+	if lease := object.Leased(ctx); lease != nil {
+		return openLeased(ctx, u, lease)
+	}
 	st, err := open(ctx, u)
 	if err != nil {
 		return nil, err
@@ -50,7 +53,12 @@ type objects struct{ *Bucket }
 const markName = "weir_upload"
 
 // Close ends the client.
-func (o objects) Close() error { return o.b.Close() }
+func (o objects) Close() error {
+	if o.leased != nil {
+		o.leased.inner.CloseIdleConnections()
+	}
+	return o.b.Close()
+}
 
 // fill reads all of p, and closes r.
 func (o objects) fill(ctx context.Context, name string, r io.ReadCloser, p []byte) error {

@@ -18,6 +18,7 @@
 //  3. Temporary errors are retried according to [store.RetryPolicy]. Errors that are returned wrap the errors of
 //     package store.
 //  4. No goroutine outlives the Close of the [File] or [Writer] that started it.
+//  5. A bucket that is opened with a [Lease] never uses the default credentials, and no other bucket gets the lease's.
 //
 // A Bucket is safe for concurrent use; a File and a Writer are not.
 package object
@@ -31,8 +32,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/weirflow/weir/checkpoint/store"
 )
 
 // Info describes an object in a listing.
@@ -190,9 +189,13 @@ func Open(ctx context.Context, location string) (b Bucket, root string, err erro
 	if err != nil {
 		return nil, "", err
 	}
+	lease := Leased(ctx)
+	if lease != nil && !lease.Covers(root) {
+		lease, ctx = nil, WithGrant(ctx, nil)
+	}
 	scheme, host, _ := strings.Cut(root, "://")
 	if b, err = open(ctx, &url.URL{Scheme: scheme, Host: host, RawQuery: query.Encode()}); err != nil {
 		return nil, "", fmt.Errorf("opening %s: %w", root, err)
 	}
-	return Retry(b, store.RetryPolicy{}), root, nil
+	return &retrying{Bucket: b, lease: lease}, root, nil
 }

@@ -26,6 +26,12 @@ type chain struct {
 	}
 }
 
+func defaultChain() *chain {
+	return &chain{providers: []credentials.Provider{
+		&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
+	}}
+}
+
 // RetrieveWithCredContext implements credentials.Provider.
 func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	if c.found != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/weirflow/weir/checkpoint/store"
+	"github.com/weirflow/weir/checkpoint/store/object"
 )
 
 // wrap sorts the errors of the client.
@@ -24,6 +25,10 @@ func (b *Bucket) wrap(ctx context.Context, op, key string, err error) error {
 	r, answered := errors.AsType[minio.ErrorResponse](err)
 	if answered && staleCredentials(r.Code) {
 		b.creds.Expire() // The next try reads them anew: somebody may have renewed a file.
+	}
+	if answered && b.leased && rejectsCredentials(r) {
+		return fmt.Errorf("s3: %s %s in bucket %s: %w: %w; check the privileges that the catalog grants on the table",
+			op, key, b.bucket, object.ErrCredentials, err)
 	}
 	kind, advice := kindOf(err, r, answered), ""
 	if kind == nil {
@@ -82,6 +87,12 @@ func staleCredentials(code string) bool {
 		return true
 	}
 	return false
+}
+
+// rejectsCredentials reports whether other credentials may succeed. An expired token has the status 400, and the response
+// to a HEAD request has no error code.
+func rejectsCredentials(r minio.ErrorResponse) bool {
+	return staleCredentials(r.Code) || r.StatusCode == http.StatusForbidden || r.StatusCode == http.StatusBadRequest && !bySelf(r)
 }
 
 // rights are the actions that a policy has to allow for an operation. What is not there is forbidden to read for

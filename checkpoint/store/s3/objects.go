@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/weirflow/weir/checkpoint/store"
@@ -25,12 +26,16 @@ func init() {
 		if err != nil {
 			return nil, err
 		}
-		if grant := object.Granted(ctx); grant != nil {
-			o.Credentials = grantedBy(ctx, grant)
+		lease := object.Leased(ctx)
+		if lease != nil {
+			o.Credentials = credentials.New(leased{lease})
 		}
 		b, err := Open(o)
 		if err != nil {
 			return nil, err
+		}
+		if b.leased = lease != nil; IsTableBucket("s3://" + u.Host) {
+			return tableObjects{&objects{b}}, nil
 		}
 		return &objects{b}, nil
 	})
@@ -185,8 +190,12 @@ func (s *objects) Delete(ctx context.Context, name string) error {
 
 // Begin implements object.Bucket.
 func (s *objects) Begin(ctx context.Context, u *object.Upload) error {
+	return s.begin(ctx, u, map[string]string{markName: u.Mark})
+}
+
+func (s *objects) begin(ctx context.Context, u *object.Upload, metadata map[string]string) error {
 	id, err := s.b.core.NewMultipartUpload(ctx, s.b.bucket, u.Name,
-		minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: map[string]string{markName: u.Mark}})
+		minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: metadata})
 	if err != nil {
 		return s.b.wrap(ctx, "put", u.Name, err)
 	}

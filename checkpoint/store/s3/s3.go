@@ -5,7 +5,8 @@
 //
 // endpoint selects a server other than Amazon's; http:// disables TLS. region defaults to AWS_REGION, then to
 // us-east-1. Credentials come from the environment (AWS_ACCESS_KEY_ID and others), from ~/.aws/credentials, or from the
-// machine's IAM role. They are never taken from the URL, because it is logged and stored.
+// machine's IAM role. They are never taken from the URL, because it is logged and stored. A [Signer] uses
+// the same credentials for other services of AWS.
 //
 // The server must support conditional puts (If-None-Match: *), on which the commit log depends. A job's first claim
 // tests this and rejects a server that ignores the condition.
@@ -101,9 +102,7 @@ func (o *Options) EnsureDefaults() {
 		o.Region = "us-east-1"
 	}
 	if o.Credentials == nil {
-		o.found = &chain{providers: []credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-		}}
+		o.found = defaultChain()
 		o.Credentials = credentials.New(o.found)
 	}
 	if o.FS == nil {
@@ -116,6 +115,7 @@ type Bucket struct {
 	core   minio.Core
 	creds  *credentials.Credentials
 	found  *chain // behind creds, nil where they are the caller's
+	leased bool   // creds are those of an object.Lease
 	bucket string
 	region string
 	prefix string // with a slash at its end, or empty

@@ -13,6 +13,8 @@
 //     another name, such as a hard link to a protected file or a bind mount.
 //  3. On Linux, [Open] also checks the file that it actually opened, so replacing a link after the first check does
 //     not help.
+//  4. Temporary credentials from a catalog do not extend the allowed locations, and the process's own AWS credentials
+//     sign only the requests to catalogs that [CheckSigning] allows.
 //
 // All functions may be called from any goroutine.
 package confine
@@ -42,7 +44,7 @@ const Anywhere = "*"
 
 // Policy says which locations may be read and written. The zero value allows none.
 type Policy struct {
-	// Allow lists absolute directories and bucket URLs, or [Anywhere].
+	// Allow lists absolute directories, bucket URLs and the URLs of catalogs for [CheckSigning], or [Anywhere].
 	Allow []string `json:"allow"`
 	// Protect lists absolute paths of files and directories that are denied whatever Allow says.
 	Protect []string `json:"protect"`

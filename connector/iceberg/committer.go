@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/weirflow/weir/checkpoint/store/s3"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -110,7 +112,7 @@ func (c *committer) load(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	t, err := c.catalog.load(withLog(ctx, c.log))
+	t, err := c.catalog.load(restclient.WithLog(ctx, c.log))
 	if err == nil {
 		c.t = t
 	}
@@ -153,6 +155,9 @@ func (c *committer) dir(path string) (operator.Committer, error) {
 
 // eachDir calls do for the table's current directories, and for the others to which this attempt has committed.
 func (c *committer) eachDir(ctx context.Context, do func(context.Context, operator.Committer) error) error {
+	if s3.IsTableBucket(c.t.dataDir()) { // It cannot be listed, and the service removes what a job leaves behind.
+		return nil
+	}
 	_, err := c.dir(c.t.dataDir())
 	if err == nil && c.w.changes {
 		_, err = c.dir(c.t.dataDir() + deletesSuffix)

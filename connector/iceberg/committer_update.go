@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/restclient"
 )
 
 // update commits the change that plan returns for the table; nil means that nothing remains to be done. After a
@@ -31,7 +32,7 @@ func (c *committer) update(ctx context.Context, plan func(t *lakeTable) (*change
 		if !rejected && !errors.Is(err, errUnknown) {
 			return err
 		}
-		if err := retry.Wait(ctx, err, retryAfter(err)); err != nil {
+		if err := retry.Wait(ctx, err, restclient.RetryAfter(err)); err != nil {
 			return err
 		}
 		if err := c.load(ctx); err != nil {

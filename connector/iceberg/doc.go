@@ -14,7 +14,7 @@
 // the table contains.
 //
 // The package implements the table format itself, rather than with apache/iceberg-go, for two reasons. A test binary
-// that used iceberg-go v0.7.0 had 132 MB, whereas this package adds three packages to those of package file. And
+// that used iceberg-go v0.7.0 had 132 MB, whereas this package adds little to package file and the S3 client. And
 // iceberg-go's Append does not rebase after a conflict, which an exactly-once sink on a shared table needs.
 //
 // Invariants:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
@@ -23,7 +22,7 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
-		for _, writers := range []string{"partition-by", "expire-after", "merge-files", "delete-files", "stale-rows", "add-columns", "ignore-rollbacks"} {
+		for _, writers := range []string{"partition-by", "expire-after", "merge-files", "delete-files", "stale-rows", "add-columns", "ignore-rollbacks", "location"} {
 			d.Option(writers)
 		}
 		m, err := lake.Choose(d, "snapshot")
@@ -61,15 +60,11 @@ func nameOf(d *connector.Definition) (string, catalogs, error) {
 		path, err := d.Need("path")
 		return path, nil, err
 	}
-	opts := []RESTOption{Token(d.Option("token")), Warehouse(d.Option("warehouse"))}
-	if credential, server, scope := d.Option("credential"), d.Option("oauth2-server-uri"), d.Option("scope"); credential != "" {
-		id, secret, ok := strings.Cut(credential, ":")
-		if !ok {
-			return "", nil, &connector.OptionError{Option: "credential", Reason: "must be a client id and a client secret, separated by a colon"}
-		}
-		opts = append(opts, Login(server, id, secret, strings.Fields(scope)...))
+	r, err := restOf(url, d)
+	if err != nil {
+		return "", nil, err
 	}
-	return cmp.Or(d.Option("table"), d.Name), REST(url, opts...).c, nil
+	return cmp.Or(d.Option("table"), d.Name), r, nil
 }
 
 // describe finds the columns and the size of what is read.

@@ -1,71 +1,43 @@
 package iceberg
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
+	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/restclient"
 )
-
-// RESTOption is an option of [REST].
-type RESTOption func(*rest)
-
-// Token sets the bearer token that is sent to the catalog in the Authorization header of each request.
-func Token(token string) RESTOption { return func(r *rest) { r.token = token } }
-
-// Warehouse selects the warehouse, for a catalog that has several.
-func Warehouse(name string) RESTOption { return func(r *rest) { r.warehouse = name } }
-
-// REST looks up the table in an Iceberg REST catalog. The table name includes its namespace: "sales.orders". If the
-// catalog vends credentials for S3 buckets, they are used, and renewed when they expire.
-func REST(url string, opts ...RESTOption) CatalogOption {
-	r := &rest{url: strings.TrimRight(url, "/"), client: &http.Client{Timeout: time.Minute}}
-	for _, o := range opts {
-		o(r)
-	}
-	return CatalogOption{r}
-}
 
 // rest is a client of a catalog ("Iceberg REST Catalog API", open-api/rest-catalog-open-api.yaml).
 type rest struct {
-	url, token, warehouse string
-	login                 *login // nil where there is a token, or nothing
-	client                *http.Client
+	client    *restclient.Client
+	warehouse string
+	signing   *signing      // nil without SigV4
+	keys      *object.Grant // nil for the default credentials of AWS
+	s3        lake.S3
+	err       error // about the options
 }
 
-func (r *rest) String() string { return redacted(r.url) }
+func (r *rest) String() string { return r.client.String() }
 
-// redacted is a URL without a password.
-func redacted(text string) string {
-	u, err := url.Parse(text)
-	if err != nil {
-		return "with a URL that cannot be parsed"
-	}
-	return u.Redacted()
-}
-
-// errRefused is wrapped by errors of requests that another try does not mend.
-var errRefused = errors.New("the catalog rejected the request")
+// errRefused is wrapped by the errors of requests that a retry does not fix.
+var errRefused = restclient.ErrRefused
 
 func (r *rest) of(name string) (catalog, error) {
-	u, err := url.Parse(r.url)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, errors.New("iceberg: the URL of a REST catalog must look like https://catalog.example.com")
+	if err := r.client.Validate(); err != nil {
+		return nil, fmt.Errorf("iceberg: %w", err)
 	}
 	space, table, err := splitName(name)
-	if err != nil {
+	if err = cmp.Or(r.err, err); err != nil {
 		return nil, err
 	}
 	return &restTable{rest: r, name: name, space: space, table: table}, nil
@@ -78,17 +50,16 @@ type restTable struct {
 	space []string
 	table string
 
-	// base, prefix and separator are set from the catalog's configuration. base is "" until then.
-	base, prefix, separator string
+	// namespaceURL is derived from the catalog's configuration, and is "" until then.
+	namespaceURL string
 
-	cache metadataCache
-	files lastStore
-	mu    struct {
-		sync.Mutex
-		grant  object.Grant
-		loaded time.Time
-	}
+	cache  metadataCache
+	files  lastStore
+	lease  *object.Lease
+	leased string // the UUID of the lease's table
 }
+
+func (t *restTable) tableURL() string { return t.namespaceURL + "/tables/" + url.PathEscape(t.table) }
 
 type loaded struct {
 	Location string            `json:"metadata-location"`
@@ -101,128 +72,97 @@ type loaded struct {
 	} `json:"storage-credentials"`
 }
 
-// ask sends a request, and reads the answer into to. Without an answer nobody knows what was done; store.ErrTemporary says so.
-func (t *restTable) ask(ctx context.Context, method, path string, body, to any) (status int, err error) {
-	status, err = t.send(ctx, method, path, body, to)
-	if t.login != nil && (status == http.StatusUnauthorized || status == expired) { // The token was taken back, and nothing was done.
-		t.forget()
-		status, err = t.send(ctx, method, path, body, to)
+// ask sends a request about a table, and decodes the response into to. status is that of an error, or 0. After
+// store.ErrTemporary it is unknown whether the request was processed.
+func (r *rest) ask(ctx context.Context, table, method, url string, body, to any) (status int, err error) {
+	if err = r.client.Do(ctx, method, url, body, to); err == nil {
+		return 0, nil
 	}
+	status = restclient.Status(err)
+	return status, fmt.Errorf("iceberg: %s: %w%s", table, err, r.advice(status))
+}
+
+// advice returns the remedy for a status.
+func (r *rest) advice(status int) string {
+	switch service, _ := confine.AWSCatalog(r.client.URL); {
+	case status != http.StatusUnauthorized && status != http.StatusForbidden && status != restclient.Expired:
+		return ""
+	case r.signing != nil:
+		return fmt.Sprintf("; the request was signed for the service %s in the region %s; check these, the AWS credentials, "+
+			"and their permissions in IAM and Lake Formation", r.signing.service, r.signing.region)
+	case service != "":
+		return "; this catalog requires signed requests: use iceberg.SigV4 (in SQL: 'rest.sigv4-enabled' = 'true')"
+	case status == http.StatusForbidden:
+		return ": the token's owner lacks the permission"
+	}
+	return ": the token is missing, wrong or has expired; set a new one with iceberg.Token (in SQL: token), " +
+		"or use iceberg.Login (credential), which renews it"
+}
+
+// get sends a GET request, and retries it after temporary errors.
+func (t *restTable) get(ctx context.Context, url string, to any) (status int, err error) {
+	err = t.client.Retry(ctx, t.name, func(ctx context.Context) (err error) {
+		status, err = t.ask(ctx, t.name, http.MethodGet, url, nil, to)
+		return err
+	})
 	return status, err
 }
 
-func (t *restTable) send(ctx context.Context, method, path string, body, to any) (status int, err error) {
-	var text io.Reader
-	if body != nil {
-		b, err := json.Marshal(body)
-		if err != nil {
-			return 0, fmt.Errorf("iceberg: encoding a request to the catalog: %w", err)
-		}
-		text = bytes.NewReader(b)
-	}
-	req, err := http.NewRequestWithContext(ctx, method, cmp.Or(t.base, t.url)+"/v1/"+path, text)
-	if err != nil {
-		return 0, fmt.Errorf("iceberg: %w", err)
-	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("X-Iceberg-Access-Delegation", "vended-credentials")
-	authorization, err := t.authorization(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if authorization != "" {
-		req.Header.Set("Authorization", authorization)
-	}
-	resp, err := t.client.Do(req)
-	if err != nil {
-		return 0, fmt.Errorf("%w: iceberg: sending a request to the catalog %s: %w", store.ErrTemporary, redacted(t.url), err)
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxMetadata))
-	if err != nil {
-		return 0, fmt.Errorf("%w: iceberg: reading the response of the catalog %s: %w", store.ErrTemporary, redacted(t.url), err)
-	}
-	if resp.StatusCode/100 == 2 {
-		if to != nil {
-			if err := json.Unmarshal(data, to); err != nil {
-				return resp.StatusCode, fmt.Errorf("iceberg: the response of the catalog %s cannot be parsed: is it an Iceberg REST catalog? %w", redacted(t.url), err)
-			}
-		}
-		return resp.StatusCode, nil
-	}
-	err = t.refusal(resp.StatusCode, data)
-	return resp.StatusCode, &statusError{err, resp.StatusCode, parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())}
-}
+// throttled reports whether the catalog has rejected a request because of its rate limit, without processing it.
+func throttled(err error) bool { return restclient.Status(err) == http.StatusTooManyRequests }
 
-// expired is the status about a token that was valid ("AuthenticationTimeoutResponse").
-const expired = 419
+// signsAsProcess reports whether requests are signed with credentials that the user has not supplied.
+func (r *rest) signsAsProcess() bool { return r.signing != nil && r.keys == nil }
 
-// refusal is the error of a status.
-func (t *restTable) refusal(status int, data []byte) error {
-	var said struct {
-		Error struct {
-			Message string `json:"message"`
-			Type    string `json:"type"`
-		} `json:"error"`
+// checkURL returns an error if the process may not send its credentials to a URL of the catalog.
+func (r *rest) checkURL(base string) error {
+	if r.signsAsProcess() {
+		if err := confine.CheckSigning(base); err != nil {
+			return fmt.Errorf("iceberg: %w", err)
+		}
 	}
-	_ = json.Unmarshal(data, &said) // A proxy may answer in another way.
-	text := strings.TrimSpace(said.Error.Type + " " + said.Error.Message)
-	if text == "" {
-		text = http.StatusText(status)
-	}
-	advice := ""
-	switch status {
-	case http.StatusUnauthorized, expired:
-		advice = ": the token is missing, wrong or has expired; set a new one with iceberg.Token (in SQL: token), " +
-			"or use iceberg.Login (credential), which renews it"
-	case http.StatusForbidden:
-		advice = ": the token's owner lacks the permission"
-	case http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return fmt.Errorf("%w: iceberg: the catalog %s responded with %d: %s", store.ErrTemporary, redacted(t.url), status, text)
-	}
-	return fmt.Errorf("iceberg: %w (%s, %s): status %d, %s%s", errRefused, redacted(t.url), t.name, status, text, advice)
+	return nil
 }
 
 // configure reads the catalog's configuration, once.
 func (t *restTable) configure(ctx context.Context) error {
-	if t.base != "" {
+	if t.namespaceURL != "" {
 		return nil
 	}
 	var c struct {
 		Defaults  map[string]string `json:"defaults"`
 		Overrides map[string]string `json:"overrides"`
 	}
-	path := "config"
+	first, query := t.client.URL, ""
 	if t.warehouse != "" {
-		path += "?warehouse=" + url.QueryEscape(t.warehouse)
+		query = "?warehouse=" + url.QueryEscape(t.warehouse)
 	}
-	if _, err := t.get(ctx, path, &c); err != nil {
+	if err := t.checkURL(first); err != nil {
 		return err
 	}
-	base := cmp.Or(strings.TrimRight(c.Overrides["uri"], "/"), t.url)
-	if u, err := url.Parse(base); err != nil || u.Scheme != "https" && (u.Scheme != "http" || strings.HasPrefix(t.url, "https:")) {
-		return fmt.Errorf("iceberg: %w: the catalog %s redirects its clients to %s, which does not use HTTPS; if that is intended, "+
-			"use that URL for the catalog", errRefused, redacted(t.url), redacted(base))
+	if _, err := t.get(ctx, first+"/v1/config"+query, &c); err != nil {
+		return err
 	}
-	t.base, t.prefix = base, cmp.Or(c.Overrides["prefix"], c.Defaults["prefix"])
-	t.separator = cmp.Or(c.Overrides["namespace-separator"], c.Defaults["namespace-separator"], "%1F")
-	return nil
-}
-
-// path returns the path of the tables in the table's namespace.
-func (t *restTable) path(ctx context.Context) (string, error) {
-	if err := t.configure(ctx); err != nil {
-		return "", err
+	base := cmp.Or(strings.TrimRight(c.Overrides["uri"], "/"), first)
+	if u, err := url.Parse(base); err != nil || u.Scheme != "https" && (u.Scheme != "http" || strings.HasPrefix(first, "https:")) {
+		return fmt.Errorf("iceberg: %w: the catalog %s redirects its clients to %s, which does not use HTTPS; if that is intended, "+
+			"use that URL for the catalog", errRefused, t.rest, restclient.Redacted(base))
+	}
+	if err := t.checkURL(base); err != nil {
+		return err
+	}
+	// The prefix is used as it is: that of S3 Tables is an escaped ARN, and that of Glue has several segments.
+	base += "/v1/"
+	if prefix := strings.Trim(cmp.Or(c.Overrides["prefix"], c.Defaults["prefix"]), "/"); prefix != "" {
+		base += prefix + "/"
 	}
 	levels := make([]string, len(t.space))
 	for i, level := range t.space {
 		levels[i] = url.PathEscape(level)
 	}
-	path := "namespaces/" + strings.Join(levels, t.separator) + "/tables"
-	if t.prefix != "" {
-		path = t.prefix + "/" + path
-	}
-	return path, nil
+	separator := cmp.Or(c.Overrides["namespace-separator"], c.Defaults["namespace-separator"], "%1F")
+	t.namespaceURL = base + "namespaces/" + strings.Join(levels, separator)
+	return nil
 }
 
 // load implements catalog.
@@ -235,12 +175,11 @@ func (t *restTable) load(ctx context.Context) (*lakeTable, error) {
 }
 
 func (t *restTable) answer(ctx context.Context) (*loaded, error) {
-	path, err := t.path(ctx)
-	if err != nil {
+	if err := t.configure(ctx); err != nil {
 		return nil, err
 	}
 	var l loaded
-	if status, err := t.get(ctx, path+"/"+url.PathEscape(t.table), &l); err != nil {
+	if status, err := t.get(ctx, t.tableURL(), &l); err != nil {
 		if status == http.StatusNotFound {
 			err = fmt.Errorf("%w: %w", ErrNoTable, err)
 		}
@@ -255,94 +194,31 @@ func (t *restTable) opened(ctx context.Context, l *loaded) (*lakeTable, error) {
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: the metadata of %s cannot be read: %w", t.name, err)
 	}
-	lt := &lakeTable{metadata: m, name: t.name, root: plain(m.Location), file: l.Location, version: -1}
 	config := l.configFor(m.Location)
-	if object.IsURL(lt.root) {
-		_, query := azureLocation(m.Location)
-		if query == nil {
-			query = url.Values{}
-		}
-		for key, name := range map[string]string{"s3.endpoint": "endpoint", "client.region": "region", "s3.region": "region"} {
-			if v := config[key]; v != "" && strings.HasPrefix(lt.root, "s3://") {
-				query.Set(name, v)
-			}
-		}
-		if len(query) > 0 {
-			lt.query = "?" + query.Encode()
-		}
-	}
-	if config["s3.access-key-id"] != "" {
-		t.keep(grantIn(config))
-		lt.grant = t.grant
-	}
+	s3 := lake.S3{Region: cmp.Or(config["s3.region"], config["client.region"], t.s3.Region), Endpoint: cmp.Or(config["s3.endpoint"], t.s3.Endpoint)}
+	lt := &lakeTable{metadata: m, name: t.name, root: plain(m.Location), query: s3.Query(m.Location), file: l.Location, version: -1,
+		lease: t.leaseFor(l, m)}
 	if lt.Store, err = t.files.open(lt.with(ctx), lt.root+lt.query); err != nil {
 		return nil, fmt.Errorf("iceberg: opening the table %s: %w", t.name, err)
 	}
 	return lt, nil
 }
 
-// configFor has the credentials of the longest prefix that the location has.
-func (l *loaded) configFor(location string) map[string]string {
-	config, most := l.Config, -1
-	for _, c := range l.Credentials {
-		if strings.HasPrefix(location, c.Prefix) && len(c.Prefix) > most {
-			most = len(c.Prefix)
-			config = map[string]string{}
-			for _, from := range []map[string]string{l.Config, c.Config} {
-				for k, v := range from {
-					config[k] = v
-				}
-			}
-		}
-	}
-	return config
-}
-
-func grantIn(config map[string]string) object.Grant {
-	g := object.Grant{Key: config["s3.access-key-id"], Secret: config["s3.secret-access-key"], Token: config["s3.session-token"]}
-	if ms, err := strconv.ParseInt(config["s3.session-token-expires-at-ms"], 10, 64); err == nil {
-		g.Until = time.UnixMilli(ms)
-	}
-	return g
-}
-
-func (t *restTable) keep(g object.Grant) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.mu.grant, t.mu.loaded = g, time.Now()
-}
-
-// grant is that of the last answer, or of another one if it is old.
-func (t *restTable) grant(ctx context.Context) (object.Grant, error) {
-	t.mu.Lock()
-	g, age := t.mu.grant, time.Since(t.mu.loaded)
-	t.mu.Unlock()
-	if age < time.Minute && (g.Until.IsZero() || time.Until(g.Until) > time.Minute) {
-		return g, nil
-	}
-	own := &restTable{rest: t.rest, name: t.name, space: t.space, table: t.table} // since it may be asked by any goroutine
-	l, err := own.answer(ctx)
-	if err != nil {
-		return g, err
-	}
-	m, err := parseMetadata(l.Metadata)
-	if err != nil {
-		return g, err
-	}
-	g = grantIn(l.configFor(m.Location))
-	t.keep(g)
-	return g, nil
-}
-
 // create implements catalog.
 func (t *restTable) create(ctx context.Context, m *metadata) (*lakeTable, error) {
-	path, err := t.path(ctx)
-	if err != nil {
+	if err := t.configure(ctx); err != nil {
 		return nil, err
 	}
-	var l loaded
-	status, err := t.ask(ctx, http.MethodPost, path, map[string]any{"name": t.table, "schema": m.schema(), "partition-spec": m.spec(m.DefaultSpec),
-		"write-order": map[string]any{"order-id": 0, "fields": []any{}}, "properties": m.Properties, "stage-create": false}, &l)
+	status, err := t.createAt(ctx, m, m.Location)
+	// AWS Glue does not choose the location of a table in a general purpose bucket, and its configuration does not say so.
+	if e, ok := errors.AsType[*restclient.StatusError](err); ok && status == http.StatusBadRequest && m.Location == "" &&
+		strings.Contains(strings.ToLower(e.Text), "location") {
+		var location string
+		if location, err = t.defaultLocation(ctx, err); err != nil {
+			return nil, err
+		}
+		status, err = t.createAt(ctx, m, location)
+	}
 	switch {
 	case status == http.StatusConflict || errors.Is(err, store.ErrTemporary):
 		return nil, fmt.Errorf("%w: %w", errRace, err)
@@ -351,11 +227,42 @@ func (t *restTable) create(ctx context.Context, m *metadata) (*lakeTable, error)
 	case err != nil:
 		return nil, err
 	}
-	return t.opened(ctx, &l)
+	return t.load(ctx) // The response to the creation need not have credentials.
+}
+
+// createAt creates the table in a location, or in one that the catalog chooses if that is "".
+func (t *restTable) createAt(ctx context.Context, m *metadata, location string) (status int, err error) {
+	request := jsonObject{"name": t.table, "schema": m.schema(), "partition-spec": m.spec(m.DefaultSpec),
+		"write-order": jsonObject{"order-id": 0, "fields": []any{}}, "properties": m.Properties, "stage-create": false}
+	if location != "" {
+		request["location"] = location
+	}
+	if location != "" && t.signsAsProcess() { // The catalog writes a metadata file there in the name of this process.
+		if err := confine.CheckAny(plain(location) + t.s3.Query(location)); err != nil {
+			return 0, fmt.Errorf("iceberg: creating the table %s: %w", t.name, err)
+		}
+	}
+	return t.ask(ctx, t.name, http.MethodPost, t.namespaceURL+"/tables", request, nil)
+}
+
+// defaultLocation returns the table's directory in the location of its namespace. cause is the catalog's demand for one.
+func (t *restTable) defaultLocation(ctx context.Context, cause error) (string, error) {
+	var namespace struct {
+		Properties map[string]string `json:"properties"`
+	}
+	if _, err := t.get(ctx, t.namespaceURL, &namespace); err != nil {
+		return "", err
+	}
+	location := strings.TrimRight(namespace.Properties["location"], "/")
+	if location == "" {
+		return "", user("the catalog requires a location for the new table %s, and its namespace has none; set iceberg.Location "+
+			"(in SQL: location), or give the namespace a location: %v", t.name, cause)
+	}
+	return location + "/" + t.table, nil
 }
 
 // Close implements catalog.
 func (t *restTable) Close() error {
-	t.client.CloseIdleConnections()
+	t.client.HTTP.CloseIdleConnections()
 	return t.files.Close()
 }

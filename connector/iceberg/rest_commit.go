@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/weirflow/weir/checkpoint/store"
 )
@@ -72,14 +71,13 @@ func (c *change) updates(m *metadata) (all []any) {
 
 // commit implements catalog.
 func (t *restTable) commit(ctx context.Context, lt *lakeTable, c *change) (*lakeTable, error) {
-	path, err := t.path(ctx)
-	if err != nil {
+	if err := t.configure(ctx); err != nil {
 		return nil, err
 	}
 	request := jsonObject{"identifier": jsonObject{"namespace": t.space, "name": t.table},
 		"requirements": c.requirements(lt.metadata), "updates": c.updates(lt.metadata)}
 	var l loaded
-	status, err := t.ask(ctx, http.MethodPost, path+"/"+url.PathEscape(t.table), request, &l)
+	status, err := t.ask(ctx, t.name, http.MethodPost, t.tableURL(), request, &l)
 	switch {
 	case status == http.StatusConflict:
 		return nil, fmt.Errorf("%w: %w", errRace, err)

@@ -2,18 +2,14 @@ package iceberg
 
 import (
 	"bytes"
-	"context"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/weirflow/weir/checkpoint/store/object"
-	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
@@ -68,15 +64,6 @@ func TestCommitRetries(t *testing.T) {
 	}
 }
 
-func TestParseRetryAfter(t *testing.T) {
-	for header, want := range map[string]time.Duration{"": 0, "5": 5 * time.Second, "-1": 0, "soon": 0, "86400": maxRetryAfter,
-		"Wed, 06 May 2026 00:00:30 GMT": 30 * time.Second, "Tue, 05 May 2026 00:00:00 GMT": 0} {
-		if got := parseRetryAfter(header, day); got != want {
-			t.Errorf("%q: got %v, want %v", header, got, want)
-		}
-	}
-}
-
 func TestURIOverride(t *testing.T) {
 	c := newFakeCatalog(t, t.TempDir())
 	entry := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -98,27 +85,15 @@ func TestURIOverride(t *testing.T) {
 	}
 	secure := httptest.NewTLSServer(entry)
 	defer secure.Close()
-	_, err := read(t, Source[ride]("a.b.rides", REST(secure.URL, func(r *rest) { r.client = secure.Client() })))
+	_, err := read(t, Source[ride]("a.b.rides", REST(secure.URL, func(r *rest) { r.client.HTTP = secure.Client() })))
 	wantStop(t, err, "does not use HTTPS")
 }
 
 // TestLocationSchemes checks that a table's files are opened with the right store, and are recorded with the scheme of
-// the table's location. An S3 server stands in for Azure.
+// the table's location.
 func TestLocationSchemes(t *testing.T) {
-	s := storetest.NewS3()
-	defer s.Close()
-	t.Setenv("AWS_ACCESS_KEY_ID", "key")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	object.Register("azblob", func(ctx context.Context, u *url.URL) (object.Bucket, error) {
-		if u.String() != "azblob://lake?storage_account=account" {
-			t.Errorf("the bucket is opened as %s", u)
-		}
-		b, _, err := object.Open(ctx, s.Location("lake/"))
-		return b, err
-	})
-	for _, warehouse := range []string{"abfss://lake@account.dfs.core.windows.net/azure", "s3a://lake/hadoop"} {
-		c := newFakeCatalog(t, warehouse)
-		c.config = map[string]string{"s3.endpoint": s.URL, "s3.region": "eu-central-1"}
+	for scheme, warehouse := range map[string]string{"azblob": "abfss://lake@account.dfs.core.windows.net/azure", "s3": "s3a://lake/hadoop"} {
+		c, _ := vending(t, scheme, warehouse)
 		catalog := REST(c.URL, Warehouse("w"))
 		j := &sinktest.Job[flow.Change[ride]]{Name: "job"}
 		no(t, j.Start(t.Context(), ChangeSink[ride]("a.b.rides", catalog, Key("n"), MergeFiles(3), ExpireAfter(time.Nanosecond))))

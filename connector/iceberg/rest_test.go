@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ type fakeCatalog struct {
 	bucket string // s3://lake
 	config map[string]string
 	token  string
+	// vend returns the storage credentials of a table that is loaded. It may be nil.
+	vend func() map[string]string
 
 	mu     sync.Mutex
 	tables map[string]*metadata
@@ -98,10 +101,16 @@ func (c *fakeCatalog) answer(r *http.Request) (int, any) {
 	name, ok := strings.CutPrefix(path, "main/w/namespaces/a\x1fb/tables")
 	name = strings.Trim(name, "/")
 	table := func(m *metadata) (int, any) {
-		return http.StatusOK, object{"metadata-location": fmt.Sprintf("%s/metadata/%d.json", m.Location, m.LastSequence), "metadata": m, "config": c.config}
+		result := object{"metadata-location": fmt.Sprintf("%s/metadata/%d.json", m.Location, m.LastSequence), "metadata": m, "config": c.config}
+		if c.vend != nil && r.Method == http.MethodGet {
+			result["storage-credentials"] = []object{{"prefix": m.Location + "/", "config": c.vend()},
+				{"prefix": m.Location + "-other", "config": object{"gcs.oauth2.token": "other"}}}
+		}
+		return http.StatusOK, result
 	}
 	var body struct {
 		Name         string            `json:"name"`
+		Location     string            `json:"location"`
 		Schema       schema            `json:"schema"`
 		Spec         spec              `json:"partition-spec"`
 		Properties   map[string]string `json:"properties"`
@@ -131,6 +140,7 @@ func (c *fakeCatalog) answer(r *http.Request) (int, any) {
 	case name == "":
 		m = (&writing{}).begin()
 		m.Location, m.Schemas, m.Specs, m.Properties, m.LastColumn = c.bucket+"/"+body.Name, []schema{body.Schema}, []spec{body.Spec}, body.Properties, body.Schema.last()
+		m.Location = cmp.Or(body.Location, m.Location)
 		c.tables[body.Name] = m
 		return table(m)
 	case m == nil:

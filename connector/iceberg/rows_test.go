@@ -155,6 +155,7 @@ type follower[T any] struct {
 	src     operator.Source[T]
 	e       operator.Enumerator
 	pending []operator.Split
+	opened  func() // is called when a reader has loaded the table, unless it is nil
 }
 
 func follow[T any](t *testing.T, src operator.Source[T]) *follower[T] {
@@ -199,6 +200,9 @@ func (f *follower[T]) readPending() (all []T, err error) {
 		return nil, err
 	}
 	defer r.Close()
+	if f.opened != nil {
+		f.opened()
+	}
 	for _, s := range f.pending {
 		no(f.t, r.Add(s))
 	}

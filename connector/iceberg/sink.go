@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/resync"
@@ -27,6 +29,7 @@ func (o sinkOption) sink(w *writing) { o(w) }
 type writing struct {
 	name       string
 	catalog    catalogs // nil where the table is named by its place
+	location   string   // of a table that is created in a catalog
 	partitions []Partition
 	keys       []string
 	files      []file.SinkOption
@@ -92,6 +95,11 @@ func Hour(column string) Partition { return Partition{column, "hour", column + "
 func PartitionBy(by ...Partition) SinkOption {
 	return sinkOption(func(w *writing) { w.partitions = append(w.partitions, by...) })
 }
+
+// Location sets the directory of a table that the sink creates in a catalog, such as s3://lake/sales/orders. It has no
+// effect on an existing table. By default the catalog chooses the directory or, as AWS Glue does not, it is named after
+// the table within the location of its namespace.
+func Location(url string) SinkOption { return sinkOption(func(w *writing) { w.location = url }) }
 
 // Key names the columns that uniquely identify a row. [ChangeSink] requires it.
 func Key(columns ...string) SinkOption {
@@ -165,6 +173,13 @@ func (w *writing) learn() (err error) {
 		if err := lake.Writable("iceberg", w.name); err != nil {
 			return err
 		}
+	}
+	switch location := w.option("Location", "the option location"); {
+	case w.location == "":
+	case w.catalog == nil:
+		return fmt.Errorf("iceberg: %s applies only to a table in a catalog; remove it", location)
+	case strings.Contains(w.location, "?") || !object.IsURL(w.location) && !strings.HasPrefix(plain(w.location), "/"):
+		return fmt.Errorf("iceberg: %s must be an absolute path or a URL without parameters, such as s3://lake/sales/orders", location)
 	}
 	if w.row != rowType {
 		if w.columns, err = file.ParquetSchema(w.row); err != nil {

@@ -30,7 +30,7 @@ func changeRows(d *connector.Definition) (operator.Sink[flow.Change[connector.Ro
 
 // writingOf is how the rows of a definition are written.
 func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
-	w = &writing{row: rowType, columns: d.Schema, keys: d.Schema.Key, changes: changes}
+	w = &writing{row: rowType, columns: d.Schema, keys: d.Schema.Key, changes: changes, location: d.Option("location")}
 	if w.name, w.catalog, err = nameOf(d); err != nil {
 		return nil, err
 	}

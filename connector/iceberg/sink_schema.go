@@ -29,7 +29,8 @@ func (w *writing) begin() *metadata {
 		last++
 		sp.Fields = append(sp.Fields, partition{Source: s.find(p.column).ID, ID: last, Name: p.name, Transform: p.by})
 	}
-	return &metadata{FormatVersion: 2, UUID: lake.NewID(), LastUpdated: time.Now().UnixMilli(), LastColumn: int32(len(s.Fields)),
+	return &metadata{FormatVersion: 2, UUID: lake.NewID(), Location: strings.TrimRight(w.location, "/"),
+		LastUpdated: time.Now().UnixMilli(), LastColumn: int32(len(s.Fields)),
 		Schemas: []schema{s}, Specs: []spec{sp}, LastPartition: last,
 		Properties: map[string]string{dropMetadata: "true", keepMetadata: "100"},
 		SortOrders: []json.RawMessage{json.RawMessage(`{"order-id":0,"fields":[]}`)}}

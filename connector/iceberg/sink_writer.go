@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -85,7 +86,7 @@ func (w *writing) target(ctx *operator.WriterContext) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.load(withLog(ctx.Context, ctx.Log))
+	t, err := c.load(restclient.WithLog(ctx.Context, ctx.Log))
 	if err = errors.Join(err, c.Close()); err != nil {
 		return nil, failed(err)
 	}

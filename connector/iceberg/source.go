@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/hybrid"
+	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/internal/parquet"
@@ -177,7 +178,7 @@ func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], err
 	if s.err != nil {
 		return nil, s.err
 	}
-	t, c, err := s.r.load(withLog(ctx.Context, ctx.Log))
+	t, c, err := s.r.load(restclient.WithLog(ctx.Context, ctx.Log))
 	if err != nil {
 		return nil, failed(err)
 	}
@@ -212,7 +213,7 @@ type enumerator struct {
 var _ hybrid.Versioned = (*enumerator)(nil)
 
 func (e *enumerator) Discover(ctx context.Context) (operator.Discovery, error) {
-	ctx = withLog(ctx, discovery.From(ctx).Log)
+	ctx = restclient.WithLog(ctx, discovery.From(ctx).Log)
 	if e.in == nil {
 		t, c, err := e.r.load(ctx)
 		if err == nil {

@@ -168,7 +168,7 @@ func (t *sqlTable) tableOf(m *metadata, s lake.Store, file string) *lakeTable {
 
 // query returns the URL parameters for a location: its own, or the warehouse's if that is in the same kind of store.
 func (d *database) query(at string) string {
-	if _, query := azureLocation(at); query != nil {
+	if _, query := lake.AzureLocation(at); query != nil {
 		return "?" + query.Encode()
 	}
 	scheme, _, isURL := strings.Cut(plain(at), "://")
@@ -200,15 +200,17 @@ func (t *sqlTable) place(ctx context.Context) (string, error) {
 
 // create implements catalog.
 func (t *sqlTable) create(ctx context.Context, m *metadata) (*lakeTable, error) {
-	at, err := t.place(ctx)
-	if err != nil {
-		return nil, err
+	if m.Location == "" {
+		at, err := t.place(ctx)
+		if err != nil {
+			return nil, err
+		}
+		m.Location = uri(at)
 	}
-	s, err := t.files.open(ctx, storeOf(at)+t.query(at))
+	s, err := t.files.open(ctx, storeOf(plain(m.Location))+t.query(m.Location))
 	if err != nil {
 		return nil, fmt.Errorf("iceberg: opening the table %s: %w", t.name, err)
 	}
-	m.Location = uri(at)
 	made, err := t.write(ctx, s, m, 0)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/checkpoint/store/object"
+	"github.com/weirflow/weir/checkpoint/store/s3"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 )
@@ -53,15 +54,16 @@ func splitName(name string) (space []string, table string, err error) {
 type lastStore struct {
 	store lake.Store
 	at    string
+	lease *object.Lease
 }
 
 func (f *lastStore) open(ctx context.Context, at string) (lake.Store, error) {
-	if f.store != nil && f.at == at {
+	if f.store != nil && f.at == at && f.lease == object.Leased(ctx) {
 		return f.store, nil
 	}
 	_ = f.Close() // Nothing is written to it by now.
 	s, _, err := lake.Open(ctx, at)
-	*f = lastStore{s, at}
+	*f = lastStore{s, at, object.Leased(ctx)}
 	return s, err
 }
 
@@ -93,8 +95,8 @@ type lakeTable struct {
 	// version is the metadata's number in a folder that is its own catalog, -1 if another one knows the table.
 	version int
 	head    []byte // the beginning of the metadata file, for a table without a catalog
-	// grant hands out credentials, nil where there are none.
-	grant func(context.Context) (object.Grant, error)
+	// lease has the credentials from the table's catalog, or is nil.
+	lease *object.Lease
 }
 
 // named is the catalog of a table and its name, or of its location.
@@ -138,12 +140,7 @@ func (t *lakeTable) read(ctx context.Context, name string, size int64) (data []b
 }
 
 // with has buckets that are opened use the credentials of the table's catalog.
-func (t *lakeTable) with(ctx context.Context) context.Context {
-	if t.grant == nil {
-		return ctx
-	}
-	return object.WithGrant(ctx, t.grant)
-}
+func (t *lakeTable) with(ctx context.Context) context.Context { return object.WithLease(ctx, t.lease) }
 
 // failed says whether a repeat may help.
 func failed(err error) error {
@@ -152,7 +149,7 @@ func failed(err error) error {
 	}
 	stays := false
 	for _, is := range []error{ErrUnsupported, ErrNoTable, ErrConflict, errRefused, errDamaged, lake.ErrVector,
-		store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission} {
+		store.ErrUnconditional, errors.ErrUnsupported, fs.ErrPermission, s3.ErrNoCredentials} {
 		stays = stays || errors.Is(err, is)
 	}
 	return &flow.Failure{Domain: flow.DomainExternal, Retryable: !stays, Cause: err}

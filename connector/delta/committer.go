@@ -35,6 +35,10 @@ type committer struct {
 	files operator.Committer
 	app   string // the application id of the commit marker
 
+	// table is nil without a catalog, and until enter has resolved the name and replaced files by the result of filesAt.
+	table   *registration
+	filesAt func(location string) (operator.Committer, error)
+
 	log   *log
 	state *state   // nil before the table is loaded, and after an error
 	seen  progress // the latest valid state, from which the next one must descend
@@ -96,6 +100,9 @@ func commitInfo(s *state, mode string) action {
 func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]byte) error {
 	written, err := file.WrittenIn(prepared)
 	if err != nil || len(written) == 0 {
+		return err
+	}
+	if ctx, err = c.enter(ctx); err != nil {
 		return err
 	}
 	if err := c.refresh(ctx); err != nil {
@@ -181,6 +188,10 @@ func (c *committer) isCommitted(ctx context.Context, epoch flow.Epoch, files []f
 
 // Recover implements operator.Recoverer.
 func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
+	ctx, err := c.enter(ctx)
+	if err != nil {
+		return err
+	}
 	if err := c.refresh(ctx); err != nil {
 		return failed(err)
 	}
@@ -203,6 +214,10 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 
 // End implements operator.Ender.
 func (c *committer) End(ctx context.Context, finished bool) error {
+	ctx, err := c.enter(ctx)
+	if err != nil {
+		return err
+	}
 	if finished { // Earlier results are replaced even if the job has produced no rows.
 		if err := c.commit(ctx, c.replace); err != nil {
 			return failed(err)
@@ -213,6 +228,13 @@ func (c *committer) End(ctx context.Context, finished bool) error {
 
 // Clear implements operator.Clearer.
 func (c *committer) Clear(ctx context.Context, again bool) error {
+	ctx, err := c.enter(ctx)
+	if err != nil {
+		if !flow.FailureOf(err).Retryable { // The job has no table to clean up, and Recover or Commit reports why.
+			return nil
+		}
+		return err
+	}
 	return c.files.(operator.Clearer).Clear(ctx, again)
 }
 
@@ -223,6 +245,7 @@ func (c *committer) Records(data [][]byte) (int64, error) {
 
 // Close implements operator.Committer.
 func (c *committer) Close() error {
+	c.w.catalog.close()
 	err := c.files.Close()
 	if c.log != nil {
 		err = errors.Join(err, c.log.Close())

@@ -21,6 +21,8 @@ type progress struct {
 	position `msgpack:",inline"`
 	// Path is the table's location. The progress does not apply if the job is changed to write elsewhere.
 	Path string `msgpack:"path"`
+	// Name is the table's name in its catalog, if it has one. It must still refer to Path when the job resumes.
+	Name string `msgpack:"name,omitempty"`
 	// Marker is the value of the commit marker at the position.
 	Marker flow.Epoch `msgpack:"marker,omitempty"`
 }
@@ -47,7 +49,7 @@ func (c *committer) Resume(total []byte) error {
 // refresh brings the state to the latest version of the table.
 func (c *committer) refresh(ctx context.Context) (err error) {
 	if c.log == nil {
-		if c.log, err = open(ctx, c.w.location); err != nil {
+		if c.log, err = open(ctx, c.location()); err != nil {
 			return err
 		}
 	}
@@ -67,6 +69,9 @@ func (c *committer) refresh(ctx context.Context) (err error) {
 
 func (c *committer) adopt(s *state) {
 	c.state, c.seen = s, progress{position: s.position, Path: c.log.root, Marker: c.marker(s)}
+	if c.table != nil {
+		c.seen.Name = c.table.name
+	}
 }
 
 // reload loads the latest version, which must still have what the job has committed.
@@ -75,7 +80,9 @@ func (c *committer) reload(ctx context.Context) (*state, error) {
 		c.seen = progress{position: noPosition}
 	}
 	s, err := c.log.reload(ctx, c.seen.position, c.w.rewrite())
-	if errors.Is(err, ErrNoTable) {
+	if errors.Is(err, ErrNoTable) && c.table != nil { // A new log could contradict the columns in the catalog.
+		return nil, fmt.Errorf("%w, the location of %s; create the table with CREATE TABLE in Spark or Databricks", err, c.table.name)
+	} else if errors.Is(err, ErrNoTable) {
 		return newState(), nil
 	} else if err != nil {
 		return nil, err

@@ -5,7 +5,9 @@
 //	sdk.Write(rides, delta.Sink[Ride]("s3://lake/rides-by-day", delta.PartitionBy("day")))
 //
 // A table is named by a path or a URL in the form that package file accepts, and that package reads and writes its data
-// files. Struct fields are mapped to columns as for [file.Parquet].
+// files. Struct fields are mapped to columns as for [file.Parquet]. A table may also be named in [Unity] Catalog, which
+// supplies its location and credentials. The package sends the two requests for that itself: Databricks' SDK has clients
+// for a whole workspace.
 //
 // Terms: a commit is an entry of the transaction log and creates the next version. An action is one line of a commit:
 // it adds or removes a file, or records the progress of an application (a transaction identifier, which the sink uses
@@ -21,6 +23,7 @@
 //  4. A commit is written, and the result of a poll is used, only if the log still contains the version that was read
 //     last. Otherwise the table is loaded again, and must descend from that version: see position.go.
 //  5. A Delta checkpoint has every field of the actions that it replaces, or is not written.
+//  6. Each start, commit and poll checks that the name of a table in a catalog still refers to the same location.
 //
 // Tables in an S3 bucket require a server with conditional writes, as checkpoint storage does. HDFS has no conditional
 // writes, so tables on HDFS are read-only.

@@ -13,14 +13,14 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver exposes tables to SQL as connector = 'delta'. They are read as by [Source], but including lists, maps and
-// structs, and written as by [Sink].
+// Driver exposes tables to SQL as connector = 'delta', by path or by name in Unity Catalog. They are read as by
+// [Source], but including lists, maps and structs, and written as by [Sink].
 func Driver() connector.Driver {
 	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: openTable}
 }
 
 func openTable(ctx context.Context, d *connector.Definition) (connector.Table, error) {
-	location, err := d.Need("path")
+	location, catalog, err := tableOf(d)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	if err != nil {
 		return nil, err
 	}
-	r := reading{location: location, version: newest, time: m.Time, follow: m.Follow, sql: true}
+	r := reading{location: location, catalog: catalog, version: newest, time: m.Time, follow: m.Follow, sql: true}
 	if m.Number != nil {
 		r.version = *m.Number
 	}
@@ -37,15 +37,21 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 		r := r
 		r.columns, r.pushed = columns, conditions
-		files := file.ParquetTable(location, t.Of, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))
-		return &source[table.Chunk]{Source: files.Source(request), r: &r}
+		return newSource(&r, func(location string, opts ...file.ColumnOption) operator.Source[table.Chunk] {
+			return file.ParquetTable(location, t.Of, opts...).Source(request)
+		})
 	}
 	return t, r.describe(ctx, t)
 }
 
 // describe finds the columns and the size of what is read.
 func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
-	l, err := open(ctx, r.location)
+	defer r.catalog.close()
+	r, err := r.resolve(ctx, "")
+	if err != nil {
+		return err
+	}
+	l, err := open(r.with(ctx), r.location)
 	if err != nil {
 		return err
 	}

@@ -31,8 +31,21 @@ func unsupported(features, supported []string) string {
 
 const dropFeature = "remove it in Spark with ALTER TABLE … DROP FEATURE"
 
+// catalogFeatures make the catalog the arbiter of commits, so that the log in the table's directory may lack the latest
+// ones ("Catalog-managed tables" in PROTOCOL.md).
+var catalogFeatures = []string{"catalogManaged", "catalogOwned-preview"}
+
+func catalogManaged(feature string) error {
+	return fmt.Errorf("%w: catalog-managed commits (%s); use a table without this feature, such as an external table", ErrUnsupported, feature)
+}
+
 // readable returns an error unless the table can be read.
 func (p *protocol) readable(m *metaData) error {
+	for _, feature := range catalogFeatures {
+		if slices.Contains(p.ReaderFeatures, feature) {
+			return catalogManaged(feature)
+		}
+	}
 	unknown := unsupported(p.ReaderFeatures, readerFeatures)
 	mode := p.mappingMode(m)
 	switch {

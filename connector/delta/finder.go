@@ -47,6 +47,10 @@ func (f *finder) Find(ctx context.Context) (_ file.Finds, err error) {
 		if f.log, err = open(ctx, f.r.location); err != nil {
 			return file.Finds{}, failed(err)
 		}
+	} else if f.r.table != nil {
+		if err := f.r.table.verify(ctx); err != nil {
+			return file.Finds{}, failed(err)
+		}
 	}
 	p := &poll{header: f.at, columns: f.columns}
 	if f.at.Version == newest {

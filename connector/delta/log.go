@@ -18,6 +18,7 @@ import (
 
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -33,7 +34,7 @@ func failed(err error) error {
 		return err
 	}
 	permanent := []error{ErrUnsupported, ErrNoTable, ErrConflict, errNoVersion, store.ErrUnconditional, errors.ErrUnsupported,
-		fs.ErrPermission, lake.ErrVector}
+		fs.ErrPermission, lake.ErrVector, restclient.ErrRefused}
 	retryable := !slices.ContainsFunc(permanent, func(target error) bool { return errors.Is(err, target) })
 	return &flow.Failure{Domain: flow.DomainExternal, Retryable: retryable, Cause: err}
 }
@@ -61,6 +62,9 @@ func (l *log) entry(name string) string { return l.root + "/" + logFolder + "/" 
 // resolve returns the path of a file that the log references by a URI.
 func (l *log) resolve(uri string) (string, error) {
 	path, err := url.PathUnescape(withoutFileScheme(uri))
+	if strings.Contains(path, "://") {
+		path = lake.Path(path)
+	}
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("delta: the log of %s names the file %q, which is not a valid path: %w", l.at, uri, err)

@@ -6,8 +6,10 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -17,7 +19,8 @@ type SinkOption func(*writing)
 
 // writing is the configuration of a sink.
 type writing struct {
-	location   string
+	location   string // or the table's name in the catalog
+	catalog    *Catalog
 	partitions []string
 	files      []file.SinkOption
 	columns    table.Schema
@@ -42,6 +45,8 @@ func RollSize(bytes int64) SinkOption {
 // [file.ParquetSink]. Each checkpoint of the job creates one version of the table, so a longer checkpoint interval
 // (--checkpoint-interval 1m) produces fewer files and versions.
 //
+// The table is named by the path or URL of its directory, or by its name in a catalog; see [Into].
+//
 // The sink writes a Delta checkpoint every delta.checkpointInterval versions, 10 by default. Small files and old
 // versions remain until you compact and vacuum the table, with Spark or with the Python package deltalake.
 func Sink[T any](location string, opts ...SinkOption) operator.Sink[T] {
@@ -49,21 +54,27 @@ func Sink[T any](location string, opts ...SinkOption) operator.Sink[T] {
 	for _, o := range opts {
 		o(w)
 	}
-	s := &sink[T]{w: w, err: cmp.Or(lake.Writable("delta", location), w.learn(reflect.TypeFor[T]()))}
-	files := file.ParquetSink[T](location, w.files...)
-	if len(w.partitions) > 0 && s.err == nil {
-		files = files.PartitionBy(func(v T) string {
+	err := cmp.Or(lake.Writable("delta", location), w.catalog.validate(location), w.learn(reflect.TypeFor[T]()))
+	return newSink(w, err, func(location string) *file.Sink[T] {
+		files := file.ParquetSink[T](location, w.files...)
+		if len(w.partitions) == 0 || err != nil {
+			return files
+		}
+		return files.PartitionBy(func(v T) string {
 			return w.folder(func(i int) string { return valueOf(reflect.ValueOf(v).FieldByIndex(w.fields[i])) })
 		})
-	}
-	s.Sink = files
-	return s
+	})
 }
 
 type sink[T any] struct {
-	*file.Sink[T]
-	w   *writing
-	err error
+	*file.Sink[T] // of the data files; for a table in a catalog it only describes them
+	files         func(location string) *file.Sink[T]
+	w             *writing
+	err           error
+}
+
+func newSink[T any](w *writing, err error, files func(location string) *file.Sink[T]) *sink[T] {
+	return &sink[T]{Sink: files(w.catalog.orUnresolved(w.location)), files: files, w: w, err: err}
 }
 
 // Validate checks the sink's options and its type before the job runs.
@@ -71,7 +82,7 @@ func (s *sink[T]) Validate() error { return cmp.Or(s.err, s.Sink.Validate()) }
 
 func (s *sink[T]) Info() operator.SinkInfo {
 	info := s.Sink.Info()
-	info.Kind = "delta"
+	info.Kind, info.Attrs = "delta", s.w.catalog.describe(info.Attrs, s.w.location)
 	return info
 }
 
@@ -79,7 +90,17 @@ func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error
 	if s.err != nil {
 		return nil, s.err
 	}
-	return s.Sink.Writer(ctx)
+	if s.w.catalog == nil {
+		return s.Sink.Writer(ctx)
+	}
+	defer s.w.catalog.close()
+	t, err := s.w.catalog.resolve(restclient.WithLog(ctx.Context, ctx.Log), s.w.location, readWrite, "", s.w.rewrite())
+	if err != nil {
+		return nil, failed(err)
+	}
+	own := *ctx
+	own.Context = object.WithLease(ctx.Context, t.lease)
+	return s.files(t.root + t.query).Writer(&own)
 }
 
 func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
@@ -93,7 +114,8 @@ func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 		return nil, err
 	}
 	app := appID(ctx.Job, ctx.Operator)
-	return &committer{ctx: ctx, w: s.w, files: files, app: app, seen: progress{position: noPosition}}, nil
+	return &committer{ctx: ctx, w: s.w, files: files, app: app, seen: progress{position: noPosition},
+		filesAt: func(location string) (operator.Committer, error) { return s.files(location).Committer(&c) }}, nil
 }
 
 // types maps the kinds of columns to the types of Delta Lake.

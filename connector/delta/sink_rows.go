@@ -16,7 +16,7 @@ import (
 
 // appendRows is [Sink] for the rows of a definition.
 func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
-	location, err := d.Need("path")
+	location, catalog, err := tableOf(d)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 				"use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type)
 		}
 	}
-	w := &writing{location: location, columns: d.Schema, sql: true}
+	w := &writing{location: location, catalog: catalog, columns: d.Schema, sql: true}
 	if list := d.Option("partition-by"); list != "" {
 		for name := range strings.SplitSeq(list, ",") {
 			w.partitions = append(w.partitions, strings.TrimSpace(name))
@@ -36,13 +36,15 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 	if err := cmp.Or(lake.Writable("delta", location), w.checkNames(), w.findPartitions()); err != nil {
 		return nil, err
 	}
-	s := &sink[connector.Row]{w: w, Sink: file.RowSink(location, "parquet", d.Schema.Columns)}
-	if len(w.partitions) > 0 {
-		s.Sink = s.PartitionBy(func(row connector.Row) string {
+	return newSink(w, nil, func(location string) *file.Sink[connector.Row] {
+		files := file.RowSink(location, "parquet", d.Schema.Columns)
+		if len(w.partitions) == 0 {
+			return files
+		}
+		return files.PartitionBy(func(row connector.Row) string {
 			return w.folder(func(i int) string { return rowValue(w.columns.Columns[w.indexes[i]].Type.Kind, &row[w.indexes[i]]) })
 		})
-	}
-	return s, nil
+	}), nil
 }
 
 // rowValue is valueOf for a value of a row.

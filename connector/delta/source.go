@@ -1,12 +1,14 @@
 package delta
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -17,7 +19,9 @@ type SourceOption func(*reading)
 
 // reading is the configuration of a source.
 type reading struct {
-	location string
+	location string // the table's name in the catalog, until it is resolved
+	catalog  *Catalog
+	table    *registration // nil without a catalog, and until the name is resolved
 	version  version
 	time     time.Time
 	follow   time.Duration
@@ -51,21 +55,40 @@ func Where(conditions ...table.Condition) SourceOption {
 	return func(r *reading) { r.where = append(r.where, conditions...) }
 }
 
-// Source reads a table into structs of type T, whose fields are mapped as for [file.Parquet].
+// Source reads a table into structs of type T, whose fields are mapped as for [file.Parquet]. The table is named by the
+// path or URL of its directory, or by its name in a catalog; see [From].
 func Source[T any](location string, opts ...SourceOption) operator.Source[T] {
 	r := &reading{location: location, version: newest}
 	for _, o := range opts {
 		o(r)
 	}
-	s := &source[T]{Source: file.Parquet[T](location, file.Where(r.where...), file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view)), r: r}
-	s.err = r.validate(reflect.TypeFor[T]())
+	s := newSource(r, func(location string, opts ...file.ColumnOption) operator.Source[T] {
+		all := []file.ParquetOption{file.Where(r.where...)}
+		for _, o := range opts {
+			all = append(all, o)
+		}
+		return file.Parquet[T](location, all...)
+	})
+	s.err = cmp.Or(r.validate(reflect.TypeFor[T]()), r.catalog.validate(location))
 	return s
 }
 
 type source[T any] struct {
-	operator.Source[T]
-	r   *reading
-	err error
+	operator.Source[T] // of the data files; for a table in a catalog it only describes them
+	parquet            func(location string, opts ...file.ColumnOption) operator.Source[T]
+	r                  *reading
+	err                error
+}
+
+func newSource[T any](r *reading, parquet func(string, ...file.ColumnOption) operator.Source[T]) *source[T] {
+	s := &source[T]{r: r, parquet: parquet}
+	s.Source = s.files(r.catalog.orUnresolved(r.location), r)
+	return s
+}
+
+// files returns the source of the table's data files.
+func (s *source[T]) files(location string, r *reading) operator.Source[T] {
+	return s.parquet(location, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))
 }
 
 func (r *reading) validate(t reflect.Type) (err error) {
@@ -94,7 +117,7 @@ func (s *source[T]) Validate() error {
 
 func (s *source[T]) Info() operator.SourceInfo {
 	info := s.Source.Info()
-	info.Kind = "delta"
+	info.Kind, info.Attrs = "delta", s.r.catalog.describe(info.Attrs, s.r.location)
 	if s.r.version != newest {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "version", Value: fmt.Sprint(s.r.version)})
 	}
@@ -108,5 +131,25 @@ func (s *source[T]) Enumerator() (operator.Enumerator, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	return s.Source.Enumerator()
+	if s.r.catalog == nil {
+		return s.Source.Enumerator()
+	}
+	return &catalogEnumerator{r: s.r, files: func(r *reading) (operator.Enumerator, error) { return s.files(r.location, r).Enumerator() }}, nil
+}
+
+func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
+	if s.r.catalog == nil {
+		return s.Source.Reader(ctx)
+	}
+	if s.err != nil {
+		return nil, s.err
+	}
+	defer s.r.catalog.close()
+	r, err := s.r.resolve(restclient.WithLog(ctx.Context, ctx.Log), "")
+	if err != nil {
+		return nil, failed(err)
+	}
+	own := *ctx
+	own.Context = r.with(ctx.Context)
+	return s.files(r.location, r).Reader(&own)
 }

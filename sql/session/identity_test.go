@@ -21,6 +21,8 @@ func TestTableIdentity(t *testing.T) {
 		{"connector = 'postgres', url = 'postgres://db/shop?dbname=other'", "postgres database='other' table='t'"},
 		{"connector = 'mysql', url = 'me:secret@tcp(db:3306)/shop?tls=true'", "mysql database='shop' table='t'"},
 		{"connector = 'iceberg', catalog = 'http://lake', credential = 'id:secret', token = 'secret'", "iceberg table='t'"},
+		{"connector = 'delta', catalog = 'http://unity', 'header.X-Key' = 'secret'", "delta table='t'"},
+		{"connector = 'delta', catalog = 'http://unity', table = 'main.city.rides', token = 'secret'", "delta table='main.city.rides'"},
 		{"connector = 'datagen', 'rows-per-second' = '5', 'fields.a.end' = '9'", "datagen fields.a.end='9'"},
 		{"connector = 'print'", "print"},
 	} {

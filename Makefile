@@ -308,7 +308,7 @@ sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fai
 	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1561)
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=649)
 	$(call stage,Flink SQL Cookbook$(comma) Parquet files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
-		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicLakeTables)$$' ./sql/session)
+		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicLakeTables|DeltaChangeFeed)$$' ./sql/session)
 
 .PHONY: beam
 beam: build ## run Beam's own tests in Go, Python and Java against weir beam, and update docs/beam.md

@@ -22,7 +22,7 @@ type action struct {
 	Txn            *txn            `json:"txn,omitempty"`
 	DomainMetadata *domainMetadata `json:"domainMetadata,omitempty"`
 	CommitInfo     json.RawMessage `json:"commitInfo,omitempty"`
-	CDC            json.RawMessage `json:"cdc,omitempty"`
+	CDC            *add            `json:"cdc,omitempty"`
 	Sidecar        *sidecar        `json:"sidecar,omitempty"`
 
 	// unknown names a field of the stored action that this type lacks, so that a checkpoint would lose it.

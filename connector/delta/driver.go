@@ -1,8 +1,10 @@
 package delta
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"sync"
 
 	"github.com/weirflow/weir/connector"
@@ -33,6 +35,9 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	if m.Number != nil {
 		r.version = *m.Number
 	}
+	if err := r.feedOptions(d); err != nil {
+		return nil, err
+	}
 	t := &lake.Defined{Follow: m.Follow != 0}
 	t.Read = func(request table.ScanRequest, columns table.Schema, conditions []table.Condition) operator.Source[table.Chunk] {
 		r := r
@@ -42,6 +47,17 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 		})
 	}
 	return t, r.describe(ctx, t)
+}
+
+func (r *reading) feedOptions(d *connector.Definition) (err error) {
+	if r.feed, err = strconv.ParseBool(cmp.Or(d.Option("read-change-feed"), "false")); err != nil {
+		return &connector.OptionError{Option: "read-change-feed", Reason: "must be true or false"}
+	}
+	if r.start, err = lake.Number(d, "starting-version"); err == nil && r.start != nil && !r.feed {
+		return &connector.OptionError{Option: "starting-version",
+			Reason: "applies to the change data feed; add 'read-change-feed' = 'true', or use version for time travel"}
+	}
+	return err
 }
 
 // describe finds the columns and the size of what is read.
@@ -73,6 +89,11 @@ func (r *reading) describe(ctx context.Context, t *lake.Defined) error {
 	if len(t.Of.Columns) == 0 {
 		return fmt.Errorf("delta: reading %s: %w: all of its columns, %q, have types that cannot be read",
 			l.at, ErrUnsupported, schema.names())
+	}
+	if r.feed {
+		for _, c := range feedColumns {
+			t.Add(c.Name, c.sqlType())
+		}
 	}
 	t.Estimate = sync.OnceValue(func() table.Statistics { return estimate(s.ordered()) })
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -16,7 +17,7 @@ import (
 // reread returns the remedy for a source that cannot continue.
 func (r *reading) reread() string {
 	const remedy = "start the job from scratch (--fresh) to read the table's current rows"
-	if r.version != newest || !r.time.IsZero() { // It would reach the same version again.
+	if r.version != newest || r.start != nil || !r.time.IsZero() { // It would reach the same version again.
 		return "remove the source's starting version or timestamp, and " + remedy
 	}
 	return remedy
@@ -37,7 +38,7 @@ type finder struct {
 // poll is the result of one call of Find. The finder moves only when all of it is known.
 type poll struct {
 	header
-	files   []add
+	files   []plannedFile
 	columns mappings
 }
 
@@ -55,7 +56,7 @@ func (f *finder) Find(ctx context.Context) (_ file.Finds, err error) {
 	p := &poll{header: f.at, columns: f.columns}
 	if f.at.Version == newest {
 		err = f.snapshot(ctx, p)
-	} else if err = f.log.advance(ctx, f.at.position, func(c *commit) error { return f.append(p, c) }); errors.Is(err, errStale) {
+	} else if err = f.log.advance(ctx, f.at.position, func(c *commit) error { return f.append(ctx, p, c) }); errors.Is(err, errStale) {
 		p.files = nil
 		err = f.resume(ctx, p)
 	}
@@ -77,7 +78,13 @@ func (f *finder) snapshot(ctx context.Context, p *poll) error {
 	if err != nil {
 		return err
 	}
-	p.header, p.files = s.header, s.ordered()
+	p.header = s.header
+	for _, a := range s.ordered() {
+		p.files = append(p.files, plannedFile{add: a})
+	}
+	if f.r.feed {
+		return f.startFeed(ctx, p, s)
+	}
 	return nil
 }
 
@@ -88,36 +95,47 @@ func (f *finder) resume(ctx context.Context, p *poll) error {
 		return err
 	}
 	p.header = latest.header // The metadata of the position may be gone.
-	for v := f.at.Version + 1; v <= latest.Version; v++ {
+	return f.appendAll(ctx, p, f.at.Version+1, latest.header)
+}
+
+// appendAll adds the files of the commits from the given version up to latest.
+func (f *finder) appendAll(ctx context.Context, p *poll, from version, latest header) error {
+	for v := from; v <= latest.Version; v++ {
 		c, err := f.log.readCommit(ctx, v)
 		if errors.Is(err, fs.ErrNotExist) {
 			return changed(f.log.at, "a log cleanup has deleted version %d before the job read it; %s, and make "+
 				"delta.logRetentionDuration longer than the job's downtime", v, f.r.reread())
 		}
 		if err == nil {
-			err = f.append(p, c)
+			err = f.append(ctx, p, c)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	p.header = latest.header
+	p.header = latest
 	return f.log.verify(ctx, latest.position)
 }
 
 // append adds the files with the new rows of a commit. Its other files have existing rows, as after a compaction.
-func (f *finder) append(p *poll, c *commit) error {
+func (f *finder) append(ctx context.Context, p *poll, c *commit) error {
+	p.apply(c)
+	if err := f.checkReadable(p); err != nil {
+		return err
+	}
+	if f.r.feed {
+		return f.appendChanges(ctx, p, c)
+	}
 	for _, a := range c.actions {
 		switch {
 		case a.Add != nil && a.Add.DataChange:
-			p.files = append(p.files, *a.Add)
+			p.files = append(p.files, plannedFile{add: *a.Add})
 		case a.Remove != nil && a.Remove.DataChange:
-			return changed(f.log.at, "version %d deletes or updates rows, but only appended rows can be followed; %s",
-				c.version, f.r.reread())
+			return changed(f.log.at, "version %d deletes or updates rows, but only appended rows can be followed; %s, "+
+				"or use a new job that reads the table's change data feed", c.version, f.r.reread())
 		}
 	}
-	p.apply(c)
-	return f.checkReadable(p)
+	return nil
 }
 
 func (f *finder) checkReadable(p *poll) error {
@@ -136,6 +154,9 @@ func (f *finder) choose(p *poll) (files []file.Find, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.r.feed {
+		schema.Fields = append(schema.Fields, feedColumns...)
+	}
 	task := scanTask{Mode: p.protocol.mappingMode(&p.metaData)}
 	for _, c := range f.r.columns.Columns {
 		if schema.find(c.Name) == nil && !c.Optional {
@@ -151,26 +172,34 @@ func (f *finder) choose(p *poll) (files []file.Find, _ error) {
 	if p.columns, err = f.mappingsOf(&schema, task.Mode); err != nil {
 		return nil, err
 	}
-	partitions := map[string]string{}
-	for _, name := range p.metaData.PartitionColumns {
-		if c := schema.find(name); c != nil {
-			partitions[c.Name] = c.physicalName(task.Mode)
-		}
-	}
 	if task.Mode != unmapped {
 		task.Columns = p.columns
 	}
-	tests, err := testsOf(f.r.where, &schema, p.metaData.PartitionColumns)
-	if err != nil {
-		return nil, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("delta: reading %s: %w", f.log.at, err)}
+	// Change data files store _change_type. The feed's other columns are constant in every file, like partition columns.
+	constant := p.metaData.PartitionColumns
+	if f.r.feed {
+		constant = append(slices.Clip(constant), commitVersion, commitTimestamp, changeType)
 	}
-	tests = append(tests, pushedTests(f.r.pushed, &schema, p.metaData.PartitionColumns)...)
-	for i := range tests {
-		tests[i].column = schema.find(tests[i].column).physicalName(task.Mode)
+	ofData, err := f.selectionOf(&schema, task.Mode, constant)
+	ofChanges := ofData
+	if f.r.feed && err == nil {
+		ofChanges, err = f.selectionOf(&schema, task.Mode, constant[:len(constant)-1])
+	}
+	if err != nil {
+		return nil, err
 	}
 	for i := range p.files {
-		if a := &p.files[i]; tests.may(a) {
-			found, err := f.locate(a, task, partitions)
+		planned, s := &p.files[i], ofData
+		if planned.change != nil {
+			if planned.change.Type == "" {
+				s = ofChanges
+			}
+			if err := f.checkPartitioning(planned, s.partitions); err != nil {
+				return nil, err
+			}
+		}
+		if s.tests.may(&planned.add) {
+			found, err := f.locate(planned, task, s.partitions)
 			if err != nil {
 				return nil, err
 			}
@@ -178,6 +207,29 @@ func (f *finder) choose(p *poll) (files []file.Find, _ error) {
 		}
 	}
 	return files, nil
+}
+
+// selection decides which files may contain a matching row.
+type selection struct {
+	partitions map[string]string // the physical name of each partition column
+	tests      tests
+}
+
+func (f *finder) selectionOf(schema *schema, mode mappingMode, partitionColumns []string) (s selection, err error) {
+	s.partitions = map[string]string{}
+	for _, name := range partitionColumns {
+		if c := schema.find(name); c != nil {
+			s.partitions[c.Name] = c.physicalName(mode)
+		}
+	}
+	if s.tests, err = testsOf(f.r.where, schema, partitionColumns); err != nil {
+		return s, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf("delta: reading %s: %w", f.log.at, err)}
+	}
+	s.tests = append(s.tests, pushedTests(f.r.pushed, schema, partitionColumns)...)
+	for i := range s.tests {
+		s.tests[i].column = schema.find(s.tests[i].column).physicalName(mode)
+	}
+	return s, nil
 }
 
 // finderState is the finder's snapshot.

@@ -33,7 +33,7 @@ func failed(err error) error {
 	if _, ok := errors.AsType[*flow.Failure](err); ok || err == nil {
 		return err
 	}
-	permanent := []error{ErrUnsupported, ErrNoTable, ErrConflict, errNoVersion, store.ErrUnconditional, errors.ErrUnsupported,
+	permanent := []error{ErrUnsupported, ErrNoTable, ErrConflict, errNoVersion, errNoFeed, store.ErrUnconditional, errors.ErrUnsupported,
 		fs.ErrPermission, lake.ErrVector, restclient.ErrRefused}
 	retryable := !slices.ContainsFunc(permanent, func(target error) bool { return errors.Is(err, target) })
 	return &flow.Failure{Domain: flow.DomainExternal, Retryable: retryable, Cause: err}

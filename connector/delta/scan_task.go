@@ -16,11 +16,13 @@ import (
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// scanTask is the note of a data file that has a deletion vector or mapped columns; see docs/format/file.md.
+// scanTask is the note of a file that has a deletion vector or mapped columns, or belongs to the change data feed;
+// see docs/format/file.md.
 type scanTask struct {
 	Vector  *vectorLocation `msgpack:"vector,omitempty"`
 	Mode    mappingMode     `msgpack:"mode"`
 	Columns mappings        `msgpack:"columns,omitempty"`
+	Change  *change         `msgpack:"change,omitempty"`
 }
 
 // mappings has the columns that a job reads or filters by, under their names in lower case. The mapping of a column that the
@@ -44,7 +46,7 @@ func (f *finder) mappingsOf(s *schema, mode mappingMode) (mappings, error) {
 	all := mappings{}
 	for _, name := range f.r.names() {
 		all[name] = nil
-		if c := s.find(name); c != nil {
+		if c := s.find(name); c != nil && (!f.r.feed || (&schema{Fields: feedColumns}).find(name) == nil) {
 			all[name] = new(c.mapping(mode))
 		}
 		if was := f.columns[name]; was != nil {
@@ -59,7 +61,7 @@ func (f *finder) mappingsOf(s *schema, mode mappingMode) (mappings, error) {
 }
 
 // locate describes a data file to package file. partitions has the physical name of each partition column.
-func (f *finder) locate(a *add, task scanTask, partitions map[string]string) (found file.Find, err error) {
+func (f *finder) locate(a *plannedFile, task scanTask, partitions map[string]string) (found file.Find, err error) {
 	found = file.Find{Size: a.Size, Modified: time.UnixMilli(a.ModificationTime), Values: maps.Clone(a.PartitionValues)}
 	if found.Path, err = f.log.resolve(a.Path); err != nil {
 		return found, err
@@ -78,7 +80,10 @@ func (f *finder) locate(a *add, task scanTask, partitions map[string]string) (fo
 	if a.DeletionVector != nil {
 		task.Vector, err = f.log.locateVector(a.DeletionVector)
 	}
-	if err == nil && (task.Vector != nil || task.Mode != unmapped) {
+	if task.Change = a.change; err == nil && a.within != nil {
+		task.Change.Within, err = f.log.locateVector(a.within)
+	}
+	if err == nil && (task.Vector != nil || task.Mode != unmapped || task.Change != nil) {
 		found.Note, err = msgpack.Marshal(&task)
 	}
 	return found, err
@@ -94,6 +99,17 @@ func (r *reading) view(ctx context.Context, note []byte) (v *parquet.View, err e
 	if task.Vector != nil {
 		if v.Gone, err = r.deletedRows(ctx, task.Vector); err != nil {
 			return nil, failed(err)
+		}
+	}
+	if c := task.Change; c != nil {
+		v.Overrides = map[string]string{changeType: ""} // Spark leaves it in data files, as NULL.
+		if c.Type == "" {
+			v.Overrides[changeType] = changeType
+		}
+		if v.Inverted = c.Within != nil; v.Inverted {
+			if v.Gone, err = r.changedRows(ctx, c.Within, v.Gone); err != nil {
+				return nil, failed(err)
+			}
 		}
 	}
 	switch task.Mode {

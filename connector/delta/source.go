@@ -25,6 +25,8 @@ type reading struct {
 	version  version
 	time     time.Time
 	follow   time.Duration
+	feed     bool     // read the change data feed
+	start    *version // of the feed
 	where    []table.Condition
 	columns  table.Schema // of the records
 	sql      bool         // messages offer the remedies of SQL
@@ -39,7 +41,7 @@ func Version(v int64) SourceOption { return func(r *reading) { r.version = v } }
 func At(t time.Time) SourceOption { return func(r *reading) { r.time = t } }
 
 // Follow reads the table and then the rows that are appended to it, polling for new versions at the given interval. A
-// version that deletes or updates rows fails the job, because rows that were read cannot be retracted. So does
+// version that deletes or updates rows fails the job, unless the source reads the [ChangeFeed]. So does
 // a table that is dropped, recreated or restored from a backup, and a log cleanup that removes an unread version.
 func Follow(interval time.Duration) SourceOption {
 	return func(r *reading) {
@@ -88,7 +90,11 @@ func newSource[T any](r *reading, parquet func(string, ...file.ColumnOption) ope
 
 // files returns the source of the table's data files.
 func (s *source[T]) files(location string, r *reading) operator.Source[T] {
-	return s.parquet(location, file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view))
+	opts := []file.ColumnOption{file.FoundBy(r.finder, r.follow != 0), file.ViewedBy(r.view)}
+	if r.feed {
+		opts = append(opts, file.FoundRepeatedly())
+	}
+	return s.parquet(location, opts...)
 }
 
 func (r *reading) validate(t reflect.Type) (err error) {
@@ -97,6 +103,10 @@ func (r *reading) validate(t reflect.Type) (err error) {
 		return fmt.Errorf("delta: the interval of Follow is %v; it must be more than 0", r.follow)
 	case r.version < newest:
 		return fmt.Errorf("delta: there is no version %d; the first version is 0", r.version)
+	case r.start != nil && *r.start < 0:
+		return fmt.Errorf("delta: there is no version %d; the first version is 0", *r.start)
+	case r.start != nil && !r.feed:
+		return errors.New("delta: StartingVersion applies to the change data feed; add ChangeFeed, or use Version for time travel")
 	case r.version != newest && !r.time.IsZero():
 		return errors.New("delta: Version and At are mutually exclusive; remove one of them")
 	}
@@ -120,6 +130,9 @@ func (s *source[T]) Info() operator.SourceInfo {
 	info.Kind, info.Attrs = "delta", s.r.catalog.describe(info.Attrs, s.r.location)
 	if s.r.version != newest {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "version", Value: fmt.Sprint(s.r.version)})
+	}
+	if s.r.feed {
+		info.Attrs = append(info.Attrs, graph.Attr{Key: "change feed", Value: "true"})
 	}
 	if !s.r.time.IsZero() {
 		info.Attrs = append(info.Attrs, graph.Attr{Key: "at", Value: s.r.time.Format(time.RFC3339)})

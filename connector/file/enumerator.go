@@ -284,6 +284,9 @@ func (e *enumerator) cut(d *operator.Discovery, f found, parts []extent) error {
 			// A file that takes a removed one's name is another.
 			id += "@" + strconv.FormatInt(f.modTime, 36)
 		}
+		if e.set.repeated {
+			id += "#" + strconv.FormatUint(xxh3.Hash(f.note), 36)
+		}
 		s, err := data.split(id)
 		if err != nil {
 			return err

@@ -54,6 +54,9 @@ func FoundBy(finder func() (Finder, error), endless bool) ColumnOption {
 	return func(s *settings) { s.finder, s.endless = finder, endless }
 }
 
+// FoundRepeatedly lets the [Finder] return a file more than once, each time with a different [Find.Note].
+func FoundRepeatedly() ColumnOption { return func(s *settings) { s.repeated = true } }
+
 // find asks the finder for more, if it has some and there is room.
 func (e *enumerator) find(ctx context.Context) (operator.Discovery, error) {
 	if e.found == nil {

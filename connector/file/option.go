@@ -27,6 +27,7 @@ type settings struct {
 	where    []table.Condition // that records meet
 	finder   func() (Finder, error)
 	endless  bool // of the finder
+	repeated bool // the finder may return a file more than once
 	view     func(ctx context.Context, note []byte) (*parquet.View, error)
 	strict   bool   // JSON Lines: unknown fields are bad
 	orTag    string // what else than a pointer makes a field optional, for messages

@@ -57,7 +57,7 @@ func (c *parquetRows) column(names []string, name string) int {
 
 // matchDeleted finds the columns that tell which rows are deleted.
 func (c *parquetRows) matchDeleted() error {
-	if c.view == nil || len(c.view.Gone)+len(c.view.Without) == 0 {
+	if c.view == nil || len(c.view.Gone)+len(c.view.Without) == 0 && !c.view.Inverted {
 		return nil
 	}
 	c.tested = true
@@ -105,8 +105,18 @@ func (c *parquetRows) leaveOut(keep []bool) {
 	}
 	from := c.first + c.row
 	i, _ := slices.BinarySearch(c.view.Gone, from)
+	var next int64 // the row after the last listed one
 	for ; i < len(c.view.Gone) && c.view.Gone[i] < from+int64(len(keep)); i++ {
-		keep[c.view.Gone[i]-from] = false
+		row := c.view.Gone[i] - from
+		if c.view.Inverted {
+			clear(keep[next:row])
+		} else {
+			keep[row] = false
+		}
+		next = row + 1
+	}
+	if c.view.Inverted {
+		clear(keep[next:])
 	}
 	for _, d := range c.deleted {
 		for row, wanted := range keep {

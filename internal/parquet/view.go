@@ -16,12 +16,16 @@ type View struct {
 	// case. If both are nil, the file's names are the table's.
 	Columns map[int32]string
 	Names   map[string]string
+	// Overrides has the table's names for some of the file's names, regardless of Columns and Names; "" hides a column.
+	Overrides map[string]string
 	// Nested has the mappings of nested columns, by the table's names. It is nil if files have the table's names for fields.
 	Nested map[string]*Mapping
 	// NullPartitions indicates that a null partition value overrides the file's column, as it does without a view.
 	NullPartitions bool
 	// Gone are rows that were deleted by their numbers in the file, from 0 on, in order.
 	Gone []int64
+	// Inverted indicates that Gone lists the rows that are kept, and that all others are deleted.
+	Inverted bool
 	// Without has rows that were deleted by their values.
 	Without []Without
 }
@@ -38,7 +42,14 @@ func (v *View) Named(f *Footer) ([]string, error) {
 	names := make([]string, len(f.Columns))
 	ids := slices.ContainsFunc(f.Columns, func(s Schema) bool { return s.ID != 0 })
 	for i := range f.Columns {
-		switch s := &f.Columns[i]; {
+		s := &f.Columns[i]
+		if v != nil {
+			if name, ok := v.Overrides[s.Name]; ok {
+				names[i] = name
+				continue
+			}
+		}
+		switch {
 		case v == nil || v.Columns == nil && v.Names == nil:
 			names[i] = s.Name
 		case v.Columns == nil:

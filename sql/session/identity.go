@@ -30,7 +30,7 @@ var locatingOptions = map[string]string{
 // selectingOptions is like locatingOptions, for the options that decide which rows of that table are read.
 var selectingOptions = map[string]string{
 	"slot": "slot", "slot.name": "slot", "shared-source": "shared-source", "changelog-mode": "changelog-mode",
-	"number-of-rows": "number-of-rows", "branch": "branch",
+	"number-of-rows": "number-of-rows", "branch": "branch", "read-change-feed": "read-change-feed",
 	"history": "history", "history.until": "history.until", "history.overlap": "history.overlap",
 }
 
@@ -46,7 +46,7 @@ var serverOptions = []string{"url", "hosts", "brokers", "properties.bootstrap.se
 var verifyingConnectors = []string{"kafka", "upsert-kafka", "stream", "upsert-stream", "postgres-cdc", "mysql-cdc"}
 
 // snapshotOptions select the version of a lake table. With the option follow they only say where a new job starts.
-var snapshotOptions = []string{"at", "instant", "snapshot", "tag", "version"}
+var snapshotOptions = []string{"at", "instant", "snapshot", "starting-version", "tag", "version"}
 
 // namedByDefault maps connectors to the option that defaults to the table's SQL name.
 var namedByDefault = map[string]string{

@@ -41,48 +41,69 @@ func TestNestedLakeColumns(t *testing.T) {
 	}
 }
 
+// TestDeltaChangeFeed compares the change data feed of tables that deltalake has updated, and of the public test tables that
+// Spark has written, with what deltalake reads.
+func TestDeltaChangeFeed(t *testing.T) {
+	dir := t.TempDir()
+	python(t, "testdata/delta_changes.py", dir)
+	options := ", 'read-change-feed' = 'true', 'starting-version' = '0'"
+	t.Run("deltalake", func(t *testing.T) { compareLakeTables(t, "delta-changes", dir, lakeSuite{"_delta_log", options, 2}) })
+	t.Run("public", func(t *testing.T) {
+		compareLakeTables(t, "delta-changes", publicSuite(t, "delta"), lakeSuite{"_delta_log", options, 17})
+	})
+}
+
 // TestPublicLakeTables compares the test tables of delta-rs, delta-kernel-rs, duckdb-iceberg and hudi-rs with other readers.
 func TestPublicLakeTables(t *testing.T) {
-	for connector, c := range map[string]struct {
-		marker, options string
-		floor           int
-	}{"delta": {"_delta_log", "", 175}, "iceberg": {"metadata", "", 14}, "hudi": {".hoodie", ", 'query-type' = 'read_optimized'", 39}} {
-		t.Run(connector, func(t *testing.T) {
-			var tables []string
-			var failures []error
-			results := t.TempDir()
-			err := filepath.WalkDir(publicSuite(t, connector), func(path string, e fs.DirEntry, err error) error {
-				if err == nil && e.Name() == c.marker {
-					table := filepath.Dir(path)
-					if _, err := os.Stat(path + "/vfinal.metadata.json"); err == nil { // It has no version number.
-						table = path + "/vfinal.metadata.json"
-					}
-					_, err := ask(t, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'%s); COPY (TABLE t) TO '%s/%d.jsonl'",
-						connector, table, c.options, results, len(tables)), withServers())
-					tables, failures = append(tables, table), append(failures, err)
-					if connector == "hudi" {
-						return filepath.SkipDir // It contains the metadata table.
-					}
-				}
-				return err
-			})
-			if err == nil {
-				err = os.WriteFile(results+"/list", []byte(strings.Join(tables, "\n")), 0o600)
+	for connector, c := range map[string]lakeSuite{"delta": {"_delta_log", "", 175}, "iceberg": {"metadata", "", 14},
+		"hudi": {".hoodie", ", 'query-type' = 'read_optimized'", 39}} {
+		t.Run(connector, func(t *testing.T) { compareLakeTables(t, connector, publicSuite(t, connector), c) })
+	}
+}
+
+// lakeSuite has the name of the directory that marks a table, the options to read it with, and the least number of equal tables.
+type lakeSuite struct {
+	marker, options string
+	floor           int
+}
+
+// compareLakeTables reads all tables under a directory. kind is the first argument of public_lakes.py.
+func compareLakeTables(t *testing.T, kind, dir string, c lakeSuite) {
+	t.Helper()
+	connector, _, _ := strings.Cut(kind, "-")
+	var tables []string
+	var failures []error
+	results := t.TempDir()
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && e.Name() == c.marker {
+			table := filepath.Dir(path)
+			if _, err := os.Stat(path + "/vfinal.metadata.json"); err == nil { // It has no version number.
+				table = path + "/vfinal.metadata.json"
 			}
-			if err != nil {
-				t.Fatal(err)
+			_, err := ask(t, fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'%s); COPY (TABLE t) TO '%s/%d.jsonl'",
+				connector, table, c.options, results, len(tables)), withServers())
+			tables, failures = append(tables, table), append(failures, err)
+			if connector == "hudi" {
+				return filepath.SkipDir // It contains the metadata table.
 			}
-			python(t, "testdata/public_lakes.py", connector, results)
-			verdicts, err := os.ReadFile(results + "/verdicts")
-			counts := map[string]int{}
-			for i, verdict := range strings.Fields(string(verdicts)) {
-				if counts[verdict]++; verdict == "rejected" || verdict == "unchecked" {
-					t.Logf("%s: %s: %v", verdict, tables[i], failures[i])
-				}
-			}
-			if t.Log(counts); err != nil || counts["equal"] < c.floor {
-				t.Errorf("%d tables are equal, want at least %d: %v", counts["equal"], c.floor, err)
-			}
-		})
+		}
+		return err
+	})
+	if err == nil {
+		err = os.WriteFile(results+"/list", []byte(strings.Join(tables, "\n")), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	python(t, "testdata/public_lakes.py", kind, results)
+	verdicts, err := os.ReadFile(results + "/verdicts")
+	counts := map[string]int{}
+	for i, verdict := range strings.Fields(string(verdicts)) {
+		if counts[verdict]++; verdict == "rejected" || verdict == "unchecked" {
+			t.Logf("%s: %s: %v", verdict, tables[i], failures[i])
+		}
+	}
+	if t.Log(counts); err != nil || counts["equal"] < c.floor {
+		t.Errorf("%d tables are equal, want at least %d: %v", counts["equal"], c.floor, err)
 	}
 }

@@ -95,14 +95,23 @@ type Chosen struct {
 	Follow time.Duration
 }
 
+// Number parses an option that is a snapshot id or a version number. It returns nil if the option is absent.
+func Number(d *connector.Definition, option string) (*int64, error) {
+	text := d.Option(option)
+	if text == "" {
+		return nil, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 0 {
+		return nil, &connector.OptionError{Option: option, Reason: fmt.Sprintf("is %q, but must be a number", text)}
+	}
+	return &n, nil
+}
+
 // Choose parses the options at and follow, and the option named by number.
 func Choose(d *connector.Definition, number string) (m Chosen, err error) {
-	if text := d.Option(number); text != "" {
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 0 {
-			return m, &connector.OptionError{Option: number, Reason: fmt.Sprintf("is %q, but must be a number", text)}
-		}
-		m.Number = &n
+	if m.Number, err = Number(d, number); err != nil {
+		return m, err
 	}
 	if text := d.Option("at"); text != "" {
 		v := table.NewVector(table.InIntegers, 1)

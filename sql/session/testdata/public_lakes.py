@@ -1,5 +1,6 @@
-"""Compares Weir's reading of lake tables with that of DuckDB, deltalake or hudi-rs: public_lakes.py delta|iceberg|hudi RESULTS.
+"""Compares Weir's reading of lake tables with that of DuckDB, deltalake or hudi-rs: public_lakes.py KIND RESULTS.
 
+KIND is delta, delta-changes, iceberg or hudi.
 RESULTS/list has the path of one table in each line, and RESULTS/N.jsonl has Weir's rows of line N, unless Weir has rejected
 the table. The script fails if any rows differ, and writes the verdict for each table to RESULTS/verdicts.
 """
@@ -46,6 +47,12 @@ def by_duckdb(path: str) -> pa.Table:
 
 def by_deltalake(path: str) -> pa.Table:
     return pa.table(deltalake.QueryBuilder().register("t", deltalake.DeltaTable(path)).execute("SELECT * FROM t").read_all())
+
+
+def by_change_feed(path: str) -> pa.Table:
+    table = deltalake.DeltaTable(path)
+    changes = pa.table(table.load_cdf(starting_version=0).read_all())
+    return changes.select([field.name for field in table.schema().fields] + ["_change_type", "_commit_version"])
 
 
 def by_hudi(path: str) -> pa.Table:
@@ -99,7 +106,10 @@ def verdict(reference: Callable[[str], pa.Table], path: str, ours: pathlib.Path)
     table = table.cast(pa.schema((f.name, in_microseconds(f.type)) for f in table.schema), safe=False)
     kind = pa.struct(table.schema)
     with ours.open() as lines:
-        got = sorted(str(canonical(json.loads(line, parse_float=str), kind)) for line in lines)
+        rows = [json.loads(line, parse_float=str) for line in lines]
+    if connector == "delta-changes":  # deltalake takes the time from commitInfo, and Spark from the commit's file.
+        rows = [{name: v for name, v in row.items() if name != "_commit_timestamp"} for row in rows]
+    got = sorted(str(canonical(row, kind)) for row in rows)
     want = sorted(str(canonical(row, kind)) for row in table.to_pylist())
     if got != want:
         print(path, len(got), len(want), next((pair for pair in zip(got, want) if pair[0] != pair[1]), ""))
@@ -107,11 +117,12 @@ def verdict(reference: Callable[[str], pa.Table], path: str, ours: pathlib.Path)
 
 
 def main() -> None:
+    reference = {"hudi": by_hudi, "delta-changes": by_change_feed}.get(connector, by_duckdb)
     verdicts, pool = [], ProcessPoolExecutor(1)  # Some tables crash DuckDB.
     for i, path in enumerate((results / "list").read_text().splitlines()):
         ours = results / f"{i}.jsonl"
         try:
-            found = pool.submit(verdict, by_hudi if connector == "hudi" else by_duckdb, path, ours).result()
+            found = pool.submit(verdict, reference, path, ours).result()
         except BrokenProcessPool:
             found, pool = "unchecked" if ours.exists() else "unreadable", ProcessPoolExecutor(1)
         if connector == "delta" and found in ("different", "unchecked"):  # DuckDB reads some mapped partition columns as NULL.

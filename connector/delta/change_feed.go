@@ -1,0 +1,207 @@
+package delta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// ChangeFeed reads the table's change data feed. Each record is a row that was inserted or deleted, or the image of a row
+// before or after an update, with the additional columns _change_type, _commit_version and _commit_timestamp. Without
+// [StartingVersion], the feed starts with the table's rows, as inserts. With [Follow], it continues with the changes of later
+// versions; the records of different versions may then be interleaved.
+func ChangeFeed() SourceOption { return func(r *reading) { r.feed = true } }
+
+// StartingVersion makes [ChangeFeed] start with the changes of the given version. Unless the source has [Follow], the feed
+// ends with the version that [Version] or [At] selects, or else with the latest one.
+func StartingVersion(v int64) SourceOption { return func(r *reading) { r.start = &v } }
+
+// The columns that the feed adds ("Reader Requirements for AddCDCFile" in PROTOCOL.md).
+const changeType, commitVersion, commitTimestamp = "_change_type", "_commit_version", "_commit_timestamp"
+
+var feedColumns = []column{{Name: changeType, Type: []byte(`"string"`)}, {Name: commitVersion, Type: []byte(`"long"`)},
+	{Name: commitTimestamp, Type: []byte(`"timestamp"`)}}
+
+// The values of _change_type that are derived from add and remove actions.
+const inserted, deleted = "insert", "delete"
+
+// change says which changes a file contributes to the feed.
+type change struct {
+	Version version `msgpack:"version"`
+	// Type is empty for a change data file, whose rows have their own.
+	Type string `msgpack:"type,omitempty"`
+	// Within restricts the changes to the rows of this deletion vector, less those of the file's own.
+	Within *vectorLocation `msgpack:"within,omitempty"`
+}
+
+// plannedFile is a file to read. change is nil unless the source reads the feed.
+type plannedFile struct {
+	add
+	change *change
+	within *deletionVector
+}
+
+// changesOf returns the files that have the changes of a commit's actions. The size of a removed file is -1 if it is unknown.
+func changesOf(v version, actions []action) (files []plannedFile) {
+	adds, removes := map[string]*add{}, map[string]*remove{}
+	for _, a := range actions {
+		switch {
+		case a.CDC != nil:
+			files = append(files, plannedFile{add: *a.CDC, change: &change{Version: v}})
+		case a.Add != nil && a.Add.DataChange:
+			adds[a.Add.key().path] = a.Add
+		case a.Remove != nil && a.Remove.DataChange:
+			removes[a.Remove.key().path] = a.Remove
+		}
+	}
+	if len(files) > 0 { // Change data files have all changes of their commit.
+		return files
+	}
+	plan := func(kind string, a add, within *deletionVector) {
+		files = append(files, plannedFile{a, &change{Version: v, Type: kind}, within})
+	}
+	for _, path := range slices.Sorted(maps.Keys(removes)) {
+		r, replaced := removes[path], adds[path]
+		if replaced == nil {
+			old := add{logicalFile: r.logicalFile, PartitionValues: r.PartitionValues, Size: -1}
+			if r.Size != nil {
+				old.Size = *r.Size
+			}
+			plan(deleted, old, nil)
+			continue
+		}
+		// Only the deletion vector has changed. The statistics need not cover the rows that it deletes.
+		delete(adds, path)
+		before, after := *replaced, *replaced
+		before.DeletionVector, before.Stats, after.Stats = r.DeletionVector, "", ""
+		if after.DeletionVector != nil {
+			plan(deleted, before, after.DeletionVector)
+		}
+		if before.DeletionVector != nil { // RESTORE brings rows back.
+			plan(inserted, after, before.DeletionVector)
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(adds)) {
+		plan(inserted, *adds[path], nil)
+	}
+	return files
+}
+
+// stamp adds the feed's columns that are constant in a file to its partition values.
+func (f *plannedFile) stamp(committed time.Time) {
+	values := pairs{commitVersion: new(strconv.FormatInt(f.change.Version, 10)),
+		commitTimestamp: new(committed.Truncate(time.Millisecond).UTC().Format(partitionInstant))}
+	if f.change.Type != "" {
+		values[changeType] = &f.change.Type
+	}
+	maps.Copy(values, f.PartitionValues)
+	f.PartitionValues = values
+}
+
+// committedAt returns the in-commit timestamp if there is one, and else the modification time of the commit's file.
+func committedAt(inCommit int64, modified time.Time) time.Time {
+	if inCommit != 0 {
+		return time.UnixMilli(inCommit)
+	}
+	return modified
+}
+
+// startFeed plans the changes up to the version s.
+func (f *finder) startFeed(ctx context.Context, p *poll, s *state) error {
+	if f.r.start == nil {
+		for i := range p.files {
+			p.files[i].change = &change{Version: s.Version, Type: inserted}
+			p.files[i].stamp(committedAt(s.timestamp, s.stat.Modified))
+		}
+		return f.checkFeed(p)
+	}
+	first, err := f.log.load(ctx, min(*f.r.start, s.Version), time.Time{})
+	if err != nil {
+		return err
+	}
+	if *f.r.start > s.Version+1 {
+		return fmt.Errorf("delta: %s %w %d from which the change data feed could start: the last version to read is %d",
+			f.log.at, errNoVersion, *f.r.start, s.Version)
+	}
+	p.header, p.files = first.header, nil
+	if err := f.appendAll(ctx, p, *f.r.start, s.header); err != nil {
+		return err
+	}
+	return f.checkFeed(p)
+}
+
+// appendChanges plans the changes of a commit, which p includes.
+func (f *finder) appendChanges(ctx context.Context, p *poll, c *commit) (err error) {
+	if err := f.checkFeed(p); err != nil {
+		return err
+	}
+	if c.timestamp() == 0 && c.stat.Modified.IsZero() {
+		if c.stat, err = f.log.Stat(ctx, f.log.entry(commitName(c.version))); err != nil {
+			return fmt.Errorf("delta: reading version %d of %s: %w", c.version, f.log.at, err)
+		}
+	}
+	for _, file := range changesOf(c.version, c.actions) {
+		if file.Size < 0 {
+			if file.Size, err = f.sizeOf(ctx, file.Path); err != nil {
+				return err
+			}
+		}
+		file.stamp(committedAt(c.timestamp(), c.stat.Modified))
+		p.files = append(p.files, file)
+	}
+	return nil
+}
+
+func (f *finder) sizeOf(ctx context.Context, uri string) (int64, error) {
+	path, err := f.log.resolve(uri)
+	if err != nil {
+		return 0, err
+	}
+	stat, err := f.log.Stat(ctx, path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return 0, changed(f.log.at, "the removed file %s no longer exists, probably because of VACUUM; %s", path, f.r.reread())
+	case err != nil:
+		return 0, fmt.Errorf("delta: reading the size of %s: %w", path, err)
+	}
+	return stat.Size, nil
+}
+
+// errNoFeed is wrapped by the error for a version whose changes were not recorded.
+var errNoFeed = errors.New("has no change data feed")
+
+func (f *finder) checkFeed(p *poll) error {
+	if p.metaData.enabled("delta.enableChangeDataFeed") {
+		return nil
+	}
+	return fmt.Errorf("delta: version %d of %s %w; set the table property delta.enableChangeDataFeed to true, and %s",
+		p.Version, f.log.at, errNoFeed, f.r.reread())
+}
+
+// checkPartitioning returns an error unless a file of the feed has the values of exactly the given partition columns.
+func (f *finder) checkPartitioning(file *plannedFile, partitions map[string]string) error {
+	same := len(partitions) == len(file.PartitionValues)
+	for _, physical := range partitions {
+		_, ok := file.PartitionValues[physical]
+		same = same && ok
+	}
+	if same {
+		return nil
+	}
+	return changed(f.log.at, "version %d changes rows of %s, for which the log lacks the values of the table's current partition columns; %s",
+		file.change.Version, file.Path, f.r.reread())
+}
+
+// changedRows returns the positions in the vector within, less the excluded ones. Both are sorted.
+func (r *reading) changedRows(ctx context.Context, within *vectorLocation, excluded []int64) ([]int64, error) {
+	rows, err := r.deletedRows(ctx, within)
+	return slices.DeleteFunc(rows, func(row int64) bool {
+		_, found := slices.BinarySearch(excluded, row)
+		return found
+	}), err
+}

@@ -317,3 +317,32 @@ func TestUnreliableStatistics(t *testing.T) {
 		}
 	}
 }
+
+func TestArrays(t *testing.T) {
+	present := []byte{0xff, 0xb0} // The second of four values is NULL.
+	for want, element := range map[string]builtColumn{
+		`{1,NULL,-2} null {} {3}`: {kind: intKind, streams: streams{presentStream: present, dataStream: signed(1, -2, 3)}},
+		`{a,NULL,"b,"} null {} {""}`: {kind: stringKind,
+			streams: streams{presentStream: present, dataStream: []byte("ab,"), lengthStream: unsigned(1, 2, 0)}},
+	} {
+		list := builtColumn{kind: listKind, typ: message(2, 1), streams: streams{presentStream: present, lengthStream: unsigned(3, 0, 1)}}
+		data := built{rows: 4, columns: []builtColumn{list, element}}.bytes()
+		r := open(t, data).NewReader(bytes.NewReader(data))
+		c, _ := r.Column(0)
+		if err := r.OpenStripe(0); err != nil || !c.ReadArrays() {
+			t.Fatal(err)
+		}
+		var v table.Vector
+		var got []string
+		n := r.Batch(0, 4)
+		if err := c.Read(&v); err != nil {
+			t.Fatal(err)
+		}
+		for i := range n {
+			got = append(got, format(&v, table.Text.Of(), i))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("the arrays are %s, want %s", got, want)
+		}
+	}
+}

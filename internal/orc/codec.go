@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/andybalholm/brotli"
-	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
@@ -32,8 +31,7 @@ var codecNames = [...]string{"NONE", "ZLIB", "SNAPPY", "LZO", "LZ4", "ZSTD", "BR
 // decompressor has the memory that is needed only while one chunk is decompressed.
 type decompressor struct {
 	compressed, scratch []byte
-	source              bytes.Reader
-	flate               io.ReadCloser
+	inflater            inflater
 }
 
 var (
@@ -48,17 +46,12 @@ var (
 	errBlockSize = errors.New("it exceeds the compression block size")
 )
 
-// decompress decodes d.compressed into dst, which is longer than a block, and returns the number of bytes.
+// decompress decodes d.compressed into dst, which is longer than a block by slack, and returns the number of bytes.
 func (d *decompressor) decompress(c codec, dst []byte) (n int, err error) {
 	src := d.compressed
-	switch d.source.Reset(src); c {
+	switch c {
 	case zlibCodec: // It is raw DEFLATE, without zlib's header.
-		if d.flate == nil {
-			d.flate = flate.NewReader(&d.source)
-		} else if err := d.flate.(flate.Resetter).Reset(&d.source, nil); err != nil {
-			return 0, err
-		}
-		return readAll(dst, d.flate)
+		return d.inflater.inflate(dst, src)
 	case snappyCodec:
 		if n, err = s2.DecodedLen(src); err != nil || n > len(dst) {
 			return 0, errors.Join(err, errBlockSize)
@@ -76,7 +69,7 @@ func (d *decompressor) decompress(c codec, dst []byte) (n int, err error) {
 		}
 		return len(out), err
 	}
-	return readAll(dst, brotli.NewReader(&d.source))
+	return readAll(dst, brotli.NewReader(bytes.NewReader(src)))
 }
 
 // readAll reads r to its end. Unlike io.ReadFull, it tells that end from a truncated input.

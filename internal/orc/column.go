@@ -16,7 +16,16 @@ type Column struct {
 	root, values *node
 	nodes        []*node // root and its descendants
 	row          int64   // the next one of the stripe, or -1 if the streams must be opened
-	ends         []int   // of the JSON values of a batch
+	ends         []int   // of the nested values of a batch
+	asArrays     bool
+	elements     []table.Element
+}
+
+// ReadArrays makes a list of values that are not nested be read in the format of [table.Elements] instead of JSON, and
+// reports whether the column is such a list.
+func (c *Column) ReadArrays() bool {
+	c.asArrays = c.values.kind == listKind && !c.values.fields[0].nested()
+	return c.asArrays
 }
 
 func newColumn(r *Reader, i int) *Column {
@@ -88,7 +97,7 @@ func (c *Column) read(v *table.Vector, rows int) (err error) {
 		}
 	}
 	if c.values.nested() {
-		err = c.readJSON(v, present)
+		err = c.readNested(v, present)
 	} else {
 		err = c.values.read(v, present)
 	}

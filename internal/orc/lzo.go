@@ -32,8 +32,8 @@ func (in *lzoInput) length(op, mask int) int {
 	}
 }
 
-// decodeLZO decompresses an LZO1X block, whose format the Linux kernel documents in lzo.rst. The Go packages for it are
-// ports of the original, which is under the GPL, or are little used.
+// decodeLZO decompresses an LZO1X block, whose format the Linux kernel documents in lzo.rst. The original library is
+// under the GPL.
 func decodeLZO(dst, src []byte) (n int, _ error) {
 	in := lzoInput{rest: src}
 	literals := 0 // that follow the previous instruction; their number selects the meaning of the opcodes below 16

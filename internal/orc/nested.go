@@ -11,8 +11,8 @@ import (
 // valueBytes is what a value within a nested column is charged, besides the bytes of a string.
 const valueBytes = 32
 
-// readJSON sets v to the next rows of a nested column.
-func (c *Column) readJSON(v *table.Vector, rows int) error {
+// readNested sets v to the next rows of a nested column.
+func (c *Column) readNested(v *table.Vector, rows int) error {
 	n := c.values
 	if err := n.load(int64(rows)); err != nil {
 		return err
@@ -25,7 +25,12 @@ func (c *Column) readJSON(v *table.Vector, rows int) error {
 	c.ends = c.ends[:0]
 	for range rows {
 		var err error
-		if b, err = n.appendJSON(b); err != nil {
+		if c.asArrays {
+			b, err = c.appendArray(b)
+		} else {
+			b, err = n.appendJSON(b)
+		}
+		if err != nil {
 			return err
 		}
 		c.ends = append(c.ends, len(b))
@@ -36,6 +41,43 @@ func (c *Column) readJSON(v *table.Vector, rows int) error {
 		v.Texts[i], from = all[from:end], end
 	}
 	return nil
+}
+
+// appendArray appends the next list that load has decoded.
+func (c *Column) appendArray(b []byte) ([]byte, error) {
+	list, child := c.values, c.values.fields[0]
+	if list.row++; list.vector.Null(list.row - 1) {
+		return b, nil
+	}
+	v, from := &child.vector, child.row
+	child.row += int(list.numbers[list.taken])
+	list.taken++
+	if k := child.sql.Kind; k == table.Int16 || k == table.Int32 || k == table.Int64 {
+		b = append(b, '{')
+		for i := from; i < child.row; i++ {
+			if i > from {
+				b = append(b, ',')
+			}
+			if v.Null(i) {
+				b = append(b, "NULL"...)
+			} else {
+				b = strconv.AppendInt(b, v.Integers[i], 10)
+			}
+		}
+		return append(b, '}'), nil
+	}
+	c.elements = c.elements[:0]
+	for i := from; i < child.row; i++ {
+		e := table.Element{Null: v.Null(i)}
+		if !e.Null {
+			e.Text = v.ElementText(child.sql, i)
+		}
+		if err := c.r.charge(int64(len(e.Text))); err != nil {
+			return b, err
+		}
+		c.elements = append(c.elements, e)
+	}
+	return append(b, table.ArrayText(c.elements)...), nil
 }
 
 // load decodes the next rows of a node and of its descendants.

@@ -103,12 +103,12 @@ func (s *stream) reserve(n int) ([]byte, error) {
 func (s *stream) decompress(at int64, length int) (chunk []byte, err error) {
 	d := decompressors.Get().(*decompressor)
 	defer decompressors.Put(d)
-	d.compressed = sized(d.compressed, length)
+	d.compressed = sized(d.compressed, length+inflatePadding)[:length]
 	if err := readAt(s.r.source, d.compressed, at); err != nil {
 		return nil, err
 	}
 	f := s.r.file
-	room := f.blockSize + slack // The Zstandard decoder is faster if it may write beyond the end.
+	room := f.blockSize + slack // The decoders are faster if they may write beyond the end.
 	inPlace := len(s.buf)+room+slack <= len(s.memory)
 	if !inPlace {
 		d.scratch = sized(d.scratch, room)

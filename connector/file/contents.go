@@ -15,6 +15,8 @@ type signature struct {
 }
 
 const (
+	orcFile = "an ORC file"
+
 	decompressIt = "decompress it, or compress it with gzip, zstd or bzip2"
 	unpackTar    = "extract it"
 	saveAsCSV    = "save the sheet as CSV, in UTF-8"
@@ -26,7 +28,7 @@ var signatures = []signature{
 	{begins: "PAR1", binary: true, what: "a Parquet file", advice: "read it with file.Parquet"},
 	{begins: "PARE", binary: true, what: "an encrypted Parquet file", advice: "write it without encryption"},
 	{begins: "Obj\x01", what: "an Avro file", advice: "read it with file.Avro"},
-	{begins: "ORC", binary: true, what: "an ORC file", advice: "write it as Parquet"},
+	{begins: "ORC", binary: true, what: orcFile, advice: "read it with file.ORC"},
 	{begins: "ARROW1\x00\x00", what: "an Arrow (Feather) file", advice: "write it as Parquet"},
 	{begins: "\xfd7zXZ\x00", what: "compressed with xz", advice: decompressIt},
 	{begins: "\x04\x22\x4d\x18", what: "compressed with lz4", advice: decompressIt},

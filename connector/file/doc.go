@@ -1,5 +1,5 @@
 // Package file reads and writes text, CSV, JSON Lines, Avro and Parquet files, uncompressed or compressed with gzip or
-// zstd. It also reads bzip2.
+// zstd. It also reads ORC and bzip2.
 //
 // A path may be the URL of a directory in a bucket, in the form that package checkpoint/store/object accepts:
 // s3://bucket/folder. A program supports the schemes whose packages it imports: checkpoint/store/s3, which sdk/run

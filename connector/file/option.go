@@ -101,6 +101,8 @@ type (
 	AvroOption interface{ avro(*settings) }
 	// ParquetOption is an option of [Parquet].
 	ParquetOption interface{ parquet(*settings) }
+	// ORCOption is an option of [ORC].
+	ORCOption interface{ orc(*settings) }
 )
 
 // SourceOption is an option that applies to all sources.
@@ -111,6 +113,7 @@ func (o SourceOption) csv(s *settings)     { o(s) }
 func (o SourceOption) json(s *settings)    { o(s) }
 func (o SourceOption) avro(s *settings)    { o(s) }
 func (o SourceOption) parquet(s *settings) { o(s) }
+func (o SourceOption) orc(s *settings)     { o(s) }
 
 // Watch makes the source unbounded: the path is listed again after each interval, and new files are read, oldest first.
 //

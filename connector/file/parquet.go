@@ -3,6 +3,7 @@ package file
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"reflect"
 
@@ -69,6 +70,20 @@ func (c parquetCursor[T]) read(into *operator.Records[T], max int) (bool, error)
 
 // planRowGroups makes splits of runs of row groups with about SplitSize bytes.
 func planRowGroups(fsys fileSystem, f found, set *settings) ([]extent, error) {
+	return planGroups(fsys, f, set, func(in io.ReaderAt) (sizes []int64, _ error) {
+		footer, err := parquet.ReadFooter(in, f.size)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range footer.Groups {
+			sizes = append(sizes, g.Bytes)
+		}
+		return sizes, nil
+	})
+}
+
+// planGroups splits a file whose footer has the sizes of its row groups or stripes.
+func planGroups(fsys fileSystem, f found, set *settings, sizesOf func(io.ReaderAt) ([]int64, error)) ([]extent, error) {
 	if f.size < 2*set.splitSize {
 		// Its footer need not be read here; the reader takes what row groups there are.
 		return []extent{{0, allGroups, f.size}}, nil
@@ -81,15 +96,15 @@ func planRowGroups(fsys fileSystem, f found, set *settings) ([]extent, error) {
 		return nil, external(true, fmt.Errorf("file: opening %s to list its row groups: %w", f.path, err))
 	}
 	defer in.Close()
-	footer, err := parquet.ReadFooter(in, f.size)
+	sizes, err := sizesOf(in)
 	if err != nil {
 		// The reader finds the same, and tells it.
 		return []extent{{0, allGroups, f.size}}, nil
 	}
 	var parts []extent
 	p := extent{}
-	for i, g := range footer.Groups {
-		p.end, p.work = int64(i+1), p.work+max(g.Bytes, 1)
+	for i, size := range sizes {
+		p.end, p.work = int64(i+1), p.work+max(size, 1)
 		if p.work >= set.splitSize {
 			parts = append(parts, p)
 			p = extent{start: p.end, end: p.end}

@@ -418,13 +418,7 @@ func (c *parquetRows) place(row int64) string {
 	return fmt.Sprintf("%s: row %d, counted from row group %d", c.d.Path, row, c.d.Start)
 }
 
-func (c *parquetRows) position() position {
-	p := position{Started: true, Row: c.row, Line: c.row, Read: c.d.Work}
-	if c.total > 0 {
-		p.Read = int64(float64(c.d.Work) * (float64(c.row) / float64(c.total)))
-	}
-	return p
-}
+func (c *parquetRows) position() position { return rowPosition(&c.d, c.row, c.total) }
 
 func (c *parquetRows) close() error { return nil }
 

@@ -92,7 +92,7 @@ func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], err
 		return &followReader[T]{env: env, open: s.open}, nil
 	}
 	unit := "line"
-	if s.format == "avro" || s.format == "parquet" {
+	if s.format == "avro" || s.format == "parquet" || s.format == "orc" {
 		unit = "record"
 	}
 	return &reader[T]{env: env, open: s.open, unit: unit}, nil

@@ -13,7 +13,7 @@ import (
 type splitData struct {
 	Path string `msgpack:"path"`
 	// Start and End bound the split. They count bytes, but row groups in Parquet
-	// files. A record belongs to the split in which it begins.
+	// files and stripes in ORC files. A record belongs to the split in which it begins.
 	Start int64 `msgpack:"start"`
 	End   int64 `msgpack:"end"`
 	// Size and ModTime (Unix nanoseconds) are the file's when it was found.
@@ -43,10 +43,10 @@ type splitData struct {
 type position struct {
 	Started bool `msgpack:"started,omitempty"`
 	// Offset counts bytes of the file, uncompressed bytes if it is compressed: the
-	// beginning of the next line, or of the current Avro block. Parquet has none.
+	// beginning of the next line, or of the current Avro block. Parquet and ORC have none.
 	Offset int64 `msgpack:"offset,omitempty"`
 	// Row is the number of records of the current Avro block that were returned, or rows of a Parquet
-	// split that were read.
+	// or ORC split that were read.
 	Row int64 `msgpack:"row,omitempty"`
 	// Lost says that an Avro block has to be searched for from Offset on.
 	Lost bool `msgpack:"lost,omitempty"`
@@ -56,6 +56,15 @@ type position struct {
 	Line int64 `msgpack:"line,omitempty"`
 	// Read is the part of Work that is done.
 	Read int64 `msgpack:"read,omitempty"`
+}
+
+// rowPosition returns the position after some of the rows of a Parquet or ORC split.
+func rowPosition(d *splitData, row, total int64) position {
+	p := position{Started: true, Row: row, Line: row, Read: d.Work}
+	if total > 0 {
+		p.Read = int64(float64(d.Work) * (float64(row) / float64(total)))
+	}
+	return p
 }
 
 // whole reports whether the split is the whole file.

@@ -5,12 +5,13 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/weirflow/weir/internal/orc"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
 
-// Table is a set of CSV, JSON, Parquet, Avro or Excel files whose schema is inferred from the files themselves. It is for
-// callers that do not know the columns at compile time, such as SQL; other callers read into structs.
+// Table is a set of CSV, JSON, Parquet, ORC, Avro or Excel files whose schema is inferred from the files themselves. It
+// is for callers that do not know the columns at compile time, such as SQL; other callers read into structs.
 type Table struct {
 	path      string
 	shownPath string // without the parameters of a URL
@@ -33,6 +34,9 @@ type Table struct {
 	checkNested bool // see [connector.Definition]
 	// footers are those of all Parquet files, or nil if there are too many files.
 	footers []*parquet.Footer
+	// orcFiles is the same for ORC. unreadable has the columns that a scan must not read, with the reasons.
+	orcFiles   []*orc.File
+	unreadable map[string]error
 }
 
 // ParquetTable returns a table with a known schema. It is for connectors of table formats whose metadata lists the data
@@ -55,7 +59,9 @@ func (t *Table) warn(format string, args ...any) {
 }
 
 // hasSchema reports whether the files declare the types of their columns.
-func (t *Table) hasSchema() bool { return t.format == "parquet" || t.format == "avro" }
+func (t *Table) hasSchema() bool {
+	return t.format == "parquet" || t.format == "orc" || t.format == "avro"
+}
 
 // Schema returns the columns of the table.
 func (t *Table) Schema() table.Schema { return t.schema }
@@ -70,7 +76,7 @@ const usualRow = 100
 func (t *Table) Rows() int64 { return t.rows }
 
 // As returns the table with the types of some columns overridden, for example text to read values such as 00501
-// verbatim, or decimal to keep all digits. The types of Parquet and Avro files cannot be overridden.
+// verbatim, or decimal to keep all digits. The types of Parquet, ORC and Avro files cannot be overridden.
 func (t *Table) As(kinds map[string]table.Kind) *Table {
 	if t.hasSchema() {
 		return t

@@ -7,19 +7,36 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// pushedFilter is a row filter that the Parquet reader evaluates before it builds the output columns (late
-// materialisation).
+// pushdown is what a scan asks of the cursor of a columnar file, besides its columns.
+type pushdown struct {
+	width   int    // the number of leading columns that chunks have; the others are read only for the filters
+	gives   []bool // which of the leading columns have values; nil means all
+	filters []*pushedFilter
+	// conditions hold for all rows that the scan returns. They are indexed like the columns that are read.
+	conditions [][]table.Condition
+}
+
+func newPushdown(columns int) pushdown {
+	return pushdown{width: columns, conditions: make([][]table.Condition, columns)}
+}
+
+// rulesOut reports whether none of some rows, whose column i has the statistics s, can satisfy the conditions.
+func (c *pushdown) rulesOut(i int, s table.ColumnStatistics, rows int64) bool {
+	return slices.ContainsFunc(c.conditions[i], func(w table.Condition) bool { return !w.MayMatch(s, rows) })
+}
+
+// pushedFilter is a row filter that a cursor evaluates before it builds the output columns (late materialisation).
 type pushedFilter struct {
 	columns []int // indexes among the columns that are read
 	filter  table.RowFilter
 	chunk   table.Chunk
-	// A filter on one column caches its result for each entry of the current dictionary. passes is empty if the filter
-	// failed on an entry.
+	// A filter on one Parquet column caches its result for each entry of the current dictionary. passes is empty if the
+	// filter failed on an entry.
 	entries *parquet.Slices
 	passes  []uint8
 }
 
-func (c *parquetChunks) addFilter(columns []int, filter table.RowFilter) {
+func (c *pushdown) addFilter(columns []int, filter table.RowFilter) {
 	chunk := table.Chunk{Columns: make([]table.Vector, len(columns))}
 	c.filters = append(c.filters, &pushedFilter{columns: columns, filter: filter, chunk: chunk})
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// OpenTable infers the columns and types of the files that a path matches: from the schema for Parquet and Avro, and from
-// the first records for other formats. The table has the columns of all sampled files. A column gets the type of the
+// OpenTable infers the columns and types of the files that a path matches: from the schema for Parquet, ORC and Avro, and
+// from the first records for other formats. The table has the columns of all sampled files. A column gets the type of the
 // sampled values, or text if they have no common type. Columns of CSV and JSON are nullable.
 func OpenTable(ctx context.Context, path string) (*Table, error) { return OpenDeclared(ctx, path, nil) }
 
@@ -169,6 +169,8 @@ func (t *Table) inspect(s *sampler, some, all []found) (err error) {
 		err = t.describeWorkbook(s)
 	case "parquet":
 		err = t.describeParquet(s)
+	case "orc":
+		err = t.describeORC(s)
 	case "avro":
 		err = t.describeAvro(s)
 	default: // With declared columns, the keys matter only to tell stored columns from partition columns.
@@ -222,7 +224,7 @@ func formatNamed(path string) string {
 		name = strings.TrimSuffix(name, packed)
 	}
 	return map[string]string{".csv": "csv", ".tsv": "csv", ".jsonl": "json", ".ndjson": "json", ".json": "json", ".parquet": "parquet",
-		".pq": "parquet", ".avro": "avro", ".xlsx": "xlsx", ".xlsm": "xlsx"}[filepath.Ext(name)]
+		".pq": "parquet", ".orc": "orc", ".avro": "avro", ".xlsx": "xlsx", ".xlsm": "xlsx"}[filepath.Ext(name)]
 }
 
 // formatAt detects the format of a file from its name or its first bytes.
@@ -246,6 +248,8 @@ func formatAt(fsys fileSystem, path string) (string, error) {
 		return "parquet", nil
 	case bytes.HasPrefix(head, []byte("Obj\x01")):
 		return "avro", nil
+	case what == orcFile:
+		return "orc", nil
 	case bytes.HasPrefix(head, []byte("{")), oneArray(head), len(head) == 0:
 		return "json", nil
 	case what != "":

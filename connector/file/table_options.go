@@ -64,7 +64,8 @@ func (o *tableOptions) all() []tableOption {
 	const both, cells = reading | writing, "csv xlsx"
 	return []tableOption{
 		{"path", "", both, func(v string) string { o.path = v; return "" }},
-		{"format", "", both, oneOf(&o.format, map[string]string{"csv": "csv", "json": "json", "parquet": "parquet", "avro": "avro", "xlsx": "xlsx"})},
+		{"format", "", both, oneOf(&o.format, map[string]string{"csv": "csv", "json": "json", "parquet": "parquet", "orc": "orc",
+			"avro": "avro", "xlsx": "xlsx"})},
 		{"recursive", "", reading, flag(&o.recursive)},
 		{"union_by_name", "", reading, flag(&o.unionByName)},
 		{"filename", "", reading, flag(&o.filename)},
@@ -246,6 +247,7 @@ var sqlAdvice = strings.NewReplacer(
 	"set Comment('#')", "set comment = '#'", "of MaxRecord", "of max_line_size", "within MaxRecord", "within max_line_size",
 	"of MaxFiles", "of max_files", "but SkipRows", "but skip", "SingleLine and Follow require", "single_line requires",
 	"set file.IgnoreChanged()", "set ignore_changed = true", "with file.Parquet", "with format = 'parquet'",
+	"with file.ORC", "with format = 'orc'",
 	"with file.Avro", "with format = 'avro'", "another Office file: "+saveAsCSV, "another Office file: read it with format = 'xlsx'",
 	"Decimal(',')", "decimal_separator = ','", "Decimal('.')", "decimal_separator = '.'",
 	"file: Comma is", "file: delim is", "file: Escape is", "file: escape is", "file: Comment is", "file: comment is",

@@ -13,12 +13,10 @@ import (
 // parquetChunks reads columns of Parquet files into chunks: page by page, without building rows.
 type parquetChunks struct {
 	parquetRows // the position in the file, and the columns of equality deletes
-	of          []*vectorColumn
-	width       int    // the number of leading columns that chunks have; the others are read only for the filters
-	gives       []bool // which of the leading columns have values; nil means all
-	filters     []*pushedFilter
-	names       []string // of the file's columns
-	rows        []uint32 // the selection among the current rows
+	pushdown
+	of    []*vectorColumn
+	names []string // of the file's columns
+	rows  []uint32 // the selection among the current rows
 }
 
 // vectorColumn is a column of a file that fills a vector.
@@ -34,12 +32,10 @@ type vectorColumn struct {
 	own     []string
 	taken   *parquet.Values // the current rows
 	some    parquet.Values  // the selected ones among them
-	// conditions hold for all rows that the scan returns.
-	conditions []table.Condition
 }
 
 func openParquetTable(in *input, d splitData, env *environment, columns []table.Column) (*parquetChunks, error) {
-	c := &parquetChunks{parquetRows: parquetRows{in: in, d: d, env: env, group: int(d.Start)}, width: len(columns)}
+	c := &parquetChunks{parquetRows: parquetRows{in: in, d: d, env: env, group: int(d.Start)}, pushdown: newPushdown(len(columns))}
 	if err := c.begin(columns); err != nil {
 		return nil, c.failed(err)
 	}

@@ -14,15 +14,17 @@ var _ connector.TableProvider = (*Table)(nil)
 // Properties implements [connector.TableProvider].
 func (t *Table) Properties() table.Properties { return table.Properties{Unbounded: t.set.endless} }
 
-// Statistics implements [connector.TableProvider]. Column statistics are known for a small number of Parquet files.
+// Statistics implements [connector.TableProvider]. Column statistics are known for a small number of Parquet or ORC files.
 func (t *Table) Statistics(columns ...string) table.Statistics {
 	s := table.Statistics{Rows: t.rows, Bytes: t.size}
-	if len(t.footers) == 0 {
+	if len(t.footers) == 0 && len(t.orcFiles) == 0 {
 		return s
 	}
 	for _, name := range columns {
 		var of table.ColumnStatistics
-		if i := t.schema.Find(name); i >= 0 {
+		if i := t.schema.Find(name); i >= 0 && t.format == "orc" {
+			of = orcStatistics(t.orcFiles, t.schema.Columns[i])
+		} else if i >= 0 {
 			of = footerStatistics(t.footers, t.schema.Columns[i])
 		}
 		s.Columns = append(s.Columns, of)
@@ -30,15 +32,15 @@ func (t *Table) Statistics(columns ...string) table.Statistics {
 	return s
 }
 
-// Supports implements [connector.TableProvider]. Parquet files apply every predicate exactly: the reader skips the row
-// groups that the conditions rule out, and evaluates the row filter before it builds the other columns.
+// Supports implements [connector.TableProvider]. Parquet and ORC files apply every predicate exactly: the reader skips the
+// row groups that the conditions rule out, and evaluates the row filter before it builds the other columns.
 // Predicates over partition columns and file names skip files of any format.
 func (t *Table) Supports(p table.Predicate) table.Support {
 	all := func(is func(string) bool) bool {
 		return !slices.ContainsFunc(p.Columns, func(name string) bool { return !is(name) })
 	}
 	switch {
-	case t.format == "parquet" && all(t.isStored):
+	case (t.format == "parquet" || t.format == "orc") && all(t.isStored):
 		return table.Exact
 	case len(p.Columns) > 0 && all(t.isConstant):
 		return table.Inexact
@@ -66,7 +68,7 @@ func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 	r.Predicates = predicates[table.Exact]
 	r.Columns = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return !t.isStored(name) })
 	read := r.ColumnsRead()
-	s := t.source(read, func(c *parquetChunks) {
+	s := t.source(read, func(c *pushdown) {
 		c.width = len(r.Columns)
 		for _, p := range r.Predicates {
 			columns := make([]int, len(p.Columns))
@@ -76,7 +78,7 @@ func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 			c.addFilter(columns, p.NewFilter())
 			for _, w := range p.Conditions {
 				if i := slices.Index(read, w.Column); i >= 0 {
-					c.of[i].conditions = append(c.of[i].conditions, w)
+					c.conditions[i] = append(c.conditions[i], w)
 				}
 			}
 		}
@@ -100,7 +102,7 @@ func (t *Table) Sifts() bool { return t.format == "parquet" }
 //
 // Deprecated: Use [Table.Source], which also skips row groups.
 func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Sieve) operator.Source[table.Chunk] {
-	s := t.source(columns, func(c *parquetChunks) {
+	s := t.source(columns, func(c *pushdown) {
 		if c.gives = wanted; sieves != nil {
 			for _, sieve := range sieves() {
 				c.addFilter(sieve.Columns, sieve.Choose)
@@ -113,8 +115,8 @@ func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Siev
 	return s
 }
 
-// source returns a source of the given columns. pushDown configures the cursor of each Parquet split.
-func (t *Table) source(columns []string, pushDown func(*parquetChunks)) *source[table.Chunk] {
+// source returns a source of the given columns. pushDown configures the cursor of each Parquet or ORC split.
+func (t *Table) source(columns []string, pushDown func(*pushdown)) *source[table.Chunk] {
 	s := newSource[table.Chunk](t.format, t.path, t.set)
 	s.set.selected = columns
 	var of []table.Column
@@ -122,6 +124,10 @@ func (t *Table) source(columns []string, pushDown func(*parquetChunks)) *source[
 		i := t.schema.Find(name)
 		if i < 0 {
 			s.err = fmt.Errorf("file: there is no column %q in %s; its columns are %q", name, t.path, t.schema.Names())
+			return s
+		}
+		if err := t.unreadable[t.schema.Columns[i].Name]; err != nil {
+			s.err = err
 			return s
 		}
 		of = append(of, t.schema.Columns[i])
@@ -141,6 +147,8 @@ func (t *Table) planner() planner {
 	switch {
 	case t.format == "parquet":
 		return planRowGroups
+	case t.format == "orc":
+		return planStripes
 	case t.format == "avro":
 		return planUncompressed
 	case t.format == "json":
@@ -152,7 +160,7 @@ func (t *Table) planner() planner {
 }
 
 // open returns the cursor of a split, and the columns that the file has, if it declares them.
-func (t *Table) open(in *input, d splitData, env *environment, columns []table.Column, pushDown func(*parquetChunks)) (
+func (t *Table) open(in *input, d splitData, env *environment, columns []table.Column, pushDown func(*pushdown)) (
 	_ cursor[table.Chunk], has []string, _ error,
 ) {
 	switch t.format {
@@ -164,7 +172,14 @@ func (t *Table) open(in *input, d splitData, env *environment, columns []table.C
 		if err != nil {
 			return nil, nil, err
 		}
-		pushDown(c)
+		pushDown(&c.pushdown)
+		return c, c.names, nil
+	case "orc":
+		c, err := openORCTable(in, d, columns)
+		if err != nil {
+			return nil, nil, err
+		}
+		pushDown(&c.pushdown)
 		return c, c.names, nil
 	case "avro":
 		c, err := openAvroTable(in, d, env, columns)

@@ -10,12 +10,8 @@ import (
 // skipsGroup reports whether the statistics of the next row group rule out every row.
 func (c *parquetChunks) skipsGroup() bool {
 	rows := c.footer.Groups[c.group].Rows
-	for _, v := range c.of {
-		if len(v.conditions) == 0 {
-			continue
-		}
-		s := v.statistics(c.footer, c.group)
-		if slices.ContainsFunc(v.conditions, func(w table.Condition) bool { return !w.MayMatch(s, rows) }) {
+	for i, v := range c.of {
+		if len(c.conditions[i]) > 0 && c.rulesOut(i, v.statistics(c.footer, c.group), rows) {
 			return true
 		}
 	}

@@ -8,6 +8,7 @@ import duckdb
 import fastavro
 import pyarrow as pa
 import pyarrow.parquet as pq
+from pyarrow import orc
 
 
 def parquet(name, columns, **options):
@@ -42,3 +43,11 @@ readings = {"type": "record", "name": "reading", "fields": [
 for codec in "bzip2", "xz":
     with open(codec + ".avro", "wb") as f:
         fastavro.writer(f, readings, [{"sensor": "a", "value": v} for v in (None, 7, 1.5, "broken")], codec)
+
+# An earlier form of the table in internal/orc/testdata, a file without rows, and the schema of a Hive ACID table.
+orc.write_table(pa.table({
+    "id": pa.array([-1, -200], pa.int16()), "price": [5, None], "local": [dt.date(2024, 2, 29), None],
+    "list": pa.array([[1, None], None], pa.list_(pa.int32())), "flag": ["yes", "no"]}), "old.orc")
+orc.write_table(pa.table({"id": pa.array([], pa.int32())}), "empty.orc")
+events = {name: [0] for name in ["operation", "originalTransaction", "bucket", "rowId", "currentTransaction"]}
+orc.write_table(pa.table({**events, "row": [{"id": 1}]}), "acid.orc")

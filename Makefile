@@ -307,8 +307,8 @@ sql-floors: ## fetch the SQL tests of SQLite and RisingWave from GitHub, and fai
 	$(call stage,SQLite,$(MAKE) sql-suites DIR=$(SQL_SUITES)/sqllogictest LEAST=5413)
 	$(call stage,RisingWave batch,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/batch LEAST=1561)
 	$(call stage,RisingWave streaming,$(MAKE) sql-suites DIR=$(SQL_SUITES)/risingwave/e2e_test/streaming LEAST=649)
-	$(call stage,Flink SQL Cookbook$(comma) Parquet files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
-		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicLakeTables|DeltaChangeFeed)$$' ./sql/session)
+	$(call stage,Flink SQL Cookbook$(comma) Parquet and ORC files and lake tables,WEIR_PUBLIC=$(abspath $(SQL_SUITES)) WEIR_LAKE=$$(scripts/lake/python $(LAKE_DIR)) \
+		$(gotest) -count=1 -timeout 30m -tags integration$(comma)$(tags) -run '^Test(Cookbook|PublicNestedParquet|PublicORC|PublicLakeTables|DeltaChangeFeed)$$' ./internal/orc ./sql/session)
 
 .PHONY: beam
 beam: build ## run Beam's own tests in Go, Python and Java against weir beam, and update docs/beam.md

@@ -46,6 +46,50 @@ func TestPublicNestedParquet(t *testing.T) {
 	python(t, "testdata/nested_parquet.py", "compare", files, results)
 }
 
+// rejectedORC has the examples that must fail, with a part of the error.
+var rejectedORC = map[string]string{
+	"zero.orc":        "has no file with rows",
+	"version1999.orc": "the format version 19.99 is not supported",
+	"sample1.orc":     "is encrypted",
+	"sample2.orc":     "is encrypted",
+	"acid5k.orc":      "Hive ACID",
+
+	"missing_blob_stream_in_string_dict.orc":   "a stream is missing",
+	"missing_length_stream_in_string_dict.orc": "a stream is missing",
+	"negative_dict_entry_lengths.orc":          "a value has the length -",
+	"stripe_footer_bad_column_encodings.orc":   "the footer of stripe 0",
+	"orc_corrupt_zlib.orc":                     "cannot be decompressed",
+}
+
+// TestPublicORC compares the files of the Apache ORC project with pyarrow's reading of them.
+func TestPublicORC(t *testing.T) {
+	files, results := publicSuite(t, "orc"), t.TempDir()
+	var paths []string
+	for _, pattern := range []string{"examples/*.orc", "examples/*/*.orc", "java/*/src/test/resources/*.orc"} {
+		found, _ := filepath.Glob(filepath.Join(files, pattern))
+		paths = append(paths, found...)
+	}
+	if len(paths) < 50 {
+		t.Fatalf("there are %d files", len(paths))
+	}
+	args := []string{"testdata/public_orc.py"}
+	for i, path := range paths {
+		result := fmt.Sprintf("%s/%d.jsonl", results, i)
+		if strings.HasPrefix(filepath.Base(path), "demo-") { // Python would take minutes to parse their 2 million rows.
+			result += ".parquet"
+		}
+		statement := fmt.Sprintf("COPY (SELECT * FROM read_orc('%s')) TO '%s'", path, result)
+		if want := rejectedORC[filepath.Base(path)]; want != "" {
+			gives(t, statement, "error: "+want)
+		} else {
+			gives(t, statement)
+			args = append(args, path, result)
+		}
+	}
+	python(t, args...)
+	gives(t, "SELECT length(name) FROM '"+files+"/examples/encrypted/*.orc'", "13", "12") // It is not encrypted.
+}
+
 // unsupportedRecipes has the recipes that fail, with a part of the error.
 var unsupportedRecipes = map[string]string{
 	"01_python_udfs.md": "FUNCTION",

@@ -22,7 +22,7 @@ type Summarize struct {
 // fileReaders maps the table functions that read files to their formats.
 var fileReaders = map[string]string{
 	"read_csv": "csv", "read_csv_auto": "csv", "read_json": "json", "read_json_auto": "json", "read_ndjson": "json",
-	"read_parquet": "parquet", "read_avro": "avro", "read_xlsx": "xlsx",
+	"read_parquet": "parquet", "read_orc": "orc", "read_avro": "avro", "read_xlsx": "xlsx",
 }
 
 // filePath parses the path of a table.

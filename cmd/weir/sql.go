@@ -35,7 +35,7 @@ func newSQLCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sql [FILE]",
 		Short: "Run SQL over files and streams",
-		Long: `SQL runs queries over CSV, JSON, Parquet, Avro and Excel files. In place of a table name, write the path of a
+		Long: `SQL runs queries over CSV, JSON, Parquet, ORC, Avro and Excel files. In place of a table name, write the path of a
 file or directory, or a glob pattern, in single quotes. read_csv('/dev/stdin') and read_json('/dev/stdin') read the
 standard input. docs/reference/sql.md describes the language and streaming queries.
 

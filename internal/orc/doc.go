@@ -42,7 +42,7 @@ var (
 	ErrUnsupported = errors.New("not supported")
 	// ErrTransactional is returned for a file of a Hive ACID table, whose rows are events that must be merged with those of
 	// other files.
-	ErrTransactional = errors.New("Hive ACID files are not supported") //nolint:staticcheck // Hive is a name.
+	ErrTransactional = errors.New("files of Hive ACID tables are not supported")
 	// ErrBatchTooLarge is returned if the values of a batch need too much memory. The caller begins the batch again, and
 	// gets a smaller one.
 	ErrBatchTooLarge = errors.New("the batch is too large")

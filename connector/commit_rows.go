@@ -137,7 +137,7 @@ func warnOfStaleRows(kind string, ctx *operator.CommitterContext) {
 	case ctx.Savepoint != nil:
 		ctx.Log.Warn(kind+": the job starts from a savepoint. Keys that it wrote after that savepoint remain in the target "+
 			"unless it writes them again. "+remedy, "sink", ctx.Name)
-	case ctx.Anew && ctx.Snapshot:
+	case (ctx.Anew || ctx.Added) && ctx.Snapshot:
 		ctx.Log.Warn(kind+": the job takes a new snapshot. If the target has keys from an earlier run that the snapshot lacks, "+
 			"they remain. "+remedy, "sink", ctx.Name)
 	}

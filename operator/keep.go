@@ -52,6 +52,8 @@ type CommitterContext struct {
 	// Anew indicates a fresh start: the job was restored neither from its own checkpoint nor from a savepoint. Any data
 	// in the sink's target is from earlier runs.
 	Anew bool
+	// Added indicates that the job was restored from a checkpoint or savepoint of a program that lacked this sink.
+	Added bool
 	// Savepoint is set if the job starts from a savepoint instead of its own checkpoint.
 	Savepoint *Savepoint
 	// Snapshot indicates that the sink has an unbounded source upstream, and that all such sources begin with a

@@ -17,8 +17,8 @@ type Savepoint struct {
 // Resyncer is implemented by the committers of keyed sinks that can delete stale rows: rows of the target that the job
 // wrote before it started from empty state or from an older savepoint, and that are no longer in its result.
 type Resyncer interface {
-	// NeedsResync is called after Recover if the job starts from a savepoint. If it returns true and
-	// [CommitterContext.CanResync] is set, the writers receive the whole result again; see [WriterContext.Complete].
+	// NeedsResync is called after Recover if the job starts from a savepoint, or if the sink was added to it. If it returns
+	// true and [CommitterContext.CanResync] is set, the writers receive the whole result; see [WriterContext.Complete].
 	NeedsResync() bool
 }
 

@@ -28,6 +28,8 @@ type publisher struct {
 	contexts map[flow.OperatorID]*operator.CommitterContext
 	// savepoint is set, before the first committer is created, if the attempt starts from one.
 	savepoint *operator.Savepoint
+	// added has the operators that the program of the restored checkpoint lacked.
+	added map[flow.OperatorID]bool
 	// firstRun says that the job begins, and forgets that nothing can go on where it ends without a
 	// word. Both are set before the first committer is made.
 	firstRun, forgets bool
@@ -203,7 +205,7 @@ func (c *publisher) committer(op flow.OperatorID) (operator.Committer, error) {
 	}
 	ctx := &operator.CommitterContext{Job: c.opt.Job, Attempt: c.number, Operator: op, Name: c.name[op], Log: c.opt.Log,
 		Anew: c.firstRun, Forgets: c.forgets, Bounded: bounded(c.opt.Plan.Graph), Replace: c.opt.Replace,
-		Savepoint: c.savepoint, Snapshot: readsSnapshots(c.opt.Plan.Graph, op),
+		Added: c.added[op], Savepoint: c.savepoint, Snapshot: readsSnapshots(c.opt.Plan.Graph, op),
 		Tell: func(text string) { c.tell(op, text) }}
 	if c.opt.Staging != nil {
 		ctx.Staging = c.opt.Staging(c.number)

@@ -114,6 +114,7 @@ func (c *committers) restore() (*restored, error) {
 		if err != nil {
 			return nil, &flow.Failure{Domain: flow.DomainUser, Message: "restoring: " + err.Error(), Cause: err}
 		}
+		c.added = addedOperators(s.opt.Plan.Graph, r.manifest)
 		r.epoch, r.dropped, r.clock = res.Epoch, res.Dropped, flow.Time(r.manifest.Clock)
 		r.final = flow.BarrierKind(r.manifest.Kind) == flow.BarrierFinal && !r.savepoint
 	}

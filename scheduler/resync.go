@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -29,10 +30,24 @@ func readsSnapshots(g *graph.Graph, op flow.OperatorID) bool {
 	return found
 }
 
-// resyncs returns the sinks that need their whole result again, because the job starts from an older savepoint.
+// addedOperators returns the operators that the program which wrote a manifest lacked.
+func addedOperators(g *graph.Graph, m *checkpoint.Manifest) map[flow.OperatorID]bool {
+	last, err := graph.Unmarshal(m.Graph)
+	if err != nil { // The manifest has no graph. resume has reported one that is invalid.
+		return nil
+	}
+	added := map[flow.OperatorID]bool{}
+	for _, o := range g.Operators {
+		added[o.ID] = last.Operator(o.ID) == nil
+	}
+	return added
+}
+
+// resyncs returns the sinks that need their whole result, because they are new or the job starts from an older savepoint.
 func (c *publisher) resyncs() (sinks []string) {
 	for _, o := range c.opt.Plan.Graph.Operators {
-		if k, ok := c.open[o.ID].(operator.Resyncer); ok && c.savepoint != nil && c.contexts[o.ID].CanResync && k.NeedsResync() {
+		k, ok := c.open[o.ID].(operator.Resyncer)
+		if ok && (c.savepoint != nil || c.added[o.ID]) && c.contexts[o.ID].CanResync && k.NeedsResync() {
 			sinks = append(sinks, string(o.ID))
 		}
 	}

@@ -242,3 +242,41 @@ func TestUpserts(t *testing.T) {
 		}
 	})
 }
+
+// TestStaleRowsAfterEdits removes a target and adds it again, and then reorders the statements before a fresh start.
+func TestStaleRowsAfterEdits(t *testing.T) {
+	databases(t, func(t *testing.T, d database) {
+		const columns = "id int PRIMARY KEY"
+		s := newSharedTables(t, d)
+		a, withA := s.add(columns, true)
+		b, withB := s.add(columns, true)
+		_, copyOfA := s.table(t, columns)
+		_, copyOfB := s.table(t, columns)
+		d.do("INSERT INTO " + a + " VALUES (1), (2), (3)")
+		d.do("INSERT INTO " + b + " VALUES (1), (2), (3), (4)")
+		targets := fmt.Sprintf(`CREATE TABLE x (%s) WITH (connector = '%s', %s); CREATE TABLE y (%[1]s) WITH (connector = '%[2]s', %[4]s);
+			CREATE TABLE z (%[1]s) WITH (connector = 'iceberg', path = '%[5]s');`, columns, d.connector, copyOfA, copyOfB, t.TempDir())
+		const ofA, ofB = "INSERT INTO x TABLE a;", "INSERT INTO y TABLE b; INSERT INTO z TABLE b;"
+		j := s.job()
+		run := func(inserts, want string, fresh bool) {
+			t.Helper()
+			j.configure = func(n *Session) { n.Job, n.AllowDroppedState, n.Fresh = "copy", true, fresh }
+			j.start("CREATE TABLE a"+withA+"); CREATE TABLE b"+withB+");"+targets+"EXECUTE STATEMENT SET BEGIN "+inserts+" END", 2)
+			j.until("the sums "+want, func() bool {
+				got, _ := ask(t, targets+"SELECT (SELECT sum(id) FROM x), (SELECT sum(id) FROM y), (SELECT sum(id) FROM z)", withServers())
+				return strings.Contains(fmt.Sprint(got), want)
+			})
+			j.stop()
+		}
+		run(ofA+ofB, "6|10|10", false)
+		d.do("DELETE FROM " + a + " WHERE id = 1")
+		run(ofA, "5|10|10", false)
+		d.do("DELETE FROM " + b + " WHERE id = 1")
+		run(ofA+ofB, "5|9|9", false)
+		d.do("DELETE FROM " + a + " WHERE id = 2")
+		d.do("DELETE FROM " + b + " WHERE id = 2")
+		run(ofB+ofA, "3|7|7", true)
+		d.do("DELETE FROM " + b + " WHERE id = 3")
+		run(ofA+ofB, "3|4|4", true)
+	})
+}

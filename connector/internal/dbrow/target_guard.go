@@ -77,7 +77,7 @@ func (g *TargetGuard) own() claim.Origin {
 
 // Recover checks the table of a job that resumes from its own checkpoint, and calls [resync.Tracker.Recover].
 func (g *TargetGuard) Recover(ctx context.Context, db resync.Database, restored flow.Epoch) error {
-	if g.tracker != nil && restored > 0 && !g.job.Anew && g.job.Savepoint == nil {
+	if g.tracker != nil && restored > 0 && !g.job.Anew && !g.job.Added && g.job.Savepoint == nil {
 		marked, err := g.checkMarker(ctx, db)
 		if err == nil && marked > restored {
 			err = g.mismatch(fmt.Sprintf("has the changes up to checkpoint %d, but the job resumes from checkpoint %d, "+

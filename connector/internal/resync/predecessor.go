@@ -3,6 +3,7 @@ package resync
 import (
 	"context"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -82,4 +83,37 @@ func (t *Tracker) relink(ctx context.Context, db Database, g *graph.Graph, s Sta
 		}
 	}
 	return predecessors, nil
+}
+
+// previousSink records that this sink is the job's writer of the table, and returns the origin that was so before, if this one
+// takes its place. The ids of SQL sinks follow the order of their statements, so an edit can give a table's sink another id.
+func (t *Tracker) previousSink(ctx context.Context, db Database, g *graph.Graph, s Start) (previous []claim.Origin, err error) {
+	link := t.recordName(claim.Origin{Job: string(t.job.Job), Operator: "*"})
+	id, err := db.Record(ctx, link)
+	if err != nil {
+		return nil, err
+	}
+	if id != "" && (s.Fresh || s.Added || s.Savepoint != nil) && isOnlySink(g, t.job.Operator) {
+		previous = append(previous, claim.Origin{Job: string(t.job.Job), Operator: id})
+	}
+	return previous, db.SetRecord(ctx, link, string(t.job.Operator))
+}
+
+// isOnlySink reports whether no other sink of a job writes to a table with the same unqualified name.
+func isOnlySink(g *graph.Graph, sink flow.OperatorID) bool {
+	if g == nil || g.Operator(sink) == nil {
+		return false
+	}
+	tableOf := func(o *graph.Operator) string {
+		for _, a := range o.Attrs {
+			if a.Key == "table" {
+				return strings.ToLower(path.Base(strings.ReplaceAll(a.Value, ".", "/")))
+			}
+		}
+		return ""
+	}
+	own := g.Operator(sink)
+	return !slices.ContainsFunc(g.Operators, func(o *graph.Operator) bool {
+		return o != own && o.Kind == graph.KindSink && tableOf(o) == tableOf(own)
+	})
 }

@@ -1,5 +1,5 @@
 // Package resync decides what a keyed sink does with stale rows: rows of the target that are not in the job's result
-// after the job has started from empty state or from an older savepoint.
+// after the job has started from empty state or from an older savepoint, or after an edit has added the sink.
 //
 // The first checkpoint after such a start is complete: it holds the whole result (see operator.WriterContext). The sink
 // applies it and deletes the stale rows in one transaction, so the target never appears empty.
@@ -77,8 +77,8 @@ func (t Target) setting(p Policy) string {
 type Start struct {
 	Fresh     bool
 	Savepoint *operator.Savepoint
-	// Snapshot and CanResync are those of [operator.CommitterContext].
-	Snapshot, CanResync bool
+	// Added, Snapshot and CanResync are those of [operator.CommitterContext].
+	Added, Snapshot, CanResync bool
 }
 
 // Plan is what a sink does when an attempt begins.
@@ -96,12 +96,13 @@ func (t Target) Plan(s Start, r Record) Plan {
 	r.Suspect = false
 	p := Plan{Record: r}
 	recompute := "To recompute the table, restart the job with --fresh, without --from, and with " + t.setting(Delete)
+	complete := s.Fresh || s.Added && s.CanResync // The first checkpoint has the whole result.
 	switch sp := s.Savepoint; {
-	case s.Fresh && t.Policy == Delete, s.Fresh && t.Policy == Auto && s.Snapshot && r.Epoch > 0:
-		p.Record.Suspect = true
-	case s.Fresh:
+	case complete && t.Policy == Delete, complete && t.Policy == Auto && s.Snapshot && r.Epoch > 0:
+		p.Record.Suspect, p.Resync = true, s.Added
+	case s.Fresh, s.Added:
 		p.Record.Rows = 0 // The rows that remain are not part of the new result.
-		if t.Policy == Auto {
+		if t.Policy != Keep {
 			p.Warning = fmt.Sprintf("table %s already has rows, and those whose keys the job does not write remain. "+
 				"To delete them, restart the job with --fresh and %s; to keep them without this warning, set %s",
 				t.Table, t.setting(Delete), t.setting(Keep))

@@ -3,6 +3,7 @@ package resync
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/weirflow/weir/connector/internal/claim"
@@ -46,19 +47,25 @@ func (t *Tracker) Recover(ctx context.Context, db Database, restored flow.Epoch)
 		return nil
 	}
 	own := claim.Origin{Job: string(t.job.Job), Operator: string(t.job.Operator)}
-	start := Start{Fresh: t.job.Anew || restored == 0, Savepoint: t.job.Savepoint, Snapshot: t.job.Snapshot, CanResync: t.job.CanResync}
-	var predecessors []claim.Origin
-	var err error
+	start := Start{Fresh: t.job.Anew || restored == 0, Savepoint: t.job.Savepoint,
+		Added: t.job.Added, Snapshot: t.job.Snapshot, CanResync: t.job.CanResync}
+	origins := []claim.Origin{own}
 	if job := discovery.From(ctx); job.Durable {
-		if predecessors, err = t.relink(ctx, db, job.Graph, start); err != nil {
+		previous, err := t.previousSink(ctx, db, job.Graph, start)
+		if err != nil {
 			return err
 		}
+		predecessors, err := t.relink(ctx, db, job.Graph, start)
+		if err != nil {
+			return err
+		}
+		origins = slices.Concat(previous, origins, predecessors)
 	}
-	r, err := t.inherit(ctx, db, append([]claim.Origin{own}, predecessors...))
+	r, err := t.inherit(ctx, db, origins)
 	if err != nil {
 		return err
 	}
-	if start.Fresh || start.Savepoint != nil {
+	if start.Fresh || start.Added || start.Savepoint != nil {
 		t.since = flow.TimeOf(time.Now())
 	}
 	p := t.Plan(start, r)

@@ -72,7 +72,7 @@ func upsertCommitter(to untypedSink) func(*operator.CommitterContext) (operator.
 		if ctx.Savepoint != nil {
 			ctx.Log.Warn("the job starts from a savepoint. Keys that it wrote after that savepoint remain in the target "+
 				"unless it writes them again. "+remedy, "sink", ctx.Name)
-		} else if ctx.Anew && ctx.Snapshot {
+		} else if (ctx.Anew || ctx.Added) && ctx.Snapshot {
 			ctx.Log.Warn("the job takes a new snapshot. If the target has keys from an earlier run that the snapshot lacks, "+
 				"they remain. "+remedy, "sink", ctx.Name)
 		}

@@ -118,6 +118,12 @@ func (s *protobufSchema) indexedMessage(data []byte, all []table.Column) (m *pro
 	if m, err = s.file.Message(path); err != nil {
 		return nil, nil, err
 	}
+	// The table's message is absent from the file of a schema in which it had another name.
+	if name, err := s.resolvedName(); err == nil && name != "" {
+		if own, err := s.file.Path(name); err == nil && !slices.Equal(path, own) {
+			return nil, nil, fmt.Errorf("its Protobuf message, with the fields %q, is not the table's message %s", names(m.Columns()), name)
+		}
+	}
 	if !slices.ContainsFunc(all, func(c table.Column) bool { return find(m.Columns(), c.Name) >= 0 }) {
 		return nil, nil, fmt.Errorf("its Protobuf message has the fields %q, none of which is a column; "+
 			"select the message with 'protobuf-confluent.message', or declare these columns", names(m.Columns()))

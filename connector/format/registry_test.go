@@ -78,7 +78,9 @@ func TestProtobufEvolution(t *testing.T) {
 	m := derived(t, r, "protobuf-confluent", "id bigint, name text, home row<city text>", "message", "User")
 	row, message := `{"id":0,"name":"","home":{"city":"x"}}`, current+"\x02\x02\x1a\x03\x0a\x01x"
 	expect(t, decodeAll(t, m, old+"\x00\x08\x01\x12\x03ann", message, current+"\x00\x08\x01", current+"\x02\x08"),
-		`{"id":1,"name":"ann","home":null}`, row, "bad: none of which is a column", "bad: no message with the indexes [4]")
+		`{"id":1,"name":"ann","home":null}`, row, "bad: is not the table's message User", "bad: no message with the indexes [4]")
+	unnamed := derived(t, r, "protobuf-confluent", "x boolean")
+	expect(t, decodeAll(t, unnamed, message), "bad: none of which is a column")
 	expect(t, encodeAll(m, chunkOf(m.schema.Columns, row)), message)
 }
 

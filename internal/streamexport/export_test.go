@@ -293,6 +293,20 @@ func TestProtobufMessages(t *testing.T) {
 	r.fails(err, "independent messages")
 	r.expect(`CREATE TABLE o WITH (connector = 'stream', stream = 's', format = 'protobuf-confluent', 'protobuf-confluent.message' = 'Order',
 		'scan.history' = 'true', 'scan.bounded.mode' = 'latest-offset'); SELECT * FROM o`, "5|- 6|- 7|p")
+
+	// Two messages with the same fields are told apart, in the history and in the log.
+	id := r.register(sr.TypeProtobuf, customer+`message Order { int32 qty = 1; string item = 3; } message Refund { int32 qty = 1; }`)
+	r.write(0, "k", id+second+"\x08\x08")
+	r.write(0, "k", id+"\x02\x04\x08\x09")
+	const orders = `CREATE TABLE o WITH (connector = 'stream', stream = 's', format = 'protobuf-confluent', 'protobuf-confluent.message' = 'Order',
+		'scan.history' = 'true', 'scan.bounded.mode' = 'latest-offset', 'bad-records' = '%s'); SELECT qty FROM o`
+	for range 2 {
+		r.expect(fmt.Sprintf(orders, "skip"), "5 6 7 8")
+		_, err = r.query(fmt.Sprintf(orders, "fail"))
+		r.fails(err, "is not the table's message Order")
+		r.must(r.round())
+		r.must(r.dropExported())
+	}
 }
 
 // TestTableByKey has random updates and deletions, and replaces the exporter now and then.

@@ -34,6 +34,8 @@ type rowDecoder struct {
 	*format.Decoder // nil if the schema cannot be used
 	columns         []table.Column
 	problem         string
+	// keepsValues indicates that the rows have the raw values too, because only those tell which Protobuf message they are.
+	keepsValues bool
 }
 
 // chunkRows is the number of records that are decoded at a time.
@@ -112,6 +114,13 @@ func (x *export) writeDecoded(ctx context.Context, messages []connector.Message,
 	switch {
 	case err != nil:
 		return err
+	case c.Rows == len(messages) && d.keepsValues:
+		values := make([]string, len(messages))
+		for i := range messages {
+			values[i] = string(messages[i].Value)
+		}
+		c.Columns = append(c.Columns, table.Vector{Texts: values})
+		return x.archive.Write(append(slices.Clip(d.columns), column(connector.ValueColumn, table.Bytes)), &c)
 	case c.Rows == len(messages):
 		return x.archive.Write(d.columns, &c)
 	case len(messages) == 1:
@@ -174,6 +183,14 @@ func (x *export) decoder(ctx context.Context, header []byte) (*rowDecoder, error
 		d = &rowDecoder{problem: err.Error()}
 	} else if d, err = x.newDecoder(ctx, formatOf(typ), slices.Concat(columns, metadataColumns)); err != nil {
 		return nil, err
+	}
+	if d.Decoder != nil && typ == sr.TypeProtobuf {
+		root, err := x.describe(ctx, typ, id, nil)
+		if d.keepsValues = err != nil || !slices.EqualFunc(root, columns, func(a, b table.Column) bool { return a.Name == b.Name }); d.keepsValues {
+			if err := x.archive.Evolve(ctx, undecodedColumns); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if len(x.schemas) < maxDecoders {
 		x.schemas[string(header)] = d

@@ -78,7 +78,7 @@ func sourceRegistry(address string) (registry *sr.Client, _ error) {
 	if u, err := url.Parse(address); err != nil || u.Host == "" || u.User != nil {
 		return nil, misuse("--schema-registry must be a URL such as http://registry:8081; a user and password belong in %s", registryLoginEnv)
 	}
-	options := []sr.ClientOpt{sr.URLs(address), sr.HTTPClient(&http.Client{Timeout: time.Minute})}
+	options := []sr.ClientOpt{sr.URLs(address), sr.HTTPClient(mirror.RegistryClient(http.DefaultTransport))}
 	if user, password, ok := strings.Cut(os.Getenv(registryLoginEnv), ":"); ok {
 		options = append(options, sr.BasicAuth(user, password))
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -36,7 +35,7 @@ const maxMissing = 10_000
 
 func newSchemas(from *sr.Client, weir *client.Client) (*schemas, error) {
 	urls, transport := weir.SchemaRegistry()
-	to, err := sr.NewClient(sr.URLs(urls...), sr.HTTPClient(&http.Client{Transport: transport, Timeout: time.Minute}))
+	to, err := sr.NewClient(sr.URLs(urls...), sr.HTTPClient(RegistryClient(cmp.Or(transport, http.DefaultTransport))))
 	return &schemas{from: from, to: to, copied: map[version]bool{}, checked: map[int]bool{0: true}}, err
 }
 

@@ -195,6 +195,7 @@ func (c *inclusion) checkType(path, typ string, w, r *jsonschema.Schema) (err er
 			"multipleOf": r.MultipleOf == nil || w.MultipleOf != nil && new(big.Rat).Quo(w.MultipleOf, r.MultipleOf).IsInt()}
 	case "string":
 		holds = map[string]bool{"minLength": atLeast(w.MinLength, r.MinLength), "maxLength": atMost(w.MaxLength, r.MaxLength),
+			"format":  r.Format == nil || w.Format != nil && w.Format.Name == r.Format.Name,
 			"pattern": r.Pattern == nil || w.Pattern != nil && w.Pattern.String() == r.Pattern.String()}
 	case "array":
 		holds = map[string]bool{"minItems": atLeast(w.MinItems, r.MinItems), "maxItems": atMost(w.MaxItems, r.MaxItems), "uniqueItems": w.UniqueItems || !r.UniqueItems,

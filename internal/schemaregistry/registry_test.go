@@ -141,6 +141,7 @@ func TestCompatibility(t *testing.T) {
 		{object(`"properties":{` + a + `}`), object(`"properties":{` + a + `,"b":{"type":"string"}}`), false, true},
 		{object(`"properties":{` + a + `}`), object(`"properties":{"a":{"type":"number"}}`), true, false},
 		{object(`"properties":{` + a + `}`), object(`"properties":{` + a + `},"required":["a"]`), false, true},
+		{schema("JSON", `{"type":"string"}`), schema("JSON", `{"type":"string","format":"date"}`), false, true},
 		{schema("JSON", `{"enum":[1,2]}`), schema("JSON", `{"enum":[1,2,3]}`), true, false},
 	} {
 		r.expect(fmt.Sprintf("POST /subjects/%d/versions", i), c.old, "200")

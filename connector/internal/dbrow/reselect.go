@@ -113,7 +113,11 @@ func (t *tableReader) query(conditions []table.Condition, emit func(*table.Chunk
 			_ = r.lookup.Close() // It has only read.
 		})
 	}
-	return r.lookup.Read(t.task.Context, conditions, emit)
+	if err := r.lookup.Read(t.task.Context, conditions, emit); err != nil {
+		return fmt.Errorf("querying the unchanged values of table %s, which must keep its name while '%s' is 'reselect': %w",
+			t.provider.Name, unchangedOption, err)
+	}
+	return nil
 }
 
 // copyValue replaces a NULL.

@@ -278,6 +278,9 @@ func typeAggregate(a *logical.AggregateCall) error {
 			a.DataType, a.Distinct = t, false
 			return nil
 		}
+		if hasShape(t) {
+			return noOrder(a.Place, "the argument of "+a.Name, t)
+		}
 	case "bool_and", "bool_or":
 		if t.Kind == table.Bool {
 			a.DataType, a.Distinct = t, false

@@ -229,7 +229,9 @@ func variadic(e *parse.Call, args []logical.Expr) (logical.Expr, error) {
 	case err != nil || e.Name == "coalesce":
 	case e.Name == "nullif" && hasCanonicalForm(c.DataType):
 		return nestedNullIf(e.Place, args[0], args[1], c.DataType), nil
-	case c.DataType.Kind == table.JSON || slices.ContainsFunc(args, func(x logical.Expr) bool { return hasShape(x.Type()) }):
+	case slices.ContainsFunc(args, func(x logical.Expr) bool { return hasShape(x.Type()) }):
+		err = parse.Errorf(e.Place, e.Name, "cannot compare rows or maps").Instead("compare their fields or elements")
+	case c.DataType.Kind == table.JSON:
 		err = parse.Errorf(e.Place, e.Name, "cannot compare JSON values").Instead("cast it to text")
 	}
 	return c, err

@@ -199,6 +199,7 @@ var (
 	_ operator.Recoverer       = (*marker)(nil)
 	_ operator.AtomicCommitter = (*marker)(nil)
 	_ operator.Resyncer        = (*marker)(nil)
+	_ claim.Sharer             = (*marker)(nil)
 	_ operator.Auditor         = (*marker)(nil)
 	_ operator.Auditor         = (*repeater)(nil)
 )
@@ -210,30 +211,17 @@ func newMarker(ctx *operator.CommitterContext, form *rowForm, l limits, begin fu
 
 // Recover takes over the sink, and sets the mark to the epoch that the job goes on from.
 func (c *marker) Recover(ctx context.Context, restored flow.Epoch) error {
-	var before mark
-	err := c.try(ctx, func(ctx context.Context, tx transaction) error {
-		now, _, err := c.read(ctx, tx, c.Own)
-		if err != nil {
+	return c.RecoverShared(ctx, alone{c}, restored)
+}
+
+// claim writes the marker that fences earlier runs. The marker must be locked.
+func (c *marker) claim(ctx context.Context, tx transaction, restored flow.Epoch) (err error) {
+	if tx.recover != nil {
+		if c.needsResync, err = tx.recover(ctx, restored); err != nil {
 			return err
 		}
-		if now.Run != c.Run { // and not of an earlier try
-			before = now
-		}
-		if tx.recover != nil {
-			if c.needsResync, err = tx.recover(ctx, restored); err != nil {
-				return err
-			}
-		}
-		return c.set(ctx, tx, c.Own, mark{c.Attempt, restored, c.Run})
-	})
-	if err != nil {
-		return fmt.Errorf("%s: starting sink %q: %w", c.kind, c.ctx.Name, err)
 	}
-	c.Claimed = true
-	if c.ctx.Anew && before.Epoch > 0 && c.ctx.Tell != nil && c.form.key == nil {
-		c.ctx.Tell("the target contains rows that this job wrote before it was restarted from scratch; they remain alongside the new rows")
-	}
-	return nil
+	return c.set(ctx, tx, c.Own, mark{c.Attempt, restored, c.Run})
 }
 
 func (f *rowForm) keyOf(rows *flow.Rows, i int) string {
@@ -262,9 +250,9 @@ func (c *marker) set(ctx context.Context, tx transaction, o claim.Origin, m mark
 const tries = 3
 
 // try does something in a transaction. Whether that was committed when the answer is lost is for the next try to see, by the mark.
-func (c *marker) try(ctx context.Context, what func(context.Context, transaction) error) error {
+func (c *marker) try(ctx context.Context, start func(context.Context) (transaction, error), what func(context.Context) error) error {
 	for t := (trouble{}); ; {
-		err := c.transact(ctx, what)
+		err := c.transact(ctx, start, what)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -287,13 +275,13 @@ func final(err error) error {
 	return external(err)
 }
 
-func (c *marker) transact(ctx context.Context, what func(context.Context, transaction) error) error {
-	tx, end, err := begin(ctx, "Begin", c.timeout, c.start)
+func (c *marker) transact(ctx context.Context, start func(context.Context) (transaction, error), what func(context.Context) error) error {
+	tx, end, err := begin(ctx, "Begin", c.timeout, start)
 	defer end()
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
 	}
-	if err = what(ctx, tx); err == nil {
+	if err = what(ctx); err == nil {
 		if err = do(ctx, "Commit", c.timeout, tx.Commit); err == nil {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -18,48 +19,37 @@ func (c *marker) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) er
 
 // CommitAll writes the rows of several checkpoints in one transaction, except those that have been written.
 func (c *marker) CommitAll(ctx context.Context, all []operator.Committable) error {
-	groups, err := claim.Groups(all, decodePrepared)
-	for i := 0; i < len(groups) && err == nil; i++ {
-		g := groups[i]
-		err = c.try(ctx, func(ctx context.Context, tx transaction) error { return c.put(ctx, tx, g) })
-		if err != nil && !mends(err) && !errors.Is(err, ErrReplaced) && !errors.Is(err, ErrUnknown) && !errors.Is(err, resync.ErrUndecided) {
-			// Every restart repeats this commit.
-			err = fmt.Errorf("%w. No rows of this checkpoint were written; to resume without them, set the commit marker %q to %q",
-				err, g.Origin, mark{g.Last().Attempt, g.Last().Epoch, "-"})
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("%s: committing checkpoint %d of %q: %w", c.kind, all[len(all)-1].Epoch, c.ctx.Name, err)
-	}
-	return nil
+	return c.CommitShared(ctx, alone{c}, []commitgroup.Member{{Committables: all}})
 }
 
 // errDone ends a transaction that has nothing to do.
 var errDone = errors.New("already written")
 
+// lock locks the marker of a share, and finds out which of its checkpoints have not been written.
+func (c *marker) lock(ctx context.Context, tx transaction, s *claim.Share[prepared]) error {
+	now, there, err := c.read(ctx, tx, s.Origin)
+	if err != nil {
+		return err
+	}
+	s.Now = claim.Mark(now)
+	s.Parts, err = s.Unwritten(func(at claim.Mark) (bool, error) { return decide(&c.Claim, s.Origin, now, there, mark(at)) })
+	return err
+}
+
 // put writes checkpoints within a transaction. The bad-record policy is applied before the commit, so that a job that
 // fails because of a rejected row has written nothing.
-func (c *marker) put(ctx context.Context, tx transaction, g claim.Group[prepared]) error {
-	o, at := g.Origin, mark(g.Last())
+func (c *marker) put(ctx context.Context, tx transaction, s *claim.Share[prepared], turn commitgroup.Turn) (err error) {
+	o, at := s.Origin, mark(s.Last())
 	c.begin(o, at)
-	now, there, err := c.read(ctx, tx, o)
-	if err != nil {
-		return err
-	}
-	parts, err := g.Unwritten(func(at claim.Mark) (bool, error) { return decide(&c.Claim, o, now, there, mark(at)) })
-	switch {
-	case err != nil:
-	case len(parts) == 0:
-		return errDone
-	case tx.apply != nil:
-		err = tx.apply(ctx, wholeCheckpoint{c, o, at.Epoch, parts})
-	default:
-		err = c.writeBatches(ctx, tx, o, at, parts)
+	if tx.apply != nil {
+		err = tx.apply(ctx, wholeCheckpoint{c, o, at.Epoch, s.Parts, turn})
+	} else {
+		err = c.writeBatches(ctx, tx, o, at, s.Parts)
 	}
 	if err != nil {
 		return err
 	}
-	return c.set(ctx, tx, o, mark(c.Next(o, claim.Mark(now), claim.Mark(at))))
+	return c.set(ctx, tx, o, mark(c.Next(o, s.Now, claim.Mark(at))))
 }
 
 // writeBatches passes the staged rows to the transaction's Write.
@@ -108,11 +98,12 @@ type wholeCheckpoint struct {
 	origin    claim.Origin
 	epoch     flow.Epoch
 	parts     []prepared
+	turn      commitgroup.Turn
 }
 
 func typedCheckpoint[T any](ctx context.Context, w wholeCheckpoint) resync.Checkpoint[T] {
 	c := w.committer
-	return resync.Checkpoint[T]{Origin: w.origin, Epoch: w.epoch,
+	return resync.Checkpoint[T]{Origin: w.origin, Epoch: w.epoch, Turn: w.turn,
 		Complete: resync.Complete(c.ctx, w.parts, func(p prepared) resync.Completeness { return p.Complete }),
 		Each: func(do func([]T, func(int, error) error) error) error {
 			return c.each(ctx, w.parts, func(rows *flow.Rows) error {

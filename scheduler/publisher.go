@@ -78,8 +78,8 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 		if member, ok := k.(commitgroup.Committer); ok {
 			if group := member.CommitGroup(); !published[group] {
 				published[group] = true
-				if err := c.publishGroup(member, ops); err != nil {
-					return c.failure(o.Operator, err)
+				if err := c.publishGroup(group, o.Operator, ops); err != nil {
+					return err
 				}
 			}
 			continue
@@ -108,25 +108,38 @@ func (c *publisher) publish(ops []checkpoint.OperatorCommit) error {
 	return nil
 }
 
-// publishGroup commits the output of all sinks in the group of a committer at once.
-func (c *publisher) publishGroup(first commitgroup.Committer, ops []checkpoint.OperatorCommit) error {
-	var members []commitgroup.Member
+// publishGroup commits the output of all sinks in a group at once. op is one of them that has output.
+func (c *publisher) publishGroup(group string, op flow.OperatorID, ops []checkpoint.OperatorCommit) error {
+	ids, members, err := c.members(group)
+	if err != nil {
+		return err
+	}
+	for _, o := range ops {
+		if i := slices.Index(ids, o.Operator); i >= 0 {
+			members[i].Committables = byEpoch(o.Committables)
+		}
+	}
+	err = c.patiently("committing to "+group, func() error {
+		return guard(func() error { return members[0].Committer.CommitTogether(c.ctx, members) })
+	})
+	if err != nil {
+		return c.failure(ids[commitgroup.IndexOf(err, slices.Index(ids, op))], err)
+	}
+	return nil
+}
+
+// members returns the sinks of a commit group, in the order of the graph.
+func (c *publisher) members(group string) (ids []flow.OperatorID, members []commitgroup.Member, _ error) {
 	for _, o := range c.opt.Plan.Graph.Operators {
 		k, err := c.committer(o.ID)
 		if err != nil {
-			return c.failure(o.ID, err)
+			return nil, nil, c.failure(o.ID, err)
 		}
-		if member, ok := k.(commitgroup.Committer); ok && member.CommitGroup() == first.CommitGroup() {
-			m := commitgroup.Member{Committer: member}
-			if i := slices.IndexFunc(ops, func(op checkpoint.OperatorCommit) bool { return op.Operator == o.ID }); i >= 0 {
-				m.Committables = byEpoch(ops[i].Committables)
-			}
-			members = append(members, m)
+		if member, ok := k.(commitgroup.Committer); ok && member.CommitGroup() == group {
+			ids, members = append(ids, o.ID), append(members, commitgroup.Member{Committer: member})
 		}
 	}
-	return c.patiently("committing to "+first.CommitGroup(), func() error {
-		return guard(func() error { return first.CommitTogether(c.ctx, members) })
-	})
+	return ids, members, nil
 }
 
 // byEpoch groups committables that are sorted by their checkpoints.
@@ -317,8 +330,9 @@ func (c *publisher) clear(again bool) {
 
 // recover has the sinks remove leftovers of older attempts.
 func (c *publisher) recover(epoch flow.Epoch) error {
+	recovered := map[flow.OperatorID]bool{}
 	for _, o := range c.opt.Plan.Graph.Operators {
-		if c.impl[o.ID] == nil {
+		if c.impl[o.ID] == nil || recovered[o.ID] {
 			continue
 		}
 		k, err := c.committer(o.ID)
@@ -329,14 +343,24 @@ func (c *publisher) recover(epoch flow.Epoch) error {
 		if !ok {
 			continue
 		}
-		err = c.patiently(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error {
-			return guard(func() error { return rec.Recover(describeJob(c.ctx, c.opt, o), epoch) })
-		})
+		ctx, ids := describeJob(c.ctx, c.opt, o), []flow.OperatorID{o.ID}
+		run := func() error { return rec.Recover(ctx, epoch) }
+		if first, ok := k.(commitgroup.Recoverer); ok {
+			var members []commitgroup.Member
+			if ids, members, err = c.members(first.CommitGroup()); err != nil {
+				return err
+			}
+			run = func() error { return first.RecoverTogether(ctx, members, epoch) }
+		}
+		err = c.patiently(fmt.Sprintf("cleaning up the uncommitted output of operator %q", o.Name), func() error { return guard(run) })
 		if err != nil && passing(err) { // A sink that rejects its target says so itself.
 			err = fmt.Errorf("cleaning up the uncommitted output of earlier attempts: %w", err)
 		}
 		if err != nil {
-			return c.failure(o.ID, err)
+			return c.failure(ids[commitgroup.IndexOf(err, 0)], err)
+		}
+		for _, id := range ids {
+			recovered[id] = true
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/commitgroup"
 )
 
 // keyedTransaction is the transaction of a sink with a key, which applies a checkpoint as a whole.
@@ -32,7 +33,7 @@ func (t *keyedTransaction[T]) Recover(ctx context.Context, restored flow.Epoch) 
 }
 
 func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T]) error {
-	a := &applier{transaction: t.transaction, skipsRejected: t.skipsRejected}
+	a := &applier{transaction: t.transaction, skipsRejected: t.skipsRejected, turn: c.Turn}
 	a.records = func(do func(reflect.Value, func(int, error) error) error) error {
 		return c.Each(func(values []T, refuse func(int, error) error) error {
 			records := t.load(values)
@@ -43,6 +44,9 @@ func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T])
 		err := a.apply(ctx, check)
 		return a.added, err
 	})
+	if err == nil {
+		err = t.step("applied")
+	}
 	return t.failed("writing to table "+t.shape.table.String(), err)
 }
 
@@ -55,6 +59,7 @@ func (t *keyedTransaction[T]) Apply(ctx context.Context, c resync.Checkpoint[T])
 type applier struct {
 	*transaction
 	records func(func(records reflect.Value, refuse func(int, error) error) error) error
+	turn    commitgroup.Turn
 
 	// skipsRejected indicates that the transaction may commit although a row was rejected.
 	skipsRejected bool
@@ -62,6 +67,10 @@ type applier struct {
 	retrying bool
 	// dangling counts the changes that the current pass has postponed because of a foreign key.
 	dangling int
+	// orphans indicates that the last round has postponed upserts because of a foreign key.
+	orphans bool
+	// stale is the number of stale rows that remain to be deleted.
+	stale int64
 
 	total, deletions int
 	// live has the positions of the records that no later one is known to supersede, and pending those of them that have
@@ -79,40 +88,31 @@ type applier struct {
 // updatedVariable counts the rows that upserts have found, because their affected-rows count is ambiguous.
 const updatedVariable = "@weir_updated"
 
-func (a *applier) apply(ctx context.Context, check resync.Check) error {
+func (a *applier) apply(ctx context.Context, check resync.Check) (err error) {
 	if err := a.survey(ctx); err != nil {
 		return err
 	}
-	stale, err := a.findStale(ctx, check)
-	if err != nil {
+	if a.stale, err = a.findStale(ctx, check); err != nil {
 		return err
 	}
-	if err := a.do(ctx, "SET "+updatedVariable+" = 0"); err != nil {
+	if err := a.upsertRound(ctx); err != nil {
 		return err
 	}
-	for round, before := 1, a.pending.count(); ; round++ {
-		if err := a.round(ctx); err != nil {
-			return err
-		}
-		if round == 1 && stale > 0 {
-			if err := a.deleteStale(ctx, stale); err != nil {
-				return err
-			}
-		}
-		left := a.pending.count()
-		if left == 0 {
-			return nil
-		}
-		if round > 1 && left >= before-before/8 { // What remains is a cycle, or a chain that would take a round per row.
-			break
-		}
-		before = left
+	if !a.turn.Refers && !a.turn.Referenced {
+		return rounds{a}.finish(ctx)
 	}
-	if err := a.reinsert(ctx); err != nil {
+	*a.linked = append(*a.linked, a)
+	if err := a.turn.Rest(); err != nil {
 		return err
 	}
-	a.final = true
-	return a.round(ctx)
+	all := rounds(*a.linked) // The last of the linked appliers finishes them all.
+	*a.linked = nil
+	return all.finish(ctx)
+}
+
+// temporary returns the name of a temporary table, which lasts as long as the connection that all sinks share.
+func (a *applier) temporary(kind string) string {
+	return "weir_" + kind + "_" + strconv.Itoa(a.turn.Index)
 }
 
 // survey counts the records, and drops those that a deletion supersedes or that are superseded deletions.
@@ -197,14 +197,6 @@ func (a *applier) eachRows(ctx context.Context, s recordFilter, do func(first in
 
 func (a *applier) pendingUpsert(at int, record reflect.Value) bool {
 	return a.pending.has(at) && !a.isDeletion(record)
-}
-
-// round tries to apply the pending changes.
-func (a *applier) round(ctx context.Context) error {
-	if err := a.settle(ctx, a.upsertAll, a.detachUpserts); err != nil || a.deletions == 0 {
-		return err
-	}
-	return a.settle(ctx, a.deleteAll, a.detachDeletions)
 }
 
 func (a *applier) upsertStatement() statement {

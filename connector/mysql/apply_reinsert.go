@@ -22,10 +22,10 @@ func (a *applier) reinsert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	table, keys := a.shape.table.String(), quotedAll(a.keys)
+	table, keys, rows := a.shape.table.String(), quotedAll(a.keys), a.temporary("rows")
 	if obstacle == "" {
-		err = a.do(ctx, fmt.Sprintf("CREATE TEMPORARY TABLE weir_rows (weir_exists bool DEFAULT false, UNIQUE (%s)) SELECT %s FROM %s LIMIT 0",
-			keys, columns, table))
+		err = a.do(ctx, fmt.Sprintf("CREATE TEMPORARY TABLE %s (weir_exists bool DEFAULT false, UNIQUE (%s)) SELECT %s FROM %s LIMIT 0",
+			rows, keys, columns, table))
 		if deniesPrivilege(err) {
 			obstacle, err = a.grantTemporary(), nil
 		}
@@ -38,22 +38,22 @@ func (a *applier) reinsert(ctx context.Context) error {
 		statement
 		keys bool
 	}{
-		{a.byKey("INSERT IGNORE INTO weir_rows (weir_exists, " + columns + ") SELECT true, " + columns), true},
-		{statement{head: a.insert("weir_rows"), tail: a.update(a.shape, false)}, false},
+		{a.byKey("INSERT IGNORE INTO " + rows + " (weir_exists, " + columns + ") SELECT true, " + columns), true},
+		{statement{head: a.insert(rows), tail: a.update(a.shape, false)}, false},
 	} {
 		if err := a.prepareRows(ctx, step.statement, recordFilter{a.pendingUpsert, step.keys}); err != nil {
 			return err
 		}
 	}
 	err = a.do(ctx, "SAVEPOINT weir", "SET SESSION foreign_key_checks = 0",
-		"DELETE "+table+" FROM weir_rows JOIN "+table+" USING ("+keys+") WHERE weir_exists")
+		"DELETE "+table+" FROM "+rows+" JOIN "+table+" USING ("+keys+") WHERE weir_exists")
 	if err := errors.Join(err, a.do(ctx, "SET SESSION foreign_key_checks = DEFAULT")); deniesPrivilege(err) {
 		a.advice = "; if rows have only exchanged unique values, grant DELETE on the table, and restart the job"
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if err = a.do(ctx, "INSERT INTO "+table+" ("+columns+") SELECT "+columns+" FROM weir_rows WHERE weir_exists"); ofRow(err) {
+	if err = a.do(ctx, "INSERT INTO "+table+" ("+columns+") SELECT "+columns+" FROM "+rows+" WHERE weir_exists"); ofRow(err) {
 		return a.do(ctx, "ROLLBACK TO weir")
 	}
 	return err

@@ -2,40 +2,45 @@ package mysql
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"time"
 
+	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 
 // transactionalCommitter is the committer of a connector.Sink with transactions.
 type transactionalCommitter interface {
 	operator.Committer
-	operator.AtomicCommitter
-	operator.Recoverer
 	operator.Resyncer
 	operator.Auditor
+	claim.Sharer
 }
 
-// committer adds the state of the guard to a committer, and logs its slow transactions.
+// committer adds the state of the guard to a committer, and makes it a member of a commit group.
 type committer struct {
 	transactionalCommitter
+	sink  *sink
 	guard *dbrow.TargetGuard
-	table name
 	log   *slog.Logger
+	// transaction is the sink's part in the transaction that its group has begun last.
+	transaction *transaction
 }
 
-var _ operator.Totaler = (*committer)(nil)
+var (
+	_ operator.Totaler         = (*committer)(nil)
+	_ operator.AtomicCommitter = (*committer)(nil)
+	_ operator.Recoverer       = (*committer)(nil)
+	_ commitgroup.Recoverer    = (*committer)(nil)
+)
 
 func (c *committer) Total() ([]byte, error)    { return c.guard.Total() }
 func (c *committer) Resume(total []byte) error { return c.guard.Resume(total) }
 
 func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
-	defer c.reportSlow(ctx)()
-	return c.transactionalCommitter.Recover(ctx, restored)
+	return c.RecoverTogether(ctx, []commitgroup.Member{{Committer: c}}, restored)
 }
 
 func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
@@ -43,17 +48,5 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte)
 }
 
 func (c *committer) CommitAll(ctx context.Context, all []operator.Committable) error {
-	defer c.reportSlow(ctx)()
-	if err := c.transactionalCommitter.CommitAll(ctx, all); err != nil {
-		return err
-	}
-	c.guard.Committed(all)
-	return nil
-}
-
-func (c *committer) reportSlow(ctx context.Context) (stop func()) {
-	return dbrow.ReportSlow(ctx, dbrow.SlowCommit, func(_ context.Context, elapsed time.Duration) {
-		c.log.Warn(fmt.Sprintf("mysql: still writing to table %v after %v; SHOW PROCESSLIST shows whether the sink waits for a lock",
-			c.table, elapsed))
-	})
+	return c.CommitTogether(ctx, []commitgroup.Member{{Committer: c, Committables: all}})
 }

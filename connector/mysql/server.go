@@ -23,6 +23,8 @@ type server struct {
 	host, address, user, password, database string
 
 	tls *tls.Config
+	// parameters are those of the URL that configure TLS, in a canonical form.
+	parameters string
 
 	charsets charsetCache
 }
@@ -60,6 +62,9 @@ func parseURL(text string) (*server, error) {
 		default:
 			return nil, fmt.Errorf("the URL parameter %q or its value is unknown; the supported parameters are tls=true, tls=skip-verify, tls=false and ca=FILE", key)
 		}
+	}
+	if s.tls != nil {
+		s.parameters = u.Query().Encode()
 	}
 	return s, nil
 }

@@ -47,7 +47,8 @@ func EpochTable(table string) Option {
 }
 
 // Sink writes structs to a table. See [Changes] for the URL, the table name and the mapping of fields. A nil pointer is
-// NULL. The rows of a checkpoint are written in one transaction when the checkpoint completes.
+// NULL. The rows of a checkpoint are written in one transaction when the checkpoint completes, which the sinks of a job
+// share if they have the same URL and [EpochTable].
 func Sink[T any](url, table string, opts ...Option) operator.Sink[T] {
 	s := newSink(url, table, reflect.TypeFor[T](), nil, opts)
 	if s.staleRows != resync.Auto {
@@ -134,7 +135,7 @@ func sinkOf[T any](s *sink, records func() recordsOf[T]) operator.Sink[T] {
 		records = func() recordsOf[T] { return func(values []T) reflect.Value { return reflect.ValueOf(values) } }
 	}
 	k := typedSink[T]{sink: s, records: records}
-	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: k.beginWith(&dbrow.TargetGuard{}, false)}
+	k.Sink = connector.Sink[T]{Kind: "mysql", Attrs: s.attrs(), Err: s.err, Begin: k.beginFor(nil, false)}
 	if len(s.keys) > 0 {
 		k.Key = keyOf
 	}
@@ -151,13 +152,13 @@ type typedSink[T any] struct {
 	records func() recordsOf[T]
 }
 
-func (k typedSink[T]) beginWith(guard *dbrow.TargetGuard, skipsRejected bool) func(context.Context) (connector.Transaction[T], error) {
-	return func(ctx context.Context) (connector.Transaction[T], error) {
-		t, err := k.sink.begin(ctx)
+// beginFor returns the Begin function of a committer, which joins the transaction of its group. Writers never call it.
+func (k typedSink[T]) beginFor(c *committer, skipsRejected bool) func(context.Context) (connector.Transaction[T], error) {
+	return func(context.Context) (connector.Transaction[T], error) {
 		if len(k.sink.keys) == 0 {
-			return &transactionOf[T]{t, k.records()}, err
+			return &transactionOf[T]{c.transaction, k.records()}, nil
 		}
-		return &keyedTransaction[T]{transactionOf[T]{t, k.records()}, guard, skipsRejected}, err
+		return &keyedTransaction[T]{transactionOf[T]{c.transaction, k.records()}, c.guard, skipsRejected}, nil
 	}
 }
 
@@ -174,12 +175,14 @@ func (k typedSink[T]) Committer(ctx *operator.CommitterContext) (operator.Commit
 		target := resync.Target{Package: "mysql", Table: strings.ReplaceAll(s.table.String(), "`", ""), Policy: s.staleRows, SQL: s.sqlSink}
 		guard = dbrow.NewTargetGuard(target, s.database+" "+s.epochs.String(), ctx)
 	}
-	k.Begin = k.beginWith(guard, ctx.Bad.Mode != operator.BadFail)
-	c, err := k.Sink.Committer(ctx)
+	c := &committer{sink: s, guard: guard, log: ctx.Log}
+	k.Begin = k.beginFor(c, ctx.Bad.Mode != operator.BadFail)
+	inner, err := k.Sink.Committer(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &committer{c.(transactionalCommitter), guard, s.table, ctx.Log}, nil
+	c.transactionalCommitter = inner.(transactionalCommitter)
+	return c, nil
 }
 
 func (s *sink) attrs() []graph.Attr {

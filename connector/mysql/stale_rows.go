@@ -24,7 +24,7 @@ func DeleteStaleRows() Option { return option(func(s *sink) { s.staleRows = resy
 func KeepStaleRows() Option { return option(func(s *sink) { s.staleRows = resync.Keep }) }
 
 // findStale counts the rows of the table whose keys are not in a complete checkpoint, and asks check for permission to
-// delete them. It leaves the checkpoint's keys in the temporary table weir_keys.
+// delete them. It leaves the checkpoint's keys in a temporary table.
 func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int64, err error) {
 	if check == nil {
 		return 0, nil
@@ -37,7 +37,7 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 	if total == 0 {
 		return 0, check(0, 0)
 	}
-	err = a.do(ctx, "CREATE TEMPORARY TABLE weir_keys (UNIQUE ("+keys+")) SELECT "+keys+" FROM "+table+" LIMIT 0")
+	err = a.do(ctx, "CREATE TEMPORARY TABLE "+a.temporary("keys")+" (UNIQUE ("+keys+")) SELECT "+keys+" FROM "+table+" LIMIT 0")
 	if deniesPrivilege(err) {
 		return 0, &flow.Failure{Domain: flow.DomainUser, Cause: fmt.Errorf(
 			"%w: looking for them needs a temporary table: %s, and restart the job", resync.ErrUndecided, a.grantTemporary())}
@@ -49,7 +49,7 @@ func (a *applier) findStale(ctx context.Context, check resync.Check) (stale int6
 		for i := 0; i < len(rows) && len(a.keys) == 1; i++ {
 			rows[i].values = slices.Concat([]byte("("), rows[i].values, []byte(")"))
 		}
-		insert := statement{head: "INSERT IGNORE INTO weir_keys (" + keys + ") VALUES "}
+		insert := statement{head: "INSERT IGNORE INTO " + a.temporary("keys") + " (" + keys + ") VALUES "}
 		return a.put(ctx, insert, rows, func(_ int, err error) error { return err })
 	})
 	if err == nil {
@@ -69,8 +69,8 @@ func (a *applier) whereStale() string {
 		present = append(present, quoted(k)+" IS NOT NULL")
 		same = append(same, fmt.Sprintf("weir_keys.%s = %s.%[1]s", quoted(k), table))
 	}
-	return fmt.Sprintf(" WHERE %s AND NOT EXISTS (SELECT 1 FROM weir_keys WHERE %s)", strings.Join(present, " AND "),
-		strings.Join(same, " AND "))
+	return fmt.Sprintf(" WHERE %s AND NOT EXISTS (SELECT 1 FROM %s AS weir_keys WHERE %s)", strings.Join(present, " AND "),
+		a.temporary("keys"), strings.Join(same, " AND "))
 }
 
 func (a *applier) count(ctx context.Context, from string) (int64, error) {

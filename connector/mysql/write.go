@@ -29,29 +29,6 @@ type shape struct {
 
 const epochColumns = " (name varchar(500) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, mark varchar(255) NOT NULL, written timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP)"
 
-// begin connects, and begins a transaction. What is locked in it the server frees within a minute where the job is gone.
-func (s *sink) begin(ctx context.Context) (*transaction, error) {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	t := &transaction{sink: s, session: c, shape: s.form.Load()}
-	if err = t.step("connected"); err == nil && t.shape == nil {
-		t.shape, err = s.look(ctx, c)
-	}
-	if err == nil {
-		err = c.do(ctx, "SET SESSION wait_timeout = 60, SESSION innodb_lock_wait_timeout = 20", "START TRANSACTION")
-	}
-	if err == nil {
-		err = t.step("begun")
-	}
-	if err != nil {
-		return nil, errors.Join(s.failure("writing to table "+s.table.String(), err), c.Close())
-	}
-	s.form.Store(t.shape)
-	return t, nil
-}
-
 // look asks for the table, and finds out whether it is what the sink needs and the user may write to it.
 func (s *sink) look(ctx context.Context, c *session) (*shape, error) {
 	found := &shape{table: s.table, epochs: s.epochs, binary: make([]bool, len(s.fields)), textual: make([]bool, len(s.fields))}
@@ -191,20 +168,22 @@ func (s *sink) update(to *shape, counted bool) string {
 	return " ON DUPLICATE KEY UPDATE " + strings.Join(set, ", ")
 }
 
-// transaction writes an epoch with its mark. It is its connection's only one.
+// transaction is the part of one sink in the transaction of its group, which is the only one of its connection.
 type transaction struct {
 	*sink
 	*session
 	shape *shape
 	// nulled lists the columns for which literals returns NULL; see detachUpserts.
 	nulled []string
+	// linked has the appliers of the transaction that wait for those of other tables; see [rounds].
+	linked *[]*applier
 }
 
-func (t *transaction) step(name string) error {
-	if t.testing.step == nil {
+func (s *sink) step(name string) error {
+	if s.testing.step == nil {
 		return nil
 	}
-	return t.testing.step(name)
+	return s.testing.step(name)
 }
 
 // failed is the error of a step. What the server has said of the table may be wrong by now.

@@ -20,7 +20,7 @@ import (
 // has one that was refused.
 type judge struct {
 	connect func(context.Context) (*pgx.Conn, error)
-	conn    *pgx.Conn // nil until there is a question
+	conn    *pgx.Conn // borrowed from the writer's pool; nil if it is not open
 }
 
 // question is a value of a buffer of rows.

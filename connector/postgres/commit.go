@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/connector/internal/dbrow"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/commitgroup"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -34,12 +35,9 @@ type committer struct {
 	ctx     *operator.CommitterContext
 	columns []string
 	claim.Claim
-	conn *pgx.Conn
-	wait func(try int) <-chan time.Time
-
-	// byInsert indicates that the table does not allow COPY.
-	byInsert bool
-	guard    *dbrow.TargetGuard
+	conn  *pgx.Conn // nil except in the first committer of a group
+	wait  func(try int) <-chan time.Time
+	guard *dbrow.TargetGuard
 }
 
 var (
@@ -48,6 +46,7 @@ var (
 	_ operator.Resyncer        = (*committer)(nil)
 	_ operator.Totaler         = (*committer)(nil)
 	_ operator.Auditor         = (*committer)(nil)
+	_ commitgroup.Recoverer    = (*committer)(nil)
 
 	errKilled = errors.New("killed") // what tests end a commit with
 )
@@ -72,25 +71,7 @@ func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte)
 
 // CommitAll writes the rows of several checkpoints in one transaction, except those that have been written.
 func (c *committer) CommitAll(ctx context.Context, all []operator.Committable) error {
-	epoch := all[len(all)-1].Epoch
-	groups, err := claim.Groups(all, func(data []byte) (prepared, claim.Writer, error) {
-		p, err := decode(data)
-		return p, claim.Writer{Origin: claim.Origin{Job: p.Job, Operator: p.Operator}, Attempt: p.Attempt, Subtask: p.Subtask}, err
-	})
-	if err != nil {
-		return fmt.Errorf("postgres: committing checkpoint %d: %w", epoch, err)
-	}
-	for _, g := range groups {
-		err := c.try(ctx, func() error {
-			return c.transact(ctx, func(tx pgx.Tx) error { return c.write(ctx, tx, g) })
-		})
-		if err != nil {
-			doing := fmt.Sprintf("committing checkpoint %d of %q to table %s", epoch, c.ctx.Name, quoted(c.table))
-			return c.stuck(g.Origin, g.Last(), c.failure(doing, err))
-		}
-	}
-	c.guard.Committed(all)
-	return nil
+	return c.CommitTogether(ctx, []commitgroup.Member{{Committer: c, Committables: all}})
 }
 
 // Total implements [operator.Totaler].
@@ -116,45 +97,48 @@ func (c *committer) Records(data [][]byte) (int64, error) {
 
 // Recover takes over the sink, and looks whether the table is what the sink needs.
 func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
-	var before claim.Mark
-	err := c.try(ctx, func() error {
-		return c.transact(ctx, func(tx pgx.Tx) error {
-			explain := c.explainAppend
-			if len(c.keys) > 0 {
-				explain = c.explainUpsert
-			}
-			if err := explain(ctx, tx); err != nil {
-				return err
-			}
-			m, _, err := c.lock(ctx, tx, c.Own)
-			if err != nil {
-				return err
-			}
-			if m.Run != c.Run { // and not of an earlier try
-				before = m
-			}
-			if err := c.guard.Recover(ctx, markerTable{c, tx}, restored); err != nil {
-				return err
-			}
-			return c.put(ctx, tx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
-		})
-	})
+	return c.RecoverTogether(ctx, []commitgroup.Member{{Committer: c}}, restored)
+}
+
+// explain has the server plan the statements of a commit. It leaves no temporary table and no lock.
+func (c *committer) explain(ctx context.Context, tx pgx.Tx) error {
+	explain := c.explainAppend
+	if len(c.keys) > 0 {
+		explain = c.explainUpsert
+	}
+	_, err := tx.Exec(ctx, "SAVEPOINT weir")
+	if err == nil {
+		err = explain(ctx, tx)
+	}
+	if err == nil {
+		_, err = tx.Exec(ctx, undoSavepoint)
+	}
+	return err
+}
+
+const undoSavepoint = "ROLLBACK TO weir; RELEASE weir"
+
+// claim writes the marker that fences earlier runs, and stores theirs in before.
+func (c *committer) claim(ctx context.Context, tx pgx.Tx, restored flow.Epoch, before *claim.Mark) error {
+	m, _, err := c.lock(ctx, tx, c.Own)
 	if err != nil {
-		return c.failure(fmt.Sprintf("starting sink %q", c.ctx.Name), err)
+		return err
 	}
-	c.Claimed = true
-	if c.ctx.Anew && c.ctx.Tell != nil && len(c.keys) == 0 {
-		c.greet(ctx, before.Epoch > 0)
+	if m.Run != c.Run { // Otherwise an earlier try has written it.
+		*before = m
 	}
-	return c.step("claimed")
+	if err := c.guard.Recover(ctx, markerTable{c, tx}, restored); err != nil {
+		return err
+	}
+	return c.put(ctx, tx, c.Own, claim.Mark{Attempt: c.Attempt, Epoch: restored, Run: c.Run})
 }
 
 // greet tells of rows that are there when a job begins. own says that the job has written some, before it was
 // started anew.
-func (c *committer) greet(ctx context.Context, own bool) {
+func (c *committer) greet(ctx context.Context, conn *pgx.Conn, own bool) {
 	var there bool
 	// Who may only insert is not told.
-	if err := c.conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+quoted(c.table)+")").Scan(&there); err != nil || !there {
+	if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+quoted(c.table)+")").Scan(&there); err != nil || !there {
 		return
 	}
 	whose := ""
@@ -191,11 +175,11 @@ func (c *committer) try(ctx context.Context, fn func() error) error {
 
 // transact runs fn in a transaction of its own. Whether it was committed when the
 // answer is lost is for the next try to see, by the mark.
-func (c *committer) transact(ctx context.Context, fn func(pgx.Tx) error) error {
+func (c *committer) transact(ctx context.Context, tables string, fn func(pgx.Tx) error) error {
 	if err := c.open(ctx); err != nil {
 		return err
 	}
-	defer c.reportSlow(ctx)()
+	defer c.reportSlow(ctx, tables)()
 	tx, err := c.conn.Begin(ctx)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
@@ -221,19 +205,16 @@ func (c *committer) transact(ctx context.Context, fn func(pgx.Tx) error) error {
 	return c.step("ended")
 }
 
-// errDone ends a transaction that has nothing to do.
-var errDone = errors.New("already written")
-
-func (c *committer) write(ctx context.Context, tx pgx.Tx, g claim.Group[prepared]) error {
-	o, at := g.Origin, g.Last()
+// lockShare locks the marker of a share, and finds out which of its checkpoints have not been written.
+func (c *committer) lockShare(ctx context.Context, tx pgx.Tx, s *claim.Share[prepared]) error {
+	o, at := s.Origin, s.Last()
 	now, there, err := c.lock(ctx, tx, o)
 	if err != nil {
 		return err
 	}
-	parts, err := g.Unwritten(func(at claim.Mark) (bool, error) { return c.Written(o, now, there, at) })
+	s.Now = now
+	s.Parts, err = s.Unwritten(func(at claim.Mark) (bool, error) { return c.Written(o, now, there, at) })
 	switch {
-	case err == nil && len(parts) == 0:
-		return errDone
 	case errors.Is(err, ErrReplaced):
 		return fmt.Errorf("%w: according to table %s (attempt %d, checkpoint %d; this is attempt %d); only one instance of a job may run at a time, so give the other instance a different name",
 			err, quoted(c.epochs), now.Attempt, now.Epoch, c.Attempt)
@@ -242,9 +223,12 @@ func (c *committer) write(ctx context.Context, tx pgx.Tx, g claim.Group[prepared
 			"and insert (job, sink, attempt, epoch, nonce) = ('%[3]s', '%[4]s', %[6]d, %[5]d, '-') if they are, or the same with epoch %[7]d if they are not",
 			err, quoted(c.epochs), o.Job, o.Operator, at.Epoch, at.Attempt, at.Epoch-1)
 	}
-	if err := c.step("locked"); err != nil {
-		return err
-	}
+	return nil
+}
+
+// write writes the rows of a share, and its marker.
+func (c *committer) write(ctx context.Context, tx pgx.Tx, s *claim.Share[prepared], turn commitgroup.Turn) error {
+	o, at, parts := s.Origin, s.Last(), s.Parts
 	columns, files, err := stagedFiles(parts)
 	switch {
 	case err != nil:
@@ -253,13 +237,16 @@ func (c *committer) write(ctx context.Context, tx pgx.Tx, g claim.Group[prepared
 	default:
 		complete := resync.Complete(c.ctx, parts, func(p prepared) resync.Completeness { return p.Complete })
 		err = c.guard.Commit(ctx, markerTable{c, tx}, o, at.Epoch, complete, func(check resync.Check) (int64, error) {
-			return c.upsertAll(ctx, tx, columns, files, check)
+			return c.upsertAll(ctx, tx, columns, files, check, turn)
 		})
 	}
 	if err != nil {
 		return err
 	}
-	return c.put(ctx, tx, o, c.Next(o, now, at))
+	if err := c.put(ctx, tx, o, c.Next(o, s.Now, at)); err != nil {
+		return err
+	}
+	return c.step("applied")
 }
 
 // Close ends the connection.

@@ -56,8 +56,12 @@ func (c *committer) appendAll(ctx context.Context, tx pgx.Tx, columns []string, 
 	if err != nil {
 		return err
 	}
+	byInsert, err := c.rejectsCopy(ctx, tx)
+	if err != nil {
+		return err
+	}
 	for _, group := range byTypes(files, types) {
-		if slices.Equal(group[0].Types, types) && !c.byInsert {
+		if slices.Equal(group[0].Types, types) && !byInsert {
 			if err := c.copyFiles(ctx, tx, quoted(c.table), columns, group); err != nil {
 				return err
 			}
@@ -75,6 +79,16 @@ func (c *committer) appendAll(ctx context.Context, tx pgx.Tx, columns []string, 
 		}
 	}
 	return nil
+}
+
+// rejectsCopy reports whether the table has row-level security or is a view (PostgreSQL's docs, "COPY").
+func (c *committer) rejectsCopy(ctx context.Context, tx pgx.Tx) (rejects bool, err error) {
+	err = tx.QueryRow(ctx, `SELECT coalesce(row_security_active(to_regclass($1)::oid)
+		OR (SELECT relkind = 'v' FROM pg_class WHERE oid = to_regclass($1)), false)`, quoted(c.table)).Scan(&rejects)
+	if err != nil {
+		return false, fmt.Errorf("inspecting table %s: %w", quoted(c.table), err)
+	}
+	return rejects, nil
 }
 
 // appendedRows is the temporary table of a sink without a key.
@@ -163,7 +177,11 @@ func (c *committer) insert(columns []string, values, from string) string {
 // explainAppend has the server plan the statement of a commit, to find a missing column or privilege.
 func (c *committer) explainAppend(ctx context.Context, tx pgx.Tx) error {
 	insert := c.insert(c.columns, strings.Repeat(", NULL", len(c.columns))[len(", "):], "WHERE false")
-	if c.byInsert {
+	byInsert, err := c.rejectsCopy(ctx, tx)
+	if err != nil {
+		return err
+	}
+	if byInsert {
 		fields, types, err := c.columnTypes(ctx, tx, c.columns)
 		if err != nil {
 			return err

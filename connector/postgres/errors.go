@@ -58,6 +58,10 @@ func (o *options) advice(pg *pgconn.PgError) string {
 		return "the type of a column has changed since these rows were staged, and there is no cast to the new type; restore the old type, and restart the job"
 	case "23503":
 		return "the table rejects a row of the checkpoint (" + pg.Detail + "); " + dbrow.ForeignKeyAdvice
+	case "53200":
+		if strings.Contains(pg.Hint, "max_locks_per_transaction") {
+			return "the server's lock table is too small for a transaction that writes all tables of the job; raise max_locks_per_transaction"
+		}
 	case "22P05":
 		return "the database's encoding cannot represent one of the characters; only UTF8 supports all characters"
 	case "25006":
@@ -89,14 +93,18 @@ func (o *options) advice(pg *pgconn.PgError) string {
 
 // stuck adds the last way out to the error of an epoch that no other try will write: the epoch is part
 // of a checkpoint, and each start begins with it.
-func (c *committer) stuck(o claim.Origin, at claim.Mark, err error) error {
+func (c *committer) stuck(origins []claim.Origin, at claim.Mark, err error) error {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || mends(pg) || pg.Code[:2] == "28" || pg.Code[:2] == "42" && pg.Code != "42846" {
 		return err // it is not about the rows
 	}
 	literal := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
-	return &flow.Failure{Domain: flow.FailureOf(err).Domain, Cause: fmt.Errorf("%w. To resume without the rows of this checkpoint, run UPDATE %s SET attempt = %d, epoch = %d WHERE job = %s AND sink = %s",
-		err, quoted(c.epochs), at.Attempt, at.Epoch, literal(o.Job), literal(o.Operator))}
+	sinks := make([]string, len(origins))
+	for i, o := range origins {
+		sinks[i] = fmt.Sprintf("job = %s AND sink = %s", literal(o.Job), literal(o.Operator))
+	}
+	return &flow.Failure{Domain: flow.FailureOf(err).Domain, Cause: fmt.Errorf("%w. To resume without the rows of this checkpoint, run UPDATE %s SET attempt = %d, epoch = %d WHERE %s",
+		err, quoted(c.epochs), at.Attempt, at.Epoch, strings.Join(sinks, " OR "))}
 }
 
 // mends reports whether the same can succeed at another time, without anybody changing anything. The

@@ -249,7 +249,7 @@ func testKills(t *testing.T, s server, key string, seen map[string]bool) {
 		j.BeforeManifest = func() error { return kill("manifest") }
 		var want []order
 		running := false
-		for n := int64(0); n < 8; {
+		for n := int64(0); n < 8 || !running; {
 			var err error
 			if !running {
 				if err = j.Start(t.Context(), sink); err == nil {
@@ -270,9 +270,6 @@ func testKills(t *testing.T, s server, key string, seen map[string]bool) {
 				}
 				running = false
 			}
-		}
-		if !running {
-			must(t, j.Start(t.Context(), sink))
 		}
 		j.Stop()
 		wantRows(t, s, table, want)

@@ -51,8 +51,11 @@ func (o *options) connect(ctx context.Context, role string) (*pgx.Conn, error) {
 	return conn, nil
 }
 
-// role tells the connections of a sink's committers from others.
-func (c *committer) role() string {
+// role identifies the connections of a job's committers.
+func (c *committer) role() string { return fmt.Sprintf("committer %016x", xxh3.HashString(c.Own.Job)) }
+
+// formerRole is the role in earlier releases, in which each sink had a connection.
+func (c *committer) formerRole() string {
 	return fmt.Sprintf("committer %016x", xxh3.HashString(c.Own.Job+"\x00"+c.Own.Operator))
 }
 
@@ -72,10 +75,7 @@ func (c *committer) open(ctx context.Context) error {
 		return err
 	}
 	var there bool
-	// COPY is refused where row-level security is on, and for views without a trigger (PostgreSQL's docs, "COPY").
-	if err := conn.QueryRow(within, `SELECT to_regclass($1) IS NOT NULL,
-		coalesce(row_security_active(to_regclass($2)::oid) OR (SELECT relkind = 'v' FROM pg_class WHERE oid = to_regclass($2)), false)`,
-		quoted(c.epochs), quoted(c.table)).Scan(&there, &c.byInsert); err != nil {
+	if err := conn.QueryRow(within, "SELECT to_regclass($1) IS NOT NULL", quoted(c.epochs)).Scan(&there); err != nil {
 		return fmt.Errorf("looking up table %s: %w", quoted(c.epochs), err)
 	}
 	if there {
@@ -113,13 +113,13 @@ func (c *committer) lock(ctx context.Context, tx pgx.Tx, o claim.Origin) (m clai
 	}
 	err = tx.QueryRow(ctx, "SELECT attempt, epoch, nonce FROM "+quoted(c.epochs)+" WHERE job = $1 AND sink = $2 FOR UPDATE", o.Job, o.Operator).
 		Scan(&m.Attempt, &m.Epoch, &m.Run)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return m, false, nil
+	if there = err == nil; errors.Is(err, pgx.ErrNoRows) {
+		err = nil
 	}
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && pg.Code == "55P03" {
 		// An attempt that was replaced stands still in the middle of its transaction, or
 		// does not know yet that it was. Ended, it will see.
-		err = fmt.Errorf("waiting for the lock on the commit marker: %w", errors.Join(err, tx.Rollback(ctx), c.endOthers(ctx)))
+		err = fmt.Errorf("waiting for the lock on the commit marker: %w", errors.Join(err, tx.Rollback(ctx), c.endOthers(ctx, tx.Conn())))
 	}
 	if err != nil {
 		return m, false, fmt.Errorf("reading the commit marker in table %s: %w", quoted(c.epochs), err)
@@ -127,18 +127,18 @@ func (c *committer) lock(ctx context.Context, tx pgx.Tx, o claim.Origin) (m clai
 	if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = DEFAULT"); err != nil {
 		return m, false, fmt.Errorf("setting lock_timeout: %w", err)
 	}
-	return m, true, nil
+	return m, there, nil
 }
 
-// endOthers ends the connections of other committers of this sink that are in a transaction with the
+// endOthers ends the connections of other committers of this job that are in a transaction with the
 // mark. Behind a pool a connection keeps the name of one that has left it for a client without a name
 // (PgBouncer's src/varcache.c), and the number that a client has for its own is the pool's.
-func (c *committer) endOthers(ctx context.Context) error {
+func (c *committer) endOthers(ctx context.Context, conn *pgx.Conn) error {
 	var n int
-	err := c.conn.QueryRow(ctx, `SELECT count(pg_terminate_backend(a.pid)) FROM pg_stat_activity a
-		WHERE application_name = $1 AND usename = current_user AND datname = current_database() AND pid <> pg_backend_pid()
+	err := conn.QueryRow(ctx, `SELECT count(pg_terminate_backend(a.pid)) FROM pg_stat_activity a
+		WHERE application_name IN ($1, $3) AND usename = current_user AND datname = current_database() AND pid <> pg_backend_pid()
 			AND EXISTS (SELECT FROM pg_locks l WHERE l.pid = a.pid AND l.relation = to_regclass($2) AND l.granted)`,
-		"weir "+c.role(), quoted(c.epochs)).Scan(&n)
+		"weir "+c.role(), quoted(c.epochs), "weir "+c.formerRole()).Scan(&n)
 	if err == nil && n > 0 {
 		c.ctx.Log.Warn("postgres: terminated the connections of a superseded run of the job", "sink", c.ctx.Name, "connections", n)
 	}

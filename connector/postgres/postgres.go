@@ -11,6 +11,7 @@
 //
 //  1. The rows of a checkpoint and its commit marker are written in one transaction, after the checkpoint has
 //     completed, so that either all of them are visible or none. A repeated commit finds the marker and writes nothing.
+//     The sinks of a job that have the same URL and marker table share that transaction and its connection.
 //  2. No transaction is open between checkpoints.
 //  3. A value that its column cannot hold is an error in the writer, before the checkpoint completes. The writer asks
 //     the server to validate what it cannot check itself. A violation that only the table can detect (constraints,

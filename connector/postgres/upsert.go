@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/internal/commitgroup"
 )
 
 // goneColumn is the column of a temporary table that marks a deletion.
@@ -29,6 +30,8 @@ type upsert struct {
 	// selects read the temporary tables, with the column types of the target.
 	selects []string
 	deletes bool
+	// turn is the position of the sink in the transaction.
+	turn commitgroup.Turn
 }
 
 // targetTable is what the catalog says about the table of a keyed sink.
@@ -87,11 +90,14 @@ func (c *committer) newUpsert(ctx context.Context, tx pgx.Tx, columns []string) 
 }
 
 // upsertAll applies staged files. It returns the number of rows that it has inserted less those that it has deleted.
-func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, files []staged, check resync.Check) (int64, error) {
+func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, files []staged, check resync.Check,
+	turn commitgroup.Turn,
+) (int64, error) {
 	u, err := c.newUpsert(ctx, tx, columns)
 	if err != nil {
 		return 0, err
 	}
+	u.turn = turn
 	for _, group := range byTypes(files, u.types) {
 		temporary, err := u.addTemporary(ctx, group[0].Types)
 		if err != nil {
@@ -121,8 +127,25 @@ func (c *committer) upsertAll(ctx context.Context, tx pgx.Tx, columns []string, 
 	if err != nil {
 		return 0, fmt.Errorf("inserting the rows: %w", err)
 	}
-	return added, nil
+	if !u.deletesLast() {
+		return added, nil
+	}
+	zone := timeZone(tx)
+	if err := turn.Rest(); err != nil {
+		return 0, err
+	}
+	if err := setTimeZone(ctx, tx, zone); err != nil {
+		return 0, err
+	}
+	deleted, err := u.attempt(ctx, []string{u.deleteStatement()})
+	if err != nil {
+		return 0, fmt.Errorf("deleting rows: %w", err)
+	}
+	return added + deleted, nil
 }
+
+// deletesLast reports whether the deletions must wait for the sinks whose tables refer to this one.
+func (u *upsert) deletesLast() bool { return u.deletes && u.turn.Referenced }
 
 // addTemporary creates a temporary table for values of the given types, which is dropped with the transaction.
 func (u *upsert) addTemporary(ctx context.Context, types []uint32) (name string, err error) {
@@ -132,7 +155,7 @@ func (u *upsert) addTemporary(ctx context.Context, types []uint32) (name string,
 			types[i] = pgtype.TextOID // It has the same binary format, and is not padded.
 		}
 	}
-	name = "pg_temp.weir_rows_" + strconv.Itoa(len(u.selects))
+	name = fmt.Sprintf("pg_temp.weir_rows_%d_%d", u.turn.Index, len(u.selects))
 	more := ", " + goneColumn + " boolean DEFAULT false, weir_n bigint GENERATED ALWAYS AS IDENTITY"
 	values, err := createTemporary(ctx, u.tx, name, u.columns, types, u.fields, more)
 	if err != nil {
@@ -216,7 +239,7 @@ func (u *upsert) upsertStatement() string {
 func (u *upsert) statements(before []string) []string {
 	all := append(slices.Clone(before), u.upsertStatement())
 	switch {
-	case !u.deletes:
+	case !u.deletes, u.deletesLast():
 		return all
 	case u.target.selfReferenced:
 		return append(all, u.deleteStatement())
@@ -233,11 +256,11 @@ func (u *upsert) attempt(ctx context.Context, statements []string) (added int64,
 	}
 	sql := strings.Join(statements, "; ")
 	if u.target.constrained {
-		sql = "SAVEPOINT weir; " + sql
+		sql = "SAVEPOINT weir; " + sql + "; RELEASE weir"
 	}
 	if _, err := u.tx.Exec(ctx, sql); err != nil {
 		if u.target.constrained {
-			_, _ = u.tx.Exec(ctx, "ROLLBACK TO weir") // If it fails, so does the next statement.
+			_, _ = u.tx.Exec(ctx, undoSavepoint) // If it fails, so does the next statement.
 		}
 		return 0, err
 	}

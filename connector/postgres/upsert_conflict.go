@@ -29,7 +29,10 @@ func asConflict(err error) *pgconn.PgError {
 // resolve applies the changes after the first attempt has failed with a conflict.
 func (u *upsert) resolve(ctx context.Context, conflict *pgconn.PgError) (added int64, err error) {
 	if u.target.reinsertable {
-		return u.attempt(ctx, []string{u.reinsertStatement(), u.upsertStatement()})
+		added, err = u.attempt(ctx, []string{u.reinsertStatement(), u.upsertStatement()})
+		if !u.deletesLast() || !hasCode(err, "23503") { // Otherwise a deleted row still has children.
+			return added, err
+		}
 	}
 	var updates []string
 	for {

@@ -69,7 +69,7 @@ func TestChangesRespectConstraints(t *testing.T) {
 		"two indexes": {schema: table("varchar(9) NOT NULL UNIQUE") + cascade + "; CREATE UNIQUE INDEX ON c (lower(v))",
 			changes: swap, want: swapped},
 		"duplicate":  {schema: table("int UNIQUE") + plain, changes: "1=30", err: "duplicate key"},
-		"referenced": {schema: table("int") + plain, changes: "-1", err: "each sink commits separately"},
+		"referenced": {schema: table("int") + plain, changes: "-1", err: "drop the foreign key"},
 		"no way":     {schema: table("int NOT NULL UNIQUE CHECK (v <= 30)") + cascade, changes: swap, err: `"c_v_key" as DEFERRABLE`},
 		"deferrable": {schema: table("int NOT NULL UNIQUE DEFERRABLE CHECK (v <= 30)") + cascade, changes: swap, want: swapped},
 		"partitioned": {

@@ -70,6 +70,7 @@ type writer[T any] struct {
 	buf   []byte
 	asks  []question // about values in buf
 	judge judge
+	pool  *writerPool
 	size  int64 // of file
 	rows  int64 // in file
 	gone  int64 // of them
@@ -94,7 +95,9 @@ func newWriter[T any](s *sink[T], ctx *operator.WriterContext) (operator.Writer[
 		w.complete = resync.CompletenessOf(ctx)
 	}
 	w.judge.connect = func(ctx context.Context) (*pgx.Conn, error) { return w.connect(ctx, "writer") }
+	w.pool = joinPool(ctx.Job, s.url)
 	if err := w.look(); err != nil {
+		w.pool.leave()
 		return nil, err
 	}
 	return w, nil
@@ -102,6 +105,14 @@ func newWriter[T any](s *sink[T], ctx *operator.WriterContext) (operator.Writer[
 
 // look asks the server what the table's columns take.
 func (w *writer[T]) look() error {
+	return w.pool.use(w.task.Context, func(slot **pgx.Conn) error {
+		hangUp(*slot) // An idle connection may be broken. The new one is not kept, because most writers need no other.
+		*slot = nil
+		return w.inspect()
+	})
+}
+
+func (w *writer[T]) inspect() error {
 	c, cancel := context.WithTimeout(w.task.Context, connectWait)
 	defer cancel()
 	conn, err := w.connect(c, "writer")
@@ -312,7 +323,11 @@ func (w *writer[T]) append(v reflect.Value) error {
 
 func (w *writer[T]) flush() error {
 	for len(w.asks) > 0 {
-		err := w.judge.ask(w.task.Context, w.asks, w.takes, w.buf)
+		err := w.pool.use(w.task.Context, func(slot **pgx.Conn) error {
+			w.judge.conn = *slot
+			defer func() { *slot, w.judge.conn = w.judge.conn, nil }()
+			return w.judge.ask(w.task.Context, w.asks, w.takes, w.buf)
+		})
 		r, ok := errors.AsType[*refused](err)
 		if ok {
 			if err := w.refuse(r, slices.Clone(w.buf[r.from:r.to]), flow.MinTime); err != nil {
@@ -385,7 +400,10 @@ func (w *writer[T]) Close() error {
 		w.file.Abort()
 		w.file = nil
 	}
-	w.judge.close()
+	if w.pool != nil {
+		w.pool.leave()
+		w.pool = nil
+	}
 	return nil
 }
 

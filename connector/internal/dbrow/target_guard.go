@@ -162,6 +162,14 @@ func (g *TargetGuard) mismatch(cause string) error {
 	return &flow.Failure{Domain: flow.DomainUser, Cause: mismatchError(text + "; to continue with the table as it is, set " + keep)}
 }
 
+// Targets names the n tables of a transaction in a message.
+func Targets(first string, n int) string {
+	if n == 1 {
+		return "table " + first
+	}
+	return fmt.Sprintf("table %s and %d more", first, n-1)
+}
+
 // mismatchError needs a decision of the user. Skipping the checkpoint would not resolve it.
 type mismatchError string
 

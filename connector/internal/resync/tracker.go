@@ -8,6 +8,7 @@ import (
 
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/commitgroup"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/operator/discovery"
 )
@@ -159,6 +160,8 @@ type Checkpoint[T any] struct {
 	Origin   claim.Origin
 	Epoch    flow.Epoch
 	Complete bool
+	// Turn is the position of the sink among those that share the transaction.
+	Turn commitgroup.Turn
 	// Each passes over the records, in the same order every time. refuse applies the bad-record policy to one of them.
 	Each func(func(records []T, refuse func(i int, err error) error) error) error
 }

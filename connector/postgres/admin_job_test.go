@@ -4,6 +4,7 @@ package postgres_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,6 +133,9 @@ type journalJob struct {
 	columns []string
 	// releasedAt makes the job start at this LSN without a snapshot, with a position as the first release has stored it.
 	releasedAt string
+	// from is the URL of the source, if it is not that of the journal. sourceOptions apply to the Go API.
+	from          string
+	sourceOptions []postgres.SourceOption
 
 	log   *syncBuffer
 	stop  chan struct{}
@@ -156,9 +160,9 @@ func (j *journalJob) source() operator.Source[sdk.Change[pair]] {
 		return postgres.ReleasedPosition[pair](j.url, "t", j.name, j.releasedAt)
 	}
 	if j.columns == nil {
-		return postgres.Changes[pair](j.url, "t", postgres.Slot(j.name))
+		return postgres.Changes[pair](cmp.Or(j.from, j.url), "t", append(j.sourceOptions, postgres.Slot(j.name))...)
 	}
-	j.options["url"], j.options["slot"] = j.url, j.name
+	j.options["url"], j.options["slot"] = cmp.Or(j.from, j.url), j.name
 	declared := table.Schema{Columns: []table.Column{{Name: "id", Type: table.Int64.Of()}}}
 	for _, name := range j.columns[1:] {
 		declared.Columns = append(declared.Columns, table.Column{Name: name, Type: table.Text.Of(), Optional: true})

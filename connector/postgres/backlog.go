@@ -38,7 +38,7 @@ type slotReader[T any] struct {
 }
 
 // Backlog returns the replication slot lag: the bytes of WAL between the slot's confirmed_flush_lsn and
-// pg_current_wal_lsn(). It implements [operator.BacklogReader].
+// the end of the WAL. It implements [operator.BacklogReader].
 //
 // It uses a connection of its own, because the replication stream delivers no keepalive messages while the job is
 // backpressured.
@@ -50,7 +50,7 @@ func (r slotReader[T]) Backlog(ctx context.Context) (operator.Backlog, error) {
 	defer hangUp(conn)
 	// During the initial snapshot, and in a job without checkpoints, the slot is a temporary one; see capture.
 	var lag int64
-	err = conn.QueryRow(ctx, `SELECT (pg_current_wal_lsn() - confirmed_flush_lsn)::bigint FROM pg_replication_slots
+	err = conn.QueryRow(ctx, `SELECT (`+walEnd+` - confirmed_flush_lsn)::bigint FROM pg_replication_slots
 		WHERE confirmed_flush_lsn IS NOT NULL AND (slot_name = $1 OR temporary AND starts_with(slot_name, $2))
 		ORDER BY temporary DESC LIMIT 1`,
 		r.source.slot, r.temporary).Scan(&lag)

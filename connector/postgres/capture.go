@@ -63,6 +63,12 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	if err := checkServer(serverMajor(conn)*10000, level); err != nil {
 		return nil, err
 	}
+	if err := c.checkFailover(conn); err != nil {
+		return nil, err
+	}
+	if err := checkStandby(ctx, conn, c.job.Log); err != nil {
+		return nil, err
+	}
 	tables, _, err := c.describeTables(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -115,9 +121,13 @@ func (c *capture) exportSnapshot(ctx context.Context, conn *pgx.Conn) (name stri
 		return "", err
 	}
 	var got []string
+	waitsTo := "create a replication slot"
+	if isStandby(c.holder.PgConn) {
+		waitsTo += " on the standby; if the primary is idle, run SELECT pg_log_standby_snapshot() there"
+	}
 	// The second slot is needed only after the snapshot, but reading the snapshot is pointless without it.
 	err = c.withFreeSlots(ctx, conn, 2, func() (err error) {
-		defer c.reportWait(ctx, c.job.Log, c.holder.PID(), "create a replication slot")()
+		defer c.reportWait(ctx, c.job.Log, c.holder.PID(), waitsTo)()
 		got, err = c.holder.do(ctx, "CREATE_REPLICATION_SLOT "+c.temporary+"s TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
 		return err
 	})

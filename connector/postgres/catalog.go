@@ -243,7 +243,8 @@ func (s *xidSnapshot) includes(xid uint32) bool {
 func (p *partitionState) probe(ctx context.Context, conn *pgx.Conn, levels int) error {
 	var empty bool
 	var lsn string
-	err := conn.QueryRow(ctx, `SELECT coalesce(pg_relation_size($1::int8::oid), 0) = 0, pg_current_wal_insert_lsn()::text,
+	err := conn.QueryRow(ctx, `SELECT coalesce(pg_relation_size($1::int8::oid), 0) = 0,
+		CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
 		(SELECT count(*) = $2::int FROM pg_partition_ancestors($1::int8::oid) WITH ORDINALITY AS up(oid, level)
 			WHERE level <= $2::int AND EXISTS (SELECT FROM pg_attribute a, pg_attribute system
 				WHERE a.attrelid = up.oid AND a.attnum > 0 AND a.attinhcount > 0 AND system.attrelid = up.oid AND system.attnum = -1

@@ -24,7 +24,7 @@ func ChangeDriver() connector.Driver {
 }
 
 // flagOptions are the table options that are 'true' or 'false'.
-var flagOptions = map[string]func() SourceOption{"skip-truncate": SkipTruncate, "skip-alter": SkipAlter}
+var flagOptions = map[string]func() SourceOption{"skip-truncate": SkipTruncate, "skip-alter": SkipAlter, "failover": Failover}
 
 // sourceOptions returns the options of a CDC table, and their values for [dbrow.Capture].
 func sourceOptions(d *connector.Definition) (opts []SourceOption, settings map[string]string, _ error) {

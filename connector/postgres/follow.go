@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,6 +49,8 @@ type following struct {
 	size      int // of the page, in bytes
 	work      sync.WaitGroup
 	end       context.CancelFunc
+	// standbyWarning is the last result of [standbyWarning].
+	standbyWarning string
 }
 
 // follow starts to read the WAL after a position.
@@ -69,8 +72,25 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 	if err := w.connect(ctx); err != nil {
 		return nil, err
 	}
+	stream, err := s.dial(ctx, "database")
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, stream.close())
+		}
+	}()
+	server, err := stream.do(ctx, serverStart)
+	if err == nil && !slices.Equal(server, []string{w.server}) {
+		err = errOtherServer
+	}
+	if err != nil {
+		return nil, s.failure("connecting", err)
+	}
+	var found slot
 	if from.Temporary == "" {
-		if err := s.resumeSlot(ctx, w.conn, from, task.Job); err != nil {
+		if found, err = s.resumeSlot(ctx, w.conn, stream, &from, task); err != nil {
 			return nil, err
 		}
 	}
@@ -88,9 +108,9 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 		return nil, s.failure("inspecting the tables", err)
 	}
 	s.keepPaddingOf(from, task.Log)
-	f := &following{source: s, decoder: newDecoder(from, s.tables, types, w.guard), watcher: w, committed: c, log: task.Log}
-	if f.feed, err = s.dial(ctx, "database"); err != nil {
-		return nil, err
+	f := &following{source: s, feed: stream, decoder: newDecoder(from, s.tables, types, w.guard), watcher: w, committed: c, log: task.Log}
+	if err := f.warnOfStandbys(ctx, w.conn, &found); err != nil {
+		return nil, s.failure("inspecting synchronized_standby_slots", err)
 	}
 	if f.text, err = s.streamFormat(ctx, f.feed); err == nil && from.Temporary != "" {
 		s.slot, err = f.copyTemporarySlot(ctx, from.Temporary) // s is a copy.
@@ -100,7 +120,7 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 			s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''"), !f.text))
 	}
 	if err != nil {
-		return nil, errors.Join(s.failure("reading the WAL", err), f.feed.close())
+		return nil, s.failure("reading the WAL", err)
 	}
 	c.lsn.CompareAndSwap(0, from.LSN)
 	beat, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -109,20 +129,46 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 	return f, nil
 }
 
-// resumeSlot checks that the permanent slot continues at a position, and records that it belongs to the job. That job
-// may have started from another's savepoint, or the slot may come from an earlier release.
-func (s *source) resumeSlot(ctx context.Context, conn *pgx.Conn, from place, job flow.JobID) error {
-	found, err := s.lookSlot(ctx, conn)
+// resumeSlot checks that the permanent slot continues at a position, and sets the position's timeline. It records that the
+// slot belongs to the job, which may have started from another's savepoint, or in an earlier release.
+func (s *source) resumeSlot(ctx context.Context, conn *pgx.Conn, stream *feed, from *place, task *operator.ReaderContext) (found slot, err error) {
+	if err := s.checkFailover(conn); err != nil {
+		return found, err
+	}
+	if found, err = s.lookSlot(ctx, conn); err != nil {
+		return found, s.failure("looking up the replication slot", err)
+	}
+	timelines, err := stream.history(ctx)
 	if err != nil {
-		return s.failure("looking up the replication slot", err)
+		return found, s.failure("reading the history of the timeline", err)
 	}
-	if err := found.goesOn(s.slot, from); err != nil || found.Active {
-		return err
+	if found.System == from.System && !(found.Standby && (found.Synced || !found.There)) { // goesOn explains the other cases.
+		if err := timelines.check(*from, &found); err != nil {
+			return found, err
+		}
+		if !found.There && from.Timeline != "" && from.Timeline != timelines.current().name() {
+			return found, gap(fmt.Sprintf("the server was promoted without the replication slot %q, which a standby has only with %s "+
+				"and sync_replication_slots", s.slot, s.failoverOption()))
+		}
 	}
-	if err := s.recordOwner(ctx, conn, job); err != nil {
-		return s.failure("recording the owner of the replication slot", err)
+	if err := found.goesOn(s.slot, *from); err != nil {
+		return found, err
 	}
-	return nil
+	// A standby may change its timeline while the job reads. It cannot diverge from a slot of its own.
+	if from.Timeline = ""; !found.Standby {
+		from.Timeline = timelines.current().name()
+	}
+	if !from.Behind { // Otherwise the enumerator has just done this.
+		if err := checkStandby(ctx, conn, task.Log); err != nil {
+			return found, s.failure("inspecting the standby", err)
+		}
+	}
+	if !found.Active {
+		if err := s.recordOwner(ctx, conn, task.Job); err != nil {
+			return found, s.failure("recording the owner of the replication slot", err)
+		}
+	}
+	return found, s.enableFailover(ctx, stream, &found)
 }
 
 // status is how often the server hears of the job. It ends a connection from which it has heard nothing for a minute (wal_sender_timeout).
@@ -157,7 +203,7 @@ func (f *following) confirm(ask bool) error {
 	return pglogrepl.SendStandbyStatusUpdate(context.Background(), f.PgConn, pglogrepl.StandbyStatusUpdate{WALWritePosition: at, ReplyRequested: ask})
 }
 
-// warnRetention logs a warning if the slot retains much WAL.
+// warnRetention logs a warning if the slot retains much WAL, or is not safe for a failover.
 func (f *following) warnRetention(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, connectWait)
 	defer cancel()
@@ -174,6 +220,7 @@ func (f *following) warnRetention(ctx context.Context) {
 		f.told = time.Now()
 		f.log.Warn("postgres: " + text)
 	}
+	_ = f.warnOfStandbys(ctx, conn, &found) // The next check tries again.
 }
 
 // read adds changes: those that there are, once there is one.
@@ -220,8 +267,8 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 		f.size += len(b)
 		switch {
 		case len(b) >= 25 && b[0] == pglogrepl.XLogDataByteID:
-			if xid, ok := beginXID(b[25:]); ok {
-				if f.guard.checked = f.watcher.seen.includes(xid); !f.guard.checked {
+			if t, ok := parseBegin(b[25:]); ok {
+				if f.guard.checked = f.watcher.covers(t); !f.guard.checked {
 					f.held = b[25:] // It stays valid until the next receive.
 					return context.Cause(ctx)
 				}
@@ -246,12 +293,17 @@ func (f *following) read(ctx context.Context, to dbrow.To) error {
 	return context.Cause(ctx) // whose end is a deadline, too
 }
 
-// beginXID returns the transaction id of a Begin message.
-func beginXID(message []byte) (xid uint32, ok bool) {
+// transaction is what a Begin message contains. commit is the LSN at which the commit record starts.
+type transaction struct {
+	xid    uint32
+	commit pglogrepl.LSN
+}
+
+func parseBegin(message []byte) (_ transaction, ok bool) {
 	if len(message) < 21 || message[0] != 'B' {
-		return 0, false
+		return transaction{}, false
 	}
-	return binary.BigEndian.Uint32(message[17:]), true
+	return transaction{binary.BigEndian.Uint32(message[17:]), pglogrepl.LSN(binary.BigEndian.Uint64(message[1:]))}, true
 }
 
 // checkCatalogs runs the checks that the held transaction needs, or one that is due, and updates the position.
@@ -260,10 +312,10 @@ func (f *following) checkCatalogs(ctx context.Context) (err error) {
 		return nil
 	}
 	w := f.watcher
-	if xid, ok := beginXID(f.held); ok {
-		err = w.cover(ctx, xid)
+	if t, ok := parseBegin(f.held); ok {
+		err = w.cover(ctx, t)
 		// One more check follows, for DDL that was not visible yet.
-		w.checked, w.owed = w.seen.includes(xid), max(w.owed, 1)
+		w.checked, w.owed = w.covers(t), max(w.owed, 1)
 	} else if w.owed > 0 && !time.Now().Before(w.idleDeadline()) {
 		err = w.check(ctx)
 	}

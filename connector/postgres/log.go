@@ -29,6 +29,8 @@ type place struct {
 	Behind bool `msgpack:"behind,omitempty"`
 	// System is the server's own number: positions are of its log, and of no other.
 	System string `msgpack:"system,omitempty"`
+	// Timeline names the timeline of the primary from which the job has read; see [history].
+	Timeline string `msgpack:"timeline,omitempty"`
 	// Tables holds the baselines of the tables, as JSON. Checked is the xmin of the snapshot in which they were last
 	// compared with the system catalogs.
 	Tables  string `msgpack:"tables,omitempty"`

@@ -35,7 +35,8 @@
 //     checkpoint starts before then, because the same snapshot cannot be taken again.
 //  2. No change is read before the rows of the snapshot have passed through the job.
 //  3. An LSN is confirmed to the server only after the checkpoint that covers it has completed.
-//  4. If the server no longer has all WAL after the job's position, the job fails with [ErrGap].
+//  4. If the server no longer has all WAL after the job's position, the job fails with [ErrGap]. So it does if the
+//     position is not in the history of the server's timeline, as after the promotion of a standby that lagged.
 //  5. Tables are identified by OID. A transaction is decoded only after the system catalogs, at a time after its commit,
 //     have been compared with the baselines in the job's position. An operation that may have changed rows without
 //     logging them therefore stops the job before it receives a later change.

@@ -121,6 +121,9 @@ func runPublicationDDL(ctx context.Context, conn *pgx.Conn, statement, byHand st
 				t.Name, byHand)
 		}
 	}
+	if isStandby(conn.PgConn()) {
+		return userFailure("the server is a standby, on which the source cannot publish the tables: on the primary, run %s", byHand)
+	}
 	_, err := conn.Exec(ctx, statement)
 	if hasCode(err, "42501") {
 		return userFailure("the user is not allowed to publish the tables: have their owner run %s; and grant the user SELECT on them: %w",
@@ -132,6 +135,9 @@ func runPublicationDDL(ctx context.Context, conn *pgx.Conn, statement, byHand st
 // dropAbandonedPublications drops the temporary publications of jobs that were killed. A running job has either the
 // session that is named in the comment, or a slot whose name differs from the publication's in the last letter.
 func dropAbandonedPublications(ctx context.Context, conn *pgx.Conn) error {
+	if isStandby(conn.PgConn()) {
+		return nil
+	}
 	rows, _ := conn.Query(ctx, `SELECT pubname::text FROM pg_publication p, obj_description(p.oid, 'pg_publication') AS comment
 		WHERE starts_with(comment, $1) AND pg_has_role(pubowner, 'USAGE')
 			AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE comment = $1 || pid)

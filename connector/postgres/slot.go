@@ -26,16 +26,23 @@ type slot struct {
 	Confirmed pglogrepl.LSN // up to where its reader has confirmed
 	System    string        // the server's number
 	Now       pglogrepl.LSN // the end of the server's log
+	Standby   bool          // the server is in recovery
+	Failover  bool          // standbys may synchronise it
+	Synced    bool          // it was synchronised from a primary
+	Invalid   string        // why the server has invalidated it, from PostgreSQL 16 on
 }
 
 func (s *source) lookSlot(ctx context.Context, conn *pgx.Conn) (slot, error) {
 	var found slot
 	var restart, confirmed, now string
-	err := conn.QueryRow(ctx, `SELECT (SELECT system_identifier::text FROM pg_control_system()), pg_current_wal_lsn()::text, slot_name IS NOT NULL, coalesce(active, false),
+	err := conn.QueryRow(ctx, `SELECT (SELECT system_identifier::text FROM pg_control_system()), `+walEnd+`::text, slot_name IS NOT NULL, coalesce(active, false),
 			coalesce(wal_status, ''), coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text,
-			coalesce(plugin = 'pgoutput' AND database = current_database(), false)
-		FROM (SELECT) AS one LEFT JOIN pg_replication_slots ON slot_name = $1`, s.slot).
-		Scan(&found.System, &now, &found.There, &found.Active, &found.Status, &restart, &confirmed, &found.Local)
+			coalesce(plugin = 'pgoutput' AND database = current_database(), false), pg_is_in_recovery(),
+			(newer->>'failover')::bool IS TRUE, (newer->>'synced')::bool IS TRUE,
+			coalesce(newer->>'invalidation_reason', CASE WHEN newer->>'conflicting' = 'true' THEN 'conflicting' END, '')
+		FROM (SELECT) AS one LEFT JOIN pg_replication_slots s ON slot_name = $1, to_jsonb(s) AS newer`, s.slot).
+		Scan(&found.System, &now, &found.There, &found.Active, &found.Status, &restart, &confirmed, &found.Local,
+			&found.Standby, &found.Failover, &found.Synced, &found.Invalid)
 	for _, p := range []struct {
 		to   *pglogrepl.LSN
 		text string
@@ -54,6 +61,19 @@ func (s *slot) goesOn(name string, at place) error {
 	switch {
 	case at.System != "" && s.System != at.System:
 		why = fmt.Sprintf("the job has read the WAL of another server (%s; this server is %s)", at.System, s.System)
+	case s.Standby && s.Synced:
+		return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf("the server is a standby, on which the replication "+
+			"slot %q is only a copy of the primary's: promote the standby, or name the primary in the URL", name)}
+	case s.Standby && !s.There:
+		why = fmt.Sprintf("the server is a standby without the replication slot %q; if the job has read from another server, name that in the URL", name)
+	case s.Invalid != "" && s.Invalid != "wal_removed":
+		why = fmt.Sprintf("the server has invalidated the replication slot %q (%s)", name, s.Invalid)
+		if s.Standby {
+			why += "; a standby needs hot_standby_feedback = on and primary_slot_name, and its primary wal_level = logical"
+		}
+	case s.Standby && s.Now < pglogrepl.LSN(at.LSN): // After a restart it replays some WAL again.
+		return &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: fmt.Errorf(
+			"the standby has replayed the WAL up to %s, but the job has read up to %s: wait until it has caught up", s.Now, pglogrepl.LSN(at.LSN))}
 	case s.Now < pglogrepl.LSN(at.LSN):
 		why = fmt.Sprintf("the server's WAL ends at %s, but the job has read up to %s: the server was restored from a backup", s.Now, pglogrepl.LSN(at.LSN))
 	case !s.There:
@@ -66,6 +86,14 @@ func (s *slot) goesOn(name string, at place) error {
 	default:
 		return nil
 	}
+	if s.Standby && s.There { // No record would allow the job to drop it.
+		why += fmt.Sprintf("; first run SELECT pg_drop_replication_slot('%s') on the standby", name)
+	}
+	return gap(why)
+}
+
+// gap returns the error of a job that needs a new snapshot.
+func gap(why string) error {
 	return &flow.Failure{Domain: flow.DomainExternal, Cause: fmt.Errorf("%w: %s; %s", ErrGap, why, resnapshot+dbrow.WithoutSavepoint)}
 }
 

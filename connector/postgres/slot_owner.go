@@ -31,8 +31,12 @@ func withOwner(comment, slot string, job flow.JobID) string {
 	return strings.Join(lines, "\n")
 }
 
-// recordOwner records that the source's slot belongs to a job. It changes only publications that the user owns.
+// recordOwner records that the source's slot belongs to a job. It changes only publications that the user owns,
+// and none on a standby.
 func (s *source) recordOwner(ctx context.Context, conn *pgx.Conn, job flow.JobID) error {
+	if isStandby(conn.PgConn()) {
+		return nil
+	}
 	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		// Jobs may share a publication.
 		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtext('weir slot owners'), 0)"); err != nil {

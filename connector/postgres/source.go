@@ -64,6 +64,7 @@ type source struct {
 	skipTruncate      bool
 	reusedKey         []string // see [dbrow.ReusedKey]
 	skipAlter         bool
+	failover          bool
 	// createdAt is the LSN at which this process has last created the slot, or 0.
 	createdAt *atomic.Uint64
 	tables    []*sourceTable

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
@@ -45,6 +46,11 @@ type watcher struct {
 	// owed is the number of checks that are due because the server has written WAL. There are two, because a transaction
 	// becomes visible only some time after its commit record was written.
 	owed int
+	// server is the result of [serverStart].
+	server string
+	// standby indicates that the server is one. It had replayed the WAL up to replayed before the last check.
+	standby  bool
+	replayed pglogrepl.LSN
 }
 
 // newWatcher returns the watcher of a position.
@@ -76,6 +82,16 @@ func (w *watcher) connect(ctx context.Context) error {
 	w.conn = conn
 	// Planning the catalog query takes longer than running it.
 	_, err = w.conn.Exec(within, disableTimeouts(false)+"; SET plan_cache_mode = force_generic_plan; SET jit = off; SET enable_seqscan = off")
+	var server string
+	if err == nil {
+		err = conn.QueryRow(within, serverStart).Scan(&server)
+	}
+	if w.server == "" {
+		w.server, w.standby = server, isStandby(conn.PgConn())
+	}
+	if err == nil && server != w.server {
+		return errOtherServer
+	}
 	return err
 }
 
@@ -119,9 +135,17 @@ func (w *watcher) open(ctx context.Context) error {
 	return w.check(ctx)
 }
 
-// cover checks the catalogs until the transaction xid is visible to a check.
-func (w *watcher) cover(ctx context.Context, xid uint32) (err error) {
-	for n := 0; n < visibilityChecks && err == nil && !w.seen.includes(xid); n++ {
+// covers reports whether a transaction was visible to the last check.
+func (w *watcher) covers(t transaction) bool {
+	if w.standby {
+		return t.commit < w.replayed
+	}
+	return w.seen.includes(t.xid)
+}
+
+// cover checks the catalogs until a transaction is visible to a check.
+func (w *watcher) cover(ctx context.Context, t transaction) (err error) {
+	for n := 0; n < visibilityChecks && err == nil && !w.covers(t); n++ {
 		if err = pause(ctx, time.Until(w.last.Add(w.pause))); err == nil {
 			err = w.check(ctx)
 		}
@@ -172,6 +196,11 @@ func (w *watcher) check(ctx context.Context) error {
 func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, silence)
 	defer cancel()
+	if w.standby {
+		if err := w.readReplayed(ctx); err != nil {
+			return "", xidSnapshot{}, err
+		}
+	}
 	return readCatalog(ctx, w.conn, r)
 }
 

@@ -19,8 +19,8 @@ import (
 // fileStats is the form in which the sink writes [stats].
 //
 // A file has bounds for all of its columns, or for none. The protocol allows any subset, but deltalake's PyArrow reader
-// takes a missing bound for NULL, and then skips the file for every filter on that column. Binary columns and columns
-// without values are exempt.
+// takes a missing bound for NULL, and then skips the file for every filter on that column. Binary and nested columns, and
+// columns without values, are exempt.
 type fileStats struct {
 	NumRecords int64            `json:"numRecords"`
 	MinValues  map[string]any   `json:"minValues,omitempty"`
@@ -33,7 +33,7 @@ func statsOf(r io.ReaderAt, footer *parquet.Footer, records int64, partitions pa
 	s := fileStats{records, map[string]any{}, map[string]any{}, map[string]int64{}}
 	for i := range footer.Columns {
 		c := &footer.Columns[i]
-		if _, partition := partitions[c.Name]; partition {
+		if _, partition := partitions[c.Name]; partition || !c.Flat {
 			continue
 		}
 		nulls, bounds := lake.Bounds(footer, i)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
@@ -59,9 +58,8 @@ var (
 func (w *writing) createTable() []action {
 	s, p := schema{Type: "struct"}, protocol{MinReaderVersion: 1, MinWriterVersion: 2}
 	for _, c := range w.columns.Columns {
-		typ := typeName(c.Type)
-		s.Fields = append(s.Fields, column{Name: c.Name, Type: []byte(strconv.Quote(typ)), Nullable: true, Metadata: []byte("{}")})
-		if typ == "timestamp_ntz" {
+		field := newColumn(c)
+		if s.Fields = append(s.Fields, field); field.hasType("timestamp_ntz") {
 			p = protocol{featuresReader, featuresWriter, []string{"timestampNtz"}, []string{"timestampNtz"}}
 		}
 	}

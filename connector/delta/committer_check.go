@@ -45,13 +45,18 @@ func (c *committer) checkTable(s *state) error {
 		case f.Name != col.Name:
 			remedy := fmt.Sprintf(w.either("write its name as %q in CREATE TABLE", "map it with the tag `parquet:%q`"), f.Name)
 			return c.rejected("has the column %q, not %q; %s", f.Name, col.Name, remedy)
+		case w.sql && (want == "" || f.simple() == ""):
+			if reason := new(f.field()).Mismatch(col.Type, types); reason != "" {
+				return c.rejected("has %s", reason)
+			}
 		case !writableType(f.simple()):
 			return c.rejected("has the column %q of type %s, which the sink cannot write; omit it from the job if it may be null, "+
 				"or write to another table", f.Name, f.Type)
 		case f.simple() != want:
 			return c.rejected("has the column %q of type %s, but the job writes the type %s; change the type %s", col.Name, f.Type, want,
 				w.either("in CREATE TABLE", "of the field"))
-		case !f.Nullable && col.Optional:
+		}
+		if !f.Nullable && col.Optional {
 			return c.rejected("has the NOT NULL column %q; %s", col.Name,
 				w.either("declare it NOT NULL in CREATE TABLE", "its field must not be a pointer"))
 		}
@@ -124,6 +129,8 @@ func (d *dataFile) mismatch(s *schema, partitions []string) string {
 // PROTOCOL.md).
 func stores(c *parquet.Schema, typ string) bool {
 	switch typ {
+	case "":
+		return !c.Flat
 	case "boolean":
 		return c.Physical == parquet.Bool
 	case "short":

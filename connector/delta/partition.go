@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/table"
 )
 
@@ -21,8 +22,8 @@ func (w *writing) findPartitions() error {
 			return fmt.Errorf("delta: %s names the column %q, which the rows do not have; the columns are %q",
 				w.either("'partition-by'", "PartitionBy"), name, w.columns.Names())
 		}
-		if k := w.columns.Columns[at].Type.Kind; k == table.Bytes || k == table.Float32 || k == table.Float64 {
-			return fmt.Errorf("delta: the table cannot be partitioned by %q, which has type %s", name, k)
+		if t := w.columns.Columns[at].Type; t.Kind == table.Bytes || t.Kind == table.Float32 || t.Kind == table.Float64 || lake.IsNested(t) {
+			return fmt.Errorf("delta: the table cannot be partitioned by %q, which has type %s", name, t.Declaration())
 		}
 		if slices.Contains(w.indexes, at) {
 			return fmt.Errorf("delta: %s names the column %q twice", w.either("'partition-by'", "PartitionBy"), name)

@@ -118,24 +118,20 @@ func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 		filesAt: func(location string) (operator.Committer, error) { return s.files(location).Committer(&c) }}, nil
 }
 
-// types maps the kinds of columns to the types of Delta Lake.
-var types = map[table.Kind]string{table.Bool: "boolean", table.Int16: "short", table.Int32: "integer", table.Int64: "long",
-	table.Float32: "float", table.Float64: "double", table.Text: "string", table.Bytes: "binary", table.Instant: "timestamp",
-	table.Timestamp: "timestamp_ntz", table.Date: "date"}
-
-// typeName returns the Delta type of a column, or "" if it has none.
-func typeName(t table.Type) string { return lake.TypeName(t, types) }
-
 // checkNames rejects columns with which no other engine could open the table.
-func (w *writing) checkNames() error {
+func checkNames(columns []table.Column) error {
 	seen := map[string]string{}
-	for _, name := range w.columns.Names() {
-		lower := strings.ToLower(name)
+	for _, c := range columns {
+		lower := strings.ToLower(c.Name)
 		if other, ok := seen[lower]; ok {
 			return fmt.Errorf("delta: the columns %q and %q differ only in case, which Delta Lake does not allow; rename one of them",
-				other, name)
+				other, c.Name)
 		}
-		seen[lower] = name
+		seen[lower] = c.Name
+		_, parts := lake.Parts(c.Type)
+		if err := checkNames(parts); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -150,7 +146,7 @@ func (w *writing) learn(t reflect.Type) (err error) {
 				"use a signed number, bool, string, []byte or time.Time", c.Name, t)
 		}
 	}
-	if err := cmp.Or(w.checkNames(), w.findPartitions()); err != nil {
+	if err := cmp.Or(checkNames(w.columns.Columns), w.findPartitions()); err != nil {
 		return err
 	}
 	for _, name := range w.partitions {

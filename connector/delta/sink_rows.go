@@ -22,9 +22,9 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
-		if typeName(c.Type) == "" {
+		if !lake.Storable(c.Type, types) {
 			return nil, fmt.Errorf("delta: the column %q has type %s, which cannot be written to Delta Lake: "+
-				"use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type)
+				"use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type.Declaration())
 		}
 	}
 	w := &writing{location: location, catalog: catalog, columns: d.Schema, sql: true}
@@ -33,11 +33,11 @@ func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
 			w.partitions = append(w.partitions, strings.TrimSpace(name))
 		}
 	}
-	if err := cmp.Or(lake.Writable("delta", location), w.checkNames(), w.findPartitions()); err != nil {
+	if err := cmp.Or(lake.Writable("delta", location), checkNames(w.columns.Columns), w.findPartitions()); err != nil {
 		return nil, err
 	}
 	return newSink(w, nil, func(location string) *file.Sink[connector.Row] {
-		files := file.RowSink(location, "parquet", d.Schema.Columns)
+		files := file.RowSink(location, "parquet", d.Schema.Columns, file.NestedColumns(nil))
 		if len(w.partitions) == 0 {
 			return files
 		}

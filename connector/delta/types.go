@@ -22,14 +22,15 @@ func (c *column) parts() (kind string, parts []column) {
 		Type                            string
 		Fields                          []column
 		ElementType, KeyType, ValueType json.RawMessage
+		ContainsNull, ValueContainsNull bool
 	}
 	switch err := json.Unmarshal(c.Type, &t); {
 	case err != nil: // It is a primitive type.
 		return "", nil
 	case t.Type == "array":
-		return "list", []column{{Name: "element", Type: t.ElementType}}
+		return "list", []column{{Name: "element", Type: t.ElementType, Nullable: t.ContainsNull}}
 	case t.Type == "map":
-		return t.Type, []column{{Name: "key", Type: t.KeyType}, {Name: "value", Type: t.ValueType}}
+		return t.Type, []column{{Name: "key", Type: t.KeyType}, {Name: "value", Type: t.ValueType, Nullable: t.ValueContainsNull}}
 	}
 	return t.Type, t.Fields
 }

@@ -58,6 +58,7 @@ type sinkSettings struct {
 	exists    Existing
 	sql       bool       // the sink is that of a table definition, whose partitions are percent-encoded already
 	ids       *columnIDs // nil: all columns are written, without an id
+	nested    *nestedIDs // nil: RowSink writes nested values as strings
 
 	fs  fileSystem // default: the operating system's
 	url string     // of a bucket, which is opened when the job runs

@@ -14,7 +14,8 @@ import (
 
 // RowSink writes rows whose columns are known only at run time, such as the rows of a SQL query. The format is "csv",
 // written as by [CSVSink] with values in PostgreSQL's text format, or "parquet", written as by [ParquetSink]. In
-// Parquet a decimal must have a declared precision, and intervals, arrays and JSON are written as strings.
+// Parquet a decimal must have a declared precision, and intervals, arrays and JSON are written as strings; but see
+// [NestedColumns].
 func RowSink(dir, format string, columns []table.Column, opts ...SinkOption) *Sink[connector.Row] {
 	set := sinkOptions(opts)
 	suffix := "." + format
@@ -28,7 +29,7 @@ func RowSink(dir, format string, columns []table.Column, opts ...SinkOption) *Si
 	case "csv":
 		s.encoder = func(w io.Writer) (encoder[connector.Row], error) { return beginCSVRows(w, columns, &tableOptions{}) }
 	case "parquet":
-		err = parquetRowSink(s, columns, false)
+		err = parquetRowSink(s, columns, set.nested != nil)
 	default:
 		err = fmt.Errorf("file: rows can be written as csv or parquet, but not as %q", format)
 	}
@@ -57,6 +58,9 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column, nested bool)
 			return err
 		}
 		if s.set.ids.number(&field.Schema) {
+			if s.set.nested != nil {
+				numberFields(&field, s.set.nested.of[c.Name])
+			}
 			fields, written = append(fields, field), append(written, i)
 		}
 	}

@@ -15,6 +15,28 @@ import (
 
 func isNested(t table.Type) bool { return t.Kind == table.Array || t.IsRow() || t.IsMap() }
 
+// NestedColumns makes [RowSink] write arrays, rows and maps to Parquet as nested columns. It is for this module's connectors of
+// table formats. ids has the field ids within each such column, by its name, and may be nil.
+func NestedColumns(ids map[string]*parquet.Mapping) SinkOption {
+	return func(s *sinkSettings) { s.nested = &nestedIDs{ids} }
+}
+
+// nestedIDs is behind a pointer, so that settings can be compared.
+type nestedIDs struct{ of map[string]*parquet.Mapping }
+
+// numberFields gives the fields within f their ids. m may be nil.
+func numberFields(f *parquet.Field, m *parquet.Mapping) {
+	for i := range f.Fields {
+		inner := &f.Fields[i]
+		if inner.Repeated { // The entry of a list or a map has no id.
+			numberFields(inner, m)
+		} else if own := m.Field(inner.Name); own != nil {
+			(&columnIDs{map[string]int32{inner.Name: own.ID}}).number(&inner.Schema)
+			numberFields(inner, own)
+		}
+	}
+}
+
 // parquetField returns the Parquet schema of a column. Unless nested is set, a nested value is a string.
 func parquetField(name string, t table.Type, nested bool) (_ parquet.Field, err error) {
 	inner := func(name string, t table.Type) parquet.Field {

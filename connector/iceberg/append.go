@@ -27,6 +27,7 @@ type newFile struct {
 	spec       int
 	generation int              // within its checkpoint; see changeWriter
 	columns    map[int32]string // the names in the file, by field id
+	nested     []*parquet.Field // its lists, maps and structs
 	// global marks a delete file that lacks a partition column, so that its rows may be in any partition.
 	global bool
 }
@@ -72,6 +73,14 @@ func (f *newFile) inspect(ctx context.Context, t *lakeTable) error {
 		f.columns[c.ID] = c.Name
 		if d.Content == equals { // It has the columns of the key alone.
 			d.EqualityIDs = append(d.EqualityIDs, c.ID)
+		}
+		if !c.Flat { // Metrics are optional.
+			field, err := footer.Field(i)
+			if err != nil {
+				return err
+			}
+			f.nested = append(f.nested, field)
+			continue
 		}
 		size := int64(0)
 		for g := range footer.Groups {

@@ -158,6 +158,13 @@ func (c *committer) checkFiles(s *schema, files []*newFile) error {
 				c.warnOnce(fmt.Sprintf("the column %q was dropped from the table, so its values are discarded", name))
 			}
 		}
+		for _, stored := range f.nested {
+			if col := s.column(stored.ID); col != nil {
+				if path := col.droppedField(stored); path != "" {
+					c.warnOnce(fmt.Sprintf("the field %q was dropped from the table, so its values are discarded", path))
+				}
+			}
+		}
 		for i := range s.Fields {
 			col := &s.Fields[i]
 			if !col.Required || f.e.File.Content != rows {

@@ -89,10 +89,11 @@ func (s *schema) names() []string {
 	return names
 }
 
-// last is the highest id of the schema's own columns. A writer adds columns without any below them.
+// last returns the highest field id in the schema.
 func (s *schema) last() (id int32) {
 	for _, f := range s.Fields {
-		id = max(id, f.ID)
+		_, parts := f.parts()
+		id = max(id, f.ID, (&schema{Fields: parts}).last())
 	}
 	return id
 }

@@ -187,7 +187,11 @@ func (w *writing) learn() (err error) {
 		}
 	}
 	for _, c := range w.columns.Columns {
-		if typeName(c.Type) == "" {
+		if lake.IsNested(c.Type) {
+			if err := w.checkNested(c.Name); err != nil {
+				return err
+			}
+		} else if typeName(c.Type) == "" {
 			return fmt.Errorf("iceberg: the column %q of %s has a type that Iceberg does not support; use a signed number, bool, string, []byte, [16]byte or time.Time", c.Name, w.row)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -64,8 +65,9 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
-		if typeName(c.Type) == "" {
-			return nil, fmt.Errorf("iceberg: the column %q has type %s, which Iceberg does not support: use a type such as text or numeric(18,2)", c.Name, c.Type)
+		if !lake.Storable(c.Type, types) {
+			return nil, fmt.Errorf("iceberg: the column %q has type %s, which Iceberg does not support: use a type such as text or numeric(18,2)",
+				c.Name, c.Type.Declaration())
 		}
 	}
 	return w, w.learn()

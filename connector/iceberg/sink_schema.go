@@ -14,13 +14,11 @@ import (
 
 // begin returns the metadata of a table that the sink creates.
 func (w *writing) begin() *metadata {
-	s := schema{Type: "struct"}
-	for i, c := range w.columns.Columns {
-		id := int32(i + 1)
-		key := slices.Contains(w.keys, c.Name)
-		s.Fields = append(s.Fields, column{ID: id, Name: c.Name, Type: quoted(typeName(c.Type)), Required: key})
-		if key {
-			s.Identifiers = append(s.Identifiers, id)
+	s := schema{Type: "struct", Fields: newFields(w.columns.Columns, new(int32))}
+	for i := range s.Fields {
+		c := &s.Fields[i]
+		if c.Required = slices.Contains(w.keys, c.Name); c.Required {
+			s.Identifiers = append(s.Identifiers, c.ID)
 		}
 	}
 	sp := spec{Fields: []partition{}}
@@ -30,7 +28,7 @@ func (w *writing) begin() *metadata {
 		sp.Fields = append(sp.Fields, partition{Source: s.find(p.column).ID, ID: last, Name: p.name, Transform: p.by})
 	}
 	return &metadata{FormatVersion: 2, UUID: lake.NewID(), Location: strings.TrimRight(w.location, "/"),
-		LastUpdated: time.Now().UnixMilli(), LastColumn: int32(len(s.Fields)),
+		LastUpdated: time.Now().UnixMilli(), LastColumn: s.last(),
 		Schemas: []schema{s}, Specs: []spec{sp}, LastPartition: last,
 		Properties: map[string]string{dropMetadata: "true", keepMetadata: "100"},
 		SortOrders: []json.RawMessage{json.RawMessage(`{"order-id":0,"fields":[]}`)}}
@@ -44,8 +42,7 @@ func (w *writing) withNewColumns(m *metadata, ids fieldIDs) *schema {
 	last := m.LastColumn
 	for _, c := range w.columns.Columns {
 		if ids[c.Name] == 0 && s.find(c.Name) == nil && m.renamed(c.Name) == nil && !slices.Contains(w.keys, c.Name) {
-			last++
-			s.Fields = append(s.Fields, column{ID: last, Name: c.Name, Type: quoted(typeName(c.Type))})
+			s.Fields = append(s.Fields, newFields([]table.Column{c}, &last)...)
 		}
 	}
 	if last == m.LastColumn {
@@ -112,13 +109,18 @@ func (w *writing) checkSchema(t *lakeTable, ids, previous fieldIDs) error {
 				w.option("iceberg.AddColumns()", "'add-columns' = 'true'"))
 		case c.Name != col.Name && previous[col.Name] != c.ID:
 			return reject("has the column %q, not %q; %s", c.Name, col.Name, rename)
+		case w.row == rowType && (want == "" || c.simple() == ""):
+			if reason := new(c.field()).Mismatch(col.Type, types); reason != "" {
+				return reject("has %s", reason)
+			}
 		case !writableType(c.simple()):
 			return reject("has the column %q of type %s, which the sink cannot write; omit it from the job if it is optional, "+
 				"or write to another table", c.Name, c.Type)
 		case !promotes(want, c.simple()), promoted(want, c.simple()) && previous[col.Name] != c.ID: // A job may outlast a promotion.
 			return reject("has the column %q of type %s, but the job writes the type %s; %s", c.Name, c.Type, want,
 				w.option("change the field's type", "change the column's type in CREATE TABLE"))
-		case c.Required && col.Optional:
+		}
+		if c != nil && c.Required && col.Optional {
 			return reject("has the required column %q, so %s", c.Name, w.option("its field must not be a pointer", "declare it NOT NULL"))
 		}
 	}

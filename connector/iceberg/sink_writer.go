@@ -10,6 +10,7 @@ import (
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/restclient"
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -69,6 +70,7 @@ type target struct {
 	query       string // the parameters of the directory's URL
 	with        func(context.Context) context.Context
 	ids         fieldIDs
+	nested      map[string]*parquet.Mapping
 	// parts are the partition fields. deleteParts is the same, or nil if a key does not determine its partition.
 	parts, deleteParts []part
 	// required lists the columns of a connector.Row that must not be null. The fields of a struct cannot be.
@@ -95,6 +97,9 @@ func (w *writing) target(ctx *operator.WriterContext) (*target, error) {
 		return nil, &flow.Failure{Domain: flow.DomainExternal, Retryable: true, Cause: err, Message: err.Error()}
 	}
 	to := &target{w: w, committable: prepared{Table: t.UUID, Spec: t.DefaultSpec, Dir: t.dataDir()}, query: t.query, with: t.with, ids: ids}
+	if to.nested, err = w.nestedIDs(t.schema(), ids); err != nil {
+		return nil, failed(err)
+	}
 	byKey := true
 	for _, f := range t.spec(t.DefaultSpec).Fields {
 		if f.Transform == void {
@@ -138,7 +143,7 @@ func fileWriter[T any](to *target, ctx *operator.WriterContext, content int32, g
 			ids[k] = to.ids[k]
 		}
 	}
-	opts := append(slices.Clip(w.files), file.ColumnIDs(ids))
+	opts := append(slices.Clip(w.files), file.ColumnIDs(ids), file.NestedColumns(to.nested))
 	var s *file.Sink[T]
 	if w.row == rowType {
 		s = any(file.RowSink(dir+to.query, "parquet", w.columns.Columns, opts...)).(*file.Sink[T])

@@ -27,6 +27,8 @@ func (c *column) parts() (kind string, parts []column) {
 		Type                string
 		Fields              []column
 		Element, Key, Value json.RawMessage
+		ElementRequired     bool  `json:"element-required"`
+		ValueRequired       bool  `json:"value-required"`
 		ElementID           int32 `json:"element-id"`
 		KeyID               int32 `json:"key-id"`
 		ValueID             int32 `json:"value-id"`
@@ -35,9 +37,9 @@ func (c *column) parts() (kind string, parts []column) {
 	case err != nil: // It is a primitive type.
 		return "", nil
 	case t.Type == "list":
-		return t.Type, []column{{ID: t.ElementID, Name: "element", Type: t.Element}}
+		return t.Type, []column{{ID: t.ElementID, Name: "element", Type: t.Element, Required: t.ElementRequired}}
 	case t.Type == "map":
-		return t.Type, []column{{ID: t.KeyID, Name: "key", Type: t.Key}, {ID: t.ValueID, Name: "value", Type: t.Value}}
+		return t.Type, []column{{ID: t.KeyID, Name: "key", Type: t.Key}, {ID: t.ValueID, Name: "value", Type: t.Value, Required: t.ValueRequired}}
 	}
 	return t.Type, t.Fields
 }

@@ -41,6 +41,35 @@ func TestNestedLakeColumns(t *testing.T) {
 	}
 }
 
+// TestNestedLakeColumnsWritten creates tables with nested columns, and appends to those of other writers.
+func TestNestedLakeColumnsWritten(t *testing.T) {
+	dir := t.TempDir()
+	python(t, "testdata/lake_nested.py", "write", dir)
+	const columns = "id bigint, r row<n bigint, b text>, l array<row<n bigint>>, m map<text, row<b text>>"
+	const deep = `id bigint PRIMARY KEY, small smallint[], deep row<at timestamp, tags map<int, array<numeric(20,2)>>>`
+	define := func(connector, path, columns, options string) string {
+		return fmt.Sprintf("CREATE TABLE t (%s) WITH (connector = '%s', path = '%s/%s'%s);", columns, connector, dir, path, options)
+	}
+	for _, connector := range []string{"iceberg", "delta"} {
+		path := strings.Replace(connector, "iceberg", "own-iceberg", 1)
+		existing, deep := define(connector, path, columns, ""), deep
+		gives(t, existing+`INSERT INTO t VALUES (4, ROW(4, 'x'), ARRAY[ROW(5), NULL], MAP['k', ROW('y')]), (5, NULL, NULL, NULL)`)
+		gives(t, existing+"SELECT r.n, r.b, l[1].n, cardinality(l), m['k'].b FROM t WHERE id > 3 ORDER BY id", "4|x|5|2|y", "NULL|NULL|NULL|NULL|NULL")
+		for declared, want := range map[string]string{"r row<c int>": `no field "r.c"`, "l array<row<n int>>": `long for "l.element.n"`,
+			"m text": `the type map for "m"`, "id bigint[]": `the type long for "id"`, "r row<j jsonb>": `the column "r" has type`} {
+			gives(t, define(connector, path, declared, "")+"INSERT INTO t VALUES (NULL)", "error: "+want)
+		}
+		if connector == "delta" {
+			deep = strings.Replace(deep, " PRIMARY KEY", "", 1)
+		}
+		gives(t, define(connector, "new-"+connector, deep, "")+`INSERT INTO t VALUES
+			(1, ARRAY[1, NULL], ROW(TIMESTAMP '2026-05-06 07:00', MAP[7, ARRAY[1.5]])), (2, NULL, ROW(NULL, NULL))`)
+	}
+	gives(t, define("iceberg", "other", deep, ", 'merge-files' = '2'")+"INSERT INTO t (id) VALUES (1)", `error: the nested column "small"`)
+	gives(t, define("iceberg", "new-iceberg", deep+", added row<x int>", ", 'add-columns' = 'true'")+"INSERT INTO t (id, added) VALUES (3, ROW(3))")
+	python(t, "testdata/lake_nested.py", "check", dir)
+}
+
 // TestDeltaChangeFeed compares the change data feed of tables that deltalake has updated, and of the public test tables that
 // Spark has written, with what deltalake reads.
 func TestDeltaChangeFeed(t *testing.T) {

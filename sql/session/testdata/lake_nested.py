@@ -1,9 +1,19 @@
-"""Writes an Iceberg and a Delta table whose nested columns evolve: lake_nested.py write|rename FOLDER."""
+"""Writes an Iceberg and a Delta table whose nested columns evolve: lake_nested.py write|rename|check FOLDER.
+
+check reads the tables that TestNestedLakeColumnsWritten has written.
+"""
+import datetime
+import decimal
+import glob
+import os
+import pathlib
 import sys
 
 import deltalake
 import pyarrow as pa
+import pyarrow.compute as pc
 from pyiceberg.catalog.sql import SqlCatalog
+from pyiceberg.table import StaticTable
 from pyiceberg.types import LongType, StringType
 
 action, folder = sys.argv[1:]
@@ -21,7 +31,30 @@ def rows(fields: dict[str, pa.DataType], values: dict[int, dict | None]) -> pa.T
     })
 
 
-if action == "write":
+def read(connector: str, name: str) -> list[dict]:
+    if connector == "delta":
+        table = deltalake.DeltaTable(f"{folder}/{name}").to_pyarrow_table()
+    else:
+        newest = max(glob.glob(f"{folder}/{name}/metadata/*.metadata.json"), key=os.path.getmtime)
+        table = StaticTable.from_metadata(newest).scan().to_arrow()
+    return sorted(table.to_pylist(), key=lambda row: row["id"])
+
+
+if action == "check":
+    for connector in ["iceberg", "delta"]:
+        appended = read(connector, connector.replace("iceberg", "own-iceberg"))[3:]
+        assert appended == [
+            {"id": 4, "r": {"n": 4, "b": "x"}, "l": [{"n": 5, "b": None}, None], "m": [("k", {"n": None, "b": "y"})]},
+            {"id": 5, "r": None, "l": None, "m": None},
+        ], appended
+        created = read(connector, f"new-{connector}")
+        assert [(row["small"], row["deep"]) for row in created[:2]] == [
+            ([1, None], {"at": datetime.datetime(2026, 5, 6, 7), "tags": [(7, [decimal.Decimal("1.50")])]}),
+            (None, {"at": None, "tags": None}),
+        ], created
+    assert [row["added"] for row in read("iceberg", "new-iceberg")] == [None, None, {"x": 3}]
+    assert deltalake.DeltaTable(f"{folder}/delta").to_pyarrow_dataset().count_rows(pc.field("r", "n") == 4) == 1
+elif action == "write":
     old = rows({"a": pa.int32(), "b": pa.string()}, {1: {"a": 1, "b": "old"}, 2: None})
     catalog.create_namespace("n")
     t = catalog.create_table("n.t", old.schema, location=f"file://{folder}/iceberg")
@@ -33,6 +66,12 @@ if action == "write":
         t.update_schema().update_column((*parent, "a"), LongType()).delete_column((*parent, "b")).commit()
         t.update_schema().rename_column((*parent, "a"), "n").add_column((*parent, "b"), StringType()).commit()
     t.append(rows({"n": pa.int64(), "b": pa.string()}, {3: {"n": 1 << 40, "b": "new"}}))
+
+    # Weir appends only to a table that no catalog manages.
+    os.makedirs(f"{folder}/own-iceberg/metadata")
+    metadata = t.metadata.model_copy(update={"location": f"file://{folder}/own-iceberg", "metadata_log": []})
+    pathlib.Path(f"{folder}/own-iceberg/metadata/v1.metadata.json").write_text(metadata.model_dump_json())
+    pathlib.Path(f"{folder}/own-iceberg/metadata/version-hint.text").write_text("1")
 
     deltalake.write_deltalake(f"{folder}/delta", rows({"n": pa.int64()}, {1: {"n": 1}, 2: None}))
     new = rows({"n": pa.int64(), "b": pa.string()}, {3: {"n": 1 << 40, "b": "new"}})

@@ -7,8 +7,9 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
+
+	"github.com/weirflow/weir/connector/internal/lake"
 )
 
 // ChangeFeed reads the table's change data feed. Each record is a row that was inserted or deleted, or the image of a row
@@ -22,13 +23,12 @@ func ChangeFeed() SourceOption { return func(r *reading) { r.feed = true } }
 func StartingVersion(v int64) SourceOption { return func(r *reading) { r.start = &v } }
 
 // The columns that the feed adds ("Reader Requirements for AddCDCFile" in PROTOCOL.md).
-const changeType, commitVersion, commitTimestamp = "_change_type", "_commit_version", "_commit_timestamp"
+const changeType, commitVersion, commitTimestamp = lake.ChangeType, lake.CommitVersion, lake.CommitTimestamp
 
 var feedColumns = []column{{Name: changeType, Type: []byte(`"string"`)}, {Name: commitVersion, Type: []byte(`"long"`)},
 	{Name: commitTimestamp, Type: []byte(`"timestamp"`)}}
 
-// The values of _change_type that are derived from add and remove actions.
-const inserted, deleted = "insert", "delete"
+const inserted, deleted = lake.Inserted, lake.Deleted
 
 // change says which changes a file contributes to the feed.
 type change struct {
@@ -94,11 +94,7 @@ func changesOf(v version, actions []action) (files []plannedFile) {
 
 // stamp adds the feed's columns that are constant in a file to its partition values.
 func (f *plannedFile) stamp(committed time.Time) {
-	values := pairs{commitVersion: new(strconv.FormatInt(f.change.Version, 10)),
-		commitTimestamp: new(committed.Truncate(time.Millisecond).UTC().Format(partitionInstant))}
-	if f.change.Type != "" {
-		values[changeType] = &f.change.Type
-	}
+	values := lake.ChangeValues(f.change.Type, f.change.Version, committed)
 	maps.Copy(values, f.PartitionValues)
 	f.PartitionValues = values
 }
@@ -195,13 +191,4 @@ func (f *finder) checkPartitioning(file *plannedFile, partitions map[string]stri
 	}
 	return changed(f.log.at, "version %d changes rows of %s, for which the log lacks the values of the table's current partition columns; %s",
 		file.change.Version, file.Path, f.r.reread())
-}
-
-// changedRows returns the positions in the vector within, less the excluded ones. Both are sorted.
-func (r *reading) changedRows(ctx context.Context, within *vectorLocation, excluded []int64) ([]int64, error) {
-	rows, err := r.deletedRows(ctx, within)
-	return slices.DeleteFunc(rows, func(row int64) bool {
-		_, found := slices.BinarySearch(excluded, row)
-		return found
-	}), err
 }

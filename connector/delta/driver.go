@@ -1,10 +1,8 @@
 package delta
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 	"sync"
 
 	"github.com/weirflow/weir/connector"
@@ -50,8 +48,8 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 }
 
 func (r *reading) feedOptions(d *connector.Definition) (err error) {
-	if r.feed, err = strconv.ParseBool(cmp.Or(d.Option("read-change-feed"), "false")); err != nil {
-		return &connector.OptionError{Option: "read-change-feed", Reason: "must be true or false"}
+	if r.feed, err = lake.ReadsChangeFeed(d); err != nil {
+		return err
 	}
 	if r.start, err = lake.Number(d, "starting-version"); err == nil && r.start != nil && !r.feed {
 		return &connector.OptionError{Option: "starting-version",

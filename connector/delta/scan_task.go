@@ -106,8 +106,9 @@ func (r *reading) view(ctx context.Context, note []byte) (v *parquet.View, err e
 		if c.Type == "" {
 			v.Overrides[changeType] = changeType
 		}
-		if v.Inverted = c.Within != nil; v.Inverted {
-			if v.Gone, err = r.changedRows(ctx, c.Within, v.Gone); err != nil {
+		if c.Within != nil {
+			v.Except = &parquet.View{}
+			if v.Except.Gone, err = r.deletedRows(ctx, c.Within); err != nil {
 				return nil, failed(err)
 			}
 		}

@@ -55,10 +55,11 @@ type parquetRows struct {
 	optional []wanted
 	fixed    []fixed
 
-	view    *parquet.View // nil where the table has the whole file
-	first   int64         // rows of the file before the split
-	deleted []deletedRows
-	key     []byte
+	view     *parquet.View // nil where the table has the whole file
+	first    int64         // rows of the file before the split
+	deleted  []deletedRows
+	excepted []bool // scratch space of leaveOut
+	key      []byte
 }
 
 // openParquet reads the chosen ones of a record's fields.

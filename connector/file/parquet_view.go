@@ -57,14 +57,18 @@ func (c *parquetRows) column(names []string, name string) int {
 
 // matchDeleted finds the columns that tell which rows are deleted.
 func (c *parquetRows) matchDeleted() error {
-	if c.view == nil || len(c.view.Gone)+len(c.view.Without) == 0 && !c.view.Inverted {
+	if c.view == nil || len(c.view.Gone)+len(c.view.Without) == 0 && c.view.Except == nil {
 		return nil
 	}
 	c.tested = true
 	for _, g := range c.footer.Groups[:min(int(c.d.Start), len(c.footer.Groups))] {
 		c.first += g.Rows
 	}
-	for _, w := range c.view.Without {
+	keys := c.view.Without
+	if c.view.Except != nil {
+		keys = slices.Concat(keys, c.view.Except.Without)
+	}
+	for _, w := range keys {
 		d := deletedRows{has: w.Deleted}
 		for _, id := range w.IDs {
 			col, err := c.keyColumn(id)
@@ -98,27 +102,28 @@ func (c *parquetRows) keyColumn(id int32) (*parquetColumn, error) {
 	return c.columns[at], nil
 }
 
-// leaveOut clears what the next rows have in keep if they are deleted.
+// leaveOut clears the entries of keep for those of the next rows that the view lacks.
 func (c *parquetRows) leaveOut(keep []bool) {
 	if c.view == nil {
 		return
 	}
-	from := c.first + c.row
-	i, _ := slices.BinarySearch(c.view.Gone, from)
-	var next int64 // the row after the last listed one
-	for ; i < len(c.view.Gone) && c.view.Gone[i] < from+int64(len(keep)); i++ {
-		row := c.view.Gone[i] - from
-		if c.view.Inverted {
-			clear(keep[next:row])
-		} else {
-			keep[row] = false
+	own := len(c.view.Without)
+	if c.clearDeleted(keep, c.view.Gone, c.deleted[:own]); c.view.Except != nil {
+		c.excepted = append(c.excepted[:0], keep...)
+		c.clearDeleted(c.excepted, c.view.Except.Gone, c.deleted[own:])
+		for row, excepted := range c.excepted {
+			keep[row] = keep[row] && !excepted
 		}
-		next = row + 1
 	}
-	if c.view.Inverted {
-		clear(keep[next:])
+}
+
+func (c *parquetRows) clearDeleted(keep []bool, positions []int64, keys []deletedRows) {
+	from := c.first + c.row
+	i, _ := slices.BinarySearch(positions, from)
+	for ; i < len(positions) && positions[i] < from+int64(len(keep)); i++ {
+		keep[positions[i]-from] = false
 	}
-	for _, d := range c.deleted {
+	for _, d := range keys {
 		for row, wanted := range keep {
 			if !wanted {
 				continue

@@ -59,23 +59,39 @@ func (r *reading) view(ctx context.Context, n *note) (*parquet.View, error) {
 	for id, m := range n.Nested {
 		v.Nested[n.Columns[id]] = m
 	}
-	if n.Snapshot == 0 {
-		return v, nil
+	cacheOf := func(of *note) *deletes {
+		if n.Change != nil && of.Snapshot != n.Change.Snapshot {
+			return &r.parentDeletes
+		}
+		return &r.deletes
 	}
-	d := &r.deletes
+	if n.Change != nil && n.Change.Except != nil {
+		v.Except = &parquet.View{}
+		if err := cacheOf(n.Change.Except).apply(ctx, r, n.Change.Except, v.Except); err != nil {
+			return nil, failed(err)
+		}
+	}
+	return v, failed(cacheOf(n).apply(ctx, r, n, v))
+}
+
+// apply adds the deleted rows of a data file to a view.
+func (d *deletes) apply(ctx context.Context, r *reading, n *note, v *parquet.View) error {
+	if n.Snapshot == 0 {
+		return nil
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := d.load(ctx, r, n.Snapshot); err != nil {
-		return nil, failed(err)
+		return err
 	}
 	sp, types, values, err := d.t.parseKey(n.Partition)
 	if err != nil {
-		return nil, failed(err)
+		return err
 	}
 	for _, partition := range []string{"", values.key(sp.ID, types)} {
 		rows, err := d.rows(ctx, partition)
 		if err != nil {
-			return nil, failed(err)
+			return err
 		}
 		for _, p := range rows.positions[n.Path] {
 			if p.sequence >= n.Sequence { // Otherwise the file was removed and added again.
@@ -89,10 +105,10 @@ func (r *reading) view(ctx context.Context, n *note) (*parquet.View, error) {
 	}
 	if e := d.vectors[n.Path]; e != nil && *e.Sequence >= n.Sequence { // It supersedes the position delete files.
 		v.Gone, err = d.readVector(ctx, &e.File)
-		return v, failed(err)
+		return err
 	}
 	slices.Sort(v.Gone)
-	return v, nil
+	return nil
 }
 
 // withConstants adapts a test of equality delete keys to a data file that may lack its identity partition columns. The
@@ -158,11 +174,30 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 		return fmt.Errorf("iceberg: %w: snapshot %d of %s expired while it was being read; retain snapshots for longer, and %s",
 			ErrConflict, id, t.name, fromScratch)
 	}
+	files, vectors := map[string][]entry{}, map[string]*entry{}
+	err = t.eachDeleteFile(ctx, s, func(e *entry, spec int) error {
+		if strings.EqualFold(e.File.Format, "puffin") {
+			return t.addVector(vectors, e)
+		}
+		if !strings.EqualFold(e.File.Format, "parquet") {
+			return fmt.Errorf("%w: delete files in the format %s", ErrUnsupported, e.File.Format)
+		}
+		key := t.scope(e, spec)
+		files[key] = append(files[key], *e)
+		return nil
+	})
+	if err == nil {
+		d.of, d.t, d.files, d.vectors, d.parts, d.bytes = id, t, files, vectors, map[string]*deletedRows{}, 0
+	}
+	return err
+}
+
+// eachDeleteFile visits the delete files of a snapshot, with the ids of their partition specs.
+func (t *lakeTable) eachDeleteFile(ctx context.Context, s *snapshot, visit func(e *entry, spec int) error) error {
 	list, err := t.manifests(ctx, s)
 	if err != nil {
 		return err
 	}
-	files, vectors := map[string][]entry{}, map[string]*entry{}
 	for i := range list {
 		m := &list[i]
 		if m.Content != ofDeletes {
@@ -172,21 +207,12 @@ func (d *deletes) load(ctx context.Context, r *reading, id int64) error {
 			if e.Status == deleted {
 				return nil
 			}
-			if strings.EqualFold(e.File.Format, "puffin") {
-				return t.addVector(vectors, e)
-			}
-			if !strings.EqualFold(e.File.Format, "parquet") {
-				return fmt.Errorf("%w: delete files in the format %s", ErrUnsupported, e.File.Format)
-			}
-			key := t.scope(e, int(m.Spec))
-			files[key] = append(files[key], *e)
-			return nil
+			return visit(e, int(m.Spec))
 		})
 		if err != nil {
 			return err
 		}
 	}
-	d.of, d.t, d.files, d.vectors, d.parts, d.bytes = id, t, files, vectors, map[string]*deletedRows{}, 0
 	return nil
 }
 

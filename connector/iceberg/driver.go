@@ -29,10 +29,14 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
+		feed, err := lake.ReadsChangeFeed(d)
+		if err != nil {
+			return nil, err
+		}
 		branch, tag := d.Option("branch"), d.Option("tag")
 		of := func(columns table.Schema) *reading {
 			return &reading{name: name, catalog: in, snapshot: m.Number, time: m.Time, follow: m.Follow, columns: columns, sql: true,
-				branch: branch, tag: tag}
+				branch: branch, tag: tag, feed: feed}
 		}
 		if of(table.Schema{}).ambiguous() {
 			option := "tag"
@@ -87,6 +91,11 @@ func (r *reading) describe(ctx context.Context, to *lake.Defined) error {
 	if len(to.Of.Columns) == 0 {
 		return fmt.Errorf("iceberg: reading %s: %w: its columns %q all have types that cannot be read",
 			t.name, ErrUnsupported, r.schemaOf(t, s).names())
+	}
+	if r.feed {
+		for _, c := range feedColumns.Columns {
+			to.Add(c.Name, c.Type)
+		}
 	}
 	estimate := s.totals()
 	to.Estimate = func() table.Statistics { return estimate }

@@ -104,6 +104,17 @@ func (f *finder) first(ctx context.Context, t *lakeTable) ([]file.Find, error) {
 }
 
 func (f *finder) scan(ctx context.Context, t *lakeTable, s *snapshot, added bool) ([]file.Find, error) {
+	p, err := f.plan(t, s, added)
+	switch {
+	case err != nil:
+		return nil, err
+	case f.r.feed:
+		return p.inserts(ctx)
+	}
+	return p.files(ctx)
+}
+
+func (f *finder) plan(t *lakeTable, s *snapshot, added bool) (*plan, error) {
 	p, err := f.r.planOf(t, s, f.Columns, added)
 	if err != nil {
 		return nil, err
@@ -115,7 +126,7 @@ func (f *finder) scan(ctx context.Context, t *lakeTable, s *snapshot, added bool
 		}
 	}
 	f.Nested = p.nested
-	return p.files(ctx)
+	return p, nil
 }
 
 // appended returns the files that were added since the last poll.
@@ -128,15 +139,23 @@ func (f *finder) appended(ctx context.Context, t *lakeTable) (all []file.Find, e
 		if f.ID = &s.ID; s.operation() == "replace" { // the same rows in other files
 			continue
 		}
+		removes := false
 		if s.operation() != "append" {
-			if removes, err := t.removesRows(ctx, s); err != nil {
+			if removes, err = t.removesRows(ctx, s); err != nil {
 				return nil, err
-			} else if removes {
-				return nil, fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but only an append-only table can be "+
-					"followed; to read the table's current contents, %s", ErrConflict, s.ID, t.name, s.operation(), f.r.reread())
 			}
 		}
-		files, err := f.scan(ctx, t, s, true)
+		var files []file.Find
+		switch {
+		case !removes:
+			files, err = f.scan(ctx, t, s, true)
+		case f.r.feed:
+			files, err = f.changesOf(ctx, t, s)
+		default:
+			err = fmt.Errorf("iceberg: %w: snapshot %d of %s deletes or replaces rows (%s), but only an append-only table can be "+
+				"followed; to read the table's current contents, %s, or use a new job that reads the table's change feed",
+				ErrConflict, s.ID, t.name, s.operation(), f.r.reread())
+		}
 		if err != nil {
 			return nil, err
 		}

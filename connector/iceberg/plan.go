@@ -47,6 +47,8 @@ type note struct {
 	// Nested has the nested columns, and Defaulted the names of the columns whose default values are in the split.
 	Nested    map[int32]*parquet.Mapping `msgpack:"nested,omitempty"`
 	Defaulted []string                   `msgpack:"defaulted,omitempty"`
+	// Change is set if the source reads the change feed.
+	Change *rowChange `msgpack:"change,omitempty"`
 	// The other fields are set if the snapshot has delete files.
 	Snapshot  int64  `msgpack:"snapshot,omitempty"`
 	Sequence  int64  `msgpack:"sequence,omitempty"`
@@ -132,7 +134,7 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added boo
 	}
 	ids := bind(p.schema, r.names(), previous)
 	for _, c := range r.columns.Columns {
-		if err := p.want(c.Name, ids[c.Name], c.Optional); err != nil {
+		if err := p.want(c.Name, ids[c.Name], c.Optional || r.isFeedColumn(c.Name)); err != nil {
 			return nil, err
 		}
 		if now := p.schema.column(ids[c.Name]); r.sql && now != nil && promoted(typeName(c.Type), now.simple()) {
@@ -142,6 +144,9 @@ func (r *reading) planOf(t *lakeTable, s *snapshot, previous fieldIDs, added boo
 	}
 	for i, w := range slices.Concat(r.where, r.pushed) {
 		name := r.columnName(w)
+		if r.isFeedColumn(name) { // The reader evaluates the predicates of SQL.
+			continue
+		}
 		if err := p.want(name, ids[name], false); err != nil {
 			return nil, err
 		}

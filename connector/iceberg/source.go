@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,9 @@ type reading struct {
 	follow      time.Duration
 	where       []table.Condition
 	columns     table.Schema // of the records
-	deletes     deletes
+	feed        bool         // read the change feed
+	// deletes are those of the snapshot that is read. The change feed also needs those of its parent.
+	deletes, parentDeletes deletes
 	// pushed are the conditions of a scan request, which only skip files.
 	pushed []table.Condition
 	// others are columns that scan tasks map although they are not read: a job may resume with a query that reads them.
@@ -52,8 +55,7 @@ func Snapshot(id int64) SourceOption { return sourceOption(func(r *reading) { r.
 func At(t time.Time) SourceOption { return sourceOption(func(r *reading) { r.time = t }) }
 
 // Follow reads the table and then the rows that are appended to it, polling for new snapshots at the given interval. A
-// snapshot that deletes or updates rows fails the job, as does a rollback, because rows that were read cannot be
-// retracted.
+// snapshot that deletes or updates rows fails the job unless the source reads the [ChangeFeed]. A rollback always does.
 func Follow(interval time.Duration) SourceOption {
 	return sourceOption(func(r *reading) {
 		if r.follow = interval; interval == 0 {
@@ -111,7 +113,11 @@ func (s *source[T]) files(t *lakeTable, f *finder) operator.Source[T] {
 		}
 		return r.view(ctx, &n)
 	}
-	return s.parquet(t.root+t.query, file.FoundBy(func() (file.Finder, error) { return f, nil }, r.follow != 0), file.ViewedBy(view))
+	opts := []file.ColumnOption{file.FoundBy(func() (file.Finder, error) { return f, nil }, r.follow != 0), file.ViewedBy(view)}
+	if r.feed {
+		opts = append(opts, file.FoundRepeatedly())
+	}
+	return s.parquet(t.root+t.query, opts...)
 }
 
 func (r *reading) validate(t reflect.Type, files any) (err error) {
@@ -133,7 +139,7 @@ func (r *reading) validate(t reflect.Type, files any) (err error) {
 	if r.columns, err = file.ParquetSchema(t); err != nil {
 		return err
 	}
-	return files.(interface{ Validate() error }).Validate()
+	return cmp.Or(r.checkFeed(), files.(interface{ Validate() error }).Validate())
 }
 
 // Validate says what is wrong with the source's options or its type, before the job runs.
@@ -157,6 +163,9 @@ func (s *source[T]) Info() operator.SourceInfo {
 	}
 	if r.tag != "" {
 		add("tag", r.tag)
+	}
+	if r.feed {
+		add("change feed", "true")
 	}
 	for _, w := range r.where {
 		add("where", w.String())

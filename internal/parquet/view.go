@@ -24,10 +24,11 @@ type View struct {
 	NullPartitions bool
 	// Gone are rows that were deleted by their numbers in the file, from 0 on, in order.
 	Gone []int64
-	// Inverted indicates that Gone lists the rows that are kept, and that all others are deleted.
-	Inverted bool
 	// Without has rows that were deleted by their values.
 	Without []Without
+	// Except, unless nil, leaves out the rows that its Gone and Without do not delete. The result is the difference of two
+	// versions of the file.
+	Except *View
 }
 
 // Without are rows that are told by the values of some columns.
@@ -56,7 +57,7 @@ func (v *View) Named(f *Footer) ([]string, error) {
 			names[i] = v.Names[strings.ToLower(s.Name)]
 		case ids:
 			names[i] = v.Columns[s.ID]
-		case len(v.Without) > 0:
+		case len(v.Without) > 0 || v.Except != nil && len(v.Except.Without) > 0:
 			return nil, fmt.Errorf("%w: the file lacks the field ids of the equality delete columns", ErrUnsupported)
 		case v.Names != nil:
 			names[i] = v.Names[s.Name]

@@ -46,21 +46,18 @@ func TestNestedLakeColumnsWritten(t *testing.T) {
 	dir := t.TempDir()
 	python(t, "testdata/lake_nested.py", "write", dir)
 	const columns = "id bigint, r row<n bigint, b text>, l array<row<n bigint>>, m map<text, row<b text>>"
-	const deep = `id bigint PRIMARY KEY, small smallint[], deep row<at timestamp, tags map<int, array<numeric(20,2)>>>`
+	const deep = `id bigint, small smallint[], deep row<at timestamp, tags map<int, array<numeric(20,2)>>>`
 	define := func(connector, path, columns, options string) string {
 		return fmt.Sprintf("CREATE TABLE t (%s) WITH (connector = '%s', path = '%s/%s'%s);", columns, connector, dir, path, options)
 	}
 	for _, connector := range []string{"iceberg", "delta"} {
 		path := strings.Replace(connector, "iceberg", "own-iceberg", 1)
-		existing, deep := define(connector, path, columns, ""), deep
+		existing := define(connector, path, columns, "")
 		gives(t, existing+`INSERT INTO t VALUES (4, ROW(4, 'x'), ARRAY[ROW(5), NULL], MAP['k', ROW('y')]), (5, NULL, NULL, NULL)`)
 		gives(t, existing+"SELECT r.n, r.b, l[1].n, cardinality(l), m['k'].b FROM t WHERE id > 3 ORDER BY id", "4|x|5|2|y", "NULL|NULL|NULL|NULL|NULL")
 		for declared, want := range map[string]string{"r row<c int>": `no field "r.c"`, "l array<row<n int>>": `long for "l.element.n"`,
 			"m text": `the type map for "m"`, "id bigint[]": `the type long for "id"`, "r row<j jsonb>": `the column "r" has type`} {
 			gives(t, define(connector, path, declared, "")+"INSERT INTO t VALUES (NULL)", "error: "+want)
-		}
-		if connector == "delta" {
-			deep = strings.Replace(deep, " PRIMARY KEY", "", 1)
 		}
 		gives(t, define(connector, "new-"+connector, deep, "")+`INSERT INTO t VALUES
 			(1, ARRAY[1, NULL], ROW(TIMESTAMP '2026-05-06 07:00', MAP[7, ARRAY[1.5]])), (2, NULL, ROW(NULL, NULL))`)
@@ -68,6 +65,27 @@ func TestNestedLakeColumnsWritten(t *testing.T) {
 	gives(t, define("iceberg", "other", deep, ", 'merge-files' = '2'")+"INSERT INTO t (id) VALUES (1)", `error: the nested column "small"`)
 	gives(t, define("iceberg", "new-iceberg", deep+", added row<x int>", ", 'add-columns' = 'true'")+"INSERT INTO t (id, added) VALUES (3, ROW(3))")
 	python(t, "testdata/lake_nested.py", "check", dir)
+
+	keyed := define("iceberg", "keyed", "id int PRIMARY KEY, r row<x int>", "")
+	gives(t, keyed+"INSERT INTO t VALUES (1, ROW(1)); INSERT INTO t VALUES (1, ROW(2)); SELECT r.x FROM t", "2")
+}
+
+// TestIcebergChangeFeed keeps the current rows of a table that another job updates.
+func TestIcebergChangeFeed(t *testing.T) {
+	with := "WITH (connector = 'iceberg', path = '" + t.TempDir() + "'"
+	upsert := "CREATE TABLE t (id int PRIMARY KEY, v text) " + with + "); INSERT INTO t VALUES "
+	gives(t, upsert+"(1, 'a'), (2, 'b')")
+	j := newLiveJob(t)
+	j.sources = withServers().Drivers
+	job := "CREATE TABLE t " + with + `, 'read-change-feed' = 'true', follow = '10 ms');` + appending("kind text, id int, v text") +
+		"SELECT _change_type, id, v FROM t WHERE _commit_version > 0 AND id > 1"
+	j.start(job, 2)
+	j.await("insert|2|b")
+	j.stop()
+	gives(t, upsert+"(1, 'x'), (2, 'c')")
+	gives(t, upsert+"(2, 'd')")
+	j.start(job, 2)
+	j.await("delete|2|b", "delete|2|c", "insert|2|b", "insert|2|c", "insert|2|d")
 }
 
 // TestDeltaChangeFeed compares the change data feed of tables that deltalake has updated, and of the public test tables that

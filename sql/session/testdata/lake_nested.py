@@ -43,6 +43,8 @@ def read(connector: str, name: str) -> list[dict]:
 if action == "check":
     for connector in ["iceberg", "delta"]:
         appended = read(connector, connector.replace("iceberg", "own-iceberg"))[3:]
+        if connector == "iceberg":  # pyiceberg turns a null list or map of structs into an empty one.
+            appended[1] = {name: value or None for name, value in appended[1].items()}
         assert appended == [
             {"id": 4, "r": {"n": 4, "b": "x"}, "l": [{"n": 5, "b": None}, None], "m": [("k", {"n": None, "b": "y"})]},
             {"id": 5, "r": None, "l": None, "m": None},

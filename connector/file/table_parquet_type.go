@@ -24,7 +24,8 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 				"start the job from scratch (--fresh); otherwise rewrite the file, or do not select the column", v.is.Name, err)
 		}
 	case field == nil && stored.Equal(want), c.d.Named && storedAs(want, stored, s):
-	case c.d.Named && widens(stored, want):
+	case c.d.Named && widens(stored, want),
+		c.view != nil && c.view.IntegersAsText && want.Kind == table.Text && (stored.Kind == table.Int32 || stored.Kind == table.Int64):
 		v.is.Type, v.wider = stored, &want
 	case c.d.Named:
 		return refused(c.d.Path, "has the column %q of type %s, but the table has it as %s: if the table's schema was changed, "+

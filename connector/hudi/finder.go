@@ -54,7 +54,7 @@ func (f *finder) snapshot(ctx context.Context) (files []file.Find, at position, 
 	}
 	for _, b := range v.files {
 		if e := v.stored[b.path]; p.mayMatch(b) {
-			files = append(files, file.Find{Path: f.table.root + "/" + b.path, Size: e.Size, Modified: e.Modified})
+			files = append(files, file.Find{Path: f.table.root + "/" + b.path, Size: e.Size, Modified: e.Modified, Note: wholeFile})
 		}
 	}
 	return files, v.position, nil
@@ -136,7 +136,7 @@ func (f *finder) appendedBy(ctx context.Context, c *commit) (files []file.Find, 
 		if !p.mayMatch(b) {
 			continue
 		}
-		found := file.Find{Path: f.table.root + "/" + b.path}
+		found := file.Find{Path: f.table.root + "/" + b.path, Note: wholeFile}
 		e, err := f.table.Stat(ctx, found.Path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, f.changed("the cleaner has deleted the base file %s before the job read it",

@@ -26,11 +26,18 @@ const (
 	scanRows = 4096
 )
 
+// wholeFile is the encoding of an empty scanTask, which selects all rows.
+var wholeFile = []byte{0x80}
+
 // view hides the rows that earlier commits have written.
 func (r *reading) view(ctx context.Context, note []byte) (*parquet.View, error) {
 	var task scanTask
 	if err := unpack.Unmarshal(note, &task); err != nil {
 		return nil, fmt.Errorf("hudi: the scan task of a base file cannot be read: %w", err)
+	}
+	v := &parquet.View{NullPartitions: true, IntegersAsText: true}
+	if task.Instant == "" {
+		return v, nil
 	}
 	h, err := open(ctx, r.location)
 	if err != nil {
@@ -42,8 +49,8 @@ func (r *reading) view(ctx context.Context, note []byte) (*parquet.View, error) 
 		return nil, failed(task.Path, err)
 	}
 	defer f.Close()
-	copied, err := task.copiedRows(f)
-	return &parquet.View{Gone: copied}, failed(task.Path, err)
+	v.Gone, err = task.copiedRows(f)
+	return v, failed(task.Path, err)
 }
 
 // copiedRows returns the positions of the rows whose commit time is not the task's.

@@ -22,6 +22,8 @@ type View struct {
 	Nested map[string]*Mapping
 	// NullPartitions indicates that a null partition value overrides the file's column, as it does without a view.
 	NullPartitions bool
+	// IntegersAsText indicates that an integer column may have been promoted to a string.
+	IntegersAsText bool
 	// Gone are rows that were deleted by their numbers in the file, from 0 on, in order.
 	Gone []int64
 	// Without has rows that were deleted by their values.

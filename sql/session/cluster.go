@@ -102,7 +102,10 @@ func filledTable(s parse.Statement) *parse.CreateTable {
 // runBeforeJob runs a statement of a job script. It only defines the table that the job fills.
 func (n *Session) runBeforeJob(ctx context.Context, s parse.Statement) error {
 	if t := filledTable(s); t != nil {
-		_, err := n.createTarget(ctx, t)
+		t, err := n.withCatalogOptions(t)
+		if err == nil {
+			_, err = n.createTarget(ctx, t)
+		}
 		return err
 	}
 	return n.Run(ctx, s, nil)
@@ -110,7 +113,7 @@ func (n *Session) runBeforeJob(ctx context.Context, s parse.Statement) error {
 
 func isDefinition(s parse.Statement) bool {
 	switch s.(type) {
-	case *parse.CreateTable, *parse.CreateView:
+	case *parse.CreateTable, *parse.CreateView, *parse.CreateCatalog:
 		return true
 	}
 	return false

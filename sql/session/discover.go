@@ -11,13 +11,16 @@ import (
 	"github.com/weirflow/weir/sql/internal/parse"
 )
 
-// Discover implements [bind.DiscoveringCatalog]. A stream with a schema is a table until the end of the statement, so that
-// each statement sees its latest schema.
+// Discover implements [bind.DiscoveringCatalog]. A table of an external catalog, or a stream with a schema, is defined until the
+// end of the statement, so that each statement sees its latest schema.
 func (n *Session) Discover(ctx context.Context, at parse.Place, parts []string) error {
 	parts = catalog.Unscanned(parts)
 	name := n.declaredName(parts)
 	if n.catalog.View(name) != nil || n.catalog.MemoryTable(name) != nil || n.Given[name] != nil {
 		return nil
+	}
+	if n.catalog.CatalogOf(parts) != nil {
+		return n.discoverInCatalog(ctx, at, parts)
 	}
 	for _, driver := range n.Drivers {
 		if driver.Lookup == nil {

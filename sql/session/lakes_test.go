@@ -103,7 +103,7 @@ func TestDeltaChangeFeed(t *testing.T) {
 // TestPublicLakeTables compares the test tables of delta-rs, delta-kernel-rs, duckdb-iceberg and hudi-rs with other readers.
 func TestPublicLakeTables(t *testing.T) {
 	for connector, c := range map[string]lakeSuite{"delta": {"_delta_log", "", 175}, "iceberg": {"metadata", "", 14},
-		"hudi": {".hoodie", ", 'query-type' = 'read_optimized'", 39}} {
+		"hudi": {".hoodie", ", 'query-type' = 'read_optimized'", 41}} {
 		t.Run(connector, func(t *testing.T) { compareLakeTables(t, connector, publicSuite(t, connector), c) })
 	}
 }

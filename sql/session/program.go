@@ -60,7 +60,7 @@ func (n *Session) Embed(ctx context.Context, text string, records table.Schema, 
 // checkEmbeddable returns an error unless a statement may precede an embedded query.
 func checkEmbeddable(s parse.Statement) error {
 	switch s := s.(type) {
-	case *parse.CreateView:
+	case *parse.CreateView, *parse.CreateCatalog:
 		return nil
 	case *parse.CreateTable:
 		if s.Options != nil {

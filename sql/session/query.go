@@ -64,7 +64,12 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 			return err
 		}
 		return n.catalog.CreateView(s, n.Given[catalog.Name(s.Name)] != nil)
+	case *parse.CreateCatalog:
+		return n.createCatalog(s)
 	case *parse.CreateTable:
+		if s, err = n.withCatalogOptions(s); err != nil {
+			return err
+		}
 		if s.Options == nil {
 			return n.catalog.CreateMemoryTable(s, func() (*memoryTable, error) { return n.newMemoryTable(ctx, s) })
 		}

@@ -59,7 +59,7 @@ func jobInserts(s parse.Statement) []*parse.Insert {
 // changesSessionOnly reports whether a statement returns no rows and has no effect outside the session.
 func (n *Session) changesSessionOnly(s parse.Statement) bool {
 	switch s := s.(type) {
-	case *parse.CreateTable, *parse.CreateView, *parse.Drop, *parse.Change, *parse.Reset:
+	case *parse.CreateTable, *parse.CreateView, *parse.CreateCatalog, *parse.Drop, *parse.Change, *parse.Reset:
 		return writtenQuery(s) == nil
 	case *parse.Set:
 		return s.Option.Key != ""

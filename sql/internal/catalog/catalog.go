@@ -23,7 +23,10 @@ import (
 )
 
 // Catalog maps names to relations. M is the type of a memory table. The zero value is empty.
-type Catalog[M any] struct{ relations map[string]relation[M] }
+type Catalog[M any] struct {
+	relations map[string]relation[M]
+	attached  map[string]*parse.CreateCatalog
+}
 
 // relation has a view, a table with its view, or a memory table.
 type relation[M any] struct {
@@ -89,8 +92,11 @@ func (c *Catalog[M]) CreateMemoryTable(t *parse.CreateTable, build func() (*M, e
 // PutMemoryTable adds a memory table, which replaces any relation with its name.
 func (c *Catalog[M]) PutMemoryTable(name string, m *M) { c.put(name, relation[M]{memory: m}) }
 
-// Drop runs DROP TABLE or DROP VIEW.
+// Drop runs DROP TABLE, DROP VIEW or DROP CATALOG.
 func (c *Catalog[M]) Drop(s *parse.Drop) error {
+	if s.Catalog {
+		return c.detach(s)
+	}
 	name := Name(s.Name)
 	if r, exists := c.relations[name]; exists && s.View == (r.table == nil && r.memory == nil) {
 		delete(c.relations, name)
@@ -145,8 +151,12 @@ func (c *Catalog[M]) MemoryTables() iter.Seq2[string, *M] {
 	}
 }
 
-// Definitions returns the statements that define the views and the connector tables, in the order of their names.
+// Definitions returns the statements that define the external catalogs, and then the views and the connector tables, in the
+// order of their names.
 func (c *Catalog[M]) Definitions() (all []parse.Statement) {
+	for _, name := range slices.Sorted(maps.Keys(c.attached)) {
+		all = append(all, c.attached[name])
+	}
 	for _, name := range c.Names() {
 		if r := c.relations[name]; r.table != nil {
 			all = append(all, r.table)
@@ -169,5 +179,5 @@ func (c *Catalog[M]) WithViews(viewOf func(*parse.CreateTable) *parse.CreateView
 			relations[name] = r
 		}
 	}
-	return Catalog[M]{relations}
+	return Catalog[M]{relations, c.attached}
 }

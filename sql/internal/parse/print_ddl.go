@@ -50,6 +50,11 @@ func (t *CreateTable) print(p *printer) {
 	}
 }
 
+func (c *CreateCatalog) print(p *printer) {
+	p.write("create catalog ", iff(c.IfNotExists, "if not exists "), quote(c.Name), " with ")
+	p.tableOptions(c.Options)
+}
+
 func (v *CreateView) print(p *printer) {
 	p.write("create ", iff(v.Replace, "or replace "), iff(v.Temporary, "temporary "), "view ", iff(v.IfNotExists, "if not exists "),
 		dotted(v.Name))

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -248,7 +249,7 @@ func (c *Change) print(p *printer) {
 }
 
 func (d *Drop) print(p *printer) {
-	p.write("drop ", map[bool]string{true: "view ", false: "table "}[d.View], iff(d.IfExists, "if exists "), dotted(d.Name))
+	p.write("drop ", cmp.Or(iff(d.View, "view "), iff(d.Catalog, "catalog "), "table "), iff(d.IfExists, "if exists "), dotted(d.Name))
 }
 
 // iff returns word if a condition holds, and otherwise nothing.

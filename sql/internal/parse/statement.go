@@ -56,9 +56,9 @@ func (p *parser) statement() Statement {
 		}
 		return c
 	case p.take("drop"):
-		d := &Drop{Place: at, View: p.tok.is("view")}
-		if !d.View && !p.tok.is("table") {
-			p.unexpected("TABLE or VIEW")
+		d := &Drop{Place: at, View: p.tok.is("view"), Catalog: p.tok.is("catalog")}
+		if !d.View && !d.Catalog && !p.tok.is("table") {
+			p.unexpected("TABLE, VIEW or CATALOG")
 		}
 		p.advance()
 		if d.IfExists = p.tok.is("if"); d.IfExists {
@@ -106,8 +106,14 @@ func (p *parser) create() Statement {
 	if p.tok.is("materialized") {
 		p.failAt(p.tok, "use CREATE VIEW, and INSERT INTO a table to store its rows", "is not supported")
 	}
+	if !replace && !temporary && p.take("catalog") {
+		c := &CreateCatalog{Place: at, IfNotExists: p.ifNotExists(), Name: p.name("a name for the catalog")}
+		p.expect("with")
+		c.Options = p.tableOptions()
+		return c
+	}
 	if replace || !p.tok.is("table") {
-		p.unexpected("TABLE or VIEW")
+		p.unexpected("TABLE, VIEW or CATALOG")
 	}
 	p.advance()
 	t := &CreateTable{Place: at, Temporary: temporary, IfNotExists: p.ifNotExists(), Name: p.path("a name for the table")}

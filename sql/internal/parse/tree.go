@@ -1,6 +1,6 @@
 package parse
 
-// Statement is one of [*Query], [*CreateTable], [*CreateView], [*Insert], [*Change], [*Drop], [*Copy],
+// Statement is one of [*Query], [*CreateTable], [*CreateView], [*CreateCatalog], [*Insert], [*Change], [*Drop], [*Copy],
 // [*Describe], [*Summarize], [*ShowTables] and [*Explain].
 type Statement interface {
 	At() Place
@@ -172,10 +172,11 @@ type Change struct {
 	Where Expr
 }
 
-// Drop is DROP TABLE or DROP VIEW.
+// Drop is DROP TABLE, DROP VIEW or DROP CATALOG.
 type Drop struct {
 	Place
 	View     bool
+	Catalog  bool
 	IfExists bool
 	Name     []string
 }

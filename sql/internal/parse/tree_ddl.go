@@ -53,6 +53,14 @@ type Option struct {
 	Key, Value string
 }
 
+// CreateCatalog is CREATE CATALOG name WITH (…).
+type CreateCatalog struct {
+	Place
+	IfNotExists bool
+	Name        string
+	Options     []Option
+}
+
 // CreateView is CREATE VIEW … AS ….
 type CreateView struct {
 	Place

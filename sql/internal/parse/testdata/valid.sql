@@ -32,3 +32,4 @@ select a similar to '(x|y)%', b not similar to 'z' escape '#', overlay(a placing
 create table t (a int); create table t as select 1; drop table if exists s.t; drop view v
 select * from session(table bids partition by bidder, descriptor(at), interval '10' second) s, table(session(table t partition by (a, b), descriptor(at), interval '1' minute))
 update s.t set a = a + 1, "B" = 'x' where c is null; delete from t; delete from t where a = 1; select |/ 25, ||/ 27, @ -5, bool 't', int '5', a.b.c from t
+create catalog if not exists "Lake" with (connector = 'iceberg', 'a-b' = 'c'); drop catalog if exists lake

@@ -17,7 +17,7 @@ func TestVerifySigV4(t *testing.T) {
 			"371d3713e185cc334048618a97f809c9ffe339c62934c032af5a0e595648fcac"},
 		"get-header-value-trim": {"GET /", "My-Header1: value1\nMy-Header2: \"a   b   c\"\n", "", "host;my-header1;my-header2;x-amz-date",
 			"acc3ed3afb60bb290fc8d2dd0098b9911fcaa05412b367055dee359757a9c736"},
-		"get-space-normalized": {"GET /example space/", "", "", "host;x-amz-date",
+		"get-space-normalized": {"GET /example space/", "", "", "host;x-amz-date", //nolint:misspell // It is the name in the test suite.
 			"652487583200325589f1fba4c7e578f72c47cb61beeca81406b39ddec1366741"},
 		"post-x-www-form-urlencoded": {"POST /", "Content-Type:application/x-www-form-urlencoded\nContent-Length:13\n" +
 			"x-amz-content-sha256:9095672bbd1f56dfc5b65f3e153adc8731a4a654192329106275f4c7b24d0b6e\n", "Param1=value1",

@@ -205,7 +205,9 @@ func TestHistoryOfQuietTopic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		// The query has no time limit of its own: under the race detector it needs 9 s of CPU, which a busy machine stretches
+		// to minutes. If it stalls, the timeout of go test shows where.
+		ctx, cancel := context.WithCancel(t.Context())
 		counted := &summing{goal: n, cancel: cancel}
 		err = s.Run(ctx, q, counted)
 		if cancel(); counted.sum != n {

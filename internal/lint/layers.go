@@ -31,6 +31,7 @@ var neighbours = map[[2]string]string{
 	{"internal/node", "internal/sqlprint"}: "the web UI formats rows as the terminal does",
 	{"internal/sortop", "operator"}:        "the sort operators that SQL and the SDK share are not public API",
 	{"internal/commitgroup", "operator"}:   "the interface by which sinks commit together is not public API",
+	{"internal/sharedsource", "operator"}:  "the interface by which scans share a source is not public API",
 	{"cmd", "bench"}:                       "`weir bench` runs the cases of bench and compares them with their floors",
 	{"api", "internal/base/unpack"}:        "api/rpc checks the messages that it receives",
 	{"flow", "internal/base/octets"}:       "flow/jsonvalue reads numbers as connector/file does",

@@ -12,7 +12,8 @@ import (
 	"github.com/weirflow/weir/connector/confine"
 )
 
-// options are those of the format of a table's keys or values. They record the first error.
+// options are those of the format of a table's keys or values. They record the first error, and reading one marks it
+// as used, so decoders, which run concurrently, must not read them.
 type options struct {
 	definition *connector.Definition
 	layout     *Layout

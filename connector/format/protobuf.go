@@ -22,7 +22,7 @@ func openProtobuf(o *options) codec {
 
 func protobufLanguage(o *options) language {
 	_, files := o.schemaText()
-	name := cmp.Or(o.get("message"), o.get("message-class-name"))
+	name, option := cmp.Or(o.get("message"), o.get("message-class-name")), o.name("message")
 	return language{sr.TypeProtobuf, func(text string, references []reference) (schema, error) {
 		f, err := protorow.Parse(text, func(path string) string {
 			if i := slices.IndexFunc(references, func(r reference) bool { return r.name == path }); i >= 0 {
@@ -30,7 +30,7 @@ func protobufLanguage(o *options) language {
 			}
 			return files(path)
 		})
-		return &protobufSchema{f, name, o.name("message"), o.format != "protobuf", o.layout.Sample}, err
+		return &protobufSchema{f, name, option, o.format != "protobuf", o.layout.Sample}, err
 	}, protorow.Derive}
 }
 

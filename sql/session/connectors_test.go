@@ -123,7 +123,8 @@ func TestLakesWritten(t *testing.T) {
 	python(t, "-c", "import glob, sys; from pyiceberg.table import StaticTable; "+
 		"t = StaticTable.from_metadata(max(glob.glob(sys.argv[1] + '/metadata/*.metadata.json'))); "+
 		"n = t.scan().to_arrow()['n'].to_pylist(); "+
-		"assert sorted(n) == sorted({*range(-4, 40)} - {1, 31, 32, 33}), n; assert len(t.inspect.delete_files()) == 1", dir+"/positions")
+		"assert sorted(n) == sorted({*range(-4, 40)} - {1, 31, 32, 33}), n; "+
+		"kinds = t.inspect.delete_files()['content'].to_pylist(); assert set(kinds) == {1}, kinds", dir+"/positions")
 	s := withServers()
 	s.Parallelism = 2 // Both read rows of the same key.
 	if _, err := ask(t, counts+"CREATE TABLE few (n int); "+strings.Repeat("INSERT INTO few VALUES (1); ", 8)+"INSERT INTO t SELECT DATE '2026-03-01', n FROM few", s); err != nil {

@@ -35,7 +35,7 @@ func newCluster(t *testing.T) *cluster {
 	defer conn.Close(t.Context())
 	must(t, conn.QueryRow(t.Context(), "SELECT setting FROM pg_config WHERE name = 'BINDIR'").Scan(&c.bin))
 	if _, err := os.Stat(filepath.Join(c.bin, "initdb")); err != nil {
-		t.Skipf("the server's binaries are not on this machine: %v", err)
+		t.Fatalf("the test needs the server's binaries on this machine, as under make integration: %v", err)
 	}
 	var err error
 	c.home, err = os.MkdirTemp("", "weir-standby") //nolint:usetesting // Another user cannot enter t.TempDir.

@@ -136,7 +136,8 @@ func (f *finder) appendChanges(ctx context.Context, p *poll, c *commit) (err err
 	if err := f.checkFeed(p); err != nil {
 		return err
 	}
-	if c.timestamp() == 0 && c.stat.Modified.IsZero() {
+	inCommit := c.timestamp()
+	if inCommit == 0 && c.stat.Modified.IsZero() {
 		if c.stat, err = f.log.Stat(ctx, f.log.entry(commitName(c.version))); err != nil {
 			return fmt.Errorf("delta: reading version %d of %s: %w", c.version, f.log.at, err)
 		}
@@ -147,7 +148,7 @@ func (f *finder) appendChanges(ctx context.Context, p *poll, c *commit) (err err
 				return err
 			}
 		}
-		file.stamp(committedAt(c.timestamp(), c.stat.Modified))
+		file.stamp(committedAt(inCommit, c.stat.Modified))
 		p.files = append(p.files, file)
 	}
 	return nil

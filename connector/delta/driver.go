@@ -48,7 +48,7 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 }
 
 func (r *reading) feedOptions(d *connector.Definition) (err error) {
-	if r.feed, err = lake.ReadsChangeFeed(d); err != nil {
+	if r.feed, err = lake.Flag(d, "read-change-feed"); err != nil {
 		return err
 	}
 	if r.start, err = lake.Number(d, "starting-version"); err == nil && r.start != nil && !r.feed {

@@ -29,7 +29,7 @@ func Driver() connector.Driver {
 		if err != nil {
 			return nil, err
 		}
-		feed, err := lake.ReadsChangeFeed(d)
+		feed, err := lake.Flag(d, "read-change-feed")
 		if err != nil {
 			return nil, err
 		}

@@ -111,7 +111,7 @@ func restOf(url string, d *connector.Definition) (*rest, error) {
 		return nil, err
 	}
 	const enabled, keyID, secretKey = "rest.sigv4-enabled", "rest.access-key-id", "rest.secret-access-key"
-	signed, err := boolOption(d, enabled)
+	signed, err := lake.Flag(d, enabled)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"reflect"
@@ -46,10 +45,10 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 			return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, but must be an integer of at least 2", text)}
 		}
 	}
-	if w.addColumns, err = boolOption(d, "add-columns"); err != nil {
+	if w.addColumns, err = lake.Flag(d, "add-columns"); err != nil {
 		return nil, err
 	}
-	if w.ignoreRollbacks, err = boolOption(d, "ignore-rollbacks"); err != nil {
+	if w.ignoreRollbacks, err = lake.Flag(d, "ignore-rollbacks"); err != nil {
 		return nil, err
 	}
 	if w.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), changes); err != nil {
@@ -71,15 +70,6 @@ func writingOf(d *connector.Definition, changes bool) (w *writing, err error) {
 		}
 	}
 	return w, w.learn()
-}
-
-func boolOption(d *connector.Definition, name string) (bool, error) {
-	text := d.Option(name)
-	on, err := strconv.ParseBool(cmp.Or(text, "false"))
-	if err != nil {
-		return false, &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", text)}
-	}
-	return on, nil
 }
 
 // partitionForm is one of those in a list: city, day(at), bucket(id, 16).

@@ -1,11 +1,8 @@
 package lake
 
 import (
-	"cmp"
 	"strconv"
 	"time"
-
-	"github.com/weirflow/weir/connector"
 )
 
 // The columns that the change feeds of all table formats have.
@@ -22,14 +19,4 @@ func ChangeValues(kind string, version int64, committed time.Time) map[string]*s
 		values[ChangeType] = &kind
 	}
 	return values
-}
-
-// ReadsChangeFeed parses the option 'read-change-feed'.
-func ReadsChangeFeed(d *connector.Definition) (bool, error) {
-	const option = "read-change-feed"
-	on, err := strconv.ParseBool(cmp.Or(d.Option(option), "false"))
-	if err != nil {
-		return false, &connector.OptionError{Option: option, Reason: "must be 'true' or 'false'"}
-	}
-	return on, nil
 }

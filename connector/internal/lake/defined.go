@@ -1,6 +1,7 @@
 package lake
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -93,6 +94,16 @@ type Chosen struct {
 	Number *int64
 	Time   time.Time
 	Follow time.Duration
+}
+
+// Flag parses an option that is 'true' or, by default, 'false'.
+func Flag(d *connector.Definition, option string) (bool, error) {
+	text := d.Option(option)
+	on, err := strconv.ParseBool(cmp.Or(text, "false"))
+	if err != nil {
+		return false, &connector.OptionError{Option: option, Reason: fmt.Sprintf("is %q, but must be 'true' or 'false'", text)}
+	}
+	return on, nil
 }
 
 // Number parses an option that is a snapshot id or a version number. It returns nil if the option is absent.

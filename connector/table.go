@@ -58,6 +58,22 @@ type Driver struct {
 	// OpenArchive is set by the connector that reads archives. undecoded reports that the archive may have rows with a
 	// [ValueColumn].
 	OpenArchive func(ctx context.Context, a *Archive, columns []table.Column) (t TableProvider, undecoded bool, err error)
+	// ReadDatabase and WriteDatabase are set by the connectors from and to which whole databases can be replicated. The
+	// definition has only options. Package replicate uses the results.
+	ReadDatabase  func(d *Definition) (DatabaseSource, error)
+	WriteDatabase func(d *Definition) (DatabaseTarget, error)
+}
+
+// DatabaseSource is a database whose tables can be replicated; see package replicate. Only the built-in connectors
+// implement it.
+type DatabaseSource interface {
+	SourceInfo() operator.SourceInfo
+}
+
+// DatabaseTarget is a system to which tables can be replicated; see package replicate. Only the built-in connectors
+// implement it.
+type DatabaseTarget interface {
+	SinkInfo() operator.SinkInfo
 }
 
 // Registry says how to reach a schema registry with Confluent's API.

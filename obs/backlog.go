@@ -11,6 +11,23 @@ import (
 type Backlog struct {
 	Amount int64
 	Unit   BacklogUnit
+	// Capture is set by one subtask of a CDC source, which may do so without an Amount. It must not be modified afterwards.
+	Capture *Capture
+}
+
+// Capture is the progress of a source of change data capture (CDC).
+type Capture struct {
+	// Lag is the time from the commit of the latest transaction that the source has read until it read it. It is 0 if the
+	// source has reached the end of the log.
+	Lag time.Duration
+	// RetainedBytes is the size of the WAL that the source's replication slot retains, or -1 if there is no slot.
+	RetainedBytes int64
+	// Tables is the number of captured tables. SnapshotTables of them await the end of a snapshot. BlockedTables are
+	// selected too, but cannot be captured until they are altered.
+	Tables, SnapshotTables, BlockedTables int64
+	// SnapshotRows is the number of rows that have been read for the unfinished snapshots, and SnapshotRowsEstimate the
+	// database's estimate of all their rows.
+	SnapshotRows, SnapshotRowsEstimate int64
 }
 
 // BacklogUnit is the unit in which a source measures its backlog.
@@ -62,7 +79,7 @@ func (o *Operator) WatchBacklog(ctx context.Context, measure func(context.Contex
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if err == nil && g.mu.start != nil {
-			g.mu.value, g.mu.measured = Backlog{max(b.Amount, 0), b.Unit}, time.Now()
+			g.mu.value, g.mu.measured = Backlog{max(b.Amount, 0), b.Unit, b.Capture}, time.Now()
 		}
 	}
 	g.mu.Lock()
@@ -116,7 +133,7 @@ func (o *Operator) Backlog() Backlog {
 	g := &o.backlog
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.mu.value.Unit == BacklogUnknown || time.Since(g.mu.measured) > backlogExpiry {
+	if g.mu.value.Unit == BacklogUnknown && g.mu.value.Capture == nil || time.Since(g.mu.measured) > backlogExpiry {
 		return Backlog{}
 	}
 	return g.mu.value

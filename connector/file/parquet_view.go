@@ -17,11 +17,46 @@ func ViewedBy(view func(ctx context.Context, note []byte) (*parquet.View, error)
 // ColumnIDs makes [ParquetSink] write only the given columns, each with its field id. Table formats use field ids to
 // identify columns that are renamed.
 func ColumnIDs(ids map[string]int32) SinkOption {
-	return func(s *sinkSettings) { s.ids = &columnIDs{ids} }
+	return func(s *sinkSettings) { s.ids = &columnIDs{of: ids} }
+}
+
+// MappedColumns makes [ParquetSink] and [RowSink] write only the given columns. Each column, and each field within it, gets the id and the
+// first stored name of its mapping. It is for this module's connectors of table formats.
+func MappedColumns(mappings map[string]*parquet.Mapping) SinkOption {
+	return func(s *sinkSettings) { s.ids = &columnIDs{mapped: mappings} }
 }
 
 // columnIDs are those of a sink, behind a pointer since settings can be compared.
-type columnIDs struct{ of map[string]int32 }
+type columnIDs struct {
+	of     map[string]int32
+	mapped map[string]*parquet.Mapping // replaces of, unless nil
+}
+
+// label gives a column its id and its stored name, and reports whether it is written.
+func (ids *columnIDs) label(f *parquet.Field) bool {
+	if ids == nil || ids.mapped == nil {
+		return ids.number(&f.Schema)
+	}
+	m := ids.mapped[f.Name]
+	mapField(f, m)
+	return m != nil
+}
+
+func mapField(f *parquet.Field, m *parquet.Mapping) {
+	if m == nil {
+		return
+	}
+	fields := f.Fields
+	if len(fields) == 1 && fields[0].Repeated { // The entry of a list or a map has no mapping.
+		fields = fields[0].Fields
+	}
+	for i := range fields {
+		mapField(&fields[i], m.Field(fields[i].Name))
+	}
+	if f.ID = m.ID; len(m.Stored) > 0 {
+		f.Key, f.Name = f.Name, m.Stored[0]
+	}
+}
 
 // deletedRows are rows that are told by the values of some columns; nil is one that the file lacks.
 type deletedRows struct {

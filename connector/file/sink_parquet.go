@@ -33,8 +33,8 @@ func ParquetSink[T any](dir string, opts ...SinkOption) *Sink[T] {
 	for _, f := range fields {
 		column, add := adderOf(f)
 		column.Name, column.Optional = f.name, f.pointer
-		if set.ids.number(&column) {
-			columns, adders = append(columns, parquet.Field{Schema: column}), append(adders, add)
+		if field := (parquet.Field{Schema: column}); set.ids.label(&field) {
+			columns, adders = append(columns, field), append(adders, add)
 		}
 	}
 	s.encoder = func(w io.Writer) (encoder[T], error) { return beginParquet[T](w, &s.set, columns, adders) }

@@ -57,7 +57,7 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column, nested bool)
 		if err != nil {
 			return err
 		}
-		if s.set.ids.number(&field.Schema) {
+		if s.set.ids.label(&field) {
 			if s.set.nested != nil {
 				numberFields(&field, s.set.nested.of[c.Name])
 			}

@@ -7,13 +7,12 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/internal/parquet"
 	"github.com/weirflow/weir/table"
 )
-
-func isNested(t table.Type) bool { return t.Kind == table.Array || t.IsRow() || t.IsMap() }
 
 // NestedColumns makes [RowSink] write arrays, rows and maps to Parquet as nested columns. It is for this module's connectors of
 // table formats. ids has the field ids within each such column, by its name, and may be nil.
@@ -31,7 +30,7 @@ func numberFields(f *parquet.Field, m *parquet.Mapping) {
 		if inner.Repeated { // The entry of a list or a map has no id.
 			numberFields(inner, m)
 		} else if own := m.Field(inner.Name); own != nil {
-			(&columnIDs{map[string]int32{inner.Name: own.ID}}).number(&inner.Schema)
+			(&columnIDs{of: map[string]int32{inner.Name: own.ID}}).number(&inner.Schema)
 			numberFields(inner, own)
 		}
 	}
@@ -84,7 +83,7 @@ func shredderOf(name string, t table.Type) shredder {
 			clear(positions)
 			ok := jsonvalue.EachMember(value, func(k string, v []byte) {
 				text := []byte(k)
-				if !isNested(*t.Shape.Key) {
+				if !lake.IsNested(*t.Shape.Key) {
 					text, _ = json.Marshal(k) // A string cannot fail.
 				}
 				entry := map[string]any{"key": within(key, text), "value": within(item, v)}

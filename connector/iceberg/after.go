@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"unsafe"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/table"
 )
 
@@ -23,7 +24,7 @@ const afterSummary = "weir.after"
 
 // progress is where the rows of an epoch end in what they have come from.
 type progress struct {
-	part, place rowField
+	part, place lake.RowField
 	typ         string // of part
 	next        map[string]*int64
 	key, value  []byte
@@ -34,14 +35,13 @@ func newProgress(w *writing) *progress {
 		return nil
 	}
 	p := &progress{next: map[string]*int64{}, typ: types[w.columns.Columns[w.columns.Find(w.after[0])].Type.Kind]}
-	p.part, _ = fieldOf(w.row, w.after[0]) // learn has found them
-	p.place, _ = fieldOf(w.row, w.after[1])
+	p.part, p.place = w.field(w.after[0]), w.field(w.after[1])
 	return p
 }
 
 func (p *progress) see(row unsafe.Pointer) {
-	p.key, _ = p.part.appendTo(p.key[:0], row)
-	p.value, _ = p.place.appendTo(p.value[:0], row)
+	p.key, _ = p.part.AppendTo(p.key[:0], row)
+	p.value, _ = p.place.AppendTo(p.value[:0], row)
 	n, _ := whole(unsafe.String(unsafe.SliceData(p.value), len(p.value)))
 	next := p.next[string(p.key)]
 	if next == nil {

@@ -25,7 +25,7 @@ import (
 type newFile struct {
 	e          entry
 	spec       int
-	generation int              // within its checkpoint; see changeWriter
+	generation int              // within its checkpoint; see [lake.ChangeWriter]
 	columns    map[int32]string // the names in the file, by field id
 	nested     []*parquet.Field // its lists, maps and structs
 	// global marks a delete file that lacks a partition column, so that its rows may be in any partition.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/connector/collect/sinktest"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -74,7 +75,7 @@ func TestGenerations(t *testing.T) {
 	j := &sinktest.Job[flow.Change[ride]]{Name: "job"}
 	no(t, j.Start(t.Context(), ChangeSink[ride](location, Key("n"), PartitionBy(Identity("n")))))
 	defer j.Stop()
-	big := strings.Repeat("x", keepNewest/4)
+	big := strings.Repeat("x", lake.GenerationBytes/4)
 	for i := range 10 {
 		r := rideOf(i % 3)
 		r.City = fmt.Sprint(i, big)

@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/unpack"
@@ -125,7 +126,7 @@ func (all committables) filesOfEpoch(t *lakeTable) ([]*newFile, error) {
 			}
 			for _, f := range written {
 				d := dataFile{Content: content, Path: t.uri(dir + "/" + f.Name), Format: "PARQUET", Records: f.Records, Size: f.Size}
-				files = append(files, &newFile{e: entry{Status: added, File: d}, spec: p.Spec, generation: generationOf(f.Name)})
+				files = append(files, &newFile{e: entry{Status: added, File: d}, spec: p.Spec, generation: lake.GenerationOf(f.Name)})
 			}
 		}
 	}

@@ -374,7 +374,7 @@ func eachRow(f io.ReaderAt, footer *parquet.Footer, ids []int32, each func(c []*
 		}
 		schemas[i] = &footer.Columns[at]
 	}
-	return stretches(footer, readers, values, func(n int) error {
+	return footer.Scan(readers, values, func(n int) error {
 		for row := range n {
 			if err := each(schemas, values, row); err != nil {
 				return err
@@ -382,42 +382,4 @@ func eachRow(f io.ReaderAt, footer *parquet.Footer, ids []int32, each func(c []*
 		}
 		return nil
 	})
-}
-
-// batchRows is the largest number of rows that are read at a time.
-const batchRows = 4096
-
-// stretches reads columns side by side, some rows at a time. each finds the next n values of each column in values.
-func stretches(footer *parquet.Footer, columns []*parquet.Column, values []*parquet.Values, each func(n int) error) error {
-	for g := range footer.Groups {
-		for _, c := range columns {
-			if err := c.Open(g); err != nil {
-				return err
-			}
-		}
-		for left := footer.Groups[g].Rows; left > 0; {
-			n := int(min(left, batchRows))
-			for _, c := range columns {
-				some, err := c.Left()
-				if err != nil {
-					return err
-				}
-				n = min(n, some)
-			}
-			if n == 0 {
-				return fmt.Errorf("%w: a column ends %d rows too early", parquet.ErrDamaged, left)
-			}
-			for i, c := range columns {
-				var err error
-				if values[i], err = c.Take(n); err != nil {
-					return err
-				}
-			}
-			if err := each(n); err != nil {
-				return err
-			}
-			left -= int64(n)
-		}
-	}
-	return nil
 }

@@ -104,7 +104,7 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 		return errOtherColumns
 	}
 	taken, at := make([]*parquet.Values, len(columns)), int64(0)
-	return stretches(footer, columns, taken, func(n int) error {
+	return footer.Scan(columns, taken, func(n int) error {
 		for i, id := range ids {
 			values[id] = taken[i]
 		}

@@ -9,11 +9,13 @@ import (
 	"unsafe"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/weirflow/weir/connector/internal/lake"
 )
 
 // part is one of the values that a record's partition has.
 type part struct {
-	rowField
+	lake.RowField
 	typ  string // of the column
 	by   transform
 	name string
@@ -46,7 +48,7 @@ func (n *namer) name(row unsafe.Pointer) string {
 		part := &n.parts[i]
 		at := len(key)
 		var some bool
-		if key, some = part.appendTo(append(key, 0, 0, 0, 0, 0), row); some {
+		if key, some = part.AppendTo(append(key, 0, 0, 0, 0, 0), row); some {
 			key = part.shorten(key, at+5)
 			key[at] = 1
 		}
@@ -80,7 +82,7 @@ func (p *part) shorten(key []byte, at int) []byte {
 func (n *namer) made(key []byte) string {
 	var folders []string
 	if n.generation != nil {
-		folders = append(folders, generationFolder(*n.generation))
+		folders = append(folders, lake.GenerationFolder(*n.generation))
 		key = key[len(strconv.Itoa(*n.generation)):]
 	}
 	for i := range n.parts {
@@ -139,23 +141,4 @@ func readable(text string) string {
 		}
 		return r
 	}, text)
-}
-
-// generationFolder is that of a part of an epoch: see changeWriter. The first part has none.
-func generationFolder(n int) string {
-	if n == 0 {
-		return ""
-	}
-	return "part-" + strconv.Itoa(n)
-}
-
-// generationOf reads it from a file's name.
-func generationOf(name string) int {
-	folder, _, nested := strings.Cut(name, "/")
-	number, ok := strings.CutPrefix(folder, "part-")
-	n, err := strconv.Atoi(number)
-	if !nested || !ok || err != nil {
-		return 0
-	}
-	return n
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/connector/collect/sinktest"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 )
 
@@ -124,7 +125,7 @@ func TestPositionDeletesInOneCommit(t *testing.T) {
 	j := &sinktest.Job[flow.Change[ride]]{Name: "job"}
 	defer j.Stop()
 	no(t, j.Start(t.Context(), ChangeSink[ride](location, Key("n"), PositionDeletes())))
-	big := strings.Repeat("x", keepNewest/4)
+	big := strings.Repeat("x", lake.GenerationBytes/4)
 	for i := range 6 {
 		r := rideOf(i % 3)
 		r.City = fmt.Sprint(i, big)

@@ -2,7 +2,6 @@ package iceberg
 
 import (
 	"encoding/json"
-	"reflect"
 	"strings"
 
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -108,40 +107,3 @@ func typeName(t table.Type) string { return lake.TypeName(t, types) }
 
 // quoted is a type's text in JSON.
 func quoted(typ string) json.RawMessage { return json.RawMessage(`"` + typ + `"`) }
-
-// rowField is a field of a record that holds a column.
-type rowField struct {
-	offset  uintptr
-	typ     reflect.Type // without the pointer, if it is one
-	pointer bool
-	// Of a connector.Row, which has no fields:
-	column int
-	kind   table.Kind
-}
-
-// fieldOf finds the field of a column, as package file names it.
-func fieldOf(t reflect.Type, name string) (rowField, bool) {
-	for i := range t.NumField() {
-		f := t.Field(i)
-		tag, _, _ := strings.Cut(f.Tag.Get("parquet"), ",")
-		if f.Anonymous && tag == "" && f.Type.Kind() == reflect.Struct && f.Type != timeType {
-			if in, ok := fieldOf(f.Type, name); ok {
-				in.offset += f.Offset
-				return in, true
-			}
-			continue
-		}
-		if tag == "" {
-			tag = f.Name
-		}
-		if !f.IsExported() || tag != name {
-			continue
-		}
-		r := rowField{offset: f.Offset, typ: f.Type, pointer: f.Type.Kind() == reflect.Pointer}
-		if r.pointer {
-			r.typ = f.Type.Elem()
-		}
-		return r, true
-	}
-	return rowField{}, false
-}

@@ -1,7 +1,6 @@
 package iceberg
 
 import (
-	"encoding/binary"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -96,22 +95,6 @@ func partitionsOf(d *connector.Definition) (all []Partition, err error) {
 	return all, nil
 }
 
-// appendValue is [rowField.appendTo] for a value of a row. Decimals, UUIDs and times of day remain in their canonical
-// text, which identifies a key but does not yield a partition value.
-func appendValue(b []byte, k table.Kind, v *connector.Value) ([]byte, bool) {
-	switch {
-	case v.Null:
-		return b, false
-	case k == table.Bool:
-		return append(b, byte(v.Integer)), true
-	case k == table.Int16 || k == table.Int32 || k == table.Date:
-		return binary.LittleEndian.AppendUint32(b, uint32(v.Integer)), true
-	case k.Store() == table.InIntegers && k != table.TimeOfDay:
-		return binary.LittleEndian.AppendUint64(b, uint64(v.Integer)), true
-	}
-	return append(b, v.Text...), true
-}
-
 // partitionsBy reports whether the sink can derive partition values from a column.
 func (w *writing) partitionsBy(name string) bool {
 	k := w.columns.Columns[w.columns.Find(name)].Type.Kind
@@ -119,11 +102,4 @@ func (w *writing) partitionsBy(name string) bool {
 }
 
 // field finds the value of a column in a record.
-func (w *writing) field(name string) rowField {
-	if w.row == rowType {
-		at := w.columns.Find(name)
-		return rowField{column: at, kind: w.columns.Columns[at].Type.Kind}
-	}
-	f, _ := fieldOf(w.row, name) // learn has found it
-	return f
-}
+func (w *writing) field(name string) lake.RowField { return lake.FieldOf(w.row, w.columns, name) }

@@ -108,7 +108,7 @@ func (w *writing) target(ctx *operator.WriterContext) (*target, error) {
 		col := w.columnOf(ids, f.Source)
 		byKey = byKey && col != nil && slices.Contains(w.keys, col.Name)
 		if col != nil { // Otherwise the value is null in all rows.
-			to.parts = append(to.parts, part{rowField: w.field(col.Name), typ: typeName(col.Type), by: f.Transform, name: f.Name})
+			to.parts = append(to.parts, part{RowField: w.field(col.Name), typ: typeName(col.Type), by: f.Transform, name: f.Name})
 		}
 	}
 	if byKey {
@@ -134,7 +134,7 @@ func (to *target) checkRequired(row unsafe.Pointer, whole bool) error {
 	return nil
 }
 
-// fileWriter creates the writer of the data files or of the equality delete files. For generation, see changeWriter.
+// fileWriter creates the writer of the data files or of the equality delete files. For generation, see [lake.ChangeWriter].
 func fileWriter[T any](to *target, ctx *operator.WriterContext, content int32, generation *int) (operator.Writer[T], error) {
 	w, dir, ids, parts := to.w, to.committable.Dir, to.ids, to.parts
 	if content == equals {

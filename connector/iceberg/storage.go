@@ -45,7 +45,7 @@ func storageOf(typ string) (parquet.Schema, bool) {
 func decimalSize(digits int) int { return powerOfTen(digits).BitLen()/8 + 1 }
 
 // firstEntry selects the first value for every row of a batch.
-var firstEntry [batchRows]uint32
+var firstEntry [parquet.ScanRows]uint32
 
 // constantColumn returns a batch of a Parquet column in which all rows have the value v, given in binary form.
 func constantColumn(s *parquet.Schema, v string) *parquet.Values {

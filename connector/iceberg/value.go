@@ -7,20 +7,15 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
-	"unsafe"
 
-	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/internal/parquet"
 )
 
 // Values are texts of their binary form (Appendix D of the specification): numbers and times are little
 // endian, and texts are themselves. nil is no value.
-
-var timeType = reflect.TypeFor[time.Time]()
 
 func littleInt(n int32) string  { return string(binary.LittleEndian.AppendUint32(nil, uint32(n))) }
 func littleLong(n int64) string { return string(binary.LittleEndian.AppendUint64(nil, uint64(n))) }
@@ -64,38 +59,6 @@ func valueIn(v *parquet.Slices, i int) string {
 		return littleLong(int64(math.Float64bits(v.Doubles[i])))
 	}
 	return strings.Clone(v.Texts[i])
-}
-
-// appendTo appends the value of a record's field. It reports false where there is none.
-func (f *rowField) appendTo(b []byte, row unsafe.Pointer) ([]byte, bool) {
-	if f.typ == nil {
-		return appendValue(b, f.kind, &(*(*connector.Row)(row))[f.column])
-	}
-	p := unsafe.Add(row, f.offset)
-	if f.pointer {
-		if p = *(*unsafe.Pointer)(p); p == nil {
-			return b, false
-		}
-	}
-	if f.typ == timeType {
-		return binary.LittleEndian.AppendUint64(b, uint64((*time.Time)(p).UnixMicro())), true
-	}
-	switch f.typ.Kind() {
-	case reflect.Bool:
-		if *(*bool)(p) {
-			return append(b, 1), true
-		}
-		return append(b, 0), true
-	case reflect.Int16:
-		return binary.LittleEndian.AppendUint32(b, uint32(*(*int16)(p))), true
-	case reflect.Int32:
-		return binary.LittleEndian.AppendUint32(b, uint32(*(*int32)(p))), true
-	case reflect.Int, reflect.Int64:
-		return binary.LittleEndian.AppendUint64(b, uint64(*(*int64)(p))), true
-	case reflect.Array: // a UUID
-		return append(b, unsafe.Slice((*byte)(p), f.typ.Len())...), true
-	}
-	return append(b, *(*string)(p)...), true // also of bytes, which begin as a string does
 }
 
 // fromAvro converts a partition value of a manifest to the binary form of its current type.

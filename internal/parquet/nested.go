@@ -12,6 +12,8 @@ type Field struct {
 	Fields   []Field // nil for a leaf
 	// Members, unless nil, are the members that a struct has when it is read, instead of its Fields.
 	Members []Member
+	// Key, unless empty, replaces Name as the key of the field in the groups that [Writer.WriteField] takes.
+	Key string
 }
 
 // Member is a member of a struct that is read with another schema than it was written with.

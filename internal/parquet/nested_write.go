@@ -2,6 +2,7 @@ package parquet
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -112,7 +113,7 @@ func (f *Writer) content(field *Field, v any, at levels, depth uint32) error {
 		return fmt.Errorf("parquet: the column %q is a group, and a value is not an object", field.Name)
 	}
 	for i := range field.Fields {
-		if err := f.shred(&field.Fields[i], members[field.Fields[i].Name], at, depth); err != nil {
+		if err := f.shred(&field.Fields[i], members[cmp.Or(field.Fields[i].Key, field.Fields[i].Name)], at, depth); err != nil {
 			return err
 		}
 	}
@@ -135,13 +136,17 @@ func (f *Writer) absent(field *Field, at levels) error {
 // entry notes the levels of a leaf's next entry, and returns its column.
 func (f *Writer) entry(leaf *Field, at levels) *ColumnWriter {
 	c := f.Columns[leaf.leaf]
+	c.addLevels(at)
+	return c
+}
+
+func (c *ColumnWriter) addLevels(at levels) {
 	if l := c.nested; l != nil {
 		l.repetitions, l.definitions = append(l.repetitions, at.repetition), append(l.definitions, at.definition)
 		if at.repetition > 0 {
 			l.repeated++
 		}
 	}
-	return c
 }
 
 // json adds a value that encoding/json has decoded.

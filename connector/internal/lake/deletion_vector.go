@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
 )
 
 // A deletion vector is the set of the positions of a data file's deleted rows. Delta Lake ("Deletion Vector Format" in
@@ -19,8 +20,8 @@ const (
 	vectorMagic = 1681511377
 	// VectorFraming is the size of the length and the checksum.
 	VectorFraming = 8
-	// maxVectorRows and maxVectorBytes bound a vector. Its positions take 8 bytes each while the data file is read.
-	maxVectorRows, maxVectorBytes = 1 << 26, 1 << 28
+	// MaxVectorRows and maxVectorBytes bound a vector. Its positions take 8 bytes each while the data file is read.
+	MaxVectorRows, maxVectorBytes = 1 << 26, 1 << 28
 )
 
 // ErrVector is wrapped by the error for a deletion vector that is damaged or too large.
@@ -58,8 +59,8 @@ func ReadVector(ctx context.Context, s Store, path string, offset, size, cardina
 // DecodeVector returns the positions in a deletion vector in ascending order. cardinality is their number according to the
 // table's metadata.
 func DecodeVector(data []byte, cardinality int64) (positions []int64, err error) {
-	if cardinality > maxVectorRows {
-		return nil, fmt.Errorf("%w: it has %d rows, and the limit is %d; compact the table", ErrVector, cardinality, maxVectorRows)
+	if cardinality > MaxVectorRows {
+		return nil, fmt.Errorf("%w: it has %d rows, and the limit is %d; compact the table", ErrVector, cardinality, MaxVectorRows)
 	}
 	if len(data) < 12 || binary.LittleEndian.Uint32(data) != vectorMagic {
 		return nil, damagedVector("it does not start with the magic number")
@@ -94,4 +95,14 @@ func DecodeVector(data []byte, cardinality int64) (positions []int64, err error)
 		return nil, damagedVector("it has %d rows, but the table records %d", len(positions), cardinality)
 	}
 	return positions, nil
+}
+
+// AppendVector appends a deletion vector with its framing.
+func AppendVector(b []byte, positions *roaring64.Bitmap) []byte {
+	positions.RunOptimize()
+	bitmap, _ := positions.ToBytes() // It writes to memory.
+	b = binary.BigEndian.AppendUint32(b, uint32(4+len(bitmap)))
+	start := len(b)
+	b = append(binary.LittleEndian.AppendUint32(b, vectorMagic), bitmap...)
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[start:]))
 }

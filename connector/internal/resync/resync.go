@@ -155,8 +155,8 @@ func (r Record) String() string {
 	return fmt.Sprintf(recordFormat, r.Rows, uint64(r.Epoch), int64(r.Since), r.Suspect)
 }
 
-// parseRecord parses a stored record. A missing or invalid one is no evidence.
-func parseRecord(text string) (r Record, ok bool) {
+// ParseRecord parses a stored record. A missing or invalid one is no evidence.
+func ParseRecord(text string) (r Record, ok bool) {
 	if _, err := fmt.Sscanf(text, recordFormat, &r.Rows, &r.Epoch, &r.Since, &r.Suspect); err != nil {
 		return Record{}, false
 	}

@@ -57,11 +57,11 @@ func TestPermit(t *testing.T) {
 
 func TestRecordFormat(t *testing.T) {
 	const text = "rows -3 epoch 17 since 1700000000000000 suspect true"
-	r, ok := parseRecord(text)
+	r, ok := ParseRecord(text)
 	if !ok || r != (Record{-3, 17, 1700000000000000, true}) || r.String() != text {
 		t.Errorf("got %v, %v", r, ok)
 	}
-	if _, ok := parseRecord(""); ok {
+	if _, ok := ParseRecord(""); ok {
 		t.Error("a missing record was parsed")
 	}
 }

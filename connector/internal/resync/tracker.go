@@ -86,7 +86,7 @@ func (t *Tracker) Recover(ctx context.Context, db Database, restored flow.Epoch)
 func (t *Tracker) inherit(ctx context.Context, db Database, origins []claim.Origin) (r Record, err error) {
 	for _, o := range origins {
 		text, err := db.Record(ctx, t.recordName(o))
-		if stored, ok := parseRecord(text); ok || err != nil {
+		if stored, ok := ParseRecord(text); ok || err != nil {
 			return stored, err
 		}
 		epoch, err := db.MarkedEpoch(ctx, o)
@@ -139,7 +139,7 @@ func (t *Tracker) Commit(ctx context.Context, db Database, o claim.Origin, epoch
 // Load returns the record of an origin.
 func (t *Tracker) Load(ctx context.Context, db Database, o claim.Origin) (Record, error) {
 	text, err := db.Record(ctx, t.recordName(o))
-	r, _ := parseRecord(text)
+	r, _ := ParseRecord(text)
 	return r, err
 }
 

@@ -1,0 +1,167 @@
+package lake
+
+import (
+	"encoding/binary"
+	"errors"
+	"reflect"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/operator"
+)
+
+// GenerationBytes bounds the memory that the changes of a generation take.
+const GenerationBytes = 64 << 20
+
+// ChangeWriter is the writer of a changelog sink. It keeps the latest change of each key. At a checkpoint it writes the rows
+// that exist to data files, and all changed keys to key files, which supersede the older rows with those keys.
+//
+// If the changes of a checkpoint do not fit in memory, they are written in several parts, its generations. The keys of a
+// generation also supersede the rows of the generations before it.
+type ChangeWriter[T any] struct {
+	// Data and Keys write the two kinds of files, each generation into its [GenerationFolder].
+	Data, Keys operator.Writer[T]
+	Generation int
+	// Check rejects a row. A row that is not whole, such as a deletion, needs only its key.
+	Check func(row unsafe.Pointer, whole bool) error
+	// Encode returns the committable.
+	Encode func(Changes) ([]byte, error)
+
+	keys  []RowField
+	codec *codec.Type // nil if T has none, so that only its own size counts
+	rows  []T
+	there []bool // the row was not deleted
+	at    map[string]int
+	key   []byte
+	bytes int
+	// next has the count and the mark of the next committable, which is sent even without files if it is marked.
+	next Changes
+}
+
+// Changes is what a [ChangeWriter] has prepared for a checkpoint.
+type Changes struct {
+	// Data and Keys are the committables of package file.
+	Data, Keys []byte
+	Count      int64
+	// Complete is set in the first committable of a writer that has received the whole result.
+	Complete resync.Completeness
+}
+
+// NewChangeWriter returns a writer whose exported fields the caller must set.
+func NewChangeWriter[T any](ctx *operator.WriterContext, keys []RowField) *ChangeWriter[T] {
+	w := &ChangeWriter[T]{keys: keys, at: map[string]int{}, next: Changes{Complete: resync.CompletenessOf(ctx)}}
+	w.codec, _ = codec.Of(reflect.TypeFor[T]())
+	return w
+}
+
+// Write implements operator.Writer.
+func (w *ChangeWriter[T]) Write(b *flow.Batch[flow.Change[T]]) error {
+	for i := range b.Values {
+		c := &b.Values[i]
+		if err := w.Check(unsafe.Pointer(&c.Row), c.Kind.There()); err != nil {
+			return err
+		}
+		w.keep(&c.Row, c.Kind.There())
+	}
+	if w.next.Count += int64(len(b.Values)); w.bytes < GenerationBytes {
+		return nil
+	}
+	err := w.flush()
+	w.Generation++
+	return err
+}
+
+// keep makes a change the latest one of its key.
+func (w *ChangeWriter[T]) keep(row *T, there bool) {
+	w.key = w.key[:0]
+	for i := range w.keys {
+		from := len(w.key)
+		w.key, _ = w.keys[i].AppendTo(append(w.key, 0, 0, 0, 0), unsafe.Pointer(row))
+		binary.LittleEndian.PutUint32(w.key[from:], uint32(len(w.key)-from))
+	}
+	if w.codec != nil {
+		w.bytes += w.codec.MemSize(unsafe.Pointer(row), 1)
+	} else {
+		w.bytes += int(unsafe.Sizeof(*row))
+	}
+	if at, ok := w.at[string(w.key)]; ok {
+		w.rows[at], w.there[at] = *row, there
+		return
+	}
+	w.bytes += len(w.key) + 64
+	w.at[string(w.key)] = len(w.rows)
+	w.rows, w.there = append(w.rows, *row), append(w.there, there)
+}
+
+// flush writes the changes that are in memory.
+func (w *ChangeWriter[T]) flush() error {
+	if len(w.rows) == 0 {
+		return nil
+	}
+	if err := w.Keys.Write(&flow.Batch[T]{Values: w.rows}); err != nil {
+		return err
+	}
+	there := w.rows[:0]
+	for i, row := range w.rows {
+		if w.there[i] {
+			there = append(there, row)
+		}
+	}
+	if err := w.Data.Write(&flow.Batch[T]{Values: there}); err != nil {
+		return err
+	}
+	clear(w.rows)
+	clear(w.at)
+	w.rows, w.there, w.bytes = w.rows[:0], w.there[:0], 0
+	return nil
+}
+
+// Idle implements operator.Writer.
+func (w *ChangeWriter[T]) Idle() error { return nil }
+
+// Prepare implements operator.Writer.
+func (w *ChangeWriter[T]) Prepare(b flow.Barrier) (_ []byte, err error) {
+	if err := w.flush(); err != nil {
+		return nil, err
+	}
+	c := Changes{Count: w.next.Count, Complete: w.next.Complete.At(b)}
+	w.next, w.Generation = Changes{}, 0
+	if c.Data, err = w.Data.Prepare(b); err != nil {
+		return nil, err
+	}
+	if c.Keys, err = w.Keys.Prepare(b); err != nil || c.Data == nil && c.Keys == nil && c.Complete == 0 {
+		return nil, err
+	}
+	return w.Encode(c)
+}
+
+// Tick implements operator.Writer.
+func (w *ChangeWriter[T]) Tick(now flow.Time) error {
+	return errors.Join(w.Data.Tick(now), w.Keys.Tick(now))
+}
+
+// Close implements operator.Writer.
+func (w *ChangeWriter[T]) Close() error { return errors.Join(w.Data.Close(), w.Keys.Close()) }
+
+// GenerationFolder returns the directory of a generation's files. The first generation has none.
+func GenerationFolder(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return "part-" + strconv.Itoa(n)
+}
+
+// GenerationOf returns the generation of a file, from its relative path.
+func GenerationOf(name string) int {
+	folder, _, nested := strings.Cut(name, "/")
+	number, ok := strings.CutPrefix(folder, "part-")
+	n, err := strconv.Atoi(number)
+	if !nested || !ok || err != nil {
+		return 0
+	}
+	return n
+}

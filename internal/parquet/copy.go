@@ -1,0 +1,182 @@
+package parquet
+
+import (
+	"fmt"
+	"io"
+	"slices"
+)
+
+// Copier copies rows of a file to a [Writer], leaf by leaf, without assembling nested values. Timestamps are converted to
+// microseconds, because a Writer cannot write INT96.
+type Copier struct {
+	// Fields is the schema of the copies. A Writer may have more fields after them.
+	Fields []Field
+
+	footer *Footer
+	leaves []*leafReader
+	group  int   // the next row group
+	left   int64 // rows of the current one
+}
+
+// Copier returns a copier of some top-level fields of the file; see [Footer.Field].
+func (f *Footer) Copier(r io.ReaderAt, fields []Field) (*Copier, error) {
+	root, err := f.assembler(r, &Field{Fields: fields}, nil, levels{}, func([]string, *Schema) (LeafFormat, error) {
+		return func(b []byte, _ *Values, _, _ int) ([]byte, error) { return b, nil }, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Copier{Fields: copiedFields(fields), footer: f, leaves: root.leaves}, nil
+}
+
+func copiedFields(fields []Field) []Field {
+	fields = slices.Clone(fields)
+	for i := range fields {
+		f := &fields[i]
+		switch f.leaf, f.Fields = 0, copiedFields(f.Fields); {
+		case f.Physical == Int96, f.Meaning == Timestamp:
+			f.Physical, f.Meaning, f.Unit = Int64, Timestamp, Micros
+		case f.Meaning == Map && f.isCollection(): // Older writers annotate the entry too.
+			f.Fields[0].Meaning = Plain
+		}
+	}
+	return fields
+}
+
+// Copy reads the next len(keep) rows, and writes those for which keep is true.
+func (c *Copier) Copy(to *Writer, keep []bool) error {
+	for len(keep) > 0 {
+		if c.left == 0 {
+			if err := c.nextGroup(); err != nil {
+				return err
+			}
+			continue
+		}
+		n := min(int64(len(keep)), c.left)
+		for i, l := range c.leaves {
+			if err := l.copyRows(to.Columns[i], keep[:n]); err != nil {
+				return err
+			}
+		}
+		if keep, c.left = keep[n:], c.left-n; c.left == 0 {
+			if err := (&assembler{leaves: c.leaves}).checkEnd(c.group - 1); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Copier) nextGroup() error {
+	if c.group == len(c.footer.Groups) {
+		return fmt.Errorf("%w: its row groups have fewer rows than its footer says", ErrDamaged)
+	}
+	c.group, c.left = c.group+1, c.footer.Groups[c.group].Rows
+	if c.left == 0 {
+		return nil
+	}
+	return (&assembler{leaves: c.leaves}).open(c.group - 1)
+}
+
+func (l *leafReader) copyRows(to *ColumnWriter, keep []bool) error {
+	for _, kept := range keep {
+		for more := true; more; {
+			at, err := l.next()
+			if err != nil {
+				return err
+			}
+			present := at.definition == l.highest.definition
+			if kept {
+				if to.addLevels(at); present {
+					err = to.copyValue(l.schema, &l.values, l.taken)
+				} else {
+					err = to.Null()
+				}
+			}
+			if present {
+				l.taken++
+			}
+			if more = err == nil && l.highest.repetition > 0; more {
+				at, more, err = l.peek()
+				more = more && at.repetition > 0
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *ColumnWriter) copyValue(from *Schema, v *Values, i int) error {
+	if v.At != nil {
+		i = int(v.At[i])
+	}
+	switch from.Physical {
+	case Bool:
+		return c.Bool(v.Bools[i])
+	case Int32:
+		return c.Int32(v.Int32s[i])
+	case Int64:
+		if from.Meaning == Timestamp {
+			return c.Int64(from.Unit.InMicros(v.Int64s[i]))
+		}
+		return c.Int64(v.Int64s[i])
+	case Int96:
+		return c.Int64(int64(v.Moments[i].Day)*86_400e6 + v.Moments[i].Nanos/1000)
+	case Float:
+		return c.Float(v.Floats[i])
+	case Double:
+		return c.Double(v.Doubles[i])
+	}
+	return c.Text(v.Texts[i])
+}
+
+// InMicros converts a number of units to microseconds, rounding down.
+func (u Unit) InMicros(n int64) int64 {
+	switch u {
+	case Millis:
+		return n * 1000
+	case Nanos:
+		return n/1000 + (n%1000)>>63
+	}
+	return n
+}
+
+// ScanRows is the largest number of rows that [Footer.Scan] reads at a time.
+const ScanRows = 4096
+
+// Scan reads flat columns side by side, some rows at a time. each finds the next n values of each column in values.
+func (f *Footer) Scan(columns []*Column, values []*Values, each func(n int) error) error {
+	for g := range f.Groups {
+		for _, c := range columns {
+			if err := c.Open(g); err != nil {
+				return err
+			}
+		}
+		for left := f.Groups[g].Rows; left > 0; {
+			n := int(min(left, ScanRows))
+			for _, c := range columns {
+				some, err := c.Left()
+				if err != nil {
+					return err
+				}
+				n = min(n, some)
+			}
+			if n == 0 {
+				return fmt.Errorf("%w: a column ends %d rows too early", ErrDamaged, left)
+			}
+			for i, c := range columns {
+				var err error
+				if values[i], err = c.Take(n); err != nil {
+					return err
+				}
+			}
+			if err := each(n); err != nil {
+				return err
+			}
+			left -= int64(n)
+		}
+	}
+	return nil
+}

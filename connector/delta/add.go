@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,7 +14,6 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/internal/parquet"
-	"github.com/weirflow/weir/table"
 )
 
 // inspectors is the number of footers that are read concurrently.
@@ -33,16 +31,19 @@ func logPath(f file.Written) string { return (&url.URL{Path: f.Name}).EscapedPat
 
 // inspectAll reads the footers of files that the file sink has committed.
 func (c *committer) inspectAll(ctx context.Context, written []file.Written) ([]dataFile, error) {
+	st, err := c.w.storageOf(c.state.header)
+	if err != nil {
+		return nil, err
+	}
 	files := make([]dataFile, len(written))
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(inspectors)
 	for i, f := range written {
 		group.Go(func() (err error) {
-			files[i], err = c.inspect(gctx, f)
+			files[i], err = c.inspect(gctx, st, f)
 			switch {
-			case errors.Is(err, fs.ErrNotExist), errors.Is(err, store.ErrNotFound):
-				return changed(c.log.at, "the job's file %s was deleted before the job committed it, probably by VACUUM; %s",
-					f.Name, c.w.rewrite())
+			case isMissing(err):
+				return c.lost(f.Name)
 			case err != nil:
 				return fmt.Errorf("delta: inspecting %s/%s: %w", c.log.at, f.Name, err)
 			}
@@ -52,10 +53,19 @@ func (c *committer) inspectAll(ctx context.Context, written []file.Written) ([]d
 	return files, group.Wait()
 }
 
+func isMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, store.ErrNotFound)
+}
+
+// lost returns the error for a file of a checkpoint that does not exist.
+func (c *committer) lost(name string) error {
+	return changed(c.log.at, "the job's file %s was deleted before the job committed it, probably by VACUUM; %s", name, c.w.rewrite())
+}
+
 // inspect derives the partition values and the statistics of a file.
-func (c *committer) inspect(ctx context.Context, f file.Written) (d dataFile, err error) {
+func (c *committer) inspect(ctx context.Context, st *storage, f file.Written) (d dataFile, err error) {
 	d.Path, d.DataChange, d.Size, d.ModificationTime = logPath(f), true, f.Size, time.Now().UnixMilli()
-	if d.PartitionValues, err = c.w.partitionValues(f.Name); err != nil {
+	if d.PartitionValues, err = st.partitionValues(f.Name); err != nil {
 		return d, err
 	}
 	r, err := c.log.File(ctx, c.log.root+"/"+f.Name, f.Size)
@@ -67,11 +77,8 @@ func (c *committer) inspect(ctx context.Context, f file.Written) (d dataFile, er
 	if err != nil {
 		return d, err
 	}
-	for _, col := range c.w.columns.Columns {
-		i := slices.IndexFunc(footer.Columns, func(s parquet.Schema) bool { return s.Name == col.Name })
-		if i >= 0 && col.Type.Kind == table.Int64 && footer.Columns[i].Meaning == parquet.Timestamp {
-			footer.Columns[i].Meaning = parquet.Plain // The table has an sdk.Time as a long, so its bounds are numbers.
-		}
+	for i := range footer.Columns {
+		footer.Columns[i] = st.interpret(footer.Columns[i])
 	}
 	s, err := statsOf(r, footer, f.Records, d.PartitionValues)
 	if err != nil {

@@ -162,21 +162,27 @@ func finite(x float64) any {
 }
 
 func decimal(v *parquet.Slices, i, scale int) json.Number {
+	return json.Number(new(big.Rat).SetFrac(unscaled(v, i), powerOfTen(scale)).FloatString(scale))
+}
+
+// unscaled returns the digits of a decimal, or an integer.
+func unscaled(v *parquet.Slices, i int) *big.Int {
 	units := new(big.Int)
 	switch {
-	case v.Int32s != nil:
+	case i < len(v.Int32s):
 		units.SetInt64(int64(v.Int32s[i]))
-	case v.Int64s != nil:
+	case i < len(v.Int64s):
 		units.SetInt64(v.Int64s[i])
-	default:
+	case i < len(v.Texts):
 		b := []byte(v.Texts[i])
-		if units.SetBytes(b); int8(b[0]) < 0 {
+		if units.SetBytes(b); len(b) > 0 && int8(b[0]) < 0 {
 			units.Sub(units, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
 		}
 	}
-	one := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)
-	return json.Number(new(big.Rat).SetFrac(units, one).FloatString(scale))
+	return units
 }
+
+func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
 
 // timestamp formats a bound, truncated to milliseconds. A timestamp_ntz is local, and has no zone.
 func timestamp(micros int64, local bool) string {

@@ -173,7 +173,7 @@ func (f *finder) sizeOf(ctx context.Context, uri string) (int64, error) {
 var errNoFeed = errors.New("has no change data feed")
 
 func (f *finder) checkFeed(p *poll) error {
-	if p.metaData.enabled("delta.enableChangeDataFeed") {
+	if p.metaData.enabled(feedProperty) {
 		return nil
 	}
 	return fmt.Errorf("delta: version %d of %s %w; set the table property delta.enableChangeDataFeed to true, and %s",

@@ -57,7 +57,7 @@ var checkpointSchema = []parquet.Field{
 // readCheckpoint adds the actions in a file of a checkpoint, and in its sidecars, to a state.
 func (l *log) readCheckpoint(ctx context.Context, name string, s *state) error {
 	sidecars, err := l.readActions(ctx, name, s)
-	for i := 0; i < len(sidecars) && err == nil; i++ {
+	for i := 0; i < len(sidecars) && err == nil && !l.headerOnly; i++ {
 		// The path may be absolute, but the file is always in the table's own directory of sidecars.
 		var unescaped string
 		if unescaped, err = url.PathUnescape(sidecars[i]); err != nil {
@@ -87,7 +87,9 @@ func (l *log) readActions(ctx context.Context, name string, s *state) (sidecars 
 	var footer *parquet.Footer
 	if r := bytes.NewReader(data); strings.HasSuffix(name, ".json") {
 		err = each(data)
-	} else if footer, err = parquet.ReadFooter(r, r.Size()); err == nil {
+	} else if footer, err = parquet.ReadFooter(r, r.Size()); err == nil && l.headerOnly {
+		err = footer.ReadJSON(r, func(path []string) bool { return (path[0] == "protocol" || path[0] == "metaData") && isKnown(path) }, each)
+	} else if err == nil {
 		if err = footer.ReadJSON(r, isStored, each); errors.Is(err, parquet.ErrUnsupported) {
 			s.unknown = "a column of " + name
 			err = footer.ReadJSON(r, isKnown, each)

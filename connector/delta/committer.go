@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -44,30 +46,21 @@ type committer struct {
 
 	recovered bool   // the commit of the restored checkpoint is not repeated any more
 	obstacle  string // the last reason for omitting Delta checkpoints that was logged
+
+	// tracker and summaries are for a sink that receives changes.
+	tracker   *resync.Tracker
+	summaries summaries
 }
 
 var (
-	_ operator.Recoverer = (*committer)(nil)
-	_ operator.Totaler   = (*committer)(nil)
-	_ operator.Ender     = (*committer)(nil)
-	_ operator.Clearer   = (*committer)(nil)
-	_ operator.Auditor   = (*committer)(nil)
+	_ operator.Recoverer       = (*committer)(nil)
+	_ operator.AtomicCommitter = (*committer)(nil)
+	_ operator.Resyncer        = (*committer)(nil)
+	_ operator.Totaler         = (*committer)(nil)
+	_ operator.Ender           = (*committer)(nil)
+	_ operator.Clearer         = (*committer)(nil)
+	_ operator.Auditor         = (*committer)(nil)
 )
-
-// createTable returns the actions that create the table.
-func (w *writing) createTable() []action {
-	s, p := schema{Type: "struct"}, protocol{MinReaderVersion: 1, MinWriterVersion: 2}
-	for _, c := range w.columns.Columns {
-		field := newColumn(c)
-		if s.Fields = append(s.Fields, field); field.hasType("timestamp_ntz") {
-			p = protocol{featuresReader, featuresWriter, []string{"timestampNtz"}, []string{"timestampNtz"}}
-		}
-	}
-	text, _ := json.Marshal(s) // Strings and booleans cannot fail.
-	return []action{{Protocol: &p}, {MetaData: &metaData{ID: lake.NewID(), Format: format{Provider: "parquet", Options: pairs{}},
-		SchemaString: string(text), PartitionColumns: append([]string{}, w.partitions...), Configuration: pairs{},
-		CreatedTime: new(time.Now().UnixMilli())}}}
-}
 
 // marker returns the latest checkpoint that the table contains according to the commit marker, or 0.
 func (c *committer) marker(s *state) flow.Epoch { return flow.Epoch(s.txns[c.app].Version) }
@@ -82,11 +75,20 @@ const (
 	overwrites = "Overwrite"
 )
 
-// commitInfo returns the first action of the commit that follows a state.
+// commitInfo returns the first action of a commit that follows a state and writes rows.
 func commitInfo(s *state, mode string) action {
+	return describeCommit(s, "WRITE", map[string]string{"mode": mode})
+}
+
+// operationInfo is commitInfo for other operations, which have the names that Spark gives them.
+func operationInfo(s *state, operation string) action {
+	return describeCommit(s, operation, map[string]string{})
+}
+
+func describeCommit(s *state, operation string, parameters map[string]string) action {
 	now := time.Now().UnixMilli()
-	info := map[string]any{"timestamp": now, "operation": "WRITE", "operationParameters": map[string]string{"mode": mode},
-		"isBlindAppend": mode == appends, "engineInfo": "weir", "txnId": fmt.Sprintf("%016x", rand.Uint64())}
+	info := map[string]any{"timestamp": now, "operation": operation, "operationParameters": parameters,
+		"isBlindAppend": parameters["mode"] == appends, "engineInfo": "weir", "txnId": fmt.Sprintf("%016x", rand.Uint64())}
 	if s.hasCommitTimestamps() {
 		info["inCommitTimestamp"] = max(now, s.timestamp+1)
 	}
@@ -96,6 +98,11 @@ func commitInfo(s *state, mode string) action {
 
 // Commit implements operator.Committer.
 func (c *committer) Commit(ctx context.Context, epoch flow.Epoch, prepared [][]byte) error {
+	return c.CommitAll(ctx, []operator.Committable{{Epoch: epoch, Prepared: prepared}})
+}
+
+// commitAppends commits a checkpoint of a sink that appends.
+func (c *committer) commitAppends(ctx context.Context, epoch flow.Epoch, prepared [][]byte) error {
 	written, err := file.WrittenIn(prepared)
 	if err != nil || len(written) == 0 {
 		return err
@@ -200,10 +207,15 @@ func (c *committer) Recover(ctx context.Context, restored flow.Epoch) error {
 	if err != nil {
 		return err
 	}
-	lake.WarnOfRepeats(c.ctx, c.log.at, func(job flow.JobID) flow.Epoch {
-		return flow.Epoch(c.state.txns[appID(job, c.ctx.Operator)].Version)
-	})
-	if err := c.startRun(ctx, reset); err != nil {
+	if c.w.keyed() {
+		err = c.startChanges(ctx, restored, reset)
+	} else {
+		lake.WarnOfRepeats(c.ctx, c.log.at, func(job flow.JobID) flow.Epoch {
+			return flow.Epoch(c.state.txns[appID(job, c.ctx.Operator)].Version)
+		})
+		err = c.startRun(ctx, reset)
+	}
+	if err != nil {
 		return failed(err)
 	}
 	c.recovered = true
@@ -216,7 +228,7 @@ func (c *committer) End(ctx context.Context, finished bool) error {
 	if err != nil {
 		return err
 	}
-	if finished { // Earlier results are replaced even if the job has produced no rows.
+	if finished && !c.w.keyed() { // Earlier results are replaced even if the job has produced no rows.
 		if err := c.commit(ctx, c.replace); err != nil {
 			return failed(err)
 		}
@@ -238,7 +250,13 @@ func (c *committer) Clear(ctx context.Context, again bool) error {
 
 // Records implements operator.Auditor.
 func (c *committer) Records(data [][]byte) (int64, error) {
-	return c.files.(operator.Auditor).Records(data)
+	n, err := c.files.(operator.Auditor).Records(slices.DeleteFunc(slices.Clone(data), hasChanges))
+	for i := 0; i < len(data) && err == nil; i++ {
+		var p prepared
+		p, err = decodeChanges(data[i])
+		n += p.Count
+	}
+	return n, err
 }
 
 // Close implements operator.Committer.

@@ -36,6 +36,10 @@ func (c *committer) checkTable(s *state) error {
 		return err
 	}
 	w := c.w
+	if w.keyed() && s.metaData.enabled(appendOnlyProperty) {
+		return c.rejected("is append-only (%s), so it cannot take updates and deletions; change the table, or %s", appendOnlyProperty,
+			w.either("remove the PRIMARY KEY", "use delta.Sink"))
+	}
 	for _, col := range w.columns.Columns {
 		f := schema.find(col.Name)
 		switch want := typeName(col.Type); {
@@ -91,12 +95,19 @@ func (c *committer) checkFiles(s *state, files []dataFile) error {
 	if s.Version == newest {
 		return nil
 	}
-	schema, err := s.metaData.schema()
+	st, err := s.storage()
 	if err != nil {
 		return err
 	}
 	for i := range files {
-		if reason := files[i].mismatch(&schema, s.metaData.PartitionColumns); reason != "" {
+		at := st.locate(files[i].columns)
+		for j := 0; j < len(at) && c.recovered; j++ {
+			if name := st.Fields[j].Name; at[j] < 0 && c.w.columns.Find(name) >= 0 {
+				return c.rejected("has replaced the column %q by another one since the job started; resume the job to write to the new "+
+					"column, which is NULL in the rows that the job has already written", name)
+			}
+		}
+		if reason := files[i].mismatch(st, at); reason != "" {
 			return c.rejected("does not accept the job's file %s, which %s; change the table back, or correct the job and %s",
 				files[i].Path, reason, c.w.rewrite())
 		}
@@ -104,16 +115,16 @@ func (c *committer) checkFiles(s *state, files []dataFile) error {
 	return nil
 }
 
-// mismatch returns why the file does not conform to a table, or "".
-func (d *dataFile) mismatch(s *schema, partitions []string) string {
-	if by := slices.Sorted(maps.Keys(d.PartitionValues)); !slices.Equal(by, slices.Sorted(slices.Values(partitions))) {
+// mismatch returns why the file does not conform to a table, or "". at is the result of [storage.locate].
+func (d *dataFile) mismatch(st *storage, at []int) string {
+	if by := slices.Sorted(maps.Keys(d.PartitionValues)); !slices.Equal(by, slices.Sorted(slices.Values(st.partitions))) {
 		return fmt.Sprintf("is partitioned by %q", by)
 	}
-	for _, f := range s.Fields {
-		i := slices.IndexFunc(d.columns, func(c parquet.Schema) bool { return strings.EqualFold(c.Name, f.Name) })
-		value, partition := d.PartitionValues[f.Name]
+	for j, f := range st.Fields {
+		i := at[j]
+		value, partition := d.PartitionValues[st.physical[j]]
 		switch {
-		case i >= 0 && !stores(&d.columns[i], f.simple()):
+		case i >= 0 && !f.accepts(&d.columns[i]):
 			return fmt.Sprintf("has the column %q with another type than %s", f.Name, f.Type)
 		case f.Nullable:
 		case partition && value == nil:
@@ -123,6 +134,12 @@ func (d *dataFile) mismatch(s *schema, partitions []string) string {
 		}
 	}
 	return ""
+}
+
+// accepts reports whether a Parquet column holds the column's type, or one from which it was widened.
+func (c *column) accepts(stored *parquet.Schema) bool {
+	return stores(stored, c.simple()) ||
+		slices.ContainsFunc(c.annotations().TypeChanges, func(t typeChange) bool { return stores(stored, t.FromType) })
 }
 
 // stores reports whether a Parquet column holds a Delta type ("Delta Data Type to Parquet Type Mappings" in

@@ -117,7 +117,9 @@ func (c *committer) commit(ctx context.Context, build func(*state) ([]action, er
 		case err == nil:
 			c.state.apply(next)
 			c.adopt(c.state)
-			c.tellReplaced(actions)
+			if !c.w.keyed() {
+				c.tellReplaced(actions)
+			}
 			c.checkpoint(ctx)
 			return nil
 		case errors.Is(err, errStale):

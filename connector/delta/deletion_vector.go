@@ -10,6 +10,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"github.com/google/uuid"
 
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -70,6 +71,19 @@ func decodeZ85(text string) (data []byte) {
 	return data
 }
 
+// encodeZ85 is the inverse of decodeZ85. It pads the data with zeros to a multiple of 4 bytes.
+func encodeZ85(data []byte) string {
+	var text []byte
+	for ; len(data) > 0; data = data[min(len(data), 4):] {
+		var padded [4]byte
+		copy(padded[:], data)
+		for word, weight := binary.BigEndian.Uint32(padded[:]), uint32(85*85*85*85); weight > 0; weight /= 85 {
+			text = append(text, z85Digits[word/weight%85])
+		}
+	}
+	return string(text)
+}
+
 // deletedRows returns the positions in a deletion vector.
 func (r *reading) deletedRows(ctx context.Context, v *vectorLocation) ([]int64, error) {
 	if v.Path == "" {
@@ -92,4 +106,58 @@ func (r *reading) deletedRows(ctx context.Context, v *vectorLocation) ([]int64, 
 		return nil, fmt.Errorf("delta: reading %s: %w", v.Path, err)
 	}
 	return rows, nil
+}
+
+// readVector returns the positions in a deletion vector, or nil if v is nil.
+func (l *log) readVector(ctx context.Context, v *deletionVector) (set *roaring64.Bitmap, _ error) {
+	if v == nil {
+		return nil, nil
+	}
+	at, err := l.locateVector(v)
+	if err != nil {
+		return nil, err
+	}
+	var rows []int64
+	if at.Path == "" {
+		rows, err = lake.DecodeVector(at.Inline, at.Rows)
+	} else {
+		rows, err = lake.ReadVector(ctx, l, at.Path, at.Offset, at.Size, at.Rows)
+	}
+	set = roaring64.New()
+	for _, row := range rows {
+		set.Add(uint64(row))
+	}
+	return set, err
+}
+
+// vectorFile collects the deletion vectors of a commit ("Deletion Vector File Storage Format" in PROTOCOL.md).
+type vectorFile struct {
+	id   uuid.UUID
+	data []byte
+}
+
+// vectorFileBytes is the size at which the next file is begun.
+const vectorFileBytes = 16 << 20
+
+func (f *vectorFile) add(ctx context.Context, w *rewriter, rows *roaring64.Bitmap) (*deletionVector, error) {
+	if f.data == nil {
+		const formatVersion = 1
+		f.id, f.data = uuid.New(), []byte{formatVersion}
+	}
+	offset := len(f.data)
+	f.data = lake.AppendVector(f.data, rows)
+	v := &deletionVector{StorageType: "u", PathOrInlineDv: encodeZ85(f.id[:]), Offset: new(int32(offset)),
+		SizeInBytes: int32(len(f.data) - offset - lake.VectorFraming), Cardinality: count(rows)}
+	if len(f.data) < vectorFileBytes {
+		return v, nil
+	}
+	return v, f.flush(ctx, w)
+}
+
+func (f *vectorFile) flush(ctx context.Context, w *rewriter) error {
+	data := f.data
+	if f.data = nil; data == nil {
+		return nil
+	}
+	return w.store(ctx, "deletion_vector_"+f.id.String()+".bin", data)
 }

@@ -24,6 +24,8 @@
 //     last. Otherwise the table is loaded again, and must descend from that version: see position.go.
 //  5. A Delta checkpoint has every field of the actions that it replaces, or is not written.
 //  6. Each start, commit and poll checks that the name of a table in a catalog still refers to the same location.
+//  7. After a commit of a changelog sink, each key that the commit has changed has at most one row, whichever writer has
+//     added the others: see upsert.go.
 //
 // Tables in an S3 bucket require a server with conditional writes, as checkpoint storage does. HDFS has no conditional
 // writes, so tables on HDFS are read-only.

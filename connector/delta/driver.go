@@ -14,9 +14,9 @@ import (
 )
 
 // Driver exposes tables to SQL as connector = 'delta', by path or by name in Unity Catalog. They are read as by
-// [Source], but including lists, maps and structs, and written as by [Sink].
+// [Source], but including lists, maps and structs, and written as by [Sink], or by [ChangeSink] if they have a primary key.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "delta", Append: appendRows, Takes: flow.Appends, Open: openTable}
+	return connector.Driver{Name: "delta", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, Open: openTable}
 }
 
 func openTable(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -24,7 +24,8 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 	if err != nil {
 		return nil, err
 	}
-	d.Option("partition-by") // The same definition may be written.
+	d.Option("partition-by", "merge-files", "stale-rows") // The same definition may be written.
+	propertiesOf(d)
 	m, err := lake.Choose(d, "version")
 	if err != nil {
 		return nil, err

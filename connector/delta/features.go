@@ -70,7 +70,7 @@ func (p *protocol) mappingMode(m *metaData) mappingMode {
 	if p.MinReaderVersion != 2 && !slices.Contains(p.ReaderFeatures, "columnMapping") {
 		return unmapped
 	}
-	return cmp.Or(mappingMode(strings.ToLower(m.property("delta.columnMapping.mode"))), unmapped)
+	return cmp.Or(mappingMode(strings.ToLower(m.property(mappingProperty))), unmapped)
 }
 
 // writable returns an error unless rows can be appended without evaluating an expression of the table.
@@ -82,9 +82,6 @@ func (p *protocol) writable(m *metaData) error {
 		return fmt.Errorf("%w: writer version %d", ErrUnsupported, p.MinWriterVersion)
 	}
 	const elsewhere = "write to another table, and copy its rows with an engine that supports this"
-	if p.mappingMode(m) != unmapped {
-		return fmt.Errorf("%w: writing with column mapping (delta.columnMapping.mode); %s", ErrUnsupported, elsewhere)
-	}
 	if unknown := unsupported(p.WriterFeatures, writerFeatures); unknown != "" {
 		return fmt.Errorf("%w: %s, which writers must support; %s", ErrUnsupported, unknown, elsewhere)
 	}

@@ -44,16 +44,6 @@ func wantError(t *testing.T, err error, phrase string) {
 	}
 }
 
-func encodeZ85(data []byte) (text string) {
-	for word := range slices.Chunk(append(data, make([]byte, -len(data)&3)...), 4) {
-		n := int64(word[0])<<24 | int64(word[1])<<16 | int64(word[2])<<8 | int64(word[3])
-		for unit := int64(85 * 85 * 85 * 85); unit > 0; unit /= 85 {
-			text += string(z85Digits[n/unit%85])
-		}
-	}
-	return text
-}
-
 func TestDeletionVectors(t *testing.T) {
 	for name, place := range places(t) {
 		t.Run(name, func(t *testing.T) {
@@ -125,7 +115,6 @@ func TestColumnMapping(t *testing.T) {
 	})
 	o.set("delta.columnMapping.mode", "name")
 	no(t, poll("n"))
-	wantError(t, j.Start(t.Context(), Sink[ride](o.location, PartitionBy("city"))), "writing with column mapping")
 
 	// Two columns swap their names, and one is dropped and added again.
 	o.alterColumns(func(all []column) { all[0].Name, all[1].Name = "city", "n"; mapTo(&all[3], 5, "col-5") })

@@ -44,6 +44,8 @@ type log struct {
 	lake.Store
 	root string // the prefix of the paths of the table's files
 	at   string // the table's location, for messages
+	// headerOnly makes the states that are loaded lack the files of checkpoints.
+	headerOnly bool
 }
 
 const logFolder = "_delta_log"
@@ -53,7 +55,7 @@ func open(ctx context.Context, location string) (*log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("delta: %w", err)
 	}
-	return &log{st, root, root}, nil
+	return &log{Store: st, root: root, at: root}, nil
 }
 
 // entry returns the path of a file of the log.

@@ -44,9 +44,9 @@ const (
 
 // folder returns the directory of a record, column=value/..., given its value for each partition column. An empty
 // string is null, as in the protocol.
-func (w *writing) folder(value func(partition int) string) string {
+func folder(names []string, value func(partition int) string) string {
 	var b strings.Builder
-	for i, name := range w.partitions {
+	for i, name := range names {
 		if i > 0 {
 			b.WriteByte('/')
 		}
@@ -89,18 +89,21 @@ func escape(text string) string { return escaper.Replace(text) }
 var escaper = strings.NewReplacer("%", "%25", "/", "%2F")
 
 // partitionValues returns the values for the log from the directories in a file's name.
-func (w *writing) partitionValues(name string) (pairs, error) {
+func (st *storage) partitionValues(name string) (pairs, error) {
 	p := pairs{}
 	folders := strings.Split(name, "/")
 	for _, f := range folders[:len(folders)-1] {
 		folder, folderErr := url.PathUnescape(f) // Package file has escaped it once more.
-		left, right, _ := strings.Cut(folder, "=")
+		left, right, isPartition := strings.Cut(folder, "=")
+		if !isPartition { // It is the directory of a generation.
+			continue
+		}
 		column, columnErr := url.PathUnescape(left)
 		value, valueErr := url.PathUnescape(right)
 		if err := cmp.Or(folderErr, columnErr, valueErr); err != nil {
 			return nil, fmt.Errorf("delta: the directory %q: %w", f, err)
 		}
-		if at := w.columns.Find(column); at >= 0 && w.columns.Columns[at].Type.Kind == table.Instant {
+		if at := slices.Index(st.physical, column); at >= 0 && st.Fields[at].simple() == "timestamp" {
 			if t, err := time.Parse(partitionTime, value); err == nil {
 				value = t.Format(partitionInstant)
 			}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/weirflow/weir/connector/file"
 )
@@ -40,7 +39,7 @@ func (c *committer) ownFiles(s *state) (paths []string) {
 
 // checkRemovable returns an error if the table does not allow rows to be removed.
 func (c *committer) checkRemovable(s *state) error {
-	if !s.metaData.enabled("delta.appendOnly") {
+	if !s.metaData.enabled(appendOnlyProperty) {
 		return nil
 	}
 	return c.rejected("is append-only (delta.appendOnly), so the job's earlier results cannot be replaced; " +
@@ -104,12 +103,7 @@ func (c *committer) replace(s *state) ([]action, error) {
 	}
 	actions := []action{commitInfo(s, overwrites), c.setReplacing(false)}
 	for _, path := range c.ownFiles(s) {
-		// Readers of the change data feed need the partition values and the size.
-		f := s.files[path]
-		r := &remove{logicalFile: f.logicalFile, DeletionTimestamp: time.Now().UnixMilli(), ExtendedFileMetadata: new(true),
-			PartitionValues: f.PartitionValues, Size: &f.Size}
-		r.DataChange = true
-		actions = append(actions, action{Remove: r})
+		actions = append(actions, removal(new(s.files[path]), true))
 	}
 	return actions, nil
 }

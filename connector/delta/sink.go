@@ -2,19 +2,19 @@ package delta
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 
-	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/connector/internal/restclient"
+	"github.com/weirflow/weir/connector/internal/resync"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
 
-// SinkOption is an option of [Sink].
+// SinkOption is an option of [Sink] and [ChangeSink].
 type SinkOption func(*writing)
 
 // writing is the configuration of a sink.
@@ -28,6 +28,12 @@ type writing struct {
 	// indexes has the index of each partition column among the columns, and fields that of its struct field.
 	indexes []int
 	fields  [][]int
+
+	properties map[string]string // of a table that the sink creates
+	// The rest is for a sink that receives changes.
+	keys      []string
+	merge     int
+	staleRows resync.Policy
 }
 
 // PartitionBy writes the rows to one directory per value of the columns. An existing table must be partitioned by the
@@ -50,38 +56,36 @@ func RollSize(bytes int64) SinkOption {
 // The sink writes a Delta checkpoint every delta.checkpointInterval versions, 10 by default. Small files and old
 // versions remain until you compact and vacuum the table, with Spark or with the Python package deltalake.
 func Sink[T any](location string, opts ...SinkOption) operator.Sink[T] {
-	w := &writing{location: location}
+	w, err := newWriting(location, reflect.TypeFor[T](), opts)
+	if err == nil && w.keyed() {
+		err = errors.New("delta: Key applies only to ChangeSink")
+	}
+	return newSink[T](w, err)
+}
+
+func newWriting(location string, row reflect.Type, opts []SinkOption) (*writing, error) {
+	w := &writing{location: location, properties: map[string]string{}}
 	for _, o := range opts {
 		o(w)
 	}
-	err := cmp.Or(lake.Writable("delta", location), w.catalog.validate(location), w.learn(reflect.TypeFor[T]()))
-	return newSink(w, err, func(location string) *file.Sink[T] {
-		files := file.ParquetSink[T](location, w.files...)
-		if len(w.partitions) == 0 || err != nil {
-			return files
-		}
-		return files.PartitionBy(func(v T) string {
-			return w.folder(func(i int) string { return valueOf(reflect.ValueOf(v).FieldByIndex(w.fields[i])) })
-		})
-	})
+	return w, cmp.Or(lake.Writable("delta", location), w.catalog.validate(location), w.learn(row), w.checkKeys(), w.checkProperties())
 }
 
 type sink[T any] struct {
-	*file.Sink[T] // of the data files; for a table in a catalog it only describes them
-	files         func(location string) *file.Sink[T]
-	w             *writing
-	err           error
+	files *file.Sink[T] // only describes the data files
+	w     *writing
+	err   error
 }
 
-func newSink[T any](w *writing, err error, files func(location string) *file.Sink[T]) *sink[T] {
-	return &sink[T]{Sink: files(w.catalog.orUnresolved(w.location)), files: files, w: w, err: err}
+func newSink[T any](w *writing, err error) *sink[T] {
+	return &sink[T]{files: dataSink[T](w, w.catalog.orUnresolved(w.location), w.partitions, nil), w: w, err: err}
 }
 
 // Validate checks the sink's options and its type before the job runs.
-func (s *sink[T]) Validate() error { return cmp.Or(s.err, s.Sink.Validate()) }
+func (s *sink[T]) Validate() error { return cmp.Or(s.err, s.files.Validate()) }
 
 func (s *sink[T]) Info() operator.SinkInfo {
-	info := s.Sink.Info()
+	info := s.files.Info()
 	info.Kind, info.Attrs = "delta", s.w.catalog.describe(info.Attrs, s.w.location)
 	return info
 }
@@ -90,17 +94,11 @@ func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error
 	if s.err != nil {
 		return nil, s.err
 	}
-	if s.w.catalog == nil {
-		return s.Sink.Writer(ctx)
-	}
-	defer s.w.catalog.close()
-	t, err := s.w.catalog.resolve(restclient.WithLog(ctx.Context, ctx.Log), s.w.location, readWrite, "", s.w.rewrite())
+	to, err := s.w.target(ctx)
 	if err != nil {
-		return nil, failed(err)
+		return nil, err
 	}
-	own := *ctx
-	own.Context = object.WithLease(ctx.Context, t.lease)
-	return s.files(t.root + t.query).Writer(&own)
+	return dataWriter[T](to, nil)
 }
 
 func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer, error) {
@@ -109,13 +107,13 @@ func (s *sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 	}
 	c := *ctx
 	c.Tell, c.Replace = nil, false // The log decides which files are replaced: see replace.go.
-	files, err := s.Sink.Committer(&c)
+	files, err := s.files.Committer(&c)
 	if err != nil {
 		return nil, err
 	}
 	app := appID(ctx.Job, ctx.Operator)
-	return &committer{ctx: ctx, w: s.w, files: files, app: app, seen: progress{position: noPosition},
-		filesAt: func(location string) (operator.Committer, error) { return s.files(location).Committer(&c) }}, nil
+	return &committer{ctx: ctx, w: s.w, files: files, app: app, seen: progress{position: noPosition}, summaries: summaries{},
+		filesAt: func(location string) (operator.Committer, error) { return fileSink[T](s.w, location).Committer(&c) }}, nil
 }
 
 // checkNames rejects columns with which no other engine could open the table.

@@ -2,49 +2,83 @@ package delta
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/resync"
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
 
 // appendRows is [Sink] for the rows of a definition.
 func appendRows(d *connector.Definition) (operator.Sink[connector.Row], error) {
-	location, catalog, err := tableOf(d)
+	w, err := writingOf(d, nil)
 	if err != nil {
+		return nil, err
+	}
+	return newSink[connector.Row](w, nil), nil
+}
+
+// changeRows is [ChangeSink] for the rows of a definition.
+func changeRows(d *connector.Definition) (operator.Sink[flow.Change[connector.Row]], error) {
+	if len(d.Schema.Key) == 0 {
+		return nil, errors.New("delta: changes require a primary key: add PRIMARY KEY (column) NOT ENFORCED to the column list")
+	}
+	w, err := writingOf(d, d.Schema.Key)
+	if err != nil {
+		return nil, err
+	}
+	return &changeSink[connector.Row]{newSink[connector.Row](w, nil)}, nil
+}
+
+func writingOf(d *connector.Definition, keys []string) (w *writing, err error) {
+	w = &writing{columns: d.Schema, keys: keys, properties: propertiesOf(d), sql: true}
+	if w.location, w.catalog, err = tableOf(d); err != nil {
 		return nil, err
 	}
 	d.Option("follow") // The same definition may be read.
 	for _, c := range d.Schema.Columns {
-		if !lake.Storable(c.Type, types) {
-			return nil, fmt.Errorf("delta: the column %q has type %s, which cannot be written to Delta Lake: "+
-				"use a type such as text, timestamptz or numeric(18,2)", c.Name, c.Type.Declaration())
+		if err := checkStorable(c); err != nil {
+			return nil, fmt.Errorf("delta: %w", err)
 		}
 	}
-	w := &writing{location: location, catalog: catalog, columns: d.Schema, sql: true}
 	if list := d.Option("partition-by"); list != "" {
 		for name := range strings.SplitSeq(list, ",") {
 			w.partitions = append(w.partitions, strings.TrimSpace(name))
 		}
 	}
-	if err := cmp.Or(lake.Writable("delta", location), checkNames(w.columns.Columns), w.findPartitions()); err != nil {
-		return nil, err
+	if w.staleRows, err = resync.ParsePolicy(d.Option(resync.Option), w.keyed()); err != nil {
+		return nil, &connector.OptionError{Option: resync.Option, Reason: err.Error()}
 	}
-	return newSink(w, nil, func(location string) *file.Sink[connector.Row] {
-		files := file.RowSink(location, "parquet", d.Schema.Columns, file.NestedColumns(nil))
-		if len(w.partitions) == 0 {
-			return files
-		}
-		return files.PartitionBy(func(row connector.Row) string {
-			return w.folder(func(i int) string { return rowValue(w.columns.Columns[w.indexes[i]].Type.Kind, &row[w.indexes[i]]) })
-		})
-	}), nil
+	if text := d.Option("merge-files"); text != "" && !w.keyed() {
+		return nil, &connector.OptionError{Option: "merge-files", Reason: "applies only to a table with a primary key; remove it"}
+	} else if w.merge, err = strconv.Atoi(cmp.Or(text, "0")); text != "" && (err != nil || w.merge < 2) {
+		return nil, &connector.OptionError{Option: "merge-files", Reason: fmt.Sprintf("is %q, but must be an integer of at least 2", text)}
+	}
+	return w, cmp.Or(lake.Writable("delta", w.location), checkNames(w.columns.Columns), w.findPartitions(), w.checkKeys(), w.checkProperties())
+}
+
+// propertiesOf returns the options that are table properties.
+func propertiesOf(d *connector.Definition) map[string]string {
+	all := map[string]string{}
+	for name, value := range d.Options("delta.") {
+		all["delta."+name] = value
+	}
+	return all
+}
+
+func checkStorable(c table.Column) error {
+	if lake.Storable(c.Type, types) {
+		return nil
+	}
+	return fmt.Errorf("the column %q has type %s, which cannot be written to Delta Lake: use a type such as text, timestamptz or numeric(18,2)",
+		c.Name, c.Type.Declaration())
 }
 
 // rowValue is valueOf for a value of a row.

@@ -50,9 +50,14 @@ func (c *column) sqlType() table.Type {
 
 // annotations are the entries of a column's metadata that readers need.
 type annotations struct {
-	ID           int32                               `json:"delta.columnMapping.id"`
-	PhysicalName string                              `json:"delta.columnMapping.physicalName"`
-	TypeChanges  []struct{ FromType, ToType string } `json:"delta.typeChanges"`
+	ID           int32        `json:"delta.columnMapping.id"`
+	PhysicalName string       `json:"delta.columnMapping.physicalName"`
+	TypeChanges  []typeChange `json:"delta.typeChanges"`
+}
+
+type typeChange struct {
+	FromType string `json:"fromType"`
+	ToType   string `json:"toType"`
 }
 
 func (c *column) annotations() (a annotations) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
@@ -14,7 +15,8 @@ import (
 )
 
 // Driver exposes tables to SQL as connector = 'delta', by path or by name in Unity Catalog. They are read as by
-// [Source], but including lists, maps and structs, and written as by [Sink], or by [ChangeSink] if they have a primary key.
+// [Source], but including lists, maps and structs, and written as by [Sink], or by [ChangeSink] if they have a primary key. The
+// tables that it opens implement [evolve.Table].
 func Driver() connector.Driver {
 	return connector.Driver{Name: "delta", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, Open: openTable}
 }
@@ -45,7 +47,8 @@ func openTable(ctx context.Context, d *connector.Definition) (connector.Table, e
 			return file.ParquetTable(location, t.Of, opts...).Source(request)
 		})
 	}
-	return t, r.describe(ctx, t)
+	alter := func(ctx context.Context, changes []evolve.Change) error { return AlterTable(ctx, d, changes) }
+	return lake.Evolving{Defined: t, Change: alter}, r.describe(ctx, t)
 }
 
 func (r *reading) feedOptions(d *connector.Definition) (err error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/base/unpack"
 )
 
@@ -20,6 +21,8 @@ type sinkState struct {
 	// Snapshot and Sequence identify the job's latest commit. Snapshot is 0 if there is none.
 	Snapshot int64 `msgpack:"snapshot,omitempty"`
 	Sequence int64 `msgpack:"sequence,omitempty"`
+	// Altered is the value that [lake.AlteredProperty] had when the columns were bound.
+	Altered string `msgpack:"altered,omitempty"`
 }
 
 // advance records a snapshot of the job, which may be nil.
@@ -77,6 +80,10 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 		}
 	}
 	c.state.Name = c.w.address()
+	altered := c.t.Properties[lake.AlteredProperty]
+	if altered != c.state.Altered && c.state.Columns != nil { // After AlterTable, the job has the table's names for the columns.
+		c.state.Columns = fieldIDs{}
+	}
 	if resumed && c.state.Columns == nil {
 		c.state.Columns = c.t.formerIDs(c.w.columns.Names())
 	}
@@ -116,7 +123,7 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 	if err := c.update(ctx, plan); err != nil {
 		return err
 	}
-	c.state.Columns = ids
+	c.state.Columns, c.state.Altered = ids, altered
 	return nil
 }
 

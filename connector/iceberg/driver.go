@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
@@ -15,7 +16,7 @@ import (
 
 // Driver exposes tables to SQL as connector = 'iceberg', by path or by name in a REST catalog. They are read as by
 // [Source], but including lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
-// if they have a primary key.
+// if they have a primary key. The tables that it opens implement [evolve.Table].
 func Driver() connector.Driver {
 	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, OpenArchive: openArchived, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 		name, in, err := nameOf(d)
@@ -53,7 +54,8 @@ func Driver() connector.Driver {
 				return file.ParquetTable(at, t.Of, opts...).Source(request)
 			}}
 		}
-		return t, of(table.Schema{}).describe(ctx, t)
+		alter := func(ctx context.Context, changes []evolve.Change) error { return AlterTable(ctx, d, changes) }
+		return lake.Evolving{Defined: t, Change: alter}, of(table.Schema{}).describe(ctx, t)
 	}}
 }
 

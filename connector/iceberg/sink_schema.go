@@ -60,7 +60,10 @@ func (m *metadata) mapNewColumns(s *schema) map[string]string {
 	if json.Unmarshal([]byte(m.Properties[nameMapping]), &fields) != nil {
 		return map[string]string{}
 	}
-	for _, c := range s.Fields[len(m.schema().Fields):] {
+	for _, c := range s.Fields {
+		if c.ID <= m.LastColumn {
+			continue
+		}
 		name, _ := json.Marshal(c.Name)                                 // A string can always be encoded.
 		if !strings.Contains(m.Properties[nameMapping], string(name)) { // A dropped column may still have the name.
 			fields = append(fields, fmt.Appendf(nil, `{"field-id":%d,"names":[%s]}`, c.ID, name))

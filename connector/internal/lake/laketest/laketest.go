@@ -1,4 +1,4 @@
-// Package laketest encodes deletion vectors for the tests of the lake connectors.
+// Package laketest has what the tests of the lake connectors share: deletion vectors, and the contract of schema changes.
 package laketest
 
 import (

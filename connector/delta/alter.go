@@ -31,12 +31,17 @@ func AlterTable(ctx context.Context, d *connector.Definition, changes []evolve.C
 	if err := cmp.Or(lake.Writable("delta", w.location), w.checkProperties()); err != nil {
 		return err
 	}
+	return administer(ctx, w, func(c *committer, s *state) ([]action, error) { return c.alter(s, changes) })
+}
+
+// administer commits the actions that build returns, if any, outside a job.
+func administer(ctx context.Context, w *writing, build func(*committer, *state) ([]action, error)) (err error) {
 	c := &committer{ctx: &operator.CommitterContext{}, w: w, seen: progress{position: noPosition},
 		filesAt: func(string) (files operator.Committer, _ error) { return files, nil }} // It commits no data files.
 	if ctx, err = c.enter(ctx); err != nil {
 		return err
 	}
-	err = c.commit(ctx, func(s *state) ([]action, error) { return c.alter(s, changes) })
+	err = c.commit(ctx, func(s *state) ([]action, error) { return build(c, s) })
 	if c.log != nil {
 		err = errors.Join(err, c.log.Close())
 	}

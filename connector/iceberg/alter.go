@@ -26,10 +26,14 @@ func AlterTable(ctx context.Context, d *connector.Definition, changes []evolve.C
 	}
 	c := newCommitter(&operator.CommitterContext{}, w)
 	c.job = "" // It has no commit marker.
-	if err = c.load(ctx); err == nil {
-		err = c.update(ctx, func(t *lakeTable) (*change, error) { return c.alter(ctx, t, changes) })
+	return failed(errors.Join(c.alterTable(ctx, changes), c.Close()))
+}
+
+func (c *committer) alterTable(ctx context.Context, changes []evolve.Change) error {
+	if err := c.load(ctx); err != nil {
+		return err
 	}
-	return failed(errors.Join(err, c.Close()))
+	return c.update(ctx, func(t *lakeTable) (*change, error) { return c.alter(ctx, t, changes) })
 }
 
 // TruncateTable removes all rows of a table in one snapshot. See [AlterTable].
@@ -37,16 +41,26 @@ func TruncateTable(ctx context.Context, d *connector.Definition) error {
 	return AlterTable(ctx, d, []evolve.Change{{Kind: evolve.Truncate}})
 }
 
-// alter returns the commit of the changes, or nil if the table has their effect.
+// alter returns the commit of the changes, or nil if the table has their effect. If they remove all rows and the committer has
+// columns, the table gets the committer's key.
 func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Change) (do *change, _ error) {
 	if err := t.writable(); err != nil {
 		return nil, err
 	}
 	a := &alteration{m: t.metadata, schema: *t.schema(), last: t.LastColumn}
 	a.schema.Fields = slices.Clone(a.schema.Fields)
+	rekeys := lake.Truncates(changes) && len(c.w.columns.Columns) > 0
+	if rekeys {
+		a.setKey(nil)
+	}
 	altered, err := lake.Alter("iceberg", t.name, a, changes, t.Properties[lake.AlteredProperty])
 	if err != nil {
 		return nil, err
+	}
+	if rekeys {
+		a.setKey(c.w.keys)
+		rekeys = !slices.EqualFunc(a.schema.Fields, t.schema().Fields, func(a, b column) bool { return a.Required == b.Required }) ||
+			!slices.Equal(a.schema.Identifiers, t.schema().Identifiers)
 	}
 	if lake.Truncates(changes) && t.hasRows() {
 		if do, err = (&appending{c: c, replaces: true}).make(ctx, t); err != nil {
@@ -54,7 +68,7 @@ func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Ch
 		}
 		do.snapshot.Summary["operation"] = "delete"
 	}
-	if altered == "" {
+	if altered == "" && !rekeys {
 		return do, nil
 	}
 	if do == nil {
@@ -64,7 +78,9 @@ func (c *committer) alter(ctx context.Context, t *lakeTable, changes []evolve.Ch
 		a.schema.ID = max(a.schema.ID, other.ID+1)
 	}
 	do.schema, do.set = &a.schema, t.mapNewColumns(&a.schema)
-	do.set[lake.AlteredProperty] = altered
+	if altered != "" {
+		do.set[lake.AlteredProperty] = altered
+	}
 	return do, nil
 }
 
@@ -73,6 +89,17 @@ type alteration struct {
 	m      *metadata
 	schema schema
 	last   int32 // the highest field id
+}
+
+// setKey makes some columns the identifier fields, and the only required ones.
+func (a *alteration) setKey(names []string) {
+	a.schema.Identifiers = nil
+	for i := range a.schema.Fields {
+		c := &a.schema.Fields[i]
+		if c.Required = slices.Contains(names, c.Name); c.Required {
+			a.schema.Identifiers = append(a.schema.Identifiers, c.ID)
+		}
+	}
 }
 
 func (a *alteration) Find(name string) string {

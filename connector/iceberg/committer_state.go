@@ -84,7 +84,7 @@ func (c *committer) attach(ctx context.Context, resumed bool) error {
 	if altered != c.state.Altered && c.state.Columns != nil { // After AlterTable, the job has the table's names for the columns.
 		c.state.Columns = fieldIDs{}
 	}
-	if resumed && c.state.Columns == nil {
+	if resumed && c.state.Columns == nil && altered == "" {
 		c.state.Columns = c.t.formerIDs(c.w.columns.Names())
 	}
 	var ids fieldIDs

@@ -11,7 +11,8 @@ import (
 // Driver exposes topics as tables. The options have the same names as in Flink; brokers is an alias of
 // properties.bootstrap.servers.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "kafka", Takes: flow.Appends, Read: readTable, Write: writeTable, Topic: singleTopic}
+	return connector.Driver{Name: "kafka", Takes: flow.Appends, Read: readTable, Write: writeTable, Topic: singleTopic,
+		WriteDatabase: writeDatabase}
 }
 
 // UpsertDriver exposes topics as upsert tables: a topic holds the latest row of each key, and a tombstone for a deleted

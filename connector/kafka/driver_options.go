@@ -69,13 +69,17 @@ func newTableOptions(d *connector.Definition) *tableOptions {
 	} else {
 		o.source = append(o.source, Pattern(pattern))
 	}
-	addresses, err := d.Need("brokers", "properties.bootstrap.servers")
+	o.readClientOptions()
+	return o
+}
+
+func (o *tableOptions) readClientOptions() {
+	addresses, err := o.Need("brokers", "properties.bootstrap.servers")
 	o.brokers, o.err = splitList(addresses, ","), cmp.Or(o.err, err)
-	if id := d.Option("properties.client.id"); id != "" {
+	if id := o.Option("properties.client.id"); id != "" {
 		o.both(ClientID(id))
 	}
 	o.readSecurity()
-	return o
 }
 
 var jaas = regexp.MustCompile(`username=(?:"([^"]*)"|'([^']*)')\s+password=(?:"([^"]*)"|'([^']*)')`)

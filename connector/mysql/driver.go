@@ -20,7 +20,7 @@ import (
 // [ChangeSink] if they have a primary key. A table that is defined without columns gets the columns of the database
 // table.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into,
+	return connector.Driver{Name: "mysql", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
 			t, of, err := open(ctx, d, d.Schema)
@@ -39,7 +39,7 @@ func Driver() connector.Driver {
 // ChangeDriver exposes change data capture to SQL as connector = 'mysql-cdc'. Tables are read as by [Changes], and the tables
 // of a job that have the same value of the option 'shared-source' as by [AllChanges].
 func ChangeDriver() connector.Driver {
-	return connector.Driver{Name: "mysql-cdc", Metadata: dbrow.MetadataKeys, Open: openChanges}
+	return connector.Driver{Name: "mysql-cdc", Metadata: dbrow.MetadataKeys, Open: openChanges, ReadDatabase: readDatabase}
 }
 
 func openChanges(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -131,18 +131,23 @@ func (s *source) columns(ctx context.Context) ([]table.Column, error) {
 	}
 	all := make([]table.Column, len(rows))
 	for i, r := range rows {
-		t := cmp.Or(kinds[strings.ToLower(r[1])], table.Text).Of()
-		if strings.Contains(r[2], "unsigned") {
-			t.Kind = cmp.Or(wider[t.Kind], t.Kind)
-		}
-		digits, _ := strconv.Atoi(r[3]) // other types have none
-		if t.Kind == table.Decimal && digits <= table.MaxDigits {
-			t.Digits = digits
-			t.Scale, _ = strconv.Atoi(r[4])
-		}
-		all[i] = table.Column{Name: r[0], Type: t, Optional: true}
+		all[i] = table.Column{Name: r[0], Type: typeOf(r[1], r[2], r[3], r[4]), Optional: true}
 	}
 	return all, nil
+}
+
+// typeOf returns the type of a column from its DATA_TYPE, COLUMN_TYPE, NUMERIC_PRECISION and NUMERIC_SCALE.
+func typeOf(dataType, columnType, precision, scale string) table.Type {
+	t := cmp.Or(kinds[strings.ToLower(dataType)], table.Text).Of()
+	if strings.Contains(columnType, "unsigned") {
+		t.Kind = cmp.Or(wider[t.Kind], t.Kind)
+	}
+	digits, _ := strconv.Atoi(precision) // other types have none
+	if t.Kind == table.Decimal && digits <= table.MaxDigits {
+		t.Digits = digits
+		t.Scale, _ = strconv.Atoi(scale)
+	}
+	return t
 }
 
 // primaryKey queries the columns of the primary key of the source's table.

@@ -52,14 +52,18 @@ func (s *source) copy(ctx context.Context, at lane, log *slog.Logger) (*copying,
 	return l, nil
 }
 
-// join begins the lane's transaction, at the time of all others; see [snapshot].
-func (s *source) join(ctx context.Context, c *session, at *lane) error {
-	// The job may take its time, and the rows too.
+// prepareReader configures a connection that reads a snapshot. It lifts the timeouts, because the job may be backpressured.
+func (s *source) prepareReader(ctx context.Context, c *session) error {
 	limits := "SET SESSION net_write_timeout = 86400, SESSION wait_timeout = 86400, SESSION max_execution_time = 0"
 	if s.about.mariadb {
 		limits = "SET SESSION net_write_timeout = 86400, SESSION wait_timeout = 86400, SESSION max_statement_time = 0, SESSION idle_transaction_timeout = 0, SESSION idle_readonly_transaction_timeout = 0"
 	}
-	if err := c.do(ctx, limits, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"); err != nil {
+	return c.do(ctx, limits, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+}
+
+// join begins the lane's transaction, at the time of all others; see [snapshot].
+func (s *source) join(ctx context.Context, c *session, at *lane) error {
+	if err := s.prepareReader(ctx, c); err != nil {
 		return err
 	}
 	if at.Gate == "" { // The only query locks the table's metadata first, and then takes its own snapshot.
@@ -158,15 +162,16 @@ func (c *copying) read(ctx context.Context, to dbrow.To) (done bool, err error) 
 	return false, nil
 }
 
-// each calls do for the values of a row that are not NULL. Behind a zero there is a bit for each column, from the third on, which says that it is.
-func (c *copying) each(b []byte, do func(i int) error) (err error) {
+// eachValue reads the values of a result's row into v, and calls do for those that are not NULL. The row begins with a zero byte
+// and a bitmap of its NULLs, whose first two bits are unused.
+func eachValue(columns []column, v *value, b []byte, do func(i int) error) (err error) {
 	defer caught(&err)
-	nulls, b := b[1:], b[1+(len(c.columns)+9)/8:]
-	for i := range c.columns {
+	nulls, b := b[1:], b[1+(len(columns)+9)/8:]
+	for i := range columns {
 		if nulls[(i+2)/8]&(1<<((i+2)%8)) != 0 {
 			continue
 		}
-		b = c.columns[i].result(&c.value, b)
+		b = columns[i].result(v, b)
 		if err := do(i); err != nil {
 			return err
 		}
@@ -177,12 +182,12 @@ func (c *copying) each(b []byte, do func(i int) error) (err error) {
 func (c *copying) row(b []byte, to dbrow.To) error {
 	record := to.Next()
 	row := c.table.In(record)
-	return c.each(b, func(i int) error { return c.readings[i].put(record, row, &c.value, &c.texts) })
+	return eachValue(c.columns, &c.value, b, func(i int) error { return c.readings[i].put(record, row, &c.value, &c.texts) })
 }
 
 // raw is a row for people.
 func (c *copying) raw(b []byte) (raw []byte) {
-	_ = c.each(b, func(i int) error {
+	_ = eachValue(c.columns, &c.value, b, func(i int) error {
 		if len(raw) < operator.MaxBadRaw {
 			raw = fmt.Appendf(raw, "%s=%q ", c.columns[i].name, c.value.text())
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/connector/mysql/internal/ddl"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -44,6 +45,8 @@ type decoder struct {
 	xa     xaState
 	file   binlogFile
 	purged string // MySQL's gtid_purged
+	// database, if set, receives the rows and the findings, for a replication.
+	database *databaseLog
 }
 
 // relation is a table as the log has it from some point on.
@@ -53,6 +56,9 @@ type relation struct {
 	columns  []column
 	readings []*reading // of the columns, nil for those that nobody wants
 	key      []uint64
+	// to has the index of each column in the definition bound of a replication, or -1.
+	bound *replica.Definition
+	to    []int
 }
 
 func newDecoder(s *source, from place) (*decoder, error) {
@@ -358,6 +364,9 @@ func (d *decoder) decodeRows(r *relation, kind replication.EventType, b []byte, 
 		if b, err = gomysql.DecompressMariadbData(b); err != nil {
 			return err
 		}
+	}
+	if d.database != nil {
+		return d.database.changes(r, what, b)
 	}
 	for len(b) > 0 {
 		if what == flow.UpdatedTo {

@@ -137,7 +137,7 @@ func (d *decoder) encoded(c *column, collation uint64) (err error) {
 
 // reads reports whether a field receives the values of a column.
 func (t *sourceTable) reads(column string) bool {
-	return slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, column) })
+	return t.replicated != nil || slices.ContainsFunc(t.Fields, func(f dbrow.Field) bool { return strings.EqualFold(f.Column, column) })
 }
 
 // inspectColumns records the table's columns in the catalog. If the table is followed, it checks that the binlog

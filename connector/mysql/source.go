@@ -44,6 +44,8 @@ type sourceTable struct {
 	size    int64             // about how many bytes it has
 
 	definition *ddl.Definition // nil for a bounded source
+	// replicated is set in a replication, which reads all columns.
+	replicated *replicatedTable
 }
 
 // Changes captures the changes of a table (CDC): it reads a snapshot of the table and then streams all changes from the

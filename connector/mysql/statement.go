@@ -30,6 +30,9 @@ func (d *decoder) query(e *replication.QueryEvent) error {
 		return err
 	}
 	result := d.schema.Apply(statement)
+	if d.database != nil && result.Kind == ddl.Other {
+		d.database.altered(result.Columns)
+	}
 	if err := d.enforce(statement, result.Findings); err != nil {
 		return err
 	}
@@ -109,6 +112,9 @@ const resnapshot = "restart the job with --fresh to take a new snapshot"
 func (d *decoder) enforce(s ddl.Statement, findings []ddl.Finding) error {
 	if len(findings) == 0 {
 		return nil
+	}
+	if d.database != nil {
+		return d.database.handleFindings(findings)
 	}
 	text := operator.Excerpt(strings.Join(strings.Fields(s.Text[:min(len(s.Text), 4096)]), " "), 300)
 	for _, f := range findings {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -56,17 +57,7 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	if _, err := conn.Exec(ctx, disableTimeouts(false)+"; SET jit = off"); err != nil {
 		return nil, err
 	}
-	var level string
-	if err := conn.QueryRow(ctx, "SELECT current_setting('wal_level')").Scan(&level); err != nil {
-		return nil, err
-	}
-	if err := checkServer(serverMajor(conn)*10000, level); err != nil {
-		return nil, err
-	}
-	if err := c.checkFailover(conn); err != nil {
-		return nil, err
-	}
-	if err := checkStandby(ctx, conn, c.job.Log); err != nil {
+	if err := c.checkCapture(ctx, conn, c.job.Log); err != nil {
 		return nil, err
 	}
 	tables, _, err := c.describeTables(ctx, conn)
@@ -94,6 +85,18 @@ func (c *capture) prepare(ctx context.Context, conn *pgx.Conn) (*source, error) 
 	}
 	c.start = place{System: found.System, Trimmed: c.tables[0].trim}
 	return resolved, err
+}
+
+// checkCapture returns an error if the server cannot provide changes in the way that the user has chosen.
+func (s *source) checkCapture(ctx context.Context, conn *pgx.Conn, log *slog.Logger) error {
+	var level string
+	if err := conn.QueryRow(ctx, "SELECT current_setting('wal_level')").Scan(&level); err != nil {
+		return err
+	}
+	if err := cmp.Or(checkServer(serverMajor(conn)*10000, level), s.checkFailover(conn)); err != nil {
+		return err
+	}
+	return checkStandby(ctx, conn, log)
 }
 
 // describeTables returns the state of the tables, or an error if their changes cannot be captured. It leaves a missing

@@ -23,6 +23,8 @@ type policy struct {
 	skipTruncate, skipAlter bool
 	sql                     bool // remedies are table options, and not Go names
 	warn                    func(text string)
+	// resync, if set, handles every operation by reading the table again.
+	resync func(o operation, cause string)
 }
 
 func (p *policy) skips(o operation) bool {
@@ -33,6 +35,10 @@ func (p *policy) skips(o operation) bool {
 // chosen to skip such operations, it logs a warning and returns nil.
 func (p *policy) diverged(o operation, format string, args ...any) error {
 	cause, option := fmt.Sprintf(format, args...), [...]string{"postgres.SkipTruncate", "postgres.SkipAlter"}[o]
+	if p.resync != nil {
+		p.resync(o, cause)
+		return nil
+	}
 	if p.sql {
 		option = [...]string{"'skip-truncate' = 'true'", "'skip-alter' = 'true'"}[o]
 	}

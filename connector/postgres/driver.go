@@ -18,7 +18,7 @@ import (
 // [ChangeSink] if they have a primary key. A table that is defined without columns gets the columns of the database
 // table.
 func Driver() connector.Driver {
-	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into,
+	return connector.Driver{Name: "postgres", Takes: flow.AllChanges, ByKey: true, Into: into, WriteDatabase: writeDatabase,
 		Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
 			d.Option("epoch-table", resync.Option) // A table that is written may also be read.
 			t, of, err := open(ctx, d, d.Schema)

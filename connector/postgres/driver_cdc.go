@@ -20,7 +20,7 @@ import (
 // replication slot after a job with checkpoints has stopped. The options 'skip-truncate' and 'skip-alter' correspond to
 // [SkipTruncate] and [SkipAlter].
 func ChangeDriver() connector.Driver {
-	return connector.Driver{Name: "postgres-cdc", Metadata: dbrow.MetadataKeys, Open: openChanges}
+	return connector.Driver{Name: "postgres-cdc", Metadata: dbrow.MetadataKeys, Open: openChanges, ReadDatabase: readDatabase}
 }
 
 // flagOptions are the table options that are 'true' or 'false'.

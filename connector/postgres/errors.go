@@ -45,6 +45,9 @@ func (o *options) advice(pg *pgconn.PgError) string {
 	if o.reads {
 		return sourceAdvice(pg)
 	}
+	if o.replica {
+		return replicaAdvice(pg)
+	}
 	switch pg.Code {
 	case "42P01":
 		return "the table does not exist; create it first, or correct the name"

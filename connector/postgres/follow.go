@@ -5,10 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
-	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,23 +30,14 @@ func (c *committed) set(at place) {
 	c.Open()
 }
 
-// following is the log in reading.
+// following reads the changes of a source's tables from the WAL.
 type following struct {
-	*source
-	*feed
+	*walStream
 	*decoder
 	watcher *watcher
 	// held is a Begin message that waits for a check of the catalogs.
-	held      []byte
-	committed *committed
-	log       *slog.Logger
-	told      time.Time // when people were told last that the log becomes long
-	writes    sync.Mutex
-	size      int // of the page, in bytes
-	work      sync.WaitGroup
-	end       context.CancelFunc
-	// standbyWarning is the last result of [standbyWarning].
-	standbyWarning string
+	held []byte
+	size int // of the page, in bytes
 }
 
 // follow starts to read the WAL after a position.
@@ -81,12 +68,8 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 			err = errors.Join(err, stream.close())
 		}
 	}()
-	server, err := stream.do(ctx, serverStart)
-	if err == nil && !slices.Equal(server, []string{w.server}) {
-		err = errOtherServer
-	}
-	if err != nil {
-		return nil, s.failure("connecting", err)
+	if err := w.checkSameServer(ctx, stream); err != nil {
+		return nil, err
 	}
 	var found slot
 	if from.Temporary == "" {
@@ -108,7 +91,8 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 		return nil, s.failure("inspecting the tables", err)
 	}
 	s.keepPaddingOf(from, task.Log)
-	f := &following{source: s, feed: stream, decoder: newDecoder(from, s.tables, types, w.guard), watcher: w, committed: c, log: task.Log}
+	f := &following{walStream: &walStream{source: s, feed: stream, committed: c, log: task.Log}, watcher: w,
+		decoder: newDecoder(from, s.tables, types, w.guard)}
 	if err := f.warnOfStandbys(ctx, w.conn, &found); err != nil {
 		return nil, s.failure("inspecting synchronized_standby_slots", err)
 	}
@@ -116,16 +100,11 @@ func (s *source) follow(ctx context.Context, from place, c *committed, task *ope
 		s.slot, err = f.copyTemporarySlot(ctx, from.Temporary) // s is a copy.
 	}
 	if err == nil {
-		err = f.start(ctx, fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names '%s', binary '%t')",
-			s.slot, pglogrepl.LSN(from.LSN), strings.ReplaceAll(quoted([]string{s.publication}), "'", "''"), !f.text))
+		err = f.startReplication(ctx, from.LSN, !f.text)
 	}
 	if err != nil {
 		return nil, s.failure("reading the WAL", err)
 	}
-	c.lsn.CompareAndSwap(0, from.LSN)
-	beat, end := context.WithCancel(context.WithoutCancel(ctx))
-	f.end = end
-	f.work.Go(func() { f.beat(beat) })
 	return f, nil
 }
 
@@ -169,58 +148,6 @@ func (s *source) resumeSlot(ctx context.Context, conn *pgx.Conn, stream *feed, f
 		}
 	}
 	return found, s.enableFailover(ctx, stream, &found)
-}
-
-// status is how often the server hears of the job. It ends a connection from which it has heard nothing for a minute (wal_sender_timeout).
-const status = 10 * time.Second
-
-// beat tells the server how far the job has come, also while nobody reads.
-func (f *following) beat(ctx context.Context) {
-	tick := time.NewTicker(status)
-	defer tick.Stop()
-	looked := time.Now()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-		// It answers with the end of its log, which is how far the source has come if nothing was for it.
-		if err := f.confirm(true); err != nil {
-			return // Next fails too
-		}
-		if time.Since(looked) >= slotCheckInterval {
-			looked = time.Now()
-			f.warnRetention(ctx)
-		}
-	}
-}
-
-func (f *following) confirm(ask bool) error {
-	f.writes.Lock()
-	defer f.writes.Unlock()
-	at := pglogrepl.LSN(f.committed.lsn.Load())
-	return pglogrepl.SendStandbyStatusUpdate(context.Background(), f.PgConn, pglogrepl.StandbyStatusUpdate{WALWritePosition: at, ReplyRequested: ask})
-}
-
-// warnRetention logs a warning if the slot retains much WAL, or is not safe for a failover.
-func (f *following) warnRetention(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, connectWait)
-	defer cancel()
-	conn, err := f.connect(ctx, "source")
-	if err != nil {
-		return
-	}
-	defer hangUp(conn)
-	found, err := f.lookSlot(ctx, conn)
-	if err != nil {
-		return
-	}
-	if text := found.warning(f.slot, pglogrepl.LSN(f.committed.lsn.Load())); text != "" && time.Since(f.told) > 10*slotCheckInterval {
-		f.told = time.Now()
-		f.log.Warn("postgres: " + text)
-	}
-	_ = f.warnOfStandbys(ctx, conn, &found) // The next check tries again.
 }
 
 // read adds changes: those that there are, once there is one.
@@ -334,11 +261,8 @@ const silence = 2 * time.Minute
 const gather = 2 * time.Millisecond
 
 func (f *following) Close() error {
-	f.end()
-	_ = f.Conn().SetDeadline(time.Unix(1, 0)) // ends what is being written
-	f.work.Wait()
 	f.watcher.close()
-	return f.feed.close()
+	return f.stopReplication()
 }
 
 // logSource is the second phase of a source of changes.

@@ -84,6 +84,7 @@ type options struct {
 	changes   bool
 	staleRows resync.Policy
 	sqlSink   bool // the sink is a SQL table
+	replica   bool // it is the target of a replication
 
 	testing struct {
 		step func(step string) error // called between the steps of a commit

@@ -80,15 +80,20 @@ func (c *capture) publish(ctx context.Context, conn *pgx.Conn, tables []*tableSt
 // temporaryComment is the comment of a temporary publication, without the process id of its creator.
 const temporaryComment = "Weir: temporary publication of process "
 
+func publicationOptions(conn *pgx.Conn) string {
+	options := "publish_via_partition_root = true"
+	if serverMajor(conn) >= 18 { // Otherwise the server rejects updates of a table with generated columns and a full identity.
+		options += ", publish_generated_columns = stored"
+	}
+	return options
+}
+
 func (c *capture) createPublication(ctx context.Context, conn *pgx.Conn, name string, tables []*tableState) error {
 	var list []string
 	for _, t := range tables {
 		list = append(list, "ONLY "+t.Name)
 	}
-	options := "publish_via_partition_root = true"
-	if serverMajor(conn) >= 18 { // Otherwise the server rejects updates of a table with generated columns and a full identity.
-		options += ", publish_generated_columns = stored"
-	}
+	options := publicationOptions(conn)
 	create := func(name string) string {
 		return fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE %s WITH (%s)", quoted(pgx.Identifier{name}), strings.Join(list, ", "), options)
 	}

@@ -81,7 +81,7 @@ type physicalSlot struct {
 }
 
 // warnOfStandbys logs what is wrong with synchronized_standby_slots, unless it has just done so.
-func (f *following) warnOfStandbys(ctx context.Context, conn *pgx.Conn, found *slot) error {
+func (f *walStream) warnOfStandbys(ctx context.Context, conn *pgx.Conn, found *slot) error {
 	if !found.Failover {
 		return nil
 	}

@@ -57,8 +57,7 @@ func (s *source) recordOwner(ctx context.Context, conn *pgx.Conn, job flow.JobID
 			if comment == p.Comment {
 				continue
 			}
-			literal := "E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(comment) + "'"
-			if _, err := tx.Exec(ctx, "COMMENT ON PUBLICATION "+quoted(pgx.Identifier{p.Name})+" IS "+literal); err != nil {
+			if _, err := tx.Exec(ctx, "COMMENT ON PUBLICATION "+quoted(pgx.Identifier{p.Name})+" IS "+literal(comment)); err != nil {
 				return err
 			}
 		}

@@ -138,7 +138,7 @@ func (p *piece) relation() string {
 
 // lock locks the relation of a piece, after the statements in first, and verifies that it has the snapshot's file.
 func (c *copying) lock(ctx context.Context, first string) error {
-	name := "E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(c.at.Of) + "'"
+	name := literal(c.at.Of)
 	got, err := c.do(ctx, first+lockStatement(c.at.relation())+"SELECT pg_relation_filenode(to_regclass("+name+"))")
 	cause := ""
 	switch {

@@ -74,6 +74,8 @@ type source struct {
 	temporarySlot bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
 	pushdown *dbrow.Pushdown
+	// sqlDatabase is set if SQL replicates the database.
+	sqlDatabase bool
 	// textStream is set once a replication stream has met a type that needs the text format.
 	textStream *atomic.Bool
 }
@@ -99,7 +101,7 @@ type sourceTable struct {
 }
 
 // sql reports whether SQL reads the source.
-func (s *source) sql() bool { return len(s.tables) > 0 && s.tables[0].SQL() }
+func (s *source) sql() bool { return s.sqlDatabase || len(s.tables) > 0 && s.tables[0].SQL() }
 
 // optionName returns the name of an option in the user's interface.
 func (s *source) optionName(inGo, inSQL string) string {

@@ -51,6 +51,8 @@ type watcher struct {
 	// standby indicates that the server is one. It had replayed the WAL up to replayed before the last check.
 	standby  bool
 	replayed pglogrepl.LSN
+	// database, if set, follows the catalogs instead of the baselines.
+	database *databaseCatalog
 }
 
 // newWatcher returns the watcher of a position.
@@ -82,6 +84,9 @@ func (w *watcher) connect(ctx context.Context) error {
 	w.conn = conn
 	// Planning the catalog query takes longer than running it.
 	_, err = w.conn.Exec(within, disableTimeouts(false)+"; SET plan_cache_mode = force_generic_plan; SET jit = off; SET enable_seqscan = off")
+	if err == nil && w.database != nil {
+		_, err = conn.Exec(within, w.source.textSettings("SESSION")+"; SET synchronous_commit = local; SET row_security = off")
+	}
 	var server string
 	if err == nil {
 		err = conn.QueryRow(within, serverStart).Scan(&server)
@@ -178,19 +183,25 @@ func (w *watcher) check(ctx context.Context) error {
 	}
 	// A single slow query, such as the first, must not delay changes for long.
 	w.pause = max(minCheckPause, min(checkPauseFactor*time.Since(start), 2*w.pause, idleCheckPause))
-	if text != w.states {
-		w.modified = true
-		tables, err := decodeStates(text)
-		if err != nil {
-			return err
-		}
-		if err := w.advance(ctx, tables); err != nil {
+	if w.owed = max(w.owed-1, 0); text != w.states {
+		w.states, w.modified = text, true
+		if err := w.handleChange(ctx); err != nil {
 			return err
 		}
 	}
-	w.states, w.seen, w.xmin, w.last = text, seen, seen.xmin, time.Now()
-	w.owed = max(w.owed-1, 0)
+	w.seen, w.xmin, w.last = seen, seen.xmin, time.Now()
 	return nil
+}
+
+func (w *watcher) handleChange(ctx context.Context) error {
+	if w.database != nil {
+		return w.database.refresh(ctx)
+	}
+	tables, err := decodeStates(w.states)
+	if err != nil {
+		return err
+	}
+	return w.advance(ctx, tables)
 }
 
 func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapshot, error) {
@@ -200,6 +211,9 @@ func (w *watcher) read(ctx context.Context, r catalogRequest) (string, xidSnapsh
 		if err := w.readReplayed(ctx); err != nil {
 			return "", xidSnapshot{}, err
 		}
+	}
+	if w.database != nil {
+		return w.database.fingerprint(ctx)
 	}
 	return readCatalog(ctx, w.conn, r)
 }

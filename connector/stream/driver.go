@@ -19,7 +19,7 @@ import (
 func Driver(defaults func() (Connection, error)) connector.Driver {
 	d := driver{defaults}
 	return connector.Driver{Name: "stream", Takes: flow.Appends, Read: d.read, Write: d.write, Topic: streamName,
-		Registry: d.registry, Lookup: d.lookup, Archive: d.archive}
+		Registry: d.registry, Lookup: d.lookup, Archive: d.archive, WriteDatabase: d.writeDatabase}
 }
 
 // UpsertDriver exposes streams as upsert tables: a stream has a record for each new row of a key, and a tombstone for a

@@ -13,7 +13,7 @@ import (
 	"github.com/weirflow/weir/sql/session/host"
 )
 
-// A job script is a script that a cluster runs as one job: definitions and settings, and one INSERT or statement set.
+// A job script is a script that a cluster runs as one job: definitions and settings, and one INSERT, statement set or REPLICATE.
 
 // JobScript is what can be known of a job script without access to its tables.
 type JobScript struct {
@@ -29,7 +29,7 @@ type JobScript struct {
 
 // DescribeJob checks the form of a job script. It opens no table and reads no variable.
 func (n *Session) DescribeJob(text string) (*JobScript, error) {
-	before, inserts, err := splitJobScript(text)
+	before, job, err := splitJobScript(text)
 	if err != nil {
 		return nil, err
 	}
@@ -45,50 +45,53 @@ func (n *Session) DescribeJob(text string) (*JobScript, error) {
 		}
 	}
 	return &JobScript{
-		Name: cmp.Or(n.Job, defaultJobName(inserts)), Parallelism: n.Parallelism, CheckpointInterval: n.CheckpointInterval,
+		Name: cmp.Or(n.Job, job.defaultName()), Parallelism: n.Parallelism, CheckpointInterval: n.CheckpointInterval,
 		State: n.State, From: n.From, Variables: Variables(text),
 	}, n.requireState()
 }
 
-// splitJobScript returns the statements before a script's job, and the job's INSERTs. Definitions after the job cannot
+// splitJobScript returns the statements before a script's job, and the job. Definitions after the job cannot
 // affect it, and are omitted.
-func splitJobScript(text string) (before []parse.Statement, inserts []*parse.Insert, err error) {
+func splitJobScript(text string) (before []parse.Statement, job jobStatement, err error) {
 	all, err := parse.Parse(text)
 	if err != nil {
-		return nil, nil, err
+		return nil, job, err
 	}
 	for _, s := range all {
 		if c, ok := s.(*parse.Copy); ok && writesDirectory(c) {
 			if s, err = copyTarget(c); err != nil {
-				return nil, nil, err
+				return nil, job, err
 			}
 		}
 		_, isReset := s.(*parse.Reset)
 		set, isSet := s.(*parse.Set)
 		switch sets := isReset || isSet && set.Option.Key != ""; {
-		case (jobInserts(s) != nil || filledTable(s) != nil) && inserts != nil:
-			return nil, nil, parse.Errorf(s.At(), "", "the script has a second INSERT, but is submitted as one job").
+		case jobOf(s).exists() && job.exists() && (jobOf(s).replicate != nil || job.replicate != nil):
+			return nil, job, parse.Errorf(s.At(), "", "the script has a second job, but a REPLICATE is a job of its own").
+				Instead("submit each in a script of its own")
+		case (jobOf(s).exists() || filledTable(s) != nil) && job.exists():
+			return nil, job, parse.Errorf(s.At(), "", "the script has a second INSERT, but is submitted as one job").
 				Instead("enclose the INSERTs in EXECUTE STATEMENT SET BEGIN … END, or submit each in a script of its own")
-		case jobInserts(s) != nil:
-			inserts = jobInserts(s)
+		case jobOf(s).exists():
+			job = jobOf(s)
 		case filledTable(s) != nil:
-			before, inserts = append(before, s), insertOf(filledTable(s))
+			before, job.inserts = append(before, s), insertOf(filledTable(s))
 		case writtenQuery(s) != nil:
-			return nil, nil, parse.Errorf(s.At(), "", "a job on a cluster cannot COPY to a single file").
+			return nil, job, parse.Errorf(s.At(), "", "a job on a cluster cannot COPY to a single file").
 				Instead("end the path with a slash to write files into a directory")
-		case sets && inserts != nil:
-			return nil, nil, parse.Errorf(s.At(), "", "a setting has no effect after the INSERT").Instead("move it before the INSERT")
+		case sets && job.exists():
+			return nil, job, parse.Errorf(s.At(), "", "a setting has no effect after the INSERT").Instead("move it before the INSERT")
 		case !sets && !isDefinition(s):
-			return nil, nil, parse.Errorf(s.At(), "", "a job on a cluster returns no rows, but writes them to a table").
+			return nil, job, parse.Errorf(s.At(), "", "a job on a cluster returns no rows, but writes them to a table").
 				Instead("use only SET, CREATE and INSERT INTO name SELECT …")
-		case inserts == nil:
+		case !job.exists():
 			before = append(before, s)
 		}
 	}
-	if inserts == nil {
-		return nil, nil, errors.New("the script has no INSERT INTO statement to run as a job")
+	if !job.exists() {
+		return nil, job, errors.New("the script has no INSERT INTO statement to run as a job")
 	}
-	return before, inserts, nil
+	return before, job, nil
 }
 
 // filledTable returns a CREATE TABLE … WITH (…) AS, or nil for other statements.
@@ -122,7 +125,7 @@ func isDefinition(s parse.Statement) bool {
 // PrepareJob compiles a job script. o.State decides where the job's checkpoints are, whatever the script sets.
 func (n *Session) PrepareJob(ctx context.Context, text string, o host.Options) (_ *Job, err error) {
 	defer n.substituted.maskIn(&err)
-	before, inserts, err := splitJobScript(text)
+	before, job, err := splitJobScript(text)
 	if err != nil {
 		return nil, err
 	}
@@ -131,9 +134,9 @@ func (n *Session) PrepareJob(ctx context.Context, text string, o host.Options) (
 			return nil, err
 		}
 	}
-	o.Job = cmp.Or(o.Job, flow.JobID(cmp.Or(n.Job, defaultJobName(inserts))))
+	o.Job = cmp.Or(o.Job, flow.JobID(cmp.Or(n.Job, job.defaultName())))
 	o.Interval = cmp.Or(o.Interval, n.CheckpointInterval)
-	return n.prepareOwn(ctx, inserts, o)
+	return n.prepareOwn(ctx, job, o)
 }
 
 // Variables returns the sorted names of the environment variables that a script's table options refer to, or nil if the
@@ -141,14 +144,20 @@ func (n *Session) PrepareJob(ctx context.Context, text string, o host.Options) (
 func Variables(text string) (names []string) {
 	all, _ := parse.Parse(text) // Running the script reports the error.
 	for _, s := range all {
-		if c, ok := s.(*parse.Copy); ok {
-			s = &parse.CreateTable{Options: c.Options}
+		var options []parse.Option
+		switch s := s.(type) {
+		case *parse.Copy:
+			options = s.Options
+		case *parse.CreateTable:
+			options = s.Options
+		case *parse.CreateCatalog:
+			options = s.Options
+		case *parse.Replicate:
+			options = slices.Concat(s.From.Options, s.To.Options, s.Options)
 		}
-		if t, ok := s.(*parse.CreateTable); ok {
-			for _, o := range t.Options {
-				for _, match := range variable.FindAllStringSubmatch(o.Value, -1) {
-					names = append(names, match[1])
-				}
+		for _, o := range options {
+			for _, match := range variable.FindAllStringSubmatch(o.Value, -1) {
+				names = append(names, match[1])
 			}
 		}
 	}

@@ -130,7 +130,7 @@ func (n *Session) fill(ctx context.Context, t *parse.CreateTable) (*parse.Create
 	if err != nil {
 		return nil, err
 	}
-	err = n.insert(ctx, insertOf(t))
+	err = n.execute(ctx, jobStatement{inserts: insertOf(t)})
 	return defined, cmp.Or(err, n.catalog.Drop(&parse.Drop{Name: t.Name}))
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/sql/session/host"
 )
 
-// Job is a compiled INSERT or statement set.
+// Job is a compiled INSERT, statement set or REPLICATE.
 type Job struct {
 	Plan    *graph.Plan
 	Options host.Options
@@ -20,7 +20,7 @@ type Job struct {
 
 	defaultName string
 	inserts     []*parse.Insert
-	physical    *physical.Plan
+	physical    *physical.Plan // nil for a REPLICATE
 }
 
 // AllNotes returns the effects of an edit on the job's state, followed by the job's Notes.
@@ -33,6 +33,9 @@ func (j *Job) AllNotes() []string {
 
 // runJob runs a job in this process.
 func (n *Session) runJob(ctx context.Context, job *Job) error {
+	if job.physical == nil {
+		return statementError(n.runner().Run(ctx, job.Plan, n.sayJobLog(job.Options)))
+	}
 	built := job.Plan
 	return n.run(ctx, job.physical, job.Options, func() (*graph.Plan, error) {
 		if first := built; first != nil {
@@ -50,7 +53,7 @@ func (n *Session) runJob(ctx context.Context, job *Job) error {
 
 // prepare compiles the job of an INSERT or a statement set, and reconciles it with the job's checkpoints.
 func (n *Session) prepare(ctx context.Context, inserts []*parse.Insert, o host.Options) (_ *Job, err error) {
-	job := &Job{Options: o, defaultName: defaultJobName(inserts), inserts: inserts}
+	job := &Job{Options: o, defaultName: jobStatement{inserts: inserts}.defaultName(), inserts: inserts}
 	var stored *graph.SQL
 	if o.State.Location == "" {
 		job.physical, err = n.compileInserts(ctx, inserts, compile.Options{})

@@ -37,12 +37,35 @@ func (n *Session) planGraph(g *graph.Graph) (*graph.Plan, error) {
 	return graph.Build(g, graph.PlanOptions{Parallelism: cmp.Or(n.Parallelism, runtime.GOMAXPROCS(0)), Chaining: true})
 }
 
-// defaultJobName is the name of a job for which the user has chosen none.
-func defaultJobName(inserts []*parse.Insert) string {
-	if path := inserts[0].Path; path != "" {
+// jobStatement is what runs as one job: some INSERT statements, or a REPLICATE. The zero value is no job.
+type jobStatement struct {
+	inserts   []*parse.Insert
+	replicate *parse.Replicate
+}
+
+func jobOf(s parse.Statement) jobStatement {
+	r, _ := s.(*parse.Replicate)
+	return jobStatement{jobInserts(s), r}
+}
+
+func (s jobStatement) exists() bool { return s.inserts != nil || s.replicate != nil }
+
+func (s jobStatement) at() parse.Place {
+	if s.replicate != nil {
+		return s.replicate.Place
+	}
+	return s.inserts[0].Place
+}
+
+// defaultName is the name of a job for which the user has chosen none.
+func (s jobStatement) defaultName() string {
+	if r := s.replicate; r != nil {
+		return "replicate-to-" + notInJobName.ReplaceAllString(cmp.Or(r.To.Catalog, optionMap(r.To.Options)["connector"]), "-")
+	}
+	if path := s.inserts[0].Path; path != "" {
 		return copyJobName(path)
 	}
-	return defaultJobPrefix + strings.Join(inserts[0].Table, ".")
+	return defaultJobPrefix + strings.Join(s.inserts[0].Table, ".")
 }
 
 // The prefixes of the default names of jobs.
@@ -67,14 +90,14 @@ func copyJobName(path string) string {
 	return copyJobPrefix + name
 }
 
-// insert runs an INSERT, or the INSERTs of a statement set, as one job.
-func (n *Session) insert(ctx context.Context, inserts []*parse.Insert) error {
-	name := cmp.Or(n.Job, defaultJobName(inserts))
-	o, err := n.jobOptions(name, inserts[0].Place)
+// execute runs a job.
+func (n *Session) execute(ctx context.Context, s jobStatement) error {
+	name := cmp.Or(n.Job, s.defaultName())
+	o, err := n.jobOptions(name, s.at())
 	if err != nil {
 		return err
 	}
-	job, err := n.prepareOwn(ctx, inserts, o)
+	job, err := n.prepareOwn(ctx, s, o)
 	if err != nil {
 		return err
 	}

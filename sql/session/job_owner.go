@@ -11,7 +11,6 @@ import (
 	"github.com/weirflow/weir/checkpoint/store"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
-	"github.com/weirflow/weir/sql/internal/parse"
 	"github.com/weirflow/weir/sql/session/host"
 )
 
@@ -23,7 +22,11 @@ const maxNeighbours = 50
 
 // prepareOwn is prepare, but does not report the checkpoint of an unrelated job as an edit. The remedies for an edit
 // would destroy that job's state.
-func (n *Session) prepareOwn(ctx context.Context, inserts []*parse.Insert, o host.Options) (*Job, error) {
+func (n *Session) prepareOwn(ctx context.Context, s jobStatement, o host.Options) (*Job, error) {
+	if s.replicate != nil {
+		return n.prepareReplication(s.replicate, o)
+	}
+	inserts := s.inserts
 	job, err := n.prepare(ctx, inserts, o)
 	if _, rejected := errors.AsType[*RejectedEditError](err); !rejected {
 		return job, err
@@ -135,7 +138,7 @@ func locations(g *graph.Graph, kind string) (all []string) {
 		}
 		location := ""
 		for _, a := range o.Attrs {
-			if slices.Contains([]string{"path", "topic", "topics", "stream", "table", "index"}, a.Key) {
+			if slices.Contains([]string{"path", "topic", "topics", "stream", "table", "index", "target"}, a.Key) {
 				location = a.Key + " " + cleanLocation(a.Value)
 			}
 		}

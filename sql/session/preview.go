@@ -37,6 +37,8 @@ func (n *Session) Preview(ctx context.Context, text string) (p Preview, err erro
 		case i < len(all)-1:
 			err = parse.Errorf(s.At(), "", "the statement is not the last statement, and only the rows of the last one are shown").
 				Instead("turn it into a view with CREATE VIEW name AS, or remove it")
+		case jobOf(s).replicate != nil:
+			err = parse.Errorf(s.At(), "", "REPLICATE has no rows to show").Instead("submit the script as a job, with weir sql --submit")
 		case writtenQuery(s) != nil:
 			p.Result = writtenQuery(s)
 			n.say("these are the rows of the query; to write them, run the statement with weir sql")

@@ -82,9 +82,9 @@ func (n *Session) Run(ctx context.Context, s parse.Statement, to Output) (err er
 		if k := n.catalog.MemoryTable(catalog.Name(s.Table)); k != nil {
 			return n.insertIntoMemory(ctx, s, k)
 		}
-		return n.insert(ctx, []*parse.Insert{s})
-	case *parse.StatementSet:
-		return n.insert(ctx, s.Inserts)
+		return n.execute(ctx, jobOf(s))
+	case *parse.StatementSet, *parse.Replicate:
+		return n.execute(ctx, jobOf(s))
 	case *parse.Set:
 		return n.set(s, to)
 	case *parse.Reset:

@@ -28,9 +28,12 @@ func CompareJobs(a, b string) (Overlap, error) {
 
 // scriptLocations returns the locations that the queries of a job script read, and those that its INSERTs write.
 func scriptLocations(text string) (reads, writes []string, err error) {
-	before, inserts, err := splitJobScript(text)
+	before, job, err := splitJobScript(text)
 	if err != nil {
 		return nil, nil, err
+	}
+	if r := job.replicate; r != nil {
+		return []string{endpointLocation(r.From, before)}, []string{endpointLocation(r.To, before)}, nil
 	}
 	defined := map[string]string{}
 	for _, s := range before {
@@ -38,7 +41,7 @@ func scriptLocations(text string) (reads, writes []string, err error) {
 			defined[strings.Join(t.Name, ".")] = tableLocation(t)
 		}
 	}
-	for _, insert := range inserts {
+	for _, insert := range job.inserts {
 		writes = append(writes, defined[strings.Join(insert.Table, ".")])
 	}
 	for _, name := range parse.TableNames(text) {
@@ -50,6 +53,18 @@ func scriptLocations(text string) (reads, writes []string, err error) {
 		reads = append(reads, cleanLocation(path))
 	}
 	return reads, writes, nil
+}
+
+// endpointLocation identifies the source or the target of a REPLICATE.
+func endpointLocation(e parse.Endpoint, before []parse.Statement) string {
+	t := &parse.CreateTable{Name: []string{e.Catalog}}
+	for _, s := range before {
+		if c, ok := s.(*parse.CreateCatalog); ok && c.Name == e.Catalog {
+			t.Options = c.Options
+		}
+	}
+	t.Options = overriding(t.Options, e.Options)
+	return tableLocation(t)
 }
 
 // tableLocation identifies where a table's rows are, without the values of variables. Tables of connectors such as print

@@ -31,7 +31,7 @@ func (n *Session) RunScript(ctx context.Context, statements []Statement, output 
 		if i+1 < len(statements) {
 			n.script.next = statements[i+1]
 		}
-		if _, defines := s.(*parse.CreateTable); n.DryRun && !defines && !n.changesSessionOnly(s) && jobInserts(s) == nil {
+		if _, defines := s.(*parse.CreateTable); n.DryRun && !defines && !n.changesSessionOnly(s) && !jobOf(s).exists() {
 			n.say("the statement at %s is not a job, and is not checked", s.At()) // It may read what a job has not written.
 			continue
 		}
@@ -82,6 +82,9 @@ func (n *Session) checkBounded(g *graph.Graph) error {
 	current, next := n.script.current, n.script.next
 	err := parse.Errorf(current.At(), "",
 		"the statement reads an unbounded table and never ends, so the statement at %s would never start", next.At())
+	if jobOf(current).replicate != nil {
+		return err.Instead("make it the last statement, and run the others in a script of their own")
+	}
 	if jobInserts(current) != nil {
 		return err.Instead("make it the last statement; to run several INSERTs together, enclose them in EXECUTE STATEMENT SET BEGIN … END")
 	}

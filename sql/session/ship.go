@@ -36,6 +36,9 @@ const maxShipment = 48 << 20
 
 // ShipJob serialises a job that this session has prepared, for [Session.LoadJob].
 func (n *Session) ShipJob(job *Job) ([]byte, error) {
+	if job.physical == nil {
+		return msgpack.Marshal(&shipment{}) // The script has all of a REPLICATE.
+	}
 	plan, err := physical.Encode(job.physical)
 	if err != nil {
 		return nil, err
@@ -73,11 +76,21 @@ func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *
 	if err := unpack.Unmarshal(shipped, &s); err != nil {
 		return nil, fmt.Errorf("decoding the plan: %w", err)
 	}
-	plan, err := physical.Decode(s.Plan)
+	before, job, err := splitJobScript(text)
 	if err != nil {
 		return nil, err
 	}
-	before, inserts, err := splitJobScript(text)
+	for _, statement := range before {
+		if c, ok := statement.(*parse.CreateCatalog); ok {
+			if err := n.createCatalog(c); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if job.replicate != nil {
+		return n.planReplication(job.replicate)
+	}
+	plan, err := physical.Decode(s.Plan)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +120,7 @@ func (n *Session) LoadJob(ctx context.Context, text string, shipped []byte) (_ *
 	if err := compile.Resolve(ctx, n, plan); err != nil {
 		return nil, err
 	}
-	g, err := n.insertGraph(plan, inserts)
+	g, err := n.insertGraph(plan, job.inserts)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,8 @@ func (p *parser) statement() Statement {
 	switch {
 	case p.take("copy"):
 		return p.copyTo(at)
+	case p.take("replicate"):
+		return p.replicate(at)
 	case p.take("summarize"):
 		return &Summarize{at, p.queryOrTable()}
 	case p.startsQuery():
@@ -81,7 +83,7 @@ func (p *parser) statement() Statement {
 	for _, w := range []string{"merge", "truncate", "begin", "commit", "alter"} {
 		if p.tok.is(w) {
 			p.failAt(p.tok, "what can be written is SELECT, INSERT INTO, UPDATE, DELETE, CREATE and DROP of a TABLE or a VIEW, "+
-				"COPY, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
+				"COPY, REPLICATE, DESCRIBE, SUMMARIZE, SHOW TABLES, EXPLAIN, SET and EXECUTE STATEMENT SET", "is not supported")
 		}
 	}
 	p.unexpected("SELECT, INSERT, CREATE, DROP, DESCRIBE, SHOW or EXPLAIN")

@@ -1,7 +1,7 @@
 package parse
 
 // Statement is one of [*Query], [*CreateTable], [*CreateView], [*CreateCatalog], [*Insert], [*Change], [*Drop], [*Copy],
-// [*Describe], [*Summarize], [*ShowTables] and [*Explain].
+// [*Replicate], [*Describe], [*Summarize], [*ShowTables] and [*Explain].
 type Statement interface {
 	At() Place
 	print(*printer)

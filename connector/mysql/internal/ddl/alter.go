@@ -15,6 +15,9 @@ type alteration struct {
 	// adjusts invalid values and omits the rows that violate a constraint.
 	shadow   bool
 	findings []Finding
+	// all indicates that captured follows the changes of the columns, which are collected in columns.
+	all     bool
+	columns []ColumnChange
 }
 
 func (a *alteration) report(effect Effect, format string, args ...any) {
@@ -44,9 +47,9 @@ func (e *execution) alterTable(p tokens, ignore bool) {
 		clauses = append(clauses, c)
 	}
 	for _, t := range e.Tables {
-		a := alteration{parser: e.parser, Definition: t.Definition, captured: t.Captured}
+		a := alteration{parser: e.parser, Definition: t.Definition, captured: t.Captured, all: t.AllColumns}
 		if !e.same(name, t.Name) {
-			if a.Definition, a.shadow = e.shadowOf(t, name), true; a.Definition == nil {
+			if a.Definition, a.shadow, a.all = e.shadowOf(t, name), true, false; a.Definition == nil {
 				continue
 			}
 		}
@@ -54,10 +57,15 @@ func (e *execution) alterTable(p tokens, ignore bool) {
 			a.report(RowsReplaced, "ALTER IGNORE deletes the rows that violate a constraint")
 		}
 		a.apply(clauses)
+		for _, c := range a.columns {
+			c.Table = t.Name
+			e.Columns = append(e.Columns, c)
+		}
 		for _, f := range a.findings {
 			recorded := slices.ContainsFunc(a.Hazards, func(h Finding) bool { return h.Effect == f.Effect })
 			if !a.shadow {
-				e.report(t, f.Effect, f.Reason)
+				f.Table = t.Name
+				e.Findings = append(e.Findings, f)
 			} else if !recorded && f.Effect != ColumnDropped { // The job may no longer read the column at the cut-over.
 				a.Hazards = append(a.Hazards, f)
 			}
@@ -204,7 +212,11 @@ func (a *alteration) add(p tokens) bool {
 		if known && conditional {
 			continue
 		}
-		a.addInlineConstraints(name, e)
+		if a.addInlineConstraints(name, e); a.all && !known {
+			c := a.column(e, a.Definition)
+			filled := c.NotNull || c.AutoIncrement || c.Generated != "" || e.has("DEFAULT") && !e.has("DEFAULT", "NULL")
+			a.captured[name], a.columns, conditional = Use{}, append(a.columns, ColumnChange{To: name, Filled: filled}), false
+		}
 		if _, ok := a.captured[name]; !ok {
 			continue
 		}
@@ -234,7 +246,10 @@ func (a *alteration) drop(p tokens) bool {
 		name := p.lower()
 		if _, ok := a.captured[name]; ok {
 			a.report(ColumnDropped, "it dropped the column %q", name)
-			delete(a.Columns, name)
+			if delete(a.Columns, name); a.all {
+				delete(a.captured, name)
+				a.columns = append(a.columns, ColumnChange{From: name})
+			}
 		} else {
 			a.checkGenerated(name, false)
 		}
@@ -245,8 +260,19 @@ func (a *alteration) drop(p tokens) bool {
 func (a *alteration) renameColumn(from, to string) {
 	_, lost := a.captured[from]
 	_, replaced := a.captured[to]
-	if from != to && (lost || replaced) {
+	switch {
+	case from == to || !lost && !replaced:
+	case !a.all:
 		a.report(ColumnRenamed, "it renamed the column %q to %q", from, to)
+	case replaced: // The clauses of a statement apply at once.
+		a.report(ValuesChanged, "it gave the column %q the name of the column %q", from, to)
+	default:
+		if c, known := a.Columns[from]; known {
+			a.setColumn(to, c)
+		}
+		delete(a.Columns, from)
+		delete(a.captured, from)
+		a.captured[to], a.columns = Use{}, append(a.columns, ColumnChange{From: from, To: to})
 	}
 }
 
@@ -296,8 +322,10 @@ func (a *alteration) change(name string, to Column) {
 	switch why := c.hazard(); {
 	case !known:
 		a.report(ValuesChanged, "it changed the column %q, whose previous definition the job's checkpoint does not record", name)
+		a.findings[len(a.findings)-1].Column = name
 	case why != "":
 		a.report(ValuesChanged, "it may have changed the values of the column %q, because %s", name, why)
+		a.findings[len(a.findings)-1].Column = name
 	case !c.keepsEquality():
 		a.checkKey(name)
 	}

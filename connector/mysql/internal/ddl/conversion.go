@@ -35,6 +35,12 @@ func (c conversion) hazard() string {
 	return ""
 }
 
+// Widens reports whether a column's type holds all values of another's.
+func Widens(from, to Column) bool {
+	to.Generated, to.AutoIncrement, to.NotNull = "", false, false
+	return conversion{from: from, to: to}.hazard() == ""
+}
+
 // keepsEquality reports whether strings that were distinct stay distinct.
 func (c conversion) keepsEquality() bool {
 	from, to := &c.from, &c.to

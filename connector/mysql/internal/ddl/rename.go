@@ -113,12 +113,12 @@ func (e *execution) rename(renames []rename) {
 		case vacant && len(t.Shadows) > 0 && strings.HasPrefix(destination.Table, "_") && strings.HasSuffix(destination.Table, "_del"):
 			e.report(t, CutOver, "gh-ost began a two-step cut-over")
 		case vacant:
-			e.report(t, RowsReplaced, fmt.Sprintf("it renamed the table to %v, whose changes are not captured", destination))
+			e.reportReplaced(t, fmt.Sprintf("it renamed the table to %v, whose changes are not captured", destination))
 		case e.same(origin, t.Name):
 		case shadow != nil && !shadow.Empty:
 			e.cutOver(t, shadow, origin)
 		default:
-			e.report(t, RowsReplaced, fmt.Sprintf("it replaced the table with %v, whose rows were not captured", origin))
+			e.reportReplaced(t, fmt.Sprintf("it replaced the table with %v, whose rows were not captured", origin))
 		}
 		for _, r := range renames {
 			delete(t.Shadows, e.shadowKey(t, r.from))

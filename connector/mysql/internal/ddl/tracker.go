@@ -54,6 +54,8 @@ type Table struct {
 	Name       Name        `json:"-"`
 	Captured   Captured    `json:"-"`
 	Definition *Definition `json:"definition"`
+	// AllColumns makes Captured follow the columns that statements add, drop and rename; see [Result.Columns].
+	AllColumns bool `json:"-"`
 	// Shadows holds the copies that online schema change tools are preparing, by name.
 	Shadows map[string]*Definition `json:"shadows,omitempty"`
 }
@@ -85,6 +87,18 @@ type Finding struct {
 	Effect Effect `json:"effect"`
 	// Reason is a clause in which "it" is the statement.
 	Reason string `json:"reason"`
+	// Column is set if the effect is limited to the values of one column.
+	Column string `json:"-"`
+	// Truncated indicates TRUNCATE. Replaced indicates that the name now refers to another table, or to none.
+	Truncated, Replaced bool `json:"-"`
+}
+
+// ColumnChange is the addition, removal or renaming of a column. From and To are lower-case names, of which one may be empty.
+type ColumnChange struct {
+	Table    Name
+	From, To string
+	// Filled indicates that an added column may be other than NULL in the existing rows.
+	Filled bool
 }
 
 // Kind is the role of a statement in the binlog.
@@ -124,6 +138,8 @@ type Statement struct {
 type Result struct {
 	Kind     Kind
 	Findings []Finding
+	// Columns has the changes of the tables for which AllColumns is set.
+	Columns []ColumnChange
 	// XID identifies the transaction of an XA statement.
 	XID string
 	// Invoked holds the lower-case names of the tables that a Write changes and of the functions that it calls.
@@ -144,7 +160,11 @@ type execution struct {
 }
 
 func (e *execution) report(t *Table, effect Effect, reason string) {
-	e.Findings = append(e.Findings, Finding{t.Name, effect, reason})
+	e.Findings = append(e.Findings, Finding{Table: t.Name, Effect: effect, Reason: reason})
+}
+
+func (e *execution) reportReplaced(t *Table, reason string) {
+	e.Findings = append(e.Findings, Finding{Table: t.Name, Effect: RowsReplaced, Reason: reason, Replaced: true})
 }
 
 // Apply classifies a statement, and updates the definitions to those after it.
@@ -202,7 +222,7 @@ func (e *execution) statement(p tokens) bool {
 		name := p.table(e.database)
 		for _, t := range e.Tables {
 			if e.same(name, t.Name) {
-				e.report(t, RowsReplaced, "it removed the table's rows")
+				e.Findings = append(e.Findings, Finding{Table: t.Name, Effect: RowsReplaced, Reason: "it removed the table's rows", Truncated: true})
 			} else if d := e.shadowOf(t, name); d != nil {
 				d.Empty = true
 			}
@@ -239,7 +259,7 @@ func (e *execution) statement(p tokens) bool {
 func (e *execution) replace(name Name, reason string) {
 	for _, t := range e.Tables {
 		if e.same(name, t.Name) {
-			e.report(t, RowsReplaced, reason)
+			e.reportReplaced(t, reason)
 		}
 		delete(t.Shadows, e.shadowKey(t, name))
 	}
@@ -286,7 +306,7 @@ func (e *execution) createTable(p tokens) {
 			e.AddShadow(t, name, d)
 			continue
 		}
-		e.report(t, RowsReplaced, "it replaced the table")
+		e.reportReplaced(t, "it replaced the table")
 		if t.Definition = d; d.Cascade != "" {
 			e.report(t, CascadeAdded, "it created the table with a foreign key that deletes or updates its rows")
 		}
@@ -317,7 +337,7 @@ func (e *execution) drop(p tokens) bool {
 func (e *execution) dropDatabase(database string) {
 	for _, t := range e.Tables {
 		if e.equal(database, t.Name.Database) {
-			e.report(t, RowsReplaced, "it dropped the table's database")
+			e.reportReplaced(t, "it dropped the table's database")
 			t.Shadows = nil
 		}
 	}

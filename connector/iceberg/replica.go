@@ -1,0 +1,85 @@
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/evolve"
+	"github.com/weirflow/weir/connector/file"
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+// Replica is a directory or a catalog as the target of a replication; see package replicate. options are those of SQL, such as path,
+// catalog and expire-after. By default the job merges small files and writes position deletes.
+func Replica(options map[string]string) connector.DatabaseTarget {
+	return replica.FromOptions(options, writeDatabase)
+}
+
+func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
+	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", Types: types, Widens: promotes, Defaults: replicaDefaults,
+		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
+			w, err := replicaWriting(d, prefix)
+			return &sink[connector.Row]{written{w: w}}, err
+		},
+		Changes: func(d *connector.Definition, prefix string) (operator.Sink[flow.Change[connector.Row]], error) {
+			w, err := replicaWriting(d, prefix)
+			return &changeSink[connector.Row]{written{w: w}}, err
+		},
+		Inspect: inspectReplica,
+		Create: func(ctx context.Context, d *connector.Definition) error {
+			return administer(d, func(c *committer) error { return c.loadOrCreate(ctx) })
+		},
+		Alter: func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error {
+			return administer(d, func(c *committer) error { return c.alterTable(ctx, changes) })
+		}}, d)
+}
+
+func replicaDefaults(s table.Schema) map[string]string {
+	if slices.ContainsFunc(s.Columns, func(c table.Column) bool { return lake.IsNested(c.Type) }) { // See checkNested.
+		return map[string]string{}
+	}
+	return map[string]string{"merge-files": "8", "delete-files": "position"}
+}
+
+func replicaWriting(d *connector.Definition, prefix string) (*writing, error) {
+	w, err := writingOf(d, len(d.Schema.Key) > 0)
+	if err == nil {
+		w.files = append(w.files, file.Prefix(prefix))
+	}
+	return w, err
+}
+
+// administer calls do with a committer that has the columns and the key of a definition, and no commit marker.
+func administer(d *connector.Definition, do func(*committer) error) error {
+	w, err := writingOf(d, len(d.Schema.Key) > 0)
+	if err != nil {
+		return err
+	}
+	c := newCommitter(&operator.CommitterContext{}, w)
+	c.job = ""
+	return failed(errors.Join(do(c), c.Close()))
+}
+
+func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin) (found *replica.LakeTable, _ error) {
+	err := administer(d, func(c *committer) error {
+		if err := c.load(ctx); errors.Is(err, ErrNoTable) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		job := jobName(flow.JobID(o.Job), flow.OperatorID(o.Operator))
+		found = &replica.LakeTable{Marked: c.t.Properties[markerProperty+job] != "", Marker: c.t.marker(job), HasRows: c.t.hasRows()}
+		for _, f := range c.t.schema().Fields {
+			found.Columns = append(found.Columns, f.field())
+		}
+		return nil
+	})
+	return found, err
+}

@@ -1,0 +1,205 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/spillfile"
+	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/operator"
+)
+
+func decodePrepared(data []byte) (p *prepared, w claim.Writer, _ error) {
+	if err := unpack.Unmarshal(data, &p); err != nil || p == nil || p.Job == "" {
+		return nil, w, failure("the pre-committed data is not that of a replication; stop the job with its previous sink first")
+	}
+	return p, claim.Writer{Origin: claim.Origin{Job: p.Job, Operator: p.Operator}, Attempt: p.Attempt}, nil
+}
+
+// auditor implements [operator.Auditor] for the data of a [stageWriter].
+type auditor struct{}
+
+func (auditor) Records(all [][]byte) (n int64, _ error) {
+	for _, data := range all {
+		p, _, err := decodePrepared(data)
+		if err != nil {
+			return 0, err
+		}
+		n += p.Records
+	}
+	return n, nil
+}
+
+// change is what one commit changes in one table.
+type change struct {
+	id int32
+	// before is nil if nothing is known about the table in the target.
+	before, after *Table
+	truncate      bool
+	runs          []*loadedRun
+}
+
+// loadedRun is a run with its definition. Its compressed rows are in data, or else in block.
+type loadedRun struct {
+	run
+	part  *prepared
+	table *Table
+	data  []byte
+	block spillfile.Block
+}
+
+// begins reports whether a reload begins in the commit, loads whether one is in progress, and ends whether that ends.
+func (c *change) begins() bool { return c.before == nil || c.before.Load != c.after.Load }
+func (c *change) loads() bool  { return c.begins() || c.before.Loading }
+func (c *change) ends() bool   { return c.loads() && !c.after.Loading }
+
+// changeSet is what one commit changes.
+type changeSet struct {
+	changes []*change
+	spill   spillfile.File
+	reducer reducer
+}
+
+// newChangeSet combines the parts of consecutive checkpoints. It omits the tables that the user has since excluded or asked
+// to load again, so that a table which the target rejects cannot block the job.
+func (j *Job) newChangeSet(parts []*prepared) (*changeSet, error) {
+	s := &changeSet{}
+	byTarget := map[Name]*change{}
+	for _, p := range parts {
+		for i := range p.Tables {
+			staged := &p.Tables[i]
+			versions, err := staged.definitions()
+			if err != nil {
+				return nil, err
+			}
+			after := versions[len(versions)-1]
+			if !j.Selects(after.Source) || p.Resync != j.Resync && j.resync.match(after.Source) || after.Target != j.targetName(after.Source) {
+				continue
+			}
+			c := byTarget[after.Target]
+			if c == nil {
+				c = &change{id: -1}
+				byTarget[after.Target], s.changes = c, append(s.changes, c)
+			}
+			if c.id != staged.ID { // A table that replaces another is loaded from the start.
+				if *c = (change{id: staged.ID}); !staged.New {
+					c.before = versions[0]
+				}
+			}
+			if c.after = after; staged.Truncate {
+				c.truncate, c.runs = true, nil
+			}
+			for _, r := range staged.Runs {
+				c.runs = append(c.runs, &loadedRun{run: r, part: p, table: versions[r.Version]})
+			}
+		}
+	}
+	return s, nil
+}
+
+func (s *stagedTable) definitions() (versions []*Table, _ error) {
+	for _, data := range s.Versions {
+		t, err := (&Record{Data: data}).definition()
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(t.Key, func(i int) bool { return i < 0 || i >= len(t.Columns) }) {
+			return nil, errCorrupt
+		}
+		versions = append(versions, t)
+	}
+	if len(versions) == 0 || slices.ContainsFunc(s.Runs, func(r run) bool { return r.Version < 0 || r.Version >= len(versions) }) {
+		return nil, errCorrupt
+	}
+	return versions, nil
+}
+
+var errCorrupt error = &flow.Failure{Domain: flow.DomainExternal, Cause: errors.New(
+	"the staged rows are corrupt; check the checkpoint storage, and restart the job with --fresh")}
+
+// load reads each segment once. It keeps the runs of the last in memory, and spills the others.
+func (s *changeSet) load(ctx context.Context, staging operator.Staging, parts []*prepared) error {
+	type place struct {
+		part    *prepared
+		segment int
+	}
+	bySegment, wanted := map[place][]*loadedRun{}, 0
+	for _, c := range s.changes {
+		for _, r := range c.runs {
+			bySegment[place{r.part, r.Segment}] = append(bySegment[place{r.part, r.Segment}], r)
+			wanted++
+		}
+	}
+	for _, p := range parts {
+		for i, from := range p.Segments {
+			runs := bySegment[place{p, i}]
+			if len(runs) == 0 {
+				continue
+			}
+			data, err := from.read(ctx, staging)
+			if err != nil {
+				return fmt.Errorf("reading staged rows: %w", err)
+			}
+			wanted -= len(runs)
+			for _, r := range runs {
+				if r.Offset < 0 || r.Size <= 0 || r.Size > len(data)-r.Offset {
+					return errCorrupt
+				}
+				if r.data = data[r.Offset : r.Offset+r.Size]; wanted > 0 {
+					if r.block, err = s.spill.Append(r.data); err != nil {
+						return err
+					}
+					r.data = nil
+				}
+			}
+		}
+	}
+	if wanted > 0 {
+		return errCorrupt
+	}
+	return nil
+}
+
+func (s segment) read(ctx context.Context, staging operator.Staging) ([]byte, error) {
+	if s.File == nil {
+		return s.Inline, nil
+	}
+	file, err := staging.Open(ctx, *s.File)
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(file)
+	return data, errors.Join(err, file.Close())
+}
+
+// each passes the rows of a change to write, in the table's latest definition.
+func (s *changeSet) each(c *change, wanted func(*loadedRun) bool, write func(*Batch) error) (err error) {
+	for _, r := range c.runs {
+		if !r.table.sameKey(c.after) || !wanted(r) {
+			continue
+		}
+		packed := r.data
+		if packed == nil {
+			if packed, err = s.spill.Read(r.block, nil); err != nil {
+				return err
+			}
+		}
+		rows, err := s2.Decode(nil, packed) // Targets may keep strings that share its memory.
+		if err != nil {
+			return errCorrupt
+		}
+		if err := s.reducer.reduce(rows, r, c.after, write); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *changeSet) close() { _ = s.spill.Close() } // It has no data that matters.

@@ -1,0 +1,209 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/weirflow/weir/connector/internal/claim"
+)
+
+// tablePlan applies a change to a [Database]. All DDL of a commit precedes its rows.
+type tablePlan struct {
+	*change
+	*databaseCommitter
+	// visible indicates that the table exists under its own name, and can be updated.
+	visible bool
+}
+
+// prepare creates and alters the table and its staging table.
+func (p *tablePlan) prepare(ctx context.Context, token string) error {
+	t := p.after
+	if p.visible = true; !p.loads() && p.before.sameColumns(t) {
+		return nil
+	}
+	existing, err := p.db.Describe(ctx, t.Target)
+	if err != nil {
+		return err
+	}
+	if p.visible = existing != nil && !(p.loads() && t.Rebuild); existing == nil && !p.loads() {
+		return p.job.missing(t, t.Target)
+	}
+	if p.before == nil {
+		return p.adopt(ctx, existing, token)
+	}
+	if p.visible {
+		if err := p.alter(ctx, t.Target, existing, token); err != nil {
+			return err
+		}
+	}
+	switch {
+	case p.begins():
+		return p.createStaging(ctx)
+	case !p.loads():
+		return nil
+	}
+	staging, err := p.db.Describe(ctx, stagingName(t))
+	if err != nil {
+		return err
+	}
+	if staging == nil {
+		return p.job.missing(t, stagingName(t))
+	}
+	return p.alter(ctx, stagingName(t), staging, token)
+}
+
+func (p *tablePlan) alter(ctx context.Context, n Name, existing *Existing, token string) error {
+	a := alteration(p.before, p.after)
+	if a.within(existing.Columns); a.Empty() {
+		return nil
+	}
+	return p.db.Alter(ctx, n, p.after, a, token)
+}
+
+func (p *tablePlan) createStaging(ctx context.Context) error {
+	if err := p.db.Drop(ctx, stagingName(p.after)); err != nil {
+		return err
+	}
+	return p.db.Create(ctx, stagingName(p.after), p.after)
+}
+
+// adopt begins the first load of a table, which may exist.
+func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string) error {
+	t := p.after
+	created, err := p.claim(ctx, existing)
+	if err != nil {
+		return err
+	}
+	if err := p.createStaging(ctx); err != nil || existing == nil {
+		return err
+	}
+	wanted, err := p.db.Describe(ctx, stagingName(t))
+	if err != nil {
+		return err
+	}
+	sameKey := slices.Equal(slices.Sorted(slices.Values(existing.Key)), slices.Sorted(slices.Values(wanted.Key)))
+	retyped := func(name string) bool { return created && existing.typeOf(name) != wanted.typeOf(name) }
+	switch {
+	case created && (!sameKey || slices.ContainsFunc(wanted.Key, retyped)):
+		p.visible = false
+		return p.db.Drop(ctx, t.Target)
+	case !sameKey:
+		return reject("table %s of the target has the primary key %q, but table %s has the key %q: give it that key, or drop it so that "+
+			"the job creates it", t.Target, existing.Key, t.Source, wanted.Key)
+	}
+	var a Alteration
+	for _, name := range existing.Columns {
+		if retyped(name) && (wanted.typeOf(name) != "" || p.job.SchemaChanges != Lenient) {
+			a.Drop = append(a.Drop, name)
+		}
+	}
+	for _, c := range t.Columns {
+		if existing.typeOf(c.Name) == "" || slices.Contains(a.Drop, c.Name) {
+			a.Add = append(a.Add, c)
+		}
+	}
+	if a.Empty() {
+		return nil
+	}
+	return p.db.Alter(ctx, t.Target, t, a, token)
+}
+
+// claim records that the table belongs to the job, unless it has rows of others. It reports whether a job has created it.
+func (p *tablePlan) claim(ctx context.Context, existing *Existing) (created bool, _ error) {
+	t, j := p.after, p.job
+	server, name, err := p.db.Locate(ctx, t.Target)
+	if err != nil {
+		return false, err
+	}
+	if server == t.Server && j.Selects(name) {
+		return false, reject("the target of table %s is %s in the source database, which would be replicated in turn: "+
+			"write to another database, or choose names that no pattern matches with %s", t.Source, name, j.option("'table-name'", "TableName"))
+	}
+	record, _, err := p.db.Marker(ctx, ownerOf(t))
+	if err != nil {
+		return false, err
+	}
+	owner, created := parseOwner(record)
+	text := ownerText(p.Own.Job)
+	if existing != nil && owner != text && !j.Overwrite {
+		if hasRows, err := p.db.HasRows(ctx, t.Target, &Table{}); err != nil {
+			return false, err
+		} else if hasRows {
+			return false, rejection{j.foreign(t)}
+		}
+	}
+	if created = created || existing == nil; created {
+		text += createdSuffix
+	}
+	return created, p.db.SetMarker(ctx, ownerOf(t), claim.Mark{Run: text})
+}
+
+// write applies the rows, and reports whether the table is then known to have some.
+func (p *tablePlan) write(ctx context.Context, set *changeSet) (filled bool, err error) {
+	t := p.after
+	if !p.loads() {
+		return p.update(ctx, set)
+	}
+	// Until a reload ends, the table follows the log.
+	if p.visible && !p.ends() {
+		if _, err := p.apply(ctx, set, t.Target, func(r *loadedRun) bool { return !r.Snapshot }); err != nil {
+			return false, err
+		}
+	}
+	if _, err := p.apply(ctx, set, stagingName(t), func(r *loadedRun) bool { return r.table.Load == t.Load }); err != nil || !p.ends() {
+		return false, err
+	}
+	if !p.visible {
+		return p.db.HasRows(ctx, stagingName(t), t)
+	}
+	if err := p.db.Merge(ctx, stagingName(t), t.Target, t); err != nil {
+		return false, err
+	}
+	return p.db.HasRows(ctx, t.Target, t)
+}
+
+// update applies the rows to a table that is not being loaded.
+func (p *tablePlan) update(ctx context.Context, set *changeSet) (filled bool, err error) {
+	t := p.after
+	if filled = p.state.Filled[t.Target.String()]; filled && !p.truncate {
+		if hasRows, err := p.db.HasRows(ctx, t.Target, t); err != nil {
+			return false, err
+		} else if !hasRows {
+			return false, reject("table %s of the target has been emptied by someone else: %s", t.Target, p.job.Reloading(t.Source))
+		}
+	}
+	deleted, err := p.apply(ctx, set, t.Target, func(*loadedRun) bool { return true })
+	if err != nil || filled && !deleted {
+		return filled, err
+	}
+	return p.db.HasRows(ctx, t.Target, t)
+}
+
+// apply writes some runs to a table, and reports whether they may have removed rows.
+func (p *tablePlan) apply(ctx context.Context, set *changeSet, n Name, wanted func(*loadedRun) bool) (deleted bool, err error) {
+	t := p.after
+	if deleted = p.truncate; deleted {
+		if err := p.db.Clear(ctx, n); err != nil {
+			return false, err
+		}
+	}
+	accepts := make([]func([]byte) bool, len(t.Columns))
+	for i := range accepts {
+		accepts[i] = p.db.Accepts(t, i)
+	}
+	err = set.each(p.change, wanted, func(b *Batch) error {
+		deleted = deleted || b.Op == Delete
+		for _, i := range b.Columns {
+			for at := 0; accepts[i] != nil && at < len(b.Rows); at++ {
+				if row := b.Rows[at]; row[i].State == Present && !accepts[i](row[i].Text) {
+					if err := p.bad(t, row, i); err != nil {
+						return rejection{err}
+					}
+					row[i] = Value{}
+				}
+			}
+		}
+		return p.db.Write(ctx, n, t, b)
+	})
+	return deleted, err
+}

@@ -1,0 +1,32 @@
+// Package replica replicates the tables of a database to a target. It has what all sources and targets share; package
+// replicate is its public interface.
+//
+// A job consists of one source subtask and one sink subtask, because the log of a database has one order. The source emits
+// the definitions of the tables and their rows as one stream of [Record]. A value keeps PostgreSQL's text format, so a
+// copy between two servers parses no value and supports every type.
+//
+// The sinks for single tables do not fit: their columns are fixed for the life of a job, and each has its own buffers,
+// temporary tables and commit marker. Here one writer stages the records of all tables. The committer then handles one table
+// at a time: it alters the table to its latest definition in the checkpoint, and converts earlier rows to that definition.
+//
+// # Snapshots
+//
+// A table is read in chunks, in the order of its key, each in a short transaction of its own. The log is not read during a
+// chunk. A chunk may be newer than the position in the log, so the log then overwrites some of its rows with older values,
+// and with the newer ones again. The time from a chunk until the log has reached the moment of that chunk is its window. No
+// checkpoint is taken in a window.
+//
+// A backfill is a snapshot that overwrites the rows of the target in place. A reload also removes the rows that the source
+// lacks. A database target collects a reload in a staging table, and publishes that at its end.
+//
+// Invariants:
+//
+//  1. A chunk sees every transaction that has been read from the log. Each [Log] ensures that.
+//  2. In a checkpoint, every row that has been emitted has its value as of the position in the log, except in columns that
+//     await a backfill, and in large values that were queried because the log omits them.
+//  3. An operation that may have changed rows without logging them causes a backfill or a reload, or stops the job.
+//  4. The memory of a job does not depend on the size of its tables or transactions, and only slightly on their number.
+//
+// A [Tracker] performs no I/O, and belongs to the goroutine that reads the log. docs/format/replication.md describes the
+// stored formats.
+package replica

@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/evolve"
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
+)
+
+// Lake is a table format. A replication writes each table through the format's sink for a single table.
+type Lake struct {
+	Kind string
+	// Types names the kinds that the format stores. Widens reports whether it can change one of these types to another.
+	Types  map[table.Kind]string
+	Widens func(from, to string) bool
+	// Defaults returns the options of a table that the user has not set.
+	Defaults func(s table.Schema) map[string]string
+
+	// Append and Changes return the sinks of tables without and with a key. The names of their files begin with prefix.
+	Append  func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error)
+	Changes func(d *connector.Definition, prefix string) (operator.Sink[flow.Change[connector.Row]], error)
+	// Inspect returns nil for a table that does not exist.
+	Inspect func(ctx context.Context, d *connector.Definition, o claim.Origin) (*LakeTable, error)
+	Create  func(ctx context.Context, d *connector.Definition) error
+	// Alter is that of [evolve.Table]. If it removes all rows, it also gives the table the key of d.
+	Alter func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error
+}
+
+// LakeTable is the present state of a table of a [Lake].
+type LakeTable struct {
+	// Marked indicates that the table has the job's commit marker, whose value is Marker.
+	Marked  bool
+	Marker  flow.Epoch
+	HasRows bool
+	Columns []lake.Field
+}
+
+// lakeTarget is a [Lake] with the user's options.
+type lakeTarget struct {
+	*Lake
+	options map[string]string
+}
+
+// notInTableName matches the characters that have a meaning in paths, URLs, patterns or the names of a catalog.
+var notInTableName = regexp.MustCompile(`[^\pL\pN_-]`)
+
+// NewLakeTarget returns the target that a definition describes: a directory, or a catalog.
+func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
+	for _, option := range []string{"table", "location", "partition-by", "add-columns", "stale-rows", "follow"} {
+		if d.Option(option) != "" {
+			return nil, &connector.OptionError{Option: option, Reason: "applies to a single table, and not to the target of a replication; remove it"}
+		}
+	}
+	t := &lakeTarget{l, d.Options("")}
+	delete(t.options, "connector")
+	location, names := d.Option("catalog", "uri"), [2]string{"{schema}.{table}", "{schema}.{table}"}
+	if location == "" {
+		var err error
+		if location, err = d.Need("path"); err != nil {
+			return nil, err
+		}
+		names[0] = "{table}"
+	}
+	sample := t.define(&Table{Target: Name{"s", "t"}, Columns: []Column{{Name: "k", Type: table.Int64.Of()}}, Key: []int{0}})
+	if _, err := l.Changes(sample, "part"); err != nil {
+		return nil, err
+	}
+	location, _, _ = strings.Cut(location, "?")
+	return &Target{Info: operator.SinkInfo{Kind: l.Kind, Attrs: []graph.Attr{{Key: "location", Value: location}}}, Names: names,
+		Escape: func(name string) string { return notInTableName.ReplaceAllString(name, "_") },
+		Type:   func(_ string, c Column) table.Type { return t.stored(c.Type) },
+		Widens: func(from, to table.Type) bool {
+			was, now := lake.TypeName(from, l.Types), lake.TypeName(to, l.Types)
+			return Widens(from, to) && was != "" && (was == now || l.Widens(was, now))
+		},
+		Check:  t.check,
+		Writer: NewStageWriter,
+		Committer: func(j *Job, job *operator.CommitterContext) (operator.Committer, error) {
+			return newLakeCommitter(j, job, t), nil
+		}}, sample.Unknown()
+}
+
+// maxLakeDigits is the highest precision of a decimal in Iceberg and Delta Lake.
+const maxLakeDigits = 38
+
+func (t *lakeTarget) stored(of table.Type) table.Type {
+	item := of
+	if of.Kind == table.Array {
+		item = of.Item()
+	}
+	return textUnless(of, lake.Storable(of, t.Types) && (item.Kind != table.Decimal || item.Digits <= maxLakeDigits && item.Scale >= 0 &&
+		item.Scale <= item.Digits))
+}
+
+// define returns the definition of a table for the format's sinks.
+func (t *lakeTarget) define(of *Table) *connector.Definition {
+	name, schema := of.Target.String(), of.Schema()
+	options := t.Defaults(schema)
+	maps.Copy(options, t.options)
+	if path, query, hasQuery := strings.Cut(options["path"], "?"); path != "" {
+		if options["path"] = strings.TrimRight(path, "/") + "/" + name; hasQuery {
+			options["path"] += "?" + query
+		}
+	}
+	if options["stale-rows"] = "delete"; len(of.Key) == 0 {
+		maps.DeleteFunc(options, func(option, _ string) bool {
+			return option == "stale-rows" || option == "delete-files" || option == "merge-files" && t.Defaults(schema)[option] == ""
+		})
+	}
+	return connector.Define(name, schema, options)
+}
+
+func (t *lakeTarget) check(of *Table) (err error) {
+	if name := of.Target.String(); strings.Contains(name, "..") || strings.HasPrefix(name, ".") {
+		return fmt.Errorf("its name in the target, %s, has an empty part", name)
+	}
+	seen := map[string]string{}
+	for _, c := range of.Columns {
+		if other, ok := seen[strings.ToLower(c.Name)]; ok {
+			return fmt.Errorf("its columns %q and %q differ only in case, so other engines could not read the target", other, c.Name)
+		}
+		seen[strings.ToLower(c.Name)] = c.Name
+	}
+	if len(of.Key) == 0 {
+		_, err = t.Append(t.define(of), "part")
+	} else {
+		_, err = t.Changes(t.define(of), "part")
+	}
+	return err
+}
+
+// steps returns the changes that turn one definition of a table into a later one.
+func (t *lakeTarget) steps(before, after *Table) []evolve.Change {
+	a := alteration(before, after)
+	for i, m := range a.Modify {
+		if lake.TypeName(m.From.Type, t.Types) == lake.TypeName(m.To.Type, t.Types) {
+			a.Modify[i].From.Type, a.Modify[i].From.Native = m.To.Type, m.To.Native
+		}
+	}
+	return keepingOneColumn(a.Steps(), len(a.Drop) == len(before.Columns)+len(before.Retired))
+}
+
+// align returns the changes that give an existing table the columns of a definition. They do not preserve values. keep spares the
+// columns that the definition lacks.
+func (t *lakeTarget) align(existing []lake.Field, to *Table, keep bool) []evolve.Change {
+	a := Alteration{Add: slices.Clone(to.Columns)}
+	for _, f := range existing {
+		switch at := slices.IndexFunc(a.Add, func(c Column) bool { return strings.EqualFold(c.Name, f.Name) }); {
+		case at >= 0 && a.Add[at].Name == f.Name && f.Mismatch(a.Add[at].Type, t.Types) == "":
+			a.Add = slices.Delete(a.Add, at, at+1)
+		case at >= 0 || !keep:
+			a.Drop = append(a.Drop, f.Name)
+		}
+	}
+	return keepingOneColumn(a.Steps(), len(a.Drop) == len(existing))
+}
+
+// keepingOneColumn surrounds changes that drop all columns by a temporary one, because a table must have a column at each step.
+func keepingOneColumn(changes []evolve.Change, dropsAll bool) []evolve.Change {
+	if !dropsAll {
+		return changes
+	}
+	c := table.Column{Name: "weir_column_0", Type: table.Bool.Of(), Optional: true}
+	return slices.Concat([]evolve.Change{{Kind: evolve.AddColumn, Column: c}}, changes, []evolve.Change{{Kind: evolve.DropColumn, Column: c}})
+}

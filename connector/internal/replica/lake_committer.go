@@ -1,0 +1,294 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/evolve"
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/operator"
+)
+
+// lakeCommitter applies each checkpoint to the tables of a [Lake], in one commit for each table.
+//
+// Each table has a commit marker of its own. A commit that begins a reload ignores the marker, which may be that of an earlier life of
+// the job: it replaces all rows, so it may be repeated.
+type lakeCommitter struct {
+	auditor
+	*converter
+	target  *lakeTarget
+	context *operator.CommitterContext
+	sinks   map[Name]*lakeSink
+	// states has the checkpointed state of each table's committer, by which that notices a table that was recreated or rolled back.
+	states map[string][]byte
+	// opened has the tables to which this attempt may have committed. The others have at most the restored checkpoint.
+	opened   map[Name]bool
+	restored flow.Epoch
+	// recovered is false while the commit of the restored checkpoint is repeated.
+	recovered bool
+}
+
+var _ interface {
+	operator.Recoverer
+	operator.AtomicCommitter
+	operator.Totaler
+	operator.Auditor
+} = (*lakeCommitter)(nil)
+
+// lakeSink is the sink of one table, with one definition. One of appends and changes is set.
+type lakeSink struct {
+	appends   operator.Sink[connector.Row]
+	changes   operator.Sink[flow.Change[connector.Row]]
+	committer operator.Committer
+}
+
+func (s *lakeSink) close() error {
+	if s == nil || s.committer == nil {
+		return nil
+	}
+	return s.committer.Close()
+}
+
+func newLakeCommitter(j *Job, job *operator.CommitterContext, t *lakeTarget) *lakeCommitter {
+	return &lakeCommitter{converter: newConverter(j, job.Log), target: t, context: job, sinks: map[Name]*lakeSink{}, states: map[string][]byte{},
+		opened: map[Name]bool{}}
+}
+
+func (c *lakeCommitter) Total() ([]byte, error) { return json.Marshal(c.states) }
+
+func (c *lakeCommitter) Resume(total []byte) error {
+	if total == nil {
+		return nil
+	}
+	return json.Unmarshal(total, &c.states)
+}
+
+// Recover does not touch the tables. Each is checked when it first changes.
+func (c *lakeCommitter) Recover(_ context.Context, restored flow.Epoch) error {
+	c.restored, c.recovered = restored, true
+	return nil
+}
+
+func (c *lakeCommitter) Close() (err error) {
+	for _, s := range c.sinks {
+		err = errors.Join(err, s.close())
+	}
+	clear(c.sinks)
+	return err
+}
+
+func (c *lakeCommitter) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
+	return c.CommitAll(ctx, []operator.Committable{{Epoch: epoch, Prepared: data}})
+}
+
+func (c *lakeCommitter) CommitAll(ctx context.Context, all []operator.Committable) error {
+	var parts []*prepared
+	for _, checkpoint := range all {
+		for _, data := range checkpoint.Prepared {
+			p, _, err := decodePrepared(data)
+			if err != nil {
+				return err
+			}
+			parts = append(parts, p)
+		}
+	}
+	epoch := all[len(all)-1].Epoch
+	if err := c.commit(ctx, epoch, parts); err != nil {
+		_ = c.Close() // The commit's error matters more.
+		return fmt.Errorf("committing checkpoint %d: %w", epoch, err)
+	}
+	return nil
+}
+
+// lakePlan applies a change to a table of a [Lake].
+type lakePlan struct {
+	*change
+	*lakeCommitter
+	epoch flow.Epoch
+	// sink is nil if the table has the checkpoint. replaces indicates that its commit must remove the earlier rows.
+	sink     *lakeSink
+	replaces bool
+	prepared []byte
+}
+
+// lakeParallelism is the number of tables that are opened or committed at a time. Only one is written at a time, which bounds the memory.
+const lakeParallelism = 4
+
+func (c *lakeCommitter) commit(ctx context.Context, epoch flow.Epoch, parts []*prepared) error {
+	set, err := c.job.newChangeSet(parts)
+	if err != nil {
+		return err
+	}
+	defer set.close()
+	plans := make([]*lakePlan, len(set.changes))
+	for i, change := range set.changes {
+		plans[i] = &lakePlan{change: change, lakeCommitter: c, epoch: epoch, sink: c.sinks[change.after.Target]}
+	}
+	each := func(parallelism int, do func(*lakePlan) error) error {
+		group, failed := errgroup.WithContext(ctx)
+		group.SetLimit(parallelism)
+		for _, p := range plans {
+			group.Go(func() error {
+				if failed.Err() != nil {
+					return ctx.Err()
+				}
+				return c.job.explain(p.after, do(p))
+			})
+		}
+		return group.Wait()
+	}
+	err = each(lakeParallelism, func(p *lakePlan) error { return p.open(ctx) })
+	for _, p := range plans {
+		if c.sinks[p.after.Target] = p.sink; p.sink != nil {
+			c.opened[p.after.Target] = true
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := set.load(ctx, c.context.Staging, parts); err != nil {
+		return err
+	}
+	if err := each(1, func(p *lakePlan) error { return p.write(ctx, set) }); err != nil {
+		return err
+	}
+	err = each(lakeParallelism, func(p *lakePlan) error {
+		if p.prepared == nil {
+			return nil
+		}
+		return p.sink.committer.Commit(ctx, epoch, [][]byte{p.prepared})
+	})
+	for _, p := range plans {
+		if err == nil && p.sink != nil {
+			c.states[p.after.Target.String()], err = p.sink.committer.(operator.Totaler).Total()
+		}
+	}
+	return err
+}
+
+// open creates or alters the table, and opens its sink.
+func (p *lakePlan) open(ctx context.Context) error {
+	t, own := p.after, claim.Origin{Job: string(p.context.Job), Operator: string(p.context.Operator)}
+	removes, keyed := p.begins() || p.truncate, len(t.Key) > 0
+	if p.replaces = removes && keyed; p.sink != nil && !p.begins() && p.before.sameColumns(t) && removes == p.replaces {
+		return nil
+	}
+	err := p.sink.close()
+	if p.sink = nil; err != nil {
+		return err
+	}
+	d, opened := p.target.define(t), p.opened[t.Target]
+	existing, err := p.target.Inspect(ctx, d, own)
+	var steps []evolve.Change
+	switch {
+	case err != nil:
+		return err
+	case existing == nil && p.begins():
+		err, removes = p.target.Create(ctx, d), false
+	case existing == nil:
+		return p.job.missing(t, t.Target)
+	case p.before == nil && existing.HasRows && !existing.Marked && !p.job.Overwrite:
+		return rejection{p.job.foreign(t)}
+	case p.begins():
+		steps = p.target.align(existing.Columns, t, p.job.SchemaChanges == Lenient)
+		p.replaces = p.replaces && steps == nil && p.before != nil && p.before.sameKey(t)
+	case existing.Marker >= p.epoch && (!p.recovered || opened):
+		return nil
+	case existing.Marker > p.restored && p.recovered && !opened:
+		return reject("table %s of the target has checkpoint %d of the job, which resumes from the earlier checkpoint %d: "+
+			"restart the job with --fresh to load all tables again", t.Target, existing.Marker, p.restored)
+	default:
+		steps = p.target.steps(p.before, t)
+	}
+	if removes && !p.replaces {
+		steps = append(steps, evolve.Change{Kind: evolve.Truncate})
+	}
+	if steps != nil {
+		err = p.target.Alter(ctx, d, steps)
+	}
+	if err != nil {
+		return err
+	}
+	return p.openSink(ctx, d)
+}
+
+func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err error) {
+	// A commit that is repeated writes its files again, and must not reuse the names of the earlier ones.
+	prefix := fmt.Sprintf("%016x", rand.Uint64())
+	job := &operator.CommitterContext{Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator, Name: p.context.Name, Log: p.log}
+	s := &lakeSink{}
+	if p.sink = s; len(p.after.Key) == 0 {
+		if s.appends, err = p.target.Append(d, prefix); err == nil {
+			s.committer, err = s.appends.Committer(job)
+		}
+	} else if s.changes, err = p.target.Changes(d, prefix); err == nil {
+		s.committer, err = s.changes.Committer(job)
+	}
+	if err != nil {
+		return err
+	}
+	restored, state := p.epoch-1, p.states[p.after.Target.String()]
+	if p.begins() {
+		restored, state = 0, nil
+	}
+	if err := s.committer.(operator.Totaler).Resume(state); err != nil {
+		return err
+	}
+	return s.committer.(operator.Recoverer).Recover(ctx, restored)
+}
+
+// write writes the files of the table.
+func (p *lakePlan) write(ctx context.Context, set *changeSet) (err error) {
+	if p.sink == nil || len(p.runs) == 0 && !p.replaces {
+		return nil
+	}
+	task := &operator.WriterContext{Context: ctx, Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator,
+		Name: p.context.Name, Parallelism: 1, Log: p.log, Restored: p.epoch - 1, Complete: p.replaces,
+		Now: func() flow.Time { return flow.TimeOf(time.Now()) }, WakeAt: func(flow.Time) {}}
+	if p.sink.appends != nil {
+		p.prepared, err = writeFiles(p, set, task, p.sink.appends, func(_ Op, row connector.Row) connector.Row { return row })
+		return err
+	}
+	p.prepared, err = writeFiles(p, set, task, p.sink.changes, func(op Op, row connector.Row) flow.Change[connector.Row] {
+		if op == Delete {
+			return flow.Change[connector.Row]{Kind: flow.Deleted, Row: row}
+		}
+		return flow.Change[connector.Row]{Kind: flow.Inserted, Row: row}
+	})
+	return err
+}
+
+func writeFiles[T any](p *lakePlan, set *changeSet, task *operator.WriterContext, sink operator.Sink[T], record func(Op, connector.Row) T) (
+	_ []byte, err error,
+) {
+	w, err := sink.Writer(task)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, w.Close()) }()
+	t, columns := p.after, p.after.Schema().Columns
+	var batch flow.Batch[T]
+	err = set.each(p.change, func(r *loadedRun) bool { return r.table.Load == t.Load }, func(b *Batch) error {
+		chunk, err := p.chunk(t, b.Rows)
+		if err != nil {
+			return rejection{err}
+		}
+		batch.Values = batch.Values[:0]
+		for i := range chunk.Rows {
+			batch.Values = append(batch.Values, record(b.Op, connector.RowOf(columns, chunk, i)))
+		}
+		return w.Write(&batch)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return w.Prepare(flow.Barrier{Epoch: p.epoch})
+}

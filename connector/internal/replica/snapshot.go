@@ -1,0 +1,192 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/weirflow/weir/obs"
+)
+
+const (
+	// A chunk has firstChunkRows until the size of the rows is known, and then about chunkBytes.
+	firstChunkRows = 4096
+	chunkBytes     = 16 << 20
+	maxChunkRows   = 256 << 10
+)
+
+func (c *Captured) awaitsSnapshot() bool { return c.definition != nil && (c.Pending != 0 || c.Running) }
+
+// rank orders the tables that await a snapshot. The one with the fewest remaining rows is first, so that a large table does not
+// delay the others.
+func (c *Captured) rank() int64 {
+	switch {
+	case c.urgent:
+		return -2
+	case c.isSignal():
+		return -1
+	}
+	return max(c.definition.Rows-c.Rows, 0)
+}
+
+// nextSnapshot returns the table whose chunk is to be read next, or nil. waiting indicates that any table awaits one.
+func (t *Tracker) nextSnapshot(now time.Time) (next *Captured, waiting bool) {
+	for _, c := range t.tables {
+		if !c.awaitsSnapshot() {
+			continue
+		}
+		waiting = true
+		if !now.Before(c.retry) && (next == nil || cmp.Or(cmp.Compare(c.rank(), next.rank()), cmp.Compare(c.ID, next.ID)) < 0) {
+			next = c
+		}
+	}
+	return next, waiting
+}
+
+// relax gives up holding checkpoints back for the urgent tables.
+func (t *Tracker) relax() {
+	for _, c := range t.tables {
+		c.setUrgent(false)
+	}
+}
+
+// chunkRange returns the key after which the next chunk begins, and its maximum number of rows.
+func (c *Captured) chunkRange() (after []Value, limit int) {
+	for _, text := range c.Cursor {
+		after = append(after, Value{Present, text})
+	}
+	return after, cmp.Or(c.tracker.ChunkRows, c.chunkRows, firstChunkRows)
+}
+
+// chunkCopy is a chunk that is being emitted.
+type chunkCopy struct {
+	*Captured
+	limit       int // 0 if the chunk has all remaining rows
+	rows, bytes int
+}
+
+// beginChunk begins the pending snapshot, unless one is running.
+func (c *Captured) beginChunk(limit int) *chunkCopy {
+	t := c.tracker
+	if c.Pending == Reload {
+		next, _ := t.derive(c.Table, c.definition)
+		next.Rebuild = c.Table != nil && (!c.Table.sameKey(next) || c.Table.Loading && c.Table.Rebuild)
+		next.Load++
+		next.Loading = true
+		c.adopt(next)
+		c.Muted, c.Untouched = false, true
+		c.setUrgent(false)
+	}
+	c.Pending, c.Running, c.unready, t.encoded = 0, true, time.Time{}, ""
+	return &chunkCopy{Captured: c, limit: limit}
+}
+
+func (c *chunkCopy) add(row []Value) {
+	c.rows++
+	switch {
+	case c.isSignal():
+		c.signal(row)
+	case c.Untouched:
+		c.emitRow(CopyNew, row)
+	default:
+		c.emitRow(Copy, row)
+	}
+	if c.bytes += len(c.tracker.scratch); c.rows == c.limit {
+		c.Cursor = nil
+		for _, i := range c.definition.Key {
+			c.Cursor = append(c.Cursor, bytes.Clone(row[i].Text))
+		}
+	}
+}
+
+// end ends the chunk, and the snapshot unless the chunk was full.
+func (c *chunkCopy) end() {
+	c.tracker.encoded = ""
+	if c.Rows += int64(c.rows); c.limit > 0 && c.rows == c.limit {
+		c.chunkRows = min(max(chunkBytes/(c.bytes/c.rows+1), 1), maxChunkRows)
+		return
+	}
+	c.Running, c.Cursor, c.Rows, c.Untouched = false, nil, 0, false
+	if c.Table.Loading {
+		next := *c.Table
+		next.Loading = false
+		c.adopt(&next)
+	}
+}
+
+// progress returns the figures of the tables.
+func (t *Tracker) progress() (p obs.Capture) {
+	p.BlockedTables = int64(len(t.blocked))
+	for _, c := range t.tables {
+		if c.isSignal() {
+			continue
+		}
+		if p.Tables++; c.awaitsSnapshot() {
+			p.SnapshotTables++
+			p.SnapshotRows += c.Rows
+			p.SnapshotRowsEstimate += max(c.definition.Rows, c.Rows)
+		}
+	}
+	return p
+}
+
+// incompleteRow is a record with [Unchanged] values that the target needs.
+type incompleteRow struct {
+	record     int
+	table      *Captured
+	definition *Definition
+	from       []int
+}
+
+// reselect is the part of [Log.Reselect] that complete needs. ok is false if the table cannot be queried.
+type reselect func(d *Definition, keys [][]Value, found func(i int, row []Value)) (ok bool, err error)
+
+// complete replaces the [Unchanged] values of the incomplete rows by the present ones. A row that no longer exists gets NULL: a
+// later change in the log deletes it, or moves it to another key and is completed in turn.
+func (t *Tracker) complete(query reselect) error {
+	for len(t.incomplete) > 0 {
+		first := t.incomplete[0]
+		var records []int
+		var rows, keys [][]Value
+		for _, r := range t.incomplete {
+			if r.definition != first.definition {
+				continue
+			}
+			row, key := make([]Value, len(r.from)), make([]Value, len(r.definition.Key))
+			if _, err := decodeRow(row, t.records[r.record].Data); err != nil {
+				return err
+			}
+			for i, at := range r.definition.Key {
+				key[i] = row[slices.Index(r.from, at)]
+			}
+			records, rows, keys = append(records, r.record), append(rows, row), append(keys, key)
+		}
+		t.incomplete = slices.DeleteFunc(t.incomplete, func(r incompleteRow) bool { return r.definition == first.definition })
+		ok, err := query(first.definition, keys, func(i int, present []Value) {
+			for j, v := range rows[i] {
+				if v.State == Unchanged {
+					v = present[first.from[j]]
+					rows[i][j] = Value{v.State, bytes.Clone(v.Text)}
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if !ok {
+			first.table.Resync(Backfill, "the log omits a large value, and the table could not be queried for it")
+		}
+		for i, row := range rows {
+			for j := range row {
+				if row[j].State == Unchanged {
+					row[j] = Value{}
+				}
+			}
+			data := appendRow(nil, row)
+			t.records[records[i]].Data = data
+			t.bytes += len(data)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,275 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Tracker knows the tables of a job, and converts what a [Log] reads into records.
+type Tracker struct {
+	*Job
+	log    *slog.Logger
+	tables map[Name]*Captured
+	state  trackerState
+	// encoded is the JSON of state, or "" if that has changed.
+	encoded string
+	// starting is set while the source validates the tables of a new job.
+	starting bool
+	// blocked has the problem of each selected table that has never been captured.
+	blocked map[Name]string
+	// urgent is the number of tables for which [Captured.urgent] is set.
+	urgent int
+
+	// records are those since the last [Tracker.take], and bytes is their size.
+	records    []Record
+	bytes      int
+	incomplete []incompleteRow
+	memory     arena
+	scratch    []byte
+}
+
+// trackerState is stored with the position.
+type trackerState struct {
+	Tables []*Captured `json:"tables,omitempty"`
+	LastID int32       `json:"last_id,omitempty"`
+	// Resync is the value of the option that has been applied.
+	Resync string `json:"resync,omitempty"`
+	// Selection has the patterns with which the tables were last chosen.
+	Selection string `json:"selection,omitempty"`
+}
+
+// NewTracker returns the tracker of a stored state, which is "" for a new job. Its first records declare the tables.
+func NewTracker(j *Job, state string, log *slog.Logger) (*Tracker, error) {
+	t := &Tracker{Job: j, log: orDiscard(log), tables: map[Name]*Captured{}, blocked: map[Name]string{}}
+	if err := json.Unmarshal([]byte(cmp.Or(state, "{}")), &t.state); err != nil {
+		return nil, failure("the table definitions in the checkpoint cannot be decoded; restart the job with --fresh: %w", err)
+	}
+	for _, c := range t.state.Tables {
+		c.tracker, t.tables[c.Name] = t, c
+		if c.Table == nil {
+			continue
+		}
+		// The committer may have skipped the table's last checkpoint, so nothing is known about the target.
+		if t.state.Resync != j.Resync && j.resync.match(c.Name) || c.Table.Target != j.targetName(c.Name) {
+			t.log.Warn(fmt.Sprintf("loading table %s again, into %s", c.Name, j.targetName(c.Name)))
+			t.state.LastID++
+			*c = Captured{tracker: t, ID: t.state.LastID, Name: c.Name, Pending: Reload, Muted: true}
+		} else {
+			c.emitDefinition(declare)
+		}
+	}
+	t.state.Resync = j.Resync
+	return t, nil
+}
+
+func (t *Tracker) selection() string { return fmt.Sprintf("%q %q", t.Tables, t.Except) }
+
+// Wants reports whether the source must capture a table.
+func (t *Tracker) Wants(n Name) bool {
+	switch {
+	case t.isSignal(n):
+		return true
+	case t.FixedTables && t.tables[n] == nil && t.state.Selection == t.selection():
+		return false
+	}
+	return t.Selects(n)
+}
+
+// Listed tells the tracker that the source has defined all tables that it wants. The others are forgotten.
+func (t *Tracker) Listed(exists func(Name) bool) {
+	for _, n := range t.names() {
+		switch {
+		case !t.Selects(n) && !t.isSignal(n):
+			t.Forget(n, "is no longer selected")
+		case !exists(n):
+			t.Forget(n, "was dropped or renamed")
+		}
+	}
+	maps.DeleteFunc(t.blocked, func(n Name, _ string) bool { return !exists(n) })
+	if selection := t.selection(); t.state.Selection != selection {
+		t.state.Selection, t.encoded = selection, ""
+	}
+}
+
+// Verify returns an error if a pattern without wildcards names no table.
+func (t *Tracker) Verify() error {
+	names := t.names()
+	for _, p := range t.Job.tables {
+		switch {
+		case slices.ContainsFunc(names, p.matches):
+		case p.literal:
+			return failure("the source has no table %s, or it is excluded: correct the name, in which case matters", p.text)
+		default:
+			t.log.Warn(fmt.Sprintf("no table matches the pattern %s at present", p.text))
+		}
+	}
+	return nil
+}
+
+func (t *Tracker) names() []Name {
+	return slices.SortedFunc(maps.Keys(t.tables), func(a, b Name) int {
+		return cmp.Or(cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Table, b.Table))
+	})
+}
+
+// Table returns a table that has been defined, or nil.
+func (t *Tracker) Table(n Name) *Captured {
+	if c := t.tables[n]; c != nil && c.definition != nil {
+		return c
+	}
+	return nil
+}
+
+// Log returns the job's logger.
+func (t *Tracker) Log() *slog.Logger { return t.log }
+
+// Empty reports whether no records wait to be handed over.
+func (t *Tracker) Empty() bool { return len(t.records) == 0 }
+
+// Forget stops the replication of a table. why completes a sentence whose subject is the table.
+func (t *Tracker) Forget(n Name, why string) {
+	c := t.tables[n]
+	if c == nil {
+		return
+	}
+	if c.Table != nil && !t.isSignal(n) {
+		t.log.Warn(fmt.Sprintf("table %s %s, so it is no longer replicated; the target keeps %s", n, why, c.Table.Target))
+		t.emit(c.ID, forget, nil)
+	}
+	c.setUrgent(false)
+	c.Muted, t.encoded = true, ""
+	delete(t.tables, n)
+}
+
+// Replace makes the next definition of a name that of another table, which is loaded in place of the present one.
+func (t *Tracker) Replace(n Name) error {
+	c := t.tables[n]
+	if c == nil {
+		return nil
+	}
+	if c.Table != nil && !t.isSignal(n) {
+		if t.SchemaChanges == Exception {
+			return t.stopped(n, "it was replaced by another table")
+		}
+		t.log.Warn(fmt.Sprintf("table %s was replaced by another table, which is loaded in its place", n))
+		t.emit(c.ID, forget, nil)
+	}
+	c.setUrgent(false)
+	t.state.LastID++
+	c.Muted, t.encoded = true, ""
+	t.tables[n] = &Captured{tracker: t, ID: t.state.LastID, Name: n, Pending: Reload, Muted: true}
+	return nil
+}
+
+func (t *Tracker) stopped(n Name, change string) error {
+	return failure("the job stops because of %s, as table %s has changed: %s. To apply this change to the target, restart the job with %s; or %s",
+		t.option("'schema.change.behavior' = 'exception'", "Exception"), n, change,
+		t.option("'schema.change.behavior' = 'evolve'", "Evolve"), t.Exclusion(n))
+}
+
+// Define records the present definition of a table that the tracker wants. It returns nil for a table that is blocked.
+func (t *Tracker) Define(d *Definition) (*Captured, error) {
+	c := t.tables[d.Name]
+	var old, next *Table
+	if c != nil {
+		old = c.Table
+	}
+	problem, backfill := d.Problem, false
+	if problem == nil {
+		next, backfill = t.derive(old, d)
+		problem = t.check(next)
+	}
+	if problem != nil {
+		return nil, t.block(d.Name, old != nil, problem)
+	}
+	if delete(t.blocked, d.Name); c == nil {
+		t.state.LastID++
+		c = &Captured{tracker: t, ID: t.state.LastID, Name: d.Name, Pending: Reload, Muted: true}
+		t.tables[d.Name], t.encoded = c, ""
+	}
+	for _, text := range d.Warnings {
+		if !t.starting && (c.definition == nil || !slices.Contains(c.definition.Warnings, text)) {
+			t.log.Warn(text)
+		}
+	}
+	c.definition = d
+	if old == nil || t.isSignal(d.Name) {
+		return c, nil
+	}
+	return c, c.evolve(next, backfill)
+}
+
+// check returns an error if the target cannot have a table.
+func (t *Tracker) check(next *Table) error {
+	if t.isSignal(next.Source) {
+		if !slices.ContainsFunc(next.Columns, func(c Column) bool { return c.Name == signalColumn }) {
+			return fmt.Errorf("it has no column %q", signalColumn)
+		}
+		return nil
+	}
+	if len(next.Columns) == 0 {
+		return errors.New("it has no columns")
+	}
+	if c := t.tables[next.Source]; c == nil || c.Table == nil {
+		for n, other := range t.tables {
+			if n != next.Source && !t.isSignal(n) && strings.EqualFold(other.targetName().String(), next.Target.String()) {
+				return fmt.Errorf("its name in the target, %s, is also that of table %s; use {schema} in %s",
+					next.Target, n, t.option("'table-name'", "TableName"))
+			}
+		}
+	}
+	return t.Target.Check(next)
+}
+
+// block handles a table that cannot be replicated. One that has just appeared waits, because its next statement often
+// corrects it.
+func (t *Tracker) block(n Name, replicated bool, problem error) error {
+	text := strings.TrimPrefix(strings.TrimPrefix(problem.Error(), "postgres: "), "mysql: ")
+	if (t.starting || replicated) && !t.isSignal(n) {
+		return failure("table %s cannot be replicated: %s; or %s", n, text, t.Exclusion(n))
+	}
+	if t.blocked[n] != text && !t.starting {
+		t.log.Warn(fmt.Sprintf("table %s is not replicated until this is corrected: %s", n, text))
+	}
+	t.Forget(n, "")
+	t.blocked[n] = text
+	return nil
+}
+
+// State returns what [NewTracker] restores.
+func (t *Tracker) State() (string, error) {
+	if t.encoded != "" {
+		return t.encoded, nil
+	}
+	t.state.Tables = t.state.Tables[:0]
+	for _, n := range t.names() {
+		t.state.Tables = append(t.state.Tables, t.tables[n])
+	}
+	text, err := json.Marshal(&t.state)
+	t.encoded = string(text)
+	return t.encoded, err
+}
+
+// recordOverhead is the memory of a record besides its data.
+const recordOverhead = 32
+
+func (t *Tracker) emit(id int32, op Op, data []byte) {
+	t.records = append(t.records, Record{id, op, t.memory.keep(data)})
+	t.bytes += len(data) + recordOverhead
+}
+
+// take returns the records since the last call, which are valid until the next one is emitted, and their size.
+func (t *Tracker) take() ([]Record, int) {
+	records, bytes := t.records, t.bytes
+	t.records, t.bytes = records[:0], 0
+	if cap(t.scratch) > pageBytes {
+		t.scratch = nil
+	}
+	return records, bytes
+}

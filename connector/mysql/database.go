@@ -1,0 +1,101 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+)
+
+// Database is the source of a replication of the tables of a server; see package replicate. It reads all of them over one
+// binlog connection. A pattern without a database refers to that of the URL. [SkipAlter] does not apply, because the source
+// reads a table again after such a statement.
+func Database(url string, opts ...SourceOption) connector.DatabaseSource {
+	return newDatabase(url, opts, false)
+}
+
+func readDatabase(d *connector.Definition) (connector.DatabaseSource, error) {
+	opts, _, err := sourceOptions(d)
+	if err != nil {
+		return nil, err
+	}
+	d.Option("shared-source") // A catalog may have it.
+	url, err := dbrow.URLOf(d)
+	return newDatabase(url, opts, true), err
+}
+
+// databaseSource is the source of a replication.
+type databaseSource struct {
+	*source
+	sql bool
+}
+
+func (s databaseSource) option(o skipOption) string {
+	if s.sql {
+		return "'" + o.sqlName + "' = 'true' among the options of the source"
+	}
+	return o.goName
+}
+
+func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
+	s := databaseSource{newSource(url, false), sql}
+	for _, o := range opts {
+		o.source(s.source)
+	}
+	if s.skipAlter {
+		s.refuse(errors.New("a replication reads a table again after ALTER TABLE: remove " + s.option(skipAlterOption)))
+	}
+	if s.err != nil {
+		return &replica.Source{Err: s.err}
+	}
+	return &replica.Source{Info: operator.SourceInfo{Kind: "mysql", Attrs: []graph.Attr{{Key: "database", Value: s.address + "/" + s.database}}},
+		DefaultSchema: s.database, All: "*", SkipTruncate: s.skipTruncate, Start: s.start, Open: s.open}
+}
+
+// start validates the server and the tables, and returns the end of the binlog.
+func (s databaseSource) start(ctx context.Context, t *replica.Tracker) ([]byte, error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	at, err := s.validate(ctx, c, t)
+	if err != nil {
+		return nil, s.failure("starting the replication", err)
+	}
+	return msgpack.Marshal(&databasePlace{Log: at})
+}
+
+func (s databaseSource) validate(ctx context.Context, c *session, t *replica.Tracker) (at place, err error) {
+	if s.source, err = s.resolve(ctx, c, t.Log()); err != nil {
+		return at, err
+	}
+	if err := s.about.check(); err != nil {
+		return at, err
+	}
+	now, err := s.readDatabase(ctx, c, t)
+	if err != nil {
+		return at, err
+	}
+	for _, found := range now.sorted() {
+		if _, err := t.Define(newReplicatedTable(found).define(found, now)); err != nil {
+			return at, err
+		}
+	}
+	at = now.after
+	at.Time = int64(s.about.now / 1e6)
+	return at, t.Verify()
+}
+
+// databasePlace is the position of a replication.
+type databasePlace struct {
+	Log place `msgpack:"log"`
+	// Tables has the JSON of each [replicatedTable].
+	Tables string `msgpack:"tables,omitempty"`
+}

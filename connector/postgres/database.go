@@ -1,0 +1,145 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/operator/discovery"
+)
+
+// dialect is that of the definitions which a PostgreSQL source yields.
+const dialect = "postgres"
+
+// Database is the source of a replication of the tables of a database; see package replicate. It reads all of them through
+// one replication slot. The default replica identity is enough for a table with a primary key.
+//
+// The source adds the tables to its publication, unless [Publication] names another than the default. [SkipAlter] does not
+// apply, because the source reads a table again after such an operation.
+func Database(url string, opts ...SourceOption) connector.DatabaseSource {
+	return newDatabase(url, opts, false)
+}
+
+func readDatabase(d *connector.Definition) (connector.DatabaseSource, error) {
+	opts, _, err := sourceOptions(d)
+	if err != nil {
+		return nil, err
+	}
+	url, err := dbrow.URLOf(d)
+	return newDatabase(url, opts, true), err
+}
+
+func newDatabase(url string, opts []SourceOption, sql bool) *replica.Source {
+	s := newSource(url, false)
+	s.sqlDatabase = sql
+	for _, o := range opts {
+		o.source(s)
+	}
+	if s.skipAlter {
+		s.refuse("a replication reads a table again after ALTER TABLE: remove %s", s.optionName("postgres.SkipAlter", "'skip-alter'"))
+	}
+	if s.err != nil {
+		return &replica.Source{Err: s.err}
+	}
+	s.slot = cmp.Or(s.slot, slotOf(s.config.Database))
+	s.publication = cmp.Or(s.publication, s.slot)
+	attrs := []graph.Attr{{Key: "database", Value: fmt.Sprintf("%s:%d/%s", s.config.Host, s.config.Port, s.config.Database)},
+		{Key: "slot", Value: s.slot}}
+	return &replica.Source{Info: operator.SourceInfo{Kind: "postgres", Attrs: attrs}, DefaultSchema: "public", All: "*.*",
+		SkipTruncate: s.skipTruncate, Start: s.startDatabase, Open: s.openDatabase, Retention: s.retention}
+}
+
+// startDatabase validates and publishes the tables, and then creates the slot.
+func (s *source) startDatabase(ctx context.Context, t *replica.Tracker) ([]byte, error) {
+	c, err := s.newDatabaseCatalog(place{}, t)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	at, err := c.start(ctx)
+	if err != nil {
+		return nil, s.failure("starting the replication", err)
+	}
+	return c.position(at)
+}
+
+func (c *databaseCatalog) start(ctx context.Context) (at place, err error) {
+	s, job := c.source, discovery.From(ctx)
+	if err := c.connect(ctx); err != nil {
+		return at, err
+	}
+	if err := s.checkCapture(ctx, c.conn, job.Log); err != nil {
+		return at, err
+	}
+	slots := &capture{source: s, origin: s, job: job}
+	if err := s.checkSharedSlot(job.Graph, job.Operator); err != nil {
+		return at, err
+	}
+	found, err := slots.awaitOwnSlot(ctx, c.conn)
+	if err != nil {
+		return at, err
+	}
+	stop := s.reportWait(ctx, job.Log, c.conn.PgConn().PID(), "publish the tables")
+	for c.starting = true; c.states == "" && err == nil; { // A check that publishes tables asks for another.
+		err = c.check(ctx)
+	}
+	if stop(); err == nil {
+		err = s.recordOwner(ctx, c.conn, job.Job)
+	}
+	if err == nil && found.There {
+		_, err = c.conn.Exec(ctx, "SELECT pg_drop_replication_slot($1)", s.slot)
+	}
+	if err != nil {
+		return at, err
+	}
+	var text string
+	err = slots.withFreeSlots(ctx, c.conn, 1, func() error {
+		waitsTo := "create a replication slot"
+		if c.standby {
+			waitsTo += " on the standby; if the primary is idle, run SELECT pg_log_standby_snapshot() there"
+		}
+		defer s.reportWait(ctx, job.Log, c.conn.PgConn().PID(), waitsTo)()
+		return c.conn.QueryRow(ctx, "SELECT lsn::text FROM pg_create_logical_replication_slot($1, 'pgoutput')", s.slot).Scan(&text)
+	})
+	if err != nil {
+		return at, err
+	}
+	lsn, err := pglogrepl.ParseLSN(text)
+	s.createdAt.Store(uint64(lsn))
+	for _, t := range c.tables { // The slot has waited for the open transactions.
+		t.Barrier, t.Changed = 0, 0
+	}
+	return place{LSN: uint64(lsn), System: found.System}, err
+}
+
+// position encodes a position with the present state of the tables.
+func (c *databaseCatalog) position(at place) ([]byte, error) {
+	var err error
+	if at.Tables, err = c.encode(); err != nil {
+		return nil, err
+	}
+	at.Checked = c.xmin
+	return msgpack.Marshal(&at)
+}
+
+// retention queries the lag of the slot, and the WAL that it retains.
+func (s *source) retention(ctx context.Context) (backlog, retained int64, err error) {
+	conn, err := s.connect(ctx, "source")
+	if err != nil {
+		return 0, 0, err
+	}
+	defer hangUp(conn)
+	found, err := s.lookSlot(ctx, conn)
+	if err != nil || !found.There || found.Restart == 0 {
+		return 0, 0, err
+	}
+	return int64(found.Now - found.Confirmed), max(int64(found.Now-found.Restart), 0), nil
+}

@@ -1,0 +1,355 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/weirflow/weir/connector/internal/dbrow"
+	"github.com/weirflow/weir/connector/internal/replica"
+)
+
+// databaseCatalog keeps the tables of a replication in step with the system catalogs. Like the watcher of single tables, it
+// acts on the present catalogs, which may be ahead of the position in the WAL.
+type databaseCatalog struct {
+	*watcher
+	tracker *replica.Tracker
+	tables  map[uint32]*replicatedTable
+	// encoded is the JSON of tables. It is out of date if the guard's field modified is set.
+	encoded  string
+	starting bool
+}
+
+func (s *source) newDatabaseCatalog(at place, t *replica.Tracker) (*databaseCatalog, error) {
+	w := &watcher{guard: &guard{policy: &policy{}, modified: true}, source: s, log: t.Log(), xmin: at.Checked}
+	w.database = &databaseCatalog{watcher: w, tracker: t, tables: map[uint32]*replicatedTable{}}
+	var stored []*replicatedTable
+	if err := json.Unmarshal([]byte(cmp.Or(at.Tables, "[]")), &stored); err != nil {
+		return nil, userFailure("the table definitions in the checkpoint cannot be decoded: %s: %w", resnapshot, err)
+	}
+	for _, table := range stored {
+		w.database.tables[table.Baseline.OID] = table
+	}
+	return w.database, nil
+}
+
+func (c *databaseCatalog) encode() (string, error) {
+	if !c.modified {
+		return c.encoded, nil
+	}
+	all := make([]*replicatedTable, 0, len(c.tables))
+	for _, oid := range slices.Sorted(maps.Keys(c.tables)) {
+		all = append(all, c.tables[oid])
+	}
+	text, err := json.Marshal(all)
+	c.encoded, c.modified = string(text), false
+	return c.encoded, err
+}
+
+// checkAgain makes the next check read the catalogs in full.
+func (c *databaseCatalog) checkAgain() { c.states, c.owed = "", max(c.owed, 1) }
+
+// fingerprintQuery selects the current snapshot, and a number that changes with all DDL that concerns the tables $1 or creates
+// one. It is much faster than catalogQuery. The verb stands for the rows of FOR TABLES IN SCHEMA.
+const fingerprintQuery = `SELECT pg_current_snapshot()::text, count(*) || ':' || coalesce(sum(hashtextextended(xmin::text, id::int8)), 0)
+FROM (SELECT oid, xmin FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p', 'f', 'c') AND relpersistence <> 't'
+	UNION ALL SELECT attrelid, xmin FROM pg_attribute WHERE attnum > 0
+		AND attrelid = ANY ($1::int8[]::oid[] || ARRAY(SELECT oid FROM pg_class WHERE oid >= 16384 AND relkind = 'c'))
+	UNION ALL SELECT indexrelid, xmin FROM pg_index WHERE indisunique AND indrelid >= 16384
+		AND (SELECT relpersistence <> 't' FROM pg_class WHERE oid = indrelid)
+	UNION ALL SELECT inhrelid, xmin FROM pg_inherits UNION ALL SELECT oid, xmin FROM pg_enum
+	UNION ALL SELECT oid, xmin FROM pg_namespace WHERE nspname !~ '^pg_'
+	UNION ALL SELECT oid, xmin FROM pg_publication UNION ALL SELECT oid, xmin FROM pg_publication_rel %s) AS versions (id, xmin)`
+
+func (c *databaseCatalog) fingerprint(ctx context.Context) (text string, seen xidSnapshot, err error) {
+	oids, schemas := make([]int64, 0, len(c.tables)), ""
+	for oid := range c.tables {
+		oids = append(oids, int64(oid))
+	}
+	if serverMajor(c.conn) >= 15 {
+		schemas = "UNION ALL SELECT oid, xmin FROM pg_publication_namespace"
+	}
+	var snapshot string
+	err = c.conn.QueryRow(ctx, fmt.Sprintf(fingerprintQuery, schemas), pgx.QueryExecModeCacheStatement, oids).Scan(&snapshot, &text)
+	if err == nil {
+		seen, err = parseXIDSnapshot(snapshot)
+	}
+	return text, seen, err
+}
+
+// serverIdentity is an expression for the server and the database of a connection.
+const serverIdentity = "concat_ws('/', extract(epoch FROM pg_postmaster_start_time()), current_setting('port'), current_database())"
+
+// listQuery selects the users' tables, as [listedTable].
+const listQuery = `SELECT c.oid::int8, nspname::text, relname::text,
+	(CASE WHEN relkind = 'p' THEN (SELECT sum(greatest(reltuples, 0)) FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = c.oid)
+		WHEN reltuples >= 0 THEN reltuples END)::int8,
+	coalesce(has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), false), coalesce(row_security_active(c.oid), false),
+	(SELECT (indkey::int2[])[:indnkeyatts - 1]::int[] FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
+		AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END)
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE c.oid >= 16384 AND relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND nspname <> 'information_schema'
+	AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+ORDER BY 2, 3`
+
+type listedTable struct {
+	OID                int64
+	Schema, Table      string
+	Rows               *int64
+	Readable, Filtered bool
+	Key                []int // the numbers of the columns
+}
+
+// attributeQuery selects the columns of the tables $1, as [attribute].
+const attributeQuery = `SELECT attrelid::int8, attnum::int, attname::text, atttypid, atttypmod,
+	format_type(b.oid, CASE WHEN t.typbasetype = 0 THEN atttypmod ELSE t.typtypmod END),
+	b.typnamespace = 'pg_catalog'::regnamespace AND b.typname !~ '^_?reg', b.typcategory = 'A',
+	attgenerated = 'v' OR attgenerated = 's' AND current_setting('server_version_num')::int < 180000
+FROM pg_attribute JOIN pg_type t ON t.oid = atttypid, LATERAL (SELECT * FROM pg_type WHERE oid = (SELECT ` + baseType + `) OFFSET 0) AS b
+WHERE attrelid = ANY ($1::int8[]::oid[]) AND attnum > 0 AND NOT attisdropped ORDER BY 1, 2`
+
+type attribute struct {
+	Table          int64
+	Num            int
+	Name           string
+	Type           uint32
+	Modifier       int32
+	SQL            string // of the base type
+	BuiltIn, Array bool
+	Generated      bool // and omitted from the WAL
+}
+
+// foundTable is a table as the catalogs have it now.
+type foundTable struct {
+	listedTable
+	state      *tableState
+	attributes []attribute
+}
+
+func (f *listedTable) name() replica.Name { return replica.Name{Schema: f.Schema, Table: f.Table} }
+
+// catalogSnapshot is the result of reading the catalogs.
+type catalogSnapshot struct {
+	tables []*foundTable
+	seen   xidSnapshot
+	// lsn follows the commits of all transactions in seen.
+	lsn       pglogrepl.LSN
+	server    string
+	published bool // the publication exists
+}
+
+func (c *databaseCatalog) readTables(ctx context.Context, tx pgx.Tx) (*catalogSnapshot, error) {
+	now, request := &catalogSnapshot{}, catalogRequest{publication: c.source.publication}
+	var snapshot, lsn string
+	err := tx.QueryRow(ctx, `SELECT pg_current_snapshot()::text, `+serverIdentity+`, EXISTS (SELECT FROM pg_publication WHERE pubname = $1),
+		CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text`, c.source.publication).
+		Scan(&snapshot, &now.server, &now.published, &lsn)
+	if err != nil {
+		return nil, err
+	}
+	var invalid [2]error
+	now.seen, invalid[0] = parseXIDSnapshot(snapshot)
+	now.lsn, invalid[1] = pglogrepl.ParseLSN(lsn)
+	rows, _ := tx.Query(ctx, listQuery) // CollectRows returns its error.
+	listed, err := pgx.CollectRows(rows, pgx.RowToStructByPos[listedTable])
+	if err = errors.Join(err, invalid[0], invalid[1]); err != nil {
+		return nil, err
+	}
+	byOID := map[int64]*foundTable{}
+	for _, l := range listed {
+		if !c.tracker.Wants(l.name()) {
+			continue
+		}
+		known := 0
+		if t := c.tables[uint32(l.OID)]; t != nil {
+			known = t.LastNum
+		}
+		byOID[l.OID] = &foundTable{listedTable: l}
+		now.tables = append(now.tables, byOID[l.OID])
+		request.oids, request.known = append(request.oids, l.OID), append(request.known, int32(known))
+		request.names = append(request.names, "pg_class") // The tables are found by their OIDs.
+	}
+	if len(now.tables) == 0 {
+		return now, nil
+	}
+	rows, _ = tx.Query(ctx, attributeQuery, request.oids)
+	attributes, err := pgx.CollectRows(rows, pgx.RowToStructByPos[attribute])
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range attributes {
+		byOID[a.Table].attributes = append(byOID[a.Table].attributes, a)
+	}
+	text, _, err := readCatalog(ctx, tx.Conn(), request)
+	if err != nil {
+		return nil, err
+	}
+	states, err := decodeStates(text)
+	for i, state := range states {
+		now.tables[i].state = state
+	}
+	return now, err
+}
+
+// refresh defines the tables in the tracker as the catalogs have them, and publishes the new ones.
+func (c *databaseCatalog) refresh(ctx context.Context) error {
+	var now *catalogSnapshot
+	err := pgx.BeginTxFunc(ctx, c.conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) (err error) {
+		now, err = c.readTables(ctx, tx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s := c.source
+	if !now.published && !(c.starting && s.publication == s.slot) {
+		if c.starting {
+			return userFailure("publication %q does not exist: create it, or omit %s", s.publication, s.optionName("postgres.Publication", "publication"))
+		}
+		return userFailure("publication %q was dropped, so changes are missing: run SELECT pg_drop_replication_slot('%s'), and %s",
+			s.publication, s.slot, resnapshot)
+	}
+	if err := c.forgetReplaced(now); err != nil {
+		return err
+	}
+	var unpublished []*foundTable
+	for _, f := range now.tables {
+		if err := c.define(ctx, f, now); err != nil {
+			return err
+		}
+		if c.tables[f.state.OID] != nil && !f.state.Published.Included {
+			unpublished = append(unpublished, f)
+		}
+	}
+	if c.starting {
+		if err := c.tracker.Verify(); err != nil {
+			return err
+		}
+	}
+	return c.publishTables(ctx, unpublished, now.published)
+}
+
+// forgetReplaced forgets the tables that no longer have their names.
+func (c *databaseCatalog) forgetReplaced(now *catalogSnapshot) error {
+	oids := map[replica.Name]uint32{}
+	for _, f := range now.tables {
+		oids[f.name()] = f.state.OID
+	}
+	for oid, t := range c.tables {
+		if oids[t.Name] == oid {
+			continue
+		}
+		t.captured = nil
+		if delete(c.tables, oid); oids[t.Name] != 0 {
+			if err := c.tracker.Replace(t.Name); err != nil {
+				return err
+			}
+		}
+	}
+	c.tracker.Listed(func(n replica.Name) bool { return oids[n] != 0 })
+	return nil
+}
+
+// problem returns the reason why a table cannot be captured, or nil.
+func (c *databaseCatalog) problem(f *foundTable) error {
+	s, state := c.source, *f.state
+	var key []string
+	var fields []dbrow.Field
+	for _, a := range f.attributes {
+		isKey := slices.Contains(f.Key, a.Num)
+		switch {
+		case isKey && a.Generated:
+			return fmt.Errorf("its key has the generated column %q, which logical replication omits before PostgreSQL 18", a.Name)
+		case isKey:
+			key = append(key, a.Name)
+		}
+		if !a.Generated {
+			fields = append(fields, dbrow.Field{Column: a.Name})
+		}
+	}
+	switch {
+	case !f.Readable:
+		return fmt.Errorf("the user may not read it: grant SELECT on %s, and USAGE on its schema", state.Name)
+	case f.Filtered:
+		return errors.New("row-level security hides rows from the user, but not from the WAL: give the user BYPASSRLS")
+	case state.Full && key != nil && !slices.ContainsFunc(state.Columns, func(c columnState) bool { return c.Virtual }):
+		state.Full, state.Identity = false, key // Its partitions need to log only the key.
+	}
+	if err := cmp.Or(state.checkStorage(), state.checkIdentity(false)); err != nil {
+		return err
+	}
+	if !state.Published.Included && s.publication == s.slot {
+		return nil // The source adds it.
+	}
+	one := *s
+	one.tables = []*sourceTable{{Table: dbrow.Table{Fields: fields}}}
+	return one.checkPublication([]*tableState{&state})
+}
+
+// define passes the definition of a table to the tracker, and schedules the snapshot that its changes need.
+func (c *databaseCatalog) define(ctx context.Context, f *foundTable, now *catalogSnapshot) (err error) {
+	oid := f.state.OID
+	if problem := c.problem(f); problem != nil {
+		return c.block(f, problem)
+	}
+	t := c.tables[oid]
+	if t == nil {
+		t = newReplicatedTable(f, now)
+		c.tables[oid] = t
+	}
+	e := t.evolve(f, now)
+	if t.captured, err = c.tracker.Define(t.definition); t.captured == nil {
+		delete(c.tables, oid)
+		return err
+	}
+	if err := c.probe(ctx, t.Baseline, f.state, e.altered); err != nil {
+		return err
+	}
+	return t.resynchronise(f.state, now, e, quoted(pgx.Identifier{c.source.publication}))
+}
+
+func (c *databaseCatalog) block(f *foundTable, problem error) error {
+	if t := c.tables[f.state.OID]; t != nil {
+		t.captured = nil
+		delete(c.tables, f.state.OID)
+	}
+	_, err := c.tracker.Define(&replica.Definition{Name: f.name(), Problem: problem})
+	return err
+}
+
+// publishTables adds tables to the source's own publication, which it creates if necessary.
+func (c *databaseCatalog) publishTables(ctx context.Context, tables []*foundTable, exists bool) error {
+	if !exists {
+		create := fmt.Sprintf("CREATE PUBLICATION %s WITH (%s)", quoted(pgx.Identifier{c.source.publication}), publicationOptions(c.conn))
+		byHand := fmt.Sprintf("CREATE PUBLICATION %s FOR ALL TABLES WITH (%s), or the same FOR TABLE with a list",
+			quoted(pgx.Identifier{c.source.publication}), publicationOptions(c.conn))
+		if err := runPublicationDDL(ctx, c.conn, create, byHand); err != nil {
+			return err
+		}
+		c.checkAgain()
+	}
+	for _, f := range tables {
+		add, limit := c.source.addTable(f.state), "SET LOCAL lock_timeout = 100; " // The other tables wait meanwhile.
+		if c.starting {
+			limit = ""
+		}
+		switch err := runPublicationDDL(ctx, c.conn, limit+add, add, f.state); {
+		case err == nil, hasCode(err, "55P03", "42P01", "42710", "40P01"):
+			c.checkAgain()
+		case mends(err):
+			return err
+		default:
+			if err := c.block(f, err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,258 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/table"
+)
+
+// replicatedTable is a table of a replication. Its exported fields are stored with the position. It performs no I/O.
+type replicatedTable struct {
+	Name replica.Name `json:"name"`
+	// Baseline has the partitions, the key and the membership in the publication, but no columns.
+	Baseline *tableBaseline     `json:"baseline"`
+	Columns  []replicatedColumn `json:"columns"`
+	// Former has the earlier columns of the table, which the WAL may still use.
+	Former []formerColumns `json:"former,omitempty"`
+	// LastID and LastNum are the highest ID and number that a column has had.
+	LastID  int `json:"last_id"`
+	LastNum int `json:"last_num"`
+	// Changed is an LSN after the last operation that altered the table. A chunk must not be read before the WAL is, or older
+	// changes would overwrite it.
+	Changed uint64 `json:"changed,omitempty"`
+	// Barrier is the next transaction id after the table was published. The publication may omit changes of earlier
+	// transactions, so a chunk must see them.
+	Barrier uint32 `json:"barrier,omitempty"`
+
+	definition *replica.Definition
+	captured   *replica.Captured // nil once the table is no longer replicated
+	published  bool
+	// versions identifies the rows of pg_attribute; see versionsQuery.
+	versions string
+	// copied is the snapshot of a table without a key, while the WAL may have transactions that it has seen.
+	copied *chunkSnapshot
+}
+
+type replicatedColumn struct {
+	ID       int      `json:"id"`
+	Num      int      `json:"num"`
+	Name     string   `json:"name"`
+	Type     uint32   `json:"type"`
+	Modifier int32    `json:"modifier"`
+	SQL      string   `json:"sql"`
+	Version  string   `json:"version"`
+	Labels   []string `json:"labels,omitempty"`
+}
+
+type formerColumns struct {
+	Columns []replicatedColumn `json:"columns"`
+	// Until is an LSN after the last transaction that had them.
+	Until uint64 `json:"until"`
+}
+
+// maxFormer bounds the field Former. A change with columns that are no longer known causes a backfill.
+const maxFormer = 8
+
+func newReplicatedTable(f *foundTable, now *catalogSnapshot) *replicatedTable {
+	b := newBaseline("", f.state, nil)
+	b.Columns = nil
+	return &replicatedTable{Name: f.name(), Baseline: b, Barrier: now.seen.xmax, Changed: uint64(now.lsn)}
+}
+
+// evolution is what has happened to the columns of a table.
+type evolution struct {
+	// altered names a column whose definition has been updated, and keyAltered indicates that one of the key has.
+	altered    string
+	keyAltered bool
+	added      bool
+	// backfill says why existing rows have values that are not in the WAL, and inKey that they may be in the key.
+	backfill string
+	inKey    bool
+}
+
+// evolve adopts the present columns.
+func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evolution) {
+	d := &replica.Definition{Name: t.Name, Dialect: dialect, Server: now.server}
+	if f.Rows != nil {
+		d.Rows = *f.Rows
+	}
+	var columns []replicatedColumn
+	var versions []string
+	for i, a := range f.attributes {
+		state, isKey := &f.state.Columns[i], slices.Contains(f.Key, a.Num)
+		versions, t.LastNum = append(versions, strconv.Itoa(a.Num)+":"+state.Version), max(t.LastNum, a.Num)
+		if a.Generated {
+			d.Warnings = append(d.Warnings, fmt.Sprintf("the generated column %q of table %s is not replicated, because the WAL omits it", a.Name, t.Name))
+			continue
+		}
+		c := replicatedColumn{Num: a.Num, Name: a.Name, Type: a.Type, Modifier: a.Modifier, SQL: a.SQL, Version: state.Version, Labels: state.Labels}
+		why := t.identify(&c, state, isKey, &e)
+		if why != "" {
+			e.backfill, e.inKey = why, e.inKey || isKey
+		}
+		columns, d.Columns = append(columns, c), append(d.Columns, a.column(c.ID))
+	}
+	for _, num := range f.Key {
+		d.Key = append(d.Key, slices.IndexFunc(columns, func(c replicatedColumn) bool { return c.Num == num }))
+	}
+	same := func(a, b replicatedColumn) bool {
+		return a.ID == b.ID && a.Name == b.Name && a.Type == b.Type && a.Modifier == b.Modifier
+	}
+	if t.Columns != nil && !slices.EqualFunc(t.Columns, columns, same) {
+		t.Former = append(t.Former[max(len(t.Former)+1-maxFormer, 0):], formerColumns{t.Columns, uint64(now.lsn)})
+		t.Changed = uint64(now.lsn)
+	}
+	t.Columns, t.definition, t.versions, t.published = columns, d, strings.Join(versions, ","), f.state.Published.Included
+	return e
+}
+
+// identify gives a column its ID. It returns the reason for a backfill, or "".
+func (t *replicatedTable) identify(c *replicatedColumn, state *columnState, isKey bool, e *evolution) (why string) {
+	at := slices.IndexFunc(t.Columns, func(known replicatedColumn) bool { return known.Num == c.Num })
+	if at < 0 {
+		t.LastID++
+		if c.ID, e.added = t.LastID, true; state.Filled || c.Num < t.LastNum {
+			return fmt.Sprintf("column %q was added with a default", c.Name)
+		}
+		return ""
+	}
+	known := &t.Columns[at]
+	if c.ID = known.ID; known.Version != c.Version {
+		e.altered, e.keyAltered = c.Name, e.keyAltered || isKey
+	}
+	switch {
+	case (known.Type != c.Type || known.Modifier != c.Modifier) && !widensType(known.SQL, c.SQL):
+		t.LastID++
+		c.ID = t.LastID
+		return fmt.Sprintf("column %q was converted to %s", c.Name, c.SQL)
+	case slices.ContainsFunc(known.Labels, func(label string) bool { return !slices.Contains(c.Labels, label) }):
+		return fmt.Sprintf("the type of column %q was altered, for example by RENAME VALUE", c.Name)
+	}
+	return ""
+}
+
+func (a *attribute) column(id int) replica.Column {
+	c := replica.Column{ID: id, Name: a.Name, Type: table.Text.Of()}
+	switch {
+	case a.BuiltIn:
+		c.Type, c.Native = typeNamed(a.SQL), a.SQL
+	case a.Array:
+		c.Type = table.ArrayOf(c.Type)
+	}
+	return c
+}
+
+// widensType reports whether a type holds all values of another. Both are spelled as by format_type.
+func widensType(from, to string) bool {
+	if a, b := typeNamed(from), typeNamed(to); !a.Equal(b) || a.Kind == table.Decimal && b.Digits > 0 {
+		return replica.Widens(a, b)
+	}
+	split := func(name string) (base string, size int) {
+		base, rest, sized := strings.Cut(name, "(")
+		digits, suffix, _ := strings.Cut(rest, ")")
+		if size, _ = strconv.Atoi(digits); !sized {
+			size = 1 << 30
+		}
+		return strings.Replace(base+suffix, "character varying", "text", 1), size
+	}
+	a, m := split(from)
+	b, n := split(to)
+	// A longer char(n) has more padding, and bit(n) has exactly its length.
+	return from == to || a == b && n > m && !strings.HasPrefix(a, "character") && a != "bit"
+}
+
+// resynchronise advances the baseline, and schedules a snapshot if rows may have changed without being logged. The partitions
+// must have been probed.
+func (t *replicatedTable) resynchronise(state *tableState, now *catalogSnapshot, e evolution, publication string) error {
+	b, c := t.Baseline, t.captured
+	resync := func(kind replica.Snapshot, why string) {
+		t.Changed = uint64(now.lsn)
+		c.Resync(kind, why)
+	}
+	kindOf := func(reload bool) replica.Snapshot {
+		if reload {
+			return replica.Reload
+		}
+		return replica.Backfill
+	}
+	rewritten := slices.ContainsFunc(state.Partitions, func(p partitionState) bool {
+		known := b.linked(&p)
+		return known != nil && known.File != p.File
+	})
+	if e.backfill == "" && e.added && rewritten {
+		e.backfill = "a column was added and the table was rewritten, as for a volatile default"
+	}
+	if e.backfill != "" {
+		resync(kindOf(e.inKey), e.backfill)
+	}
+	if b.Name = state.Name; b.Publication != state.Publication || b.Membership != state.Membership {
+		t.Barrier = now.seen.xmax
+	}
+	p := &policy{resync: func(o operation, cause string) {
+		if o == truncation {
+			t.Changed = uint64(now.lsn)
+			c.RowsRemoved(cause)
+		} else { // A rewritten partition may also have been truncated.
+			resync(kindOf(rewritten && (e.keyAltered || state.Kind == "p")), cause)
+		}
+	}}
+	if err := b.advancePartitions(state, e.altered, p); err != nil {
+		return err
+	}
+	p.resync = func(_ operation, cause string) { resync(replica.Reload, cause) }
+	if err := b.advanceKey(state, p); err != nil {
+		return err
+	}
+	return b.advancePublication(state, publication, p)
+}
+
+// loggedColumn is a column in a Relation message.
+type loggedColumn struct {
+	name     string
+	typ      uint32
+	modifier int32
+}
+
+// match returns the index in Columns of each column of a Relation message, or -1 for one to ignore. sure is false if values
+// may be missing or misplaced. commit is the LSN of the transaction that uses the message.
+//
+// The message has no column numbers, and names may have been reused since.
+func (t *replicatedTable) match(logged []loggedColumn, commit uint64) (to []int, sure bool) {
+	versions := [][]replicatedColumn{t.Columns}
+	for _, f := range slices.Backward(t.Former) {
+		if commit < f.Until {
+			versions = append(versions, f.Columns)
+		}
+	}
+	equal := func(c replicatedColumn, l loggedColumn) bool {
+		return c.Name == l.name && c.Type == l.typ && c.Modifier == l.modifier
+	}
+	exact := slices.DeleteFunc(slices.Clone(versions), func(v []replicatedColumn) bool { return !slices.EqualFunc(v, logged, equal) })
+	if len(exact) > 0 {
+		versions = exact
+	}
+	to, sure = make([]int, len(logged)), true
+	last := 0
+	for i, l := range logged {
+		var found *replicatedColumn
+		for _, v := range versions {
+			at := slices.IndexFunc(v, func(c replicatedColumn) bool { return equal(c, l) })
+			if at >= 0 && found == nil {
+				found = &v[at]
+			} else if at >= 0 && v[at].ID != found.ID {
+				sure = false
+			}
+		}
+		if to[i] = -1; found == nil {
+			sure = false
+			continue
+		}
+		sure, last = sure && found.Num > last, found.Num // The server sends the columns in the order of their numbers.
+		to[i] = slices.IndexFunc(t.Columns, func(c replicatedColumn) bool { return c.ID == found.ID })
+	}
+	return to, sure
+}

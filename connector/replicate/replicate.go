@@ -1,0 +1,126 @@
+// Package replicate copies the tables of a database to another system, and keeps them current:
+//
+//	sdk.Replicate(p, replicate.Tables(postgres.Database(shop), iceberg.Replica(map[string]string{"path": "lake/"})))
+//
+// The source is postgres.Database or mysql.Database. The target is the Replica of package postgres, mysql, iceberg, delta, kafka
+// or stream. The job creates the tables in the target, loads them in chunks, and follows their changes, their schema changes
+// and new tables over one connection. It needs checkpoints. docs/guide/replication.md is the guide.
+package replicate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/operator"
+)
+
+// Record is the type of the stream between the source and the sink of a [Replication]. Its fields are not part of the API.
+type Record = replica.Record
+
+// Replication is the source and the sink of a job. sdk.Replicate connects them.
+type Replication struct {
+	job *replica.Job
+	err error
+}
+
+// Validate reports invalid options.
+func (r *Replication) Validate() error { return r.err }
+
+// Source returns the source. Validate must have succeeded.
+func (r *Replication) Source() operator.Source[Record] { return r.job.Reader() }
+
+// Sink returns the sink, which must receive the records of one source subtask in their order. Validate must have succeeded.
+func (r *Replication) Sink() operator.Sink[Record] { return r.job.Sink() }
+
+// Option is an option of [Tables].
+type Option func(*replica.Options)
+
+// Only selects the tables that match one of some patterns, instead of all. A pattern is table or schema.table, in which * matches
+// any characters and ? one. Double quotes make those characters and the dot literal.
+func Only(patterns ...string) Option {
+	return func(o *replica.Options) { o.Tables = append(o.Tables, patterns...) }
+}
+
+// Except omits the tables that match one of some patterns; see [Only].
+func Except(patterns ...string) Option {
+	return func(o *replica.Options) { o.Except = append(o.Except, patterns...) }
+}
+
+// Evolve applies added, dropped, renamed and retyped columns and TRUNCATE to the target. It is the default.
+func Evolve() Option { return func(o *replica.Options) { o.SchemaChanges = replica.Evolve } }
+
+// Lenient is like [Evolve], but the target keeps the columns that the source drops.
+func Lenient() Option { return func(o *replica.Options) { o.SchemaChanges = replica.Lenient } }
+
+// Exception stops the job before it applies a schema change or TRUNCATE.
+func Exception() Option { return func(o *replica.Options) { o.SchemaChanges = replica.Exception } }
+
+// IgnoreNewTables replicates only the tables that exist when the job first starts, or starts with other patterns.
+func IgnoreNewTables() Option { return func(o *replica.Options) { o.FixedTables = true } }
+
+// Resync loads the tables that match some patterns again. It takes effect once, when the patterns differ from those of the
+// job's previous run.
+func Resync(patterns ...string) Option {
+	return func(o *replica.Options) { o.Resync = strings.Join(patterns, ", ") }
+}
+
+// TableName sets the template of the names in the target, such as "raw.{schema}_{table}".
+func TableName(template string) Option { return func(o *replica.Options) { o.TableName = template } }
+
+// ChunkRows sets the number of rows in a chunk of a snapshot. By default a chunk has about 16 MB.
+func ChunkRows(n int) Option { return func(o *replica.Options) { o.ChunkRows = max(n, 0) } }
+
+// NullBadValues writes NULL for a value that the target cannot store, such as an infinite date. By default the job stops.
+func NullBadValues() Option { return func(o *replica.Options) { o.NullBadValues = true } }
+
+// DeleteStaleRows lets the job replace the rows of a table that exists in the target, although it has not written them.
+func DeleteStaleRows() Option { return func(o *replica.Options) { o.Overwrite = true } }
+
+// Tables returns the replication of the tables of a database to a target.
+func Tables(from connector.DatabaseSource, to connector.DatabaseTarget, opts ...Option) *Replication {
+	var o replica.Options
+	for _, apply := range opts {
+		apply(&o)
+	}
+	source, _ := from.(*replica.Source)
+	target, _ := to.(*replica.Target)
+	if source == nil || target == nil {
+		return &Replication{err: errors.New("replicate: the source and the target must come from the built-in connectors")}
+	}
+	job, err := replica.NewJob(source, target, o)
+	return &Replication{job, err}
+}
+
+// OptionsOf returns the options of a REPLICATE statement. Messages then name those instead of the functions of this package.
+func OptionsOf(d *connector.Definition) (Option, error) {
+	var err error
+	oneOf := func(name string, values ...string) int {
+		given := d.Option(name)
+		at := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, cmp.Or(given, values[0])) })
+		if at < 0 && err == nil {
+			err = &connector.OptionError{Option: name, Reason: fmt.Sprintf("is %q, but must be '%s'", given, strings.Join(values, "' or '"))}
+		}
+		return max(at, 0)
+	}
+	read := replica.Options{SQL: true, Resync: d.Option("resync"), TableName: d.Option("table-name"),
+		SchemaChanges: replica.Policy(oneOf("schema.change.behavior", "evolve", "lenient", "exception")),
+		FixedTables:   oneOf("scan.newly-added-table.enabled", "true", "false") == 1,
+		NullBadValues: oneOf("bad-values", "fail", "null") == 1,
+		Overwrite:     oneOf("stale-rows", "fail", "delete") == 1}
+	const chunkOption = "scan.incremental.snapshot.chunk.size"
+	if text := d.Option(chunkOption); text != "" {
+		if read.ChunkRows, _ = strconv.Atoi(text); read.ChunkRows < 1 { // It is 0 for invalid text.
+			err = &connector.OptionError{Option: chunkOption, Reason: fmt.Sprintf("is %q, but must be a positive number of rows", text)}
+		}
+	}
+	return func(o *replica.Options) {
+		read.Tables, read.Except = o.Tables, o.Except
+		*o = read
+	}, err
+}

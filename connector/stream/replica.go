@@ -1,0 +1,193 @@
+package stream
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/weirflow/weir/api"
+	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/unpack"
+	"github.com/weirflow/weir/operator"
+)
+
+// Replica is stream storage as the target of a replication; see package replicate. Each table has a stream, with a record for
+// each new row and a tombstone for each deleted key. The records of a checkpoint become visible at the same moment. options
+// are those of SQL, such as address and format.
+func Replica(options map[string]string) connector.DatabaseTarget {
+	return replica.FromOptions(options, driver{}.writeDatabase)
+}
+
+func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
+	c, err := v.connection(d)
+	if err != nil {
+		return nil, err
+	}
+	partitions, err := positive(d, "partitions", math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	o, encoding := SinkOptions{c, int32(partitions)}, replica.EncodingOf(d)
+	encoding.Registry = func() (connector.Registry, error) {
+		s, err := c.open()
+		if err != nil {
+			return connector.Registry{}, err
+		}
+		return s.registry(), nil
+	}
+	t := replica.NewTopicTarget(encoding, func(task *operator.WriterContext) (replica.Topics, error) {
+		return &streamsWriter{SinkOptions: o, task: task, open: map[string]*encodingWriter[connector.Message]{}}, nil
+	})
+	t.Info = operator.SinkInfo{Kind: "stream", Attrs: []graph.Attr{{Key: "address", Value: c.withDefaults().Address}}}
+	t.Committer = func(_ *replica.Job, job *operator.CommitterContext) (operator.Committer, error) {
+		s, err := c.open()
+		if err != nil {
+			return nil, err
+		}
+		return &streamsCommitter{sender: &committer{session: s, job: job}, run: rand.Text()}, nil
+	}
+	return t, nil
+}
+
+// streamsWriter implements [replica.Topics].
+type streamsWriter struct {
+	SinkOptions
+	task *operator.WriterContext
+	open map[string]*encodingWriter[connector.Message]
+}
+
+func (w *streamsWriter) Create(name string, keyed bool) error {
+	s, err := w.Connection.open()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	spec := streams.Spec{Partitions: w.Partitions}
+	if keyed {
+		spec.Config = map[string]string{"cleanup.policy": "compact"}
+	}
+	return s.retry(w.task.Context, w.task.Log, requestTimeout, func(ctx context.Context, server *client.Client) error {
+		_, err := server.Stream(ctx, name)
+		if hasCode(err, api.CodeNotFound) {
+			if _, err = server.CreateStream(ctx, name, spec); hasCode(err, api.CodeConflict) {
+				return nil
+			}
+		}
+		return err
+	})
+}
+
+func (w *streamsWriter) Write(name string, messages []connector.Message) error {
+	if w.open[name] == nil {
+		one, err := newWriter(&sinkConfig{name, w.SinkOptions}, w.task)
+		if err != nil {
+			return err
+		}
+		one.batchSize = min(one.batchSize, replicaBatchBytes)
+		w.open[name] = &encodingWriter[connector.Message]{one, func(m connector.Message) (Message, error) {
+			return Message{Key: m.Key, Value: m.Value}, nil
+		}}
+	}
+	return w.open[name].Write(&flow.Batch[connector.Message]{Values: messages})
+}
+
+// replicaBatchBytes is the size of a partition's open batch. A replication may have thousands.
+const replicaBatchBytes = 32 << 10
+
+// Prepare returns an array with the data of each stream.
+func (w *streamsWriter) Prepare(b flow.Barrier) ([]byte, error) {
+	var all [][]byte
+	for _, name := range slices.Sorted(maps.Keys(w.open)) {
+		data, err := w.open[name].Prepare(b)
+		if err != nil {
+			return nil, err
+		}
+		if data != nil {
+			all = append(all, data)
+		}
+	}
+	if all == nil {
+		return nil, nil
+	}
+	return msgpack.Marshal(all)
+}
+
+func (*streamsWriter) Idle() error          { return nil }
+func (*streamsWriter) Tick(flow.Time) error { return nil }
+
+func (w *streamsWriter) Close() (err error) {
+	for _, one := range w.open {
+		err = errors.Join(err, one.Close())
+	}
+	return err
+}
+
+// streamsCommitter commits the records of all streams in one transaction. Streams appear while the job runs, so it cannot claim
+// them at the start. Their commit markers order the runs of a job by their attempts instead.
+type streamsCommitter struct {
+	sender *committer
+	run    string
+}
+
+func (c *streamsCommitter) Close() error { return c.sender.Close() }
+
+func (c *streamsCommitter) Commit(ctx context.Context, epoch flow.Epoch, data [][]byte) error {
+	return c.CommitAll(ctx, []operator.Committable{{Epoch: epoch, Prepared: data}})
+}
+
+// CommitAll implements [operator.AtomicCommitter].
+func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committable) error {
+	byStream, size := map[string][]prepared{}, int64(0)
+	for _, committable := range all {
+		for _, data := range committable.Prepared {
+			var parts [][]byte
+			if err := unpack.Unmarshal(data, &parts); err != nil {
+				return permanent("the pre-committed data is not that of a replication to streams; stop the job with its previous sink first")
+			}
+			for _, part := range parts {
+				p, err := decodePrepared(part)
+				if err != nil {
+					return err
+				}
+				byStream[p.Stream], size = append(byStream[p.Stream], p), size+p.Bytes
+			}
+		}
+	}
+	s, checkpoint := c.sender, uint64(all[len(all)-1].Epoch)
+	return s.retry(ctx, s.job.Log, requestTimeout+time.Duration(size/slowestCommit)*time.Second, func(ctx context.Context, server *client.Client) error {
+		var writes []streams.Write
+		var parts []prepared
+		for _, name := range slices.Sorted(maps.Keys(byStream)) {
+			from := byStream[name][0]
+			w, err := s.readMarker(ctx, server, name, from.ID, claim.Origin{Job: from.Job, Operator: from.Operator})
+			if err != nil {
+				return fmt.Errorf("stream %q: %w", name, err)
+			}
+			w.Next = streams.Marker{Attempt: uint64(from.Attempt), Checkpoint: checkpoint, Run: c.run}
+			if now := w.Expected; now.Attempt > w.Next.Attempt || now.Attempt == w.Next.Attempt && now.Checkpoint >= checkpoint {
+				continue
+			}
+			for _, p := range byStream[name] {
+				w.Bytes += p.Bytes
+			}
+			writes, parts = append(writes, w), append(parts, byStream[name]...)
+		}
+		if len(writes) == 0 {
+			return nil
+		}
+		return s.send(ctx, server, writes, parts)
+	})
+}

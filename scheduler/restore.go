@@ -109,12 +109,12 @@ func (c *committers) restore() (*restored, error) {
 			Created: flow.Time(r.manifest.Created)}
 	}
 	if r.manifest != nil {
+		var last *graph.Graph
 		var err error
-		res, err = resume(s.opt.Plan, r.manifest, s.opt.AllowDroppedState)
-		if err != nil {
+		if res, last, err = resume(s.opt.Plan, r.manifest, s.opt.AllowDroppedState); err != nil {
 			return nil, &flow.Failure{Domain: flow.DomainUser, Message: "restoring: " + err.Error(), Cause: err}
 		}
-		c.added = addedOperators(s.opt.Plan.Graph, r.manifest)
+		c.added = addedOperators(s.opt.Plan.Graph, last)
 		r.epoch, r.dropped, r.clock = res.Epoch, res.Dropped, flow.Time(r.manifest.Clock)
 		r.final = flow.BarrierKind(r.manifest.Kind) == flow.BarrierFinal && !r.savepoint
 	}

@@ -10,24 +10,27 @@ import (
 )
 
 // resume deals a manifest out to the tasks of a plan. It refuses a program that has changed so that operators would take
-// what others have kept, or lose what they have, before anything is started.
-func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (*checkpoint.Restore, error) {
+// what others have kept, or lose what they have, before anything is started. It also returns the graph of the program that
+// wrote the manifest, or nil if that is unknown.
+func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (_ *checkpoint.Restore, last *graph.Graph, err error) {
 	if err := rejectedSQL(plan.Graph); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	o := checkpoint.ResolveOptions{AllowDroppedState: true} // checkDropped decides
 	var lost []graph.LostState
-	// Of a job that is over nobody takes up anything.
-	if len(m.Graph) > 0 && flow.BarrierKind(m.Kind) != flow.BarrierFinal {
-		last, err := graph.Unmarshal(m.Graph)
-		if err != nil {
-			return nil, fmt.Errorf("the program that wrote checkpoint %d: %w", m.Epoch, err)
+	// No state of a finished job is restored, so its graph need not be valid or compatible.
+	final := flow.BarrierKind(m.Kind) == flow.BarrierFinal
+	if len(m.Graph) > 0 {
+		if last, err = graph.Unmarshal(m.Graph); err != nil && !final {
+			return nil, nil, fmt.Errorf("the program that wrote checkpoint %d: %w", m.Epoch, err)
 		}
+	}
+	if last != nil && !final {
 		if err = checkSQL(last, plan.Graph, m); err == nil {
 			o.Anew, err = graph.Compare(last, plan.Graph, m.Keeps(), allowDropped)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the program cannot resume from checkpoint %d: %w", m.Epoch, err)
+			return nil, nil, fmt.Errorf("the program cannot resume from checkpoint %d: %w", m.Epoch, err)
 		}
 		lost = lostStates(last, plan.Graph, m)
 	}
@@ -36,10 +39,10 @@ func resume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) (*check
 		err = checkDropped(plan.Graph, res)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	lost = slices.DeleteFunc(lost, func(l graph.LostState) bool { return slices.Contains(o.Anew, l.Operator) })
-	return res, leaveOut(lost, res, allowDropped)
+	return res, last, leaveOut(lost, res, allowDropped)
 }
 
 // CheckResume refuses a plan that could not go on from a manifest, for the reasons for which an attempt
@@ -48,7 +51,7 @@ func CheckResume(plan *graph.Plan, m *checkpoint.Manifest, allowDropped bool) er
 	if plan.Mode == graph.Batch && flow.BarrierKind(m.Kind) != flow.BarrierFinal && rejectedSQL(plan.Graph) == nil {
 		return errStreamed(m.Epoch)
 	}
-	_, err := resume(plan, m, allowDropped)
+	_, _, err := resume(plan, m, allowDropped)
 	return err
 }
 

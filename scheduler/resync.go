@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"github.com/weirflow/weir/checkpoint"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -30,10 +29,9 @@ func readsSnapshots(g *graph.Graph, op flow.OperatorID) bool {
 	return found
 }
 
-// addedOperators returns the operators that the program which wrote a manifest lacked.
-func addedOperators(g *graph.Graph, m *checkpoint.Manifest) map[flow.OperatorID]bool {
-	last, err := graph.Unmarshal(m.Graph)
-	if err != nil { // The manifest has no graph. resume has reported one that is invalid.
+// addedOperators returns the operators of g that the previous graph lacks. It returns none if last is nil.
+func addedOperators(g, last *graph.Graph) map[flow.OperatorID]bool {
+	if last == nil {
 		return nil
 	}
 	added := map[flow.OperatorID]bool{}

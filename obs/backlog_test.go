@@ -25,7 +25,7 @@ func TestBacklogIsMeasuredOnDemand(t *testing.T) {
 			if fails {
 				return Backlog{}, errors.New("no broker")
 			}
-			return Backlog{10 * n, BacklogRecords}, nil
+			return Backlog{Amount: 10 * n, Unit: BacklogRecords}, nil
 		})
 		// read scrapes after a pause. An amount of 0 stands for an unknown backlog.
 		read := func(what string, pause, wantWait time.Duration, wantCalls, wantAmount int64) {

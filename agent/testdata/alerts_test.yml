@@ -124,6 +124,50 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'weir_source_cdc_lag_seconds{job_name="ledger",name="in",alloc="a"}', values: '400+60x20'}
+      - {series: 'weir_source_cdc_lag_seconds{job_name="ledger",name="in",alloc="b"}', values: '0+0x20'}
+      - {series: 'weir_source_cdc_lag_seconds{job_name="other",name="in"}', values: '900-100x9 0+0x10'}
+    alert_rule_test:
+      - {alertname: WeirCDCLag, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirCDCLag
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: in, severity: warning}
+            exp_annotations:
+              summary: CDC source in of job ledger is more than 5 minutes behind its database
+              description: Run "weir job top ledger" to find the bottleneck.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_source_cdc_retained_wal_bytes{job_name="ledger",name="in",alloc="a"}', values: '11000000000+1000000x10'}
+      - {series: 'weir_source_cdc_retained_wal_bytes{job_name="other",name="in"}', values: '50000000+0x10'}
+    alert_rule_test:
+      - {alertname: WeirCDCRetainedWAL, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirCDCRetainedWAL
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: in, severity: critical}
+            exp_annotations:
+              summary: The replication slot of source in in job ledger retains more than 10 GB of WAL
+              description: The database server's disk may fill up. Look for a snapshot in progress, failing checkpoints, or a long-running transaction on the server.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_source_cdc_blocked_tables{job_name="ledger",name="in",alloc="a"}', values: '2+0x10'}
+      - {series: 'weir_source_cdc_blocked_tables{job_name="ledger",name="in",alloc="b"}', values: '0+0x10'}
+      - {series: 'weir_source_cdc_blocked_tables{job_name="other",name="in"}', values: '1 1 0+0x8'}
+    alert_rule_test:
+      - {alertname: WeirCDCTablesBlocked, eval_time: 4m, exp_alerts: []}
+      - alertname: WeirCDCTablesBlocked
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job_name: ledger, name: in, severity: warning}
+            exp_annotations:
+              summary: CDC source in of job ledger cannot capture some of its tables
+              description: Run "weir job logs ledger" to see which tables must be altered.
+
+  - interval: 1m
+    input_series:
       - {series: 'weir_operator_watermark_lag_seconds{job_name="ledger",name="count"}', values: '700+10x20'}
       - {series: 'weir_operator_watermark_lag_seconds{job_name="ledger",name="in"}', values: '5+0x20'}
       - {series: 'weir_operator_watermark_lag_seconds{job_name="other",name="in"}', values: '5+0x20'}

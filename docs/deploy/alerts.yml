@@ -78,6 +78,31 @@ groups:
           summary: The backlog of source {{ $labels.name }} in job {{ $labels.job_name }} is growing
           description: A lagging replication slot retains WAL on the database server. Run "weir job top {{ $labels.job_name }}" to find the bottleneck.
 
+      - alert: WeirCDCLag
+        expr: max by (job_name, name) (weir_source_cdc_lag_seconds) > 5 * 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: CDC source {{ $labels.name }} of job {{ $labels.job_name }} is more than 5 minutes behind its database
+          description: Run "weir job top {{ $labels.job_name }}" to find the bottleneck.
+
+      # The threshold must be well below max_slot_wal_keep_size, and below the free space of the server's WAL disk.
+      - alert: WeirCDCRetainedWAL
+        expr: max by (job_name, name) (weir_source_cdc_retained_wal_bytes) > 10e9
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The replication slot of source {{ $labels.name }} in job {{ $labels.job_name }} retains more than 10 GB of WAL
+          description: The database server's disk may fill up. Look for a snapshot in progress, failing checkpoints, or a long-running transaction on the server.
+
+      - alert: WeirCDCTablesBlocked
+        expr: max by (job_name, name) (weir_source_cdc_blocked_tables) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: CDC source {{ $labels.name }} of job {{ $labels.job_name }} cannot capture some of its tables
+          description: Run "weir job logs {{ $labels.job_name }}" to see which tables must be altered.
+
       - alert: WeirEventTimeLag
         expr: max by (job_name) (weir_operator_watermark_lag_seconds) > 10 * 60
         for: 15m

@@ -47,7 +47,8 @@ var (
 var userCounter = prometheus.NewDesc("weir_user_counter_total", "User-defined counters (sdk.NewCounter), counted since the executor started.", []string{"counter"}, nil)
 
 var operatorFamilies = []*prometheus.Desc{subtasks, recordsIn, recordsOut, bytesIn, bytesOut, late, bad, retries, spent, watermark, watermarkLag,
-	holderLag, progress, backlogRecords, backlogBytes, stateMemory, stateDisk, queued, received, credit, userCounter}
+	holderLag, progress, backlogRecords, backlogBytes, stateMemory, stateDisk, queued, received, credit, userCounter,
+	cdcLag, cdcRetained, cdcTables, cdcSnapshotTables, cdcBlockedTables, cdcRows, cdcEstimate}
 
 // figures are those of an operator, over the subtasks in this process.
 type figures struct {
@@ -61,6 +62,7 @@ type figures struct {
 	edges                                           []obs.Input
 	queued, received                                []int64
 	backlog                                         map[obs.BacklogUnit]int64
+	capture                                         *obs.Capture
 }
 
 func (f *figures) add(o *obs.Operator, now time.Time) {
@@ -77,6 +79,7 @@ func (f *figures) add(o *obs.Operator, now time.Time) {
 	f.total += o.Total.Load()
 	b := o.Backlog()
 	f.backlog[b.Unit] += b.Amount
+	f.capture = mergeCaptures(f.capture, b.Capture)
 	t := o.Task.Times(now)
 	f.times.Busy += t.Busy
 	f.times.Idle += t.Idle
@@ -155,6 +158,9 @@ func (f *figures) collect(to chan<- prometheus.Metric, now time.Time) {
 	}
 	if n, ok := f.backlog[obs.BacklogBytes]; ok {
 		gauge(backlogBytes, float64(n))
+	}
+	if f.capture != nil {
+		collectCapture(f.capture, gauge)
 	}
 	if f.watermark != math.MinInt64 && f.watermark != math.MaxInt64 {
 		at := float64(f.watermark) / 1e6

@@ -39,6 +39,10 @@ type JobPoint struct {
 	BacklogRecords *int64 `json:"backlog_records,omitempty"`
 	// BacklogBytes is the total backlog of the sources that measure it in bytes. It is absent if none does.
 	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
+	// CDCLag is the highest replication lag of the CDC sources, in microseconds. It is absent if there is none.
+	CDCLag *int64 `json:"cdc_lag,omitempty"`
+	// RetainedWALBytes is the most WAL that a source's replication slot retains. It is absent if no source has a slot.
+	RetainedWALBytes *int64 `json:"retained_wal_bytes,omitempty"`
 }
 
 // endOfTime is the watermark at the end of all input.
@@ -77,6 +81,10 @@ func PointOf(g *JobGraph, s, before *JobStats) JobPoint {
 		p.BadRecords += o.BadRecords
 		p.BacklogRecords = sumKnown(p.BacklogRecords, o.BacklogRecords)
 		p.BacklogBytes = sumKnown(p.BacklogBytes, o.BacklogBytes)
+		if o.CDC != nil { // The slots of one server retain the same WAL, so a sum would overstate it.
+			p.CDCLag = maxKnown(p.CDCLag, new(o.CDC.Lag))
+			p.RetainedWALBytes = maxKnown(p.RetainedWALBytes, o.CDC.RetainedWALBytes)
+		}
 		if !fed[o.ID] {
 			p.RateIn += rate(o, func(o *OperatorStats) int64 { return o.RecordsOut }, o.RateOut)
 		}

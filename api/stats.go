@@ -66,6 +66,8 @@ type OperatorStats struct {
 	// BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot
 	// lag. It is absent if the source does not measure its backlog in bytes.
 	BacklogBytes *int64 `json:"backlog_bytes,omitempty"`
+	// CDC is present for a source of change data capture.
+	CDC *CDCStats `json:"cdc,omitempty"`
 	// Kind is the type of the operator, and Chain is the id of the chain that contains it.
 	Kind  string `json:"kind,omitempty"`
 	Chain string `json:"chain,omitempty"`
@@ -150,6 +152,7 @@ func (s *OperatorStats) add(o *OperatorStats) {
 	s.BadRecords += o.BadRecords
 	s.BacklogRecords = sumKnown(s.BacklogRecords, o.BacklogRecords)
 	s.BacklogBytes = sumKnown(s.BacklogBytes, o.BacklogBytes)
+	s.CDC = MergeCDCStats(s.CDC, o.CDC)
 }
 
 // sumKnown returns the sum of those values that are not nil, or nil if both are nil. It changes neither.

@@ -1373,6 +1373,32 @@ components:
           type: array
           items: {type: string}
       required: [time, decision]
+    CDCStats:
+      description: "CDCStats holds the progress of a source of change data capture (CDC)."
+      type: object
+      properties:
+        lag:
+          description: "Lag is the replication lag in microseconds: the age of the latest transaction that the source has read, or 0 if it has caught up."
+          type: integer
+        retained_wal_bytes:
+          description: "RetainedWALBytes is the size of the WAL that the source's replication slot retains. It is absent without a slot."
+          type: integer
+        tables:
+          description: "Tables is the number of captured tables."
+          type: integer
+        snapshot_tables:
+          description: "SnapshotTables is the number of captured tables whose snapshot has not finished."
+          type: integer
+        blocked_tables:
+          description: "BlockedTables is the number of tables that are selected, but cannot be captured until they are altered."
+          type: integer
+        snapshot_read_rows:
+          description: "SnapshotReadRows is the number of rows that have been read for the unfinished snapshots."
+          type: integer
+        snapshot_estimated_rows:
+          description: "SnapshotEstimatedRows is the database's estimate of all rows of those snapshots, or 0 if it has none. It may be less than SnapshotReadRows."
+          type: integer
+      required: [lag, tables, snapshot_tables, blocked_tables, snapshot_read_rows, snapshot_estimated_rows]
     Caller:
       description: "Caller identifies the sender of a request."
       type: object
@@ -1957,6 +1983,12 @@ components:
         backlog_bytes:
           description: "BacklogBytes is the total backlog of the sources that measure it in bytes. It is absent if none does."
           type: integer
+        cdc_lag:
+          description: "CDCLag is the highest replication lag of the CDC sources, in microseconds. It is absent if there is none."
+          type: integer
+        retained_wal_bytes:
+          description: "RetainedWALBytes is the most WAL that a source's replication slot retains. It is absent if no source has a slot."
+          type: integer
       required: [time, attempt, epoch, rate_in, rate_out, busiest, backpressured, state_bytes]
     JobReport:
       description: "JobReport is a coordinator's report on its job."
@@ -2310,6 +2342,9 @@ components:
         backlog_bytes:
           description: "BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot lag. It is absent if the source does not measure its backlog in bytes."
           type: integer
+        cdc:
+          description: "CDC is present for a source of change data capture."
+          $ref: "#/components/schemas/CDCStats"
         kind:
           description: "Kind is the type of the operator, and Chain is the id of the chain that contains it."
           type: string

@@ -193,6 +193,7 @@ func addRecordCounts(s *api.OperatorStats, o *obs.Operator) {
 	s.LateRecords += o.Late.Load()
 	s.BadRecords += o.Bad.Load()
 	b := o.Backlog()
+	s.CDC = api.MergeCDCStats(s.CDC, cdcStats(b.Capture))
 	sum := &s.BacklogRecords
 	switch b.Unit {
 	case obs.BacklogUnknown:
@@ -204,4 +205,17 @@ func addRecordCounts(s *api.OperatorStats, o *obs.Operator) {
 		*sum = new(int64)
 	}
 	**sum += b.Amount
+}
+
+// cdcStats converts a subtask's report, which may be nil, for the API.
+func cdcStats(c *obs.Capture) *api.CDCStats {
+	if c == nil {
+		return nil
+	}
+	s := &api.CDCStats{Lag: c.Lag.Microseconds(), Tables: c.Tables, SnapshotTables: c.SnapshotTables, BlockedTables: c.BlockedTables,
+		SnapshotReadRows: c.SnapshotRows, SnapshotEstimatedRows: c.SnapshotRowsEstimate}
+	if c.RetainedBytes >= 0 {
+		s.RetainedWALBytes = new(c.RetainedBytes)
+	}
+	return s
 }

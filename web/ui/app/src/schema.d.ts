@@ -1482,6 +1482,23 @@ export interface components {
             /** @description Figures holds the measurements of each chain. Only the leader returns them. */
             figures?: string[];
         };
+        /** @description CDCStats holds the progress of a source of change data capture (CDC). */
+        CDCStats: {
+            /** @description Lag is the replication lag in microseconds: the age of the latest transaction that the source has read, or 0 if it has caught up. */
+            lag: number;
+            /** @description RetainedWALBytes is the size of the WAL that the source's replication slot retains. It is absent without a slot. */
+            retained_wal_bytes?: number;
+            /** @description Tables is the number of captured tables. */
+            tables: number;
+            /** @description SnapshotTables is the number of captured tables whose snapshot has not finished. */
+            snapshot_tables: number;
+            /** @description BlockedTables is the number of tables that are selected, but cannot be captured until they are altered. */
+            blocked_tables: number;
+            /** @description SnapshotReadRows is the number of rows that have been read for the unfinished snapshots. */
+            snapshot_read_rows: number;
+            /** @description SnapshotEstimatedRows is the database's estimate of all rows of those snapshots, or 0 if it has none. It may be less than SnapshotReadRows. */
+            snapshot_estimated_rows: number;
+        };
         /** @description Caller identifies the sender of a request. */
         Caller: {
             /** @description Name is the name of the token. It is empty on a server without tokens. */
@@ -1828,6 +1845,10 @@ export interface components {
             backlog_records?: number;
             /** @description BacklogBytes is the total backlog of the sources that measure it in bytes. It is absent if none does. */
             backlog_bytes?: number;
+            /** @description CDCLag is the highest replication lag of the CDC sources, in microseconds. It is absent if there is none. */
+            cdc_lag?: number;
+            /** @description RetainedWALBytes is the most WAL that a source's replication slot retains. It is absent if no source has a slot. */
+            retained_wal_bytes?: number;
         };
         /** @description JobReport is a coordinator's report on its job. */
         JobReport: {
@@ -2045,6 +2066,8 @@ export interface components {
             backlog_records?: number;
             /** @description BacklogBytes is the number of bytes that a source has not processed yet, such as PostgreSQL's replication slot lag. It is absent if the source does not measure its backlog in bytes. */
             backlog_bytes?: number;
+            /** @description CDC is present for a source of change data capture. */
+            cdc?: components["schemas"]["CDCStats"];
             /** @description Kind is the type of the operator, and Chain is the id of the chain that contains it. */
             kind?: string;
             chain?: string;

@@ -14,13 +14,14 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/blackhole"
 	"github.com/weirflow/weir/internal/testkit/scrape"
+	"github.com/weirflow/weir/obs"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sdk"
 	"github.com/weirflow/weir/sdk/run"
 )
 
 // hungJob runs a job for metrics.test.js until the test ends. The job parses 7 records, of which 3 are late and 2 are
-// bad, and hangs at the last one with a backlog of 1,500 records.
+// bad, and hangs at the last one with a backlog of 1,500 records. Three idle sources report the progress of CDC.
 func hungJob(t *testing.T) *client.Client {
 	t.Helper()
 	const bad, hang = 101, 102
@@ -51,6 +52,18 @@ func hungJob(t *testing.T) *client.Client {
 	windows := sdk.Window(sdk.KeyBy(good, func(int64) int { return 0 }), sdk.Tumbling(time.Second))
 	counts, _ := sdk.AggregateWindow(windows, sdk.Count[int64](), sdk.Name("count"))
 	sdk.Write(counts, blackhole.New[sdk.WindowResult[int, int64]]())
+	for name, c := range map[string]*obs.Capture{
+		"shop": {Lag: 42 * time.Second, RetainedBytes: 3e9, Tables: 20, SnapshotTables: 3, BlockedTables: 2, SnapshotRows: 2500, SnapshotRowsEstimate: 10000},
+		"crm":  {RetainedBytes: -1, Tables: 1},
+		"erp":  {RetainedBytes: -1, Tables: 1, SnapshotTables: 1, SnapshotRows: 700},
+	} {
+		idle := connector.Source[int64, int64]{Kind: "cdc", Endless: true,
+			Fetch: func(context.Context, connector.Split[int64], *connector.Page[int64, int64]) error { return nil },
+			Backlog: func(context.Context, []connector.Split[int64]) (operator.Backlog, error) {
+				return operator.Backlog{Capture: c}, nil
+			}}
+		sdk.Write(sdk.Read(p, idle, sdk.Name(name), sdk.ID(name)), blackhole.New[int64]())
+	}
 	j := scrape.Start(t, func(ctx context.Context, address string, log *slog.Logger) error {
 		return run.Run(ctx, p, run.Options{Parallelism: 1, Metrics: address, Log: log})
 	})

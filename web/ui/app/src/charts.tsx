@@ -37,6 +37,8 @@ const what: What[] = [
   { title: "State size", lines: [["state", (p) => p.state_bytes]], say: bytes },
   { title: "Source backlog in records", lines: [["backlog", (p) => p.backlog_records]], say: count, needs: (p) => p.backlog_records !== undefined },
   { title: "Source backlog in bytes", lines: [["backlog", (p) => p.backlog_bytes]], say: bytes, needs: (p) => p.backlog_bytes !== undefined },
+  { title: "Replication lag", lines: [["lag (max)", (p) => p.cdc_lag]], say: span, needs: (p) => p.cdc_lag !== undefined },
+  { title: "Retained WAL", lines: [["WAL (max)", (p) => p.retained_wal_bytes]], say: bytes, needs: (p) => p.retained_wal_bytes !== undefined },
   {
     title: "Late and bad records since the last restart",
     lines: [

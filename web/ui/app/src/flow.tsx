@@ -1,5 +1,6 @@
 import { useMemo } from "preact/hooks";
 import { ended, get, job as path, type Graph, type Job, type Operator, type Stats } from "./api";
+import { CDCSources } from "./cdc";
 import { Drawing } from "./drawing";
 import { edgesOf, type Edge } from "./edges";
 import { Ended } from "./ended";
@@ -70,6 +71,7 @@ function Live({ job }: { job: Job }) {
         <Drawing graph={graph.value} operators={operators} chosen={chosen} find={find} pick={pick} />
       )}
       {one && <Details job={name} operator={one} all={operators} edges={edges} key={chosen} />}
+      <CDCSources of={all} />
       {stats.value && <Totals of={stats.value} />}
     </section>
   );

@@ -209,8 +209,8 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 		found.name.database = database
 	}
 	of := "TABLE_SCHEMA = " + textOf(found.name.database) + " AND TABLE_NAME = " + textOf(found.name.table)
-	rows, err := c.ask(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, DATA_LENGTH, ENGINE, (SELECT TRANSACTIONS FROM information_schema.ENGINES AS e WHERE e.ENGINE = t.ENGINE) "+
-		"FROM information_schema.TABLES AS t WHERE "+of)
+	rows, err := c.ask(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, DATA_LENGTH, ENGINE, (SELECT TRANSACTIONS FROM information_schema.ENGINES AS e WHERE e.ENGINE = t.ENGINE), "+
+		"TABLE_ROWS FROM information_schema.TABLES AS t WHERE "+of)
 	if err != nil {
 		return nil, err
 	}
@@ -220,6 +220,7 @@ func (t *sourceTable) look(ctx context.Context, c *session, database string, fol
 	r := rows[0]
 	found.name, found.kind = name{r[0], r[1]}, r[2]
 	found.size, _ = strconv.ParseInt(r[3], 10, 64) // views have none
+	found.rows, _ = strconv.ParseInt(r[6], 10, 64)
 	switch {
 	case !followed:
 	case found.kind != "BASE TABLE":

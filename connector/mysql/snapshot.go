@@ -27,6 +27,8 @@ type lane struct {
 	Time   flow.Time
 	// Read is how many rows were read. A lane whose connection is gone can't be gone on with.
 	Read int64 `msgpack:"read"`
+	// Estimate is the estimated number of rows of the whole snapshot.
+	Estimate int64 `msgpack:"estimate,omitempty"`
 }
 
 // part is some rows of a table.
@@ -183,7 +185,7 @@ func (e *snapshot) begin(ctx context.Context) ([]lane, error) {
 	}
 	now := flow.TimeOf(time.Now())
 	for i := range lanes {
-		lanes[i].Gate, lanes[i].Number, lanes[i].Time = e.gate, i, now
+		lanes[i].Gate, lanes[i].Number, lanes[i].Time, lanes[i].Estimate = e.gate, i, now, e.estimatedRows()
 	}
 	return lanes, nil
 }
@@ -349,7 +351,10 @@ func (s snapshotSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[
 type snapshotStream[T any] struct{ *copying }
 
 func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.Change[T], lane]) (err error) {
-	page.Done, err = s.read(ctx, &dbrow.Changes[T, lane]{Page: page})
+	before := s.at.Read
+	if page.Done, err = s.read(ctx, &dbrow.Changes[T, lane]{Page: page}); err == nil {
+		s.progress.ReadSnapshot(s.at.Read-before, s.at.Estimate)
+	}
 	page.Next, page.Bytes = s.at, s.size
 	return err
 }

@@ -27,6 +27,8 @@ type source struct {
 	bounded bool
 	// pushdown applies to the only table of a bounded source; it may be nil.
 	pushdown *dbrow.Pushdown
+	// progress is set in the copy that belongs to one reader of a CDC source.
+	progress *dbrow.Progress
 
 	about about // what the server has said; see resolve
 }
@@ -42,6 +44,7 @@ type sourceTable struct {
 	kind    string            // "BASE TABLE", or that of a view
 	columns []column          // of the fields
 	size    int64             // about how many bytes it has
+	rows    int64             // an estimate
 
 	definition *ddl.Definition // nil for a bounded source
 	// replicated is set in a replication, which reads all columns.
@@ -148,9 +151,14 @@ func (s *source) info() operator.SourceInfo {
 
 // follow is the snapshot, and then the log.
 func follow[T any](s *source) operator.Source[flow.Change[T]] {
-	return &changes[T]{s, hybrid.New[flow.Change[T]](snapshotSource[T]{s}, hybrid.After(func(_ context.Context, read table.Version) (operator.Source[flow.Change[T]], error) {
+	return &changes[T]{s, phases[T](s)}
+}
+
+// phases returns the two phases of a CDC source.
+func phases[T any](s *source) *hybrid.Source[flow.Change[T]] {
+	return hybrid.New[flow.Change[T]](snapshotSource[T]{s}, hybrid.After(func(_ context.Context, read table.Version) (operator.Source[flow.Change[T]], error) {
 		return &logSource[T]{s, read}, nil
-	}))}
+	}))
 }
 
 type changes[T any] struct {

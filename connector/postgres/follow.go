@@ -308,7 +308,9 @@ func (s *logSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[flow
 type logStream[T any] struct{ *following }
 
 func (s *logStream[T]) Next(ctx context.Context, page *connector.Page[flow.Change[T], place]) error {
+	s.progress.BeginPage()
 	err := s.read(ctx, &dbrow.Changes[T, place]{Page: page})
+	s.progress.EndPage(s.time, len(page.Values))
 	page.Next, page.Bytes, page.InTransaction = s.at, s.size, s.at.Read > 0
 	return err
 }

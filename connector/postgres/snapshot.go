@@ -29,6 +29,8 @@ type piece struct {
 	Time    flow.Time
 	// Read is the number of rows that have been read.
 	Read int64 `msgpack:"read"`
+	// Estimate is the estimated number of rows of the whole snapshot.
+	Estimate int64 `msgpack:"estimate,omitempty"`
 }
 
 // snapshot is the enumerator that reads tables as of one point in time. The snapshot ends with its connection, so a job
@@ -131,13 +133,16 @@ func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
 	if err := resolved.lockTables(ctx, e.conn); err != nil {
 		return nil, err
 	}
-	relations := 0
+	relations, estimate := 0, int64(0)
 	for i, t := range resolved.tables {
 		members, err := t.members(ctx, e.conn)
 		if err != nil {
 			return nil, err
 		}
 		relations += len(members)
+		for _, m := range members {
+			estimate += m.Rows
+		}
 		for _, p := range divide(members) {
 			p.Table = i
 			pieces = append(pieces, p)
@@ -146,6 +151,7 @@ func (e *snapshot) take(ctx context.Context) (pieces []piece, err error) {
 	now := flow.TimeOf(time.Now())
 	for i := range pieces {
 		pieces[i].Snapshot, pieces[i].Time, pieces[i].LockAll = name, now, relations <= maxReaderLocks
+		pieces[i].Estimate = estimate
 	}
 	if e.capture != nil {
 		err = e.capture.recordBaselines(ctx, e.conn)
@@ -206,7 +212,10 @@ func (s snapshotSource[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[
 type snapshotStream[T any] struct{ *copying }
 
 func (s *snapshotStream[T]) Next(ctx context.Context, page *connector.Page[flow.Change[T], piece]) (err error) {
-	page.Done, err = s.read(ctx, &dbrow.Changes[T, piece]{Page: page})
+	before := s.at.Read
+	if page.Done, err = s.read(ctx, &dbrow.Changes[T, piece]{Page: page}); err == nil {
+		s.progress.ReadSnapshot(s.at.Read-before, s.at.Estimate)
+	}
 	page.Next, page.Bytes = s.at, s.size
 	return err
 }

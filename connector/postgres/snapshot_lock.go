@@ -64,6 +64,7 @@ type member struct {
 	Unchanged bool
 	// Readable indicates that a query of the relation itself returns the same rows as a query of the table.
 	Readable bool
+	Rows     int64 // an estimate
 }
 
 // members returns the relations of a locked table as of the snapshot, the table itself first.
@@ -72,7 +73,7 @@ func (t *sourceTable) members(ctx context.Context, conn *pgx.Conn) ([]member, er
 			SELECT inhrelid FROM pg_inherits i JOIN tree ON inhparent = tree.oid WHERE (to_jsonb(i)->>'inhdetachpending')::bool IS NOT TRUE)
 		SELECT name, c.relkind::text, c.relfilenode::int8, coalesce(pg_relation_size(c.oid), 0),
 			coalesce(to_regclass(name) = c.oid, false) AND c.oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation > 0),
-			coalesce(has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid), false)
+			coalesce(has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid), false), `+estimatedRows+`
 		FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = c.relnamespace, format('%I.%I', n.nspname, c.relname) AS name
 		WHERE c.relpersistence <> 't' ORDER BY c.oid <> to_regclass($1), name`, quoted(t.name))
 	members, err := pgx.CollectRows(rows, pgx.RowToStructByPos[member])

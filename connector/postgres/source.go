@@ -78,6 +78,8 @@ type source struct {
 	sqlDatabase bool
 	// textStream is set once a replication stream has met a type that needs the text format.
 	textStream *atomic.Bool
+	// progress is set in the copy that belongs to one reader of a CDC source.
+	progress *dbrow.Progress
 }
 
 // sourceTable is a table that is read, and the type of its rows.

@@ -1,0 +1,123 @@
+package dbrow
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/obs"
+	"github.com/weirflow/weir/operator"
+)
+
+// caughtUpAfter is how long a source must have waited for a transaction to count as caught up. Neither replication
+// protocol tells a client where the log ends.
+const caughtUpAfter = time.Second
+
+// Progress is what one subtask of a CDC source knows of its snapshot and its lag. It is updated once per page, and is
+// safe for concurrent use. A nil Progress ignores updates.
+type Progress struct {
+	mu struct {
+		sync.Mutex
+		snapshot       bool
+		rows, estimate int64
+
+		commit  flow.Time     // of the latest transaction
+		lag     time.Duration // when the last page was read
+		idle    time.Duration // spent on the pages after the latest transaction
+		reading bool          // a page of the log is being read
+		since   time.Time     // when reading last changed; zero if the subtask does not read the log
+	}
+}
+
+// ReadSnapshot counts a page of the snapshot. estimate is the number of rows of the whole snapshot, or 0.
+func (p *Progress) ReadSnapshot(rows, estimate int64) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.snapshot, p.mu.rows, p.mu.estimate = true, p.mu.rows+rows, estimate
+}
+
+func (p *Progress) endSnapshot() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.snapshot = false
+}
+
+// BeginPage is called before the subtask reads, or waits for, a page of the log.
+func (p *Progress) BeginPage() {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.reading, p.mu.since = true, time.Now()
+}
+
+// EndPage is called after each page of the log. commit is the commit time of the latest transaction, or 0 if the
+// connection has not delivered one. changes is the number of changes in the page.
+func (p *Progress) EndPage(commit flow.Time, changes int) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m, now := &p.mu, time.Now()
+	if commit != 0 && (commit != m.commit || changes > 0) {
+		m.commit, m.lag, m.idle = commit, max(now.Sub(commit.Std()), 0), 0 // The server's clock may be ahead.
+	} else if m.idle += now.Sub(m.since); m.idle >= caughtUpAfter {
+		m.lag = 0
+	}
+	m.reading, m.since = false, now
+}
+
+// capture returns the subtask's report on a source with the given number of tables.
+func (p *Progress) capture(tables int64) *obs.Capture {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m, c := &p.mu, &obs.Capture{RetainedBytes: -1, Tables: tables}
+	if m.snapshot {
+		c.SnapshotTables, c.SnapshotRows, c.SnapshotRowsEstimate = tables, m.rows, m.estimate
+	}
+	switch elapsed := time.Since(m.since); {
+	case m.since.IsZero():
+	case !m.reading: // The job is backpressured or disconnected, and would otherwise keep its last lag.
+		c.Lag = m.lag + elapsed
+	case m.idle+elapsed < caughtUpAfter:
+		c.Lag = m.lag
+	}
+	return c
+}
+
+// hybridReader is a reader with the optional interfaces that package hybrid implements.
+type hybridReader[T any] interface {
+	logReader[T]
+	operator.QueueReader
+	operator.BackfillReader
+}
+
+// MeasuredReader is the reader of one subtask of a CDC source, which reports its [Progress].
+type MeasuredReader[T any] struct {
+	hybridReader[T]
+	progress *Progress
+	tables   int64
+}
+
+// Measure wraps r, which must be a reader of package hybrid whose phases update p.
+func Measure[T any](r operator.Reader[flow.Change[T]], p *Progress, tables int) MeasuredReader[T] {
+	return MeasuredReader[T]{r.(hybridReader[T]), p, int64(tables)}
+}
+
+// Committed implements [operator.EpochReader]. No checkpoint begins before the whole snapshot has been read, so this
+// is how a subtask that gets no further split learns that the snapshot has finished.
+func (r MeasuredReader[T]) Committed(e flow.Epoch, splits []operator.Split) error {
+	r.progress.endSnapshot()
+	return r.hybridReader.Committed(e, splits)
+}
+
+// Backlog implements [operator.BacklogReader]. It does not query the server, and returns a new Capture each time.
+func (r MeasuredReader[T]) Backlog(context.Context) (operator.Backlog, error) {
+	return operator.Backlog{Capture: r.progress.capture(r.tables)}, nil
+}

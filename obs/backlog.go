@@ -11,14 +11,15 @@ import (
 type Backlog struct {
 	Amount int64
 	Unit   BacklogUnit
-	// Capture is set by one subtask of a CDC source, which may do so without an Amount. It must not be modified afterwards.
+	// Capture is set by the subtasks of a CDC source, which may do so without an Amount. Each reports what it knows: SnapshotRows
+	// is summed over the subtasks, and the other fields take the maximum. It must not be modified afterwards.
 	Capture *Capture
 }
 
 // Capture is the progress of a source of change data capture (CDC).
 type Capture struct {
 	// Lag is the time from the commit of the latest transaction that the source has read until it read it. It is 0 if the
-	// source has reached the end of the log.
+	// source has reached the end of the log. It grows with the clock while the source does not read, as under backpressure.
 	Lag time.Duration
 	// RetainedBytes is the size of the WAL that the source's replication slot retains, or -1 if there is no slot.
 	RetainedBytes int64

@@ -34,7 +34,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		},
 		Inspect: inspectReplica,
 		Create: func(ctx context.Context, d *connector.Definition) error {
-			return administer(d, func(c *committer) error { return c.loadOrCreate(ctx) })
+			return administer(d, func(c *committer) error { return c.createWithNamespace(ctx) })
 		},
 		Alter: func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error {
 			return administer(d, func(c *committer) error { return c.alterTable(ctx, changes) })
@@ -65,6 +65,18 @@ func administer(d *connector.Definition, do func(*committer) error) error {
 	c := newCommitter(&operator.CommitterContext{}, w)
 	c.job = ""
 	return failed(errors.Join(do(c), c.Close()))
+}
+
+func (c *committer) createWithNamespace(ctx context.Context) error {
+	err := c.loadOrCreate(ctx)
+	rest, isREST := c.catalog.(*restTable)
+	if _, missing := errors.AsType[noNamespace](err); !missing || !isREST {
+		return err
+	}
+	if cause := rest.createNamespace(ctx); cause != nil {
+		return errors.Join(err, cause)
+	}
+	return c.loadOrCreate(ctx)
 }
 
 func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin) (found *replica.LakeTable, _ error) {

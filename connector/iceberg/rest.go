@@ -223,11 +223,26 @@ func (t *restTable) create(ctx context.Context, m *metadata) (*lakeTable, error)
 	case status == http.StatusConflict || errors.Is(err, store.ErrTemporary):
 		return nil, fmt.Errorf("%w: %w", errRace, err)
 	case status == http.StatusNotFound:
-		return nil, user("the catalog has no namespace %q; create it first: %v", strings.Join(t.space, "."), err)
+		return nil, noNamespace{user("the catalog has no namespace %q; create it first: %v", strings.Join(t.space, "."), err)}
 	case err != nil:
 		return nil, err
 	}
 	return t.load(ctx) // The response to the creation need not have credentials.
+}
+
+// noNamespace is the error for a table that cannot be created, because its namespace does not exist.
+type noNamespace struct{ error }
+
+func (e noNamespace) Unwrap() error { return e.error }
+
+// createNamespace creates the table's namespace. One that exists is no error.
+func (t *restTable) createNamespace(ctx context.Context) error {
+	all := t.namespaceURL[:strings.LastIndexByte(t.namespaceURL, '/')]
+	status, err := t.ask(ctx, t.name, http.MethodPost, all, jsonObject{"namespace": t.space}, nil)
+	if status == http.StatusConflict {
+		return nil
+	}
+	return err
 }
 
 // createAt creates the table in a location, or in one that the catalog chooses if that is "".

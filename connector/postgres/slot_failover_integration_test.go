@@ -6,67 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/weirflow/weir/connector/postgres"
+	"github.com/weirflow/weir/internal/testkit/pgcluster"
 )
-
-// cluster runs servers of a test's own, from the binaries of the server that the other tests use.
-type cluster struct {
-	t         *testing.T
-	bin, home string
-	// owner is set if the test runs as root, which PostgreSQL rejects.
-	owner *syscall.Credential
-}
-
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t}
-	conn := dial(t, servers(t)["direct"].url)
-	defer conn.Close(t.Context())
-	must(t, conn.QueryRow(t.Context(), "SELECT setting FROM pg_config WHERE name = 'BINDIR'").Scan(&c.bin))
-	if _, err := os.Stat(filepath.Join(c.bin, "initdb")); err != nil {
-		t.Fatalf("the test needs the server's binaries on this machine, as under make integration: %v", err)
-	}
-	var err error
-	c.home, err = os.MkdirTemp("", "weir-standby") //nolint:usetesting // Another user cannot enter t.TempDir.
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(c.home)) })
-	if os.Getuid() == 0 {
-		nobody, err := user.Lookup("nobody")
-		must(t, err)
-		uid, invalidUID := strconv.Atoi(nobody.Uid)
-		gid, invalidGID := strconv.Atoi(nobody.Gid)
-		must(t, errors.Join(invalidUID, invalidGID, os.Chown(c.home, uid, gid)))
-		c.owner = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
-	}
-	c.run(filepath.Join(c.bin, "initdb"), "-D", "template", "-U", "weir", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync", "--wal-segsize=1",
-		"-c", "wal_level=logical", "-c", "fsync=off", "-c", "shared_buffers=8MB", "-c", "autovacuum=off", "-c", "wal_keep_size=32MB",
-		"-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=", "-c", "wal_retrieve_retry_interval=200ms")
-	return c
-}
-
-func (c *cluster) command(program string, args ...string) *exec.Cmd {
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.SysProcAttr = c.home, &syscall.SysProcAttr{Credential: c.owner}
-	return cmd
-}
-
-func (c *cluster) run(program string, args ...string) {
-	c.t.Helper()
-	if out, err := c.command(program, args...).CombinedOutput(); err != nil {
-		c.t.Fatalf("%s: %v: %s", program, err, out)
-	}
-}
 
 // node is a running server, as a schema that has the table t.
 type node struct {
@@ -84,47 +29,20 @@ func urlOf(nodes ...*node) string {
 	return "postgres://weir@" + strings.Join(hosts, ",") + "/postgres"
 }
 
-func (c *cluster) start(t *testing.T, name, data string, settings ...string) *node {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	n := &node{schema: &schema{t: t, name: name}, address: l.Addr().String()}
-	must(t, l.Close())
-	args := []string{"-D", data, "-p", n.address[len("127.0.0.1:"):]}
-	for _, s := range settings {
-		args = append(args, "-c", s)
-	}
-	cmd, log, ended := c.command(filepath.Join(c.bin, "postgres"), args...), &syncBuffer{}, make(chan struct{})
-	cmd.Stderr = log
-	must(t, cmd.Start())
-	go func() { _ = cmd.Wait(); close(ended) }()
-	n.url, n.kill = urlOf(n), func() { _ = cmd.Process.Signal(syscall.SIGQUIT); <-ended }
-	t.Cleanup(func() {
-		if n.kill(); t.Failed() {
-			t.Logf("the log of %s:\n%s", data, log)
-		}
-	})
-	await(t, data+" to start", func() bool {
-		select {
-		case <-ended:
-			t.Fatalf("%s has ended", data)
-		default:
-		}
-		n.conn, err = pgx.Connect(t.Context(), n.url)
-		return err == nil
-	})
+func newNode(t *testing.T, name string, s *pgcluster.Server) *node {
+	n := &node{schema: &schema{t: t, name: name}, address: s.Address, kill: s.Kill}
+	n.url = urlOf(n)
+	n.conn = dial(t, n.url)
 	t.Cleanup(func() { _ = n.conn.Close(context.WithoutCancel(t.Context())) })
 	return n
 }
 
 // pair starts a primary and its standby, and returns a SQL job whose journal is on the shared server.
-func (c *cluster) pair(t *testing.T) (primary, standby *node, j *journalJob) {
+func pair(t *testing.T, c *pgcluster.Cluster) (primary, standby *node, j *journalJob) {
 	j = newSchema(t, "CREATE TABLE t (id int, v int)").sqlJob("v")
-	c.run("cp", "-Rp", "template", j.name+"_primary")
-	c.run("cp", "-Rp", "template", j.name+"_standby")
-	c.run("touch", j.name+"_standby/standby.signal")
-	primary = c.start(t, j.name, j.name+"_primary")
+	primary = newNode(t, j.name, c.Primary(t, j.name+"_primary"))
 	primary.do("SELECT pg_create_physical_replication_slot('standby', true)", plainTable)
-	standby = c.start(t, j.name, j.name+"_standby", "primary_slot_name=standby")
+	standby = newNode(t, j.name, c.Standby(t, j.name+"_standby", "primary_slot_name=standby"))
 	standby.set("hot_standby_feedback", "on")
 	standby.set("primary_conninfo", primary.url)
 	standby.replays(primary)
@@ -177,10 +95,10 @@ func (n *node) isCopiedBy(j *journalJob) {
 
 func TestStandbys(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := pgcluster.New(t, servers(t)["direct"].url)
 
 	t.Run("failover", func(t *testing.T) {
-		primary, standby, j := c.pair(t)
+		primary, standby, j := pair(t, c)
 		primary.set("synchronized_standby_slots", "standby")
 		j.from, j.options["failover"] = standby.url+"?target_session_attrs=standby", "true"
 		j.start().fails("a failover slot can be read only on the primary", "'failover' = 'true'")
@@ -207,7 +125,7 @@ func TestStandbys(t *testing.T) {
 	})
 
 	t.Run("diverged", func(t *testing.T) {
-		primary, standby, j := c.pair(t)
+		primary, standby, j := pair(t, c)
 		j.columns, j.from, j.sourceOptions = nil, primary.url+confirmOften, []postgres.SourceOption{postgres.Failover()}
 		primary.isCopiedBy(j.start())
 		j.logs("synchronized_standby_slots is empty")
@@ -231,7 +149,7 @@ func TestStandbys(t *testing.T) {
 	})
 
 	t.Run("standby", func(t *testing.T) {
-		primary, standby, j := c.pair(t)
+		primary, standby, j := pair(t, c)
 		j.from = standby.url
 		primary.applyRemedy(j.start().fails("the server is a standby", "on the primary, run CREATE PUBLICATION"))
 		snapshot := func() {

@@ -64,20 +64,20 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 	}
 	t := &lakeTarget{l, d.Options("")}
 	delete(t.options, "connector")
-	location, names := d.Option("catalog", "uri"), [2]string{"{schema}.{table}", "{schema}.{table}"}
+	location := d.Option("catalog", "uri")
 	if location == "" {
 		var err error
 		if location, err = d.Need("path"); err != nil {
 			return nil, err
 		}
-		names[0] = "{table}"
 	}
 	sample := t.define(&Table{Target: Name{"s", "t"}, Columns: []Column{{Name: "k", Type: table.Int64.Of()}}, Key: []int{0}})
 	if _, err := l.Changes(sample, "part"); err != nil {
 		return nil, err
 	}
 	location, _, _ = strings.Cut(location, "?")
-	return &Target{Info: operator.SinkInfo{Kind: l.Kind, Attrs: []graph.Attr{{Key: "location", Value: location}}}, Names: names,
+	return &Target{Info: operator.SinkInfo{Kind: l.Kind, Attrs: []graph.Attr{{Key: "location", Value: location}}},
+		Names:  [2]string{"{schema}.{table}", "{schema}.{table}"},
 		Escape: func(name string) string { return notInTableName.ReplaceAllString(name, "_") },
 		Type:   func(_ string, c Column) table.Type { return t.stored(c.Type) },
 		Widens: func(from, to table.Type) bool {
@@ -109,7 +109,7 @@ func (t *lakeTarget) define(of *Table) *connector.Definition {
 	options := t.Defaults(schema)
 	maps.Copy(options, t.options)
 	if path, query, hasQuery := strings.Cut(options["path"], "?"); path != "" {
-		if options["path"] = strings.TrimRight(path, "/") + "/" + name; hasQuery {
+		if options["path"] = strings.TrimRight(path, "/") + "/" + strings.ReplaceAll(name, ".", "/"); hasQuery {
 			options["path"] += "?" + query
 		}
 	}

@@ -85,6 +85,8 @@ type reading struct {
 	committing atomic.Bool
 	released   chan struct{}
 	progress   atomic.Pointer[obs.Capture]
+	// pausedAt is the time from which the source has not read, or 0 while it reads.
+	pausedAt atomic.Int64
 
 	mu  sync.Mutex
 	log Log // the one that was opened last
@@ -166,6 +168,9 @@ func (r *reader) Backlog(ctx context.Context) (b operator.Backlog, err error) {
 		return b, nil
 	}
 	capture := *published
+	if at := r.pausedAt.Load(); at != 0 {
+		capture.Lag += time.Since(flow.Time(at).Std())
+	}
 	if capture.RetainedBytes = -1; r.job.Source.Retention != nil {
 		b.Unit = obs.BacklogBytes
 		b.Amount, capture.RetainedBytes, err = r.job.Source.Retention(ctx)

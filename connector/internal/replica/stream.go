@@ -54,6 +54,8 @@ func (s *stream) Next(ctx context.Context, page *connector.Page[Record, position
 			return err
 		}
 	}
+	s.pausedAt.Store(0)
+	defer func() { s.pausedAt.Store(int64(flow.TimeOf(time.Now()))) }()
 	if err = s.advance(ctx); err == nil {
 		err = s.tracker.complete(func(d *Definition, keys [][]Value, found func(int, []Value)) (bool, error) {
 			err := s.Reselect(ctx, d, keys, found)

@@ -97,8 +97,22 @@ func (t *Tracker) Listed(exists func(Name) bool) {
 	}
 }
 
-// Verify returns an error if a pattern without wildcards names no table.
+// maxListed is the number of tables that an error lists.
+const maxListed = 20
+
+// Verify returns an error if a table cannot be replicated, or if a pattern without wildcards names no table.
 func (t *Tracker) Verify() error {
+	blocked := slices.DeleteFunc(sortedNames(t.blocked), t.isSignal)
+	if len(blocked) == 1 {
+		return failure("table %s cannot be replicated: %s; or %s", blocked[0], t.blocked[blocked[0]], t.Exclusion(blocked[0]))
+	}
+	if len(blocked) > 1 {
+		var list strings.Builder
+		for _, n := range blocked[:min(len(blocked), maxListed)] {
+			fmt.Fprintf(&list, "\n  %s: %s", n, t.blocked[n])
+		}
+		return failure("%d tables cannot be replicated; correct them, or exclude them with %s:%s", len(blocked), t.option("EXCEPT", "Except"), &list)
+	}
 	names := t.names()
 	for _, p := range t.Job.tables {
 		switch {
@@ -112,8 +126,10 @@ func (t *Tracker) Verify() error {
 	return nil
 }
 
-func (t *Tracker) names() []Name {
-	return slices.SortedFunc(maps.Keys(t.tables), func(a, b Name) int {
+func (t *Tracker) names() []Name { return sortedNames(t.tables) }
+
+func sortedNames[T any](of map[Name]T) []Name {
+	return slices.SortedFunc(maps.Keys(of), func(a, b Name) int {
 		return cmp.Or(cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Table, b.Table))
 	})
 }
@@ -231,7 +247,7 @@ func (t *Tracker) check(next *Table) error {
 // corrects it.
 func (t *Tracker) block(n Name, replicated bool, problem error) error {
 	text := strings.TrimPrefix(strings.TrimPrefix(problem.Error(), "postgres: "), "mysql: ")
-	if (t.starting || replicated) && !t.isSignal(n) {
+	if replicated && !t.isSignal(n) {
 		return failure("table %s cannot be replicated: %s; or %s", n, text, t.Exclusion(n))
 	}
 	if t.blocked[n] != text && !t.starting {

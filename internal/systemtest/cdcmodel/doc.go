@@ -15,6 +15,9 @@
 //  4. The job stops only after a disruptive operation: one that changes rows without logging them, or that removes
 //     something that replication needs.
 //
+// The same scripts, with more schema changes and with new tables, test REPLICATE into databases and lakes. There the whole
+// tables must become equal, and invariant 2 does not hold from a disruptive operation until the next comparison.
+//
 // Environment variables:
 //
 //	WEIR_CDC_SEED   the first seed; on its own, it selects just that seed

@@ -42,13 +42,14 @@ var weirBinary = sync.OnceValues(func() (path string, err error) {
 type job struct {
 	t        *testing.T
 	sql, dir string
+	interval string        // between checkpoints
 	process  *exec.Cmd     // nil while the job is down
 	exited   chan struct{} // closed when the process has ended
 }
 
 // newJob returns a job that is down. Its process is killed when t ends.
 func newJob(t *testing.T, sql string) *job {
-	j := &job{t: t, sql: sql, dir: t.TempDir()}
+	j := &job{t: t, sql: sql, dir: t.TempDir(), interval: "50ms"}
 	t.Cleanup(func() { j.signal(os.Kill) })
 	return j
 }
@@ -68,7 +69,7 @@ func (j *job) start(parallelism int, flags ...string) {
 		j.t.Fatal(err)
 	}
 	defer func() { _ = out.Close() }()
-	cmd := exec.Command(binary, append([]string{"sql", "--state", filepath.Join(j.dir, "state"), "--checkpoint-interval", "50ms",
+	cmd := exec.Command(binary, append([]string{"sql", "--state", filepath.Join(j.dir, "state"), "--checkpoint-interval", j.interval,
 		"--parallelism", strconv.Itoa(parallelism), "-e", j.sql}, flags...)...)
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {

@@ -34,6 +34,7 @@ const (
 	stops          = "stops"
 	kills          = "kills of a running job"
 	statesObserved = "target states observed"
+	seedsObserved  = "seeds whose target states were observed"
 )
 
 // counters are the statistics of all seeds.
@@ -62,8 +63,22 @@ func environment(t *testing.T, name string, fallback int) int {
 
 // TestModel runs seeds; see the package comment. The remainder of a seed modulo 3 selects the server.
 func TestModel(t *testing.T) {
+	runSeeds(t, defaultSeeds, []string{seedsEqual, seedsRecovered, kills}, func(t *testing.T, s *server, seed int, count *counters) {
+		sc := newScript(seed, s.flavour)
+		runSeed(t, s, seed, sc, count, func(r *run) {
+			_, key := sc.keyTypes()
+			r.job = newJob(t, jobText(r.db, sc.sourceColumns(), key, sc.targets))
+			for _, to := range sc.targets {
+				r.observers = append(r.observers, observe(t, r.db, to))
+			}
+		})
+	})
+}
+
+// runSeeds runs the seeds that the environment selects. A run of at least the regular number must increase some counters.
+func runSeeds(t *testing.T, regular int, expected []string, one func(*testing.T, *server, int, *counters)) {
 	servers, count := findServers(t), &counters{of: map[string]int{}}
-	first, seeds := environment(t, "WEIR_CDC_SEED", 1), defaultSeeds
+	first, seeds := environment(t, "WEIR_CDC_SEED", 1), regular
 	if os.Getenv("WEIR_CDC_SEED") != "" {
 		seeds = 1
 	}
@@ -85,7 +100,7 @@ func TestModel(t *testing.T) {
 		for range seedsPerServer {
 			running.Go(func() {
 				for seed := range queue {
-					t.Run(fmt.Sprintf("%s/seed=%d", s.flavour, seed), func(t *testing.T) { runSeed(t, s, seed, count) })
+					t.Run(fmt.Sprintf("%s/seed=%d", s.flavour, seed), func(t *testing.T) { one(t, s, seed, count) })
 				}
 			})
 		}
@@ -94,15 +109,15 @@ func TestModel(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(count.of)) {
 		t.Logf("%6d  %s", count.of[name], name)
 	}
-	if seeds < defaultSeeds {
+	if seeds < regular {
 		return
 	}
-	for _, name := range []string{seedsEqual, seedsRecovered, kills} {
+	for _, name := range expected {
 		if count.of[name] == 0 {
 			t.Errorf("the run is vacuous: there were no %s", name)
 		}
 	}
-	if count.of[statesObserved] < 2*seeds {
+	if count.of[statesObserved] < 2*count.of[seedsObserved] {
 		t.Errorf("the run is vacuous: only %d %s", count.of[statesObserved], statesObserved)
 	}
 }
@@ -123,10 +138,15 @@ type run struct {
 	stopped     bool     // at least once
 	events      []string // for the report of a failure
 	step        int
+
+	// difference is set for a replication, and returns "" if all tables are equal. A replication repairs the effects of a disruptive
+	// operation while it runs, so the states of its target are not checked from such an operation until the next comparison.
+	difference func() string
+	repairing  bool
 }
 
-func runSeed(t *testing.T, s *server, seed int, count *counters) {
-	sc := newScript(seed, s.flavour)
+// runSeed runs a script. define sets the job and the observers, once the source exists.
+func runSeed(t *testing.T, s *server, seed int, sc script, count *counters, define func(*run)) {
 	lock := s.binlog.RLocker()
 	if s.flavour != postgres && slices.ContainsFunc(sc.steps, func(st step) bool { return st.action == loseLog }) {
 		lock = &s.binlog
@@ -135,9 +155,7 @@ func runSeed(t *testing.T, s *server, seed int, count *counters) {
 	t.Cleanup(lock.Unlock)
 
 	db := s.createDatabase(t, fmt.Sprintf("model_%d_%d", os.Getpid(), seed))
-	_, key := sc.keyTypes()
-	r := &run{t: t, db: db, application: db.connect(t), count: count, rand: rand.New(rand.NewPCG(uint64(seed), 1)),
-		job: newJob(t, jobText(db, sc.sourceColumns(), key, sc.targets))}
+	r := &run{t: t, db: db, application: db.connect(t), count: count, rand: rand.New(rand.NewPCG(uint64(seed), 1)), job: &job{}}
 	defer func() {
 		switch {
 		case t.Failed():
@@ -153,16 +171,15 @@ func runSeed(t *testing.T, s *server, seed int, count *counters) {
 	for _, st := range sc.setup {
 		r.do(st)
 	}
-	for _, to := range sc.targets {
-		r.observers = append(r.observers, observe(t, db, to))
-	}
+	define(r)
 	r.record()
 	for i, st := range sc.steps {
 		r.step = i
 		r.do(st)
 	}
+	count.add(seedsObserved, min(len(r.observers), 1))
 	for _, o := range r.observers {
-		count.add(statesObserved, len(o.observations())-1)
+		count.add(statesObserved, o.forgotten+len(o.observations())-1)
 	}
 }
 
@@ -186,7 +203,7 @@ func (r *run) do(st step) {
 	case loseLog:
 		r.loseLog()
 	case disrupt:
-		r.disrupted = true
+		r.disrupted, r.repairing = true, r.difference != nil
 	default:
 		if _, err := r.application.query(strings.ReplaceAll(st.sql, publication, r.db.database())); err != nil {
 			r.t.Fatalf("a statement of the application failed: %s: %v", st.sql, err)
@@ -242,11 +259,17 @@ func (r *run) checkStop() string {
 // compare waits until the targets are equal to the source. It applies the remedy of each stop.
 func (r *run) compare() {
 	r.count.add(comparisons, 1)
-	equal := func() bool { return !slices.ContainsFunc(r.observers, func(o *observer) bool { return !o.equal() }) }
+	equal := func() bool {
+		return !slices.ContainsFunc(r.observers, func(o *observer) bool { return !o.equal() }) && (r.difference == nil || r.difference() == "")
+	}
 	for n, previous := 0, ""; ; n++ {
 		if !await(func() bool { return equal() || r.job.ended() }) {
-			for _, o := range r.observers {
-				r.t.Error(o.difference(r.application))
+			if r.difference != nil {
+				r.t.Error(r.difference())
+			} else {
+				for _, o := range r.observers {
+					r.t.Error(o.difference(r.application))
+				}
 			}
 			r.t.Fatalf("the job is running, but has not reached the state of the source in %v; its output:\n%s", patience, r.job.output())
 		}
@@ -260,10 +283,13 @@ func (r *run) compare() {
 		previous = r.applyRemedy(message)
 	}
 	for _, o := range r.observers {
-		if err := checkHistory(o.committed, o.observations()); err != nil {
-			r.t.Fatalf("%s: %v", o.name, err)
+		if r.repairing {
+			o.forget()
+		} else if err := checkHistory(o.committed, o.observations()); err != nil {
+			r.t.Fatalf("%s: %v; the job's output:\n%s", o.name, err, r.job.output())
 		}
 	}
+	r.repairing = false
 	if r.snapshotted {
 		r.disrupted, r.snapshotted = false, false
 	}

@@ -5,6 +5,7 @@ package cdcmodel
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -65,6 +66,7 @@ type generator struct {
 	recent        []int // ids that were used, some of which still exist
 	addedColumns  []string
 	children      []string // tables that inherit from accounts
+	extraTables   []string // that a replication has found by their pattern
 	bulk          int      // the number of rows of a large statement
 }
 
@@ -74,7 +76,8 @@ type operation struct {
 	add  func(*generator) bool
 }
 
-func newScript(seed int, f flavour) script {
+// newScript returns the script of a seed. It chooses among more operations as it does among those of maintenance.
+func newScript(seed int, f flavour, more ...operation) script {
 	g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), partitions: []int{0}, bulk: 40}
 	g.layout = layout{flavour: f, partitioned: g.chance(40), declaresKey: g.chance(50),
 		targets: [][]target{{copyTarget}, {totalsTarget}, {copyTarget, totalsTarget}, {copyTarget, totalsTarget}}[g.IntN(4)]}
@@ -91,6 +94,7 @@ func newScript(seed int, f flavour) script {
 	if f != postgres {
 		maintenance, disruptions = mysqlMaintenance, mysqlDisruptions
 	}
+	maintenance = slices.Concat(maintenance, more)
 	g.setup()
 	s := script{layout: g.layout, setup: g.steps}
 	g.steps = nil

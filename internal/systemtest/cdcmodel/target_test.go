@@ -18,6 +18,8 @@ type target struct {
 	columns func(key string) string
 	names   string // of the columns
 	query   string // over accounts; it runs both in Weir and on the server
+	// created indicates that the job creates and alters the table, so a query of it may fail.
+	created bool
 }
 
 var (
@@ -35,9 +37,9 @@ var (
 
 // jobText returns the SQL of a job that maintains targets in the database of their source.
 func jobText(d *server, sourceColumns, key string, targets []target) string {
-	connector, slot := "mysql", ""
+	connector, slot := d.connector(), ""
 	if d.flavour == postgres {
-		connector, slot = "postgres", ", slot = '"+d.database()+"'"
+		slot = ", slot = '" + d.database() + "'"
 	}
 	var tables, inserts strings.Builder
 	const create = "CREATE TABLE %s (%s) WITH (connector = '%s', url = '%s'%s);\n"
@@ -70,6 +72,7 @@ type observer struct {
 	flavour flavour
 	// committed holds the digest that the target should have after each commit of the application.
 	committed []string
+	forgotten int // observations
 	mu        struct {
 		sync.Mutex
 		observed []string // digests, without consecutive duplicates
@@ -98,9 +101,11 @@ func observe(t *testing.T, d *server, to target) *observer {
 // poll observes the current state of the target. It fails the test and returns false if it cannot.
 func (o *observer) poll(c *connection) bool {
 	rows, err := c.query(o.digestQuery(o.flavour, "SELECT * FROM "+o.name))
-	if err != nil {
+	if err != nil && !o.created {
 		c.t.Errorf("reading %s: %v", o.name, err)
-		return false
+	}
+	if err != nil {
+		return o.created
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -114,6 +119,14 @@ func (o *observer) observations() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.mu.observed)
+}
+
+// forget discards all states but the latest.
+func (o *observer) forget() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.forgotten += len(o.mu.observed) - 1
+	o.committed, o.mu.observed = o.committed[len(o.committed)-1:], o.mu.observed[len(o.mu.observed)-1:]
 }
 
 // record notes the current state of the source. It fails while the source table does not exist.

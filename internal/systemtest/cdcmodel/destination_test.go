@@ -1,0 +1,112 @@
+//go:build integration
+
+package cdcmodel
+
+import (
+	"encoding/csv"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// destination is the target of a REPLICATE.
+type destination struct {
+	options string
+	dir     string // of a lake
+	// read returns the rows of a table, as by rowTexts.
+	read func(table string) ([]string, error)
+}
+
+func (s *server) connector() string {
+	if s.flavour == postgres {
+		return "postgres"
+	}
+	return "mysql"
+}
+
+// rowTexts returns the sorted rows with the names of their columns, whose order does not matter. The first text has only the names.
+func rowTexts(names []string, rows [][]string) []string {
+	texts := []string{""}
+	for _, row := range rows {
+		values := make([]string, len(row))
+		for i, v := range row {
+			values[i] = names[i] + "=" + v
+		}
+		slices.Sort(values)
+		texts = append(texts, strings.Join(values, " "))
+	}
+	slices.Sort(texts)
+	texts[0] = "columns " + strings.Join(slices.Sorted(slices.Values(names)), " ")
+	return texts
+}
+
+func (s *server) destination(t *testing.T) destination {
+	c, schema := s.connect(t), "database()"
+	if s.flavour == postgres {
+		schema = "current_schema()"
+	}
+	return destination{options: fmt.Sprintf("connector = '%s', url = '%s'", s.connector(), &s.url), read: func(table string) ([]string, error) {
+		columns, err := c.query("SELECT column_name FROM information_schema.columns WHERE table_schema = " + schema + " AND table_name = '" + table + "'")
+		if err != nil {
+			return nil, err
+		}
+		if len(columns) == 0 {
+			return nil, fmt.Errorf("there is no table %s", table)
+		}
+		names := slices.Concat(columns...)
+		rows, err := c.query("SELECT " + strings.Join(names, ", ") + " FROM " + table)
+		return rowTexts(names, rows), err
+	}}
+}
+
+// lakeDestination returns a directory, whose tables are read in a schema, which may be "".
+func lakeDestination(t *testing.T, format, schema string) destination {
+	dir := t.TempDir()
+	return destination{options: fmt.Sprintf("connector = '%s', path = '%s'", format, dir), dir: dir, read: func(table string) ([]string, error) {
+		return queryRows(fmt.Sprintf("CREATE TABLE t WITH (connector = '%s', path = '%s'); SELECT * FROM t", format, filepath.Join(dir, schema, table)))
+	}}
+}
+
+// queryRows runs a query in Weir, and returns its result as by rowTexts.
+func queryRows(sql string) ([]string, error) {
+	binary, err := weirBinary()
+	if err != nil {
+		return nil, err
+	}
+	var messages strings.Builder
+	cmd := exec.Command(binary, "sql", "-o", "csv", "-e", sql)
+	cmd.Stderr = &messages
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, &messages)
+	}
+	rows, err := csv.NewReader(strings.NewReader(string(out))).ReadAll()
+	if err != nil {
+		return nil, err
+	}
+	return rowTexts(rows[0], rows[1:]), nil
+}
+
+// difference describes how a table of the destination differs from one of the source, or returns "".
+func (d destination) difference(table string, source destination, sourceTable string) string {
+	want, err := source.read(sourceTable)
+	if err != nil {
+		return "reading the source: " + err.Error()
+	}
+	got, err := d.read(table)
+	if err != nil {
+		return err.Error()
+	}
+	if slices.Equal(got, want) {
+		return ""
+	}
+	at := 0
+	for at < min(len(got), len(want)) && got[at] == want[at] {
+		at++
+	}
+	return fmt.Sprintf("%s has %d rows, and the source has %d; they first differ in\n%.300q in the target and\n%.300q in the source",
+		table, len(got)-1, len(want)-1, got[at:min(at+2, len(got))], want[at:min(at+2, len(want))])
+}

@@ -1,0 +1,151 @@
+//go:build integration
+
+package cdcmodel
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// replication is a REPLICATE of a PostgreSQL database, which a test edits and restarts.
+type replication struct {
+	*connection
+	job    *job
+	source *server
+	to     destination
+}
+
+func newReplication(t *testing.T, s *server, name string, to destination) *replication {
+	db := s.createDatabase(t, fmt.Sprintf("%s_%d", name, os.Getpid()))
+	return &replication{db.connect(t), newJob(t, ""), db, to}
+}
+
+// restart runs the job with an EXCEPT clause and with options, either of which may be empty.
+func (r *replication) restart(except, with string, flags ...string) {
+	r.job.signal(syscall.SIGTERM)
+	if with != "" {
+		with = "WITH (" + with + ")"
+	}
+	r.job.sql = fmt.Sprintf("REPLICATE ALL TABLES %s FROM (connector = 'postgres', url = '%s', slot = '%s') TO (%s) %s",
+		except, &r.source.url, r.source.database(), r.to.options, with)
+	r.job.start(2, flags...)
+}
+
+// has waits until a table of the target has some rows, which are written as by rowTexts.
+func (r *replication) has(table string, want ...string) {
+	r.t.Helper()
+	var got []string
+	var err error
+	equal := func() bool { return err == nil && slices.Equal(got[1:], want) }
+	await(func() bool {
+		if got, err = r.to.read(table); !equal() {
+			time.Sleep(4 * pollInterval)
+		}
+		return equal() || r.job.ended()
+	})
+	if !equal() {
+		r.t.Fatalf("%s has %q (%v), want %q; the job's output:\n%s", table, got, err, want, r.job.output())
+	}
+}
+
+func (r *replication) stops(parts ...string) {
+	r.t.Helper()
+	if !await(r.job.ended) {
+		r.t.Fatalf("the job has not stopped; its output:\n%s", r.job.output())
+	}
+	for _, part := range parts {
+		if output := r.job.output(); !strings.Contains(output, part) {
+			r.t.Fatalf("the job's output lacks %q:\n%s", part, output)
+		}
+	}
+}
+
+// TestReplicationAdministration follows the remedies of a replication's stops, for each target that has tables.
+func TestReplicationAdministration(t *testing.T) {
+	servers := findServers(t)
+	for _, kind := range []string{"postgres", "mariadb", "iceberg", "delta"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			if s := servers[flavour(kind)]; s != nil {
+				db := s.createDatabase(t, fmt.Sprint("administered_", os.Getpid()))
+				c := db.connect(t)
+				administer(newReplication(t, servers[postgres], "to_"+kind, db.destination(t)), func(table string) { c.do("DROP TABLE " + table) })
+				return
+			}
+			to := lakeDestination(t, kind, "public")
+			administer(newReplication(t, servers[postgres], "to_"+kind, to), func(table string) {
+				if err := os.RemoveAll(filepath.Join(to.dir, "public", table)); err != nil {
+					t.Fatal(err)
+				}
+			})
+		})
+	}
+}
+
+func administer(r *replication, drop func(table string)) {
+	r.do("CREATE TABLE a (id int PRIMARY KEY, v int, w int); CREATE TABLE log (v int); CREATE TABLE other (v int); INSERT INTO a VALUES (1, 1, 1)")
+	r.restart("", "")
+	r.stops("2 tables cannot be replicated", "ALTER TABLE public.log REPLICA IDENTITY FULL", "public.other", "EXCEPT")
+	r.do("ALTER TABLE log REPLICA IDENTITY FULL")
+	r.restart("EXCEPT 'other'", "'schema.change.behavior' = 'exception'")
+	r.has("a", "id=1 v=1 w=1")
+	r.has("log")
+
+	// A table without a key keeps its duplicates.
+	r.do("INSERT INTO log VALUES (1), (1), (2)")
+	r.has("log", "v=1", "v=1", "v=2")
+	r.do("DELETE FROM log WHERE v = 2")
+	r.has("log", "v=1", "v=1")
+
+	r.do("ALTER TABLE a DROP w; INSERT INTO a VALUES (2, 2)")
+	r.stops(`column "w" was dropped`, "'schema.change.behavior' = 'evolve'")
+	r.has("a", "id=1 v=1 w=1")
+	r.do("ALTER TABLE other ADD PRIMARY KEY (v); INSERT INTO other VALUES (7)")
+	r.restart("", "'schema.change.behavior' = 'lenient'")
+	r.has("a", "id=1 v=1 w=1", "id=2 v=2 w=")
+	r.has("other", "v=7")
+
+	drop("a")
+	r.do("INSERT INTO a VALUES (3, 3); INSERT INTO log VALUES (3)")
+	r.stops("'resync' = 'public.a'")
+	r.restart("", "'resync' = 'public.a'")
+	r.has("a", "id=1 v=1", "id=2 v=2", "id=3 v=3")
+	r.has("log", "v=1", "v=1", "v=3")
+
+	// A start from scratch replaces the job's own rows, whatever has happened to the source.
+	r.job.signal(os.Kill)
+	r.do("DELETE FROM a WHERE id = 1; ALTER TABLE a DROP CONSTRAINT a_pkey, ALTER v TYPE text, ADD PRIMARY KEY (v); TRUNCATE other")
+	r.restart("", "", "--fresh")
+	r.has("a", "id=2 v=2", "id=3 v=3")
+	r.has("other")
+	r.do("INSERT INTO log VALUES (4); UPDATE a SET id = 2")
+	r.has("log", "v=1", "v=1", "v=3", "v=4")
+	r.has("a", "id=2 v=2", "id=2 v=3")
+
+	// Another job does so only if it is told to.
+	r.job.signal(os.Kill)
+	r.dropSlots(r.source.database())
+	r.do("DROP PUBLICATION " + r.source.database() + "; DELETE FROM log WHERE v = 1")
+	r.job = newJob(r.t, "")
+	r.restart("", "", "--job", "second")
+	r.stops("rows that this job has not written", "'stale-rows' = 'delete'")
+	r.has("log", "v=1", "v=1", "v=3", "v=4")
+	r.restart("", "'stale-rows' = 'delete'", "--job", "second")
+	r.has("log", "v=3", "v=4")
+}
+
+func TestReplicationOfBadValues(t *testing.T) {
+	servers := findServers(t)
+	r := newReplication(t, servers[postgres], "bad_values", servers[mariadb].createDatabase(t, fmt.Sprint("bad_values_", os.Getpid())).destination(t))
+	r.do("CREATE TABLE a (id int PRIMARY KEY, due date); INSERT INTO a VALUES (1, '2030-01-02'), (2, 'infinity')")
+	r.restart("", "")
+	r.stops(`column "due"`, `id = "2"`, "'bad-values' = 'null'")
+	r.restart("", "'bad-values' = 'null'")
+	r.has("a", "due= id=2", "due=2030-01-02 id=1")
+}

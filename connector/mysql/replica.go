@@ -48,7 +48,9 @@ func fromMySQL(dialect string) bool { return dialect == "mysql" || dialect == "m
 const maxNameLength = 64
 
 func storedType(dialect string, c replica.Column) table.Type {
-	if k := c.Type.Kind; !fromMySQL(dialect) && (k == table.Array || k == table.Interval || k == table.Decimal && c.Type.Scale > maxScale) {
+	// MySQL's JSON would round numbers.
+	if k := c.Type.Kind; !fromMySQL(dialect) && (k == table.Array || k == table.Interval || k == table.JSON ||
+		k == table.Decimal && c.Type.Scale > maxScale) {
 		return table.Text.Of()
 	}
 	return c.Type
@@ -108,7 +110,8 @@ func (d *replicaDatabase) prepare(ctx context.Context) (err error) {
 	}
 	// If the job disappears, the server releases its locks within a minute.
 	return d.c.do(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "SET SESSION autocommit = 0, SESSION foreign_key_checks = 0, "+
-		"SESSION wait_timeout = 60, SESSION innodb_lock_wait_timeout = 20, SESSION sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO')")
+		"SESSION wait_timeout = 60, SESSION innodb_lock_wait_timeout = 20, "+
+		"SESSION sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES')")
 }
 
 func (d *replicaDatabase) Close() { _ = d.c.Close() } // It cannot fail.

@@ -31,7 +31,7 @@ func (c *converter) bad(t *Table, row []Value, column int) error {
 	for _, i := range t.Key {
 		key = append(key, fmt.Sprintf("%s = %.60q", t.Columns[i].Name, row[i].Text))
 	}
-	text := fmt.Sprintf("column %q of table %s has the value %.60q, which the target cannot store as %s", of.Name, t.Source, row[column].Text, of.Type)
+	text := fmt.Sprintf("column %q of table %s has the value %.60q, which the target cannot store", of.Name, t.Source, row[column].Text)
 	if key != nil {
 		text += " (in the row with " + strings.Join(key, " and ") + ")"
 	}
@@ -56,7 +56,8 @@ func (c *converter) chunk(t *Table, rows [][]Value) (*table.Chunk, error) {
 		*v = table.NewVector(column.Type.Kind.Store(), len(rows))
 		for at, row := range rows {
 			if row[i].State == Present {
-				if parse(v, column.Type, at, asString(row[i].Text)) {
+				// Only PostgreSQL has the time 24:00:00.
+				if text := asString(row[i].Text); parse(v, column.Type, at, text) && (column.Type.Kind != table.TimeOfDay || text < "24") {
 					continue
 				}
 				if err := c.bad(t, row, i); err != nil {

@@ -162,9 +162,7 @@ func (c *databaseCommitter) Commit(ctx context.Context, epoch flow.Epoch, data [
 func (c *databaseCommitter) CommitAll(ctx context.Context, all []operator.Committable) error {
 	groups, err := claim.Groups(all, decodePrepared)
 	for i := 0; i < len(groups) && err == nil; i++ {
-		if err = c.commit(ctx, groups[i]); err != nil {
-			err = fmt.Errorf("committing checkpoint %d: %w", groups[i].Last().Epoch, err)
-		}
+		err = c.commit(ctx, groups[i])
 	}
 	return err
 }

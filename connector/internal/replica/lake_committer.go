@@ -100,12 +100,11 @@ func (c *lakeCommitter) CommitAll(ctx context.Context, all []operator.Committabl
 			parts = append(parts, p)
 		}
 	}
-	epoch := all[len(all)-1].Epoch
-	if err := c.commit(ctx, epoch, parts); err != nil {
+	err := c.commit(ctx, all[len(all)-1].Epoch, parts)
+	if err != nil {
 		_ = c.Close() // The commit's error matters more.
-		return fmt.Errorf("committing checkpoint %d: %w", epoch, err)
 	}
-	return nil
+	return err
 }
 
 // lakePlan applies a change to a table of a [Lake].

@@ -47,7 +47,8 @@ func (d *reducer) reduce(data []byte, r *loadedRun, to *Table, write func(*Batch
 	row := make([]Value, len(r.table.Columns))
 	// group writes the changes that match. Their rows have been decoded before.
 	group := func(op Op, columns []int, changes []reduced) error {
-		d.batch, d.values = Batch{Op: op, Columns: columns, Rows: d.batch.Rows[:0]}, slices.Grow(d.values[:0], batchValues+len(from))
+		d.batch = Batch{Op: op, Columns: columns, Rows: d.batch.Rows[:0]}
+		d.values = slices.Grow(d.values[:0], min(len(changes)*len(from), batchValues+len(from)))
 		for _, c := range changes {
 			if c.op != op {
 				continue

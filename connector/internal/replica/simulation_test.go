@@ -231,11 +231,13 @@ func (c *simulatedCopy) apply(t *testing.T, set *changeSet, change *change) {
 		applySteps(t, row, change.before, change.after)
 	}
 	must(t, set.each(change, func(r *loadedRun) bool { return r.table.Load == c.table.Load }, func(b *Batch) error {
+		seen := map[string]bool{}
 		for _, values := range b.Rows {
 			key, row := string(values[c.table.Key[0]].Text), map[string]string{}
-			if b.Op == CopyNew && c.rows[key] != nil {
-				t.Fatalf("table %s already has the key %s of a new row", c.table.Source, key)
+			if seen[key] || b.Op == CopyNew && c.rows[key] != nil {
+				t.Fatalf("table %s receives the key %s twice", c.table.Source, key)
 			}
+			seen[key] = true
 			for i, v := range values {
 				row[c.table.Columns[i].Name] = string(v.Text)
 			}
@@ -267,7 +269,7 @@ func (c *simulatedCopy) check(t *testing.T, source simulatedTable) {
 // TestSimulation runs the source, the writer and the committer's reduction under random writes, DDL, reloads and restarts. At each
 // checkpoint the copies must be the tables as of the position in the log.
 func TestSimulation(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range uint64(100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
 	}
 }

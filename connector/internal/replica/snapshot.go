@@ -77,6 +77,8 @@ func (c *Captured) beginChunk(limit int) *chunkCopy {
 		c.adopt(next)
 		c.Muted, c.Untouched = false, true
 		c.setUrgent(false)
+	} else if c.Pending == Backfill {
+		c.emitDefinition(define) // It ends the writer's run, in which a snapshot must not repeat a key.
 	}
 	c.Pending, c.Running, c.unready, t.encoded = 0, true, time.Time{}, ""
 	return &chunkCopy{Captured: c, limit: limit}

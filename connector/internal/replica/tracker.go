@@ -189,7 +189,7 @@ func (t *Tracker) stopped(n Name, change string) error {
 		t.option("'schema.change.behavior' = 'evolve'", "Evolve"), t.Exclusion(n))
 }
 
-// Define records the present definition of a table that the tracker wants. It returns nil for a table that is blocked.
+// Define records the present definition of a table that the tracker wants. It returns nil with an error, and for a blocked table.
 func (t *Tracker) Define(d *Definition) (*Captured, error) {
 	c := t.tables[d.Name]
 	var old, next *Table
@@ -218,7 +218,10 @@ func (t *Tracker) Define(d *Definition) (*Captured, error) {
 	if old == nil || t.isSignal(d.Name) {
 		return c, nil
 	}
-	return c, c.evolve(next, backfill)
+	if err := c.evolve(next, backfill); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // check returns an error if the target cannot have a table.

@@ -40,7 +40,7 @@ func (b *bank) create() {
 	b.do(fmt.Sprintf(`CREATE TABLE pgbench_branches (bid int PRIMARY KEY, bbalance int, filler char(88));
 		CREATE TABLE pgbench_tellers (tid int PRIMARY KEY, bid int, tbalance int, filler char(84));
 		CREATE TABLE pgbench_accounts (aid int PRIMARY KEY, bid int, abalance int, filler char(84));
-		CREATE TABLE pgbench_history (tid int, bid int, aid int, delta int, mtime timestamp(0), filler char(22));
+		CREATE TABLE pgbench_history (tid int, bid int, aid int, delta int, mtime timestamp, filler char(22));
 		ALTER TABLE pgbench_history REPLICA IDENTITY FULL;
 		CREATE TABLE scratch (id int PRIMARY KEY, v int);
 		CREATE TABLE weir_signals (id serial PRIMARY KEY, resync text);
@@ -64,7 +64,7 @@ func (b *bank) transact() {
 	b.do(fmt.Sprintf(`UPDATE pgbench_accounts SET abalance = abalance + %[1]d WHERE aid = %[2]d;
 		UPDATE pgbench_tellers SET tbalance = tbalance + %[1]d WHERE tid = %[3]d;
 		UPDATE pgbench_branches SET bbalance = bbalance + %[1]d;
-		INSERT INTO pgbench_history VALUES (%[3]d, 1, %[2]d, %[1]d, '2030-01-02 03:04:05');
+		INSERT INTO pgbench_history VALUES (%[3]d, 1, %[2]d, %[1]d, '2030-01-02 03:04:05.123456');
 		INSERT INTO scratch VALUES (%[2]d, 1) ON CONFLICT DO NOTHING;
 		UPDATE %[4]s SET amount = amount - %[1]d WHERE id = %[2]d %% 100;
 		UPDATE %[5]s SET amount = amount + %[1]d%[6]s WHERE id = %[2]d %% 100`,
@@ -143,7 +143,8 @@ func TestReplicationAcrossPromotion(t *testing.T) {
 	first := cluster.Primary(t, "primary", "synchronized_standby_slots=standby", "wal_sender_timeout=20s")
 	primary := at(first.Address).connect(t)
 	primary.do("SELECT pg_create_physical_replication_slot('standby', true)")
-	second := cluster.Standby(t, "standby", "primary_slot_name=standby", "hot_standby_feedback=on", "primary_conninfo="+at(first.Address).url.String())
+	second := cluster.Standby(t, "standby", "primary_slot_name=standby", "hot_standby_feedback=on", "sync_replication_slots=on",
+		"primary_conninfo="+at(first.Address).url.String())
 	standby := at(second.Address).connect(t)
 	b := &bank{connection: primary, rand: rand.New(rand.NewPCG(uint64(environment(t, "WEIR_CDC_SEED", 1)), 0))}
 	b.create()
@@ -199,7 +200,6 @@ func TestReplicationAcrossPromotion(t *testing.T) {
 	rounds(8)
 	load("the standby to have the slots", func() bool {
 		primary.do("SELECT pg_log_standby_snapshot()")
-		_, _ = standby.query("SELECT pg_sync_replication_slots()") // It fails while the standby is behind a slot.
 		return standby.value("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary") == fmt.Sprint(len(jobs))
 	})
 	b.alter()

@@ -144,7 +144,7 @@ cdc-model: ## replicate tables under CDC_SEEDS random scripts of DML, DDL, maint
 	@trap 'scripts/postgres/server clear $(POSTGRES_DIR); scripts/mysql/server clear $(MYSQL_DIR)' EXIT; \
 	WEIR_POSTGRES=postgres://weir:weir@127.0.0.1:19532/postgres WEIR_MYSQL="$$(scripts/mysql/server start $(MYSQL_DIR))" \
 	WEIR_CDC_SEED=$(CDC_SEED) WEIR_CDC_SEEDS=$(CDC_SEEDS) \
-		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^TestModel$$' ./internal/systemtest/cdcmodel
+		go test -count=1 -v -timeout 2h -tags integration,$(tags) -run '^Test(Replication)?Model$$' ./internal/systemtest/cdcmodel
 
 LAKE_SEED  ?= 1
 LAKE_SEEDS ?= 200

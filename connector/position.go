@@ -35,17 +35,21 @@ func decodePosition(s operator.Split) (position, error) {
 	return p, nil
 }
 
-// maxShownText is the length up to which a string field of a position appears in messages.
+// maxShownText is the length up to which a string or binary field of a position appears in messages.
 const maxShownText = 200
 
-// text formats the position for messages. It omits long string fields, such as a stored table definition.
+// text formats the position for messages. It omits long fields, such as a stored table definition.
 func (p position) text() string {
 	var at any
 	if err := unpack.Unmarshal(p.At, &at); err != nil {
 		return "an unknown position"
 	}
 	if fields, ok := at.(map[string]any); ok {
-		maps.DeleteFunc(fields, func(_ string, v any) bool { s, _ := v.(string); return len(s) > maxShownText })
+		maps.DeleteFunc(fields, func(_ string, v any) bool {
+			s, _ := v.(string)
+			b, _ := v.([]byte)
+			return len(s)+len(b) > maxShownText
+		})
 	}
 	return fmt.Sprintf("position %v", at)
 }

@@ -53,6 +53,9 @@ func (c *committer) refresh(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := c.checkOtherEngines(ctx); err != nil {
+		return err
+	}
 	s := c.state
 	c.state, err = nil, errStale
 	if s != nil {
@@ -65,6 +68,34 @@ func (c *committer) refresh(ctx context.Context) (err error) {
 		c.adopt(s)
 	}
 	return err
+}
+
+// checkOtherEngines rejects the commits that the sink has not seen if they change rows, and the sink must be the only writer. Commits
+// that have been cleaned up cannot be checked.
+func (c *committer) checkOtherEngines(ctx context.Context) error {
+	if !c.w.exclusive || c.seen.Path != c.log.root {
+		return nil
+	}
+	for version := c.seen.Version + 1; ; version++ {
+		next, err := c.log.readCommit(ctx, version)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		var info struct {
+			Engine    string `json:"engineInfo"`
+			Operation string `json:"operation"`
+		}
+		changes := false
+		for _, a := range next.actions {
+			_ = json.Unmarshal(a.CommitInfo, &info) // It is optional.
+			changes = changes || a.Add != nil && a.Add.DataChange || a.Remove != nil && a.Remove.DataChange
+		}
+		if changes && info.Engine != "weir" {
+			return changed(c.log.at, "another engine has changed its rows in version %d (%s)", version, info.Operation)
+		}
+	}
 }
 
 func (c *committer) adopt(s *state) {

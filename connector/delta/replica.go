@@ -16,7 +16,7 @@ import (
 )
 
 // Replica is a directory as the target of a replication; see package replicate. options are those of SQL: path, merge-files, and the
-// properties of new tables. A table gets column mapping or type widening when a schema change first needs the feature.
+// properties of new tables. A table gets column mapping when a schema change first needs it.
 func Replica(options map[string]string) connector.DatabaseTarget {
 	return replica.FromOptions(options, writeDatabase)
 }
@@ -26,7 +26,9 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		return nil, &connector.OptionError{Option: "catalog", Reason: "cannot be the target of a replication, because the job cannot create or " +
 			"alter the tables of Unity Catalog; set path to a directory, and register its tables as external tables"}
 	}
-	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", Types: types, Widens: widensInAllReaders,
+	widening := d.Option(wideningProperty) == "true"
+	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", Types: types,
+		Widens:   func(from, to string) bool { return widening && widensInAllReaders(from, to) },
 		Defaults: func(table.Schema) map[string]string { return map[string]string{} },
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
 			return replicaSink(d, prefix)
@@ -49,7 +51,7 @@ func replicaSink(d *connector.Definition, prefix string) (*sink[connector.Row], 
 	if err != nil {
 		return nil, err
 	}
-	w.files = append(w.files, file.Prefix(prefix))
+	w.files, w.exclusive = append(w.files, file.Prefix(prefix)), true
 	return newSink[connector.Row](w, nil), nil
 }
 
@@ -89,7 +91,7 @@ func createReplica(ctx context.Context, d *connector.Definition) error {
 
 func alterReplica(ctx context.Context, d *connector.Definition, changes []evolve.Change) error {
 	return administerReplica(ctx, d, func(c *committer, s *state) ([]action, error) {
-		permitted := map[string]string{mappingProperty: string(byName), wideningProperty: "true"}
+		permitted := map[string]string{mappingProperty: string(byName)}
 		maps.Copy(permitted, c.w.properties)
 		c.w.properties = permitted
 		return c.alter(s, changes)

@@ -34,6 +34,7 @@ type writing struct {
 	keys      []string
 	merge     int
 	staleRows resync.Policy
+	exclusive bool // no other engine may change the rows
 }
 
 // PartitionBy writes the rows to one directory per value of the columns. An existing table must be partitioned by the

@@ -133,8 +133,12 @@ func (c *committer) checkPosition(t *lakeTable) error {
 	if c.state.Snapshot == 0 {
 		return nil
 	}
-	if _, relation := t.since(c.state.Snapshot, c.state.Sequence); relation != rolledBack {
-		return nil
+	_, relation := t.since(c.state.Snapshot, c.state.Sequence)
+	if c.w.exclusive && relation == rolledBack {
+		return fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and lacks the job's snapshot %d", ErrConflict, t.name, c.state.Snapshot)
+	}
+	if relation != rolledBack {
+		return c.checkOtherWriters(t)
 	}
 	if !c.w.ignoreRollbacks {
 		return fmt.Errorf("iceberg: %w: %s was rolled back or replaced, and lacks the rows of the job's snapshot %d, which the job "+
@@ -143,6 +147,16 @@ func (c *committer) checkPosition(t *lakeTable) error {
 	}
 	c.warn("the table was rolled back or replaced; the job continues without the rows that it removed", "snapshot", c.state.Snapshot)
 	c.state.Snapshot, c.state.Sequence = 0, 0
+	return nil
+}
+
+// checkOtherWriters rejects the snapshots since the job's latest that are not compactions, if the job must be the only writer.
+func (c *committer) checkOtherWriters(t *lakeTable) error {
+	for s := t.current(); c.w.exclusive && s != nil && s.Sequence > c.state.Sequence && s.Parent != nil; s = t.snapshot(*s.Parent) {
+		if operation := s.Summary["operation"]; operation != "replace" && s.Summary[jobSummary] != c.job {
+			return fmt.Errorf("iceberg: %w: another writer has changed the rows of %s in snapshot %d (%s)", ErrConflict, t.name, s.ID, operation)
+		}
+	}
 	return nil
 }
 

@@ -51,7 +51,7 @@ func replicaDefaults(s table.Schema) map[string]string {
 func replicaWriting(d *connector.Definition, prefix string) (*writing, error) {
 	w, err := writingOf(d, len(d.Schema.Key) > 0)
 	if err == nil {
-		w.files = append(w.files, file.Prefix(prefix))
+		w.files, w.exclusive = append(w.files, file.Prefix(prefix)), true
 	}
 	return w, err
 }

@@ -42,6 +42,7 @@ type writing struct {
 
 	addColumns, ignoreRollbacks bool
 	positionDeletes             bool
+	exclusive                   bool // no other writer may change the rows
 	staleRows                   resync.Policy
 
 	testing struct {

@@ -328,6 +328,14 @@ func (l *databaseLog) changes(r *relation, what flow.ChangeKind, b []byte) (err 
 	return err
 }
 
+// omitted handles an event whose rows cannot be decoded.
+func (l *databaseLog) omitted(r *relation, why string) {
+	t := r.replicated
+	if l.binlog.log.Read++; l.tables[t.Name] == t && !l.isCopied(t) {
+		t.captured.Resync(replica.Reload, why)
+	}
+}
+
 // rowBuffer holds the text of one row.
 type rowBuffer struct {
 	values []replica.Value

@@ -352,13 +352,13 @@ func (d *decoder) decodeRows(r *relation, kind replication.EventType, b []byte, 
 	}
 	for range images {
 		if !whole(b, int(n)) {
-			return partial(r.name, "binlog_row_image", "FULL")
+			return d.partialRows(r, "binlog_row_image", "FULL")
 		}
 		b = b[(n+7)/8:]
 	}
 	switch kind {
 	case replication.PARTIAL_UPDATE_ROWS_EVENT:
-		return partial(r.name, "binlog_row_value_options", "''")
+		return d.partialRows(r, "binlog_row_value_options", "''")
 	case replication.MARIADB_WRITE_ROWS_COMPRESSED_EVENT_V1, replication.MARIADB_UPDATE_ROWS_COMPRESSED_EVENT_V1, replication.MARIADB_DELETE_ROWS_COMPRESSED_EVENT_V1:
 		var err error
 		if b, err = gomysql.DecompressMariadbData(b); err != nil {
@@ -471,4 +471,13 @@ func (d *decoder) refuse(r *relation, b []byte, kind flow.ChangeKind, err error,
 	}
 	to.Refuse(operator.BadRecord{Where: fmt.Sprintf("table %v, row %s in the transaction after %v", r.name, kind, d.place),
 		Raw: raw[:min(len(raw), operator.MaxBadRaw)], Reason: err.Error(), Time: d.time})
+}
+
+// partialRows handles an event that omits values, because a session had another value of a variable. A replication loads the table again.
+func (d *decoder) partialRows(r *relation, variable, wanted string) error {
+	if d.database == nil {
+		return partial(r.name, variable, wanted)
+	}
+	d.database.omitted(r, fmt.Sprintf("the binlog has partial rows, because a session did not have %s = %s", variable, wanted))
+	return nil
 }

@@ -228,12 +228,13 @@ func (c *databaseCatalog) refresh(ctx context.Context) error {
 			unpublished = append(unpublished, f)
 		}
 	}
-	if c.starting {
-		if err := c.tracker.Verify(); err != nil {
-			return err
-		}
+	if err := c.tracker.Verify(); err != nil {
+		return err
 	}
-	return c.publishTables(ctx, unpublished, now.published)
+	if err := c.publishTables(ctx, unpublished, now.published); err != nil {
+		return err
+	}
+	return c.tracker.Verify() // A table may not be publishable.
 }
 
 // forgetReplaced forgets the tables that no longer have their names.

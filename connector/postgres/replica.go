@@ -31,7 +31,7 @@ func Replica(url string) connector.DatabaseTarget {
 	}
 	database := graph.Attr{Key: "database", Value: fmt.Sprintf("%s:%d/%s", o.config.Host, o.config.Port, o.config.Database)}
 	return &replica.Target{Info: operator.SinkInfo{Kind: "postgres", Attrs: []graph.Attr{database}},
-		Names: [2]string{"{table}", "{schema}.{table}"}, Partial: true, Widens: replica.Widens, Check: checkReplica,
+		Names: [2]string{"{table}", "{schema}.{table}"}, CaseSensitive: true, Partial: true, Widens: replica.Widens, Check: checkReplica,
 		Type:   func(_ string, c replica.Column) table.Type { return c.Type },
 		Writer: replica.NewStageWriter,
 		Committer: func(j *replica.Job, job *operator.CommitterContext) (operator.Committer, error) {
@@ -62,7 +62,7 @@ func checkReplica(t *replica.Table) error {
 func replicaAdvice(pg *pgconn.PgError) string {
 	switch pg.Code {
 	case "42501":
-		return "the user lacks a privilege: it needs CREATE on the schema, and must own the tables"
+		return "the user lacks a privilege: it needs CREATE on the schema, or on the database for a new schema, and must own the tables"
 	case "23505", "23P01":
 		return "the rows of a checkpoint are not written in the order of the source, so drop the constraint, or make it DEFERRABLE (" + pg.Detail + ")"
 	case "23503":
@@ -252,7 +252,18 @@ func (d *replicaDatabase) Rename(ctx context.Context, from, to replica.Name) err
 	if err := d.Drop(ctx, to); err != nil {
 		return err
 	}
-	return d.exec(ctx, "publishing table "+qualified(to), "ALTER TABLE "+qualified(from)+" RENAME TO "+quoted(pgx.Identifier{to.Table}))
+	doing, index := "publishing table "+qualified(to), replica.Name{Schema: to.Schema, Table: to.Table + "_pkey"}
+	statements, taken := []string{"ALTER TABLE " + qualified(from) + " RENAME TO " + quoted(pgx.Identifier{to.Table})}, false
+	err := d.run(ctx, doing, func() error {
+		return d.tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", qualified(index)).Scan(&taken)
+	})
+	if err != nil {
+		return err
+	}
+	if from.Table += "_pkey"; !taken && len(index.Table) <= maxNameBytes {
+		statements = append(statements, "ALTER INDEX IF EXISTS "+qualified(from)+" RENAME TO "+quoted(pgx.Identifier{index.Table}))
+	}
+	return d.exec(ctx, doing, statements...)
 }
 
 // HasRows uses the key's index, because a sequential scan would read all empty pages at the start of the table.

@@ -252,7 +252,7 @@ func (c *Captured) skipsChange() (bool, error) {
 			"add a primary key, and then include the table again", c.Name, c.Table.Target, t.Exclusion(c.Name))
 	case !c.warned:
 		c.warned = true
-		t.log.Warn(fmt.Sprintf("table %s has no key, so it is loaded again after each update or deletion: add a primary key", c.Name))
+		t.log.Warn(fmt.Sprintf("table %s has no primary key, or a deferrable one, so it is loaded again after each update or deletion", c.Name))
 	}
 	c.mute()
 	c.schedule(Reload)

@@ -106,7 +106,7 @@ func (j *Job) newChangeSet(parts []*prepared) (*changeSet, error) {
 
 func (s *stagedTable) definitions() (versions []*Table, _ error) {
 	for _, data := range s.Versions {
-		t, err := (&Record{Data: data}).definition()
+		t, err := Record{Data: data}.definition()
 		if err != nil {
 			return nil, err
 		}
@@ -121,8 +121,8 @@ func (s *stagedTable) definitions() (versions []*Table, _ error) {
 	return versions, nil
 }
 
-var errCorrupt error = &flow.Failure{Domain: flow.DomainExternal, Cause: errors.New(
-	"the staged rows are corrupt; check the checkpoint storage, and restart the job with --fresh")}
+var errCorrupt error = rejection{&flow.Failure{Domain: flow.DomainExternal, Cause: errors.New(
+	"the staged rows are corrupt; check the checkpoint storage, and restart the job with --fresh")}}
 
 // load reads each segment once. It keeps the runs of the last in memory, and spills the others.
 func (s *changeSet) load(ctx context.Context, staging operator.Staging, parts []*prepared) error {

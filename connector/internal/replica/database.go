@@ -233,7 +233,8 @@ func (c *databaseCommitter) lock(ctx context.Context, o claim.Origin, at claim.M
 	case errors.Is(err, claim.ErrReplaced) && exists:
 		err = failure("%w: only one instance of a job may run at a time, so give the other instance a different name", err)
 	case err != nil:
-		err = failure("%w from table weir_epochs of the target: restart the job with --fresh to load all tables again", claim.ErrUnknown)
+		err = failure("%w from table weir_epochs of the target: restart the job with --fresh and %s to load all tables again", claim.ErrUnknown,
+			c.job.option("WITH ('stale-rows' = 'delete')", "DeleteStaleRows"))
 	case !written && o == c.Own && now.Epoch < c.state.Epoch:
 		err = failure("the target has lost checkpoint %d of the job, as after a failover to a standby that lagged: "+
 			"restart the job with --fresh to load all tables again", c.state.Epoch)

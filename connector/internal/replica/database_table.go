@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"regexp"
 	"slices"
 
 	"github.com/weirflow/weir/connector/internal/claim"
@@ -93,6 +94,11 @@ func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string)
 	}
 	var a Alteration
 	for _, name := range existing.Columns {
+		has, needs := existing.typeOf(name), wanted.typeOf(name)
+		if !created && needs != "" && has != needs && (slices.Contains(wanted.Key, name) || !holdsExactly(has, needs)) {
+			return reject("column %q of table %s of the target has the type %s, which may round, truncate or merge the values of table %s: "+
+				"give it the type %s, or drop the table so that the job creates it", name, t.Target, has, t.Source, needs)
+		}
 		if retyped(name) && (wanted.typeOf(name) != "" || p.job.SchemaChanges != Lenient) {
 			a.Drop = append(a.Drop, name)
 		}
@@ -106,6 +112,17 @@ func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string)
 		return nil
 	}
 	return p.db.Alter(ctx, t.Target, t, a, token)
+}
+
+// integerType matches the integer types of PostgreSQL and MySQL.
+var integerType = regexp.MustCompile(`^((tiny|small|medium|big)?int|integer)\b`)
+
+// holdsExactly reports whether a column of one type either stores or rejects each value of another. A collation, which follows a type
+// in MySQL, matters only in a key.
+func holdsExactly(has, needs string) bool {
+	collation := regexp.MustCompile(` \w+_\w+$`)
+	has, needs = collation.ReplaceAllString(has, ""), collation.ReplaceAllString(needs, "")
+	return has == needs || has == "text" || has == "longtext" || integerType.MatchString(has) && integerType.MatchString(needs)
 }
 
 // claim records that the table belongs to the job, unless it has rows of others. It reports whether a job has created it.

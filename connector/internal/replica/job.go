@@ -91,6 +91,8 @@ type Target struct {
 	// follows the schema. Escape, if set, converts a part of a source's name into one that the target allows.
 	Names  [2]string
 	Escape func(string) string
+	// CaseSensitive indicates that names which differ only in case refer to different tables.
+	CaseSensitive bool
 	// Partial indicates that the target can update some columns of a row. Topic indicates that it can remove rows only by key.
 	Partial, Topic bool
 	// Type returns the type in which a column is stored. It must parse the text of the column's values.

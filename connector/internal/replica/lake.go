@@ -28,6 +28,7 @@ type Lake struct {
 	Defaults func(s table.Schema) map[string]string
 
 	// Append and Changes return the sinks of tables without and with a key. The names of their files begin with prefix.
+	// Their commits fail if another writer has changed the rows.
 	Append  func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error)
 	Changes func(d *connector.Definition, prefix string) (operator.Sink[flow.Change[connector.Row]], error)
 	// Inspect returns nil for a table that does not exist.

@@ -216,10 +216,11 @@ func (p *lakePlan) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.openSink(ctx, d)
+	return p.openSink(ctx, d, p.begins() || p.truncate)
 }
 
-func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err error) {
+// openSink opens the sink. anew discards its state, for a commit that removes the rows which that describes.
+func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition, anew bool) (err error) {
 	// A commit that is repeated writes its files again, and must not reuse the names of the earlier ones.
 	prefix := fmt.Sprintf("%016x", rand.Uint64())
 	job := &operator.CommitterContext{Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator, Name: p.context.Name, Log: p.log}
@@ -235,7 +236,7 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err e
 		return err
 	}
 	restored, state := p.epoch-1, p.states[p.after.Target.String()]
-	if p.begins() {
+	if anew {
 		restored, state = 0, nil
 	}
 	if err := s.committer.(operator.Totaler).Resume(state); err != nil {

@@ -39,7 +39,10 @@ type Record struct {
 	Data  []byte
 }
 
-func (r *Record) definition() (*Table, error) {
+// String is for messages. It omits the values, which are meaningless without the table's definition.
+func (r Record) String() string { return fmt.Sprintf("a change of %d bytes", len(r.Data)) }
+
+func (r Record) definition() (*Table, error) {
 	t := &Table{}
 	if err := json.Unmarshal(r.Data, t); err != nil {
 		return nil, fmt.Errorf("decoding the definition of a table: %w", err)

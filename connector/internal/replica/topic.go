@@ -77,7 +77,7 @@ var (
 func NewTopicTarget(e Encoding, open func(*operator.WriterContext) (Topics, error)) *Target {
 	_, err := e.encoder(&Table{Target: Name{Table: "t"}, Columns: []Column{{Name: "k", Type: table.Text.Of()}, {Name: "v", Type: table.Text.Of()}},
 		Key: []int{0}})
-	return &Target{Err: err, Names: [2]string{"{table}", "{schema}.{table}"}, Topic: true,
+	return &Target{Err: err, Names: [2]string{"{table}", "{schema}.{table}"}, Topic: true, CaseSensitive: true,
 		Escape: func(name string) string { return notInTopic.ReplaceAllString(name, "_") },
 		Type: func(_ string, c Column) table.Type {
 			return textUnless(c.Type, c.Type.Kind != table.Decimal || c.Type.Digits > 0)
@@ -186,7 +186,7 @@ func (w *topicWriter) flush() error {
 			w.messages = append(w.messages, m)
 		}
 		if err := w.Topics.Write(t.table.Target.String(), w.messages); err != nil {
-			return err
+			return w.job.explain(t.table, err)
 		}
 		t.rows, t.deleted, t.values = nil, nil, nil
 	}

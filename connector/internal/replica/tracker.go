@@ -19,8 +19,8 @@ type Tracker struct {
 	state  trackerState
 	// encoded is the JSON of state, or "" if that has changed.
 	encoded string
-	// starting is set while the source validates the tables of a new job.
-	starting bool
+	// starting is set while the source validates the tables of a new job, and verified once it has done so.
+	starting, verified bool
 	// blocked has the problem of each selected table that has never been captured.
 	blocked map[Name]string
 	// urgent is the number of tables for which [Captured.urgent] is set.
@@ -100,8 +100,12 @@ func (t *Tracker) Listed(exists func(Name) bool) {
 // maxListed is the number of tables that an error lists.
 const maxListed = 20
 
-// Verify returns an error if a table cannot be replicated, or if a pattern without wildcards names no table.
+// Verify returns an error if a table cannot be replicated, or if a pattern without wildcards names no table. It does so only
+// while a new job starts.
 func (t *Tracker) Verify() error {
+	if !t.starting {
+		return nil
+	}
 	blocked := slices.DeleteFunc(sortedNames(t.blocked), t.isSignal)
 	if len(blocked) == 1 {
 		return failure("table %s cannot be replicated: %s; or %s", blocked[0], t.blocked[blocked[0]], t.Exclusion(blocked[0]))
@@ -119,10 +123,11 @@ func (t *Tracker) Verify() error {
 		case slices.ContainsFunc(names, p.matches):
 		case p.literal:
 			return failure("the source has no table %s, or it is excluded: correct the name, in which case matters", p.text)
-		default:
+		case !t.verified:
 			t.log.Warn(fmt.Sprintf("no table matches the pattern %s at present", p.text))
 		}
 	}
+	t.verified = true
 	return nil
 }
 
@@ -155,7 +160,7 @@ func (t *Tracker) Forget(n Name, why string) {
 		return
 	}
 	if c.Table != nil && !t.isSignal(n) {
-		t.log.Warn(fmt.Sprintf("table %s %s, so it is no longer replicated; the target keeps %s", n, why, c.Table.Target))
+		t.log.Warn(fmt.Sprintf("table %s %s, so it is no longer replicated; the target keeps what it has of %s", n, why, c.Table.Target))
 		t.emit(c.ID, forget, nil)
 	}
 	c.setUrgent(false)
@@ -237,10 +242,15 @@ func (t *Tracker) check(next *Table) error {
 	}
 	if c := t.tables[next.Source]; c == nil || c.Table == nil {
 		for n, other := range t.tables {
-			if n != next.Source && !t.isSignal(n) && strings.EqualFold(other.targetName().String(), next.Target.String()) {
-				return fmt.Errorf("its name in the target, %s, is also that of table %s; use {schema} in %s",
-					next.Target, n, t.option("'table-name'", "TableName"))
+			a, b := other.targetName().String(), next.Target.String()
+			if n == next.Source || t.isSignal(n) || a != b && (t.Target.CaseSensitive || !strings.EqualFold(a, b)) {
+				continue
 			}
+			remedy := "rename one of them"
+			if n.Schema != next.Source.Schema {
+				remedy = "use {schema} in " + t.option("'table-name'", "TableName")
+			}
+			return fmt.Errorf("the target cannot tell its name, %s, from that of table %s: %s", next.Target, n, remedy)
 		}
 	}
 	return t.Target.Check(next)

@@ -95,7 +95,7 @@ func (s *server) connect(t *testing.T) *connection {
 	}
 	password, _ := s.url.User.Password()
 	conn, err := client.Connect(s.url.Host, s.url.User.Username(), password, s.database(),
-		func(c *client.Conn) error { c.ReadTimeout = patience; return c.SetCollation("utf8mb4_general_ci") })
+		func(c *client.Conn) error { c.ReadTimeout = patience; return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,6 +47,8 @@ func (s *server) destination(t *testing.T) destination {
 	c, schema := s.connect(t), "database()"
 	if s.flavour == postgres {
 		schema = "current_schema()"
+	} else {
+		c.do("SET NAMES utf8mb4")
 	}
 	return destination{options: fmt.Sprintf("connector = '%s', url = '%s'", s.connector(), &s.url), read: func(table string) ([]string, error) {
 		columns, err := c.query("SELECT column_name FROM information_schema.columns WHERE table_schema = " + schema + " AND table_name = '" + table + "'")

@@ -5,6 +5,7 @@ package cdcmodel
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -148,4 +149,55 @@ func TestReplicationOfBadValues(t *testing.T) {
 	r.stops(`column "due"`, `id = "2"`, "'bad-values' = 'null'")
 	r.restart("", "'bad-values' = 'null'")
 	r.has("a", "due= id=2", "due=2030-01-02 id=1")
+}
+
+func TestReplicationIntoPreparedTable(t *testing.T) {
+	servers := findServers(t)
+	db := servers[mariadb].createDatabase(t, fmt.Sprint("prepared_", os.Getpid()))
+	r, target := newReplication(t, servers[postgres], "prepared", db.destination(t)), db.connect(t)
+	r.do("CREATE TABLE a (id text PRIMARY KEY, n int, v numeric(5,2)); INSERT INTO a VALUES ('a', 1, 1.55), ('A', 2, 0)")
+	target.do("CREATE TABLE a (id varchar(50) PRIMARY KEY, n bigint, v decimal(5,1), own int, INDEX (n))")
+	r.restart("", "")
+	r.stops(`column "id"`, "give it the type varchar(736) utf8mb4_nopad_bin")
+	target.do("ALTER TABLE a MODIFY id varchar(736) COLLATE utf8mb4_nopad_bin")
+	r.restart("", "")
+	r.stops(`column "v"`, "give it the type decimal(5,2)")
+	target.do("ALTER TABLE a MODIFY v decimal(5,2)")
+	r.restart("", "")
+	r.has("a", "id=A n=2 own= v=0.00", "id=a n=1 own= v=1.55")
+}
+
+// TestReplicationNoticesOtherWriters deletes rows from lake tables with their formats' own libraries.
+func TestReplicationNoticesOtherWriters(t *testing.T) {
+	servers := findServers(t)
+	for format, script := range map[string]string{
+		"delta": "import deltalake; deltalake.DeltaTable(sys.argv[1]).delete()",
+		"iceberg": `import glob, os, shutil
+from pyiceberg.catalog.sql import SqlCatalog
+catalog = SqlCatalog("c", uri="sqlite:///:memory:")
+catalog.create_namespace("n")
+metadata = sys.argv[1] + "/metadata/v%d.metadata.json"
+last = max(int(os.path.basename(p)[1:].split(".")[0]) for p in glob.glob(sys.argv[1] + "/metadata/v*.metadata.json"))
+table = catalog.register_table("n.a", metadata % last)
+table.delete()
+shutil.copy(table.metadata_location.removeprefix("file://"), metadata % (last + 1))`,
+	} {
+		t.Run(format, func(t *testing.T) {
+			t.Parallel()
+			r := newReplication(t, servers[postgres], "others_"+format, lakeDestination(t, format, "public"))
+			r.do("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2)")
+			r.restart("", "")
+			r.has("a", "id=1", "id=2")
+			r.job.signal(syscall.SIGTERM)
+			out, err := exec.Command(os.Getenv("WEIR_LAKE"), "-c", "import sys\n"+script, filepath.Join(r.to.dir, "public", "a")).CombinedOutput()
+			if err != nil {
+				t.Fatalf("running the Python of WEIR_LAKE, which make integration sets: %v: %s", err, out)
+			}
+			r.do("INSERT INTO a VALUES (3)")
+			r.restart("", "")
+			r.stops("has changed", "'resync' = 'public.a'")
+			r.restart("", "'resync' = 'public.a'")
+			r.has("a", "id=1", "id=2", "id=3")
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -36,6 +37,7 @@ func TestReplicationModel(t *testing.T) {
 				to, interval = lakeDestination(t, "iceberg", ""), "200ms"
 			default:
 				to, interval = lakeDestination(t, "delta", ""), "200ms"
+				to.options += fmt.Sprintf(", 'delta.enableTypeWidening' = '%t'", r.rand.IntN(2) == 0)
 			}
 			if s.flavour == postgres {
 				from += ", slot = '" + r.db.database() + "'"
@@ -48,6 +50,7 @@ func TestReplicationModel(t *testing.T) {
 					"table_schema IN ('public', '" + r.db.database() + "')")
 				for _, table := range append([]string{"accounts", "other"}, slices.Concat(tables...)...) {
 					if text := to.difference("copy_"+table, source, table); text != "" {
+						r.unblock()
 						time.Sleep(10 * pollInterval) // The comparison takes CPU time from the job.
 						return text
 					}
@@ -56,6 +59,15 @@ func TestReplicationModel(t *testing.T) {
 			}
 		})
 	})
+}
+
+// unblock applies the remedy of a table that the job has left out with a warning.
+func (r *run) unblock() {
+	for line := range strings.Lines(r.job.output()) {
+		if m := suggestedSQL.FindStringSubmatch(line); m != nil && r.disrupted && strings.Contains(line, "is not replicated until") {
+			_, _ = r.application.query(m[1]) // It may have been applied.
+		}
+	}
 }
 
 // evolution changes what only a replication reads. The job must not stop.

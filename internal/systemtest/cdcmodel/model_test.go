@@ -202,6 +202,8 @@ func (r *run) do(st step) {
 		r.disconnect()
 	case loseLog:
 		r.loseLog()
+	case settle:
+		r.settle()
 	case disrupt:
 		r.disrupted, r.repairing = true, r.difference != nil
 	default:
@@ -335,6 +337,15 @@ func (r *run) disconnect() {
 	const dumps = "SELECT id FROM information_schema.processlist WHERE db = database() AND command LIKE 'Binlog Dump%'"
 	for _, row := range r.application.do(dumps) {
 		_, _ = r.application.query("KILL " + row[0]) // The connection of a killed job may have just ended.
+	}
+}
+
+func (r *run) settle() {
+	next := r.application.value("SELECT pg_snapshot_xmax(pg_current_snapshot())")
+	if !await(func() bool {
+		return r.application.value("SELECT pg_snapshot_xmin(pg_current_snapshot()) >= '"+next+"'") == "t"
+	}) {
+		r.t.Fatalf("a transaction before %s is still open", next)
 	}
 }
 

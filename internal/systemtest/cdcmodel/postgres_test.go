@@ -136,6 +136,7 @@ func (g *generator) reorganise(statement string) bool {
 		for _, p := range g.partitions {
 			g.insert("accounts", p, 1)
 		}
+		g.act(settle) // A row version counts as older only once all transactions before it have ended, in any database.
 		g.compare()
 		defer g.compare()
 	}

@@ -33,7 +33,9 @@ func startAgent(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // The context has killed it.
-	if !await(func() bool { return exec.Command(binary, "stream", "list", "--address", "http://"+address).Run() == nil }) {
+	if !await(func() bool {
+		return exec.Command(binary, "stream", "list", "--address", "http://"+address).Run() == nil
+	}) {
 		t.Fatal("the agent has not started")
 	}
 	return "address = 'http://" + address + "'"

@@ -20,6 +20,7 @@ const (
 	pause      action = "pause"
 	disconnect action = "terminate the replication connection"
 	loseLog    action = "drop the replication slot, or purge the binlog"
+	settle     action = "wait for the open transactions of other seeds"
 	// disrupt announces a disruptive operation, after which the job may stop.
 	disrupt action = "a disruptive operation follows"
 )

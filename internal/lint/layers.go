@@ -15,7 +15,7 @@ var layers = [][]string{
 		"internal/base/timetext", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/properties"},
 	{"graph", "state", "shuffle", "checkpoint", "streamlog", "cluster", "api/client", "internal/parquet", "internal/jsonrow", "internal/xlsx",
-		"internal/extsort", "internal/orc"},
+		"internal/extsort", "internal/orc", "internal/metastore"},
 	{"operator", "internal/queryable", "internal/sortop", "internal/commitgroup", "internal/sharedsource", "internal/avrorow", "internal/protorow"},
 	{"connector", "runtime", "scheduler", "sql", "beam", "sdk", "web", "internal/schemaregistry"},
 	{"internal/node", "internal/sqlprint", "internal/streamexport", "internal/mirror"},

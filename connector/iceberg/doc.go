@@ -4,9 +4,9 @@
 //	rides := sdk.Read(p, iceberg.Source[Ride]("s3://lake/rides"))
 //	sdk.Write(rides, iceberg.Sink[Ride]("lake.rides_by_day", iceberg.REST("https://catalog.example.com"), iceberg.PartitionBy(iceberg.Day("at"))))
 //
-// A table is either registered in a catalog, which is a REST service or a database, or stored in a directory, in which
-// the metadata file with the highest version number is current. Package file reads and writes the data files, and
-// struct fields are mapped to columns as for [file.Parquet].
+// A table is either registered in a catalog, which is a REST service, a Hive Metastore or a database, or stored in a
+// directory, in which the metadata file with the highest version number is current. Package file reads and writes the
+// data files, and struct fields are mapped to columns as for [file.Parquet].
 //
 // The terms are those of the Iceberg specification. A snapshot is the state of the table at one point in time. Its
 // manifest list names manifests, which name data files and delete files. Delete files apply to older data files, as

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
@@ -14,8 +15,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Driver exposes tables to SQL as connector = 'iceberg', by path or by name in a REST catalog. They are read as by
-// [Source], but including lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
+// Driver exposes tables to SQL as connector = 'iceberg', by path or by name in a REST catalog or a Hive Metastore. They
+// are read as by [Source], but including lists, maps and structs. They are written as by [Sink], or by [ChangeSink]
 // if they have a primary key. The tables that it opens implement [evolve.Table].
 func Driver() connector.Driver {
 	return connector.Driver{Name: "iceberg", Append: appendRows, Into: changeRows, Takes: flow.AllChanges, ByKey: true, OpenArchive: openArchived, WriteDatabase: writeDatabase, Open: func(ctx context.Context, d *connector.Definition) (connector.Table, error) {
@@ -62,7 +63,14 @@ func Driver() connector.Driver {
 // nameOf is the name of a definition's table, and its catalog if it has one.
 func nameOf(d *connector.Definition) (string, catalogs, error) {
 	url := d.Option("catalog", "uri")
-	if url == "" {
+	switch kind := d.Option("catalog-type"); {
+	case kind == "hive", kind == "" && (strings.HasPrefix(url, "thrift:") || d.Option("hive-conf-dir") != ""):
+		m, err := lake.MetastoreOf(d)
+		return cmp.Or(d.Option("table"), d.Name), &hive{m}, err
+	case kind != "" && kind != "rest":
+		return "", nil, &connector.OptionError{Option: "catalog-type",
+			Reason: fmt.Sprintf("is %q, but must be 'hive' or 'rest'; for a table without a catalog, remove it and set path", kind)}
+	case url == "":
 		path, err := d.Need("path")
 		return path, nil, err
 	}

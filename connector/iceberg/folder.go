@@ -37,7 +37,7 @@ const (
 )
 
 // useCatalog is the remedy for a table whose directory does not determine its current metadata.
-const useCatalog = "specify the catalog (in SQL the options 'catalog' and 'table', in Go iceberg.REST or iceberg.SQL)"
+const useCatalog = "specify the catalog (in SQL the options 'catalog' and 'table', in Go iceberg.REST, iceberg.Hive or iceberg.SQL)"
 
 func (f *folder) open(ctx context.Context) error {
 	if f.store != nil {

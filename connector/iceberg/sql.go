@@ -3,11 +3,8 @@ package iceberg
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -55,16 +52,15 @@ func (d *database) of(name string) (catalog, error) {
 	if err != nil { // Its text may have the password.
 		return nil, fmt.Errorf("iceberg: the driver %q cannot parse the Source of the catalog %s", d.Driver, d.Name)
 	}
-	return &sqlTable{database: d, db: db, name: name, space: strings.Join(space, "."), table: table}, nil
+	return &sqlTable{database: d, metadataFiles: metadataFiles{name: name, parameters: d.query}, db: db, space: strings.Join(space, "."), table: table}, nil
 }
 
 // sqlTable is a table's row in the catalog. It names the newest metadata file, and a commit replaces that name if it is still the one that was read.
 type sqlTable struct {
 	*database
-	db                 *sql.DB
-	name, space, table string
-	files              lastStore
-	cache              metadataCache
+	metadataFiles
+	db           *sql.DB
+	space, table string
 }
 
 const (
@@ -134,37 +130,7 @@ func (t *sqlTable) newest(ctx context.Context) (string, error) {
 }
 
 // load implements catalog.
-func (t *sqlTable) load(ctx context.Context) (*lakeTable, error) {
-	for missing := ""; ; {
-		file, err := t.newest(ctx)
-		if err != nil {
-			return nil, err
-		}
-		at := plain(file)
-		s, err := t.files.open(ctx, storeOf(at)+t.query(file))
-		if err != nil {
-			return nil, fmt.Errorf("iceberg: opening the table %s: %w", t.name, err)
-		}
-		data, err := s.Read(ctx, at)
-		if errors.Is(err, fs.ErrNotExist) && file != missing { // Another writer may have replaced and removed it meanwhile.
-			missing = file
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("iceberg: reading %s, the metadata of %s: %w", at, t.name, err)
-		}
-		m, err := t.cache.parse(data)
-		if err != nil {
-			return nil, fmt.Errorf("iceberg: the metadata of %s cannot be read: %w", t.name, err)
-		}
-		return t.tableOf(m, s, file), nil
-	}
-}
-
-func (t *sqlTable) tableOf(m *metadata, s lake.Store, file string) *lakeTable {
-	root := plain(m.Location)
-	return &lakeTable{metadata: m, Store: s, name: t.name, root: root, query: t.query(m.Location), file: file, version: -1}
-}
+func (t *sqlTable) load(ctx context.Context) (*lakeTable, error) { return t.read(ctx, t.newest) }
 
 // query returns the URL parameters for a location: its own, or the warehouse's if that is in the same kind of store.
 func (d *database) query(at string) string {
@@ -207,11 +173,7 @@ func (t *sqlTable) create(ctx context.Context, m *metadata) (*lakeTable, error) 
 		}
 		m.Location = uri(at)
 	}
-	s, err := t.files.open(ctx, storeOf(plain(m.Location))+t.query(m.Location))
-	if err != nil {
-		return nil, fmt.Errorf("iceberg: opening the table %s: %w", t.name, err)
-	}
-	made, err := t.write(ctx, s, m, 0)
+	made, err := t.writeFirst(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -223,25 +185,10 @@ func (t *sqlTable) create(ctx context.Context, m *metadata) (*lakeTable, error) 
 	return made, nil
 }
 
-// write stores metadata under a name that nobody else has.
-func (t *sqlTable) write(ctx context.Context, s lake.Store, m *metadata, version int) (*lakeTable, error) {
-	data, err := json.Marshal(m)
-	if err != nil {
-		return nil, fmt.Errorf("iceberg: encoding the metadata of %s: %w", t.name, err)
-	}
-	file := fmt.Sprintf("%s/metadata/%05d-%s%s", strings.TrimRight(m.Location, "/"), version, lake.NewID(), metaFile)
-	if err := s.Set(ctx, plain(file), data); err != nil {
-		return nil, fmt.Errorf("iceberg: writing %s, the metadata of %s: %w", plain(file), t.name, err)
-	}
-	t.cache = metadataCache{data, m}
-	return t.tableOf(m, s, file), nil
-}
-
 // commit implements catalog.
 func (t *sqlTable) commit(ctx context.Context, lt *lakeTable, c *change) (*lakeTable, error) {
 	return lt.replace(ctx, c, func(m *metadata) (*lakeTable, error) {
-		version, _ := numberOf(path.Base(lt.file)) // 0 where its name has none
-		next, err := t.write(ctx, lt.Store, m, version+1)
+		next, err := t.writeNext(ctx, lt, m)
 		if err != nil {
 			return nil, err
 		}

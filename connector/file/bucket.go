@@ -65,7 +65,12 @@ func (b *bucket) open(path string, info object.Info) inFile {
 }
 
 // openFound opens a file as it was when it was found. Of an object nothing is asked for that.
-func openFound(fsys fileSystem, f found) (inFile, error) {
+func openFound(fsys fileSystem, f found) (_ inFile, err error) {
+	if s, ok := fsys.(*stores); ok {
+		if fsys, err = s.of(f); err != nil {
+			return nil, err
+		}
+	}
 	if b, ok := fsys.(*bucket); ok && (f.version != "" || f.named) {
 		return b.open(f.path, object.Info{Name: b.name(f.path), Size: f.size, Modified: time.Unix(0, f.modTime), Version: f.version}), nil
 	}
@@ -74,7 +79,7 @@ func openFound(fsys fileSystem, f found) (inFile, error) {
 
 // openVersion opens a split's file: of an object the version that was found, unless another one will do.
 func openVersion(fsys fileSystem, d *splitData) (inFile, error) {
-	f := found{path: d.Path, size: d.Size, modTime: d.ModTime, version: d.Version, named: d.Named}
+	f := found{path: d.Path, size: d.Size, modTime: d.ModTime, version: d.Version, named: d.Named, note: d.Note}
 	if d.trusted {
 		f.version, f.named = "", false
 	}

@@ -65,6 +65,20 @@ func formatOf(head []byte) (what, advice string) {
 	return "", ""
 }
 
+// formatOf is the function of that name for a file of lines. In delimited text, a first value such as "ORCHARD" and a
+// separator are not the signature of ORC.
+func (s *settings) formatOf(head []byte) (what, advice string) {
+	if s.delimited {
+		head = bytes.Clone(head)
+		for i, c := range head {
+			if c >= 1 && c <= maxSeparators {
+				head[i] = ' '
+			}
+		}
+	}
+	return formatOf(head)
+}
+
 // zipped tells the documents that are zip archives from others, by the names of their first members.
 func zipped(head []byte) (what, advice string) {
 	switch {

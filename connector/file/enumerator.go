@@ -129,6 +129,11 @@ func (e *enumerator) more(ctx context.Context) (operator.Discovery, error) {
 
 // enter has all requests to a bucket end with ctx.
 func (e *enumerator) enter(ctx context.Context) error {
+	if s, ok := e.set.fs.(*stores); ok {
+		s.ctx = ctx
+	} else if e.set.layout != nil {
+		e.set.fs = &stores{fileSystem: e.set.fs, ctx: ctx, layout: e.set.layout}
+	}
 	if e.set.url != "" && !appearing(e.set.fs) {
 		fsys, err := reach(ctx, e.set.fs, e.set.url)
 		if err != nil {
@@ -253,7 +258,7 @@ func (e *enumerator) cutAll(ctx context.Context, d *operator.Discovery, files []
 			}
 			return err
 		}
-		if appearing(e.set.fs) {
+		if appearing(e.set.fs) || e.set.layout != nil {
 			group.Go(plan)
 		} else if err := plan(); err != nil {
 			return err
@@ -301,7 +306,7 @@ func (e *enumerator) cut(d *operator.Discovery, f found, parts []extent) error {
 func planBytes(fsys fileSystem, f found, set *settings) ([]extent, error) {
 	n := f.size / set.splitSize
 	if n > 1 {
-		c, err := codecOf(fsys, f)
+		c, err := codecOf(fsys, f, set)
 		if err != nil {
 			return nil, err
 		}
@@ -330,7 +335,7 @@ func even(size, n int64) []extent {
 }
 
 // codecOf tells how a file is compressed. It refuses one that holds no lines, before parts of it are read.
-func codecOf(fsys fileSystem, file found) (codec, error) {
+func codecOf(fsys fileSystem, file found, set *settings) (codec, error) {
 	path := file.path
 	f, err := openFound(fsys, file)
 	if err != nil {
@@ -344,7 +349,7 @@ func codecOf(fsys fileSystem, file found) (codec, error) {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return plain, external(true, fmt.Errorf("file: reading the beginning of %s: %w", path, err))
 	}
-	if what, advice := formatOf(head[:n]); what != "" {
+	if what, advice := set.formatOf(head[:n]); what != "" {
 		return plain, refused(path, "is %s: %s", what, advice)
 	}
 	return codecIn(head[:n]), nil

@@ -44,7 +44,7 @@ func (l *lines) learn(head []byte) error {
 			return err
 		}
 	}
-	if what, advice := formatOf(head); what != "" {
+	if what, advice := l.env.set.formatOf(head); what != "" {
 		return refused(l.d.Path, "is %s: %s", what, advice)
 	}
 	if _, l.mark = byMark(head); l.mark == 0 && l.env.set.encoding == "" {

@@ -65,8 +65,11 @@ func reach(ctx context.Context, fsys fileSystem, url string) (fileSystem, error)
 
 // leave closes what reach has opened.
 func leave(fsys fileSystem) error {
-	if b, ok := fsys.(*bucket); ok {
+	switch b := fsys.(type) {
+	case *bucket:
 		return b.b.Close()
+	case *stores:
+		return b.close()
 	}
 	return nil
 }
@@ -83,10 +86,13 @@ func during(ctx context.Context, fsys fileSystem) fileSystem {
 
 // reached are the settings of a reader.
 func (s *settings) reached(ctx context.Context) (*settings, error) {
-	if s.url == "" {
+	c := *s
+	if s.layout != nil {
+		c.fs = &stores{fileSystem: s.fs, ctx: ctx, layout: s.layout}
+		return &c, nil
+	} else if s.url == "" {
 		return s, nil
 	}
-	c := *s
 	var err error
 	c.fs, err = reach(ctx, s.fs, s.url)
 	return &c, err

@@ -29,11 +29,14 @@ type settings struct {
 	endless  bool // of the finder
 	repeated bool // the finder may return a file more than once
 	view     func(ctx context.Context, note []byte) (*parquet.View, error)
-	strict   bool   // JSON Lines: unknown fields are bad
-	orTag    string // what else than a pointer makes a field optional, for messages
+	layout   func(note []byte) (*Layout, error) // of a MixedTable
+	strict   bool                               // JSON Lines: unknown fields are bad
+	orTag    string                             // what else than a pointer makes a field optional, for messages
 
 	// sql makes messages name table options instead of Go options.
 	sql bool
+	// delimited indicates that lines may contain the control characters with which Hive separates values.
+	delimited bool
 	// convert, if set, makes lines of a file.
 	convert func(*input) (io.ReadCloser, error)
 

@@ -150,7 +150,7 @@ func (c *orcChunks) advance() (int64, error) {
 // skips reports whether the statistics of some rows rule all of them out.
 func (c *orcChunks) skips(rows int64, statistics func(*orcColumn) (table.ColumnStatistics, error)) (_ bool, err error) {
 	for i, v := range c.of {
-		if len(c.conditions[i]) == 0 || v.convert != nil {
+		if len(c.conditions[i]) == 0 || v.convert != nil || v.fixed != nil {
 			continue
 		}
 		s := table.ColumnStatistics{Nulls: rows, NullsKnown: true}
@@ -244,7 +244,9 @@ var allRows = func() (all [rowsPerChunk]int32) {
 // vector returns the values of a column in the selected rows. If all rows are selected, it may share memory with v.values.
 func (c *orcChunks) vector(v *orcColumn) (table.Vector, error) {
 	n := len(c.selected)
-	if v.Column == nil {
+	if v.fixed != nil {
+		return v.fixed.Pick(firstRow[:n]), nil
+	} else if v.Column == nil {
 		values := table.NewVector(v.is.Type.Kind.Store(), n)
 		values.Nulls = slices.Repeat([]bool{true}, n)
 		return values, nil

@@ -12,8 +12,9 @@ import (
 type orcColumn struct {
 	*orc.Column // nil if the file lacks it
 	is          table.Column
-	index       int        // in the file
-	convert     conversion // nil if the values are used as they are decoded
+	index       int           // in the file
+	convert     conversion    // nil if the values are used as they are decoded
+	fixed       *table.Vector // the partition value of a column that the file lacks, or nil
 	values      table.Vector
 	decoded     bool // values has the current batch
 }

@@ -57,6 +57,7 @@ type sinkSettings struct {
 	keepOpen  bool
 	exists    Existing
 	sql       bool       // the sink is that of a table definition, whose partitions are percent-encoded already
+	verbatim  bool       // partitions are directories as they are
 	ids       *columnIDs // nil: all columns are written, without an id
 	nested    *nestedIDs // nil: RowSink writes nested values as strings
 
@@ -260,6 +261,18 @@ func (s *Sink[T]) Committer(ctx *operator.CommitterContext) (operator.Committer,
 	}
 	return &committer{ctx: ctx, fs: s.set.fs, url: s.set.url, format: s.format, dir: s.dir, prefix: s.set.prefix, id: sinkID(ctx.Job, ctx.Operator), attempt: ctx.Attempt,
 		open: map[string]openPart{}, exists: s.set.exists, sql: s.set.sql, machine: cmp.Or(s.set.testing.machine, thisMachine())}, nil
+}
+
+// directoryOf returns the relative path of a partition. It ends with a slash, unless it is empty.
+func (s *sinkSettings) directoryOf(key string) (string, error) {
+	if s.verbatim && key != "" {
+		return key + "/", nil
+	}
+	dir, err := cleanPartition(key)
+	if s.sql {
+		dir = strings.ReplaceAll(dir, "%25", "%")
+	}
+	return dir, err
 }
 
 // cleanPartition makes a relative path of what a partition function returned.

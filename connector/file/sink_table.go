@@ -114,7 +114,7 @@ func partitionPath(columns []table.Column, keys []int, row connector.Row) string
 	return path.String()
 }
 
-// projectingEncoder writes some columns of each row.
+// projectingEncoder writes some columns of each row, and NULL for the index -1.
 type projectingEncoder struct {
 	encoder[connector.Row]
 	stored []int
@@ -124,7 +124,11 @@ type projectingEncoder struct {
 func (e *projectingEncoder) encode(row *connector.Row) error {
 	e.row = e.row[:0]
 	for _, i := range e.stored {
-		e.row = append(e.row, (*row)[i])
+		if i < 0 {
+			e.row = append(e.row, connector.Value{Null: true})
+		} else {
+			e.row = append(e.row, (*row)[i])
+		}
 	}
 	return e.encoder.encode(&e.row)
 }

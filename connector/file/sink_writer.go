@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"unsafe"
 
 	"github.com/klauspost/compress/gzip"
@@ -225,12 +224,9 @@ func finalName(prefix, id string, subtask int, epoch flow.Epoch, number int) str
 }
 
 func (w *writer[T]) create(key string) (*part[T], error) {
-	dir, err := cleanPartition(key)
+	dir, err := w.sink.set.directoryOf(key)
 	if err != nil {
 		return nil, err
-	}
-	if w.sink.set.sql {
-		dir = strings.ReplaceAll(dir, "%25", "%")
 	}
 	p := &part[T]{key: key, dir: dir}
 	folder := join(w.sink.dir, dir)

@@ -1,7 +1,10 @@
 package file
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/weirflow/weir/internal/base/unpack"
@@ -26,8 +29,8 @@ type splitData struct {
 	// Version is what tells an object of a bucket from others that get its name.
 	Version string `msgpack:"version,omitempty"`
 	// Named says that a table's log names the file; Values are those that all its rows have: see Find.
-	Named  bool               `msgpack:"named,omitempty"`
-	Values map[string]*string `msgpack:"values,omitempty"`
+	Named  bool            `msgpack:"named,omitempty"`
+	Values partitionValues `msgpack:"values,omitempty"`
 	// Note is the finder's own: see Find.
 	Note []byte `msgpack:"note,omitempty"`
 	// File is what a followed file is known by; its Size and ModTime are those of the last look.
@@ -37,6 +40,18 @@ type splitData struct {
 
 	follows bool // the file grows: what it was when it was found does not matter
 	trusted bool // by IgnoreChanged: a file of the same size is the same
+}
+
+// partitionValues are encoded in the order of their names, so that equal splits have equal data.
+type partitionValues map[string]*string
+
+// EncodeMsgpack implements msgpack.CustomEncoder.
+func (v partitionValues) EncodeMsgpack(e *msgpack.Encoder) error {
+	err := e.EncodeMapLen(len(v))
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		err = cmp.Or(err, e.EncodeString(name), e.Encode(v[name]))
+	}
+	return err
 }
 
 // position is the place after the last record that was returned.

@@ -40,7 +40,7 @@ func (t *Table) Supports(p table.Predicate) table.Support {
 		return !slices.ContainsFunc(p.Columns, func(name string) bool { return !is(name) })
 	}
 	switch {
-	case (t.format == "parquet" || t.format == "orc") && all(t.isStored):
+	case (t.format == "parquet" || t.format == "orc" || t.format == mixedFormat) && all(t.isStored):
 		return table.Exact
 	case len(p.Columns) > 0 && all(t.isConstant):
 		return table.Inexact
@@ -145,6 +145,8 @@ func (t *Table) source(columns []string, pushDown func(*pushdown)) *source[table
 
 func (t *Table) planner() planner {
 	switch {
+	case t.format == mixedFormat:
+		return planMixed
 	case t.format == "parquet":
 		return planRowGroups
 	case t.format == "orc":
@@ -164,6 +166,9 @@ func (t *Table) open(in *input, d splitData, env *environment, columns []table.C
 	_ cursor[table.Chunk], has []string, _ error,
 ) {
 	switch t.format {
+	case mixedFormat:
+		c, err := openMixed(in, d, env, columns, pushDown)
+		return c, nil, err
 	case "json":
 		c, err := t.openJSON(in, d, env, columns)
 		return c, nil, err

@@ -6,6 +6,7 @@ import (
 	"github.com/weirflow/weir/connector/console"
 	"github.com/weirflow/weir/connector/datagen"
 	"github.com/weirflow/weir/connector/delta"
+	"github.com/weirflow/weir/connector/hive"
 	"github.com/weirflow/weir/connector/hudi"
 	"github.com/weirflow/weir/connector/iceberg"
 	"github.com/weirflow/weir/connector/kafka"
@@ -20,6 +21,6 @@ import (
 // which must not use the contexts of its agent's user.
 func sqlDrivers(streams func() (stream.Connection, error)) []connector.Driver {
 	return []connector.Driver{stream.Driver(streams), stream.UpsertDriver(streams), kafka.Driver(), kafka.UpsertDriver(), iceberg.Driver(), delta.Driver(),
-		hudi.Driver(), postgres.Driver(), postgres.ChangeDriver(), mysql.Driver(), mysql.ChangeDriver(),
+		hive.Driver(), hudi.Driver(), postgres.Driver(), postgres.ChangeDriver(), mysql.Driver(), mysql.ChangeDriver(),
 		redis.Driver(), opensearch.Driver(), datagen.Driver(), console.Driver(), blackhole.Driver()}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/delta"
+	"github.com/weirflow/weir/connector/hive"
 	"github.com/weirflow/weir/connector/hudi"
 	"github.com/weirflow/weir/connector/iceberg"
 	"github.com/weirflow/weir/connector/mysql"
@@ -36,7 +37,7 @@ import (
 
 func withServers() Session {
 	return Session{Options: Options{Parallelism: 2, Drivers: []connector.Driver{iceberg.Driver(), delta.Driver(), postgres.Driver(), postgres.ChangeDriver(),
-		mysql.Driver(), mysql.ChangeDriver(), redis.Driver(), opensearch.Driver(), hudi.Driver()}}}
+		mysql.Driver(), mysql.ChangeDriver(), redis.Driver(), opensearch.Driver(), hive.Driver(), hudi.Driver()}}}
 }
 
 // gives wants rows of a text, or an error with what stands behind "error: ".

@@ -15,7 +15,7 @@ import (
 
 // catalogConnectors find a table by its name. Those of directoryConnectors also find it in a directory.
 var (
-	catalogConnectors   = []string{"delta", "hudi", "iceberg", "jdbc", "mysql", "mysql-cdc", "postgres", "postgres-cdc"}
+	catalogConnectors   = []string{"delta", "hive", "hudi", "iceberg", "jdbc", "mysql", "mysql-cdc", "postgres", "postgres-cdc"}
 	directoryConnectors = []string{"delta", "hudi", "iceberg"}
 )
 
@@ -35,7 +35,7 @@ func (n *Session) createCatalog(c *parse.CreateCatalog) error {
 	case !slices.Contains(catalogConnectors, connector):
 		return parse.Errorf(c.Place, c.Name, "needs a connector that has named tables").
 			Instead("set connector to one of %s", strings.Join(catalogConnectors, ", "))
-	case slices.Contains(directoryConnectors, connector) && (options["path"] == "") == (cmp.Or(options["catalog"], options["uri"]) == ""):
+	case slices.Contains(directoryConnectors, connector) && (options["path"] == "") == (cmp.Or(options["catalog"], options["uri"], options["hive-conf-dir"]) == ""):
 		return parse.Errorf(c.Place, c.Name, "needs exactly one location").
 			Instead("set either uri to the URL of the catalog, or path to the directory that contains the tables")
 	}

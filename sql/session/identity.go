@@ -51,7 +51,7 @@ var snapshotOptions = []string{"at", "instant", "snapshot", "starting-version", 
 // namedByDefault maps connectors to the option that defaults to the table's SQL name.
 var namedByDefault = map[string]string{
 	"postgres": "table", "postgres-cdc": "table", "mysql": "table", "mysql-cdc": "table", "iceberg": "table", "delta": "table",
-	"opensearch": "index", "redis": "key-prefix", "stream": "stream", "upsert-stream": "stream",
+	"hive": "table", "opensearch": "index", "redis": "key-prefix", "stream": "stream", "upsert-stream": "stream",
 }
 
 // discardingConnectors are the sinks that store no rows.

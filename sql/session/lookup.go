@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
@@ -28,7 +29,12 @@ const (
 	lookupReload  = "lookup.full-cache.periodic-reload.interval"
 	lookupMemory  = "lookup.max-memory"
 	lookupRetries = "lookup.max-retries"
+	lookupJoinTTL = "lookup.join.cache.ttl" // the name of lookupReload in the Hive connector
 )
+
+// reloadedTable is a table that a lookup join reads again at intervals even without lookup options, as it does a Hive table
+// in Flink. Its rows change only when its splits do.
+type reloadedTable interface{ ReloadInterval() time.Duration }
 
 // lookupHandling has the lookup options of a table, or nil.
 type lookupHandling struct{ options *lookup.Options }
@@ -44,7 +50,12 @@ func newLookupHandling(all []parse.Option, t connector.Table, bad *badRecordHand
 	h lookupHandling, err error,
 ) {
 	options := optionMap(all)
-	if maps.DeleteFunc(options, func(key, _ string) bool { return !strings.HasPrefix(key, lookupPrefix) }); len(options) == 0 {
+	maps.DeleteFunc(options, func(key, _ string) bool { return !strings.HasPrefix(key, lookupPrefix) })
+	if r, ok := t.(reloadedTable); ok && r.ReloadInterval() > 0 && (len(options) > 0 || bad.handling.Table == "") {
+		options[lookupCache] = cmp.Or(options[lookupCache], "FULL")
+		options[lookupJoinTTL] = cmp.Or(options[lookupJoinTTL], r.ReloadInterval().String())
+	}
+	if len(options) == 0 {
 		return h, nil
 	}
 	if h.options, err = parseLookupOptions(connector.Define("", table.Schema{}, options)); err != nil {
@@ -62,6 +73,7 @@ func newLookupHandling(all []parse.Option, t connector.Table, bad *badRecordHand
 		return h, invalidOption(lookupCache, "must be FULL, because only a database finds rows by key")
 	default:
 		h.options.Open = rescans(t.Schema(), reopen)
+		_, h.options.SkipUnchanged = t.(reloadedTable)
 	}
 	h.options.Bad = bad.handling.Policy
 	return h, nil
@@ -112,7 +124,7 @@ func parseLookupOptions(d *connector.Definition) (_ *lookup.Options, err error) 
 	var ttl []string
 	switch mode := strings.ToUpper(d.Option(lookupCache)); {
 	case mode == "FULL":
-		o.Full, ttl = true, []string{lookupReload}
+		o.Full, ttl = true, []string{lookupReload, lookupJoinTTL}
 	case mode == "PARTIAL", mode == "" && d.Option("lookup.cache.ttl") != "":
 		if o.CacheMissing, err = strconv.ParseBool(cmp.Or(d.Option(lookupMissing), "true")); err != nil {
 			return nil, invalidOption(lookupMissing, "must be true or false")

@@ -58,6 +58,8 @@ func (n *Session) sinkOf(t *parse.CreateTable) (s physical.Sink, err error) {
 	}
 	// Two subtasks that write one key in the same transaction would each keep their row, or deadlock.
 	s.Table, s.Partitioned = strings.Join(t.Name, "."), driver.Into != nil && s.Key != nil
+	// Only after an exchange do all subtasks have the watermark, including those whose source is idle.
+	s.Partitioned = s.Partitioned || optionMap(t.Options)["sink.partition-commit.trigger"] == "partition-time"
 	s.UpdateBefore = driver.Write != nil && format.IsChangelog(formatName(t))
 	return s, nil
 }

@@ -36,6 +36,7 @@ import (
 	_ "github.com/weirflow/weir/connector/delta"
 	_ "github.com/weirflow/weir/connector/file"
 	_ "github.com/weirflow/weir/connector/file/hdfs"
+	_ "github.com/weirflow/weir/connector/hive"
 	_ "github.com/weirflow/weir/connector/hudi"
 	_ "github.com/weirflow/weir/connector/hybrid"
 	_ "github.com/weirflow/weir/connector/iceberg"

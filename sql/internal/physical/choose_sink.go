@@ -4,6 +4,8 @@ package physical
 func (b *builder) sink(in *Operator, s Sink) {
 	x := Forward
 	switch {
+	case len(s.Key) == 0 && s.Partitioned:
+		x = Hash
 	case len(s.Key) == 0:
 	case in.Retracting() && !b.Checkpoints && !s.UpdateBefore && in.updatesInOrder(s.Key):
 		// With checkpoints the materializer stays: after an edit, it deletes the rows that the old query wrote.
@@ -21,9 +23,21 @@ func (b *builder) sink(in *Operator, s Sink) {
 	}
 	o := &Operator{Kind: SinkKind, Inputs: []Input{{in, x}}, Sink: &s, Properties: in.Properties}
 	if x == Hash {
-		o.Distribution = hashed(s.Key)
+		o.Distribution = hashed(o.sinkKey())
 	}
 	b.append(o, nil)
+}
+
+// sinkKey returns the columns by which the rows of a sink are partitioned.
+func (o *Operator) sinkKey() []int {
+	if len(o.Sink.Key) > 0 {
+		return o.Sink.Key
+	}
+	all := make([]int, len(o.Columns()))
+	for i := range all {
+		all[i] = i
+	}
+	return all
 }
 
 // updatesInOrder reports whether each value of a key has at most one row, all of whose changes come from one subtask,

@@ -151,6 +151,7 @@ type Sink struct {
 	// Key lists the columns of the target's primary key. Retractions are turned into upserts by this key.
 	Key []int
 	// Partitioned requires that all rows with the same key reach the same subtask, even if there are no retractions.
+	// Without a key, rows are partitioned by all their columns.
 	Partitioned bool
 	// UpdateBefore indicates that the table needs the retraction of the row that an upsert replaces.
 	UpdateBefore bool
@@ -208,7 +209,7 @@ func (o *Operator) ExchangeKeys(input int) (keys []logical.Expr) {
 	case *logical.WindowOrder:
 		return n.Key
 	case nil:
-		columns = o.Sink.Key
+		columns = o.sinkKey()
 	}
 	all := logical.Identity(o.Inputs[input].From.Columns())
 	for _, c := range columns {

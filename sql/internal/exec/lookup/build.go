@@ -23,6 +23,8 @@ type Options struct {
 	Open func(task *operator.ReaderContext, columns []string) connector.Lookup
 	// Full reads the whole table, instead of the rows of some keys.
 	Full bool
+	// SkipUnchanged keeps the rows of a [Rescan] after the TTL if the table still has the same splits.
+	SkipUnchanged bool
 	// TTL is how long rows are used after they were read. 0 disables the cache.
 	TTL time.Duration
 	// MaxRows limits a partial cache, and MaxBytes any cache and the result of any query.

@@ -41,6 +41,17 @@ func (j *join) fetch(conditions []table.Condition, into map[string]*entry) error
 	}
 }
 
+// isCurrent reports whether the full cache is known to have the table's rows.
+func (j *join) isCurrent() bool {
+	r, ok := j.client.(*rescan)
+	if !ok || !j.options.SkipUnchanged || j.full == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(j.Task.Context(), tableTimeout)
+	defer cancel()
+	return r.unchanged(ctx)
+}
+
 func (j *join) query(ctx context.Context, conditions []table.Condition, into map[string]*entry) error {
 	timeout := keysTimeout
 	if j.options.Full {

@@ -99,9 +99,11 @@ func (j *join) Receive(b *flow.Batch[table.Chunk]) error {
 func (j *join) find(key []*table.Vector, rows []int32) error {
 	now := j.Task.Now()
 	if j.options.Full && now >= j.fullExpires {
-		j.full = map[string]*entry{}
-		if err := j.fetch(nil, j.full); err != nil {
-			return err
+		if !j.isCurrent() {
+			j.full = map[string]*entry{}
+			if err := j.fetch(nil, j.full); err != nil {
+				return err
+			}
 		}
 		j.fullExpires = j.expiry(j.Task.Now())
 	}

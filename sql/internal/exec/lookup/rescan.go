@@ -5,6 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/internal/eval"
@@ -13,12 +15,24 @@ import (
 
 // Rescan returns a client that opens a bounded table again for each query, and reads all of it.
 func Rescan(task *operator.ReaderContext, open func(context.Context) (operator.Source[table.Chunk], error)) connector.Lookup {
-	return &rescan{*task, open}
+	return &rescan{task: *task, open: open}
 }
 
 type rescan struct {
 	task operator.ReaderContext
 	open func(context.Context) (operator.Source[table.Chunk], error)
+	// digest identifies the splits that were read last.
+	digest uint64
+}
+
+// unchanged reports whether the table still has the splits that were read last. After an error it reports false.
+func (r *rescan) unchanged(ctx context.Context) bool {
+	source, err := r.open(ctx)
+	if err != nil {
+		return false
+	}
+	digest, err := (&scan{ctx: ctx}).eachSplit(source, func(operator.Split) error { return nil })
+	return err == nil && digest == r.digest
 }
 
 func (*rescan) Close() error { return nil }
@@ -28,29 +42,34 @@ func (r *rescan) Read(ctx context.Context, _ []table.Condition, emit func(*table
 	if err != nil {
 		return err
 	}
-	splits, err := source.Enumerator()
-	if err != nil {
-		return err
-	}
-	defer func() { err = cmp.Or(err, splits.Close()) }()
 	s, task := &scan{ctx: ctx, emit: emit, woken: make(chan struct{}, 1)}, r.task
 	task.Context, task.Wake = ctx, s.wake
 	if s.reader, err = source.Reader(&task); err != nil {
 		return err
 	}
-	defer func() { err = cmp.Or(err, s.reader.Close()) }()
+	r.digest, err = s.eachSplit(source, s.readSplit)
+	return cmp.Or(err, s.reader.Close())
+}
+
+// eachSplit discovers all splits of a source, and returns a hash of them.
+func (s *scan) eachSplit(source operator.Source[table.Chunk], visit func(operator.Split) error) (digest uint64, err error) {
+	splits, err := source.Enumerator()
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = cmp.Or(err, splits.Close()) }()
 	for {
-		found, err := splits.Discover(ctx)
+		found, err := splits.Discover(s.ctx)
 		for i := 0; i < len(found.Splits) && err == nil; i++ {
-			if err = s.readSplit(found.Splits[i]); err == nil {
+			if digest, err = xxh3.HashSeed(found.Splits[i].Data, digest), visit(found.Splits[i]); err == nil {
 				splits.Finished([]string{found.Splits[i].ID})
 			}
 		}
 		if err != nil || found.Done {
-			return err
+			return digest, err
 		}
 		if err := s.wait(); err != nil {
-			return err
+			return 0, err
 		}
 	}
 }

@@ -23,6 +23,7 @@ var searches = map[string][]string{
 	"guide/connectors.md":        {"backfill"},
 	"guide/delta.md":             {"time travel"},
 	"guide/files.md":             {"pushdown", "schema inference"},
+	"guide/hive.md":              {"partition pruning", "temporal join"},
 	"guide/hosts.md":             {"high availability", "quorum"},
 	"guide/http-api.md":          {"REST API"},
 	"guide/hudi.md":              {"incremental query", "read-optimized"},

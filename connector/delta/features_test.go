@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/internal/lake"
@@ -226,5 +229,30 @@ func TestListingStartsAtLastCheckpoint(t *testing.T) {
 				t.Errorf("%s: with a hint of version %d, the table has %v", name, wrong, got)
 			}
 		}
+	}
+}
+
+// TestLongLogIsNotListed counts the requests that open a table with 10,000 commits.
+func TestLongLogIsNotListed(t *testing.T) {
+	const last = 10_000
+	places(t) // It sets the credentials.
+	s := storetest.NewS3()
+	defer s.Close()
+	o := newOwner(t, s.Location("lake/long"))
+	o.insert(0, 1)
+	checkpoint, _, err := o.latest().encodeCheckpoint()
+	no(t, err)
+	var names []string
+	for v := version(1); v <= last; v++ {
+		names = append(names, strings.TrimPrefix(o.entry(commitName(v)), "s3://"))
+	}
+	s.Store(names, []byte(`{"commitInfo":{}}`))
+	no(t, o.Set(t.Context(), o.entry(fmt.Sprintf("%020d.checkpoint.parquet", last-5)), checkpoint))
+	no(t, o.Set(t.Context(), o.entry(lastCheckpointName), fmt.Appendf(nil, `{"version":%d}`, last-5)))
+	var requests atomic.Int32
+	s.Page(100)
+	s.Refuse(func(*http.Request) int { requests.Add(1); return 0 })
+	if v := o.latest().Version; v != last || requests.Load() > 25 {
+		t.Errorf("version %d took %d requests", v, requests.Load())
 	}
 }

@@ -2,14 +2,18 @@ package iceberg
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/avro"
 
+	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/connector/internal/lake/laketest"
 	"github.com/weirflow/weir/table"
 )
@@ -102,4 +106,34 @@ func TestBranchesAndTags(t *testing.T) {
 	wantStop(t, err, "rolled back")
 	_, err = read(t, Source[ride](location, Branch("v1")))
 	wantStop(t, err, `no branch "v1"`, `["audit" "main"]`)
+}
+
+// TestLongHistoryIsNotListed counts the requests that open a table with 10,000 metadata files, whose version hint lags behind.
+func TestLongHistoryIsNotListed(t *testing.T) {
+	const last = 10_000
+	places(t) // It sets the credentials.
+	s := storetest.NewS3()
+	defer s.Close()
+	d := define(map[string]string{"path": s.Location("lake/long")}, "id long")
+	j := startJob(t, d)
+	j.commit("1")
+	lt := j.appends.Committer.(*committer).t
+	newest, err := lt.Read(t.Context(), lt.root+"/metadata/"+numbered(lt.version))
+	no(t, err)
+	var names []string
+	for v := lt.version + 1; v <= last; v++ {
+		names = append(names, strings.TrimPrefix(lt.root, "s3://")+"/metadata/"+numbered(v))
+	}
+	s.Store(names, newest)
+	no(t, lt.Set(t.Context(), lt.root+"/metadata/"+hint, fmt.Append(nil, last-2)))
+	var requests atomic.Int32
+	s.Page(100)
+	s.Refuse(func(*http.Request) int { requests.Add(1); return 0 })
+	c, err := named(d.Option("path"), nil)
+	no(t, err)
+	defer c.Close()
+	lt, err = c.load(t.Context())
+	if no(t, err); lt.version != last || requests.Load() > 15 {
+		t.Errorf("version %d took %d requests", lt.version, requests.Load())
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"path"
 	"strconv"
+	"strings"
 
 	"cloud.google.com/go/storage"
 	"google.golang.org/api/iterator"
@@ -30,7 +31,8 @@ func (g *googleObjects) List(ctx context.Context, prefix, after string, shallow 
 		q := &storage.Query{Prefix: prefix, Projection: storage.ProjectionNoACL}
 		if shallow {
 			q.Delimiter = "/"
-		} else if after > prefix {
+		}
+		if after > prefix && (!shallow || !strings.Contains(strings.TrimPrefix(after, prefix), "/")) { // A folder would be listed again.
 			q.StartOffset = after
 		}
 		if err := q.SetAttrSelection([]string{"Name", "Size", "Updated", "Generation"}); err != nil {

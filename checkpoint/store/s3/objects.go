@@ -60,8 +60,8 @@ func (s *objects) List(ctx context.Context, prefix, after string, shallow bool) 
 func (s *objects) list(ctx context.Context, prefix, after string, shallow bool) iter.Seq2[object.Info, error] {
 	return func(yield func(object.Info, error) bool) {
 		o := minio.ListObjectsOptions{Prefix: prefix, Recursive: !shallow, MaxKeys: pageSize}
-		if !shallow {
-			o.StartAfter = after // Behind a folder it would be told again.
+		if !shallow || !strings.Contains(strings.TrimPrefix(after, prefix), "/") { // A folder would be listed again.
+			o.StartAfter = after
 		}
 		page := pageOrder{yield: yield}
 		for o := range s.b.core.Client.ListObjectsIter(ctx, s.b.bucket, o) {

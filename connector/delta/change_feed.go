@@ -107,25 +107,53 @@ func committedAt(inCommit int64, modified time.Time) time.Time {
 	return modified
 }
 
-// startFeed plans the changes up to the version s.
-func (f *finder) startFeed(ctx context.Context, p *poll, s *state) error {
-	if f.r.start == nil {
-		for i := range p.files {
-			p.files[i].change = &change{Version: s.Version, Type: inserted}
-			p.files[i].stamp(committedAt(s.timestamp, s.stat.Modified))
-		}
-		return f.checkFeed(p)
+// startFeed plans the rows of the version s as inserts.
+func (f *finder) startFeed(p *poll, s *state) error {
+	for i := range p.files {
+		p.files[i].change = &change{Version: s.Version, Type: inserted}
+		p.files[i].stamp(committedAt(s.timestamp, s.stat.Modified))
 	}
-	first, err := f.log.load(ctx, min(*f.r.start, s.Version), time.Time{})
+	return f.checkFeed(p)
+}
+
+// replayFeed plans the changes from the starting version on. It needs none of the table's files, only the metadata of that version
+// and the commits that follow.
+func (f *finder) replayFeed(ctx context.Context, p *poll) error {
+	l, start := *f.log, *f.r.start
+	l.headerOnly = true
+	all, err := l.listFor(ctx, start, f.r.time)
 	if err != nil {
 		return err
 	}
-	if *f.r.start > s.Version+1 {
+	last, err := l.versionOf(ctx, all, f.r.version, f.r.time)
+	switch {
+	case err != nil:
+		return err
+	case last > all.latest():
+		return l.missing(all, last, last)
+	case start > last+1:
 		return fmt.Errorf("delta: %s %w %d from which the change data feed could start: the last version to read is %d",
-			f.log.at, errNoVersion, *f.r.start, s.Version)
+			l.at, errNoVersion, start, last)
+	case start > last:
+		all, err = l.listFor(ctx, last, time.Time{})
 	}
-	p.header, p.files = first.header, nil
-	if err := f.appendAll(ctx, p, *f.r.start, s.header); err != nil {
+	var first *state
+	if err == nil {
+		first, err = l.loadVersion(ctx, all, min(start, last))
+	}
+	if err != nil {
+		return err
+	}
+	p.header = first.header
+	if err := f.appendAll(ctx, p, start, last); err != nil {
+		return err
+	}
+	if start <= last { // The last commit becomes the anchor.
+		if p.stat, err = l.Stat(ctx, l.entry(p.anchor)); err != nil {
+			return fmt.Errorf("delta: reading version %d of %s: %w", last, l.at, err)
+		}
+	}
+	if err := l.verify(ctx, first.position); err != nil {
 		return err
 	}
 	return f.checkFeed(p)

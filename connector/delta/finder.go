@@ -74,6 +74,9 @@ func (f *finder) Find(ctx context.Context) (_ file.Finds, err error) {
 
 // snapshot finds the files of the first version that is read.
 func (f *finder) snapshot(ctx context.Context, p *poll) error {
+	if f.r.start != nil {
+		return f.replayFeed(ctx, p)
+	}
 	s, err := f.log.load(ctx, f.r.version, f.r.time)
 	if err != nil {
 		return err
@@ -83,7 +86,7 @@ func (f *finder) snapshot(ctx context.Context, p *poll) error {
 		p.files = append(p.files, plannedFile{add: a})
 	}
 	if f.r.feed {
-		return f.startFeed(ctx, p, s)
+		return f.startFeed(p, s)
 	}
 	return nil
 }
@@ -95,12 +98,16 @@ func (f *finder) resume(ctx context.Context, p *poll) error {
 		return err
 	}
 	p.header = latest.header // The metadata of the position may be gone.
-	return f.appendAll(ctx, p, f.at.Version+1, latest.header)
+	if err := f.appendAll(ctx, p, f.at.Version+1, latest.Version); err != nil {
+		return err
+	}
+	p.header = latest.header
+	return f.log.verify(ctx, latest.position)
 }
 
-// appendAll adds the files of the commits from the given version up to latest.
-func (f *finder) appendAll(ctx context.Context, p *poll, from version, latest header) error {
-	for v := from; v <= latest.Version; v++ {
+// appendAll adds the files of the commits from one version up to and including another.
+func (f *finder) appendAll(ctx context.Context, p *poll, from, to version) error {
+	for v := from; v <= to; v++ {
 		c, err := f.log.readCommit(ctx, v)
 		if errors.Is(err, fs.ErrNotExist) {
 			return changed(f.log.at, "a log cleanup has deleted version %d before the job read it; %s, and make "+
@@ -113,8 +120,7 @@ func (f *finder) appendAll(ctx context.Context, p *poll, from version, latest he
 			return err
 		}
 	}
-	p.header = latest
-	return f.log.verify(ctx, latest.position)
+	return nil
 }
 
 // append adds the files with the new rows of a commit. Its other files have existing rows, as after a compaction.

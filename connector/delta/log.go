@@ -221,17 +221,23 @@ func (l *log) loadOnce(ctx context.Context, v version, until time.Time) (*state,
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case all.latest() == newest:
-		return nil, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
-	case !until.IsZero():
-		if v, err = l.versionAt(ctx, all, until); err != nil {
-			return nil, err
-		}
-	case v == newest:
-		v = all.latest()
+	if v, err = l.versionOf(ctx, all, v, until); err != nil {
+		return nil, err
 	}
 	return l.loadVersion(ctx, all, v)
+}
+
+// versionOf resolves the arguments of [log.load] to a number.
+func (l *log) versionOf(ctx context.Context, all *listing, v version, until time.Time) (version, error) {
+	switch {
+	case all.latest() == newest:
+		return 0, fmt.Errorf("delta: %w at %s", ErrNoTable, l.at)
+	case !until.IsZero():
+		return l.versionAt(ctx, all, until)
+	case v == newest:
+		return all.latest(), nil
+	}
+	return v, nil
 }
 
 func (l *log) loadVersion(ctx context.Context, all *listing, v version) (_ *state, err error) {

@@ -8,11 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/lake"
-	"github.com/weirflow/weir/internal/base/unpack"
 	"github.com/weirflow/weir/table"
 )
 
@@ -38,26 +35,10 @@ type rowChange struct {
 	Except *note `msgpack:"except,omitempty"`
 }
 
-// scanTask is a file with its decoded note.
-type scanTask struct {
-	file.Find
-	note
-}
-
-func decodeTasks(files []file.Find, err error) ([]scanTask, error) {
-	tasks := make([]scanTask, len(files))
-	for i := 0; i < len(files) && err == nil; i++ {
-		tasks[i].Find = files[i]
-		err = unpack.Unmarshal(files[i].Note, &tasks[i].note)
-	}
-	return tasks, err
-}
-
 // changeList collects the files that have the changes of a snapshot.
 type changeList struct {
 	s     *snapshot
-	files []file.Find
-	err   error
+	tasks []scanTask
 }
 
 func (l *changeList) add(kind string, t scanTask, except *note) {
@@ -67,31 +48,32 @@ func (l *changeList) add(kind string, t scanTask, except *note) {
 	values := lake.ChangeValues(kind, l.s.Sequence, time.UnixMilli(l.s.Time))
 	values[commitSnapshot] = new(strconv.FormatInt(l.s.ID, 10))
 	maps.Copy(values, t.Values)
-	if t.Values = values; l.err == nil {
-		t.Note, l.err = msgpack.Marshal(&t.note)
-	}
-	l.files = append(l.files, t.Find)
+	t.Values = values
+	l.tasks = append(l.tasks, t)
 }
 
 // inserts returns the files of a plan as inserted by its snapshot.
 func (p *plan) inserts(ctx context.Context) ([]file.Find, error) {
-	tasks, err := decodeTasks(p.files(ctx))
-	l := changeList{s: p.s, err: err}
+	tasks, err := p.tasks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := changeList{s: p.s}
 	for _, t := range tasks {
 		l.add(lake.Inserted, t, nil)
 	}
-	return l.files, l.err
+	return encodeTasks(l.tasks)
 }
 
 // changes compares the files of a plan's snapshot, and the deletes that apply to them, with those of its parent.
 func (p *plan) changes(ctx context.Context, parent *snapshot) ([]file.Find, error) {
 	former := *p
 	former.s = parent
-	before, err := decodeTasks(former.files(ctx))
+	before, err := former.tasks(ctx)
 	if err != nil {
 		return nil, err
 	}
-	after, err := decodeTasks(p.files(ctx))
+	after, err := p.tasks(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +105,7 @@ func (p *plan) changes(ctx context.Context, parent *snapshot) ([]file.Find, erro
 			l.add(lake.Inserted, now, nil)
 		}
 	}
-	return l.files, l.err
+	return encodeTasks(l.tasks)
 }
 
 // deleteScope is where a delete file applies: to one data file, or else to a partition as in [lakeTable.scope].

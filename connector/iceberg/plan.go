@@ -223,7 +223,33 @@ func (p *plan) mapNames() {
 // side is how many manifests are read side by side.
 const side = 8
 
+// files returns the files to read, each with its encoded note.
 func (p *plan) files(ctx context.Context) ([]file.Find, error) {
+	tasks, err := p.tasks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return encodeTasks(tasks)
+}
+
+// scanTask is a file with its note.
+type scanTask struct {
+	file.Find
+	note
+}
+
+func encodeTasks(tasks []scanTask) (files []file.Find, err error) {
+	files = make([]file.Find, len(tasks))
+	for i := range tasks {
+		files[i] = tasks[i].Find
+		if files[i].Note, err = msgpack.Marshal(&tasks[i].note); err != nil {
+			return nil, fmt.Errorf("iceberg: encoding the scan task for %s: %w", files[i].Path, err)
+		}
+	}
+	return files, nil
+}
+
+func (p *plan) tasks(ctx context.Context) ([]scanTask, error) {
 	list, err := p.t.manifests(ctx, p.s)
 	if err != nil {
 		return nil, err
@@ -231,7 +257,7 @@ func (p *plan) files(ctx context.Context) ([]file.Find, error) {
 	deletes := !p.added && slices.ContainsFunc(list, func(m manifest) bool { return m.Content == ofDeletes })
 	var mu sync.Mutex
 	type seen struct {
-		file.Find
+		scanTask
 		sequence int64
 	}
 	var finds []seen
@@ -266,11 +292,11 @@ func (p *plan) files(ctx context.Context) ([]file.Find, error) {
 		return nil, err
 	}
 	slices.SortFunc(finds, func(a, b seen) int {
-		return cmp.Or(cmp.Compare(a.sequence, b.sequence), strings.Compare(a.Path, b.Path))
+		return cmp.Or(cmp.Compare(a.sequence, b.sequence), strings.Compare(a.Find.Path, b.Find.Path))
 	})
-	all := make([]file.Find, len(finds))
+	all := make([]scanTask, len(finds))
 	for i := range finds {
-		all[i] = finds[i].Find
+		all[i] = finds[i].scanTask
 	}
 	return all, nil
 }
@@ -351,19 +377,19 @@ func (t *lakeTable) nested(id int32) bool {
 }
 
 // find is a file as package file wants it.
-func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find, error) {
+func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (scanTask, error) {
 	f := &e.File
 	switch {
 	case !strings.EqualFold(f.Format, "parquet"):
-		return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in the format %s", p.t.name, ErrUnsupported, f.Format)
+		return scanTask{}, fmt.Errorf("iceberg: reading %s: %w: files in the format %s", p.t.name, ErrUnsupported, f.Format)
 	case len(f.KeyMetadata) > 0:
-		return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: encryption", p.t.name, ErrUnsupported)
+		return scanTask{}, fmt.Errorf("iceberg: reading %s: %w: encryption", p.t.name, ErrUnsupported)
 	}
 	path := p.t.path(f.Path)
 	if p.t.query != "" || strings.Contains(p.t.root, "://") {
 		bucket := p.t.root[:strings.Index(p.t.root, "://")+3]
 		if host, _, _ := strings.Cut(p.t.root[len(bucket):], "/"); !strings.HasPrefix(path, bucket+host+"/") {
-			return file.Find{}, fmt.Errorf("iceberg: reading %s: %w: files in another bucket, such as %s", p.t.name, ErrUnsupported, path)
+			return scanTask{}, fmt.Errorf("iceberg: reading %s: %w: files in another bucket, such as %s", p.t.name, ErrUnsupported, path)
 		}
 	}
 	n := note{Table: p.t.UUID, Columns: p.columns, Names: p.names, Nested: p.nested}
@@ -374,11 +400,7 @@ func (p *plan) find(e *entry, sp *spec, types []string, deletes bool) (file.Find
 	if deletes {
 		n.Snapshot, n.Sequence, n.Partition, n.Path = p.s.ID, *e.Sequence, e.partitionKey(sp.ID), f.Path
 	}
-	b, err := msgpack.Marshal(&n)
-	if err != nil {
-		return file.Find{}, fmt.Errorf("iceberg: encoding the scan task for %s: %w", path, err)
-	}
-	find := file.Find{Path: path, Size: f.Size, Modified: time.UnixMilli(p.s.Time), Note: b, Values: values}
+	find := scanTask{file.Find{Path: path, Size: f.Size, Modified: time.UnixMilli(p.s.Time), Values: values}, n}
 	for i, part := range sp.Fields {
 		if name := p.columns[part.Source]; name != "" && part.Transform == identity {
 			_, stored := valueOf[int64](f.Values, part.Source)

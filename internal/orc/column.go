@@ -18,7 +18,6 @@ type Column struct {
 	row          int64   // the next one of the stripe, or -1 if the streams must be opened
 	ends         []int   // of the nested values of a batch
 	asArrays     bool
-	elements     []table.Element
 }
 
 // ReadArrays makes a list of values that are not nested be read in the format of [table.Elements] instead of JSON, and

@@ -44,40 +44,22 @@ func (c *Column) readNested(v *table.Vector, rows int) error {
 }
 
 // appendArray appends the next list that load has decoded.
-func (c *Column) appendArray(b []byte) ([]byte, error) {
+func (c *Column) appendArray(b []byte) (_ []byte, err error) {
 	list, child := c.values, c.values.fields[0]
 	if list.row++; list.vector.Null(list.row - 1) {
 		return b, nil
 	}
-	v, from := &child.vector, child.row
+	from := child.row
 	child.row += int(list.numbers[list.taken])
 	list.taken++
-	if k := child.sql.Kind; k == table.Int16 || k == table.Int32 || k == table.Int64 {
-		b = append(b, '{')
-		for i := from; i < child.row; i++ {
-			if i > from {
-				b = append(b, ',')
-			}
-			if v.Null(i) {
-				b = append(b, "NULL"...)
-			} else {
-				b = strconv.AppendInt(b, v.Integers[i], 10)
-			}
+	b = append(b, '{')
+	for i := from; i < child.row && err == nil; i++ {
+		if i > from {
+			b = append(b, ',')
 		}
-		return append(b, '}'), nil
+		b, err = child.appendElement(b, i)
 	}
-	c.elements = c.elements[:0]
-	for i := from; i < child.row; i++ {
-		e := table.Element{Null: v.Null(i)}
-		if !e.Null {
-			e.Text = v.ElementText(child.sql, i)
-		}
-		if err := c.r.charge(int64(len(e.Text))); err != nil {
-			return b, err
-		}
-		c.elements = append(c.elements, e)
-	}
-	return append(b, table.ArrayText(c.elements)...), nil
+	return append(b, '}'), err
 }
 
 // load decodes the next rows of a node and of its descendants.
@@ -138,10 +120,7 @@ func (n *node) appendJSON(b []byte) (_ []byte, err error) {
 	row, start := n.row, len(b)
 	switch n.row++; {
 	case !n.nested():
-		if b, err = n.vector.AppendJSON(b, n.sql, row); err != nil {
-			return b, err
-		}
-		return b, n.r.charge(int64(len(b) - start))
+		return n.appendLeaf(b, row)
 	case n.vector.Null(row):
 		return append(b, "null"...), nil
 	}

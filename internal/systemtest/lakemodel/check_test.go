@@ -3,6 +3,7 @@
 package lakemodel
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -117,16 +118,28 @@ func (r *run) settle() {
 	r.settle()
 }
 
-// followed returns the follower's output.
+// followed returns the follower's output, less the rows that it has retracted. A retraction of no row counts as a row with a negative id.
 func (r *run) followed() (all []tuple) {
 	names, err := filepath.Glob(filepath.Join(r.follower.files(), "part-*"))
 	must(r.t, err)
+	counts := map[row]int{}
 	for _, name := range names {
 		data, err := os.ReadFile(name)
 		must(r.t, err)
-		some, err := parseLines(data)
-		must(r.t, err)
-		all = append(all, some...)
+		for line := range bytes.Lines(data) {
+			var change struct {
+				row
+				Retracts bool
+			}
+			must(r.t, json.Unmarshal(line, &change))
+			counts[change.row] += map[bool]int{false: 1, true: -1}[change.Retracts]
+		}
+	}
+	for t, n := range counts {
+		if n < 0 {
+			t.ID, n = -t.ID, -n
+		}
+		all = append(all, slices.Repeat([]tuple{tuple(t)}, n)...)
 	}
 	return all
 }
@@ -135,7 +148,7 @@ func (r *run) followed() (all []tuple) {
 func (r *run) synchronise() {
 	r.t.Helper()
 	r.settle()
-	for f := r.follower; f != nil; {
+	for f := r.follower; ; {
 		r.start(f)
 		if !await(func() bool { return f.ended() || r.model.difference(r.followed()) == "" }) {
 			r.t.Fatalf("the follower's output differs from the model: %s", r.model.difference(r.followed()))
@@ -170,12 +183,16 @@ func (r *run) audit() {
 			r.t.Errorf("the snapshot or version %d has changed: %s", head, want.difference(got))
 		}
 	}
+	r.checkOwnReader()
+}
+
+func (r *run) checkOwnReader() {
 	sql := fmt.Sprintf("CREATE TABLE t WITH (%s); %s", r.options, r.selectAll())
 	out, err := exec.CommandContext(r.t.Context(), r.writer.binary, "sql", "--parallelism", "1", "-o", "json", "-e", sql).CombinedOutput()
 	if err != nil {
 		r.t.Fatalf("Weir cannot read the table: %v\n%s", err, out)
 	}
-	got, err = parseLines(out)
+	got, err := parseLines(out)
 	must(r.t, err)
 	if difference := r.model.difference(got); difference != "" || len(got) == 0 {
 		r.t.Errorf("the %d rows that Weir reads differ from the model: %s", len(got), difference)

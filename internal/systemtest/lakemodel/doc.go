@@ -1,9 +1,10 @@
 // Package lakemodel tests the Iceberg and Delta Lake connectors against a model, while another engine administers the
 // table.
 //
-// A seed selects a kind of table and a script. One SQL job appends or upserts rows, and a second one follows the table;
-// both are stopped and killed. pyiceberg, DuckDB or deltalake meanwhile change the table's rows, schema, partitioning,
-// references and properties, maintain it, and replace it. The test knows no faults. It requires that:
+// A seed selects a kind of table and a script. One SQL job appends or upserts rows, and a second one follows the table
+// or its change feed; both are stopped and killed. pyiceberg, DuckDB or deltalake meanwhile change the table's rows,
+// schema, partitioning, references and properties, maintain it, and replace it. Weir itself alters and truncates it. The
+// test knows no faults. It requires that:
 //
 //  1. Outside readers, Weir's own reader and the follower's output have the rows of the model, unless the job that would
 //     cause a difference has stopped with a message that names the table and a remedy.

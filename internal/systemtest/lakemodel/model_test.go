@@ -13,6 +13,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/table"
 )
 
 // kinds are the kinds of tables, which consecutive seeds take in turn.
@@ -22,6 +25,7 @@ var kinds = []kind{
 	{format: "iceberg", upsert: true},
 	{format: "delta"},
 	{format: "iceberg"},
+	{format: "delta", upsert: true},
 	{format: "iceberg", catalog: true, upsert: true},
 }
 
@@ -41,13 +45,17 @@ type run struct {
 	random *rand.Rand
 	script []string // what has happened, for a failure
 
-	dir, table string // table is the path or name of the table
-	options    string // of CREATE TABLE
+	dir, table string                // table is the path or name of the table
+	options    string                // of CREATE TABLE
+	definition *connector.Definition // has the same options
 	// gentle scripts have only operations after which no job may stop.
 	gentle         bool
 	expires, merge bool
 
-	writer, follower *job // There is no follower of upserts.
+	// positions makes an Iceberg writer commit position deletes, and vectors gives a Delta table deletion vectors.
+	positions, vectors bool
+
+	writer, follower *job // The follower of upserts reads the change feed.
 
 	model rows
 	// earlier has the values that ids had in the model before writes that the table may not show yet.
@@ -75,7 +83,7 @@ func envNumber(t *testing.T, name, fallback string) uint64 {
 }
 
 func TestModel(t *testing.T) {
-	first, seeds := envNumber(t, "WEIR_LAKE_SEED", "1"), envNumber(t, "WEIR_LAKE_SEEDS", "4")
+	first, seeds := envNumber(t, "WEIR_LAKE_SEED", "1"), envNumber(t, "WEIR_LAKE_SEEDS", "5")
 	e, binary, catalog := startEngine(t), weirBinary(t), requireEnv(t, "WEIR_CATALOG")
 	var mu sync.Mutex
 	equal, stopped, executed := 0, 0, map[string]int{}
@@ -118,19 +126,22 @@ func newRun(t *testing.T, e *engine, binary, catalog string, seed uint64) *run {
 		gentle: seed%5 < 2, model: rows{}, earlier: map[int64][]*tuple{}, history: map[int64]rows{}, executed: map[string]int{}}
 	r.table = filepath.Join(r.dir, "lake")
 	r.options = fmt.Sprintf("connector = '%s', path = '%s'", r.format, r.table)
+	options := map[string]string{"path": r.table, "delta.columnMapping.mode": "name", "delta.enableTypeWidening": "true"}
 	if r.catalog {
 		r.table = fmt.Sprintf("lakemodel.t%d_%d", seed, time.Now().UnixNano())
 		r.options = fmt.Sprintf("connector = 'iceberg', catalog = '%s', table = '%s'", catalog, r.table)
+		options = map[string]string{"catalog": catalog, "table": r.table}
 	} else {
 		catalog = ""
 	}
+	r.definition = connector.Define("t", table.Schema{}, options)
 	if r.format == "iceberg" {
 		r.expires, r.merge = r.random.IntN(2) == 0, r.random.IntN(2) == 0
+	} else if r.upsert { // Only merged files have enough rows to get a deletion vector.
+		r.vectors, r.merge = seed/uint64(len(kinds))%2 == 0, true
 	}
 	newJob := func(name string) *job { return &job{t: t, name: name, binary: binary, dir: filepath.Join(r.dir, name)} }
-	if r.writer = newJob("writer"); !r.upsert {
-		r.follower = newJob("follower")
-	}
+	r.writer, r.follower = newJob("writer"), newJob("follower")
 	t.Cleanup(func() {
 		for _, j := range r.jobs() {
 			if j.signal(os.Kill); t.Failed() {
@@ -143,14 +154,11 @@ func newRun(t *testing.T, e *engine, binary, catalog string, seed uint64) *run {
 			r.query(nil, "drop")
 		}
 	})
-	r.query(nil, "open", r.format, catalog, r.table)
+	r.query(nil, "open", r.format, catalog, r.table, r.upsert, r.vectors)
 	return r
 }
 
 func (r *run) jobs() []*job {
-	if r.follower == nil {
-		return []*job{r.writer}
-	}
 	return []*job{r.writer, r.follower}
 }
 
@@ -160,7 +168,7 @@ func (r *run) note(format string, args ...any) {
 
 // play runs the script of a seed.
 func (r *run) play(seed uint64) {
-	initial := r.newRows(2)
+	initial := r.newRows(map[bool]int{false: 2, true: 12}[r.vectors])
 	r.query(nil, "create", r.partitioning(), initial)
 	r.model.add(initial...)
 	r.query(&r.last, "describe")
@@ -177,6 +185,7 @@ func (r *run) play(seed uint64) {
 	r.synchronise()
 	r.writer.signal(os.Interrupt)
 	r.audit()
+	r.alterAtEnd()
 	if len(r.executed) < 3 {
 		r.t.Errorf("the script has executed only %v", r.executed)
 	}

@@ -52,6 +52,8 @@ var operations = []operation{
 	{name: "add a constraint", weight: 1, format: "delta", writer: true, do: callWithName("constrain")},
 	{name: "overwrite the schema", weight: 1, format: "delta", exclusive: true, writer: true, follower: true,
 		do: func(r *run, v int) bool { return r.administer(nil, "rewrite_schema", v) }},
+	{name: "alter", weight: 3, exclusive: true, do: (*run).alter},
+	{name: "truncate", weight: 1, exclusive: true, follower: true, do: (*run).truncate},
 
 	{name: "roll back", weight: 2, exclusive: true, writer: true, follower: true, do: (*run).rollBack},
 	{name: "back up or restore", weight: 3, exclusive: true, writer: true, follower: true, do: (*run).backUpOrRestore},
@@ -91,7 +93,7 @@ func (r *run) perform(op *operation) {
 	if op.writer {
 		r.writer.reason = op.name
 	}
-	if op.follower && r.follower != nil {
+	if op.follower && !(r.upsert && op.name == "delete") { // A change feed has deletions.
 		r.follower.reason = op.name
 	}
 }
@@ -174,7 +176,7 @@ func (r *run) expire(variant int) bool {
 		r.synchronise()
 		r.lagging = false
 	}
-	if r.lagging && r.follower != nil {
+	if r.lagging {
 		r.follower.reason = "expire"
 	}
 	if r.format == "delta" { // Iceberg lists the snapshots that remain.

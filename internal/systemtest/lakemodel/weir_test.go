@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -21,6 +22,11 @@ func (r *run) selectAll() string {
 
 // resetWriter defines the writer for the table as it is now, without state and input.
 func (r *run) resetWriter() {
+	r.own, r.positions = map[int64]bool{}, r.upsert && r.format == "iceberg" && r.random.IntN(2) == 0
+	r.writer.reset(r.writerSQL())
+}
+
+func (r *run) writerSQL() string {
 	p, key, options := "int", "", r.options
 	if r.last.Wide {
 		p = "bigint"
@@ -36,27 +42,27 @@ func (r *run) resetWriter() {
 	}
 	from := "changes"
 	if r.upsert {
-		if r.random.IntN(2) == 0 {
+		if r.positions {
 			options += ", 'delete-files' = 'position'"
 		}
 		key = ", PRIMARY KEY (id) NOT ENFORCED"
 		from = "(SELECT *, row_number() OVER (PARTITION BY id ORDER BY serial DESC) AS n FROM changes) c WHERE n = 1 AND NOT deleted"
 	}
-	r.own = map[int64]bool{}
-	r.writer.reset(fmt.Sprintf(`CREATE TABLE changes (id bigint, p int, v text, seconds bigint, serial bigint, deleted boolean)
+	return fmt.Sprintf(`CREATE TABLE changes (id bigint, p int, v text, seconds bigint, serial bigint, deleted boolean)
 		WITH (connector = 'file', path = '%s', format = 'json', 'source.monitor-interval' = '50 ms');
 		CREATE TABLE t (id bigint NOT NULL, p %s, %s text, at timestamptz%s) WITH (%s);
-		INSERT INTO t SELECT id, p, v, to_timestamp(seconds) FROM %s`, r.writer.files(), p, r.last.V, key, options, from))
+		INSERT INTO t SELECT id, p, v, to_timestamp(seconds) FROM %s`, r.writer.files(), p, r.last.V, key, options, from)
 }
 
 // resetFollower defines the follower for the table as it is now, without state and output.
 func (r *run) resetFollower() {
-	if r.follower == nil {
-		return
+	options, retracts := r.options, "false"
+	if r.upsert {
+		options, retracts = options+", 'read-change-feed' = 'true'", "_change_type IN ('delete', 'update_preimage')"
 	}
 	r.follower.reset(fmt.Sprintf(`CREATE TABLE t WITH (%s, follow = '100 ms');
-		CREATE TABLE copy (id bigint, p bigint, v text, seconds bigint) WITH (connector = 'file', path = '%s', format = 'json');
-		INSERT INTO copy %s`, r.options, r.follower.files(), r.selectAll()))
+		CREATE TABLE copy (retracts boolean, id bigint, p bigint, v text, seconds bigint) WITH (connector = 'file', path = '%s', format = 'json');
+		INSERT INTO copy SELECT %s, %s`, options, r.follower.files(), retracts, strings.TrimPrefix(r.selectAll(), "SELECT ")))
 	r.lagging = true
 	if r.expires && r.merge { // The writer may still expire the snapshot that the follower is about to read.
 		r.follower.reason = "expire-after"
@@ -113,7 +119,7 @@ func (r *run) write() {
 	must(r.t, os.WriteFile(hidden, lines.Bytes(), 0o666))
 	must(r.t, os.Chtimes(hidden, complete, complete))
 	must(r.t, os.Rename(hidden, filepath.Join(r.writer.files(), fmt.Sprintf("%05d.jsonl", r.counter))))
-	if r.lagging = true; r.expires && r.follower != nil {
+	if r.lagging = true; r.expires {
 		r.follower.reason = "expire-after"
 	}
 }

@@ -21,6 +21,10 @@ def schema(p: pa.DataType) -> pa.Schema:
 class Delta(Table):
     conflicts = (CommitFailedError,)
 
+    def __init__(self, directory: str, upsert: bool, vectors: bool) -> None:
+        super().__init__(directory)
+        self.features = {name: "true" for name, on in [("delta.enableChangeDataFeed", upsert), ("delta.enableDeletionVectors", vectors)] if on}
+
     def load(self, version: int | None = None) -> deltalake.DeltaTable:
         return deltalake.DeltaTable(self.path, version=version)
 
@@ -36,17 +40,24 @@ class Delta(Table):
         return {"Version": head} if head == known else {"Version": head, "Rows": self.read_at(None)}
 
     def read_at(self, version: int | None) -> list[Row]:
-        return from_arrow(self.load(version).to_pyarrow_table())
+        t = self.load(version)
+        if t.protocol().min_reader_version > 1:  # The PyArrow reader lacks deletion vectors and column mapping.
+            return from_arrow(pa.table(deltalake.QueryBuilder().register("t", t).execute("SELECT * FROM t").read_all()))
+        return from_arrow(t.to_pyarrow_table())
 
     def second_reading(self) -> list[Row]:
         return by_duckdb(f"delta_scan('{self.path}')")
+
+    def read_altered(self) -> list[Row]:
+        """Reads a table with type widening, which deltalake lacks."""
+        return self.second_reading()
 
     def missing_files(self) -> list[str]:
         """Returns the files that VACUUM would delete, although none is older than the table's retention period."""
         return self.load().vacuum(full=True)
 
     def create(self, partition: int, rows: list[Row]) -> None:
-        properties = {"delta.deletedFileRetentionDuration": "interval 30 days", "delta.checkpointInterval": "3"}
+        properties = {"delta.deletedFileRetentionDuration": "interval 30 days", "delta.checkpointInterval": "3", **self.features}
         by = [[], ["p"], ["v"], ["at", "p"]][partition % 4]
         deltalake.write_deltalake(self.path, to_arrow(rows, schema(pa.int32())), partition_by=by, configuration=properties)
 
@@ -64,7 +75,7 @@ class Delta(Table):
         """Deletes a row. One variant removes its file with a tombstone that is ten days old."""
         t = self.load()
         files = [f for f in pa.table(t.get_add_actions(flatten=True)).to_pylist() if f["min.id"] == f["max.id"] == n]
-        if variant % 2 == 0 or not files:
+        if variant % 2 == 0 or not files or self.features:
             t.delete(f"id = {n}")
             return
         action = {"remove": {"path": files[0]["path"], "deletionTimestamp": int((time.time() - 10 * DAY) * 1000), "dataChange": True}}

@@ -20,8 +20,8 @@ tables: dict[str, Table] = {}
 def answer(request: dict[str, Any]) -> dict[str, Any]:
     directory, method, args = request["Directory"], request["Method"], request["Args"] or []
     if method == "open":
-        kind, catalog, name = args
-        tables[directory] = Delta(directory) if kind == "delta" else Iceberg(directory, catalog, name)
+        kind, catalog, name, upsert, vectors = args
+        tables[directory] = Delta(directory, upsert, vectors) if kind == "delta" else Iceberg(directory, catalog, name)
         return {}
     table = tables[directory]
     if not request["Operation"]:

@@ -174,6 +174,9 @@ class Iceberg(Table):
                 return None
             raise
 
+    def read_altered(self) -> list[Row]:
+        return self.read("")["Rows"]
+
     def missing_files(self) -> list[str]:
         return [path for path in reachable(self.load()) if not os.path.exists(path)]
 

@@ -1,9 +1,12 @@
-// Command tables measures the connectors of Iceberg and PostgreSQL for bench/report, and prints a line of JSON as `weir bench -o json` does.
+// Command tables measures the connectors of lake tables and PostgreSQL for bench/report, and prints a line of JSON as `weir bench -o json` does.
 //
 //	tables write-trips ROWS FOLDER          make a table of Iceberg
 //	tables write-snapshots COUNT FOLDER     make one with so many snapshots
 //	tables scan|scan-files FOLDER           read all of a table: by its metadata, or as Parquet files
 //	tables commit FOLDER                    append a row to a table, ten times
+//	tables write-deleted ROWS FOLDER        make a Delta Lake table in which deletion vectors delete every tenth row
+//	tables scan-delta|scan-orc FOLDER       read all of that table, or of ORC files with the same columns
+//	tables scan-nested FOLDER               decode all columns of ORC files, and add up the first one
 //	tables snapshot|copy ROWS URL           read a table of PostgreSQL: by the connector, or by psql
 //	tables log|recvlogical ROWS URL         read so many updates from its log: by the connector, or by pg_recvlogical
 package main
@@ -25,6 +28,7 @@ type job func(ctx context.Context, size int64, place string) (bench.Result, erro
 
 var jobs = map[string]job{
 	"write-trips": writeTrips, "write-snapshots": writeSnapshots, "scan": scan, "scan-files": scanFiles, "commit": commit,
+	"write-deleted": writeDeleted, "scan-delta": scanDelta, "scan-orc": scanORC, "scan-nested": scanNested,
 	"snapshot": onServer(snapshot), "copy": onServer(copyOut), "log": onServer(follow), "recvlogical": onServer(receive),
 }
 

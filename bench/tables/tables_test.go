@@ -27,3 +27,19 @@ func TestIceberg(t *testing.T) {
 		t.Errorf("%d rows after ten commits: %v", r.Results, err)
 	}
 }
+
+func TestDeletionVectors(t *testing.T) {
+	folder := t.TempDir()
+	var want int64
+	for i := range int64(3000) {
+		if r := tripOf(i); i%10 != 0 {
+			want += r.check()
+		}
+	}
+	if _, err := measure(t.Context(), []string{"write-deleted", "3000", folder}); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := measure(t.Context(), []string{"scan-delta", folder}); err != nil || r.Results != 2700 || r.Check != want {
+		t.Errorf("%d rows that add up to %d, want 2700 and %d: %v", r.Results, r.Check, want, err)
+	}
+}

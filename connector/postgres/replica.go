@@ -87,7 +87,8 @@ type replicaDatabase struct {
 
 func openReplica(ctx context.Context, c *committer) (replica.Database, error) {
 	d := &replicaDatabase{committer: c, types: map[replica.Name]map[string]string{},
-		settings: new(source).textSettings("LOCAL") + "; SET LOCAL jit = off; SET CONSTRAINTS ALL DEFERRED"}
+		settings: new(source).textSettings("LOCAL") + "; SET LOCAL jit = off; SET LOCAL array_nulls = on; SET LOCAL xmloption = content; " +
+			"SET CONSTRAINTS ALL DEFERRED"}
 	var permitted bool
 	err := c.open(ctx)
 	if err == nil {

@@ -65,7 +65,7 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 	}
 	t := &lakeTarget{l, d.Options("")}
 	delete(t.options, "connector")
-	location := d.Option("catalog", "uri")
+	location := d.Option("catalog", "uri", "hive-conf-dir")
 	if location == "" {
 		var err error
 		if location, err = d.Need("path"); err != nil {

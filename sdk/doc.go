@@ -19,7 +19,7 @@
 //
 // # Functions
 //
-// Sources and sinks: [New], [Read], [ReadTimed], [Write], [TryWrite]; [AssignTime], [Ascending], [OutOfOrder],
+// Sources and sinks: [New], [Read], [ReadTimed], [Write], [TryWrite], [Replicate]; [AssignTime], [Ascending], [OutOfOrder],
 // [CustomWatermarks], [Timeless], [TimeOf] for event time; [FailOnBad], [SkipBad], [DeadLetterBad], [DeadLetters] for
 // bad records.
 //

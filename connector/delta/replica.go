@@ -9,6 +9,7 @@ import (
 	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/connector/internal/claim"
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/connector/internal/replica"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
@@ -27,7 +28,8 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 			"alter the tables of Unity Catalog; set path to a directory, and register its tables as external tables"}
 	}
 	widening := d.Option(wideningProperty) == "true"
-	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", Types: types,
+	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", TypeName: typeName,
+		Stores:   func(t table.Type) bool { return lake.Storable(t, types) },
 		Widens:   func(from, to string) bool { return widening && widensInAllReaders(from, to) },
 		Defaults: func(table.Schema) map[string]string { return map[string]string{} },
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
@@ -73,7 +75,8 @@ func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin
 		found = &replica.LakeTable{Marked: marked, Marker: flow.Epoch(marker.Version), HasRows: len(s.files) > 0}
 		schema, err := s.metaData.schema()
 		for _, f := range schema.Fields {
-			found.Columns = append(found.Columns, f.field())
+			found.Columns = append(found.Columns, replica.LakeColumn{Name: f.Name,
+				Has: func(t table.Type) bool { return new(f.field()).Mismatch(t, types) == "" }})
 		}
 		return nil, err
 	})

@@ -23,7 +23,8 @@ func Replica(options map[string]string) connector.DatabaseTarget {
 }
 
 func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
-	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", Types: types, Widens: promotes, Defaults: replicaDefaults,
+	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", TypeName: typeName,
+		Stores: func(t table.Type) bool { return lake.Storable(t, types) }, Widens: promotes, Defaults: replicaDefaults,
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
 			w, err := replicaWriting(d, prefix)
 			return &sink[connector.Row]{written{w: w}}, err
@@ -89,7 +90,8 @@ func inspectReplica(ctx context.Context, d *connector.Definition, o claim.Origin
 		job := jobName(flow.JobID(o.Job), flow.OperatorID(o.Operator))
 		found = &replica.LakeTable{Marked: c.t.Properties[markerProperty+job] != "", Marker: c.t.marker(job), HasRows: c.t.hasRows()}
 		for _, f := range c.t.schema().Fields {
-			found.Columns = append(found.Columns, f.field())
+			found.Columns = append(found.Columns, replica.LakeColumn{Name: f.Name,
+				Has: func(t table.Type) bool { return new(f.field()).Mismatch(t, types) == "" }})
 		}
 		return nil
 	})

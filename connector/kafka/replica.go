@@ -12,6 +12,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/connector/internal/replica/topicformat"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 )
@@ -35,7 +36,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	t := replica.NewTopicTarget(replica.EncodingOf(d), func(task *operator.WriterContext) (replica.Topics, error) {
+	t := replica.NewTopicTarget(topicformat.Of(d).Encoder, func(task *operator.WriterContext) (replica.Topics, error) {
 		w, err := s.Writer(task)
 		return &topicWriter{Writer: w, sink: s, task: task, partitions: partitions, replicas: replicas}, err
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/internal/claim"
 	"github.com/weirflow/weir/connector/internal/replica"
+	"github.com/weirflow/weir/connector/internal/replica/topicformat"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/unpack"
@@ -40,7 +41,7 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 	if err != nil {
 		return nil, err
 	}
-	o, encoding := SinkOptions{c, int32(partitions)}, replica.EncodingOf(d)
+	o, encoding := SinkOptions{c, int32(partitions)}, topicformat.Of(d)
 	encoding.Registry = func() (connector.Registry, error) {
 		s, err := c.open()
 		if err != nil {
@@ -48,7 +49,7 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 		}
 		return s.registry(), nil
 	}
-	t := replica.NewTopicTarget(encoding, func(task *operator.WriterContext) (replica.Topics, error) {
+	t := replica.NewTopicTarget(encoding.Encoder, func(task *operator.WriterContext) (replica.Topics, error) {
 		return &streamsWriter{SinkOptions: o, task: task, open: map[string]*encodingWriter[connector.Message]{}}, nil
 	})
 	t.Info = operator.SinkInfo{Kind: "stream", Attrs: []graph.Attr{{Key: "address", Value: c.withDefaults().Address}}}

@@ -11,7 +11,6 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
 	"github.com/weirflow/weir/connector/internal/claim"
-	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -21,9 +20,10 @@ import (
 // Lake is a table format. A replication writes each table through the format's sink for a single table.
 type Lake struct {
 	Kind string
-	// Types names the kinds that the format stores. Widens reports whether it can change one of these types to another.
-	Types  map[table.Kind]string
-	Widens func(from, to string) bool
+	// Stores reports whether the format has a type. TypeName names a primitive one, and Widens takes two such names.
+	Stores   func(table.Type) bool
+	TypeName func(table.Type) string
+	Widens   func(from, to string) bool
 	// Defaults returns the options of a table that the user has not set.
 	Defaults func(s table.Schema) map[string]string
 
@@ -44,7 +44,13 @@ type LakeTable struct {
 	Marked  bool
 	Marker  flow.Epoch
 	HasRows bool
-	Columns []lake.Field
+	Columns []LakeColumn
+}
+
+// LakeColumn is a column of a [LakeTable].
+type LakeColumn struct {
+	Name string
+	Has  func(table.Type) bool
 }
 
 // lakeTarget is a [Lake] with the user's options.
@@ -82,7 +88,7 @@ func NewLakeTarget(l *Lake, d *connector.Definition) (*Target, error) {
 		Escape: func(name string) string { return notInTableName.ReplaceAllString(name, "_") },
 		Type:   func(_ string, c Column) table.Type { return t.stored(c.Type) },
 		Widens: func(from, to table.Type) bool {
-			was, now := lake.TypeName(from, l.Types), lake.TypeName(to, l.Types)
+			was, now := l.TypeName(from), l.TypeName(to)
 			return Widens(from, to) && was != "" && (was == now || l.Widens(was, now))
 		},
 		Check:  t.check,
@@ -100,7 +106,7 @@ func (t *lakeTarget) stored(of table.Type) table.Type {
 	if of.Kind == table.Array {
 		item = of.Item()
 	}
-	return textUnless(of, lake.Storable(of, t.Types) && (item.Kind != table.Decimal || item.Digits <= maxLakeDigits && item.Scale >= 0 &&
+	return textUnless(of, t.Stores(of) && (item.Kind != table.Decimal || item.Digits <= maxLakeDigits && item.Scale >= 0 &&
 		item.Scale <= item.Digits))
 }
 
@@ -145,20 +151,20 @@ func (t *lakeTarget) check(of *Table) (err error) {
 func (t *lakeTarget) steps(before, after *Table) []evolve.Change {
 	a := alteration(before, after)
 	for i, m := range a.Modify {
-		if lake.TypeName(m.From.Type, t.Types) == lake.TypeName(m.To.Type, t.Types) {
+		if t.TypeName(m.From.Type) == t.TypeName(m.To.Type) {
 			a.Modify[i].From.Type, a.Modify[i].From.Native = m.To.Type, m.To.Native
 		}
 	}
 	return keepingOneColumn(a.Steps(), len(a.Drop) == len(before.Columns)+len(before.Retired))
 }
 
-// align returns the changes that give an existing table the columns of a definition. They do not preserve values. keep spares the
+// alignment returns the changes that give an existing table the columns of a definition. They do not preserve values. keep spares the
 // columns that the definition lacks.
-func (t *lakeTarget) align(existing []lake.Field, to *Table, keep bool) []evolve.Change {
+func alignment(existing []LakeColumn, to *Table, keep bool) []evolve.Change {
 	a := Alteration{Add: slices.Clone(to.Columns)}
 	for _, f := range existing {
 		switch at := slices.IndexFunc(a.Add, func(c Column) bool { return strings.EqualFold(c.Name, f.Name) }); {
-		case at >= 0 && a.Add[at].Name == f.Name && f.Mismatch(a.Add[at].Type, t.Types) == "":
+		case at >= 0 && a.Add[at].Name == f.Name && f.Has(a.Add[at].Type):
 			a.Add = slices.Delete(a.Add, at, at+1)
 		case at >= 0 || !keep:
 			a.Drop = append(a.Drop, f.Name)

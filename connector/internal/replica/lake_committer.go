@@ -197,7 +197,7 @@ func (p *lakePlan) open(ctx context.Context) error {
 	case p.before == nil && existing.HasRows && !existing.Marked && !p.job.Overwrite:
 		return rejection{p.job.foreign(t)}
 	case p.begins():
-		steps = p.target.align(existing.Columns, t, p.job.SchemaChanges == Lenient)
+		steps = alignment(existing.Columns, t, p.job.SchemaChanges == Lenient)
 		p.replaces = p.replaces && steps == nil && p.before != nil && p.before.sameKey(t)
 	case existing.Marker >= p.epoch && (!p.recovered || opened):
 		return nil

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/connector/evolve"
-	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/table"
 )
 
@@ -107,7 +106,6 @@ func TestDerive(t *testing.T) {
 }
 
 func TestAlignLakeTable(t *testing.T) {
-	to := &lakeTarget{Lake: &Lake{Types: map[table.Kind]string{table.Int32: "int", table.Text: "string"}}}
 	wanted := &Table{Columns: []Column{{Name: "a", Type: table.Int32.Of()}}}
 	for _, c := range []struct {
 		existing string
@@ -120,12 +118,12 @@ func TestAlignLakeTable(t *testing.T) {
 		{"A:int b:int", true, `[DROP COLUMN "A" ADD COLUMN "a" integer]`},
 		{"a:string", false, `[ADD COLUMN "weir_column_0" boolean DROP COLUMN "a" ADD COLUMN "a" integer DROP COLUMN "weir_column_0"]`},
 	} {
-		var fields []lake.Field
+		var fields []LakeColumn
 		for field := range strings.FieldsSeq(c.existing) {
 			name, of, _ := strings.Cut(field, ":")
-			fields = append(fields, lake.Field{Name: name, Type: of})
+			fields = append(fields, LakeColumn{name, func(table.Type) bool { return of == "int" }})
 		}
-		if got := fmt.Sprint(to.align(fields, wanted, c.keep)); got != c.want {
+		if got := fmt.Sprint(alignment(fields, wanted, c.keep)); got != c.want {
 			t.Errorf("%s: got %s", c.existing, got)
 		}
 	}

@@ -1,13 +1,10 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/format"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -24,58 +21,19 @@ type Topics interface {
 	Close() error
 }
 
-// Encoding is the format of the messages of a [Topics].
-type Encoding struct {
-	// Options are those of package format.
-	Options map[string]string
-	// Registry, if set, returns the schema registry to use if no option names one.
-	Registry func() (connector.Registry, error)
-}
-
-// EncodingOf takes the options of the formats from a definition.
-func EncodingOf(d *connector.Definition) Encoding {
-	e := Encoding{Options: map[string]string{}}
-	name := d.Option("value.format", "format")
-	for _, prefix := range []string{"key.", "value.", "json.", name + "."} {
-		for option, value := range d.Options(prefix) {
-			e.Options[prefix+option] = value
-		}
-	}
-	if name != "" {
-		e.Options["value.format"] = name
-	}
-	return e
-}
-
-func (e Encoding) encoder(t *Table) (*format.Encoder, error) {
-	options := maps.Clone(e.Options)
-	if len(t.Key) == 0 {
-		maps.DeleteFunc(options, func(name, _ string) bool { return keyOption.MatchString(name) })
-	}
-	d := connector.Define(t.Target.String(), t.Schema(), options)
-	changelog := format.IsChangelog(options["value.format"])
-	mapping, err := format.Open(d, format.Layout{Upsert: len(t.Key) > 0 && !changelog, Topic: d.Name, Registry: e.Registry})
-	if err == nil {
-		err = d.Unknown()
-	}
-	if err != nil {
-		return nil, err
-	}
-	if changelog {
-		return nil, errors.New("a changelog format needs the old row of each update, which a replication does not have: use json or avro-confluent")
-	}
-	return mapping.NewEncoder()
+// Encoder converts a row of a chunk to a message.
+type Encoder interface {
+	Encode(c *table.Chunk, row int) (connector.Message, error)
 }
 
 var (
-	keyOption  = regexp.MustCompile(`^(key\.|value\.fields-include$)`)
 	notInTopic = regexp.MustCompile(`[^A-Za-z0-9._-]`)
 	topicName  = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 )
 
 // NewTopicTarget returns a target whose Writer calls open, and which lacks Info and Committer.
-func NewTopicTarget(e Encoding, open func(*operator.WriterContext) (Topics, error)) *Target {
-	_, err := e.encoder(&Table{Target: Name{Table: "t"}, Columns: []Column{{Name: "k", Type: table.Text.Of()}, {Name: "v", Type: table.Text.Of()}},
+func NewTopicTarget(encoderOf func(*Table) (Encoder, error), open func(*operator.WriterContext) (Topics, error)) *Target {
+	_, err := encoderOf(&Table{Target: Name{Table: "t"}, Columns: []Column{{Name: "k", Type: table.Text.Of()}, {Name: "v", Type: table.Text.Of()}},
 		Key: []int{0}})
 	return &Target{Err: err, Names: [2]string{"{table}", "{schema}.{table}"}, Topic: true, CaseSensitive: true,
 		Escape: func(name string) string { return notInTopic.ReplaceAllString(name, "_") },
@@ -87,7 +45,7 @@ func NewTopicTarget(e Encoding, open func(*operator.WriterContext) (Topics, erro
 			if !topicName.MatchString(t.Target.String()) {
 				return fmt.Errorf("its name in the target, %s, must have at most 249 letters, digits, dots, underscores and hyphens", t.Target)
 			}
-			_, err := e.encoder(t)
+			_, err := encoderOf(t)
 			return err
 		},
 		Writer: func(j *Job, task *operator.WriterContext) (operator.Writer[Record], error) {
@@ -95,7 +53,7 @@ func NewTopicTarget(e Encoding, open func(*operator.WriterContext) (Topics, erro
 			if err != nil {
 				return nil, err
 			}
-			return &topicWriter{Topics: to, converter: newConverter(j, task.Log), encoding: e, tables: map[int32]*topic{}}, nil
+			return &topicWriter{Topics: to, converter: newConverter(j, task.Log), encoderOf: encoderOf, tables: map[int32]*topic{}}, nil
 		}}
 }
 
@@ -111,8 +69,8 @@ func textUnless(t table.Type, storable bool) table.Type {
 type topicWriter struct {
 	Topics
 	*converter
-	encoding Encoding
-	tables   map[int32]*topic
+	encoderOf func(*Table) (Encoder, error)
+	tables    map[int32]*topic
 	// pending are the topics that have rows.
 	pending  []*topic
 	messages []connector.Message
@@ -120,7 +78,7 @@ type topicWriter struct {
 
 type topic struct {
 	table   *Table
-	encoder *format.Encoder
+	encoder Encoder
 	rows    [][]Value
 	deleted []bool
 	values  []Value
@@ -166,7 +124,7 @@ func (w *topicWriter) control(r *Record) error {
 			return err
 		}
 	}
-	encoder, err := w.encoding.encoder(t)
+	encoder, err := w.encoderOf(t)
 	w.tables[r.Table] = &topic{table: t, encoder: encoder}
 	return err
 }

@@ -193,3 +193,21 @@ func TestStoredForm(t *testing.T) {
 		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}
 }
+
+func TestAllColumns(t *testing.T) {
+	name := Name{"db", "t"}
+	for sql, want := range map[string][]ColumnChange{
+		"ADD a int, ADD b int NOT NULL, ADD c int DEFAULT NULL": {{name, "", "a", false}, {name, "", "b", true}, {name, "", "c", false}},
+		"ADD COLUMN a int DEFAULT 1":                            {{name, "", "a", true}},
+		"DROP n":                                                {{name, "n", "", false}},
+		"RENAME COLUMN n TO `New`":                              {{name, "n", "new", false}},
+		"CHANGE n a bigint":                                     {{name, "n", "a", false}},
+		"ADD INDEX (n)":                                         nil,
+	} {
+		tracker := newTracker(Server{})
+		tracker.Tables[0].AllColumns = true
+		if got := tracker.Apply(Statement{"ALTER TABLE t " + sql, "db", 0}).Columns; !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", sql, got, want)
+		}
+	}
+}

@@ -33,3 +33,5 @@ create table t (a int); create table t as select 1; drop table if exists s.t; dr
 select * from session(table bids partition by bidder, descriptor(at), interval '10' second) s, table(session(table t partition by (a, b), descriptor(at), interval '1' minute))
 update s.t set a = a + 1, "B" = 'x' where c is null; delete from t; delete from t where a = 1; select |/ 25, ||/ 27, @ -5, bool 't', int '5', a.b.c from t
 create catalog if not exists "Lake" with (connector = 'iceberg', 'a-b' = 'c'); drop catalog if exists lake
+replicate all tables except 'a.*', 'b' from shop to lake (path = 'x') with ('table-name' = 'raw_{table}')
+replicate tables 'a', 'it''s' from (connector = 'mysql') to "Lake"

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
+	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/table"
@@ -108,7 +109,7 @@ type fieldSetter func(v *table.Vector, row int, text string) error
 
 // setterOf returns the setter of a column, for use by one goroutine.
 func (f *Delimited) setterOf(t table.Type) fieldSetter {
-	if !isNested(t) {
+	if !lake.IsNested(t) {
 		return func(v *table.Vector, row int, text string) error { return f.setScalar(v, t, row, text) }
 	}
 	one, set := jsonrow.Scalar(), jsonrow.CastTo(t)

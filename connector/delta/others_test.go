@@ -11,6 +11,7 @@ import (
 
 	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/collect/sinktest"
+	"github.com/weirflow/weir/flow"
 )
 
 func python(t *testing.T, do, location string) []byte {
@@ -59,6 +60,38 @@ func TestOthers(t *testing.T) {
 	write(t, j, 60, 70, 5)
 	j.Stop()
 	others(t, location, 70)
+}
+
+// TestOthersReadUpserts has deltalake and DuckDB read tables in which rows were superseded and deleted.
+func TestOthersReadUpserts(t *testing.T) {
+	for name, opts := range map[string][]SinkOption{
+		"vectors":       nil,
+		"mapped":        {Property(mappingProperty, "name"), PartitionBy("city")},
+		"copy-on-write": {Property(vectorsProperty, "false"), PartitionBy("city"), MergeFiles(2)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			location, j := t.TempDir(), &sinktest.Job[flow.Change[ride]]{Name: "job"}
+			defer j.Stop()
+			no(t, j.Start(t.Context(), ChangeSink[ride](location, append(opts, Key("n"))...)))
+			commit := func(kind flow.ChangeKind, rides ...ride) {
+				for _, r := range rides {
+					no(t, j.Write(flow.Change[ride]{Kind: kind, Row: r}))
+				}
+				_, err := j.End(t.Context())
+				no(t, err)
+			}
+			var first []ride
+			for n := range 64 {
+				if first = append(first, rideOf(n)); n < 3 {
+					first[n].City = "Oslo"
+				}
+			}
+			commit(flow.UpdatedTo, first...)
+			commit(flow.UpdatedTo, rideOf(1), rideOf(2))
+			commit(flow.Deleted, first[60:]...)
+			others(t, location, 60)
+		})
+	}
 }
 
 // others wants the first n rides of all readers.

@@ -19,6 +19,7 @@ import (
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/confine"
 	"github.com/weirflow/weir/connector/internal/lake"
+	"github.com/weirflow/weir/connector/internal/lake/laketest"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -299,6 +300,11 @@ func TestUnityInSQL(t *testing.T) {
 		if !strings.Contains(attrs, "table "+rides) || !strings.Contains(attrs, u.url) || strings.Contains(attrs, "path") {
 			t.Errorf("the attributes are %s", attrs)
 		}
+	}
+	wantError(t, AlterTable(t.Context(), d, laketest.Changes("truncate", "add x int")), "its catalog would keep the old columns")
+	no(t, TruncateTable(t.Context(), d))
+	if chunks, err := readAll(t, src); err != nil || len(chunks) != 0 {
+		t.Errorf("after TruncateTable, the scan returns %v: %v", chunks, err)
 	}
 	options["table"] = "city.rides"
 	if _, err := Driver().Open(t.Context(), connector.Define("t", table.Schema{}, options)); err == nil || !strings.Contains(err.Error(), "catalog.schema.table") {

@@ -68,6 +68,10 @@ func TestNestedLakeColumnsWritten(t *testing.T) {
 
 	keyed := define("iceberg", "keyed", "id int PRIMARY KEY, r row<x int>", "")
 	gives(t, keyed+"INSERT INTO t VALUES (1, ROW(1)); INSERT INTO t VALUES (1, ROW(2)); SELECT r.x FROM t", "2")
+	// The update rewrites the first file, and small files are merged.
+	keyed = define("delta", "keyed-delta", "id int PRIMARY KEY, r row<x int[]>", ", 'delta.columnMapping.mode' = 'name', 'merge-files' = '2'")
+	gives(t, keyed+`INSERT INTO t VALUES (1, ROW(ARRAY[1])), (2, ROW(ARRAY[NULL, 2])), (3, NULL); INSERT INTO t VALUES (1, ROW(ARRAY[3]));
+		INSERT INTO t SELECT 4, ROW(ARRAY[count(*)::int]) FROM t; SELECT id, r FROM t ORDER BY id`, `1|{"x":[3]}`, `2|{"x":[null,2]}`, "3|NULL", `4|{"x":[3]}`)
 }
 
 // TestIcebergChangeFeed keeps the current rows of a table that another job updates.

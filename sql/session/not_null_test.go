@@ -27,6 +27,7 @@ func TestNotNullIsEnforced(t *testing.T) {
 		{" NOT NULL", "connector = 'iceberg'"},
 		{" NOT NULL", "connector = 'messages'"},
 		{", PRIMARY KEY (q) NOT ENFORCED", "connector = 'iceberg'"},
+		{", PRIMARY KEY (q) NOT ENFORCED", "connector = 'delta'"},
 	} {
 		dir := t.TempDir()
 		create := fmt.Sprintf("CREATE TABLE t (id bigint, q bigint%s) WITH (%s, path = '%s'); ", c.constraint, c.options, dir)

@@ -26,8 +26,13 @@ def rows(first, last):
 
 
 if do == "read":
-    got = deltalake.DeltaTable(at).to_pyarrow_table().select(columns).sort_by("n")
-    ours = [[r["n"], r["city"], int(r["at"].timestamp()), r["tip"]] for r in got.to_pylist()]
+    table = deltalake.DeltaTable(at)
+    if table.protocol().min_reader_version > 1:  # The PyArrow reader lacks deletion vectors and column mapping.
+        got = pa.table(deltalake.QueryBuilder().register("t", table).execute("SELECT * FROM t").read_all())
+    else:
+        got = table.to_pyarrow_table()
+    got = got.select(columns)
+    ours = [[r["n"], r["city"], int(r["at"].timestamp()), r["tip"]] for r in sorted(got.to_pylist(), key=lambda r: r["n"])]
     con = duckdb.connect()
     con.load_extension(glob.glob(os.path.join(sys.prefix, "lib/python3*/site-packages/duckdb_extension_delta/extensions/*/delta.duckdb_extension"))[0])
     theirs = con.execute('SELECT n, city, CAST(epoch("at") AS BIGINT), tip FROM delta_scan(?) ORDER BY n', [at]).fetchall()

@@ -34,6 +34,7 @@ import (
 	_ "github.com/weirflow/weir/connector/console"
 	_ "github.com/weirflow/weir/connector/datagen"
 	_ "github.com/weirflow/weir/connector/delta"
+	_ "github.com/weirflow/weir/connector/evolve"
 	_ "github.com/weirflow/weir/connector/file"
 	_ "github.com/weirflow/weir/connector/file/hdfs"
 	_ "github.com/weirflow/weir/connector/hive"

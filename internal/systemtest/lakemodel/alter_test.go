@@ -55,8 +55,21 @@ func (r *run) alter(variant int) bool {
 		changes, r.follower.reason = append(changes, r.renameAndWiden(r.newName())...), "alter"
 	}
 	applied := r.evolveAndDescribe(changes...)
-	r.writer.sql = r.writerSQL()
+	r.editWriter()
 	return applied
+}
+
+// editWriter gives the writer, which is down, the table's columns. An edited job writes its whole result to a keyed table again, so
+// it starts from scratch instead if that would undo a change of the table's owner.
+func (r *run) editWriter() {
+	sql := r.writerSQL()
+	for id, t := range r.result {
+		if r.upsert && sql != r.writer.sql && r.model[id] != t {
+			r.resetWriter()
+			return
+		}
+	}
+	r.writer.sql = sql
 }
 
 func (r *run) truncate(int) bool {
@@ -80,7 +93,7 @@ func (r *run) alterAtEnd() {
 		r.last.PartitionBy = name
 	}
 	r.last.V, r.last.Wide, r.writer.reason = name, true, ""
-	r.writer.sql = r.writerSQL()
+	r.editWriter()
 	r.write()
 	r.write()
 	r.start(r.writer)

@@ -63,6 +63,8 @@ type run struct {
 	// own are the ids that the writer has in its state, and imported the rows of the files that were imported.
 	own      map[int64]bool
 	imported []tuple
+	// result has the rows in the writer's state.
+	result rows
 	// last is the table's metadata when it was last described.
 	last description
 	// history has earlier snapshots or versions that the other engine has not deleted. backup has the rows of its copy.

@@ -23,6 +23,7 @@ func (r *run) selectAll() string {
 // resetWriter defines the writer for the table as it is now, without state and input.
 func (r *run) resetWriter() {
 	r.own, r.positions = map[int64]bool{}, r.upsert && r.format == "iceberg" && r.random.IntN(2) == 0
+	r.result = rows{}
 	r.writer.reset(r.writerSQL())
 }
 
@@ -105,8 +106,9 @@ func (r *run) write() {
 			before = &old
 		}
 		r.earlier[t.ID], r.model[t.ID], r.own[t.ID] = append(r.earlier[t.ID], before), t, !deleted
-		if deleted {
+		if r.result[t.ID] = t; deleted {
 			delete(r.model, t.ID)
+			delete(r.result, t.ID)
 		}
 		must(r.t, json.NewEncoder(&lines).Encode(struct {
 			row

@@ -11,7 +11,6 @@ import (
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/connector/evolve"
-	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/table"
 )
@@ -33,7 +32,11 @@ type Evolution struct {
 func Column(text string) table.Column {
 	name, typ, _ := strings.Cut(strings.TrimSpace(text), " ")
 	kinds := map[string]table.Kind{"int": table.Int32, "long": table.Int64, "text": table.Text, "date": table.Date, "timestamp": table.Timestamp}
-	return table.Column{Name: name, Type: lake.PrimitiveType(typ, kinds), Optional: true}
+	t := kinds[typ].Of()
+	if n, _ := fmt.Sscanf(typ, "decimal(%d,%d)", &t.Digits, &t.Scale); n == 2 {
+		t.Kind = table.Decimal
+	}
+	return table.Column{Name: name, Type: t, Optional: true}
 }
 
 // Changes parses changes such as "add x int", "drop x", "rename x y", "type x long" and "truncate".

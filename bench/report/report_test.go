@@ -109,7 +109,7 @@ func TestRows(t *testing.T) {
 				}
 			}
 			for _, one := range r.Sides {
-				if len(one.Command) == 0 && one.Missing == "" {
+				if len(one.Command) == 0 && one.Missing == "" && !one.Together {
 					t.Errorf("%s/%s has no command for %s, and does not say why", s.Name, r.Name, one.Name)
 				}
 			}

@@ -48,6 +48,8 @@ type Side struct {
 	Command []string // as it can be typed in the project's folder
 	// Missing says why there is no command.
 	Missing string
+	// Together indicates that Weir's command also measures this side, and reports it as the peer of each figure.
+	Together bool
 }
 
 // Run is one run of one side of a row.
@@ -105,9 +107,23 @@ func gather(runs []Run, section, row, name string) side {
 func all(runs []Run, s Section, r Row) []side {
 	sides := make([]side, len(r.Sides))
 	for i, one := range r.Sides {
-		sides[i] = gather(runs, s.Name, r.Name, one.Name)
+		if sides[i] = gather(runs, s.Name, r.Name, one.Name); one.Together {
+			sides[i] = sides[0].peer()
+		}
 	}
 	return sides
+}
+
+// peer returns the side whose figures are the peer's values in those of s.
+func (s side) peer() (p side) {
+	for _, r := range s.results {
+		figures := slices.Clone(r.Figures)
+		for i, f := range figures {
+			figures[i].Value = f.PeerValue
+		}
+		p.results = append(p.results, bench.Result{Figures: figures})
+	}
+	return p
 }
 
 // best is the peer, by its number among the sides, whose median is the best, and how often

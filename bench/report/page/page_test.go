@@ -140,3 +140,17 @@ func TestNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerOfTheSameRun(t *testing.T) {
+	s := Section{Name: "s", Figures: true, Rows: []Row{{Name: "r", Sides: []Side{{Name: "Weir", Command: []string{"both"}}, {Name: "Peer", Together: true}}}}}
+	run := func(ours, theirs float64) Run {
+		return Run{Section: "s", Row: "r", Side: "Weir", Result: bench.Result{Figures: []bench.Figure{{What: "time", Unit: "s", Value: ours, PeerValue: theirs}}}}
+	}
+	runs := []Run{run(1, 4), run(2, 4), run(6, 8)}
+	if got, want := Figures(s, runs), "| time, s | 2.0 | 4.0 | 0.50 (0.25–0.75) |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("the table is\n%s, want it to end in\n%s", got, want)
+	}
+	if notes := remarks(s, runs); len(notes) > 0 {
+		t.Errorf("remarks %q, want none", notes)
+	}
+}

@@ -18,6 +18,7 @@ func remarks(s Section, runs []Run) (notes []string) {
 		for i, got := range all(runs, s, r) {
 			one := r.Sides[i]
 			switch {
+			case one.Together:
 			case len(one.Command) == 0:
 				note("%s, %s: %s", r.Name, one.Name, one.Missing)
 			case len(got.failed) > 0:

@@ -1,0 +1,162 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// script runs the script of a server, and returns what it prints.
+func (r *rig) script(env []string, command ...string) (string, error) {
+	cmd := exec.CommandContext(context.WithoutCancel(r.ctx), command[0], command[1:]...)
+	var said strings.Builder
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), &said
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, &said)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// startServer starts a server without data, which is removed after the run.
+func (r *rig) startServer(script, dir string, env ...string) (address string, err error) {
+	remove := func() error {
+		_, err := r.script(env, script, "clear", dir)
+		return err
+	}
+	if err := remove(); err != nil {
+		return "", err
+	}
+	r.cleanups = append(r.cleanups, remove)
+	return r.script(env, script, "start", dir)
+}
+
+func readPID(file string) (pid int, err error) {
+	text, err := os.ReadFile(file)
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &pid)
+	}
+	return pid, err
+}
+
+func (r *rig) startPostgres(name string, port int) (*database, error) {
+	dir := ".cache/peers/postgres-" + name
+	url, err := r.startServer("scripts/postgres/server", dir, fmt.Sprint("POSTGRES_PORT=", port), "POSTGRES_BENCHMARK=1")
+	if err != nil {
+		return nil, err
+	}
+	d, err := r.connect(url)
+	if err != nil {
+		return nil, err
+	}
+	r.Versions["PostgreSQL"] = d.conn.PgConn().ParameterStatus("server_version")
+	home, err := os.ReadFile(dir + "/data")
+	if err == nil {
+		d.postmaster, err = readPID(strings.TrimSpace(string(home)) + "/data/postmaster.pid")
+	}
+	// Autovacuum would run during the turn of another consumer, and the interval would delay the start of a subscription.
+	return d, errors.Join(err, d.exec("ALTER SYSTEM SET autovacuum = off", "ALTER SYSTEM SET checkpoint_timeout = '1h'",
+		"ALTER SYSTEM SET wal_retrieve_retry_interval = '100ms'", "SELECT pg_reload_conf()"))
+}
+
+func (r *rig) connect(url string) (*database, error) {
+	conn, err := pgx.Connect(r.ctx, url)
+	if err != nil {
+		return nil, err
+	}
+	r.cleanups = append(r.cleanups, func() error { return conn.Close(context.WithoutCancel(r.ctx)) })
+	return &database{ctx: r.ctx, conn: conn, url: url}, nil
+}
+
+// newTarget creates a database in the target server.
+func (r *rig) newTarget(name string) (*database, error) {
+	if err := r.target.exec("CREATE DATABASE " + name); err != nil {
+		return nil, err
+	}
+	d, err := r.connect(strings.TrimSuffix(r.target.url, "postgres") + name)
+	if err == nil {
+		d.postmaster = r.target.postmaster
+	}
+	return d, err
+}
+
+func (r *rig) startKafka() (b broker, err error) {
+	const dir = ".cache/peers/kafka"
+	r.Versions["Kafka"] = "4.4.0"
+	if b.address, err = r.startServer("scripts/kafka/broker", dir, fmt.Sprint("KAFKA_PORT=", r.port+4), "KAFKA_HEAP=1024", "KAFKA_BENCHMARK=1"); err == nil {
+		b.pid, err = readPID(dir + "/broker.pid")
+	}
+	return b, err
+}
+
+type broker struct {
+	address string
+	pid     int
+}
+
+// process is a child whose unexpected exit ends the run.
+type process struct {
+	*exec.Cmd
+	stopping atomic.Bool
+	exited   chan struct{}
+}
+
+func (r *rig) spawn(name string, command ...string) (*process, error) {
+	log, err := os.OpenFile(filepath.Join(r.dir, name+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	p := &process{Cmd: exec.CommandContext(r.ctx, command[0], command[1:]...), exited: make(chan struct{})}
+	p.Stdout, p.Stderr, p.Env = log, log, append(os.Environ(), "GOGC=", "GOMEMLIMIT=") // Weir has its own settings.
+	if err := p.Start(); err != nil {
+		return nil, err
+	}
+	go func() {
+		defer close(p.exited)
+		_ = p.Wait() // ProcessState has the outcome.
+		if !p.stopping.Load() {
+			r.fail(fmt.Errorf("%s has ended: %s", name, p.ProcessState))
+		}
+	}()
+	r.cleanups = append(r.cleanups, func() error { p.stop(syscall.SIGKILL); return nil })
+	return p, nil
+}
+
+func (p *process) stop(with os.Signal) {
+	p.stopping.Store(true)
+	_ = p.Process.Signal(with) // It may have exited.
+	<-p.exited
+}
+
+// cpuOf returns the CPU seconds of a process and of its children, including those that have exited, except for some.
+func cpuOf(pid int, except ...int) float64 {
+	files, _ := filepath.Glob("/proc/[0-9]*/stat") // The pattern is valid.
+	ticks := 0
+	for _, file := range files {
+		stat, _ := os.ReadFile(file) // The process may have exited.
+		text := string(stat)
+		fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
+		id, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+		if len(fields) < 15 || id != pid && fields[1] != strconv.Itoa(pid) || slices.Contains(except, id) {
+			continue
+		}
+		for _, field := range fields[11:15] { // utime, stime, cutime and cstime
+			n, _ := strconv.Atoi(field)
+			ticks += n
+		}
+	}
+	return float64(ticks) / 100
+}

@@ -17,7 +17,7 @@ type Batch struct {
 }
 
 // batchValues bounds the values in a batch, each of which takes more memory than its text.
-const batchValues = 64 << 10
+const batchValues = 32 << 10
 
 // reducer converts a run to batches with the last change of each key. Deletions come first, because the target may regard
 // two different keys as equal.

@@ -16,7 +16,7 @@ import (
 
 const (
 	// segmentBytes is the size of the rows of all tables that the writer holds, and then stages as one file.
-	segmentBytes = 8 << 20
+	segmentBytes = 4 << 20
 	// inlineBytes is the size up to which the last segment is stored in the checkpoint's manifest.
 	inlineBytes = 16 << 10
 	// keptBytes is the size of the buffer that the writer keeps for a table between segments.

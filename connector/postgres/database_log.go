@@ -219,7 +219,7 @@ func (l *databaseLog) handle(b []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			if _, ok := p.(runtime.Error); !ok {
-				panic(p)
+				panic(p) // It is not caused by the message, so the task reports it.
 			}
 			err = errShort
 		}

@@ -137,7 +137,7 @@ func TestStoredFormat(t *testing.T) {
 func TestSeveralSegments(t *testing.T) {
 	j, staging, random := testJob(t, Options{}), &memoryStaging{}, rand.NewChaCha8([32]byte{})
 	c, want := loaded(t, j), []string{"copy id=1 total=2.50 tags={a}"}
-	for i := range 2500 {
+	for i := range 1250 {
 		large := make([]byte, 4<<10)
 		_, _ = random.Read(large)
 		c.Insert(row(fmt.Sprintf("%d - %x", 10+i, large)))

@@ -180,6 +180,14 @@ func (c *connection) dropSlots(database string) {
 // pollInterval is the time between two checks of a condition or of a target.
 const pollInterval = 25 * time.Millisecond
 
+// throttle delays the next poll of a condition whose check takes CPU time from the job. Nothing relies on its length.
+func throttle(t *testing.T, intervals time.Duration) {
+	select {
+	case <-time.After(intervals * pollInterval):
+	case <-t.Context().Done():
+	}
+}
+
 // await reports whether a condition becomes true within patience.
 func await(condition func() bool) bool {
 	tick := time.NewTicker(pollInterval)

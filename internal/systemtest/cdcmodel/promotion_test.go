@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/weirflow/weir/internal/testkit/pgcluster"
 )
@@ -115,7 +114,7 @@ func audit(t *testing.T, d *server) *atomic.Int64 {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {
-		for last := ""; t.Context().Err() == nil; time.Sleep(4 * pollInterval) {
+		for last := ""; t.Context().Err() == nil; throttle(t, 4) {
 			rows, err := c.query(query)
 			if err != nil { // A table is missing, or is being altered.
 				continue

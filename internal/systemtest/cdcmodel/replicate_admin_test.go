@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // replication is a REPLICATE of a PostgreSQL database, which a test edits and restarts.
@@ -46,7 +45,7 @@ func (r *replication) has(table string, want ...string) {
 	equal := func() bool { return err == nil && slices.Equal(got[1:], want) }
 	await(func() bool {
 		if got, err = r.to.read(table); !equal() {
-			time.Sleep(4 * pollInterval)
+			throttle(r.t, 4)
 		}
 		return equal() || r.job.ended()
 	})

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // replicationSeeds is the number of seeds of a regular run: one for each pair of a source and a kind of destination.
@@ -51,7 +50,7 @@ func TestReplicationModel(t *testing.T) {
 				for _, table := range append([]string{"accounts", "other"}, slices.Concat(tables...)...) {
 					if text := to.difference("copy_"+table, source, table); text != "" {
 						r.unblock()
-						time.Sleep(10 * pollInterval) // The comparison takes CPU time from the job.
+						throttle(t, 10)
 						return text
 					}
 				}

@@ -35,7 +35,7 @@ type operation struct {
 	repair string
 }
 
-func eachOperation(t *testing.T, all []operation, test func(*testing.T, *replica, operation)) {
+func eachOperation(t *testing.T, all []operation, test func(*testing.T, *replicaJob, operation)) {
 	eachOwner(t, func(t *testing.T, newOwner func(*testing.T) *owner) {
 		for _, op := range all {
 			if op.only != "" && !strings.HasSuffix(t.Name(), op.only) {
@@ -89,7 +89,7 @@ func TestHarmlessOperations(t *testing.T) {
 			"INSERT INTO __t_new SELECT * FROM t; | RENAME TABLE weir_owned.t TO _t_old, weir_owned.__t_new TO t; DROP TABLE _t_old"},
 		{name: "checksum in statement format", script: "CREATE TABLE sums (n int); " + statements + "REPLACE INTO sums SELECT SUM(v) FROM t"},
 		{name: "statement settings", only: "mariadb", script: "SET STATEMENT lock_wait_timeout = 5 FOR ALTER TABLE t WAIT 3 MODIFY v bigint"},
-	}, func(t *testing.T, r *replica, op operation) {
+	}, func(t *testing.T, r *replicaJob, op operation) {
 		check(t, r.step(op.script+"; "+replaceRows))
 		r.wantEqual()
 	})
@@ -163,7 +163,7 @@ func TestUnloggedChanges(t *testing.T) {
 				statements + "INSERT INTO u VALUES (1)"},
 		{name: "row image", script: "SET SESSION binlog_row_image = MINIMAL; UPDATE t SET v = 1; SET SESSION binlog_row_image = FULL",
 			stops: "binlog_row_image"},
-	}, func(t *testing.T, r *replica, op operation) {
+	}, func(t *testing.T, r *replicaJob, op operation) {
 		wantError(t, r.step(op.script), op.stops, "`weir_owned`.`t`", "--fresh", op.skip.goName)
 		if op.skip.option != nil {
 			strict := *r.source

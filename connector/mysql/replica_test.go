@@ -134,7 +134,7 @@ type replicaRow struct {
 
 // replica applies a source's changes of the columns id and v to a multiset, as an aggregate or a join does: a
 // retraction cancels only an equal row. It drives the source without the engine, so a test decides where it restarts.
-type replica struct {
+type replicaJob struct {
 	*owner
 	source *source
 	table  string
@@ -145,12 +145,12 @@ type replica struct {
 	log    *slog.Logger
 }
 
-func (r *replica) Next() unsafe.Pointer { r.row = replicaRow{}; return unsafe.Pointer(&r.row) }
-func (r *replica) Undo()                { r.t.Error("a row was withdrawn") }
+func (r *replicaJob) Next() unsafe.Pointer { r.row = replicaRow{}; return unsafe.Pointer(&r.row) }
+func (r *replicaJob) Undo()                { r.t.Error("a row was withdrawn") }
 
-func (r *replica) Refuse(rec operator.BadRecord) { r.t.Errorf("a row was rejected: %s", rec.Reason) }
+func (r *replicaJob) Refuse(rec operator.BadRecord) { r.t.Errorf("a row was rejected: %s", rec.Reason) }
 
-func (r *replica) Add(kind flow.ChangeKind, _ flow.Time) {
+func (r *replicaJob) Add(kind flow.ChangeKind, _ flow.Time) {
 	key := fmt.Sprint(r.row.ID, " NULL")
 	if r.row.V != nil {
 		key = fmt.Sprint(r.row.ID, " ", *r.row.V)
@@ -166,15 +166,15 @@ func (r *replica) Add(kind flow.ChangeKind, _ flow.Time) {
 }
 
 // replicate returns a replica of a table that has not read anything.
-func (o *owner) replicate(table string) *replica {
-	r := &replica{owner: o, source: newSource(o.url, false), table: table}
+func (o *owner) replicate(table string) *replicaJob {
+	r := &replicaJob{owner: o, source: newSource(o.url, false), table: table}
 	r.source.addOne(table, reflect.TypeFor[replicaRow]())
 	r.log = slog.New(slog.NewTextHandler(&r.logged, nil))
 	return r
 }
 
 // takeSnapshot runs the enumerator's side of a snapshot while join runs that of the only reader.
-func (r *replica) takeSnapshot(join func(s *source, at lane) error) error {
+func (r *replicaJob) takeSnapshot(join func(s *source, at lane) error) error {
 	ctx := discovery.With(r.t.Context(), discovery.Context{Log: r.log})
 	e := r.source.snapshot()
 	defer func() { check(r.t, e.Close()) }()
@@ -197,7 +197,7 @@ func (r *replica) takeSnapshot(join func(s *source, at lane) error) error {
 }
 
 // snapshot starts again with empty state.
-func (r *replica) snapshot() error {
+func (r *replicaJob) snapshot() error {
 	r.rows = map[string]int{}
 	return r.takeSnapshot(func(s *source, at lane) error {
 		c, err := s.copy(r.t.Context(), at, r.log)
@@ -216,7 +216,7 @@ func (r *replica) snapshot() error {
 
 // follow resumes from the stored position, calls during, and reads to the end of the binlog. On an error, it returns to
 // the state that it resumed from.
-func (r *replica) follow(during func()) error {
+func (r *replicaJob) follow(during func()) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
 	f, err := r.source.follow(ctx, r.at, r.log)
@@ -248,7 +248,7 @@ func (r *replica) follow(during func()) error {
 }
 
 // step runs a script while the replica is connected. The replica restarts at each "; | ".
-func (r *replica) step(script string) error {
+func (r *replicaJob) step(script string) error {
 	r.t.Helper()
 	for part := range strings.SplitSeq(script, "; | ") {
 		if err := r.follow(func() { r.run(part) }); err != nil {
@@ -258,10 +258,10 @@ func (r *replica) step(script string) error {
 	return nil
 }
 
-func (r *replica) resume() error { return r.follow(func() {}) }
+func (r *replicaJob) resume() error { return r.follow(func() {}) }
 
 // wantEqual compares the replica with its table, which must have rows.
-func (r *replica) wantEqual() {
+func (r *replicaJob) wantEqual() {
 	r.t.Helper()
 	rows, err := r.ask(r.t.Context(), "SELECT CONCAT(id, ' ', COALESCE(CONVERT(v USING utf8mb4), 'NULL')) FROM "+quoted(r.table))
 	check(r.t, err)

@@ -25,7 +25,7 @@ func TestXA(t *testing.T) {
 	}
 }
 
-func testXA(t *testing.T, r *replica) {
+func testXA(t *testing.T, r *replicaJob) {
 	r.run(plainTable + "; CREATE TABLE digits (n int); INSERT INTO digits VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)")
 	check(t, r.snapshot())
 	if !r.mariadb {

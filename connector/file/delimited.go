@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/internal/base/timetext"
 	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/table"
@@ -109,7 +108,7 @@ type fieldSetter func(v *table.Vector, row int, text string) error
 
 // setterOf returns the setter of a column, for use by one goroutine.
 func (f *Delimited) setterOf(t table.Type) fieldSetter {
-	if !lake.IsNested(t) {
+	if !isNested(t) {
 		return func(v *table.Vector, row int, text string) error { return f.setScalar(v, t, row, text) }
 	}
 	one, set := jsonrow.Scalar(), jsonrow.CastTo(t)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/weirflow/weir/connector"
-	"github.com/weirflow/weir/connector/internal/lake"
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/jsonrow"
 	"github.com/weirflow/weir/internal/parquet"
@@ -83,7 +82,7 @@ func shredderOf(name string, t table.Type) shredder {
 			clear(positions)
 			ok := jsonvalue.EachMember(value, func(k string, v []byte) {
 				text := []byte(k)
-				if !lake.IsNested(*t.Shape.Key) {
+				if !isNested(*t.Shape.Key) {
 					text, _ = json.Marshal(k) // A string cannot fail.
 				}
 				entry := map[string]any{"key": within(key, text), "value": within(item, v)}
@@ -162,3 +161,6 @@ func nestedAdder(w *parquet.Writer, field int, of table.Column) func(*connector.
 		return w.WriteField(field, shredded)
 	}
 }
+
+// isNested repeats a function of package lake, whose libraries every program would otherwise link.
+func isNested(t table.Type) bool { return t.Kind == table.Array || t.IsRow() || t.IsMap() }

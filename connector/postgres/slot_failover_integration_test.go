@@ -37,8 +37,8 @@ func newNode(t *testing.T, name string, s *pgcluster.Server) *node {
 	return n
 }
 
-// pair starts a primary and its standby, and returns a SQL job whose journal is on the shared server.
-func pair(t *testing.T, c *pgcluster.Cluster) (primary, standby *node, j *journalJob) {
+// startPair starts a primary and its standby, and returns a SQL job whose journal is on the shared server.
+func startPair(t *testing.T, c *pgcluster.Cluster) (primary, standby *node, j *journalJob) {
 	j = newSchema(t, "CREATE TABLE t (id int, v int)").sqlJob("v")
 	primary = newNode(t, j.name, c.Primary(t, j.name+"_primary"))
 	primary.do("SELECT pg_create_physical_replication_slot('standby', true)", plainTable)
@@ -98,7 +98,7 @@ func TestStandbys(t *testing.T) {
 	c := pgcluster.New(t, servers(t)["direct"].url)
 
 	t.Run("failover", func(t *testing.T) {
-		primary, standby, j := pair(t, c)
+		primary, standby, j := startPair(t, c)
 		primary.set("synchronized_standby_slots", "standby")
 		j.from, j.options["failover"] = standby.url+"?target_session_attrs=standby", "true"
 		j.start().fails("a failover slot can be read only on the primary", "'failover' = 'true'")
@@ -125,7 +125,7 @@ func TestStandbys(t *testing.T) {
 	})
 
 	t.Run("diverged", func(t *testing.T) {
-		primary, standby, j := pair(t, c)
+		primary, standby, j := startPair(t, c)
 		j.columns, j.from, j.sourceOptions = nil, primary.url+confirmOften, []postgres.SourceOption{postgres.Failover()}
 		primary.isCopiedBy(j.start())
 		j.logs("synchronized_standby_slots is empty")
@@ -149,7 +149,7 @@ func TestStandbys(t *testing.T) {
 	})
 
 	t.Run("standby", func(t *testing.T) {
-		primary, standby, j := pair(t, c)
+		primary, standby, j := startPair(t, c)
 		j.from = standby.url
 		primary.applyRemedy(j.start().fails("the server is a standby", "on the primary, run CREATE PUBLICATION"))
 		snapshot := func() {

@@ -67,9 +67,10 @@ func (f *Delimited) cut(text string, level int) (before, after string, found boo
 		return text, "", false
 	}
 	for i := 0; i < len(text); i++ {
-		if text[i] == separator {
+		switch text[i] {
+		case separator:
 			return text[:i], text[i+1:], true
-		} else if text[i] == f.Escape[0] {
+		case f.Escape[0]:
 			i++
 		}
 	}

@@ -69,7 +69,7 @@ func TestHiveCatalog(t *testing.T) {
 	h.gives("SELECT * FROM h.plain JOIN h.ice USING (id) LEFT JOIN h.spark /*+ OPTIONS(version = '0') */ USING (id) ORDER BY id", "1|{a}|2026-05-06|10|x", "2|NULL|NULL|20|NULL")
 	h.gives("CREATE TABLE ice WITH (connector = 'iceberg', 'catalog-type' = 'hive', uri = '"+s.URI+"'); SELECT sum(n) FROM ice", "30")
 	h.fails("TABLE h.absent", "there is no such table")
-	h.fails("SELECT * FROM h.spark /*+ OPTIONS(versoin = '0') */", "is not an option")
+	h.fails("SELECT * FROM h.spark /*+ OPTIONS(verzion = '0') */", "is not an option")
 	h.fails("SELECT * FROM h.ice /*+ OPTIONS('streaming-source.enable' = 'true') */", "is not an option")
 	h.fails("CREATE TABLE h.ice (id int); INSERT INTO h.ice VALUES (1)", "set connector = 'iceberg'")
 }

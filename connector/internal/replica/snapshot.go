@@ -69,7 +69,8 @@ type chunkCopy struct {
 // beginChunk begins the pending snapshot, unless one is running.
 func (c *Captured) beginChunk(limit int) *chunkCopy {
 	t := c.tracker
-	if c.Pending == Reload {
+	switch c.Pending {
+	case Reload:
 		next, _ := t.derive(c.Table, c.definition)
 		next.Rebuild = c.Table != nil && (!c.Table.sameKey(next) || c.Table.Loading && c.Table.Rebuild)
 		next.Load++
@@ -77,7 +78,7 @@ func (c *Captured) beginChunk(limit int) *chunkCopy {
 		c.adopt(next)
 		c.Muted, c.Untouched = false, true
 		c.setUrgent(false)
-	} else if c.Pending == Backfill {
+	case Backfill:
 		c.emitDefinition(define) // It ends the writer's run, in which a snapshot must not repeat a key.
 	}
 	c.Pending, c.Running, c.unready, t.encoded = 0, true, time.Time{}, ""

@@ -207,9 +207,10 @@ func (s *Server) handlePartitionLocked(method string, args ms.Struct) ms.Struct 
 
 func (s *Server) handleLockLocked(method string, request ms.Struct) ms.Struct {
 	id := ms.Field[int64](request, 1)
-	if method == "show_locks" {
+	switch method {
+	case "show_locks":
 		return ms.Struct{0: ms.Struct{1: ms.ListOf(s.locks...)}}
-	} else if method == "lock" {
+	case "lock":
 		component := ms.Items[ms.Struct](request, 1)[0]
 		id, s.locks = s.clock, append(s.locks, ms.Struct{1: s.clock, 2: component[3], 3: component[4], 13: request[5]})
 	}

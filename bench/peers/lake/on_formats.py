@@ -10,6 +10,8 @@ import pathlib
 import statistics
 import subprocess
 import sys
+from collections.abc import Callable
+from typing import Any
 
 import cost
 import deltalake
@@ -22,7 +24,7 @@ SUM = 'count(*), sum(id + {length}(city) + {seconds} + cents + coalesce(tip, 0))
 CASES = {"delta": ["DuckDB", "deltalake"], "orc": ["pyarrow"], "nested": ["pyarrow"]}
 
 
-def connect():
+def connect() -> duckdb.DuckDBPyConnection:
     db = duckdb.connect()
     db.execute("set threads=2; set preserve_insertion_order=false")
     package = pathlib.Path(importlib.import_module("duckdb_extension_delta").__path__[0])
@@ -30,7 +32,7 @@ def connect():
     return db
 
 
-def write_inputs(program, folder, rows):
+def write_inputs(program: str, folder: pathlib.Path, rows: int) -> None:
     subprocess.run([program, "write-deleted", str(rows), folder / "delta"], check=True, stdout=subprocess.DEVNULL)
     nested = """id, [cents, id % 100, tip] AS numbers, [city, 'x'] AS names, {'city': city, 'cents': cents, 'share': cents / 8} AS fare,
         MAP {'cents': cents, 'tip': tip} AS amounts"""
@@ -40,17 +42,17 @@ def write_inputs(program, folder, rows):
         pyarrow.orc.write_table(connect().execute(query).to_arrow_table(), folder / name / "0.orc", compression="zstd", stripe_size=16 << 20)
 
 
-def scan_orc(path, check):
+def scan_orc(path: pathlib.Path, check: Callable[[Any], list[Any]]) -> tuple[Any, ...]:
     file = pyarrow.orc.ORCFile(path / "0.orc")
     sums = [(stripe.num_rows, sum(pc.sum(c).as_py() for c in check(stripe))) for stripe in map(file.read_stripe, range(file.nstripes))]
     return tuple(map(sum, zip(*sums)))
 
 
-def flat_columns(rows):
+def flat_columns(rows: Any) -> list[Any]:
     return [rows["id"], pc.binary_length(rows["city"]), pc.divide(rows["at"].cast(pa.int64()), 10**9), rows["cents"], rows["tip"]]
 
 
-def peer(engine, path):
+def peer(engine: str, path: pathlib.Path) -> None:
     pa.set_cpu_count(2)
     if engine == "DuckDB":
         db, query = connect(), SUM.format(length="strlen", seconds='epoch_us("at") // 1000000')
@@ -58,7 +60,7 @@ def peer(engine, path):
     elif engine == "deltalake":
         query = SUM.format(length="octet_length", seconds='"at"::BIGINT / 1000000')
 
-        def scan(_):
+        def scan(_: object) -> tuple[Any, ...]:
             result = deltalake.QueryBuilder().register("t", deltalake.DeltaTable(path)).execute(f"SELECT {query} FROM t").read_all()
             return tuple(column[0].as_py() for column in pa.table(result).columns)
 
@@ -67,12 +69,13 @@ def peer(engine, path):
         cost.measure(lambda _: scan_orc(path, flat_columns if path.name == "orc" else lambda rows: [rows["id"]]), {}, {})
 
 
-def compare(program, folder, rows, rounds):
-    folder = pathlib.Path(folder).resolve() / f"formats-{rows}"
+def compare(program: str, inputs: str, rows: str, rounds: str) -> None:
+    folder = pathlib.Path(inputs).resolve() / f"formats-{rows}"
     if not folder.exists():
         write_inputs(program, folder, int(rows))
     for case, engines in CASES.items():
-        commands = {"Weir": [program, "scan-" + case, folder / case]} | {e: [sys.executable, __file__, e, folder / case] for e in engines}
+        commands = {"Weir": [program, "scan-" + case, str(folder / case)]}
+        commands |= {e: [sys.executable, __file__, e, str(folder / case)] for e in engines}
         runs = [{name: json.loads(subprocess.check_output(command)) for name, command in commands.items()} for _ in range(int(rounds))]
         answers = {(r["results"], r["check"]) for run in runs for r in run.values()}
         if len(answers) > 1:

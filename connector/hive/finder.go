@@ -71,6 +71,11 @@ func (f *finder) find(ctx context.Context) (files []file.Find, _ error) {
 		}
 		files = slices.DeleteFunc(files, func(found file.Find) bool { return f.hasSeen(found.Path) })
 	}
+	if err == nil && len(files) > 0 && f.at != nil { // The files may be those of a table that has just taken its place.
+		if t, err = f.r.id.load(ctx, f.client); err == nil {
+			err = f.checkUnchanged(t)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

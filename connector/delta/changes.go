@@ -62,9 +62,12 @@ type changeSink[T any] struct{ *sink[T] }
 
 func (s *changeSink[T]) Info() operator.SinkInfo {
 	info := s.sink.Info()
-	for i := range info.Attrs {
-		if info.Attrs[i].Key == "path" { // Package resync tells the sinks of a job apart by this attribute.
-			info.Attrs[i].Key = "table"
+	// Package resync tells the sinks of a job apart by the attribute table. The checkpoints of a job are attributed by the last
+	// location, which must be that of a sink that appends: earlier releases appended to a table with a primary key.
+	for _, a := range info.Attrs {
+		if a.Key == "path" {
+			a.Key = "table"
+			info.Attrs = slices.Insert(slices.Clone(info.Attrs), 0, a)
 		}
 	}
 	info.Takes = flow.AllChanges

@@ -79,19 +79,26 @@ func (s databaseSource) validate(ctx context.Context, c *session, t *replica.Tra
 	if err := s.about.check(); err != nil {
 		return at, err
 	}
-	now, err := s.readDatabase(ctx, c, t)
-	if err != nil {
-		return at, err
-	}
-	for _, found := range now.sorted() {
-		if _, err := t.Define(newReplicatedTable(found).define(found, now)); err != nil {
+	for attempt := 1; ; attempt++ {
+		now, err := s.readDatabase(ctx, c, t)
+		if err != nil {
+			return at, err
+		}
+		for _, found := range now.sorted() {
+			if _, err := t.Define(newReplicatedTable(found).define(found, now)); err != nil {
+				return at, err
+			}
+		}
+		at = now.after
+		at.Time = int64(s.about.now / 1e6)
+		if err := t.Verify(); err == nil || attempt == listAttempts {
 			return at, err
 		}
 	}
-	at = now.after
-	at.Time = int64(s.about.now / 1e6)
-	return at, t.Verify()
 }
+
+// listAttempts is how often a new job looks for its tables. The server's list may omit a table that is being renamed or rebuilt.
+const listAttempts = 3
 
 // databasePlace is the position of a replication.
 type databasePlace struct {

@@ -117,10 +117,11 @@ func (p *tablePlan) adopt(ctx context.Context, existing *Existing, token string)
 // integerType matches the integer types of PostgreSQL and MySQL.
 var integerType = regexp.MustCompile(`^((tiny|small|medium|big)?int|integer)\b`)
 
-// holdsExactly reports whether a column of one type either stores or rejects each value of another. A collation, which follows a type
-// in MySQL, matters only in a key.
+// collation matches the collation that follows a type in MySQL.
+var collation = regexp.MustCompile(` \w+_\w+$`)
+
+// holdsExactly reports whether a column of one type either stores or rejects each value of another. A collation matters only in a key.
 func holdsExactly(has, needs string) bool {
-	collation := regexp.MustCompile(` \w+_\w+$`)
 	has, needs = collation.ReplaceAllString(has, ""), collation.ReplaceAllString(needs, "")
 	return has == needs || has == "text" || has == "longtext" || integerType.MatchString(has) && integerType.MatchString(needs)
 }

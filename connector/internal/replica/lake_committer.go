@@ -216,11 +216,11 @@ func (p *lakePlan) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.openSink(ctx, d, p.begins() || p.truncate)
+	return p.openSink(ctx, d)
 }
 
-// openSink opens the sink. anew discards its state, for a commit that removes the rows which that describes.
-func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition, anew bool) (err error) {
+// openSink opens the sink. A commit that removes all rows discards the state of the sink, which describes those rows.
+func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition) (err error) {
 	// A commit that is repeated writes its files again, and must not reuse the names of the earlier ones.
 	prefix := fmt.Sprintf("%016x", rand.Uint64())
 	job := &operator.CommitterContext{Job: p.context.Job, Attempt: p.context.Attempt, Operator: p.context.Operator, Name: p.context.Name, Log: p.log}
@@ -236,7 +236,7 @@ func (p *lakePlan) openSink(ctx context.Context, d *connector.Definition, anew b
 		return err
 	}
 	restored, state := p.epoch-1, p.states[p.after.Target.String()]
-	if anew {
+	if p.begins() || p.truncate {
 		restored, state = 0, nil
 	}
 	if err := s.committer.(operator.Totaler).Resume(state); err != nil {

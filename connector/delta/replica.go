@@ -29,9 +29,8 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	}
 	widening := d.Option(wideningProperty) == "true"
 	return replica.NewLakeTarget(&replica.Lake{Kind: "delta", TypeName: typeName,
-		Stores:   func(t table.Type) bool { return lake.Storable(t, types) },
-		Widens:   func(from, to string) bool { return widening && widensInAllReaders(from, to) },
-		Defaults: func(table.Schema) map[string]string { return map[string]string{} },
+		Stores: func(t table.Type) bool { return lake.Storable(t, types) },
+		Widens: func(from, to string) bool { return widening && widensInAllReaders(from, to) },
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
 			return replicaSink(d, prefix)
 		},

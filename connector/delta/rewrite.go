@@ -69,7 +69,7 @@ func (w *rewriter) copier(r lake.File, footer *parquet.Footer) (*parquet.Copier,
 	if len(fields) == 0 {
 		return nil, fmt.Errorf("%w: rewriting a file that has none of the table's columns", ErrUnsupported)
 	}
-	return footer.Copier(r, fields)
+	return footer.Copier(r, fields), nil
 }
 
 // rewrite copies rows of files that have the same columns and the same partition values into a folder.

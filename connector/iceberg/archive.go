@@ -188,7 +188,7 @@ func illegalChange(t *lakeTable, c *column, to table.Type) error {
 func (a *Archive) Write(columns []table.Column, c *table.Chunk) error {
 	s := a.c.t.schema()
 	if a.open == nil {
-		all, err := mergeable(s)
+		all, err := mergeable(s.Fields)
 		if err != nil {
 			return err
 		}
@@ -199,7 +199,7 @@ func (a *Archive) Write(columns []table.Column, c *table.Chunk) error {
 	from := map[int32]int{}
 	for i, col := range columns {
 		to := s.columnFor(columns, col.Name)
-		if to == nil || !slices.ContainsFunc(a.open.columns, func(m mergedColumn) bool { return m.ID == to.ID }) {
+		if to == nil || !slices.ContainsFunc(a.open.columns, func(m parquet.Field) bool { return m.ID == to.ID }) {
 			return fmt.Errorf("iceberg: %w: the column %q of %s has just been changed", ErrConflict, col.Name, a.c.t.name)
 		}
 		from[to.ID] = i
@@ -209,7 +209,13 @@ func (a *Archive) Write(columns []table.Column, c *table.Chunk) error {
 		if at, ok := from[to.ID]; ok {
 			typ, v = columns[at].Type, &c.Columns[at]
 		}
-		if err := writeVector(a.open.w.Columns[i], &to.Schema, typ, v, c.Rows); err != nil {
+		var err error
+		if to.Fields == nil {
+			err = writeVector(a.open.w.Leaf(i), &to.Schema, typ, v, c.Rows)
+		} else {
+			err = fmt.Errorf("%w: a list, map or struct in an archive; drop the column", ErrUnsupported)
+		}
+		if err != nil {
 			return fmt.Errorf("iceberg: writing the column %q of %s: %w", to.Name, a.c.t.name, err)
 		}
 	}

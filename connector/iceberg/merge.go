@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weirflow/weir/internal/parquet"
 )
 
 // MergeFiles enables compaction: whenever a commit finds at least many small files in a partition, it merges them into
@@ -75,7 +77,7 @@ func (c *committer) merge(ctx context.Context) {
 }
 
 func (m *merging) run(ctx context.Context) (*lakeTable, error) {
-	columns, err := mergeable(m.t.schema())
+	columns, err := mergeable(m.t.schema().Fields)
 	if err != nil || m.s == nil {
 		return nil, err
 	}
@@ -170,7 +172,7 @@ func (m *merging) leave(key string, files []grouped) {
 }
 
 // mergeGroup writes the rows of some files to one. It is as old as the snapshot that is merged: later deletions are for its rows too.
-func (m *merging) mergeGroup(ctx context.Context, r *reading, columns []mergedColumn, key string, files []grouped) error {
+func (m *merging) mergeGroup(ctx context.Context, r *reading, columns []parquet.Field, key string, files []grouped) error {
 	w, err := newMergedFile(columns)
 	if err != nil {
 		return err

@@ -3,56 +3,58 @@ package iceberg
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/weirflow/weir/internal/parquet"
 )
 
-// mergedColumn is a column of a merged file.
-type mergedColumn struct {
-	parquet.Schema
-	typ string
-}
+// errOtherColumns is the error for a file whose columns cannot be copied to the table's current schema.
+var errOtherColumns = parquet.ErrIncompatible
 
-// errOtherColumns is about files whose columns can't be copied as they are.
-var errOtherColumns = errors.New("it has different columns")
-
-// mergeable are the columns of a table, if all of them can be copied.
-func mergeable(s *schema) ([]mergedColumn, error) {
-	var all []mergedColumn
-	for _, f := range s.Fields {
-		as, ok := storageOf(f.simple())
-		if !ok {
-			return nil, fmt.Errorf("%w: compacting files with a column of type %s", ErrUnsupported, f.Type)
+// mergeable returns the Parquet schema of some columns, or of the parts of a nested column.
+func mergeable(columns []column) ([]parquet.Field, error) {
+	all := make([]parquet.Field, len(columns))
+	for i, c := range columns {
+		kind, parts := c.parts()
+		fields, err := mergeable(parts)
+		if err != nil {
+			return nil, err
 		}
-		as.Name, as.ID, as.Optional = f.Name, f.ID, !f.Required
-		all = append(all, mergedColumn{as, f.simple()})
+		f := &all[i]
+		switch stored, ok := storageOf(c.simple()); {
+		case kind == "list":
+			*f = parquet.ListOf(c.Name, fields[0])
+		case kind == "map":
+			*f = parquet.MapOf(c.Name, fields[0], fields[1])
+		case kind == "struct" && len(fields) > 0:
+			*f = parquet.StructOf(c.Name, fields...)
+		case ok:
+			f.Schema = stored
+		default:
+			return nil, fmt.Errorf("%w: compacting files with a column of type %s", ErrUnsupported, c.Type)
+		}
+		f.Name, f.ID, f.Optional = c.Name, c.ID, !c.Required
 	}
 	return all, nil
 }
 
-// mergedFile copies rows of files column by column, without a look at what they mean.
+// mergedFile copies the rows of data files column by column, without converting their values.
 type mergedFile struct {
-	columns []mergedColumn
+	columns []parquet.Field
 	buf     bytes.Buffer
 	w       *parquet.Writer
 	rows    int64
 	key     []byte
+	keep    []bool
 }
 
 // mergedGroup is about how many bytes a row group has.
 const mergedGroup = 16 << 20
 
-func newMergedFile(columns []mergedColumn) (*mergedFile, error) {
-	m := &mergedFile{columns: columns}
-	schemas := make([]parquet.Schema, len(columns))
-	for i, c := range columns {
-		schemas[i] = c.Schema
-	}
-	var err error
-	m.w, err = parquet.NewWriter(&m.buf, schemas, parquet.Snappy, parquet.CreatedBy("", ""))
+func newMergedFile(columns []parquet.Field) (m *mergedFile, err error) {
+	m = &mergedFile{columns: columns}
+	m.w, err = parquet.NewNestedWriter(&m.buf, columns, parquet.Snappy, parquet.CreatedBy("", ""))
 	return m, err
 }
 
@@ -74,12 +76,22 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 	}
 	var columns []*parquet.Column
 	var ids []int32 // of the columns
-	schemas := map[int32]*parquet.Schema{}
+	schemas, nested := map[int32]*parquet.Schema{}, footer.Projector()
 	for i := range footer.Columns {
 		s := &footer.Columns[i]
-		at := slices.IndexFunc(m.columns, func(c mergedColumn) bool { return c.ID == s.ID })
+		at := slices.IndexFunc(m.columns, func(c parquet.Field) bool { return c.ID == s.ID })
 		switch keyed := slices.ContainsFunc(view.Without, func(w parquet.Without) bool { return slices.Contains(w.IDs, s.ID) }); {
-		case s.ID == 0 || at >= 0 && !copies(s, &m.columns[at].Schema):
+		case s.ID == 0:
+			return errOtherColumns
+		case at >= 0 && m.columns[at].Fields != nil:
+			field, err := footer.Field(i)
+			if err == nil {
+				err = nested.Project(f, field, m.w, at, copies)
+			}
+			if schemas[s.ID] = s; err != nil {
+				return err
+			}
+		case at >= 0 && (!s.Flat || !copies(s, &m.columns[at].Schema)):
 			return errOtherColumns
 		case at >= 0 || keyed:
 			c, err := footer.Column(f, i)
@@ -100,7 +112,7 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 			return errOtherColumns
 		}
 	}
-	if len(columns) == 0 {
+	if len(schemas) == 0 {
 		return errOtherColumns
 	}
 	taken, at := make([]*parquet.Values, len(columns)), int64(0)
@@ -108,15 +120,30 @@ func (m *mergedFile) add(ctx context.Context, t *lakeTable, of *dataFile, view *
 		for i, id := range ids {
 			values[id] = taken[i]
 		}
-		err := m.copy(m.kept(view, schemas, values, at, n), values)
+		keep, live := m.kept(view, schemas, values, at, n), 0
 		at += int64(n)
-		return err
+		for i := range m.columns {
+			if c := &m.columns[i]; c.Fields == nil || schemas[c.ID] == nil {
+				if err := m.copyColumn(i, keep, schemas[c.ID], values[c.ID]); err != nil {
+					return err
+				}
+			}
+		}
+		if err := nested.Copy(m.w, keep); err != nil {
+			return err
+		}
+		for _, kept := range keep {
+			if kept {
+				live++
+			}
+		}
+		return m.added(live)
 	})
 }
 
-// copies reports whether values of a column can be taken over into another one.
+// copies reports whether the values of a leaf column are valid in another one, as they are or widened.
 func copies(from, to *parquet.Schema) bool {
-	if !from.Flat || from.Unit != to.Unit || from.Meaning == parquet.Unsigned || from.Length != to.Length {
+	if from.Unit != to.Unit || from.Meaning == parquet.Unsigned || from.Length != to.Length {
 		return false
 	}
 	if from.Meaning == parquet.Decimal || to.Meaning == parquet.Decimal {
@@ -127,9 +154,9 @@ func copies(from, to *parquet.Schema) bool {
 		from.Physical == parquet.Float && to.Physical == parquet.Double
 }
 
-// kept are the rows that are not deleted, of the n from row first on.
-func (m *mergedFile) kept(view *parquet.View, schemas map[int32]*parquet.Schema, values map[int32]*parquet.Values, first int64, n int) []int {
-	rows := make([]int, 0, n)
+// kept returns whether each of the n rows that begin with row first is live. The result is valid until the next call.
+func (m *mergedFile) kept(view *parquet.View, schemas map[int32]*parquet.Schema, values map[int32]*parquet.Values, first int64, n int) []bool {
+	m.keep = m.keep[:0]
 	for row := range n {
 		_, gone := slices.BinarySearch(view.Gone, first+int64(row))
 		for i := 0; i < len(view.Without) && !gone; i++ {
@@ -139,24 +166,23 @@ func (m *mergedFile) kept(view *parquet.View, schemas map[int32]*parquet.Schema,
 			}
 			gone = view.Without[i].Deleted(m.key)
 		}
-		if !gone {
-			rows = append(rows, row)
-		}
+		m.keep = append(m.keep, !gone)
 	}
-	return rows
+	return m.keep
 }
 
-// copy adds some of the rows in hand.
-func (m *mergedFile) copy(rows []int, values map[int32]*parquet.Values) error {
-	for i, c := range m.columns {
-		to, v := m.w.Columns[i], values[c.ID]
-		for _, row := range rows {
-			if err := copyValue(to, c.Physical, v, row); err != nil {
-				return err
-			}
+// copyColumn adds the live values of a flat column, or nulls if v is nil.
+func (m *mergedFile) copyColumn(column int, keep []bool, from *parquet.Schema, v *parquet.Values) (err error) {
+	for row := 0; row < len(keep) && err == nil; row++ {
+		switch {
+		case !keep[row]:
+		case v == nil || v.Nulls != nil && v.Nulls[row]:
+			err = m.w.WriteField(column, nil)
+		default:
+			err = m.w.Leaf(column).CopyValue(from, v, row)
 		}
 	}
-	return m.added(len(rows))
+	return err
 }
 
 // added counts the rows that were written to all columns.
@@ -166,30 +192,4 @@ func (m *mergedFile) added(rows int) error {
 		return nil
 	}
 	return m.w.Flush()
-}
-
-func copyValue(to *parquet.ColumnWriter, as parquet.Physical, v *parquet.Values, row int) error {
-	if v == nil || v.Nulls != nil && v.Nulls[row] {
-		return to.Null()
-	}
-	if v.At != nil {
-		row = int(v.At[row])
-	}
-	switch {
-	case as == parquet.Bool:
-		return to.Bool(v.Bools[row])
-	case as == parquet.Int32:
-		return to.Int32(v.Int32s[row])
-	case as == parquet.Int64 && v.Int64s == nil:
-		return to.Int64(int64(v.Int32s[row]))
-	case as == parquet.Int64:
-		return to.Int64(v.Int64s[row])
-	case as == parquet.Float:
-		return to.Float(v.Floats[row])
-	case as == parquet.Double && v.Doubles == nil:
-		return to.Double(float64(v.Floats[row]))
-	case as == parquet.Double:
-		return to.Double(v.Doubles[row])
-	}
-	return to.Text(v.Texts[row])
 }

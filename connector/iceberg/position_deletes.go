@@ -226,7 +226,7 @@ func (c *conversion) match(ctx context.Context, target *conversionTarget, keys *
 	})
 }
 
-var positionColumns = []mergedColumn{
+var positionColumns = []parquet.Field{
 	{Schema: parquet.Schema{Name: "file_path", ID: pathID, Physical: parquet.Bytes, Meaning: parquet.Text}},
 	{Schema: parquet.Schema{Name: "pos", ID: positionID, Physical: parquet.Int64}},
 }
@@ -284,7 +284,7 @@ const maxRewritten = 256 << 20
 
 // rewrite replaces a data file by one without the deleted rows, if its columns can be copied.
 func (c *conversion) rewrite(ctx context.Context, target *conversionTarget, gone []int64, generation int) (bool, error) {
-	columns, err := mergeable(c.t.schema())
+	columns, err := mergeable(c.t.schema().Fields)
 	if err != nil || target.File.Size > maxRewritten {
 		return false, nil
 	}

@@ -3,7 +3,6 @@ package iceberg
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/evolve"
@@ -24,7 +23,8 @@ func Replica(options map[string]string) connector.DatabaseTarget {
 
 func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 	return replica.NewLakeTarget(&replica.Lake{Kind: "iceberg", TypeName: typeName,
-		Stores: func(t table.Type) bool { return lake.Storable(t, types) }, Widens: promotes, Defaults: replicaDefaults,
+		Stores: func(t table.Type) bool { return lake.Storable(t, types) }, Widens: promotes,
+		Defaults: map[string]string{"merge-files": "8", "delete-files": "position"},
 		Append: func(d *connector.Definition, prefix string) (operator.Sink[connector.Row], error) {
 			w, err := replicaWriting(d, prefix)
 			return &sink[connector.Row]{written{w: w}}, err
@@ -40,13 +40,6 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 		Alter: func(ctx context.Context, d *connector.Definition, changes []evolve.Change) error {
 			return administer(d, func(c *committer) error { return c.alterTable(ctx, changes) })
 		}}, d)
-}
-
-func replicaDefaults(s table.Schema) map[string]string {
-	if slices.ContainsFunc(s.Columns, func(c table.Column) bool { return lake.IsNested(c.Type) }) { // See checkNested.
-		return map[string]string{}
-	}
-	return map[string]string{"merge-files": "8", "delete-files": "position"}
 }
 
 func replicaWriting(d *connector.Definition, prefix string) (*writing, error) {

@@ -84,12 +84,8 @@ func (c *column) droppedField(stored *parquet.Field) string {
 
 // checkNested rejects the uses of a nested column that the sink does not support.
 func (w *writing) checkNested(name string) error {
-	switch {
-	case slices.Contains(w.keys, name), slices.ContainsFunc(w.partitions, func(p Partition) bool { return p.column == name }):
+	if slices.Contains(w.keys, name) || slices.ContainsFunc(w.partitions, func(p Partition) bool { return p.column == name }) {
 		return fmt.Errorf("iceberg: the nested column %q cannot be part of the primary key or of 'partition-by'", name)
-	case w.merge > 0, w.positionDeletes:
-		return fmt.Errorf("iceberg: the sink cannot rewrite files that have the nested column %q; "+
-			"remove 'merge-files' and 'delete-files', and compact the table with another engine", name)
 	}
 	return nil
 }

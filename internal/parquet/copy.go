@@ -13,20 +13,35 @@ type Copier struct {
 	Fields []Field
 
 	footer *Footer
-	leaves []*leafReader
+	leaves []leafCopy
 	group  int   // the next row group
 	left   int64 // rows of the current one
 }
 
+// leafCopy copies the entries of a leaf to a column of the writer.
+type leafCopy struct {
+	*leafReader
+	column   int
+	levelMap levelMap
+	// nulls makes it write only the entries up to the end of the level map's path, as nulls.
+	nulls bool
+}
+
 // Copier returns a copier of some top-level fields of the file; see [Footer.Field].
-func (f *Footer) Copier(r io.ReaderAt, fields []Field) (*Copier, error) {
-	root, err := f.assembler(r, &Field{Fields: fields}, nil, levels{}, func([]string, *Schema) (LeafFormat, error) {
-		return func(b []byte, _ *Values, _, _ int) ([]byte, error) { return b, nil }, nil
-	})
-	if err != nil {
-		return nil, err
+func (f *Footer) Copier(r io.ReaderAt, fields []Field) *Copier {
+	c := &Copier{Fields: copiedFields(fields), footer: f}
+	c.addLeaves(r, fields, levelMap{definitions: []int32{0}})
+	return c
+}
+
+func (c *Copier) addLeaves(r io.ReaderAt, fields []Field, parent levelMap) {
+	for i := range fields {
+		f := &fields[i]
+		at := parent.within(f, f)
+		if c.addLeaves(r, f.Fields, at); f.Fields == nil {
+			c.leaves = append(c.leaves, leafCopy{leafReader: c.footer.leafReader(r, f, at.highest()), column: len(c.leaves), levelMap: at})
+		}
 	}
-	return &Copier{Fields: copiedFields(fields), footer: f, leaves: root.leaves}, nil
 }
 
 func copiedFields(fields []Field) []Field {
@@ -53,16 +68,17 @@ func (c *Copier) Copy(to *Writer, keep []bool) error {
 			continue
 		}
 		n := min(int64(len(keep)), c.left)
-		for i, l := range c.leaves {
-			if err := l.copyRows(to.Columns[i], keep[:n]); err != nil {
+		for i := range c.leaves {
+			l := &c.leaves[i]
+			err := l.copyRows(to.Columns[l.column], keep[:n])
+			if err == nil && n == c.left {
+				err = l.checkEnd(c.group - 1)
+			}
+			if err != nil {
 				return err
 			}
 		}
-		if keep, c.left = keep[n:], c.left-n; c.left == 0 {
-			if err := (&assembler{leaves: c.leaves}).checkEnd(c.group - 1); err != nil {
-				return err
-			}
-		}
+		keep, c.left = keep[n:], c.left-n
 	}
 	return nil
 }
@@ -72,28 +88,25 @@ func (c *Copier) nextGroup() error {
 		return fmt.Errorf("%w: its row groups have fewer rows than its footer says", ErrDamaged)
 	}
 	c.group, c.left = c.group+1, c.footer.Groups[c.group].Rows
-	if c.left == 0 {
-		return nil
+	for i := 0; i < len(c.leaves) && c.left > 0; i++ {
+		if err := c.leaves[i].open(c.group - 1); err != nil {
+			return err
+		}
 	}
-	return (&assembler{leaves: c.leaves}).open(c.group - 1)
+	return nil
 }
 
-func (l *leafReader) copyRows(to *ColumnWriter, keep []bool) error {
+func (l *leafCopy) copyRows(to *ColumnWriter, keep []bool) error {
 	for _, kept := range keep {
 		for more := true; more; {
 			at, err := l.next()
 			if err != nil {
 				return err
 			}
-			present := at.definition == l.highest.definition
-			if kept {
-				if to.addLevels(at); present {
-					err = to.copyValue(l.schema, &l.values, l.taken)
-				} else {
-					err = to.Null()
-				}
+			if kept && at.repetition <= l.levelMap.repetition {
+				err = l.copyEntry(to, at)
 			}
-			if present {
+			if at.definition == l.highest.definition {
 				l.taken++
 			}
 			if more = err == nil && l.highest.repetition > 0; more {
@@ -108,7 +121,21 @@ func (l *leafReader) copyRows(to *ColumnWriter, keep []bool) error {
 	return nil
 }
 
-func (c *ColumnWriter) copyValue(from *Schema, v *Values, i int) error {
+func (l *leafCopy) copyEntry(to *ColumnWriter, at levels) error {
+	definitions := l.levelMap.definitions
+	definition := definitions[min(int(at.definition), len(definitions)-1)]
+	if definition == nullInRequired {
+		return fmt.Errorf("%w: %q has a null in a required field", ErrIncompatible, l.schema.Name)
+	}
+	to.addLevels(levels{uint32(definition), at.repetition})
+	if l.nulls || at.definition < l.highest.definition {
+		return to.Null()
+	}
+	return to.CopyValue(l.schema, &l.values, l.taken)
+}
+
+// CopyValue adds value i of a column with the schema from. It widens int32 and float values if c has the wider type.
+func (c *ColumnWriter) CopyValue(from *Schema, v *Values, i int) error {
 	if v.At != nil {
 		i = int(v.At[i])
 	}
@@ -116,15 +143,21 @@ func (c *ColumnWriter) copyValue(from *Schema, v *Values, i int) error {
 	case Bool:
 		return c.Bool(v.Bools[i])
 	case Int32:
+		if c.schema.Physical == Int64 {
+			return c.Int64(int64(v.Int32s[i]))
+		}
 		return c.Int32(v.Int32s[i])
 	case Int64:
-		if from.Meaning == Timestamp {
+		if from.Meaning == Timestamp && c.schema.Unit == Micros {
 			return c.Int64(from.Unit.InMicros(v.Int64s[i]))
 		}
 		return c.Int64(v.Int64s[i])
 	case Int96:
 		return c.Int64(int64(v.Moments[i].Day)*86_400e6 + v.Moments[i].Nanos/1000)
 	case Float:
+		if c.schema.Physical == Double {
+			return c.Double(float64(v.Floats[i]))
+		}
 		return c.Float(v.Floats[i])
 	case Double:
 		return c.Double(v.Doubles[i])

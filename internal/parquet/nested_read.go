@@ -100,8 +100,8 @@ func (a *assembler) open(group int) error {
 // checkEnd verifies that no leaf has entries after the last row of a group.
 func (a *assembler) checkEnd(group int) error {
 	for _, l := range a.leaves {
-		if _, more, err := l.peek(); more || err != nil {
-			return fmt.Errorf("%w: the column %q does not end with row group %d", ErrDamaged, l.schema.Name, group)
+		if err := l.checkEnd(group); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -118,10 +118,8 @@ func (f *Footer) assembler(r io.ReaderAt, field *Field, path []string, parent le
 		if format == nil || err != nil {
 			return a, err
 		}
-		values := field.Schema
-		values.Optional = false // the leaf reader takes only values that are present
-		l := &leafReader{Column: Column{r: r, footer: f, schema: &values}, highest: a.levels, format: format}
-		l.nested, a.leaves = l, []*leafReader{l}
+		l := f.leafReader(r, field, a.levels)
+		l.format, a.leaves = format, []*leafReader{l}
 	}
 	for i := range field.Fields {
 		child, err := f.assembler(r, &field.Fields[i], append(slices.Clip(path), field.Fields[i].Name), a.levels, choose)
@@ -212,6 +210,21 @@ type leafReader struct {
 	entry, taken             int       // the next entry, and the next value
 	present                  int       // the number of values of the current entries
 	format                   LeafFormat
+}
+
+func (f *Footer) leafReader(r io.ReaderAt, leaf *Field, highest levels) *leafReader {
+	values := leaf.Schema
+	values.Optional = false // The reader takes only values that are present.
+	l := &leafReader{Column: Column{r: r, footer: f, schema: &values}, highest: highest}
+	l.nested = l
+	return l
+}
+
+func (l *leafReader) checkEnd(group int) error {
+	if _, more, err := l.peek(); more || err != nil {
+		return fmt.Errorf("%w: the column %q does not end with row group %d", ErrDamaged, l.schema.Name, group)
+	}
+	return nil
 }
 
 func (l *leafReader) open(group int) error {

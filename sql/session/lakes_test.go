@@ -62,8 +62,17 @@ func TestNestedLakeColumnsWritten(t *testing.T) {
 		gives(t, define(connector, "new-"+connector, deep, "")+`INSERT INTO t VALUES
 			(1, ARRAY[1, NULL], ROW(TIMESTAMP '2026-05-06 07:00', MAP[7, ARRAY[1.5]])), (2, NULL, ROW(NULL, NULL))`)
 	}
-	gives(t, define("iceberg", "other", deep, ", 'merge-files' = '2'")+"INSERT INTO t (id) VALUES (1)", `error: the nested column "small"`)
-	gives(t, define("iceberg", "new-iceberg", deep+", added row<x int>", ", 'add-columns' = 'true'")+"INSERT INTO t (id, added) VALUES (3, ROW(3))")
+	// The compactions copy files that lack a column, and files whose fields were renamed, promoted and replaced.
+	const merge = ", 'merge-files' = '2'"
+	gives(t, define("iceberg", "new-iceberg", deep+", added row<x int>", ", 'add-columns' = 'true'"+merge)+"INSERT INTO t (id, added) VALUES (3, ROW(3))")
+	gives(t, define("iceberg", "own-iceberg", columns, merge)+"INSERT INTO t (id) VALUES (6)")
+	const all = `id int PRIMARY KEY, v array<row<b boolean, s smallint, f real, d double precision, n numeric(5,1), w numeric(12,1), x numeric(30,1),
+		day date, t time, at timestamp, tz timestamptz, u uuid, bytes bytea, txt text>>`
+	const value = `ARRAY[ROW(true, 1, 1.5, 2.5, 3.5, 4.5, 5.5, DATE '2026-05-06', TIME '07:00', TIMESTAMP '2026-05-06 07:00', TIMESTAMPTZ '2026-05-06 07:00+00',
+		'00000000-0000-0000-0000-000000000001'::uuid, '\x01'::bytea, 'x')]`
+	// The second statement deletes half of the first file, which is therefore rewritten.
+	gives(t, define("iceberg", "upserted", all, ", 'delete-files' = 'position'")+
+		"INSERT INTO t VALUES (1, NULL), (2, "+value+"); INSERT INTO t VALUES (1, "+value+"); SELECT count(*), count(DISTINCT v::text), count(v) FROM t", "2|1|2")
 	python(t, "testdata/lake_nested.py", "check", dir)
 
 	keyed := define("iceberg", "keyed", "id int PRIMARY KEY, r row<x int>", "")

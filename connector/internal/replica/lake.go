@@ -24,8 +24,8 @@ type Lake struct {
 	Stores   func(table.Type) bool
 	TypeName func(table.Type) string
 	Widens   func(from, to string) bool
-	// Defaults returns the options of a table that the user has not set.
-	Defaults func(s table.Schema) map[string]string
+	// Defaults has the options of a table that the user has not set.
+	Defaults map[string]string
 
 	// Append and Changes return the sinks of tables without and with a key. The names of their files begin with prefix.
 	// Their commits fail if another writer has changed the rows.
@@ -113,7 +113,8 @@ func (t *lakeTarget) stored(of table.Type) table.Type {
 // define returns the definition of a table for the format's sinks.
 func (t *lakeTarget) define(of *Table) *connector.Definition {
 	name, schema := of.Target.String(), of.Schema()
-	options := t.Defaults(schema)
+	options := map[string]string{}
+	maps.Copy(options, t.Defaults)
 	maps.Copy(options, t.options)
 	if path, query, hasQuery := strings.Cut(options["path"], "?"); path != "" {
 		if options["path"] = strings.TrimRight(path, "/") + "/" + strings.ReplaceAll(name, ".", "/"); hasQuery {
@@ -122,7 +123,7 @@ func (t *lakeTarget) define(of *Table) *connector.Definition {
 	}
 	if options["stale-rows"] = "delete"; len(of.Key) == 0 {
 		maps.DeleteFunc(options, func(option, _ string) bool {
-			return option == "stale-rows" || option == "delete-files" || option == "merge-files" && t.Defaults(schema)[option] == ""
+			return option == "stale-rows" || option == "delete-files" || option == "merge-files" && t.Defaults[option] == ""
 		})
 	}
 	return connector.Define(name, schema, options)

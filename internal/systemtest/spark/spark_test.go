@@ -161,14 +161,15 @@ func orcOfSpark(e engines) {
 
 // ofWeir has Spark read and change a table that Weir creates, updates and alters.
 func ofWeir(e engines, format string) {
-	path, t, options, alter := e.dir+"/db/of_weir", "ice.db.of_weir", ", 'delete-files' = 'position'", iceberg.AlterTable
+	path, t, options, alter := e.dir+"/db/of_weir", "ice.db.of_weir", ", 'delete-files' = 'position', 'merge-files' = '2'", iceberg.AlterTable
 	if format == "delta" {
 		path += "_delta"
 		t, options, alter = "delta.`"+path+"`", ", 'delta.enableChangeDataFeed' = 'true', 'merge-files' = '3'", delta.AlterTable
 	}
 	d := connector.Define("t", table.Schema{}, map[string]string{"path": path, "delta.columnMapping.mode": "name", "delta.enableTypeWidening": "true"})
-	e.weir(define(format, path, "(id int PRIMARY KEY, v text, gone text)", options) +
-		"INSERT INTO t SELECT n, 'first', 'x' FROM generate_series(1, 100) AS s (n); INSERT INTO t VALUES (1, 'second', 'y'), (101, 'second', 'y')")
+	e.weir(define(format, path, "(id int PRIMARY KEY, v text, gone text, r row<l int[]>)", options) +
+		`INSERT INTO t SELECT n, 'first', 'x', ROW(ARRAY[n, NULL]) FROM generate_series(1, 100) AS s (n);
+		INSERT INTO t (id, v, gone) VALUES (1, 'second', 'y'), (101, 'second', 'y')`)
 	must(e.t, alter(e.t.Context(), d, []evolve.Change{{Kind: evolve.RenameColumn, From: "v", Column: table.Column{Name: "name"}},
 		{Kind: evolve.DropColumn, Column: table.Column{Name: "gone"}}, {Kind: evolve.AlterType, Column: table.Column{Name: "id", Type: table.Int64.Of()}},
 		{Kind: evolve.AddColumn, Column: table.Column{Name: "at", Type: table.Timestamp.Of()}}}))
@@ -178,6 +179,7 @@ func ofWeir(e engines, format string) {
 	e.same(101, e.spark("SELECT * FROM "+t), e.weir(define(format, path, "", "")+"TABLE t"))
 	e.want(e.spark("SELECT * FROM "+t+" WHERE name <> 'first' OR id = 2"), `{"id":1,"name":"second"}`,
 		`{"id":3,"name":"third","at":"2026-05-06T07:00:00"}`, `{"id":101,"name":"third"}`, `{"id":5000000000,"name":"third"}`)
+	e.want(e.spark("SELECT r FROM "+t+" WHERE id = 50"), `{"r":{"l":[50,null]}}`)
 	must(e.t, alter(e.t.Context(), d, []evolve.Change{{Kind: evolve.Truncate}}))
 	e.want(e.spark("SELECT count(*) AS n FROM "+t), `{"n":0}`)
 }

@@ -31,18 +31,21 @@ def rows(fields: dict[str, pa.DataType], values: dict[int, dict | None]) -> pa.T
     })
 
 
+def iceberg(name: str) -> StaticTable:
+    return StaticTable.from_metadata(max(glob.glob(f"{folder}/{name}/metadata/*.metadata.json"), key=os.path.getmtime))
+
+
 def read(connector: str, name: str) -> list[dict]:
     if connector == "delta":
         table = deltalake.DeltaTable(f"{folder}/{name}").to_pyarrow_table()
     else:
-        newest = max(glob.glob(f"{folder}/{name}/metadata/*.metadata.json"), key=os.path.getmtime)
-        table = StaticTable.from_metadata(newest).scan().to_arrow()
+        table = iceberg(name).scan().to_arrow()
     return sorted(table.to_pylist(), key=lambda row: row["id"])
 
 
 if action == "check":
     for connector in ["iceberg", "delta"]:
-        appended = read(connector, connector.replace("iceberg", "own-iceberg"))[3:]
+        appended = read(connector, connector.replace("iceberg", "own-iceberg"))[3:5]
         if connector == "iceberg":  # pyiceberg turns a null list or map of structs into an empty one.
             appended[1] = {name: value or None for name, value in appended[1].items()}
         assert appended == [
@@ -54,6 +57,13 @@ if action == "check":
             ([1, None], {"at": datetime.datetime(2026, 5, 6, 7), "tags": [(7, [decimal.Decimal("1.50")])]}),
             (None, {"at": None, "tags": None}),
         ], created
+    for name, files in {"own-iceberg": 1, "new-iceberg": 1, "upserted": 2}.items():
+        tasks = list(iceberg(name).scan().plan_files())
+        assert len(tasks) == files and not any(task.delete_files for task in tasks), (name, len(tasks))
+    merged = read("iceberg", "own-iceberg")[0]
+    assert merged["r"] == merged["l"][0] == merged["m"][0][1] == {"n": 1, "b": None}, merged
+    first, second = read("iceberg", "upserted")
+    assert first["v"] == second["v"] and first["v"][0]["x"] == decimal.Decimal("5.5"), (first, second)
     assert [row["added"] for row in read("iceberg", "new-iceberg")] == [None, None, {"x": 3}]
     assert deltalake.DeltaTable(f"{folder}/delta").to_pyarrow_dataset().count_rows(pc.field("r", "n") == 4) == 1
 elif action == "write":

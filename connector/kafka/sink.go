@@ -170,7 +170,7 @@ func (w *writer[T]) Write(b *flow.Batch[T]) error {
 		}
 		r := &records[i]
 		r.Topic, r.Key, r.Value, r.Headers = m.Topic, m.Key, m.Value, m.Headers
-		milli, timed, err := w.wants.stamp(&m, b.Time(i), now)
+		milli, timed, err := w.topics.stamp(w.wants, &m, b.Time(i), now)
 		if err != nil {
 			return err
 		}

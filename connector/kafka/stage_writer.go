@@ -92,7 +92,7 @@ func (w *stageWriter[T]) Write(b *flow.Batch[T]) error {
 		if err := w.wants.key(&m); err != nil {
 			return err
 		}
-		milli, timed, err := w.wants.stamp(&m, b.Time(i), now)
+		milli, timed, err := w.topics.stamp(w.wants, &m, b.Time(i), now)
 		if err != nil {
 			return err
 		}

@@ -28,7 +28,9 @@ type takes struct {
 	keyed bool  // no message without a key, since it is compacted
 	// before and after are how far from now a time may be, in milliseconds.
 	before, after int64
-	unread        bool // the topic's settings may not be read: these are assumed
+	// retention is the age of a timestamp, in milliseconds, at which the brokers may delete its record.
+	retention int64
+	unread    bool // the topic's settings may not be read: these are assumed
 }
 
 // defaultAfter is Kafka's own message.timestamp.after.max.ms, an hour since Kafka 4 (KIP-1030).
@@ -39,7 +41,7 @@ const clocks = int64(time.Minute / time.Millisecond)
 
 // assumed is what a topic takes whose settings may not be read: Kafka's defaults.
 func (o *sinkOptions) assumed() takes {
-	return takes{limit: o.largest(DefaultMaxMessage), before: math.MaxInt64, after: defaultAfter, unread: true}
+	return takes{limit: o.largest(DefaultMaxMessage), before: math.MaxInt64, after: defaultAfter, retention: math.MaxInt64, unread: true}
 }
 
 // takesOf reads a topic's settings; what is not there allows all.
@@ -50,7 +52,8 @@ func (o *sinkOptions) takesOf(settings map[string]string) takes {
 		}
 		return math.MaxInt64
 	}
-	t := takes{keyed: strings.Contains(settings["cleanup.policy"], "compact"), before: math.MaxInt64, after: math.MaxInt64, limit: o.largest(DefaultMaxMessage)}
+	t := takes{keyed: strings.Contains(settings["cleanup.policy"], "compact"), before: math.MaxInt64, after: math.MaxInt64,
+		retention: math.MaxInt64, limit: o.largest(DefaultMaxMessage)}
 	if n := number("max.message.bytes"); n > 0 && n < math.MaxInt64 {
 		t.limit = o.largest(n)
 	}
@@ -58,6 +61,9 @@ func (o *sinkOptions) takesOf(settings map[string]string) takes {
 		both := number("message.timestamp.difference.max.ms") // before Kafka 4 (KIP-937)
 		t.before = min(both, number("message.timestamp.before.max.ms"))
 		t.after = min(both, number("message.timestamp.after.max.ms"))
+		if policy := settings["cleanup.policy"]; policy == "" || strings.Contains(policy, "delete") {
+			t.retention = number("retention.ms")
+		}
 	}
 	return t
 }
@@ -95,6 +101,18 @@ func (t takes) stamp(m *Message, event flow.Time, now int64) (milli int64, timed
 	return milli, timed, nil
 }
 
+// stamp returns the timestamp of a message, and warns once if the brokers may delete the record as soon as it is written.
+func (t *topics) stamp(wants takes, m *Message, event flow.Time, now int64) (milli int64, timed bool, err error) {
+	milli, timed, err = wants.stamp(m, event, now)
+	if timed && now-milli > wants.retention && !t.warnedOfRetention {
+		t.warnedOfRetention = true
+		t.task.Log.Warn("kafka: records have timestamps that are older than the topic's retention.ms, so the brokers may delete them before they are read; "+
+			"raise the topic's retention.ms, or set its message.timestamp.type to LogAppendTime",
+			"topic", m.Topic, "timestamp", time.UnixMilli(milli).UTC(), "retention.ms", wants.retention)
+	}
+	return milli, timed, err
+}
+
 // key refuses a message without a key where the topic does.
 func (t takes) key(m *Message) error {
 	if !t.keyed || m.Key != nil {
@@ -123,7 +141,9 @@ func refusal(err error) string {
 type topics struct {
 	*sinkOptions
 	task *operator.WriterContext
-	mu   struct {
+	// warnedOfRetention belongs to the task's goroutine.
+	warnedOfRetention bool
+	mu                struct {
 		sync.Mutex
 		known map[string]takes
 	}

@@ -125,6 +125,40 @@ func TestResultsAhead(t *testing.T) {
 	}
 }
 
+// TestOlderThanRetention: a sink warns once if the brokers may delete its records at once.
+func TestOlderThanRetention(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		age         time.Duration
+		name, value string
+		warnings    int
+	}{
+		{2 * time.Hour, "cleanup.policy", "delete", 1},
+		{2 * time.Hour, "cleanup.policy", "compact,delete", 1},
+		{time.Minute, "cleanup.policy", "delete", 0},
+		{2 * time.Hour, "cleanup.policy", "compact", 0},
+		{2 * time.Hour, "retention.ms", "-1", 0},
+		{2 * time.Hour, "message.timestamp.type", "LogAppendTime", 0},
+	} {
+		b := fake(t, 1, "out").ListenAddrs()
+		setting(t, b, "out", "retention.ms", "3600000")
+		setting(t, b, "out", c.name, c.value)
+		encode := func(v string) (kafka.Message, error) { return kafka.Message{Key: []byte(v)}, nil }
+		for _, opts := range [][]kafka.SinkOption{nil, {kafka.AtLeastOnce()}} {
+			var log strings.Builder
+			w, err := kafka.Sink(b, "out", encode, opts...).Writer(&operator.WriterContext{Context: t.Context(), Job: "j", Attempt: 1, Operator: "out",
+				Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: &obs.Operator{}, Staging: &sinktest.Staging{}})
+			must(t, err)
+			at := flow.TimeOf(time.Now().Add(-c.age))
+			must(t, w.Write(&flow.Batch[string]{Values: []string{"a", "b"}, Times: []flow.Time{at, at}}))
+			must(t, w.Close())
+			if n := strings.Count(log.String(), "older than the topic's retention.ms"); n != c.warnings {
+				t.Errorf("%+v: the log is %q", c, log.String())
+			}
+		}
+	}
+}
+
 // TestTopicTakesLessSinceStaged: a time that the topic took when the record was staged, and refuses when the epoch
 // is committed, is left out.
 func TestTopicTakesLessSinceStaged(t *testing.T) {

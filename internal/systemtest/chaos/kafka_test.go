@@ -33,7 +33,8 @@ func makeTopics(t *testing.T, brokers string) *topics {
 	name := fmt.Sprintf("chaos-%d", time.Now().UnixNano())
 	k := &topics{brokers: brokers, in: name + "-in", out: name + "-out", client: cl}
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopics(t.Context(), 3, 1, nil, k.in, k.out); err != nil {
+	// The results have old event times as their timestamps.
+	if _, err := adm.CreateTopics(t.Context(), 3, 1, map[string]*string{"retention.ms": new("-1")}, k.in, k.out); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

@@ -282,17 +282,13 @@ func (a Number) Compare(b Number) int {
 
 // Round rounds a, half away from zero, to scale fractional digits. A negative scale rounds to the left of the decimal
 // point.
-func (a Number) Round(scale int32) (Number, error) { return a.cut(scale, quotient) }
+func (a Number) Round(scale int32) (Number, error) { return a.cut(scale, halfAwayFromZero) }
 
 // Truncate is like Round, but discards the excess digits.
-func (a Number) Truncate(scale int32) (Number, error) {
-	return a.cut(scale, func(n, d *big.Int) *big.Int { return n.Quo(n, d) })
-}
+func (a Number) Truncate(scale int32) (Number, error) { return a.cut(scale, towardZero) }
 
 // Floor returns the greatest integer that is not greater than a.
-func (a Number) Floor() (Number, error) {
-	return a.cut(0, func(n, d *big.Int) *big.Int { return n.Div(n, d) }) // rounded down, as d is positive
-}
+func (a Number) Floor() (Number, error) { return a.cut(0, down) }
 
 // Ceiling returns the least integer that is not less than a.
 func (a Number) Ceiling() (Number, error) {
@@ -300,14 +296,52 @@ func (a Number) Ceiling() (Number, error) {
 	return r.Negative(), err
 }
 
-func (a Number) cut(scale int32, divide func(n, d *big.Int) *big.Int) (Number, error) {
-	if scale == a.Scale {
+type roundingMode uint8
+
+const (
+	halfAwayFromZero roundingMode = iota
+	towardZero
+	down
+)
+
+// scaledNumber returns the number with some units at a scale.
+func scaledNumber(units int64, scale int32) Number {
+	return Number{High: units >> 63, Low: uint64(units), Scale: scale}
+}
+
+func (a Number) cut(scale int32, mode roundingMode) (Number, error) {
+	switch {
+	case scale == a.Scale:
 		return a, nil
-	}
-	if scale > a.Scale {
+	case scale > a.Scale:
+		if units, ok := a.at(scale); ok {
+			return scaledNumber(units, scale), nil
+		}
 		return numberOf(a.scaled(scale), scale)
+	case !a.small() || scale < 0 || int(a.Scale-scale) >= len(tens):
+		return a.cutBig(scale, mode)
 	}
-	n := divide(a.units(), power(min(a.Scale-scale, 2*MaxDigits)))
+	d := tens[a.Scale-scale]
+	q, r := int64(a.Low)/d, int64(a.Low)%d
+	if mode == halfAwayFromZero && 2*r >= d {
+		q++
+	} else if mode == halfAwayFromZero && -2*r >= d || mode == down && r < 0 {
+		q--
+	}
+	return scaledNumber(q, scale), nil
+}
+
+// cutBig reduces the scale of any number.
+func (a Number) cutBig(scale int32, mode roundingMode) (Number, error) {
+	n, d := a.units(), power(min(a.Scale-scale, 2*MaxDigits))
+	switch mode {
+	case halfAwayFromZero:
+		n = quotient(n, d)
+	case towardZero:
+		n.Quo(n, d)
+	case down:
+		n.Div(n, d) // Euclidean division rounds down, as d is positive.
+	}
 	if scale < 0 {
 		return numberOf(n.Mul(n, power(min(-scale, 2*MaxDigits))), 0)
 	}
@@ -320,10 +354,18 @@ func (a Number) Fit(t Type) (Number, error) {
 		return a, nil
 	}
 	r, err := a.Round(int32(t.Scale))
-	if err == nil && t.Digits < MaxDigits && r.units().CmpAbs(powers[t.Digits]) >= 0 {
+	if err == nil && t.Digits < MaxDigits && !r.fits(t.Digits) {
 		err = fmt.Errorf("%s has more than %d digits before the decimal point, and does not fit into %s", a, t.Digits-t.Scale, t)
 	}
 	return r, err
+}
+
+// fits reports whether the units have at most some digits.
+func (a Number) fits(digits int) bool {
+	if a.small() {
+		return digits >= len(tens) || a.magnitude() < uint64(tens[digits])
+	}
+	return a.units().CmpAbs(powers[digits]) < 0
 }
 
 // Plain returns a without trailing fractional zeros, so that equal numbers have the same representation.
@@ -334,9 +376,7 @@ func (a Number) Plain() Number {
 			if n%10 != 0 {
 				return a
 			}
-			scale := a.Scale - 1
-			a = NumberOf(n / 10)
-			a.Scale = scale
+			a = scaledNumber(n/10, a.Scale-1)
 			continue
 		}
 		q, r := new(big.Int).QuoRem(a.units(), powers[1], new(big.Int))
@@ -359,12 +399,25 @@ func (a Number) Float() float64 {
 	if a.Scale == 0 && a.small() {
 		return float64(int64(a.Low))
 	}
+	if a.small() && a.magnitude() <= 1<<53 && uint(a.Scale) < uint(len(tens)) { // Both operands are exact, so only the quotient is rounded.
+		return float64(int64(a.Low)) / float64(tens[a.Scale])
+	}
 	f, _ := strconv.ParseFloat(a.String(), 64) // it is a number, and not too large
 	return f
 }
 
 // NumberOfFloat converts f with 15 significant digits, as PostgreSQL does.
 func NumberOfFloat(f float64) (Number, error) {
+	// If a decimal of up to 15 digits is nearest to f, it is the result. Most values, such as prices, have such a decimal.
+	for scale, ten := range tens[:10] {
+		units := math.Round(f * float64(ten))
+		if !(math.Abs(units) < 1e15) {
+			break
+		}
+		if units/float64(ten) == f {
+			return scaledNumber(int64(units), int32(scale)), nil
+		}
+	}
 	return ParseNumber(strconv.FormatFloat(f, 'e', 14, 64))
 }
 

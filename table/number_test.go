@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
+	"strconv"
 	"testing"
 )
 
@@ -106,6 +107,40 @@ func TestNumberQuick(t *testing.T) {
 		}
 		if again, err := ParseNumber(a.String()); err == nil && again != a {
 			t.Fatalf("%s is read as %s", a, again)
+		}
+	}
+}
+
+// TestSmallRounding compares the rounding and the conversions of 64-bit numbers with those of any size.
+func TestSmallRounding(t *testing.T) {
+	r := rand.New(rand.NewPCG(22, 1))
+	for range 20_000 {
+		units := int64(r.Uint64()) >> r.IntN(64)
+		if ten := tens[r.IntN(6)]; r.IntN(3) == 0 {
+			units = units/ten/2*ten + ten/2 // a tie
+		}
+		a, scale := scaledNumber(units, r.Int32N(22)), r.Int32N(22)
+		for _, mode := range []roundingMode{halfAwayFromZero, towardZero, down} {
+			want, wantErr := numberOf(a.scaled(scale), scale)
+			if scale < a.Scale {
+				want, wantErr = a.cutBig(scale, mode)
+			}
+			if got, err := a.cut(scale, mode); got != want || (err == nil) != (wantErr == nil) {
+				t.Fatalf("%s at scale %d in mode %d is %s, %v; want %s", a, scale, mode, got, err, want)
+			}
+		}
+		if digits := 1 + r.IntN(20); a.fits(digits) != (a.units().CmpAbs(powers[digits]) < 0) {
+			t.Fatalf("%s in %d digits: %t", a, digits, a.fits(digits))
+		}
+		f, err := strconv.ParseFloat(a.String(), 64)
+		if err != nil || a.Float() != f {
+			t.Fatalf("%s is the float %v", a, a.Float())
+		}
+		for _, f := range []float64{f, math.Nextafter(f, 1), f / 3} {
+			want, wantErr := ParseNumber(strconv.FormatFloat(f, 'e', 14, 64))
+			if got, err := NumberOfFloat(f); got != want || (err == nil) != (wantErr == nil) {
+				t.Fatalf("the float %v is %s, %v; want %s", f, got, err, want)
+			}
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/weirflow/weir/sql/internal/logical"
 	"github.com/weirflow/weir/sql/internal/parse"
-	"github.com/weirflow/weir/table"
 )
 
 // correlated is a correlated reference: an expression of an enclosing query. It is constant during one evaluation of the
@@ -126,24 +125,4 @@ func countNodes(n logical.Node) int {
 		all += countNodes(*in)
 	}
 	return all
-}
-
-// addNullSafeKey adds join keys under which two NULLs match.
-func addNullSafeKey(j *logical.Join, left, right logical.Expr) {
-	if !logical.Nullable(left) && !logical.Nullable(right) {
-		j.LeftKeys, j.RightKeys = append(j.LeftKeys, left), append(j.RightKeys, right)
-		return
-	}
-	t := left.Type()
-	none := &logical.Const{Value: table.NewVector(t.Kind.Store(), 1), DataType: t}
-	for _, key := range []func(logical.Expr) logical.Expr{
-		func(e logical.Expr) logical.Expr {
-			return &logical.Call{Name: "is null", Args: []logical.Expr{e}, DataType: table.Bool.Of()}
-		},
-		func(e logical.Expr) logical.Expr {
-			return &logical.Call{Name: "coalesce", Args: []logical.Expr{e, none}, DataType: t}
-		},
-	} {
-		j.LeftKeys, j.RightKeys = append(j.LeftKeys, key(left)), append(j.RightKeys, key(right))
-	}
 }

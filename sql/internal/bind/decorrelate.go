@@ -91,7 +91,7 @@ func (u *decorrelated) join(kind logical.JoinKind, n logical.Node, above func(lo
 			return nil, err
 		}
 		if u.exact {
-			addNullSafeKey(j, typedAsText(x), columns[u.width+i].Expr)
+			j.AddNullSafeKey(typedAsText(x), columns[u.width+i].Expr)
 		} else if err := addEquality(j, typedAsText(x), columns[u.width+i].Expr); err != nil {
 			return nil, err
 		}
@@ -388,7 +388,7 @@ func (l *decorrelator) group(n *logical.Aggregate, in logical.Node, width int) (
 	j := &logical.Join{Kind: logical.Left, Left: l.domain, Right: out}
 	values, found := logical.Identity(l.domain.Columns()), logical.Identity(out.Columns())
 	for i := range values {
-		addNullSafeKey(j, values[i].Expr, found[len(empty)+i].Expr)
+		j.AddNullSafeKey(values[i].Expr, found[len(empty)+i].Expr)
 	}
 	p, all := &logical.Project{Input: j}, logical.Identity(j.Columns())
 	for i, e := range empty {
@@ -449,7 +449,7 @@ func (l *decorrelator) join(n *logical.Join) (logical.Node, error) {
 			return nil, errExact
 		}
 		for i, v := range logical.Identity(j.Left.Columns())[widths[0]:] {
-			addNullSafeKey(&j, v.Expr, logical.Identity(j.Right.Columns())[widths[1]+i].Expr)
+			j.AddNullSafeKey(v.Expr, logical.Identity(j.Right.Columns())[widths[1]+i].Expr)
 		}
 	}
 	// The new positions of the columns of n.

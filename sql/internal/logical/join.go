@@ -21,7 +21,7 @@ type Join struct {
 	// LeftKeys and RightKeys are compared pairwise. There is at least one pair.
 	LeftKeys, RightKeys []Expr
 	// Residual is a further condition over the columns of both sides, or nil. An inner join has one only if it is an
-	// interval join; otherwise the condition is a filter above the join.
+	// interval join or a bounded range join; otherwise the condition is a filter above the join.
 	Residual Expr
 	// Lookup joins each left row once, with the right rows that exist when it arrives.
 	Lookup bool

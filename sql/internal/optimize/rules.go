@@ -54,6 +54,7 @@ const (
 var rules = []rule{
 	{"time_zone", applyTimeZone, required},
 	{"time_functions", resolveTimeFunctions, required | version1},
+	{"preaggregate_sets", infallible(preaggregateSets), 0},
 	{"fold_constants", infallible(foldConstants), 0},
 	{"simplify_outer_joins", infallible(simplifyOuterJoins), 0},
 	{"push_predicates", infallible(pushPredicates), version1},
@@ -75,7 +76,11 @@ var rules = []rule{
 	{"initial_rows", infallible(addInitialRows), required},
 	{"window_order", orderWindows, required},
 
-	{"order_joins", orderJoins, 0},                  // changes only plans with bounded input
+	// These rules change only plans with bounded input.
+	{"null_safe_keys", infallible(addNullSafeKeys), 0},
+	{"order_joins", orderJoins, 0},
+	{"range_joins", infallible(addRangeJoins), 0},
+
 	{"push_into_scan", infallible(pushIntoScan), 0}, // must be last
 }
 

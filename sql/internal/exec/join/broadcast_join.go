@@ -101,7 +101,8 @@ func (j *broadcastJoin) EndInput(flow.Port) error {
 			return err
 		}
 	}
-	j.build, j.probe.cursor.hashTable = nil, nil
+	j.build = nil
+	j.probe.release()
 	j.postponed.reset()
 	j.reader.finish()
 	return j.Task.Advance(j, flow.MaxTime)
@@ -127,6 +128,7 @@ func (j *broadcastJoin) joinPostponed() error {
 }
 
 func (j *broadcastJoin) Close() error {
+	j.probe.release()
 	j.postponed.reset()
 	j.reader.close()
 	return nil

@@ -148,6 +148,7 @@ func (j *hashJoin) joinNext() (done bool, err error) {
 }
 
 func (j *hashJoin) Close() error {
+	j.probe.release()
 	j.input.reset()
 	return nil
 }

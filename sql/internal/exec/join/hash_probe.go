@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/sql/internal/eval"
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -18,6 +19,8 @@ type hashProbe struct {
 	used            []int
 	residual        eval.Predicate // nil if there is none
 	residualColumns []int
+	ranges          *rangeIndex // nil if the residual predicate has no inequality
+	rangeMemory     *mempool.Reservation
 	ctx             context.Context
 	emit            func(table.Chunk) error
 
@@ -36,7 +39,9 @@ func newHashProbe(n *logical.Join, used []int) (p *hashProbe, err error) {
 		types: [2][]table.Type{logical.ColumnTypes(n.Left.Columns()), logical.ColumnTypes(n.Right.Columns())}, used: used}
 	if n.Residual != nil {
 		p.residualColumns = logical.ColumnsUsed(n.Residual)
-		p.residual, err = eval.CompilePredicate(n.Residual)
+		if p.residual, err = eval.CompilePredicate(n.Residual); err == nil {
+			p.ranges, err = newRangeIndex(n)
+		}
 	}
 	return p, err
 }
@@ -60,6 +65,23 @@ func (p *hashProbe) begin(h *hashTable) {
 	p.cursor.attach(h)
 	if emitsAlone(p.kind, 1, false) {
 		p.matched[1] = make([]bool, h.rows)
+	}
+	if p.ranges == nil || !h.hasLongChains() {
+		return
+	}
+	if p.rangeMemory == nil {
+		p.rangeMemory = mempool.Reserve(p.ctx, "the index of a range join", "")
+	}
+	if p.rangeMemory.TryResize(rangeBytesPerRow * int64(h.rows)) { // Otherwise the join is slower, but still correct.
+		p.ranges.build(h)
+	}
+}
+
+// release forgets the table.
+func (p *hashProbe) release() {
+	if p.cursor.hashTable = nil; p.rangeMemory != nil {
+		p.ranges.reset()
+		p.rangeMemory.Free()
 	}
 }
 
@@ -88,6 +110,12 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 	p.matched[0] = eval.Sized(p.matched[0], c.Rows)
 	matched, existence := p.matched[0], p.existence()
 	clear(matched)
+	if p.ranges.prepare(c, rows) {
+		if err := p.probeRanges(c, rows, matches); err != nil {
+			return err
+		}
+		rows = nil
+	}
 	for n, row := range rows {
 		if existence && p.residual == nil {
 			matched[row] = true
@@ -117,6 +145,20 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 		alone.Columns = slices.Concat(c.Columns, nullColumns(p.types[1], c.Rows))
 	}
 	return p.emit(alone)
+}
+
+// probeRanges collects the candidate pairs of some rows from the range index.
+func (p *hashProbe) probeRanges(c *table.Chunk, rows, matches []int32) (err error) {
+	for n := 0; n < len(rows) && err == nil; n++ {
+		row := rows[n]
+		p.ranges.each(int(row), matches[n]-1, func(match int32) bool {
+			if p.lefts, p.rights = append(p.lefts, row), append(p.rights, match); len(p.lefts) == eval.RowsPerChunk {
+				err = p.emitPairs(c, false)
+			}
+			return err == nil && (!p.existence() || !p.matched[0][row])
+		})
+	}
+	return err
 }
 
 func nullColumns(types []table.Type, rows int) []table.Vector {
@@ -204,7 +246,7 @@ func (p *hashProbe) column(c *table.Chunk, j int, lefts, rights []int32) table.V
 
 // end emits the unmatched rows of the table if the join is a right or full join, and releases the table.
 func (p *hashProbe) end() error {
-	defer func() { p.cursor.hashTable, p.matched[1], p.joinedBefore = nil, nil, [2][]bool{} }()
+	defer func() { p.release(); p.matched[1], p.joinedBefore = nil, [2][]bool{} }()
 	var rows []int32
 	for row, matched := range p.matched[1] {
 		if !matched {

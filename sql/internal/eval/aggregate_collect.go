@@ -103,6 +103,7 @@ func bitwiseKernel(a *logical.AggregateCall) *ownKernel {
 // argumentDecoder decodes the values that the function pack has encoded.
 type argumentDecoder struct {
 	types   []table.Type
+	rows    *rowenc.Builder
 	sorted  bool
 	compare func(c *table.Chunk, a, b int32) int
 }
@@ -112,16 +113,21 @@ func newArgumentDecoder(a *logical.AggregateCall) argumentDecoder {
 	if a.Distinct && keys == nil { // makes the result deterministic
 		keys = []logical.SortKey{{}}
 	}
-	return argumentDecoder{types: a.ArgTypes, sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
+	return argumentDecoder{types: a.ArgTypes, rows: rowenc.NewBuilder(a.ArgTypes), sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
 }
 
+// read returns a chunk that is valid until the next call.
 func (p *argumentDecoder) read(all ...string) table.Chunk {
-	b := rowenc.NewBuilder(p.types)
+	b := p.rows
+	if len(all) > RowsPerChunk { // The memory of a large group is not retained.
+		b = rowenc.NewBuilder(p.types)
+		b.Expect(len(all))
+	}
 	for _, row := range all {
 		b.Read(row, 0, len(p.types))
 		b.Rows++
 	}
-	return b.Take()
+	return b.Lend()
 }
 
 // extremeRow stores the first or the last row in an order. The result is that row's first value.
@@ -208,12 +214,35 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 			}
 			c := p.read(from.Values...)
 			rows := AllRows(c.Rows)
-			if p.sorted {
-				slices.SortStableFunc(rows, func(x, y int32) int { return p.compare(&c, x, y) })
+			switch compare := func(x, y int32) int { return p.compare(&c, x, y) }; {
+			case a.Name == "percentile_cont" || a.Name == "percentile_disc":
+				percentile(a, &c.Columns[0], rows, compare, to, i)
+				return nil
+			case p.sorted:
+				SortRows(rows, compare)
 			}
 			return collected(a, &c, rows, p.types[0], to, i)
 		},
 	}
+}
+
+// percentile computes percentile_cont or percentile_disc in linear time.
+func percentile(a *logical.AggregateCall, v *table.Vector, rows []int32, compare func(a, b int32) int, to *table.Vector, i int) {
+	fraction := a.DirectArg.Value.Floats[0]
+	if a.Name == "percentile_disc" {
+		at := max(int(math.Ceil(fraction*float64(len(rows))))-1, 0)
+		selectNth(rows, at, compare)
+		function.Copy(a.ArgTypes[0].Kind.Store(), to, i, v, int(rows[at]))
+		return
+	}
+	at := fraction * float64(len(rows)-1)
+	below := int(math.Floor(at))
+	selectNth(rows, below, compare)
+	low, high := v.Floats[rows[below]], v.Floats[rows[below]]
+	if at > float64(below) {
+		high = v.Floats[slices.MinFunc(rows[below+1:], compare)]
+	}
+	to.Floats[i] = low + (high-low)*(at-math.Floor(at))
 }
 
 // collected computes an aggregate over sorted rows.
@@ -255,13 +284,6 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 			o.Set(v.Texts[row], function.JSONOrNull(&c.Columns[1], int(row)))
 		}
 		to.Texts[i] = o.String()
-	case "percentile_cont":
-		at := a.DirectArg.Value.Floats[0] * float64(len(rows)-1)
-		low, high := v.Floats[rows[int(math.Floor(at))]], v.Floats[rows[int(math.Ceil(at))]]
-		to.Floats[i] = low + (high-low)*(at-math.Floor(at))
-	case "percentile_disc":
-		at := max(int(math.Ceil(a.DirectArg.Value.Floats[0]*float64(len(rows))))-1, 0)
-		function.Copy(t.Kind.Store(), to, i, v, int(rows[at]))
 	case "mode":
 		best, most := rows[0], 0
 		compare := function.ComparatorOf(t)

@@ -185,8 +185,11 @@ func pack(e *Call) (Kernel, error) {
 	for _, a := range e.Args {
 		types = append(types, a.Type())
 	}
+	var arena rowenc.Arena
+	var row []byte
 	return func(all []*table.Vector, to *table.Vector, i int) error {
-		to.Texts[i] = string(rowenc.AppendRow(nil, types, all, i))
+		row = rowenc.AppendRow(row[:0], types, all, i)
+		to.Texts[i] = arena.Copy(row)
 		return nil
 	}, nil
 }

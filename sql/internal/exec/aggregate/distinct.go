@@ -114,11 +114,17 @@ type distinctDecoder struct {
 // read decodes a value of aggregate j. It returns the value's key within its group, which is valid until the next call,
 // and its bits.
 func (d *distinctDecoder) read(a *eval.AggregateFunction, j int, packed string) (name string, bits uint64) {
+	bits = d.decode(a, packed)
+	d.name = rowenc.AppendKey(append(d.name[:0], byte(j), byte(j>>8)), a.ArgType, &d.value, 0) // 1.0 equals 1.00
+	return rowenc.Lent(d.name), bits
+}
+
+// decode stores a value in d.value, and returns its bits.
+func (d *distinctDecoder) decode(a *eval.AggregateFunction, packed string) (bits uint64) {
 	bits = rowenc.Uvarint(&packed)
 	rowenc.Empty(&d.value)
 	rowenc.ReadValue(packed, a.Store, &d.value, d.value.Grow(a.Store))
-	d.name = rowenc.AppendKey(append(d.name[:0], byte(j), byte(j>>8)), a.ArgType, &d.value, 0) // 1.0 equals 1.00
-	return rowenc.Lent(d.name), bits
+	return bits
 }
 
 // count adds the value that read has decoded to the aggregates whose bits are set.

@@ -15,14 +15,41 @@ import (
 type groupTable struct {
 	keyTable
 	aggregates []*eval.AggregateFunction
+	// positions has the position of each aggregate among the counts or the numbers of a group, and widths how many there are.
+	positions               []int
+	countWidth, numberWidth int
 	// The parts of the accumulators, in blocks of groupsPerBlock groups. texts and values are nil if no aggregate
 	// needs them, so that the usual table contains no pointers.
-	numbers [][]numericPartial
+	counts  [][]int64          // of count, which has no other parts
+	numbers [][]numericPartial // of the other aggregates
 	texts   [][]string
 	values  [][][]string
 	// accumulatorBytes is the size of those blocks and of what they refer to.
 	accumulatorBytes int64
 	sum              eval.Partial
+}
+
+func newGroupTable(aggregates []*eval.AggregateFunction) groupTable {
+	t := groupTable{aggregates: aggregates}
+	for _, a := range aggregates {
+		width := &t.numberWidth
+		if isCount(a) {
+			width = &t.countWidth
+		}
+		t.positions = append(t.positions, *width)
+		*width++
+	}
+	return t
+}
+
+func isCount(a *eval.AggregateFunction) bool { return a.Own == nil && a.Name == "count" }
+
+func (t *groupTable) count(id, j int) *int64 {
+	return &t.counts[id/groupsPerBlock][id%groupsPerBlock*t.countWidth+t.positions[j]]
+}
+
+func (t *groupTable) number(id, j int) *numericPartial {
+	return &t.numbers[id/groupsPerBlock][id%groupsPerBlock*t.numberWidth+t.positions[j]]
 }
 
 // numericPartial is the part of an [eval.Partial] that has no pointers.
@@ -56,9 +83,10 @@ func (t *groupTable) group(h flow.Hash, key, spelling string, insert bool) int {
 
 func (t *groupTable) addBlock() {
 	n := groupsPerBlock * len(t.aggregates)
-	t.numbers = append(t.numbers, make([]numericPartial, n))
+	t.counts = append(t.counts, make([]int64, groupsPerBlock*t.countWidth))
+	t.numbers = append(t.numbers, make([]numericPartial, groupsPerBlock*t.numberWidth))
 	if len(t.numbers) > 1 { // The first block is a fixed cost of the operator.
-		t.accumulatorBytes += int64(n) * int64(unsafe.Sizeof(numericPartial{}))
+		t.accumulatorBytes += groupsPerBlock * int64(8*t.countWidth+int(unsafe.Sizeof(numericPartial{}))*t.numberWidth)
 	}
 	for _, a := range t.aggregates {
 		if usesText(a) && len(t.texts) < len(t.numbers) {
@@ -73,7 +101,12 @@ func (t *groupTable) addBlock() {
 // load returns the accumulator of aggregate j of a group. It is valid until the next call.
 func (t *groupTable) load(id, j int) *eval.Partial {
 	block, at := id/groupsPerBlock, id%groupsPerBlock*len(t.aggregates)+j
-	n, p := &t.numbers[block][at], &t.sum
+	p := &t.sum
+	if isCount(t.aggregates[j]) {
+		*p = eval.Partial{Rows: *t.count(id, j)}
+		return p
+	}
+	n := t.number(id, j)
 	p.Rows, p.Number, p.Float = n.rows, n.number, n.float
 	if t.texts != nil {
 		p.Text = t.texts[block][at]
@@ -87,7 +120,11 @@ func (t *groupTable) load(id, j int) *eval.Partial {
 // store writes back the accumulator that load has returned.
 func (t *groupTable) store(id, j int) {
 	block, at, p := id/groupsPerBlock, id%groupsPerBlock*len(t.aggregates)+j, &t.sum
-	t.numbers[block][at] = numericPartial{p.Rows, p.Number, p.Float}
+	if isCount(t.aggregates[j]) {
+		*t.count(id, j) = p.Rows
+		return
+	}
+	*t.number(id, j) = numericPartial{p.Rows, p.Number, p.Float}
 	if t.texts == nil {
 		return
 	}
@@ -112,8 +149,8 @@ func (t *groupTable) store(id, j int) {
 // merge adds a partial result to aggregate j of a group.
 func (t *groupTable) merge(id, j int, more *eval.Partial) error {
 	a := t.aggregates[j]
-	if a.Name == "count" {
-		t.numbers[id/groupsPerBlock][id%groupsPerBlock*len(t.aggregates)+j].rows += more.Rows
+	if isCount(a) {
+		*t.count(id, j) += more.Rows
 		return nil
 	}
 	err := a.Merge(t.load(id, j), more)
@@ -123,33 +160,16 @@ func (t *groupTable) merge(id, j int, more *eval.Partial) error {
 
 // prefetch requests the memory of the groups with some hashes, so that the cache misses overlap.
 func (t *groupTable) prefetch(hashes []flow.Hash) {
-	if t.len() < groupsPerBlock {
-		return
-	}
-	mask, n := uint32(len(t.slots)-1), len(t.aggregates)
-	var at [2 * prefetchDistance]unsafe.Pointer
-	for i, h := range hashes {
-		at[i] = unsafe.Pointer(&t.slots[slotHash(h)&mask])
-	}
-	prefetch.Lines(&at[0], len(hashes))
 	var ids [prefetchDistance]int
+	var at [2 * prefetchDistance]unsafe.Pointer
 	lines := 0
-	for i, h := range hashes {
-		ids[i] = int(t.slots[slotHash(h)&mask].id) - 1
-		if id := ids[i]; id >= 0 {
-			at[lines] = unsafe.Pointer(&t.offsets[id])
-			if lines++; n > 0 {
-				at[lines] = unsafe.Pointer(&t.numbers[id/groupsPerBlock][id%groupsPerBlock*n])
-				lines++
-			}
+	for _, id := range t.keyTable.prefetch(hashes, &ids) {
+		if t.countWidth > 0 {
+			at[lines] = unsafe.Pointer(&t.counts[id/groupsPerBlock][id%groupsPerBlock*t.countWidth])
+			lines++
 		}
-	}
-	prefetch.Lines(&at[0], lines)
-	lines = 0
-	for _, id := range ids[:len(hashes)] {
-		if id >= 0 {
-			offset := t.offsets[id]
-			at[lines] = unsafe.Pointer(&t.blocks[offset>>32][uint32(offset)])
+		if t.numberWidth > 0 {
+			at[lines] = unsafe.Pointer(&t.numbers[id/groupsPerBlock][id%groupsPerBlock*t.numberWidth])
 			lines++
 		}
 	}

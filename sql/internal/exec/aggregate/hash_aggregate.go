@@ -48,7 +48,7 @@ func newHashAggregate(n *logical.Aggregate, checkpoints bool) *hashAggregate {
 	for _, call := range n.Aggregates {
 		a.aggregates = append(a.aggregates, eval.AggregateOf(call))
 	}
-	a.groups.aggregates, a.distinct.sets = a.aggregates, distinctSets(n.Aggregates)
+	a.groups, a.distinct.sets = newGroupTable(a.aggregates), distinctSets(n.Aggregates)
 	return a
 }
 
@@ -126,6 +126,9 @@ func (a *hashAggregate) add(records []rowenc.Encoded, hashes []flow.Hash) error 
 			}
 		}
 	}
+	if err := a.countPending(); err != nil {
+		return err
+	}
 	return a.reserve()
 }
 
@@ -150,7 +153,7 @@ func (a *hashAggregate) reserve() error {
 }
 
 func (a *hashAggregate) clear() {
-	a.groups = groupTable{aggregates: a.aggregates}
+	a.groups = newGroupTable(a.aggregates)
 	a.distinct.clear()
 	a.memory.Free()
 }

@@ -21,11 +21,21 @@ type distinctSet struct {
 	// The key of seen is the id of a group followed by the name of a value, as distinctDecoder.read returns it.
 	seen keyTable
 	bits []uint64 // for each entry, the aggregates that have counted it
-	key  []byte
+	// pending are the values whose lookups are delayed, so that their memory is prefetched together. keys has their keys.
+	pending []pendingValue
+	hashes  []flow.Hash
+	keys    []byte
 	// overflow has records with a key of seen. Their row is the bits and, for a candidate, the index of the aggregate
 	// and the candidate. It is nil until it is needed.
 	overflow *recordstore.Partitions
 	row      []byte
+}
+
+// pendingValue has the arguments of a call of countOnce.
+type pendingValue struct {
+	keyEnd, group, aggregate int
+	bits                     uint64
+	candidate                string
 }
 
 const countedValue = -1
@@ -74,18 +84,36 @@ func (a *hashAggregate) addDistinct(id, j int, p *eval.Partial) error {
 			name, bits = d.read(a.aggregates[j], j, value)
 			candidate = value
 		}
-		d.key = append(binary.AppendUvarint(d.key[:0], uint64(id)), name...)
-		if err := a.countOnce(rowenc.Lent(d.key), id, j, bits, candidate, a.full, 0); err != nil {
-			return err
+		start := len(d.keys)
+		d.keys = append(binary.AppendUvarint(d.keys, uint64(id)), name...)
+		d.hashes = append(d.hashes, flow.Hash(hashkey.HashString(rowenc.Lent(d.keys[start:]))))
+		if d.pending = append(d.pending, pendingValue{len(d.keys), id, j, bits, candidate}); len(d.pending) == prefetchDistance {
+			if err := a.countPending(); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// countOnce adds the value that was read last to those of the aggregates in bits that have not counted it. candidate is
-// that value, or empty if it is only to be marked as counted. If full is true, a new value is partitioned instead.
-func (a *hashAggregate) countOnce(key string, id, j int, bits uint64, candidate string, full bool, depth int) error {
-	d, h := &a.distinct, flow.Hash(hashkey.HashString(key))
+func (a *hashAggregate) countPending() (err error) {
+	d, start := &a.distinct, 0
+	var ids [prefetchDistance]int
+	d.seen.prefetch(d.hashes, &ids)
+	for i := 0; i < len(d.pending) && err == nil; i++ {
+		v := &d.pending[i]
+		err = a.countOnce(d.hashes[i], rowenc.Lent(d.keys[start:v.keyEnd]), v.group, v.aggregate, v.bits, v.candidate, a.full, 0)
+		start = v.keyEnd
+	}
+	clear(d.pending)
+	d.pending, d.hashes, d.keys = d.pending[:0], d.hashes[:0], d.keys[:0]
+	return err
+}
+
+// countOnce adds a value to those of the aggregates in bits that have not counted it. candidate is that value, or empty if
+// it is only to be marked as counted. If full is true, a new value is partitioned instead.
+func (a *hashAggregate) countOnce(h flow.Hash, key string, id, j int, bits uint64, candidate string, full bool, depth int) error {
+	d := &a.distinct
 	at := d.seen.find(slotHash(h), key, "", !full)
 	if at < 0 {
 		if d.overflow == nil {
@@ -99,9 +127,10 @@ func (a *hashAggregate) countOnce(key string, id, j int, bits uint64, candidate 
 		d.bits = append(d.bits, 0)
 	}
 	bits, d.bits[at] = bits&^d.bits[at], bits|d.bits[at]
-	if candidate == "" {
+	if candidate == "" || bits == 0 {
 		return nil
 	}
+	d.decode(a.aggregates[j], candidate)
 	for bit, j := range d.sets[j] {
 		if bits&(1<<bit) == 0 {
 			continue
@@ -129,10 +158,8 @@ func (a *hashAggregate) finishDistinct() error {
 			for _, r := range records {
 				name, candidate := r.Key, r.Row
 				id, bits, j := int(rowenc.Uvarint(&name)), rowenc.Uvarint(&candidate), int(rowenc.Uvarint(&candidate))
-				if candidate != "" {
-					d.read(a.aggregates[j], j, candidate)
-				}
-				if err := a.countOnce(r.Key, id, j, bits, candidate, full, overflow.Depth()+1); err != nil {
+				h := flow.Hash(hashkey.HashString(r.Key))
+				if err := a.countOnce(h, r.Key, id, j, bits, candidate, full, overflow.Depth()+1); err != nil {
 					return err
 				}
 			}

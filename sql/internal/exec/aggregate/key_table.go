@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/prefetch"
@@ -96,4 +97,35 @@ func (t *keyTable) get(id int) (key, note string) {
 	key, rest := rowenc.CutText(t.entry(id))
 	note, _ = rowenc.CutText(rest)
 	return key, note
+}
+
+// prefetch requests the memory of the keys with up to prefetchDistance hashes, and returns the probable ids of those that exist.
+func (t *keyTable) prefetch(hashes []flow.Hash, ids *[prefetchDistance]int) []int {
+	if t.len() < groupsPerBlock {
+		return nil
+	}
+	var at [prefetchDistance]unsafe.Pointer
+	mask, n := uint32(len(t.slots)-1), 0
+	for i, h := range hashes {
+		at[i] = unsafe.Pointer(&t.slots[slotHash(h)&mask])
+	}
+	prefetch.Lines(&at[0], len(hashes))
+	for _, h := range hashes {
+		hash := slotHash(h)
+		for i := hash & mask; t.slots[i].id != 0; i = (i + 1) & mask {
+			if t.slots[i].hash == hash {
+				ids[n] = int(t.slots[i].id - 1)
+				at[n] = unsafe.Pointer(&t.offsets[ids[n]])
+				n++
+				break
+			}
+		}
+	}
+	prefetch.Lines(&at[0], n)
+	for i, id := range ids[:n] {
+		offset := t.offsets[id]
+		at[i] = unsafe.Pointer(&t.blocks[offset>>32][uint32(offset)])
+	}
+	prefetch.Lines(&at[0], n)
+	return ids[:n]
 }

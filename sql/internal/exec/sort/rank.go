@@ -23,7 +23,9 @@ type sortedRank struct {
 	// the limit in these partitions are dropped without being sorted. For dense_rank, it has one row for each sort key.
 	best      map[string]*[]keyedRow
 	bestBytes int
-	memory    *mempool.Reservation // of best
+	// offered counts the rows that have arrived while best was full, and missed those whose partition it lacked.
+	offered, missed int
+	memory          *mempool.Reservation // of best
 }
 
 const (
@@ -31,6 +33,8 @@ const (
 	maxBestRows = 256
 	// maxBestBytes bounds sortedRank.best. Beyond that, its cache misses cost more than sorting.
 	maxBestBytes = 16 << 20
+	// After sampledOffers rows, a full sortedRank.best is abandoned if it lacks the partitions of most.
+	sampledOffers = 1 << 14
 	// The memory of an element of sortedRank.best, and of a row in it, besides their data.
 	bestPartitionBytes, bestRowBytes = 64, 48
 )
@@ -58,8 +62,13 @@ func (o *sortedRank) Close() error {
 
 func (o *sortedRank) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	o.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	if err := o.input.Add(b); err != nil || o.best == nil || o.memory.TryResize(int64(o.bestBytes)) {
+	if err := o.input.Add(b); err != nil || o.best == nil {
 		return err
+	}
+	if o.offered >= sampledOffers && o.offered < 2*o.missed {
+		defer func() { o.best, o.input.intercept = nil, nil }()
+	} else if o.memory.TryResize(int64(o.bestBytes)) {
+		return nil
 	}
 	return o.flushBest()
 }
@@ -82,8 +91,12 @@ func (o *sortedRank) flushBest() error {
 // offer drops a row, retains it in best, or passes it to the sorter. The last is always correct.
 func (o *sortedRank) offer(r keyedRow) error {
 	best, hasRoom := o.best[string(r.data[:r.partitionEnd])], o.bestBytes+len(r.data) < maxBestBytes
+	if !hasRoom {
+		o.offered++
+	}
 	if best == nil {
 		if !hasRoom {
+			o.missed++
 			return o.input.put(r)
 		}
 		best = new([]keyedRow)

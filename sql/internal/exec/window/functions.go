@@ -1,7 +1,7 @@
 package window
 
 import (
-	"slices"
+	"cmp"
 	"sort"
 	"unsafe"
 
@@ -23,6 +23,10 @@ type windowFunctions struct {
 	input      *rowenc.Builder
 	build      *rowenc.Builder
 	emit       func(table.Chunk) error
+	usesPeers  bool
+	// current and results are reused, because there may be millions of small partitions.
+	current windowPartition
+	results []table.Vector
 
 	memory   *mempool.Reservation
 	reserved int64
@@ -34,17 +38,19 @@ func newWindowFunctions(n *logical.Over, emit func(table.Chunk) error) *windowFu
 	w := &windowFunctions{node: n, types: types, compare: eval.CompareBy(n.Keys, types), emit: emit,
 		input: rowenc.NewBuilder(types), build: rowenc.NewBuilder(logical.ColumnTypes(n.Columns()))}
 	w.perRow = 32 + 16*int64(len(n.Columns()))
-	var segmentTree int64
+	var partials int64
 	for _, f := range n.Functions {
 		var a *eval.AggregateFunction
 		if f.Aggregate != nil {
 			if a = eval.AggregateOf(f.Aggregate); !f.Frame.From.Unbounded || a.Distinct {
-				segmentTree = 2 * int64(unsafe.Sizeof(eval.Partial{}))
+				partials = 2 * int64(unsafe.Sizeof(eval.Partial{}))
 			}
 		}
-		w.aggregates = append(w.aggregates, a)
+		w.aggregates, w.results = append(w.aggregates, a), append(w.results, table.Vector{})
+		byRows := f.Frame.Kind == "rows" || f.Frame.From.Unbounded && f.Frame.To.Unbounded
+		w.usesPeers = w.usesPeers || f.Name == "percent_rank" || f.Name == "cume_dist" || !byRows && !f.IsOffset()
 	}
-	w.perRow += segmentTree
+	w.perRow += partials
 	return w
 }
 
@@ -55,7 +61,8 @@ func (w *windowFunctions) open(ctx *operator.Context) {
 
 func (w *windowFunctions) close() {
 	w.memory.Free()
-	w.reserved = 0
+	w.reserved, w.current = 0, windowPartition{}
+	clear(w.results)
 }
 
 // reserve reserves the memory to evaluate a partition, unless that has been done for a larger one. bytes is the size of
@@ -81,19 +88,21 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 		w.input.Read(row, 0, len(w.types))
 		w.input.Rows++
 	}
-	c := w.input.Lend()
+	p, results := &w.current, w.results
+	p.rows = w.input.Lend()
+	c := &p.rows
 	if !sorted {
 		order := eval.AllRows(c.Rows)
-		slices.SortStableFunc(order, func(x, y int32) int { return w.compare(&c, x, y) })
+		eval.SortRows(order, func(x, y int32) int { return w.compare(c, x, y) })
 		for i := range c.Columns {
 			c.Columns[i] = c.Columns[i].Pick(order)
 		}
 	}
-	p := &windowPartition{windowFunctions: w, Chunk: &c, bytes: bytes}
-	p.findPeers()
-	results := make([]table.Vector, len(w.node.Functions))
+	if p.windowFunctions, p.Chunk, p.bytes = w, c, bytes; w.usesPeers {
+		p.findPeers()
+	}
 	for i, f := range w.node.Functions {
-		results[i] = table.NewVector(f.DataType.Kind.Store(), c.Rows)
+		resetVector(&results[i], f.DataType.Kind.Store(), c.Rows)
 		if err := p.compute(f, w.aggregates[i], &results[i]); err != nil {
 			return err
 		}
@@ -114,6 +123,14 @@ func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
 		}
 	}
 	return nil
+}
+
+// resetVector gives a vector n zero values, and reuses its memory.
+func resetVector(v *table.Vector, s table.Store, n int) {
+	rowenc.Empty(v)
+	for range n {
+		v.Grow(s)
+	}
 }
 
 // appendRange appends the rows [start, end) of from to a vector that has length rows.
@@ -141,15 +158,17 @@ func appendRange(to *table.Vector, length int, from *table.Vector, start, end in
 type windowPartition struct {
 	*windowFunctions
 	*table.Chunk
+	rows table.Chunk // what Chunk points to
 	// peers is the peer group of each row: rows that are equal in the order are peers. first is the first row of each
 	// peer group, followed by the number of rows.
-	peers []int
-	first []int
-	bytes int64 // of the encoded rows and of the results that are strings
+	peers    []int
+	first    []int
+	suffixes []eval.Partial // see slide
+	bytes    int64          // of the encoded rows and of the results that are strings
 }
 
 func (p *windowPartition) findPeers() {
-	p.peers = make([]int, p.Rows)
+	p.peers, p.first = eval.Sized(p.peers, p.Rows), p.first[:0]
 	for i := range p.Rows {
 		if i == 0 || p.compare(p.Chunk, int32(i-1), int32(i)) != 0 {
 			p.first = append(p.first, i)
@@ -271,8 +290,7 @@ func (p *windowPartition) edge(kind string, e logical.FrameBound, i, last int) i
 	})
 }
 
-// aggregate computes an aggregate over the frame of each row. A frame that only grows is accumulated incrementally. Other
-// frames are combined from a segment tree of partial aggregates over 1, 2, 4, … rows.
+// aggregate computes an aggregate over the frame of each row. A frame that only grows is accumulated incrementally.
 func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.AggregateFunction, to *table.Vector) error {
 	finish := func(sum *eval.Partial, i int) error {
 		if err := a.Finish(sum, to, i); err != nil || to.Texts == nil {
@@ -288,6 +306,12 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 		done := 0
 		for i := range p.Rows {
 			_, end := p.frame(f, i)
+			if i > 0 && end == done && to.Texts == nil { // The frame is that of the previous row.
+				if function.Copy(f.DataType.Kind.Store(), to, i, to, i-1); to.Nulls != nil && len(to.Nulls) >= i && to.Nulls[i-1] {
+					to.SetNull(i, i+1)
+				}
+				continue
+			}
 			for ; done < end; done++ {
 				if err := accumulate(a, &sum, p.Chunk, done); err != nil {
 					return err
@@ -299,38 +323,52 @@ func (p *windowPartition) aggregate(f *logical.WindowFunction, a *eval.Aggregate
 		}
 		return nil
 	}
-	levels := [][]eval.Partial{make([]eval.Partial, p.Rows)}
-	for i := range p.Rows {
-		if err := accumulate(a, &levels[0][i], p.Chunk, i); err != nil {
-			return err
-		}
-	}
-	for below := levels[0]; len(below) > 1; below = levels[len(levels)-1] {
-		level := make([]eval.Partial, len(below)/2)
-		for i := range level {
-			for _, part := range below[2*i : 2*i+2] {
-				if err := a.Merge(&level[i], &part); err != nil {
-					return err
-				}
-			}
-		}
-		levels = append(levels, level)
-	}
+	return p.slide(f, a, finish)
+}
+
+// slide aggregates frames whose start and end both advance, as a queue of two stacks. The frame is split at middle: each row
+// before it has the aggregate from itself up to middle, and the rows after it are accumulated as they enter.
+func (p *windowPartition) slide(f *logical.WindowFunction, a *eval.AggregateFunction, finish func(*eval.Partial, int) error) error {
+	var tail, sum eval.Partial
+	first, middle, done := 0, 0, 0
 	for i := range p.Rows {
 		from, end := p.frame(f, i)
-		var sum eval.Partial
-		for from < end {
-			level := 0
-			for level+1 < len(levels) && from&(1<<(level+1)-1) == 0 && from+1<<(level+1) <= end {
-				level++
-			}
-			if err := a.Merge(&sum, &levels[level][from>>level]); err != nil {
+		if from < first || from > middle || end < done {
+			first, middle, done, tail = from, end, end, eval.Partial{}
+			if err := p.aggregateSuffixes(a, from, end); err != nil {
 				return err
 			}
-			from += 1 << level
 		}
-		if err := finish(&sum, i); err != nil {
+		var err error
+		for ; done < end && err == nil; done++ {
+			err = accumulate(a, &tail, p.Chunk, done)
+		}
+		if sum = (eval.Partial{}); from < middle && err == nil {
+			err = a.Merge(&sum, &p.suffixes[from-first])
+		}
+		if err = cmp.Or(err, a.Merge(&sum, &tail)); err == nil {
+			err = finish(&sum, i)
+		}
+		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+func (p *windowPartition) aggregateSuffixes(a *eval.AggregateFunction, from, end int) error {
+	p.suffixes = eval.Sized(p.suffixes, end-from+1)
+	clear(p.suffixes)
+	bytes := p.bytes
+	for i := end - from - 1; i >= 0; i-- {
+		if err := cmp.Or(accumulate(a, &p.suffixes[i], p.Chunk, from+i), a.Merge(&p.suffixes[i], &p.suffixes[i+1])); err != nil {
+			return err
+		}
+		if a.Own != nil && a.Own.Collects { // Each suffix has all of its values.
+			bytes += int64(len(p.suffixes[i].Values)) * int64(unsafe.Sizeof(""))
+			if err := p.reserve(p.Rows, bytes); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -118,8 +118,11 @@ func (r *reader[T]) look(ctx context.Context, admin *kadm.Client, topics []strin
 		}
 	}
 	r.lookAhead(ctx, admin, topics, ps, starts)
-	size := r.fetchBytes(max(len(r.leaders), 1))
-	r.client.UpdateFetchMaxBytes(size, min(size, 1<<20))
+	r.sizing.Lock()
+	if size := r.fetchBytes(max(len(r.leaders), 1)); !r.in.hasUnseen() {
+		r.client.UpdateFetchMaxBytes(size, min(size, 1<<20))
+	}
+	r.sizing.Unlock()
 	for _, p := range ps {
 		t := there[p.Topic]
 		if absent(there, p.Topic) {

@@ -261,6 +261,12 @@ func (in *inbox) unseen() []position {
 	return fresh
 }
 
+func (in *inbox) hasUnseen() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return len(in.mu.fresh) > 0
+}
+
 // fail ends reading.
 func (in *inbox) fail(err error) {
 	in.mu.Lock()

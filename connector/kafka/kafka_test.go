@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
 	"github.com/weirflow/weir/connector/collect/sinktest"
@@ -631,6 +633,39 @@ func TestBufferOfManyBrokers(t *testing.T) {
 	})
 	if most > buffer+buffer/4 { // an answer has one record at least
 		t.Errorf("%d bytes were fetched and not read", most)
+	}
+}
+
+// TestFetchSizeOfAddedPartition: a partition's broker must not get the fetch size that was meant for fewer brokers.
+func TestFetchSizeOfAddedPartition(t *testing.T) {
+	t.Parallel()
+	const buffer = 1 << 20
+	c, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(2, "a"))
+	must(t, err)
+	t.Cleanup(c.Close)
+	must(t, errors.Join(c.MoveTopicPartition("a", 0, 0), c.MoveTopicPartition("a", 1, 1)))
+	var largest [2]atomic.Int32
+	c.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		size := &largest[c.CurrentNode()]
+		size.Store(max(size.Load(), req.(*kmsg.FetchRequest).MaxBytes))
+		return nil, nil, false
+	})
+	src := source(c.ListenAddrs(), []string{"a"}, kafka.Buffer(buffer))
+	e, err := src.Enumerator()
+	must(t, err)
+	defer e.Close()
+	d, err := e.Discover(t.Context())
+	must(t, err)
+	r, err := src.Reader(&operator.ReaderContext{Context: t.Context(), Log: slog.Default(), Metrics: &obs.Operator{}, Wake: func() {}})
+	must(t, err)
+	defer r.Close()
+	for i, split := range d.Splits {
+		must(t, r.Add(split))
+		until(t, "a fetch of full size", func() bool { return largest[i].Load() >= buffer/4/int32(i+1) })
+	}
+	if size := largest[1].Load(); size != buffer/8 {
+		t.Errorf("the second broker was asked for %d bytes", size)
 	}
 }
 

@@ -24,6 +24,8 @@ type reader[T any] struct {
 	running context.Context // of the poller
 	told    *progress       // nil until there is something to tell
 	poller  sync.WaitGroup
+	// sizing orders the changes of the fetch size: Add lowers it, and the poller raises it when it knows all leaders.
+	sizing  sync.Mutex
 	leaders map[int32]bool // brokers that partitions are fetched from; the poller's
 	open    []*open
 	ended   []position // that CommitTo tells of
@@ -66,7 +68,12 @@ func (r *reader[T]) Add(s operator.Split) error {
 	if o.End >= 0 && o.Next >= o.End {
 		return nil // Read says that it is done
 	}
+	r.sizing.Lock()
+	if r.client != nil { // The partition may be on another broker.
+		r.client.UpdateFetchMaxBytes(r.fetchBytes(manyBrokers), r.fetchBytes(manyBrokers))
+	}
 	r.in.open(p)
+	r.sizing.Unlock()
 	offset := kgo.NewOffset().At(p.Next).WithEpoch(p.LeaderEpoch)
 	if p.Earliest {
 		offset = kgo.NewOffset().AtStart()

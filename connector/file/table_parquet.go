@@ -89,7 +89,7 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 		}
 	}
 	for col := range c.nestedColumns {
-		if err := col.skip(skip); err != nil {
+		if err := col.Skip(skip); err != nil {
 			return err
 		}
 	}
@@ -202,22 +202,17 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 
 // take decodes the next n rows, and selects those that are not deleted.
 func (c *parquetChunks) take(n int) (err error) {
-	for _, v := range c.of {
-		if v.nested != nil {
-			err = v.nested.take(n)
+	if c.rows = append(c.rows[:0], everyRow[:n]...); c.tested {
+		err = c.choose(n)
+		c.rows = append(c.rows[:0], c.chosen...)
+	}
+	for i := 0; i < len(c.of) && err == nil; i++ {
+		if v := c.of[i]; v.nested != nil {
+			err = v.nested.take(n, c.rows)
 		} else if v.schema != nil {
 			v.taken, err = v.Take(n)
 		}
-		if err != nil {
-			return err
-		}
 	}
-	if !c.tested {
-		c.rows = append(c.rows[:0], everyRow[:n]...)
-		return nil
-	}
-	err = c.choose(n)
-	c.rows = append(c.rows[:0], c.chosen...)
 	return err
 }
 

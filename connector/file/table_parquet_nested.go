@@ -60,13 +60,24 @@ type nestedColumn struct {
 	set  jsonrow.Setter
 	json []byte // the current rows
 	ends []int
+	read int // the number of rows in json
 }
 
-// take reads the next n rows.
-func (c *nestedColumn) take(n int) (err error) {
+// take reads some of the next n rows, and skips the others. It always reads the first one, as a sample for limit.
+func (c *nestedColumn) take(n int, rows []uint32) (err error) {
 	c.json, c.ends = make([]byte, 0, len(c.json)), append(c.ends[:0], 0) // Chunks share the memory of the previous rows.
+	c.read = 0
 	for i := 0; i < n && err == nil; i++ {
-		c.json, err = c.Append(c.json)
+		wanted := len(rows) > 0 && int(rows[0]) == i
+		if wanted {
+			rows = rows[1:]
+		}
+		if wanted || i == 0 {
+			c.json, err = c.Append(c.json)
+			c.read++
+		} else {
+			err = c.Skip(1)
+		}
 		c.ends = append(c.ends, len(c.json))
 	}
 	return err
@@ -77,16 +88,7 @@ const nestedChunkBytes = 1 << 20
 
 // limit returns the number of rows to read next, by the size of the previous ones.
 func (c *nestedColumn) limit() int {
-	rows := max(len(c.ends), 1)
-	return max(min(4*rows, nestedChunkBytes*rows/max(len(c.json), 1)), 1)
-}
-
-func (c *nestedColumn) skip(n int64) (err error) {
-	var discarded []byte
-	for ; n > 0 && err == nil; n-- {
-		discarded, err = c.Append(discarded[:0])
-	}
-	return err
+	return max(min(4*max(len(c.ends), 1), nestedChunkBytes*max(c.read, 1)/max(len(c.json), 1)), 1)
 }
 
 // fill sets a vector to some of the current rows.

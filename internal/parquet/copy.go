@@ -96,32 +96,22 @@ func (c *Copier) nextGroup() error {
 	return nil
 }
 
-func (l *leafCopy) copyRows(to *ColumnWriter, keep []bool) error {
-	for _, kept := range keep {
-		for more := true; more; {
-			at, err := l.next()
-			if err != nil {
-				return err
-			}
-			if kept && at.repetition <= l.levelMap.repetition {
-				err = l.copyEntry(to, at)
-			}
-			if at.definition == l.highest.definition {
-				l.taken++
-			}
-			if more = err == nil && l.highest.repetition > 0; more {
-				at, more, err = l.peek()
-				more = more && at.repetition > 0
-			}
-			if err != nil {
-				return err
-			}
+func (l *leafCopy) copyRows(to *ColumnWriter, keep []bool) (err error) {
+	write := func(at levels) error { return l.copyEntry(to, at) }
+	for i := 0; i < len(keep) && err == nil; i++ {
+		if keep[i] {
+			err = l.eachEntry(write)
+		} else {
+			err = l.eachEntry(nil)
 		}
 	}
-	return nil
+	return err
 }
 
 func (l *leafCopy) copyEntry(to *ColumnWriter, at levels) error {
+	if at.repetition > l.levelMap.repetition {
+		return nil
+	}
 	definitions := l.levelMap.definitions
 	definition := definitions[min(int(at.definition), len(definitions)-1)]
 	if definition == nullInRequired {

@@ -112,6 +112,21 @@ func (n *Nested) Append(b []byte) ([]byte, error) {
 	return b, err
 }
 
+// Skip skips rows of the current row group, without formatting their values.
+func (n *Nested) Skip(rows int64) error {
+	for _, l := range n.root.leaves {
+		for range rows {
+			if err := l.eachEntry(nil); err != nil {
+				return err
+			}
+		}
+	}
+	if n.left -= rows; n.left == 0 {
+		return n.root.checkEnd(n.group)
+	}
+	return nil
+}
+
 // object appends the repeated entries of a map as an object. A key that is not a string is quoted.
 func (a *assembler) object(b []byte) ([]byte, error) {
 	start := len(b)

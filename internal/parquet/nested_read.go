@@ -48,7 +48,7 @@ func (f *Footer) ReadJSON(r io.ReaderAt, keep func(path []string) bool, row func
 	return nil
 }
 
-// LeafFormat appends value i of a leaf as JSON. It is called for the values of v in order, starting with 0; n is their
+// LeafFormat appends value i of a leaf as JSON. It is called for some values of v in order, always starting with 0; n is their
 // number.
 type LeafFormat func(b []byte, v *Values, i, n int) ([]byte, error)
 
@@ -210,6 +210,7 @@ type leafReader struct {
 	entry, taken             int       // the next entry, and the next value
 	present                  int       // the number of values of the current entries
 	format                   LeafFormat
+	formatted                bool // format has been called for the current values
 }
 
 func (f *Footer) leafReader(r io.ReaderAt, leaf *Field, highest levels) *leafReader {
@@ -285,7 +286,7 @@ func (l *leafReader) decodeEntries(n int) error {
 	if repetition > l.highest.repetition || definition > l.highest.definition {
 		return fmt.Errorf("%w: a level is higher than the schema allows", ErrDamaged)
 	}
-	l.present = 0
+	l.present, l.formatted = 0, false
 	for _, d := range l.definitions {
 		if d == l.highest.definition {
 			l.present++
@@ -306,6 +307,27 @@ func (l *leafReader) next() (levels, error) {
 	return next, nil
 }
 
+// eachEntry consumes the entries of a row, and calls f, unless it is nil, for each. An entry's value is at l.taken.
+func (l *leafReader) eachEntry(f func(levels) error) error {
+	for more := true; more; {
+		at, err := l.next()
+		if err == nil && f != nil {
+			err = f(at)
+		}
+		if at.definition == l.highest.definition {
+			l.taken++
+		}
+		if more = err == nil && l.highest.repetition > 0; more {
+			at, more, err = l.peek()
+			more = more && at.repetition > 0
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (l *leafReader) disagrees() error {
 	return fmt.Errorf("%w: the levels of the column %q disagree with those of the other columns", ErrDamaged, l.schema.Name)
 }
@@ -318,6 +340,11 @@ func (l *leafReader) value(b []byte) ([]byte, error) {
 	if next.definition != l.highest.definition {
 		return b, l.disagrees()
 	}
-	l.taken++
+	if !l.formatted && l.taken > 0 { // The first values were skipped.
+		if _, err := l.format(b, &l.values, 0, l.present); err != nil {
+			return b, err
+		}
+	}
+	l.taken, l.formatted = l.taken+1, true
 	return l.format(b, &l.values, l.taken-1, l.present)
 }

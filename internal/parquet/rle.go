@@ -3,6 +3,7 @@ package parquet
 import (
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 )
 
 // hybrid reads numbers of some bits that are packed, or repeated: Encodings.md, "Run Length Encoding
@@ -121,7 +122,12 @@ func (h *hybrid) zeros(dst []bool) (ones int, err error) {
 		}
 		n := min(len(dst), h.left)
 		if h.packed {
-			for i := range dst[:n] {
+			i := 0
+			for ; h.bit&7 == 0 && i+8 <= n && h.bit>>3 < len(h.b); i, h.bit = i+8, h.bit+8 {
+				*(*[8]bool)(dst[i:]) = zeroBits[h.b[h.bit>>3]]
+				ones += bits.OnesCount8(h.b[h.bit>>3])
+			}
+			for ; i < n; i++ {
 				one := 0
 				if at := h.bit >> 3; at < len(h.b) {
 					one = int(h.b[at]>>(h.bit&7)) & 1
@@ -142,6 +148,16 @@ func (h *hybrid) zeros(dst []bool) (ones int, err error) {
 	}
 	return ones, nil
 }
+
+// zeroBits has, for each byte, which of its bits are zero, beginning with the lowest.
+var zeroBits = func() (all [256][8]bool) {
+	for b := range all {
+		for i := range all[b] {
+			all[b][i] = b>>i&1 == 0
+		}
+	}
+	return all
+}()
 
 // unpackBits reads numbers of width bits from bit at of b on, the lowest bit first. What is behind
 // the end of b is 0.

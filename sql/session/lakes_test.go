@@ -83,6 +83,14 @@ func TestNestedLakeColumnsWritten(t *testing.T) {
 		INSERT INTO t SELECT 4, ROW(ARRAY[count(*)::int]) FROM t; SELECT id, r FROM t ORDER BY id`, `1|{"x":[3]}`, `2|{"x":[null,2]}`, "3|NULL", `4|{"x":[3]}`)
 }
 
+// TestDeletedNestedRows reads a file in which deleted rows lie between the others, across many batches of a nested column.
+func TestDeletedNestedRows(t *testing.T) {
+	define := "CREATE TABLE t (id int PRIMARY KEY, a text[]) WITH (connector = 'iceberg', path = '" + t.TempDir() + "');"
+	gives(t, define+`INSERT INTO t SELECT n, CASE n % 3 WHEN 0 THEN ARRAY[n::text] WHEN 1 THEN ARRAY[n::text, NULL, 'x'] END FROM generate_series(1, 20000) s (n);
+		INSERT INTO t SELECT n, ARRAY['new'] FROM generate_series(1, 20000) s (n) WHERE n % 700 > 9;
+		SELECT count(*), count(*) FILTER (WHERE a[1] = id::text), sum(cardinality(a)) FROM t WHERE id % 700 <= 9`, "289|193|387")
+}
+
 // TestIcebergChangeFeed keeps the current rows of a table that another job updates.
 func TestIcebergChangeFeed(t *testing.T) {
 	with := "WITH (connector = 'iceberg', path = '" + t.TempDir() + "'"

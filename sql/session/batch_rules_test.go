@@ -55,13 +55,13 @@ func sessionsWith(t *testing.T, setup string) (all [3]*Session) {
 func TestNonEquiJoins(t *testing.T) {
 	r := rand.New(rand.NewPCG(37, 1))
 	pick := func(all ...string) string { return all[r.IntN(len(all))] }
-	sessions := sessionsWith(t, randomTables(r, 70))
+	sessions := sessionsWith(t, randomTables(r, 200)) // A join builds its index only after some thousand pairs.
 	condition := func() string {
 		op, column := pick(" < ", " <= ", " > ", " >= ", " < ", " > ", " IS NOT DISTINCT FROM "), pick("x", "y", "f", "n", "s")
 		return pick("a."+column+op+"b."+column, "b."+column+op+"a."+column, "a.x"+op+"b.y", "a.x BETWEEN b.x AND b.y", "b.y BETWEEN a.x AND a.x + 3",
 			"a.y"+op+"b.x - 2", "b.x <> 0 AND a.x"+op+"20 / b.x", "a.x <> 0 AND 20 / a.x"+op+"b.x", "a.x <> b.x AND a.y"+op+"1 / (b.x - a.x)", "a.f"+op+"b.n")
 	}
-	const queries = 200
+	const queries = 150
 	withRows := 0
 	for i := range queries {
 		key, on := pick("", "a.k = b.k AND "), condition()+pick("", " AND "+condition(), " AND "+condition()+" AND "+condition())

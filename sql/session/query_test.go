@@ -136,7 +136,7 @@ func difference(got, want []string) string {
 func TestStopped(t *testing.T) {
 	for _, query := range []string{
 		"select count(*) from generate_series(1, 1000000000000) n",
-		"select count(*) from (select n from generate_series(1, 100000) n) a left join (select m from generate_series(1, 100000) m) b on n > m + 1000000",
+		"select count(*) from (select n from generate_series(1, 100000) n) a left join (select m from generate_series(1, 100000) m) b on n * m < 0",
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		all, err := parse.Parse(query)

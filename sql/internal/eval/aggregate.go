@@ -94,6 +94,9 @@ type AggregateFunction struct {
 	want    int // the sign with which a new minimum or maximum compares to the current one
 	Own     *ownKernel
 	best    [2]table.Vector // scratch space for the values of two partials
+	// someAt and someRows are scratch space for withoutNulls.
+	someAt   []*Partial
+	someRows []int32
 }
 
 func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
@@ -123,10 +126,10 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 		return nil
 	}
 	sum := a.Name == "sum" || a.Name == "avg"
-	switch {
-	case a.Own != nil && a.Own.addAll != nil:
+	if a.Own != nil && a.Own.addAll != nil {
 		return a.Own.addAll(at, v, rows)
-	case v.Nulls != nil:
+	}
+	switch at, rows = a.withoutNulls(at, v, rows); {
 	case a.Name == "count":
 		for _, p := range at {
 			p.Rows++
@@ -161,13 +164,25 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 		return nil
 	}
 	for i, p := range at {
-		if row := int(rows[i]); !v.Null(row) {
-			if err := a.Add(p, v, row); err != nil {
-				return err
-			}
+		if err := a.Add(p, v, int(rows[i])); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// withoutNulls returns the rows that have a value, and their partials. The result is valid until the next call.
+func (a *AggregateFunction) withoutNulls(at []*Partial, v *table.Vector, rows []int32) ([]*Partial, []int32) {
+	if v.Nulls == nil {
+		return at, rows
+	}
+	a.someAt, a.someRows = Sized(a.someAt, len(at)), Sized(a.someRows, len(at))
+	n := 0
+	for i, p := range at {
+		a.someAt[n], a.someRows[n] = p, rows[i]
+		n += function.Bit(!v.Nulls[rows[i]])
+	}
+	return a.someAt[:n], a.someRows[:n]
 }
 
 // AddNumber adds x to a sum. A sum below 2¹²⁰ can take any 64-bit number without exceeding 38 digits.

@@ -1,7 +1,8 @@
 package eval
 
 import (
-	"cmp"
+	"math"
+	"strings"
 
 	"github.com/weirflow/weir/sql/internal/function"
 	"github.com/weirflow/weir/sql/internal/logical"
@@ -95,7 +96,7 @@ func hasVectorisedComparison(e *logical.Call) bool {
 	t := e.Args[0].Type()
 	s := t.Kind.Store()
 	return t.Kind != table.Array && s == e.Args[1].Type().Kind.Store() &&
-		(s == table.InIntegers || s == table.InNumbers || s == table.InTexts)
+		(s == table.InIntegers || s == table.InFloats || s == table.InNumbers || s == table.InTexts)
 }
 
 // compileComparison compiles =, <>, <, <=, > and >=.
@@ -121,6 +122,8 @@ func compileComparison(e *logical.Call) (Predicate, error) {
 		switch store {
 		case table.InIntegers:
 			return compareIntegers(a.Integers, b.Integers, wants, rows, to), nil
+		case table.InFloats:
+			return compareFloats(a.Floats, b.Floats, wants, rows, to), nil
 		case table.InNumbers:
 			return CompareNumbers(a.Numbers, b.Numbers, wants, rows, to), nil
 		}
@@ -133,6 +136,21 @@ func compareIntegers(a, b []int64, wants [3]int, rows, to []int32) []int32 {
 	for _, i := range rows {
 		to[n] = i
 		n += wants[function.Bit(a[i] >= b[i])+function.Bit(a[i] > b[i])]
+	}
+	return to[:n]
+}
+
+// compareFloats orders NaN after all numbers, as [function.ComparatorOf] does.
+func compareFloats(a, b []float64, wants [3]int, rows, to []int32) []int32 {
+	n := 0
+	for _, i := range rows {
+		x, y := a[i], b[i]
+		order := function.Bit(x >= y) + function.Bit(x > y)
+		if math.IsNaN(x) {
+			order = 2 - function.Bit(math.IsNaN(y))
+		}
+		to[n] = i
+		n += wants[order]
 	}
 	return to[:n]
 }
@@ -161,7 +179,7 @@ func compareTexts(a, b []string, wants [3]int, rows, to []int32) []int32 {
 	}
 	for _, i := range rows {
 		to[n] = i
-		n += wants[cmp.Compare(a[i], b[i])+1]
+		n += wants[strings.Compare(a[i], b[i])+1]
 	}
 	return to[:n]
 }

@@ -2,6 +2,7 @@ package function
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/weirflow/weir/table"
 )
@@ -41,7 +42,9 @@ func ComparatorOf(t table.Type) Comparator {
 			return cmp.Compare(a.Intervals[i].Order(), b.Intervals[j].Order())
 		}
 	}
-	return func(a *table.Vector, i int, b *table.Vector, j int) int { return cmp.Compare(a.Texts[i], b.Texts[j]) }
+	return func(a *table.Vector, i int, b *table.Vector, j int) int {
+		return strings.Compare(a.Texts[i], b.Texts[j])
+	}
 }
 
 func compareFloats(a, b float64) int {

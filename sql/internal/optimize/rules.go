@@ -77,6 +77,7 @@ var rules = []rule{
 	{"window_order", orderWindows, required},
 
 	// These rules change only plans with bounded input.
+	{"empty_branches", infallible(removeEmptyBranches), 0},
 	{"null_safe_keys", infallible(addNullSafeKeys), 0},
 	{"order_joins", orderJoins, 0},
 	{"range_joins", infallible(addRangeJoins), 0},

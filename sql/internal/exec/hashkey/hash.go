@@ -49,6 +49,14 @@ func (h *Hasher) Hash(key []*table.Vector, rows []int32, to []uint64) []uint64 {
 			for n, i := range rows {
 				to[n] = mix(to[n], uint64(v.Integers[i]))
 			}
+		case t.Kind.Store() == table.InIntegers:
+			for n, i := range rows {
+				value := uint64(v.Integers[i])
+				if v.Nulls[i] {
+					value = ^salt
+				}
+				to[n] = mix(to[n], value)
+			}
 		case v.Nulls == nil && t.Kind == table.Text:
 			for n, i := range rows {
 				to[n] = mix(to[n], HashString(v.Texts[i]))
@@ -66,8 +74,6 @@ func (h *Hasher) one(t table.Type, v *table.Vector, i int) uint64 {
 	switch {
 	case v.Null(i):
 		return ^salt
-	case t.Kind.Store() == table.InIntegers:
-		return uint64(v.Integers[i])
 	case t.Kind == table.Text:
 		return HashString(v.Texts[i])
 	}
@@ -93,6 +99,10 @@ func (h *Hasher) Equal(a []*table.Vector, i int, b []*table.Vector, j int) bool 
 			}
 		case h.types[k].Kind.Store() == table.InIntegers:
 			if x.Integers[i] != y.Integers[j] {
+				return false
+			}
+		case h.types[k].Kind == table.Text:
+			if x.Texts[i] != y.Texts[j] {
 				return false
 			}
 		case h.orders[k](x, i, y, j) != 0:

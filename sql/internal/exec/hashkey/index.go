@@ -98,10 +98,16 @@ func (x *Index) check(keys []*table.Vector, rows, ids []int32) {
 	same := true
 	for j, v := range keys {
 		switch own := x.values[j]; {
-		case v.Nulls == nil && own.Nulls == nil && x.types[j].Kind.Store() == table.InIntegers:
-			same = same && sameValues(v.Integers, own.Integers, rows, ids)
-		case v.Nulls == nil && own.Nulls == nil && x.types[j].Kind == table.Text:
-			same = same && sameValues(v.Texts, own.Texts, rows, ids)
+		case !same || !sameNulls(v, own, rows, ids):
+			same = false
+		case x.types[j].Kind.Store() == table.InIntegers:
+			same = sameValues(v.Integers, own.Integers, v.Nulls, rows, ids)
+		case x.types[j].Kind == table.Text:
+			same = sameValues(v.Texts, own.Texts, v.Nulls, rows, ids)
+		case x.types[j].Kind.Store() == table.InNumbers:
+			same = sameValues(v.Numbers, own.Numbers, v.Nulls, rows, ids)
+		case x.types[j].Kind.Store() == table.InFloats:
+			same = sameValues(v.Floats, own.Floats, v.Nulls, rows, ids)
 		default:
 			same = false
 		}
@@ -120,9 +126,22 @@ func (x *Index) check(keys []*table.Vector, rows, ids []int32) {
 	}
 }
 
-func sameValues[V comparable](values, groups []V, rows, ids []int32) bool {
+func sameNulls(v, groups *table.Vector, rows, ids []int32) bool {
+	if v.Nulls == nil && groups.Nulls == nil {
+		return true
+	}
 	for n, i := range rows {
-		if values[i] != groups[ids[n]] {
+		if v.Null(int(i)) != groups.Null(int(ids[n])) {
+			return false
+		}
+	}
+	return true
+}
+
+// sameValues reports whether the rows that are not NULL have the very values of their groups, which is stricter than equality.
+func sameValues[V comparable](values, groups []V, nulls []bool, rows, ids []int32) bool {
+	for n, i := range rows {
+		if values[i] != groups[ids[n]] && (nulls == nil || !nulls[i]) {
 			return false
 		}
 	}

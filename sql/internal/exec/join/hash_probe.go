@@ -2,6 +2,7 @@ package join
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/weirflow/weir/internal/base/mempool"
@@ -20,6 +21,7 @@ type hashProbe struct {
 	residual        eval.Predicate // nil if there is none
 	residualColumns []int
 	ranges          *rangeIndex // nil if the residual predicate has no inequality
+	untilIndex      int64       // the number of candidate pairs after which ranges is built
 	rangeMemory     *mempool.Reservation
 	ctx             context.Context
 	emit            func(table.Chunk) error
@@ -66,7 +68,15 @@ func (p *hashProbe) begin(h *hashTable) {
 	if emitsAlone(p.kind, 1, false) {
 		p.matched[1] = make([]bool, h.rows)
 	}
-	if p.ranges == nil || !h.hasLongChains() {
+	if p.untilIndex = math.MaxInt64; p.ranges != nil {
+		p.untilIndex = indexCostInPairs * int64(h.rows)
+	}
+}
+
+// indexRanges builds the range index, once the pairs that were compared without it have cost about as much as it does.
+func (p *hashProbe) indexRanges() {
+	h := p.cursor.hashTable
+	if p.untilIndex = math.MaxInt64; !h.hasLongChains() {
 		return
 	}
 	if p.rangeMemory == nil {
@@ -110,13 +120,18 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 	p.matched[0] = eval.Sized(p.matched[0], c.Rows)
 	matched, existence := p.matched[0], p.existence()
 	clear(matched)
-	if p.ranges.prepare(c, rows) {
-		if err := p.probeRanges(c, rows, matches); err != nil {
-			return err
-		}
-		rows = nil
-	}
+	indexed := p.ranges.prepare(c, rows)
 	for n, row := range rows {
+		if p.untilIndex < 0 {
+			p.indexRanges()
+			indexed = p.ranges.prepare(c, rows)
+		}
+		if indexed {
+			if err := p.probeRanges(c, rows[n:], matches[n:]); err != nil {
+				return err
+			}
+			break
+		}
 		if existence && p.residual == nil {
 			matched[row] = true
 			continue
@@ -173,7 +188,7 @@ func nullColumns(types []table.Type, rows int) []table.Vector {
 // two of them.
 func (p *hashProbe) emitPairs(c *table.Chunk, distinct bool) error {
 	lefts, rights := p.lefts, p.rights
-	p.lefts, p.rights = lefts[:0], rights[:0]
+	p.lefts, p.rights, p.untilIndex = lefts[:0], rights[:0], p.untilIndex-int64(len(lefts))
 	if err := p.ctx.Err(); err != nil || len(lefts) == 0 { // There may be many pairs of which none is emitted.
 		return err
 	}

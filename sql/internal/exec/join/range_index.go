@@ -42,6 +42,8 @@ type rangeBound struct {
 const (
 	// minRangeCandidates is the average number of rows with the key of a row from which an index is worth its cost.
 	minRangeCandidates = 12
+	// indexCostInPairs is about how many candidate pairs cost as much as indexing one row.
+	indexCostInPairs = 8
 	// rangeBytesPerRow covers the index and two values of the widest kind. Strings refer to the table's.
 	rangeBytesPerRow = 16 + 2*24
 )

@@ -34,9 +34,12 @@ of the measured work. Memory is that of all processes of an engine. The results 
 q5 and q7 join rows with the maximum of their window. Weir's optimizer recognises that shape and stores only the leading rows, so these
 rows measure a rule of the optimizer as much as the engine. q7 raises the geometric mean considerably; the worst row is the safer guide.`},
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
-			Headline: page.Headline{Workload: "SQL over files: TPC-H and SSB", Peers: "DuckDB", Speed: "CPU time"},
-			Text: "Each engine [runs all queries](../bench/peers/sql/run) of TPC-H and of the Star Schema Benchmark in turn, over Parquet at scale factor 1, with two\n" +
-				"threads. The queries are local `SELECT` statements; an `INSERT INTO` job uses the same plan. The number of rows of each result is checked.",
-			Rows: []page.Row{suite("tpch", "22 queries"), suite("ssb", "13 queries")}},
+			Headline: page.Headline{Workload: "SQL over files: TPC-H, SSB, TPC-DS and everyday queries", Peers: "DuckDB", Speed: "CPU time"},
+			Text: "Each engine [runs all queries](../bench/peers/sql/run) of a suite in turn, over Parquet, with two threads. TPC-H, the Star Schema\n" +
+				"Benchmark and TPC-DS have scale factor 1. The [everyday queries](../bench/peers/sql/everyday.sql) are window functions, full and range\n" +
+				"joins, `DISTINCT` aggregates, set operations and percentiles over 2 million rows.\n\n" +
+				"The queries are local `SELECT` statements; an `INSERT INTO` job uses the same plan. Each result is compared with DuckDB's by\n" +
+				"its number of rows, its strings and the sums of its numeric columns.",
+			Rows: []page.Row{suite("tpch", "22 queries"), suite("ssb", "13 queries"), suite("tpcds", "99 queries"), suite("everyday", "24 queries")}},
 	}
 }

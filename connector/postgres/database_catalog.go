@@ -92,6 +92,7 @@ const listQuery = `SELECT c.oid::int8, nspname::text, relname::text,
 	(CASE WHEN relkind = 'p' THEN (SELECT sum(greatest(reltuples, 0)) FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = c.oid)
 		WHEN reltuples >= 0 THEN reltuples END)::int8,
 	coalesce(has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'), false), coalesce(row_security_active(c.oid), false),
+	relnatts::int,
 	(SELECT (indkey::int2[])[:indnkeyatts - 1]::int[] FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
 		AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END)
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -104,6 +105,7 @@ type listedTable struct {
 	Schema, Table      string
 	Rows               *int64
 	Readable, Filtered bool
+	LastNum            int   // the highest number of a column, which may have been dropped
 	Key                []int // the numbers of the columns
 }
 

@@ -82,8 +82,12 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 	}
 	var columns []replicatedColumn
 	var versions []string
+	unseen := f.LastNum - t.LastNum // the new columns that have already been dropped
 	for i, a := range f.attributes {
 		state, isKey := &f.state.Columns[i], slices.Contains(f.Key, a.Num)
+		if a.Num > t.LastNum {
+			unseen--
+		}
 		versions, t.LastNum = append(versions, strconv.Itoa(a.Num)+":"+state.Version), max(t.LastNum, a.Num)
 		if a.Generated {
 			d.Warnings = append(d.Warnings, fmt.Sprintf("the generated column %q of table %s is not replicated, because the WAL omits it", a.Name, t.Name))
@@ -95,6 +99,10 @@ func (t *replicatedTable) evolve(f *foundTable, now *catalogSnapshot) (e evoluti
 			e.backfill, e.inKey = why, e.inKey || isKey
 		}
 		columns, d.Columns = append(columns, c), append(d.Columns, a.column(c.ID))
+	}
+	if t.LastNum = max(t.LastNum, f.LastNum); unseen > 0 && t.Columns != nil && e.backfill == "" {
+		// The WAL may have their values under the name of a later column.
+		e.backfill = "a column was added and dropped again, so the WAL does not identify all columns"
 	}
 	for _, num := range f.Key {
 		d.Key = append(d.Key, slices.IndexFunc(columns, func(c replicatedColumn) bool { return c.Num == num }))

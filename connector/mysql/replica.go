@@ -127,6 +127,8 @@ func (d *replicaDatabase) ask(ctx context.Context, doing, sql string) ([][]strin
 	case hasCode(err, 1242): // See upsertClause.
 		return nil, userFailure("%s: a row conflicts with another one in a unique index other than the primary key, because rows are not "+
 			"written in the order of the source: drop that index", doing)
+	case hasCode(err, 1406):
+		return nil, userFailure("%s: %w; the text columns of a primary key can have %d characters together", doing, err, keyCharacters)
 	case hasCode(err, 1054, 1146):
 		return nil, userFailure("%s: %w", doing, err)
 	}
@@ -266,7 +268,8 @@ func (d *replicaDatabase) Create(ctx context.Context, n replica.Name, t *replica
 		d.qualify(n), strings.Join(parts, ", "), collation))
 }
 
-// Alter records the token in the table's comment, in the same statement.
+// Alter records the token in the table's comment, in the same statement. It does so only if it must, because MySQL rebuilds a
+// table whose comment changes together with its columns.
 func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.Table, a replica.Alteration, token string) error {
 	doing, comment := "altering table "+nameOf(n).String(), "Weir: altered by checkpoint "+token
 	rows, err := d.ask(ctx, doing, "SELECT TABLE_COMMENT FROM information_schema.TABLES"+d.where(n))
@@ -291,7 +294,10 @@ func (d *replicaDatabase) Alter(ctx context.Context, n replica.Name, t *replica.
 	if len(clauses) == 0 {
 		return nil
 	}
-	return d.do(ctx, doing, fmt.Sprintf("ALTER TABLE %v %s, COMMENT = %s", d.qualify(n), strings.Join(clauses, ", "), textOf(comment)))
+	if a.ReusesName {
+		clauses = append(clauses, "COMMENT = "+textOf(comment))
+	}
+	return d.do(ctx, doing, fmt.Sprintf("ALTER TABLE %v %s", d.qualify(n), strings.Join(clauses, ", ")))
 }
 
 func (d *replicaDatabase) Drop(ctx context.Context, n replica.Name) error {

@@ -30,7 +30,7 @@ type Database interface {
 	// Describe returns nil for a table that does not exist.
 	Describe(ctx context.Context, n Name) (*Existing, error)
 	Create(ctx context.Context, n Name, t *Table) error
-	// Alter does nothing if it has been applied with the same token.
+	// Alter does nothing if an alteration that reuses a name has been applied with the same token.
 	Alter(ctx context.Context, n Name, t *Table, a Alteration, token string) error
 	Drop(ctx context.Context, n Name) error
 	// Rename replaces any table that has the new name.

@@ -61,6 +61,9 @@ type Alteration struct {
 	Drop   []string
 	Modify []Modification
 	Add    []Column
+	// ReusesName indicates that a column gets the name of another one, so that the table's columns do not show whether the
+	// alteration has been applied. Any other alteration may be repeated.
+	ReusesName bool
 }
 
 // Modification renames a column, widens it, or both.
@@ -103,6 +106,8 @@ func (a *Alteration) within(names []string) {
 	freed := func(name string) bool {
 		return slices.Contains(a.Drop, name) || slices.ContainsFunc(a.Modify, func(m Modification) bool { return m.From.Name == name })
 	}
+	a.ReusesName = slices.ContainsFunc(a.Add, func(c Column) bool { return freed(c.Name) }) ||
+		slices.ContainsFunc(a.Modify, func(m Modification) bool { return m.Renames() && freed(m.To.Name) })
 	a.Add = slices.DeleteFunc(a.Add, func(c Column) bool { return has(c.Name) && !freed(c.Name) })
 	for i, m := range a.Modify {
 		if !has(m.From.Name) && has(m.To.Name) && !freed(m.To.Name) {

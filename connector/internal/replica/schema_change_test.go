@@ -57,6 +57,13 @@ func TestStepsPermuteNames(t *testing.T) {
 		if applySteps(t, row, before, after); !maps.Equal(row, want) {
 			t.Fatalf("from %v to %v: got %v, want %v", before.Columns, after.Columns, row, want)
 		}
+		// An alteration that is repeated after a failure must change nothing, unless it says that it would.
+		first, again := alteration(before, after), alteration(before, after)
+		first.within(before.Names(before.All()))
+		again.within(after.Names(after.All()))
+		if !first.ReusesName && len(again.Steps()) > 0 {
+			t.Fatalf("from %v to %v: a repetition would apply %v", before.Columns, after.Columns, again.Steps())
+		}
 	}
 }
 

@@ -135,9 +135,11 @@ type run struct {
 	disrupted bool
 	// snapshotted is true if a remedy of the current comparison has requested a new snapshot.
 	snapshotted bool
-	stopped     bool     // at least once
-	events      []string // for the report of a failure
-	step        int
+	// loaded is true once a comparison has shown that the first snapshot is complete.
+	loaded  bool
+	stopped bool     // at least once
+	events  []string // for the report of a failure
+	step    int
 
 	// difference is set for a replication, and returns "" if all tables are equal. A replication repairs the effects of a disruptive
 	// operation while it runs, so the states of its target are not checked from such an operation until the next comparison.
@@ -252,6 +254,8 @@ func (r *run) checkStop() string {
 	switch {
 	case code == 0:
 		r.t.Fatal("the job has ended without an error")
+	case !r.loaded && strings.Contains(output, "_accounts_gho`, whose rows were not captured"):
+		// The cut-over came directly after the position of the snapshot, before the source could read the shadow table's definition.
 	case !r.disrupted:
 		r.t.Fatal("the job has stopped after harmless operations")
 	}
@@ -291,7 +295,7 @@ func (r *run) compare() {
 			r.t.Fatalf("%s: %v; the job's output:\n%s", o.name, err, r.job.output())
 		}
 	}
-	r.repairing = false
+	r.repairing, r.loaded = false, true
 	if r.snapshotted {
 		r.disrupted, r.snapshotted = false, false
 	}

@@ -166,6 +166,45 @@ func TestReplicationIntoPreparedTable(t *testing.T) {
 	r.has("a", "id=A n=2 own= v=0.00", "id=a n=1 own= v=1.55")
 }
 
+// TestReplicationOfUnseenColumn has a column that exists only while the job is down, and whose name a later column has.
+func TestReplicationOfUnseenColumn(t *testing.T) {
+	servers := findServers(t)
+	r := newReplication(t, servers[postgres], "unseen", servers[mysql].createDatabase(t, fmt.Sprint("unseen_", os.Getpid())).destination(t))
+	r.do(`CREATE TABLE a (id int PRIMARY KEY, j jsonb, last int); ALTER TABLE a DROP last; INSERT INTO a VALUES (1, '1234567890123456789012.5')`)
+	r.restart("", "")
+	r.has("a", "id=1 j=1234567890123456789012.5")
+	r.do("ALTER TABLE a DROP j, ADD v int; UPDATE a SET v = 2")
+	if r.has("a", "id=1 v=2"); strings.Contains(r.job.output(), "dropped again") {
+		t.Errorf("a column that was dropped before the job began has caused a backfill:\n%s", r.job.output())
+	}
+	r.job.signal(syscall.SIGTERM)
+	r.do("ALTER TABLE a ADD x int; UPDATE a SET x = 3")
+	r.do("ALTER TABLE a DROP x, ADD x int; INSERT INTO a (id) VALUES (2)")
+	r.restart("", "")
+	r.has("a", "id=1 v=2 x=", "id=2 v= x=")
+}
+
+// TestReplicationAltersInstantly checks that MySQL does not rebuild a table, which would give it a new id.
+func TestReplicationAltersInstantly(t *testing.T) {
+	servers := findServers(t)
+	db := servers[mysql].createDatabase(t, fmt.Sprint("instant_", os.Getpid()))
+	r, target := newReplication(t, servers[postgres], "instant", db.destination(t)), db.connect(t)
+	r.do("CREATE TABLE a (id int PRIMARY KEY, v int, w int); INSERT INTO a VALUES (1, 2, 3)")
+	r.restart("", "")
+	r.has("a", "id=1 v=2 w=3")
+	id := "SELECT table_id FROM information_schema.innodb_tables WHERE name = '" + db.database() + "/a'"
+	before := target.value(id)
+	r.do("ALTER TABLE a ADD x int; UPDATE a SET x = 4")
+	r.has("a", "id=1 v=2 w=3 x=4")
+	r.do("ALTER TABLE a RENAME v TO u; UPDATE a SET x = 5")
+	r.has("a", "id=1 u=2 w=3 x=5")
+	r.do("ALTER TABLE a DROP w; UPDATE a SET x = 6")
+	r.has("a", "id=1 u=2 x=6")
+	if after := target.value(id); after != before {
+		t.Errorf("the table's id has changed from %s to %s", before, after)
+	}
+}
+
 // TestReplicationNoticesOtherWriters deletes rows from lake tables with their formats' own libraries.
 func TestReplicationNoticesOtherWriters(t *testing.T) {
 	servers := findServers(t)

@@ -5,6 +5,7 @@ package lakemodel
 import (
 	"errors"
 	"os"
+	"strings"
 
 	"github.com/weirflow/weir/connector/delta"
 	"github.com/weirflow/weir/connector/evolve"
@@ -54,8 +55,11 @@ func (r *run) alter(variant int) bool {
 	if r.format == "iceberg" && !r.gentle && variant%3 > 0 {
 		changes, r.follower.reason = append(changes, r.renameAndWiden(r.newName())...), "alter"
 	}
-	applied := r.evolveAndDescribe(changes...)
-	r.editWriter()
+	applied, before := r.evolveAndDescribe(changes...), r.writer.sql
+	if r.editWriter(); r.upsert && r.writer.sql != before { // The job must write its result again before the owner changes the table.
+		r.write()
+		r.settle()
+	}
 	return applied
 }
 
@@ -86,19 +90,25 @@ func (r *run) truncate(int) bool {
 func (r *run) alterAtEnd() {
 	r.follower.signal(os.Kill)
 	name, from := r.newName(), r.last.V
-	if !r.evolve(r.renameAndWiden(name)...) {
+	// DuckDB reads NULL in one of two partition columns if a Delta table has column mapping. deltalake reads such a table, unless it has
+	// type widening.
+	changes, reader, widens := r.renameAndWiden(name), "read_altered", !strings.Contains(r.last.PartitionBy, ",")
+	if !widens {
+		changes, reader = changes[:1], "read_renamed"
+	}
+	if !r.evolve(changes...) {
 		r.t.Fatal("the table is not writable, although the writer has written to it")
 	}
 	if r.last.PartitionBy == from {
 		r.last.PartitionBy = name
 	}
-	r.last.V, r.last.Wide, r.writer.reason = name, true, ""
+	r.last.V, r.last.Wide, r.writer.reason = name, widens, ""
 	r.editWriter()
 	r.write()
 	r.write()
 	r.start(r.writer)
 	var got []tuple
-	if !await(func() bool { r.query(&got, "read_altered"); return r.writer.ended() || r.model.difference(got) == "" }) || r.writer.ended() {
+	if !await(func() bool { r.query(&got, reader); return r.writer.ended() || r.model.difference(got) == "" }) || r.writer.ended() {
 		r.t.Fatalf("after the schema was changed, the table differs from the model: %s", r.model.difference(got))
 	}
 	r.writer.signal(os.Interrupt)

@@ -52,6 +52,9 @@ class Delta(Table):
         """Reads a table with type widening, which deltalake lacks."""
         return self.second_reading()
 
+    def read_renamed(self) -> list[Row]:
+        return self.read_at(None)
+
     def missing_files(self) -> list[str]:
         """Returns the files that VACUUM would delete, although none is older than the table's retention period."""
         return self.load().vacuum(full=True)
